@@ -39,6 +39,7 @@ func (o *opener) assemble() {
 		Self: cfg.ID, Raft: o.raft, Applied: o.applied, Members: o.members, Voting: o.voting, Leaders: o.leaders, Peers: o.peers,
 		ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks,
 	})
+	o.commits = readindex.NewFreshness(cfg.ElectionTimeout)
 	notices := commitnotice.NewReceiver(o.stores, o.raftTransport.InjectCommit)
 	o.assembleWritePath(notices)
 	o.assembleMembership()
@@ -58,7 +59,7 @@ func (o *opener) assemble() {
 		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, DiskFull: n.disk.Full, Log: n.log,
 	}).Run)
 	for _, run := range []func(context.Context){
-		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run,
+		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run, n.reads.Run, n.probeCommits,
 		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, keeper.StopIfForeign,
 		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
 		n.yieldOnSlowDisk, (&clock.Ticker{Applied: n.applied, Leaders: n.leaders, Propose: n.proposer.Propose}).Run,
@@ -111,7 +112,7 @@ func (o *opener) assembleLimits() {
 func (n *Node) assembleOutbox(checkApply func() error) {
 	cfg := n.cfg
 	n.outbox = outbox.New(outbox.Options{
-		Leaders: n.leaders, Router: n.router, LeaderWait: cfg.LeaderWait, CheckDisk: checkApply, Trace: cfg.tracer(),
+		Leaders: n.leaders, Router: n.router, LeaderWait: cfg.LeaderWait, CheckApply: checkApply, Trace: cfg.tracer(),
 		UnknownOutcome: func(id outbox.ID, cause error) error { return &UnknownOutcome{ID: WriteID(id), Err: cause} },
 		MaxBytes:       cfg.memoryShare(32, 2*fsm.MaxCommandBytes, outbox.QueuedBytes),
 	})

@@ -31,7 +31,7 @@ func TestCommitOfRaftInternalEntriesIsNotified(t *testing.T) {
 	})
 }
 
-// TestIdleLeaderSendsLittleButHeartbeats expects about seven heartbeats per second.
+// TestIdleLeaderSendsLittleButHeartbeats expects about seven heartbeats per second, and the readiness probes.
 func TestIdleLeaderSendsLittleButHeartbeats(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		awaitIdle()
@@ -41,8 +41,8 @@ func TestIdleLeaderSendsLittleButHeartbeats(t *testing.T) {
 			return 0
 		})
 		time.Sleep(time.Minute)
-		if rate := messages.Load() / 60; rate < 5 || rate > 12 {
-			t.Errorf("%d messages a second to a follower, want about 10", rate)
+		if rate := messages.Load() / 60; rate < 5 || rate > 18 {
+			t.Errorf("%d messages a second to a follower, want about 15", rate)
 		}
 	})
 }

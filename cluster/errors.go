@@ -53,7 +53,8 @@ var (
 	ErrNoLeader = errs.ErrNoLeader
 	// ErrNotReady means that the node has not caught up with the cluster since it
 	// started, so it cannot serve local reads yet. It also appears in
-	// Status.NotReady when the node cannot store entries.
+	// Status.NotReady when the node cannot store entries or is lagging, and in the errors
+	// of reads on a mirror for which the state is too large.
 	ErrNotReady = errs.ErrNotReady
 	// ErrClosed means that the node was closed or has failed. Node.Err returns the
 	// cause of a failure.

@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/raftfsm"
 	"example.com/gstate/cluster/internal/raftlog"
 	"example.com/gstate/cluster/internal/raftnet"
+	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
@@ -39,6 +40,8 @@ type memberPart struct {
 	applier       *raftfsm.FSM
 	diskQuorum    *diskquorum.Tracker
 	proposer      *propose.Proposer
+	// commits is fed by probeCommits.
+	commits *readindex.Freshness
 	// recorded is nil under Config.NoHistory.
 	recorded *history.Store
 
@@ -138,7 +141,7 @@ func (n *memberPart) statusForMirrors() mirror.Status {
 		Identity: own.Identity, Oldest: &own.Remembered,
 	}
 	if own.NotReady != nil {
-		status.NotReady = own.NotReady.Error()
+		status.NotReady, status.Lagging = own.NotReady.Error(), errors.Is(own.NotReady, errLagging)
 	}
 	for _, member := range n.Members() {
 		status.Members = append(status.Members, mirror.Member{ID: member.ID, Address: member.Address, Voter: member.Voter})

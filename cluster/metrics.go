@@ -91,7 +91,7 @@ func (n *Node) clusterMetrics(status Status) []Metric {
 		silence.Samples = append(silence.Samples, Sample{Label: member.ID, Value: silent.Seconds()})
 	}
 	return []Metric{
-		boolGauge("gstate_ready", "1 if this node knows a leader, has caught up since it started and can store entries, otherwise 0.", status.Ready),
+		boolGauge("gstate_ready", "1 if this node can serve writes and linearizable reads, otherwise 0.", status.Ready),
 		boolGauge("gstate_leading", "1 if this node is the leader, otherwise 0.", status.Role == RoleLeader),
 		gauge("gstate_leaderless_seconds", "Time for which this node has had no leader, or 0 if it has one.", n.leaders.Leaderless().Seconds()),
 		gauge("gstate_term", "Current Raft term. It increases with each election.", status.Term),
@@ -208,7 +208,10 @@ func (n *Node) historyMetrics(stats history.Stats) []Metric {
 
 func mirrorMetrics(status Status, part partStats) []Metric {
 	var behind uint64
-	var delay time.Duration
+	var delay, staleness time.Duration
+	if part.mirroring {
+		staleness = status.Staleness
+	}
 	for _, report := range part.mirrors {
 		behind, delay = max(behind, report.Behind), max(delay, report.Delay)
 	}
@@ -218,7 +221,7 @@ func mirrorMetrics(status Status, part partStats) []Metric {
 		gauge("gstate_mirror_lag_seconds", "Delay of the slowest mirror of this member.", delay.Seconds()),
 		counter("gstate_mirror_snapshots_total", "Snapshots that this member sent to new or slow mirrors.", part.snapshotsSent),
 		boolGauge("gstate_mirroring", "1 if this node is a mirror, otherwise 0.", part.mirroring),
-		gauge("gstate_mirror_staleness_seconds", "Time since this mirror last had all changes of a ready member, or 0 if it has them or is a member.", status.Staleness.Seconds()),
+		gauge("gstate_mirror_staleness_seconds", "Age of this mirror's state, or 0 if it is current or this node is a member.", staleness.Seconds()),
 		counter("gstate_mirror_moves_total", "Times this mirror reconnected or moved to another member.", part.moves),
 	}
 }

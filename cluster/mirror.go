@@ -140,24 +140,26 @@ func startMirror(ctx context.Context, n *Node, known fsm.Level) error {
 func (n *mirrorPart) assemble(known fsm.Level) {
 	cfg, machine := n.cfg, n.newMachine(known, n.publish)
 	n.members = membership.NewView(nil, new(raftstate.Ref))
-	n.leaders = leadership.NewTracker(leadership.Options{ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: n.tasks, Log: n.log})
+	n.leaders = leadership.NewTracker(leadership.Options{
+		Obstacle: func() error { return n.follower.Outgrown() }, ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: n.tasks, Log: n.log,
+	})
 	n.peers = peer.NewClient(peer.Options{Caller: n, Timeout: cfg.ElectionTimeout, Tasks: n.tasks})
 	n.memory = memory.NewMonitor(memory.Options{
 		Self: cfg.ID, Mirror: true, Budget: cfg.MemoryBudget, Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers, Log: n.log,
 	})
 	n.history = history.NewReader(history.ReaderOptions{Applied: n.applied, Account: n.account, Peers: n.peers, Others: n.historySources})
+	n.reads = readindex.New(readindex.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks})
 	n.follower = mirror.NewFollower(mirror.FollowerOptions{
 		Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Members: n.members, Leaders: n.leaders,
 		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, SetOldest: n.history.SetRemoteOldest,
-		Identity: n.bootID, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
+		Identity: n.bootID, Applied: n.applied, Freshness: n.reads.Freshness, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
 	})
-	n.reads = readindex.New(readindex.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, Tasks: n.tasks})
 	n.router = forward.NewRouter(forward.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, OnCommit: func(string, uint64, uint64) {}})
 	n.levels = featurelevel.New(featurelevel.Options{
 		Known: known, Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers,
 		Check: n.memory.CheckUpgrade, LeaderWait: cfg.LeaderWait, Tasks: n.tasks, Log: n.log,
 	})
-	n.assembleOutbox(func() error { return nil })
+	n.assembleOutbox(n.follower.Outgrown)
 }
 
 // Call implements peer.Caller for the components that are built before the follower.

@@ -53,7 +53,13 @@ func TestMirrorWithLessMemoryPausesUntilTheStateFits(t *testing.T) {
 				if m := mirror.Memory(); m.State > 2*m.Limit || mirror.Err() != nil {
 					t.Errorf("the mirror holds %+v, and has the error %v", m, mirror.Err())
 				}
-				mustSay(t, mirror.Status().NotReady, []string{"too large for this mirror's memory budget"})
+				_, writeErr := mirror.Put(t.Context(), ordersPath, 1)
+				_, readErr := mirror.Read(within(t, time.Second))
+				for _, err := range []error{writeErr, readErr, mirror.Status().NotReady} {
+					if mustSay(t, err, []string{"too large for this mirror's memory budget"}); errors.Is(err, cluster.ErrNoLeader) {
+						t.Errorf("the error blames the leader: %v", err)
+					}
+				}
 				_, err = cluster.Open(within(t, 10*time.Second), cfg)
 				mustSay(t, err, []string{"give the mirror as much memory as the members"})
 

@@ -166,12 +166,17 @@ func (n *Node) newJoinClient() *join.Client {
 // that was committed before the call. Without a quorum it blocks until ctx is done.
 // It fails as [Node.Read] does.
 func (n *Node) WaitReady(ctx context.Context) error {
-	if _, err := n.Read(ctx); err != nil {
-		return err
+	if err := n.reads.Probe(ctx); err != nil {
+		return &Error{Operation: "read", Err: err}
 	}
 	if err := n.part.caughtUp(); err != nil {
 		n.tasks.Fail(err)
 		return &Error{Operation: "wait until ready", Err: err}
+	}
+	if _, lagging := n.reads.Freshness.Age(); lagging { // the first read has waited for long
+		if err := n.reads.Probe(ctx); err != nil {
+			return &Error{Operation: "read", Err: err}
+		}
 	}
 	return nil
 }

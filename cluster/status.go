@@ -1,13 +1,11 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/tree"
 )
 
@@ -36,9 +34,10 @@ type Status struct {
 	Leader string
 	// Term is the current Raft term.
 	Term uint64
-	// Ready reports whether the node should receive traffic: it knows a leader, has
-	// caught up at least once since Open, and can store entries. It may have fallen
-	// behind since; use Node.Read for a linearizable read.
+	// Ready reports whether the node can serve writes and linearizable reads now. The node
+	// tests that continually. It is not ready without a leader, before it has caught up, if it
+	// cannot store entries, and once a read, a commit or a write to its disk has been pending for
+	// five election timeouts, but at least 5 s. It recovers when they take two fifths of that.
 	Ready bool
 	// NotReady is the reason that Ready is false, or nil. It matches ErrNoLeader,
 	// ErrNotReady or ErrClosed.
@@ -70,9 +69,10 @@ type Status struct {
 	// Upstream is the ID of the member that a mirror follows. It is empty on a member, and
 	// while the mirror is not connected.
 	Upstream string
-	// Staleness is the time since a mirror last knew that it had all changes of a ready member.
-	// It is 0 while that is so, and on a member. It is an estimate; Node.ReadWithin
-	// guarantees a bound.
+	// Staleness bounds the age of this node's tree: it has every write that was acknowledged, on
+	// any node, longer ago. An age within two election timeouts, but at least 2 s, is normal, and
+	// reported as 0. Before the node has caught up, it is the time since Open. Node.ReadWithin
+	// enforces a bound.
 	Staleness time.Duration
 	// Err is the error that stopped the node, or nil; see Node.Err.
 	Err error
@@ -104,6 +104,9 @@ func (n *Node) Status() Status {
 		AppliedIndex: state.Index,
 		Err:          n.Err(),
 	}
+	if age, _ := n.reads.Freshness.Age(); age > n.reads.Freshness.Tolerance {
+		status.Staleness = age
+	}
 	n.part.addStatus(&status)
 	select {
 	case <-n.tasks.Done():
@@ -129,12 +132,17 @@ func (n *memberPart) addStatus(s *Status) {
 
 func (n *mirrorPart) addStatus(s *Status) {
 	state := n.follower.State()
-	s.Role, s.Term, s.CommitIndex, s.Staleness = RoleMirror, state.Term, state.Committed, state.Staleness
+	s.Role, s.Term, s.CommitIndex = RoleMirror, state.Term, state.Committed
 	if state.Connected {
 		s.Upstream = state.ID
 	}
 	if state.Problem != nil {
-		s.NotReady = fmt.Errorf("%w: this mirror's state is %v old: %w", ErrNoLeader, s.Staleness.Round(100*time.Millisecond), state.Problem)
+		kind := ErrNoLeader
+		if s.Leader != "" || n.follower.Outgrown() != nil {
+			kind = ErrNotReady
+		}
+		s.Staleness, _ = n.reads.Freshness.Age()
+		s.NotReady = fmt.Errorf("%w: this mirror's state is %v old: %w", kind, s.Staleness.Round(100*time.Millisecond), state.Problem)
 	}
 }
 
@@ -148,24 +156,4 @@ func (n *memberPart) role() Role {
 		return RoleCandidate
 	}
 	return RoleStopped
-}
-
-// unready returns why a running member with this status should get no traffic, or nil.
-func (n *memberPart) unready(s Status) error {
-	switch disk, mismatch := n.disk.Err(), n.starter.Mismatch(); {
-	case errors.Is(disk, datadir.ErrDiskFull):
-		return fmt.Errorf("%w: %w (%d bytes free, %d required)", ErrNotReady, disk, s.DiskFree, n.disk.Floor())
-	case disk != nil:
-		return fmt.Errorf("%w: %w", ErrNotReady, disk)
-	case mismatch != nil:
-		return fmt.Errorf("%w: %w", ErrNoLeader, mismatch)
-	case s.Leader == "":
-		reachable, voters := n.leaders.ReachableVoters()
-		return fmt.Errorf("%w for %v: %d of %d voters are reachable, including this node; a quorum is %d",
-			ErrNoLeader, n.leaders.Leaderless().Round(100*time.Millisecond), reachable, voters, voters/2+1)
-	case n.applied.IsBehind():
-		return fmt.Errorf("%w: catching up with leader %s: commit index is %d, applied index is %d",
-			ErrNotReady, s.Leader, s.CommitIndex, s.AppliedIndex)
-	}
-	return nil
 }

@@ -80,7 +80,7 @@ func (m *member) String() string {
 	s := m.node.Status()
 	text := fmt.Sprintf("  %s: %s in term %d, leader %q, revision %d, digest %x", m.id, s.Role, s.Term, s.Leader, s.Revision, s.Digest[:4])
 	switch {
-	case s.Staleness > 0:
+	case m.mirror && s.Staleness > 0:
 		text += fmt.Sprintf(", following %q, stale for %v", s.Upstream, s.Staleness)
 	case m.mirror:
 		text += fmt.Sprintf(", following %q", s.Upstream)

@@ -38,6 +38,8 @@ type Options struct {
 	// Prepare, if not nil, is called after a new leader's barrier. The leadership is established
 	// once it has succeeded.
 	Prepare func() error
+	// Obstacle, if not nil, returns a reason of the node's own that it follows no leader, or nil.
+	Obstacle func() error
 	// LastContact returns the time of a member's last response to Raft.
 	LastContact                 func(id string) time.Time
 	ElectionTimeout, LeaderWait time.Duration

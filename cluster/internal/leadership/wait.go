@@ -116,12 +116,17 @@ func (t *Tracker) HasLeader() bool {
 	return leader != ""
 }
 
-// ExplainWait adds ErrNoLeader to the cause of a failed wait if no leader is known.
+// ExplainWait adds ErrNoLeader, or else the obstacle, to the cause of a failed wait if no leader is known.
 func (t *Tracker) ExplainWait(cause error) error {
-	if !t.HasLeader() {
-		return fmt.Errorf("%w: %w", errs.ErrNoLeader, cause)
+	if t.HasLeader() {
+		return cause
 	}
-	return cause
+	if t.opt.Obstacle != nil {
+		if obstacle := t.opt.Obstacle(); obstacle != nil {
+			return fmt.Errorf("%w: %w: %w", errs.ErrNotReady, obstacle, cause)
+		}
+	}
+	return fmt.Errorf("%w: %w", errs.ErrNoLeader, cause)
 }
 
 // The delay between attempts doubles from minBackoff up to maxBackoff.

@@ -11,11 +11,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
@@ -27,6 +29,9 @@ type FollowerOptions struct {
 	Addresses func(ctx context.Context) ([]string, error)
 	Machine   *fsm.Machine
 	Known     fsm.Level
+	Applied   *applied.Publisher
+	// Freshness gets the results of the probes.
+	Freshness *readindex.Freshness
 	// SetOldest, if not nil, is called with the oldest revision in the member's status.
 	SetOldest func(revision uint64)
 	// Identity is set from the first member that has one, and limits the members that may follow.
@@ -44,14 +49,17 @@ type FollowerOptions struct {
 }
 
 // Follower is the mirror's side. It follows one member at a time. This file has what it knows,
-// seek.go chooses the member, and upstream.go applies its feed.
+// seek.go chooses the member, upstream.go applies its feed, and probe.go tests the result.
 type Follower struct {
 	FollowerOptions
 	// Applies records the time to apply each batch.
 	Applies histogram.Histogram
-	// rank has a random number for each member, which orders them for this mirror. Only the
-	// goroutine that seeks uses it.
-	rank map[string]uint64
+	// rank has a random number for each member, which orders them for this mirror. stalls counts
+	// the recent attempts to move because the mirror was lagging, and stalledAt is the time of the last.
+	// Only the goroutine that seeks uses them.
+	rank      map[string]uint64
+	stalls    int
+	stalledAt time.Time
 
 	mu struct {
 		sync.Mutex
@@ -60,10 +68,8 @@ type Follower struct {
 		// status is the last status of any followed member. updates counts them.
 		status  Status
 		updates uint64
-		// committed is the highest index that a member has reported. current is when the mirror last
-		// had everything that a ready member had.
+		// committed is the highest index that a member has reported.
 		committed uint64
-		current   time.Time
 		moves     uint64
 		// outgrown is set while the cluster's state is too large for this mirror; see memory.go.
 		outgrown error
@@ -72,9 +78,7 @@ type Follower struct {
 
 // NewFollower returns a follower that is not connected.
 func NewFollower(opt FollowerOptions) *Follower {
-	f := &Follower{FollowerOptions: opt, rank: make(map[string]uint64)}
-	f.mu.current = time.Now()
-	return f
+	return &Follower{FollowerOptions: opt, rank: make(map[string]uint64)}
 }
 
 // State describes a follower.
@@ -82,10 +86,8 @@ type State struct {
 	// Status is the last status of a member. Connected reports whether that member is still followed.
 	Status
 	Connected bool
-	// Problem is the reason that the mirror may be missing changes, or nil.
-	Problem error
-	// Staleness is the time since the mirror was known to be current, or 0 if it still is.
-	Staleness time.Duration
+	// Problem is the reason that the mirror cannot serve writes and reads, or nil.
+	Problem   error
 	Committed uint64
 	// Moves counts the connections after the first.
 	Moves uint64
@@ -99,13 +101,16 @@ func (f *Follower) State() State {
 	if s.Problem = s.problem(); !s.Connected {
 		s.Problem = cmp.Or(f.mu.outgrown, errNoUpstream) // without the addresses, because a readiness probe shows it to anyone
 	}
-	if since := time.Since(f.mu.current); s.Problem != nil || since > 2*s.Heartbeat {
-		s.Staleness = since
+	if _, lagging := f.Freshness.Age(); lagging && s.Problem == nil {
+		s.Problem = errLagging
 	}
 	return s
 }
 
-var errNoUpstream = errors.New("the mirror is not connected to a member")
+var (
+	errNoUpstream = errors.New("the mirror is not connected to a member")
+	errLagging    = errors.New("the mirror is lagging: its feed or its requests are too slow")
+)
 
 // Call implements peer.Caller. The followed member relays the request.
 func (f *Follower) Call(ctx context.Context, id string, kind transport.Kind, body []byte) ([]byte, error) {
@@ -119,7 +124,8 @@ func (f *Follower) Call(ctx context.Context, id string, kind transport.Kind, bod
 }
 
 // setStatus adopts the status of the followed member. A member that is not ready counts as having no
-// leader, so that writes wait and watches that require one end.
+// leader, so that writes wait and watches that require one end. A lagging member still relays, so the
+// mirror keeps its locks.
 func (f *Follower) setStatus(up *upstream, status Status) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -141,7 +147,7 @@ func (f *Follower) setStatus(up *upstream, status Status) {
 	if status.Oldest != nil && f.SetOldest != nil {
 		f.SetOldest(*status.Oldest)
 	}
-	if status.NotReady != "" {
+	if status.NotReady != "" && !status.Lagging {
 		status.Leader = ""
 	}
 	f.Leaders.SetLeader(status.Leader)
@@ -160,7 +166,4 @@ func (f *Follower) setCommitted(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.committed = max(f.mu.committed, index)
-	if f.mu.status.NotReady == "" && f.Machine.State().Index >= index {
-		f.mu.current = time.Now()
-	}
 }

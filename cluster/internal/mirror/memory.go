@@ -44,10 +44,14 @@ func (f *Follower) checkFits(budgets map[string]int64, size stateSize, replacing
 // errOutgrown has no figures, because a readiness probe shows it to anyone.
 var errOutgrown = errors.New("the cluster's state is too large for this mirror's memory budget")
 
-func (f *Follower) isOutgrown() bool {
+// Outgrown returns an error while the mirror follows no member because the state is too large.
+func (f *Follower) Outgrown() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.mu.outgrown != nil
+	if f.mu.upstream != nil {
+		return nil
+	}
+	return f.mu.outgrown
 }
 
 // checkEntry returns an error if the state may be too large after the batch and entry.

@@ -22,6 +22,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/raftstate"
+	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
@@ -85,9 +86,10 @@ func (m *member) subscribe() (f *Follower, start func()) {
 	var served sync.WaitGroup
 	served.Go(func() { m.ServeFeed(m.t.Context(), "mirror", other) })
 	f = NewFollower(FollowerOptions{
-		Identity: new(bootid.Store),
-		Limits:   func(map[string]int64) (own, cluster int64) { return 1, 1 },
-		Machine:  fsm.New(nil), Members: membership.NewView(nil, new(raftstate.Ref)), SetBudgets: func(map[string]int64) {},
+		Freshness: readindex.NewFreshness(0),
+		Identity:  new(bootid.Store),
+		Limits:    func(map[string]int64) (own, cluster int64) { return 1, 1 },
+		Machine:   fsm.New(nil), Members: membership.NewView(nil, new(raftstate.Ref)), SetBudgets: func(map[string]int64) {},
 		Leaders: leadership.NewTracker(leadership.Options{Log: hclog.NewNullLogger()}), Tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil), Log: hclog.NewNullLogger(),
 	})
 	up := &upstream{wire: newWire(own, maxFeedBytes, 256, 256)}

@@ -58,7 +58,9 @@ type Status struct {
 	// Identity is that of the member's cluster (package bootid), if it has one.
 	Identity string `json:"identity,omitempty"`
 	// NotReady is the reason that the member should get no traffic, or empty.
-	NotReady       string           `json:"not_ready,omitempty"`
+	NotReady string `json:"not_ready,omitempty"`
+	// Lagging reports that the member is only too slow. It still relays requests.
+	Lagging        bool             `json:"lagging,omitempty"`
 	Leader         string           `json:"leader,omitempty"`
 	Term           uint64           `json:"term"`
 	Members        []Member         `json:"members"`

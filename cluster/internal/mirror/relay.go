@@ -18,6 +18,9 @@ import (
 // relayBytes limits the writes that a member relays at once. A mirror retries a rejected batch.
 const relayBytes = 64 << 20
 
+// lastReadIndex, as the body of peer.KindReadIndex, asks for the member's last index instead of a new one.
+const lastReadIndex = 1
+
 func addressed(id string, body []byte) []byte {
 	return append(append(append(make([]byte, 0, 1+len(id)+len(body)), byte(len(id))), id...), body...)
 }
@@ -39,6 +42,9 @@ func (s *Server) Relay(ctx context.Context, _ string, kind transport.Kind, reque
 		}
 		return s.Router.Relay(ctx, id, body, checkCommand)
 	case peer.KindReadIndex:
+		if len(body) == 1 && body[0] == lastReadIndex {
+			return s.Reads.RelayLast()
+		}
 		return s.Reads.Relay(ctx)
 	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindMirrors:
 		return s.Peers.Call(ctx, id, kind, body)

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -28,6 +30,8 @@ const (
 	maxRetry          = time.Second
 	// attemptsPerWarning limits the log of a mirror that is cut off.
 	attemptsPerWarning = 60
+	// maxStalls limits the doubling in Follower.stalled.
+	maxStalls = 6
 )
 
 // jitter returns a duration from d to twice that.
@@ -44,9 +48,10 @@ const startHint = "if the members are running, check that the address is a peer 
 // done, unless the members that respond reject the mirror.
 func (f *Follower) Start(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
-		up, err := f.seek(ctx, nil)
+		up, err := f.seek(ctx, nil, false)
 		if up != nil {
 			f.follow(up)
+			f.Tasks.Go(f.probe)
 			f.Tasks.Go(func(ctx context.Context) { f.run(ctx, up) })
 			return nil
 		}
@@ -83,7 +88,8 @@ func (f *Follower) run(ctx context.Context, current *upstream) {
 		if ctx.Err() != nil {
 			return
 		}
-		next, err := f.seek(ctx, current)
+		// A lagging member is better than none.
+		next, err := f.seek(ctx, current, attempt > 0 && current.ended())
 		switch {
 		case next != nil:
 			current.leave()
@@ -99,41 +105,133 @@ func (f *Follower) run(ctx context.Context, current *upstream) {
 }
 
 // awaitTrouble returns when the feed has ended, the member has had no leader for longer than an
-// election usually takes, or one to two times the given wait has passed.
+// election usually takes, it or the mirror is lagging, or one to two times the given wait has passed.
 func (f *Follower) awaitTrouble(ctx context.Context, current *upstream, wait time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, jitter(wait))
 	defer cancel()
 	defer context.AfterFunc(current.done, cancel)()
-	_ = f.Leaders.AwaitLoss(ctx, jitter(f.ElectionTimeout))
+	for leaderless := jitter(f.ElectionTimeout); ctx.Err() == nil; {
+		polling, cancel := context.WithTimeout(ctx, jitter(maxRetry/2))
+		err := f.Leaders.AwaitLoss(polling, leaderless)
+		if cancel(); errors.Is(err, errs.ErrNoLeader) || f.State().Lagging && !current.loading.Load() || f.stalled(current) {
+			return
+		}
+	}
 }
 
-// seek subscribes to the best member that is ready. It returns nil if there is none, or none
-// that is better than a healthy current one. current may be nil.
-func (f *Follower) seek(ctx context.Context, current *upstream) (*upstream, error) {
+// stalled reports whether the mirror has lagged for long enough to try another member. The cause may
+// be the mirror itself, and a move aborts what is in flight, so each move doubles that time.
+func (f *Follower) stalled(current *upstream) bool {
+	age, lagging := f.Freshness.Age()
+	if !lagging && time.Since(f.stalledAt) > rebalanceInterval {
+		f.stalls = 0
+	}
+	return lagging && min(age, time.Since(current.since)) > f.Freshness.Limit<<f.stalls && !current.loading.Load()
+}
+
+// seek subscribes to the best member that is ready, or only lagging if orLagging is set. It returns nil if
+// there is none, or none that is better than a healthy current one. current may be nil.
+func (f *Follower) seek(ctx context.Context, current *upstream, orLagging bool) (*upstream, error) {
 	var outcome attempts
 	state := f.State()
 	if current == nil {
 		state.Status = f.firstStatus(ctx, &outcome)
 	}
+	stalled := state.Connected && state.NotReady == "" && f.stalled(current)
+	if stalled {
+		f.stalls, f.stalledAt, f.rank[state.ID] = min(f.stalls+1, maxStalls), time.Now(), math.MaxUint64
+	}
+	healthy := state.Connected && state.NotReady == "" && !stalled
+	var addresses []string
 	for _, member := range f.ranked(state.Status, current) {
-		switch {
-		case state.Connected && member.ID == state.ID && state.Problem == nil:
-			return nil, nil
-		case state.Connected && member.ID == state.ID:
-			outcome.add(member.Address, state.Problem)
-		default:
-			if up := f.subscribe(ctx, member.Address, state.ClusterID, &outcome); up != nil {
-				return up, nil
+		if !state.Connected || member.ID != state.ID {
+			addresses = append(addresses, member.Address)
+		} else if healthy {
+			break
+		} else {
+			outcome.add(member.Address, cmp.Or(state.Problem, errLagging))
+		}
+	}
+	if current != nil && !healthy && !slices.ContainsFunc(state.Members, func(m Member) bool { return m.Address == current.address }) {
+		// The last address may be that of a load balancer, which leads to another member each time.
+		addresses = append(slices.Repeat([]string{current.address}, len(state.Members)), addresses...)
+	}
+	if healthy {
+		// The search for a better member must not delay that for a replacement.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(current.done, cancel)()
+	}
+	candidates := func(yield func(string) bool) {
+		for _, address := range addresses {
+			if !yield(address) {
+				return
+			}
+		}
+		if healthy {
+			return
+		}
+		// All members may have moved, or be reachable only through a load balancer.
+		for _, address := range f.addresses(ctx, &outcome) {
+			if !slices.Contains(addresses, address) && !yield(address) {
+				return
 			}
 		}
 	}
-	// All members may have moved, or be reachable only through a load balancer.
-	for _, address := range f.addresses(ctx, &outcome) {
-		if up := f.subscribe(ctx, address, state.ClusterID, &outcome); up != nil {
-			return up, nil
+	var chosen *upstream
+	f.greetEach(ctx, candidates, &outcome, func(up *upstream) bool {
+		if f.subscribe(up, state.ClusterID, orLagging, &outcome) {
+			chosen = up
 		}
+		return chosen != nil
+	})
+	if chosen != nil || healthy {
+		return chosen, nil
 	}
 	return nil, outcome.err()
+}
+
+// greetEach greets the addresses in order, and passes each connection to accept until that returns true.
+// Like the dialer of RFC 8305, it does not wait for a silent address before it also tries the next.
+func (f *Follower) greetEach(ctx context.Context, addresses iter.Seq[string], outcome *attempts, accept func(*upstream) bool) {
+	type greeting struct {
+		address string
+		up      *upstream
+		err     error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	greetings, pending := make(chan greeting), 0
+	defer func() {
+		for cancel(); pending > 0; pending-- {
+			if g := <-greetings; g.err == nil {
+				_ = g.up.wire.conn.Close()
+			}
+		}
+	}()
+	await := func(timeout <-chan time.Time) (accepted bool) {
+		select {
+		case g := <-greetings:
+			if pending--; g.err == nil {
+				return accept(g.up)
+			}
+			outcome.add(g.address, g.err)
+		case <-timeout:
+		}
+		return false
+	}
+	for address := range addresses {
+		pending++
+		go func() {
+			up, err := f.greet(ctx, address)
+			greetings <- greeting{address, up, err}
+		}()
+		if await(time.After(max(f.ElectionTimeout, time.Second) / 4)) {
+			return
+		}
+	}
+	for pending > 0 && !await(nil) {
+	}
 }
 
 // addresses returns the configured addresses that have not been tried, in random order.
@@ -148,16 +246,12 @@ func (f *Follower) addresses(ctx context.Context, outcome *attempts) []string {
 }
 
 // firstStatus learns the members from any configured address. It returns the zero Status if none responds.
-func (f *Follower) firstStatus(ctx context.Context, outcome *attempts) Status {
-	for _, address := range f.addresses(ctx, outcome) {
-		up, err := f.greet(ctx, address)
-		if err == nil {
-			_ = up.wire.conn.Close()
-			return up.status
-		}
-		outcome.add(address, err)
-	}
-	return Status{}
+func (f *Follower) firstStatus(ctx context.Context, outcome *attempts) (status Status) {
+	f.greetEach(ctx, slices.Values(f.addresses(ctx, outcome)), outcome, func(up *upstream) bool {
+		status, _ = up.status, up.wire.conn.Close()
+		return true
+	})
+	return status
 }
 
 // ranked returns the members in this mirror's order. A member whose feed has just ended comes last.
@@ -186,24 +280,21 @@ func (f *Follower) greet(ctx context.Context, address string) (*upstream, error)
 	}
 	up := &upstream{address: address, wire: newWire(conn, maxFeedBytes, 64<<10, 256)}
 	up.wire.silence = timeout
-	if up.status, err = expectJSON[Status](up.wire, msgStatus); err != nil {
-		return nil, errors.Join(err, conn.Close())
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if up.status, err = expectJSON[Status](up.wire, msgStatus); !stop() || err != nil {
+		return nil, errors.Join(context.Cause(ctx), err, conn.Close())
 	}
 	return up, nil
 }
 
-// subscribe asks the member at address for the entries after the mirror's state. It returns nil if
-// that fails, and records why.
-func (f *Follower) subscribe(ctx context.Context, address, clusterID string, outcome *attempts) *upstream {
-	up, err := f.greet(ctx, address)
-	if err != nil {
-		outcome.add(address, err)
-		return nil
-	}
+// subscribe asks a greeted member for the entries after the mirror's state. If that fails, it closes the
+// connection and records why.
+func (f *Follower) subscribe(up *upstream, clusterID string, orLagging bool, outcome *attempts) bool {
+	var err error
 	state := f.Machine.State()
 	var verdict []byte
-	reload := f.isOutgrown() && state.Index > 0
-	if up.status.NotReady != "" {
+	reload := f.Outgrown() != nil && state.Index > 0
+	if up.status.NotReady != "" && !(orLagging && up.status.Lagging) {
 		err = up.status.problem()
 	} else if err = f.Identity.Check(up.status.Identity); err != nil {
 		err = fmt.Errorf("%w; restart this mirror", err)
@@ -220,10 +311,9 @@ func (f *Follower) subscribe(ctx context.Context, address, clusterID string, out
 	}
 	if err != nil {
 		_ = up.wire.conn.Close()
-		outcome.add(address, err)
-		return nil
+		outcome.add(up.address, err)
 	}
-	return up
+	return err == nil
 }
 
 // attempts collects why the members could not be followed.

@@ -82,13 +82,14 @@ func (s *Server) status() (Status, []byte) {
 	return status, encodeJSON(msgStatus, status)
 }
 
-// Run sends heartbeats, at once if the leader or the members change, until ctx is done.
+// Run sends heartbeats, at once if the leader or the members change or this member recovers, until ctx is done.
 func (s *Server) Run(ctx context.Context) {
 	ticker := time.NewTicker(s.Heartbeat)
 	defer ticker.Stop()
 	for {
 		_, _, elected := s.Leaders.Current()
 		_, _, reconfigured := s.Members.Committed()
+		recovered := s.Reads.Freshness.Recovered()
 		if s.registry.count() > 0 {
 			s.beat()
 		}
@@ -97,6 +98,7 @@ func (s *Server) Run(ctx context.Context) {
 		case <-ticker.C:
 		case <-elected:
 		case <-reconfigured:
+		case <-recovered:
 		case <-ctx.Done():
 			return
 		}

@@ -33,6 +33,8 @@ type snapshots struct {
 	slots chan struct{}
 	// sent counts the transfers, and encoded the encodings.
 	sent, encoded atomic.Uint64
+	// exempt reports that a transfer is running which the account cannot shed.
+	exempt atomic.Bool
 
 	mu     sync.Mutex
 	newest *snapshot
@@ -114,7 +116,13 @@ func (s *Server) sendSnapshot(ctx context.Context, w *wire, index uint64) (uint6
 	ctx, shed := context.WithCancelCause(ctx)
 	defer shed(nil)
 	defer context.AfterFunc(ctx, func() { _ = w.conn.Close() })()
-	job.OnShed(shed)
+	// A transfer that is shed starts over, so under lasting pressure no mirror would ever catch up.
+	// One is therefore exempt, at the cost of one old tree.
+	if s.snapshots.exempt.CompareAndSwap(false, true) {
+		defer s.snapshots.exempt.Store(false)
+	} else {
+		job.OnShed(shed)
+	}
 	s.snapshots.sent.Add(1)
 	if err = w.send(encode(msgSnapshot)); err != nil {
 		return 0, err

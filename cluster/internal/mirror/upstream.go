@@ -36,6 +36,9 @@ type upstream struct {
 	done context.Context
 	// leaving reports that the feed is closed in favor of another.
 	leaving atomic.Bool
+	// since is when the mirror began to follow the feed. loading reports that a snapshot is arriving.
+	since   time.Time
+	loading atomic.Bool
 }
 
 func (u *upstream) ended() bool { return u.done.Err() != nil }
@@ -51,6 +54,7 @@ func (u *upstream) leave() {
 func (f *Follower) follow(up *upstream) {
 	var end context.CancelFunc
 	up.done, end = context.WithCancel(context.Background())
+	up.since = time.Now()
 	f.setStatus(up, up.status)
 	f.Log.Info("following member", "member", up.status.ID, "address", up.address)
 	started := f.Tasks.Go(func(ctx context.Context) {
@@ -160,6 +164,8 @@ func (r *receiver) apply() {
 func (r *receiver) load() error {
 	began := time.Now()
 	r.up.wire.silence = snapshotSilence
+	r.up.loading.Store(true)
+	defer r.up.loading.Store(false)
 	defer r.Account.BeginInstall(r.Machine.State()).End()
 	verified, err := fsm.VerifySnapshot(&snapshotReader{wire: r.up.wire}, new(sync.WaitGroup))
 	if errors.Is(err, tree.ErrVersion) {

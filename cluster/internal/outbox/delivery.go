@@ -116,7 +116,11 @@ func (o *Outbox) untilTurn() (wait time.Duration, retired <-chan struct{}) {
 // rejectOverdue fails the writes that have waited longer than LeaderWait.
 func (o *Outbox) rejectOverdue() {
 	overdue := func(w *write) bool { return time.Since(w.since) >= o.opt.LeaderWait }
-	o.reject(overdue, fmt.Errorf("%w for %v", errs.ErrNoLeader, o.opt.LeaderWait))
+	err := fmt.Errorf("%w for %v", errs.ErrNoLeader, o.opt.LeaderWait)
+	if cause := o.opt.CheckApply(); cause != nil {
+		err = fmt.Errorf("%w: %w", errs.ErrBusy, cause)
+	}
+	o.reject(overdue, err)
 }
 
 // nextBatch takes a batch from the queue and numbers it. It returns nil if the queue is

@@ -65,7 +65,7 @@ func (s *scripted) Retry(ctx context.Context, try func(string) bool) error {
 
 func newOutbox(s *scripted) *Outbox {
 	return New(Options{
-		Leaders: s, Router: s, LeaderWait: time.Second, MaxBytes: QueuedBytes, CheckDisk: func() error { return nil },
+		Leaders: s, Router: s, LeaderWait: time.Second, MaxBytes: QueuedBytes, CheckApply: func() error { return nil },
 		UnknownOutcome: func(id ID, cause error) error { return &unknownOutcome{id, cause} },
 	})
 }

@@ -81,9 +81,9 @@ type Options struct {
 	LeaderWait time.Duration
 	// MaxBytes limits the queue. It is QueuedBytes, or less on a node with little memory.
 	MaxBytes int
-	// CheckDisk returns the reason that this node cannot store entries, or nil. The node could not
-	// apply its own writes then, so it rejects them.
-	CheckDisk func() error
+	// CheckApply returns the reason that this node could not apply its own writes, such as a full
+	// disk, or nil. The outbox rejects writes for that reason.
+	CheckApply func() error
 	// UnknownOutcome returns the error of a write that may have been applied. It must match
 	// ErrOutcomeUnknown.
 	UnknownOutcome func(id ID, cause error) error
@@ -188,7 +188,7 @@ func (o *Outbox) enqueue(w *write) error {
 	if o.mu.err != nil {
 		return o.mu.err
 	}
-	if err := o.opt.CheckDisk(); err != nil {
+	if err := o.opt.CheckApply(); err != nil {
 		return fmt.Errorf("%w: %w", errs.ErrBusy, err)
 	}
 	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > o.opt.MaxBytes {

@@ -56,12 +56,14 @@ type Options struct {
 // Reader performs linearizable reads, and serves the RPCs that those of other nodes need.
 type Reader struct {
 	Options
-	rounds rounds
+	// Freshness has the results of the node's probes.
+	Freshness *Freshness
+	rounds    rounds
 }
 
 // New returns a reader.
 func New(opt Options) *Reader {
-	r := &Reader{Options: opt}
+	r := &Reader{Options: opt, Freshness: NewFreshness(opt.ElectionTimeout)}
 	r.rounds.ask, r.rounds.start = r.askReadIndex, opt.Tasks.Go
 	return r
 }

@@ -39,8 +39,7 @@ type Status struct {
 	WorkMemory WorkMemory `json:"work_memory,omitzero"`
 	// Upstream is the ID of the member that a mirror follows, or empty while it is cut off.
 	Upstream string `json:"upstream,omitempty"`
-	// Staleness is the number of seconds since a mirror last had all changes of a ready
-	// member, or 0 while it has them.
+	// Staleness bounds the age of the node's state in seconds. It is 0 while the state is current.
 	Staleness float64 `json:"staleness,omitempty"`
 	// Mirrors describes the mirrors that follow this member. It is zero if there are none.
 	Mirrors MirrorSummary `json:"mirrors,omitzero"`

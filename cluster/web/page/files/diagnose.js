@@ -55,7 +55,7 @@ function age(seconds) {
   return n < 3600 ? `${Math.floor(n / 60)} min ${n % 60} s` : `${Math.floor(n / 3600)} h ${Math.floor(n / 60) % 60} min`;
 }
 
-/** withStaleness adds the age of a mirror's state to a finding, and reports a mirror that is stale for no other reason. */
+/** withStaleness adds the age of the node's state to a finding, and reports a node that is stale for no other reason. */
 function withStaleness({ staleness }, finding) {
   return staleness ? { ...finding || catchingUp(), age: `The state shown here is ${age(staleness)} old.` } : finding;
 }
