@@ -102,7 +102,7 @@ var operationDocs = map[string]operationDoc{
 	"GET /v1/openapi.json": {id: "describeAPI", summary: "Read this description", response: jsonOf(&schema{Type: "object"})},
 	"GET /metrics":         {id: "getMetrics", summary: "Read the metrics in the Prometheus text format", response: map[string]openAPIMedia{"text/plain": {stringSchema}}},
 	"GET /healthz":         {id: "checkHealth", summary: "Check that the node is running", response: jsonNamed("Health")},
-	"GET /readyz":          {id: "checkReadiness", summary: "Check that the node knows a leader and has caught up", response: jsonNamed("Health")},
+	"GET /readyz":          {id: "checkReadiness", summary: "Check that the node can serve writes and linearizable reads", response: jsonNamed("Health")},
 }
 
 var audienceDocs = map[audience]string{

@@ -97,7 +97,7 @@ spec:
             httpGet: { path: /healthz, port: http, scheme: HTTPS }
             periodSeconds: 10
             failureThreshold: 6
-          # Succeeds when the node knows a leader and has caught up.
+          # Succeeds when the node can serve writes and linearizable reads.
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: HTTPS }
             periodSeconds: 2
