@@ -22,8 +22,9 @@ import (
 // behave like the [cluster.Node] method of the same name and be safe for concurrent
 // use.
 //
-// The handler also uses the methods Lease, Mirrors, BeginRequest, TreeAt, History and
-// CompactHistory if the value has them. Without Lease, responses have no TTLs, and without
+// The handler also uses the methods Identity, Lease, Mirrors, BeginRequest, TreeAt, History and
+// CompactHistory if the value has them. Without Identity, watches do not notice a new
+// cluster. Without Lease, responses have no TTLs, and without
 // Mirrors, no mirrors. Without BeginRequest, requests share 256 MiB instead of the node's
 // memory account. Without the other three, requests for the past get status 400.
 type Node interface {
@@ -233,6 +234,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := h.authorize(c, endpoint.who); err != nil {
 		return err
 	}
+	h.reportIdentity(w)
 	if c.options, err = parseOptions(r.URL.RawQuery, endpoint.takes); err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ var operationDocs = map[string]operationDoc{
 	"GET /v1/watch": {
 		id: "watch", summary: "Watch a path or a query",
 		note:     "The response is a stream of server-sent events. The data is an Event in unnamed events, a Mark in synced and progress, and a Problem in error.",
-		response: map[string]openAPIMedia{api.EventStreamType: {stringSchema}}, headers: []string{"Last-Event-ID"},
+		response: map[string]openAPIMedia{api.EventStreamType: {stringSchema}}, headers: []string{api.IdentityHeader, "Last-Event-ID"},
 	},
 	"GET /v1/children": {id: "listChildren", summary: "List one page of an item's children", response: jsonNamed("Listing")},
 	"GET /v1/search":   {id: "search", summary: "Find the items whose key or value contains a text", response: jsonNamed("SearchResult")},
@@ -126,9 +126,10 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"id": {stringSchema, "The member's ID."},
 	},
 	"header": {
-		"If-Match":      {stringSchema, "Proceed only if nothing at or below the path has changed after this revision, or after one in a list of entity tags. For an item, * requires that it exists."},
-		"If-None-Match": {stringSchema, "With *, write only if the item does not exist. A read returns 304 if the item's ETag is in this list."},
-		"Last-Event-ID": {stringSchema, "Resume after this revision. It takes precedence over since."},
+		"If-Match":         {stringSchema, "Proceed only if nothing at or below the path has changed after this revision, or after one in a list of entity tags. For an item, * requires that it exists."},
+		"If-None-Match":    {stringSchema, "With *, write only if the item does not exist. A read returns 304 if the item's ETag is in this list."},
+		api.IdentityHeader: {stringSchema, "The identity under which the revision to resume after was seen. If it has changed, the watch starts over with a reset."},
+		"Last-Event-ID":    {stringSchema, "Resume after this revision. It takes precedence over since."},
 	},
 	"query": {
 		"timeout":             {durationSchema, "How long to wait for the cluster. The default is 10s and the maximum 1m."},

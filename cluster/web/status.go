@@ -24,10 +24,27 @@ type workReporter interface {
 	WorkMemory() cluster.WorkMemory
 }
 
+// identityReporter is the optional part of Node that reports the cluster's identity.
+type identityReporter interface {
+	Identity() string
+}
+
 var (
-	_ memoryReporter = (*cluster.Node)(nil)
-	_ workReporter   = (*cluster.Node)(nil)
+	_ identityReporter = (*cluster.Node)(nil)
+	_ memoryReporter   = (*cluster.Node)(nil)
+	_ workReporter     = (*cluster.Node)(nil)
 )
+
+// reportIdentity adds the cluster's identity to a response and returns it, if the node has one.
+func (h *handler) reportIdentity(w http.ResponseWriter) (identity string) {
+	if node, ok := h.node.(identityReporter); ok {
+		identity = node.Identity()
+	}
+	if identity != "" {
+		w.Header().Set(api.IdentityHeader, identity)
+	}
+	return identity
+}
 
 // status serves the local node's status, even if the node has stopped.
 func (h *handler) status(_ context.Context, c *call) error {
@@ -35,6 +52,7 @@ func (h *handler) status(_ context.Context, c *call) error {
 	body := api.Status{
 		ID:            s.ID,
 		Cluster:       s.Cluster,
+		Identity:      s.Identity,
 		Role:          string(s.Role),
 		Leader:        s.Leader,
 		Term:          s.Term,

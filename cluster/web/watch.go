@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -37,13 +38,14 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if len(h.watches) > h.maxWatches() {
 		return errWatches
 	}
-	since, err := h.resume(ctx, c)
+	since, reset, err := h.resume(ctx, c)
 	if err != nil {
 		return err
 	}
 	if err := h.checkQuery(ctx, c, query); err != nil {
 		return err
 	}
+	h.reportIdentity(c.w) // the node may have learned it while the request waited
 	if err := CheckStreaming(c.w); err != nil {
 		return err
 	}
@@ -51,7 +53,7 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 		setStreamHeader(c.w.Header())
 		return nil
 	}
-	return h.follow(c, query, since)
+	return h.follow(c, query, since, reset)
 }
 
 // watched returns the query in the URL, which is in JSON or text form.
@@ -70,14 +72,19 @@ func (c *call) watched() (tree.Query, error) {
 
 // resume returns the revision that the client last saw on any node, or nil. It waits for the local node
 // to reach that revision, so that the client never sees an older state. A node that lags too far behind
-// times out.
-func (h *handler) resume(ctx context.Context, c *call) (*uint64, error) {
-	since, err := c.lastEventID()
-	if err != nil || since == nil {
-		return nil, err
+// times out. If the revision is from a cluster with another identity, it returns nil and reset.
+func (h *handler) resume(ctx context.Context, c *call) (since *uint64, reset bool, err error) {
+	if since, err = c.lastEventID(); err != nil || since == nil {
+		return nil, false, err
+	}
+	if seen := c.r.Header.Get(api.IdentityHeader); seen != "" {
+		_, err = h.node.ReadAt(ctx, 0) // a node that has caught up knows the identity
+		if own := h.reportIdentity(c.w); err != nil || own != "" && own != seen {
+			return nil, true, err
+		}
 	}
 	_, err = h.node.ReadAt(ctx, *since)
-	return since, err
+	return since, false, err
 }
 
 // lastEventID returns the revision of the client's last event, or nil. Last-Event-ID takes precedence over the
@@ -108,11 +115,11 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) err
 }
 
 // follow streams events until the client disconnects or times out, or the node is closed. It returns an
-// error only if the stream was never opened.
+// error only if the stream was never opened. reset marks the first event as following a gap.
 //
 // A slow client blocks only this goroutine. The node queues no events for it: every=true replays from the
 // history that the node retains anyway.
-func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
+func (h *handler) follow(c *call, query tree.Query, since *uint64, reset bool) error {
 	ctx, cancel := context.WithCancel(c.r.Context())
 	out := newStream(c.w, h.cfg, h.framing)
 	defer out.wait()
@@ -127,6 +134,7 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64) error {
 	c.memory.Idle()
 	for event, err := range h.node.Watch(ctx, query, append(c.options.watchOptions(since), guard)...) {
 		c.memory.Busy()
+		event.Reset, reset = event.Reset || reset, false
 		if err = cmp.Or(denied, err); err == nil {
 			err = h.authorizeWatch(c, query, event.Reads())
 		}

@@ -6,6 +6,9 @@ import "time"
 type Status struct {
 	ID      string `json:"id"`
 	Cluster string `json:"cluster"`
+	// Identity is random for each bootstrap of the cluster, and revisions are comparable only under
+	// one identity. It is empty until the node has learned it.
+	Identity string `json:"identity,omitempty"`
 	// Role is "leader", "follower", "candidate", "mirror" or "stopped".
 	Role string `json:"role"`
 	// Leader is the ID of the leader known to the node, or empty. Term is the Raft term.

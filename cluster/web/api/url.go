@@ -25,6 +25,10 @@ const (
 	MaxListed = 1000
 )
 
+// IdentityHeader is the response header with the cluster's identity; see [Status].Identity. A watch that
+// resumes may send it back. If the cluster has another identity by then, the watch starts over with a reset.
+const IdentityHeader = "Gstate-Identity"
+
 // ProgressHeader is the header of the 102 responses during a restore. Its value is
 // "bytes ARRIVED/TOTAL".
 const ProgressHeader = "Gstate-Progress"

@@ -19,6 +19,8 @@ type event struct {
 	api.Event
 	// mark reports that the event has no result and only advances the revision.
 	mark bool
+	// identity is that of the cluster which sent the event, or empty.
+	identity string
 }
 
 // readEvents yields the events of a server-sent event stream. It ignores the id field, because the

@@ -41,6 +41,9 @@ const (
 // Nodes that only lack a leader are retried for the timeout. So are busy nodes, with a
 // growing delay, once the watch has received an event: a node that is short of memory ends
 // watches. To continue after an error, pass the last revision to [Since].
+//
+// If the cluster was created anew meanwhile, so that it has another [api.Status].Identity, the
+// next event has Reset set, and its revision may be lower.
 func (c *Client) Watch(ctx context.Context, path tree.Path, options ...Option) iter.Seq2[api.Event, error] {
 	r := request{caller: "Watch", query: url.Values{"path": {path.String()}}}
 	r.checkPath(path)
@@ -128,6 +131,7 @@ func (c *Client) stream(ctx context.Context, base string, r request, receive fun
 		if err != nil {
 			return &lostError{base: base, err: cmp.Or(context.Cause(ctx), err)}
 		}
+		e.identity = response.Header.Get(api.IdentityHeader)
 		timer.Stop() // a slow consumer does not make the node idle
 		if !receive(e) {
 			break
@@ -144,12 +148,17 @@ type position struct {
 	// since is the last revision received, and last is the last result delivered, or nil.
 	since *uint64
 	last  *api.QueryResult
+	// identity is that of the cluster to which since belongs, or empty.
+	identity string
 }
 
 // resume returns r for a stream that continues at p.
 func (p *position) resume(r request) request {
 	if p.since != nil {
 		r.header = http.Header{"Last-Event-Id": {strconv.FormatUint(*p.since, 10)}}
+		if p.identity != "" {
+			r.header.Set(api.IdentityHeader, p.identity)
+		}
 	}
 	return r
 }
@@ -158,6 +167,10 @@ func (p *position) resume(r request) request {
 // different result, because a reopened stream may repeat the last one. A watch of every
 // change also delivers an equal result if changes may have been missed.
 func (p *position) advance(e event) bool {
+	if p.identity != "" && e.identity != "" && e.identity != p.identity {
+		p.since, p.last = nil, nil // the node has started over
+	}
+	p.identity = cmp.Or(e.identity, p.identity)
 	if p.since != nil && e.Revision <= *p.since {
 		return false
 	}

@@ -1,12 +1,17 @@
 package client
 
 import (
+	"context"
 	"io"
 	"net/http"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/jepsen-like/fakehttp"
@@ -65,4 +70,51 @@ func TestWatchOfEveryChangeNeitherLosesNorRepeatsOne(t *testing.T) {
 			t.Errorf("only %d streams", *streams)
 		}
 	})
+}
+
+// A node in dev mode is a new cluster at each start, and may have fewer, as many or more revisions.
+func TestWatchResetsWhenTheClusterIsCreatedAnew(t *testing.T) {
+	for _, options := range [][]Option{nil, {EveryChange()}, {Since(1)}} {
+		synctest.Test(t, func(t *testing.T) {
+			var node *cluster.Node
+			restart := func(value string, revisions int) {
+				if node != nil {
+					node.Close()
+				}
+				var err error
+				if node, err = cluster.Open(t.Context(), cluster.Config{Dev: true}); err != nil {
+					t.Fatal(err)
+				}
+				for n := range revisions {
+					if _, err := node.Put(t.Context(), tree.Path{"k"}, value+strings.Repeat("?", revisions-n-1)); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			restart("first", 2)
+			defer func() { node.Close() }()
+			watching := &Client{route: &route{probed: true}, bases: []string{"http://n"}, timeout: time.Minute, http: &http.Client{Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+				return fakehttp.Handler(web.Handler(node, web.Config{}).ServeHTTP).RoundTrip(r)
+			})}}
+			starts := []struct {
+				value     string
+				revisions int
+			}{{"first", 2}, {"as many", 2}, {"more", 5}, {"fewer", 1}, {"fewer", 1}}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			defer cancel()
+			n := 0
+			for event, err := range watching.Watch(ctx, tree.Path{"k"}, options...) {
+				if want := starts[n]; err != nil || string(event.Result) != strconv.Quote(want.value) || event.Revision != uint64(want.revisions) || event.Reset != (n > 0) {
+					t.Fatalf("after start %d: %s at revision %d, reset %v, error %v; want %v", n, event.Result, event.Revision, event.Reset, err, want)
+				}
+				if status, err := watching.Status(ctx); err != nil || status.Identity == "" || status.Identity != node.Identity() {
+					t.Errorf("the status has the identity %q, want %q; error %v", status.Identity, node.Identity(), err)
+				}
+				if n++; n == len(starts) {
+					break
+				}
+				restart(starts[n].value, starts[n].revisions)
+			}
+		})
+	}
 }

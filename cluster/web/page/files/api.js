@@ -3,6 +3,7 @@ import { parse } from './text.js';
 
 let base = '';
 let token = '';
+let identity;
 let conversation = new AbortController();
 
 /** hangUp gives up all that is asked for now. Who asked gets an AbortError. */
@@ -88,6 +89,9 @@ function askToken(reason) {
  */
 export async function* stream(parameters, signal) {
   const response = await ask(address('v1/watch', parameters), { signal });
+  // What the page shows is kept by revision, and a cluster that was created anew repeats the revisions.
+  const now = response.headers.get('Gstate-Identity');
+  if (now && now !== (identity ??= now)) location.reload();
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let text = '';
   try {

@@ -67,6 +67,9 @@ func dataDirText(f cluster.Folder, entries []cluster.FolderEntry) string {
 		b.WriteString(term.EscapeUnprintable(fmt.Sprintf(format, args...)) + "\n")
 	}
 	line("member %q of cluster %q (%s), initial members %s", f.ID, f.Cluster, f.ClusterID, strings.Join(f.Founders, ", "))
+	if f.Identity != "" {
+		line("cluster identity %s", f.Identity)
+	}
 	line("term %d, voted for %q in term %d", f.Term, f.VotedFor, f.VotedIn)
 	line("state as of entry %d: revision %d, %s, digest %v", f.Applied, f.Tree.Revision(), term.Count(f.Tree.Len(), "item"), f.Tree.Digest())
 	for _, s := range f.Snapshots {
@@ -121,7 +124,7 @@ func dataDirJSON(f cluster.Folder, entries []cluster.FolderEntry) any {
 		log = append(log, object{"index": e.Index, "term": e.Term, "kind": e.Kind, "commands": e.Commands, "bytes": e.Bytes, "error": errorText(e.Err)})
 	}
 	return object{
-		"id": f.ID, "cluster": f.Cluster, "cluster_id": f.ClusterID, "founders": f.Founders,
+		"id": f.ID, "cluster": f.Cluster, "cluster_id": f.ClusterID, "founders": f.Founders, "identity": f.Identity,
 		"term": f.Term, "voted_for": f.VotedFor, "voted_in": f.VotedIn,
 		"applied": f.Applied, "revision": f.Tree.Revision(), "items": f.Tree.Len(), "digest": f.Tree.Digest().String(),
 		"first": f.First, "last": f.Last, "snapshots": snapshots, "sessions": sessions, "entries": log,

@@ -120,6 +120,7 @@ func (r report) claims() []claim {
 	}
 	slices.Sort(ids)
 	add("cluster name", r.status.Cluster)
+	add("cluster identity", r.status.Identity)
 	if len(ids) > 0 && r.status.Role != mirrorRole { // a mirror learns of a change later, or not at all while cut off
 		add("members", "["+strings.Join(ids, ", ")+"]")
 	}

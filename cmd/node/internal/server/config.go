@@ -58,6 +58,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.Var(storageFlag{&c.node.Storage}, "storage",
 		"log storage: a bbolt file with a journal, or raft-wal's segment files; fixed when the data directory is created")
 	flags.Var((*cli.PeerList)(&c.node.Peers), "peers", "initial members and their peer addresses, the same on every node")
+	flags.BoolVar(&c.node.NoBootstrap, "no-bootstrap", false, "never create a new cluster from empty data directories; set it after the cluster's first start")
 	flags.StringSliceVar(&c.node.Join, "join", nil, "peer `address`es of a running cluster to join; use instead of --peers")
 	flags.StringVar(&c.node.JoinToken, "join-token", "", "shared `secret` that lets nodes join, the same on every node; prefer GSTATE_JOIN_TOKEN")
 	flags.StringVar(&c.node.MirrorToken, "mirror-token", "", "shared `secret` that lets mirrors connect but not join; prefer GSTATE_MIRROR_TOKEN")
