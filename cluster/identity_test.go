@@ -405,3 +405,81 @@ func TestIdentityInADataDirectory(t *testing.T) {
 		seen[identity] = true
 	}
 }
+
+func TestRecoveryOfAForeignMembersDirectoryCreatesAnIdentity(t *testing.T) {
+	root := t.TempDir()
+	configs := map[string]cluster.Config{}
+	inVirtualTime(t, 3, func(cfg *cluster.Config) {
+		cfg.Dir, cfg.Tune = filepath.Join(root, cfg.ID), nil
+		configs[cfg.ID] = *cfg
+	}, func(t *testing.T, v *virtual) {
+		writeNumbered(t, v.nodes["a"], "old", 20)
+		first := v.sharedIdentity()
+		v.stopAll()
+		if err := errors.Join(os.RemoveAll(configs["b"].Dir), os.RemoveAll(configs["c"].Dir)); err != nil {
+			t.Fatal(err)
+		}
+		v.startEmpty("b", "c")
+		writeNumbered(t, v.nodes["b"], "new", 40)
+		second := v.sharedIdentity()
+		wantForeign(t, v.start("a"))
+		v.stopAll()
+
+		cfg := configs["a"]
+		cfg.NoBootstrap = true
+		if found, err := cluster.Recover(within(t, time.Minute), cfg, false); err != nil || found.Folder.Identity != first {
+			t.Fatalf("recovering %q: %v; want the identity %q", found.Folder.Identity, err, first)
+		}
+		v.peers = v.peers[:1]
+		recovered := v.start("a")
+		if third := v.sharedIdentity(); third == first || third == second || childCount(recovered.Tree(), "old") != 20 {
+			t.Errorf("after %q and %q, the recovered cluster has the identity %q and %d items", first, second, third, childCount(recovered.Tree(), "old"))
+		}
+	})
+}
+
+// observedSnapshots calls created before it creates a snapshot.
+type observedSnapshots struct {
+	raft.SnapshotStore
+	created func()
+}
+
+func (s observedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, since uint64, to raft.Transport) (raft.SnapshotSink, error) {
+	s.created()
+	return s.SnapshotStore.Create(version, index, term, members, since, to)
+}
+
+func TestNoMemberStoresASnapshotBeforeTheIdentity(t *testing.T) {
+	inVirtualTime(t, 3, func(cfg *cluster.Config) { cfg.TrailingLogs = 1 }, func(t *testing.T, v *virtual) {
+		v.sharedIdentity()
+		late := v.follower()
+		v.stop(late)
+		leader := v.nodes[v.leader()]
+		writeNumbered(t, leader, "new", 5)
+		if err := leader.TakeSnapshot(); err != nil {
+			t.Fatal(err)
+		}
+		// The member voted for the first leader, and has missed all that followed.
+		store, installed := v.disks[late], 0
+		kept := raft.NewInmemStore()
+		var bootstrap raft.Log
+		if err := errors.Join(store.logs.GetLog(1, &bootstrap), kept.StoreLog(&bootstrap)); err != nil {
+			t.Fatal(err)
+		}
+		for _, key := range []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"} {
+			if value, _ := store.logs.Get([]byte(key)); value != nil {
+				_ = kept.Set([]byte(key), value)
+			}
+		}
+		v.disks[late] = &disk{kept, observedSnapshots{store.snapshots, func() {
+			installed++
+			if identity, _ := kept.Get([]byte("BootstrapIdentity")); identity == nil {
+				t.Error("the member stores a snapshot without an identity")
+			}
+		}}}
+		v.start(late)
+		if v.sharedIdentity(); installed == 0 {
+			t.Error("the member has received no snapshot")
+		}
+	})
+}
