@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -65,6 +66,30 @@ func TestNewIdentityClosesConflictingConnectionsInBothDirections(t *testing.T) {
 		}
 		if to, from := exchange("y"); !errors.Is(to, ErrWrongIdentity) || !errors.Is(from, ErrWrongIdentity) {
 			w.Errorf("to y: %v; from y: %v; want ErrWrongIdentity", to, from)
+		}
+	})
+}
+
+// Behind a load balancer, a mirror's requests can reach another cluster than its feed.
+func TestMirrorSendsNoRequestToAnotherBootstrap(t *testing.T) {
+	inTestNetwork(t, func(w *testNetwork) {
+		for identity, want := range map[string]error{"x": nil, "y": ErrWrongIdentity} {
+			served := false
+			w.open(identity, identifiedBy(claiming(identity))).ServeMirrors(MirrorService{
+				Cluster: "test", Tokens: []string{"secret"},
+				Call: func(context.Context, string, Kind, []byte) ([]byte, error) {
+					served = true
+					return nil, nil
+				},
+			})
+			m, err := OpenMirror(MirrorConfig{Network: w.net.Host("m"), Cluster: "test", ID: "m", Token: "secret", Identity: claiming("x")})
+			if err != nil {
+				w.Fatal(err)
+			}
+			_, err = m.Call(w.Context(), identity+":1", kindEcho, nil)
+			if m.Close(); !errors.Is(err, want) || served != (want == nil) {
+				w.Errorf("a call to %s: %v, served %v; want %v", identity, err, served, want)
+			}
 		}
 	})
 }
