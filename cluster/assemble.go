@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/checkpoint"
 	"example.com/gstate/cluster/internal/clock"
@@ -77,6 +78,7 @@ func (o *opener) assemble() {
 func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 	cfg := o.cfg
 	o.proposer = propose.New(o.raft, o.raftTransport.QuorumRoundTrip)
+	o.proposer.Level = o.applied.Level
 	o.assembleLimits()
 	limiter := memory.NewLimiter(o.memory.Usage, o.applied, o.leaders, o.proposer.Propose)
 	limiter.RestoreLimit = o.memory.RestoreLimit
@@ -112,6 +114,7 @@ func (o *opener) assembleLimits() {
 func (n *Node) assembleOutbox(checkApply func() error) {
 	cfg := n.cfg
 	n.outbox = outbox.New(outbox.Options{
+		Author: author.Clean(cfg.ID), Level: n.applied.Level,
 		Leaders: n.leaders, Router: n.router, LeaderWait: cfg.LeaderWait, CheckApply: checkApply, Trace: cfg.tracer(),
 		UnknownOutcome: func(id outbox.ID, cause error) error { return &UnknownOutcome{ID: WriteID(id), Err: cause} },
 		MaxBytes:       cfg.memoryShare(32, 2*fsm.MaxCommandBytes, outbox.QueuedBytes),

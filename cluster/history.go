@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
+	"time"
 
+	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -25,7 +28,8 @@ const (
 type MemoryHistory struct{ files history.Memory }
 
 // TreeAt returns the tree as it was at exactly the given revision, with the metadata of its
-// items. Use [Node.ReadAt] to read at least a revision.
+// items. Use [Node.ReadAt] to read at least a revision. A restore skips revisions: the one just before it
+// has the tree that it replaced, and the others count as compacted.
 //
 // With queries, the tree is complete only where they read it, and may lack all other
 // items. That is much cheaper, because writes to other paths are skipped:
@@ -66,12 +70,55 @@ func (n *Node) TreeAt(ctx context.Context, revision uint64, queries ...tree.Quer
 	}
 }
 
+// maxClockSkew is how far in the future the time of a read may be.
+const maxClockSkew = time.Minute
+
+// RevisionAt returns the revision that was current at the given time: the last one whose
+// [ItemChange].Time is not after it. Pass it to [Node.TreeAt] or [Node.Revert]. Unless this node has applied
+// a later change, RevisionAt first blocks as [Node.Read] does, so that all nodes return the same revision.
+//
+// The error matches [ErrCompacted] if the history does not reach back to that time, or has no times
+// there, and [ErrInvalid] for a time that is more than a minute in the future. Otherwise it is as for TreeAt.
+func (n *Node) RevisionAt(ctx context.Context, at time.Time) (revision uint64, err error) {
+	switch {
+	case time.Until(at) > maxClockSkew:
+		err = fmt.Errorf("%w: the time %s is in the future", ErrInvalid, at.Format(time.RFC3339))
+	case n.applied.State().Time <= at.UnixMicro():
+		if _, err := n.Read(ctx); err != nil {
+			return 0, err
+		}
+	}
+	if err = cmp.Or(err, n.awaitServing(ctx)); err == nil {
+		ctx, session := n.history.Begin(ctx)
+		defer session.End()
+		if revision, err = session.RevisionAt(ctx, at.UnixMicro()); err == nil {
+			return revision, nil
+		}
+	}
+	return 0, &Error{Operation: "read", Err: err}
+}
+
+// WithAuthor returns a context whose writes have the given author in the history, instead of the
+// node's ID. A name is cut to [fsm.MaxAuthorBytes].
+func WithAuthor(ctx context.Context, name string) context.Context { return author.With(ctx, name) }
+
+// HistoryLimit returns the size of the largest change that the history keeps, as [tree.Item.EncodedBytes]
+// estimates it for the items that the change removes or overwrites. A larger change ends the history of all
+// paths. The limit is 0 if the node keeps no history. HistoryLimit does not block.
+func (n *Node) HistoryLimit() int64 { return n.history.Reach().Limit }
+
 // ItemChange is one past change of an item or its descendants; see [Node.History].
 type ItemChange struct {
 	// Revision is the revision of the change.
 	Revision uint64
 	// Reasons lists its causes.
 	Reasons Reasons
+	// Time is the leader's clock when it proposed the change, in UTC. It never decreases from one
+	// revision to the next. Author is who made the change; see [WithAuthor]. For an automatic removal it is
+	// "gstate:" and the cause, such as "gstate:lease". Both are the same on all nodes, and zero for
+	// a change from before feature level 4.
+	Time   time.Time
+	Author string
 	// Old and New are the item before and after the change. Old does not exist if the
 	// change created the item, and New does not exist if it removed the item.
 	Old, New tree.Item
@@ -109,8 +156,11 @@ func (n *Node) listChanges(ctx context.Context, path tree.Path, revision uint64,
 	query := tree.Subtree(path)
 	ctx, session := n.history.Begin(ctx)
 	defer session.End()
-	return session.Backward(ctx, revision, history.Scope{path}, func(step history.Step) bool {
+	return session.Backward(ctx, 0, revision, history.Scope{path}, func(step history.Step) bool {
 		change := ItemChange{Revision: step.Revision, Reasons: step.Reasons, before: query.Result(step.Before)}
+		if step.Time != 0 {
+			change.Time, change.Author = time.UnixMicro(step.Time).UTC(), step.Author
+		}
 		change.after = change.before.Next(step.Before, step.After)
 		change.Old, _ = step.Before.Get(path)
 		change.New, _ = step.After.Get(path)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -325,4 +326,197 @@ func TestSlowWatchDoesNotDeliverCompactedChanges(t *testing.T) {
 			}
 		}
 	})
+}
+
+// listHistory returns all changes of an item, newest first.
+func listHistory(t *testing.T, node *cluster.Node, path tree.Path) (changes []cluster.ItemChange) {
+	t.Helper()
+	for change, err := range node.History(t.Context(), path, 0) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		changes = append(changes, change)
+	}
+	return changes
+}
+
+// applyAll applies one write, and returns its revision.
+func applyAll(ctx context.Context, t *testing.T, node *cluster.Node, ops ...cluster.Op) uint64 {
+	t.Helper()
+	result, err := node.Apply(ctx, ops...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result.Revision
+}
+
+// restartAll restarts the members from snapshots, so that they read the stored history.
+func restartAll(c *clustertest.Cluster) {
+	c.Advance(3 * time.Second)
+	for _, id := range c.IDs() {
+		c.Kill(id)
+		c.Restart(id)
+		c.Converged()
+	}
+}
+
+func TestChangesHaveTheSameTimeAndAuthorOnAllNodes(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		mirror, ctx := c.AddMirror(), t.Context()
+		var want []string
+		write := func(ctx context.Context, id, author string, ops ...cluster.Op) {
+			c.Advance(time.Minute)
+			applyAll(ctx, t, c.Node(id), ops...)
+			want = append(want, fmt.Sprint(author, " ", time.Now().UTC().Format("15:04")))
+		}
+		write(ctx, "a", "a", cluster.Put(ordersPath, 1))
+		write(cluster.WithAuthor(ctx, "anna"), "b", "anna", cluster.Put(ordersPath, 2))
+		restartAll(c)
+		write(ctx, "c", "c", cluster.Put(ordersPath, 3))
+		write(cluster.WithAuthor(ctx, "x"+strings.Repeat("é", 200)), mirror, "x"+strings.Repeat("é", 63), cluster.Put(ordersPath, 4), cluster.Expire(ordersPath, time.Second))
+		want = append(want, fmt.Sprint("gstate:lease ", time.Now().UTC().Format("15:04")))
+		c.Advance(5 * time.Second)
+		slices.Reverse(want)
+		first := listHistory(t, c.Node("a"), ordersPath)
+		for range 2 {
+			for _, id := range append(c.IDs(), mirror) {
+				var got []string
+				for i, change := range listHistory(t, c.Node(id), ordersPath) {
+					if got = append(got, fmt.Sprint(change.Author, " ", change.Time.Format("15:04"))); !change.Time.Equal(first[i].Time) {
+						t.Errorf("%s has the time %v instead of %v", id, change.Time, first[i].Time)
+					}
+				}
+				if !slices.Equal(got, want) {
+					t.Errorf("%s: got %q, want %q", id, got, want)
+				}
+			}
+			restartAll(c)
+		}
+	}, quickSnapshots)
+}
+
+// restoreTree restores a backup of another cluster that has only the given items.
+func restoreTree(t *testing.T, node *cluster.Node, items map[string]any) uint64 {
+	t.Helper()
+	value, _ := tree.ValueOf(items)
+	edit := tree.New().Edit()
+	_ = edit.Set(nil, value)
+	revision, err := node.Restore(t.Context(), cluster.Backup{Time: time.Now(), Tree: edit.Tree()}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return revision
+}
+
+func TestRevisionAtFindsTheRevisionOfEachTime(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		node, mirror, want := c.Node("a"), c.AddMirror(), make(map[time.Time]uint64)
+		for i := range 40 {
+			c.Advance(time.Second)
+			want[time.Now().Add(-time.Microsecond)] = node.Tree().Revision()
+			if i%15 == 14 {
+				restoreTree(t, node, map[string]any{"x": i})
+			} else {
+				applyAll(t.Context(), t, node, cluster.Put(ordersPath, i))
+			}
+			want[time.Now()] = node.Tree().Revision()
+		}
+		check := func(oldest uint64) {
+			t.Helper()
+			for _, id := range append(c.IDs(), mirror) {
+				for at, revision := range want {
+					if got, err := c.Node(id).RevisionAt(t.Context(), at); errors.Is(err, cluster.ErrCompacted) != (revision < oldest) || revision >= oldest && got != revision {
+						t.Fatalf("%s at %v: got %d, %v, want %d", id, at, got, err, revision)
+					}
+				}
+			}
+		}
+		check(0)
+		restartAll(c)
+		check(0)
+		for _, oldest := range []uint64{5, c.Node("a").Tree().Revision()} {
+			if err := c.Node("a").CompactHistory(t.Context(), oldest); err != nil {
+				t.Fatal(err)
+			}
+			c.Converged()
+			check(oldest)
+		}
+		if _, err := c.Node("a").RevisionAt(t.Context(), time.Now().Add(time.Hour)); !errors.Is(err, cluster.ErrInvalid) {
+			t.Errorf("in the future: %v", err)
+		}
+	}, quickSnapshots)
+}
+
+// writeUsers writes the given size below usersPath, and returns the tree.
+func writeUsers(t *testing.T, node *cluster.Node, megabytes int) *tree.Tree {
+	t.Helper()
+	for i := range megabytes {
+		group := make(map[string]string)
+		for j := range 100 {
+			group[fmt.Sprint("u", j)] = fmt.Sprint(i, j, strings.Repeat("x", 10<<10))
+		}
+		applyAll(t.Context(), t, node, cluster.Put(usersPath.Child(fmt.Sprint("g", i)), group))
+	}
+	return node.Tree()
+}
+
+func TestHistorySurvivesLargeRemovalsAndRestores(t *testing.T) {
+	mistakes := map[string]func(*testing.T, *cluster.Node) uint64{
+		"removal": func(t *testing.T, node *cluster.Node) uint64 {
+			return applyAll(t.Context(), t, node, cluster.Remove(usersPath))
+		},
+		"restore": func(t *testing.T, node *cluster.Node) uint64 {
+			return restoreTree(t, node, map[string]any{"x": 1, "orders": map[string]int{"o1": 1, "o2": 7}})
+		},
+	}
+	for name, mistake := range mistakes {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+				mirror := c.AddMirror()
+				writeOrders(t, c.Node("a"))
+				want := writeUsers(t, c.Node("a"), 2)
+				revision := mistake(t, c.Node("a"))
+				restartAll(c)
+				for _, id := range append(c.IDs(), mirror) {
+					node := c.Node(id)
+					expectOldest(t, node, 0)
+					for _, before := range []uint64{want.Revision(), revision - 1} {
+						got, err := node.TreeAt(t.Context(), before)
+						if err != nil || got.Root().Newest() != want.Revision() || before == want.Revision() && got.Digest() != want.Digest() {
+							t.Fatalf("%s at revision %d: %v", id, before, err)
+						}
+					}
+					if changes := listHistory(t, node, usersPath.Child("g1")); len(changes) != 2 || changes[0].Revision != revision || changes[0].Author != "a" {
+						t.Errorf("%s lists %d changes", id, len(changes))
+					}
+					if _, reset := replayOrders(t, node, want.Revision()); reset != (name == "restore") {
+						t.Errorf("%s: reset is %t", id, reset)
+					}
+				}
+				if _, err := c.Node("a").TreeAt(t.Context(), revision-2); errors.Is(err, cluster.ErrCompacted) != (name == "restore") {
+					t.Errorf("two revisions before: %v", err)
+				}
+			}, quickSnapshots)
+		})
+	}
+}
+
+func TestMembersAgreeAtOnceAfterAChangeThatIsTooLarge(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		mirror := c.Node(c.AddMirror())
+		for i := range 4 {
+			applyAll(t.Context(), t, c.Node("a"), cluster.Put(usersPath.Child(fmt.Sprint(i)), strings.Repeat("x", 40<<10)))
+		}
+		c.Advance(2 * time.Second)
+		if users, _ := mirror.Tree().Get(usersPath); users.EncodedBytes() <= mirror.HistoryLimit() || mirror.HistoryLimit() != 128<<10 {
+			t.Errorf("the limit is %d", mirror.HistoryLimit())
+		}
+		revision := applyAll(t.Context(), t, c.Node("a"), cluster.Remove(usersPath))
+		for _, id := range c.IDs() {
+			_, _ = c.Node(id).ReadAt(t.Context(), revision)
+			expectOldest(t, c.Node(id), revision)
+		}
+		c.Advance(time.Second)
+		expectOldest(t, mirror, revision)
+	}, func(cfg *cluster.Config) { cfg.HistoryBytes = 128 << 10 })
 }

@@ -97,7 +97,7 @@ var allowed = map[string][]string{
 // components lists the packages in cluster/internal that make up a node, from the bottom up. Each
 // may import only earlier ones, and none may import cluster.
 var components = []string{
-	"errs", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
+	"errs", "author", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "history", "watch", "membership", "leadership", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint", "snapshotter",

@@ -138,7 +138,7 @@ func (n *memberPart) statusForMirrors() mirror.Status {
 	own, identity := n.Status(), n.identity.Initial()
 	status := mirror.Status{
 		ID: own.ID, ClusterID: identity.ClusterID, Leader: own.Leader, Term: own.Term, InitialMembers: identity.Members, Budgets: n.memory.Budgets(),
-		Identity: own.Identity, Oldest: &own.Remembered,
+		Identity: own.Identity, History: new(n.history.Reach()),
 	}
 	if own.NotReady != nil {
 		status.NotReady, status.Lagging = own.NotReady.Error(), errors.Is(own.NotReady, errLagging)

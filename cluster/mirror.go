@@ -151,7 +151,7 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.reads = readindex.New(readindex.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks})
 	n.follower = mirror.NewFollower(mirror.FollowerOptions{
 		Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Members: n.members, Leaders: n.leaders,
-		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, SetOldest: n.history.SetRemoteOldest,
+		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, SetHistory: n.history.SetReach,
 		Identity: n.bootID, Applied: n.applied, Freshness: n.reads.Freshness, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
 	})
 	n.router = forward.NewRouter(forward.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, OnCommit: func(string, uint64, uint64) {}})

@@ -175,7 +175,7 @@ func (o *opener) openStorage(engine *Engine) (identity datadir.Identity, err err
 func (o *opener) openHistory(engine *Engine) {
 	cfg := o.cfg
 	opt := history.Options{
-		Applied: o.applied, Age: cfg.HistoryAge, Bytes: int64(cfg.HistoryBytes), Shortage: func() int64 { return 0 }, Log: o.log,
+		Applied: o.applied, Account: o.account, Age: cfg.HistoryAge, Bytes: int64(cfg.HistoryBytes), Shortage: func() int64 { return 0 }, Log: o.log,
 	}
 	if engine.History == nil && cfg.Dir != "" {
 		opt.Files, opt.Shortage = history.Dir(filepath.Join(cfg.Dir, datadir.HistoryDir)), o.disk.Shortage
@@ -183,8 +183,8 @@ func (o *opener) openHistory(engine *Engine) {
 		opt.Files = cmp.Or(engine.History, new(MemoryHistory)).files.Mount()
 		opt.Bytes = min(opt.Bytes, int64(cfg.MemoryBudget/(16*history.HoldFactor)))
 	}
-	// A change is encoded in memory, and must not push all others out of the history.
-	opt.ChangeBytes = int(min(history.HoldFactor*opt.Bytes, int64(cfg.memoryShare(16, 4<<20, history.MaxChangeBytes))))
+	// A reader holds a whole change in memory. A quarter of the budget allows for the removal of the whole state.
+	opt.ChangeBytes = int(min(history.HoldFactor*opt.Bytes, int64(cfg.memoryShare(4, 4<<20, history.MaxChangeBytes))))
 	if cfg.NoHistory {
 		history.RemoveAll(opt)
 	} else {

@@ -35,7 +35,9 @@ func (b *batch) run(logs []*raft.Log, responses []any) (n int, err error) {
 		responses[n] = b.entry(logs[n])
 	}
 	b.state = b.state.with(b.draft)
-	b.state.Changes = b.draft.Changes()
+	if b.state.Changes = b.draft.Changes(); b.draft.opaque {
+		b.state.Undo = b.draft.listChanges()
+	}
 	return n, nil
 }
 
@@ -61,18 +63,21 @@ func (b *batch) entry(log *raft.Log) Applied {
 // rejected command is reported in its Answer. All commands are checked for
 // unsupported versions before any is applied.
 func (b *batch) commands(log *raft.Log) ([]Answer, error) {
-	encoded, err := DecodeEntry(log.Data)
+	entry, err := decodeEntry(log.Data, b.known)
 	if err != nil {
 		return nil, err
 	}
+	encoded := entry.commands
 	for i, data := range encoded {
 		if err := b.check(data); errors.Is(err, tree.ErrVersion) || errors.Is(err, ErrDiverged) {
 			return nil, fmt.Errorf("command %d: %w", i+1, err)
 		}
 	}
 	b.draft.reserve(len(encoded))
+	b.draft.proposed, b.draft.time = entry.time, cmp.Or(b.draft.time, entry.time)
 	answers := make([]Answer, len(encoded))
 	for i, data := range encoded {
+		b.draft.author = entry.nextAuthor()
 		answers[i] = b.command(data, log.Index)
 	}
 	return answers, nil
@@ -104,6 +109,7 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	if b.state.Level < KnownLevel && command.Level() > b.state.Level {
 		return b.answer(Answer{Code: CodeInvalid}) // as a release without that level would
 	}
+	b.draft.automatic = command.Kind == KindTick || command.Kind == KindRefresh || command.Kind == KindLeave
 	if command.Kind != KindCheckpoint {
 		b.state.unchanged, b.state.Compared = false, false
 	}
@@ -177,7 +183,13 @@ func (b *batch) execute(command Command) Answer {
 	if command.Key != nil {
 		return b.executeOnce(command)
 	}
+	if b.state.Level >= StampLevel && (command.Parts.Count > 0 || b.draft.size >= largeCommandBytes && command.Kind != KindStage) {
+		b.draft.whole = new(b.draft.edit.Mark())
+		defer func() { b.draft.whole = nil }()
+	}
 	switch command.Kind {
+	case KindApplyStaged:
+		return b.draft.applyStaged(command)
 	case KindStage:
 		return b.draft.stage(command.Part, b.state.Clock)
 	case KindRestore, KindRestoreAt:

@@ -20,12 +20,19 @@ type Change struct {
 	// Expelled lists the items that were removed automatically, because a lease expired
 	// or an owner went away.
 	Expelled []Expelled
+	// Temporary lists the removed items that had a lease or an owner with a lease, and the dependents
+	// that were removed with them. It is empty below [StampLevel].
+	Temporary []tree.Path
+	// Opaque reports a restore, or a change that was too large for the journal. Its write can be
+	// undone, but not redone; see [tree.Edit.JournalDiff].
+	Opaque bool
+	Stamp
 }
 
 // Bytes estimates the memory retained by keeping c together with a tree from before
 // it.
 func (c Change) Bytes() int {
-	bytes := len(c.Expelled) * expelledBytes
+	bytes := (len(c.Expelled) + len(c.Temporary)) * expelledBytes
 	for _, write := range c.Writes {
 		bytes += write.Bytes()
 	}
@@ -51,11 +58,14 @@ const (
 	ReasonWrite Reason = 4
 	// ReasonTransaction means a command with several operations.
 	ReasonTransaction Reason = 5
+	// ReasonRestore means that a backup was restored.
+	ReasonRestore Reason = 6
 )
 
 // reasons holds the name of each Reason. Index 0 is unused.
 var reasons = [...]string{
 	ReasonLease: "lease", ReasonSession: "session", ReasonKeeper: "keeper", ReasonWrite: "write", ReasonTransaction: "transaction",
+	ReasonRestore: "restore",
 }
 
 // String returns the reason's name, such as "lease".
@@ -78,7 +88,7 @@ func (r Reasons) Has(reason Reason) bool { return r&(1<<reason) != 0 }
 // List returns the names of the reasons in the set, in numeric order.
 func (r Reasons) List() []string {
 	var names []string
-	for reason := ReasonLease; reason <= ReasonTransaction; reason++ {
+	for reason := ReasonLease; reason <= ReasonRestore; reason++ {
 		if r.Has(reason) {
 			names = append(names, reason.String())
 		}
@@ -104,6 +114,9 @@ type changeEnd struct {
 	revision         uint64
 	reasons          Reasons
 	writes, expelled int
+	temporary        []tree.Path
+	opaque           bool
+	stamp            Stamp
 }
 
 // reserve preallocates for the changes of the given number of commands.
@@ -120,6 +133,8 @@ const (
 	defaultJournalLimit = 64 << 20
 	// journalPublishShare is the limit divided by the size at which a batch is published.
 	journalPublishShare = 4
+	// largeCommandBytes is the size from which a command that exceeds the limit can still be undone.
+	largeCommandBytes = 64 << 10
 )
 
 // keepJournal makes the draft record its changes, up to about limit bytes.
@@ -132,25 +147,37 @@ func (d *Draft) keepJournal(limit int64) {
 func (d *Draft) journalOverflowed() bool { return d.edit.JournalBytes() > d.journalLimit }
 
 // noteChange records the change that was just committed.
-func (d *Draft) noteChange(revision uint64) {
-	if d.journalOverflowed() {
-		d.changes, d.expelled = nil, nil
-		return
+func (d *Draft) noteChange(revision uint64, temporary []tree.Path, opaque bool) {
+	if opaque {
+		d.edit.JournalDiff(*d.whole)
+		*d.whole, d.opaque = d.edit.Mark(), true
 	}
-	d.changes = append(d.changes, changeEnd{revision, d.reasons, len(d.edit.Journal()), len(d.expelled)})
+	if stamp := d.nextStamp(); d.journalOverflowed() {
+		d.changes, d.expelled = nil, nil
+	} else {
+		d.changes = append(d.changes, changeEnd{revision, d.reasons, len(d.edit.Journal()), len(d.expelled), temporary, opaque, stamp})
+	}
 }
 
 // Changes returns the changes committed since the draft was created, or nil if a
 // backup was restored on it or the changes were too large to keep. Change.Writes is
 // filled only in the drafts that a [Machine] uses.
 func (d *Draft) Changes() []Change {
-	if d.restored || d.journalOverflowed() {
+	if d.restored || d.opaque {
+		return nil
+	}
+	return d.listChanges()
+}
+
+// listChanges is like Changes, and includes opaque ones.
+func (d *Draft) listChanges() []Change {
+	if d.journalOverflowed() {
 		return nil
 	}
 	changes := make([]Change, 0, len(d.changes))
 	journal, writes, expelled := d.edit.Journal(), 0, 0
 	for _, end := range d.changes {
-		changes = append(changes, Change{end.revision, end.reasons, journal[writes:end.writes], d.expelled[expelled:end.expelled]})
+		changes = append(changes, Change{end.revision, end.reasons, journal[writes:end.writes], d.expelled[expelled:end.expelled], end.temporary, end.opaque, end.stamp})
 		writes, expelled = end.writes, end.expelled
 	}
 	return changes

@@ -49,6 +49,10 @@ const (
 	// and keeps the leased and ephemeral items that clients currently hold. It requires
 	// feature level 3.
 	KindRestoreAt Kind = 11
+	// KindApplyStaged is like [KindApply] for operations that were staged with [KindStage], as
+	// [WriteStaged] encodes them. The limits on the size of a command do not apply. It requires
+	// feature level 4.
+	KindApplyStaged Kind = 12
 )
 
 // commandKinds is indexed by Kind. Index 0 is unused.
@@ -71,6 +75,8 @@ var commandKinds = [...]struct {
 	KindRestore:    {name: "restore", level: 1},
 	KindCheckpoint: {name: "checkpoint", level: 1, leader: true},
 	KindRestoreAt:  {name: "restore-at", level: 3},
+
+	KindApplyStaged: {name: "apply-staged", level: 4},
 }
 
 func (k Kind) known() bool { return k > 0 && int(k) < len(commandKinds) }
@@ -145,6 +151,9 @@ type Command struct {
 	// Point is where a KindRestoreAt continues the revisions. That kind also uses Parts
 	// and the conditions.
 	Point RestorePoint
+	// Memory is the most that a KindApplyStaged adds to [State.Memory]. That kind also uses Parts
+	// and the conditions.
+	Memory uint64
 	// Agreed is the quorum's previous checkpoint in a KindCheckpoint.
 	Agreed Checkpoint
 }
@@ -186,12 +195,12 @@ func (c Command) Validate() error {
 		return nil
 	case KindStage:
 		return c.Part.validate()
-	case KindRestore, KindRestoreAt:
+	case KindRestore, KindRestoreAt, KindApplyStaged:
 		if c.Point.Floor > MaxRestoreFloor {
 			return fmt.Errorf("%w: restore revision %d exceeds the limit of %d", tree.ErrTooLarge, c.Point.Floor, uint64(MaxRestoreFloor))
 		}
 		if len(c.Operations) > 0 || c.HasElse {
-			return fmt.Errorf("%w: a restore command must not have operations", tree.ErrInvalid)
+			return fmt.Errorf("%w: a %v command must not have operations", tree.ErrInvalid, c.Kind)
 		}
 		return c.Transaction.Validate()
 	case KindApply:

@@ -3,7 +3,6 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"example.com/gstate/tree"
 )
@@ -91,11 +90,7 @@ const MaxHeaderBytes = 2 + 3*binary.MaxVarintLen64
 // commands. For the leader's own commands, use
 // [EncodeTick], [EncodeRaise] and [EncodeCheckpoint].
 func AppendCommand(dst []byte, kind Kind, header Header, body []byte) []byte {
-	dst = append(slices.Grow(dst, MaxHeaderBytes+len(body)), byte(kind), commandVersion)
-	dst = binary.AppendUvarint(dst, header.Session)
-	dst = binary.AppendUvarint(dst, header.Sequence)
-	dst = binary.AppendUvarint(dst, header.Floor)
-	return append(dst, body...)
+	return AppendAuthoredCommand(dst, kind, header, "", body)
 }
 
 // EncodeTick returns an encoded command that advances the replicated clock by
@@ -138,7 +133,7 @@ func CheckKind(command []byte, level Level) error {
 	if kind.Level() > level {
 		return fmt.Errorf("%w: command kind %d is not supported", tree.ErrVersion, kind)
 	}
-	if version != commandVersion {
+	if _, _, authored := cutAuthor(command); version != commandVersion && (!authored || level < StampLevel) {
 		return fmt.Errorf("%w: version %[3]d of command kind %[2]d is not supported", tree.ErrVersion, kind, version)
 	}
 	return nil
@@ -162,7 +157,7 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 	if err := CheckKind(data, KnownLevel); err != nil {
 		return Command{}, err
 	}
-	if len(data) > MaxCommandBytes {
+	if _, rest, _ := cutAuthor(data); 2+len(rest) > MaxCommandBytes {
 		return Command{}, fmt.Errorf("%w: command has %d bytes, the limit is %d; split it into several writes", tree.ErrTooLarge, len(data), MaxCommandBytes)
 	}
 	command := Command{Kind: Kind(data[0])}
@@ -183,6 +178,9 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 		fallthrough
 	case KindRestore:
 		command.Parts = Parts{Restore: d.uvarint(), Count: d.uvarint()}
+		command.Transaction, command.Key = c.transaction(), d.key()
+	case KindApplyStaged:
+		command.Memory, command.Parts = d.uvarint(), Parts{Restore: d.uvarint(), Count: d.uvarint()}
 		command.Transaction, command.Key = c.transaction(), d.key()
 	case KindCheckpoint:
 		command.Agreed = decodeCheckpoint(d)

@@ -205,7 +205,7 @@ func TestCheckKind(t *testing.T) {
 		{"a tick", EncodeTick(250), nil},
 		{"the next kind", []byte{byte(len(commandKinds)), commandVersion}, tree.ErrVersion},
 		{"version 0", []byte{byte(KindApply), 0}, tree.ErrVersion},
-		{"the next version", []byte{byte(KindApply), commandVersion + 1}, tree.ErrVersion},
+		{"the next version", []byte{byte(KindApply), authoredVersion + 1, 0}, tree.ErrVersion},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

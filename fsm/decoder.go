@@ -92,10 +92,12 @@ func (d *decoder) bytes(n uint64) []byte {
 	return b
 }
 
-// header reads the Header that follows a command's kind. It skips the version byte, which CheckKind
-// validates.
+// header reads the Header that follows a command's kind. It skips the version byte and the author, which
+// CheckKind validates.
 func (d *decoder) header() Header {
-	d.byte()
+	if d.byte() == authoredVersion {
+		d.bytes(uint64(d.byte()))
+	}
 	return Header{Session: d.uvarint(), Sequence: d.uvarint(), Floor: d.uvarint()}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"time"
 
 	"example.com/gstate/tree"
 )
@@ -13,6 +14,8 @@ import (
 //
 //	version   1 byte
 //	checksum  4 bytes, little-endian: CRC-32C of everything after it
+//	time      from version 2: uvarint
+//	authors   from version 2: a count, and for each run of commands its length and its author
 //	count     uvarint
 //	commands  for each: its length as a uvarint, then its bytes
 //
@@ -20,6 +23,7 @@ import (
 // silently.
 const (
 	entryVersion     = 1
+	stampedVersion   = 2
 	entryHeaderBytes = 1 + 4
 )
 
@@ -27,26 +31,96 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // EncodeEntry returns a checksummed log entry that contains the encoded commands.
 func EncodeEntry(commands [][]byte) []byte {
-	entry := AppendList(make([]byte, entryHeaderBytes), commands)
-	entry[0] = entryVersion
+	return sealEntry(entryVersion, AppendList(make([]byte, entryHeaderBytes), commands))
+}
+
+// EncodeEntryAt is like [EncodeEntry], and adds the leader's time and the commands' authors. The entry
+// requires [StampLevel].
+func EncodeEntryAt(now time.Time, commands [][]byte) []byte {
+	var runs []authorRun
+	size := entryHeaderBytes + 3*binary.MaxVarintLen64
+	for _, command := range commands {
+		author, rest, _ := cutAuthor(command)
+		if len(runs) == 0 || runs[len(runs)-1].author != string(author) {
+			runs, size = append(runs, authorRun{author: string(author)}), size+2*binary.MaxVarintLen32+len(author)
+		}
+		runs[len(runs)-1].commands++
+		size += binary.MaxVarintLen32 + 2 + len(rest)
+	}
+	entry := binary.AppendUvarint(make([]byte, entryHeaderBytes, size), uint64(max(now.UnixMicro(), 1)))
+	entry = binary.AppendUvarint(entry, uint64(len(runs)))
+	for _, run := range runs {
+		entry = append(append(binary.AppendUvarint(entry, run.commands), byte(len(run.author))), run.author...)
+	}
+	entry = binary.AppendUvarint(entry, uint64(len(commands)))
+	for _, command := range commands {
+		if _, rest, authored := cutAuthor(command); authored {
+			entry = append(append(binary.AppendUvarint(entry, uint64(2+len(rest))), command[0], commandVersion), rest...)
+		} else {
+			entry = append(binary.AppendUvarint(entry, uint64(len(command))), command...)
+		}
+	}
+	return sealEntry(stampedVersion, entry)
+}
+
+// sealEntry fills in the header of an entry.
+func sealEntry(version byte, entry []byte) []byte {
+	entry[0] = version
 	binary.LittleEndian.PutUint32(entry[1:], crc32.Checksum(entry[entryHeaderBytes:], castagnoli))
 	return entry
+}
+
+// authorRun is a number of consecutive commands with one author.
+type authorRun struct {
+	commands uint64
+	author   string
+}
+
+// decodedEntry is the content of an entry. time is 0 in version 1.
+type decodedEntry struct {
+	time     int64
+	authors  []authorRun
+	commands [][]byte
+}
+
+// nextAuthor returns the author of the next command.
+func (e *decodedEntry) nextAuthor() string {
+	for ; len(e.authors) > 0; e.authors = e.authors[1:] {
+		if run := &e.authors[0]; run.commands > 0 {
+			run.commands--
+			return run.author
+		}
+	}
+	return ""
 }
 
 // DecodeEntry verifies a log entry and returns its encoded commands, which share
 // memory with entry. The error wraps [tree.ErrCorrupt] or [tree.ErrVersion].
 func DecodeEntry(entry []byte) ([][]byte, error) {
+	decoded, err := decodeEntry(entry, KnownLevel)
+	return decoded.commands, err
+}
+
+// decodeEntry is like DecodeEntry, for a replica that supports the given level.
+func decodeEntry(entry []byte, known Level) (e decodedEntry, err error) {
 	if len(entry) < entryHeaderBytes {
-		return nil, fmt.Errorf("entry: %w", errShort)
+		return e, fmt.Errorf("entry: %w", errShort)
 	}
-	if entry[0] != entryVersion {
-		return nil, fmt.Errorf("%w: entry version %d is not supported by this release", tree.ErrVersion, entry[0])
+	if entry[0] != entryVersion && (entry[0] != stampedVersion || known < StampLevel) {
+		return e, fmt.Errorf("%w: entry version %d is not supported by this release", tree.ErrVersion, entry[0])
 	}
-	body := entry[entryHeaderBytes:]
-	if crc32.Checksum(body, castagnoli) != binary.LittleEndian.Uint32(entry[1:]) {
-		return nil, fmt.Errorf("%w: checksum mismatch in an entry of %d bytes", tree.ErrCorrupt, len(entry))
+	d := decoder{rest: entry[entryHeaderBytes:]}
+	if crc32.Checksum(d.rest, castagnoli) != binary.LittleEndian.Uint32(entry[1:]) {
+		return e, fmt.Errorf("%w: checksum mismatch in an entry of %d bytes", tree.ErrCorrupt, len(entry))
 	}
-	return DecodeList(body)
+	if entry[0] == stampedVersion {
+		e.time = int64(d.uvarint())
+		e.authors = decodeList(&d, unlimited, func(d *decoder) authorRun {
+			return authorRun{d.uvarint(), string(d.bytes(uint64(min(d.byte(), MaxAuthorBytes))))}
+		})
+	}
+	e.commands, err = DecodeList(d.rest) // after an error, nothing is left
+	return e, err
 }
 
 // AppendList appends a count and the length-prefixed commands to dst, and returns

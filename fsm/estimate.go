@@ -58,6 +58,11 @@ func estimateCommand(command []byte) estimate {
 		e.uvarint()
 		e.uvarint()
 		return estimateBody(e.rest)
+	case KindApplyStaged:
+		addGrowth(&e.growth.Values, int64(min(e.uvarint(), math.MaxInt32)))
+		e.uvarint()
+		e.uvarint()
+		e.cost = estimateBody(e.rest).cost
 	case KindApply:
 		return estimateBody(e.rest)
 	}

@@ -45,6 +45,12 @@ func cursorPath(registered tree.Item) tree.Path {
 // earlier revisions.
 func (s State) Compacted() uint64 { return compactedIn(s.Settings) }
 
+// Restored returns the revision of the last restore from feature level 4 on, or 0.
+func (s State) Restored() uint64 {
+	restored, _ := s.Settings.Get(tree.Path{settingRestored})
+	return uint64(restored.Value().Int())
+}
+
 func compactedIn(settings *tree.Tree) uint64 {
 	compacted, _ := settings.Get(tree.Path{settingCompacted})
 	return uint64(compacted.Value().Int())

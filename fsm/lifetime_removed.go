@@ -32,12 +32,18 @@ type removedItems struct {
 	cost int64
 	// untracked reports that keys is incomplete.
 	untracked bool
+	// temporary lists the temporary items among keys. If that is incomplete, records has all lifetime records
+	// from before the removal.
+	temporary []lifetime
+	records   tree.Item
 	// path and encoded are buffers, so that a lookup does not copy a path, which may have 64 KiB.
 	path    tree.Path
 	encoded []byte
 }
 
-func (r *removedItems) reset() { r.keys, r.cost, r.untracked = nil, 0, false }
+func (r *removedItems) reset() {
+	*r = removedItems{tracked: r.tracked, path: r.path, encoded: r.encoded}
+}
 
 // extensible returns a copy of path with capacity for any descendant. It is valid until the next call.
 func (r *removedItems) extensible(path tree.Path) tree.Path {
@@ -85,6 +91,9 @@ func (d *Draft) noteRemovedBy(o Operation) {
 		}
 	case o.Kind == OpSet || o.Kind == OpUpdate:
 		d.noteMerged(path, item, o.Value)
+	}
+	if d.removed.untracked {
+		d.removed.records, _ = d.lifetimes.edit.Mark().Get(atRecords)
 	}
 }
 
@@ -134,7 +143,10 @@ func (d *Draft) noteRemoved(path tree.Path, item tree.Item) {
 	}
 	d.removed.encoded = tree.AppendPath(d.removed.encoded[:0], path)
 	key := encodedItemKey(d.removed.encoded)
-	_, hasRecord := records.Child(key)
+	record, hasRecord := records.Child(key)
+	if isTemporary(records, record) {
+		d.removed.temporary = append(d.removed.temporary, decodeLifetime(record))
+	}
 	if _, isCursor := cursors.Child(key); hasRecord || isCursor {
 		d.removed.keys = append(d.removed.keys, key)
 	}

@@ -19,6 +19,9 @@ type State struct {
 	// Clock is the replicated clock in milliseconds. It starts at 0 and advances only
 	// when a leader commits a tick.
 	Clock uint64
+	// Time is that of the last change, as in [Stamp]. Until there is one, it is the time of the
+	// first entry that had a time, or 0.
+	Time int64
 	// Settings is the internal tree that holds the feature level, quotas and cluster
 	// settings. It is never nil. Read it with [State.Chosen] and [State.Quotas].
 	Settings *tree.Tree
@@ -39,6 +42,9 @@ type State struct {
 	// revisions. It is nil after a snapshot or backup is restored, and after an entry
 	// whose changes would take too much memory; see [Machine.LimitChanges].
 	Changes []Change
+	// Undo replaces Changes if one of them is [Change].Opaque. Their revisions may have gaps. It is set only
+	// in the state that is passed to the callback of [New], because it retains all that a restore replaced.
+	Undo []Change
 	// Index and Term identify the last command or configuration entry applied. Raft
 	// does not pass its no-op entries to the state machine. Both are 0 before the first
 	// entry.
@@ -155,6 +161,8 @@ func (m *Machine) Stop(cause error) {
 
 func (m *Machine) store(state State) {
 	state.Sessions = len(m.sessions.sessions)
-	m.state.Store(&state)
+	kept := state
+	kept.Undo = nil
+	m.state.Store(&kept)
 	m.publish(state)
 }

@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 
@@ -142,9 +144,9 @@ func (s State) Staged() uint64 {
 	return uint64(staged.Bytes())
 }
 
-// restore joins the staged parts and replaces the state with the backup. A complete
-// set of parts is discarded whether or not the restore succeeds.
-func (d *Draft) restore(c Command, now uint64) Answer {
+// takeStaged evaluates the conditions of c, and returns its staged parts, or nil and the rejection. A
+// complete set of parts is discarded in either case.
+func (d *Draft) takeStaged(c Command) (io.Reader, Answer) {
 	staged, _ := d.lifetimes.edit.Get(atStaged)
 	source, complete := join(staged, c.Parts)
 	if complete {
@@ -152,10 +154,57 @@ func (d *Draft) restore(c Command, now uint64) Answer {
 		d.lifetimes.edit.Commit()
 	}
 	if at, code, detail := d.evalConditions(c.Conditions); code != CodeOK {
-		return Answer{Code: code, At: at, Detail: detail, Revision: d.edit.Revision()}
+		return nil, Answer{Code: code, At: at, Detail: detail, Revision: d.edit.Revision()}
 	}
-	if !complete {
-		return d.answerWith(CodeNotFound)
+	return source, d.answerWith(CodeNotFound)
+}
+
+// WriteStaged writes valid operations to w, as the content of the parts of a [KindApplyStaged]
+// command. The encoding of each must not exceed twice [MaxCommandBytes]. It fails only if w fails.
+func WriteStaged(w io.Writer, operations []Operation) error {
+	_, err := w.Write(appendChecksummed(nil, binary.AppendUvarint(nil, uint64(len(operations)))))
+	for i := 0; i < len(operations) && err == nil; i++ {
+		_, err = w.Write(appendChecksummed(nil, appendOperations(nil, operations[i:i+1])))
+	}
+	return err
+}
+
+// EncodeApplyStaged returns the body of a [KindApplyStaged] command that adds at most the given memory.
+// It returns the same errors as [EncodeBody].
+func EncodeApplyStaged(p Parts, memory uint64, conditions []Condition) ([]byte, error) {
+	body, err := EncodeRestore(p, conditions)
+	return append(binary.AppendUvarint(nil, memory), body...), err
+}
+
+// applyStaged applies the staged operations. As for a restore, their cost is bounded by their size,
+// which the leader has admitted.
+func (d *Draft) applyStaged(c Command) Answer {
+	staged, _ := d.lifetimes.edit.Get(atStaged)
+	d.size = staged.Bytes()
+	source, rejection := d.takeStaged(c)
+	if source == nil {
+		return rejection
+	}
+	section, err := readChecksummed(source, binary.MaxVarintLen64)
+	for count, _ := binary.Uvarint(section); count > 0 && err == nil; count-- {
+		section, err = readChecksummed(source, 2*MaxCommandBytes)
+		one := decoder{rest: section}
+		c.Operations = append(c.Operations, decodeList(&one, 1, decodeOperation)...)
+		err = cmp.Or(err, one.end())
+	}
+	if err != nil || validateOperations("operation", c.Operations) != nil {
+		return d.answerWith(CodeInvalid)
+	}
+	d.staged, d.cost.spent = true, math.MinInt64/2
+	defer func() { d.staged = false }()
+	return d.apply(c.Transaction)
+}
+
+// restore replaces the state with the staged backup.
+func (d *Draft) restore(c Command, now uint64) Answer {
+	source, rejection := d.takeStaged(c)
+	if source == nil {
+		return rejection
 	}
 	backup, err := DecodeBackup(source)
 	if err != nil {
@@ -191,6 +240,7 @@ func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 	if c.Kind == KindRestoreAt {
 		b, held = State{Tree: d.edit.Tree(), Lives: d.lifetimes.edit.Tree(), Clock: now, Level: levelIn(d.settings)}.preserveInto(b)
 	}
+	records, _ := d.lifetimes.edit.Mark().Get(atRecords)
 	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded} {
 		d.lifetimes.remove(tree.Path{branch})
 	}
@@ -200,10 +250,19 @@ func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 	} else {
 		d.edit.Restore(b.Tree)
 	}
+	if d.whole != nil {
+		d.reasons, d.removed.records = Reasons(0).With(ReasonRestore), records
+		d.noteChange(d.edit.Revision(), d.removedTemporary(), true)
+		d.removed.reset()
+		d.writeSetting(tree.Path{settingRestored}, tree.IntValue(int64(d.edit.Revision())))
+	}
 	d.restored, d.created, d.reasons = true, 0, 0
 	d.forgetQuotaBases(tree.Path{settingQuotaBases})
 	orphans := d.reapplyLifetimes(held)
 	for _, o := range slices.Concat(b.Lives, orphans) {
+		if item, exists := d.edit.Get(o.Path); exists && o.Kind == OpDelete { // ephemeral, but without a record
+			d.removed.temporary = append(d.removed.temporary, lifetime{path: o.Path, created: item.Created()})
+		}
 		// Operations from State.Lasting do not fail, and any others may be ignored.
 		_, _ = d.operate(o)
 	}

@@ -18,7 +18,7 @@ const ownSession = "own"
 
 // scriptRun is a machine that a script drives. The verbs:
 //
-//	entry [version 2 | checksum wrong | cut short]
+//	entry [version 3 | checksum wrong | cut short]
 //	                one command per line, in one entry; a line "next" starts another
 //	                entry of the same batch. The options corrupt the last entry.
 //	configuration   a Raft configuration entry
@@ -99,8 +99,8 @@ func (r *scriptRun) entries(lines []string, damage string) string {
 	}
 	last := logs[len(logs)-1]
 	switch damage {
-	case "version 2":
-		last.Data[0] = 2
+	case "version 3":
+		last.Data[0] = 3
 	case "checksum wrong":
 		last.Data[1] ^= 1
 	case "cut short":

@@ -10,7 +10,11 @@ import (
 // operateWithinLimits applies operation i of a command, if the cluster settings and
 // the budget allow it.
 func (d *Draft) operateWithinLimits(operations []Operation, i int, run *setRun) (result tree.Value, err error) {
-	if err := d.limits().check(operations[i], Settings{CommandBytes: d.size, Operations: len(operations)}); err != nil {
+	used := Settings{CommandBytes: d.size, Operations: len(operations)}
+	if d.staged {
+		used = Settings{}
+	}
+	if err := d.limits().check(operations[i], used); err != nil {
 		return tree.Value{}, err
 	}
 	return d.operateWithinBudget(run.next(d, operations[i:]))

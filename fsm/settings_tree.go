@@ -15,12 +15,13 @@ import (
 //	chosen      the configured settings, as Settings.Value encodes them
 //	cursors.KEY the path of a cursor, keyed by its hash
 //	compacted   the revision before which the history is discarded
+//	restored    the revision of the last restore, from level 4
 //
 // The tree is empty at level 0, whose snapshots omit it.
 const (
 	settingLevel, settingQuotas, settingConfigured = "level", "quotas", "chosen"
 	settingCursors, settingCompacted               = "cursors", "compacted"
-	settingQuotaBases                              = "bases"
+	settingQuotaBases, settingRestored             = "bases", "restored"
 	quotaPath, quotaLimits                         = "path", "limits"
 )
 

@@ -18,15 +18,18 @@ const snapshotMagic = "gstate\x00"
 
 // snapshotVersionMax is the newest snapshot version. All earlier versions can be
 // read too.
-const snapshotVersionMax = 2
+const snapshotVersionMax = 3
 
 // snapshotVersion returns the snapshot version to write at a feature level. Every
 // member that supports the level must be able to read it.
 func snapshotVersion(level Level) byte {
-	if level == 0 {
+	switch {
+	case level == 0:
 		return 1
+	case level < StampLevel:
+		return 2
 	}
-	return 2
+	return 3
 }
 
 // Snapshot implements raft.FSM. It takes time proportional to the number of
@@ -85,6 +88,9 @@ func (s *snapshot) head() []byte {
 	section := binary.AppendUvarint(nil, s.state.Index)
 	section = binary.AppendUvarint(section, s.state.Term)
 	section = binary.AppendUvarint(section, s.state.Clock)
+	if snapshotVersion(s.state.Level) >= 3 {
+		section = binary.AppendUvarint(section, uint64(s.state.Time))
+	}
 	section = s.sessions.append(section)
 	return frameSection(snapshotVersion(s.state.Level), section)
 }
@@ -154,7 +160,7 @@ func readSnapshot(source io.Reader, workers tree.Workers) (State, *sessionTable,
 	if err != nil {
 		return State{}, nil, fmt.Errorf("snapshot: %w", err)
 	}
-	state, sessions, err := decodeSection(section)
+	state, sessions, err := decodeSection(version, section)
 	if err != nil {
 		return State{}, nil, fmt.Errorf("snapshot: sessions: %w", err)
 	}
@@ -203,10 +209,13 @@ func readHead(r io.Reader) (version byte, section []byte, err error) {
 	return version, section, nil
 }
 
-// decodeSection decodes the session section: the index, term, clock and sessions.
-func decodeSection(section []byte) (State, *sessionTable, error) {
+// decodeSection decodes the session section: the index, term, clock, time and sessions.
+func decodeSection(version byte, section []byte) (State, *sessionTable, error) {
 	d := decoder{rest: section}
 	state := State{Index: d.uvarint(), Term: d.uvarint(), Clock: d.uvarint()}
+	if version >= 3 {
+		state.Time = int64(d.uvarint())
+	}
 	sessions := decodeSessions(&d, state.Clock)
 	return state, sessions, d.end()
 }

@@ -118,7 +118,7 @@ func TestRestoreRejectsInvalidSnapshots(t *testing.T) {
 		{"nothing", bytes.NewReader(nil), tree.ErrCorrupt},
 		{"a byte after the tree", bytes.NewReader(append(bytes.Clone(good), 0)), tree.ErrCorrupt},
 		{"another magic", bytes.NewReader(edited(func(b []byte) { b[0] = 'G' })), tree.ErrCorrupt},
-		{"a later version", bytes.NewReader(edited(func(b []byte) { b[7] = 3 })), tree.ErrVersion},
+		{"a later version", bytes.NewReader(edited(func(b []byte) { b[7] = snapshotVersionMax + 1 })), tree.ErrVersion},
 		{"a section longer than the file", bytes.NewReader(edited(func(b []byte) { b[11] = 0xff })), tree.ErrCorrupt},
 		{"a section with bytes too many", bytes.NewReader(withSection(good, 1)), tree.ErrCorrupt},
 		{"a section that ends too early", bytes.NewReader(withSection(good, -1)), tree.ErrCorrupt},

@@ -37,6 +37,16 @@ type Draft struct {
 	// restored reports that a backup was restored, so the journal does not describe how
 	// the tree changed.
 	restored bool
+	// whole is the state before the current change, if that may be too large for the journal. opaque
+	// reports that a change is [Change].Opaque.
+	whole  *tree.Mark
+	opaque bool
+	// time is State.Time, and proposed is the time of the current entry.
+	time, proposed int64
+	// author is that of the current command. automatic reports that the command only expires items, and
+	// staged that it is a KindApplyStaged.
+	author            string
+	automatic, staged bool
 	// settings is the settings tree, and rules is its parsed form.
 	settings *tree.Tree
 	rules    rules
@@ -82,7 +92,7 @@ func newDraft(t, held *tree.Tree) *Draft {
 // draft returns a draft that continues s by the rules of its feature level.
 func (s State) draft() *Draft {
 	d := newDraft(s.Tree, s.Lives)
-	d.settings, d.rules, d.implied = s.Settings, s.rules, s.implied
+	d.settings, d.rules, d.implied, d.time = s.Settings, s.rules, s.implied, s.Time
 	d.setLevel(s.Level)
 	return d
 }
@@ -96,7 +106,7 @@ func (d *Draft) setLevel(level Level) {
 // with returns s with the content of d, which remains usable.
 func (s State) with(d *Draft) State {
 	s.Tree, s.Lives = d.Tree(), d.lifetimes.edit.Tree()
-	s.Settings, s.rules, s.implied = d.settings, d.rules, d.implied
+	s.Settings, s.rules, s.implied, s.Time = d.settings, d.rules, d.implied, d.time
 	return s
 }
 
@@ -237,13 +247,14 @@ func (d *Draft) savepoint() (undo func(), present tree.Mark) {
 // finishChange finishes the current change, which gets the next revision if it modified the tree.
 func (d *Draft) finishChange() {
 	d.deleteEmptied()
+	temporary := d.removedTemporary()
 	d.collectRemoved()
 	if d.lifetimes.sweepDue() {
 		d.sweep()
 	}
 	d.newRecords = nil
 	if revision, changed := d.edit.Commit(); changed {
-		d.noteChange(revision)
+		d.noteChange(revision, temporary, d.whole != nil && d.journalOverflowed())
 	}
 	d.lifetimes.edit.Commit()
 }

@@ -148,6 +148,19 @@ func (e *Edit) appendJournal(p Path, v Value, form writeForm, from int) {
 	e.journal = append(e.journal, Write{e.revision + 1, p, v, form, len(p) - e.created, e.removed, from, e.undo})
 }
 
+// JournalDiff replaces the journal entries since m, which must be those of one committed change, by one
+// that records how the draft differs from m. That entry can be encoded and undone, but it cannot be
+// redone. JournalDiff also covers [Edit.Restore], and a change that exceeded [Edit.LimitJournal]. It takes
+// time proportional to the differences, and does nothing if the draft kept no journal at m.
+func (e *Edit) JournalDiff(m Mark) {
+	if m.journaling {
+		e.rollbackJournal(m)
+		write := Write{Revision: e.revision, form: formRemoval}
+		writer{revision: e.revision, undo: &write.undo}.saveDiff(m.root, e.root, "")
+		e.journal = append(e.journal, write)
+	}
+}
+
 // rollbackJournal restores the journal saved in a mark. It leaves the old buffers, because other marks
 // may still reference the undone entries, and later entries must not keep those alive.
 func (e *Edit) rollbackJournal(m Mark) {

@@ -3,7 +3,10 @@ package tree
 import (
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
+	"io"
 	"math"
+	"math/bits"
 	"slices"
 )
 
@@ -31,11 +34,7 @@ func AppendWrite(dst []byte, w Write, limit int) (result []byte, complete bool) 
 		return dst, false
 	}
 	begin := len(dst)
-	dst = appendString(AppendPath(dst, w.Path), w.undo.steps)
-	start := len(dst) + lengthBytes
-	dst = append(dst, 0, 0, 0, 0, byte(w.form), byte(w.existingDepth))
-	dst = AppendValue(binary.AppendUvarint(dst, uint64(w.from)), w.Value)
-	binary.BigEndian.PutUint32(dst[start-lengthBytes:], uint32(len(dst)-start))
+	dst = w.appendHead(dst)
 	// Growing a large buffer in append's small steps would leave five times its size in holes that
 	// the next step cannot use. Each item also has a revision, of up to 8 bytes.
 	if needs := size + int64(len(dst)-begin) + 8*items; needs > int64(cap(dst)) {
@@ -46,6 +45,52 @@ func AppendWrite(dst []byte, w Write, limit int) (result []byte, complete bool) 
 		e.record(old)
 	}
 	return e.buf, len(e.buf) <= limit
+}
+
+// appendHead appends all of the encoding but the records.
+func (w Write) appendHead(dst []byte) []byte {
+	dst = appendString(AppendPath(dst, w.Path), w.undo.steps)
+	start := len(dst) + lengthBytes
+	dst = append(dst, 0, 0, 0, 0, byte(w.form), byte(w.existingDepth))
+	dst = AppendValue(binary.AppendUvarint(dst, uint64(w.from)), w.Value)
+	binary.BigEndian.PutUint32(dst[start-lengthBytes:], uint32(len(dst)-start))
+	return dst
+}
+
+// Encode writes what [AppendWrite] appends to out. It streams the overwritten items, so it needs little
+// memory however many there are. It fails only if out fails.
+func (w Write) Encode(out io.Writer) error {
+	_, err := out.Write(w.appendHead(nil))
+	e := encoder{w: payloads{out}, err: err}
+	e.begin()
+	for _, old := range w.undo.old {
+		e.record(old)
+	}
+	e.flush()
+	return e.err
+}
+
+// payloads writes each block of an encoder without its length and checksum.
+type payloads struct{ io.Writer }
+
+func (p payloads) Write(block []byte) (int, error) {
+	_, err := p.Writer.Write(block[lengthBytes : len(block)-crc32.Size])
+	return len(block), err
+}
+
+// EncodedBytes estimates the size of the write's encoding, without visiting what it removed.
+func (w Write) EncodedBytes() int64 {
+	bytes := int64(len(w.undo.steps) + w.Value.Size().Bytes)
+	for _, old := range w.undo.old {
+		bytes += Item{rec: old}.EncodedBytes()
+	}
+	return bytes
+}
+
+// EncodedBytes estimates what removing or overwriting the item adds to [Write.EncodedBytes], in constant time.
+func (i Item) EncodedBytes() int64 {
+	// Beyond its key and content, an item has two revisions, and a byte or two for each of four numbers.
+	return int64(i.Bytes()) + int64(i.Count()+1)*int64(8+2*(bits.Len64(i.Newest())/7))
 }
 
 // encodedItemBytes is the usual encoded size of an item, beyond its key and content.

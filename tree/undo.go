@@ -98,6 +98,18 @@ func (w *writer) save(old *record, key string, replaced bool) undoMark {
 	return mark
 }
 
+// saveDiff records how to get old back from next. Either may be nil.
+func (w writer) saveDiff(old, next *record, key string) {
+	saved := w.save(old, key, next == nil || next.isLeaf() || old != nil && old.created != next.created)
+	if saved.parent {
+		pairs(old, next, func(a, b *record) bool {
+			w.saveDiff(a, b, keyOf(a, b))
+			return true
+		})
+	}
+	saved.end(true)
+}
+
 // end completes the steps for the item, or discards them if it has not changed.
 func (m undoMark) end(changed bool) {
 	switch u := m.log; {

@@ -43,9 +43,9 @@ type history struct {
 	merged int
 	// maxBytes replaces HistoryBytes on a node with little memory.
 	maxBytes int
-	// barrier is the revision after the last restore of a backup or oversized entry. No node has
-	// the changes that lead to it.
-	barrier uint64
+	// barrier is the revision after the last restore of a backup or oversized entry. No watch can
+	// replay the changes that lead to it. lost is the last barrier whose changes cannot be undone either.
+	barrier, lost uint64
 }
 
 func (h *history) limit() int { return cmp.Or(h.maxBytes, HistoryBytes) }
@@ -86,9 +86,11 @@ func isBulk(change fsm.Change) bool {
 func (h *history) add(state fsm.State, bytes int) {
 	switch {
 	case h.tree == nil || h.tree.Revision()+uint64(len(state.Changes)) != state.Tree.Revision():
-		*h = history{maxBytes: h.maxBytes, barrier: h.barrier}
+		*h = history{maxBytes: h.maxBytes, barrier: h.barrier, lost: h.lost}
 		if state.Bytes > 0 { // the state comes from entries, not from a snapshot
-			h.barrier = state.Tree.Revision()
+			if h.barrier = state.Tree.Revision(); state.Undo == nil {
+				h.lost = h.barrier
+			}
 		}
 	case len(state.Changes) > 0:
 		h.segments = append(h.segments, Segment{h.tree, state.Tree, state.Changes, bytes})

@@ -22,8 +22,8 @@ type Publisher struct {
 	// before Open. Raft does not persist its commit index, so until then the state
 	// can be any prefix of the log, and must not be served as the cluster's.
 	behind atomic.Bool
-	// floor is stored under mu, before state, and read without it.
-	floor atomic.Uint64
+	// floor and barrier are stored under mu, before state, and read without it.
+	floor, barrier atomic.Uint64
 
 	mu struct {
 		sync.Mutex
@@ -64,7 +64,9 @@ func (p *Publisher) Publish(state fsm.State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.history.add(state, bytes)
-	p.floor.Store(max(p.mu.history.barrier, state.Compacted()))
+	p.floor.Store(max(p.mu.history.lost, state.Compacted()))
+	p.barrier.Store(max(p.mu.history.barrier, state.Restored()))
+	state.Undo = nil
 	p.state.Store(&state)
 	p.mu.changed.Fire()
 }
@@ -104,8 +106,15 @@ func (p *Publisher) OldestTree() *tree.Tree {
 }
 
 // Floor returns the revision before which no node serves the history, because it was compacted or
-// a backup was restored.
+// the changes were not recorded.
 func (p *Publisher) Floor() uint64 { return p.floor.Load() }
+
+// Barrier returns the revision before which no watch continues without a reset, because a backup was
+// restored or a change was too large to replay.
+func (p *Publisher) Barrier() uint64 { return p.barrier.Load() }
+
+// Level returns the feature level of the current state without blocking.
+func (p *Publisher) Level() fsm.Level { return p.state.Load().Level }
 
 // Close makes all current and future waits fail with err.
 func (p *Publisher) Close(err error) {

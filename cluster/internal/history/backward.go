@@ -12,28 +12,31 @@ import (
 
 // Step is one change, with trees that are correct within a scope before and after it.
 type Step struct {
-	Revision      uint64
-	Reasons       fsm.Reasons
+	// Change may lack its writes.
+	fsm.Change
 	Before, After *tree.Tree
 }
 
-// Backward calls yield with the changes within scope up to revision, newest first, until that
-// returns false. It ends with a *CompactedError unless the history reaches back to revision 0.
+// Backward calls yield with the changes within scope from after+1 to revision, newest first, until that
+// returns false. It ends with a *CompactedError unless the history reaches back to after.
 // Continuing soon after the last step, with another call, costs no more than not having stopped.
-func (s *Session) Backward(ctx context.Context, revision uint64, scope Scope, yield func(Step) bool) error {
+func (s *Session) Backward(ctx context.Context, after, revision uint64, scope Scope, yield func(Step) bool) error {
 	d := s.newDraft(scope)
 	defer d.Close()
 	emit := func(step Step) (more bool, err error) {
+		if step.Revision <= after {
+			return false, nil
+		}
 		if err = s.CheckFloor(step.Revision - 1); err == nil {
 			d.Await(func() { more = yield(step) })
 		}
 		return more, err
 	}
-	for revision = min(revision, s.Applied.Tree().Revision()); revision > 0; {
+	for revision = min(revision, s.Applied.Tree().Revision()); revision > after; {
 		_, recent, _ := s.Applied.Since(revision - 1)
 		if len(recent) == 0 {
 			d.Close()
-			return d.storedSteps(ctx, revision, emit)
+			return d.storedSteps(ctx, after, revision, emit)
 		}
 		segment := recent[0]
 		steps, err := d.recentSteps(ctx, segment, revision)
@@ -51,7 +54,7 @@ func (s *Session) Backward(ctx context.Context, revision uint64, scope Scope, yi
 }
 
 // storedSteps implements Backward for the changes that are not in memory.
-func (d *Draft) storedSteps(ctx context.Context, revision uint64, emit func(Step) (bool, error)) error {
+func (d *Draft) storedSteps(ctx context.Context, after, revision uint64, emit func(Step) (bool, error)) error {
 	if err := d.undoTo(ctx, revision); err != nil {
 		return err
 	}
@@ -61,18 +64,19 @@ func (d *Draft) storedSteps(ctx context.Context, revision uint64, emit func(Step
 			d.session.bookmarks.keep(d.session.Account, d.share(last.Before, 0))
 		}
 	}()
-	for w := window(0); revision > 0; {
-		p, err := d.read(ctx, revision, revision-w.next(revision), revision)
+	for w := window(0); revision > after; {
+		p, err := d.read(ctx, revision, revision-w.next(revision-after), revision)
 		if err != nil {
 			return err
 		}
 		for _, change := range slices.Backward(p.changes) {
-			after := d.Tree()
-			if err := cmp.Or(context.Cause(ctx), d.undo(ctx, change)); err != nil {
+			later := d.Tree()
+			described, _, err := change.describe()
+			if err := cmp.Or(context.Cause(ctx), err, d.undo(ctx, change)); err != nil {
 				return err
 			}
-			last = Step{Revision: change.revision, Before: d.Tree()}
-			if more, err := emit(Step{change.revision, change.reasons(), last.Before, after}); !more {
+			last = Step{Change: described, Before: d.Tree()}
+			if more, err := emit(Step{described, last.Before, later}); !more {
 				return err
 			}
 		}
@@ -113,7 +117,7 @@ func (d *Draft) recentSteps(ctx context.Context, segment applied.Segment, revisi
 			after = d.edit.Tree()
 		}
 		if after != before {
-			steps, before = append(steps, Step{change.Revision, change.Reasons, before, after}), after
+			steps, before = append(steps, Step{change, before, after}), after
 		}
 	}
 	return steps, nil

@@ -46,7 +46,7 @@ func liveHeap() int64 {
 func (n *node) listPage(s *source, path tree.Path, before uint64, limit int) (revisions []uint64) {
 	ctx, session := n.Begin(n.t.Context())
 	defer session.End()
-	err := session.Backward(ctx, before-1, Scope{path}, func(step Step) bool {
+	err := session.Backward(ctx, 0, before-1, Scope{path}, func(step Step) bool {
 		if step.Before.Extract(0, path).Digest() != s.states[step.Revision-1].Tree.Extract(0, path).Digest() {
 			n.t.Errorf("%v is wrong before revision %d", path, step.Revision)
 		}
@@ -139,7 +139,7 @@ func TestReservationsMatchTheHeap(t *testing.T) {
 	for seed := range uint64(tier.Pick(3, 40)) {
 		random := rand.New(rand.NewPCG(seed, 39))
 		n := newNode(t, inMemory())
-		n.Account = account.New(1<<40, nil)
+		n.Account, n.store.opt.Bytes = account.New(1<<40, nil), 16<<20
 		s := newSource(t, n)
 		randomChanges(s, random)
 		n.store.Sync()
@@ -174,7 +174,7 @@ func TestReservationsMatchTheHeap(t *testing.T) {
 			runtime.KeepAlive(before)
 		}
 		draft.Close()
-		err = session.Backward(ctx, s.revision(), scope, func(step Step) bool {
+		err = session.Backward(ctx, 0, s.revision(), scope, func(step Step) bool {
 			if sampled(step.Revision) {
 				compare("listing", step.Revision)
 			}

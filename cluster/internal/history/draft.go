@@ -236,6 +236,9 @@ func (d *Draft) searchForward(ctx context.Context, revision, last uint64) (quiet
 		if err != nil {
 			return 0, err
 		}
+		if p.after < revision { // skipped by a restore, so the revision can only be another cluster's
+			return 0, &CompactedError{Oldest: p.last + 1}
+		}
 		if len(p.changes) == 0 {
 			revision = p.last
 			continue

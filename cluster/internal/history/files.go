@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -21,8 +22,8 @@ type Files interface {
 	List() (map[string]int64, error)
 	// Read fills buffer from offset on, and returns the part that the file had content for.
 	Read(name string, offset int64, buffer []byte) ([]byte, error)
-	// Write creates a file, which need not be durable. Its content is the concatenated parts.
-	Write(name string, parts ...[]byte) error
+	// Write creates a file, which need not be durable. It calls content once, to fill the file.
+	Write(name string, content func(io.Writer) error) error
 	// Sync makes the files durable. It skips those that no longer exist.
 	Sync(names []string) error
 	// Remove deletes a file, and succeeds if it does not exist.
@@ -68,7 +69,7 @@ func (d Dir) Read(name string, offset int64, buffer []byte) ([]byte, error) {
 const partialName = "partial"
 
 // Write implements Files.
-func (d Dir) Write(name string, parts ...[]byte) error {
+func (d Dir) Write(name string, content func(io.Writer) error) error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
 	}
@@ -76,12 +77,7 @@ func (d Dir) Write(name string, parts ...[]byte) error {
 	if err != nil {
 		return err
 	}
-	for _, part := range parts {
-		if err == nil {
-			_, err = file.Write(part)
-		}
-	}
-	if err := errors.Join(err, file.Close()); err != nil {
+	if err := errors.Join(content(file), file.Close()); err != nil {
 		return errors.Join(err, d.Remove(partialName))
 	}
 	return os.Rename(d.path(partialName), d.path(name))
@@ -155,10 +151,14 @@ func chunkOf(content []byte, offset, size int64) []byte {
 	return content[:min(size, int64(len(content)))]
 }
 
-func (m *memoryFiles) Write(name string, parts ...[]byte) error {
+func (m *memoryFiles) Write(name string, content func(io.Writer) error) error {
+	var file bytes.Buffer
+	if err := content(&file); err != nil {
+		return err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.files[name] = slices.Concat(parts...)
+	m.files[name] = bytes.Clone(file.Bytes())
 	return nil
 }
 

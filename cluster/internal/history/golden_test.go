@@ -3,6 +3,7 @@ package history
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"testing"
 
@@ -29,7 +30,7 @@ func TestGoldenSegmentIsRead(t *testing.T) {
 	} {
 		value, _ := tree.ValueOf(step.value)
 		s.do(fsm.Operation{Kind: step.kind, Path: step.path, Value: value})
-		written.add(s.Machine.State().Changes[0], 1<<20)
+		written.add(s.Machine.State().Changes[0])
 	}
 	const golden = "testdata/segment-v1.bin"
 	content, err := os.ReadFile(golden)
@@ -37,7 +38,7 @@ func TestGoldenSegmentIsRead(t *testing.T) {
 		t.Fatalf("the encoding differs from %s: %v", golden, err)
 	}
 	files := inMemory()
-	_ = files.Write(written.name(), content)
+	_ = files.Write(written.name(), func(w io.Writer) error { return written.writeFile(w, written.writeBody) })
 	n := newNode(t, files)
 	n.install(s.Machine.State())
 	for revision := range s.revision() {

@@ -143,6 +143,9 @@ func (s *scanSlot) release() {
 
 // pageOf selects the changes of seg from after+1 to last. The caller holds slot.
 func (d *Draft) pageOf(ctx context.Context, seg segment, after, last uint64, slot *scanSlot) (p page, err error) {
+	if len(seg.body) == 0 {
+		return page{span: seg.span}, nil // all skipped revisions at once, even those not asked for
+	}
 	p.span = span{after: max(after, seg.after), last: min(last, seg.last)}
 	reserve := func(bytes int) error {
 		if d.page.covers(p.bytes + int64(bytes)) {
@@ -165,7 +168,7 @@ func (d *Draft) pageOf(ctx context.Context, seg segment, after, last uint64, slo
 		if writes, expelled, err = change.split(writes[:0]); err != nil {
 			return page{}, err
 		}
-		if change.data, err = d.scope.narrow(change.data[0], writes, expelled, reserve); err != nil {
+		if change.data, err = d.scope.narrow(change.head(), writes, expelled, reserve); err != nil {
 			return page{}, err
 		}
 		if change.data != nil {
@@ -178,7 +181,7 @@ func (d *Draft) pageOf(ctx context.Context, seg segment, after, last uint64, slo
 
 // narrow encodes a change with only what is within the scope, or returns nil if that is nothing. It
 // calls reserve with the size that the result is about to reach.
-func (s Scope) narrow(reasons byte, writes []tree.EncodedWrite, expelled []byte, reserve func(bytes int) error) (data []byte, err error) {
+func (s Scope) narrow(head []byte, writes []tree.EncodedWrite, expelled []byte, reserve func(bytes int) error) (data []byte, err error) {
 	// The count is known last, so it has a fixed width. Only this package reads the result.
 	const countBytes = 5
 	count := 0
@@ -191,7 +194,7 @@ func (s Scope) narrow(reasons byte, writes []tree.EncodedWrite, expelled []byte,
 				return nil, err
 			}
 			if data == nil {
-				data = append(make([]byte, 0, 1+countBytes+lengthBytes+min(len(write), 256)), reasons, 0, 0, 0, 0, 0)
+				data = append(append(make([]byte, 0, len(head)+countBytes+lengthBytes+min(len(write), 256)), head...), 0, 0, 0, 0, 0)
 			}
 			at := len(data)
 			if data, err = write.AppendNarrowed(append(data, 0, 0, 0, 0), p); err != nil {
@@ -208,9 +211,9 @@ func (s Scope) narrow(reasons byte, writes []tree.EncodedWrite, expelled []byte,
 		return nil, nil
 	}
 	for i := range countBytes {
-		data[1+i] = byte(count>>(7*i)) | 0x80
+		data[len(head)+i] = byte(count>>(7*i)) | 0x80
 	}
-	data[countBytes] &^= 0x80
+	data[len(head)+countBytes-1] &^= 0x80
 	for len(expelled) > 0 {
 		path, rest, err := tree.ConsumePath(expelled[1:])
 		if err != nil {

@@ -44,7 +44,7 @@ func (r *Reader) Serve(_ context.Context, _ string, body []byte) ([]byte, error)
 	if !found {
 		data = nil
 	}
-	return append(peer.EncodeNumbers(peer.Flag(found), r.ownOldest(), uint64(total)), data...), err
+	return append(peer.EncodeNumbers(peer.Flag(found), max(r.Store.oldest(), r.Applied.Floor()), uint64(total)), data...), err
 }
 
 // Relay returns the caller with which a member passes on the requests of its mirrors. It reserves
@@ -214,7 +214,7 @@ func (s *Session) fetch(ctx context.Context, revision uint64, memory *Reservatio
 			return segment{}, fmt.Errorf("fetching the history of revision %d from another member: %w", revision, context.Cause(ctx))
 		case result.silent == 0, revision <= r.Store.Stats().Floor,
 			result.lacking > 0 && time.Since(began) >= patienceRounds*r.Peers.Timeout:
-			return segment{}, &CompactedError{Revision: revision - 1, Oldest: max(revision, min(result.oldest, r.ownOldest()))}
+			return segment{}, &CompactedError{Revision: revision - 1, Oldest: max(revision, r.oldestWith(min(result.oldest, r.Store.oldest())))}
 		}
 		s.job.Forfeit() // a partition may last
 	}
@@ -237,7 +237,8 @@ func (r *Reader) Survey(ctx context.Context) {
 
 func (r *Reader) survey(ctx context.Context) {
 	var oldest []uint64
-	if own := r.ownOldest(); own > r.Applied.Floor() {
+	cut := r.Store.queue.cut.Load()
+	if own := r.Store.oldest(); own > r.Applied.Floor() {
 		oldest, _ = peer.All(ctx, r.Peers, r.Others(), func(ctx context.Context, id string) uint64 {
 			if got, err := r.ask(ctx, id, own, 0, 0); err == nil {
 				return got.oldest
@@ -245,7 +246,7 @@ func (r *Reader) survey(ctx context.Context) {
 			return math.MaxUint64
 		})
 	}
-	r.remote.Store(slices.Min(append(oldest, math.MaxUint64)))
+	r.remote.Store(&Reach{Oldest: slices.Min(append(oldest, math.MaxUint64)), Cut: cut})
 }
 
 // Repair verifies the store's files once, and then keeps filling its newest gap from the other

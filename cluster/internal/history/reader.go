@@ -56,44 +56,68 @@ type Reader struct {
 	rewinding turns[string]
 	loading   turns[uint64]
 	bookmarks bookmarks
-	// remote is the oldest revision that other members are known to have.
-	remote atomic.Uint64
+	// remote is the result of the last survey, or what a mirror's member has reported.
+	remote atomic.Pointer[Reach]
 }
 
 // NewReader returns a reader.
 func NewReader(opt ReaderOptions) *Reader {
 	r := &Reader{ReaderOptions: opt, scans: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1))}
 	r.buffers.New = func() any { return new(segmentBuffer) }
-	r.remote.Store(math.MaxUint64)
+	r.remote.Store(&Reach{Oldest: math.MaxUint64})
 	return r
+}
+
+// Reach describes the stored history of the members, as one of them knows it.
+type Reach struct {
+	// Oldest is the oldest revision that any member has stored.
+	Oldest uint64 `json:"oldest"`
+	// Cut is the revision of the last change that exceeded Limit, the size of the largest change that the
+	// member stores. Limit is 0 if the member stores none.
+	Cut   uint64 `json:"cut,omitempty"`
+	Limit int64  `json:"limit,omitempty"`
+}
+
+// Reach returns what this node knows of the stored history. It does not block.
+func (r *Reader) Reach() Reach {
+	remote := *r.remote.Load()
+	if r.Store == nil {
+		return remote
+	}
+	reach := Reach{Cut: r.Store.queue.cut.Load(), Oldest: r.Store.oldest(), Limit: r.Store.limit()}
+	if remote.Cut == reach.Cut { // otherwise the others have probably dropped their history since the survey
+		reach.Oldest = min(reach.Oldest, remote.Oldest)
+	}
+	return reach
+}
+
+// SetReach records what a mirror's member reports. A member runs Survey instead.
+func (r *Reader) SetReach(reach Reach) {
+	if len(r.Others()) > 0 {
+		r.remote.Store(&reach)
+	}
 }
 
 // Oldest returns the oldest revision that this node serves, if necessary with the changes of other
 // members. It does not block.
-func (r *Reader) Oldest() uint64 {
-	return max(min(r.ownOldest(), r.remote.Load()), r.Applied.Floor())
+func (r *Reader) Oldest() uint64 { return r.oldestWith(r.Reach().Oldest) }
+
+// oldestWith is like Oldest, given the oldest stored revision.
+func (r *Reader) oldestWith(stored uint64) uint64 {
+	return max(min(r.Applied.OldestRevision(), stored), r.floor())
 }
 
-// SetRemoteOldest records the oldest revision that a mirror's member reports. A member runs Survey instead.
-func (r *Reader) SetRemoteOldest(revision uint64) {
-	if len(r.Others()) > 0 {
-		r.remote.Store(revision)
-	}
-}
-
-// ownOldest returns the oldest revision that this node can serve without its peers.
-func (r *Reader) ownOldest() uint64 {
-	oldest := r.Applied.OldestRevision()
-	if r.Store != nil {
-		oldest = min(oldest, r.Store.oldest())
-	}
-	return max(oldest, r.Applied.Floor())
+// floor returns the revision before which the node serves nothing. The recent changes in memory may reach
+// back beyond a change that no member could store, but differently on each node, and not for long.
+func (r *Reader) floor() uint64 {
+	reach := r.Reach()
+	return max(r.Applied.Floor(), min(reach.Cut, reach.Oldest, r.Applied.Tree().Revision()))
 }
 
 // CheckFloor returns a *CompactedError for a revision that must not be served even if the node
 // still has it.
 func (r *Reader) CheckFloor(revision uint64) error {
-	if revision < r.Applied.Floor() {
+	if revision < r.floor() {
 		return &CompactedError{Revision: revision, Oldest: r.Oldest()}
 	}
 	return nil

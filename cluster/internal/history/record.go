@@ -2,10 +2,12 @@ package history
 
 import (
 	"context"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/fsm"
 )
 
@@ -30,8 +32,8 @@ const (
 type queue struct {
 	// wake has capacity 1.
 	wake chan struct{}
-	// gap is the revision of the last jump.
-	gap atomic.Uint64
+	// gap is the revision of the last jump, and cut is that of the last change that was too large.
+	gap, cut atomic.Uint64
 
 	mu      sync.Mutex
 	batches []batch
@@ -44,6 +46,8 @@ type queue struct {
 type batch struct {
 	changes  []fsm.Change
 	revision uint64
+	// cut marks the jump over a change that is too large.
+	cut bool
 }
 
 // Add queues the changes of a state. The apply goroutine calls it with every state, before it
@@ -52,7 +56,7 @@ func (s *Store) Add(state fsm.State) {
 	if s == nil {
 		return
 	}
-	switch bytes := s.queue.add(state); {
+	switch bytes := s.enqueue(state); {
 	case bytes >= queueBytes:
 		s.mu.Lock()
 		s.flush()
@@ -69,25 +73,50 @@ func signal(c chan struct{}) {
 	}
 }
 
-// add returns the memory of the changes that were queued before, so that one large batch does not
-// make the apply goroutine wait.
-func (q *queue) add(state fsm.State) (bytes int) {
-	next := batch{state.Changes, state.Tree.Revision()}
-	for _, change := range next.changes {
-		bytes += change.Bytes()
+// encodedBytes estimates the size of a stored change.
+func encodedBytes(change fsm.Change) (bytes int64) {
+	for _, write := range change.Writes {
+		bytes += write.EncodedBytes()
+	}
+	return bytes
+}
+
+// limit returns the size of the largest change that the store keeps if there are no cursors.
+func (s *Store) limit() int64 { return min(s.opt.Bytes, int64(s.opt.ChangeBytes)) }
+
+// enqueue returns the memory of the changes that were queued before, so that one large batch does not
+// make the apply goroutine wait. It decides what is too large before the state is published, so that all
+// members report the same oldest revision with that state.
+func (s *Store) enqueue(state fsm.State) (bytes int) {
+	q, next, cut := &s.queue, batch{changes: state.Changes, revision: state.Tree.Revision()}, -1
+	if state.Undo != nil {
+		next.changes = state.Undo
+	}
+	for i, change := range next.changes {
+		size := encodedBytes(change)
+		if size > s.limit() && (size > int64(s.opt.ChangeBytes) || len(state.Cursors()) == 0) {
+			cut = i
+		}
+		bytes += max(change.Bytes(), int(min(size, queueBytes)))
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if next.revision == q.revision {
+	switch {
+	case next.revision == q.revision:
 		return 0
-	}
-	if q.revision+uint64(len(next.changes)) != next.revision {
+	case state.Undo == nil && q.revision+uint64(len(next.changes)) != next.revision:
 		next.changes = nil
 		q.gap.Store(next.revision)
+	case cut >= 0:
+		revision := next.changes[cut].Revision
+		q.gap.Store(revision)
+		q.cut.Store(revision)
+		q.batches = append(q.batches, batch{revision: revision, cut: true})
+		next.changes = append([]fsm.Change{}, next.changes[cut+1:]...) // not nil
 	}
 	before := q.bytes
 	q.batches, q.revision, q.bytes = append(q.batches, next), next.revision, q.bytes+bytes
-	if next.changes == nil || bytes >= wakeBytes {
+	if next.changes == nil || cut >= 0 || bytes >= wakeBytes || state.Undo != nil {
 		return max(before, wakeBytes)
 	}
 	return before
@@ -127,11 +156,15 @@ func (s *Store) Run(ctx context.Context) {
 func (s *Store) flush() {
 	now := time.Now()
 	for _, b := range s.queue.take() {
-		if b.changes == nil {
+		if b.changes == nil && !b.cut {
 			s.jump(b.revision)
 			continue
 		}
-		s.start()
+		if s.start(); b.cut {
+			s.opt.Log.Warn("a change is too large for the history, which now begins after it", "revision", b.revision, "limit_bytes", s.limit())
+			s.jump(b.revision)
+			s.dropUpTo(b.revision)
+		}
 		for _, change := range b.changes {
 			s.record(change, now)
 		}
@@ -157,14 +190,21 @@ func (s *Store) start() {
 }
 
 func (s *Store) record(change fsm.Change, now time.Time) {
+	if skipped := (span{s.mu.open.last, change.Revision - 1, now.UnixMilli()}); skipped.after < skipped.last {
+		s.recordAlone(skipped, 0, func(io.Writer) {})
+	}
+	if bytes := encodedBytes(change); bytes > segmentBytes {
+		job := s.opt.Account.Begin()
+		defer job.End()
+		job.Record(account.History, bytes) // the change keeps what it removed alive
+		size, body := streamChange(change)
+		s.recordAlone(span{s.mu.open.last, change.Revision, now.UnixMilli()}, size, body)
+		return
+	}
 	if len(s.mu.open.body) == 0 {
 		s.mu.opened = now
 	}
-	if !s.mu.open.add(change, s.opt.ChangeBytes) {
-		s.opt.Log.Warn("a change is too large for the history", "revision", change.Revision, "limit_bytes", s.opt.ChangeBytes)
-		s.jump(change.Revision)
-		return
-	}
+	s.mu.open.add(change)
 	s.mu.open.at = now.UnixMilli()
 	if target := int(min(s.opt.Bytes/segmentsPerLimit, segmentBytes)); len(s.mu.open.body) >= target {
 		// A busy node will fill the next segment soon.
@@ -175,6 +215,13 @@ func (s *Store) record(change fsm.Change, now time.Time) {
 		s.seal()
 		s.mu.open.body, s.mu.shared = body[:0], false
 	}
+}
+
+// recordAlone stores the next revisions in a file of their own.
+func (s *Store) recordAlone(seg span, size int64, body func(io.Writer)) {
+	s.seal()
+	s.writeFile(seg, size, body)
+	s.mu.open.span = span{after: seg.last, last: seg.last}
 }
 
 // seal writes the open segment and begins the next.

@@ -1,13 +1,17 @@
 package history
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"iter"
+	"math"
 	"time"
 
+	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -48,22 +52,35 @@ func (s span) age() time.Duration { return time.Since(time.UnixMilli(s.at)) }
 // segment is a run of encoded changes with consecutive revisions.
 type segment struct {
 	span
-	// body has the changes, each preceded by its length.
+	// body has the changes, each preceded by its length. It is empty if a restore has skipped the revisions.
 	body []byte
 }
 
-// parts returns the content of the segment's file, without copying the body.
-func (s segment) parts() [][]byte {
+// writeFile writes the file of a segment. body writes the changes, and may ignore errors.
+func (s span) writeFile(out io.Writer, body func(io.Writer)) error {
 	header := append(make([]byte, 0, headerBytes), segmentMagic...)
 	for _, number := range []uint64{s.after, s.last, uint64(s.at)} {
 		header = binary.BigEndian.AppendUint64(header, number)
 	}
-	checksum := crc32.Update(crc32.Checksum(header, castagnoli), castagnoli, s.body)
-	return [][]byte{header, s.body, binary.BigEndian.AppendUint32(nil, checksum)}
+	checksum := crc32.New(castagnoli)
+	w := bufio.NewWriter(io.MultiWriter(out, checksum))
+	_, _ = w.Write(header) // Flush returns the first error
+	body(w)
+	err := w.Flush()
+	if err == nil {
+		_, err = out.Write(checksum.Sum(nil))
+	}
+	return err
 }
 
+func (s segment) writeBody(w io.Writer) { _, _ = w.Write(s.body) }
+
 // encode returns the content of the segment's file.
-func (s segment) encode() []byte { return bytes.Join(s.parts(), nil) }
+func (s segment) encode() []byte {
+	file := bytes.NewBuffer(make([]byte, 0, headerBytes+len(s.body)+checksumBytes))
+	_ = s.writeFile(file, s.writeBody) // cannot fail
+	return file.Bytes()
+}
 
 // decodeSegment verifies the content of a file. The segment shares memory with it.
 func decodeSegment(file []byte) (segment, error) {
@@ -82,7 +99,7 @@ func decodeSegment(file []byte) (segment, error) {
 			return segment{}, fmt.Errorf("%w: truncated change in a history segment", tree.ErrCorrupt)
 		}
 	}
-	if s.after >= s.last || count != s.last-s.after {
+	if s.after >= s.last || count != s.last-s.after && count != 0 {
 		return segment{}, fmt.Errorf("%w: a history segment has %d changes for revisions %d to %d", tree.ErrCorrupt, count, s.after+1, s.last)
 	}
 	return s, nil
@@ -92,7 +109,7 @@ func decodeSegment(file []byte) (segment, error) {
 func (s segment) changes() iter.Seq[storedChange] {
 	return func(yield func(storedChange) bool) {
 		rest := s.body
-		for revision := s.after + 1; revision <= s.last; revision++ {
+		for revision := s.after + 1; len(rest) > 0; revision++ {
 			var data []byte
 			if data, rest, _ = cutField(rest); !yield(storedChange{revision, data}) {
 				return
@@ -116,25 +133,73 @@ func (s segment) within(after, last uint64) segment {
 	return segment{span{min(after, last), last, s.at}, s.body[from:to]}
 }
 
-// add appends the next change. It returns false, and s is unchanged, if the change takes more
-// than about limit bytes.
-func (s *segment) add(change fsm.Change, limit int) bool {
+// add appends the next change.
+func (s *segment) add(change fsm.Change) {
 	start := len(s.body)
-	body := append(s.body, 0, 0, 0, 0, byte(change.Reasons))
-	body = binary.AppendUvarint(body, uint64(len(change.Writes)))
+	body := appendHead(append(s.body, 0, 0, 0, 0), change)
 	for _, write := range change.Writes {
-		at, complete := len(body), false
-		if body, complete = tree.AppendWrite(append(body, 0, 0, 0, 0), write, start+limit); !complete {
-			return false
-		}
+		at := len(body)
+		body, _ = tree.AppendWrite(append(body, 0, 0, 0, 0), write, math.MaxInt)
 		setLength(body, at)
 	}
-	for _, gone := range change.Expelled {
-		body = tree.AppendPath(append(body, byte(gone.Reason)), gone.Path)
-	}
+	body = appendRemovals(body, change)
 	setLength(body, start)
 	s.body, s.last = body, change.Revision
-	return true
+}
+
+// streamChange is like segment.add for a change that is too large to encode in memory. It returns the size of
+// the encoding and a function that writes it. The lengths come first, so each write is encoded twice.
+func streamChange(change fsm.Change) (int64, func(io.Writer)) {
+	head, removals := appendHead(nil, change), appendRemovals(nil, change)
+	size, lengths := int64(len(head)+len(removals)), make([]byteCounter, len(change.Writes))
+	for i, write := range change.Writes {
+		_ = write.Encode(&lengths[i])
+		size += lengthBytes + int64(lengths[i])
+	}
+	return lengthBytes + size, func(w io.Writer) {
+		_, _ = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(size)), head...))
+		for i, write := range change.Writes {
+			_, _ = w.Write(binary.BigEndian.AppendUint32(nil, uint32(lengths[i])))
+			_ = write.Encode(w)
+		}
+		_, _ = w.Write(removals)
+	}
+}
+
+type byteCounter int64
+
+func (c *byteCounter) Write(p []byte) (int, error) {
+	*c += byteCounter(len(p))
+	return len(p), nil
+}
+
+const (
+	// stampedBit, which is no reason, says that a length byte and a stamp follow the reasons of a change.
+	stampedBit = 1
+	// temporaryMark replaces the reason of an automatic removal for a path of fsm.Change.Temporary.
+	temporaryMark = 0
+)
+
+// appendHead appends all that precedes the writes of a change.
+func appendHead(dst []byte, change fsm.Change) []byte {
+	at := len(dst)
+	if dst = append(dst, byte(change.Reasons)); change.Time != 0 || change.Opaque {
+		dst = binary.AppendUvarint(append(dst, 0, byte(peer.Flag(change.Opaque))), uint64(change.Time))
+		dst = append(binary.AppendUvarint(dst, uint64(change.Time-change.Previous)), change.Author...)
+		dst[at], dst[at+1] = dst[at]|stampedBit, byte(len(dst)-at-2)
+	}
+	return binary.AppendUvarint(dst, uint64(len(change.Writes)))
+}
+
+// appendRemovals appends all that follows the writes of a change.
+func appendRemovals(dst []byte, change fsm.Change) []byte {
+	for _, gone := range change.Expelled {
+		dst = tree.AppendPath(append(dst, byte(gone.Reason)), gone.Path)
+	}
+	for _, path := range change.Temporary {
+		dst = tree.AppendPath(append(dst, temporaryMark), path)
+	}
+	return dst
 }
 
 // setLength fills in the length of the field that starts at the given offset and ends with data.
@@ -151,7 +216,7 @@ func cutField(data []byte) (field, rest []byte, ok bool) {
 	return data[lengthBytes:end], data[end:], true
 }
 
-// storedChange is one encoded change: its reasons, its writes, and its automatic removals.
+// storedChange is one encoded change: its reasons and stamp, its writes, and its automatic removals.
 type storedChange struct {
 	revision uint64
 	data     []byte
@@ -159,11 +224,11 @@ type storedChange struct {
 
 // split appends the change's writes to dst, and returns the encoded automatic removals.
 func (c storedChange) split(dst []tree.EncodedWrite) (writes []tree.EncodedWrite, expelled []byte, err error) {
-	count, size := binary.Uvarint(c.data[min(1, len(c.data)):])
+	count, size := binary.Uvarint(c.data[len(c.head()):])
 	if size <= 0 {
 		return nil, nil, c.malformed()
 	}
-	rest := c.data[1+size:]
+	rest := c.data[len(c.head())+size:]
 	for ; count > 0; count-- {
 		write, after, ok := cutField(rest)
 		if !ok {
@@ -178,8 +243,31 @@ func (c storedChange) malformed() error {
 	return fmt.Errorf("%w: malformed change at revision %d of the history", tree.ErrCorrupt, c.revision)
 }
 
-// reasons may be called only after split has succeeded.
-func (c storedChange) reasons() fsm.Reasons { return fsm.Reasons(c.data[0]) }
+// head returns the encoded reasons and stamp.
+func (c storedChange) head() []byte {
+	size := 1
+	if len(c.data) > 1 && c.data[0]&stampedBit != 0 {
+		size = 2 + int(c.data[1])
+	}
+	return c.data[:min(size, len(c.data))]
+}
+
+// summary returns the change without its writes and removals.
+func (c storedChange) summary() (fsm.Change, error) {
+	change, head := fsm.Change{Revision: c.revision}, c.head()
+	if len(head) > 0 {
+		change.Reasons = fsm.Reasons(head[0] &^ stampedBit)
+	}
+	if len(head) > 2 {
+		var at, since uint64
+		author, err := peer.ConsumeNumbers(head[3:], &at, &since)
+		if err != nil {
+			return change, c.malformed()
+		}
+		change.Opaque, change.Stamp = head[2] != 0, fsm.Stamp{Time: int64(at), Previous: int64(at - since), Author: string(author)}
+	}
+	return change, nil
+}
 
 // decodedMemory estimates the memory of the result of decode.
 func (c storedChange) decodedMemory() (bytes int64) {
@@ -193,24 +281,32 @@ func (c storedChange) decodedMemory() (bytes int64) {
 	return bytes + int64(len(expelled))*expelledGrowth
 }
 
-// decode returns the change, which shares no memory with c.
-func (c storedChange) decode() (fsm.Change, error) {
+// describe returns the change without its writes, and the encoded writes.
+func (c storedChange) describe() (change fsm.Change, writes []tree.EncodedWrite, err error) {
 	writes, expelled, err := c.split(nil)
-	if err != nil {
-		return fsm.Change{}, err
-	}
-	change := fsm.Change{Revision: c.revision, Reasons: c.reasons(), Writes: make([]tree.Write, 0, len(writes))}
-	for _, encoded := range writes {
-		write, err := encoded.Decode(c.revision)
-		if err != nil {
-			return fsm.Change{}, err
-		}
-		change.Writes = append(change.Writes, write)
+	if err == nil {
+		change, err = c.summary()
 	}
 	for len(expelled) > 0 && err == nil {
 		gone := fsm.Expelled{Revision: c.revision, Reason: fsm.Reason(expelled[0])}
-		gone.Path, expelled, err = tree.ConsumePath(expelled[1:])
-		change.Expelled = append(change.Expelled, gone)
+		if gone.Path, expelled, err = tree.ConsumePath(expelled[1:]); gone.Reason == temporaryMark {
+			change.Temporary = append(change.Temporary, gone.Path)
+		} else {
+			change.Expelled = append(change.Expelled, gone)
+		}
+	}
+	return change, writes, err
+}
+
+// decode returns the change for a replay. It shares no memory with c.
+func (c storedChange) decode() (fsm.Change, error) {
+	change, writes, err := c.describe()
+	if change.Opaque {
+		return change, &CompactedError{Revision: c.revision - 1, Oldest: c.revision}
+	}
+	change.Writes = make([]tree.Write, len(writes))
+	for i := 0; i < len(writes) && err == nil; i++ {
+		change.Writes[i], err = writes[i].Decode(c.revision)
 	}
 	return change, err
 }

@@ -2,8 +2,10 @@ package history
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"slices"
 	"sort"
 	"sync"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/errs"
 )
@@ -23,8 +26,11 @@ type Options struct {
 	// Age and Bytes limit the history that no cursor holds.
 	Age   time.Duration
 	Bytes int64
-	// ChangeBytes limits one encoded change. A larger one ends the history before it.
+	// ChangeBytes limits one encoded change, as does Bytes unless there are cursors. A larger change ends the
+	// history before it.
 	ChangeBytes int
+	// Account, if not nil, is charged for a large change until it is written.
+	Account *account.Account
 	// Shortage returns by how many bytes the free disk space is below its low watermark.
 	Shortage func() int64
 	Log      hclog.Logger
@@ -136,6 +142,9 @@ func (s *Store) Stats() Stats {
 
 // oldest returns the revision from which the files and the queue have every change. It does not block.
 func (s *Store) oldest() uint64 {
+	if s == nil {
+		return math.MaxUint64
+	}
 	stats := s.Stats()
 	if gap := s.queue.gap.Load(); gap > stats.Newest {
 		return gap
@@ -155,17 +164,19 @@ func (s *Store) insert(f file) {
 
 // write stores a segment that overlaps no file, and reports whether that succeeded.
 func (s *Store) write(seg segment) bool {
-	if seg.after == seg.last {
-		return true
-	}
-	if err := s.opt.Files.Write(seg.name(), seg.parts()...); err != nil {
+	return seg.after == seg.last || s.writeFile(seg.span, int64(len(seg.body)), seg.writeBody)
+}
+
+// writeFile is like write, for a segment whose body of the given size need not be in memory.
+func (s *Store) writeFile(seg span, size int64, body func(io.Writer)) bool {
+	if err := s.opt.Files.Write(seg.name(), func(w io.Writer) error { return seg.writeFile(w, body) }); err != nil {
 		if s.mu.damaged++; !s.mu.failing {
 			s.opt.Log.Error("cannot write the history; the node continues without these changes", "file", seg.name(), "error", err)
 		}
 		s.mu.failing = true
 		return false
 	}
-	s.insert(file{seg.span, int64(headerBytes + len(seg.body) + checksumBytes)})
+	s.insert(file{seg, size + int64(headerBytes+checksumBytes)})
 	s.mu.unsynced, s.mu.failing = append(s.mu.unsynced, seg.name()), false
 	return true
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -138,11 +139,11 @@ type failingFiles struct {
 	err *error
 }
 
-func (f failingFiles) Write(name string, parts ...[]byte) error {
+func (f failingFiles) Write(name string, content func(io.Writer) error) error {
 	if *f.err != nil {
 		return *f.err
 	}
-	return f.Files.Write(name, parts...)
+	return f.Files.Write(name, content)
 }
 
 func (f failingFiles) Read(name string, offset int64, buffer []byte) ([]byte, error) {
@@ -252,6 +253,7 @@ func TestCompactionErasesExactlyTheOlderValues(t *testing.T) {
 func TestLargeChangeIsFetchedInChunksOrEndsTheHistory(t *testing.T) {
 	n, late := newNode(t, inMemory()), newNode(t, inMemory())
 	s := newSource(t, n)
+	n.store.opt.Bytes = 16 << 20
 	fill := func(megabytes int) {
 		for i := range megabytes {
 			s.do(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"big", fmt.Sprint(i)}, Value: tree.StringValue(strings.Repeat("x", 1<<20))})
@@ -309,7 +311,7 @@ func FuzzSegment(f *testing.F) {
 	_ = edit.Set(tree.Path{"a", "b"}, tree.IntValue(1))
 	_ = edit.Remove(tree.Path{"a"})
 	edit.Tree()
-	seg.add(fsm.Change{Revision: 1, Writes: edit.Journal(), Expelled: []fsm.Expelled{{Path: tree.Path{"a"}}}}, 1000)
+	seg.add(fsm.Change{Revision: 1, Writes: edit.Journal(), Expelled: []fsm.Expelled{{Path: tree.Path{"a"}}}, Stamp: fsm.Stamp{Time: 1, Author: "a"}})
 	f.Add(seg.body)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		seg, err := decodeSegment(segment{span{last: 1}, body}.encode())
@@ -326,7 +328,7 @@ func FuzzSegment(f *testing.F) {
 				}
 			}
 		}
-		if err != nil && !errors.Is(err, tree.ErrCorrupt) {
+		if err != nil && !errors.Is(err, tree.ErrCorrupt) && !errors.As(err, new(*CompactedError)) {
 			t.Fatal(err)
 		}
 	})

@@ -205,6 +205,9 @@ func demandOf(encoded []byte, state fsm.State) memoryDemand {
 	case command.Kind == fsm.KindStage:
 		part, size := command.Part, int64(len(command.Part.Bytes))
 		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, part: &part, produces: true}
+	case command.Kind == fsm.KindApplyStaged:
+		size := int64(fsm.CommandGrowth(encoded).Values)
+		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, produces: true}
 	default:
 		d := memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
 		d.produces = d.Gross-d.Unpacking >= d.Freed && (d.Net > 0 || fsm.CommandGrowth(encoded).Values > 0)

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/histogram"
+	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
@@ -32,8 +33,8 @@ type FollowerOptions struct {
 	Applied   *applied.Publisher
 	// Freshness gets the results of the probes.
 	Freshness *readindex.Freshness
-	// SetOldest, if not nil, is called with the oldest revision in the member's status.
-	SetOldest func(revision uint64)
+	// SetHistory, if not nil, is called with the history in the member's status.
+	SetHistory func(history.Reach)
 	// Identity is set from the first member that has one, and limits the members that may follow.
 	Identity *bootid.Store
 	// Members and Leaders are kept up to date from the member's status, and SetBudgets is called with it.
@@ -144,8 +145,8 @@ func (f *Follower) setStatus(up *upstream, status Status) {
 	}
 	f.Members.SetCommitted(f.mu.updates, configuration)
 	f.SetBudgets(status.Budgets)
-	if status.Oldest != nil && f.SetOldest != nil {
-		f.SetOldest(*status.Oldest)
+	if status.History != nil && f.SetHistory != nil {
+		f.SetHistory(*status.History)
 	}
 	if status.NotReady != "" && !status.Lagging {
 		status.Leader = ""

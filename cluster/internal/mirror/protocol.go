@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -66,8 +67,8 @@ type Status struct {
 	Members        []Member         `json:"members"`
 	InitialMembers []string         `json:"initial_members"`
 	Budgets        map[string]int64 `json:"budgets,omitempty"`
-	// Oldest is the oldest revision that the member serves. Members of release c75bdd97 omit it.
-	Oldest *uint64 `json:"oldest,omitempty"`
+	// History describes the members' stored history. Members of release c75bdd97 omit it.
+	History *history.Reach `json:"history,omitempty"`
 	// State is set only in the first status of a feed. Members of release c75bdd97 omit it.
 	State stateSize `json:"state,omitzero"`
 	// Heartbeat is the interval between heartbeats.

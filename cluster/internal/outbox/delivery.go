@@ -219,6 +219,10 @@ func (o *Outbox) openSession(ctx context.Context) error {
 		return err
 	}
 	result, err := o.commit(ctx, fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil))
+	if err == nil && o.opt.Level != nil && o.opt.Level() < fsm.StampLevel {
+		// A node that has just started does not know the level yet, and its first writes would have no author.
+		err = o.opt.Router.AwaitApplied(ctx, result)
+	}
 	if err != nil {
 		return err
 	}
@@ -260,7 +264,7 @@ func (o *Outbox) deliver(ctx context.Context, b *batch) {
 		if b.markSent(); len(b.writes) == 0 {
 			return true
 		}
-		result, err := o.opt.Router.Route(ctx, leader, b.commands())
+		result, err := o.opt.Router.Route(ctx, leader, b.commands(o.opt.Level != nil && o.opt.Level() >= fsm.StampLevel))
 		if err != nil || len(result.Answers) != len(b.writes) {
 			b.markFailed(err)
 			return false
@@ -310,10 +314,10 @@ func (o *Outbox) abandon(b *batch, cause error) {
 	}
 }
 
-func (b *batch) commands() [][]byte {
+func (b *batch) commands(authored bool) [][]byte {
 	commands, size := make([][]byte, len(b.writes)), 0
 	for _, w := range b.writes {
-		size += fsm.MaxHeaderBytes + len(w.body)
+		size += fsm.MaxHeaderBytes + 1 + len(w.author) + len(w.body)
 	}
 	buf := make([]byte, 0, size) // one allocation for all commands
 	for i, w := range b.writes {
@@ -322,7 +326,11 @@ func (b *batch) commands() [][]byte {
 			continue
 		}
 		header := fsm.Header{Session: b.session, Sequence: w.id.Sequence, Floor: b.floor}
-		commands[i] = fsm.AppendCommand(buf, w.kind, header, w.body)
+		author := ""
+		if authored {
+			author = w.author
+		}
+		commands[i] = fsm.AppendAuthoredCommand(buf, w.kind, header, author, w.body)
 		buf = commands[i][len(commands[i]):]
 	}
 	return commands

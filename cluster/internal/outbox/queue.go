@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/lifecycle"
@@ -77,6 +78,10 @@ type Outbox struct {
 type Options struct {
 	Leaders Leaders
 	Router  Router
+	// Author is the author of a write whose context names none. Level, if not nil, returns the applied
+	// feature level, which determines whether authors are sent.
+	Author string
+	Level  func() fsm.Level
 	// LeaderWait is how long an unsent write may wait for a leader.
 	LeaderWait time.Duration
 	// MaxBytes limits the queue. It is QueuedBytes, or less on a node with little memory.
@@ -107,9 +112,10 @@ type Router interface {
 
 // write is one pending write.
 type write struct {
-	kind  fsm.Kind
-	body  []byte
-	since time.Time
+	kind   fsm.Kind
+	body   []byte
+	author string
+	since  time.Time
 	// id is set when the write is numbered, and again if it is renumbered in a new
 	// session.
 	id ID
@@ -141,7 +147,7 @@ func New(opt Options) *Outbox {
 // Submit sends one exactly-once command, and waits for its result until ctx is done. The error matches
 // ErrOutcomeUnknown if the command may have been applied.
 func (o *Outbox) Submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
-	w := &write{kind: kind, body: body, since: time.Now(), done: make(chan struct{})}
+	w := &write{kind: kind, body: body, author: cmp.Or(author.Of(ctx), o.opt.Author), since: time.Now(), done: make(chan struct{})}
 	if err := o.enqueue(w); err != nil {
 		o.report(ctx, Trace{Queued: w.since, Err: err})
 		return fsm.Answer{}, err

@@ -60,6 +60,9 @@ type Proposer struct {
 	holds  atomic.Int32
 	window batchWindow
 
+	// Level, if not nil, returns the applied feature level, which determines the version of the entries.
+	Level func() fsm.Level
+
 	// Commits records each command's latency from proposal to result, and Sizes the
 	// number of commands per group.
 	Commits, Sizes histogram.Histogram
@@ -145,12 +148,19 @@ func (p *Proposer) Run(ctx context.Context) {
 		next.began = time.Now()
 		if p.holds.Load() == 0 {
 			for _, commands := range entriesOf(batch) {
-				next.futures = append(next.futures, p.raft.Apply(fsm.EncodeEntry(commands), 0))
+				next.futures = append(next.futures, p.raft.Apply(p.encode(next.began, commands), 0))
 			}
 		}
 		p.window.proposed()
 		p.groups <- next
 	}
+}
+
+func (p *Proposer) encode(now time.Time, commands [][]byte) []byte {
+	if p.Level != nil && p.Level() >= fsm.StampLevel {
+		return fsm.EncodeEntryAt(now, commands)
+	}
+	return fsm.EncodeEntry(commands)
 }
 
 // takeSlots waits for n slots. It returns false if ctx is done first.

@@ -37,6 +37,9 @@ const measureEvery, largeChange = 32, 16 << 10
 
 // Continue returns a replayer for a result that is valid at the given revision.
 func Continue(ctx context.Context, s *history.Session, result *tree.Result, revision uint64) (*Replayer, error) {
+	if barrier := s.Applied.Barrier(); revision < barrier {
+		return nil, &history.CompactedError{Revision: revision, Oldest: barrier}
+	}
 	r := &Replayer{session: s, revision: revision, result: result, all: result.Follows(), memory: s.NewReservation(), deltas: s.NewReservation()}
 	if !r.all {
 		r.matcher.Add(result, struct{}{})

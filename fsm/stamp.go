@@ -1,0 +1,123 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+
+	"example.com/gstate/tree"
+)
+
+// StampLevel is the feature level from which changes have a [Stamp].
+const StampLevel Level = 4
+
+// MaxAuthorBytes is the maximum length of an author.
+const MaxAuthorBytes = 128
+
+// Stamp says when a change was made, and by whom. It is the same on all replicas, and zero below
+// [StampLevel].
+type Stamp struct {
+	// Time is the leader's clock when it proposed the change, in microseconds since the Unix epoch,
+	// or Previous if that is later. Previous is [State].Time before the change.
+	Time, Previous int64
+	// Author is the author of the command. For an automatic removal it is "gstate:" and the first
+	// [Reason], such as "gstate:lease".
+	Author string
+}
+
+// authoredVersion is the version of a command that has its author after the version byte. A command has
+// that form on its way to the leader. The log has each run of equal authors once; see EncodeEntryAt.
+const authoredVersion = 2
+
+// AppendAuthoredCommand is like [AppendCommand], for a command with an author of at most
+// [MaxAuthorBytes]. Unless author is empty, the command requires [StampLevel].
+func AppendAuthoredCommand(dst []byte, kind Kind, header Header, author string, body []byte) []byte {
+	dst = append(slices.Grow(dst, MaxHeaderBytes+1+len(author)+len(body)), byte(kind), commandVersion)
+	if author != "" {
+		dst[len(dst)-1] = authoredVersion
+		dst = append(append(dst, byte(len(author))), author...)
+	}
+	dst = binary.AppendUvarint(dst, header.Session)
+	dst = binary.AppendUvarint(dst, header.Sequence)
+	dst = binary.AppendUvarint(dst, header.Floor)
+	return append(dst, body...)
+}
+
+// cutAuthor returns the author of an encoded command and all that follows it. ok is false if the
+// command has no valid author.
+func cutAuthor(command []byte) (author, rest []byte, ok bool) {
+	if len(command) < 3 || command[1] != authoredVersion || int(command[2]) > min(MaxAuthorBytes, len(command)-3) {
+		return nil, command[min(len(command), 2):], false
+	}
+	return command[3 : 3+command[2]], command[3+command[2]:], true
+}
+
+// nextStamp returns the stamp of the change that was just committed, and advances the state's time.
+func (d *Draft) nextStamp() Stamp {
+	stamp := Stamp{Time: max(d.time, d.proposed), Previous: d.time, Author: d.author}
+	if d.time = stamp.Time; d.automatic && stamp.Time != 0 {
+		stamp.Author = "gstate:" + append(d.reasons.List(), "cleanup")[0]
+	}
+	return stamp
+}
+
+// The history has no lifetimes. So that a revert never brings back a lock without its lease, each change
+// lists the temporary items that it removes: those with a lease, and those whose owner has one, such as
+// an ephemeral item or the claim of a partition.
+
+// ownersExamined bounds the work for one item. An owning session sorts last, and is found regardless.
+const ownersExamined = 8
+
+// isTemporary reports whether record, one of the lifetime records, is that of a temporary item.
+func isTemporary(records, record tree.Item) bool {
+	_, leased := record.Child(fieldTTL)
+	owners, _ := record.Child(fieldOwners)
+	for key := range owners.ChildrenFrom(owners.Len() - ownersExamined) {
+		owner, _ := records.Child(key)
+		_, ownerLeased := owner.Child(fieldTTL)
+		leased = leased || ownerLeased || strings.HasPrefix(key, sessionPrefix)
+	}
+	return leased && !strings.HasPrefix(record.Key(), sessionPrefix)
+}
+
+// temporaryIn returns the lifetimes of the temporary items among all records.
+func temporaryIn(records tree.Item) (lifetimes []lifetime) {
+	for _, record := range records.Children() {
+		if isTemporary(records, record) {
+			lifetimes = append(lifetimes, decodeLifetime(record))
+		}
+	}
+	return lifetimes
+}
+
+// removedTemporary returns the paths of the temporary items that the current change has removed, and of
+// the dependents that went with them.
+func (d *Draft) removedTemporary() (paths []tree.Path) {
+	if !d.removed.tracked || d.journalLimit == 0 {
+		return nil
+	}
+	for _, item := range append(d.removed.temporary, temporaryIn(d.removed.records)...) {
+		if !d.alive(item) {
+			paths = append(paths, item.path)
+		}
+	}
+	if len(paths) > 0 || d.reasons.Has(ReasonLease) || d.reasons.Has(ReasonSession) {
+		for i := len(d.expelled) - 1; i >= 0 && d.expelled[i].Revision > d.edit.Revision(); i-- {
+			paths = append(paths, d.expelled[i].Path)
+		}
+	}
+	return paths
+}
+
+// KeepTemporary returns t with the temporary items (see [Change].Temporary) that s has at or below path,
+// where t has neither an item nor a leaf above it.
+func (s State) KeepTemporary(t *tree.Tree, path tree.Path) *tree.Tree {
+	records, _ := s.Lives.Get(atRecords)
+	edit := t.Edit()
+	for _, item := range temporaryIn(records) {
+		if _, exists := t.Get(item.path); !exists && item.path.HasPrefix(path) && s.alive(item) {
+			s.copyItem(edit, item.path)
+		}
+	}
+	return edit.Tree()
+}

@@ -1,0 +1,146 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/tree"
+)
+
+// stamper applies entries with times to a machine at StampLevel.
+type stamper struct {
+	*testing.T
+	m                        *Machine
+	published                State
+	index, session, sequence uint64
+}
+
+func newStamper(t *testing.T) *stamper {
+	s := &stamper{T: t}
+	s.m = New(func(state State) { s.published = state })
+	s.session = s.apply(1, EncodeRaise(StampLevel), openCommand())[1].Detail
+	return s
+}
+
+func (s *stamper) apply(micros int64, commands ...[]byte) []Answer {
+	s.index++
+	result := s.m.Apply(&raft.Log{Index: s.index, Term: 1, Data: EncodeEntryAt(time.UnixMicro(micros), commands)}).(Applied)
+	if result.Err != nil {
+		s.Fatal(result.Err)
+	}
+	return result.Answers
+}
+
+func (s *stamper) command(author string, operations ...Operation) []byte {
+	body, err := EncodeBody(Transaction{Operations: operations})
+	if err != nil {
+		s.Fatal(err)
+	}
+	s.sequence++
+	return AppendAuthoredCommand(nil, KindApply, Header{s.session, s.sequence, s.sequence}, author, body)
+}
+
+func (s *stamper) increment(author string) []byte {
+	return s.command(author, Operation{Kind: OpAdd, Path: tree.Path{"n"}, Value: tree.IntValue(1)})
+}
+
+func TestTimeNeverDecreasesAndAuthorsFollowTheirCommands(t *testing.T) {
+	s := newStamper(t)
+	var got []Stamp
+	for i, now := range []int64{500, 200, 900} { // the second leader's clock is behind, and it starts from a snapshot
+		if i == 1 {
+			s.m = restored(t, persist(t, s.m))
+		}
+		s.apply(now, s.increment("anna"), s.increment("anna"), s.increment(""), s.increment("b"))
+		for _, change := range s.m.State().Changes[1:] {
+			got = append(got, change.Stamp)
+		}
+		got = append(got, s.m.State().Changes[0].Stamp)
+	}
+	want := []Stamp{
+		{500, 500, "anna"}, {500, 500, ""}, {500, 500, "b"}, {500, 1, "anna"},
+		{500, 500, "anna"}, {500, 500, ""}, {500, 500, "b"}, {500, 500, "anna"},
+		{900, 900, "anna"}, {900, 900, ""}, {900, 900, "b"}, {900, 500, "anna"},
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestEntryFormatV2(t *testing.T) {
+	authored := AppendAuthoredCommand(nil, KindLeave, Header{Session: 7}, "anna", nil)
+	entry := EncodeEntryAt(time.UnixMicro(300), [][]byte{authored, authored, openCommand()})
+	mustBeGolden(t, "entry.v2", entry)
+	plain := AppendCommand(nil, KindLeave, Header{Session: 7}, nil)
+	if got, err := DecodeEntry(entry); err != nil || !slices.EqualFunc(got, [][]byte{plain, plain, openCommand()}, slices.Equal) {
+		t.Errorf("read as %x with error %v", got, err)
+	}
+	if _, err := decodeEntry(entry, StampLevel-1); !errors.Is(err, tree.ErrVersion) || !errors.Is(Forwardable(authored, StampLevel-1), tree.ErrVersion) {
+		t.Errorf("an earlier level accepts authors: %v", err)
+	}
+	for n := range 7 {
+		if Forwardable(authored[:n], StampLevel) == nil {
+			t.Errorf("%x is accepted", authored[:n])
+		}
+	}
+}
+
+func TestChangesListTheTemporaryItemsThatTheyRemove(t *testing.T) {
+	for _, others := range []int{0, 2 * fewRemoved} { // the larger removal does not look its items up
+		s, under := newStamper(t), func(key string) tree.Path { return tree.Path{"a", key} }
+		operations := []Operation{
+			{Kind: OpPut, Path: under("leased")}, {Kind: OpExpire, Value: tree.IntValue(1000)},
+			{Kind: OpPut, Path: under("ephemeral")}, {Kind: OpEphemeral, Value: tree.IntValue(1000)},
+			{Kind: OpPut, Path: tree.Path{"dependent"}}, {Kind: OpKeepWhile, Keeper: under("leased")},
+			{Kind: OpPut, Path: tree.Path{"stays"}}, {Kind: OpExpire, Value: tree.IntValue(1000)},
+			{Kind: OpPut, Path: under("owned")}, {Kind: OpKeepWhile, Keeper: tree.Path{"a"}},
+		}
+		for i := range others {
+			operations = append(operations, Operation{Kind: OpPut, Path: under(fmt.Sprint(i))})
+		}
+		s.apply(2, s.command("", operations...), s.command("", Operation{Kind: OpRemove, Path: tree.Path{"a"}}))
+		got := s.published.Changes[1].Temporary
+		if slices.SortFunc(got, slices.Compare); fmt.Sprint(slices.CompactFunc(got, slices.Equal)) != "[a.ephemeral a.leased dependent]" {
+			t.Errorf("with %d other items: %v", others, got)
+		}
+	}
+}
+
+func TestChangeThatExceedsTheJournalCanBeUndone(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var value func(depth int) tree.Value
+	value = func(depth int) tree.Value {
+		if depth == 0 || random.IntN(4) == 0 {
+			return tree.IntValue(random.Int64N(2))
+		} else if random.IntN(3) == 0 {
+			return tree.ArrayValue(value(depth-1), value(depth-1))
+		}
+		return tree.ObjectValue(map[string]tree.Value{fmt.Sprint(random.IntN(3)): value(depth - 1), "k": value(depth - 1)})
+	}
+	s := newStamper(t)
+	s.m.LimitChanges(largeCommandBytes / 2)
+	for i := range 100 {
+		before, path := s.m.State().Tree, tree.Path{fmt.Sprint(random.IntN(2))}
+		large := Operation{Kind: OpPut, Path: tree.Path{"large"}, Value: tree.BytesValue(make([]byte, largeCommandBytes+i))}
+		s.apply(2, s.increment(""), s.command("", Operation{Kind: OpDelete, Path: path.Child("k")}, Operation{Kind: OpPut, Path: path, Value: value(4)}, large), s.increment(""))
+		if len(s.published.Undo) != 3 || s.published.Changes != nil || s.m.State().Undo != nil {
+			t.Fatalf("%d changes to undo", len(s.published.Undo))
+		}
+		edit := s.published.Tree.Edit()
+		for _, change := range slices.Backward(s.published.Undo) {
+			encoded, _ := tree.AppendWrite(nil, change.Writes[0], 1<<30)
+			if err := edit.Undo(encoded, change.Revision); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if edit.Tree().Digest() != before.Digest() {
+			t.Fatalf("round %d: undone to another tree", i)
+		}
+	}
+}
