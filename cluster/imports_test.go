@@ -47,8 +47,9 @@ var allowed = map[string][]string{
 	// The HTTP API. Its client must import neither cluster nor Raft.
 	"cluster/internal/strictjson": {},
 	"cluster/web/api":             {"tree"},
-	"cluster/web":                 {"cluster", "cluster/internal/account", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree"},
-	"cluster/web/client":          {"cluster/web/api", "tree"},
+	"cluster/web":                 {"cluster", "cluster/internal/account", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue"},
+	"cluster/internal/lockqueue":  {"cluster/web/api", "tree"},
+	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},
 	"cluster/web/policy":          {"cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
 	"cluster/couch":               {"cluster", "cluster/internal/account", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
@@ -82,7 +83,7 @@ var allowed = map[string][]string{
 	},
 	"cmd/node/internal/importer": {"cluster/textfile", "cluster/textfile/yamljson", "tree"},
 	"cmd/node/internal/lock": {
-		"cluster/recipe", "cluster/web/api", "cluster/web/client", "cmd/node/internal/cli", "cmd/node/internal/proc",
+		"cluster/recipe", "cluster/web/client", "cmd/node/internal/cli", "cmd/node/internal/proc",
 		"cmd/node/internal/term", "tree", "github.com/spf13/cobra", "golang.org/x/sys/unix",
 	},
 	"cmd/node/internal/proc": {},
@@ -97,7 +98,7 @@ var allowed = map[string][]string{
 // components lists the packages in cluster/internal that make up a node, from the bottom up. Each
 // may import only earlier ones, and none may import cluster.
 var components = []string{
-	"errs", "author", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
+	"errs", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "history", "watch", "membership", "leadership", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint", "snapshotter",

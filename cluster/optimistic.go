@@ -70,7 +70,7 @@ func (n *Node) submitTransaction(ctx context.Context, tx *Tx) (Result, *tree.Tre
 	if err != nil {
 		return Result{}, nil, &Error{Operation: "transaction", Err: err}
 	}
-	answer, err := n.outbox.Submit(ctx, fsm.KindApply, body)
+	answer, err := n.submit(ctx, fsm.KindApply, body)
 	if err != nil {
 		return Result{}, nil, &Error{Operation: "transaction", Err: err}
 	}

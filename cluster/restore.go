@@ -88,7 +88,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
-	answer, err := n.outbox.Submit(ctx, kind, body)
+	answer, err := n.submit(ctx, kind, body)
 	if err == nil {
 		err = stagingError(answer)
 	}

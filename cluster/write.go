@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
+	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -143,11 +145,37 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 	if err := n.admit(ctx, command); err != nil {
 		return Result{}, writeError(original.Operations, err)
 	}
-	answer, err := n.outbox.Submit(ctx, fsm.KindApply, body)
+	answer, err := n.submit(ctx, fsm.KindApply, body)
 	if err != nil {
 		return Result{}, writeError(original.Operations, err)
 	}
 	return transaction.result(collapsePuts(answer, command, original), original)
+}
+
+// keyShare is the memory limit divided by the memory that idempotency keys may take.
+const keyShare = 8
+
+// submit sends a command, with the idempotency key of the request that ctx belongs to, if any.
+func (n *Node) submit(ctx context.Context, kind fsm.Kind, body []byte) (_ fsm.Answer, err error) {
+	request := idempotency.FromContext(ctx)
+	if request == nil {
+		return n.outbox.Submit(ctx, kind, body)
+	}
+	// Waiting for an upgrade, as other writes do, would leave a client no time to write without a key.
+	if n.applied.State().Level < fsm.KeyLevel {
+		if _, err := n.Read(ctx); err != nil {
+			return fsm.Answer{}, cmp.Or(errors.Unwrap(err), err)
+		}
+		if level := n.levels.Initialized(ctx); level < fsm.KeyLevel {
+			return fsm.Answer{}, fmt.Errorf("%w: Idempotency-Key needs feature level %d, and the cluster is at level %d; upgrade all nodes or omit the key", ErrLevel, fsm.KeyLevel, level)
+		}
+	}
+	key := request.Next()
+	key.Capacity = uint64(n.memory.Usage().Limit / keyShare)
+	if body, err = fsm.AppendKey(body, key); err != nil {
+		return fsm.Answer{}, err
+	}
+	return n.outbox.Submit(ctx, kind, body)
 }
 
 // admit checks that this node may send a command, and waits for the feature level that it needs.

@@ -63,8 +63,9 @@ var (
 	// ErrGivenUp means that the command was cancelled before it arrived and will never
 	// be applied.
 	ErrGivenUp = errors.New("cancelled: the write was not applied and never will be")
-	// ErrKeyReused means that the command's [Key] belongs to another request.
-	ErrKeyReused = errors.New("the idempotency key was already used for a different request")
+	// ErrKeyReused means that the command's [Key] belongs to another request. It matches
+	// [tree.ErrInvalid].
+	ErrKeyReused = fmt.Errorf("%w: the idempotency key was already used for a different request", tree.ErrInvalid)
 )
 
 // sentinels maps each code to its sentinel error.

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"net/http"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -117,6 +118,11 @@ type Config struct {
 	// concurrent use, and must not block or read the request body. Package policy
 	// has implementations.
 	Authorize func(r *http.Request) (Rights, error)
+	// CORSOrigins lists the origins, such as "https://app.example.com", whose pages may
+	// use the API from a browser, with all permissions that Authorize gives them. Pages
+	// of other origins can neither write nor read a response. An entry that
+	// [CheckOrigin] rejects matches no page.
+	CORSOrigins []string
 	// KeepAlive is the interval between keep-alive comments on a watch stream. A
 	// shorter interval detects vanished clients sooner. The default is
 	// [DefaultKeepAlive].
@@ -210,13 +216,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// crossOrigin rejects cross-origin writes from browsers.
-var crossOrigin = http.NewCrossOriginProtection()
-
-var errCrossOrigin = errors.New("cross-origin write rejected")
-
 // serve handles a request. If it returns an error, no response has been sent.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
+	r = h.allowOrigin(w.Header(), r)
+	if r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != "" {
+		return preflight(w, r)
+	}
 	resource, path, err := locate(r.URL.EscapedPath())
 	if err != nil {
 		return err
@@ -225,10 +230,12 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	// The API accepts the form media type, so a page on another site could send a write through a
-	// visitor's browser without a CORS preflight.
-	if err := crossOrigin.Check(r); err != nil {
-		return fmt.Errorf("%w: %w", errCrossOrigin, err)
+	writes := endpoint.writes(r.Method)
+	if err := checkOrigin(r, writes); err != nil {
+		return err
+	}
+	if writes && r.Header.Get(api.KeyHeader) != "" {
+		endpoint.takes = append(slices.Clip(endpoint.takes), api.RetryParameter)
 	}
 	c := &call{w: w, r: r, path: path, head: r.Method == http.MethodHead}
 	if err := h.authorize(c, endpoint.who); err != nil {
@@ -245,6 +252,10 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	if c.head || r.Method == http.MethodGet {
 		c.memory.Repeatable()
+	} else if writes {
+		if err := c.attachKey(); err != nil {
+			return err
+		}
 	}
 	late := fmt.Errorf("request timed out after %v: %w", c.timeout, context.DeadlineExceeded)
 	ctx, cancel := context.WithTimeoutCause(c.r.Context(), c.timeout, late)

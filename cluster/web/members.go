@@ -38,12 +38,12 @@ func (h *handler) addMember(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	return h.respondMembers(ctx, c, h.node.AddMember(ctx, cluster.Peer{ID: id.Str(), Address: address.Str()}))
+	return h.changeMembers(ctx, c, func() error { return h.node.AddMember(ctx, cluster.Peer{ID: id.Str(), Address: address.Str()}) })
 }
 
 // removeMember removes the member in the URL.
 func (h *handler) removeMember(ctx context.Context, c *call) error {
-	return h.respondMembers(ctx, c, h.node.RemoveMember(ctx, c.path[0]))
+	return h.changeMembers(ctx, c, func() error { return h.node.RemoveMember(ctx, c.path[0]) })
 }
 
 // changeMember promotes, demotes or transfers leadership to the member in the URL.
@@ -62,7 +62,7 @@ func (h *handler) changeMember(ctx context.Context, c *call) error {
 	default:
 		return invalid(`body: expected {"voter": true}, {"voter": false} or {"leader": true}`)
 	}
-	return h.respondMembers(ctx, c, change(ctx, c.path[0]))
+	return h.changeMembers(ctx, c, func() error { return change(ctx, c.path[0]) })
 }
 
 // readFields reads a request body that is an object with only the known fields.
@@ -75,9 +75,9 @@ func (c *call) readFields(ctx context.Context, known ...string) (fields, error) 
 	return request, inField("body", err)
 }
 
-// respondMembers responds to a membership change with the new membership, or returns err.
-func (h *handler) respondMembers(ctx context.Context, c *call, err error) error {
-	if err != nil {
+// changeMembers makes a membership change, and responds with the new membership.
+func (h *handler) changeMembers(ctx context.Context, c *call, change func() error) error {
+	if err := h.changeOnce(ctx, change); err != nil {
 		return err
 	}
 	return h.members(ctx, c)

@@ -61,9 +61,12 @@ func (h *handler) mergePatch(ctx context.Context, c *call) error {
 		if !result.Else {
 			return respond(c.w, http.StatusOK, api.WriteResult{Revision: result.Revision})
 		}
-		// This tree is no older than the request, so it can decide the caller's own conditions.
-		if t, err = h.node.ReadAt(ctx, result.Revision); err == nil && len(conditions) > 0 {
-			_, _, err = cluster.Transaction{If: conditions}.Try(t)
+		// A write decides the caller's own conditions, so that an idempotency key stores their failure.
+		if len(conditions) > 0 {
+			_, err = h.commit(ctx, c, cluster.Transaction{If: conditions})
+		}
+		if err == nil {
+			t, err = h.node.ReadAt(ctx, result.Revision)
 		}
 	}
 	return err

@@ -85,13 +85,18 @@ func describeAPI() openAPIDocument {
 		document.Paths[path] = map[string]openAPIOperation{}
 		for method, endpoint := range methods {
 			// HEAD is left implicit, as in most descriptions.
-			document.Paths[path][strings.ToLower(method)] = describeOperation(operationDocs[method+" "+path], path, endpoint)
+			document.Paths[path][strings.ToLower(method)] = describeOperation(method, path, endpoint)
 		}
 	}
 	return document
 }
 
-func describeOperation(doc operationDoc, path string, e endpoint) openAPIOperation {
+func describeOperation(method, path string, e endpoint) openAPIOperation {
+	doc := operationDocs[method+" "+path]
+	if strings.HasPrefix(path, api.StateRoot) {
+		doc = operationDocs[method+" "+itemRoute]
+		doc.id, doc.summary = strings.Replace(doc.id, "Item", "TopLevelItem", 1), "Like "+doc.id+", for a child of the root"
+	}
 	operation := openAPIOperation{
 		ID:          doc.id,
 		Summary:     doc.summary,
@@ -115,7 +120,8 @@ func describeOperation(doc operationDoc, path string, e endpoint) openAPIOperati
 	add := func(in string, names ...string) {
 		for _, name := range names {
 			p := parameterDocs[in][name]
-			operation.Parameters = append(operation.Parameters, openAPIParameter{Name: name, In: in, Description: p.text, Required: in == "path", Schema: p.schema})
+			required := in == "path" || name == "path" && (path == itemRoute || path == api.LockRoot)
+			operation.Parameters = append(operation.Parameters, openAPIParameter{Name: name, In: in, Description: p.text, Required: required, Schema: p.schema})
 		}
 	}
 	if _, name, ok := strings.Cut(path, "{"); ok {
@@ -123,5 +129,9 @@ func describeOperation(doc operationDoc, path string, e endpoint) openAPIOperati
 	}
 	add("query", slices.Concat(e.takes, []string{"timeout"})...)
 	add("header", doc.headers...)
+	if e.writes(method) {
+		add("query", api.RetryParameter)
+		add("header", api.KeyHeader)
+	}
 	return operation
 }

@@ -1,6 +1,11 @@
 package web
 
-import "testing"
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+)
 
 func TestEveryRouteAndParameterIsDescribed(t *testing.T) {
 	ids := map[string]bool{}
@@ -17,7 +22,30 @@ func TestEveryRouteAndParameterIsDescribed(t *testing.T) {
 			}
 		}
 	}
-	if len(ids) != len(operationDocs) {
+	if len(ids) != len(operationDocs)+len(items) {
 		t.Errorf("operationDocs has %d entries for %d operations", len(operationDocs), len(ids))
+	}
+}
+
+// .ci/generated-clients checks the same with real generators.
+func TestDescriptionGivesGeneratorsUsableTypes(t *testing.T) {
+	document := describeAPI()
+	all := document.Components.Schemas
+	if codes := all["ErrorCode"].Enum; !slices.Contains(codes, "not_found") || all["Problem"].Properties["code"].Ref != ref("ErrorCode").Ref {
+		t.Errorf("the error codes are %q", codes)
+	}
+	if all["Event"].Properties["patch"].Items.Ref != ref("PatchOperation").Ref {
+		t.Error("the elements of a patch have no named type")
+	}
+	text, _ := json.Marshal(document)
+	for name := range all {
+		if !strings.Contains(string(text), ref(name).Ref+`"`) {
+			t.Errorf("nothing refers to %s, so a generator may omit it", name)
+		}
+	}
+	for _, operation := range document.Paths[itemRoute] {
+		if p := operation.Parameters[0]; p.Name != "path" || p.In != "query" || !p.Required {
+			t.Errorf("%s takes its path as %+v", operation.ID, p)
+		}
 	}
 }

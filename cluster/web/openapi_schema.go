@@ -25,6 +25,7 @@ type schema struct {
 	Required    []string  `json:"required,omitempty"`
 	Additional  *bool     `json:"additionalProperties,omitempty"`
 	OneOf       []*schema `json:"oneOf,omitempty"`
+	AnyOf       []*schema `json:"anyOf,omitempty"`
 }
 
 // schemas maps the names of types or fields to their schemas.
@@ -49,6 +50,10 @@ func requestObject(properties schemas, required ...string) *schema {
 
 // namedSchemas returns the schemas that operations refer to by name.
 func namedSchemas() schemas {
+	// The handler parses these two in on-leave, only for package fsm to reject them with its own message.
+	onLeave := maps.Clone(onLeaveForms)
+	delete(onLeave, "keep-while")
+	delete(onLeave, "ephemeral")
 	all := schemas{
 		"Value": {Description: `Any JSON value. Bytes are {"_": "$bytes", "base64": "..."}, and a link is {"_": "$ref", "path": "users.anna"}.`},
 		"Query": {Description: "A shape with optional filters, order and limit, as described in docs/queries-and-watches.md."},
@@ -56,13 +61,13 @@ func namedSchemas() schemas {
 
 		"Condition":        clauseSchema(conditionForms),
 		"Operation":        clauseSchema(operationForms),
-		"OnLeaveOperation": clauseSchema(onLeaveForms),
+		"OnLeaveOperation": clauseSchema(onLeave),
 		"Transaction":      requestObject(schemas{"if": arrayOf(ref("Condition")), "then": arrayOf(ref("Operation")), "else": arrayOf(ref("Operation"))}),
 	}
 	for _, response := range []any{
 		api.Item{}, api.WriteResult{}, api.TransactionResult{}, api.QueryResult{}, api.Listing{}, api.Status{}, api.Members{},
 		api.Survey{}, api.Quotas{}, api.Settings{}, api.Problem{}, api.Event{}, api.Mark{}, api.RestoreProgress{},
-		api.History{}, api.Compaction{}, api.Mirrors{},
+		api.History{}, api.Compaction{}, api.Mirrors{}, api.Lock{},
 	} {
 		all.of(reflect.TypeOf(response))
 	}
@@ -70,7 +75,11 @@ func namedSchemas() schemas {
 	all["Entry"].Required = []string{"key", "created", "modified", "version"}
 	all["Listing"].Required = []string{"revision", "exists", "offset", "children"}
 	all["Event"].Required = []string{"revision"}
-	all["Event"].Properties["patch"] = &schema{Type: "array", Items: &schema{Type: "object"}, Description: "A JSON Patch against the previous result."}
+	all["Event"].Properties["patch"] = &schema{Type: "array", Items: ref("PatchOperation"), Description: "A JSON Patch against the previous result."}
+	all["PatchOperation"] = &schema{
+		Type: "object", Required: []string{"op", "path"},
+		Properties: schemas{"op": {Type: "string", Enum: []string{"add", "remove", "replace"}}, "path": stringSchema, "value": ref("Value")},
+	}
 	all["SearchResult"] = &schema{
 		Type: "object", Required: []string{"revision", "found", "complete"},
 		Properties: schemas{"revision": integerSchema, "found": arrayOf(ref("Entry")), "complete": booleanSchema},
@@ -83,8 +92,8 @@ func namedSchemas() schemas {
 		codes = append(codes, string(mapping.code))
 	}
 	slices.Sort(codes)
-	// This is not an enum, because a later release may add codes.
-	all["Problem"].Properties["code"] = &schema{Type: "string", Description: "One of: " + strings.Join(slices.Compact(codes), ", ") + "."}
+	all["ErrorCode"] = &schema{Type: "string", Enum: slices.Compact(codes), Description: "A later release may add codes."}
+	all["Problem"].Properties["code"] = ref("ErrorCode")
 	return all
 }
 

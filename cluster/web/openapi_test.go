@@ -165,6 +165,23 @@ func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 			d.send(400, "POST", "/v1/transaction", `{"then": [`+invalid+`]}`)
 		}
 		d.send(200, "POST", "/v1/query", `{"path": "users", "query": {"_": {"age": 1}}}`)
+		for _, kind := range []string{`"keep-while": "n", "keeper": "s"`, `"ephemeral": "n", "ttl": "1h"`, `"delete-when-empty": "n"`} {
+			d.send(400, "POST", "/v1/transaction", `{"then": [{"on-leave": "s", "make": [{`+kind+`}]}]}`)
+		}
+		d.send(201, "POST", "/v1/item?path=deep.er", `1`)
+		d.send(200, "PUT", "/v1/item?path=deep.er", `2`)
+		d.send(200, "PATCH", "/v1/item?path=deep.er", `3`)
+		d.send(200, "GET", "/v1/state/deep/er", "")
+		d.send(200, "GET", "/v1/item?path=deep.er", "")
+		d.send(200, "DELETE", "/v1/item?path=deep.er", "")
+		for target, status := range map[string]int{"/v1/item": 400, "/v1/item?path=deep%2Fer": 400, "/v1/item?path=%22deep%2Fer%22": 404} {
+			d.send(status, "DELETE", target, "")
+		}
+		lock := strings.Trim(d.send(200, "POST", "/v1/lock/acquire", `{"path": "lock", "ttl": "1m", "wait": "1s", "value": 1}`), "{}\n")
+		d.send(409, "POST", "/v1/lock/acquire", `{"path": "lock", "ttl": "1m", "wait": "0s"}`)
+		d.send(200, "GET", "/v1/lock?path=lock", "")
+		d.send(200, "POST", "/v1/lock/refresh", `{"ttl": "1m", `+lock+`}`)
+		d.send(200, "POST", "/v1/lock/release", `{`+lock+`}`)
 		d.send(200, "POST", "/v1/query", `{"path": "nothing"}`)
 		d.send(200, "PUT", "/v1/quotas", `{"path": "users", "items": 1000}`)
 		d.send(400, "PUT", "/v1/quotas", `{"items": 1000}`)

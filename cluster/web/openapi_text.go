@@ -23,6 +23,16 @@ func jsonOf(s *schema) map[string]openAPIMedia { return map[string]openAPIMedia{
 
 func jsonNamed(name string) map[string]openAPIMedia { return jsonOf(ref(name)) }
 
+// eventsOf describes a stream of server-sent events by their data. Generators omit the types that no
+// operation refers to.
+func eventsOf(names ...string) map[string]openAPIMedia {
+	var data schema
+	for _, name := range names {
+		data.AnyOf = append(data.AnyOf, ref(name))
+	}
+	return map[string]openAPIMedia{api.EventStreamType: {&data}}
+}
+
 // itemWriteDoc describes a method that stores an item.
 func itemWriteDoc(id, summary string, status int) operationDoc {
 	return operationDoc{
@@ -31,18 +41,18 @@ func itemWriteDoc(id, summary string, status int) operationDoc {
 	}
 }
 
-// operationDocs has an entry for each route except those for HEAD.
+// operationDocs has an entry for each route except those for HEAD and those below api.StateRoot.
 var operationDocs = map[string]operationDoc{
-	"GET /v1/state/{path}":  {id: "getItem", summary: "Read an item with its descendants", response: jsonNamed("Item"), headers: []string{"If-Match", "If-None-Match"}},
-	"PUT /v1/state/{path}":  itemWriteDoc("setItem", "Create an item, or merge into or overwrite an existing one", http.StatusOK),
-	"POST /v1/state/{path}": itemWriteDoc("insertItem", "Create an item that must not exist", http.StatusCreated),
-	"PATCH /v1/state/{path}": {
+	"GET /v1/item":  {id: "getItem", summary: "Read an item with its descendants", response: jsonNamed("Item"), headers: []string{"If-Match", "If-None-Match"}},
+	"PUT /v1/item":  itemWriteDoc("setItem", "Create an item, or merge into or overwrite an existing one", http.StatusOK),
+	"POST /v1/item": itemWriteDoc("insertItem", "Create an item that must not exist", http.StatusCreated),
+	"PATCH /v1/item": {
 		id: "updateItem", summary: "Merge into an item that must exist",
 		note:     "In a JSON merge patch (RFC 7396), null removes a member. In plain JSON, null is stored.",
 		request:  map[string]openAPIMedia{jsonType: {ref("Value")}, mergePatchType: {ref("Value")}},
 		response: jsonNamed("WriteResult"), headers: []string{"If-Match", "If-None-Match"},
 	},
-	"DELETE /v1/state/{path}": {
+	"DELETE /v1/item": {
 		id: "removeItem", summary: "Delete an item that must exist", response: jsonNamed("WriteResult"), headers: []string{"If-Match", "If-None-Match"},
 	},
 	"POST /v1/transaction": {
@@ -61,7 +71,24 @@ var operationDocs = map[string]operationDoc{
 	"GET /v1/watch": {
 		id: "watch", summary: "Watch a path or a query",
 		note:     "The response is a stream of server-sent events. The data is an Event in unnamed events, a Mark in synced and progress, and a Problem in error.",
-		response: map[string]openAPIMedia{api.EventStreamType: {stringSchema}}, headers: []string{api.IdentityHeader, "Last-Event-ID"},
+		response: eventsOf("Event", "Mark", "Problem"), headers: []string{api.IdentityHeader, "Last-Event-ID"},
+	},
+	"GET /v1/lock": {id: "getLockHolder", summary: "Read the holder of a lock, or the leader of an election", response: jsonNamed("Lock")},
+	"POST /v1/lock/acquire": {
+		id: "acquireLock", summary: "Wait in turn for a lock, or campaign in an election", response: jsonNamed("Lock"),
+		note: "The body has either path, the lock, or entry, a child of the lock with a new random key. After wait, by default the timeout, " +
+			"the error is locked. An entry then keeps its place for one ttl: repeat the request with the error's revision as token.",
+		request: jsonOf(requestObject(schemas{
+			"path": ref("Path"), "entry": ref("Path"), "token": integerSchema, "ttl": durationSchema, "wait": durationSchema, "value": ref("Value"),
+		}, "ttl")),
+	},
+	"POST /v1/lock/refresh": {
+		id: "refreshLock", summary: "Restart the TTL of a lock", response: jsonNamed("WriteResult"),
+		request: jsonOf(requestObject(schemas{"entry": ref("Path"), "token": integerSchema, "ttl": durationSchema}, "entry", "token", "ttl")),
+	},
+	"POST /v1/lock/release": {
+		id: "releaseLock", summary: "Release a lock, or leave its queue", response: jsonNamed("WriteResult"),
+		request: jsonOf(requestObject(schemas{"entry": ref("Path"), "token": integerSchema}, "entry", "token")),
 	},
 	"GET /v1/children": {id: "listChildren", summary: "List one page of an item's children", response: jsonNamed("Listing")},
 	"GET /v1/search":   {id: "search", summary: "Find the items whose key or value contains a text", response: jsonNamed("SearchResult")},
@@ -93,7 +120,7 @@ var operationDocs = map[string]operationDoc{
 		note: "With the parameter progress and Accept: text/event-stream, the response can be a stream of server-sent events. " +
 			"The data is a RestoreProgress in progress events, then a WriteResult in an unnamed event or a Problem in error.",
 		request: map[string]openAPIMedia{backupType: {}}, headers: []string{"If-Match"},
-		response: map[string]openAPIMedia{jsonType: {ref("WriteResult")}, api.EventStreamType: {stringSchema}},
+		response: map[string]openAPIMedia{jsonType: {ref("WriteResult")}, api.EventStreamType: eventsOf("RestoreProgress", "WriteResult", "Problem")[api.EventStreamType]},
 	},
 	"POST /v1/history/compact": {
 		id: "compactHistory", summary: "Discard the history before a revision on all members", note: "The revision itself stays readable.",
@@ -121,15 +148,15 @@ type parameterDoc struct {
 // parameterDocs describes each parameter, by its location and name.
 var parameterDocs = map[string]map[string]parameterDoc{
 	"path": {
-		"path": {stringSchema, "One percent-encoded key per segment, such as users/anna. %2F is a slash inside a key, so a client that " +
-			"escapes the slashes of a parameter must use /v1/query and /v1/transaction for nested items."},
-		"id": {stringSchema, "The member's ID."},
+		"path": {stringSchema, "One key. A slash in it is part of the key, so use /v1/item for a nested item."},
+		"id":   {stringSchema, "The member's ID."},
 	},
 	"header": {
 		"If-Match":         {stringSchema, "Proceed only if nothing at or below the path has changed after this revision, or after one in a list of entity tags. For an item, * requires that it exists."},
 		"If-None-Match":    {stringSchema, "With *, write only if the item does not exist. A read returns 304 if the item's ETag is in this list."},
 		api.IdentityHeader: {stringSchema, "The identity under which the revision to resume after was seen. If it has changed, the watch starts over with a reset."},
 		"Last-Event-ID":    {stringSchema, "Resume after this revision. It takes precedence over since."},
+		api.KeyHeader:      {stringSchema, "A unique text of up to 255 bytes. A repetition of the request with the same key gets the first response."},
 	},
 	"query": {
 		"timeout":             {durationSchema, "How long to wait for the cluster. The default is 10s and the maximum 1m."},
@@ -142,7 +169,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"merge":               {booleanSchema, "If false, create the item or overwrite it instead of merging into it."},
 		"if-held":             {stringSchema, "PATH:TOKEN. Write only if the item at PATH is the one that revision TOKEN created."},
 		"ttl":                 {durationSchema, "Delete the item after this time."},
-		"ephemeral":           {durationSchema, "Delete the item when this node shuts down or has been unreachable for this time."},
+		"ephemeral":           {durationSchema, "Delete the item when this node, not the client, shuts down or has been unreachable for this time."},
 		"while":               {stringSchema, "Delete the item when the item at this dotted path is deleted."},
 		"delete-empty-parent": {booleanSchema, "Delete the item's parent once it has no children."},
 		"path":                {stringSchema, "A dotted path, such as users.anna. The empty path is the root."},
@@ -164,6 +191,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"progress":            {durationSchema, "Report progress at this interval: in events for an idle watch, and in events or 102 responses for a restore."},
 		"empty":               {booleanSchema, "Restore only into an empty tree."},
 		"list":                {booleanSchema, "Also list each mirror."},
+		api.RetryParameter:    {integerSchema, "A revision from before the first request with this Idempotency-Key. If the key may have been discarded since, the error is outcome_unknown."},
 		"dry-run":             {booleanSchema, "Verify the backup and change nothing."},
 	},
 }

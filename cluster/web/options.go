@@ -67,6 +67,8 @@ type options struct {
 	empty bool
 	// dryRun makes a restore only read and check the backup.
 	dryRun bool
+	// retrySince is a revision from before the first attempt of a write, or nil.
+	retrySince *uint64
 	// list requests each mirror in addition to the summary.
 	list bool
 }
@@ -118,6 +120,11 @@ var parameters = map[string]func(o *options, text string) error{
 	"list":           boolParameter("list", func(o *options) *bool { return &o.list }),
 
 	"delete-empty-parent": boolParameter("delete-empty-parent", func(o *options) *bool { return &o.deleteEmptyParent }),
+	api.RetryParameter: func(o *options, text string) error {
+		revision, err := parseRevision("parameter "+api.RetryParameter, text)
+		o.retrySince = &revision
+		return err
+	},
 }
 
 // parseOptions parses the URL parameters. It rejects any but timeout that are not in takes, because

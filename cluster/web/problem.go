@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -29,6 +30,9 @@ var errorMappings = []errorMapping{
 	{cluster.ErrConflict, http.StatusPreconditionFailed, api.CodeConflict},
 	{cluster.ErrMajority, http.StatusConflict, api.CodeMajority},
 	{cluster.ErrTooLarge, http.StatusRequestEntityTooLarge, api.CodeTooLarge},
+	{api.CodeNotFound, http.StatusNotFound, api.CodeNotFound},
+	{api.CodeLocked, http.StatusConflict, api.CodeLocked},
+	{idempotency.ErrReused, http.StatusUnprocessableEntity, api.CodeInvalid},
 	{cluster.ErrInvalid, http.StatusBadRequest, api.CodeInvalid},
 	{errNoResource, http.StatusNotFound, api.CodeInvalid},
 	{errMethod, http.StatusMethodNotAllowed, api.CodeInvalid},
@@ -87,6 +91,9 @@ func problemOf(err error) api.Problem {
 				body.Condition = "matches" // as requests spell it
 			}
 		}
+	}
+	if waiter, ok := errors.AsType[*api.Problem](err); ok { // from package lockqueue
+		body.Path, body.Revision = waiter.Path, waiter.Revision
 	}
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
 		body.Write = unknown.ID.String()

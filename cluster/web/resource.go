@@ -30,6 +30,13 @@ type endpoint struct {
 	who audience
 	// tagged reports that a GET has an entity tag, and that serve evaluates the conditional headers.
 	tagged bool
+	// keyless reports that a POST is safe to repeat by nature, and ignores an idempotency key.
+	keyless bool
+}
+
+// writes reports whether a request with method is a write, which can have an idempotency key.
+func (e endpoint) writes(method string) bool {
+	return method != http.MethodGet && method != http.MethodHead && !e.keyless
 }
 
 // resource maps the HTTP methods of a URL path to their endpoints. The endpoint for GET also serves HEAD.
@@ -61,6 +68,31 @@ var items = resource{
 	http.MethodDelete: {serve: (*handler).remove, who: callers, takes: []string{"if-held"}},
 }
 
+// itemRoute serves any item, with its path in a parameter. OpenAPI cannot describe a path parameter of
+// several segments, so a generated client escapes their slashes and names a single key.
+const itemRoute = "/v1/item"
+
+// itemsByParameter returns the resource for itemRoute.
+func itemsByParameter() resource {
+	all := resource{}
+	for method, e := range items {
+		serve := e.serve
+		e.takes = append([]string{"path"}, e.takes...)
+		e.serve = func(h *handler, ctx context.Context, c *call) error {
+			if c.options.path == nil {
+				return invalid("parameter path is missing; it is empty for the root")
+			}
+			if text := c.r.URL.Query().Get("path"); strings.Contains(text, "/") && !strings.Contains(text, `"`) {
+				return invalid("path %.40q has a slash: separate keys with dots, or put a key that has a slash in double quotes", text)
+			}
+			c.path = *c.options.path
+			return serve(h, ctx, c)
+		}
+		all[method] = e
+	}
+	return all
+}
+
 // oneMember is the resource for a single member.
 var oneMember = resource{
 	http.MethodPatch:  {serve: (*handler).changeMember},
@@ -72,8 +104,8 @@ var resources = map[string]resource{
 	"/v1/transaction": {http.MethodPost: {serve: (*handler).transact, who: callers}},
 	// This needs Write on the root: a write ID does not identify its caller, and the request may abandon
 	// the write.
-	"/v1/outcome":  {http.MethodPost: {serve: (*handler).outcome, who: writers}},
-	"/v1/query":    {http.MethodPost: {serve: (*handler).query, who: callers, takes: treeRead}},
+	"/v1/outcome":  {http.MethodPost: {serve: (*handler).outcome, who: writers, keyless: true}},
+	"/v1/query":    {http.MethodPost: {serve: (*handler).query, who: callers, takes: treeRead, keyless: true}},
 	"/v1/watch":    {http.MethodGet: {serve: (*handler).watch, who: callers, takes: watchParameters}},
 	"/v1/children": {http.MethodGet: {serve: (*handler).children, who: callers, takes: append([]string{"path", "from", "offset", "limit", "depth"}, treeRead...)}},
 	"/v1/search":   {http.MethodGet: {serve: (*handler).search, who: callers, takes: append([]string{"path", "text", "limit"}, treeRead...)}},
@@ -95,8 +127,13 @@ var resources = map[string]resource{
 		http.MethodGet: {serve: (*handler).settings, who: readers},
 		http.MethodPut: {serve: (*handler).setSettings},
 	},
-	"/v1/history/compact": {http.MethodPost: {serve: (*handler).compact}},
-	"/v1/openapi.json":    readOnly(anybody, (*handler).openAPI),
+	"/v1/history/compact":     {http.MethodPost: {serve: (*handler).compact}},
+	itemRoute:                 itemsByParameter(),
+	api.LockRoot:              {http.MethodGet: {serve: (*handler).lockHolder, who: callers, takes: append([]string{"path"}, consistency...)}},
+	api.LockRoot + "/acquire": {http.MethodPost: {serve: (*handler).acquireLock, who: callers}},
+	api.LockRoot + "/refresh": {http.MethodPost: {serve: (*handler).refreshLock, who: callers}},
+	api.LockRoot + "/release": {http.MethodPost: {serve: (*handler).releaseLock, who: callers}},
+	"/v1/openapi.json":        readOnly(anybody, (*handler).openAPI),
 	// The handler omits the metrics that the caller may not see.
 	"/metrics": readOnly(callers, (*handler).metrics),
 	"/healthz": readOnly(anybody, (*handler).health),

@@ -18,6 +18,15 @@ func rejectsParameter(w http.ResponseWriter, r *http.Request, name string) bool 
 	return true
 }
 
+// withoutKeys starts a node of a release without idempotency keys, which rejects a repeated write.
+func withoutKeys(t *testing.T, body string) *scripted {
+	return script(t, func(w http.ResponseWriter, r *http.Request) {
+		if !rejectsParameter(w, r, "retry-since") {
+			io.WriteString(w, body)
+		}
+	})
+}
+
 func TestWatchWorksAgainstTheFirstRelease(t *testing.T) {
 	old := script(t, func(w http.ResponseWriter, r *http.Request) {
 		if !rejectsParameter(w, r, "require-leader") {

@@ -16,7 +16,7 @@ func TestLockLeavesNothingBehind(t *testing.T) {
 }
 
 func TestLockWorksAgainstTheFirstRelease(t *testing.T) {
-	node := openLockNode(t)
+	node := openEarlierLockNode(t)
 	old := node.front(t, func(w http.ResponseWriter, r *http.Request) {
 		if !rejectsParameter(w, r, "delete-empty-parent") && !rejectsParameter(w, r, "require-leader") {
 			node.handler.ServeHTTP(w, r)

@@ -18,12 +18,16 @@ import (
 
 // isInsert and the two functions below classify the writes of lock.
 func isInsert(r *http.Request) bool {
-	return r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/v1/state/")
+	return r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/v1/state/") || r.URL.Path == "/v1/lock/acquire"
 }
 
-func isRemoval(r *http.Request) bool { return strings.Contains(bodyOf(r), `"remove"`) }
+func isRemoval(r *http.Request) bool {
+	return strings.Contains(bodyOf(r), `"remove"`) || r.URL.Path == "/v1/lock/release"
+}
 
-func isRefresh(r *http.Request) bool { return strings.Contains(bodyOf(r), `"expire"`) }
+func isRefresh(r *http.Request) bool {
+	return strings.Contains(bodyOf(r), `"expire"`) || r.URL.Path == "/v1/lock/refresh"
+}
 
 // refuse responds with an API error code.
 func refuse(w http.ResponseWriter, status int, code string) {
@@ -72,23 +76,24 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 		{"a removal that was made, and the node does not know", isRemoval, made},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			node := openLockNode(t)
-			var spoilt atomic.Int64
-			server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-				if test.which(r) && spoilt.Add(1) == 1 {
-					test.spoil(node, w, r)
-					return
+			withEachRelease(t, func(t *testing.T, node *lockNode) {
+				var spoilt atomic.Int64
+				server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+					if test.which(r) && spoilt.Add(1) == 1 {
+						test.spoil(node, w, r)
+						return
+					}
+					node.handler.ServeHTTP(w, r)
+				})
+				got := runLock(testContext(t), server.URL, "--", "sh", "-c", `echo "$GSTATE_LOCK_TOKEN"`)
+				if got.code != cli.ExitOK || got.stderr != "" || strings.Count(got.stdout, "\n") != 1 {
+					t.Errorf("status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
 				}
-				node.handler.ServeHTTP(w, r)
+				if spoilt.Load() == 0 {
+					t.Error("nothing was spoilt")
+				}
+				node.checkFree(t)
 			})
-			got := runLock(testContext(t), server.URL, "--", "sh", "-c", `echo "$GSTATE_LOCK_TOKEN"`)
-			if got.code != cli.ExitOK || got.stderr != "" || strings.Count(got.stdout, "\n") != 1 {
-				t.Errorf("status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
-			}
-			if spoilt.Load() == 0 {
-				t.Error("nothing was spoilt")
-			}
-			node.checkFree(t)
 		})
 	}
 }
@@ -96,86 +101,91 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 // The removal is retried on another node, which finds the entry already gone.
 func TestSlowReleaseIsNotALostLock(t *testing.T) {
 	t.Parallel()
-	node := openLockNode(t)
-	first := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-		removal := isRemoval(r)
-		node.handler.ServeHTTP(w, r)
-		if removal {
-			hang(r)
-		}
+	withEachRelease(t, func(t *testing.T, node *lockNode) {
+		first := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+			removal := isRemoval(r)
+			node.handler.ServeHTTP(w, r)
+			if removal {
+				hang(r)
+			}
+		})
+		runLock(testContext(t), first.URL+","+node.url, "--", "echo", "mine").check(t, cli.ExitOK, "mine\n", "")
+		node.checkFree(t)
 	})
-	runLock(testContext(t), first.URL+","+node.url, "--", "echo", "mine").check(t, cli.ExitOK, "mine\n", "")
-	node.checkFree(t)
 }
 
 func TestInsertThatNobodyAnswersLeavesNothing(t *testing.T) {
-	node := openLockNode(t)
-	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-		if isInsert(r) {
-			node.dropResponse(w, r)
-			return
-		}
-		node.handler.ServeHTTP(w, r)
+	withEachRelease(t, func(t *testing.T, node *lockNode) {
+		server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+			if isInsert(r) {
+				node.dropResponse(w, r)
+				return
+			}
+			node.handler.ServeHTTP(w, r)
+		})
+		// Every retry finds that the entry exists, and the response to the list request is lost too.
+		lists := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet {
+				hangUp(w, r)
+				return
+			}
+			server.Config.Handler.ServeHTTP(w, r)
+		})
+		runLock(testContext(t), lists.URL, "--timeout", "500ms", "--", "echo", "never").check(t, cli.ExitUnavailable, "", "lock locks.report: ")
+		node.checkFree(t)
 	})
-	// Every retry finds that the entry exists, and the response to the list request is lost too.
-	lists := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet {
-			hangUp(w, r)
-			return
-		}
-		server.Config.Handler.ServeHTTP(w, r)
-	})
-	runLock(testContext(t), lists.URL, "--timeout", "500ms", "--", "echo", "never").check(t, cli.ExitUnavailable, "", "lock locks.report: ")
-	node.checkFree(t)
 }
 
 func TestInterruptedInsertLeavesNothing(t *testing.T) {
-	node := openLockNode(t)
-	made := make(chan struct{})
-	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-		node.handler.ServeHTTP(w, r)
-		if isInsert(r) {
-			close(made)
-			hang(r)
-		}
+	withEachRelease(t, func(t *testing.T, node *lockNode) {
+		made := make(chan struct{})
+		server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+			node.handler.ServeHTTP(w, r)
+			if isInsert(r) {
+				close(made)
+				hang(r)
+			}
+		})
+		ctx, cancel := contextEndingAfter(t, made)
+		defer cancel()
+		runLock(ctx, server.URL, "--", "echo", "never").check(t, cli.ExitError, "", "interrupted while waiting")
+		node.checkFree(t)
 	})
-	ctx, cancel := contextEndingAfter(t, made)
-	defer cancel()
-	runLock(ctx, server.URL, "--", "echo", "never").check(t, cli.ExitError, "", "interrupted while waiting")
-	node.checkFree(t)
 }
 
 func TestInterruptedWaitingLeavesNothing(t *testing.T) {
-	node := openLockNode(t)
-	held := node.mutex(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	waiting := goLock(ctx, node.url, "--", "echo", "never")
-	node.awaitQueueLength(t, 2)
-	cancel()
-	(<-waiting).check(t, cli.ExitError, "", "lock locks.report: interrupted while waiting: context canceled")
-	if node.queueLength() != 1 {
-		t.Errorf("%d stand in line, want the holder alone", node.queueLength())
-	}
-	unlock(t, held)
+	withEachRelease(t, func(t *testing.T, node *lockNode) {
+		held := node.mutex(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		waiting := goLock(ctx, node.url, "--", "echo", "never")
+		node.awaitQueueLength(t, 2)
+		cancel()
+		(<-waiting).check(t, cli.ExitError, "", "lock locks.report: interrupted while waiting: context canceled")
+		if node.queueLength() != 1 {
+			t.Errorf("%d stand in line, want the holder alone", node.queueLength())
+		}
+		unlock(t, held)
+	})
 }
 
 func TestWaiterRejoinsAfterLosingItsEntry(t *testing.T) {
 	t.Parallel()
-	node := openLockNode(t)
-	held := node.mutex(t)
-	waiting := goLock(testContext(t), node.url, "--ttl", "3s", "--", "echo", "mine")
-	node.awaitQueueLength(t, 2)
-	former := node.last()
-	if _, err := node.Remove(testContext(t), former); err != nil {
-		t.Fatal(err)
-	}
-	node.awaitQueueLength(t, 2)
-	if node.last().Equal(former) {
-		t.Error("the place is the same")
-	}
-	unlock(t, held)
-	(<-waiting).check(t, cli.ExitOK, "mine\n", "lost the queue entry, rejoining at the end of the queue: its queue entry is gone")
-	node.checkFree(t)
+	withEachRelease(t, func(t *testing.T, node *lockNode) {
+		held := node.mutex(t)
+		waiting := goLock(testContext(t), node.url, "--ttl", "3s", "--", "echo", "mine")
+		node.awaitQueueLength(t, 2)
+		former := node.last()
+		if _, err := node.Remove(testContext(t), former); err != nil {
+			t.Fatal(err)
+		}
+		node.awaitQueueLength(t, 2)
+		if node.last().Equal(former) {
+			t.Error("the place is the same")
+		}
+		unlock(t, held)
+		(<-waiting).check(t, cli.ExitOK, "mine\n", "lost the queue entry, rejoining at the end of the queue: its queue entry is gone")
+		node.checkFree(t)
+	})
 }
 
 // TestRemovedLockEndsItsCommand removes the holder's queue entry, as an operator might.
@@ -251,7 +261,7 @@ func TestLockTriesUnresponsiveNodeOnce(t *testing.T) {
 }
 
 func TestWaiterFailsOver(t *testing.T) {
-	node := openLockNode(t)
+	node := openEarlierLockNode(t)
 	held := node.mutex(t)
 	watched, again := make(chan struct{}, 8), make(chan struct{}, 8)
 	watching := func(told chan<- struct{}) http.HandlerFunc {
@@ -275,7 +285,7 @@ func TestWaiterFailsOver(t *testing.T) {
 // The waiter's watch is on a node that becomes partitioned and sends no further events.
 func TestWaiterSurvivesPartitionedWatch(t *testing.T) {
 	t.Parallel()
-	node := openLockNode(t)
+	node := openEarlierLockNode(t)
 	held := node.mutex(t)
 	watched := make(chan struct{}, 8)
 	var cut atomic.Bool
@@ -301,7 +311,7 @@ func TestWaiterSurvivesPartitionedWatch(t *testing.T) {
 
 // On a lagging node, a tree older than the waiter's own entry could show an empty queue.
 func TestWaiterReadsAtLeastItsOwnRevision(t *testing.T) {
-	node := openLockNode(t)
+	node := openEarlierLockNode(t)
 	held := node.mutex(t)
 	asked := make(chan string, 8)
 	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
@@ -310,8 +320,8 @@ func TestWaiterReadsAtLeastItsOwnRevision(t *testing.T) {
 		}
 		node.handler.ServeHTTP(w, r)
 	})
-	runLock(testContext(t), server.URL, "--wait", "100ms", "--", "echo", "never").check(t, lock.ExitNotAcquired, "", "not acquired")
-	for _, what := range []string{"list", "watch"} {
+	runLock(testContext(t), server.URL, "--wait", "1s", "--", "echo", "never").check(t, lock.ExitNotAcquired, "", "not acquired")
+	for _, what := range []string{"list", "second list", "watch"} {
 		if revision, err := strconv.ParseUint(<-asked, 10, 64); err != nil || revision <= held.Token() {
 			t.Errorf("a %s from revision %d on was asked for, the holder has token %d", what, revision, held.Token())
 		}
@@ -320,12 +330,13 @@ func TestWaiterReadsAtLeastItsOwnRevision(t *testing.T) {
 }
 
 func TestLockWithALeafInItsPlace(t *testing.T) {
-	node := openLockNode(t)
-	if _, err := node.Insert(testContext(t), lockPath, 5); err != nil {
-		t.Fatal(err)
-	}
-	runLock(testContext(t), node.url, "--", "echo", "mine").check(t, cli.ExitWrongKind, "", "lock locks.report: ")
-	if leaf, _ := node.Tree().Get(lockPath); leaf.Value().Int() != 5 {
-		t.Errorf("the leaf has become %v", leaf.Value())
-	}
+	withEachRelease(t, func(t *testing.T, node *lockNode) {
+		if _, err := node.Insert(testContext(t), lockPath, 5); err != nil {
+			t.Fatal(err)
+		}
+		runLock(testContext(t), node.url, "--", "echo", "mine").check(t, cli.ExitWrongKind, "", "lock locks.report: ")
+		if leaf, _ := node.Tree().Get(lockPath); leaf.Value().Int() != 5 {
+			t.Errorf("the leaf has become %v", leaf.Value())
+		}
+	})
 }

@@ -80,12 +80,11 @@ func TestTransactionExitStatuses(t *testing.T) {
 		})
 	}
 	t.Run("a lost answer", func(t *testing.T) {
-		first, second := script(t, hangUp), respondWith(t, http.StatusOK, `{"revision":18}`)
+		first, second := script(t, hangUp), withoutKeys(t, `{"revision":18}`)
 		got := runProgram(t.Context(), "", "transaction", "{}", "--addr", first.url+","+second.url)
 		got.check(t, cli.ExitUnknown, "", "outcome unknown")
-		if len(second.requests()) > 0 {
-			t.Error("it was sent again")
-		}
+		withKeys := respondWith(t, http.StatusOK, `{"revision":18}`)
+		runProgram(t.Context(), "", "transaction", "{}", "--addr", first.url+","+withKeys.url).check(t, cli.ExitOK, "revision 18\n", "")
 	})
 }
 

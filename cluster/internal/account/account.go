@@ -82,7 +82,7 @@ type Account struct {
 
 	mu struct {
 		sync.Mutex
-		// capacity is fullCapacity, less what an oversized state or the real heap takes from it.
+		// capacity is fullCapacity, less what an oversized state, idempotency keys or the real heap take from it.
 		capacity int64
 		used     Usage
 		// jobs lists the jobs that hold memory, keep a tree or can be shed.

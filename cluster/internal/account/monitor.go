@@ -76,7 +76,7 @@ func (m *monitor) check(state fsm.State) (again bool) {
 	restoring := m.expectRestore(state)
 	kept := m.keptTrees()
 	costs, measuring := m.oldTrees.measure(slices.Collect(maps.Keys(kept)), state.Tree)
-	capacity := m.fullCapacity - max(state.Memory()-m.StateLimit, 0)
+	capacity := m.fullCapacity - max(state.Memory()-m.StateLimit, 0) - state.KeyMemory()
 	if m.HeapLimit > 0 {
 		capacity = min(capacity, m.HeapLimit-m.heap.unaccounted(m.Stats()))
 	}

@@ -29,6 +29,7 @@ const (
 	CodeClosed          Code = "closed"          // the node has stopped
 	CodeNotReady        Code = "not_ready"       // the node is starting or catching up
 	CodeTimeout         Code = "timeout"         // the request's timeout has passed
+	CodeLocked          Code = "locked"          // the lock was not acquired in time
 	CodeInternal        Code = "internal"        // any other failure
 )
 

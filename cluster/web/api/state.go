@@ -70,6 +70,16 @@ type TransactionResult struct {
 	Results []json.RawMessage `json:"results"`
 }
 
+// Lock is the queue entry that holds a lock: the response to GET /v1/lock and POST /v1/lock/acquire.
+type Lock struct {
+	// Entry is the path of the entry, a child of the lock.
+	Entry string `json:"entry"`
+	// Token is the fencing token: the revision that created the entry.
+	Token uint64 `json:"token"`
+	// Value is the value that the holder gave its entry. Only a GET returns it.
+	Value json.RawMessage `json:"value,omitempty"`
+}
+
 // Listing is the response to GET /v1/children: an item and one page of its children.
 type Listing struct {
 	Revision uint64 `json:"revision"`

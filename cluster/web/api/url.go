@@ -29,6 +29,13 @@ const (
 // resumes may send it back. If the cluster has another identity by then, the watch starts over with a reset.
 const IdentityHeader = "Gstate-Identity"
 
+// KeyHeader is the header with a write's idempotency key. RetryParameter marks a repetition of such
+// a write with a revision from before its first attempt.
+const KeyHeader, RetryParameter = "Idempotency-Key", "retry-since"
+
+// LockRoot is the URL path of a lock's holder. The routes acquire, refresh and release are below it.
+const LockRoot = "/v1/lock"
+
 // ProgressHeader is the header of the 102 responses during a restore. Its value is
 // "bytes ARRIVED/TOTAL".
 const ProgressHeader = "Gstate-Progress"

@@ -15,9 +15,11 @@
 // # Failover
 //
 // A call starts at the node that responded last. A read goes to the next address as
-// well if that node fails or takes more than 2 seconds. A write goes to the next
-// address only if no connection could be established, so the client never applies
-// a write twice. A watch resumes at the next address without repeating a result.
+// well if that node fails or takes more than 2 seconds. A write has an idempotency key,
+// and is repeated at any address if its response is lost. A cluster below feature level 4
+// has no such keys, so there a write goes to the next address only if no connection could
+// be established. Either way the client never applies a write twice. A watch resumes at the
+// next address without repeating a result.
 //
 // A node that is partitioned from its peers still accepts requests. A client with
 // several addresses therefore looks for a node that reaches the quorum before its

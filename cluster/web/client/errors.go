@@ -32,6 +32,7 @@ var (
 	ErrNoLeader        error = api.CodeNoLeader        // the node knows no leader
 	ErrClosed          error = api.CodeClosed          // the node has stopped
 	ErrNotReady        error = api.CodeNotReady        // the node is starting or catching up
+	ErrLocked          error = api.CodeLocked          // the lock was not acquired in time
 	ErrTimeout         error = api.CodeTimeout         // the request's timeout has passed
 )
 
@@ -59,7 +60,8 @@ func IsDefinitive(err error) bool {
 	code, _ := errors.AsType[api.Code](err)
 	switch code {
 	case api.CodeNotFound, api.CodeExists, api.CodeWrongKind, api.CodeConflict, api.CodeMajority, api.CodeInvalid,
-		api.CodeTooLarge, api.CodeUnauthenticated, api.CodeForbidden, api.CodeGivenUp, api.CodeOutcomeUnknown, api.CodeCompacted:
+		api.CodeTooLarge, api.CodeUnauthenticated, api.CodeForbidden, api.CodeGivenUp, api.CodeOutcomeUnknown, api.CodeCompacted,
+		api.CodeLocked:
 		return true
 	}
 	return false

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -35,6 +37,9 @@ type route struct {
 	confirmed time.Time
 	// probed is set by the first probe.
 	probed bool
+	// revision is that of the last probe or write. keyless is when a node last rejected a key.
+	revision uint64
+	keyless  time.Time
 }
 
 func (r *route) get() (first int, confirmed, probed bool) {
@@ -45,8 +50,13 @@ func (r *route) get() (first int, confirmed, probed bool) {
 
 // record notes the result of a call. quorum reports that a response needs the quorum.
 func (r *route) record(a attempt, quorum bool) {
+	var result api.WriteResult
+	if quorum {
+		_ = json.Unmarshal(a.body, &result) // an error has no body
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.revision = cmp.Or(result.Revision, r.revision)
 	switch {
 	case a.err != nil && (!IsDefinitive(a.err) || errors.Is(a.err, ErrOutcomeUnknown)):
 		r.confirmed = time.Time{}
@@ -120,7 +130,7 @@ func (c *Client) call(ctx context.Context, r request) ([]byte, error) {
 		return nil, err
 	}
 	if r.write {
-		return c.finish(r, c.sendOnce(ctx, func(base string) ([]byte, error) { return c.callNode(ctx, base, r, time.Until(deadline)) }))
+		return c.finish(r, c.write(ctx, r, deadline))
 	}
 	return c.finish(r, c.hedge(ctx, r, deadline, hedgeDelay))
 }
@@ -164,7 +174,7 @@ func (c *Client) hedge(ctx context.Context, r request, deadline time.Time, delay
 	defer cancel()
 	order, failed := c.order(), make(unreachableError, len(c.bases))
 	results := make(chan attempt, len(order))
-	delay = min(delay, c.timeout/time.Duration(len(order)))
+	delay = r.hold + min(delay, c.timeout/time.Duration(len(order)))
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	for started, ended, slow := 0, 0, false; ended < len(order); {

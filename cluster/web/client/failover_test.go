@@ -2,12 +2,14 @@ package client
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -99,34 +101,144 @@ func TestIdleClientAvoidsAPartitionedNode(t *testing.T) {
 	})
 }
 
-// The first node either refuses the connection, or applies the write and then fails.
+// asEarlierRelease serves the API without idempotency keys and lock routes.
+func asEarlierRelease(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		r = r.Clone(r.Context())
+		r.Header.Del(api.KeyHeader)
+		r.URL.Path = strings.Replace(r.URL.Path, api.LockRoot, "/v1/unknown", 1)
+		next.ServeHTTP(w, r)
+	}
+}
+
+// The first node refuses the connection, or fails once after it may have applied the write.
 func TestWriteIsNeverAppliedTwice(t *testing.T) {
-	for name, test := range map[string]struct {
-		response *http.Response
-		err      error
-		want     error
-	}{
-		"refused":      {err: &net.OpError{Op: "dial", Err: errors.New("refused")}},
-		"reset":        {err: &net.OpError{Op: "read", Err: errors.New("reset")}, want: ErrOutcomeUnknown},
-		"proxy error":  {response: &http.Response{StatusCode: 502, Body: http.NoBody}, want: ErrOutcomeUnknown},
-		"login page":   {response: &http.Response{StatusCode: 200, Body: io.NopCloser(strings.NewReader("<html>"))}, want: ErrOutcomeUnknown},
-		"broken error": {response: &http.Response{StatusCode: 504, Body: io.NopCloser(iotest.ErrReader(io.ErrUnexpectedEOF))}, want: ErrOutcomeUnknown},
-	} {
-		t.Run(name, func(t *testing.T) {
-			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-				node := fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP)
+	reset := func() (*http.Response, error) { return nil, &net.OpError{Op: "read", Err: errors.New("reset")} }
+	respond := func(status int, body func() io.Reader) func() (*http.Response, error) {
+		return func() (*http.Response, error) {
+			return &http.Response{StatusCode: status, Body: io.NopCloser(body())}, nil
+		}
+	}
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		for _, test := range []struct {
+			name          string
+			fail          func() (*http.Response, error)
+			sent, applied bool
+		}{
+			{"refused", func() (*http.Response, error) { return nil, &net.OpError{Op: "dial", Err: errors.New("refused")} }, false, false},
+			{"dropped", reset, true, false},
+			{"reset", reset, true, true},
+			{"proxy error", respond(502, func() io.Reader { return http.NoBody }), true, true},
+			{"login page", respond(200, func() io.Reader { return strings.NewReader("<html>") }), true, true},
+			{"broken error", respond(504, func() io.Reader { return iotest.ErrReader(io.ErrUnexpectedEOF) }), true, true},
+		} {
+			for _, earlier := range []bool{false, true} {
+				handler, counter := web.Handler(c.Node("a"), web.Config{}), tree.Path{fmt.Sprint(test.name, earlier)}
+				if earlier {
+					handler = asEarlierRelease(handler)
+				}
+				node := fakehttp.Handler(handler.ServeHTTP)
 				nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 					if r.Host == "second" || r.URL.Path != "/v1/transaction" {
 						return node.RoundTrip(r)
 					}
-					if test.want != nil {
+					if test.applied {
 						node(httptest.NewRecorder(), r)
 					}
-					return test.response, test.err
+					return test.fail()
 				})})
-				_, err := nodes.Transact(t.Context(), Transaction{Then: []Op{Add(tree.Path{"n"}, 1)}})
-				if item, _ := nodes.Get(t.Context(), tree.Path{"n"}); !errors.Is(err, test.want) || string(item.Value) != "1" {
-					t.Errorf("counter %s, error %v, want 1 and %v", item.Value, err, test.want)
+				result, err := nodes.Transact(t.Context(), Transaction{Then: []Op{Add(counter, 1)}})
+				item, _ := c.Node("a").Tree().Get(counter)
+				if got := item.Value().Int(); earlier && test.sent {
+					if !errors.Is(err, ErrOutcomeUnknown) || got > 1 || (got == 1) != test.applied {
+						t.Errorf("%s, with an earlier release: counter %d, error %v", test.name, got, err)
+					}
+				} else if err != nil || got != 1 || string(result.Results[0]) != "1" {
+					t.Errorf("%s: counter %d, result %s, error %v", test.name, got, result.Results, err)
+				}
+			}
+		}
+	})
+}
+
+// net/http resends a request with an Idempotency-Key if a reused connection breaks, unless it is prevented.
+func TestTransportDoesNotResendAWriteToAnEarlierRelease(t *testing.T) {
+	var writes atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Query().Has(api.RetryParameter):
+			http.Error(w, `{"code":"invalid"}`, http.StatusBadRequest)
+		case r.Method == http.MethodGet:
+			io.WriteString(w, "{}")
+		default:
+			writes.Add(1)
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	defer server.Close()
+	nodes, _ := New(Config{Addresses: []string{server.URL}})
+	defer nodes.Close()
+	for i, body := range [][]byte{nil, []byte("1")} {
+		if _, err := nodes.Status(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := nodes.Do(t.Context(), http.MethodDelete, "/v1/state/a", body); !errors.Is(err, ErrOutcomeUnknown) || writes.Load() != int64(i+1) {
+			t.Errorf("body %q: %d writes in all, error %v", body, writes.Load(), err)
+		}
+	}
+}
+
+func TestWaiterKeepsItsPlaceWhileNodesFail(t *testing.T) {
+	for name, earlier := range map[string]bool{"lock routes": false, "earlier release": true} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+				ids, path := append(c.Followers(), c.Leader()), tree.Path{"locks", "a"}
+				var transactions atomic.Int64
+				nodes, _ := New(Config{Addresses: ids, Transport: fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
+					handler := web.Handler(c.Node(r.URL.Host), web.Config{})
+					if earlier {
+						handler = asEarlierRelease(handler)
+					}
+					if r.URL.Path == "/v1/transaction" {
+						transactions.Add(1)
+					}
+					handler.ServeHTTP(w, r)
+				})})
+				first, err := nodes.Acquire(t.Context(), path, time.Hour, "first")
+				if err != nil {
+					t.Fatal(err)
+				}
+				second := make(chan Lock)
+				go func() {
+					lock, err := nodes.Acquire(t.Context(), path, 15*time.Second, "second", OnRejoin(func() { t.Error("the place was lost") }))
+					if err != nil {
+						t.Error(err)
+					}
+					second <- lock
+				}()
+				c.Advance(time.Second)
+				c.Partition(ids[0])
+				c.Advance(70 * time.Second)
+				if !earlier && transactions.Load() > 0 {
+					t.Error("the client does not use the lock routes")
+				}
+				began := time.Now()
+				if _, err := nodes.Acquire(t.Context(), path, time.Second, nil, MaxWait(2*time.Second)); !errors.Is(err, ErrLocked) ||
+					err.Error() != "held by first, with 1 more waiting ahead" || time.Since(began).Round(time.Second) != 2*time.Second {
+					t.Errorf("after %v: %v", time.Since(began), err)
+				}
+				if err := errors.Join(nodes.Refresh(t.Context(), first), nodes.Release(t.Context(), first)); err != nil {
+					t.Fatal(err)
+				}
+				lock := <-second
+				if holder, err := nodes.Holder(t.Context(), path, Linearizable()); !earlier && (err != nil || holder.Token != lock.Token || string(holder.Value) != `"second"`) {
+					t.Errorf("holder %+v, error %v", holder, err)
+				}
+				if _, err := nodes.Set(t.Context(), tree.Path{"n"}, 1, IfHeld(lock.Entry, lock.Token)); err != nil || lock.Token != first.Token+1 {
+					t.Errorf("token %d after %d, error %v", lock.Token, first.Token, err)
+				}
+				if err := nodes.Refresh(t.Context(), first); !errors.Is(err, ErrNotFound) {
+					t.Errorf("refresh of a released lock: %v", err)
 				}
 			})
 		})

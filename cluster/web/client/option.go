@@ -17,7 +17,7 @@ type Option func(*request)
 
 // The methods that take an option.
 var (
-	reads   = []string{"Get", "Query", "List", "History", "Backup"}
+	reads   = []string{"Get", "Query", "List", "History", "Backup", "Holder"}
 	stores  = []string{"Put", "Set", "Insert", "Update", "Replace"}
 	writes  = slices.Concat(stores, []string{"Remove"})
 	watches = []string{"Watch", "WatchQuery"}
@@ -42,12 +42,12 @@ func Param(name, value string) Option { return func(r *request) { r.set(name, va
 // but watches and backups ignore it.
 func RawResponse(body *[]byte) Option { return func(r *request) { r.rawResponse = body } }
 
-// Linearizable makes Get, Query, List, History or Backup include every write that was
-// acknowledged before the call. The read then needs a quorum.
+// Linearizable makes Get, Query, List, History, Backup or Holder include every write that
+// was acknowledged before the call. The read then needs a quorum.
 func Linearizable() Option { return only("Linearizable", Param("read", "linearizable"), reads...) }
 
-// AtRevision makes Get, Query, List, History or Backup wait until the node has applied at
-// least the given revision. Use [ExactRevision] to read the past.
+// AtRevision makes Get, Query, List, History, Backup or Holder wait until the node has
+// applied at least the given revision. Use [ExactRevision] to read the past.
 func AtRevision(revision uint64) Option {
 	return only("AtRevision", Param("revision", strconv.FormatUint(revision, 10)), reads...)
 }
@@ -104,6 +104,22 @@ func DeleteEmptyParent() Option {
 // Idempotent declares that a write may be applied more than once, so that it fails over
 // like a read. After any error, such a write may have been applied. Every method takes it.
 func Idempotent() Option { return func(r *request) { r.write = false } }
+
+// IdempotencyKey replaces the random key of a write, so that the caller can repeat the write
+// later, or from another process, and get the first result. Below feature level 4 the write then
+// fails with [ErrLevel], and a node of an earlier release ignores the key. Every method takes it.
+func IdempotencyKey(key string) Option { return func(r *request) { r.key = key } }
+
+// MaxWait makes [Client.Acquire] fail with [ErrLocked] if its turn has not come after d. With 0
+// it acquires only a free lock.
+func MaxWait(d time.Duration) Option {
+	return only("MaxWait", func(r *request) { r.maxWait = &d }, "Acquire")
+}
+
+// OnRejoin makes [Client.Acquire] call f when it has lost its place in the queue.
+func OnRejoin(f func()) Option {
+	return only("OnRejoin", func(r *request) { r.onRejoin = f }, "Acquire")
+}
 
 // Since makes Watch or WatchQuery start after revision, whose result the caller already has.
 func Since(revision uint64) Option {

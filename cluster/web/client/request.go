@@ -47,16 +47,22 @@ type request struct {
 	body []byte
 	file io.Reader
 	size int64
-	// write marks a request that is not idempotent. It is never resent once it may have arrived.
+	// write marks a request that is not idempotent. Once it may have arrived, it is resent only with a key.
 	write bool
 	// optional names a parameter to omit for a node whose release does not know it.
 	optional string
+	// key, if not empty, is the idempotency key.
+	key string
+	// hold is how long a healthy node may keep the request waiting.
+	hold time.Duration
 
 	// The remaining fields are set by the options of the same names.
 	allowStale  bool
 	rawResponse *[]byte
 	onProgress  func(arrived, total int64)
 	onConnect   func(address string)
+	maxWait     *time.Duration
+	onRejoin    func()
 }
 
 // with returns r with the options applied.
@@ -154,6 +160,15 @@ func (c *Client) send(ctx context.Context, base string, r request) (*http.Respon
 		return nil, err
 	}
 	maps.Copy(out.Header, r.header)
+	if r.key != "" {
+		// net/http resends a request with this header if it can rewind the body, but a node of an
+		// earlier release ignores the header.
+		out.Header.Set(api.KeyHeader, r.key)
+		out.GetBody = nil
+		if out.Body == http.NoBody {
+			out.Body = io.NopCloser(strings.NewReader(""))
+		}
+	}
 	if r.accept != "" {
 		out.Header.Set("Accept", r.accept)
 	}

@@ -8,10 +8,10 @@ import (
 )
 
 // ReadOnly wraps a [web.Config.Authorize] function so that requests from browsers
-// get at most [web.Read] permission, whichever page sent them. A request counts as
-// a browser's if it has an Origin or Sec-Fetch-Site header. Other requests keep the
-// permissions that authorize returns, and its errors are passed on. A nil authorize
-// grants full access to those other requests.
+// get at most [web.Read] permission, whichever page sent them, unless its origin is
+// one of [web.Config.CORSOrigins]. A request counts as a browser's if it has an Origin
+// or Sec-Fetch-Site header. Other requests keep the permissions that authorize returns,
+// and its errors are passed on. A nil authorize grants full access to those other requests.
 func ReadOnly(authorize func(*http.Request) (web.Rights, error)) func(*http.Request) (web.Rights, error) {
 	return func(r *http.Request) (web.Rights, error) {
 		rights := web.Rights(func(web.Right, tree.Path) bool { return true })
@@ -21,7 +21,7 @@ func ReadOnly(authorize func(*http.Request) (web.Rights, error)) func(*http.Requ
 				return nil, err
 			}
 		}
-		if !fromBrowser(r) {
+		if !fromBrowser(r) || web.FromTrustedOrigin(r) {
 			return rights, nil
 		}
 		return func(right web.Right, path tree.Path) bool { return right == web.Read && rights(right, path) }, nil

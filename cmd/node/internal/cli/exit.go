@@ -112,6 +112,7 @@ var Outcomes = map[api.Code]Outcome{
 	api.CodeNotFound:        {ExitNotFound, "list existing items with 'node tree'"},
 	api.CodeExists:          {ExitExists, "use 'node update' to change it, or 'node set' to create or change it"},
 	api.CodeConflict:        {ExitConflict, "read it again with 'node get --json' and retry with its \"modified\" revision"},
+	api.CodeLocked:          {ExitConflict, "try again later"},
 	api.CodeMajority:        {ExitConflict, "check which members are reachable with 'node members', and restore another voter first"},
 	api.CodeWrongKind:       {ExitWrongKind, "check the item with 'node get': the operation needs a different type"},
 	api.CodeGivenUp:         {ExitNotApplied, "it is safe to retry the write"},

@@ -1,4 +1,4 @@
 // Package lock implements the lock command, which runs a child process while it holds a
-// lock in the cluster. The wait queue (queue.go, entry.go) has the layout of
-// recipe.Mutex. The other files ensure that no process outlives the lock.
+// lock in the cluster. Package client acquires the lock, and entry.go refreshes
+// it. The other files ensure that no process outlives the lock.
 package lock

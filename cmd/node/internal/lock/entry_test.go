@@ -2,7 +2,6 @@ package lock
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -72,7 +71,7 @@ func TestLeaseExpiresLocallyFirst(t *testing.T) {
 					time.Sleep(answer.after)
 					return &http.Response{StatusCode: answer.status, Body: io.NopCloser(strings.NewReader(answer.body))}, nil
 				})})
-				p := newQueueEntry(nodes, testLock.Child("K"), 7, 15*time.Second, begin)
+				p := newQueueEntry(nodes, client.Lock{Entry: testLock.Child("K"), Token: 7, TTL: 15 * time.Second, Start: begin})
 				<-p.Context().Done()
 				took := time.Since(begin)
 				<-p.refreshDone
@@ -97,11 +96,11 @@ func TestLongLeaseIsRefreshed(t *testing.T) {
 
 func testLongLeaseIsRefreshed(t *testing.T, c *clustertest.Cluster) {
 	nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Timeout: api.DefaultTimeout, Transport: fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP)})
-	line := &lockQueue{nodes: nodes, path: testLock, ttl: time.Hour, holder: "a test"}
-	p, err := line.join(t.Context())
+	lock, err := nodes.Acquire(t.Context(), testLock, time.Hour, "a test")
 	if err != nil {
 		t.Fatal(err)
 	}
+	p := newQueueEntry(nodes, lock)
 	if err := p.extend(time.Now()); err != nil {
 		t.Error(err)
 	}
@@ -118,20 +117,6 @@ func TestGraceEndsBeforeTheLeaseDoes(t *testing.T) {
 	}
 }
 
-// TestRefreshDemandsItsOwnItem checks the exact body of a refresh.
-func TestRefreshDemandsItsOwnItem(t *testing.T) {
-	p := &queueEntry{path: testLock.Child("a.b"), token: 7}
-	before := tree.Path{"locks", "report", "K"}
-	refresh := p.ifHeld(client.Expire(p.path, time.Second))
-	refresh.If = append(refresh.If, client.Exists(before))
-	body, err := json.Marshal(refresh)
-	const want = `{"if":[{"held":["locks","report","a.b"],"token":7},{"exists":["locks","report","K"]}],` +
-		`"then":[{"expire":["locks","report","a.b"],"ttl":"1s"}]}`
-	if err != nil || string(body) != want {
-		t.Errorf("the body is %s, error %v", body, err)
-	}
-}
-
 func TestReleaseOfUnknownOutcomeIsNoLoss(t *testing.T) {
 	for _, test := range []struct {
 		name, second string
@@ -142,13 +127,16 @@ func TestReleaseOfUnknownOutcomeIsNoLoss(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			calls := 0
-			nodes, _ := client.New(client.Config{Addresses: []string{"n"}, Timeout: time.Second, Transport: fakehttp.Func(func(*http.Request) (*http.Response, error) {
+			nodes, _ := client.New(client.Config{Addresses: []string{"n"}, Timeout: time.Second, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 				if calls++; calls == 1 && test.second != "" {
 					return nil, io.EOF
 				}
+				if r.URL.Query().Has(api.RetryParameter) { // the cluster has no idempotency keys
+					return &http.Response{StatusCode: 409, Body: io.NopCloser(strings.NewReader(`{"code":"level"}`))}, nil
+				}
 				return &http.Response{StatusCode: 404, Body: io.NopCloser(strings.NewReader(`{"code":"not_found"}`))}, nil
 			})})
-			p := newQueueEntry(nodes, testLock.Child("K"), 7, time.Minute, time.Now())
+			p := newQueueEntry(nodes, client.Lock{Entry: testLock.Child("K"), Token: 7, TTL: time.Minute, Start: time.Now()})
 			if err := p.release(); !errors.Is(err, test.want) {
 				t.Errorf("release gave %v, want %v", err, test.want)
 			}

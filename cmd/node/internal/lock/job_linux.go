@@ -36,7 +36,7 @@ func startJob(command *exec.Cmd, held *queueEntry) (job, error) {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
 		return startChild(command)
 	}
-	spec := supervisorSpec{Path: []byte(command.Path), Group: !inForeground(command.Stdin), Grace: graceOf(held.ttl)}
+	spec := supervisorSpec{Path: []byte(command.Path), Group: !inForeground(command.Stdin), Grace: graceOf(held.TTL)}
 	for _, arg := range command.Args {
 		spec.Args = append(spec.Args, []byte(arg))
 	}
@@ -88,7 +88,7 @@ func (s *supervised) wait(process *exec.Cmd, socket *os.File, path string) {
 	defer socket.Close()
 	unreported := json.NewDecoder(socket).Decode(&s.report)
 	for killed := unreported != nil; killed; {
-		if killed, _ = killAll(processesWith(lockPathVariable + "=" + s.held.path.String())); killed {
+		if killed, _ = killAll(processesWith(lockPathVariable + "=" + s.held.Entry.String())); killed {
 			time.Sleep(leftoverPoll)
 		}
 	}

@@ -1,16 +1,20 @@
 package lock
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/tree"
@@ -27,9 +31,8 @@ type lockFlags struct {
 	cli.ClientFlags
 	// ttl is the lease duration of the queue entry.
 	ttl time.Duration
-	// wait is the longest time to wait for the lock. It applies only if limited is set.
-	wait    time.Duration
-	limited bool
+	// wait is the longest time to wait for the lock. It applies only if the flag is given.
+	wait time.Duration
 }
 
 // NewCommand returns the lock command.
@@ -127,21 +130,29 @@ func (l *lockFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	defer nodes.Close()
-	if err := nodes.Connect(cmd.Context()); err != nil {
-		return fmt.Errorf("lock %s: %w", path, err)
-	}
 	note := func(format string, args ...any) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", cmd.Root().Name(), term.OneLine(fmt.Errorf(format, args...)))
 	}
-	queue := &lockQueue{nodes: nodes, path: path, ttl: l.ttl, holder: holderDescription(args[1]), note: note}
-	ctx := cmd.Context()
-	held, err := queue.acquire(ctx, l.deadline())
-	if err != nil {
-		return err
+	options := []client.Option{client.OnRejoin(func() {
+		note("lock %s: lost the queue entry, rejoining at the end of the queue: %w", path, errEntryGone)
+	})}
+	if cmd.Flags().Changed("wait") {
+		options = append(options, client.MaxWait(l.wait))
 	}
+	ctx := cmd.Context()
+	lock, err := nodes.Acquire(ctx, path, l.ttl, holderDescription(args[1]), options...)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return fmt.Errorf("lock %s: interrupted while waiting: %w", path, context.Cause(ctx))
+	case errors.Is(err, client.ErrLocked):
+		return &cli.HintedError{Err: fmt.Errorf("lock %s: not acquired within --wait: %w", path, err), Hint: "try again, or increase --wait", Code: ExitNotAcquired}
+	case err != nil:
+		return fmt.Errorf("lock %s: %w", path, err)
+	}
+	held := newQueueEntry(nodes, lock)
 	command.Stdin, command.Stdout, command.Stderr = cmd.InOrStdin(), term.Unescaped(cmd.OutOrStdout()), term.Unescaped(cmd.ErrOrStderr())
-	command.Env = append(os.Environ(), lockPathVariable+"="+held.path.String(),
-		lockTokenVariable+"="+strconv.FormatUint(held.token, 10))
+	command.Env = append(os.Environ(), lockPathVariable+"="+held.Entry.String(),
+		lockTokenVariable+"="+strconv.FormatUint(held.Token, 10))
 	return runLocked(ctx, command, held, note)
 }
 
@@ -160,16 +171,7 @@ func (l *lockFlags) check(cmd *cobra.Command, text string) (tree.Path, error) {
 	if l.wait < 0 {
 		return nil, cli.Usagef(cmd, "--wait %v: want 0 or more", l.wait)
 	}
-	l.limited = cmd.Flags().Changed("wait")
 	return path, nil
-}
-
-// deadline returns the time at which to stop waiting for the lock, or zero for no limit.
-func (l *lockFlags) deadline() time.Time {
-	if !l.limited {
-		return time.Time{}
-	}
-	return time.Now().Add(l.wait)
 }
 
 // holderDescription returns the human-readable value of a queue entry: host, process ID and command name. It
@@ -179,5 +181,5 @@ func holderDescription(command string) string {
 	if err != nil {
 		host = "unknown host"
 	}
-	return fmt.Sprintf("%s, process %d: %s", host, os.Getpid(), filepath.Base(command))
+	return strings.ToValidUTF8(fmt.Sprintf("%s, process %d: %s", host, os.Getpid(), filepath.Base(command)), "\ufffd")
 }

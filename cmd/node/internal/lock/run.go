@@ -42,7 +42,7 @@ func runLocked(
 	signals := make(chan os.Signal, signalBuffer)
 	signal.Notify(signals, append(proc.ShutdownSignals(signal.Ignored), forwardedSignals...)...)
 	defer signal.Stop(signals)
-	path := held.path[:len(held.path)-1]
+	path := held.Entry[:len(held.Entry)-1]
 	var status int
 	var err error
 	if ctx.Err() == nil {
@@ -60,7 +60,7 @@ func runLocked(
 	case lost == nil && errors.Is(released, errEntryGone):
 		lost = released
 	case released != nil && lost == nil:
-		note("lock %s could not be released and expires within %v: %w", path, held.ttl, released)
+		note("lock %s could not be released and expires within %v: %w", path, held.TTL, released)
 	}
 	if lost != nil {
 		return lockLost(path, lost)
@@ -84,7 +84,7 @@ func execute(command *exec.Cmd, held *queueEntry, signals <-chan os.Signal) (int
 		case s := <-signals:
 			child.forward(s)
 		case <-held.Context().Done():
-			child.end(graceOf(held.ttl) + min(held.Left(), 0)) // a late start shortens the grace period
+			child.end(graceOf(held.TTL) + min(held.Left(), 0)) // a late start shortens the grace period
 			return child.status()
 		}
 	}

@@ -27,6 +27,8 @@ type runConfig struct {
 	http string
 	// page is the mode of the web UI.
 	page pageMode
+	// origins are those whose pages may use the HTTP API.
+	origins []string
 	// couch is the address of the CouchDB API, or empty to disable it.
 	couch string
 	// security applies to all ports.
@@ -70,6 +72,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.StringVar(&c.http, "http", cli.DefaultAddress, "`address` to serve HTTP on")
 	c.page = pageRead
 	flags.Var(&c.page, "page", "mode of the web UI at /: read, write or off")
+	flags.StringSliceVar(&c.origins, "cors-origin", nil, "`origin`s whose pages may use the HTTP API from a browser, such as https://app.example.com (default: none)")
 	flags.StringVar(&c.couch, "couch", "", "`address` to serve the CouchDB API on, such as 127.0.0.1:5984 (default: disabled)")
 	c.security.register(flags)
 	flags.StringVar(&c.node.Cluster, "cluster", cluster.DefaultCluster, "`name` of the cluster, the same on every node")
@@ -126,6 +129,11 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 	for name, value := range map[string]*string{"data": &c.node.Dir, "listen": &c.node.Listen} {
 		if c.node.Mirror && cli.IsFromEnvironment(cmd, name) {
 			*value = ""
+		}
+	}
+	for _, origin := range c.origins {
+		if err := web.CheckOrigin(origin); err != nil {
+			return cli.Usagef(cmd, "--cors-origin: %w", err)
 		}
 	}
 	if err := c.defaultHosts(); err != nil {

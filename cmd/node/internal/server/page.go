@@ -31,11 +31,11 @@ func (m *pageMode) Set(text string) error {
 func (m *pageMode) Type() string { return "mode" }
 
 // handler returns the handler for a node's HTTP API and, unless it is off, the web UI.
-func (m pageMode) handler(node web.Node, authorize func(*http.Request) (web.Rights, error)) http.Handler {
+func (m pageMode) handler(node web.Node, authorize func(*http.Request) (web.Rights, error), origins ...string) http.Handler {
 	if m == pageRead {
 		authorize = page.ReadOnly(authorize)
 	}
-	api := web.Handler(node, web.Config{Authorize: authorize})
+	api := web.Handler(node, web.Config{Authorize: authorize, CORSOrigins: origins})
 	if m == pageOff {
 		return api
 	}

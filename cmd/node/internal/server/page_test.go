@@ -29,3 +29,16 @@ func testWebUIModes(t *testing.T, c *clustertest.Cluster) {
 		}
 	}
 }
+
+func TestTrustedOriginWritesDespiteAReadOnlyUI(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		handler := pageRead.handler(c.Node("a"), policy.Local, "https://app.example")
+		for origin, want := range map[string]int{"https://app.example": 200, "http://127.0.0.1": 403, "https://other.example": 403} {
+			request, recorder := httptest.NewRequestWithContext(t.Context(), "PUT", "http://127.0.0.1/v1/state/a", strings.NewReader("1")), httptest.NewRecorder()
+			request.Header.Set("Origin", origin)
+			if handler.ServeHTTP(recorder, request); recorder.Code != want {
+				t.Errorf("a write from %s has status %d, want %d", origin, recorder.Code, want)
+			}
+		}
+	})
+}

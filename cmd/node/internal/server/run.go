@@ -167,7 +167,7 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 		if err != nil {
 			return nil, explainStart(err, config)
 		}
-		api.open(config.page.handler(node, security.authorize))
+		api.open(config.page.handler(node, security.authorize, config.origins...))
 		couchAPI.open(couch.Handler(node, couch.Config{Authorize: couchAuthorizer(security.authorize)}))
 		return node, nil
 	})

@@ -1,0 +1,42 @@
+package cluster_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/jepsen-like/fakehttp"
+)
+
+func TestClientWritesWithoutKeysUntilTheUpgradeEnds(t *testing.T) {
+	upgradeInVirtualTime(t, "c", func(t *testing.T, v *virtual) {
+		v.leader()
+		v.stop("c") // the level cannot rise, and nobody can tell when it will
+		v.leader()
+		nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(web.Handler(v.nodes["a"], web.Config{}).ServeHTTP)})
+		add := func(options ...client.Option) (string, error) {
+			result, err := nodes.Transact(t.Context(), client.Transaction{Then: []client.Op{client.Add(path("n"), 1)}}, options...)
+			if err != nil {
+				return "", err
+			}
+			return string(result.Results[0]), nil
+		}
+		began := time.Now()
+		if sum, err := add(); sum != "1" || time.Since(began) > 2*time.Second {
+			t.Errorf("after %v: sum %s, error %v", time.Since(began), sum, err)
+		}
+		if _, err := add(client.IdempotencyKey("k")); !errors.Is(err, client.ErrLevel) {
+			t.Errorf("a key of the caller's own: %v", err)
+		}
+		delete(v.releases, "c")
+		v.start("c")
+		time.Sleep(time.Minute)
+		for range 2 {
+			if sum, err := add(client.IdempotencyKey("k")); sum != "2" {
+				t.Errorf("sum %s, error %v", sum, err)
+			}
+		}
+	})
+}

@@ -1,0 +1,59 @@
+// Package idempotency carries the idempotency key of a client's request, in its context, from the
+// HTTP handler to the writes that the node makes for it. fsm.Key describes what the key does.
+package idempotency
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"hash"
+
+	"example.com/gstate/fsm"
+)
+
+// ErrReused is the error of a request whose key belongs to another request.
+var ErrReused = fsm.ErrKeyReused
+
+// Request is a request with an idempotency key. Its writes are numbered, and each has a key of its
+// own, so a repetition of the request gets the same sequence of results. They must not be concurrent.
+type Request struct {
+	// Caller identifies the client, and Key is the text that it chose.
+	Caller, Key string
+	// Content is a hash of the request. It must be complete before the first write.
+	Content hash.Hash
+	// Earliest is fsm.Key.Earliest.
+	Earliest uint64
+	writes   int
+}
+
+type contextKey struct{}
+
+// NewContext returns a context whose writes belong to r, or have no key if r is nil.
+func NewContext(ctx context.Context, r *Request) context.Context {
+	return context.WithValue(ctx, contextKey{}, r)
+}
+
+// FromContext returns the request of ctx, or nil.
+func FromContext(ctx context.Context) *Request {
+	r, _ := ctx.Value(contextKey{}).(*Request)
+	return r
+}
+
+// Lookup returns a request whose first write only asks for the stored result of r's next write.
+func (r Request) Lookup() *Request {
+	r.Earliest = 0
+	return &r
+}
+
+// ID returns a hash that identifies the next write of r.
+func (r *Request) ID() [16]byte {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", r.Caller, r.Key, r.writes))
+	return [16]byte(sum[:])
+}
+
+// Next returns the key of the next write, without a capacity.
+func (r *Request) Next() fsm.Key {
+	key := fsm.Key{Caller: sha256.Sum256([]byte(r.Caller))[0], ID: r.ID(), Request: [16]byte(r.Content.Sum(nil)), Earliest: r.Earliest}
+	r.writes++
+	return key
+}

@@ -1,0 +1,75 @@
+package web
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/web/api"
+)
+
+// maxKeyBytes is the longest idempotency key.
+const maxKeyBytes = 255
+
+// attachKey makes the writes of a request with an Idempotency-Key header carry that key.
+func (c *call) attachKey() error {
+	key, given, err := single(c.r.Header, api.KeyHeader)
+	if len(key) > 1 && key[0] == '"' && key[len(key)-1] == '"' { // the form of a structured field
+		key = key[1 : len(key)-1]
+	}
+	switch {
+	case err != nil || !given:
+		return err
+	case key == "" || len(key) > maxKeyBytes:
+		return invalid("header %s has %d bytes, expected 1 to %d", api.KeyHeader, len(key), maxKeyBytes)
+	}
+	request := &idempotency.Request{Caller: credentialsOf(c.r), Key: key, Content: sha256.New(), Earliest: math.MaxUint64}
+	if c.retrySince != nil {
+		request.Earliest = min(*c.retrySince, math.MaxUint64-1) + 1
+	}
+	query := c.r.URL.Query()
+	for _, name := range []string{"timeout", "progress", api.RetryParameter} { // a retry may change these
+		query.Del(name)
+	}
+	fmt.Fprintf(request.Content, "%s %q %q %q %q %q %t\n", c.r.Method, c.r.URL.Path, []string(c.path), query.Encode(),
+		c.r.Header.Values("If-Match"), c.r.Header.Values("If-None-Match"), isMergePatch(c.r))
+	c.r = c.r.WithContext(idempotency.NewContext(c.r.Context(), request))
+	c.r.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.TeeReader(c.r.Body, request.Content), c.r.Body}
+	return nil
+}
+
+// credentialsOf returns what tells the caller of r from others: its Authorization header, or else the
+// names in its certificate, which a renewal does not change.
+func credentialsOf(r *http.Request) string {
+	if header := r.Header.Get("Authorization"); header != "" || r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
+		return "header " + header
+	}
+	return fmt.Sprint("certificate ", r.TLS.PeerCertificates[0].Subject, r.TLS.PeerCertificates[0].URIs)
+}
+
+// changeOnce makes a membership change, unless one with the request's key has succeeded. Such a change is
+// no command of the state machine, so an empty write stores the key afterwards. If that write fails,
+// or a duplicate overtakes it, the change is made again, which is harmless while it is the latest one.
+func (h *handler) changeOnce(ctx context.Context, change func() error) error {
+	request := idempotency.FromContext(ctx)
+	if request == nil {
+		return change()
+	}
+	if _, err := h.node.Decide(idempotency.NewContext(ctx, request.Lookup()), cluster.Transaction{}); !errors.Is(err, cluster.ErrNotFound) {
+		return err
+	}
+	err := change()
+	if err == nil {
+		_, _ = h.node.Decide(ctx, cluster.Transaction{})
+	}
+	return err
+}

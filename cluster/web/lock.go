@@ -1,0 +1,208 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base32"
+	"errors"
+	"net/http"
+	"slices"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/internal/lockqueue"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
+)
+
+// The lock routes keep no state in the node, so each request of a client may go to another one.
+// Their writes have the shapes of recipe.Mutex, for which every limit leaves room.
+
+// acquireLock waits for a lock. A request that names the lock gets an entry that lasts only if it
+// acquires the lock. One that names an entry keeps its place for the next request.
+func (h *handler) acquireLock(ctx context.Context, c *call) error {
+	body, waiter, err := c.readWaiter(ctx, []string{"ttl"}, "path", "entry", "token", "value", "wait")
+	if err != nil {
+		return err
+	}
+	wait := c.timeout
+	if body.has("wait") {
+		text, _ := body.value("wait")
+		if wait, err = api.ParseDuration(text.Str()); err != nil || wait < 0 || wait > MaxTimeout {
+			return invalid(`body: wait %.40s is not a duration string from "0s" to "1m"`, body["wait"].text)
+		}
+	}
+	// A waiter learns about the other entries, even if it never has to insert its own.
+	if err := cmp.Or(c.require(Write, waiter.Lock()), c.require(Read, waiter.Lock())); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.r.Context(), wait+c.timeout)
+	defer cancel()
+	token, err := waiter.Acquire(ctx, lockStore{h, c}, wait)
+	if err == nil {
+		return respond(c.w, http.StatusOK, api.Lock{Entry: waiter.Entry.String(), Token: token})
+	}
+	if body.has("path") && !errors.Is(err, cluster.ErrNoLeader) {
+		h.leaveQueue(ctx, c, waiter, errors.Is(err, api.CodeLocked))
+	}
+	return err
+}
+
+// leaveQueue tries to remove the entry of a request that has failed. Otherwise the entry expires.
+func (h *handler) leaveQueue(ctx context.Context, c *call, w lockqueue.Waiter, waitEnded bool) {
+	leave, keyed := cluster.Delete(w.Entry), idempotency.FromContext(ctx) != nil
+	ctx, cancel := context.WithTimeout(idempotency.NewContext(context.WithoutCancel(ctx), nil), min(c.timeout, w.TTL))
+	defer cancel()
+	if keyed {
+		// A repetition of the request has the same entry. It may follow a broken connection, or be about
+		// to acquire the lock, so the entry goes only after the wait, and only while it is behind another.
+		entries, _ := lockStore{h, c}.List(ctx, w.Lock(), 0)
+		if slices.SortFunc(entries, lockqueue.Compare); !waitEnded || len(entries) == 0 || w.Lock().Child(entries[0].Key).Equal(w.Entry) {
+			return
+		}
+		leave = leave.If(cluster.Held(w.Lock().Child(entries[0].Key), entries[0].Created))
+	}
+	_, _ = h.commit(ctx, c, cluster.Transaction{Then: []cluster.Op{leave}})
+}
+
+// refreshLock restarts the lease of an entry.
+func (h *handler) refreshLock(ctx context.Context, c *call) error {
+	_, w, err := c.readWaiter(ctx, []string{"entry", "token", "ttl"})
+	if err != nil {
+		return err
+	}
+	return h.write(ctx, c, http.StatusOK, cluster.Expire(w.Entry, w.TTL).If(cluster.Held(w.Entry, w.Token)))
+}
+
+// releaseLock removes an entry, whether it holds the lock or waits for it.
+func (h *handler) releaseLock(ctx context.Context, c *call) error {
+	_, w, err := c.readWaiter(ctx, []string{"entry", "token"})
+	if err != nil {
+		return err
+	}
+	return h.write(ctx, c, http.StatusOK, cluster.Remove(w.Entry).If(cluster.Held(w.Entry, w.Token)))
+}
+
+// readWaiter reads the body of a lock route, which has the required fields and may have the optional ones.
+func (c *call) readWaiter(ctx context.Context, required []string, optional ...string) (body fields, w lockqueue.Waiter, err error) {
+	if err := rejectConditions(c.r.Header); err != nil {
+		return nil, w, err
+	}
+	if body, err = c.readFields(ctx, slices.Concat(required, optional)...); err != nil {
+		return nil, w, err
+	}
+	for _, name := range required {
+		if !body.has(name) {
+			return nil, w, invalid("body: %q is missing", name)
+		}
+	}
+	switch {
+	case body.has("path") == body.has("entry"), body.has("path") && body.has("token"):
+		err = invalid(`expected either "path", or "entry" with an optional "token"`)
+	case body.has("path"):
+		w.Entry, err = body.path("path")
+		w.Entry = w.Entry.Child(newEntryKey(ctx))
+	default:
+		w.Entry, err = body.path("entry")
+	}
+	if err == nil && len(w.Entry) < 2 {
+		err = invalid("the root cannot be a lock")
+	}
+	if err == nil && body.has("token") {
+		w.Token, err = body.revision("token")
+	}
+	if err == nil && body.has("ttl") {
+		if w.TTL, err = body.ttl("ttl"); err == nil && w.TTL < lockqueue.MinTTL {
+			err = invalid("ttl %v is below the minimum of %v", w.TTL, lockqueue.MinTTL)
+		}
+	}
+	if w.Value = tree.BoolValue(true); err == nil && body.has("value") {
+		w.Value, err = body.value("value")
+	}
+	return body, w, inField("body", err)
+}
+
+// newEntryKey returns a key like that of a recipe's entry. It is the same for each repetition of a request.
+func newEntryKey(ctx context.Context) string {
+	if request := idempotency.FromContext(ctx); request != nil {
+		id := request.ID()
+		return base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(id[:])
+	}
+	return rand.Text()
+}
+
+// lockHolder serves the entry that holds a lock, which in an election is the leader.
+func (h *handler) lockHolder(ctx context.Context, c *call) error {
+	lock := c.pathOrRoot()
+	if len(lock) == 0 {
+		return invalid("parameter path must name a lock")
+	}
+	if err := c.require(Read, lock); err != nil {
+		return err
+	}
+	t, err := h.read(ctx, c.options)
+	if err != nil {
+		return err
+	}
+	entries := lockEntries(t, lock)
+	if len(entries) == 0 {
+		return &cluster.Error{Operation: "get the holder of", Path: lock, Revision: t.Revision(), Err: cluster.ErrNotFound}
+	}
+	entry := lock.Child(slices.MinFunc(entries, lockqueue.Compare).Key)
+	item, _ := t.Get(entry)
+	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
+		j.text(`{"entry":`).quoted(entry.String()).text(`,"token":`).number(item.Created()).text(`,"value":`).value(item).text("}")
+	})
+}
+
+func lockEntries(t *tree.Tree, lock tree.Path) (entries []lockqueue.Entry) {
+	item, _ := t.Get(lock)
+	for key, child := range item.Children() {
+		entry := lockqueue.Entry{Key: key, Created: child.Created()}
+		if child.Kind() == tree.String {
+			entry.Value = child.Value().Str()
+		}
+		entries = append(entries, entry)
+	}
+	return entries
+}
+
+// lockStore implements lockqueue.Store with the node, under the caller's permissions.
+type lockStore struct {
+	h *handler
+	c *call
+}
+
+func (s lockStore) Insert(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
+	join := []cluster.Op{cluster.Insert(w.Entry, w.Value), cluster.Expire(w.Entry, w.TTL), cluster.DeleteWhenEmpty(w.Lock())}
+	result, err := s.h.commit(ctx, s.c, cluster.Transaction{Then: join})
+	return result.Revision, err
+}
+
+// Refresh uses no idempotency key, with which a repeated request would not restart the lease.
+func (s lockStore) Refresh(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
+	refresh := cluster.Expire(w.Entry, w.TTL)
+	if w.Token != 0 {
+		refresh = refresh.If(cluster.Held(w.Entry, w.Token))
+	}
+	result, err := s.h.commit(idempotency.NewContext(ctx, nil), s.c, cluster.Transaction{Then: []cluster.Op{refresh}})
+	return result.Revision, err
+}
+
+func (s lockStore) List(ctx context.Context, lock tree.Path, revision uint64) ([]lockqueue.Entry, error) {
+	t, err := s.h.node.ReadAt(ctx, revision)
+	if err != nil {
+		return nil, err
+	}
+	return lockEntries(t, lock), nil
+}
+
+func (s lockStore) AwaitDeletion(ctx context.Context, path tree.Path, _ uint64) (uint64, error) {
+	for event, err := range s.h.node.Watch(ctx, tree.Subtree(path)) {
+		if err != nil || !event.Exists {
+			return event.Revision, err
+		}
+	}
+	return 0, cluster.ErrClosed
+}

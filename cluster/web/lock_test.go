@@ -1,0 +1,139 @@
+package web_test
+
+import (
+	"context"
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/internal/lockqueue"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
+)
+
+// acquired returns the fields that identify the lock in a response to an acquisition.
+func acquired(t *testing.T, response string) string {
+	t.Helper()
+	lock := decode[api.Lock](t, expect(t, 200, response))
+	return fmt.Sprintf(`"entry": %q, "token": %d`, lock.Entry, lock.Token)
+}
+
+func TestLockRoutesTakeTurnsWithAMutex(t *testing.T) {
+	if lockqueue.MinTTL != recipe.MinTTL || lockqueue.RefreshesPerTTL != recipe.RefreshesPerTTL {
+		t.Error("package lockqueue differs from package recipe")
+	}
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		ids := append(c.IDs(), c.AddMirror())
+		mutex, _ := recipe.NewMutex(c.Node("a"), tree.Path{"locks", "a"}, 0)
+		var waiters sync.WaitGroup
+		var mu sync.Mutex
+		turns := ""
+		work := func(i int) { // longer than a TTL for those who wait
+			for _, mark := range []string{"(", ")"} {
+				mu.Lock()
+				turns += fmt.Sprint(mark, i)
+				mu.Unlock()
+				time.Sleep(700 * time.Millisecond)
+			}
+		}
+		want := ""
+		for i := range 8 {
+			want += fmt.Sprintf("(%d)%[1]d", i)
+			waiters.Go(func() {
+				if i%3 == 0 {
+					held, err := mutex.Lock(t.Context())
+					if work(i); err != nil || held.Unlock(t.Context()) != nil {
+						t.Errorf("mutex %d: %v", i, err)
+					}
+					return
+				}
+				held := acquired(t, ask(t, c.Node(ids[i%4]), `POST /v1/lock/acquire {"path": "locks.a", "ttl": "2s", "wait": "1m"}`))
+				work(i)
+				expect(t, 200, ask(t, c.Node(ids[(i+1)%4]), `POST /v1/lock/release {`+held+`}`))
+			})
+			c.Advance(100 * time.Millisecond)
+		}
+		if waiters.Wait(); turns != want || c.Converged().Len() != 0 {
+			t.Errorf("the turns are %s, and the state is %v", turns, c.Converged().Root().Value())
+		}
+	})
+}
+
+func TestElectionOverTheLockRoutes(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		a, b := c.Node("a"), c.Node("b")
+		election, _ := recipe.NewElection(b, tree.Path{"e"}, 0)
+		expect(t, 404, ask(t, b, "GET /v1/lock?path=e"))
+		held := acquired(t, ask(t, a, `POST /v1/lock/acquire {"path": "e", "ttl": "5s", "value": "anna"}`))
+		if leader, _, err := election.Leader(t.Context()); err != nil || leader.Value.Str() != "anna" {
+			t.Errorf("leader %v, error %v", leader, err)
+		}
+
+		// A request that names the lock leaves the queue when it fails, or when its client does.
+		if body := expect(t, 409, ask(t, b, `POST /v1/lock/acquire {"path": "e", "ttl": "5s", "wait": "0s"}`)); !strings.Contains(body, `"locked","detail":"held by anna"`) {
+			t.Error(body)
+		}
+		expect(t, 409, ask(t, b, `POST /v1/lock/acquire {"path": "e", "ttl": "5s", "wait": "0s"}`, keyHeader, "try"))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		web.Handler(b, web.Config{}).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", "/v1/lock/acquire", strings.NewReader(`{"path": "e", "ttl": "1h"}`)))
+		if queue, _ := b.Tree().Get(tree.Path{"e"}); queue.Len() != 1 {
+			t.Errorf("the queue is %v", queue.Value())
+		}
+
+		// One that names an entry keeps its place, on any node.
+		place := decode[problem](t, expect(t, 409, ask(t, b, `POST /v1/lock/acquire {"entry": "e.r4nd0m", "ttl": "5s", "wait": "1s", "value": {"name": "bert"}}`)))
+		next := fmt.Sprintf(`POST /v1/lock/acquire {"entry": %q, "token": %d, "ttl": "5s"}`, place.Path, place.Revision)
+		expect(t, 200, ask(t, b, `POST /v1/lock/refresh {"ttl": "5s", `+held+`}`))
+		began := time.Now()
+		second := acquired(t, ask(t, a, next))
+		if waited := time.Since(began); waited < 5*time.Second || waited > 6*time.Second {
+			t.Errorf("the leader's lease of 5s took %v", waited)
+		}
+		want := fmt.Sprintf(`{"entry":"e.r4nd0m","token":%d,"value":{"name":"bert"}}`+"\n", place.Revision)
+		if got := expect(t, 200, ask(t, b, "GET /v1/lock?path=e&read=linearizable")); got != want {
+			t.Errorf("the holder is %s, want %s", got, want)
+		}
+		expect(t, 404, ask(t, b, `POST /v1/lock/refresh {"ttl": "5s", `+held+`}`))
+		expect(t, 412, ask(t, b, `POST /v1/lock/release {"entry": "e.r4nd0m", "token": 1}`))
+		for range 2 {
+			expect(t, 200, ask(t, b, `POST /v1/lock/release {`+second+`}`, keyHeader, "release"))
+		}
+		expect(t, 404, ask(t, a, next))
+	})
+}
+
+func TestLockRoutesCheckTheirInputAndTheCaller(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		handler := web.Handler(c.Node("a"), web.Config{Authorize: guest})
+		for request, status := range map[string]int{
+			`POST /v1/lock/acquire {"path": "mine.box.lock", "ttl": "1s"}`:                200,
+			`POST /v1/lock/acquire {"path": "mine", "ttl": "1s"}`:                         403,
+			`POST /v1/lock/acquire {"entry": "mine.box", "token": 1, "ttl": "1s"}`:        403,
+			`POST /v1/lock/refresh {"entry": "secret.k", "token": 1, "ttl": "1s"}`:        403,
+			`POST /v1/lock/release {"entry": "secret.k", "token": 1}`:                     403,
+			`GET /v1/lock?path=secret`:                                                    403,
+			`GET /v1/lock`:                                                                400,
+			`POST /v1/lock/acquire {"path": "mine.box"}`:                                  400,
+			`POST /v1/lock/acquire {"ttl": "1s"}`:                                         400,
+			`POST /v1/lock/acquire {"path": "", "ttl": "1s"}`:                             400,
+			`POST /v1/lock/acquire {"path": "mine.box", "ttl": "999ms"}`:                  400,
+			`POST /v1/lock/acquire {"path": "mine.box", "ttl": "1s", "wait": "2m"}`:       400,
+			`POST /v1/lock/acquire {"path": "mine.box", "ttl": "1s", "wait": 5}`:          400,
+			`POST /v1/lock/acquire {"path": "mine.box", "ttl": "1s", "token": 5}`:         400,
+			`POST /v1/lock/acquire {"path": "mine.box", "entry": "a.b", "ttl": "1s"}`:     400,
+			`POST /v1/lock/release {"entry": "mine.box.k"}`:                               400,
+			`POST /v1/lock/refresh {"entry": "mine.box.k", "token": "five", "ttl": "1s"}`: 400,
+		} {
+			if response := (exchange{request: request, header: asGuest}).perform(t, handler); response.StatusCode != status {
+				t.Errorf("%s: status %d, want %d: %s", request, response.StatusCode, status, readAll(t, response.Body))
+			}
+		}
+	})
+}
