@@ -89,9 +89,6 @@ func (b *batch) checkpoint(index uint64, expected Checkpoint) {
 		sum.Write(digest[:])
 	}
 	sum.Write(binary.AppendUvarint(nil, b.state.Clock))
-	if b.draft.time != 0 {
-		sum.Write(binary.AppendVarint(nil, b.draft.time))
-	}
 	sum.Write(b.sessions.summary())
 	b.state.Compared = b.state.unchanged && expected == b.state.Checkpoint
 	b.state.unchanged = true
