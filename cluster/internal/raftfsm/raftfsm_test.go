@@ -12,6 +12,11 @@ import (
 	"example.com/gstate/fsm"
 )
 
+type noFeed struct{}
+
+func (noFeed) Committed([]*raft.Log) {}
+func (noFeed) Installed(uint64)      {}
+
 // Raft treats an entry as committed once one of two followers has it, but if the leader fails to
 // store it, the other follower may become the next leader.
 func TestEntryIsAppliedAndAnnouncedOnlyOnceTheLeaderHasStoredIt(t *testing.T) {
@@ -19,7 +24,7 @@ func TestEntryIsAppliedAndAnnouncedOnlyOnceTheLeaderHasStoredIt(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			stores, entry, finish := storagetest.Queued(t)
 			var announced atomic.Uint64
-			machine := New(fsm.New(nil), stores, nil, func(entry *raft.Log) { announced.Store(entry.Index) })
+			machine := New(fsm.New(nil), stores, Options{Feed: noFeed{}, Committed: func(entry *raft.Log) { announced.Store(entry.Index) }})
 			go machine.ApplyBatch([]*raft.Log{entry})
 			if synctest.Wait(); announced.Load() != 0 || machine.State().Index != 0 {
 				t.Error("the entry was announced or applied before it was stored")
