@@ -17,7 +17,7 @@ var allowed = map[string][]string{
 	"transport/certs":           {},
 	"transport/memnet":          {},
 	"cluster/textfile":          {"tree"},
-	"cluster/textfile/yamljson": {"cluster/textfile", "go.yaml.in/yaml/v3"},
+	"cluster/textfile/yamljson": {"cluster/textfile", "go.yaml.in/yaml/v4"},
 	// In addition to what init adds.
 	"cluster/internal/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
 	"cluster/recipe":           {"cluster", "tree"},

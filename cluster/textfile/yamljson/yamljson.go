@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"example.com/gstate/cluster/textfile"
 )
@@ -45,6 +45,10 @@ func IsYAML(name string, text []byte) bool {
 // keys. It rejects duplicate keys, unknown tags, a second document, and aliases that
 // multiply the size by more than 16, beyond 1 MiB. Errors give the line where it is known.
 func Convert(text []byte, scalars Scalars) ([]byte, error) {
+	text, err := forParser(text)
+	if err != nil {
+		return nil, err
+	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	var root *yaml.Node
 	for {
@@ -58,6 +62,9 @@ func Convert(text []byte, scalars Scalars) ([]byte, error) {
 		case n.ShortTag() == "!!null" && n.Value == "": // a stray "---"
 		case root != nil:
 			return nil, errorAt(&document, "a second YAML document begins: want only one")
+		case n.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 && marker.MatchString(n.Value) && marker.Match(text[len(prologue.Find(text)):]):
+			// The parser does not end an unindented block scalar at a marker.
+			return nil, errorAt(n, "a line with --- or ... follows this text: remove it, and any second YAML document")
 		default:
 			root = n
 		}
@@ -66,7 +73,7 @@ func Convert(text []byte, scalars Scalars) ([]byte, error) {
 		return nil, errors.New("the YAML document is empty")
 	}
 	c := converter{scalars: scalars, line: 1, budget: minBudget + maxExpansion*len(text)}
-	err := c.value(root, 0)
+	err = c.value(root, 0)
 	return c.out, err
 }
 
