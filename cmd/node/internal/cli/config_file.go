@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,24 +42,26 @@ func FromFile(path string, names []string) (Source, error) {
 	if err != nil {
 		return Source{}, fmt.Errorf("config file %s: %w", path, WithoutPath(err))
 	}
+	source := Source{label: func(flag string) string {
+		return fmt.Sprintf("config file %s: line %d: %q", path, settings[flag].line, flag)
+	}}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		if value := settings[key].value; value == nil || value == "" {
+			source.Empty = append(source.Empty, source.label(key))
+		}
 		if !slices.Contains(names, key) {
 			return Source{}, fmt.Errorf("config file %s: line %d: unknown setting %q: want one of %s", path, settings[key].line, key, strings.Join(names, ", "))
 		}
 	}
-	return Source{
-		label: func(flag string) string {
-			return fmt.Sprintf("config file %s: line %d: %q", path, settings[flag].line, flag)
-		},
-		lookup: func(flag *pflag.Flag) (string, bool, error) {
-			value := settings[flag.Name].value
-			if list, isList := value.([]any); value == nil || isList && len(list) == 0 {
-				return "", false, nil
-			}
-			text, err := settingText(flag, value)
-			return text, true, err
-		},
-	}, nil
+	source.lookup = func(flag *pflag.Flag) (string, bool, error) {
+		value := settings[flag.Name].value
+		if list, isList := value.([]any); value == nil || isList && len(list) == 0 {
+			return "", false, nil
+		}
+		text, err := settingText(flag, value)
+		return text, true, err
+	}
+	return source, nil
 }
 
 // parseSettings parses the text of the named config file. Keys may have underscores for hyphens.
@@ -86,13 +89,46 @@ func parseSettings(name string, text []byte) (_ map[string]setting, err error) {
 		line += bytes.Count(text[counted:decoder.InputOffset()], []byte("\n"))
 		counted = decoder.InputOffset()
 		entry := setting{line: line}
-		if err := decoder.Decode(&entry.value); err != nil {
-			return nil, err
+		key = strings.ReplaceAll(key, "_", "-")
+		if first, ok := settings[key]; ok {
+			return nil, fmt.Errorf("line %d: %q is already set in line %d", line, key, first.line)
 		}
-		settings[strings.ReplaceAll(key, "_", "-")] = entry
+		if entry.value, err = decodeValue(decoder); err != nil {
+			return nil, fmt.Errorf("line %d: %q: %w", line, key, err)
+		}
+		settings[key] = entry
 	}
 	return settings, nil
 }
+
+// decodeValue reads the next value of valid JSON. Unlike Decode, it rejects duplicate keys.
+func decodeValue(decoder *json.Decoder) (any, error) {
+	open, err := decoder.Token()
+	if _, nested := open.(json.Delim); !nested {
+		return open, err
+	}
+	var list []any
+	for err == nil && decoder.More() { // an object is read as a list of alternating keys and values
+		var value any
+		value, err = decodeValue(decoder)
+		list = append(list, value)
+	}
+	if _, _ = decoder.Token(); err != nil || open == json.Delim('[') {
+		return list, err
+	}
+	object := map[string]any{}
+	for pair := range slices.Chunk(list, 2) {
+		key, _ := pair[0].(string)
+		if _, ok := object[key]; ok {
+			return nil, fmt.Errorf("%q appears twice", key)
+		}
+		object[key] = pair[1]
+	}
+	return object, nil
+}
+
+// ambiguousInteger matches what may be octal, as 0100, or have a separator of thousands, as 10.000.
+var ambiguousInteger = regexp.MustCompile(`^\s*(0[0-9_]+|[1-9][0-9]{0,2}\.000)\s*$`)
 
 // settingText converts a value to the command-line syntax of flag.
 func settingText(flag *pflag.Flag, value any) (string, error) {
@@ -102,6 +138,8 @@ func settingText(flag *pflag.Flag, value any) (string, error) {
 	switch {
 	case isScalar && kind == "bool":
 		return boolText(text), nil
+	case isScalar && kind == "uint64" && ambiguousInteger.MatchString(text):
+		return "", fmt.Errorf("%s is ambiguous: write it without leading zeros or a point", text)
 	case isScalar && kind != "string":
 		return inDigits(text), nil
 	case isScalar:

@@ -19,6 +19,9 @@ type Source struct {
 	label func(flag string) string
 	// lookup returns a flag's value in command-line syntax, and whether it is set.
 	lookup func(flag *pflag.Flag) (string, bool, error)
+	// Empty has the label of each entry without a value, which may be a mistake: in YAML, a value
+	// that begins with # is a comment, and ~ and null are no strings.
+	Empty []string
 }
 
 // FillFlags sets each named flag that is not on the command line from the first source that has it.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -115,9 +116,10 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 		return err
 	}
 	sources := []cli.Source{cli.FromEnvironment()}
+	var file cli.Source
 	if c.file != "" {
-		file, err := cli.FromFile(c.file, settings)
-		if err != nil {
+		var err error
+		if file, err = cli.FromFile(c.file, settings); err != nil {
 			return cli.Usagef(cmd, "%w", err)
 		}
 		sources = append(sources, file)
@@ -143,7 +145,33 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 	if err := c.check(cmd); err != nil {
 		return err
 	}
+	c.warnOfIneffectiveSettings(cmd, file.Empty)
 	return checkListenAddresses(cmd)
+}
+
+// memberSetting matches the names of the settings that a mirror accepts, but does not use.
+var memberSetting = regexp.MustCompile(`^(snapshot-|disk-|history-|trailing-logs|replace-after)`)
+
+// warnOfIneffectiveSettings logs the settings that do not do what they say. They are no errors,
+// because nodes with different roles may share a config file.
+func (c *runConfig) warnOfIneffectiveSettings(cmd *cobra.Command, empty []string) {
+	logger := c.logger(cmd.ErrOrStderr())
+	for _, label := range empty {
+		logger.Warn(label + " has no value; if it is meant to be null or to begin with #, quote it")
+	}
+	isZero := func(text string) bool { return text == "0" || text == "0s" || text == "" }
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		switch origin := cli.Origin(cmd, flag.Name); {
+		case c.node.Mirror && memberSetting.MatchString(flag.Name):
+			logger.Warn(origin + " has no effect on a mirror")
+		case c.node.NoHistory && strings.HasPrefix(flag.Name, "history-"):
+			logger.Warn(origin + " has no effect with --no-history")
+		case flag.Name == "nonvoter" && c.node.Nonvoter && len(c.node.Join) == 0:
+			logger.Warn(origin + " has no effect on an initial member: use 'members demote'")
+		case (flag.Value.Type() == "uint64" || flag.Value.Type() == "duration") && isZero(flag.Value.String()) && !isZero(flag.DefValue):
+			logger.Warn(origin + " is 0, which turns nothing off: it selects the default")
+		}
+	})
 }
 
 // checkListenAddresses names the source of a malformed address, which a listener cannot do. Its

@@ -1,11 +1,16 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cmd/node/internal/cli"
 )
 
 func parseConfigFile(t *testing.T, name, text string) (string, error) {
@@ -52,6 +57,45 @@ func TestConfigFileErrorsGiveTheLine(t *testing.T) {
 	} {
 		if _, err := parseConfigFile(t, "node.yaml", text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestConfigFileDropsAndReinterpretsNothingSilently(t *testing.T) {
+	const member, mirror = "id: a\ndata: d\npeers: a=h:1\n", "mirror: true\njoin: h:1\nmirror-token: t\n"
+	for text, want := range map[string]string{
+		`{"id": "a",` + "\n" + `"id": "b"}`:               `line 2: "id" is already set in line 1`,
+		`{"peers": {"a": "h:1", "a": "h:2"}}`:             `"peers": "a" appears twice`,
+		`{"peers": [{"id": "a", "id": "b"}]}`:             `"peers": "id" appears twice`,
+		member + "log-json: true\nlog_json: false":        `line 5: "log-json" is already set in line 4`,
+		member + "ID: b":                                  `unknown setting "ID"`,
+		member + "---\nid: b":                             "a second YAML document",
+		member + "snapshot-entries: 0100":                 "0100 is ambiguous",
+		member + "disk-low: '0512'":                       "0512 is ambiguous",
+		member + "trailing-logs: 10.000":                  "10.000 is ambiguous",
+		member + "trailing-logs: 1.5":                     `line 4: "trailing-logs": invalid`,
+		member + "join: [h:2, null]":                      "want a value or a list",
+		member + "join-token: #secret":                    `line 4: "join-token" has no value`,
+		member + "cluster: Null":                          `"cluster" has no value`,
+		member + "policy: ''":                             `"policy" has no value`,
+		member + "snapshot-age: 0":                        `"snapshot-age" is 0`,
+		member + "disk-low: 0MB":                          `"disk-low" is 0`,
+		member + "nonvoter: true":                         "no effect on an initial member",
+		member + "no-history: true\nhistory-age: 1h":      "no effect with --no-history",
+		mirror + "snapshot-age: 1h":                       "no effect on a mirror",
+		member + "memory-budget: 0\ntrailing-logs: '100'": "",
+	} {
+		var config runConfig
+		var said strings.Builder
+		cmd, path := &cobra.Command{Use: "run"}, filepath.Join(t.TempDir(), "config")
+		settings := config.register(cmd)
+		cli.AcceptTypedForms(cmd.Flags())
+		cmd.SetErr(&said)
+		if err := errors.Join(os.WriteFile(path, []byte(text), 0o600), cmd.Flags().Set("config", path), config.fill(cmd, settings)); err != nil {
+			said.WriteString(err.Error())
+		}
+		if got := said.String(); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
 }
