@@ -2,6 +2,7 @@ package couch
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"iter"
@@ -23,6 +24,9 @@ const (
 	containerMark = "_.container"
 	// tombstones holds the histories of deleted documents, and of closed branches, by ID.
 	tombstones = "_deleted"
+	// keptFields is the child of tombstones that holds, by ID, the fields that a client left in a deletion
+	// for replication filters, and the deletion's revision.
+	keptFields = "_fields"
 	// locals is a sibling of the databases. It holds their local (unreplicated) documents, by database
 	// name.
 	locals = "_local"
@@ -34,6 +38,8 @@ type database struct {
 	reserve func(bytes int64)
 	name    string
 	path    tree.Path
+	// dropsFields makes deletions keep no fields.
+	dropsFields bool
 }
 
 // at returns the path of a document. A document's ID is its dotted path relative to the database.
@@ -41,6 +47,9 @@ func (d database) at(id string) tree.Path { return d.path.Child(strings.Split(id
 
 // tombstone returns the path that holds a deleted document's history.
 func (d database) tombstone(id string) tree.Path { return d.path.Child(tombstones, id) }
+
+// kept returns the path that holds the fields of a deleted document.
+func (d database) kept(id string) tree.Path { return d.path.Child(tombstones, keptFields, id) }
 
 // locals returns the parent of the database's local documents.
 func (d database) locals() tree.Path { return d.path[:len(d.path)-1].Child(locals, d.name) }
@@ -82,6 +91,8 @@ type document struct {
 	closed history
 	// item is the document's item. It does not exist if the document is deleted.
 	item tree.Item
+	// kept is the item in keptFields, if it belongs to the tombstone's revision. An older release does not update it.
+	kept tree.Item
 	// recorded reports whether history is stored in the tree. It is false if the last write bypassed this
 	// package, in which case history is derived.
 	recorded bool
@@ -115,10 +126,17 @@ func (d database) lookup(t *tree.Tree, id string) (item, tombstone tree.Item) {
 func (d database) get(t *tree.Tree, id string) document {
 	item, tombstone := d.lookup(t, id)
 	was, _ := parseHistory(tombstone.Value().Str())
-	if !item.Exists() {
-		return document{id: id, history: was, recorded: tombstone.Exists(), changed: tombstone.Newest()}
-	}
 	found := document{id: id, item: item, history: was, changed: item.Newest()}
+	if tombstone.Exists() {
+		kept, _ := t.Get(d.kept(id))
+		if rev, _ := kept.Child(revMember); rev.Value().Str() == was.revision() {
+			found.kept = kept
+		}
+	}
+	if !item.Exists() {
+		found.recorded, found.changed = tombstone.Exists(), tombstone.Newest()
+		return found
+	}
 	rev, _ := item.Child(revMember)
 	if parsed, err := parseHistory(rev.Value().Str()); err == nil {
 		found.history, found.recorded = parsed, rev.Modified() == item.Newest()
@@ -141,7 +159,7 @@ func (d document) leaves() []document {
 	case len(d.closed.ids) == 0:
 		return []document{d}
 	}
-	return []document{d, {id: d.id, history: d.closed}}
+	return []document{d, {id: d.id, history: d.closed, kept: d.kept}}
 }
 
 // isDocument reports whether item is a document, as opposed to a leaf or a container of documents.
@@ -192,7 +210,7 @@ func isVacant(item tree.Item) bool {
 // fields yields the document's fields, except those that CouchDB reserves.
 func (d document) fields() iter.Seq2[string, tree.Item] {
 	return func(yield func(string, tree.Item) bool) {
-		for key, member := range d.item.Children() {
+		for key, member := range cmp.Or(d.item, d.kept).Children() {
 			if !strings.HasPrefix(key, "_") && !yield(key, member) {
 				return
 			}
@@ -211,7 +229,10 @@ func (d document) content() tree.Value {
 
 // memory returns what it takes to build the document's content and its JSON. The text is copied as it
 // grows and again into its row.
-func (d document) memory() int64 { return d.item.UnpackedMemory() + 4*int64(d.item.Bytes()) }
+func (d document) memory() int64 {
+	item := cmp.Or(d.item, d.kept)
+	return item.UnpackedMemory() + 4*int64(item.Bytes())
+}
 
 // body returns the document's JSON. It includes _revisions if revisions is set.
 func (d document) body(db database, revisions bool) (json.RawMessage, error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"example.com/gstate/cluster"
@@ -25,7 +26,7 @@ type nextState struct {
 	// history is empty if nothing needs to be written.
 	history history
 	effect  contentEffect
-	content tree.Value // used only if becomes is another
+	content tree.Value // unused with contentUnchanged
 }
 
 // contentEffect is the effect of an update on a document's content.
@@ -118,6 +119,11 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 	if half := len(updates) / 2; half > 0 && (errors.Is(err, cluster.ErrQuota) || isPermanent(err)) {
 		return append(h.writeRound(ctx, d, updates[:half]), h.writeRound(ctx, d, updates[half:])...)
 	}
+	// A database that is full must still accept deletions.
+	if !d.dropsFields && (errors.Is(err, cluster.ErrQuota) || isPermanent(err)) {
+		d.dropsFields = true
+		return h.writeRound(ctx, d, updates)
+	}
 	outcomes := make([]outcome, len(updates))
 	for i, u := range updates {
 		outcomes[i] = outcome{id: u.id, err: err}
@@ -153,7 +159,7 @@ func (d database) planOne(t *tree.Tree, u update) (cluster.Transaction, string, 
 	at, tombstone := d.at(u.id), d.tombstone(u.id)
 	made := cluster.Transaction{If: []cluster.Condition{unchanged(t, at), unchanged(t, tombstone)}}
 	if become.effect == deleted {
-		made.Then = d.deletion(found, become.history)
+		made.Then = append(d.deletion(found, become.history), d.keepFields(t, u.id, become)...)
 		return made, become.history.revision(), nil
 	}
 	if err := become.content.ValidateAt(at); err != nil {
@@ -175,8 +181,20 @@ func (d database) planOne(t *tree.Tree, u update) (cluster.Transaction, string, 
 	// A deletion from which the new revision does not descend stays, as the closed branch.
 	if len(found.closed.ids) == 0 && (!found.deleted() || become.history.has(found.history)) {
 		made.Then = append(made.Then, cluster.Delete(tombstone))
+		made.Then = append(made.Then, d.keepFields(t, u.id, nextState{})...)
 	}
 	return made, become.history.revision(), nil
+}
+
+// keepFields returns the operations that replace the kept fields of a document with those of a deletion.
+func (d database) keepFields(t *tree.Tree, id string, deletion nextState) (operations []cluster.Op) {
+	if _, exists := t.Get(d.kept(id)); exists {
+		operations = append(operations, cluster.Delete(d.kept(id)))
+	}
+	if deletion.content.Len() > 0 && !d.dropsFields {
+		operations = append(operations, cluster.Set(d.kept(id), deletion.stored(deletion.history.revision())))
+	}
+	return operations
 }
 
 // unchanged returns the condition that the item at path, or its absence, is the same as in t.
@@ -206,20 +224,23 @@ func (s nextState) operation(at tree.Path, occupied bool) cluster.Op {
 	if s.effect == contentUnchanged {
 		return cluster.Set(at.Child(revMember), s.history.String())
 	}
-	members := map[string]tree.Value{revMember: tree.StringValue(s.history.String())}
-	for key, member := range s.content.Members() {
-		members[key] = member
-	}
 	if occupied {
-		return cluster.Replace(at, tree.ObjectValue(members))
+		return cluster.Replace(at, s.stored(s.history.String()))
 	}
-	return cluster.Set(at, tree.ObjectValue(members))
+	return cluster.Set(at, s.stored(s.history.String()))
+}
+
+// stored returns the content with rev as its revMember.
+func (s nextState) stored(rev string) tree.Value {
+	members := maps.Collect(s.content.Members())
+	members[revMember] = tree.StringValue(rev)
+	return tree.ObjectValue(members)
 }
 
 // toState returns the next state for a document received from a client, with history h.
 func (s clientDocument) toState(h history) nextState {
 	if s.deleted {
-		return nextState{history: h, effect: deleted}
+		return nextState{history: h, effect: deleted, content: s.content}
 	}
 	return nextState{history: h, content: s.content}
 }

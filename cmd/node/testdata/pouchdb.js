@@ -66,6 +66,17 @@ const live = async () => {
 	await live();
 	console.log("equal after a conflict and a live feed:", await equal());
 	await written(one, 0, 0);
+
+	// A filter sees a deletion only through the fields that it keeps.
+	const filtered = new PouchDB("filtered", { adapter: "memory" });
+	const pull = async () => {
+		await filtered.replicate.from(cluster, { filter: doc => doc.n === 3 });
+		return (await filtered.allDocs()).rows.length;
+	};
+	assert.strictEqual(await pull(), 1);
+	await one.put({ ...(await one.get("note.3")), _deleted: true });
+	await written(one, 1, 0);
+	assert.strictEqual(await pull(), 0);
 	process.exit(0); // feeds that were cancelled may be open
 })().catch(err => {
 	console.error(err);
