@@ -36,14 +36,19 @@ var failureReasons = [...]struct {
 // defaultFailureReason labels errors that match none of failureReasons, which come from the caller's context.
 const defaultFailureReason = "canceled"
 
-func (f *failures) count(err error) {
+// FailureReason returns the metric label for the error of a write, and its index in failures.
+func FailureReason(err error) (reason string, index int) {
 	for i, known := range failureReasons {
 		if errors.Is(err, known.err) {
-			f[i].Add(1)
-			return
+			return known.reason, i
 		}
 	}
-	f[len(failureReasons)].Add(1)
+	return defaultFailureReason, len(failureReasons)
+}
+
+func (f *failures) count(err error) {
+	_, i := FailureReason(err)
+	f[i].Add(1)
 }
 
 // Failures returns an iterator over all reasons, with the number of writes that failed for each.

@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/outbox"
 )
 
 const scope = "example.com/gstate/cluster/telemetry/gstateotel"
@@ -22,7 +23,8 @@ const scope = "example.com/gstate/cluster/telemetry/gstateotel"
 // Trace returns a function for [cluster.Config].Trace that records each write as a
 // span named gstate.write, below the span in the writer's context. The span has the
 // attribute gstate.write.id if the write was sent, and an error status if the write
-// failed, which includes a conflict. It holds no paths or values.
+// failed, which includes a conflict. It then also has the attribute error.type, with the
+// reason that gstate_write_failures_total counts. It holds no paths or values.
 //
 // The span has a child for each stage that the write reached: gstate.queue until the
 // write is sent, gstate.forward until the leader reports the commit, and gstate.apply
@@ -44,6 +46,8 @@ func Trace(provider trace.TracerProvider) func(context.Context, cluster.WriteTra
 		}
 		if write.Err != nil {
 			span.SetStatus(codes.Error, write.Err.Error())
+			reason, _ := outbox.FailureReason(write.Err)
+			span.SetAttributes(attribute.String("error.type", reason))
 		}
 		recordStages(ctx, tracer, write, now)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
@@ -23,12 +24,13 @@ func TestWriteIsASpanBelowTheCallersSpan(t *testing.T) {
 		path    tree.Path
 		status  codes.Code
 		stages  []string
+		failure string
 	}{
 		"applied":  {path: tree.Path{"a"}, status: codes.Unset, stages: all},
-		"rejected": {path: tree.Path{"missing"}, status: codes.Error, stages: all},
+		"rejected": {path: tree.Path{"missing"}, status: codes.Error, stages: all, failure: "not_found"},
 		"without a leader": {
 			prepare: func(c *clustertest.Cluster, id string) { c.Partition(id); c.Advance(time.Minute) },
-			path:    tree.Path{"a"}, status: codes.Error, stages: all[:1],
+			path:    tree.Path{"a"}, status: codes.Error, stages: all[:1], failure: "no_leader",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -62,7 +64,9 @@ func TestWriteIsASpanBelowTheCallersSpan(t *testing.T) {
 				if !end.After(start) || !write.StartTime().Equal(start) || !write.EndTime().Equal(end) {
 					t.Errorf("the span lasts from %v to %v, the call from %v to %v", write.StartTime(), write.EndTime(), start, end)
 				}
-				if sent := len(test.stages) > 1; sent != (len(write.Attributes()) == 1) {
+				attributes := attribute.NewSet(write.Attributes()...)
+				failure, _ := attributes.Value("error.type")
+				if sent := len(test.stages) > 1; sent != attributes.HasValue("gstate.write.id") || failure.AsString() != test.failure {
 					t.Errorf("attributes: %v", write.Attributes())
 				}
 				var stages []string
