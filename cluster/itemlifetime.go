@@ -153,3 +153,9 @@ func (n *Node) Lease(path tree.Path) (left time.Duration, ok bool) {
 	milliseconds, ok := n.applied.State().Lease(path)
 	return time.Duration(milliseconds) * time.Millisecond, ok
 }
+
+// Owners reports whether the item at path is [Ephemeral], and whether it has an owner given
+// by [KeepWhile], according to this node's state. Owners does not block.
+func (n *Node) Owners(path tree.Path) (ephemeral, dependent bool) {
+	return n.applied.State().Owners(path)
+}

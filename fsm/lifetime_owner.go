@@ -191,3 +191,15 @@ func (d *Draft) endRemovedBeneath(path tree.Path) {
 		}
 	}
 }
+
+// Owners reports whether the item at path belongs to a session, as after OpEphemeral, and
+// whether it belongs to another item, as after OpKeepWhile.
+func (s State) Owners(path tree.Path) (session, item bool) {
+	held, found := s.Lives.Get(tree.Path{indexRecords, itemKey(path)})
+	if !found || !s.alive(decodeLifetime(held)) {
+		return false, false
+	}
+	owners, _ := held.Child(fieldOwners)
+	items := owners.Position(sessionPrefix) // the keys of items sort first
+	return items < owners.Len(), items > 0
+}

@@ -23,9 +23,9 @@ import (
 // behave like the [cluster.Node] method of the same name and be safe for concurrent
 // use.
 //
-// The handler also uses the methods Identity, Lease, Mirrors, BeginRequest, TreeAt, History and
+// The handler also uses the methods Identity, Lease, Owners, Mirrors, BeginRequest, TreeAt, History and
 // CompactHistory if the value has them. Without Identity, watches do not notice a new
-// cluster. Without Lease, responses have no TTLs, and without
+// cluster. Without Lease and Owners, responses have no lifetimes, and without
 // Mirrors, no mirrors. Without BeginRequest, requests share 256 MiB instead of the node's
 // memory account. Without the other three, requests for the past get status 400.
 type Node interface {

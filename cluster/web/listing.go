@@ -53,12 +53,13 @@ func (h *handler) children(ctx context.Context, c *call) error {
 	}
 	entries := entriesOf(item, offset, c.limit)
 	deepen(item, entries, c.depth, c.limit)
-	h.addTTLs(c, path, entries)
+	e := entryOf(item.Key(), item)
+	e.Children = entries
+	h.addLifetimes(c, path, &e)
+	e.Children = nil // the response has them next to the item
 	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
 		j.text(`{"revision":`).number(t.Revision()).text(`,"exists":`).boolean(exists)
 		if exists {
-			e := entryOf(item.Key(), item)
-			e.TTL = h.ttl(c, path)
 			j.text(`,"item":`).small(e)
 		}
 		j.text(`,"offset":`).number(uint64(offset)).text(`,"children":`)

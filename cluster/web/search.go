@@ -31,7 +31,8 @@ func (h *handler) search(ctx context.Context, c *call) error {
 		j.text(`{"revision":`).number(t.Revision()).text(`,"found":`)
 		writeList(j, s.found, func(found hit) {
 			e := entryOf(found.item.Key(), found.item)
-			e.Path, e.TTL = found.path.String(), h.ttl(c, found.path)
+			e.Path = found.path.String()
+			h.addLifetimes(c, found.path, &e)
 			j.small(e)
 		})
 		j.text(`,"complete":`).boolean(complete).text("}")

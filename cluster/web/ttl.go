@@ -13,7 +13,12 @@ type leaseReporter interface {
 	Lease(path tree.Path) (left time.Duration, ok bool)
 }
 
-var _ leaseReporter = (*cluster.Node)(nil)
+// ownerReporter is the optional method of a Node that reports ephemeral and keep-while items.
+type ownerReporter interface {
+	Owners(path tree.Path) (ephemeral, dependent bool)
+}
+
+var _, _ = leaseReporter((*cluster.Node)(nil)), ownerReporter((*cluster.Node)(nil))
 
 // ttl returns the seconds that remain of an item's lease, or 0 if it has none. An item that is due
 // but not yet deleted has one millisecond, so that it does not look permanent. A read of an exact
@@ -30,11 +35,13 @@ func (h *handler) ttl(c *call, path tree.Path) float64 {
 	return float64(max(left.Milliseconds(), 1)) / 1000
 }
 
-// addTTLs sets the TTL of the entries below parent, and of their descendants.
-func (h *handler) addTTLs(c *call, parent tree.Path, entries []api.Entry) {
-	for i := range entries {
-		path := parent.Child(entries[i].Key)
-		entries[i].TTL = h.ttl(c, path)
-		h.addTTLs(c, path, entries[i].Children)
+// addLifetimes fills in the lifetime of the entry for path, and those of its descendants.
+func (h *handler) addLifetimes(c *call, path tree.Path, e *api.Entry) {
+	e.TTL = h.ttl(c, path)
+	if node, ok := h.node.(ownerReporter); ok && !c.exact {
+		e.Ephemeral, e.Dependent = node.Owners(path)
+	}
+	for i := range e.Children {
+		h.addLifetimes(c, path.Child(e.Children[i].Key), &e.Children[i])
 	}
 }

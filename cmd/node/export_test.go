@@ -36,6 +36,28 @@ func TestTemporaryItemsAreNotExportedAsPermanent(t *testing.T) {
 	}
 }
 
+func TestArraysWithGapsAreStillArraysAfterExportAndImport(t *testing.T) {
+	from, to := openLockNode(t), openLockNode(t)
+	t.Setenv("GSTATE_ADDR", from.url)
+	mustRun(t, "", "set", "", `{"list": ["gone", [0, 1, 2], "leased", {"_": "$ref", "path": "list.1.2"}], "object": {"0": 0, "2": 2},
+		"dangling": {"_": "$ref", "path": "list.0"}}`)
+	mustRun(t, "", "remove", "list.0")
+	mustRun(t, "", "remove", "list.1.1")
+	mustRun(t, "", "put", "list.2", "1", "--ttl", "1h")
+	exported := runProgram(t.Context(), "", "export", "-")
+	if !strings.Contains(exported.stderr, "renumbered 2 arrays") {
+		t.Errorf("export says %q", exported.stderr)
+	}
+	mustRun(t, exported.stdout, "import", "-", "--addr", to.url)
+	if _, err := to.Apply(t.Context(), cluster.Append(tree.Path{"list"}, "new")); err != nil {
+		t.Fatal(err)
+	}
+	const want = `{"dangling":{"_":"$ref","path":"list.removed"},"list":[[0,2],{"_":"$ref","path":"list.0.1"},"new"],"object":{"0":0,"2":2}}`
+	if got := to.Tree().Root().Value().String(); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestDryRunOfAnImportShowsWhatWouldBeLost(t *testing.T) {
 	node := openLockNode(t)
 	mustRun(t, "", "set", "a", `{"same":1,"changed":1,"gone":1}`, "--addr", node.url)

@@ -83,7 +83,6 @@ func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
 		{"a missing value", "set users", `set needs PATH and VALUE: VALUE is missing; see: node set --help`},
 		{"too many arguments", "remove a b", `remove takes only PATH: unexpected argument "b"`},
 		{"arguments where none belong", "status now", `status takes no arguments, got ["now"]`},
-		{"a dot for the root", "tree .", `PATH: path ".": use the empty string for the root`},
 		{"a path that is none", "get a..b", `PATH: path byte 2: key "" must be quoted`},
 		{"a path that no URL can name", `get a.""`, `path a."" has an empty key`},
 		{"a negative number", "put a -5.5", `put -- before a negative number, after all flags: -- -5.5`},

@@ -12,9 +12,9 @@ func TestQuotasShowUsage(t *testing.T) {
 		`{"path":"","quota":{"items":0,"bytes":100,"children":0},"usage":{"items":3,"bytes":50,"children":1},"share":0.5},`+
 		`{"path":"users","quota":{"items":2,"bytes":0,"children":0},"usage":{"items":2,"bytes":45,"children":2},"share":1}]}`)
 	runProgram(t.Context(), "", "quotas", "--addr", node.url).check(t, cli.ExitOK, ""+
-		"PATH    ITEMS  BYTES   CHILDREN  USED\n"+
-		"(root)  3      50/100  1         50%\n"+
-		"users   2/2    45      2         100%\n", "")
+		"PATH   ITEMS  BYTES   CHILDREN  USED\n"+
+		".      3      50/100  1         50%\n"+
+		"users  2/2    45      2         100%\n", "")
 }
 
 func TestQuotaIsSetAndTakenAway(t *testing.T) {

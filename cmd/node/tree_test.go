@@ -1,9 +1,12 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cmd/node/internal/cli"
 )
 
@@ -54,6 +57,34 @@ func TestTreeFetchesBeyondOneResponse(t *testing.T) {
 	if leaves := strings.Count(got.stdout, ": 0\n"); leaves != 2400 || !strings.HasSuffix(got.stdout, "\n2461 items, revision 1\n") {
 		t.Errorf("status %d, %d leaves, stderr %s", got.code, leaves, got.stderr)
 	}
+}
+
+func TestTreeAndListMarkTemporaryItems(t *testing.T) {
+	t.Setenv("GSTATE_ADDR", openLockNode(t).url)
+	for _, args := range []string{"a.own 1 --ephemeral 1h", "a.kept 1 --while a.own", "a.both 1 --ephemeral 1h --while a.own", "a.again 1 --ephemeral 1h"} {
+		mustRun(t, "", strings.Fields("put "+args)...)
+	}
+	mustRun(t, "", "remove", "a.again")
+	mustRun(t, "", "put", "a.again", "1")
+	const want = "a (4)\n├── again: 1\n├── both [ephemeral] [keep-while]: 1\n├── kept [keep-while]: 1\n└── own [ephemeral]: 1\n\n4 items, revision 6\n"
+	runProgram(t.Context(), "", "tree", "a").check(t, cli.ExitOK, want, "")
+	runProgram(t.Context(), "", "tree", "a.own", "--rev", "6").check(t, cli.ExitOK, "a.own: 1\n", "")
+	runProgram(t.Context(), "", "ls", "a.kept", "--json").check(t, cli.ExitOK, `{"revision":6,"exists":true,"item":{"path":"a.kept","key":"kept",`+
+		`"kind":"int","length":0,"items":0,"value":1,"created":2,"modified":2,"version":1,"dependent":true},"offset":0,"children":[]}`+"\n", "")
+}
+
+func TestListAsJSONHasEveryPageInOneObject(t *testing.T) {
+	url := serveStaticTree(t, `{"many": [`+strings.Repeat("0,", 2499)+`0]}`)
+	var got api.Listing
+	if err := json.Unmarshal([]byte(mustRun(t, "", "ls", "many", "--json", "--addr", url)), &got); err != nil || len(got.Children) != 2500 {
+		t.Fatalf("%d children, %v", len(got.Children), err)
+	}
+	for i, child := range got.Children {
+		if child.Path != fmt.Sprint("many.", i) {
+			t.Fatalf("child %d has the path %q", i, child.Path)
+		}
+	}
+	runProgram(t.Context(), "", "ls", "none", "--json", "--addr", url).check(t, cli.ExitNotFound, "", "not")
 }
 
 func TestTreeFitsATerminal(t *testing.T) {

@@ -110,6 +110,10 @@ type Entry struct {
 	Version  uint64 `json:"version"`
 	// TTL is as in [Item].
 	TTL float64 `json:"ttl,omitempty"`
+	// Ephemeral and Dependent report that the item is deleted with a node's session, or with
+	// another item (keep-while). Like TTL, they are absent when an exact revision is read.
+	Ephemeral bool `json:"ephemeral,omitempty"`
+	Dependent bool `json:"dependent,omitempty"`
 	// Children holds the first children if the requested depth includes them.
 	Children []Entry `json:"children,omitempty"`
 }

@@ -2,7 +2,7 @@
 // somebody else is not overwritten: the cluster refuses it.
 import { post } from './api.js';
 import { h, write } from './dom.js';
-import { pathText } from './text.js';
+import { shownPath } from './text.js';
 
 /** editor returns the form. now gives the path, the text and the revision of what is shown. */
 export function editor(now) {
@@ -27,7 +27,7 @@ export function editor(now) {
   async function save(operation) {
     const path = operation === 'insert' ? [...shown.path, key.value] : shown.path;
     try {
-      if (operation === 'remove' && !confirm(`Remove ${pathText(path)} and all its descendants?`)) return;
+      if (operation === 'remove' && !confirm(`Remove ${shownPath(path)} and all its descendants?`)) return;
       if (operation !== 'remove') JSON.parse(text.value); // so that it is one value, and no more
       const change = `{"${operation}":${JSON.stringify(path)}${operation === 'remove' ? '' : ',"value":' + text.value}}`;
       const unmodified = `{"unmodified":${JSON.stringify(path)},"since":${shown.modified}}`;

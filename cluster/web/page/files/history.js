@@ -1,8 +1,8 @@
 // The past changes of an item, as far back as the cluster retains them.
 import { Problem, get } from './api.js';
-import { count, format, h, set, write } from './dom.js';
+import { count, h, set, write } from './dom.js';
 import { steady } from './live.js';
-import { brief, pathText, visible } from './text.js';
+import { brief, parsePath, pathText, shownPath } from './text.js';
 
 const pageSize = 50;
 const shownDifferences = 5;
@@ -56,16 +56,16 @@ export class History {
     this.list.replaceChildren(...changes.map(entry));
     set(this.older, 'disabled', !next);
     const empty = pages.length ? ' There are no older changes.' : ' This item has not changed since then.';
-    write(this.note, `This node retains changes since revision ${format(oldest)}.` + (changes.length ? '' : empty));
+    write(this.note, `This node retains changes since revision ${oldest}.` + (changes.length ? '' : empty));
   }
 }
 
 function entry({ revision, reasons, changes, omitted = 0 }) {
   const parts = changes.slice(0, shownDifferences).map((change) => h('div', {},
-    h('span', { class: 'key' }, visible(change.path) || 'root'), ' ',
+    h('span', { class: 'key' }, shownPath(parsePath(change.path))), ' ',
     'old' in change && h('del', {}, cut(change.old)), ' ', 'new' in change ? h('ins', {}, cut(change.new)) : h('em', {}, 'removed')));
   const more = changes.length - parts.length + omitted;
-  return h('li', {}, h('b', {}, `revision ${format(revision)}`), ` ${reasons.join(', ')}`, ...parts,
+  return h('li', {}, h('b', {}, `revision ${revision}`), ` ${reasons.join(', ')}`, ...parts,
     more > 0 && h('div', {}, `${count(more, 'difference')} not shown`));
 }
 

@@ -4,7 +4,7 @@ import { count, format, h, set, showLines, write } from './dom.js';
 import { editor } from './edit.js';
 import { History } from './history.js';
 import { steady } from './live.js';
-import { keyText, pathText, pretty, visible } from './text.js';
+import { pathText, pretty, shownKey, shownPath } from './text.js';
 import { showTTL } from './ttl.js';
 
 // More than this is shown when it is asked for.
@@ -27,7 +27,7 @@ export class Item {
     element.append(
       h('h2', { id: 'item-title' }, 'Item'), this.trail, this.facts, this.ttl,
       h('p', { class: 'actions' },
-        h('button', { type: 'button', onclick: () => navigator.clipboard?.writeText(pathText(this.#path)) }, 'Copy path'),
+        h('button', { type: 'button', onclick: () => navigator.clipboard?.writeText(shownPath(this.#path)) }, 'Copy path'),
         h('button', { type: 'button', onclick: () => watch(this.#path) }, 'Add to watch list')),
       this.value, this.all);
     if (edit) {
@@ -49,7 +49,7 @@ export class Item {
     this.#whole = false;
     if (this.editor) this.editor.open = false; // what it has is of another item
     const step = (keys, text) => h('button', { type: 'button', onclick: () => this.go(keys) }, text);
-    this.trail.replaceChildren(step([], 'root'), ...path.map((key, i) => step(path.slice(0, i + 1), visible(keyText(key)))));
+    this.trail.replaceChildren(step([], 'root'), ...path.map((key, i) => step(path.slice(0, i + 1), shownKey(key))));
     write(this.value, '');
     showTTL(this.ttl, undefined);
     this.history.show(path);
@@ -70,8 +70,8 @@ export class Item {
       write(this.value, '');
       return;
     }
-    write(this.facts, [item.kind, item.items ? count(item.items, 'descendant') : '', `created at revision ${format(item.created)}`,
-      `modified at ${format(item.modified)}`, `version ${format(item.version)}`].filter(Boolean).join(' · '));
+    write(this.facts, [item.kind, item.items ? count(item.items, 'descendant') : '', `created at revision ${item.created}`,
+      `modified at ${item.modified}`, `version ${format(item.version)}`].filter(Boolean).join(' · '));
     const large = item.items > shown && !this.#whole;
     set(this.all, 'hidden', !large);
     write(this.all, `Show all ${format(item.items)} items`);

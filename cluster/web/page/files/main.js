@@ -90,7 +90,7 @@ followHealth(({ findings, status, members, mirrors, down }) => {
   showMirrors(mirrors);
   const role = status.role !== 'mirror' ? '' : status.upstream ? ` · mirror of ${visible(status.upstream)}` : ' · mirror';
   document.title = `${status.cluster} · gstate`;
-  write(element('where'), `${visible(status.cluster)} · ${visible(status.id)}${role} · revision ${format(status.revision)} · ${format(status.items)} items`);
+  write(element('where'), `${visible(status.cluster)} · ${visible(status.id)}${role} · revision ${status.revision} · ${format(status.items)} items`);
 }, () => set(element('cluster'), 'hidden', true));
 
 // Where the page is served for several nodes, one can choose through whose eyes it

@@ -51,7 +51,7 @@ function update(row, member, behind) {
   set(row, 'data-role', member.role || 'unknown');
   write(role, answers ? member.role + (member.voter ? '' : ', non-voter') : '–');
   write(health, state.text);
-  write(revision, answers ? format(member.revision) : '–');
+  write(revision, answers ? String(member.revision) : '–');
   write(lag, answers ? format(behind) : '–');
   write(trip, member.self ? '–' : answers ? `${(member.round_trip * 1000).toFixed(1)} ms` : '–');
 }

@@ -17,7 +17,7 @@ export function showMirrors({ members, mirrors = [] }) {
   write(details.querySelector('summary'), `List ${count(members.reduce((sum, member) => sum + member.count, 0), 'mirror')}`);
   fill('mirror-summary', members.map((member) => [visible(member.member), format(member.count), format(member.behind), delay(member.delay)]));
   fill('mirror-list', mirrors.map((mirror) => [
-    visible(mirror.id), visible(mirror.member), visible(mirror.address), versionOf(mirror), format(mirror.revision), format(mirror.behind), delay(mirror.delay),
+    visible(mirror.id), visible(mirror.member), visible(mirror.address), versionOf(mirror), String(mirror.revision), format(mirror.behind), delay(mirror.delay),
   ]));
 }
 

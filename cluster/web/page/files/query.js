@@ -1,6 +1,6 @@
 // A query whose result is watched: one stream, which tells each new result.
 import { Problem, pause, stream, visibleAgain } from './api.js';
-import { format, set, showLines, write } from './dom.js';
+import { set, showLines, write } from './dom.js';
 import { pretty } from './text.js';
 
 const section = document.getElementById('query');
@@ -31,7 +31,7 @@ async function watch(text) {
         const lines = data.exists ? pretty(data.result) : 'no result';
         set(result, 'hidden', false);
         showLines(result, lines);
-        write(note, `Revision ${format(data.revision)}${data.reasons ? ', cause: ' + data.reasons.join(', ') : ''}`);
+        write(note, `Revision ${data.revision}${data.reasons ? ', cause: ' + data.reasons.join(', ') : ''}`);
       }
     } catch (error) {
       if (signal.aborted) return;

@@ -2,7 +2,7 @@
 import { get } from './api.js';
 import { format, h, write } from './dom.js';
 import { root } from './live.js';
-import { parsePath, pathText, visible } from './text.js';
+import { parsePath, pathText, shownPath } from './text.js';
 import { summary } from './tree.js';
 
 const [form, list, title, tree] = ['search', 'found', 'found-title', 'tree'].map((id) => document.getElementById(id));
@@ -66,7 +66,7 @@ function wordsFor(found, complete) {
 
 function buttonFor(entry) {
   const button = h('button', { type: 'button' },
-    h('span', { class: 'key' }, visible(entry.path)), h('span', { class: 'value', 'data-kind': entry.kind }, summary(entry)));
+    h('span', { class: 'key' }, shownPath(parsePath(entry.path))), h('span', { class: 'value', 'data-kind': entry.kind }, summary(entry)));
   button.path = parsePath(entry.path);
   return h('li', {}, button);
 }

@@ -33,9 +33,19 @@ export const keyText = (key) => (bare.test(key) ? key : JSON.stringify(key));
 /** pathText is the text of a path, which is an array of keys. */
 export const pathText = (path) => path.map(keyText).join('.');
 
+/** shownKey is a key as the CLI accepts it when pasted. An escape is valid only inside quotes. */
+export function shownKey(key) {
+  const text = visible(keyText(key)).replace(/(?! )\p{Zs}|(?<= ) /gu, escaped); // browsers copy these as one plain space
+  return /^-|^[^"]*\\/.test(text) ? `"${text}"` : text;
+}
+
+/** shownPath is a path as the CLI accepts it when pasted. */
+export const shownPath = (path) => path.map(shownKey).join('.') || '.';
+
 /** parsePath is the inverse of pathText, and undefined for what is no path. */
 export function parsePath(text) {
   const path = [];
+  if (text === '.') return path;
   const next = /("(?:[^"\\]|\\.)*"|[^."]+)(\.|$)/y;
   while (next.lastIndex < text.length) {
     const found = next.exec(text);

@@ -3,7 +3,7 @@
 import { get } from './api.js';
 import { count, flash, format, h, set, write } from './dom.js';
 import { steady } from './live.js';
-import { brief, pathText, visible } from './text.js';
+import { brief, pathText, shownKey } from './text.js';
 import { hasTTL, showTTL } from './ttl.js';
 
 const [page, most] = [100, 500];
@@ -111,8 +111,7 @@ class Row {
     this.line = h('div', { class: 'row' }, h('span', { class: 'toggle', 'aria-hidden': 'true', onclick: toggle }), this.name, this.value, this.ttl);
     this.element = h('li', { role: 'treeitem', tabindex: '-1', 'data-key': path.at(-1), 'aria-level': path.length }, this.line);
     this.element.row = this;
-    const key = path.at(-1);
-    write(this.name, visible(key.trim() === key && key ? key : JSON.stringify(key)));
+    write(this.name, shownKey(path.at(-1)));
   }
 
   /** update shows what the item is now, and returns whether anything in it has changed. */

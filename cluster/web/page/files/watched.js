@@ -2,7 +2,7 @@
 import { get } from './api.js';
 import { flash, h, write } from './dom.js';
 import { onChange, steady } from './live.js';
-import { pathText, visible } from './text.js';
+import { pathText, shownPath } from './text.js';
 import { summary } from './tree.js';
 
 const list = document.querySelector('#watched ul');
@@ -22,8 +22,8 @@ export function watchList(go) {
 function rowOf(path, text, go) {
   const value = h('span', { class: 'value' });
   const row = h('li', {},
-    h('button', { type: 'button', onclick: () => go(path) }, h('span', { class: 'key' }, visible(text) || 'root'), value),
-    h('button', { type: 'button', class: 'remove', 'aria-label': `Remove ${visible(text)} from the watch list`, onclick: () => { row.remove(); watched.delete(text); } }, '×'));
+    h('button', { type: 'button', onclick: () => go(path) }, h('span', { class: 'key' }, shownPath(path)), value),
+    h('button', { type: 'button', class: 'remove', 'aria-label': `Remove ${shownPath(path)} from the watch list`, onclick: () => { row.remove(); watched.delete(text); } }, '×'));
   list.append(row);
   return { text, row, value };
 }

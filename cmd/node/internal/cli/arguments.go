@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/tree"
 )
 
@@ -52,9 +53,18 @@ func OptionalArgument(name string) cobra.PositionalArgs {
 	}
 }
 
+// ParsePath is like tree.ParsePath, but also accepts what this program prints: a dot for the root,
+// and, as in error messages, escapes in a bare key.
+func ParsePath(text string) (tree.Path, error) {
+	if text == "." {
+		return nil, nil
+	}
+	return tree.ParsePath(term.QuoteEscapedKeys(text))
+}
+
 // ItemPath parses a PATH argument that a URL can express. Its error is a usage error.
 func ItemPath(cmd *cobra.Command, text string) (tree.Path, error) {
-	path, err := tree.ParsePath(text)
+	path, err := ParsePath(text)
 	if err == nil {
 		_, err = api.StatePath(path)
 	}

@@ -149,7 +149,7 @@ func parentHint(path string) string {
 	special := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-@", r)
 	}
-	if dot < 0 || strings.ContainsFunc(path, special) {
+	if dot < 0 || path[0] == '-' || strings.ContainsFunc(path, special) {
 		return ""
 	}
 	return "list existing items with 'node tree " + path[:dot] + "'"

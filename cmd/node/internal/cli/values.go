@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cmd/node/internal/term"
 )
 
 // translated is a flag value that rewrites its input into the syntax of the value that it wraps.
@@ -41,6 +42,8 @@ func AcceptTypedForms(flags *pflag.FlagSet) {
 			flag.Value = translated{flag.Value, func(text string) (string, error) { return WithColon(text), nil }}
 		case flag.Value.Type() == "stringSlice":
 			flag.Value = translated{flag.Value, func(text string) (string, error) { return listText(text, placeholder != "names"), nil }}
+		case placeholder == "path":
+			flag.Value = translated{flag.Value, func(text string) (string, error) { return term.QuoteEscapedKeys(text), nil }}
 		case placeholder == "size":
 			flag.Value = translated{flag.Value, sizeText}
 		default:

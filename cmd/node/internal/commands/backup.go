@@ -173,7 +173,7 @@ two backups. It exits with status 0 whether or not they differ.`,
 // arrays are shown without their children, which get separate lines.
 func differenceText(change tree.Change) string {
 	old, new := shallowText(change.Old), shallowText(change.New)
-	path := term.EscapeUnprintable(change.Path.String())
+	path := term.Path(change.Path.String())
 	switch {
 	case !change.Old.Exists():
 		return fmt.Sprintf("+ %s: %s", path, new)

@@ -21,7 +21,7 @@ func newExportCommand() *cobra.Command {
 		Short: "Save the state as JSON",
 		Long: `export saves the state as JSON for other programs, without revisions and
 quotas. Integers, floats, byte strings and links keep their types, so import
-restores equal values.
+restores equal values. An array with removed elements is saved without gaps.
 
 JSON has no lifetimes, so an import would make temporary items permanent, and
 a held lock would never be released. export therefore leaves out leased,
@@ -64,7 +64,15 @@ func export(cmd *cobra.Command, name string, b cluster.Backup, all bool) error {
 		items = edit.Tree()
 		note = "left out %s; use backup to keep their lifetimes, or --include-temporary to export them as permanent\n"
 	}
-	if err := writeFile(cmd.Context(), name, 0o600, cmd.OutOrStdout(), items.Root().WriteJSON); err != nil {
+	edit := items.Edit()
+	closed, err := closeGaps(edit, items, items.Root(), nil)
+	if err != nil {
+		return err
+	}
+	if closed > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "renumbered %s with gaps, and any links to their elements\n", term.Count(closed, "array"))
+	}
+	if err := writeFile(cmd.Context(), name, 0o600, cmd.OutOrStdout(), edit.Tree().Root().WriteJSON); err != nil {
 		return err
 	}
 	if len(temporary) > 0 {
@@ -73,7 +81,7 @@ func export(cmd *cobra.Command, name string, b cluster.Backup, all bool) error {
 	if isStdout(name) {
 		return nil
 	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "revision %d, %s, digest %v\n", b.Tree.Revision(), term.Count(items.Len(), "item"), items.Digest())
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "revision %d, %s, digest %v\n", b.Tree.Revision(), term.Count(items.Len(), "item"), items.Digest())
 	return err
 }
 
@@ -94,7 +102,7 @@ func temporaryText(items []cluster.TemporaryItem) string {
 	slices.SortFunc(paths, func(a, b tree.Path) int { return slices.CompareFunc(a, b, tree.CompareKeys) })
 	var names []string
 	for _, path := range paths[:min(len(paths), 3)] {
-		names = append(names, term.EscapeUnprintable(path.String()))
+		names = append(names, term.Path(path.String()))
 	}
 	if len(paths) > len(names) {
 		names = append(names, "...")

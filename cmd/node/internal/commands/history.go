@@ -48,7 +48,7 @@ A note on standard error says how to continue, or where the history ends.`,
 	cmd.Flags().Uint64Var(&flags.before, "before", 0, "list only the changes before this `revision`")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := tree.ParsePath(args[0])
+		path, err := cli.ParsePath(args[0])
 		if err != nil {
 			return cli.Usagef(cmd, "PATH: %w", err)
 		}
@@ -101,7 +101,7 @@ func (f *historyFlags) print(out io.Writer, change api.ItemChange) error {
 	}
 	lines := []string{fmt.Sprintf("revision %d (%s)", change.Revision, strings.Join(change.Reasons, ", "))}
 	for _, part := range change.Changes {
-		switch path := cmp.Or(part.Path, "."); {
+		switch path := term.Path(part.Path); {
 		case part.Old == nil:
 			lines = append(lines, fmt.Sprintf("  + %s: %s", path, part.New))
 		case part.New == nil:

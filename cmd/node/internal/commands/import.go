@@ -42,7 +42,7 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 	cmd.Flags().BoolVar(&options.SkipInvalid, "skip-invalid", false, "leave out and list etcd or Consul keys that cannot be stored, instead of failing")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		prefix, err := tree.ParsePath(*prefixText)
+		prefix, err := cli.ParsePath(*prefixText)
 		if err == nil && len(prefix) == 0 && cmd.Flags().Changed("prefix") {
 			// An unset shell variable must not replace everything.
 			err = errors.New("the path is empty: omit the flag to replace the whole state")

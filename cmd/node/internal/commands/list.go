@@ -2,7 +2,7 @@ package commands
 
 import (
 	"context"
-	"fmt"
+	"encoding/json"
 	"io"
 	"slices"
 	"strings"
@@ -26,6 +26,9 @@ func newListCommand() *cobra.Command {
 the form that other commands accept. For a leaf it prints PATH itself. It
 exits with status 3 if PATH does not exist. Use tree to see values.
 
+With --json it prints one object: "item" describes PATH, and "children" has
+the path, key, kind, revisions and lifetime of each child, and short values.
+
 The output is a consistent snapshot if it has at most 1000 lines, or with --rev.`,
 		Example: `  node ls
   node ls users`,
@@ -33,9 +36,9 @@ The output is a consistent snapshot if it has at most 1000 lines, or with --rev.
 		ValidArgsFunction: flags.CompletePath,
 	}
 	registerRev(cmd)
-	flags.RegisterConnection(cmd)
+	flags.Register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := tree.ParsePath(strings.Join(args, ""))
+		path, err := cli.ParsePath(strings.Join(args, ""))
 		if err != nil {
 			return cli.Usagef(cmd, "PATH: %w", err)
 		}
@@ -44,37 +47,61 @@ The output is a consistent snapshot if it has at most 1000 lines, or with --rev.
 			return err
 		}
 		defer nodes.Close()
-		return listChildren(cmd.Context(), nodes, path, revOption(cmd), cmd.OutOrStdout())
+		var all *api.Listing
+		err = listChildren(cmd.Context(), nodes, path, revOption(cmd), func(page api.Listing) error {
+			switch {
+			case !flags.JSON:
+				return printPaths(cmd.OutOrStdout(), page)
+			case all == nil:
+				all = &page
+			default:
+				all.Children = append(all.Children, page.Children...)
+			}
+			return nil
+		})
+		if err != nil || !flags.JSON {
+			return err
+		}
+		return json.NewEncoder(cmd.OutOrStdout()).Encode(all)
 	}
 	return cmd
 }
 
-// listChildren prints the paths of an item's children, a page at a time. Each page starts at a key
-// rather than an offset, so a concurrent write cannot make it skip or repeat another child. exact is
+// printPaths prints the paths of a page's children, or that of its item if it is a leaf.
+func printPaths(out io.Writer, page api.Listing) error {
+	if !isBranch(page.Item) {
+		page.Children = []api.Entry{page.Item}
+	}
+	var lines strings.Builder
+	for _, child := range page.Children {
+		lines.WriteString(term.Path(child.Path) + "\n")
+	}
+	_, err := io.WriteString(out, lines.String())
+	return err
+}
+
+// listChildren calls take with each page of an item's children, with their paths. Each page starts at a
+// key rather than an offset, so a concurrent write cannot make it skip or repeat another child. exact is
 // the option that fixes the revision, or nil.
-func listChildren(ctx context.Context, nodes *client.Client, path tree.Path, exact []client.Option, out io.Writer) error {
+func listChildren(ctx context.Context, nodes *client.Client, path tree.Path, exact []client.Option, take func(api.Listing) error) error {
 	next := exact
 	for {
 		page, err := nodes.List(ctx, path, api.MaxListed, next...)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case !page.Exists:
+		} else if !page.Exists {
 			return &cli.NotFoundError{Path: path.String()}
-		case !isBranch(page.Item):
-			_, err := fmt.Fprintln(out, term.EscapeUnprintable(path.String()))
-			return err
 		}
 		more := len(page.Children) == api.MaxListed
 		if last := len(page.Children) - 1; more {
 			next = append(notOlder(page.Revision, exact), client.Param("from", page.Children[last].Key))
 			page.Children = page.Children[:last]
 		}
-		var lines strings.Builder
-		for _, child := range page.Children {
-			lines.WriteString(term.EscapeUnprintable(path.Child(child.Key).String()) + "\n")
+		page.Item.Path = path.String()
+		for i, child := range page.Children {
+			page.Children[i].Path = path.Child(child.Key).String()
 		}
-		if _, err := io.WriteString(out, lines.String()); err != nil || !more {
+		if err := take(page); err != nil || !more {
 			return err
 		}
 	}

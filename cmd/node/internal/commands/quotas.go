@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/tree"
 )
 
 func newQuotasCommand() *cobra.Command {
@@ -49,7 +47,7 @@ and writes that do not increase usage, are always allowed.`,
 	cmd.Flags().BoolVar(&none, "none", false, "remove the quota")
 	flags.Register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := tree.ParsePath(strings.Join(args, ""))
+		path, err := cli.ParsePath(strings.Join(args, ""))
 		if err != nil {
 			return cli.Usagef(cmd, "PATH: %w", err)
 		}
@@ -79,7 +77,7 @@ func quotaTable(quotas []api.Quota) string {
 	}
 	var rows []string
 	for _, q := range quotas {
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", cmp.Or(term.EscapeUnprintable(q.Path), "(root)"),
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", term.Path(q.Path),
 			usageText(q.Usage.Items, q.Quota.Items), usageText(q.Usage.Bytes, q.Quota.Bytes), usageText(q.Usage.Children, q.Quota.Children), 100*q.Share))
 	}
 	return term.Table("PATH\tITEMS\tBYTES\tCHILDREN\tUSED", rows)

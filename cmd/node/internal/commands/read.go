@@ -192,7 +192,7 @@ func readQuery(cmd *cobra.Command, shape, at string) (tree.Query, error) {
 	if at != "" && len(query.Path()) > 0 {
 		return tree.Query{}, cli.Usagef(cmd, "--path cannot be combined with a query that starts with a path")
 	}
-	path, err := tree.ParsePath(at)
+	path, err := cli.ParsePath(at)
 	if err != nil {
 		return tree.Query{}, cli.Usagef(cmd, "--path: %w", err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
 )
 
 // maxLargest is how many of the largest children of the root are shown.
@@ -127,7 +128,7 @@ func (v *topView) stages() string {
 func (v *topView) largest() string {
 	var rows []string
 	for _, item := range v.now.largest[:min(len(v.now.largest), maxLargest)] {
-		rows = append(rows, fmt.Sprintf("%s\t%d", term.EscapeUnprintable(item.Key), item.Items))
+		rows = append(rows, fmt.Sprintf("%s\t%d", term.Path(tree.Path{item.Key}.String()), item.Items))
 	}
 	return term.Table("LARGEST\tITEMS", rows)
 }

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,7 +29,8 @@ func newTreeCommand() *cobra.Command {
 		Long: `tree shows the items at PATH, or the whole tree, one item per line. A number
 in parentheses counts an item's descendants; a following … means that they
 are not shown. Long values are truncated: use get to print them. An item with
-a lease shows its remaining time, as in [ttl 4m30s].
+a lease shows its remaining time, as in [ttl 4m30s]. Items written with
+--ephemeral or --while are marked [ephemeral] or [keep-while].
 
 Only the displayed items are fetched, so a large tree costs no more than a
 small one. The output is a consistent snapshot if it has at most 1000 items,
@@ -46,7 +46,7 @@ or with --rev.`,
 	registerRev(cmd)
 	flags.RegisterConnection(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := tree.ParsePath(strings.Join(args, ""))
+		path, err := cli.ParsePath(strings.Join(args, ""))
 		if err != nil {
 			return cli.Usagef(cmd, "PATH: %w", err)
 		}
@@ -103,7 +103,7 @@ func (d *treePrinter) draw(ctx context.Context, path tree.Path, depth int) error
 		return &cli.NotFoundError{Path: path.String()}
 	}
 	d.revision = found.Revision
-	d.item("", cmp.Or(path.String(), "."), found.Item, depth)
+	d.item("", term.Path(path.String()), found.Item, depth)
 	if err := d.descendants(ctx, path, found.Item, "", depth); err != nil || !isBranch(found.Item) {
 		return err
 	}
@@ -142,7 +142,7 @@ func (d *treePrinter) descendants(ctx context.Context, path tree.Path, item api.
 			before, below = lastBranchPrefix, lastBranchIndent
 		}
 		d.items++
-		d.item(indent+before, tree.Path{child.Key}.String(), child, depth-1)
+		d.item(indent+before, term.Path(tree.Path{child.Key}.String()), child, depth-1)
 		if err := d.descendants(ctx, path.Child(child.Key), child, indent+below, depth-1); err != nil {
 			return err
 		}
@@ -157,6 +157,12 @@ func (d *treePrinter) descendants(ctx context.Context, path tree.Path, item api.
 func (d *treePrinter) item(before, name string, item api.Entry, depth int) {
 	if item.TTL > 0 {
 		name += " [ttl " + ttlText(item.TTL) + "]"
+	}
+	if item.Ephemeral {
+		name += " [ephemeral]"
+	}
+	if item.Dependent {
+		name += " [keep-while]"
 	}
 	switch {
 	case item.Items > 0 && depth == 0:
@@ -214,7 +220,7 @@ func summary(l api.Entry) string {
 	case l.Kind == tree.Array.String():
 		return "[]"
 	case l.Kind == tree.Link.String() && json.Unmarshal(l.Value, &link) == nil:
-		return "-> " + term.FitToWidth(link.Path, maxSummary)
+		return "-> " + term.Path(link.Path)
 	case l.Kind == tree.Bytes.String():
 		return "(" + term.ByteSize(int64(l.Length)) + ")"
 	case l.Value == nil:

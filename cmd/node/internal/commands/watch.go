@@ -16,7 +16,6 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/tree"
 )
 
 // watchFlags holds the flags of the watch command.
@@ -122,7 +121,7 @@ func (w *watchFlags) watcher(cmd *cobra.Command, nodes *client.Client, args []st
 	if byShape && err != nil {
 		return nil, cli.Usagef(cmd, "--query: %w", err)
 	}
-	path, err := tree.ParsePath(strings.Join(args, ""))
+	path, err := cli.ParsePath(strings.Join(args, ""))
 	if err != nil {
 		return nil, cli.Usagef(cmd, "PATH: %w", err)
 	}
@@ -184,7 +183,7 @@ func eventText(event api.Event) string {
 		text += " (" + expiryText(gone) + ")"
 	}
 	for _, part := range event.Changes {
-		text += fmt.Sprintf(" (%s: %s -> %s)", part.Path, orNothing(part.Old), orNothing(part.New))
+		text += fmt.Sprintf(" (%s: %s -> %s)", term.Path(part.Path), orNothing(part.Old), orNothing(part.New))
 	}
 	return term.EscapeUnprintable(text)
 }
@@ -206,5 +205,5 @@ var expiryReasons = map[string]string{
 
 // expiryText returns the path and the reason. An unknown reason is printed as received.
 func expiryText(e api.Expiry) string {
-	return e.Path + ": " + cmp.Or(expiryReasons[e.Reason], e.Reason)
+	return term.Path(e.Path) + ": " + cmp.Or(expiryReasons[e.Reason], e.Reason)
 }

@@ -152,7 +152,7 @@ func outline(event api.Event) []string {
 func outlineOf(value tree.Value) []string {
 	var lines []string
 	for key, child := range value.Members() {
-		lines = append(lines, titled(tree.Path{key}.String()+":", child)...)
+		lines = append(lines, titled(term.Path(tree.Path{key}.String())+":", child)...)
 	}
 	for _, child := range value.Elements() {
 		lines = append(lines, hangingIndent("- ", outlineOf(child))...)

@@ -158,7 +158,7 @@ func checkHeld(cmd *cobra.Command, text string) error {
 	if colon < 0 {
 		return cli.Usagef(cmd, "--if-held %q: want PATH:TOKEN", text)
 	}
-	if path, err := tree.ParsePath(text[:colon]); err != nil {
+	if path, err := cli.ParsePath(text[:colon]); err != nil {
 		return cli.Usagef(cmd, "--if-held: %w", err)
 	} else if len(path) == 0 {
 		return cli.Usagef(cmd, "--if-held %q: the path is empty", text)
