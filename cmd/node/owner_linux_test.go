@@ -37,9 +37,9 @@ func TestRootLeavesAnotherUsersDataAlone(t *testing.T) {
 		}
 	}
 	dir := filepath.Join(t.TempDir(), "data")
-	run := append(single(t, dir), "--until-input-ends")
+	run := single(t, dir)
 	start := func() {
-		node := startProgram(t, run...)
+		node := startProgram(t, append(run, "--until-input-ends")...)
 		node.await(t, readyLine)
 		node.input.Close()
 		node.wait()
@@ -51,7 +51,7 @@ func TestRootLeavesAnotherUsersDataAlone(t *testing.T) {
 			must(os.Chown(path, 54321, 54321))
 		}
 		before := owners(t, filepath.Dir(dir))
-		runProgram(t.Context(), "", args...).check(t, cli.ExitError, "", "sudo -u '#54321'")
+		runProgram(testContext(t), "", args...).check(t, cli.ExitError, "", "sudo -u '#54321'")
 		if after := owners(t, filepath.Dir(dir)); !maps.Equal(before, after) {
 			t.Errorf("%v changed the files from %v to %v", args, before, after)
 		}

@@ -77,6 +77,9 @@ spec:
             # The initial members. Do not change the list: further pods join through it.
             - name: GSTATE_PEERS
               value: gstate-0=gstate-0.gstate:7000,gstate-1=gstate-1.gstate:7000,gstate-2=gstate-2.gstate:7000
+            # Set this to "true" after the first start, so that lost volumes cannot start a new cluster.
+            - name: GSTATE_NO_BOOTSTRAP
+              value: "false"
             - name: GSTATE_ADVERTISE
               value: $(GSTATE_ID).gstate:7000
             - name: GSTATE_CERTS
