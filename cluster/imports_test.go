@@ -68,8 +68,8 @@ var allowed = map[string][]string{
 		"cmd/node/internal/proc", "cmd/node/internal/server", "cmd/node/internal/term", "github.com/spf13/cobra",
 	},
 	"cmd/node/internal/cli": {
-		"cluster", "cluster/web/api", "cluster/web/client", "transport/certs", "tree", "github.com/spf13/cobra",
-		"github.com/spf13/pflag",
+		"cluster", "cluster/web/api", "cluster/web/client", "cmd/node/internal/term", "transport/certs", "tree",
+		"github.com/spf13/cobra", "github.com/spf13/pflag",
 	},
 	"cmd/node/internal/commands": {
 		"cluster", "cluster/wal", "cluster/web/api", "cluster/web/client", "cluster/web/policy", "cmd/node/internal/cli",

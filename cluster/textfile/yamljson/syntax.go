@@ -54,6 +54,8 @@ func syntaxError(text []byte, err error) error {
 		line = textfile.ErrorAt(text, load.Mark.Index, nil).Line
 	case bytes.Contains(text, []byte(":\u00a0")):
 		reason += " (replace the no-break space after a colon with a space)"
+	case bytes.HasPrefix(text, []byte("```")):
+		reason += " (remove the Markdown fence)"
 	case strings.Contains(reason, "cannot start any token"):
 		reason += " (indent with spaces, not tabs, and quote a value that is - or begins with @, % or `)"
 	case strings.Contains(reason, "incompatible YAML document"):

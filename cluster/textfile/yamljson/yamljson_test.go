@@ -48,6 +48,7 @@ func TestConvertRejectsWhatItCannotKeep(t *testing.T) {
 		"a:\n\tb: 1":                      "line 2: invalid YAML: found character that cannot start any token (indent with spaces",
 		"--- |\nx\n...\n--- y\n":          "second YAML document",
 		"a: 1\n...\n%YAML 1.2\n---\nb: 2": "only one document",
+		"```yaml\na: 1\n```":              "Markdown fence",
 		"a: 1\na: 2":                      `line 2, column 1: "a" appears twice`,
 		"a: 1\n---\nb: 2":                 "line 2, column 1: a second YAML document",
 		"zip: 01234":                      "line 1, column 6: 01234 is ambiguous",
