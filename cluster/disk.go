@@ -66,7 +66,9 @@ func (n *memberPart) yieldOnSlowDisk(ctx context.Context) {
 			waited = 0
 		} else if waited++; waited >= slowDiskTimeouts {
 			n.log.Warn("transferring leadership because this member's disk is slow", "entry", awaited, "folder", n.cfg.Dir)
-			n.reconfig.StepDown()
+			if err := n.reconfig.ForceStepDown(ctx); err != nil {
+				n.log.Warn("failed to transfer leadership", "error", err)
+			}
 		}
 	}
 }

@@ -97,3 +97,7 @@ func (m *Manager) TryStepDown(ctx context.Context) error {
 	_, err := m.changeAsLeader(ctx, Change{Action: Transfer})
 	return err
 }
+
+// ForceStepDown is like TryStepDown, but does not wait for other changes, which may themselves be
+// waiting for this node's disk. The caller must be the leader.
+func (m *Manager) ForceStepDown(ctx context.Context) error { return m.transfer(ctx, "") }
