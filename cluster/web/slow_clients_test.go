@@ -130,7 +130,7 @@ func TestWatchesWithLongHeadersAreCharged(t *testing.T) {
 			statuses := map[int]int{}
 			for range 10 {
 				conn := dial()
-				fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: server\r\n%s\r\n", target, strings.Repeat("A: b\r\n", 4000))
+				fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: server\r\n%s\r\n", target, strings.Repeat("A: "+strings.Repeat("b", 1171)+"\r\n", 400))
 				response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 				if err != nil {
 					t.Fatal(err)

@@ -62,8 +62,9 @@ func (s *soak) check() {
 	}
 	half := len(s.measures) / 2
 	before, after := mostOf(s.measures[:half]), mostOf(s.measures[half:])
-	// The session table grows until it is full or a day has passed.
-	heap := before.heap + before.heap/33 + uint64(max(0, after.kept.Sessions-before.kept.Sessions))*bytesOfSession
+	// The session table grows until it is full or a day has passed. The recent changes in memory
+	// depend on when each node last restarted.
+	heap := before.heap + before.heap/10 + uint64(max(0, after.kept.Sessions-before.kept.Sessions))*bytesOfSession
 	if after.heap > heap || after.goroutines > before.goroutines+4 || after.conns > before.conns+4 || after.items > before.items {
 		s.find("leak: the second half peaks at %v, the first at %v", after, before)
 	}

@@ -48,6 +48,7 @@ const (
 func soakConfig(cfg *cluster.Config) {
 	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderWait = 0, 0, 0
 	cfg.SnapshotEntries, cfg.SnapshotAge, cfg.TrailingLogs = 1024, soakAge, 256
+	cfg.HistoryAge = soakAge // the simulated disks are in the measured heap
 }
 
 // soak is one run.

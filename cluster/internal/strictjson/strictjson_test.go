@@ -22,8 +22,12 @@ func TestReaderAcceptsOnlyOneWellFormedDocument(t *testing.T) {
 		err := r.Object(func(name string) error {
 			read = append(read, name)
 			return r.Array(func() error {
-				read = append(read, nil)
-				return r.Decode(&read[len(read)-1])
+				var element any
+				err := r.Decode(&element)
+				if err == nil {
+					read = append(read, element)
+				}
+				return err
 			})
 		})
 		if err == nil {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 	"strings"
 
@@ -84,7 +85,10 @@ func Parse(name string, data []byte, options Options) (value tree.Value, notes [
 		read = readConsul
 	}
 	pairs, notes, err := read(text)
-	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && mismatch.Value == "string" && mismatch.Type == reflect.TypeFor[[]byte]() {
+		// Since Go 1.27, encoding/json reports this as a wrong type.
+		err = &textfile.Error{Line: textfile.ErrorAt(text, int(mismatch.Offset), nil).Line, Err: errors.New("illegal base64 data")}
+	} else if ok {
 		line := textfile.ErrorAt(text, int(mismatch.Offset), nil).Line
 		err = &textfile.Error{Line: line, Err: fmt.Errorf("unexpected %s in %s", mismatch.Value, cmp.Or(strings.ToLower(mismatch.Field), "the export"))}
 	}
