@@ -98,12 +98,26 @@ func TestUnclaimedMatchesALinearScan(t *testing.T) {
 		}
 		tasks, _ := edit.Tree().Get(tree.Path{"tasks"})
 		taken, _ := edit.Tree().Get(tree.Path{"taken"})
-		for task := range unclaimed(tasks, taken) {
-			got = append(got, task.Key())
+		for i := range unclaimed(keysOf(tasks), keysOf(taken)) {
+			got = append(got, childAt(tasks, i).Key())
 		}
 		if !slices.Equal(got, want) {
 			t.Fatalf("seed %d: got %v, want %v", seed, got, want)
 		}
+	}
+}
+
+func TestTakeSkipsClaimedTasksInLogarithmicTime(t *testing.T) {
+	for ahead, most := range map[int]int{1000: 22, 100_000: 36} {
+		reads := 0
+		at := func(i int) string {
+			reads++
+			return fmt.Sprintf("k%06d", i)
+		}
+		if free := slices.Collect(unclaimed(sortedKeys{ahead + 1, at}, sortedKeys{ahead, at})); !slices.Equal(free, []int{ahead}) || reads > most {
+			t.Errorf("%d tasks ahead: %v after reading %d keys", ahead, free, reads)
+		}
+		t.Logf("%d tasks ahead: %d keys read", ahead, reads)
 	}
 }
 

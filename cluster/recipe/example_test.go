@@ -175,6 +175,29 @@ func ExampleReaction() {
 	// true
 }
 
+// Every instance runs this code under its own name, and works on its share of the partitions.
+func ExamplePartitions() {
+	node := exampleNode()
+	defer node.Close()
+	shards, err := recipe.NewPartitions(node, tree.Path{"shards"}, recipe.PartitionsConfig{Count: 64, Data: "10.0.0.1:8080"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	_ = shards.Run(ctx, "instance-a", func(ctx context.Context, p recipe.Partition) error {
+		if p.Index() == shards.Index("customer-17") {
+			owner, _ := shards.Owner("customer-17")
+			address, _ := shards.Data(owner)
+			fmt.Println(owner, address)
+			cancel()
+		}
+		<-ctx.Done() // the partition is about to move
+		return nil
+	})
+	// Output: instance-a "10.0.0.1:8080"
+}
+
 // exampleNode opens an in-memory single-node cluster.
 func exampleNode() *cluster.Node {
 	disk := raft.NewInmemStore()

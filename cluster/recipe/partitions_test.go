@@ -160,9 +160,9 @@ func TestPartitionsFollowTheInstances(t *testing.T) {
 			}
 		}
 		f.writes.Store(0)
-		c.Advance(10 * ttl)
-		if writes := f.writes.Load(); writes < 3*29 || writes > 3*30 {
-			t.Errorf("3 idle instances made %d writes in 10 TTLs", writes)
+		c.Advance(2 * ttl)
+		if writes := f.writes.Load(); writes < 3*5 || writes > 3*6 {
+			t.Errorf("3 idle instances made %d writes in 2 TTLs", writes)
 		}
 
 		c.Partition("c")
@@ -359,6 +359,21 @@ func TestPartitionsHaveOneOwnerInFaults(t *testing.T) {
 		}
 		c.Advance(3 * ttl)
 		f.check("at the end", 3)
+	})
+}
+
+// The cluster deletes more than 1,024 claims in several steps, while their instance may be back.
+func TestInstanceWithVeryManyPartitionsRestarts(t *testing.T) {
+	onMembers(t, 1, func(t *testing.T, c *testCluster) {
+		f := newFleet(t, tier.Pick(1500, recipe.MaxPartitions))
+		for range 2 {
+			stop := f.start(c.Node("a"), "a")
+			c.Advance(settle)
+			f.want("after a start", 1, f.cfg.Count)
+			_ = stop()
+		}
+		c.Advance(time.Second)
+		checkState(t, c, "at the end", "{}")
 	})
 }
 

@@ -102,9 +102,9 @@ func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key stri
 	return q.PutAt(ctx, time.Time{}, value, ops...)
 }
 
-// PutAt is like [Queue.Put], but no worker takes the task before its own wall clock has
-// reached when. Until then the task delays no other and causes no writes. Tasks that are
-// due are offered in order of time.
+// PutAt is like [Queue.Put], but if when is in the future, no worker takes the task before
+// its own wall clock has reached when. Until then the task delays no other and causes no
+// writes. Delayed tasks that are due are offered in order of time.
 //
 // Workers of releases without PutAt do not see a delayed task.
 func (q *Queue) PutAt(ctx context.Context, when time.Time, value any, ops ...cluster.Op) (key string, err error) {

@@ -75,6 +75,21 @@ func TestDueTasksKeepTheirOrderAcrossARestoreAndARestart(t *testing.T) {
 	})
 }
 
+func TestRestoreDoesNotOfferADelayedTaskThatIsClaimed(t *testing.T) {
+	onBoth(t, 1, func(t *testing.T, c *testCluster) {
+		var writes atomic.Int64
+		ctx, node := within(t, time.Hour), c.Node("a")
+		q := queueOn(t, countingNode{node, &writes}, recipe.QueueConfig{})
+		must(q.PutAt(ctx, time.Now().Add(time.Second), 1))(t)
+		backup := must(node.Backup(ctx, io.Discard))(t)
+		first := must(q.Take(ctx))(t)
+		must(node.Restore(ctx, backup, nil))(t)
+		if must(q.Take(ctx))(t); first.Context().Err() == nil || writes.Load() != 3 {
+			t.Errorf("after %d writes, the first worker has %v", writes.Load(), first.Context().Err())
+		}
+	})
+}
+
 func TestCompetingWorkersTakeEachDelayedTaskOnce(t *testing.T) {
 	onBoth(t, 3, func(t *testing.T, c *testCluster) {
 		ctx, due := within(t, time.Minute), time.Now().Add(5*time.Second)

@@ -24,8 +24,8 @@ func (q *Queue) available(t *tree.Tree, limit int, accept func(tree.Item) bool) 
 	tasks, _ := t.Get(q.tasks)
 	taken, _ := t.Get(q.taken)
 	var ready []offer
-	for task := range unclaimed(tasks, taken) {
-		if accept(task) {
+	for i := range unclaimed(keysOf(tasks), keysOf(taken)) {
+		if task := childAt(tasks, i); accept(task) {
 			if ready = append(ready, offer{task, q.tasks}); len(ready) == limit {
 				break
 			}
@@ -43,7 +43,8 @@ func (q *Queue) available(t *tree.Tree, limit int, accept func(tree.Item) bool) 
 			for len(ready) > 0 && ready[0].item.Key() < task.Key() {
 				offers, ready = append(offers, ready[0]), ready[1:]
 			}
-			if accept(task) {
+			// A restore can put a task back here while its claim is preserved.
+			if _, claimed := taken.Child(task.Key()); !claimed && accept(task) {
 				offers = append(offers, offer{task, q.delayed.Child(key).Child("tasks")})
 			}
 			if len(offers) >= limit {
@@ -58,26 +59,40 @@ func (q *Queue) available(t *tree.Tree, limit int, accept func(tree.Item) bool) 
 // shortRun is the number of claims up to which unclaimed compares every key.
 const shortRun = 64
 
-// unclaimed yields the children of tasks that are not in taken, in order.
+// sortedKeys is a list of n keys in key order.
+type sortedKeys struct {
+	n  int
+	at func(position int) string
+}
+
+func keysOf(item tree.Item) sortedKeys {
+	return sortedKeys{item.Len(), func(position int) string { return childAt(item, position).Key() }}
+}
+
+// unclaimed yields the positions of the tasks that are not in taken, in order.
 //
 // Every claim has a task, so if the two have the same key n positions further on, all n tasks
 // are claimed, and a binary search skips them. A claim outlives its task only after a restore or a
 // removal by hand. Among many claims, it can then hide one task until it ends.
-func unclaimed(tasks, taken tree.Item) iter.Seq[tree.Item] {
-	return func(yield func(tree.Item) bool) {
-		for i, j := 0, 0; i < tasks.Len(); {
-			switch task, claim := childAt(tasks, i), childAt(taken, j); {
-			case !claim.Exists() || tree.CompareKeys(task.Key(), claim.Key()) < 0:
-				if i++; !yield(task) {
+func unclaimed(tasks, taken sortedKeys) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i, j := 0, 0; i < tasks.n; {
+			order := -1
+			if j < taken.n {
+				order = tree.CompareKeys(tasks.at(i), taken.at(j))
+			}
+			switch n := min(tasks.n-i, taken.n-j); {
+			case order < 0:
+				if !yield(i) {
 					return
 				}
-			case task.Key() != claim.Key():
+				i++
+			case order > 0:
 				j++
+			case n <= shortRun:
+				i, j = i+1, j+1
 			default:
-				run := 1
-				if n := min(tasks.Len()-i, taken.Len()-j); n > shortRun {
-					run = sort.Search(n, func(k int) bool { return childAt(tasks, i+k).Key() != childAt(taken, j+k).Key() })
-				}
+				run := sort.Search(n, func(k int) bool { return tasks.at(i+k) != taken.at(j+k) })
 				i, j = i+run, j+run
 			}
 		}
