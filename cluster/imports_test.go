@@ -27,6 +27,12 @@ var allowed = map[string][]string{
 		"github.com/hashicorp/raft-wal/segment", "github.com/hashicorp/raft-wal/types",
 		"go.etcd.io/bbolt", "go.etcd.io/bbolt/errors",
 	},
+	// Automatic backups. Only the first is a dependency of cluster.
+	"cluster/backup":         {},
+	"cluster/backup/agekeys": {"filippo.io/age"},
+	"cluster/backup/s3": {
+		"cluster/backup", "github.com/minio/minio-go/v7", "github.com/minio/minio-go/v7/pkg/credentials", "github.com/minio/minio-go/v7/pkg/s3utils",
+	},
 	"cluster/internal/intake": {"cluster", "cluster/internal/account", "tree"},
 	"cluster/clustertest": {
 		"cluster", "tree", "transport/memnet",
@@ -126,6 +132,14 @@ func init() {
 	// Neither cluster nor cluster/web may depend on a YAML library.
 	for _, name := range []string{"cluster/web/policy", "cmd/node/internal/cli"} {
 		allowed[name] = append(allowed[name], "cluster/textfile/yamljson")
+	}
+	for name, imports := range map[string][]string{
+		"cluster":                    {"cluster/backup"},
+		"cmd/node/internal/cli":      {"cluster/backup", "cluster/backup/s3"},
+		"cmd/node/internal/commands": {"cluster/backup/agekeys"},
+		"cmd/node/internal/server":   {"cluster/backup", "cluster/backup/agekeys"},
+	} {
+		allowed[name] = append(allowed[name], imports...)
 	}
 	below := []string{"tree", "fsm", "transport", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
 	for _, component := range components {

@@ -1,0 +1,254 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Defaults for the zero fields of [Archive].
+const (
+	DefaultRecent = 24
+	DefaultDaily  = 14
+)
+
+// stallTimeout ends an operation on a store that makes no progress. It lets a store send a buffer
+// of 5 MiB at 50 KB/s.
+const stallTimeout = 2 * time.Minute
+
+var (
+	// ErrEmpty reports that a store was reached and holds nothing.
+	ErrEmpty = errors.New("the store holds no backups")
+	// ErrDamaged reports that a stored backup is not what was uploaded.
+	ErrDamaged = errors.New("the stored backup is damaged or truncated")
+
+	errStalled = fmt.Errorf("the store made no progress for %v", stallTimeout)
+)
+
+// Cipher encrypts and decrypts backups. Package backup/agekeys implements it.
+type Cipher interface {
+	// Encrypt returns a writer that encrypts to w. Closing it must not close w.
+	Encrypt(w io.Writer) (io.WriteCloser, error)
+	// Decrypt returns the plaintext of r, which may be unencrypted.
+	Decrypt(r io.Reader) (io.Reader, error)
+	// Recipients returns the public keys, or "" to leave new backups unencrypted.
+	Recipients() string
+}
+
+// Archive is the backups in one store. It is safe for concurrent use, also by several nodes.
+type Archive struct {
+	// Store holds the backups. It must not be nil.
+	Store Store
+	// Cipher, if not nil, encrypts and decrypts them.
+	Cipher Cipher
+	// Recent is how many of the newest backups are kept. Daily is the number of days, of those that
+	// have a backup, whose last one is kept too; a negative number keeps none. The defaults are
+	// DefaultRecent and DefaultDaily. A cluster deletes only backups that it has taken itself.
+	Recent, Daily int
+	// Name, if not empty, is the only object that Load reads. It may be any backup file.
+	Name string
+}
+
+// Recipients returns the public keys to which new backups are encrypted, or "".
+func (a *Archive) Recipients() string {
+	if a.Cipher == nil {
+		return ""
+	}
+	return a.Cipher.Recipients()
+}
+
+// List returns the automatic backups, the newest first.
+func (a *Archive) List(ctx context.Context) ([]Entry, error) {
+	objects, err := a.list(ctx)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return entriesOf(objects), err
+}
+
+func (a *Archive) list(ctx context.Context) ([]Object, error) {
+	t := newTransfer(ctx)
+	defer t.end()
+	objects, err := a.Store.List(t.ctx)
+	return objects, t.explain("listing the store", err)
+}
+
+// Save stores content as the backup that e describes, and reads it back. It returns e with its name.
+// After an error, it tries to delete what it has stored.
+func (a *Archive) Save(ctx context.Context, e Entry, content io.WriterTo) (Entry, error) {
+	e.Name = e.fileName(a.Recipients() != "")
+	e.objects = []string{e.Name, e.Name + checksumSuffix}
+	sent, err := a.put(ctx, e.Name, func(w io.Writer) error { return a.encrypt(w, content) })
+	if err == nil {
+		_, err = a.put(ctx, e.Name+checksumSuffix, func(w io.Writer) error {
+			_, err := w.Write(sent.checksumLine(e.Name))
+			return err
+		})
+	}
+	if err != nil {
+		_ = a.delete(ctx, e) // otherwise Prune does, after the next backup
+		return Entry{}, err
+	}
+	e.Size, e.Verified = sent.bytes, true
+	return e, nil
+}
+
+func (a *Archive) encrypt(w io.Writer, content io.WriterTo) error {
+	if a.Recipients() == "" {
+		_, err := content.WriteTo(w)
+		return err
+	}
+	encrypting, err := a.Cipher.Encrypt(w)
+	if err == nil {
+		_, err = content.WriteTo(encrypting)
+	}
+	if err != nil {
+		return err
+	}
+	return encrypting.Close()
+}
+
+// put streams what write produces into an object, and reads the object back.
+func (a *Archive) put(ctx context.Context, name string, write func(io.Writer) error) (*transfer, error) {
+	sent := newTransfer(ctx)
+	defer sent.end()
+	r, w := io.Pipe()
+	written := make(chan error, 1)
+	go func() {
+		err := write(w)
+		w.CloseWithError(err)
+		written <- err
+	}()
+	sent.source = r
+	err := a.Store.Put(sent.ctx, name, sent)
+	r.Close() // fails write, if the store has not read everything
+	if err := sent.explain("uploading "+name, cmp.Or(err, <-written)); err != nil {
+		return nil, err
+	}
+	stored, err := a.get(ctx, name, func(io.Reader) {})
+	if err == nil && !bytes.Equal(stored.sum.Sum(nil), sent.sum.Sum(nil)) {
+		err = fmt.Errorf("%s: %w: sent %d bytes, and read back %d that differ", name, ErrDamaged, sent.bytes, stored.bytes)
+	}
+	return sent, err
+}
+
+// get passes an object to read, and then reads the rest of it. Its error is that of the store.
+func (a *Archive) get(ctx context.Context, name string, read func(io.Reader)) (*transfer, error) {
+	t := newTransfer(ctx)
+	defer t.end()
+	object, err := a.Store.Get(t.ctx, name)
+	if err == nil {
+		defer object.Close()
+		t.source = object
+		read(t)
+		_, err = io.Copy(io.Discard, t)
+	}
+	return t, t.explain("reading "+name, err)
+}
+
+// Check reads a verified backup again. The error matches [ErrDamaged] if the backup has changed.
+func (a *Archive) Check(ctx context.Context, e Entry) error {
+	stored, err := a.get(ctx, e.Name, func(io.Reader) {})
+	if err != nil {
+		return err
+	}
+	return a.compare(ctx, e, stored)
+}
+
+// compare returns ErrDamaged only if it has read all of e and of its checksum, and they differ. Damage
+// makes Load return older data, which an interrupted download must not cause.
+func (a *Archive) compare(ctx context.Context, e Entry, stored *transfer) error {
+	if stored.bytes != e.Size {
+		return fmt.Errorf("reading %s: received %d of %d bytes", e.Name, stored.bytes, e.Size)
+	}
+	if !e.Verified {
+		return fmt.Errorf("%s: %w: its upload was not completed", e.Name, ErrDamaged)
+	}
+	want := stored.checksumLine(e.Name)
+	recorded := make([]byte, len(want))
+	var short error
+	if _, err := a.get(ctx, e.Name+checksumSuffix, func(r io.Reader) { _, short = io.ReadFull(r, recorded) }); err != nil {
+		return err
+	}
+	if short != nil || !bytes.Equal(recorded, want) {
+		return fmt.Errorf("%s: %w", e.Name, ErrDamaged)
+	}
+	return nil
+}
+
+// Load calls decode with the plaintext of the newest backup and its stored size, and returns the
+// backup's name. If decode fails and the backup is damaged, Load tries the one before, and lists the
+// reason in skipped. Any other failure, such as a missing key or an unreachable store, ends it, because
+// an older backup would lose data needlessly. The error matches [ErrEmpty] only if the store is empty.
+func (a *Archive) Load(ctx context.Context, decode func(r io.Reader, size int64) error) (name string, skipped []error, err error) {
+	objects, err := a.list(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	entries := slices.DeleteFunc(entriesOf(objects), func(e Entry) bool { return e.Name == "" })
+	if a.Name != "" {
+		i := slices.IndexFunc(objects, func(o Object) bool { return o.Name == a.Name })
+		if i < 0 {
+			return "", nil, fmt.Errorf("the store has no backup %s", a.Name)
+		}
+		entries = []Entry{{Object: objects[i]}}
+	}
+	for _, e := range entries {
+		var failed error
+		stored, err := a.get(ctx, e.Name, func(r io.Reader) {
+			if a.Cipher != nil {
+				r, failed = a.Cipher.Decrypt(r)
+			}
+			if failed == nil {
+				failed = decode(r, e.Size)
+			}
+		})
+		if err != nil || failed == nil {
+			return e.Name, skipped, err
+		}
+		if err = a.compare(ctx, e, stored); err == nil || a.Name != "" {
+			err = fmt.Errorf("%s: %w", e.Name, failed)
+		}
+		if !errors.Is(err, ErrDamaged) {
+			return "", skipped, err
+		}
+		skipped = append(skipped, fmt.Errorf("%w (%v)", err, failed))
+	}
+	if len(skipped) > 0 {
+		return "", skipped, fmt.Errorf("none of the %d backups is readable: %w", len(skipped), skipped[0])
+	}
+	if i := slices.IndexFunc(objects, func(o Object) bool { return !strings.HasPrefix(o.Name, ".") }); i >= 0 {
+		return "", nil, fmt.Errorf("the store holds %q but no automatic backup: name a backup file, or use an empty store", objects[i].Name)
+	}
+	return "", nil, ErrEmpty
+}
+
+// Prune deletes the backups of latest's source that the retention no longer needs, and the remnants
+// of its failed uploads.
+func (a *Archive) Prune(ctx context.Context, latest Entry) error {
+	entries, err := a.List(ctx)
+	for _, e := range expired(entries, latest, cmp.Or(a.Recent, DefaultRecent), cmp.Or(a.Daily, DefaultDaily)) {
+		if err == nil {
+			err = a.delete(ctx, e)
+		}
+	}
+	return err
+}
+
+func (a *Archive) delete(ctx context.Context, e Entry) error {
+	t := newTransfer(ctx)
+	defer t.end()
+	for _, name := range e.objects {
+		if err := a.Store.Delete(t.ctx, name); err != nil {
+			return t.explain("deleting "+name, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,111 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// Entry describes an automatic backup. Its name holds all of this, so that a node can manage
+// backups that it cannot decrypt.
+type Entry struct {
+	// Object is the backup itself. Its Name is empty if only remnants are left.
+	Object
+	// Time is when the backup was taken, to the millisecond.
+	Time time.Time
+	// Revision and Items describe the backup's tree.
+	Revision uint64
+	Items    int
+	// Source identifies the bootstrap of the cluster that took the backup. Settings is a hash of
+	// what can change without a new revision: lifetimes, quotas and encryption keys.
+	Source, Settings uint64
+	// Verified reports that the backup was read back after its upload.
+	Verified bool
+
+	// objects names all objects of the backup, including remnants.
+	objects []string
+}
+
+const (
+	timeLayout = "20060102T150405.000Z"
+	// checksumSuffix names the object that is written after a backup was read back. It has the format
+	// of sha256sum.
+	checksumSuffix = ".sha256"
+)
+
+var namePattern = regexp.MustCompile(`^((\d{8}T\d{6}\.\d{3}Z)-r(\d+)-n(\d+)-([0-9a-f]{16})-([0-9a-f]{16})\.gstate(?:\.age)?)(\.sha256)?(\.tmp)?$`)
+
+func (e Entry) fileName(encrypted bool) string {
+	name := fmt.Sprintf("%s-r%d-n%d-%016x-%016x.gstate", e.Time.UTC().Format(timeLayout), e.Revision, e.Items, e.Source, e.Settings)
+	if encrypted {
+		name += ".age"
+	}
+	return name
+}
+
+// entriesOf returns the backups among objects, the newest first. Revisions decide the order, because
+// they increase across restores and do not depend on the leaders' clocks.
+func entriesOf(objects []Object) []Entry {
+	var entries []Entry
+	places := map[string]int{}
+	for _, object := range objects {
+		m := namePattern.FindStringSubmatch(object.Name)
+		if m == nil {
+			continue
+		}
+		if _, seen := places[m[1]]; !seen {
+			var e Entry
+			var errs [5]error
+			e.Time, errs[0] = time.Parse(timeLayout, m[2])
+			e.Revision, errs[1] = strconv.ParseUint(m[3], 10, 64)
+			e.Items, errs[2] = strconv.Atoi(m[4])
+			e.Source, errs[3] = strconv.ParseUint(m[5], 16, 64)
+			e.Settings, errs[4] = strconv.ParseUint(m[6], 16, 64)
+			if cmp.Or(errs[:]...) != nil {
+				continue
+			}
+			places[m[1]], entries = len(entries), append(entries, e)
+		}
+		e := &entries[places[m[1]]]
+		if e.objects = append(e.objects, object.Name); object.Name == m[1] {
+			e.Object = object
+		}
+	}
+	for i, e := range entries {
+		entries[i].Verified = e.Name != "" && slices.Contains(e.objects, e.Name+checksumSuffix)
+	}
+	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Or(cmp.Compare(b.Revision, a.Revision), b.Time.Compare(a.Time)) })
+	return entries
+}
+
+// expired returns the entries that the retention no longer needs after latest was verified: of those
+// that precede it and have its source, all but the given number of recent ones and the last one of
+// each of the given number of UTC days. Only days with a backup count, and only backups with items,
+// so neither idleness nor an emptied tree displaces a backup.
+func expired(entries []Entry, latest Entry, recent, daily int) (old []Entry) {
+	first := slices.IndexFunc(entries, func(e Entry) bool { return e.Name == latest.Name })
+	if first < 0 {
+		return nil // the store's listing lags
+	}
+	days := map[string]bool{}
+	for _, e := range entries[first:] {
+		if e.Source != latest.Source {
+			continue
+		}
+		keep := e.Name == latest.Name
+		if e.Verified && e.Items > 0 {
+			if day := e.Time.Format(time.DateOnly); !days[day] && len(days) < daily {
+				days[day], keep = true, true
+			}
+			keep = keep || recent > 0
+			recent--
+		}
+		if !keep {
+			old = append(old, e)
+		}
+	}
+	return old
+}
