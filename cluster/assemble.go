@@ -72,6 +72,10 @@ func (o *opener) assemble() {
 	} {
 		n.tasks.Go(run)
 	}
+	n.backups.start()
+	if n.applied.Withheld() {
+		n.tasks.GoOnRaft(n.firstRestore.run) // its store can block like a hung disk
+	}
 }
 
 // assembleWritePath builds the components that a write passes, from the last to the first.
@@ -89,6 +93,9 @@ func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 	o.router = forward.NewRouter(forward.Options{
 		Self: cfg.ID, Applied: o.applied, Leaders: o.leaders, Peers: o.peers, OnCommit: notices.Offer,
 		Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
+			if err := o.firstRestore.checkProposal(commands); err != nil {
+				return propose.Result{}, err
+			}
 			o.levels.AwaitFirstRaise(ctx)
 			return limiter.Propose(ctx, commands)
 		},
@@ -165,6 +172,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindDiskFull:     only(o.diskQuorum.Serve),
 		peer.KindHistory:      only(o.history.Serve),
 		peer.KindMirrors:      only(o.mirrors.ServeReports),
+		peer.KindBackup:       only(o.backups.serve),
 		peer.KindTerm:         o.reads.ServeTerm,
 		peer.KindLevel:        o.levels.Serve,
 		peer.KindChange:       o.reconfig.Serve,

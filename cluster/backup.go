@@ -41,27 +41,36 @@ type Backup struct {
 //
 // Any other error is [ErrClosed], that of w or the cause of ctx, not an [*Error].
 // After an error the output is incomplete, and [ReadBackup] rejects it.
-func (n *Node) Backup(ctx context.Context, w io.Writer) (Backup, error) {
+func (n *Node) Backup(ctx context.Context, w io.Writer) (written Backup, _ error) {
+	err := n.withBackup(ctx, 0, func(_ fsm.State, b Backup) error {
+		written = b
+		_, err := b.WriteTo(contextWriter{ctx, w})
+		return err
+	})
+	return written, err
+}
+
+// withBackup calls write with the current state and its backup. Meanwhile it holds the memory for
+// encoding them, and for the given bytes of the caller's buffers.
+func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.State, Backup) error) error {
 	waiting, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
 	defer cancel()
 	if err := n.awaitServing(waiting); err != nil {
-		return Backup{}, err
+		return err
 	}
 	_, job, done := n.account.Join(ctx)
 	defer done()
 	// The lifetimes are listed, and then encoded, in memory. The tree is streamed.
 	state := n.applied.State()
-	needs := backupBufferBytes + (state.Memory()-state.Tree.Root().Memory())/2
+	needs := buffers + backupBufferBytes + (state.Memory()-state.Tree.Root().Memory())/2
 	if err := job.Reserve(waiting, account.Snapshots, needs); err != nil {
-		return Backup{}, err
+		return err
 	}
 	defer job.Release(account.Snapshots, needs)
 	state = n.applied.State()
 	job.Keep(state.Tree)
 	defer job.Drop(state.Tree)
-	b := Backup{Cluster: n.cfg.Cluster, Time: time.Now(), Tree: state.Tree, lifetimes: state.Lasting()}
-	_, err := b.WriteTo(contextWriter{ctx, w})
-	return b, err
+	return write(state, Backup{Cluster: n.cfg.Cluster, Time: time.Now(), Tree: state.Tree, lifetimes: state.Lasting()})
 }
 
 // backupBufferBytes is the memory for encoding a tree.

@@ -212,6 +212,8 @@ type Config struct {
 	// NoHistory limits the node to the recent changes in memory. It stores no history,
 	// deletes any that it has, and fetches none from other members.
 	NoHistory bool
+	// Backups configures automatic backups, and their restore into a new cluster.
+	Backups BackupConfig
 	// freeBytes returns the free space in a directory. Tests replace it.
 	freeBytes func(dir string) (free uint64, ok bool)
 
@@ -318,7 +320,7 @@ func (c Config) Validate() error {
 		problems = c.mirrorProblems()
 	}
 	c = c.withDefaults()
-	problems = slices.Concat(problems, c.peerProblems(), c.joinProblems())
+	problems = slices.Concat(problems, c.peerProblems(), c.joinProblems(), c.Backups.problems())
 	if c.Dir == "" && c.Tune == nil && !c.Dev && !c.Mirror {
 		problems = append(problems, errors.New("field Dir is empty; set it to the data directory, or set Dev for a single node in memory"))
 	}

@@ -56,6 +56,9 @@ type Node struct {
 	reads   *readindex.Reader
 	watches *watch.Registry
 	history *history.Reader
+
+	backups      *backupTaker
+	firstRestore firstRestore
 }
 
 // part is all that differs between a member (memberPart) and a mirror (mirrorPart).
@@ -125,6 +128,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), contention: make(contention, 1)}
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
+	n.backups, n.firstRestore.node = newBackupTaker(n), n
 	start := startMember
 	if cfg.Mirror {
 		start = startMirror
@@ -141,6 +145,9 @@ func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine
 	machine := fsm.NewAt(known, publish)
 	machine.LimitChanges(int64(n.cfg.memoryShare(16, 8<<20, history.MaxChangeBytes)))
 	n.applied = applied.NewPublisher(machine.State(), n.cfg.memoryShare(32, 4<<20, applied.HistoryBytes))
+	if n.cfg.Backups.RestoreFrom != nil && !n.cfg.Mirror {
+		n.applied.Withhold()
+	}
 	n.account = account.New(memory.WorkLimit(int64(n.cfg.MemoryBudget)), n.applied)
 	n.watches = watch.NewRegistry(n.applied, n.account)
 	return machine
@@ -172,6 +179,9 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	if err := n.part.caughtUp(); err != nil {
 		n.tasks.Fail(err)
 		return &Error{Operation: "wait until ready", Err: err}
+	}
+	if err := n.firstRestore.await(ctx); err != nil {
+		return &Error{Operation: "read", Err: err}
 	}
 	if _, lagging := n.reads.Freshness.Age(); lagging { // the first read has waited for long
 		if err := n.reads.Probe(ctx); err != nil {

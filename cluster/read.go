@@ -73,6 +73,9 @@ func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) 
 // matches the cause of ctx or [ErrClosed], and also [ErrNoLeader] if no leader was
 // known.
 func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
+	if err := n.firstRestore.await(ctx); err != nil {
+		return nil, &Error{Operation: "read", Err: err}
+	}
 	state, err := n.reads.Read(ctx)
 	if err != nil {
 		return nil, &Error{Operation: "read", Err: err}
@@ -87,7 +90,7 @@ func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
 // round of messages per staleness interval. With a staleness of 0 it is the same as
 // Read.
 func (n *Node) ReadWithin(ctx context.Context, staleness time.Duration) (*tree.Tree, error) {
-	if state, ok := n.reads.Recent(staleness); ok {
+	if state, ok := n.reads.Recent(staleness); ok && (state.Tree.Revision() > 0 || n.cfg.Backups.RestoreFrom == nil) {
 		return state.Tree, nil
 	}
 	return n.Read(ctx)

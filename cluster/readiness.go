@@ -29,6 +29,8 @@ func (n *memberPart) unready(s Status) error {
 		reachable, voters := n.leaders.ReachableVoters()
 		return fmt.Errorf("%w for %v: %d of %d voters are reachable, including this node; a quorum is %d",
 			ErrNoLeader, n.leaders.Leaderless().Round(100*time.Millisecond), reachable, voters, voters/2+1)
+	case n.applied.Withheld():
+		return n.firstRestore.err()
 	case n.applied.IsBehind():
 		return fmt.Errorf("%w: catching up with leader %s: commit index is %d, applied index is %d",
 			ErrNotReady, s.Leader, s.CommitIndex, s.AppliedIndex)

@@ -74,6 +74,8 @@ type Status struct {
 	// reported as 0. Before the node has caught up, it is the time since Open. Node.ReadWithin
 	// enforces a bound.
 	Staleness time.Duration
+	// Backup describes the automatic backups.
+	Backup BackupStatus
 	// Err is the error that stopped the node, or nil; see Node.Err.
 	Err error
 }
@@ -102,6 +104,7 @@ func (n *Node) Status() Status {
 		KnownLevel:   uint64(n.levels.Known),
 		Items:        state.Tree.Len(),
 		AppliedIndex: state.Index,
+		Backup:       n.backups.status(),
 		Err:          n.Err(),
 	}
 	if age, _ := n.reads.Freshness.Age(); age > n.reads.Freshness.Tolerance {

@@ -71,6 +71,9 @@ func (h *handler) status(_ context.Context, c *call) error {
 		Upstream:      s.Upstream,
 		Staleness:     s.Staleness.Seconds(),
 	}
+	if b := s.Backup; b.Every > 0 {
+		body.Backup = api.BackupStatus{Every: b.Every.Seconds(), Age: b.Age.Seconds(), Name: b.Name, Taken: b.Taken.UTC(), Revision: b.Revision, Problem: b.Problem}
+	}
 	if s.NotReady != nil {
 		body.NotReady = s.NotReady.Error()
 	}

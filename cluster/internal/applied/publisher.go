@@ -24,6 +24,8 @@ type Publisher struct {
 	behind atomic.Bool
 	// floor and barrier are stored under mu, before state, and read without it.
 	floor, barrier atomic.Uint64
+	// withhold is set between Withhold and Release.
+	withhold atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -49,7 +51,21 @@ func NewPublisher(initial fsm.State, historyBytes int) *Publisher {
 func (p *Publisher) Tree() *tree.Tree { return p.state.Load().Tree }
 
 // IsBehind reports whether the state may still lack writes that were acknowledged before Open.
-func (p *Publisher) IsBehind() bool { return p.behind.Load() }
+func (p *Publisher) IsBehind() bool { return p.behind.Load() || p.Withheld() }
+
+// Withhold makes a state at revision 0 count as behind, because a backup may have to replace it.
+func (p *Publisher) Withhold() { p.withhold.Store(true) }
+
+// Withheld reports whether Withhold applies to the current state. Once false, it stays so.
+func (p *Publisher) Withheld() bool { return p.withhold.Load() && p.Tree().Revision() == 0 }
+
+// Release undoes Withhold, and wakes the readers that wait for that.
+func (p *Publisher) Release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.withhold.Store(false)
+	p.mu.changed.Fire()
+}
 
 // State returns the current state without blocking.
 func (p *Publisher) State() fsm.State { return *p.state.Load() }

@@ -39,6 +39,7 @@ import (
 //	KindMirrors       empty                      the receiver's mirrors (mirror.Report), as JSON
 //	KindDiskFull      empty (its disk is full)   empty
 //	KindIdentity      empty                      the receiver's identity (package bootid), or empty
+//	KindBackup        empty                      the last automatic backup, as JSON
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -65,6 +66,7 @@ const (
 	KindMirrors      transport.Kind = 30
 	KindDiskFull     transport.Kind = 31
 	KindIdentity     transport.Kind = 36
+	KindBackup       transport.Kind = 40
 )
 
 // EncodeNumbers encodes the numbers as consecutive uvarints.

@@ -46,6 +46,22 @@ type Status struct {
 	Staleness float64 `json:"staleness,omitempty"`
 	// Mirrors describes the mirrors that follow this member. It is zero if there are none.
 	Mirrors MirrorSummary `json:"mirrors,omitzero"`
+	// Backup is zero on a mirror, and without automatic backups.
+	Backup BackupStatus `json:"backup,omitzero"`
+}
+
+// BackupStatus describes the automatic backups.
+type BackupStatus struct {
+	// Every is their interval, and Age is the time since the last good one was taken or found equal
+	// to the state. Both are in seconds.
+	Every float64 `json:"every"`
+	Age   float64 `json:"age"`
+	// Name, Taken and Revision describe that backup. They are zero if none is known.
+	Name     string    `json:"name,omitempty"`
+	Taken    time.Time `json:"taken,omitzero"`
+	Revision uint64    `json:"revision,omitempty"`
+	// Problem is why the last attempt failed, or empty.
+	Problem string `json:"problem,omitempty"`
 }
 
 // Memory compares the size of the state with the memory available for it, in bytes.

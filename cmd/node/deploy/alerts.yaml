@@ -88,6 +88,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} has not taken a snapshot for {{ $value | humanizeDuration }}, so its log is growing.
+      - alert: GstateBackupOld
+        expr: min by (job) (gstate_backup_age_seconds) > 2 * max by (job) (gstate_backup_interval_seconds)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The last good backup is {{ $value | humanizeDuration }} old.
       - alert: GstateHistoryCursorBehind
         expr: max by (job) (gstate_history_held_ratio) > 0.5
         for: 1m

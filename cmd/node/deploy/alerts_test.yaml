@@ -210,6 +210,22 @@ tests:
             exp_annotations: { summary: Node b could not read or write a file of its history. }
       - { eval_time: 200m, alertname: GstateHistoryDamaged }
 
+  - name: backups fail in one cluster, and a member of another is cut off
+    interval: 1m
+    input_series:
+      - { series: 'gstate_backup_age_seconds{job="gstate", instance="a"}', values: '0+60x60' }
+      - { series: 'gstate_backup_interval_seconds{job="gstate", instance="a"}', values: '600x60' }
+      - { series: 'gstate_backup_age_seconds{job="other", instance="b"}', values: '0+60x60' }
+      - { series: 'gstate_backup_age_seconds{job="other", instance="c"}', values: '300x60' }
+      - { series: 'gstate_backup_interval_seconds{job="other", instance="c"}', values: '600x60' }
+    alert_rule_test:
+      - { eval_time: 25m, alertname: GstateBackupOld }
+      - eval_time: 30m
+        alertname: GstateBackupOld
+        exp_alerts:
+          - exp_labels: { severity: critical, job: gstate }
+            exp_annotations: { summary: The last good backup is 30m 0s old. }
+
   - name: a certificate is about to expire
     interval: 1h
     input_series:

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -92,6 +94,19 @@ func TestBannerReportsLowMemory(t *testing.T) {
 func TestBannerReportsLowDiskSpace(t *testing.T) {
 	v := openWindow(t, openBrowser(t), openNode(t, "--disk-low", "1000000000000000"))
 	v.awaitBanner("disk low", "Member a is low on disk space", "free on this node")
+}
+
+func TestPageShowsTheAgeAndFailureOfBackups(t *testing.T) {
+	store := filepath.Join(t.TempDir(), "store")
+	url := openNode(t, "--backup-to", store, "--backup-every", "1s")
+	v := openWindow(t, openBrowser(t), url)
+	set(t, url, `{"a": 1}`)
+	v.await(`/backed up \d+ s ago/.test(document.querySelector('#where').textContent)`)
+	if err := errors.Join(os.Rename(store, store+".moved"), os.WriteFile(store, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	v.awaitBanner("backups failing", "backed up", "not a directory")
+	picture(t, v, "backups-failing")
 }
 
 // TestDiagnosis covers the states that a real node passes through too quickly, or reaches too slowly, for a browser test.

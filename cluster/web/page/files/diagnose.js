@@ -23,7 +23,7 @@ export const unreachable = () => ({
 /** diagnose returns the findings for the responses of /v1/status and /v1/survey, the most severe first. */
 export function diagnose(status, members) {
   if (status.role === 'stopped') return [notReady('closed', status.error)];
-  const found = [withStaleness(status, availability(status, members)), memory(status.memory), disks(status, members), peers(status, members)].filter(Boolean);
+  const found = [withStaleness(status, availability(status, members)), memory(status.memory), disks(status, members), peers(status, members), backups(status.backup)].filter(Boolean);
   return [...found.filter(({ kind }) => kind === 'bad'), ...found.filter(({ kind }) => kind !== 'bad')];
 }
 
@@ -89,6 +89,16 @@ function memory({ state, limit, limited_by: member } = {}) {
     title: full ? 'The state has reached its memory limit.' : 'The state is close to its memory limit.',
     effect: `Writes that would exceed the limit fail. Reads, watches and deletions still work. Delete items, or raise the memory budget of ${member}.`,
     reason: `${bytes(state)} of ${bytes(limit)} used`,
+  };
+}
+
+/** backupAge describes the last good backup for the header. */
+export const backupAge = ({ name, age: seconds }) => (name ? `backed up ${age(seconds)} ago` : 'no backup yet');
+
+function backups(backup) {
+  return backup && (backup.problem || backup.age > 2 * backup.every) && {
+    kind: 'warn', label: 'backups failing', title: `Automatic backups are failing: ${backupAge(backup)}.`,
+    effect: 'Reads and writes still work. Losing all disks would lose the changes since the last good backup.', reason: backup.problem,
   };
 }
 

@@ -2,7 +2,7 @@
 // alone, and from no other host.
 import { Problem, through } from './api.js';
 import { report } from './banner.js';
-import { unreachable } from './diagnose.js';
+import { backupAge, unreachable } from './diagnose.js';
 import { format, h, set, write } from './dom.js';
 import { showFaults } from './faults.js';
 import { followHealth } from './health.js';
@@ -89,8 +89,9 @@ followHealth(({ findings, status, members, mirrors, down }) => {
   showMembers(members);
   showMirrors(mirrors);
   const role = status.role !== 'mirror' ? '' : status.upstream ? ` · mirror of ${visible(status.upstream)}` : ' · mirror';
+  const backup = status.backup ? ` · ${backupAge(status.backup)}` : '';
   document.title = `${status.cluster} · gstate`;
-  write(element('where'), `${visible(status.cluster)} · ${visible(status.id)}${role} · revision ${status.revision} · ${format(status.items)} items`);
+  write(element('where'), `${visible(status.cluster)} · ${visible(status.id)}${role} · revision ${status.revision} · ${format(status.items)} items${backup}`);
 }, () => set(element('cluster'), 'hidden', true));
 
 // Where the page is served for several nodes, one can choose through whose eyes it

@@ -3,6 +3,7 @@ package commands
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/backup/agekeys"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
@@ -96,14 +98,14 @@ func newVerifyCommand() *cobra.Command {
 		Short: "Check a backup's integrity and print a summary",
 		Long: `verify reads a whole backup, as restore would, and prints its revision, item
 count and digest. It exits with status 1 if the backup is corrupt or
-truncated.`,
+truncated.` + storeHelp,
 		Example:           "  node verify monday.gstate",
 		Args:              cli.Arguments("FILE"),
 		ValidArgsFunction: cli.CompleteFile,
 	}
 	asJSON := cmd.Flags().Bool(cli.JSONFlag, false, "print the summary as JSON")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		b, err := readBackup(args[0], cmd.InOrStdin())
+		b, err := readBackup(cmd, args[0])
 		if err != nil {
 			return err
 		}
@@ -122,18 +124,70 @@ truncated.`,
 	return cmd
 }
 
-// readBackup reads and verifies the named backup file, or stdin if name is "-".
-func readBackup(name string, stdin io.Reader) (cluster.Backup, error) {
-	source := stdin
+// identityFlag names the file with the private keys of encrypted backups.
+const identityFlag = "backup-identity"
+
+// storeHelp is the help text shared by the commands that call readBackup.
+const storeHelp = `
+
+A backup may also be an s3:// URL. A directory or a prefix stands for its
+newest good automatic backup.`
+
+// addIdentityFlag adds the flag that readBackup needs, and returns cmd.
+func addIdentityFlag(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().String(identityFlag, "", "`file` with the age private key of an encrypted backup")
+	return cmd
+}
+
+// readBackup reads, decrypts and verifies a backup: a file, the newest good one in a store, or
+// standard input if name is "-".
+func readBackup(cmd *cobra.Command, name string) (b cluster.Backup, _ error) {
+	if err := cli.FillFlags(cmd, []string{identityFlag}, cli.FromEnvironment()); err != nil {
+		return b, err
+	}
+	keys, err := agekeys.Load(nil, cmd.Flag(identityFlag).Value.String())
+	if err != nil {
+		return b, cli.Usagef(cmd, "%w", err)
+	}
+	if name != "-" && cli.IsStore(name) {
+		b, err = readFromStore(cmd, name, keys)
+	} else {
+		b, err = readBackupFile(name, cmd.InOrStdin(), keys)
+	}
+	if errors.Is(err, agekeys.ErrNoIdentity) {
+		err = &cli.HintedError{Err: err, Hint: "name the file with the private key in --" + identityFlag}
+	}
+	return b, err
+}
+
+func readFromStore(cmd *cobra.Command, location string, keys *agekeys.Keys) (b cluster.Backup, _ error) {
+	archive, err := cli.OpenArchive(location, keys)
+	if err != nil {
+		return b, cli.Usagef(cmd, "%w", err)
+	}
+	_, skipped, err := archive.Load(cmd.Context(), func(r io.Reader, _ int64) (err error) {
+		b, err = cluster.ReadBackup(r)
+		return err
+	})
+	for _, reason := range skipped {
+		fmt.Fprintln(cmd.ErrOrStderr(), "skipping", term.OneLine(reason))
+	}
+	return b, err
+}
+
+func readBackupFile(name string, source io.Reader, keys *agekeys.Keys) (b cluster.Backup, _ error) {
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
-			return cluster.Backup{}, err
+			return b, err
 		}
 		defer file.Close()
 		source = file
 	}
-	b, err := cluster.ReadBackup(source)
+	source, err := keys.Decrypt(source)
+	if err == nil {
+		b, err = cluster.ReadBackup(source)
+	}
 	if err != nil {
 		return b, fmt.Errorf("%s: %w", name, err)
 	}
@@ -145,16 +199,16 @@ func newDiffCommand() *cobra.Command {
 		Use:   "diff OLD NEW",
 		Short: "List the items that differ between two backups",
 		Long: `diff lists the items that were added (+), removed (-) or changed (~) between
-two backups. It exits with status 0 whether or not they differ.`,
+two backups. It exits with status 0 whether or not they differ.` + storeHelp,
 		Example:           "  node diff monday.gstate tuesday.gstate",
 		Args:              cli.Arguments("OLD", "NEW"),
 		ValidArgsFunction: cli.CompleteFile,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			old, err := readBackup(args[0], cmd.InOrStdin())
+			old, err := readBackup(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			new, err := readBackup(args[1], cmd.InOrStdin())
+			new, err := readBackup(cmd, args[1])
 			if err != nil {
 				return err
 			}

@@ -34,7 +34,10 @@ var aliases = map[string][]string{"remove": {"rm", "delete", "del"}, "transactio
 
 // BackupCommands returns the commands that save, compare and restore the whole state.
 func BackupCommands() []*cobra.Command {
-	return []*cobra.Command{newBackupCommand(), newVerifyCommand(), newDiffCommand(), newRestoreCommand(), newExportCommand(), newImportCommand()}
+	return []*cobra.Command{
+		newBackupCommand(), addIdentityFlag(newVerifyCommand()), addIdentityFlag(newDiffCommand()), addIdentityFlag(newRestoreCommand()),
+		addIdentityFlag(newExportCommand()), newImportCommand(),
+	}
 }
 
 // RepairCommands returns the commands that work on a stopped node's data directory.

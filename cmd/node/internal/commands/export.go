@@ -38,7 +38,7 @@ to save them with their lifetimes.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		var exported cluster.Backup
 		if *from != "" {
-			exported, err = readBackup(*from, cmd.InOrStdin())
+			exported, err = readBackup(cmd, *from)
 		} else {
 			exported, err = download(cmd, &flags.ClientFlags, flags.local, io.Discard)
 		}

@@ -79,7 +79,7 @@ func newRestoreCommand() *cobra.Command {
 		Use:   "restore FILE|-",
 		Short: "Replace the cluster's state with a backup",
 		Long: `restore verifies a backup and replaces the state of a new or running cluster
-with it. Leases resume with the time they had left.` + restoreHelp,
+with it. Leases resume with the time they had left.` + storeHelp + restoreHelp,
 		Example: `  node restore monday.gstate --if-empty
   node restore monday.gstate --if-unmodified 8120`,
 		Args:              cli.Arguments("FILE"),
@@ -87,7 +87,7 @@ with it. Leases resume with the time they had left.` + restoreHelp,
 	}
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		b, err := readBackup(args[0], cmd.InOrStdin())
+		b, err := readBackup(cmd, args[0])
 		if err != nil {
 			return err
 		}

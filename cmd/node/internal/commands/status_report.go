@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
@@ -68,9 +69,29 @@ func printNotes(out io.Writer, reports []report) error {
 	if unready {
 		notes.WriteString("until a restarted node has caught up, it shows an older state than it has on disk\n")
 	}
-	notes.WriteString(oldestText(reports) + memoryText(fullest) + work.String())
+	notes.WriteString(oldestText(reports) + backupText(reports) + memoryText(fullest) + work.String())
 	_, err := io.WriteString(out, notes.String())
 	return err
+}
+
+// backupText returns a line about the last good backup and one about a failure, preferably as the
+// leader reports them, or "" without automatic backups.
+func backupText(reports []report) (text string) {
+	var b api.BackupStatus
+	for _, r := range reports {
+		if r.status.Backup.Every > 0 && (b.Every == 0 || r.status.Role == string(cluster.RoleLeader)) {
+			b = r.status.Backup
+		}
+	}
+	if b.Name != "" {
+		text = fmt.Sprintf("last good backup: %v old, revision %d, %s\n", time.Duration(b.Age)*time.Second, b.Revision, term.EscapeUnprintable(b.Name))
+	} else if b.Every > 0 {
+		text = "last good backup: none\n"
+	}
+	if b.Problem != "" {
+		text += "backups are failing: " + term.EscapeUnprintable(b.Problem) + "\n"
+	}
+	return text
 }
 
 // isSmallMirror reports whether a status has the limit of a mirror with less memory than the members.

@@ -34,6 +34,7 @@ type runConfig struct {
 	couch string
 	// security applies to all ports.
 	security securityFlags
+	backups  backupFlags
 	// logLevel is the name of the minimum hclog level.
 	logLevel string
 	// logJSON selects JSON log lines.
@@ -98,6 +99,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.Uint64Var(&c.node.DiskFull, "disk-full", cluster.DefaultDiskFull, "accept only removals and coordination below this `size` of free disk space, and nothing below half of it")
 	flags.Uint64Var(&c.node.MemoryBudget, "memory-budget", 0,
 		"`size` of the memory that the node may use, such as 512MiB; the state may take a quarter (default: the least of the cgroup limit, GOMEMLIMIT, RLIMIT_DATA and RAM)")
+	c.backups.register(flags, &c.node.Backups)
 	flags.StringVar(&c.logLevel, "log-level", "info",
 		"minimum log `level`: trace, debug, info, warn, error or off")
 	flags.BoolVar(&c.logJSON, "log-json", false, "log in JSON, one object per line")
@@ -142,6 +144,11 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 		return cli.Usagef(cmd, "%w", err)
 	}
 	c.joinUnlessListed()
+	if cmd.Name() == "run" && !c.node.Mirror { // the others may lack the credentials, and do not need them
+		if err := c.backups.open(cmd, &c.node.Backups); err != nil {
+			return err
+		}
+	}
 	if err := c.check(cmd); err != nil {
 		return err
 	}
@@ -150,7 +157,7 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 }
 
 // memberSetting matches the names of the settings that a mirror accepts, but does not use.
-var memberSetting = regexp.MustCompile(`^(snapshot-|disk-|history-|trailing-logs|replace-after)`)
+var memberSetting = regexp.MustCompile(`^(snapshot-|disk-|history-|trailing-logs|replace-after|backup-|restore-from)`)
 
 // warnOfIneffectiveSettings logs the settings that do not do what they say. They are no errors,
 // because nodes with different roles may share a config file.
