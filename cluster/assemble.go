@@ -20,9 +20,9 @@ import (
 	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/cluster/internal/raftfsm"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
-	"example.com/gstate/cluster/internal/snapshotter"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
@@ -55,7 +55,7 @@ func (o *opener) assemble() {
 	n, notifier := o.memberPart, o.notifier
 	n.tasks.GoOnRaft(func(context.Context) { n.proposer.Collect() })
 	n.tasks.GoOnRaft(keeper.Acquire)
-	n.tasks.GoOnRaft(snapshotter.New(snapshotter.Options{
+	n.tasks.GoOnRaft(raftfsm.NewSnapshotter(raftfsm.SnapshotterOptions{
 		SnapshotEntries: cfg.SnapshotEntries, SnapshotBytes: cfg.SnapshotBytes, SnapshotAge: cfg.SnapshotAge, TrailingBytes: cfg.TrailingBytes,
 		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, DiskFull: n.disk.Full, Log: n.log,
 	}).Run)

@@ -107,7 +107,7 @@ var components = []string{
 	"errs", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "history", "watch", "membership", "leadership", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
-	"propose", "peertest", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint", "snapshotter",
+	"propose", "peertest", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint",
 	"diskquorum", "reconfig", "join", "bootstrap", "failover", "mirror",
 }
 

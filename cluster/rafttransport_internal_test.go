@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/snapshotter"
+	"example.com/gstate/cluster/internal/raftfsm"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
@@ -236,7 +236,7 @@ func TestOwnSnapshotDoesNotEndAfterANewerOneOfTheLeader(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		tick := &raft.Log{Index: 2, Term: 8, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})}
 		b.send(raft.AppendEntriesRequest{Term: 8, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{tick}, LeaderCommitIndex: 2})
-		time.Sleep(a.cfg.SnapshotAge + snapshotter.SnapshotCheck)
+		time.Sleep(a.cfg.SnapshotAge + raftfsm.SnapshotCheck)
 		b.halfSnapshot()
 		atOnce := store.begun.Load()
 		if b.send(raft.AppendEntriesRequest{Term: 8}); a.member().raft.State() != raft.Follower {

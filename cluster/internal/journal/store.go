@@ -74,10 +74,12 @@ type Store struct {
 
 	mu struct {
 		sync.Mutex
-		// first and last are 0 if the log is empty.
+		// Invariant: 0 < first <= last, or both are 0 and the log is empty.
 		first, last uint64
 		// pending holds the newest entries, which are not in the base yet. They occupy the
-		// positions from tail up to head.
+		// positions from tail up to head. The base has all earlier entries.
+		// Invariant: pending[i].Index == last-len(pending)+1+i, and pending[0].Index > first.
+		// Invariant: 0 <= head-tail <= capacity(), and neither position ever decreases.
 		pending    []*raft.Log
 		tail, head uint64
 		// scheduled reports that a background move has started and not ended.

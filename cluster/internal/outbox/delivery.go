@@ -19,9 +19,11 @@ type sessionState struct {
 	// session is the number of the open session, 0 when there is none.
 	session uint64
 	// sequence is the last sequence number assigned in the session.
+	// Invariant: sequence - floor(session) < fsm.MaxWindow, so every pending result is retained.
 	sequence uint64
 	// pending holds the numbered batches that still await a result, oldest first. The
 	// oldest one's first sequence number is the session's floor.
+	// Invariant: len(pending) <= batchesInFlight, and first increases among the batches of a session.
 	pending []*batch
 	retired lifecycle.Signal // fires when a batch is removed from pending
 }

@@ -57,7 +57,9 @@ type Outbox struct {
 
 	mu struct {
 		sync.Mutex
+		// queue holds the writes that await a sequence number, in the order of sending.
 		queue []*write
+		// Invariant: bytes is the sum of len(w.body) over queue. Only putBack takes it beyond MaxBytes.
 		bytes int
 		// callers is how many writes have not returned yet.
 		callers int

@@ -60,6 +60,8 @@ type Sender struct {
 		// sent is the last index of the messages that were written, or are being written.
 		sent uint64
 		// unacked is the size of the frames that await an acknowledgement.
+		// Invariant: unacked < windowBytes + the size of the last such frame.
+		// Invariant: conn has a read deadline if and only if unacked > 0.
 		unacked uint64
 		acked   lifecycle.Signal
 	}
@@ -72,6 +74,7 @@ type stream struct {
 	last position
 	// commit is the highest commit index that the follower was sent. known may be higher, if the
 	// follower has not been sent the committed entries yet.
+	// Invariant: commit <= min(known, last.index), and the leader's own disk has entry known.
 	commit, known uint64
 	buf           []byte
 	run           writeRun

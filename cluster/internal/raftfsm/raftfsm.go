@@ -1,4 +1,4 @@
-// Package raftfsm adapts the state machine to hashicorp/raft.
+// Package raftfsm adapts the state machine to hashicorp/raft, and decides when Raft takes a snapshot of it.
 package raftfsm
 
 import (

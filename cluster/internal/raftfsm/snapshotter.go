@@ -1,5 +1,4 @@
-// Package snapshotter decides when a node takes a snapshot.
-package snapshotter
+package raftfsm
 
 import (
 	"context"
@@ -26,8 +25,8 @@ type Raft interface {
 	ReloadConfig(raft.ReloadableConfig) error
 }
 
-// Options configures a Snapshotter. The thresholds are those of cluster.Config.
-type Options struct {
+// SnapshotterOptions configures a Snapshotter. The thresholds are those of cluster.Config.
+type SnapshotterOptions struct {
 	SnapshotEntries, SnapshotBytes, TrailingBytes uint64
 	SnapshotAge                                   time.Duration
 	Raft                                          Raft
@@ -43,7 +42,7 @@ type Options struct {
 // Snapshotter takes a snapshot when the log since the last one exceeds a threshold of entries,
 // bytes or age. Raft's own trigger considers only the number of entries.
 type Snapshotter struct {
-	Options
+	SnapshotterOptions
 	// index, bytes and at describe the last snapshot.
 	index, bytes uint64
 	at           time.Time
@@ -55,9 +54,9 @@ type Snapshotter struct {
 	retryAt time.Time
 }
 
-// New returns a snapshotter.
-func New(opt Options) *Snapshotter {
-	return &Snapshotter{Options: opt, at: time.Now(), trailing: opt.Raft.ReloadableConfig().TrailingLogs}
+// NewSnapshotter returns a snapshotter.
+func NewSnapshotter(opt SnapshotterOptions) *Snapshotter {
+	return &Snapshotter{SnapshotterOptions: opt, at: time.Now(), trailing: opt.Raft.ReloadableConfig().TrailingLogs}
 }
 
 // Run checks the thresholds until ctx is done.

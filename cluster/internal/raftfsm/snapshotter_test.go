@@ -1,4 +1,4 @@
-package snapshotter_test
+package raftfsm_test
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/applied"
-	"example.com/gstate/cluster/internal/snapshotter"
+	"example.com/gstate/cluster/internal/raftfsm"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/storagetest"
 	"example.com/gstate/fsm"
@@ -59,7 +59,7 @@ func TestSnapshotThresholds(t *testing.T) {
 			state.Index, state.Bytes, state.Err = c.entries, c.bytes, c.state
 			ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
 			defer cancel()
-			snapshotter.New(snapshotter.Options{
+			raftfsm.NewSnapshotter(raftfsm.SnapshotterOptions{
 				SnapshotEntries: 100, SnapshotBytes: 1000, SnapshotAge: 10 * time.Second, Raft: r, Applied: applied.NewPublisher(state, 0),
 				Stores: storagetest.Open(t, storage.Options{}), CheckDisk: func() error { return c.disk }, DiskFull: func() bool { return false }, Log: hclog.NewNullLogger(),
 			}).Run(ctx)
