@@ -180,8 +180,15 @@ func TestClusterSurvivesTheLossOfEveryDisk(t *testing.T) {
 	}
 	d.start()
 	d.checkRestored("2", lost)
-	d.run("", "restore", older, "--backup-identity", d.identity)
-	d.checkValue("1")
+	d.destroy()
+
+	// Nodes without the private key wait for an operator who has it.
+	identity := d.identity
+	d.identity = ""
+	d.start()
+	d.await("the failure of the restore", func(s api.Status) bool { return !s.Ready && strings.Contains(s.NotReady, "encrypted") })
+	d.run("", "restore", older, "--if-empty", "--backup-identity", identity)
+	d.checkRestored("1", lost)
 }
 
 func (d *disaster) checkValue(want string) {

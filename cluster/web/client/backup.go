@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -69,7 +70,8 @@ func (d *download) Close() error {
 // [IfEmpty], [IfUnmodified], [DryRun] and [OnProgress].
 func (c *Client) Restore(ctx context.Context, backup io.ReaderAt, size int64, options ...Option) (revision uint64, err error) {
 	r := request{caller: "Restore", method: http.MethodPost, path: "/v1/restore", query: url.Values{"progress": {"1s"}}, size: size, write: true}.with(options)
-	if err := c.prepare(ctx, r, true); err != nil {
+	// A new cluster that waits for its backup fails the probe's read, but accepts a restore.
+	if err := c.prepare(ctx, r, r.err == nil && !errors.Is(c.brief().Connect(ctx), ErrNotReady)); err != nil {
 		return 0, err
 	}
 	r.accept = "application/json, " + api.EventStreamType

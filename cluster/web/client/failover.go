@@ -115,13 +115,15 @@ func (c *Client) prepare(ctx context.Context, r request, requireQuorum bool) err
 	case requireQuorum && !confirmed:
 		return c.Connect(ctx)
 	case !probed && !r.allowStale:
-		brief := c.WithTimeout(min(optionalProbeTimeout, c.timeout/2))
-		ctx, cancel := context.WithTimeout(ctx, brief.timeout)
+		ctx, cancel := context.WithTimeout(ctx, c.brief().timeout)
 		defer cancel()
-		_ = brief.Connect(ctx)
+		_ = c.brief().Connect(ctx)
 	}
 	return nil
 }
+
+// brief returns the client for a probe that need not succeed.
+func (c *Client) brief() *Client { return c.WithTimeout(min(optionalProbeTimeout, c.timeout/2)) }
 
 // call sends r within the client's timeout, and returns the response body.
 func (c *Client) call(ctx context.Context, r request) ([]byte, error) {
