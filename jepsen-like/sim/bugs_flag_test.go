@@ -21,8 +21,27 @@ var plantedBugs = map[string]plantedBug{
 	"":                  {none, func(n *cluster.Node) web.Node { return n }},
 	"stale-reads":       {readStale, func(n *cluster.Node) web.Node { return staleNode{n} }},
 	"ignored-conflicts": {forgetConditions, func(n *cluster.Node) web.Node { return unconditionalNode{n} }},
+	// Only liveness runs use these calls.
+	"unbounded-reads": {func(n node) node { return unboundedReader{n} }, func(n *cluster.Node) web.Node { return n }},
+	"always-ready":    {func(n node) node { return alwaysReady{n} }, func(n *cluster.Node) web.Node { return n }},
 	// Clients of the Go API have no skewed clock.
 	"remembered-reads": {none, func(n *cluster.Node) web.Node { return &rememberingNode{Node: n} }},
+}
+
+// unboundedReader ignores the bound of ReadWithin.
+type unboundedReader struct{ node }
+
+func (n unboundedReader) ReadWithin(context.Context, time.Duration) (*tree.Tree, error) {
+	return n.Tree(), nil
+}
+
+// alwaysReady reports that it is ready.
+type alwaysReady struct{ node }
+
+func (n alwaysReady) Status() cluster.Status {
+	status := n.node.Status()
+	status.Ready = true
+	return status
 }
 
 // staleNode is like staleReader, for the HTTP handler.

@@ -21,7 +21,7 @@ func neverRefresh(n node) node {
 // unguarded sends fenced writes without their lock's condition.
 type unguarded struct{ node }
 
-func (n unguarded) Guard(op cluster.Op, _ *recipe.Held) cluster.Op { return op }
+func (n unguarded) Guard(op cluster.Op, _ cluster.Condition) cluster.Op { return op }
 
 // recipesOn wraps the node that recipes use.
 type recipesOn struct {

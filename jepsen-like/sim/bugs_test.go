@@ -32,7 +32,7 @@ func TestInjectedBugsAreFound(t *testing.T) {
 	newRegisters := func() workload { return freshRegisters() }
 	newCounter := func() workload { return &counter{} }
 	newLeases := func() workload { return &leases{} }
-	newLocks := func() workload { return &locks{} }
+	newLocks := func() workload { return newMutexes() }
 	newLoad := func() workload { return newWatches() }
 	for name, c := range map[string]struct {
 		load func() workload
@@ -58,10 +58,10 @@ func TestInjectedBugsAreFound(t *testing.T) {
 		"leases are granted longer":               {newLeases, lengthen, "expired late"},
 		"leases are not granted":                  {newLeases, persist, "expired late"},
 		"refreshes are dropped":                   {newLeases, dropAlone, "expired early"},
-		"locks do not guard writes":               {newLocks, unguard, "although another client held the lock"},
-		"locks do not guard writes, in order":     {newLocks, unguard, "after the lock was granted"},
-		"locks are granted to all":                {newLocks, seeNobody, "has two holders"},
-		"locks are not refreshed":                 {newLocks, neverRefresh, "has two holders"},
+		"locks do not guard writes":               {newLocks, unguard, "although the hold had ended"},
+		"locks do not guard writes, in order":     {newLocks, unguard, "after it was granted"},
+		"locks are granted to all":                {newLocks, seeNobody, withinCapacity},
+		"locks are not refreshed":                 {newLocks, neverRefresh, withinCapacity},
 		"locks are lost while they are held":      {newLocks, neverRefresh, "a write under it was rejected"},
 		"watches skip changes":                    {newLoad, skipEvents, "skipped event"},
 		"watches repeat events":                   {newLoad, repeatEvents, "duplicate event: the result did not change"},

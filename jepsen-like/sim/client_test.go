@@ -17,6 +17,7 @@ type node interface {
 	Transact(ctx context.Context, run func(view) error) (cluster.Result, error)
 	Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error)
 	Read(ctx context.Context) (*tree.Tree, error)
+	ReadWithin(ctx context.Context, staleness time.Duration) (*tree.Tree, error)
 	Tree() *tree.Tree
 	Status() cluster.Status
 	Outcome(ctx context.Context, id cluster.WriteID) (cluster.Result, error)
@@ -27,8 +28,8 @@ type node interface {
 	Since(revision uint64) cluster.WatchOption
 	// Expire wraps cluster.Expire.
 	Expire(path tree.Path, ttl time.Duration) cluster.Op
-	// Guard fences an operation with a lock.
-	Guard(op cluster.Op, held *recipe.Held) cluster.Op
+	// Guard fences an operation with an owner's condition.
+	Guard(op cluster.Op, held cluster.Condition) cluster.Op
 	// Recipes returns the node for recipes.
 	Recipes() recipe.Node
 }
@@ -57,7 +58,7 @@ func (s correct) Expire(path tree.Path, ttl time.Duration) cluster.Op {
 
 func (s correct) Since(revision uint64) cluster.WatchOption { return cluster.Since(revision) }
 
-func (s correct) Guard(op cluster.Op, held *recipe.Held) cluster.Op { return op.If(held.Condition()) }
+func (s correct) Guard(op cluster.Op, held cluster.Condition) cluster.Op { return op.If(held) }
 
 func (s correct) Recipes() recipe.Node { return s.Node }
 
@@ -136,6 +137,9 @@ func (c *client) anyNode() node {
 	}
 	return nil
 }
+
+// isLast reports whether the client's home is the last node, which is a mirror if there are any.
+func (c *client) isLast() bool { return c.home == c.nodeIDs()[len(c.nodeIDs())-1] }
 
 // timeout returns a context with a random timeout of up to 12 ms, 150 ms or 3 s.
 func (c *client) timeout() (context.Context, context.CancelFunc) {

@@ -280,6 +280,24 @@ func (w *world) find(format string, args ...any) {
 	w.mu.findings = append(w.mu.findings, fmt.Sprintf(format, args...))
 }
 
+// violate records a violation of a guarantee. The text says what was seen and what was expected.
+func (w *world) violate(guarantee, format string, args ...any) {
+	w.find("%s", violation(guarantee, "at %v %s", w.clock().Round(time.Millisecond), fmt.Sprintf(format, args...)))
+}
+
+func violation(guarantee, format string, args ...any) string {
+	return fmt.Sprintf("violated %q: %s", guarantee, fmt.Sprintf(format, args...))
+}
+
+// forgetRaftHistory reports the violations of Raft's invariants so far, and checks the members
+// that start from now on as a new cluster.
+func (w *world) forgetRaftHistory() {
+	for _, found := range w.safety.TakeViolations() {
+		w.find("%v", found)
+	}
+	w.safety = new(raftcheck.Checker)
+}
+
 func (w *world) findings() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -59,14 +59,19 @@ func totalPath() tree.Path { return tree.Path{"counter", "total"} }
 
 func (a *add) path() tree.Path { return tree.Path{"counter", "marks", fmt.Sprint(a.number)} }
 
-func (k *counter) step(c *client, n node) {
-	a := k.begin(c.random.IntN(10) == 0)
-	ctx, cancel := c.timeout()
+// operations returns the write. Its first result is the new total.
+func (a *add) operations() []cluster.Op {
 	ops := []cluster.Op{cluster.Add(totalPath(), 1), cluster.Add(a.path(), 1)}
 	if a.doomed {
 		ops = append(ops, cluster.Remove(tree.Path{"counter", "nothing"}))
 	}
-	result, err := n.Apply(ctx, ops...)
+	return ops
+}
+
+func (k *counter) step(c *client, n node) {
+	a := k.begin(c.random.IntN(10) == 0)
+	ctx, cancel := c.timeout()
+	result, err := n.Apply(ctx, a.operations()...)
 	cancel()
 	unknown, isUnknown := errors.AsType[*cluster.UnknownOutcome](err)
 	switch {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
@@ -141,6 +142,32 @@ func (f *fleet) Start(id string) error {
 		return f.admit(id)
 	}
 	return f.begin(f.t.Context(), id)
+}
+
+// each calls do for every node, and returns all errors.
+func (f *fleet) each(ids []string, do func(id string) error) error {
+	var problems []error
+	for _, id := range ids {
+		problems = append(problems, do(id))
+	}
+	return errors.Join(problems...)
+}
+
+// awaitAllReady requires that all members and mirrors become ready, and reports whether they did.
+func (f *fleet) awaitAllReady() bool {
+	deadline := f.clock() + time.Minute
+	for _, id := range f.nodeIDs() {
+		for notReady := cluster.ErrClosed; notReady != nil; time.Sleep(10 * time.Millisecond) {
+			if node := f.node(id); node != nil {
+				notReady = node.Status().NotReady
+			}
+			if f.clock() > deadline {
+				f.violate("all nodes recover without faults", "%s is not ready after a minute: %v; want it ready", id, notReady)
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // begin opens a node and starts its HTTP server.

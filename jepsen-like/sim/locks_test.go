@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"testing"
 	"time"
 
-	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
@@ -19,131 +19,108 @@ func TestLocksHaveOneHolder(t *testing.T) {
 	holds(t, "locks")
 }
 
-const (
-	// locksInUse is small, so that some clients always wait.
-	locksInUse = 5
-	// elections is how many of the locks are taken by a campaign. The same rules hold for an
-	// election's leader.
-	elections = 2
-	// lockTTL is the shortest TTL allowed.
-	lockTTL = recipe.MinTTL
-)
+// lockTTL is the shortest TTL allowed.
+const lockTTL = recipe.MinTTL
 
-// locks is the workload of recipe.Mutex. Some holders write briefly, some for longer than a lease,
-// and some stall like a paused process and then write as if nothing had happened.
+// locks is the workload of the recipes that return a recipe.Held. Some holders write briefly, some
+// for longer than a lease, and some stall like a paused process and then write as if nothing had
+// happened.
 type locks struct {
-	mu sync.Mutex
-	// holds are each lock's grants, in order.
-	holds  [locksInUse][]*hold
-	writes []*guarded
-	// end is the final tree.
-	end *tree.Tree
+	owners
+	// ways lists for each lock how it can be taken. There are few locks, so that some clients always
+	// wait. The first way blocks, and admits the most holders.
+	ways [][]way
 }
 
-// hold is one grant of a lock.
-type hold struct {
-	*recipe.Held
-	lock int
-	by   int
-	at   time.Duration
-	// revision is the holder's revision at the grant, at which the previous grant is gone.
-	revision uint64
+// way is one way to take a lock. shares is as in hold.
+type way struct {
+	shares int
+	take   func(ctx context.Context, by recipe.Node, path tree.Path) (*recipe.Held, error)
 }
 
-// guarded is one fenced write.
-type guarded struct {
-	number int
-	hold   *hold
-	result result
-	// revision is the revision in the response.
-	revision uint64
-	// late is set if another client had been granted the lock when the write was invoked.
-	late bool
+// taking returns the way that creates a recipe and calls one of its methods.
+func taking[R any](shares int, create func(recipe.Node, tree.Path, time.Duration) (R, error), take func(R, context.Context) (*recipe.Held, error)) way {
+	return way{shares, func(ctx context.Context, by recipe.Node, path tree.Path) (*recipe.Held, error) {
+		r, err := create(by, path, lockTTL)
+		if err != nil {
+			return nil, err
+		}
+		return take(r, ctx)
+	}}
+}
+
+// newMutexes returns the workload of recipe.Mutex, and of recipe.Election used as one.
+func newMutexes() *locks {
+	lock := taking(0, recipe.NewMutex, (*recipe.Mutex).Lock)
+	mutex := []way{lock, lock, lock, taking(0, recipe.NewMutex, (*recipe.Mutex).TryLock)}
+	election := []way{taking(0, recipe.NewElection, func(e *recipe.Election, ctx context.Context) (*recipe.Held, error) {
+		leadership, err := e.Campaign(ctx, true)
+		if err != nil {
+			return nil, err
+		}
+		return leadership.Held, nil
+	})}
+	return &locks{ways: [][]way{election, election, mutex, mutex, mutex}}
+}
+
+func newSemaphores() *locks {
+	l := new(locks)
+	for _, permits := range []int{2, 3} {
+		create := func(by recipe.Node, path tree.Path, ttl time.Duration) (*recipe.Semaphore, error) {
+			return recipe.NewSemaphore(by, path, permits, ttl)
+		}
+		l.ways = append(l.ways, []way{taking(permits, create, (*recipe.Semaphore).Acquire)})
+	}
+	return l
+}
+
+func newRWMutexes() *locks {
+	read := taking(math.MaxInt, recipe.NewRWMutex, (*recipe.RWMutex).RLock)
+	both := []way{read, taking(0, recipe.NewRWMutex, (*recipe.RWMutex).Lock)}
+	return &locks{ways: [][]way{both, both}}
 }
 
 func lockPath(lock int) tree.Path { return tree.Path{"locks", fmt.Sprint("l", lock)} }
 
-func (w *guarded) path() tree.Path { return tree.Path{"guarded", fmt.Sprint(w.number)} }
+// lockHold is a hold that its owner releases.
+type lockHold struct {
+	*hold
+	held *recipe.Held
+}
 
-// String returns the hold as text, such as "token 7 of client 3 at 1.2s".
-func (h *hold) String() string {
-	return fmt.Sprintf("token %d of client %d at %v", h.Token(), h.by, h.at)
+// take takes a lock and records the grant.
+func (l *locks) take(ctx context.Context, c *client, n node, by recipe.Node, lock int, w way) (lockHold, error) {
+	held, err := w.take(ctx, by, lockPath(lock))
+	if err != nil {
+		return lockHold{}, err
+	}
+	h := &hold{resource: fmt.Sprint("lock ", lock), shares: w.shares, token: held.Token(), condition: held.Condition(), ctx: held.Context()}
+	return lockHold{l.grant(c, n, h), held}, nil
 }
 
 func (l *locks) step(c *client, n node) {
-	lock := c.random.IntN(locksInUse)
+	lock := c.random.IntN(len(l.ways))
 	gate := &gate{Node: n.Recipes()}
-	mutex, err := recipe.NewMutex(gate, lockPath(lock), lockTTL)
-	if err != nil {
-		c.find("creating a mutex: %v", err)
-		return
-	}
-	take := mutex.Lock
-	if tries := c.random.IntN(4) == 0; lock < elections {
-		take = func(ctx context.Context) (*recipe.Held, error) { return campaign(ctx, c, gate, lock) }
-	} else if tries {
-		take = mutex.TryLock
-	}
 	ctx, cancel := c.timeout()
 	defer cancel()
-	held, err := take(ctx)
+	h, err := l.take(ctx, c, n, gate, lock, l.ways[lock][c.random.IntN(len(l.ways[lock]))])
 	if err != nil {
 		if !expected(err) && !errors.Is(err, recipe.ErrLocked) {
 			c.find("acquiring a lock failed unexpectedly: %v", err)
 		}
 		return
 	}
-	l.use(c, n, gate, l.granted(c, n, lock, held))
-}
-
-// campaign waits until the client is elected.
-func campaign(ctx context.Context, c *client, by recipe.Node, lock int) (*recipe.Held, error) {
-	election, err := recipe.NewElection(by, lockPath(lock), lockTTL)
-	if err != nil {
-		return nil, err
-	}
-	leadership, err := election.Campaign(ctx, c.process)
-	if err != nil {
-		return nil, err
-	}
-	return leadership.Held, nil
-}
-
-// use works under a lock and releases it.
-func (l *locks) use(c *client, n node, gate *gate, h *hold) {
 	switch c.random.IntN(10) {
 	case 0, 1, 2, 3:
-		l.pause(c, n, gate, h)
+		l.pause(c, n, gate, h.hold)
 	case 4:
-		l.work(c, n, h, lockTTL+time.Duration(c.random.IntN(1000))*time.Millisecond)
+		l.work(c, n, h.hold, lockTTL+time.Duration(c.random.IntN(1000))*time.Millisecond)
 	default:
-		l.work(c, n, h, time.Duration(c.random.IntN(100))*time.Millisecond)
+		l.work(c, n, h.hold, time.Duration(c.random.IntN(100))*time.Millisecond)
 	}
-	l.unlock(c, h)
-}
-
-// granted records a grant, and checks that all previous holders know that they lost the lock.
-func (l *locks) granted(c *client, n node, lock int, held *recipe.Held) *hold {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	h := &hold{held, lock, c.process, c.clock(), n.Tree().Revision()}
-	for _, before := range l.holds[lock] {
-		if !before.ended() {
-			c.find("lock %d has two holders: %v, and %v", lock, before, h)
-		}
-	}
-	l.holds[lock] = append(l.holds[lock], h)
-	return h
-}
-
-// ended reports whether the holder was notified that it lost the lock.
-func (h *hold) ended() bool {
-	select {
-	case <-h.Context().Done():
-		return true
-	default:
-		return false
-	}
+	ctx, cancel = c.timeout()
+	defer cancel()
+	h.unlock(ctx, c)
 }
 
 // work writes for a while, as long as the lock is held.
@@ -154,161 +131,128 @@ func (l *locks) work(c *client, n node, h *hold, lasts time.Duration) {
 	}
 }
 
-// pauseMax is the longest stall. A stall ends earlier if another client gets the lock.
-const pauseMax = 4 * time.Second
+// pauseMax is the longest stall. A stall ends earlier if the lock passes to other clients.
+const pauseMax = 2500 * time.Millisecond
 
-// pause stalls until another client has the lock, and then writes without checking the lock's
+// pause stalls until other clients have the lock, and then writes without checking the lock's
 // context.
 func (l *locks) pause(c *client, n node, gate *gate, h *hold) {
 	gate.close()
-	for end := c.clock() + pauseMax; c.clock() < end && !l.superseded(h); {
+	for end := c.clock() + pauseMax; c.clock() < end && !h.gone.Load(); {
 		time.Sleep(time.Duration(1+c.random.IntN(50)) * time.Millisecond)
 	}
 	l.try(c, n, h)
 	gate.open()
 }
 
-// superseded reports whether another client has been granted the lock since.
-func (l *locks) superseded(h *hold) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	all := l.holds[h.lock]
-	return all[len(all)-1] != h
-}
-
-// try sends a fenced write with a random timeout.
-func (l *locks) try(c *client, n node, h *hold) {
-	ctx, cancel := c.timeout()
-	defer cancel()
-	l.write(ctx, c, n, h)
-}
-
-func (l *locks) write(ctx context.Context, c *client, n node, h *hold) {
-	w := l.begin(h)
-	got, err := n.Apply(ctx, n.Guard(cluster.Insert(w.path(), int64(h.Token())), h.Held))
-	w.result, w.revision = resultOf(err), got.Revision
-	switch {
-	case (w.result == missing || w.result == conflict) && !h.ended():
-		c.find("lock %d is held, but a write under it was rejected: %v, at %v", h.lock, h, c.clock())
-	case w.result == exists, w.result == notApplied && !expected(err):
-		c.find("a fenced write failed unexpectedly: %v", err)
-	}
-}
-
-func (l *locks) begin(h *hold) *guarded {
-	late := l.superseded(h)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	w := &guarded{number: len(l.writes), hold: h, late: late}
-	l.writes = append(l.writes, w)
-	return w
-}
-
 // unlock releases the lock. A lock that is held at the call cannot be lost within the lease's
 // safety margin. It may be lost later if the write is slow.
-func (l *locks) unlock(c *client, h *hold) {
+func (h lockHold) unlock(ctx context.Context, c *client) {
 	held, called := !h.ended(), c.clock()
-	ctx, cancel := c.timeout()
-	defer cancel()
-	err := h.Unlock(ctx)
+	err := h.held.Unlock(ctx)
 	lost := errors.Is(err, recipe.ErrLost)
-	if lost && held && c.clock() < called+lockTTL/5 {
-		c.find("lock %d was held when Unlock was called, but was reported as lost: %v: %v", h.lock, h, err)
-	}
-	if err != nil && !lost && !expected(err) {
+	switch {
+	case !h.ended():
+		c.violate("Unlock cancels the lock's context", "that of %s (%v) is still active; want it done", h.resource, h)
+	case lost && held && c.clock() < called+lockTTL/5:
+		c.violate("a lease outlasts its holder's deadline", "%s was held by %v when Unlock was called, which returned %v; want nil", h.resource, h, err)
+	case err == nil || lost:
+		h.gone.Store(true)
+	case !expected(err):
 		c.find("an unlock failed unexpectedly: %v", err)
 	}
 }
 
-// readBack stalls a holder on the node, waits until all leases must have expired, and checks that
-// the wait queues are empty.
+// locksProgress is the guarantee that readBack checks.
+const locksProgress = "without faults, a free lock is granted and a held one is kept"
+
+// readBack waits until all leases must have expired, checks that the wait queues are empty, and
+// then that a lock makes progress on the node.
 func (l *locks) readBack(c *client, n node) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	l.takeOver(ctx, c, n)
 	time.Sleep(2 * lockTTL)
-	state, err := n.Read(ctx)
-	if err != nil {
-		c.find("node %s serves no read after the faults were healed: %v", c.home, err)
+	state := l.readEnd(ctx, c, n)
+	if state == nil {
 		return
 	}
-	for lock := range locksInUse {
-		if line, _ := state.Get(lockPath(lock)); line.Len() > 0 {
-			c.find("%d entries remain in the wait queue of lock %d, want none", line.Len(), lock)
+	for lock := range l.ways {
+		if item, exists := state.Get(lockPath(lock)); exists {
+			c.violate("an unused lock leaves no items", "lock %d has %v; want nothing", lock, item.Value())
 		}
 	}
-	l.end = state
+	lock := c.random.IntN(len(l.ways))
+	if err := errors.Join(l.takeOver(ctx, c, n, lock), l.handOver(c, n, lock)); err != nil {
+		c.violate(locksProgress, "node %s cannot acquire lock %d: %v; want a grant", c.home, lock, err)
+	}
+	l.readEnd(ctx, c, n)
 }
 
-// takeOver acquires a lock twice. The first holder stays paused, and cannot renew its lease, until
-// the second has the lock.
-func (l *locks) takeOver(ctx context.Context, c *client, n node) {
-	gate := &gate{Node: n.Recipes()}
-	lock, called := c.random.IntN(locksInUse), c.clock()
-	first, err := l.take(ctx, c, n, gate, lock)
-	if err != nil {
-		return
+// takeOver fills a lock with holders, which keep it for longer than a lease. They then stall, and
+// another client must get the lock when their leases expire.
+func (l *locks) takeOver(ctx context.Context, c *client, n node, lock int) error {
+	ways, gate := l.ways[lock], &gate{Node: n.Recipes()}
+	var first []lockHold
+	defer func() {
+		for _, h := range first {
+			h.unlock(ctx, c)
+		}
+	}()
+	for range min(max(ways[0].shares, 1), 3) {
+		h, err := l.take(ctx, c, n, gate, lock, ways[0])
+		if err != nil {
+			return err
+		}
+		first = append(first, h)
+	}
+	time.Sleep(3 * lockTTL / 2)
+	for _, h := range first {
+		if !l.write(ctx, c, n, h.hold) {
+			c.violate(locksProgress, "%v cannot write under lock %d: %v; want it still held", h, lock, context.Cause(h.ctx))
+		}
 	}
 	gate.close()
 	defer gate.open()
-	second, err := l.take(ctx, c, n, n.Recipes(), lock)
+	stalled := c.clock()
+	second, err := l.take(ctx, c, n, n.Recipes(), lock, ways[min(1, len(ways)-1)])
 	if err != nil {
-		return
+		return err
 	}
-	if least, most := called+lockTTL, first.at+lockTTL+lateMax; second.at < least || second.at > most {
-		c.find("lock %d was granted to %v and then to %v, want the second grant between %v and %v", lock, first, second, least, most)
+	if took, least, most := second.at-stalled, lockTTL/2, lockTTL+lateMax; took < least || took > most {
+		c.violate("a stalled holder loses its lock after the TTL", "lock %d passed to %v after %v; want %v to %v", lock, second, took, least, most)
 	}
-	l.write(ctx, c, n, first)
-	l.write(ctx, c, n, second)
-	l.unlock(c, second)
+	time.Sleep(lockTTL / 2) // until the last of the leases has expired
+	first[0].gone.Store(true)
+	l.write(ctx, c, n, first[0].hold)
+	l.write(ctx, c, n, second.hold)
+	second.unlock(ctx, c)
+	return nil
 }
 
-// take acquires a lock after healing.
-func (l *locks) take(ctx context.Context, c *client, n node, by recipe.Node, lock int) (*hold, error) {
-	mutex, err := recipe.NewMutex(by, lockPath(lock), lockTTL)
-	if err != nil {
-		return nil, err
+// handOver requires that releases wake the waiters: all must be served before any lease can expire.
+func (l *locks) handOver(c *client, n node, lock int) error {
+	ctx, cancel := context.WithTimeout(context.Background(), lockTTL)
+	defer cancel()
+	var waiters sync.WaitGroup
+	problems := make([]error, 6)
+	for i := range problems {
+		w := l.ways[lock][c.random.IntN(min(2, len(l.ways[lock])))]
+		waiters.Go(func() {
+			h, err := l.take(ctx, c, n, n.Recipes(), lock, w)
+			if problems[i] = err; err == nil {
+				l.write(ctx, c, n, h.hold)
+				h.unlock(ctx, c)
+			}
+		})
 	}
-	held, err := mutex.Lock(ctx)
-	if err != nil {
-		c.find("node %s cannot acquire lock %d after the faults were healed: %v", c.home, lock, err)
-		return nil, err
+	waiters.Wait()
+	return errors.Join(problems...)
+}
+
+func (l *locks) check() (findings []string, done int) {
+	findings, done = l.owners.check()
+	if made, rejected := l.count(); l.end != nil && (made < 15 || rejected < 3) {
+		findings = append(findings, fmt.Sprintf("inconclusive: only %d fenced writes were applied, and %d late ones were rejected", made, rejected))
 	}
-	return l.granted(c, n, lock, held), nil
-}
-
-// gate is a node as a pausable process sees it. Writes sent during a pause are held until it ends.
-type gate struct {
-	recipe.Node
-	mu sync.Mutex
-	// closed is closed at the end of a pause. It is nil without one.
-	closed chan struct{}
-}
-
-func (g *gate) close() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.closed = make(chan struct{})
-}
-
-func (g *gate) open() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	close(g.closed)
-	g.closed = nil
-}
-
-func (g *gate) pass() {
-	g.mu.Lock()
-	closed := g.closed
-	g.mu.Unlock()
-	if closed != nil {
-		<-closed
-	}
-}
-
-// Apply sends the write after the pause. Its context may have expired meanwhile.
-func (g *gate) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error) {
-	g.pass()
-	return g.Node.Apply(ctx, ops...)
+	return findings, done
 }

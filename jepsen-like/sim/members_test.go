@@ -86,6 +86,13 @@ func (f *fleet) Dismiss(id string) error {
 	return nil
 }
 
+// readmit undoes Dismiss from a node's next start on.
+func (f *fleet) readmit(id string) {
+	f.state.Lock()
+	defer f.state.Unlock()
+	f.state.members.dismissed[id] = false
+}
+
 // Join kills a node and restarts it with empty storage.
 func (f *fleet) Join(id string) error {
 	if err := f.Kill(id); err != nil {

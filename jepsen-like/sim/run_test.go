@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -78,21 +79,34 @@ func tuning(load workload) func(*cluster.Config) {
 
 // play runs the clients during the faults, and for one more second.
 func (w *world) play(load workload) {
-	ctx, stop := context.WithCancel(context.Background())
+	stopClients := w.startClients(load)
+	restartMirrors := w.disturbMirrors()
+	w.breakAll(plan(w.run))
+	restartMirrors()
+	time.Sleep(time.Second)
+	stopClients()
+	if slices.ContainsFunc(w.mirrors, func(id string) bool { return w.node(id) == nil || w.node(id).Err() != nil }) {
+		return // the reason is already a finding
+	}
+	w.readBack(load)
+}
+
+// startClients runs the clients until the returned function is called, which waits for them.
+func (w *world) startClients(load workload) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
 	var clients sync.WaitGroup
 	for i := range w.run.Clients {
 		c := w.client(i)
 		clients.Go(func() { c.run(ctx, load) })
 	}
-	restartMirrors := w.disturbMirrors()
-	w.breakAll(plan(w.run))
-	restartMirrors()
-	time.Sleep(time.Second)
-	stop()
-	clients.Wait()
-	if slices.ContainsFunc(w.mirrors, func(id string) bool { return w.node(id) == nil || w.node(id).Err() != nil }) {
-		return // the reason is already a finding
+	return func() {
+		cancel()
+		clients.Wait()
 	}
+}
+
+// readBack requires that all nodes have recovered, and lets the workload read each.
+func (w *world) readBack(load workload) {
 	w.recover()
 	for i, id := range w.nodeIDs() {
 		c := w.client(500 + i)
@@ -126,10 +140,24 @@ var kinds = map[string]runKind{
 	"registers": {func() workload { return freshRegisters() }, 300},
 	"counter":   {func() workload { return &counter{} }, 300},
 	"leases":    {func() workload { return &leases{} }, 50},
-	"locks":     {func() workload { return &locks{} }, 12},
+	"locks":     {func() workload { return newMutexes() }, 12},
 	"history":   {func() workload { return newPast(uint64(cmp.Or(*absence, usualAbsence))) }, 300},
 	"watches":   {func() workload { return newWatches() }, 300},
 }
+
+// recipeKinds are the kinds that the simulate command runs under the faults of service runs.
+var recipeKinds = map[string]runKind{
+	"semaphores": {func() workload { return newSemaphores() }, 12},
+	"rwlocks":    {func() workload { return newRWMutexes() }, 12},
+	"elections":  {func() workload { return &elections{} }, 3},
+	"partitions": {func() workload { return &partitions{} }, 10},
+	"schedules":  {func() workload { return newSchedules() }, 5},
+	"tasks":      {func() workload { return &tasks{} }, 10},
+	"ids":        {func() workload { return newIDs() }, 20},
+	"reactions":  {func() workload { return &reactions{} }, 10},
+}
+
+func init() { maps.Copy(kinds, recipeKinds) }
 
 // holds runs a workload with all seeds, and fails on any violation.
 func holds(t *testing.T, name string) {

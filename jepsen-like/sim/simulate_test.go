@@ -101,6 +101,8 @@ func menu() swarm.Menu {
 		m.Longest[name] = longest
 	}
 	m.Longest["lists"] = longestLists
+	m.Kinds = append(m.Kinds, swarm.Service, livenessKind)
+	m.Faults[livenessKind], m.Longest[livenessKind] = livenessFaults(), longestLiveness
 	for _, share := range service.All([]string{"a", "b", "c"}) {
 		m.Workloads = append(m.Workloads, share.Workload.Name())
 	}
@@ -116,6 +118,9 @@ func menu() swarm.Menu {
 	m.Faults[swarm.Service] = append(m.Faults[swarm.Service], m.OnFiles...)
 	for _, fault := range slices.Concat(nemesis.OfClocks(f), memberFaults(f, nil)) {
 		m.Faults[swarm.Service] = append(m.Faults[swarm.Service], fault.Name())
+	}
+	for name := range recipeKinds {
+		m.Faults[name] = recipeFaults(m.Faults[swarm.Service])
 	}
 	return m
 }
@@ -153,9 +158,12 @@ type simulation struct {
 // play performs and checks the run.
 func (s *simulation) play(t *testing.T) swarm.Result {
 	s.result = swarm.Result{Run: s.run, Outcome: swarm.Pass}
-	if s.run.Kind == swarm.Service {
+	switch s.run.Kind {
+	case swarm.Service:
 		s.playService(t)
-	} else {
+	case livenessKind:
+		s.playLiveness(t)
+	default:
 		s.playKind(t, kinds[s.run.Kind])
 	}
 	s.result.Records, s.result.Trace = s.trace.sum()
@@ -204,12 +212,21 @@ func collect(ctx context.Context) {
 func (s *simulation) playKind(t *testing.T, k runKind) {
 	load := k.load()
 	var findings []string
+	var err error
 	s.inBubble(t, func(t *testing.T) {
 		w := newWorld(t, s.run, plantedBugs[s.bug].inside, tuning(load))
 		w.log = s.trace
-		findings = w.through(load)
+		if _, ofRecipe := recipeKinds[s.run.Kind]; ofRecipe {
+			err = s.throughFleet(newFleet(w), load)
+			findings = w.findings()
+		} else {
+			findings = w.through(load)
+		}
 		s.addRaftViolations(w)
 	})
+	if err != nil {
+		t.Fatalf("the harness failed: %v\n%s", err, strings.Join(findings, "\n"))
+	}
 	checked, done := load.check()
 	fmt.Fprintln(s.trace, findings, checked, done)
 	s.add(s.run.Kind, append(findings, checked...)...)

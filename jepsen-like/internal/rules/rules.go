@@ -18,7 +18,7 @@ var guarantees = map[string]string{
 	"leases":       "No item expires early or much too late, and none comes back.",
 	"linearizable": "The history of each register is linearizable.",
 	"lists":        "Transactions are strictly serializable: their dependency graph has no cycle.",
-	"liveness":     "After the faults are healed, the nodes converge and every request succeeds.",
+	"liveness":     "A ready node serves, a healthy quorum makes progress, and all nodes converge after the faults.",
 	"locks": "Fencing tokens increase, a lock has one holder, " +
 		"and a former holder's writes are rejected.",
 	"lost-updates": "Of two writes conditional on the same revision, at most one is accepted.",
@@ -45,6 +45,16 @@ var guarantees = map[string]string{
 	"counter":   "Each increment is applied exactly once, and a reported outcome stays true.",
 	"history":   "Reads of earlier revisions and resumed watches match a replay of the Raft log.",
 	"registers": "The history of each register is linearizable.",
+
+	// Kinds of simulated runs that use package recipe.
+	"elections":  "An election has one leader, which its observers see and whose successors fence it.",
+	"ids":        "IDs are unique, and those of one generator increase.",
+	"partitions": "Each partition has one owner, and the instances own equal parts after as few moves as possible.",
+	"schedules":  "Each scheduled time fires in order, never early, and commits its writes exactly once.",
+	"tasks":      "A task is never early, has one worker, and is delivered until it is acknowledged once.",
+	"reactions":  "One instance at a time handles every change, in order and at least once.",
+	"rwlocks":    "A read-write lock has one writer or only readers, in the order of their arrival.",
+	"semaphores": "A semaphore grants all its permits and no more, and fences former holders.",
 
 	// Raft's invariants.
 	"committed-entries":   "A committed entry never changes.",

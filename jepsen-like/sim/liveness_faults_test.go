@@ -1,0 +1,281 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/tree"
+)
+
+// The names of the faults that only liveness runs have.
+const (
+	balancerName        = "balancer"
+	recreateName        = "recreate"
+	upstreamRestartName = "upstream-restart"
+	crawlingDiskName    = "crawling-disk"
+)
+
+// livenessFaults returns the names of the faults of a liveness run. The balancer is listed three
+// times, so that about half of the seeds have it.
+func livenessFaults() []string {
+	names := []string{balancerName, balancerName, balancerName, recreateName, upstreamRestartName}
+	f := &fleet{world: &world{mirrors: []string{"m1"}}}
+	for _, fault := range lastingFaults(f, new(wires).between([]string{"a", "b", "c", "d", "e"}, nil).ZonedLinks) {
+		if fault.Kind() != nemesis.Network || fault.Available() == nil {
+			names = append(names, fault.Name())
+		}
+	}
+	return names
+}
+
+// lastingFaults returns the faults that can stay in place.
+func lastingFaults(f *fleet, links *nemesis.ZonedLinks) []nemesis.Nemesis {
+	ofMirrors := slices.DeleteFunc(nemesis.OfMirrors(f, links), func(fault nemesis.Nemesis) bool {
+		return fault.Name() != nemesis.MirrorPartitionName
+	})
+	return slices.Concat(nemesis.OfNetwork(links), lastingDiskFaults(f), ofMirrors, []nemesis.Nemesis{nemesis.NewKill(f)})
+}
+
+func lastingDiskFaults(f *fleet) []nemesis.Nemesis {
+	return []nemesis.Nemesis{nemesis.NewSlowDisk(f), crawlingDisk{nemesis.NewSlowDisk(f), f}, nemesis.NewHungDisk(f), nemesis.NewFullDisk(f)}
+}
+
+// crawlingDisk delays each fsync by 2 to 15 s. That is too slow to serve, but below the timeout
+// that stops a node.
+type crawlingDisk struct {
+	*nemesis.SlowDisk
+	fleet *fleet
+}
+
+func (d crawlingDisk) Name() string { return crawlingDiskName }
+
+func (d crawlingDisk) Start(target nemesis.Target) (string, error) {
+	delay := time.Duration(2+target.Random.IntN(14)) * time.Second
+	// A write that needs several syncs can exceed the timeout, so the node may stop.
+	return fmt.Sprint(delay), errors.Join(d.fleet.Dismiss(target.Node), d.fleet.SetDisk(target.Node, nemesis.Disk{Delay: delay}))
+}
+
+// inject chooses the core, and starts some of the run's faults outside it. It starts few, because
+// one fault of a node hides the others. Half of the cores exclude the leader.
+func (l *liveness) inject() (started []nemesis.Nemesis, err error) {
+	time.Sleep(time.Duration(500+l.random.IntN(1000)) * time.Millisecond)
+	ids := l.IDs()
+	l.random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+	leader, _ := l.leader()
+	if at, last := slices.Index(ids, leader), len(ids)-1; at >= 0 && l.random.IntN(4) == 0 {
+		ids[at], ids[last] = ids[last], ids[at]
+	}
+	core, outside := ids[:len(ids)/2+1], ids[len(ids)/2+1:]
+	l.links.spare(core)
+	l.record("the core is %v and the leader %s", core, leader)
+
+	// Only the first mirror shares the faults of a member. The others can reach a member that is cut off.
+	zoned := nemesis.NewZonedLinks(l.links, l.IDs(), l.mirrors[:min(len(l.mirrors), 1)])
+	all := slices.DeleteFunc(lastingFaults(l.fleet, zoned), func(fault nemesis.Nemesis) bool {
+		return !l.has(fault.Name()) || fault.Available() != nil
+	})
+	l.random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	for i, fault := range all[:min(len(all), 1+l.random.IntN(len(outside)+1))] {
+		target := nemesis.Target{Node: outside[i%len(outside)], Random: rand.New(rand.NewPCG(l.random.Uint64(), 0))}
+		switch fault.Name() {
+		case nemesis.PartitionBridgeName:
+			target.Node = core[0]
+		case nemesis.MirrorPartitionName:
+			target.Node = l.mirrors[l.random.IntN(len(l.mirrors))]
+		}
+		started = append(started, fault)
+		detail, err := fault.Start(target)
+		if err != nil {
+			return started, err
+		}
+		l.record("%s %s %s", fault.Name(), target.Node, detail)
+		time.Sleep(time.Duration(l.random.IntN(1000)) * time.Millisecond)
+	}
+	return started, nil
+}
+
+// lastingLinks are the links of a liveness run. They ignore faults within the core, and record all
+// others.
+type lastingLinks struct {
+	nemesis.Links
+	fleet *fleet
+	// balanced is set if the mirrors reach only the load balancer.
+	balanced bool
+
+	mu struct {
+		sync.Mutex
+		// core has all members until the faults begin.
+		core []string
+		// faulty holds both directions of each link that has had a fault.
+		faulty map[[2]string]bool
+	}
+}
+
+func newLastingLinks(f *fleet, balanced bool) (*lastingLinks, error) {
+	all, err := newLinks(f)
+	if err != nil {
+		return nil, err
+	}
+	l := &lastingLinks{Links: all.Links, fleet: f, balanced: balanced && len(f.mirrors) > 0}
+	l.mu.core, l.mu.faulty = f.IDs(), map[[2]string]bool{}
+	for _, mirror := range f.mirrors {
+		for _, member := range f.IDs() {
+			if l.balanced {
+				f.net.Cut(mirror, member)
+			}
+		}
+	}
+	return l, nil
+}
+
+// SetLink implements nemesis.Links.
+func (l *lastingLinks) SetLink(from, to string, link nemesis.Link) error {
+	if l.inCore(from) && l.inCore(to) || l.balanced && (l.fleet.isMirror(from) || l.fleet.isMirror(to)) {
+		return nil
+	}
+	l.mu.Lock()
+	l.mu.faulty[[2]string{from, to}], l.mu.faulty[[2]string{to, from}] = true, true
+	l.mu.Unlock()
+	return l.Links.SetLink(from, to, link)
+}
+
+func (l *lastingLinks) spare(core []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.core = core
+}
+
+func (l *lastingLinks) core() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.core
+}
+
+func (l *lastingLinks) inCore(id string) bool { return slices.Contains(l.core(), id) }
+
+// outside returns the members outside the core.
+func (l *lastingLinks) outside() []string { return slices.DeleteFunc(l.fleet.IDs(), l.inCore) }
+
+// sound reports whether the link between two nodes has had no fault.
+func (l *lastingLinks) sound(a, b string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.mu.faulty[[2]string{a, b}]
+}
+
+// restartMax bounds the interruption of a mirror whose member shuts down gracefully. No timeout
+// needs to pass for it.
+const restartMax = 2 * time.Second
+
+// restartUpstream gracefully restarts the member that the first mirror follows, if the run has
+// that fault.
+func (l *liveness) restartUpstream(ctx context.Context) error {
+	if !l.has(upstreamRestartName) || len(l.mirrors) == 0 || !l.awaitAllReady() {
+		return nil
+	}
+	mirror := l.node(l.mirrors[0])
+	member := mirror.Status().Upstream
+	l.record("%s %s", upstreamRestartName, member)
+	if err := l.End(member); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, restartMax)
+	defer cancel()
+	if _, err := mirror.Read(ctx); err != nil {
+		l.violate("a mirror moves on when its member shuts down", "%s served no read for %v after %s had stopped: %v; want it to follow another member", l.mirrors[0], restartMax, member, err)
+	}
+	err := l.Start(member)
+	l.awaitAllReady()
+	return err
+}
+
+// recreate uses the cluster, and then bootstraps another one with the same names on a quorum of
+// emptied disks. It returns the nodes that keep their state: the other members, which are down,
+// and the mirrors, which are paused.
+func (l *liveness) recreate(ctx context.Context) (survivors []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for _, id := range l.nodeIDs() {
+		for i := range 1 + l.random.IntN(4) {
+			if _, err := l.node(id).Set(ctx, tree.Path{"earlier", id}, i); err != nil {
+				return nil, fmt.Errorf("writing through %s without faults: %w", id, err)
+			}
+		}
+	}
+	ids := l.IDs()
+	emptied := ids[:len(ids)/2+1]
+	survivors = slices.Concat(ids[len(emptied):], l.mirrors)
+	l.record("%s on %v", recreateName, emptied)
+	for _, id := range survivors {
+		l.setForeign(id, true)
+	}
+	for _, mirror := range l.mirrors {
+		l.net.Pause(mirror)
+	}
+	if err := errors.Join(l.each(ids, l.Kill), l.each(emptied, l.empty)); err != nil {
+		return nil, err
+	}
+	l.forgetRaftHistory()
+	return survivors, l.each(emptied, l.Start)
+}
+
+// returnSurvivors lets the nodes of the earlier cluster meet the new one, whose log may by then be
+// shorter or longer than theirs. Each must stop, and is then restarted without its state.
+func (l *liveness) returnSurvivors(ctx context.Context, survivors []string) (err error) {
+	if len(survivors) == 0 {
+		return nil
+	}
+	pause(ctx, time.Duration(500+l.random.IntN(5000))*time.Millisecond)
+	l.record("%v return", survivors)
+	returned, safety := map[string]*cluster.Node{}, l.safety
+	l.safety = nil // their logs are not of this cluster
+	for _, id := range survivors {
+		l.net.Resume(id)
+		err = errors.Join(err, l.Dismiss(id), l.Start(id))
+		returned[id] = l.node(id)
+	}
+	l.safety = safety
+	ctx, cancel := context.WithTimeout(ctx, progressMax)
+	defer cancel()
+	for _, id := range survivors {
+		if node := returned[id]; node != nil {
+			select {
+			case <-node.Done():
+			case <-ctx.Done():
+			}
+			if !errors.Is(node.Err(), cluster.ErrWrongIdentity) {
+				l.violate("a node with the state of another cluster stops", "%s has the error %v and the role %s after %v; want %v", id, node.Err(), node.Status().Role, progressMax, cluster.ErrWrongIdentity)
+			}
+		}
+	}
+	members := slices.DeleteFunc(slices.Clone(survivors), l.isMirror)
+	err = errors.Join(err, l.each(survivors, l.Kill), l.each(members, l.empty))
+	for _, id := range survivors {
+		l.readmit(id)
+	}
+	err = errors.Join(err, l.each(survivors, l.Start))
+	l.awaitAllReady()
+	for _, id := range survivors {
+		l.setForeign(id, false)
+	}
+	return err
+}
+
+func (l *liveness) setForeign(id string, foreign bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.foreign[id] = foreign
+}
+
+func (l *liveness) isForeign(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.foreign[id]
+}

@@ -1,0 +1,267 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/jepsen-like/overlay/skew"
+	"example.com/gstate/tree"
+)
+
+const (
+	taskDeliveries = 4
+	// The backoff doubles once, and is then limited.
+	taskBackoff, taskMaxBackoff = 200 * time.Millisecond, 500 * time.Millisecond
+	// taskDelayMax is the longest delay of a task.
+	taskDelayMax = 2 * time.Second
+
+	neverEarly  = "a delayed task is never early, and delays no other"
+	tasksFinish = "a task is delivered until it is acknowledged once or becomes a dead letter"
+)
+
+// tasks is the workload of recipe.Queue. Clients put tasks, half of them delayed, and take them.
+// They acknowledge, fail, extend or abandon what they take.
+type tasks struct {
+	owners
+	puts struct {
+		sync.Mutex
+		all []*task
+	}
+}
+
+// task is a task that may have been put. Its value is its number.
+type task struct {
+	number int
+	due    time.Time
+	// put and acked are set once those calls have succeeded.
+	put, acked bool
+	// deliveries is that of the last delivery.
+	deliveries int
+}
+
+// mark returns the path of a counter that the write named call increments.
+func (t *task) mark(call string) tree.Path { return tree.Path{call, fmt.Sprint(t.number)} }
+
+// queueOn returns the queue. A wrong clock could delay a retry by hours, so such runs have no backoff.
+func queueOn(c *client, n node) *recipe.Queue {
+	cfg := recipe.QueueConfig{TTL: lockTTL, Deliveries: taskDeliveries}
+	if c.hasTrueClocks() || c.recovered {
+		cfg.Backoff, cfg.MaxBackoff = taskBackoff, taskMaxBackoff
+	}
+	queue, err := recipe.NewQueue(n.Recipes(), tree.Path{"queue"}, cfg)
+	if err != nil {
+		panic(err) // the arguments are constant
+	}
+	return queue
+}
+
+func (q *tasks) step(c *client, n node) {
+	ctx, cancel := c.timeout()
+	defer cancel()
+	var err error
+	if c.random.IntN(5) < 2 {
+		_, err = q.put(ctx, c, n, time.Duration(c.random.IntN(2))*c.upTo(taskDelayMax))
+		time.Sleep(c.upTo(500 * time.Millisecond))
+	} else if d, failed := q.take(ctx, c, n); failed == nil {
+		err = q.work(c, n, d)
+	} else {
+		err = failed
+	}
+	if err != nil && !expected(err) && !errors.Is(err, recipe.ErrLost) {
+		c.find("a call of the queue failed unexpectedly: %v", err)
+	}
+}
+
+func (q *tasks) put(ctx context.Context, c *client, n node, delay time.Duration) (*task, error) {
+	q.puts.Lock()
+	t := &task{number: len(q.puts.all), due: skew.SystemNow().Round(0).Add(delay)}
+	q.puts.all = append(q.puts.all, t)
+	q.puts.Unlock()
+	_, err := queueOn(c, n).PutAt(ctx, t.due, t.number, cluster.Add(t.mark("put"), 1))
+	t.put = err == nil
+	return t, err
+}
+
+// takenTask is a task that a client has taken.
+type takenTask struct {
+	*recipe.Task
+	of   *task
+	hold *hold
+}
+
+// take takes a task, and compares the delivery with the earlier ones.
+func (q *tasks) take(ctx context.Context, c *client, n node) (takenTask, error) {
+	taken, err := queueOn(c, n).Take(ctx)
+	if err != nil {
+		return takenTask{}, err
+	}
+	q.puts.Lock()
+	defer q.puts.Unlock()
+	number := -1
+	if err := taken.Decode(&number); err != nil || number < 0 || number >= len(q.puts.all) {
+		return takenTask{}, fmt.Errorf("a task has the value %v, which was not put (error: %v)", taken.Value(), err)
+	}
+	t := q.puts.all[number]
+	h := q.grant(c, n, &hold{resource: fmt.Sprint("task ", number), token: taken.Token(), condition: taken.Condition(), ctx: taken.Context()})
+	if early := time.Until(t.due); early > 0 && c.hasTrueClocks() {
+		c.violate(neverEarly, "task %d was taken %v before its time; want it to wait", number, early)
+	}
+	if h.ended() {
+		return takenTask{taken, t, h}, nil // later deliveries may have overtaken this one
+	}
+	if t.acked || taken.Deliveries() <= t.deliveries || taken.Deliveries() > taskDeliveries {
+		c.violate(tasksFinish, "task %d has delivery %d after delivery %d (acknowledged: %v); want increasing ones up to %d, and none after that",
+			number, taken.Deliveries(), t.deliveries, t.acked, taskDeliveries)
+	}
+	t.deliveries = taken.Deliveries()
+	return takenTask{taken, t, h}, nil
+}
+
+// work finishes a delivery, sometimes only after its lease has expired.
+func (q *tasks) work(c *client, n node, d takenTask) error {
+	switch c.random.IntN(8) {
+	case 0:
+		time.Sleep(lockTTL + c.upTo(lockTTL))
+	case 1:
+		for range 3 {
+			time.Sleep(lockTTL / 2)
+			ctx, cancel := context.WithTimeout(context.Background(), lockTTL)
+			_ = d.Extend(ctx) // the write below shows whether the lease and its context agree
+			cancel()
+		}
+	}
+	q.try(c, n, d.hold)
+	ctx, cancel := c.timeout()
+	defer cancel()
+	if c.random.IntN(3) == 0 {
+		return d.Fail(ctx, errInjected)
+	}
+	return q.ack(ctx, d)
+}
+
+func (q *tasks) ack(ctx context.Context, d takenTask) error {
+	err := d.Ack(ctx, cluster.Add(d.of.mark("acked"), 1))
+	q.puts.Lock()
+	defer q.puts.Unlock()
+	d.of.acked = d.of.acked || err == nil
+	return err
+}
+
+// readBack drains the queue, and then follows one task through its whole life.
+func (q *tasks) readBack(c *client, n node) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+	defer cancel()
+	if c.home == c.peers[0].ID {
+		time.Sleep(taskDelayMax)
+	}
+	if err := q.drain(ctx, c, n); err != nil {
+		c.violate(tasksFinish, "draining the queue on %s failed: %v; want no error without faults", c.home, err)
+	} else if err := q.follow(ctx, c, n); err != nil {
+		c.violate(tasksFinish, "a task on %s did not complete: %v; want no error without faults", c.home, err)
+	}
+	q.readEnd(ctx, c, n)
+}
+
+// drain acknowledges all tasks, including the dead letters.
+func (q *tasks) drain(ctx context.Context, c *client, n node) error {
+	for range 2 {
+		for {
+			waiting, cancel := context.WithTimeout(ctx, promptMax)
+			d, err := q.take(waiting, c, n)
+			if cancel(); errors.Is(err, context.DeadlineExceeded) {
+				break
+			}
+			if err == nil {
+				err = q.ack(ctx, d)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if err := q.requeue(ctx, c, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// requeue puts all dead letters back.
+func (q *tasks) requeue(ctx context.Context, c *client, n node) error {
+	letters, err := queueOn(c, n).DeadLetters(ctx)
+	for _, letter := range letters {
+		if letter.Deliveries != taskDeliveries {
+			c.violate(tasksFinish, "task %v is a dead letter after %d deliveries; want %d", letter.Value, letter.Deliveries, taskDeliveries)
+		}
+		q.puts.all[letter.Value.Int()].deliveries = 0
+		err = errors.Join(err, queueOn(c, n).Requeue(ctx, letter.Key))
+	}
+	return err
+}
+
+// follow puts a delayed task before an immediate one. It fails the delayed one until that is a dead
+// letter, and requires each delivery on time.
+func (q *tasks) follow(ctx context.Context, c *client, n node) error {
+	const delay, slack = 600 * time.Millisecond, 150 * time.Millisecond
+	// expect takes a task, which must be due at the given time.
+	expect := func(want *task, due time.Time, guarantee string) (takenTask, error) {
+		waiting, cancel := context.WithDeadline(ctx, due.Add(slack))
+		defer cancel()
+		d, err := q.take(waiting, c, n)
+		if early := time.Until(due); err != nil || d.of != want || early > 0 {
+			c.violate(guarantee, "Take returned %v before task %d was due, with %+v (error: %v); want that task within %v after", early, want.number, d.of, err, slack)
+		}
+		return d, err
+	}
+	delayed, err := q.put(ctx, c, n, delay)
+	immediate, failed := q.put(ctx, c, n, 0)
+	if err := errors.Join(err, failed); err != nil {
+		return err
+	}
+	d, err := expect(immediate, time.Now(), neverEarly)
+	if err != nil {
+		return err
+	}
+	if err := q.ack(ctx, d); err != nil {
+		return err
+	}
+	due, guarantee := delayed.due, neverEarly
+	for i := range taskDeliveries {
+		if d, err = expect(delayed, due, guarantee); err != nil {
+			return err
+		}
+		due, guarantee = time.Now().Add(min(taskBackoff<<i, taskMaxBackoff)), "a failed task waits for a backoff that doubles up to its limit"
+		if err := d.Fail(ctx, errInjected); err != nil {
+			return err
+		}
+	}
+	if letters, err := queueOn(c, n).DeadLetters(ctx); err != nil || len(letters) != 1 || letters[0].Reason != errInjected.Error() {
+		c.violate(tasksFinish, "the dead letters are %v (error: %v); want task %d with its reason", letters, err, delayed.number)
+	}
+	if err := q.requeue(ctx, c, n); err != nil {
+		return err
+	}
+	if d, err = expect(delayed, time.Now(), "Requeue makes a dead letter available"); err != nil {
+		return err
+	}
+	return q.ack(ctx, d)
+}
+
+// check requires that each task that was put has been acknowledged once.
+func (q *tasks) check() (findings []string, done int) {
+	if findings, done = q.owners.check(); q.end == nil {
+		return findings, done
+	}
+	for _, t := range q.puts.all {
+		put, _ := q.end.Get(t.mark("put"))
+		acked, _ := q.end.Get(t.mark("acked"))
+		if puts, acks := put.Value().Int(), acked.Value().Int(); puts != acks || puts > 1 || t.put && puts == 0 {
+			findings = append(findings, violation(tasksFinish, "task %d was put %d times and acknowledged %d times; want both once", t.number, puts, acks))
+		}
+	}
+	return findings, done
+}
