@@ -211,8 +211,9 @@ func (t *timeline) read(r Read) error {
 	return difference(fmt.Sprintf("at revision %d, response", revision), withoutTTLs(r.Reply.Body.V), want)
 }
 
-// withoutTTLs returns a copy of a response without the remaining times of its items, because the
-// model has no clock. It leaves stored values and results alone, which may have a key "ttl".
+// withoutTTLs returns a copy of a response without the lifetimes of its items. The model has no
+// clock, and a node reports current lifetimes even if it has moved past the revision that it read. It
+// leaves stored values and results alone, which may have a key "ttl".
 func withoutTTLs(response any) any {
 	switch response := response.(type) {
 	case []any:
@@ -224,6 +225,8 @@ func withoutTTLs(response any) any {
 	case map[string]any:
 		entry := maps.Clone(response)
 		delete(entry, "ttl")
+		delete(entry, "ephemeral")
+		delete(entry, "dependent")
 		for _, name := range []string{"item", "children", "found"} {
 			if nested, ok := entry[name]; ok {
 				entry[name] = withoutTTLs(nested)
