@@ -208,7 +208,7 @@ func TestLockWithNonsenseIsAUsageError(t *testing.T) {
 		{"no dashes", "a true", `lock needs -- before COMMAND: it is missing before "true"`},
 		{"two paths", "a b -- true", `lock takes only PATH before --: unexpected argument "b"`},
 		{"a path that is none", "a..b -- true", "PATH: path byte 2"},
-		{"a path that no URL can name", `a."" -- true`, "has an empty key"},
+		{"a path that is none", `a..b -- true`, "must be quoted"},
 		{"a ttl that is too short", "a --ttl 900ms -- true", "--ttl 900ms: want 1s or more"},
 		{"a wait before the beginning", "a --wait -1s -- true", "--wait -1s: want 0 or more"},
 		{"a timeout that is too long", "a --timeout 1h -- true", "--timeout 1h0m0s: want 1ms to 1m0s"},

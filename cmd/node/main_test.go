@@ -84,7 +84,6 @@ func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
 		{"too many arguments", "remove a b", `remove takes only PATH: unexpected argument "b"`},
 		{"arguments where none belong", "status now", `status takes no arguments, got ["now"]`},
 		{"a path that is none", "get a..b", `PATH: path byte 2: key "" must be quoted`},
-		{"a path that no URL can name", `get a.""`, `path a."" has an empty key`},
 		{"a negative number", "put a -5.5", `put -- before a negative number, after all flags: -- -5.5`},
 		{"a value that is no JSON", "set a hello", `VALUE is not valid JSON (a string needs double quotes: '"text"')`},
 		{"a value with a reserved key", `set a {"_":1}`, `VALUE: `},

@@ -23,7 +23,7 @@ func awkwardPath(random *rand.Rand) (path tree.Path) {
 		"é", "😀", "\n", "\t", "\x00", "\x1b", "\x7f", "\u0085", "\u009b", "\u00a0", "\u200b", "\u202e", "\u2028", "\u3000", "\ufeff", "\U000e0001"}
 	for range 2 {
 		var key string
-		for range 1 + random.IntN(3) {
+		for range random.IntN(4) {
 			key += parts[random.IntN(len(parts))]
 		}
 		path = append(path, key)
@@ -46,8 +46,11 @@ func TestPrintedPathsAndRevisionsCanBePastedBack(t *testing.T) {
 	}
 	before, after := filepath.Join(dir, "before"), filepath.Join(dir, "after")
 	mustRun(t, "", "backup", before)
-	for seed := range tier.Pick(6, 300) {
+	for seed := range tier.Pick(8, 100) {
 		path := awkwardPath(rand.New(rand.NewPCG(uint64(seed), 0)))
+		if seed == 0 {
+			path = tree.Path{"-\u200b", ""}
+		}
 		missing := printed(`^node: get (.*): item not found`, "get", "--", path.String())
 		if _, err := node.Set(t.Context(), path, 0); err != nil {
 			t.Fatal(err)

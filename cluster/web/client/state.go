@@ -11,17 +11,22 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Get returns the item at path, or [ErrNotFound]. The empty path is the root. A path
-// with an empty key is [ErrInvalid] here and in the single writes; queries and
-// transactions accept it.
+// Get returns the item at path, or [ErrNotFound]. The empty path is the root. Nodes of
+// the first two releases reject a path with an empty key here and in the single writes,
+// but not in queries and transactions.
 func (c *Client) Get(ctx context.Context, path tree.Path, options ...Option) (api.Item, error) {
-	target, err := api.StatePath(path)
-	if err != nil {
-		return api.Item{}, argumentError(err)
-	}
-	r := request{caller: "Get", method: http.MethodGet, path: target}.with(options)
+	return decode[api.Item](ctx, c, request{caller: "Get", method: http.MethodGet}.with(options).about(path), nil)
+}
+
+// about addresses r to the item at path. Only a parameter can express an empty key.
+func (r request) about(path tree.Path) request {
 	r.checkPath(path)
-	return decode[api.Item](ctx, c, r, nil)
+	var err error
+	if r.path, err = api.StatePath(path); err != nil {
+		r.path = "/v1/item"
+		r.set("path", path.String())
+	}
+	return r
 }
 
 // Query evaluates a query. A missing path is not an error; see [api.QueryResult.Exists].
@@ -81,15 +86,14 @@ func (c *Client) Remove(ctx context.Context, path tree.Path, options ...Option) 
 
 // store sends r as a write to the item at path.
 func (c *Client) store(ctx context.Context, r request, path tree.Path, v any, options []Option) (_ uint64, err error) {
-	if r.path, err = api.StatePath(path); err == nil && r.method != http.MethodDelete {
+	if r.method != http.MethodDelete {
 		r.body, err = value{v}.MarshalJSON()
 	}
 	if err != nil {
 		return 0, argumentError(err)
 	}
 	r.write = true
-	r.checkPath(path)
-	result, err := decode[api.WriteResult](ctx, c, r.with(options), nil)
+	result, err := decode[api.WriteResult](ctx, c, r.about(path).with(options), nil)
 	return result.Revision, err
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/tree"
 )
@@ -62,12 +61,9 @@ func ParsePath(text string) (tree.Path, error) {
 	return tree.ParsePath(term.QuoteEscapedKeys(text))
 }
 
-// ItemPath parses a PATH argument that a URL can express. Its error is a usage error.
+// ItemPath parses a PATH argument. Its error is a usage error.
 func ItemPath(cmd *cobra.Command, text string) (tree.Path, error) {
 	path, err := ParsePath(text)
-	if err == nil {
-		_, err = api.StatePath(path)
-	}
 	if err != nil {
 		return nil, Usagef(cmd, "PATH: %w", err)
 	}
