@@ -53,7 +53,7 @@ var allowed = map[string][]string{
 	// The HTTP API. Its client must import neither cluster nor Raft.
 	"cluster/internal/strictjson": {},
 	"cluster/web/api":             {"tree"},
-	"cluster/web":                 {"cluster", "cluster/internal/account", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue"},
+	"cluster/web":                 {"cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue"},
 	"cluster/internal/lockqueue":  {"cluster/web/api", "tree"},
 	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},

@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/cluster/web/api"
 )
@@ -29,7 +30,7 @@ func (c *call) attachKey() error {
 	case key == "" || len(key) > maxKeyBytes:
 		return invalid("header %s has %d bytes, expected 1 to %d", api.KeyHeader, len(key), maxKeyBytes)
 	}
-	request := &idempotency.Request{Caller: credentialsOf(c.r), Key: key, Content: sha256.New(), Earliest: math.MaxUint64}
+	request := &idempotency.Request{Caller: callerOf(c.r), Key: key, Content: sha256.New(), Earliest: math.MaxUint64}
 	if c.retrySince != nil {
 		request.Earliest = min(*c.retrySince, math.MaxUint64-1) + 1
 	}
@@ -47,9 +48,12 @@ func (c *call) attachKey() error {
 	return nil
 }
 
-// credentialsOf returns what tells the caller of r from others: its Authorization header, or else the
-// names in its certificate, which a renewal does not change.
-func credentialsOf(r *http.Request) string {
+// callerOf returns what tells the caller of r from others: the author of its writes, which a new token
+// does not change, or else its Authorization header, or else the names in its certificate.
+func callerOf(r *http.Request) string {
+	if name := author.Of(r.Context()); name != "" {
+		return "author " + name
+	}
 	if header := r.Header.Get("Authorization"); header != "" || r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return "header " + header
 	}

@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -131,10 +132,32 @@ func TestKeyBelongsToOneRequestOfOneCaller(t *testing.T) {
 			expect(t, 400, ask(t, a, addOne, keyHeader, key))
 		}
 		expect(t, 400, ask(t, a, "PUT /v1/state/x?retry-since=0 1"))
+	})
+}
+
+func TestKeyExpiresInAnIdleCluster(t *testing.T) {
+	tier.Slow(t)
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		a := c.Node("a")
+		expect(t, 200, ask(t, a, "PUT /v1/state/x/y 1", keyHeader, "k"))
 		c.Advance(49 * time.Hour)
 		expect(t, 504, ask(t, a, "PUT /v1/state/x/y?retry-since=0 1", keyHeader, "k"))
 		expect(t, 200, ask(t, a, addOne, keyHeader, "k"))
 	}, func(cfg *cluster.Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout = time.Minute, time.Minute })
+}
+
+func TestKeyFollowsItsAuthorToANewToken(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		for i, step := range []struct{ author, token, sum string }{{"anna", "old", "[1,"}, {"anna", "new", "[1,"}, {"bert", "new", "[2,"}} {
+			handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				web.Handler(c.Node("a"), web.Config{}).ServeHTTP(w, r.WithContext(cluster.WithAuthor(r.Context(), step.author)))
+			})
+			response := exchange{request: addOne, header: http.Header{keyHeader: {"k"}, "Authorization": {step.token}}}.perform(t, handler)
+			if body := readAll(t, response.Body); !strings.Contains(body, step.sum) {
+				t.Errorf("request %d: %s", i, body)
+			}
+		}
+	})
 }
 
 func TestRepeatedMembershipChangeIsNotMadeAgain(t *testing.T) {
