@@ -25,7 +25,11 @@ func check(_ context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	worst := exitPass
 	for _, dir := range flags.Args() {
-		status := checkOne(dir, stdout, stderr)
+		status, err := checkOne(dir, stdout)
+		if err != nil {
+			fmt.Fprintf(stderr, "jepsen-like: check %s: %v\n", dir, err)
+			status = exitBroken
+		}
 		if severity[status] > severity[worst] {
 			worst = status
 		}
@@ -36,21 +40,15 @@ func check(_ context.Context, args []string, stdout, stderr io.Writer) int {
 // severity orders the exit statuses. A broken run ranks highest because it may hide a violation.
 var severity = map[int]int{exitPass: 0, exitVoid: 1, exitViolation: 2, exitBroken: 3}
 
-func checkOne(dir string, stdout, stderr io.Writer) int {
+func checkOne(dir string, out io.Writer) (status int, err error) {
 	record, err := harness.Load(dir)
 	if err != nil {
-		fmt.Fprintf(stderr, "jepsen-like: check %s: %v\n", dir, err)
-		return exitBroken
+		return 0, err
 	}
 	v, err := record.Judge()
 	if err != nil {
-		fmt.Fprintf(stderr, "jepsen-like: check %s: %v\n", dir, err)
-		return exitBroken
+		return 0, err
 	}
-	record.Print(stdout, v)
-	if err := report.Write(dir, record, v); err != nil {
-		fmt.Fprintf(stderr, "jepsen-like: check %s: %v\n", dir, err)
-		return exitBroken
-	}
-	return statuses[v.Outcome()]
+	record.Print(out, v)
+	return statuses[v.Outcome()], report.Write(dir, record, v)
 }

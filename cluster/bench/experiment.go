@@ -85,15 +85,15 @@ func (f *fleet) clientNodes(ctx context.Context) ([]int, error) {
 	return []int{leader}, err
 }
 
-// followers returns the nodes other than the leader.
-func (f *fleet) followers(ctx context.Context) (numbers []int, err error) {
-	leader, err := f.leader(ctx)
+// roles returns the leader and the followers.
+func (f *fleet) roles(ctx context.Context) (leader int, followers []int, err error) {
+	leader, err = f.leader(ctx)
 	for number := range nodes {
 		if number != leader {
-			numbers = append(numbers, number)
+			followers = append(followers, number)
 		}
 	}
-	return numbers, err
+	return leader, followers, err
 }
 
 // load spreads the clients of a load evenly over the given nodes, and returns their combined result.

@@ -51,5 +51,5 @@ func (f *fleet) gap(ctx context.Context, name string, end func(leader int) error
 	if err := errors.Join(append(errs, ended)...); err != nil {
 		return nil, err
 	}
-	return []Figure{{Name: name, Value: float64(slices.Max(gaps).Microseconds()) / 1e3, Unit: "ms", Less: true}}, nil
+	return []Figure{timeFigure(name, slices.Max(gaps))}, nil
 }

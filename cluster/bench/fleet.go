@@ -133,11 +133,18 @@ func (f *fleet) nodeSpec(number int) NodeSpec {
 func (f *fleet) spawn(number int) error {
 	command := exec.Command(f.executable, nodeCommand)
 	command.Dir, command.Stderr = f.dir, os.Stderr
-	pipe, err := connect(command)
+	in, err := command.StdinPipe()
 	if err != nil {
 		return err
 	}
-	f.processes[number] = &process{command, rpc.NewClient(pipe)}
+	out, err := command.StdoutPipe()
+	if err == nil {
+		err = command.Start()
+	}
+	if err != nil {
+		return err
+	}
+	f.processes[number] = &process{command, rpc.NewClient(pipe{out, in})}
 	return nil
 }
 
@@ -145,18 +152,6 @@ func (f *fleet) spawn(number int) error {
 type pipe struct {
 	io.Reader
 	io.WriteCloser
-}
-
-func connect(command *exec.Cmd) (pipe, error) {
-	in, err := command.StdinPipe()
-	if err != nil {
-		return pipe{}, err
-	}
-	out, err := command.StdoutPipe()
-	if err != nil {
-		return pipe{}, err
-	}
-	return pipe{out, in}, command.Start()
 }
 
 // awaitReady blocks until a write has been acknowledged and every node has applied it.

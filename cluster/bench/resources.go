@@ -161,9 +161,9 @@ func (f *fleet) restart(ctx context.Context, o Options) ([]Figure, error) {
 	clients.Wait()
 	name := fmt.Sprintf("restart with %d items", o.Items)
 	return []Figure{
-		{Name: name + ", serves", Value: float64(serves.Microseconds()) / 1e3, Unit: "ms", Less: true},
-		{Name: name + ", has them", Value: float64(complete.Microseconds()) / 1e3, Unit: "ms", Less: true},
-		{Name: name + ", caught up", Value: float64(caughtUp.Microseconds()) / 1e3, Unit: "ms", Less: true},
+		timeFigure(name+", serves", serves),
+		timeFigure(name+", has them", complete),
+		timeFigure(name+", caught up", caughtUp),
 		{Name: "writes meanwhile", Value: float64(done.Operations) / done.Took.Seconds(), Unit: "/s"},
 	}, failed
 }

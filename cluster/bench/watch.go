@@ -35,15 +35,6 @@ func watchLatency(ctx context.Context, f *fleet, _ Options) (all []Figure, err e
 	return all, nil
 }
 
-// roles returns the leader and the followers.
-func (f *fleet) roles(ctx context.Context) (leader int, followers []int, err error) {
-	if leader, err = f.leader(ctx); err != nil {
-		return 0, nil, err
-	}
-	followers, err = f.followers(ctx)
-	return leader, followers, err
-}
-
 // watchLatencies writes a key on one node while other nodes watch it. For each write, it returns the time
 // from the acknowledgement (or see PacedWrites.FromIssue) until the last watcher had the event. An event
 // that precedes the acknowledgement counts as 0.

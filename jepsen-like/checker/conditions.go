@@ -1,6 +1,10 @@
 package checker
 
-import "example.com/gstate/jepsen-like/history"
+import (
+	"slices"
+
+	"example.com/gstate/jepsen-like/history"
+)
 
 // StaleUpdates reports updates that were accepted although the item's deletion was acknowledged
 // before they were invoked and no write can have recreated the item. A node that still sees a
@@ -36,14 +40,10 @@ func accepted(calls []history.Call, function history.Function) []history.Call {
 // Such a write did not fail, did not complete before the removal was invoked, and was invoked
 // before the update completed.
 func recreated(calls []history.Call, removal, update history.Call) bool {
-	for _, call := range calls {
+	return slices.ContainsFunc(calls, func(call history.Call) bool {
 		makes := call.Function == history.Insert || call.Function == history.Put && call.IfMatch == 0
-		if makes && call.Kind != history.Fail &&
-			!call.Before(removal) && !update.Before(call) {
-			return true
-		}
-	}
-	return false
+		return makes && call.Kind != history.Fail && !call.Before(removal) && !update.Before(call)
+	})
 }
 
 // LostUpdates reports pairs of accepted writes that were conditional on the same revision of an

@@ -101,12 +101,7 @@ func (s *itemSearch) check(item itemCalls) (Finding, bool) {
 // Lasting returns the calls on items that never expire, for [Items], which does not model expiry.
 // It omits rejections that may concern another item, such as a lock.
 func Lasting(calls []history.Call) []history.Call {
-	ends := map[string]bool{}
-	for _, call := range calls {
-		if call.Ends() || call.While != "" {
-			ends[call.Item] = true
-		}
-	}
+	ends := expiringItems(calls)
 	var lasting []history.Call
 	for _, call := range calls {
 		if !ends[call.Item] && (call.Kind != history.Fail || !call.Depends()) {

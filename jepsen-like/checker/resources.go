@@ -31,10 +31,6 @@ const (
 // Resources checks that each node's memory, file descriptors, threads and goroutines stay below
 // fixed limits and do not keep growing within one process.
 func Resources(events []history.Event) []Finding {
-	type life struct {
-		node  string
-		start int
-	}
 	var findings []Finding
 	var order []life
 	lives := map[life][]history.Event{}

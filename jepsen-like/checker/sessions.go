@@ -9,13 +9,15 @@ import (
 	"example.com/gstate/jepsen-like/history"
 )
 
+// life identifies one process of a node by its start count.
+type life struct {
+	node  string
+	start int
+}
+
 // Sessions checks monotonic reads and read-your-writes within one process of a node. A local read
 // is never older than an earlier response of that process.
 func Sessions(calls []history.Call) []Finding {
-	type life struct {
-		node  string
-		start int
-	}
 	newest, known := map[life]floor{}, map[int64]floor{}
 	for _, end := range ends(calls) {
 		at := life{end.call.Node, end.call.Life}

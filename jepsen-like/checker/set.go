@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 
 	"example.com/gstate/jepsen-like/history"
 )
@@ -126,12 +127,9 @@ func (e *element) look(reads []setRead) {
 // in reports whether a read shows an insert of the element that did not fail.
 func (e *element) in(read setRead) bool {
 	number, found := read.numbers[path.Base(e.item)]
-	for _, insert := range e.inserts {
-		if found && insert.Number == number && insert.Kind != history.Fail {
-			return true
-		}
-	}
-	return false
+	return found && slices.ContainsFunc(e.inserts, func(insert history.Call) bool {
+		return insert.Number == number && insert.Kind != history.Fail
+	})
 }
 
 func (e *element) count(classes *SetClasses) {

@@ -52,7 +52,7 @@ func Watches(parent string, events []history.Event, calls []history.Call, watche
 	return w.findings
 }
 
-// Streams is the number of results from which the share of resets is checked.
+// minResultsForResets is the number of results from which the share of resets is checked.
 const minResultsForResets = 50
 
 // checkResets returns an undecided finding if most results of the Every streams are resets, because a

@@ -182,13 +182,13 @@ func (w *witness) checkClaim(revision uint64, reported model.Leaves, claim histo
 // written returns the reported changes without the expiries that are not part of the write's
 // effect. Only items with a lifetime can expire, whatever reason the feed gives.
 func (w *witness) written(reported, effect model.Leaves) model.Leaves {
-	idleGap := model.Leaves{}
+	written := model.Leaves{}
 	for leaf, text := range reported {
 		if _, its := effect[leaf]; its || text != "" || !w.mayExpire(leaf) {
-			idleGap[leaf] = text
+			written[leaf] = text
 		}
 	}
-	return idleGap
+	return written
 }
 
 // mayExpire reports whether a leaf is at or under an item that can expire.

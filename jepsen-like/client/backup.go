@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"net/http"
 	"net/url"
@@ -37,13 +36,10 @@ func (c *Client) Restore(ctx context.Context, node string, backup []byte) (histo
 	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
 	defer cancel()
 	request := history.Request{Function: history.Restore, Node: node}
-	address := c.addresses[node] + "/v1/restore?" + url.Values{"timeout": {backupTimeout.String()}}.Encode()
-	message, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(backup))
-	if err != nil {
-		return history.Fail, history.Answer{Detail: err.Error()}
-	}
-	message.Header.Set("Content-Type", "application/octet-stream")
-	status, body, err := c.roundTrip(message, nil)
+	status, body, err := c.Send(ctx, node, Message{
+		Method: http.MethodPost, Path: "/v1/restore", Query: url.Values{"timeout": {backupTimeout.String()}},
+		Header: http.Header{"Content-Type": {"application/octet-stream"}}, Body: backup,
+	})
 	switch {
 	case err != nil:
 		return history.Info, history.Answer{Detail: err.Error()}

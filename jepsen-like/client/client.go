@@ -1,12 +1,10 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -61,31 +59,18 @@ func Transport() *http.Transport {
 	}
 }
 
-// send sends one request and returns the status and the body. Errors come from the connection or
-// ctx.
+// send is Send for a request with a JSON body, or none.
 func (c *Client) send(ctx context.Context, method, node, path string, query url.Values, body []byte) (int, []byte, error) {
-	address := c.addresses[node] + path
-	if len(query) > 0 {
-		address += "?" + query.Encode()
-	}
-	request, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body))
-	if err != nil {
-		return 0, nil, err
-	}
-	return c.roundTrip(request, body)
+	return c.Send(ctx, node, jsonMessage(method, path, query, body))
 }
 
-func (c *Client) roundTrip(request *http.Request, body []byte) (int, []byte, error) {
+// jsonMessage returns a message with a JSON body, or none.
+func jsonMessage(method, path string, query url.Values, body []byte) Message {
+	m := Message{Method: method, Path: path, Query: query, Header: http.Header{}, Body: body}
 	if len(body) > 0 {
-		request.Header.Set("Content-Type", "application/json")
+		m.Header.Set("Content-Type", "application/json")
 	}
-	response, err := c.http.Do(request)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
-	return response.StatusCode, answer, err
+	return m
 }
 
 // get fetches a JSON document and decodes it.

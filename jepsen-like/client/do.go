@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -38,11 +37,11 @@ var definiteCodes = []string{
 func (c *Client) Do(ctx context.Context, request history.Request) (history.Kind, history.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	message, err := c.message(ctx, request)
-	if err != nil {
-		return history.Fail, history.Answer{Detail: err.Error()}
+	m := jsonMessage(methods[request.Function], resource(request), options(request), content(request))
+	if request.IfMatch > 0 {
+		m.Header.Set("If-Match", strconv.FormatUint(request.IfMatch, 10))
 	}
-	status, body, err := c.roundTrip(message, content(request))
+	status, body, err := c.Send(ctx, request.Node, m)
 	if err != nil {
 		return lost(request, err)
 	}
@@ -50,19 +49,6 @@ func (c *Client) Do(ctx context.Context, request history.Request) (history.Kind,
 		return done(request, status, body)
 	}
 	return failed(request, status, body)
-}
-
-// message builds the HTTP request.
-func (c *Client) message(ctx context.Context, request history.Request) (*http.Request, error) {
-	address := c.addresses[request.Node] + resource(request) + "?" + options(request).Encode()
-	message, err := http.NewRequestWithContext(ctx, methods[request.Function], address, bytes.NewReader(content(request)))
-	if err != nil {
-		return nil, err
-	}
-	if request.IfMatch > 0 {
-		message.Header.Set("If-Match", strconv.FormatUint(request.IfMatch, 10))
-	}
-	return message, nil
 }
 
 // resource returns the URL path of a request.

@@ -40,7 +40,11 @@ func (c *Client) Send(ctx context.Context, node string, m Message) (status int, 
 }
 
 func (c *Client) open(ctx context.Context, node string, m Message) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, m.Method, c.addresses[node]+m.Path+"?"+m.Query.Encode(), bytes.NewReader(m.Body))
+	address := c.addresses[node] + m.Path
+	if len(m.Query) > 0 {
+		address += "?" + m.Query.Encode()
+	}
+	request, err := http.NewRequestWithContext(ctx, m.Method, address, bytes.NewReader(m.Body))
 	if err != nil {
 		return nil, err
 	}

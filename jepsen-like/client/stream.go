@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -75,21 +76,17 @@ var errIdle = errors.New("the stream timed out")
 // the last event that the caller received from any node, or 0. The stream ends when ctx is done or
 // nothing arrives for 3 s.
 func (c *Client) Watch(ctx context.Context, node string, parameters url.Values, since uint64) (*Stream, error) {
-	address := c.addresses[node] + "/v1/watch?" + parameters.Encode() + "&progress=" + streamProgress.String()
+	m := jsonMessage(http.MethodGet, "/v1/watch", url.Values{"progress": {streamProgress.String()}}, nil)
+	maps.Copy(m.Query, parameters)
+	if since > 0 {
+		m.Header.Set("Last-Event-ID", strconv.FormatUint(since, 10))
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	s := &Stream{
 		cancel: func() { cancel(nil) },
 		idle:   time.AfterFunc(idleTimeout, func() { cancel(errIdle) }),
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	if err != nil {
-		s.end()
-		return nil, err
-	}
-	if since > 0 {
-		request.Header.Set("Last-Event-ID", strconv.FormatUint(since, 10))
-	}
-	response, err := c.http.Do(request)
+	response, err := c.open(ctx, node, m)
 	if err != nil {
 		s.end()
 		return nil, err

@@ -29,12 +29,7 @@ func (a *analysis) addRealtime(g *graph) {
 		}
 		past := before[m.of]
 		delete(before, m.of)
-		rest := make([]int, 0, len(latest)+1)
-		for _, i := range latest {
-			if !slices.Contains(past, i) {
-				rest = append(rest, i)
-			}
-		}
+		rest := slices.DeleteFunc(slices.Clone(latest), func(i int) bool { return slices.Contains(past, i) })
 		latest = append(rest, m.of)
 	}
 }
@@ -42,25 +37,16 @@ func (a *analysis) addRealtime(g *graph) {
 // moments returns the starts and ends of committed transactions in order. At equal instants starts
 // come first, which makes the transactions concurrent. An indeterminate transaction never ends.
 func (a *analysis) moments() []moment {
-	var moments []moment
+	var starts, ends []moment
 	for i, tx := range a.history {
 		if a.committed[i] {
-			moments = append(moments, moment{tx.Call, false, i})
+			starts = append(starts, moment{tx.Call, false, i})
 		}
 		if tx.Outcome == OK {
-			moments = append(moments, moment{tx.Return, true, i})
+			ends = append(ends, moment{tx.Return, true, i})
 		}
 	}
-	slices.SortStableFunc(moments, func(x, y moment) int {
-		switch {
-		case x.at != y.at:
-			return cmp.Compare(x.at, y.at)
-		case x.ends == y.ends:
-			return 0
-		case x.ends:
-			return 1
-		}
-		return -1
-	})
+	moments := append(starts, ends...)
+	slices.SortStableFunc(moments, func(x, y moment) int { return cmp.Compare(x.at, y.at) })
 	return moments
 }

@@ -1,6 +1,7 @@
 package fake
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -60,12 +61,7 @@ func parseLifetime(query url.Values, w *history.Request) (err error) {
 	return err
 }
 
-func duration(text string) (time.Duration, error) {
-	if text == "" {
-		return 0, nil
-	}
-	return time.ParseDuration(text)
-}
+func duration(text string) (time.Duration, error) { return time.ParseDuration(cmp.Or(text, "0")) }
 
 // slashed converts a path parameter to an item name.
 func slashed(path string) string { return strings.ReplaceAll(path, ".", "/") }

@@ -2,6 +2,7 @@ package fake
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"example.com/gstate/jepsen-like/history"
@@ -16,9 +17,7 @@ type decided struct {
 }
 
 // decideLocked decides a write, subject to the cluster's bug.
-func (c *Cluster) decideLocked(request history.Request) (decided, error) {
-	var d decided
-	var err error
+func (c *Cluster) decideLocked(request history.Request) (d decided, err error) {
 	d.effect, d.refusal, d.results, err = c.mu.tree.Decide(c.misreadLocked(request))
 	return d, err
 }
@@ -50,13 +49,7 @@ func (c *Cluster) heldBefore(request history.Request) bool {
 
 // without returns the conditions except those of one function.
 func without(conditions []history.Clause, function history.Function) []history.Clause {
-	var rest []history.Clause
-	for _, clause := range conditions {
-		if clause.Function != function {
-			rest = append(rest, clause)
-		}
-	}
-	return rest
+	return slices.DeleteFunc(slices.Clone(conditions), func(c history.Clause) bool { return c.Function == function })
 }
 
 // applyLocked applies an effect at the next revision, deletes the dependents of what it removes, and

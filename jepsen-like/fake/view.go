@@ -3,6 +3,7 @@ package fake
 import (
 	"encoding/json"
 	"net/url"
+	"slices"
 	"strings"
 
 	"example.com/gstate/jepsen-like/history"
@@ -39,12 +40,8 @@ func (v *view) isRoot() bool { return v.path == "" }
 // follow applies changes, and reports whether any is in the view.
 func (v *view) follow(changes []change) (touched bool) {
 	for _, c := range changes {
-		var within []history.Change
-		for _, part := range c.parts {
-			if v.sees(slashed(part.Path)) {
-				within = append(within, part)
-			}
-		}
+		unseen := func(part history.Change) bool { return !v.sees(slashed(part.Path)) }
+		within := slices.DeleteFunc(slices.Clone(c.parts), unseen)
 		if err := v.tree.Follow(within, c.revision); err != nil {
 			panic("fake: invalid change: " + err.Error())
 		}
@@ -61,13 +58,7 @@ func (v *view) sees(item string) bool {
 func (v *view) exists() bool { return v.tree.Has(v.path) }
 
 // result returns the JSON of the result.
-func (v *view) result() []byte {
-	text, err := json.Marshal(v.value())
-	if err != nil {
-		panic("fake: cannot encode a result as JSON: " + err.Error())
-	}
-	return text
-}
+func (v *view) result() []byte { return jsonOf(model.Value{JSON: v.value(), Is: true}) }
 
 func (v *view) value() any {
 	at, _ := v.tree.Get(v.path)

@@ -2,6 +2,7 @@ package fake
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -48,7 +49,7 @@ func (c *Cluster) openWatch(request *http.Request, id string) (*http.Response, e
 		every: strict || query.Get("every") == "true", changes: query.Get("changes") == "true", onlyChanges: query.Get("only-changes") == "true",
 		view: newView(query),
 	}
-	since, err := seenBy(request)
+	since, err := strconv.ParseUint(cmp.Or(request.Header.Get("Last-Event-ID"), "0"), 10, 64)
 	if err != nil {
 		return nil, err
 	}
@@ -59,15 +60,6 @@ func (c *Cluster) openWatch(request *http.Request, id string) (*http.Response, e
 	return &http.Response{
 		StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"text/event-stream"}}, Body: reader, Request: request,
 	}, nil
-}
-
-// seenBy returns the revision from which a watch resumes, or 0.
-func seenBy(request *http.Request) (uint64, error) {
-	text := request.Header.Get("Last-Event-ID")
-	if text == "" {
-		return 0, nil
-	}
-	return strconv.ParseUint(text, 10, 64)
 }
 
 // run sends the current result and then each change.
@@ -120,10 +112,7 @@ func (w *watch) begin(since uint64) error {
 	w.view.follow(all[:seen])
 	w.view.tree.Revision = at
 	w.sent, w.bare = w.view.result(), false
-	if err := w.sendChanges(all[seen:], true); err != nil {
-		return err
-	}
-	return nil
+	return w.sendChanges(all[seen:], true)
 }
 
 // sendChanges sends an event for each revision, or only for the last. If sync is set, the last event is

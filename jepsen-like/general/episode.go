@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/internal/wait"
 	"example.com/gstate/jepsen-like/oracle"
 )
 
@@ -77,7 +78,7 @@ func (e *episode) playSteps(ctx, working context.Context) {
 		inspector = e.NewInspector()
 		defer inspector.Close()
 	}
-	for ; steps > 0 && e.certain() && !e.Idle() && sleep(working, e.interval()); steps-- {
+	for ; steps > 0 && e.certain() && !e.Idle() && wait.For(working, e.interval()); steps-- {
 		if inspector != nil && e.draw.oneIn(5) {
 			e.inspect(inspector, inspected)
 		}
@@ -175,7 +176,7 @@ func (e *episode) resolve(ctx context.Context, id string, unknown Reply) Reply {
 
 // awaitExpiry reads until a short lease has expired, if one is running.
 func (e *episode) awaitExpiry(ctx context.Context) {
-	for polls := expiryPolls; polls > 0 && !e.broken && e.model.indeterminate == 0 && e.model.expiring() != nil && sleep(ctx, shortLease); polls-- {
+	for polls := expiryPolls; polls > 0 && !e.broken && e.model.indeterminate == 0 && e.model.expiring() != nil && wait.For(ctx, shortLease); polls-- {
 		if !e.read(ctx, Read{Path: e.model.root}) || polls%8 == 0 {
 			e.node = pick(e.draw, e.Nodes...)
 			polls -= 4

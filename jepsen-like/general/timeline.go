@@ -217,11 +217,7 @@ func (t *timeline) read(r Read) error {
 func withoutTTLs(response any) any {
 	switch response := response.(type) {
 	case []any:
-		entries := make([]any, len(response))
-		for i, entry := range response {
-			entries[i] = withoutTTLs(entry)
-		}
-		return entries
+		return mapped(response, withoutTTLs)
 	case map[string]any:
 		entry := maps.Clone(response)
 		delete(entry, "ttl")

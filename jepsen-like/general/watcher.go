@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 const (
@@ -44,7 +45,7 @@ func (w *watcher) run(ctx context.Context) {
 	go func() {
 		defer close(done)
 		<-w.over
-		sleep(ctx, linger)
+		wait.For(ctx, linger)
 		cancel()
 	}()
 	for ctx.Err() == nil {
@@ -52,7 +53,7 @@ func (w *watcher) run(ctx context.Context) {
 		w.follow(visit, true, func(client.Event) {})
 		leave()
 		// Changes accumulate meanwhile, and the next connection replays them.
-		sleep(ctx, w.interval()*time.Duration(pick(w.draw, 1, 1, 8)))
+		wait.For(ctx, w.interval()*time.Duration(pick(w.draw, 1, 1, 8)))
 		if w.draw.oneIn(8) {
 			w.options.Since = pick(w.draw, 0, w.start)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 	"example.com/gstate/jepsen-like/oracle"
 )
 
@@ -68,9 +69,9 @@ func (w *Workload) Run(ctx, working context.Context, calm bool) {
 	var running sync.WaitGroup
 	for _, l := range w.lanes {
 		running.Go(func() {
-			for sleep(working, w.interval()) {
+			for wait.For(working, w.interval()) {
 				if w.Idle() {
-					sleep(working, time.Second)
+					wait.For(working, time.Second)
 					continue
 				}
 				l.episodes++
@@ -85,17 +86,6 @@ func (w *Workload) Run(ctx, working context.Context, calm bool) {
 
 // interval is the pause between the steps of one episode.
 func (w *Workload) interval() time.Duration { return clients * time.Second / time.Duration(w.Rate) }
-
-// sleep waits, and reports whether ctx is still alive.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
-	return ctx.Err() == nil
-}
 
 // send sends a request that the node may work on for timeout.
 func (w *Workload) send(ctx context.Context, node string, m client.Message, timeout time.Duration) Reply {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 const (
@@ -42,13 +43,8 @@ func (h *Harness) takeBackups(ctx context.Context) {
 	ticks := time.NewTicker(max(h.config.Time/backupsEach, leastBackupPause))
 	defer ticks.Stop()
 	ids := h.nodes()
-	for n := 0; ; n++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticks.C:
-			h.takeBackup(ctx, a, backupProcess+n, ids[n%len(ids)])
-		}
+	for n := 0; wait.On(ctx, ticks.C); n++ {
+		h.takeBackup(ctx, a, backupProcess+n, ids[n%len(ids)])
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 // feedTimeout is how long the change feed readers may take to reach the final revision.
@@ -76,13 +77,8 @@ func (f *feeds) follow(ctx context.Context, one *feedReader) {
 				break
 			}
 		}
-		if one.seen >= f.target.Load() {
+		if one.seen >= f.target.Load() || !wait.For(ctx, retryPause) {
 			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(retryPause):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 	"example.com/gstate/jepsen-like/workload"
 )
 
@@ -68,7 +69,7 @@ func (l *load) work(ctx, working context.Context, stop context.CancelFunc, write
 func (l *load) serve(ctx context.Context, w *worker) {
 	ticks := time.NewTicker(time.Second * time.Duration(l.config.Clients) / time.Duration(l.config.Rate))
 	defer ticks.Stop()
-	for l.wait(ticks.C) {
+	for wait.On(l.working, ticks.C) {
 		task, request, ok := l.next(w)
 		if !ok {
 			continue
@@ -78,7 +79,7 @@ func (l *load) serve(ctx context.Context, w *worker) {
 			return
 		}
 		if !l.perform(ctx, w, task, request) {
-			l.wait(time.After(backoff))
+			wait.For(l.working, backoff)
 		}
 	}
 }
@@ -99,16 +100,6 @@ func (l *load) next(w *worker) (workload.Workload, history.Request, bool) {
 		}
 	}
 	return nil, history.Request{}, false
-}
-
-// wait returns true when until fires, or false when the work is over.
-func (l *load) wait(until <-chan time.Time) bool {
-	select {
-	case <-l.working.Done():
-		return false
-	case <-until:
-		return l.working.Err() == nil
-	}
 }
 
 // take reports whether one more write may be invoked.

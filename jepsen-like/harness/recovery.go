@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
@@ -74,10 +75,8 @@ func (h *Harness) awaitVoters(ctx context.Context) error {
 			if err == nil && slices.Equal(voters, ids) {
 				break
 			}
-			select {
-			case <-ctx.Done():
+			if !wait.For(ctx, retryPause) {
 				return fmt.Errorf("%w: node %s lists the voters %v, want %v: %w", errNotConverged, id, voters, ids, cmp.Or(err, ctx.Err()))
-			case <-time.After(retryPause):
 			}
 		}
 	}
@@ -97,10 +96,8 @@ func (h *Harness) readBack(ctx context.Context) ([]client.Status, []history.Dump
 		if err == nil {
 			return statuses, dumps, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, retryPause) {
 			return nil, nil, err
-		case <-time.After(retryPause):
 		}
 	}
 }
@@ -147,10 +144,8 @@ func (h *Harness) settle(ctx context.Context) ([]client.Status, error) {
 		if err == nil {
 			return statuses, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, retryPause) {
 			return nil, fmt.Errorf("%w: %w", errNotConverged, err)
-		case <-time.After(retryPause):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 // reportEachSecond prints a progress line every second until ctx is done.
@@ -19,12 +20,7 @@ func (h *Harness) reportEachSecond(ctx context.Context) {
 	ticks := time.NewTicker(time.Second)
 	defer ticks.Stop()
 	acknowledged, seen := 0, 0
-	for n := 1; ; n++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticks.C:
-		}
+	for n := 1; wait.On(ctx, ticks.C); n++ {
 		news := h.recorder.Since(seen)
 		seen += len(news)
 		now := tallyOf(news)

@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 const (
@@ -39,12 +40,7 @@ func (h *Harness) watchNodes(ctx context.Context) {
 	ticks := time.NewTicker(samplePeriod)
 	defer ticks.Stop()
 	ids, goroutines := h.nodes(), map[string]int{}
-	for n := 0; ; n++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticks.C:
-		}
+	for n := 0; wait.On(ctx, ticks.C); n++ {
 		if h.idle() && n%idleSampleStride > 0 {
 			continue
 		}

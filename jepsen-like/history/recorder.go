@@ -47,16 +47,12 @@ func (r *Recorder) Invoke(process int, request Request) Request {
 
 // Complete records the outcome of a request that Invoke returned.
 func (r *Recorder) Complete(process int, request Request, kind Kind, answer Answer) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.addLocked(Event{Kind: kind, Process: process, Request: request, Answer: answer})
+	r.add(Event{Kind: kind, Process: process, Request: request, Answer: answer})
 }
 
 // Fault records an action of the nemesis on a node. detail is optional.
 func (r *Recorder) Fault(function Function, node, detail string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.addLocked(Event{
+	r.add(Event{
 		Kind:    Info,
 		Process: Nemesis,
 		Request: Request{Function: function, Node: node},
@@ -66,9 +62,7 @@ func (r *Recorder) Fault(function Function, node, detail string) {
 
 // Look records a status sample of a node.
 func (r *Recorder) Look(node string, sample Sample) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.addLocked(Event{
+	r.add(Event{
 		Kind:    Info,
 		Process: Onlooker,
 		Request: Request{Function: Looked, Node: node},
@@ -78,16 +72,12 @@ func (r *Recorder) Look(node string, sample Sample) {
 
 // Settle records that the cluster has recovered from all faults.
 func (r *Recorder) Settle() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.addLocked(Event{Kind: Info, Process: Onlooker, Request: Request{Function: Settled}})
+	r.add(Event{Kind: Info, Process: Onlooker, Request: Request{Function: Settled}})
 }
 
 // Open records that a stream is about to be opened on a node, resuming from the revision since.
 func (r *Recorder) Open(node, stream string, since uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.addLocked(Event{
+	r.add(Event{
 		Kind:    Info,
 		Process: Onlooker,
 		Request: Request{Function: Opened, Node: node, AtLeast: since},
@@ -97,9 +87,7 @@ func (r *Recorder) Open(node, stream string, since uint64) {
 
 // Tell records a watch event, or the result of the watch's final query.
 func (r *Recorder) Tell(function Function, node string, revision uint64, telling Telling) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.addLocked(Event{
+	r.add(Event{
 		Kind:    Info,
 		Process: Onlooker,
 		Request: Request{Function: function, Node: node},
@@ -110,9 +98,13 @@ func (r *Recorder) Tell(function Function, node string, revision uint64, telling
 
 // Step records a step of an episode of the general workload.
 func (r *Recorder) Step(node, episode string, exchange json.RawMessage) {
+	r.add(Event{Kind: Info, Process: Onlooker, Request: Request{Function: Stepped, Node: node, Item: episode}, Exchange: exchange})
+}
+
+func (r *Recorder) add(event Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.addLocked(Event{Kind: Info, Process: Onlooker, Request: Request{Function: Stepped, Node: node, Item: episode}, Exchange: exchange})
+	r.addLocked(event)
 }
 
 // addLocked reads the clock under the lock, so that times increase with indexes.

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
@@ -166,16 +168,16 @@ func (s *Strobe) Start(target Target) (string, error) {
 	if err := s.begin(target.Node, ahead); err != nil {
 		return "", err
 	}
-	s.changes.begin(func(stopped <-chan struct{}) error {
-		return s.strobe(target.Node, ahead, target.Random, stopped)
+	s.changes.begin(func(ctx context.Context) error {
+		return s.strobe(ctx, target.Node, ahead, target.Random)
 	})
 	return detail, nil
 }
 
-// strobe changes the clock until stopped is closed.
-func (s *Strobe) strobe(id string, ahead skew.Skew, random *rand.Rand, stopped <-chan struct{}) error {
+// strobe changes the clock until ctx is done.
+func (s *Strobe) strobe(ctx context.Context, id string, ahead skew.Skew, random *rand.Rand) error {
 	for next := (skew.Skew{}); ; next.Wall = ahead.Wall - next.Wall {
-		if sleep(stopped, strobeLeast+time.Duration(random.Int64N(int64(strobeMost-strobeLeast)))) {
+		if !wait.For(ctx, strobeLeast+time.Duration(random.Int64N(int64(strobeMost-strobeLeast)))) {
 			return nil
 		}
 		if err := s.clocks.SetClock(id, next); err != nil {

@@ -1,11 +1,14 @@
 package nemesis
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 // Members is a cluster whose membership can change. Lead, Promote, Demote and Remove are
@@ -115,19 +118,19 @@ func (s *Transfers) Lasts(period time.Duration) (least, most time.Duration) {
 // Start transfers leadership to the target, and then to random nodes.
 func (s *Transfers) Start(target Target) (string, error) {
 	s.made = 0
-	s.turns.begin(func(stopped <-chan struct{}) error { return s.storm(target.Node, target.Random, stopped) })
+	s.turns.begin(func(ctx context.Context) error { return s.storm(ctx, target.Node, target.Random) })
 	return "", nil
 }
 
-// storm transfers leadership until stopped is closed. It ignores failures, which mean that another
+// storm transfers leadership until ctx is done. It ignores failures, which mean that another
 // transfer is in progress or there is no leader.
-func (s *Transfers) storm(to string, random *rand.Rand, stopped <-chan struct{}) error {
+func (s *Transfers) storm(ctx context.Context, to string, random *rand.Rand) error {
 	ids := s.members.IDs()
 	for {
 		if s.members.Lead(to) == nil {
 			s.made++
 		}
-		if sleep(stopped, transferPause) {
+		if !wait.For(ctx, transferPause) {
 			return nil
 		}
 		to = ids[random.IntN(len(ids))]

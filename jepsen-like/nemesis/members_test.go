@@ -12,7 +12,8 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
-// Each fault hits node b and is undone after 250 ms. An idle cluster makes no change until the end.
+// Each fault hits node b and is undone after 275 ms, between two transfers. An idle cluster makes no
+// change until the end.
 func TestMembershipFaultSteps(t *testing.T) {
 	for _, test := range []struct {
 		name                string
@@ -44,7 +45,7 @@ func TestMembershipFaultSteps(t *testing.T) {
 				if _, err := fault.Start(target); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(250 * time.Millisecond)
+				time.Sleep(275 * time.Millisecond)
 				effect, err := fault.Stop(target)
 				if err != nil || effect != test.effect || m.steps() != test.steps {
 					t.Errorf("effect %q, error %v, steps %q, want %q and %q", effect, err, m.steps(), test.effect, test.steps)

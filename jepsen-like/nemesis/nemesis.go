@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -80,7 +81,7 @@ func Choose(all []Nemesis, names []string) ([]Nemesis, error) {
 	var chosen []Nemesis
 	for _, name := range names {
 		if name == Every {
-			chosen = append(chosen, available(all)...)
+			chosen = append(chosen, slices.DeleteFunc(slices.Clone(all), unavailable)...)
 			continue
 		}
 		at := slices.IndexFunc(all, func(n Nemesis) bool { return n.Name() == name })
@@ -110,15 +111,7 @@ func missing(n Nemesis) error {
 	return nil
 }
 
-func available(all []Nemesis) []Nemesis {
-	var can []Nemesis
-	for _, n := range all {
-		if n.Available() == nil {
-			can = append(can, n)
-		}
-	}
-	return can
-}
+func unavailable(n Nemesis) bool { return n.Available() != nil }
 
 func namesOf(all []Nemesis) []string {
 	var names []string
@@ -145,12 +138,11 @@ type background struct {
 	problem error
 }
 
-// begin runs action, which must return when stopped is closed.
-func (b *background) begin(action func(stopped <-chan struct{}) error) {
-	stopped := make(chan struct{})
-	b.stop = sync.OnceFunc(func() { close(stopped) })
-	b.problem = nil
-	b.done.Go(func() { b.problem = action(stopped) })
+// begin runs action, which must return when ctx is done.
+func (b *background) begin(action func(ctx context.Context) error) {
+	ctx, stop := context.WithCancel(context.Background())
+	b.stop, b.problem = stop, nil
+	b.done.Go(func() { b.problem = action(ctx) })
 }
 
 // end stops the goroutine, waits for it and returns its error.
@@ -160,14 +152,4 @@ func (b *background) end() error {
 	}
 	b.done.Wait()
 	return b.problem
-}
-
-// sleep waits for d, and reports whether stopped was closed first.
-func sleep(stopped <-chan struct{}, d time.Duration) bool {
-	select {
-	case <-stopped:
-		return true
-	case <-time.After(d):
-		return false
-	}
 }

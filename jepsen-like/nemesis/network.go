@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 // Links is a network whose one-way links between nodes can fail.
@@ -51,15 +53,7 @@ type route struct{ from, to string }
 
 // routes returns all directions between the nodes.
 func routes(ids []string) []route {
-	var all []route
-	for _, from := range ids {
-		for _, to := range ids {
-			if from != to {
-				all = append(all, route{from, to})
-			}
-		}
-	}
-	return all
+	return slices.DeleteFunc(oneWay(ids, ids), func(r route) bool { return r.from == r.to })
 }
 
 // linkFault is the base of all network faults.
@@ -139,20 +133,15 @@ type Partition struct {
 
 // partitions returns the faults that only cut links.
 func partitions(links Links) []Nemesis {
-	var all []Nemesis
-	for _, p := range []struct {
-		name  string
-		shape shape
-	}{
-		{PartitionOneName, cutOne},
-		{PartitionHalvesName, cutHalves},
-		{PartitionRingName, cutRing},
-		{PartitionBridgeName, cutBridge},
-		{PartitionOneWayName, cutOneWay},
-	} {
-		all = append(all, &Partition{linkFault{links: links}, p.name, p.shape})
+	base := linkFault{links: links}
+	return []Nemesis{
+		&Partition{base, PartitionOneName, cutOne},
+		&Partition{base, PartitionHalvesName, cutHalves},
+		&Partition{base, PartitionRingName, cutRing},
+		&Partition{base, PartitionBridgeName, cutBridge},
+		&Partition{base, PartitionOneWayName, cutOneWay},
+		&Flapping{linkFault: base},
 	}
-	return append(all, newFlapping(links))
 }
 
 // Name returns the name of the partition's shape.
@@ -263,8 +252,6 @@ type Flapping struct {
 	changes background
 }
 
-func newFlapping(links Links) *Flapping { return &Flapping{linkFault: linkFault{links: links}} }
-
 // Name returns PartitionFlappingName.
 func (f *Flapping) Name() string { return PartitionFlappingName }
 
@@ -282,14 +269,14 @@ func (f *Flapping) Start(target Target) (string, error) {
 	if err := f.begin(cut, Link{Cut: true}); err != nil {
 		return "", err
 	}
-	f.changes.begin(func(stopped <-chan struct{}) error { return f.flap(cut, target.Random, stopped) })
+	f.changes.begin(func(ctx context.Context) error { return f.flap(ctx, cut, target.Random) })
 	return "", nil
 }
 
-// flap changes the links until stopped is closed.
-func (f *Flapping) flap(hit []route, random *rand.Rand, stopped <-chan struct{}) error {
+// flap changes the links until ctx is done.
+func (f *Flapping) flap(ctx context.Context, hit []route, random *rand.Rand) error {
 	for isolated := false; ; isolated = !isolated {
-		if sleep(stopped, flapLeast+time.Duration(random.Int64N(int64(flapMost-flapLeast)))) {
+		if !wait.For(ctx, flapLeast+time.Duration(random.Int64N(int64(flapMost-flapLeast)))) {
 			return nil
 		}
 		if err := f.set(hit, Link{Cut: isolated}); err != nil {
@@ -329,22 +316,16 @@ type Weather struct {
 
 // degradations returns the faults that degrade links.
 func degradations(links Links) []Nemesis {
-	var all []Nemesis
-	for _, w := range []struct {
-		name string
-		draw func(*rand.Rand) Link
-	}{
-		{LinkSlowName, drawSlow},
-		{LinkLossyName, drawLossy},
-		{LinkDuplicatingName, drawDuplicating},
-		{LinkReorderingName, drawReordering},
-		{LinkCorruptingName, drawCorrupting},
-		{LinkResettingName, drawResetting},
-		{LinkNarrowName, drawNarrow},
-	} {
-		all = append(all, &Weather{linkFault: linkFault{links: links}, name: w.name, draw: w.draw})
+	base := linkFault{links: links}
+	return []Nemesis{
+		&Weather{linkFault: base, name: LinkSlowName, draw: drawSlow},
+		&Weather{linkFault: base, name: LinkLossyName, draw: drawLossy},
+		&Weather{linkFault: base, name: LinkDuplicatingName, draw: drawDuplicating},
+		&Weather{linkFault: base, name: LinkReorderingName, draw: drawReordering},
+		&Weather{linkFault: base, name: LinkCorruptingName, draw: drawCorrupting},
+		&Weather{linkFault: base, name: LinkResettingName, draw: drawResetting},
+		&Weather{linkFault: base, name: LinkNarrowName, draw: drawNarrow},
 	}
-	return all
 }
 
 // Name returns the name of the fault.

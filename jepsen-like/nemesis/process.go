@@ -1,9 +1,12 @@
 package nemesis
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
+
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 // Nodes is a cluster whose nodes can be killed and paused. Each method is idempotent, and ignores a
@@ -239,19 +242,19 @@ func (s *Starve) Lasts(period time.Duration) (least, most time.Duration) {
 func (s *Starve) Start(target Target) (string, error) {
 	s.ran = s.nodes.Running(target.Node)
 	s.halts = 0
-	s.turns.begin(func(stopped <-chan struct{}) error { return s.starve(target.Node, stopped) })
+	s.turns.begin(func(ctx context.Context) error { return s.starve(ctx, target.Node) })
 	return "", nil
 }
 
-// starve pauses and resumes the node until stopped is closed or an error occurs.
-func (s *Starve) starve(id string, stopped <-chan struct{}) error {
+// starve pauses and resumes the node until ctx is done or an error occurs.
+func (s *Starve) starve(ctx context.Context, id string) error {
 	for {
 		if err := s.nodes.Pause(id); err != nil {
 			return err
 		}
 		s.halts++
-		sleep(stopped, starveHalt)
-		if err := s.nodes.Resume(id); err != nil || sleep(stopped, starveRun) {
+		wait.For(ctx, starveHalt)
+		if err := s.nodes.Resume(id); err != nil || !wait.For(ctx, starveRun) {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 // Leader is the prefix of the detail of a fault that hit the leader.
@@ -134,7 +135,7 @@ func (l lane) run(ctx context.Context) error {
 	ticks := time.NewTicker(l.Period)
 	defer ticks.Stop()
 	var problem error
-	for problem == nil && wait(ctx, ticks.C) {
+	for problem == nil && wait.On(ctx, ticks.C) {
 		if l.Rests() {
 			continue
 		}
@@ -173,9 +174,7 @@ func (l lane) hit(ctx context.Context, p plan) error {
 		return fmt.Errorf("%s of %s: %w", p.nemesis.Name(), p.target.Node, err)
 	}
 	l.Record(history.Function(p.nemesis.Name()), p.target.Node, p.target.describe(detail))
-	hold := time.NewTimer(p.hold)
-	defer hold.Stop()
-	wait(ctx, hold.C)
+	wait.For(ctx, p.hold)
 	effect, err := p.nemesis.Stop(p.target)
 	l.Record(history.Function(p.nemesis.Name()+EndSuffix), p.target.Node, effect)
 	if err != nil {
@@ -190,16 +189,6 @@ func (t Target) describe(detail string) string {
 		return detail
 	}
 	return strings.TrimSpace(Leader + " " + detail)
-}
-
-// wait returns true when until fires, or false if ctx is done first.
-func wait(ctx context.Context, until <-chan time.Time) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-until:
-		return ctx.Err() == nil
-	}
 }
 
 func (s Schedule) heal() error {

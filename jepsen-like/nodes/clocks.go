@@ -67,14 +67,11 @@ func (c *Cluster) SetClock(id string, to skew.Skew) error {
 
 // Looks returns how often the node has read a skewed clock. A leap or a drift skews the monotonic
 // clock permanently.
-func (c *Cluster) Looks(id string) uint64 {
-	var reads uint64
-	// An unknown node has no clock.
-	_ = c.with(id, func(n *node) error {
+func (c *Cluster) Looks(id string) (reads uint64) {
+	c.read(id, func(n *node) {
 		if n.clock != nil {
 			reads = n.clock.Looks()
 		}
-		return nil
 	})
 	return reads
 }

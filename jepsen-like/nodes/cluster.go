@@ -151,25 +151,18 @@ func (c *Cluster) Addresses() map[string]string {
 }
 
 // Running reports whether the node has a process that is not paused.
-func (c *Cluster) Running(id string) bool {
-	running := false
-	err := c.with(id, func(n *node) error {
-		running = n.process != nil && !n.process.paused
-		return nil
-	})
-	return running && err == nil
+func (c *Cluster) Running(id string) (running bool) {
+	c.read(id, func(n *node) { running = n.process != nil && !n.process.paused })
+	return running
 }
 
 // Starts returns how often the node has been started, which identifies its process. It returns 0
 // while a previous process is still shutting down, because either process may respond.
-func (c *Cluster) Starts(id string) int {
-	starts := 0
-	// An unknown node was never started.
-	_ = c.with(id, func(n *node) error {
+func (c *Cluster) Starts(id string) (starts int) {
+	c.read(id, func(n *node) {
 		if n.predecessor == nil {
 			starts = n.starts
 		}
-		return nil
 	})
 	return starts
 }
@@ -292,6 +285,15 @@ func (c *Cluster) with(id string, action func(*node) error) error {
 		return fmt.Errorf("node %s: %w", id, err)
 	}
 	return nil
+}
+
+// read calls look on the node with the lock held. It does nothing if the node is unknown.
+func (c *Cluster) read(id string, look func(*node)) {
+	if n, err := c.node(id); err == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		look(n)
+	}
 }
 
 func (c *Cluster) node(id string) (*node, error) {

@@ -6,21 +6,15 @@ import "runtime"
 // that started it exits, so that thread must outlive all children.
 type launcher struct {
 	// launches receives the requests. close closes it.
-	launches chan launch
+	launches chan func()
 	// done is closed when the goroutine has exited.
 	done chan struct{}
-}
-
-// launch is a request to start a command.
-type launch struct {
-	start   func() error
-	started chan error
 }
 
 // newLauncher returns a launcher whose thread calls enter first. Its children inherit the
 // namespaces that enter selects.
 func newLauncher(enter func() error) (*launcher, error) {
-	l := &launcher{launches: make(chan launch), done: make(chan struct{})}
+	l := &launcher{launches: make(chan func()), done: make(chan struct{})}
 	entered := make(chan error)
 	go l.run(enter, entered)
 	return l, <-entered
@@ -35,16 +29,16 @@ func (l *launcher) run(enter func() error, entered chan<- error) {
 	if err != nil {
 		return
 	}
-	for request := range l.launches {
-		request.started <- request.start()
+	for launch := range l.launches {
+		launch()
 	}
 }
 
 // start calls start on the launcher's thread.
 func (l *launcher) start(start func() error) error {
-	request := launch{start, make(chan error, 1)}
-	l.launches <- request
-	return <-request.started
+	started := make(chan error, 1)
+	l.launches <- func() { started <- start() }
+	return <-started
 }
 
 // close stops the thread, which kills its remaining children.

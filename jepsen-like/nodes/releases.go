@@ -22,13 +22,9 @@ func (c *Cluster) CanUpgrade() error {
 }
 
 // Upgraded reports whether a node's next start uses Config.Program and not Config.Former.
-func (c *Cluster) Upgraded(id string) bool {
-	upgraded := false
-	err := c.with(id, func(n *node) error {
-		upgraded = n.upgraded
-		return nil
-	})
-	return upgraded && err == nil
+func (c *Cluster) Upgraded(id string) (upgraded bool) {
+	c.read(id, func(n *node) { upgraded = n.upgraded })
+	return upgraded
 }
 
 // Install selects the binary for a node's next start: Config.Program if upgraded is set, and

@@ -6,12 +6,10 @@ import "example.com/gstate/jepsen-like/history"
 // system does not report it.
 func (c *Cluster) Usage(id string) history.Usage {
 	pid, start := 0, 0
-	// An unknown node uses nothing.
-	_ = c.with(id, func(n *node) error {
+	c.read(id, func(n *node) {
 		if n.process != nil {
 			pid, start = n.process.command.Process.Pid, n.starts
 		}
-		return nil
 	})
 	if pid == 0 {
 		return history.Usage{}

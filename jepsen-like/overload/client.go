@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 // request is one HTTP request.
@@ -44,12 +46,12 @@ func throttle(ctx context.Context, from io.Reader, delay time.Duration) io.Reade
 	if delay == 0 {
 		return from
 	}
-	var wait time.Duration
+	var next time.Duration
 	return readerFunc(func(p []byte) (int, error) {
-		if !sleep(ctx, wait) {
+		if !wait.For(ctx, next) {
 			return 0, ctx.Err()
 		}
-		wait = delay
+		next = delay
 		return from.Read(p[:min(len(p), 4096)])
 	})
 }
@@ -157,7 +159,7 @@ func (r *run) send(ctx context.Context, name string, req request) response {
 func (r *run) retry(ctx context.Context, name string, req request) response {
 	began := time.Now()
 	got := r.send(ctx, name, req)
-	for got.retryable() && sleep(ctx, 100*time.Millisecond) {
+	for got.retryable() && wait.For(ctx, 100*time.Millisecond) {
 		if time.Since(began) > serveTimeout {
 			r.violate("a client that retries is served", "%s: %s %.200s on node %s still got %v; want it served within %v", name, req.method, req.target, req.node, got, serveTimeout)
 			break
@@ -182,7 +184,7 @@ func (r *run) runClient(ctx context.Context, random *rand.Rand, writes bool) {
 	loads := slices.DeleteFunc(slices.Clone(r.loads), func(l load) bool {
 		return l.writes != writes || l.couch && len(r.cluster.CouchAddresses()) == 0
 	})
-	for sleep(ctx, time.Duration(random.IntN(500))*time.Millisecond) {
+	for wait.For(ctx, time.Duration(random.IntN(500))*time.Millisecond) {
 		// Each load has its own generator, so that responses do not affect later draws.
 		load, limit := pick(random, loads...), serveTimeout
 		c := &client{run: r, random: rand.New(rand.NewPCG(random.Uint64(), 0)), load: load.name, node: pick(random, r.ids...)}
@@ -229,12 +231,3 @@ func (c *client) crowd(n int, draw func() request) {
 }
 
 func pick[T any](random *rand.Rand, options ...T) T { return options[random.IntN(len(options))] }
-
-// sleep waits for d. It returns false if ctx is done.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}

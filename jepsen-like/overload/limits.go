@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 // limit is one way to fill the cluster.
@@ -75,7 +77,7 @@ func (r *run) runCycle(ctx, loading context.Context, random *rand.Rand, l limit)
 	writing, stop := context.WithCancel(loading)
 	var writers sync.WaitGroup
 	r.startClients(writing, &writers, random, 3, true)
-	sleep(loading, time.Duration(3+random.IntN(12))*time.Second)
+	wait.For(loading, time.Duration(3+random.IntN(12))*time.Second)
 	defer r.begin("at the limit (" + l.name + ") on " + node)()
 	r.fill(loading, node, repeat(1000, l.item))
 	// The writers also remove data, so the cluster stays full only without them.
@@ -173,7 +175,7 @@ func (r *run) drain(ctx context.Context, node string, l limit) bool {
 			r.result.LongestResume, r.result.ResumeDuring = delay, r.runningLocked()
 		}
 		r.mu.Unlock()
-		if got.ok() || !sleep(ctx, 50*time.Millisecond) {
+		if got.ok() || !wait.For(ctx, 50*time.Millisecond) {
 			return got.ok()
 		}
 		if time.Since(began) > serveTimeout {

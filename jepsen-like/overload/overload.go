@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 	"example.com/gstate/jepsen-like/nodes"
 )
 
@@ -138,7 +139,7 @@ func (r *run) start(ctx context.Context) error {
 	}
 	for _, id := range r.ids {
 		for r.exchange(ctx, get("/readyz").to(id)).status != http.StatusOK {
-			if !sleep(ctx, 50*time.Millisecond) {
+			if !wait.For(ctx, 50*time.Millisecond) {
 				return fmt.Errorf("node %s did not become ready: %w", id, context.Cause(ctx))
 			}
 		}
@@ -157,7 +158,7 @@ func (r *run) monitor(ctx context.Context, phase func(context.Context)) {
 	defer done.Wait()
 	done.Go(func() { phase(ctx); cancel(nil) })
 	for active := true; active; {
-		active = sleep(ctx, 100*time.Millisecond)
+		active = wait.For(ctx, 100*time.Millisecond)
 		for _, id := range r.ids {
 			r.result.PeakRSS[id] = max(r.result.PeakRSS[id], r.cluster.Usage(id).Memory)
 		}
@@ -217,7 +218,7 @@ const (
 // writeSmall increments a counter through each node in turn, and measures the latency.
 func (r *run) writeSmall(ctx context.Context) {
 	increment := transaction(`{"add":"small","value":1}`)
-	for n := 0; sleep(ctx, 20*time.Millisecond); n++ {
+	for n := 0; wait.For(ctx, 20*time.Millisecond); n++ {
 		id, began := r.ids[n%len(r.ids)], time.Now()
 		got := r.send(ctx, smallWrites, increment.to(id))
 		var sum struct{ Results [1]int }

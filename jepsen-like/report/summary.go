@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"example.com/gstate/jepsen-like/checker"
@@ -207,22 +208,14 @@ func countFaults(faults []Fault) []Kind {
 		k.Outage = max(k.Outage, f.Outage)
 		kinds[f.Name] = k
 	}
-	var list []Kind
-	for _, name := range slices.Sorted(maps.Keys(kinds)) {
-		list = append(list, kinds[name])
-	}
-	return list
+	return slices.SortedFunc(maps.Values(kinds), func(a, b Kind) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // Refusals formats the error codes and their counts.
 func (c Operations) Refusals() string {
-	text := ""
+	var counts []string
 	for _, code := range slices.Sorted(maps.Keys(c.Codes)) {
-		name := code
-		if name == "" {
-			name = "no response"
-		}
-		text += fmt.Sprintf("%s %d, ", name, c.Codes[code])
+		counts = append(counts, fmt.Sprintf("%s %d", cmp.Or(code, "no response"), c.Codes[code]))
 	}
-	return text[:max(0, len(text)-len(", "))]
+	return strings.Join(counts, ", ")
 }

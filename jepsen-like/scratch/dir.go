@@ -1,6 +1,7 @@
 package scratch
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -30,10 +31,7 @@ type Folder struct {
 // the prefix and a suffix of fixed length, because the length of paths affects a simulation's
 // memory layout and thus its determinism.
 func Make(parent, prefix string) (*Folder, error) {
-	if parent == "" {
-		parent = os.TempDir()
-	}
-	path := filepath.Join(parent, fmt.Sprintf("%s%016x", prefix, rand.Uint64()))
+	path := filepath.Join(cmp.Or(parent, os.TempDir()), fmt.Sprintf("%s%016x", prefix, rand.Uint64()))
 	if err := os.Mkdir(path, 0o700); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -88,13 +89,7 @@ func (w *Lists) Run(ctx context.Context, client Client, request history.Request)
 
 // appends returns the clauses that append.
 func appends(then []history.Clause) []history.Clause {
-	var list []history.Clause
-	for _, clause := range then {
-		if clause.Function == history.Append {
-			list = append(list, clause)
-		}
-	}
-	return list
+	return slices.DeleteFunc(slices.Clone(then), func(c history.Clause) bool { return c.Function != history.Append })
 }
 
 // conditions requires each list that is read to be unchanged since revision.

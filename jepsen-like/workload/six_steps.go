@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 
 	"example.com/gstate/jepsen-like/checker"
@@ -90,10 +91,11 @@ func (w *SixSteps) Next(random *rand.Rand, node string) history.Request {
 
 func (w *SixSteps) beginLocked(random *rand.Rand, owner string) {
 	w.mu.made++
+	others := slices.DeleteFunc(slices.Clone(w.nodes), func(node string) bool { return node == owner })
 	c := &userCase{
 		item:   fmt.Sprintf("users/u%d", w.mu.made),
 		owner:  owner,
-		other:  w.otherThan(owner, random.IntN(len(w.nodes)-1)),
+		other:  others[random.IntN(len(others))],
 		stages: oneByOne,
 	}
 	if random.IntN(2) == 0 {
@@ -101,20 +103,6 @@ func (w *SixSteps) beginLocked(random *rand.Rand, owner string) {
 	}
 	w.mu.open[c.item] = c
 	w.nextStageLocked(c)
-}
-
-// otherThan returns the node at an index among the nodes other than owner.
-func (w *SixSteps) otherThan(owner string, place int) string {
-	for _, node := range w.nodes {
-		if node == owner {
-			continue
-		}
-		if place == 0 {
-			return node
-		}
-		place--
-	}
-	panic("workload: node index out of range")
 }
 
 // nextStageLocked queues the steps of the next stage, or ends the case.

@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"net/url"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 // Nodes is what a Follower reads from.
@@ -72,10 +74,7 @@ func newStreams() []*stream {
 }
 
 func newStream(name string, parameters url.Values, mode string, watch checker.Watch) *stream {
-	s := &stream{name: name, parameters: url.Values{}, slow: strings.HasSuffix(name, "slow"), watch: watch}
-	for key, values := range parameters {
-		s.parameters[key] = values
-	}
+	s := &stream{name: name, parameters: maps.Clone(parameters), slow: strings.HasSuffix(name, "slow"), watch: watch}
 	if mode != "" {
 		s.parameters.Set(mode, "true")
 	}
@@ -134,12 +133,12 @@ func (s *stream) visit(ctx context.Context, random *rand.Rand, node string, node
 	defer leave()
 	served := s.read(staying, node, nodes, record, func(client.Event) bool {
 		if s.slow {
-			pause(staying, time.Duration(random.Int64N(int64(maxReadDelay))))
+			wait.For(staying, time.Duration(random.Int64N(int64(maxReadDelay))))
 		}
 		return true
 	})
 	if !served {
-		pause(ctx, retryPause)
+		wait.For(ctx, retryPause)
 	}
 }
 
@@ -181,14 +180,6 @@ func (s *stream) recorded(event client.Event) history.Telling {
 	return result
 }
 
-// pause sleeps until the time has passed or ctx is done.
-func pause(ctx context.Context, wait time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(wait):
-	}
-}
-
 // CatchUp syncs each stream on one node, and runs its query on another.
 func (w *Watches) CatchUp(ctx context.Context, nodes Nodes, record *history.Recorder) {
 	var readers sync.WaitGroup
@@ -210,7 +201,7 @@ func (s *stream) finish(ctx context.Context, node string, nodes Nodes, record *h
 			return !synced
 		})
 		if !served {
-			pause(ctx, retryPause)
+			wait.For(ctx, retryPause)
 		}
 	}
 }

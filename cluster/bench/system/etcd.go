@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -23,13 +24,11 @@ func openEtcd(n Node) (Member, error) {
 	peer, client := httpURLs(n.Addresses[n.Number]), httpURLs(n.Clients[n.Number])
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = httpURLs(n.listenAddress()), peer
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = client, client
-	cfg.InitialCluster = ""
+	var members []string
 	for i, address := range n.Addresses {
-		if i > 0 {
-			cfg.InitialCluster += ","
-		}
-		cfg.InitialCluster += fmt.Sprintf("%s=http://%s", id(i), address)
+		members = append(members, fmt.Sprintf("%s=http://%s", id(i), address))
 	}
+	cfg.InitialCluster = strings.Join(members, ",")
 	// A long run would exceed the default quota of 2 GB.
 	cfg.QuotaBackendBytes = 8 << 30
 	server, err := embed.StartEtcd(cfg)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -72,13 +73,7 @@ func startProcess(logPath string, args ...string) (*process, error) {
 // withoutSettings removes the GSTATE_ variables from an environment, so that settings in the user's
 // shell do not affect the demo's nodes.
 func withoutSettings(environment []string) []string {
-	var kept []string
-	for _, variable := range environment {
-		if !strings.HasPrefix(variable, cli.EnvironmentPrefix) {
-			kept = append(kept, variable)
-		}
-	}
-	return kept
+	return slices.DeleteFunc(environment, func(v string) bool { return strings.HasPrefix(v, cli.EnvironmentPrefix) })
 }
 
 // wait reaps the child. It ignores the exit status, since the log explains any failure.

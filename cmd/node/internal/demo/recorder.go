@@ -3,7 +3,6 @@ package demo
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -15,14 +14,11 @@ import (
 type writeRecorder struct {
 	mu struct {
 		sync.Mutex
-		// The key of each write is in exactly one of these lists.
-		acknowledged, rejected, unknown []string
+		writeResults
 		// next is closed at the next acknowledgment. It is nil if there are no waiters.
 		next chan struct{}
 		// last is the time of the latest acknowledgment, or zero.
 		last time.Time
-		// pause is the longest gap between consecutive acknowledgments.
-		pause time.Duration
 	}
 }
 
@@ -78,23 +74,19 @@ func (l *writeRecorder) awaitNext(ctx context.Context, atMost time.Duration) err
 	}
 }
 
-// writeResults is a snapshot of the recorded write results.
+// writeResults holds the recorded write results.
 type writeResults struct {
+	// The key of each write is in exactly one of these lists.
 	acknowledged, rejected, unknown []string
 	// pause is the longest gap between consecutive acknowledgments.
 	pause time.Duration
 }
 
-// results returns a copy of the results recorded so far.
+// results returns the results recorded so far. The lists only grow, so they can be shared.
 func (l *writeRecorder) results() writeResults {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return writeResults{
-		acknowledged: slices.Clone(l.mu.acknowledged),
-		rejected:     slices.Clone(l.mu.rejected),
-		unknown:      slices.Clone(l.mu.unknown),
-		pause:        l.mu.pause,
-	}
+	return l.mu.writeResults
 }
 
 // audit is the result of comparing a node's tree with the recorded writes.

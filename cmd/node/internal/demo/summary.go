@@ -129,10 +129,5 @@ func (s *demoCluster) views(ctx context.Context) ([]treeState, error) {
 
 // atOneRevision reports whether all revisions are equal.
 func atOneRevision(views []treeState) bool {
-	for _, v := range views {
-		if v.revision != views[0].revision {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(views, func(v treeState) bool { return v.revision != views[0].revision })
 }
