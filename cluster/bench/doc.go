@@ -60,6 +60,5 @@
 // their standard input closes, and proxy.go delays the traffic between them. worker.go and
 // worker_*.go serve the parent's requests inside a process, and profile.go profiles it. The
 // experiments are in experiment.go, delay.go, contention.go, watch.go, failover.go,
-// resources.go, mirrors.go and endurance.go. results.go and plot.go write the output, and
-// compare.go compares it with an earlier run.
+// resources.go and mirrors.go. results.go writes the output, and compares it with an earlier run.
 package main

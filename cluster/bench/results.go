@@ -2,10 +2,18 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
+	"flag"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
+
+	"gonum.org/v1/plot"
+	"gonum.org/v1/plot/plotter"
+	"gonum.org/v1/plot/plotutil"
+	"gonum.org/v1/plot/vg"
 )
 
 // resultsName is the name of the results file.
@@ -122,4 +130,98 @@ func load(path string) (r results, err error) {
 		return r, fmt.Errorf("%s has no systems", path)
 	}
 	return r, nil
+}
+
+// plot draws median latency against write throughput, with one point for each number of writers. It writes
+// no file if the writes experiment did not run on all nodes.
+func (r results) plot(path string) error {
+	p := plot.New()
+	p.Title.Text = "writes of 128 bytes on three nodes"
+	p.X.Label.Text, p.Y.Label.Text = "writes per second", "median latency in ms"
+	p.X.Scale, p.X.Tick.Marker = plot.LogScale{}, plot.LogTicks{Prec: -1}
+	p.Y.Scale, p.Y.Tick.Marker = plot.LogScale{}, plot.LogTicks{Prec: -1}
+	var lines []any
+	for _, system := range r.Systems {
+		if points := r.points(system); len(points) > 0 {
+			lines = append(lines, system, points)
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	if err := plotutil.AddLinePoints(p, lines...); err != nil {
+		return fmt.Errorf("drawing %s: %w", path, err)
+	}
+	return p.Save(8*vg.Inch, 5*vg.Inch, path)
+}
+
+func (r results) points(system string) (points plotter.XYs) {
+	for _, rate := range r.Series {
+		for _, latency := range r.Series {
+			if !strings.HasPrefix(rate.Name, "writes, ") || !strings.HasSuffix(rate.Name, "writers") || latency.Name != rate.Name+" p50" {
+				continue
+			}
+			x, known := rate.median(system)
+			y, both := latency.median(system)
+			if known && both {
+				points = append(points, plotter.XY{X: x, Y: y})
+			}
+		}
+	}
+	return points
+}
+
+// compareCommand is the argument that makes this program compare two runs.
+const compareCommand = "compare"
+
+// errWorse means that a ratio has dropped by more than the allowed share.
+var errWorse = errors.New("worse than before")
+
+// compare compares the ratios of a new run with those of an old one. Absolute figures of two runs are not
+// comparable, but ratios to a system in the same run are.
+func compare(args []string, out io.Writer) error {
+	flags := flag.NewFlagSet("bench compare", flag.ContinueOnError)
+	flags.SetOutput(out)
+	against := flags.String("against", "raft", "reference system of the ratios")
+	allowed := flags.Float64("allowed", 0.2, "share by which a ratio may drop")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if flags.NArg() != 2 {
+		return errors.New("compare takes two arguments: the old and the new results.json")
+	}
+	before, err := load(flags.Arg(0))
+	if err != nil {
+		return err
+	}
+	after, err := load(flags.Arg(1))
+	if err != nil {
+		return err
+	}
+	return after.against(before, *against, *allowed, out)
+}
+
+// against prints each ratio that both runs have, and returns errWorse if one has dropped by more than the
+// allowed share. It ignores the 99th percentiles, which are too noisy in short loads.
+func (r results) against(before results, other string, allowed float64, out io.Writer) (err error) {
+	compared := 0
+	for _, s := range r.Series {
+		for _, old := range before.Series {
+			was, known := old.ratio(before.Systems[0], other)
+			is, both := s.ratio(r.Systems[0], other)
+			if old.Name != s.Name || !known || !both || strings.HasSuffix(s.Name, "p99") {
+				continue
+			}
+			compared++
+			verdict := ""
+			if is < was*(1-allowed) {
+				verdict, err = "  worse", errWorse
+			}
+			fmt.Fprintf(out, "%-50s %6.2fx, was %6.2fx%s\n", s.Name, is, was, verdict)
+		}
+	}
+	if compared == 0 {
+		return fmt.Errorf("the results have no figure of %s in common", other)
+	}
+	return err
 }

@@ -71,3 +71,58 @@ func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
 	taken.startRefresh()
 	return &Held{taken}, nil
 }
+
+// Held is an acquired lock or semaphore permit. A goroutine refreshes its lease
+// until [Held.Unlock] is called, the lease is lost or the node stops, so a Held
+// that is never unlocked blocks others for as long as the node runs. It is safe for
+// concurrent use.
+type Held struct{ lease *lease }
+
+// Token returns the fencing token: the revision at which this holder joined the
+// lock's queue. For an exclusive lock, it is greater than the token of every
+// earlier holder. To protect an external system, send the token with each request
+// and have that system reject tokens lower than the highest it has seen.
+func (h *Held) Token() uint64 { return h.lease.token }
+
+// Path returns the path of this holder's entry in the tree. The entry is deleted
+// when the lock is released or expires. The caller must not modify the result.
+func (h *Held) Path() tree.Path { return h.lease.path }
+
+// Condition returns a write condition that is true while the lock is held. Once the
+// lock is released or lost, a write with this condition fails with [ErrLost], however
+// long the write was delayed. The error also matches [cluster.ErrNotFound] or
+// [cluster.ErrConflict], so test for ErrLost first.
+func (h *Held) Condition() cluster.Condition { return h.lease.held() }
+
+// Context returns a context that is canceled before the lock can pass to another
+// holder: when [Held.Unlock] is called, or when the lease is lost, in which case
+// [context.Cause] matches [ErrLost]. It has the values of the context passed to
+// Lock, but not that context's deadline or cancellation.
+//
+// Its Err method checks the clock, so a process that resumes from a pause sees the
+// expiry even before its timers fire.
+func (h *Held) Context() context.Context { return heldContext{h.lease.ctx, h.lease} }
+
+// Unlock cancels [Held.Context], stops refreshing the lease and releases the lock.
+// It returns [ErrLost] if the lock had already expired or been released.
+//
+// Unlock blocks until the release is committed or the deadline of ctx passes. It also
+// works if ctx is canceled or has already expired, and then waits for up to 5 s. With
+// the lock's own context, it waits at least for the rest of the lease.
+//
+// After any other error, including [cluster.ErrOutcomeUnknown], it is safe to call
+// Unlock again. Otherwise the lock is released when its lease expires.
+func (h *Held) Unlock(ctx context.Context) error {
+	return wrap("unlock", h.lease.path, h.lease.release(ctx, "unlock"))
+}
+
+// heldContext is a lease's context. Its Err method checks the deadline first.
+type heldContext struct {
+	context.Context
+	lease *lease
+}
+
+func (c heldContext) Err() error {
+	c.lease.Check()
+	return c.Context.Err()
+}

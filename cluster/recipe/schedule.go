@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -185,4 +186,153 @@ func (s *Schedule) advance(status ScheduleStatus, now time.Time) (_ ScheduleStat
 	}
 	status.Attempts++
 	return status, true, nil
+}
+
+// Timetable gives the times of a [Schedule]. The schedules of common cron libraries implement it.
+type Timetable interface {
+	// Next returns the first time after t, or the zero time if there is none. t is in the local
+	// time zone, which may differ between instances.
+	Next(t time.Time) time.Time
+}
+
+// Every returns the multiples of a positive interval, counted as by [time.Time.Truncate]:
+// Every(time.Hour) is each full hour, and Every(24*time.Hour) is each midnight in UTC.
+func Every(interval time.Duration) Timetable { return every(interval) }
+
+type every time.Duration
+
+func (e every) Next(t time.Time) time.Time { return t.Truncate(time.Duration(e)).Add(time.Duration(e)) }
+
+// Missed is a rule for the times that a [Schedule] has missed.
+type Missed uint8
+
+const (
+	// RunLatest fires the latest missed time, and skips the earlier ones.
+	RunLatest Missed = iota
+	// RunAll fires every missed time, in order.
+	RunAll
+	// RunNone skips every time that is more than 5 s ago, and is otherwise like RunLatest.
+	RunNone
+)
+
+// onTime is how late a firing may start under RunNone. It covers a Raft election.
+const onTime = 5 * time.Second
+
+// nextTime calls when.Next, and rejects a result that would make a schedule fire without end.
+func nextTime(when Timetable, t time.Time) (time.Time, error) {
+	next := when.Next(t.Round(0).Local())
+	if reached(next, t) {
+		return next, fmt.Errorf("%w: When.Next(%v) is %v, must be later", cluster.ErrInvalid, t.Round(0), next)
+	}
+	return next, nil
+}
+
+// reached reports whether there is a time t, and it is not after now.
+func reached(t, now time.Time) bool { return !t.IsZero() && !t.After(now) }
+
+// latestTime returns the last time that is not after now. first is one such time.
+func latestTime(when Timetable, first, now time.Time) time.Time {
+	// Stepping keeps the phase of a timetable whose Next only adds an interval.
+	const steps = 1000
+	latest := first
+	for range steps {
+		next, err := nextTime(when, latest)
+		if err != nil || !reached(next, now) {
+			return latest
+		}
+		latest = next
+	}
+	// A long outage may have missed billions of times. Bisect: no time after high has been reached.
+	for low, high := latest.Add(-1), now; high.Sub(low) > 1; {
+		middle := low.Add(high.Sub(low) / 2)
+		if next, err := nextTime(when, middle); err == nil && reached(next, now) {
+			low, latest = middle, next
+		} else {
+			high = middle
+		}
+	}
+	return latest
+}
+
+// Firing is one attempt to run a scheduled time. It is valid until the function that it was
+// passed to returns.
+type Firing struct{ *firing }
+
+type firing struct {
+	schedule *Schedule
+	lease    *lease
+	// status is what the claim of the firing has stored.
+	status ScheduleStatus
+	// committed reports that a Commit succeeded, and inDoubt that the last one did not reach a result.
+	committed, inDoubt atomic.Bool
+}
+
+// Time returns the scheduled time. It is the same for every attempt, so it can serve as an
+// idempotency key.
+func (f Firing) Time() time.Time { return f.status.Next }
+
+// Attempt returns how many times this scheduled time has been started, including this time.
+func (f Firing) Attempt() int { return f.status.Attempts }
+
+// Token returns the fencing token, which is greater than that of every earlier firing and attempt.
+func (f Firing) Token() uint64 { return f.lease.token }
+
+// Condition returns a write condition that is true during this attempt. Afterwards, a write with
+// the condition fails with [ErrLost]; see [Held.Condition]. A later attempt may repeat such a write.
+func (f Firing) Condition() cluster.Condition { return f.lease.held() }
+
+// Commit cancels the firing's context and records the firing as successful. Any ops are committed
+// in the same write, so their effect on the tree happens exactly once for each scheduled time.
+// Call it last, and return its error. It waits as [Held.Unlock] does.
+//
+// It returns [ErrLost], and applies nothing, if this attempt has lost its lease. If the cluster
+// could not be reached, the time is fired again, unless the write was applied.
+func (f Firing) Commit(ctx context.Context, ops ...cluster.Op) error {
+	err := f.finish(ctx, "commit", nil, ops...)
+	f.inDoubt.Store(transient(err))
+	if err == nil {
+		f.committed.Store(true)
+	}
+	return wrap("commit", f.schedule.path, err)
+}
+
+// finish atomically records the result, releases the lease and applies ops.
+func (f Firing) finish(ctx context.Context, kind string, failure error, ops ...cluster.Op) error {
+	status := ScheduleStatus{Since: f.Time(), Last: FiringResult{f.Time(), time.Now(), reasonOf(failure)}}
+	status.Next, _ = nextTime(f.schedule.cfg.When, f.Time()) // the next step reports the error
+	return f.lease.release(ctx, kind, append([]cluster.Op{cluster.Put(f.schedule.status, status)}, ops...)...)
+}
+
+// run calls the function, and then finishes the firing or leaves it to be repeated.
+func (f Firing) run(ctx context.Context, fire func(context.Context, Firing) error) {
+	settled := false
+	defer func() { // even if the function calls runtime.Goexit
+		if !settled {
+			f.lease.leave(ctx, "abandon")
+		}
+	}()
+	merged, stop := mergeContexts(f.lease.ctx, ctx)
+	defer stop()
+	work := heldContext{merged, f.lease}
+	if work.Err() != nil {
+		return // the claim took too long
+	}
+	failure := protect(func() error { return fire(work, f) })
+	f.lease.Check()
+	interrupted := ctx.Err() != nil || errors.Is(context.Cause(f.lease.ctx), ErrLost)
+	settled = f.committed.Load()
+	if !settled && (f.inDoubt.Load() || failure != nil && interrupted) {
+		return
+	}
+	if failure != nil {
+		f.schedule.cfg.Failed(f.Time(), failure)
+	}
+	// Giving up would repeat the firing. The lease does not expire while there is no leader.
+	for !settled {
+		err := f.finish(ctx, "finish", failure)
+		entry, _ := f.schedule.node.Tree().Get(f.lease.path)
+		if settled = !transient(err) || ctx.Err() != nil || entry.Created() != f.Token(); !settled {
+			wait(ctx, f.lease.ttl/RetriesPerTTL)
+		}
+	}
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -59,3 +61,69 @@ func (r reason) Error() string {
 }
 
 func (r reason) Unwrap() error { return r.err }
+
+// mistakes lists what people write where JSON does not allow it.
+var mistakes = []struct {
+	starts []string
+	advice string
+}{
+	{[]string{"//", "/*", "#"}, "JSON has no comments"},
+	{[]string{"```"}, "remove the Markdown fence"},
+	{[]string{"NaN", "Infinity", "-Infinity"}, "JSON has no NaN or Infinity"},
+	{[]string{"True", "False", "None"}, "write true, false or null"},
+	{[]string{"'", "“", "”", "„", "‘"}, "JSON needs straight double quotes"},
+	{[]string{"\u00a0"}, "replace the no-break space with a space"},
+	{[]string{byteOrderMark}, "remove the byte order mark"},
+}
+
+// JSONErrorAt is like [ErrorAt] for JSON text that was rejected at offset. It adds the
+// cause if the text there is a common mistake.
+func JSONErrorAt(text []byte, offset int, err error) *Error {
+	offset = min(max(offset, 0), len(text))
+	// Since Go 1.27, encoding/json points at the last byte of a rejected character.
+	for start := offset; offset < len(text) && start >= max(offset-utf8.UTFMax+1, 0); start-- {
+		if utf8.RuneStart(text[start]) {
+			if _, size := utf8.DecodeRune(text[start:]); start+size > offset {
+				offset = start
+			}
+			break
+		}
+	}
+	if advice := mistakeAt(text[:offset], text[offset:]); advice != "" {
+		err = fmt.Errorf("%w (%s)", err, advice)
+	}
+	return ErrorAt(text, offset, err)
+}
+
+func mistakeAt(before, rest []byte) string {
+	before = bytes.TrimSpace(before)
+	switch {
+	case len(before) == 0 && len(bytes.TrimSpace(rest)) == 0:
+		return "the text is empty"
+	case bytes.HasSuffix(before, []byte(",")) && len(rest) > 0 && (rest[0] == '}' || rest[0] == ']'):
+		return "remove the trailing comma"
+	}
+	for _, mistake := range mistakes {
+		for _, start := range mistake.starts {
+			if bytes.HasPrefix(rest, []byte(start)) {
+				return mistake.advice
+			}
+		}
+	}
+	return ""
+}
+
+// longInteger matches the start of an integer that may not fit in an int64.
+var longInteger = regexp.MustCompile(`^-?\d{19,21}`)
+
+// integerAdvice says how to write the integer that rest begins with, which does not fit in an int64.
+func integerAdvice(rest []byte) string {
+	digits := longInteger.Find(rest)
+	if digits == nil {
+		return ""
+	}
+	if n, err := strconv.ParseUint(string(digits), 10, 64); err == nil {
+		return fmt.Sprintf(`to keep every digit, write it as the string "%020d", which is how a Go uint64 is stored`, n)
+	}
+	return "write it as a string to keep every digit, or add .0 to round it to a float"
+}

@@ -110,3 +110,139 @@ func Lasting(calls []history.Call) []history.Call {
 	}
 	return lasting
 }
+
+// itemSearch looks for a sequential history that explains all calls on one item.
+type itemSearch struct {
+	// steps are the facts in their fixed order.
+	steps []step
+	// unknown are the indeterminate writes, which may be placed between the steps or omitted.
+	unknown []unknownWrite
+	// known holds the positions that have already failed.
+	known map[position]bool
+	// furthest is the last step that any attempt reached, which is the step that none could
+	// explain.
+	furthest int
+}
+
+// unknownWrite is a write that was applied at some revision above floor, or not at all.
+type unknownWrite struct {
+	call  history.Call
+	floor uint64
+}
+
+// position is a point in the search: the next step, the set of indeterminate writes used, and the
+// item's state.
+type position struct {
+	step int
+	used uint64
+	item state
+}
+
+// holds reports whether the remaining steps can be explained from at. The recursion depth is the
+// number of steps plus indeterminate writes.
+func (s *itemSearch) holds(at position) bool {
+	if at.step == len(s.steps) {
+		return true
+	}
+	if s.known[at] {
+		return false
+	}
+	s.known[at] = true
+	s.furthest = max(s.furthest, at.step)
+	fact := s.steps[at.step]
+	if next, ok := at.item.follow(fact); ok && s.holds(position{at.step + 1, at.used, next}) {
+		return true
+	}
+	return s.holdsAfterUnknown(at, fact)
+}
+
+// holdsAfterUnknown tries each indeterminate write that can have been applied just before the fact.
+func (s *itemSearch) holdsAfterUnknown(at position, fact step) bool {
+	last := fact.revision
+	if fact.write {
+		last--
+	}
+	for i, write := range s.unknown {
+		if at.used&(1<<i) != 0 {
+			continue
+		}
+		first := max(write.floor, at.item.after) + 1
+		next, ok := at.item.apply(write.call.Request, first, last)
+		if ok && first <= last && s.holds(position{at.step, at.used | 1<<i, next}) {
+			return true
+		}
+	}
+	return false
+}
+
+// state is what is known about an item at one point of its history.
+type state struct {
+	present bool
+	// value is the number of the write that the item holds, if it is present.
+	value int64
+	// low and high bound the item's newest revision, if it is present. They are equal unless the
+	// last write's revision is unknown.
+	low, high uint64
+	// after is a lower bound on the last write's revision. The next write's revision is greater.
+	after uint64
+}
+
+// follow returns the state after the fact, or false if the fact is impossible in s.
+func (s state) follow(fact step) (state, bool) {
+	switch {
+	case fact.write:
+		return s.apply(fact.call.Request, fact.revision, fact.revision)
+	case fact.call.Kind == history.Fail:
+		return s.refuse(fact.call)
+	}
+	return s.show(fact.call.Answer)
+}
+
+// apply returns the state after a write at a revision in [first, last], or false if s would reject
+// the write.
+func (s state) apply(write history.Request, first, last uint64) (state, bool) {
+	switch {
+	case write.Function == history.Insert && s.present,
+		write.Function == history.Update && !s.present,
+		write.Function == history.Remove && !s.present,
+		write.IfMatch > 0 && !s.present,
+		write.IfMatch > 0 && s.low > write.IfMatch:
+		return s, false
+	case write.Function == history.Remove:
+		return state{after: first}, true
+	}
+	return state{present: true, value: write.Number, low: first, high: last, after: first}, true
+}
+
+// refuse returns the state after a rejection, or false if s would not reject the write with that
+// code. A conflict names the item's newest revision, so it is ordered right after that change.
+func (s state) refuse(call history.Call) (state, bool) {
+	switch {
+	case call.Code == history.NotFound:
+		return s, !s.present
+	case call.Code == history.Exists || !s.present:
+		return s, s.present
+	}
+	return s.narrow(call.Revision, call.Revision)
+}
+
+// show returns the state after a read, or false if the read contradicts s. A response without
+// Modified does not constrain the revision.
+func (s state) show(answer history.Answer) (state, bool) {
+	switch {
+	case !answer.Found || !s.present:
+		return s, answer.Found == s.present
+	case answer.Value != s.value:
+		return s, false
+	case answer.Modified == 0:
+		return s, true
+	}
+	return s.narrow(answer.Modified, answer.Modified)
+}
+
+// narrow tightens the bounds on the item's newest revision, and returns false if they become empty.
+func (s state) narrow(low, high uint64) (state, bool) {
+	s.low, s.high = max(s.low, low), min(s.high, high)
+	s.after = max(s.after, s.low)
+	return s, s.low <= s.high
+}

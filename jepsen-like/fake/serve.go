@@ -1,8 +1,14 @@
 package fake
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
+	"maps"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -139,4 +145,139 @@ func (c *Cluster) readLocked(tree *model.Tree, item string, linearizable bool) (
 		delete(members, strings.TrimPrefix(c.oldestLocked(item), item+"/"))
 	}
 	return http.StatusOK, map[string]any{"revision": tree.Revision, "modified": modified, "value": v.JSON}, nil
+}
+
+// Connection errors. As on a real network, a failure to connect is a net.OpError with the Op
+// "dial".
+var (
+	errRefused = &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}
+	errReset   = &net.OpError{Op: "read", Net: "tcp", Err: errors.New("connection reset by peer")}
+)
+
+// RoundTrip serves a request as the node in its URL would.
+func (c *Cluster) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.Body != nil {
+		defer request.Body.Close()
+	}
+	id := request.URL.Host
+	life, up := c.life(id)
+	if !up {
+		return nil, errRefused
+	}
+	time.Sleep(latency)
+	if err := c.awaitResume(request.Context(), id); err != nil {
+		return nil, err
+	}
+	if now, up := c.life(id); !up || now != life {
+		return nil, errReset
+	}
+	if request.URL.Path == "/v1/watch" {
+		return c.openWatch(request, id)
+	}
+	status, body, err := c.serve(request, id)
+	if err != nil {
+		return nil, err
+	}
+	time.Sleep(latency)
+	if now, up := c.life(id); !up || now != life {
+		return nil, errReset
+	}
+	return respond(request, status, body)
+}
+
+// life identifies a node's current process by its number of kills.
+func (c *Cluster) life(id string) (kills int, up bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.mu.nodes[id]
+	return n.kills, n.up
+}
+
+// awaitResume waits while the node is paused.
+func (c *Cluster) awaitResume(ctx context.Context, id string) error {
+	c.mu.Lock()
+	resumed := c.mu.nodes[id].resumed
+	c.mu.Unlock()
+	if resumed == nil {
+		return nil
+	}
+	select {
+	case <-resumed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func respond(request *http.Request, status int, body any) (*http.Response, error) {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return nil, err
+	}
+	return &http.Response{
+		StatusCode: status,
+		Header:     http.Header{"Content-Type": {"application/json"}},
+		Body:       io.NopCloser(bytes.NewReader(text)),
+		Request:    request,
+	}, nil
+}
+
+// saved is a backup: a tree and its items' lifetimes.
+type saved struct {
+	tree      *model.Tree
+	lifetimes map[string]life
+}
+
+// backupLocked responds with the number of a backup that the cluster keeps in memory.
+func (c *Cluster) backupLocked() (int, any, error) {
+	tree := c.mu.tree
+	if c.bug == OldBackup {
+		tree = c.mu.old
+	}
+	c.mu.backups = append(c.mu.backups, saved{tree.Clone(), maps.Clone(c.mu.lifetimes)})
+	return http.StatusOK, len(c.mu.backups), nil
+}
+
+// ReadBackup returns a backup's revision and its content as JSON.
+func (c *Cluster) ReadBackup(_ context.Context, backup []byte) (revision uint64, root json.RawMessage, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s, err := c.savedLocked(backup)
+	if err != nil {
+		return 0, nil, err
+	}
+	whole, _ := s.tree.Get("")
+	return s.tree.Revision, jsonOf(whole), nil
+}
+
+func (c *Cluster) savedLocked(backup []byte) (saved, error) {
+	var number int
+	if err := json.Unmarshal(backup, &number); err != nil || number < 1 || number > len(c.mu.backups) {
+		return saved{}, fmt.Errorf("there is no backup %.20q", backup)
+	}
+	return c.mu.backups[number-1], nil
+}
+
+// restoreLocked replaces the state with a backup.
+func (c *Cluster) restoreLocked(request *http.Request) (int, any, error) {
+	body, err := io.ReadAll(request.Body)
+	if err != nil {
+		return invalid(err)
+	}
+	s, err := c.savedLocked(body)
+	if err != nil {
+		return invalid(err)
+	}
+	if !c.ledLocked() {
+		return reject("no_leader", 0)
+	}
+	whole, _ := s.tree.Get("")
+	if now, _ := c.mu.tree.Get(""); c.bug == MergingRestore {
+		members := maps.Clone(now.JSON.(map[string]any))
+		maps.Copy(members, whole.JSON.(map[string]any))
+		whole.JSON = members
+	}
+	c.applyLocked(model.Effect{"": whole}, byWrite)
+	c.mu.lifetimes = maps.Clone(s.lifetimes)
+	return http.StatusOK, map[string]any{"revision": c.mu.tree.Revision}, nil
 }

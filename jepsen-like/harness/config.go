@@ -1,9 +1,13 @@
 package harness
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"example.com/gstate/jepsen-like/nemesis"
 )
 
 // Config holds all parameters of a run.
@@ -60,4 +64,54 @@ func (h *Harness) header() string {
 	}
 	return fmt.Sprintf("seed %d: %s, %d clients, %s, workloads %s, faults %s", c.Seed, nodes, c.Clients, until,
 		strings.Join(c.Workloads, ","), strings.Join(c.Nemeses, ","))
+}
+
+// busyTime is the length of each busy period in a run with idle periods.
+const busyTime = time.Minute
+
+// idle reports whether the run is idle at the given time of the fault phase.
+func (c Config) idle(at time.Duration) bool {
+	return c.Quiet > 0 && at < c.Time && at%(busyTime+c.Quiet) >= busyTime
+}
+
+// busy returns the total length of the busy periods.
+func (c Config) busy() time.Duration {
+	if c.Quiet == 0 {
+		return c.Time
+	}
+	cycle := busyTime + c.Quiet
+	return c.Time/cycle*busyTime + min(c.Time%cycle, busyTime)
+}
+
+func (h *Harness) idle() bool { return h.config.idle(time.Since(h.began)) }
+
+// ErrTooLong is matched by the error for a fault that would take up most of the run.
+var ErrTooLong = errors.New("fault lasts too long for this run")
+
+// A fault may last for at most 1/maxFaultDivisor of the run.
+const maxFaultDivisor = 4
+
+// tooLong is a fault that is unavailable because the run is too short.
+type tooLong struct {
+	nemesis.Nemesis
+	least, run time.Duration
+}
+
+// Available returns ErrTooLong with the two durations.
+func (l tooLong) Available() error {
+	return fmt.Errorf("%w: it needs at least %v, and the run lasts %v", ErrTooLong, l.least, l.run)
+}
+
+// fit marks the faults that are too long for the run as unavailable, unless the configuration names
+// them.
+func (c Config) fit(faults []nemesis.Nemesis) []nemesis.Nemesis {
+	var fitting []nemesis.Nemesis
+	for _, fault := range faults {
+		least, _ := fault.Lasts(c.Period)
+		if least > c.Time/maxFaultDivisor && fault.Available() == nil && !slices.Contains(c.Nemeses, fault.Name()) {
+			fault = tooLong{fault, least, c.Time}
+		}
+		fitting = append(fitting, fault)
+	}
+	return fitting
 }

@@ -2,7 +2,10 @@ package nodes
 
 import (
 	"archive/zip"
+	"bytes"
 	"context"
+	"debug/buildinfo"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -87,4 +90,54 @@ func (p *Program) change(ctx context.Context, dir string, changes []overlay.Set)
 		return overlay.New(ctx, dir, changes...)
 	}
 	return changed, err
+}
+
+// Versions returns the versions in a binary: Go, the commit if it was built in a repository, Raft
+// and bbolt.
+func Versions(binary string) (map[string]string, error) {
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		return nil, fmt.Errorf("versions of %s: %w", binary, err)
+	}
+	versions := map[string]string{"go": info.GoVersion}
+	for _, setting := range info.Settings {
+		switch setting.Key {
+		case "vcs.revision", "vcs.modified":
+			versions[strings.TrimPrefix(setting.Key, "vcs.")] = setting.Value
+		}
+	}
+	for _, module := range info.Deps {
+		if strings.Contains(module.Path, "raft") || strings.Contains(module.Path, "bbolt") {
+			versions[module.Path] = module.Version
+		}
+	}
+	return versions, nil
+}
+
+// ReadBackup verifies a backup with the node binary, and returns its revision and its content as
+// JSON. The error includes the binary's error output.
+func (c *Cluster) ReadBackup(ctx context.Context, backup []byte) (revision uint64, root json.RawMessage, err error) {
+	printed, err := c.tool(ctx, backup, "verify", "--json", "-")
+	if err != nil {
+		return 0, nil, err
+	}
+	var about struct {
+		Revision uint64 `json:"revision"`
+	}
+	if err := json.Unmarshal(printed, &about); err != nil {
+		return 0, nil, fmt.Errorf("unexpected output of node verify %q: %w", printed, err)
+	}
+	root, err = c.tool(ctx, backup, "export", "--include-temporary", "--from", "-", "-")
+	return about.Revision, root, err
+}
+
+// tool runs a command of the node binary with the given input, and returns its output.
+func (c *Cluster) tool(ctx context.Context, input []byte, arguments ...string) ([]byte, error) {
+	command := exec.CommandContext(ctx, c.config.Program.Path, arguments...)
+	command.Stdin = bytes.NewReader(input)
+	output, err := command.Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("node %s: %w: %s", arguments[0], err, exit.Stderr)
+	}
+	return output, err
 }

@@ -2,12 +2,19 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"net/url"
+	"strings"
 	"sync"
+	"time"
 
 	"example.com/gstate/jepsen-like/checker"
+	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/wait"
 )
 
 const (
@@ -113,4 +120,203 @@ func (w *Watches) Judge(events []history.Event, _, own []history.Call) []checker
 		watches[s.name] = s.watch
 	}
 	return checker.Watches(watchedParent, events, own, watches)
+}
+
+// Nodes is what a Follower reads from.
+type Nodes interface {
+	// Watch opens a watch on a node that resumes after the revision since, or starts from scratch if it
+	// is 0.
+	Watch(ctx context.Context, node string, parameters url.Values, since uint64) (*client.Stream, error)
+	// Query returns the current result of a watch's query on a node.
+	Query(ctx context.Context, node string, parameters url.Values) (client.Event, error)
+}
+
+// Follower is a workload with its own watchers, which run beside the clients and record their
+// events.
+type Follower interface {
+	// Follow reads until ctx is done.
+	Follow(ctx context.Context, random *rand.Rand, nodes Nodes, record *history.Recorder)
+	// CatchUp reads the remaining events after the last change. It blocks until it has finished or
+	// ctx is done.
+	CatchUp(ctx context.Context, nodes Nodes, record *history.Recorder)
+}
+
+const (
+	// stayLeast and stayMost bound how long a stream stays on one node.
+	stayLeast, stayMost = 200 * time.Millisecond, 3 * time.Second
+	// maxReadDelay is a slow reader's longest pause between events.
+	maxReadDelay = 100 * time.Millisecond
+	// retryPause is the pause after a node failed to serve a watch.
+	retryPause = 50 * time.Millisecond
+)
+
+// stream is one watcher of a query, across all nodes that it connects to.
+type stream struct {
+	name       string
+	parameters url.Values
+	slow       bool
+	watch      checker.Watch
+	// since is the revision of the last event, or 0 for a fresh start.
+	since uint64
+}
+
+// newStreams returns the streams: of one item, of all items, of those that match a filter, and of
+// their count.
+func newStreams() []*stream {
+	one := url.Values{"path": {watchedParent + ".w0-0"}}
+	all := url.Values{"path": {watchedParent}}
+	on := url.Values{"path": {watchedParent}, "query": {`{"_":{"on":1},"where":{"on":{">":0}},"keyed":true}`}}
+	number := url.Values{"path": {watchedParent}, "query": {`{"_":"$count"}`}}
+	return []*stream{
+		newStream("one-every", one, "every", checker.Watch{Every: true, Result: firstOf}),
+		newStream("all-every", all, "every", checker.Watch{Every: true, Whole: true, Result: allOf}),
+		newStream("all-strict", all, "end-when-slow", checker.Watch{Every: true, Strict: true, Whole: true, Result: allOf}),
+		newStream("all-every-slow", all, "every", checker.Watch{Every: true, Whole: true, Result: allOf}),
+		newStream("all-latest-slow", all, "", checker.Watch{Result: allOf}),
+		newStream("on-every", on, "every", checker.Watch{Every: true, Result: onOf}),
+		newStream("on-latest", on, "", checker.Watch{Result: onOf}),
+		newStream("number-every", number, "every", checker.Watch{Every: true, Result: numberOf}),
+	}
+}
+
+func newStream(name string, parameters url.Values, mode string, watch checker.Watch) *stream {
+	s := &stream{name: name, parameters: maps.Clone(parameters), slow: strings.HasSuffix(name, "slow"), watch: watch}
+	if mode != "" {
+		s.parameters.Set(mode, "true")
+	}
+	return s
+}
+
+// These functions compute the expected results of the queries. Before the first item there is no
+// result.
+
+func firstOf(items map[string]any) any { return items["w0-0"] }
+
+func allOf(items map[string]any) any {
+	if items == nil {
+		return nil
+	}
+	return items
+}
+
+func onOf(items map[string]any) any {
+	if items == nil {
+		return nil
+	}
+	on := map[string]any{}
+	for key, item := range items {
+		if fields, ok := item.(map[string]any); ok && fields[fieldOn] != nil {
+			on[key] = item
+		}
+	}
+	return on
+}
+
+func numberOf(items map[string]any) any {
+	if items == nil {
+		return nil
+	}
+	return float64(len(items))
+}
+
+// Follow runs all streams until ctx is done.
+func (w *Watches) Follow(ctx context.Context, random *rand.Rand, nodes Nodes, record *history.Recorder) {
+	var readers sync.WaitGroup
+	for _, s := range w.streams {
+		own := rand.New(rand.NewPCG(random.Uint64(), random.Uint64()))
+		readers.Go(func() {
+			for ctx.Err() == nil {
+				s.visit(ctx, own, w.nodes[own.IntN(len(w.nodes))], nodes, record)
+			}
+		})
+	}
+	readers.Wait()
+}
+
+// visit reads from one node for a random time.
+func (s *stream) visit(ctx context.Context, random *rand.Rand, node string, nodes Nodes, record *history.Recorder) {
+	staying, leave := context.WithTimeout(ctx, stayLeast+time.Duration(random.Int64N(int64(stayMost-stayLeast))))
+	defer leave()
+	served := s.read(staying, node, nodes, record, func(client.Event) bool {
+		if s.slow {
+			wait.For(staying, time.Duration(random.Int64N(int64(maxReadDelay))))
+		}
+		return true
+	})
+	if !served {
+		wait.For(ctx, retryPause)
+	}
+}
+
+// read opens the watch on a node and records its events while more returns true and ctx is not
+// done. It reports whether the node served the watch.
+func (s *stream) read(ctx context.Context, node string, nodes Nodes, record *history.Recorder, more func(client.Event) bool) bool {
+	record.Open(node, s.name, s.since)
+	watch, err := nodes.Watch(ctx, node, s.parameters, s.since)
+	if errors.Is(err, client.ErrForgotten) {
+		s.since = 0
+	}
+	if err != nil {
+		return false
+	}
+	defer watch.Close()
+	for {
+		event, err := watch.Next()
+		if err != nil {
+			return true
+		}
+		if event.Name == client.ErrorEvent {
+			s.since = 0
+			return true
+		}
+		s.since = event.Revision
+		record.Tell(history.Told, node, event.Revision, s.recorded(event))
+		if !more(event) {
+			return true
+		}
+	}
+}
+
+// recorded converts an event for the history.
+func (s *stream) recorded(event client.Event) history.Telling {
+	result := history.Telling{Stream: s.name, Synced: event.Synced || event.Name == client.SyncedEvent, Reset: event.Reset}
+	if event.Name == "" {
+		result.Result, result.Nothing = string(event.Result), !event.Exists
+	}
+	return result
+}
+
+// CatchUp syncs each stream on one node, and runs its query on another.
+func (w *Watches) CatchUp(ctx context.Context, nodes Nodes, record *history.Recorder) {
+	var readers sync.WaitGroup
+	for i, s := range w.streams {
+		readers.Go(func() {
+			s.finish(ctx, w.nodes[i%len(w.nodes)], nodes, record)
+			s.ask(ctx, w.nodes[(i+1)%len(w.nodes)], nodes, record)
+		})
+	}
+	readers.Wait()
+}
+
+// finish reads until the stream is synced.
+func (s *stream) finish(ctx context.Context, node string, nodes Nodes, record *history.Recorder) {
+	synced := false
+	for !synced && ctx.Err() == nil {
+		served := s.read(ctx, node, nodes, record, func(event client.Event) bool {
+			synced = s.recorded(event).Synced
+			return !synced
+		})
+		if !served {
+			wait.For(ctx, retryPause)
+		}
+	}
+}
+
+// ask records the result of a query.
+func (s *stream) ask(ctx context.Context, node string, nodes Nodes, record *history.Recorder) {
+	event, err := nodes.Query(ctx, node, s.parameters)
+	if err != nil {
+		return
+	}
+	record.Tell(history.Asked, node, event.Revision, s.recorded(event))
 }

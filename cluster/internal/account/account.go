@@ -29,6 +29,7 @@ import (
 
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/tree"
 )
 
 // Kind says what memory is used for.
@@ -253,4 +254,59 @@ func (a *Account) wakeUp() {
 	case a.wake <- struct{}{}:
 	default:
 	}
+}
+
+// TryReserve is like [Job.Reserve], but reports false instead of waiting, and never overdraws.
+func (j *Job) TryReserve(kind Kind, bytes int64) bool {
+	if j == nil {
+		return true
+	}
+	a := j.account
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.mu.queue) > 0 || a.mu.used.Total()+bytes > a.mu.capacity {
+		return false
+	}
+	a.add(j, kind, bytes)
+	return true
+}
+
+// Charge adds bytes to what the job holds, whether or not they fit. It does not block, so the
+// caller must bound them.
+func (j *Job) Charge(kind Kind, bytes int64) {
+	if j == nil {
+		return
+	}
+	j.account.mu.Lock()
+	defer j.account.mu.Unlock()
+	j.account.add(j, kind, bytes)
+}
+
+// Forfeit lets another job become the overdrawn one, if j is. j keeps what it holds. A job calls
+// it when it waits for something that may never happen and that shedding cannot interrupt.
+func (j *Job) Forfeit() {
+	if j == nil {
+		return
+	}
+	a := j.account
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.overdrawn == j {
+		a.mu.overdrawn = nil
+		a.serveQueue()
+	}
+}
+
+// alwaysAttempted is the bound up to which a query runs even on a node with a smaller capacity. It
+// covers the bound of a query that only the work limit restricts, which is far too high for most.
+const alwaysAttempted = 128 << 20
+
+// CheckBound returns an error that matches ErrTooLarge if a query that may take the given number of
+// bytes is too large to attempt. [Job.Reserve] would let it overdraw the account by any amount.
+func (j *Job) CheckBound(bytes int64) error {
+	if j == nil || bytes <= max(j.account.fullCapacity, alwaysAttempted) {
+		return nil
+	}
+	return fmt.Errorf("%w: the query may need %d bytes of memory, and this node has %d for all requests; select less",
+		tree.ErrTooLarge, bytes, j.account.fullCapacity)
 }

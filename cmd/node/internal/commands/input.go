@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/tree"
 )
 
@@ -87,4 +89,19 @@ func readInput(arg string, stdin io.Reader) (data []byte, err error) {
 		return nil, fmt.Errorf("%s is empty", name)
 	}
 	return data, err
+}
+
+// isInteractive reports whether a user at a terminal can see a question and reply to it.
+func isInteractive(cmd *cobra.Command) bool {
+	return term.IsTerminal(cmd.InOrStdin()) && term.IsTerminal(term.Unescaped(cmd.ErrOrStderr()))
+}
+
+// askToProceed prints a question, and returns an error unless the reply is yes.
+func askToProceed(cmd *cobra.Command, question string) error {
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s [y/N] ", question)
+	reply, _ := interruptible(cmd.Context(), func() (string, error) { return bufio.NewReader(cmd.InOrStdin()).ReadString('\n') })
+	if reply = strings.ToLower(strings.TrimSpace(reply)); reply != "y" && reply != "yes" {
+		return errors.New("not confirmed; nothing was changed")
+	}
+	return nil
 }

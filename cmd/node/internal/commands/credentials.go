@@ -1,0 +1,193 @@
+package commands
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/policy"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/transport/certs"
+)
+
+// localHosts are the loopback names included in the certificate of every node.
+var localHosts = []string{"localhost", "127.0.0.1", "::1"}
+
+// certsFlags holds the flags of the certs command.
+type certsFlags struct {
+	out     string
+	peers   []cluster.Peer
+	clients []string
+	hosts   []string
+	days    int
+
+	mirrors, mirrorHosts []string
+}
+
+func newCertsCommand() *cobra.Command {
+	var s certsFlags
+	cmd := &cobra.Command{
+		Use:   "certs",
+		Short: "Create TLS certificates for nodes and clients",
+		Long: `certs creates a certificate authority (CA) for one cluster, and a directory
+with a certificate for each member and each client. Copy member-a to the
+machine of node a and pass it to 'node run' as --certs. Clients pass their
+own directory, such as client-ops, as --certs. The directory "authority"
+holds the CA's key, which can create new members: keep it off the machines
+that run nodes.
+
+Any number of mirrors can share one directory, such as mirror-web, and pass
+it to 'node run --mirror'. It lets them read and write the whole tree through
+the peer port, but not vote or change the membership.
+
+Existing directories are left unchanged, so you can repeat the command to add
+a member or a client. To renew a certificate, remove its directory, run the
+command again, and copy the new files over the old ones. A running node
+reloads them.`,
+		Example: `  node certs --client ops \
+    --peers a=10.0.0.1:7001,b=10.0.0.2:7001,c=10.0.0.3:7001
+  node run --id a --data ./a --certs certs/member-a --http 10.0.0.1:8001 \
+    --peers a=10.0.0.1:7001,b=10.0.0.2:7001,c=10.0.0.3:7001
+  node status --certs certs/client-ops --addr 10.0.0.1:8001
+
+  node certs --mirror web --mirror-host state.example.com
+  node run --mirror --certs certs/mirror-web --join 10.0.0.1:7001`,
+		Args: cli.Arguments(),
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&s.out, "out", "certs", "output `directory`")
+	flags.Var((*cli.PeerList)(&s.peers), "peers", "members to create certificates for, in the format of run --peers")
+	flags.StringSliceVar(&s.clients, "client", nil, "`names` of clients to create certificates for")
+	flags.StringSliceVar(&s.hosts, "host", nil, "additional `hosts` at which clients reach the members over HTTPS")
+	flags.StringSliceVar(&s.mirrors, "mirror", nil, "`names` of groups of mirrors to create certificates for")
+	flags.StringSliceVar(&s.mirrorHosts, "mirror-host", nil, "`hosts` at which clients reach the mirrors over HTTPS")
+	flags.IntVar(&s.days, "days", int(certs.Valid/(24*time.Hour)), "validity period of the certificates, in days")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		switch {
+		case len(s.peers)+len(s.clients)+len(s.mirrors) == 0:
+			return cli.Usagef(cmd, "no certificates requested: set --peers, --mirror or --client")
+		case len(s.mirrorHosts) > 0 && len(s.mirrors) == 0:
+			return cli.Usagef(cmd, "--mirror-host needs --mirror")
+		case slices.Contains(s.mirrors, ""):
+			return cli.Usagef(cmd, "--mirror: a name is empty")
+		case s.days < 1:
+			return cli.Usagef(cmd, "--days %d: want 1 or more", s.days)
+		}
+		return s.issue(cmd)
+	}
+	return cmd
+}
+
+// issue issues the missing certificates and prints a line for each directory.
+func (s *certsFlags) issue(cmd *cobra.Command) error {
+	store, err := certs.OpenStore(s.out)
+	if err != nil {
+		return err
+	}
+	for _, r := range s.requests() {
+		dir, err := store.Issue(r)
+		switch {
+		case err == nil && r.NotAfter.After(store.Ends()):
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: created, valid until %s, when the CA expires\n", dir, store.Ends().Local().Format(time.DateOnly))
+		case err == nil:
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: created, valid until %s\n", dir, r.NotAfter.Format(time.DateOnly))
+		case errors.Is(err, fs.ErrExist):
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: already exists, left unchanged\n", dir)
+		default:
+			return err
+		}
+	}
+	return nil
+}
+
+// requests returns the certificates to issue. A member's certificate is valid for --host, the
+// loopback names and the host of its address in --peers. A mirror's certificate is not valid for
+// --host, so that its holder cannot pose as a member to an administrator.
+func (s *certsFlags) requests() []certs.Request {
+	until := time.Now().AddDate(0, 0, s.days)
+	var requests []certs.Request
+	for _, peer := range s.peers {
+		hosts := append(s.hosts[:len(s.hosts):len(s.hosts)], localHosts...)
+		if host, _, err := net.SplitHostPort(peer.Address); err == nil && host != "" {
+			hosts = append(hosts, host)
+		}
+		requests = append(requests, certs.Request{Name: certs.Member(peer.ID), Hosts: hosts, NotAfter: until})
+	}
+	for _, mirror := range s.mirrors {
+		requests = append(requests, certs.Request{Name: certs.Mirror(mirror), Hosts: slices.Concat(s.mirrorHosts, localHosts), NotAfter: until})
+	}
+	for _, client := range s.clients {
+		requests = append(requests, certs.Request{Name: certs.Client(client), NotAfter: until})
+	}
+	return requests
+}
+
+func newTokenCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "token FILE",
+		Short: "Create a client token and print its SHA-256 hash",
+		Long: `token writes a new token to FILE and prints the token's SHA-256 hash. FILE
+must not exist and is created readable only by its owner. It may also be a
+pipe; with /dev/stdout, the hash goes to standard error. The hash is not
+secret. Put it in the policy file that 'node run' reads with --policy:
+
+  {
+    "ops":     {"certificate": "ops", "may": {"": "admin"}},
+    "billing": {"token": "sha256:...",
+                "may": {"invoices": "write", "users": "read"}}
+  }
+
+The permissions are read, write and admin; each includes the ones before it.
+A permission covers the item at a path and all its descendants. Everything
+else is denied. Nodes reload the policy file when it changes.
+
+The client passes the file as --token-file, or the token in GSTATE_TOKEN. It
+needs no certificate: its --certs directory holds only a copy of the
+cluster's ca.crt.`,
+		Example: `  node token billing.token
+  node get invoices --token-file billing.token --certs billing`,
+		Args: cli.Arguments("FILE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			token, hashOut := policy.NewToken(), cmd.OutOrStdout()
+			var err error
+			if _, stream, _ := resolveOutput(args[0]); !stream {
+				err = writeSecret(args[0], token+"\n")
+			} else {
+				err = writeFile(cmd.Context(), args[0], 0o600, cmd.OutOrStdout(), writing(token+"\n"))
+				if isStdout(args[0]) {
+					hashOut = cmd.ErrOrStderr()
+				}
+			}
+			if err == nil {
+				_, err = fmt.Fprintln(hashOut, policy.SumOf(token))
+			}
+			return err
+		},
+	}
+}
+
+// writeSecret durably writes a new file for its owner alone. It does not follow a
+// symbolic link, through which another user could have the secret written elsewhere.
+func writeSecret(path, text string) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return &cli.HintedError{Err: err, Hint: "choose another file name, or remove the file if its token is not in use"}
+	}
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(text)
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	dir, _ := filepath.Split(path)
+	return syncDirectory(dir + ".")
+}

@@ -1,0 +1,169 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+)
+
+func newQuotasCommand() *cobra.Command {
+	var flags cli.ClientFlags
+	var limits api.Usage
+	var none bool
+	cmd := &cobra.Command{
+		Use:   "quotas [PATH]",
+		Short: "Show quotas and their usage, or set a quota",
+		Long: `quotas lists all quotas with their usage: items at all levels below the path,
+bytes of keys and values, and direct children. It also shows how much of the
+memory limit the whole state uses.
+
+With PATH, it replaces the quota at that path with the given limits; --none
+removes the quota. A write that would exceed a quota is rejected. Removals,
+and writes that do not increase usage, are always allowed.`,
+		Example: `  node quotas
+  node quotas users --items 100000 --bytes 67108864
+  node quotas users --none`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return cli.Usagef(cmd, "quotas takes only PATH: unexpected argument %q", args[1])
+			}
+			if set := limits != (api.Usage{}); len(args) == 1 && set == none || len(args) == 0 && (set || none) {
+				return cli.Usagef(cmd, "setting a quota needs PATH and either limits or --none")
+			}
+			return nil
+		},
+		ValidArgsFunction: flags.CompletePath,
+	}
+	cmd.Flags().Uint64Var(&limits.Items, "items", 0, "maximum `number` of items below PATH, at all levels")
+	cmd.Flags().Uint64Var(&limits.Bytes, "bytes", 0, "maximum `size` of all keys and values, such as 64MB")
+	cmd.Flags().Uint64Var(&limits.Children, "children", 0, "maximum `number` of direct children")
+	cmd.Flags().BoolVar(&none, "none", false, "remove the quota")
+	flags.Register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		path, err := cli.ParsePath(strings.Join(args, ""))
+		if err != nil {
+			return cli.Usagef(cmd, "PATH: %w", err)
+		}
+		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			if len(args) > 0 {
+				return revisionText(nodes.SetQuota(ctx, path, limits, raw))
+			}
+			quotas, err := nodes.Quotas(ctx, raw)
+			if err != nil || flags.JSON {
+				return "", err
+			}
+			status, err := nodes.Status(ctx)
+			memory := memoryText(status.Memory)
+			if isSmallMirror(status) {
+				memory = smallMirrorText(status)
+			}
+			return strings.TrimSuffix(quotaTable(quotas)+"\n"+memory, "\n"), err
+		})
+	}
+	return cmd
+}
+
+// quotaTable formats a row for each quota.
+func quotaTable(quotas []api.Quota) string {
+	if len(quotas) == 0 {
+		return "no quotas are set"
+	}
+	var rows []string
+	for _, q := range quotas {
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%.0f%%", term.Path(q.Path),
+			usageText(q.Usage.Items, q.Quota.Items), usageText(q.Usage.Bytes, q.Quota.Bytes), usageText(q.Usage.Children, q.Quota.Children), 100*q.Share))
+	}
+	return term.Table("PATH\tITEMS\tBYTES\tCHILDREN\tUSED", rows)
+}
+
+// usageText formats a usage with its limit, if there is one.
+func usageText(usage, limit uint64) string {
+	if limit == 0 {
+		return fmt.Sprint(usage)
+	}
+	return fmt.Sprintf("%d/%d", usage, limit)
+}
+
+// memoryWarning is the percentage of the memory limit from which nodes log a warning too.
+const memoryWarning = 80
+
+// memoryText returns lines that describe the use of the memory limit, or "" if there is no limit.
+func memoryText(m api.Memory) string {
+	if m.Limit <= 0 {
+		return ""
+	}
+	percent := 100 * m.State / m.Limit
+	text := fmt.Sprintf("memory: the state uses %s of %s (%d%%); the budget of %s sets the limit\n",
+		term.ByteSize(m.State), term.ByteSize(m.Limit), percent, term.EscapeUnprintable(m.LimitedBy))
+	if percent >= memoryWarning {
+		text += "warning: at the limit, writes that grow the state fail; remove data or raise --memory-budget\n"
+	}
+	return text
+}
+
+func newSettingsCommand() *cobra.Command {
+	var flags cli.ClientFlags
+	var changed api.Settings
+	cmd := &cobra.Command{
+		Use:   "settings",
+		Short: "Show or change cluster-wide limits and the number of voters",
+		Long: `settings shows the cluster-wide settings. With flags, it changes those
+settings on all nodes at once. The change is persistent and needs no restart.
+
+A write that exceeds a limit is rejected. Existing items remain and can still
+be removed. The default limits are also the highest allowed.`,
+		Example: `  node settings
+  node settings --value-bytes 65536 --watches 200
+  node settings --voters 5`,
+		Args: cli.Arguments(),
+	}
+	cmd.Flags().IntVar(&changed.KeyBytes, "key-bytes", 0, "maximum `size` of a key")
+	cmd.Flags().IntVar(&changed.Depth, "depth", 0, "maximum `number` of keys in a path, including the nesting of the value")
+	cmd.Flags().IntVar(&changed.ValueBytes, "value-bytes", 0, "maximum `size` of a string or byte string, such as 512KiB")
+	cmd.Flags().IntVar(&changed.CommandBytes, "command-bytes", 0, "maximum `size` of one write")
+	cmd.Flags().IntVar(&changed.Operations, "operations", 0, "maximum `number` of operations in one write")
+	cmd.Flags().IntVar(&changed.Sessions, "sessions", 0, "maximum `number` of sessions retained; every start of a node opens one")
+	cmd.Flags().IntVar(&changed.Watches, "watches", 0, "maximum `number` of HTTP watches per node")
+	cmd.Flags().IntVar(&changed.Voters, "voters", 0, "target `number` of voters: 3, 5 or 7")
+	flags.Register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := wantPositive(cmd); err != nil {
+			return err
+		}
+		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			if changed != (api.Settings{}) {
+				return revisionText(nodes.SetSettings(ctx, changed, raw))
+			}
+			s, err := nodes.Settings(ctx, raw)
+			return term.Table("SETTING\tVALUE", []string{
+				fmt.Sprintf("key-bytes\t%d", s.KeyBytes),
+				fmt.Sprintf("depth\t%d", s.Depth),
+				fmt.Sprintf("value-bytes\t%d", s.ValueBytes),
+				fmt.Sprintf("command-bytes\t%d", s.CommandBytes),
+				fmt.Sprintf("operations\t%d", s.Operations),
+				fmt.Sprintf("sessions\t%d", s.Sessions),
+				fmt.Sprintf("watches\t%d", s.Watches),
+				fmt.Sprintf("voters\t%d", s.Voters),
+			}), err
+		})
+	}
+	return cmd
+}
+
+// wantPositive rejects settings below 1, because a node treats 0 as "leave unchanged".
+func wantPositive(cmd *cobra.Command) (err error) {
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		if value, failed := cmd.Flags().GetInt(flag.Name); failed == nil && value < 1 {
+			err = cli.Usagef(cmd, "--%s %d: want 1 or more", flag.Name, value)
+		}
+	})
+	return err
+}

@@ -1,0 +1,185 @@
+package commands
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/wal"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+)
+
+func newInspectCommand() *cobra.Command {
+	var asJSON bool
+	var entries int
+	cmd := &cobra.Command{
+		Use:   "inspect DIR",
+		Short: "Show the contents of a stopped node's data directory",
+		Long: `inspect shows a node's identity, term and vote, snapshots, sessions, and the
+last log entries with their writes. It changes nothing. Stop the node first,
+or inspect a copy of DIR. If anything is corrupt, inspect reports it and
+exits with status 1. Damage to the history of changes is only a warning: the
+node starts nevertheless, and fetches those changes from another member.`,
+		Example: `  node inspect data/a
+  node inspect data/a --entries -1 --json | jq .entries`,
+		Args:              cli.Arguments("DIR"),
+		ValidArgsFunction: cli.CompleteDirectory,
+	}
+	cmd.Flags().IntVar(&entries, "entries", 20, "number of log entries to show, from the end; -1 shows all")
+	cmd.Flags().BoolVar(&asJSON, cli.JSONFlag, false, "print one JSON object")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var last []cluster.FolderEntry
+		found, err := cluster.Inspect(args[0], storageOf(args[0]), func(e cluster.FolderEntry) {
+			if last = append(last, e); entries >= 0 && len(last) > 2*entries {
+				last = append(last[:0], last[len(last)-entries:]...)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		if entries >= 0 {
+			last = last[max(len(last)-entries, 0):]
+		}
+		if asJSON {
+			err = json.NewEncoder(cmd.OutOrStdout()).Encode(dataDirJSON(found, last))
+		} else {
+			_, err = io.WriteString(cmd.OutOrStdout(), dataDirText(found, last))
+		}
+		if err == nil && len(found.Damage) > 0 {
+			err = fmt.Errorf("%s is corrupt", args[0])
+		}
+		return err
+	}
+	return cmd
+}
+
+// dataDirText formats the contents of a data directory for display.
+func dataDirText(f cluster.Folder, entries []cluster.FolderEntry) string {
+	var b strings.Builder
+	line := func(format string, args ...any) {
+		b.WriteString(term.EscapeUnprintable(fmt.Sprintf(format, args...)) + "\n")
+	}
+	line("member %q of cluster %q (%s), initial members %s", f.ID, f.Cluster, f.ClusterID, strings.Join(f.Founders, ", "))
+	if f.Identity != "" {
+		line("cluster identity %s", f.Identity)
+	}
+	line("term %d, voted for %q in term %d", f.Term, f.VotedFor, f.VotedIn)
+	line("state as of entry %d: revision %d, %s, digest %v", f.Applied, f.Tree.Revision(), term.Count(f.Tree.Len(), "item"), f.Tree.Digest())
+	for _, s := range f.Snapshots {
+		if s.Err != nil {
+			line("snapshot up to entry %d: cannot be read", s.Index)
+			continue
+		}
+		line("snapshot up to entry %d of term %d: revision %d, %s, %s, members %s", s.Index, s.Term, s.Revision, term.Count(s.Items, "item"), term.ByteSize(s.Bytes), strings.Join(s.Members, ", "))
+	}
+	for _, s := range f.Sessions {
+		line("session %d: last used by entry %d, %s retained from write %d", s.ID, s.Used, term.Count(s.Answers, "result"), s.Floor)
+	}
+	line("log with entries %d to %d", f.First, f.Last)
+	for _, e := range entries {
+		line("%s", entryText(e))
+	}
+	for _, damage := range f.Damage {
+		line("corrupt: %v", damage)
+	}
+	for _, damage := range f.HistoryDamage {
+		line("warning: the history is damaged, which does not prevent a start: %v", damage)
+	}
+	return b.String()
+}
+
+// entryText formats a log entry, with one line per command.
+func entryText(e cluster.FolderEntry) string {
+	head := fmt.Sprintf("  %d term %d  ", e.Index, e.Term)
+	if e.Err != nil {
+		return head + "cannot be read: " + e.Err.Error()
+	}
+	if len(e.Commands) == 0 {
+		return head + e.Kind
+	}
+	return head + strings.Join(e.Commands, "\n"+strings.Repeat(" ", len(head)))
+}
+
+// dataDirJSON returns the contents of a data directory in the form that --json prints.
+func dataDirJSON(f cluster.Folder, entries []cluster.FolderEntry) any {
+	type object = map[string]any
+	snapshots, sessions, log := []object{}, []object{}, []object{}
+	for _, s := range f.Snapshots {
+		snapshots = append(snapshots, object{
+			"name": s.Name, "index": s.Index, "term": s.Term, "members": s.Members,
+			"bytes": s.Bytes, "revision": s.Revision, "items": s.Items, "error": errorText(s.Err),
+		})
+	}
+	for _, s := range f.Sessions {
+		sessions = append(sessions, object{"id": s.ID, "used": s.Used, "silent_ms": s.Silent, "floor": s.Floor, "answers": s.Answers})
+	}
+	for _, e := range entries {
+		log = append(log, object{"index": e.Index, "term": e.Term, "kind": e.Kind, "commands": e.Commands, "bytes": e.Bytes, "error": errorText(e.Err)})
+	}
+	return object{
+		"id": f.ID, "cluster": f.Cluster, "cluster_id": f.ClusterID, "founders": f.Founders, "identity": f.Identity,
+		"term": f.Term, "voted_for": f.VotedFor, "voted_in": f.VotedIn,
+		"applied": f.Applied, "revision": f.Tree.Revision(), "items": f.Tree.Len(), "digest": f.Tree.Digest().String(),
+		"first": f.First, "last": f.Last, "snapshots": snapshots, "sessions": sessions, "entries": log,
+		"damage": errorTexts(f.Damage), "history_damage": errorTexts(f.HistoryDamage),
+	}
+}
+
+// errorTexts returns the messages of errs. The result is never nil, so that it encodes as a JSON array.
+func errorTexts(errs []error) []string {
+	texts := []string{}
+	for _, err := range errs {
+		texts = append(texts, err.Error())
+	}
+	return texts
+}
+
+// errorText returns the message of err, or nil if err is nil.
+func errorText(err error) any {
+	if err == nil {
+		return nil
+	}
+	return err.Error()
+}
+
+// storageOf detects the log storage of an existing data directory. It returns nil for bbolt.
+func storageOf(dir string) *cluster.Storage {
+	if _, err := os.Stat(filepath.Join(dir, wal.Storage.Name)); err == nil {
+		return wal.Storage
+	}
+	return nil
+}
+
+func newRejoinCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "rejoin DIR",
+		Short: "Allow a node to restart after its state diverged",
+		Long: `rejoin allows the node with data directory DIR to start again after it
+stopped because its state diverged from the majority's. The node must not be
+running.
+
+At its next start, the node receives the leader's state as soon as a quorum
+of voters, not counting itself, is reachable. If another process is running
+under the same ID, 'node run' exits and prints that process's address.
+
+The diverged state is kept in DIR/diverged.former. Examine it with
+'node inspect' and include it in a bug report.`,
+		Example:           "  node rejoin ./c",
+		Args:              cli.Arguments("DIR"),
+		ValidArgsFunction: cli.CompleteDirectory,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := cluster.Rejoin(args[0]); err != nil {
+				return err
+			}
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), "the node can now be restarted")
+			return err
+		},
+	}
+}
