@@ -46,7 +46,7 @@ func NewElection(node Node, path tree.Path, ttl time.Duration) (*Election, error
 // identifies the candidate to observers, for example by name or address. ctx bounds
 // only the wait, not the leadership. Retries and errors are those of [Mutex.Lock].
 func (e *Election) Campaign(ctx context.Context, value any) (*Leadership, error) {
-	held, err := e.queue.enter(ctx, value, (&Mutex{e.queue}).first)
+	held, err := e.queue.enter(ctx, value, e.queue.first)
 	if err != nil {
 		return nil, err
 	}

@@ -39,16 +39,7 @@ func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
 // [cluster.ErrOutcomeUnknown], the caller does not hold the lock. Its queue entry
 // is removed in the background or expires.
 func (m *Mutex) Lock(ctx context.Context) (*Held, error) {
-	return m.queue.enter(ctx, true, m.first)
-}
-
-// first admits the waiter at the head of the queue. Every other waiter watches only its predecessor, so a
-// release wakes one waiter.
-func (m *Mutex) first(before []queueEntry) (tree.Query, bool) {
-	if len(before) == 0 {
-		return tree.Query{}, false
-	}
-	return m.queue.watch(before[len(before)-1]), true
+	return m.queue.enter(ctx, true, m.queue.first)
 }
 
 // TryLock acquires the lock if it is free and has no waiters, and otherwise returns

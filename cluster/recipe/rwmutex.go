@@ -36,7 +36,7 @@ func NewRWMutex(node Node, path tree.Path, ttl time.Duration) (*RWMutex, error) 
 // Lock blocks until it acquires the write lock or ctx is done. Release the lock
 // with [Held.Unlock]. Retries and errors are those of [Mutex.Lock].
 func (m *RWMutex) Lock(ctx context.Context) (*Held, error) {
-	return m.queue.enter(ctx, writing, m.admitWriter)
+	return m.queue.enter(ctx, writing, m.queue.first)
 }
 
 // RLock blocks until it acquires a read lock or ctx is done. It waits for every
@@ -44,13 +44,6 @@ func (m *RWMutex) Lock(ctx context.Context) (*Held, error) {
 // lock with [Held.Unlock]. Retries and errors are those of [Mutex.Lock].
 func (m *RWMutex) RLock(ctx context.Context) (*Held, error) {
 	return m.queue.enter(ctx, reading, m.withReaders)
-}
-
-func (m *RWMutex) admitWriter(before []queueEntry) (tree.Query, bool) {
-	if len(before) == 0 {
-		return tree.Query{}, false
-	}
-	return m.queue.watch(before[len(before)-1]), true
 }
 
 // withReaders admits a reader that has no writer ahead of it. It watches only the nearest writer, because

@@ -130,6 +130,15 @@ func (l waitQueue) before(token uint64) []queueEntry {
 // watch returns the query for one entry.
 func (l waitQueue) watch(p queueEntry) tree.Query { return tree.Subtree(l.path.Child(p.key)) }
 
+// first admits the waiter at the head of the queue. Every other waiter watches only its predecessor, so a
+// release wakes one waiter.
+func (l waitQueue) first(before []queueEntry) (tree.Query, bool) {
+	if len(before) == 0 {
+		return tree.Query{}, false
+	}
+	return l.watch(before[len(before)-1]), true
+}
+
 // watchAll returns a query whose result changes whenever an entry is added or deleted.
 func (l waitQueue) watchAll() tree.Query { return shape(childKeys).At(l.path) }
 
