@@ -160,7 +160,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 		{"a small history size in the file", good, `{"history-bytes": 65535}`, "", `"history-bytes": want 64KiB or more`},
 		{"a variable that is no duration", good, "", "soon", "environment variable GSTATE_SNAPSHOT_AGE: invalid"},
 		{"an origin with a path", good, `{"cors-origin": ["https://a.example", "https://b.example/"]}`, "", "--cors-origin: browsers send the origin"},
-		{"an unknown key in the file", good, `{"snapshots": 1}`, "", `"snapshots": want one of advertise, certs, cluster, cors-origin, couch, data`},
+		{"an unknown key in the file", good, `{"snapshots": 1}`, "", `"snapshots": want one of advertise, backup-every, backup-identity`},
 		{"the file naming a file", good, `{"config": "x"}`, "", `unknown setting "config"`},
 		{"a list in the file", good, `{"peers": ["a"]}`, "", `"a": want id=host:port`},
 		{"a number for an address in the file", good, `{"peers": {"a": 1}}`, "", `"peers": "a": want a string`},
