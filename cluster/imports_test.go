@@ -58,7 +58,7 @@ var allowed = map[string][]string{
 	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},
 	"cluster/web/policy":          {"cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
-	"cluster/couch":               {"cluster", "cluster/internal/account", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
+	"cluster/couch":               {"cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
 
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
 	"cmd/node":                     {"cmd/node/internal/app"},

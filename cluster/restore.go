@@ -76,7 +76,10 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	}
 	// b must not be used after it is staged, so that its memory is free while the restore is applied.
 	origin := backupOrigin{b.Cluster, b.Time, b.Tree.Revision()}
-	parts, err := n.stage(ctx, b, func(arrived int64) {
+	parts, err := n.stage(ctx, func(w io.Writer) error {
+		_, err := b.WriteTo(w)
+		return err
+	}, func(arrived int64) {
 		if progress != nil {
 			progress(arrived, total)
 		}
@@ -138,13 +141,13 @@ func (n *Node) restoreCommand(b backupOrigin, parts fsm.Parts, conditions []fsm.
 // stagingError returns ErrConflict if the result shows that the staged parts were discarded.
 func stagingError(answer fsm.Answer) error {
 	if answer.Code == fsm.CodeNotFound && answer.At == 0 {
-		return fmt.Errorf("%w: another restore has superseded this one", ErrConflict)
+		return fmt.Errorf("%w: another restore or large revert has superseded this one", ErrConflict)
 	}
 	return nil
 }
 
-// stage uploads a backup through the log to all members, and returns the reference to its parts.
-func (n *Node) stage(ctx context.Context, b Backup, progress func(int64)) (fsm.Parts, error) {
+// stage uploads the output of write through the log to all members, and returns the reference to its parts.
+func (n *Node) stage(ctx context.Context, write func(io.Writer) error, progress func(int64)) (fsm.Parts, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &stager{
@@ -152,7 +155,7 @@ func (n *Node) stage(ctx context.Context, b Backup, progress func(int64)) (fsm.P
 		parts: fsm.Parts{Restore: rand.Uint64()},
 		slots: make(chan struct{}, partsInFlight),
 	}
-	_, err := b.WriteTo(s)
+	err := write(s)
 	if err == nil && len(s.buffer) > 0 {
 		err = s.flush()
 	}

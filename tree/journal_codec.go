@@ -89,6 +89,9 @@ func (w Write) EncodedBytes() int64 {
 
 // EncodedBytes estimates what removing or overwriting the item adds to [Write.EncodedBytes], in constant time.
 func (i Item) EncodedBytes() int64 {
+	if !i.Exists() {
+		return 0
+	}
 	// Beyond its key and content, an item has two revisions, and a byte or two for each of four numbers.
 	return int64(i.Bytes()) + int64(i.Count()+1)*int64(8+2*(bits.Len64(i.Newest())/7))
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/intake"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
@@ -102,7 +103,7 @@ var crossOrigin = http.NewCrossOriginProtection()
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "must-revalidate")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	memory, r := h.gate.Begin(w, r)
+	memory, r := h.gate.Begin(w, r.WithContext(author.Open(r.Context())))
 	defer memory.End()
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		memory.Repeatable()

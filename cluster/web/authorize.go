@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/tree"
 )
 
@@ -70,6 +71,11 @@ func (r Rights) Redact(err error) error {
 	}
 	return redacted
 }
+
+// SetAuthor names the authenticated caller of r as the author of the request's writes. Call it from
+// [Config.Authorize], as package policy does; elsewhere it has no effect. Without it, the author is the one
+// that the request's context names (see [cluster.WithAuthor]), or else the node.
+func SetAuthor(r *http.Request, name string) { author.Set(r.Context(), name) }
 
 // allowAll grants all permissions. It applies when Config.Authorize is nil.
 func allowAll(Right, tree.Path) bool { return true }

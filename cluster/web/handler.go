@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/intake"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -23,11 +24,12 @@ import (
 // behave like the [cluster.Node] method of the same name and be safe for concurrent
 // use.
 //
-// The handler also uses the methods Identity, Lease, Owners, Mirrors, BeginRequest, TreeAt, History and
-// CompactHistory if the value has them. Without Identity, watches do not notice a new
+// The handler also uses the methods Identity, Lease, Owners, Mirrors, BeginRequest, TreeAt, History,
+// CompactHistory, RevisionAt, PlanRevert and HistoryLimit if the value has them.
+// Without Identity, watches do not notice a new
 // cluster. Without Lease and Owners, responses have no lifetimes, and without
 // Mirrors, no mirrors. Without BeginRequest, requests share 256 MiB instead of the node's
-// memory account. Without the other three, requests for the past get status 400.
+// memory account. Without the others, requests for the past get status 400.
 type Node interface {
 	// Decide commits a transaction: its Then branch if all conditions hold,
 	// otherwise its Else branch, if it has one.
@@ -111,7 +113,7 @@ type Config struct {
 	// Authorize authenticates a request and returns the caller's permissions. It
 	// returns an error that wraps [ErrUnauthenticated] if the credentials are
 	// missing or invalid; the error's text is sent to the client. If Authorize is
-	// nil, every caller has full access.
+	// nil, every caller has full access. It may name the caller with [SetAuthor].
 	//
 	// Authorize is called for every request except /healthz, /readyz and
 	// /v1/openapi.json, and again before each event of a watch. It must be safe for
@@ -236,6 +238,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	if writes && r.Header.Get(api.KeyHeader) != "" {
 		endpoint.takes = append(slices.Clip(endpoint.takes), api.RetryParameter)
+	}
+	if h.cfg.Authorize != nil && r.Method != http.MethodGet {
+		r = r.WithContext(author.Open(r.Context()))
 	}
 	c := &call{w: w, r: r, path: path, head: r.Method == http.MethodHead}
 	if err := h.authorize(c, endpoint.who); err != nil {

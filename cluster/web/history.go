@@ -38,7 +38,8 @@ func (h *handler) history(ctx context.Context, c *call) error {
 	if c.before > 0 {
 		c.revision = max(c.revision, c.before-1)
 	}
-	if _, err := h.read(ctx, c.options); err != nil {
+	current, err := h.read(ctx, c.options)
+	if err != nil {
 		return err
 	}
 	node, err := h.keeper()
@@ -64,6 +65,10 @@ func (h *handler) history(ctx context.Context, c *call) error {
 			break
 		}
 	}
+	if node, ok := h.node.(undoer); ok {
+		item, _ := current.Get(path)
+		page.ItemBytes, page.MaxChangeBytes = item.EncodedBytes(), node.HistoryLimit()
+	}
 	page.Oldest = h.node.Status().Remembered
 	if n := len(page.Changes); n > 0 { // the changes may come from another member
 		page.Oldest = min(page.Oldest, page.Changes[n-1].Revision-1)
@@ -74,6 +79,8 @@ func (h *handler) history(ctx context.Context, c *call) error {
 // itemChangeOf returns the JSON form of a change, and its approximate size.
 func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChange, size int) {
 	entry = api.ItemChange{Revision: change.Revision, Reasons: append([]string{}, change.Reasons.List()...), Changes: []api.Change{}}
+	entry.Time, entry.Author = change.Time, change.Author
+	size = len(entry.Author)
 	for delta := range tree.DiffValues(change.Old, change.New, item) {
 		if size+changeOverheadBytes >= maxHistoryChangeBytes {
 			entry.Omitted++

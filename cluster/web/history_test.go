@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -67,6 +70,19 @@ func TestPastReadsHaveNoTTL(t *testing.T) {
 	})
 }
 
+// withoutStamps removes the times, authors and sizes from the responses of a handler.
+func withoutStamps(handler http.Handler) http.Handler {
+	fields := regexp.MustCompile(`,"(time|author|item_bytes|max_change_bytes)":[^,}]+`)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response := httptest.NewRecorder()
+		handler.ServeHTTP(response, r)
+		maps.Copy(w.Header(), response.Header())
+		w.Header().Del("Content-Length")
+		w.WriteHeader(response.Code)
+		w.Write(fields.ReplaceAll(response.Body.Bytes(), nil))
+	})
+}
+
 func TestHistoryRequests(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		apply(t, node, cluster.Set(age, nil))
@@ -78,7 +94,7 @@ func TestHistoryRequests(t *testing.T) {
 			list    = "GET /v1/history?path=users.anna"
 			compact = "POST /v1/history/compact "
 		)
-		handler := web.Handler(node, web.Config{})
+		handler := withoutStamps(web.Handler(node, web.Config{}))
 		for _, e := range []exchange{
 			{request: list, status: 200, want: `{"changes":[` + deleted + "," + changed + "," + created + `],"oldest":0}`},
 			{request: list + "&limit=2", status: 200, want: `{"changes":[` + deleted + "," + changed + `],"next":4,"oldest":0}`},
@@ -115,7 +131,7 @@ func TestHistoryRequests(t *testing.T) {
 
 func TestANodeWithoutHistoryMethodsRejectsThePast(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
-		for _, request := range []string{"GET /v1/state/?rev=1", "GET /v1/history", `POST /v1/history/compact {"revision":1}`} {
+		for _, request := range []string{"GET /v1/state/?rev=1", "GET /v1/state/?at=1m", "POST /v1/history/revert?path=a&rev=1", "GET /v1/history", `POST /v1/history/compact {"revision":1}`} {
 			exchange{name: request, request: request, status: 400, code: "invalid", says: "does not serve its history"}.check(t, web.Handler(node, web.Config{}))
 		}
 	})
@@ -182,7 +198,7 @@ func TestStalledPastReadsTimeOutAndDelayNoOthers(t *testing.T) {
 		exchange{
 			request: "GET /v1/history?path=none&timeout=1s", status: 200,
 			want: `{"changes":[{"revision":3,"reasons":["write"],"new":null,"changes":[{"path":"none","new":null}]}],"next":3,"oldest":0}`,
-		}.check(t, handler)
+		}.check(t, withoutStamps(handler))
 		running.Wait()
 	})
 }

@@ -67,7 +67,7 @@ func namedSchemas() schemas {
 	for _, response := range []any{
 		api.Item{}, api.WriteResult{}, api.TransactionResult{}, api.QueryResult{}, api.Listing{}, api.Status{}, api.Members{},
 		api.Survey{}, api.Quotas{}, api.Settings{}, api.Problem{}, api.Event{}, api.Mark{}, api.RestoreProgress{},
-		api.History{}, api.Compaction{}, api.Mirrors{}, api.Lock{},
+		api.History{}, api.Compaction{}, api.Revert{}, api.Mirrors{}, api.Lock{},
 	} {
 		all.of(reflect.TypeOf(response))
 	}

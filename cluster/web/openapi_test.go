@@ -198,6 +198,7 @@ func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 		for _, parameters := range []string{"changes=true", "delta=true", "only-changes=true", "only-revisions=true"} {
 			d.watch("path=users&since=1&every=true&progress=1s&" + parameters)
 		}
+		d.send(200, "POST", "/v1/history/revert?path=users&rev=2&dry-run=true", "")
 		d.send(200, "POST", "/v1/history/compact", `{"revision": 2}`)
 		d.send(400, "POST", "/v1/history/compact", `{}`)
 		d.send(410, "GET", "/v1/state/users?rev=1", "")

@@ -122,6 +122,9 @@ var operationDocs = map[string]operationDoc{
 		request: map[string]openAPIMedia{backupType: {}}, headers: []string{"If-Match"},
 		response: map[string]openAPIMedia{jsonType: {ref("WriteResult")}, api.EventStreamType: eventsOf("RestoreProgress", "WriteResult", "Problem")[api.EventStreamType]},
 	},
+	"POST /v1/history/revert": {
+		id: "revertItem", summary: "Make an item what it was at an earlier revision or time", note: "The request needs path, and either rev or at.", response: jsonNamed("Revert"),
+	},
 	"POST /v1/history/compact": {
 		id: "compactHistory", summary: "Discard the history before a revision on all members", note: "The revision itself stays readable.",
 		request: jsonOf(requestObject(schemas{"revision": integerSchema}, "revision")), response: jsonNamed("Compaction"),
@@ -163,6 +166,8 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"read":                {&schema{Type: "string", Enum: []string{"local", "linearizable"}}, "A local read, the default, can be stale. A linearizable read sees every acknowledged write."},
 		"revision":            {integerSchema, "Wait until the node has reached at least this revision."},
 		"rev":                 {integerSchema, "Read the tree as it was at exactly this revision. One that is no longer retained is the error compacted. Cannot be combined with revision."},
+		"at":                  {stringSchema, "Like rev, for the revision of a time in RFC 3339, or of a duration ago, such as 10m."},
+		"if-unmodified":       {integerSchema, "Revert only if the item has not changed after this revision, or does not exist."},
 		"before":              {integerSchema, "List only changes before this revision. Pass the previous page's next."},
 		"children":            {booleanSchema, "Also return the metadata of each child."},
 		"replace":             {booleanSchema, "Overwrite the item, which must exist, instead of merging into it."},
@@ -192,6 +197,6 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"empty":               {booleanSchema, "Restore only into an empty tree."},
 		"list":                {booleanSchema, "Also list each mirror."},
 		api.RetryParameter:    {integerSchema, "A revision from before the first request with this Idempotency-Key. If the key may have been discarded since, the error is outcome_unknown."},
-		"dry-run":             {booleanSchema, "Verify the backup and change nothing."},
+		"dry-run":             {booleanSchema, "Verify the backup, or list the differences of a revert, and change nothing."},
 	},
 }

@@ -22,6 +22,10 @@ type options struct {
 	// revision is the minimum revision of the tree to read, or with exact its precise revision.
 	revision uint64
 	exact    bool
+	// at, if not nil, is the time that determines revision, and implies exact.
+	at *time.Time
+	// unmodified, if not nil, is the revision after which the item of a revert must not have changed.
+	unmodified *uint64
 	// before limits a page of history to older revisions. 0 means no limit.
 	before uint64
 	// linearizable requests a tree that includes every acknowledged write.
@@ -65,7 +69,7 @@ type options struct {
 	progress time.Duration
 	// empty makes a restore fail unless the tree is empty.
 	empty bool
-	// dryRun makes a restore only read and check the backup.
+	// dryRun makes a restore only read and check the backup, and a revert only list the differences.
 	dryRun bool
 	// retrySince is a revision from before the first attempt of a write, or nil.
 	retrySince *uint64
@@ -78,9 +82,21 @@ var parameters = map[string]func(o *options, text string) error{
 	"timeout":  (*options).setTimeout,
 	"revision": (*options).setRevision,
 	"rev":      (*options).setExactRevision,
-	"before":   (*options).setBefore,
-	"read":     (*options).setRead,
-	"replace":  boolParameter("replace", func(o *options) *bool { return &o.replace }),
+	"at": func(o *options, text string) error {
+		at, err := api.ParseTime(text, time.Now())
+		if o.at, o.exact = &at, true; err != nil {
+			return invalid("at %.40q: %v", text, err)
+		}
+		return nil
+	},
+	"if-unmodified": func(o *options, text string) error {
+		revision, err := parseRevision("parameter if-unmodified", text)
+		o.unmodified = &revision
+		return err
+	},
+	"before":  (*options).setBefore,
+	"read":    (*options).setRead,
+	"replace": boolParameter("replace", func(o *options) *bool { return &o.replace }),
 	"merge": func(o *options, text string) error {
 		var merge bool
 		err := boolParameter("merge", func(*options) *bool { return &merge })(o, text)
@@ -145,6 +161,9 @@ func parseOptions(rawQuery string, takes []string) (options, error) {
 		if err := parameters[name](&parsed, values[name][0]); err != nil {
 			return parsed, err
 		}
+	}
+	if parsed.at != nil && (values.Has("rev") || values.Has("revision")) {
+		return parsed, invalid("parameter at conflicts with rev and revision")
 	}
 	if parsed.exact && values.Has("revision") {
 		return parsed, invalid("parameter rev (exactly this revision) conflicts with revision (at least this revision)")

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"iter"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
@@ -15,13 +16,35 @@ type historyKeeper interface {
 	CompactHistory(ctx context.Context, revision uint64) error
 }
 
-var _ historyKeeper = (*cluster.Node)(nil)
+// undoer holds the optional methods of a Node that came later than those of historyKeeper.
+type undoer interface {
+	RevisionAt(ctx context.Context, at time.Time) (uint64, error)
+	PlanRevert(ctx context.Context, path tree.Path, revision uint64) (*cluster.RevertPlan, error)
+	HistoryLimit() int64
+}
+
+var _, _ = historyKeeper((*cluster.Node)(nil)), undoer((*cluster.Node)(nil))
+
+var errNoHistory = invalid("this node does not serve its history")
+
+// resolveTime replaces the request's time, if it has one, with the revision of that time.
+func (h *handler) resolveTime(ctx context.Context, c *call) (err error) {
+	if c.at == nil {
+		return nil
+	}
+	node, ok := h.node.(undoer)
+	if !ok {
+		return errNoHistory
+	}
+	c.revision, err = node.RevisionAt(ctx, *c.at)
+	return err
+}
 
 // keeper returns the node's history methods, or an error if the node has none.
 func (h *handler) keeper() (historyKeeper, error) {
 	node, ok := h.node.(historyKeeper)
 	if !ok {
-		return nil, invalid("this node does not serve its history")
+		return nil, errNoHistory
 	}
 	return node, nil
 }
@@ -30,6 +53,9 @@ func (h *handler) keeper() (historyKeeper, error) {
 // the query's path. A past tree is complete only where the query reads it.
 func (h *handler) readFor(ctx context.Context, c *call, query tree.Query) (*tree.Tree, error) {
 	if err := c.require(Read, query.Path()); err != nil {
+		return nil, err
+	}
+	if err := h.resolveTime(ctx, c); err != nil {
 		return nil, err
 	}
 	t, err := h.read(ctx, c.options)

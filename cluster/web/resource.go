@@ -46,8 +46,8 @@ type resource map[string]endpoint
 // itemRead those of reading an item.
 var (
 	consistency = []string{"read", "revision"}
-	treeRead    = []string{"read", "revision", "rev"}
-	itemRead    = []string{"read", "revision", "rev", "children"}
+	treeRead    = []string{"read", "revision", "rev", "at"}
+	itemRead    = []string{"read", "revision", "rev", "at", "children"}
 )
 
 // lifetimeParameters lists the parameters that set an item's lifetime, and itemWrite those of storing an item.
@@ -127,6 +127,7 @@ var resources = map[string]resource{
 		http.MethodGet: {serve: (*handler).settings, who: readers},
 		http.MethodPut: {serve: (*handler).setSettings},
 	},
+	"/v1/history/revert":      {http.MethodPost: {serve: (*handler).revert, who: callers, takes: []string{"path", "rev", "at", "if-unmodified", "dry-run"}}},
 	"/v1/history/compact":     {http.MethodPost: {serve: (*handler).compact}},
 	itemRoute:                 itemsByParameter(),
 	api.LockRoot:              {http.MethodGet: {serve: (*handler).lockHolder, who: callers, takes: append([]string{"path"}, consistency...)}},

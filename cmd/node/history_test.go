@@ -2,11 +2,15 @@ package main
 
 import (
 	"io"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/creack/pty"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
 )
@@ -14,15 +18,17 @@ import (
 func TestThePastIsReadListedAndCompacted(t *testing.T) {
 	url := openLockNode(t).url
 	run := func(line string) result {
-		return runProgram(t.Context(), "", append(strings.Fields(line), "--addr", url)...)
+		got := runProgram(t.Context(), "", append(strings.Fields(line), "--addr", url)...)
+		got.stdout = regexp.MustCompile(`\d{4}-[\d-]+T[\d:.]+Z`).ReplaceAllString(got.stdout, "TIME")
+		return got
 	}
 	for _, write := range []string{`set users.anna {"age":41}`, `set users.anna {"age":42,"town":"\u009b"}`, "remove users.anna", `set big "` + strings.Repeat("x", 70<<10) + `"`} {
 		mustRun(t, "", append(strings.Fields(write), "--addr", url)...)
 	}
 	const (
-		first  = "revision 1 (write)\n  + users.anna: {\"age\":41}\n"
-		second = "revision 2 (write)\n  ~ users.anna.age: 41 -> 42\n  + users.anna.town: \"\\u009b\"\n"
-		third  = "revision 3 (write)\n  - users.anna: {\"age\":42,\"town\":\"\\u009b\"}\n"
+		first  = "revision 1 (write) at TIME by a\n  + users.anna: {\"age\":41}\n"
+		second = "revision 2 (write) at TIME by a\n  ~ users.anna.age: 41 -> 42\n  + users.anna.town: \"\\u009b\"\n"
+		third  = "revision 3 (write) at TIME by a\n  - users.anna: {\"age\":42,\"town\":\"\\u009b\"}\n"
 	)
 	for _, test := range []struct {
 		line           string
@@ -38,8 +44,8 @@ func TestThePastIsReadListedAndCompacted(t *testing.T) {
 		{"history users.anna", cli.ExitOK, third + second + first, "the oldest retained revision is 0"},
 		{"history users.anna --limit 2", cli.ExitOK, third + second, "use --before 2"},
 		{"history users.anna --before 2 --limit 0", cli.ExitOK, first, "no earlier changes"},
-		{"history users.anna.age --before 2 --json", cli.ExitOK, `{"revision":1,"reasons":["write"],"new":41,"changes":[{"path":"users.anna.age","new":41}]}` + "\n", "no earlier changes"},
-		{"history big", cli.ExitOK, "revision 4 (write)\n  … 1 difference not shown: use get with --rev 3 and --rev 4\n", "no earlier changes"},
+		{"history users.anna.age --before 2 --json", cli.ExitOK, `{"revision":1,"reasons":["write"],"time":"TIME","author":"a","new":41,"changes":[{"path":"users.anna.age","new":41}]}` + "\n", "no earlier changes"},
+		{"history big", cli.ExitOK, "revision 4 (write) at TIME by a\n  … 1 difference not shown: use get with --rev 3 and --rev 4\n", "no earlier changes"},
 		{"history users --limit -1", cli.ExitUsage, "", "--limit"},
 		{"compact all", cli.ExitUsage, "", "REVISION"},
 		{"compact 9", cli.ExitUsage, "", "9"},
@@ -80,16 +86,78 @@ func TestCompactAsksOnATerminal(t *testing.T) {
 		code, requests int
 	}{{"n\n", "", cli.ExitError, 0}, {"y\n", "", cli.ExitOK, 1}, {"n\n", "--yes", cli.ExitOK, 1}} {
 		node := respondWith(t, 200, `{"oldest":5}`)
-		ours, theirs, err := pty.Open()
-		if err != nil {
-			t.Skip("no pseudo-terminal:", err)
-		}
-		io.WriteString(ours, test.reply)
-		code := app.Run(t.Context(), strings.Fields("node compact 5 --addr "+node.url+" "+test.flag), theirs, io.Discard, theirs)
-		ours.Close()
-		theirs.Close()
+		code := runAtTerminal(t, test.reply, "compact 5 --addr "+node.url+" "+test.flag)
 		if code != test.code || len(node.requests()) != test.requests {
 			t.Errorf("%+v: exit status %d after %d requests", test, code, len(node.requests()))
 		}
+	}
+}
+
+func TestRevertUndoesARemovalAndAnImport(t *testing.T) {
+	url := openLockNode(t).url
+	run := func(line string) result {
+		return runProgram(t.Context(), `{"x": 1}`, append(strings.Fields(line), "--addr", url)...)
+	}
+	run(`set users.anna {"age":41}`).check(t, cli.ExitOK, "revision 1\n", "")
+	at := " --at " + time.Now().Format(time.RFC3339Nano)
+	for _, test := range []struct {
+		line           string
+		code           int
+		stdout, stderr string
+	}{
+		{"rm users --dry-run", cli.ExitOK, "this would remove 3 items; nothing was changed\n", ""},
+		{"rm users", cli.ExitOK, "revision 2\n", ""},
+		{"rm users --dry-run", cli.ExitNotFound, "", "not found"},
+		{"get users.anna.age" + at, cli.ExitOK, "41\n", ""},
+		{"ls users" + at, cli.ExitOK, "users.anna\n", ""},
+		{"get users --at 0s", cli.ExitNotFound, "", "not found"},
+		{"get users --at yesterday", cli.ExitUsage, "", "such as 10m"},
+		{"get users --rev 1" + at, cli.ExitUsage, "", "conflicts"},
+		{"revert users", cli.ExitUsage, "", "--rev or --at"},
+		{"revert users --rev 9", cli.ExitUsage, "", "future"},
+		{"revert users --rev 1 --dry-run", cli.ExitOK, "  + users: {\"anna\":{\"age\":41}}\nnothing was changed; the cluster is at revision 2\n", ""},
+		{"revert users" + at, cli.ExitOK, "revision 3, 1 difference\n", ""},
+	} {
+		t.Run(test.line, func(t *testing.T) { run(test.line).check(t, test.code, test.stdout, test.stderr) })
+	}
+	mustRun(t, `{"x": 1}`, "import", "-", "--addr", url)
+	mustRun(t, "", "revert", "", "--rev", "3", "--addr", url)
+	run("ls").check(t, cli.ExitOK, "users\n", "")
+}
+
+// runAtTerminal runs a command whose questions get the given reply, and returns its exit status.
+func runAtTerminal(t *testing.T, reply, line string) int {
+	ours, theirs, err := pty.Open()
+	if err != nil {
+		t.Skip("no pseudo-terminal:", err)
+	}
+	defer ours.Close()
+	defer theirs.Close()
+	io.WriteString(ours, reply)
+	go io.Copy(io.Discard, ours)
+	return app.Run(t.Context(), strings.Fields("node "+line), theirs, io.Discard, theirs)
+}
+
+func TestCommandsWarnBeforeTheyEndTheHistory(t *testing.T) {
+	node := openLockNode(t, func(cfg *cluster.Config) { cfg.HistoryBytes = 128 << 10 })
+	for _, key := range []string{"a", "b", "c"} {
+		mustRun(t, "", "set", "big."+key, `"`+strings.Repeat("x", 50<<10)+`"`, "--addr", node.url)
+	}
+	backup := filepath.Join(t.TempDir(), "backup")
+	mustRun(t, "", "backup", backup, "--addr", node.url)
+	if code := runAtTerminal(t, "n\n", "rm big --addr "+node.url); code != cli.ExitError {
+		t.Errorf("a removal that was not confirmed has the exit status %d", code)
+	}
+	if code := runAtTerminal(t, "n\n", "revert big --rev 2 --addr "+node.url); code != cli.ExitError || node.Tree().Revision() != 3 {
+		t.Errorf("a revert that was not confirmed has the exit status %d", code)
+	}
+	for _, line := range []string{"rm big.a --dry-run", "rm big --dry-run", "import - --dry-run", "import - --prefix big --dry-run", "restore " + backup + " --dry-run", "rm big"} {
+		got := runProgram(t.Context(), `{"x": 1}`, append(strings.Fields(line), "--addr", node.url)...)
+		if got.code != cli.ExitOK || strings.Contains(got.stderr, "ends the history") == strings.Contains(line, "big.a") {
+			t.Errorf("%s: %+v", line, got)
+		}
+	}
+	if oldest := node.Status().Remembered; oldest != 4 {
+		t.Errorf("the oldest revision is %d", oldest)
 	}
 }

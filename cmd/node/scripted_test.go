@@ -50,6 +50,10 @@ func script(t *testing.T, handle http.HandlerFunc) *scripted {
 			return
 		}
 		query := r.URL.Query()
+		if r.URL.Path == "/v1/history" && query.Get("before") == "1" { // the size check before a removal or restore
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
 		query.Del("timeout")
 		s.mu.Lock()
 		s.mu.asked = append(s.mu.asked, recordedRequest{

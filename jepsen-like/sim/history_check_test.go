@@ -49,6 +49,12 @@ func (p *past) check() (findings []string, done int) {
 			gaps = append(gaps, *l.end)
 		}
 	}
+	for _, r := range p.reverts {
+		if problem := r.check(moments); problem != "" {
+			findings = append(findings, problem)
+		}
+	}
+	findings = append(findings, checkStamps(p.listings)...)
 	for _, g := range gaps {
 		if !g.excused {
 			findings = append(findings, fmt.Sprintf("%s reported a gap after %v, although a member retains the changes", g.of, g.waited))

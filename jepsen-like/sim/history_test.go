@@ -49,7 +49,7 @@ func checkAbsence(t *testing.T, virtual time.Duration, revisions, count int) {
 			run.Virtual = virtual
 			findings, done := runLoad(t, run, load, none)
 			returned := slices.DeleteFunc(slices.Clone(load.absentees), func(a *absentee) bool { return !a.returned })
-			t.Logf("%d events and reads of the past were checked; %d consumers resumed during the faults", done, len(returned))
+			t.Logf("%d events and reads of the past and %d reverts were checked; %d consumers resumed during the faults", done, len(load.reverts), len(returned))
 			if done < kinds["history"].enough {
 				findings = append(findings, fmt.Sprintf("only %d events and reads were checked", done))
 			}
@@ -61,7 +61,7 @@ func checkAbsence(t *testing.T, virtual time.Duration, revisions, count int) {
 }
 
 // past is the workload "history". It runs the streams of the watches workload on nodes that
-// store their history. It adds consumers that stay away for many revisions, and reads of the past.
+// store their history. It adds consumers that stay away for many revisions, reads of the past, and reverts.
 type past struct {
 	*watches
 	// absence is the number of revisions for which each absentee stays away.
@@ -71,6 +71,7 @@ type past struct {
 	// watches.mu guards these fields, and absentee.busy.
 	trees    []pastTree
 	listings []listing
+	reverts  []revert
 	gaps     []gap
 }
 
@@ -125,6 +126,10 @@ func (p *past) step(c *client, n node) {
 		ctx, cancel := c.timeout()
 		defer cancel()
 		p.readPast(ctx, c, n)
+	case draw > 13:
+		ctx, cancel := c.timeout()
+		defer cancel()
+		p.changeOrRevert(ctx, c, n)
 	case draw < 3:
 		p.visit(c, n, p.absentees[c.random.IntN(len(p.absentees))])
 	case draw < 10 && n.Tree().Revision() < due:
@@ -231,6 +236,7 @@ func (p *past) readBack(c *client, n node) {
 	p.readTree(ctx, c, n, 1, -1)
 	for range 10 {
 		p.readPast(ctx, c, n)
+		p.changeOrRevert(ctx, c, n)
 	}
 	p.watches.readBack(c, n)
 }

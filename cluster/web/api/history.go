@@ -1,6 +1,11 @@
 package api
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+)
 
 // History is the response to GET /v1/history: one page of the changes of an item and its
 // descendants.
@@ -13,6 +18,10 @@ type History struct {
 	Next uint64 `json:"next,omitempty"`
 	// Oldest is the oldest revision that the responding node retains.
 	Oldest uint64 `json:"oldest"`
+	// ItemBytes is about what removing or overwriting the current item would add to the history. A change
+	// of more than MaxChangeBytes ends the history of all paths. That is 0 if the node keeps none.
+	ItemBytes      int64 `json:"item_bytes,omitempty"`
+	MaxChangeBytes int64 `json:"max_change_bytes,omitempty"`
 }
 
 // ItemChange is what one revision did to an item and its descendants.
@@ -20,6 +29,10 @@ type ItemChange struct {
 	Revision uint64 `json:"revision"`
 	// Reasons lists the causes, as in [Event].
 	Reasons []string `json:"reasons"`
+	// Time is the leader's time of the change. Author is the authenticated caller, or else the node, or
+	// "gstate:" and the cause of an automatic removal. Changes from before feature level 4 have neither.
+	Time   time.Time `json:"time,omitzero"`
+	Author string    `json:"author,omitempty"`
 	// Old and New are the item's whole value before and after the change. Old is nil if the
 	// change created the item, and New if it deleted the item. Both are nil if Large is set.
 	Old json.RawMessage `json:"old,omitempty"`
@@ -36,4 +49,30 @@ type ItemChange struct {
 type Compaction struct {
 	// Oldest is the oldest revision that the responding node still retains.
 	Oldest uint64 `json:"oldest"`
+}
+
+// Revert is the response to POST /v1/history/revert.
+type Revert struct {
+	// Revision is the tree's revision after the revert, or that which a dry run has compared.
+	// Target is the revision that the item was reverted to.
+	Revision uint64 `json:"revision"`
+	Target   uint64 `json:"target"`
+	// Changes and Omitted are the differences that the revert makes, as in [ItemChange].
+	Changes []Change `json:"changes"`
+	Omitted int      `json:"omitted,omitempty"`
+	// Skipped counts the leased and ephemeral items that are not brought back.
+	Skipped int `json:"skipped,omitempty"`
+}
+
+// ParseTime parses a time as the HTTP API and the CLI do: RFC 3339, or a duration before now as
+// [ParseDuration] accepts it.
+func ParseTime(text string, now time.Time) (time.Time, error) {
+	// The plus sign of a zone becomes a space in a URL, unless it is escaped.
+	if at, err := time.Parse(time.RFC3339, strings.Replace(text, " ", "+", 1)); err == nil {
+		return at, nil
+	}
+	if ago, err := ParseDuration(text); err == nil && ago >= 0 {
+		return now.Add(-ago), nil
+	}
+	return time.Time{}, errors.New("want a time with a zone, such as 2026-12-26T14:00:00Z, or a duration ago, such as 10m")
 }

@@ -22,6 +22,17 @@ func (c *Client) History(ctx context.Context, path tree.Path, before uint64, lim
 	return decode[api.History](ctx, c, r, nil)
 }
 
+// Revert makes the item at path what it was at the revision of [ExactRevision] or [AtTime], in one
+// write of any size. It neither brings back nor removes leased and ephemeral items. With [DryRun] it only
+// lists the differences. With [IfUnmodified] and the revision of that dry run, it fails with
+// [ErrConflict] if the item exists and has changed since.
+func (c *Client) Revert(ctx context.Context, path tree.Path, options ...Option) (api.Revert, error) {
+	r := request{caller: "Revert", method: http.MethodPost, path: "/v1/history/revert", write: true}.with(options)
+	r.checkPath(path)
+	r.set("path", path.String())
+	return decode[api.Revert](ctx, c, r, nil)
+}
+
 // CompactHistory discards the history before revision on all members, and returns the
 // oldest revision that the responding node still retains. The revision itself stays
 // readable, and a future one is [ErrInvalid]. The call is idempotent and needs admin

@@ -58,7 +58,12 @@ func AtRevision(revision uint64) Option {
 // one that is. Combined with [AtRevision], or on a node of the first release, the error is
 // [ErrInvalid].
 func ExactRevision(revision uint64) Option {
-	return only("ExactRevision", Param("rev", strconv.FormatUint(revision, 10)), "Get", "Query", "List")
+	return only("ExactRevision", Param("rev", strconv.FormatUint(revision, 10)), "Get", "Query", "List", "Revert")
+}
+
+// AtTime is like [ExactRevision], for the revision that was current at the given time.
+func AtTime(at time.Time) Option {
+	return only("AtTime", Param("at", at.UTC().Format(time.RFC3339Nano)), "Get", "Query", "List", "Revert")
 }
 
 // WithChildren makes [Client.Get] include the revisions of the item's children.
@@ -72,8 +77,14 @@ func AllowStale() Option { return func(r *request) { r.allowStale = true } }
 // if the item or a descendant changed after revision, such as [api.Item.Modified], and with
 // [ErrNotFound] if the item does not exist. In a transaction, use the condition [Unmodified].
 func IfUnmodified(revision uint64) Option {
-	set := func(r *request) { r.header = http.Header{"If-Match": {strconv.FormatUint(revision, 10)}} }
-	return only("IfUnmodified", set, slices.Concat(writes, []string{"Restore"})...)
+	set := func(r *request) {
+		if text := strconv.FormatUint(revision, 10); r.caller == "Revert" {
+			r.set("if-unmodified", text)
+		} else {
+			r.header = http.Header{"If-Match": {text}}
+		}
+	}
+	return only("IfUnmodified", set, slices.Concat(writes, []string{"Restore", "Revert"})...)
 }
 
 // IfHeld makes Put, Set, Insert, Update, Replace or Remove fail unless the item at path, such as
@@ -149,7 +160,7 @@ func DryRun() Option {
 	return only("DryRun", func(r *request) {
 		r.write = false
 		r.set("dry-run", "true")
-	}, "Restore")
+	}, "Restore", "Revert")
 }
 
 // OnProgress makes [Client.Restore] call f about once a second, on another goroutine, with

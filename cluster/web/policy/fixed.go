@@ -22,9 +22,11 @@ func allowAll(web.Right, tree.Path) bool { return true }
 // verifies client certificates against the cluster's CA; package certs provides the
 // TLS configuration.
 func Certificates(r *http.Request) (web.Rights, error) {
-	if len(Clients(r)) == 0 {
+	names := Clients(r)
+	if len(names) == 0 {
 		return nil, fmt.Errorf("%w: a client certificate is required", web.ErrUnauthenticated)
 	}
+	web.SetAuthor(r, names[0])
 	return allowAll, nil
 }
 

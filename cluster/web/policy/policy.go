@@ -57,6 +57,7 @@ func (p *Policy) Authorize(r *http.Request) (web.Rights, error) {
 	if err != nil {
 		return nil, err
 	}
+	web.SetAuthor(r, found.name)
 	return found.may, nil
 }
 

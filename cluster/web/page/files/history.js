@@ -1,8 +1,8 @@
 // The past changes of an item, as far back as the cluster retains them.
-import { Problem, get } from './api.js';
+import { Problem, get, post } from './api.js';
 import { count, h, set, write } from './dom.js';
 import { steady } from './live.js';
-import { brief, parsePath, pathText, shownPath } from './text.js';
+import { brief, parsePath, pathText, shownPath, visible } from './text.js';
 
 const pageSize = 50;
 const shownDifferences = 5;
@@ -14,13 +14,16 @@ export class History {
   #pages = [];
   #next;
 
-  constructor() {
+  /** With edit, each change has a button that reverts the item to what it was before. */
+  constructor(edit) {
+    this.edit = edit;
+    this.outcome = h('p', { class: 'note', role: 'status' });
     this.note = h('p', { class: 'note' });
     this.list = h('ol', { class: 'history', tabindex: '0', 'aria-label': 'Changes, newest first' });
     this.newer = h('button', { type: 'button', onclick: () => this.#turn(this.#pages.slice(0, -1)) }, 'Newer');
     this.older = h('button', { type: 'button', onclick: () => this.#turn([...this.#pages, this.#next]) }, 'Older');
     this.element = h('details', { ontoggle: () => this.#turn([]) },
-      h('summary', {}, 'History'), this.note, this.list, h('p', { class: 'actions' }, this.newer, this.older));
+      h('summary', {}, 'History'), this.note, this.outcome, this.list, h('p', { class: 'actions' }, this.newer, this.older));
     this.refresh = steady(() => this.#read().catch((error) => {
       write(this.note, error instanceof Problem ? error.message : 'The history could not be loaded.');
     }));
@@ -29,6 +32,7 @@ export class History {
   /** show turns to another item. */
   show(path) {
     this.#path = path;
+    write(this.outcome, '');
     this.#turn([]);
   }
 
@@ -53,20 +57,40 @@ export class History {
     const { changes, next, oldest } = await get('v1/history', { path: pathText(this.#path), before: pages.at(-1), limit: pageSize, timeout: '4s' });
     if (pages !== this.#pages) return;
     this.#next = next;
-    this.list.replaceChildren(...changes.map(entry));
+    this.list.replaceChildren(...changes.map((change) => entry(change, this.edit && (() => this.#revert(change.revision - 1)))));
     set(this.older, 'disabled', !next);
     const empty = pages.length ? ' There are no older changes.' : ' This item has not changed since then.';
     write(this.note, `This node retains changes since revision ${oldest}.` + (changes.length ? '' : empty));
   }
+
+  /** revert shows what reverting the item to a revision would change, and asks. */
+  async #revert(rev) {
+    const path = pathText(this.#path);
+    const send = (more) => post('v1/history/revert?' + new URLSearchParams({ path, rev, timeout: '1m', ...more }));
+    try {
+      const { revision, changes, omitted = 0, skipped } = await send({ 'dry-run': true });
+      const lines = changes.slice(0, shownDifferences).map((change) =>
+        `${shownPath(parsePath(change.path))}: ${'old' in change ? cut(change.old) : 'missing'} → ${'new' in change ? cut(change.new) : 'removed'}`);
+      const total = changes.length + omitted;
+      const note = skipped ? ` Not brought back: ${count(skipped, 'leased or ephemeral item')}.` : '';
+      if (!total) return write(this.outcome, 'There is nothing to revert.' + note);
+      if (!confirm([`Revert ${path ? shownPath(parsePath(path)) : 'the whole tree'} to revision ${rev}? This makes ${count(total, 'change')}.${note}`, ...lines].join('\n'))) return;
+      write(this.outcome, `Reverted at revision ${(await send({ 'if-unmodified': revision })).revision}.`);
+    } catch (error) {
+      write(this.outcome, error instanceof Problem ? error.message : 'The node did not respond. The history shows whether the item was reverted.');
+    }
+  }
 }
 
-function entry({ revision, reasons, changes, omitted = 0 }) {
+function entry({ revision, reasons, time, author, changes, omitted = 0 }, revert) {
   const parts = changes.slice(0, shownDifferences).map((change) => h('div', {},
     h('span', { class: 'key' }, shownPath(parsePath(change.path))), ' ',
     'old' in change && h('del', {}, cut(change.old)), ' ', 'new' in change ? h('ins', {}, cut(change.new)) : h('em', {}, 'removed')));
   const more = changes.length - parts.length + omitted;
-  return h('li', {}, h('b', {}, `revision ${revision}`), ` ${reasons.join(', ')}`, ...parts,
-    more > 0 && h('div', {}, `${count(more, 'difference')} not shown`));
+  return h('li', {}, h('b', {}, `revision ${revision}`), ` ${reasons.join(', ')}`,
+    time && h('div', { class: 'note' }, h('time', { datetime: time, title: time }, new Date(time).toLocaleString()), ` by ${visible(author ?? '')}`), ...parts,
+    more > 0 && h('div', {}, `${count(more, 'difference')} not shown`),
+    revert && h('button', { type: 'button', onclick: revert }, 'Revert to before this'));
 }
 
 const cut = (value) => {

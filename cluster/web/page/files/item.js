@@ -23,7 +23,7 @@ export class Item {
     this.ttl = h('p', { class: 'ttl' });
     this.value = h('pre', { tabindex: '0', role: 'region', 'aria-label': 'Value' });
     this.all = h('button', { type: 'button', hidden: true, onclick: () => { this.#whole = true; this.#modified = undefined; this.refresh(); } });
-    this.history = new History();
+    this.history = new History(edit);
     element.append(
       h('h2', { id: 'item-title' }, 'Item'), this.trail, this.facts, this.ttl,
       h('p', { class: 'actions' },

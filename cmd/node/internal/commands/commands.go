@@ -22,7 +22,7 @@ func DataCommands() []*cobra.Command {
 	}
 	watch.PreRun = cli.NoteSlashes
 	commands := append(writes,
-		newGetCommand(), newListCommand(), newTreeCommand(), newQueryCommand(), newHistoryCommand(), watch, newEditCommand(), newTransactionCommand(), newOutcomeCommand(), newQuotasCommand(), newSettingsCommand())
+		newGetCommand(), newListCommand(), newTreeCommand(), newQueryCommand(), newHistoryCommand(), newRevertCommand(), watch, newEditCommand(), newTransactionCommand(), newOutcomeCommand(), newQuotasCommand(), newSettingsCommand())
 	for _, command := range commands {
 		command.Aliases = append(command.Aliases, aliases[command.Name()]...)
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -31,8 +32,8 @@ func newHistoryCommand() *cobra.Command {
 		Short: "List the past changes of an item",
 		Long: `history lists the changes of the item at PATH and its descendants, newest
 first, as far back as the cluster retains them. The item need not exist any
-more. Each change has its revision, its reasons, and the old and the new value
-of each part that differs: + is added, - is removed and ~ is changed.
+more. Each change has its revision, reasons, time and author, and the old and
+new value of each part that differs: + is added, - is removed and ~ is changed.
 
 With --json it prints one object per change. The object also has the item's
 whole "old" and "new" value, unless the item is large.
@@ -99,8 +100,18 @@ func (f *historyFlags) print(out io.Writer, change api.ItemChange) error {
 		encoder.SetEscapeHTML(false)
 		return encoder.Encode(change)
 	}
-	lines := []string{fmt.Sprintf("revision %d (%s)", change.Revision, strings.Join(change.Reasons, ", "))}
-	for _, part := range change.Changes {
+	title := fmt.Sprintf("revision %d (%s)", change.Revision, strings.Join(change.Reasons, ", "))
+	if !change.Time.IsZero() {
+		title += fmt.Sprintf(" at %s by %s", change.Time.Format(time.RFC3339Nano), term.EscapeUnprintable(change.Author))
+	}
+	_, err := fmt.Fprint(out, title, "\n", differencesText(change.Changes, change.Omitted, change.Revision-1, change.Revision))
+	return err
+}
+
+// differencesText returns a line for each difference between two revisions.
+func differencesText(changes []api.Change, omitted int, from, to uint64) string {
+	var lines []string
+	for _, part := range changes {
 		switch path := term.Path(part.Path); {
 		case part.Old == nil:
 			lines = append(lines, fmt.Sprintf("  + %s: %s", path, part.New))
@@ -110,12 +121,11 @@ func (f *historyFlags) print(out io.Writer, change api.ItemChange) error {
 			lines = append(lines, fmt.Sprintf("  ~ %s: %s -> %s", path, part.Old, part.New))
 		}
 	}
-	if change.Omitted > 0 {
-		lines = append(lines, fmt.Sprintf("  … %s not shown: use get with --rev %d and --rev %d", term.Count(change.Omitted, "difference"), change.Revision-1, change.Revision))
+	if omitted > 0 {
+		lines = append(lines, fmt.Sprintf("  … %s not shown: use get with --rev %d and --rev %d", term.Count(omitted, "difference"), from, to))
 	}
 	for i := range lines {
-		lines[i] = term.EscapeUnprintable(lines[i])
+		lines[i] = term.EscapeUnprintable(lines[i]) + "\n"
 	}
-	_, err := fmt.Fprintln(out, strings.Join(lines, "\n"))
-	return err
+	return strings.Join(lines, "")
 }

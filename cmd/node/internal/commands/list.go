@@ -35,7 +35,7 @@ The output is a consistent snapshot if it has at most 1000 lines, or with --rev.
 		Args:              cli.OptionalArgument("PATH"),
 		ValidArgsFunction: flags.CompletePath,
 	}
-	registerRev(cmd)
+	registerRev(cmd, readPast)
 	flags.Register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path, err := cli.ParsePath(strings.Join(args, ""))

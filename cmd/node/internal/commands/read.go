@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster/textfile"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
@@ -22,17 +24,40 @@ const (
 	readLinearizable = "linearizable"
 )
 
-// revFlag is the name of the flag that reads an exact revision.
-const revFlag = "rev"
+// revFlag and atFlag are the names of the flags that select a past revision.
+const revFlag, atFlag = "rev", "at"
 
-func registerRev(cmd *cobra.Command) {
-	cmd.Flags().Uint64(revFlag, 0, "read the tree as it was at exactly this `revision`")
+// readPast begins the help of those flags on a read.
+const readPast = "read the tree as it was at"
+
+func registerRev(cmd *cobra.Command, help string) {
+	cmd.Flags().Uint64(revFlag, 0, help+" exactly this `revision`")
+	cmd.Flags().Var(new(timeValue), atFlag, help+" this `time`: RFC 3339, or a duration ago such as 10m")
 }
 
-// revOption returns the option for --rev, or nil if the flag is not given. Revision 0 is valid.
+// timeValue is a flag's time. It resolves a duration once, so that all requests of a command read one revision.
+type timeValue struct {
+	at   time.Time
+	text string
+}
+
+func (v *timeValue) String() string { return v.text }
+func (v *timeValue) Type() string   { return "time" }
+
+func (v *timeValue) Set(text string) (err error) {
+	v.text = text
+	v.at, err = api.ParseTime(text, time.Now())
+	return err
+}
+
+// revOption returns the options for --rev and --at, of which a node accepts one. Revision 0 is valid.
 func revOption(cmd *cobra.Command) []client.Option {
 	revision, _ := cmd.Flags().GetUint64(revFlag)
-	return optionIf(cmd.Flags().Changed(revFlag), client.ExactRevision(revision))
+	options := optionIf(cmd.Flags().Changed(revFlag), client.ExactRevision(revision))
+	if cmd.Flags().Changed(atFlag) {
+		options = append(options, client.AtTime(cmd.Flag(atFlag).Value.(*timeValue).at))
+	}
+	return options
 }
 
 // readFlags holds the consistency flags of get, query and history.
@@ -81,12 +106,13 @@ time in seconds.`,
   node get users.anna --json
   node get settings.motd --raw
   node get users.anna --rev 17
+  node get users.anna --at 10m
   node get "" --read linearizable`,
 		Args:              cli.Arguments("PATH"),
 		ValidArgsFunction: flags.CompletePath,
 	}
 	cmd.Flags().BoolVar(&unquoted, "raw", false, "print a string without its quotes")
-	registerRev(cmd)
+	registerRev(cmd, readPast)
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path, err := cli.ItemPath(cmd, args[0])
@@ -151,7 +177,7 @@ Options such as "where" and "order" go next to "_".`,
 		ValidArgsFunction: flags.CompletePath,
 	}
 	cmd.Flags().StringVar(&at, "path", "", "evaluate the query at this `path` instead of the root")
-	registerRev(cmd)
+	registerRev(cmd, readPast)
 	flags.register(cmd)
 	cli.CompleteFlag(cmd, "path", flags.CompletePathFlag)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

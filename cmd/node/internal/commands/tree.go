@@ -43,7 +43,7 @@ or with --rev.`,
 	}
 	cmd.Flags().IntVarP(&depth, "depth", "L", tree.MaxDepth, "number of `levels` to show below PATH")
 	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of children to show per item, up to 1000")
-	registerRev(cmd)
+	registerRev(cmd, readPast)
 	flags.RegisterConnection(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path, err := cli.ParsePath(strings.Join(args, ""))

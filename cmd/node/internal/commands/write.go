@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/tree"
 )
 
@@ -75,7 +76,8 @@ omits. It exits with status 3 if PATH does not exist.`,
 		},
 		short: "Remove an item and its descendants",
 		long: `remove deletes the item at PATH and its descendants. It exits with status 3
-if PATH does not exist.`,
+if PATH does not exist. If the removal is too large for the history, so that
+it cannot be reverted, remove warns first, and asks on a terminal.`,
 		example: `  node remove users.anna`,
 	},
 }
@@ -94,6 +96,7 @@ func newWriteCommands() []*cobra.Command {
 func newWriteCommand(v verb) *cobra.Command {
 	var flags cli.ClientFlags
 	var unmodified uint64
+	var dry, yes bool
 	names, usage, help := []string{"PATH"}, v.name+" PATH", v.long+"\n\n"
 	if v.value {
 		names, usage, help = append(names, "VALUE"), usage+" VALUE|-", help+valueHelp
@@ -113,6 +116,9 @@ func newWriteCommand(v verb) *cobra.Command {
 		cmd.Flags().Duration("ephemeral", 0,
 			"remove the item when the node that handles the write shuts down or is unreachable for this `duration`")
 		cli.CompleteFlag(cmd, "while", flags.CompletePathFlag)
+	} else {
+		cmd.Flags().BoolVar(&dry, "dry-run", false, "show how many items would be removed, and change nothing")
+		cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation on a terminal")
 	}
 	flags.Register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -133,7 +139,19 @@ func newWriteCommand(v verb) *cobra.Command {
 				options = append(options, client.Param(name, cmd.Flag(name).Value.String()))
 			}
 		}
+		if !v.value && warnOfLostHistory(cmd, &flags, path, 0) && !dry && !yes && isInteractive(cmd) {
+			if err := askToProceed(cmd, fmt.Sprintf("Remove %v?", path)); err != nil {
+				return err
+			}
+		}
 		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+			if dry {
+				listing, err := nodes.List(ctx, path, 1, raw)
+				if err == nil && !listing.Exists {
+					err = &cli.HintedError{Err: fmt.Errorf("%v: not found", path), Hint: "nothing was changed", Code: cli.ExitNotFound}
+				}
+				return fmt.Sprintf("this would remove %s; nothing was changed", term.Count(listing.Item.Items+1, "item")), err
+			}
 			return revisionText(v.send(nodes, ctx, path, value, append(options, raw)...))
 		})
 	}

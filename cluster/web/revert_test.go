@@ -1,0 +1,53 @@
+package web_test
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
+)
+
+func TestRevertAndReadsByTime(t *testing.T) {
+	rules, err := policy.Parse(fmt.Appendf(nil, `{"anna":{"token":%q,"may":{"users":"write"}},"guest":{"token":%q,"may":{"":"read"}}}`, policy.SumOf("anna"), policy.SumOf("guest")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	onReal(t, func(t *testing.T, node web.Node) {
+		time.Sleep(time.Minute)
+		earlier := time.Now().In(time.FixedZone("", 3600)).Format(time.RFC3339)
+		time.Sleep(time.Minute)
+		apply(t, node, cluster.Set(age, 0))
+		anna := http.Header{"Authorization": {"Bearer anna"}, "Author": {"someone else"}}
+		keyed := http.Header{"Authorization": {"Bearer anna"}, api.KeyHeader: {"k"}}
+		guest := http.Header{"Authorization": {"Bearer guest"}}
+		const revert, changes = "POST /v1/history/revert?path=users.anna", `"target":3,"changes":[{"path":"users.anna.age","old":0,"new":41}]}`
+		handler := web.Handler(node, web.Config{Authorize: rules.Authorize})
+		for _, e := range []exchange{
+			{request: "GET /v1/state/users/anna/age?at=30s", header: anna, status: 200, want: `{"revision":3,"value":41,"modified":1,"version":1}`},
+			{request: "GET /v1/state/users/anna/age?at=" + earlier, header: anna, status: 200, want: `{"revision":3,"value":41,"modified":1,"version":1}`},
+			{request: "GET /v1/state/users?at=10", header: anna, status: 400, code: "invalid", says: "such as 10m"},
+			{request: "GET /v1/state/users?at=9999-01-01T00:00:00Z", header: anna, status: 400, code: "invalid", says: "future"},
+			{request: "GET /v1/state/users?at=1m&rev=1", header: anna, status: 400, code: "invalid", says: "conflicts"},
+			{request: revert, header: anna, status: 400, code: "invalid", says: "rev or at"},
+			{request: "POST /v1/history/revert?rev=3", header: anna, status: 400, code: "invalid", says: "parameter path"},
+			{request: "POST /v1/history/revert?rev=3&path=&dry-run=true", header: anna, status: 403, code: "forbidden"},
+			{request: revert + "&rev=3", header: guest, status: 403, code: "forbidden"},
+			{request: revert + "&at=30s&dry-run=true", header: guest, status: 200, want: `{"revision":4,` + changes},
+			{request: revert + "&rev=3&if-unmodified=3", header: anna, status: 412, code: "conflict", path: "users.anna"},
+			{request: revert + "&rev=3&if-unmodified=4", header: keyed, status: 200, want: `{"revision":5,` + changes},
+			{request: revert + "&rev=3&if-unmodified=4", header: keyed, status: 200, want: `{"revision":5,"target":3,"changes":[]}`},
+		} {
+			e.name = e.request
+			e.check(t, handler)
+		}
+		page := decode[api.History](t, readAll(t, exchange{request: "GET /v1/history?path=users.anna", header: guest}.perform(t, handler).Body))
+		if got := page.Changes; got[0].Author != "anna" || got[1].Author != node.Status().ID || !got[0].Time.Equal(time.Now()) {
+			t.Errorf("%+v", got)
+		}
+	})
+}
