@@ -212,6 +212,10 @@ func (n *Node) submitAnySize(ctx context.Context, command fsm.Transaction) (fsm.
 		return fsm.Answer{}, err
 	}
 	growth := uint64(min(max(state.MemoryDelta(command).Alone, 0), math.MaxInt32))
+	// The leader decides, but the parts of a write that it rejects would stay in memory for an hour.
+	if m := n.memory.Usage(); growth > 0 && m.State+int64(growth) > m.Limit {
+		return fsm.Answer{}, &QuotaError{What: fsm.QuotaMemory, Would: uint64(m.State) + growth, Limit: uint64(m.Limit)}
+	}
 	parts, err := n.stage(ctx, func(w io.Writer) error { return fsm.WriteStaged(w, command.Operations) }, func(int64) {})
 	if err != nil {
 		return fsm.Answer{}, err
