@@ -39,6 +39,8 @@ type fleet struct {
 	// clocks are the nodes' own clocks, unless noClocks says why they share one.
 	clocks   map[string]*skew.Clock
 	noClocks error
+	// killing has a semaphore for each node. Unlike a mutex, it lets virtual time pass.
+	killing map[string]chan struct{}
 	// serving counts the goroutines of all nodes.
 	serving sync.WaitGroup
 	state   struct {
@@ -66,6 +68,10 @@ func newFleet(w *world) *fleet {
 	f.state.originals = map[string]files.Contents{}
 	w.tune = f.configurePeers
 	f.makeClocks()
+	f.killing = map[string]chan struct{}{}
+	for _, id := range f.everyone() {
+		f.killing[id] = make(chan struct{}, 1)
+	}
 	f.state.disks, f.state.excuses = map[string]nemesis.Disk{}, map[string]nodes.Excuse{}
 	latency := rand.New(rand.NewPCG(w.run.Seed, 5))
 	for _, id := range f.nodeIDs() {
@@ -218,9 +224,12 @@ func (f *fleet) crashed(id string, err error) {
 	f.state.crashes = append(f.state.crashes, nodes.Crash{Node: id, Status: fmt.Sprint("stopped with the error: ", err), Log: "none"})
 }
 
-// Kill stops a node as if its process died.
+// Kill stops a node as if its process died. It also waits for a kill that is already in progress,
+// during which the node's disk has no power.
 func (f *fleet) Kill(id string) error {
 	f.endJoining(id)
+	f.killing[id] <- struct{}{}
+	defer func() { <-f.killing[id] }()
 	server, node := f.release(id)
 	if server == nil {
 		return nil
