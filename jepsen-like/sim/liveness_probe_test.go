@@ -269,15 +269,15 @@ func (p *probe) isRequired() bool {
 }
 
 // mustServe reports whether a member must serve: it is in the core. The exception is a member
-// with a faulty link to a leader that another quorum keeps in office. That quorum intersects the
-// core, so some member of the core must then serve.
+// with a faulty link to a leader that another quorum keeps in office, because Raft replicates
+// only from the leader. That quorum intersects the core, so another member of the core is then ready.
 func (l *liveness) mustServe(id string) bool {
 	if !l.links.inCore(id) || l.isForeign(id) {
 		return false
 	}
 	for _, other := range l.links.core() {
-		if n := l.node(other); n != nil {
-			if leader, ok := n.Leader(); ok && l.links.sound(other, leader) && !l.links.sound(id, leader) {
+		if n := l.node(other); n != nil && other != id {
+			if leader, ok := n.Leader(); ok && !l.links.sound(id, leader) && n.Status().Ready {
 				return false
 			}
 		}
