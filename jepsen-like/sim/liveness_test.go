@@ -167,11 +167,12 @@ func (l *liveness) record(format string, args ...any) {
 // heal ends the faults. It restarts the members outside the core, which may have stopped or be
 // about to.
 func (l *liveness) heal(lasting []nemesis.Nemesis) error {
-	var problems []error
+	outside := l.links.outside()
+	// The disks come first, because healing a kill would wait forever for a node on a hung disk.
+	problems := []error{l.each(outside, func(id string) error { return l.SetDisk(id, nemesis.Disk{}) })}
 	for _, fault := range lasting {
 		problems = append(problems, fault.Heal())
 	}
-	outside := l.links.outside()
 	return errors.Join(append(problems, l.each(outside, l.Kill), l.each(outside, l.Start))...)
 }
 
