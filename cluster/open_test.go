@@ -144,7 +144,7 @@ func TestOpenRefuses(t *testing.T) {
 		}, cluster.ErrVersion, "format 9"},
 		"a truncated log": {func(t *testing.T, cfg *cluster.Config) {
 			historyFixture(t, *cfg, 200)
-			truncate(t, filepath.Join(cfg.Dir, "raft.db"), 2)
+			truncate(t, filepath.Join(cfg.Dir, "raft.db"), 4) // the second half of the file may be unused
 		}, cluster.ErrCorrupt, "raft.db"},
 		"a log that is none": {func(t *testing.T, cfg *cluster.Config) {
 			historyFixture(t, *cfg, 1)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
-	"time"
 
 	"example.com/gstate/tree"
 )
@@ -34,9 +33,9 @@ func EncodeEntry(commands [][]byte) []byte {
 	return sealEntry(entryVersion, AppendList(make([]byte, entryHeaderBytes), commands))
 }
 
-// EncodeEntryAt is like [EncodeEntry], and adds the leader's time and the commands' authors. The entry
-// requires [StampLevel].
-func EncodeEntryAt(now time.Time, commands [][]byte) []byte {
+// EncodeEntryAt is like [EncodeEntry], and adds the leader's time, in microseconds since the Unix
+// epoch, and the commands' authors. The entry requires [StampLevel].
+func EncodeEntryAt(micros int64, commands [][]byte) []byte {
 	var runs []authorRun
 	size := entryHeaderBytes + 3*binary.MaxVarintLen64
 	for _, command := range commands {
@@ -47,7 +46,7 @@ func EncodeEntryAt(now time.Time, commands [][]byte) []byte {
 		runs[len(runs)-1].commands++
 		size += binary.MaxVarintLen32 + 2 + len(rest)
 	}
-	entry := binary.AppendUvarint(make([]byte, entryHeaderBytes, size), uint64(max(now.UnixMicro(), 1)))
+	entry := binary.AppendUvarint(make([]byte, entryHeaderBytes, size), uint64(max(micros, 1)))
 	entry = binary.AppendUvarint(entry, uint64(len(runs)))
 	for _, run := range runs {
 		entry = append(append(binary.AppendUvarint(entry, run.commands), byte(len(run.author))), run.author...)

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -30,7 +29,7 @@ func newStamper(t *testing.T) *stamper {
 
 func (s *stamper) apply(micros int64, commands ...[]byte) []Answer {
 	s.index++
-	result := s.m.Apply(&raft.Log{Index: s.index, Term: 1, Data: EncodeEntryAt(time.UnixMicro(micros), commands)}).(Applied)
+	result := s.m.Apply(&raft.Log{Index: s.index, Term: 1, Data: EncodeEntryAt(micros, commands)}).(Applied)
 	if result.Err != nil {
 		s.Fatal(result.Err)
 	}
@@ -75,7 +74,7 @@ func TestTimeNeverDecreasesAndAuthorsFollowTheirCommands(t *testing.T) {
 
 func TestEntryFormatV2(t *testing.T) {
 	authored := AppendAuthoredCommand(nil, KindLeave, Header{Session: 7}, "anna", nil)
-	entry := EncodeEntryAt(time.UnixMicro(300), [][]byte{authored, authored, openCommand()})
+	entry := EncodeEntryAt(300, [][]byte{authored, authored, openCommand()})
 	mustBeGolden(t, "entry.v2", entry)
 	plain := AppendCommand(nil, KindLeave, Header{Session: 7}, nil)
 	if got, err := DecodeEntry(entry); err != nil || !slices.EqualFunc(got, [][]byte{plain, plain, openCommand()}, slices.Equal) {

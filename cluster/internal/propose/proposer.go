@@ -158,7 +158,7 @@ func (p *Proposer) Run(ctx context.Context) {
 
 func (p *Proposer) encode(now time.Time, commands [][]byte) []byte {
 	if p.Level != nil && p.Level() >= fsm.StampLevel {
-		return fsm.EncodeEntryAt(now, commands)
+		return fsm.EncodeEntryAt(now.UnixMicro(), commands)
 	}
 	return fsm.EncodeEntry(commands)
 }
