@@ -150,12 +150,12 @@ var networkClock = []Edit{
 		"	n.mu.Unlock()\n	defer n.mu.Lock()\n	defer time.EnterSystem()()\n	timer := time.NewTimer(d)\n",
 	},
 	{
-		memnet, "deadline.go",
+		memnet, "conn.go",
 		"	d.at = at\n",
 		"	if !at.IsZero() {\n		at = time.SystemNow().Add(time.Until(at))\n	}\n	defer time.EnterSystem()()\n	d.at = at\n",
 	},
 	{
-		memnet, "deadline.go",
+		memnet, "conn.go",
 		"func (d *deadline) expired() bool {\n",
 		"func (d *deadline) expired() bool {\n	defer time.EnterSystem()()\n",
 	},
