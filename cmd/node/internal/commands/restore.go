@@ -20,8 +20,8 @@ const restoreHelp = `
 All other items are removed, except leased and ephemeral items that clients
 currently hold, such as locks. The replacement is one atomic write, and
 watchers see it as one change. Revisions jump above any that this or a lost
-cluster can have issued, so stale writes are still rejected. 'node revert' undoes
-the replacement, unless the command warns that it is too large for the history.
+cluster can have issued, so stale writes are still rejected. revert undoes the
+replacement, unless the command warns that it is too large for the history.
 
 On a terminal, the command shows what would be lost and asks first, unless
 --yes, --if-empty or --if-unmodified is given. It never asks if standard input
