@@ -171,7 +171,7 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // Unlike [Node.Update], it takes a function and not a value to merge. It writes only what change
 // changed: stored fields that T lacks remain, and absent fields remain absent. In an array, such
 // fields follow their element when change edits, moves, adds or removes elements. An element is
-// recognized by its content, then by a string or number that no other element has, such as a name,
+// recognized by its content, then by a string or ID that no other element has, such as a name,
 // and then by its position.
 //
 // Update blocks and fails as [Node.Transact] does.

@@ -39,7 +39,7 @@ func TestLeaderProposesTheCheckpointOfAQuorum(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := peertest.New(t, "a", "a", "b", "c")
-			c.state.Tree, c.state.Checkpoint = tree.New(), x
+			c.state.Tree, c.state.Settings, c.state.Checkpoint = tree.New(), tree.New(), x
 			n.Applied.Publish(c.state)
 			n.Script[peer.KindCheckpoint] = func(_ context.Context, id string, _ []byte) ([]byte, error) {
 				if last, up := c.voters[id]; up {

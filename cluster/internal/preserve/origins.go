@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"example.com/gstate/tree"
 )
@@ -66,7 +67,8 @@ func (a *alignment) byContent() {
 }
 
 // byUniqueLeaves pairs edited elements by the leaves that only one element of before has, such as a
-// name. The pairs with the most such leaves come first, and strings outweigh numbers.
+// name. The pairs with the most such leaves come first. A number that is no ID may be equal by chance,
+// so it counts for less, and for nothing alone if a string differs.
 func (a *alignment) byUniqueLeaves() {
 	holder := make(map[leaf]int)
 	for j, v := range a.before {
@@ -91,7 +93,9 @@ func (a *alignment) byUniqueLeaves() {
 			}
 		})
 		for j, weight := range weights {
-			candidates = append(candidates, candidate{i, j, weight})
+			if weight >= nameWeight || !stringsDiffer(a.before[j], v) {
+				candidates = append(candidates, candidate{i, j, weight})
+			}
 		}
 	}
 	distance := func(c candidate) int { return max(c.i-c.j, c.j-c.i) }
@@ -125,14 +129,27 @@ func (a *alignment) byPosition() {
 	}
 }
 
+// nameWeight is the weight of a string or an ID. Any other number has the weight 1.
+const nameWeight = 16
+
+// stringsDiffer reports whether two objects have different strings under one key.
+func stringsDiffer(a, b tree.Value) bool {
+	for key, member := range a.Members() {
+		if other, _ := b.Get(key); member.Str() != other.Str() {
+			return true
+		}
+	}
+	return false
+}
+
 // leaf is an encoded leaf with its path inside an element.
 type leaf struct{ path, value string }
 
 // leaves visits the leaves of v that could identify it, with their weight as evidence.
 func leaves(v tree.Value, path string, visit func(l leaf, weight int)) {
 	switch {
-	case v.Str() != "":
-		visit(leaf{path, string(tree.AppendValue(nil, v))}, 4)
+	case v.Str() != "", v.Int() != 0 && strings.HasSuffix(strings.ToLower(path), "id"):
+		visit(leaf{path, string(tree.AppendValue(nil, v))}, nameWeight)
 	case v.Int() != 0 || v.Float() != 0:
 		visit(leaf{path, string(tree.AppendValue(nil, v))}, 1)
 	}

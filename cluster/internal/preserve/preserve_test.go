@@ -41,6 +41,8 @@ func TestMerge(t *testing.T) {
 	type route struct {
 		Path string `json:"path,omitempty"`
 		Up   bool   `json:"up"`
+		N    int    `json:"n,omitempty"`
+		ID   int    `json:"id,omitempty"`
 	}
 	type config struct {
 		Note   string           `json:"note"`
@@ -65,8 +67,13 @@ func TestMerge(t *testing.T) {
 			`{"routes":[{"auth":1,"path":"z","up":true},{"auth":2,"path":"b","up":false}]}`},
 		{"one is removed and one is edited", routes, func(c *config) { c.Routes = c.Routes[1:]; c.Routes[0].Up = true },
 			`{"routes":[{"auth":2,"path":"b","up":true}]}`},
-		{"a new element inherits nothing", routes, func(c *config) { c.Routes = append(c.Routes[1:], route{"z", true}) },
+		{"a new element inherits nothing", routes, func(c *config) { c.Routes = append(c.Routes[1:], route{Path: "z", Up: true}) },
 			`{"routes":[{"auth":2,"path":"b","up":false},{"path":"z","up":true}]}`},
+		{"a number is equal by chance", `{"routes":[{"auth":1,"n":1,"path":"a"},{"auth":2,"n":2,"path":"b"}]}`,
+			func(c *config) { c.Routes = append(c.Routes[1:], route{Path: "z", N: 1}) },
+			`{"routes":[{"auth":2,"n":2,"path":"b"},{"n":1,"path":"z","up":false}]}`},
+		{"an ID outlasts a new name", `{"routes":[{"auth":1,"id":1,"path":"a"},{"auth":2,"id":2,"path":"b"}]}`,
+			func(c *config) { c.Routes = c.Routes[1:]; c.Routes[0].Path = "z" }, `{"routes":[{"auth":2,"id":2,"path":"z"}]}`},
 		{"elements are reversed", routes, func(c *config) { slices.Reverse(c.Routes) },
 			`{"routes":[{"auth":2,"path":"b","up":false},{"auth":1,"path":"a","up":true}]}`},
 		{"an edit makes elements equal", `{"routes":[{"auth":1,"up":true},{"auth":2,"up":false}]}`, func(c *config) { c.Routes[0].Up = false },
