@@ -2,6 +2,7 @@ package recipe
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"time"
 
@@ -112,7 +113,8 @@ func (e *Election) Condition(token uint64) cluster.Condition {
 	if entries := e.queue.all(e.queue.node.Tree()); len(entries) > 0 && entries[0].created == token {
 		return fence(e.queue.path.Child(entries[0].key), token)
 	}
-	return fence(e.queue.path.Child("no-leader"), token)
+	// No item is created at revision 0. The first leader's token would match the election's own path.
+	return cluster.Held(e.queue.path, 0).FailWith(fmt.Errorf("%w: token %d no longer leads", ErrLost, token))
 }
 
 // RunWhileLeader campaigns with value and, once elected, calls run with the fencing
@@ -139,7 +141,7 @@ func (e *Election) RunWhileLeader(
 	}
 }
 
-// run calls the function once and then resigns. over is false if the leadership was lost, in which case
+// run calls the function once and then resigns. finished is false if the leadership was lost, in which case
 // the caller campaigns again.
 func (l *Leadership) run(
 	ctx context.Context, run func(ctx context.Context, token uint64) error,
@@ -147,7 +149,9 @@ func (l *Leadership) run(
 	defer l.lease.leave(ctx, "resign") // even if run panics
 	work, stop := mergeContexts(ctx, l.Context())
 	defer stop()
-	err = run(work, l.Token())
+	if err = run(work, l.Token()); err != nil {
+		l.lease.verify()
+	}
 	switch {
 	case ctx.Err() != nil:
 		return true, wrap("run", l.Path(), context.Cause(ctx))

@@ -87,6 +87,18 @@ func acquireLeaseWith(
 	return l, nil
 }
 
+// resume returns a new lease for the item of l, which has ended locally. It returns ErrLost if the item is
+// deleted, or if an earlier release may still delete it.
+func (l *lease) resume(ctx context.Context) (*lease, error) {
+	if done, err := l.resolve(ctx, ""); done {
+		return nil, lost(err)
+	}
+	return acquireLeaseWith(ctx, l.node, l.path, l.ttl, func(ctx context.Context) (cluster.Result, error) {
+		_, err := l.node.Apply(ctx, cluster.Expire(l.path, l.ttl).If(l.held()))
+		return cluster.Result{Revision: l.token}, err
+	})
+}
+
 // startRefresh starts a goroutine that refreshes the lease until it is released or lost.
 func (l *lease) startRefresh() { go l.refreshLoop() }
 
@@ -137,6 +149,23 @@ func (l *lease) held() cluster.Condition { return fence(l.path, l.token) }
 // fence returns the condition that the item at path was created at revision token.
 func fence(path tree.Path, token uint64) cluster.Condition {
 	return cluster.Held(path, token).FailWith(ErrLost)
+}
+
+// errDeleted is the cause of a loss that the local tree shows.
+var errDeleted = fmt.Errorf("%w: its entry was deleted", ErrLost)
+
+// deleted reports whether the local tree no longer has the item that revision token created at path. That
+// tree is current after a rejected write, so it shows a loss before the next refresh does.
+func deleted(node Node, path tree.Path, token uint64) bool {
+	item, _ := node.Tree().Get(path)
+	return item.Created() != token
+}
+
+// verify marks the lease as lost if its item is deleted.
+func (l *lease) verify() {
+	if deleted(l.node, l.path, l.token) {
+		l.lose(errDeleted)
+	}
 }
 
 // lose marks the lease as lost, because the cluster has deleted it or the node has stopped.

@@ -29,8 +29,8 @@ func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
 }
 
 // Lock blocks until it acquires the lock or ctx is done. It keeps waiting while the
-// cluster has no leader. A waiter that is disconnected for longer than its lease
-// rejoins the queue at the end.
+// cluster has no leader. A waiter that is disconnected for longer than its lease,
+// or whose entry is deleted, rejoins the queue at the end.
 //
 // ctx bounds only the wait. Once acquired, the lock is held until [Held.Unlock] or
 // until its lease is lost; do the protected work under [Held.Context].

@@ -107,7 +107,8 @@ func NewPartitions(node Node, path tree.Path, cfg PartitionsConfig) (*Partitions
 
 // Index returns the partition of key: the first 8 bytes of its SHA-256 hash, as a big-endian
 // unsigned integer, modulo Count. That rule is the same in every release and on every platform.
-func (s *Partitions) Index(key string) int { return partitionOf(key, s.cfg.Count) }
+// Like [Partitions.Owner], it uses the Count of the instances that are running, if there are any.
+func (s *Partitions) Index(key string) int { return partitionOf(key, s.countIn(s.node.Tree())) }
 
 func partitionOf(key string, count int) int {
 	sum := sha256.Sum256([]byte(key))
@@ -174,7 +175,8 @@ func (s *Partitions) countIn(t *tree.Tree) int {
 // [PartitionsConfig.Failed] is called after one TTL. Other partitions still move.
 //
 // While another instance has the same name, Run waits for it to leave or expire. After the lease
-// is lost, Run joins again once all calls of work have returned.
+// is lost, Run joins again once all calls of work have returned. If the cluster has not expired
+// the lease yet, as after a loss of quorum, the instance keeps its partitions, with new tokens.
 //
 // Run always returns an error, after all calls of work have returned: the cause of ctx,
 // [cluster.ErrClosed], [cluster.ErrConflict] if running instances use another Count, or a failure
@@ -183,9 +185,11 @@ func (s *Partitions) Run(ctx context.Context, name string, work func(ctx context
 	if name == "" || work == nil {
 		return wrap("run", s.path, fmt.Errorf("%w: the name is empty or the function is nil", cluster.ErrInvalid))
 	}
+	var last *lease
 	for {
-		entry, err := s.join(ctx, name)
+		entry, err := s.join(ctx, name, last)
 		if err == nil {
+			last = entry
 			err = newPartitionsRun(s, entry, work).run(ctx)
 		}
 		switch {
@@ -199,8 +203,9 @@ func (s *Partitions) Run(ctx context.Context, name string, work func(ctx context
 	}
 }
 
-// join adds the instance's entry. Its condition keeps the counts of all entries equal.
-func (s *Partitions) join(ctx context.Context, name string) (*lease, error) {
+// join adds the instance's entry. Its condition keeps the counts of all entries equal. If the entry of
+// the instance's last lease still exists, join resumes that lease instead. last may be nil.
+func (s *Partitions) join(ctx context.Context, name string, last *lease) (*lease, error) {
 	path := s.instances.Child(name)
 	for {
 		now, err := s.node.Read(ctx)
@@ -208,7 +213,10 @@ func (s *Partitions) join(ctx context.Context, name string) (*lease, error) {
 			return nil, err
 		}
 		instances, _ := now.Get(s.instances)
-		if _, taken := instances.Child(name); taken {
+		if entry, taken := instances.Child(name); taken {
+			if last != nil && entry.Created() == last.token {
+				return last.resume(ctx)
+			}
 			if err := awaitChange(ctx, s.node, path, now, time.Time{}); err != nil {
 				return nil, err
 			}

@@ -74,6 +74,7 @@ func (r *partitionsRun) run(ctx context.Context) error {
 			r.signal()
 		}
 	})
+	r.reclaim(ctx)
 	for ctx.Err() == nil {
 		var timeout <-chan time.Time
 		switch pause, err := r.step(ctx); {
@@ -114,7 +115,7 @@ func (r *partitionsRun) step(ctx context.Context) (pause time.Duration, err erro
 		return entry.Key() == r.name && entry.Created() == r.entry.token
 	})
 	if self < 0 {
-		return 0, fmt.Errorf("%w: the instance's entry was deleted", ErrLost)
+		return 0, errDeleted
 	}
 	if releases := r.reap(o, self); len(releases) > 0 {
 		r.signal()
@@ -167,7 +168,7 @@ func (r *partitionsRun) reap(o ownership, self int) (releases []cluster.Op) {
 	}
 	for p, owner := range o.owners {
 		if owner == self && r.workers[p] == nil && len(releases) < claimsPerWrite {
-			releases = append(releases, cluster.Remove(r.claim(p)).If(fence(r.claim(p), o.claims[p].Created())))
+			releases = append(releases, r.release(p, o.claims[p]))
 		}
 	}
 	return releases
@@ -188,9 +189,32 @@ func (r *partitionsRun) grace(now *tree.Tree, unbalanced bool) time.Duration {
 	return min(r.cfg.Grace-time.Since(r.changed), (r.cfg.Grace-time.Since(r.unbalanced)/maxGraces)*maxGraces)
 }
 
-// acquire claims free partitions and starts their workers.
-func (r *partitionsRun) acquire(ctx context.Context, partitions []int) error {
-	var ops []cluster.Op
+// reclaim replaces the claims of a resumed lease, so that its partitions stay here and get new tokens. If
+// that fails, step releases them.
+func (r *partitionsRun) reclaim(ctx context.Context) {
+	var own []int
+	claims := r.ownershipIn(r.node.Tree(), r.cfg.Count).claims
+	for p, claim := range claims {
+		if claim.Value().Str() == r.name && claim.Created() > r.entry.token {
+			own = append(own, p)
+		}
+	}
+	for batch := range slices.Chunk(own, claimsPerWrite) {
+		var releases []cluster.Op
+		for _, p := range batch {
+			releases = append(releases, r.release(p, claims[p]))
+		}
+		_ = r.acquire(ctx, batch, releases...)
+	}
+}
+
+// release returns the operation that deletes the given claim of partition p.
+func (r *partitionsRun) release(p int, claim tree.Item) cluster.Op {
+	return cluster.Remove(r.claim(p)).If(fence(r.claim(p), claim.Created()))
+}
+
+// acquire atomically applies ops and claims free partitions. Then it starts their workers.
+func (r *partitionsRun) acquire(ctx context.Context, partitions []int, ops ...cluster.Op) error {
 	for _, p := range partitions {
 		ops = append(ops, cluster.Insert(r.claim(p), r.name), cluster.KeepWhile(r.claim(p), r.entry.path))
 	}
@@ -227,7 +251,13 @@ func (r *partitionsRun) own(ctx context.Context, p Partition) {
 			r.cfg.Failed(p.index, fmt.Errorf("the function has not returned %v after its context was canceled", r.cfg.TTL))
 		}
 	})
-	_ = retry(ctx, func() error { return r.work(ctx, p) }, func(err error) { r.cfg.Failed(p.index, err) })
+	work := func() error {
+		if err := r.work(ctx, p); !deleted(r.node, p.claim, p.token) {
+			return err
+		}
+		return nil // the next step stops this worker
+	}
+	_ = retry(ctx, work, func(err error) { r.cfg.Failed(p.index, err) })
 	<-ctx.Done()
 }
 

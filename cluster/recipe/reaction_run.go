@@ -99,7 +99,11 @@ func (s *reactionRun) process(ctx context.Context, event cluster.Event) error {
 			s.since = time.Now()
 		}
 		change := Change{event, s.leadership, s.query.Path()}
-		if err := retry(ctx, func() error { return s.react(ctx, change) }, func(err error) { s.failed(change, err) }); err != nil {
+		react := func() error {
+			defer s.leadership.lease.verify()
+			return s.react(ctx, change)
+		}
+		if err := retry(ctx, react, func(err error) { s.failed(change, err) }); err != nil {
 			return err
 		}
 		s.handled++

@@ -321,7 +321,7 @@ func (f Firing) run(ctx context.Context, fire func(context.Context, Firing) erro
 	f.lease.Check()
 	interrupted := ctx.Err() != nil || errors.Is(context.Cause(f.lease.ctx), ErrLost)
 	settled = f.committed.Load()
-	if !settled && (f.inDoubt.Load() || failure != nil && interrupted) {
+	if !settled && (f.inDoubt.Load() || failure != nil && (interrupted || deleted(f.lease.node, f.lease.path, f.Token()))) {
 		return
 	}
 	if failure != nil {
@@ -330,8 +330,7 @@ func (f Firing) run(ctx context.Context, fire func(context.Context, Firing) erro
 	// Giving up would repeat the firing. The lease does not expire while there is no leader.
 	for !settled {
 		err := f.finish(ctx, "finish", failure)
-		entry, _ := f.schedule.node.Tree().Get(f.lease.path)
-		if settled = !transient(err) || ctx.Err() != nil || entry.Created() != f.Token(); !settled {
+		if settled = !transient(err) || ctx.Err() != nil || deleted(f.lease.node, f.lease.path, f.Token()); !settled {
 			wait(ctx, f.lease.ttl/RetriesPerTTL)
 		}
 	}

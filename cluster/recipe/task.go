@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -100,6 +101,9 @@ func (t *Task) Nack(ctx context.Context) error { return t.Fail(ctx, nil) }
 // that is nil, for [Task.Reason] and [DeadLetter.Reason]. If a limit leaves no room to record
 // the failure, Fail only makes the task available again.
 func (t *Task) Fail(ctx context.Context, reason error) error {
+	if errors.Is(reason, context.Canceled) && errors.Is(context.Cause(t.lease.ctx), ErrLost) {
+		reason = fmt.Errorf("the task was not finished or extended within its TTL of %v: %w", t.lease.ttl, reason)
+	}
 	ops := t.failure(reasonOf(reason))
 	err := t.lease.release(ctx, "nack", ops...)
 	refused := rejected(err) || errors.Is(err, cluster.ErrQuota) || errors.Is(err, cluster.ErrTooLarge) || errors.Is(err, cluster.ErrBusy)

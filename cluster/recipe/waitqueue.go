@@ -81,24 +81,24 @@ func (l waitQueue) await(ctx context.Context, held *Held, admit admitFunc) error
 	ctx, stop := mergeContexts(ctx, held.lease.ctx)
 	defer stop()
 	for {
-		watch, wait := admit(l.before(held.Token()))
+		watch, wait := l.decide(held.lease, admit)
 		if !wait {
 			held.lease.Check()
 			return context.Cause(held.lease.ctx)
 		}
-		if err := l.awaitChange(ctx, watch, held.Token(), admit); err != nil {
+		if err := l.awaitChange(ctx, watch, held.lease, admit); err != nil {
 			return err
 		}
 	}
 }
 
 // awaitChange blocks until admit accepts the entry or returns a different query to watch.
-func (l waitQueue) awaitChange(ctx context.Context, watch tree.Query, token uint64, admit admitFunc) error {
+func (l waitQueue) awaitChange(ctx context.Context, watch tree.Query, entry *lease, admit admitFunc) error {
 	for _, err := range l.node.Watch(ctx, watch, cluster.OnlyChanges()) {
 		if err != nil {
 			return err
 		}
-		if next, wait := admit(l.before(token)); !wait || next.String() != watch.String() {
+		if next, wait := l.decide(entry, admit); !wait || next.String() != watch.String() {
 			break
 		}
 	}
@@ -116,15 +116,17 @@ func (l waitQueue) all(t *tree.Tree) []queueEntry {
 	return entries
 }
 
-// before returns the entries ahead of the one with token. That entry is in the local tree, so every
-// earlier entry that still exists is too. The result may include entries whose deletion has not been
-// applied locally yet.
-func (l waitQueue) before(token uint64) []queueEntry {
+// decide calls admit with the entries ahead of entry. The local tree has applied the entry's creation, so
+// it has every earlier entry that still exists, and possibly some that are deleted by now. If entry itself
+// is missing, its position means nothing: decide marks its lease as lost, which ends the wait.
+func (l waitQueue) decide(entry *lease, admit admitFunc) (watch tree.Query, wait bool) {
 	entries := l.all(l.node.Tree())
-	n, _ := slices.BinarySearchFunc(entries, token, func(p queueEntry, token uint64) int {
-		return cmp.Compare(p.created, token)
-	})
-	return entries[:n]
+	n := slices.IndexFunc(entries, func(p queueEntry) bool { return p.created == entry.token })
+	if n < 0 {
+		entry.lose(errDeleted)
+		return tree.Query{}, false
+	}
+	return admit(entries[:n])
 }
 
 // watch returns the query for one entry.
