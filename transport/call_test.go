@@ -480,3 +480,19 @@ func TestHandlersCanBeReplacedAndRemoved(t *testing.T) {
 		w.mustFail(err, ErrNoHandler, true)
 	})
 }
+
+func TestSlowTransferOutlastsTheIdleTimeout(t *testing.T) {
+	inTestNetwork(t, func(w *testNetwork) {
+		a, _ := w.open("a"), w.open("b")
+		for _, route := range [][2]string{{"a", "b"}, {"b", "a"}} {
+			var free time.Time // the link carries 32 KiB per second
+			w.net.Latency(route[0], route[1], func(size int) time.Duration {
+				free = time.Now().Add(max(time.Until(free), 0) + time.Duration(size)*time.Second/(32<<10))
+				return time.Until(free)
+			})
+		}
+		if echoed, err := a.Call(w.Context(), "b", kindEcho, make([]byte, 3<<20)); len(echoed) != 3<<20 {
+			w.Errorf("%d bytes, error %v", len(echoed), err)
+		}
+	})
+}

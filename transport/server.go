@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 )
 
 // server is the side of an RPC connection that runs the handlers.
@@ -19,6 +20,9 @@ type server struct {
 
 	// maxResponse is the largest response body that the peer accepts, in bytes.
 	maxResponse int
+
+	// ponged is when the reader last queued a pong, or when the connection was opened.
+	ponged time.Time
 
 	// ctx is cancelled when the connection closes.
 	ctx    context.Context
@@ -41,7 +45,9 @@ func (t *Transport) serve(c *conn, p handshakeRequest) {
 		from:        p.from,
 		window:      newWindow(limits.maxRequests, limits.maxRequestBytes),
 		maxResponse: p.maxBody,
+		ponged:      time.Now(),
 	}
+	s.reader.Reset(s)
 	s.beforeWrite, s.maxBody = s.releaseWindow, max(limits.maxBody, maxFailureBytes)
 	s.ctx, s.cancel = context.WithCancel(t.ctx)
 	s.mu.running = make(map[uint64]context.CancelFunc)
@@ -51,6 +57,21 @@ func (t *Transport) serve(c *conn, p handshakeRequest) {
 	s.out.close()
 	c.Close()
 	t.log.Debug("RPC connection closed", "peer", p.from, "error", err)
+}
+
+// Read reads from the connection. The client's pings wait behind a large request, so Read sends pongs
+// unasked while one arrives. Otherwise the client would time out during a slow upload.
+func (s *server) Read(b []byte) (int, error) {
+	n, err := idleTimeoutConn{s.conn, s.idleTimeout}.Read(b)
+	if err == nil && time.Since(s.ponged) > s.idleTimeout/2 {
+		err = s.pong()
+	}
+	return n, err
+}
+
+func (s *server) pong() error {
+	s.ponged = time.Now()
+	return s.out.put(frame{typ: framePong})
 }
 
 // receive processes frames until the connection fails, and returns the cause.
@@ -75,7 +96,7 @@ func (s *server) dispatch(f frame) error {
 		s.finish(f.id)
 		return nil
 	case framePing:
-		return s.out.put(frame{typ: framePong})
+		return s.pong()
 	}
 	return fmt.Errorf("%w: unexpected frame of type %d from the client", ErrMalformed, f.typ)
 }

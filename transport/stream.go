@@ -154,9 +154,13 @@ func (p idleTimeoutConn) Read(b []byte) (int, error) {
 	return p.Conn.Read(b)
 }
 
-func (p idleTimeoutConn) Write(b []byte) (int, error) {
-	p.SetWriteDeadline(time.Now().Add(p.timeout))
-	return p.Conn.Write(b)
+// Write writes in pieces, so that the deadline limits a stall and not the transfer of a large body.
+func (p idleTimeoutConn) Write(b []byte) (written int, err error) {
+	for n := 0; written < len(b) && err == nil; written += n {
+		p.SetWriteDeadline(time.Now().Add(p.timeout))
+		n, err = p.Conn.Write(b[written:min(written+writeBufferBytes, len(b))])
+	}
+	return written, err
 }
 
 // sendQueue queues frames from many senders for a connection's single writer goroutine. Adding a frame
