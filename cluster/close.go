@@ -67,10 +67,14 @@ func (n *memberPart) close() error {
 	if n.transport != nil {
 		problems = append(problems, n.transport.Close())
 	}
-	problems = append(problems, n.stopRaft())
-	n.tasks.Wait()
-	return errors.Join(append(problems, n.saveDiverged())...)
+	err := n.stopRaft()
+	if !errors.Is(err, errRaftBlocked) { // otherwise some tasks are blocked on Raft
+		n.tasks.Wait()
+	}
+	return errors.Join(append(problems, err, n.saveDiverged())...)
 }
+
+var errRaftBlocked = errors.New("timed out waiting for Raft to shut down: it is blocked on disk I/O")
 
 // saveDiverged dumps the state if the node stopped because it diverged.
 func (n *memberPart) saveDiverged() error {
@@ -102,25 +106,28 @@ func (n *memberPart) stopRaft() error {
 	case err := <-stopped:
 		return err
 	case <-timer.C:
-		return errors.New("timed out waiting for Raft to shut down: it is blocked on disk I/O")
+		return errRaftBlocked
 	}
 }
 
 // awaitRaftFutures waits up to raftStopTimeout for all pending Raft futures. A leader without a network
 // steps down when its lease expires, which completes them. Entries committed earlier are applied.
+// Time in which Raft waits for the disk does not count, because a shutdown abandons the futures for good.
 func (n *memberPart) awaitRaftFutures() {
 	completed := make(chan struct{})
 	go func() {
 		n.tasks.WaitOnRaft()
 		close(completed)
 	}()
-	timer := time.NewTimer(n.raftStopTimeout())
-	defer timer.Stop()
-	select {
-	case <-completed:
-	case <-timer.C:
-		n.log.Warn("timed out waiting for pending Raft operations; shutting down anyway")
+	for writing := true; writing; writing = writing || n.stores.Writing() {
+		writing = n.stores.Writing()
+		select {
+		case <-completed:
+			return
+		case <-time.After(n.raftStopTimeout()):
+		}
 	}
+	n.log.Warn("timed out waiting for pending Raft operations; shutting down anyway")
 }
 
 // raftStopTimeout is the time allowed for Raft to complete its futures, and again to shut down: a few

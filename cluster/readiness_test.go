@@ -239,9 +239,9 @@ func TestLongWriteCompletesOnALaggingMirror(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		m := openMirrorOn(t, c, "mirror")
 		for _, id := range c.IDs() {
-			limitBandwidth(c, "mirror", id, 112<<10)
+			limitBandwidth(c, "mirror", id, 40<<10) // for longer than the transport's idle timeout
 		}
-		if _, err := m.Put(within(t, 2*time.Minute), path("text"), strings.Repeat("x", 900<<10)); err != nil {
+		if _, err := m.Put(within(t, 3*time.Minute), path("text"), strings.Repeat("x", 900<<10)); err != nil {
 			t.Fatal(err)
 		}
 	}, acceptMirrors)
@@ -259,4 +259,20 @@ func TestMirrorGetsASnapshotFromMembersThatAreShortOfMemory(t *testing.T) {
 		defer m.Close()
 		expectServing(t, m, time.Second)
 	}, acceptMirrors)
+}
+
+// Raft never completes a future that is pending when it shuts down, and the test's bubble reports the waiter.
+func TestLeaderClosedOnAStalledDiskLeavesNoGoroutine(t *testing.T) {
+	for i := range 8 {
+		clustertest.Run(t, 1+2*(i%2), func(t *testing.T, c *clustertest.Cluster) {
+			leader := c.Node(c.Leader())
+			mustApply(t, leader, cluster.Add(path("n"), 1))
+			c.SlowDisk(c.Leader(), time.Minute)
+			for range 3 + 5*i {
+				_, _ = leader.Apply(within(t, 200*time.Millisecond), cluster.Add(path("n"), 1))
+			}
+			leader.Close()
+			c.Advance(10 * time.Minute)
+		})
+	}
 }

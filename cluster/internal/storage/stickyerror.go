@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/internal/lifecycle"
@@ -20,6 +21,8 @@ var errDiskHangs = fmt.Errorf("disk is hung: a write has not completed in %v", d
 type stickyError struct {
 	// failed is called once, with the first failure. It must not block.
 	failed func(error)
+	// writes is the number of writes in progress.
+	writes atomic.Int64
 
 	mu struct {
 		sync.Mutex
@@ -42,12 +45,17 @@ func (s *stickyError) guard(change func() error) error {
 	if err != nil {
 		return err
 	}
+	s.writes.Add(1)
+	defer s.writes.Add(-1)
 	defer s.watchdog(diskTimeout).Stop()
 	if err = change(); err != nil {
 		err = s.fail(err)
 	}
 	return err
 }
+
+// Writing reports whether a write to the log or the stable store is in progress, even one that has timed out.
+func (s *Stores) Writing() bool { return s.stable.sticky.writes.Load() > 0 }
 
 // watchdog returns a timer that fails the store with errDiskHangs unless it is stopped in time.
 func (s *stickyError) watchdog(timeout time.Duration) *time.Timer {
