@@ -177,6 +177,9 @@ type lockStore struct {
 func (s lockStore) Insert(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
 	join := []cluster.Op{cluster.Insert(w.Entry, w.Value), cluster.Expire(w.Entry, w.TTL), cluster.DeleteWhenEmpty(w.Lock())}
 	result, err := s.h.commit(ctx, s.c, cluster.Transaction{Then: join})
+	if err == nil && idempotency.FromContext(ctx) != nil {
+		return s.Refresh(ctx, w) // the result may be that of an earlier request, whose lease is partly over
+	}
 	return result.Revision, err
 }
 

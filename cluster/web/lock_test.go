@@ -137,3 +137,17 @@ func TestLockRoutesCheckTheirInputAndTheCaller(t *testing.T) {
 		}
 	})
 }
+
+// A client counts the TTL from its last request, which may be a repetition.
+func TestRepeatedAcquisitionRestartsTheLease(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		const acquire = `POST /v1/lock/acquire {"path": "l", "ttl": "10s", "wait": "0s"}`
+		first := acquired(t, ask(t, c.Node("a"), acquire, keyHeader, "k"))
+		c.Advance(8 * time.Second)
+		if again := acquired(t, ask(t, c.Node("b"), acquire, keyHeader, "k")); again != first {
+			t.Errorf("%s, but first %s", again, first)
+		}
+		c.Advance(8 * time.Second)
+		expect(t, 409, ask(t, c.Node("c"), acquire))
+	})
+}
