@@ -62,7 +62,7 @@ func newPartitionsRun(s *Partitions, entry *lease, work func(context.Context, Pa
 func (r *partitionsRun) run(ctx context.Context) error {
 	r.entry.startRefresh()
 	defer r.entry.leave(ctx, "leave") // deletes the claims too
-	defer r.running.Wait()
+	defer r.drain()
 	// The workers' contexts derive from the lease's, so that a loss cancels them synchronously.
 	ctx, stop := mergeContexts(r.entry.ctx, ctx)
 	defer stop()
@@ -100,6 +100,33 @@ func (r *partitionsRun) run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
+// drain waits for the stopped workers. Meanwhile the instance keeps its lease, so a function that hangs
+// would idle all of its partitions. After each TTL, drain therefore releases those whose workers have
+// finished, and marks the instance as leaving, so that the others claim them.
+func (r *partitionsRun) drain() {
+	ctx, drained := context.WithCancel(r.entry.ctx)
+	var releasing sync.WaitGroup
+	defer releasing.Wait()
+	defer drained()
+	releasing.Go(func() {
+		leaving := cluster.Set(r.entry.path.Child("leaving"), true).If(r.entry.held())
+		for wait(ctx, r.cfg.TTL); ctx.Err() == nil; {
+			o := r.ownershipIn(r.node.Tree(), r.cfg.Count)
+			if releases := r.reap(o); len(releases) == 0 && !slices.ContainsFunc(o.instances, r.isSelf) {
+				wait(ctx, r.cfg.TTL)
+			} else if _, err := r.node.Apply(ctx, append(releases, leaving)...); err != nil {
+				wait(ctx, r.cfg.TTL)
+			}
+		}
+	})
+	r.running.Wait()
+}
+
+// isSelf reports whether entry is this instance's.
+func (r *partitionsRun) isSelf(entry tree.Item) bool {
+	return entry.Key() == r.name && entry.Created() == r.entry.token
+}
+
 func (r *partitionsRun) signal() {
 	select {
 	case r.wake <- struct{}{}:
@@ -111,13 +138,11 @@ func (r *partitionsRun) signal() {
 func (r *partitionsRun) step(ctx context.Context) (pause time.Duration, err error) {
 	now := r.node.Tree()
 	o := r.ownershipIn(now, r.cfg.Count)
-	self := slices.IndexFunc(o.instances, func(entry tree.Item) bool {
-		return entry.Key() == r.name && entry.Created() == r.entry.token
-	})
+	self := slices.IndexFunc(o.instances, r.isSelf)
 	if self < 0 {
 		return 0, errDeleted
 	}
-	if releases := r.reap(o, self); len(releases) > 0 {
+	if releases := r.reap(o); len(releases) > 0 {
 		r.signal()
 		_, err := r.node.Apply(ctx, releases...)
 		if errors.Is(err, ErrLost) {
@@ -155,20 +180,20 @@ func (r *partitionsRun) step(ctx context.Context) (pause time.Duration, err erro
 // reap stops the workers whose claims are gone, and forgets those that have finished. It returns
 // operations that release this instance's claims without a worker. Besides the finished ones, those are
 // claims whose write had an unknown outcome, or that a restore has brought back.
-func (r *partitionsRun) reap(o ownership, self int) (releases []cluster.Op) {
+func (r *partitionsRun) reap(o ownership) (releases []cluster.Op) {
 	for p, w := range r.workers {
 		select {
 		case <-w.done:
 			delete(r.workers, p)
 		default:
-			if o.owners[p] != self || o.claims[p].Created() != w.token {
+			if o.claims[p].Value().Str() != r.name || o.claims[p].Created() != w.token {
 				w.stop(fmt.Errorf("%w: the partition's claim was deleted", ErrLost))
 			}
 		}
 	}
-	for p, owner := range o.owners {
-		if owner == self && r.workers[p] == nil && len(releases) < claimsPerWrite {
-			releases = append(releases, r.release(p, o.claims[p]))
+	for p, claim := range o.claims {
+		if claim.Value().Str() == r.name && r.workers[p] == nil && len(releases) < claimsPerWrite {
+			releases = append(releases, r.release(p, claim))
 		}
 	}
 	return releases
@@ -321,18 +346,18 @@ type ownership struct {
 	// instances has the entries of the instances, newest first.
 	instances []tree.Item
 	// claims has the item that records the owner of each partition, or the zero Item. owners has
-	// that owner's position in instances. It is nobody for a claim whose deletion is pending.
+	// that owner's position in instances. It is nobody for a claim whose deletion is pending, or whose owner is leaving.
 	claims []tree.Item
 	owners []int
 }
 
-// ownershipIn reads the instances that use the given count, and their claims. Only a restore can bring
-// back an instance with another count.
+// ownershipIn reads the claims, and the instances that use the given count and are not leaving. Only a restore
+// can bring back an instance with another count.
 func (s *Partitions) ownershipIn(t *tree.Tree, count int) ownership {
 	o := ownership{claims: make([]tree.Item, count), owners: slices.Repeat([]int{nobody}, count)}
 	instances, _ := t.Get(s.instances)
 	for _, entry := range instances.Children() {
-		if countOf(entry) == count {
+		if _, leaving := entry.Child("leaving"); !leaving && countOf(entry) == count {
 			o.instances = append(o.instances, entry)
 		}
 	}

@@ -413,3 +413,31 @@ func TestPartitionsAtScale(t *testing.T) {
 		}
 	})
 }
+
+func TestInstanceThatHangsWhileStoppingKeepsOnlyTheHungPartition(t *testing.T) {
+	onBoth(t, 1, func(t *testing.T, c *testCluster) {
+		f, unblock := newFleet(t, 300), make(chan struct{})
+		f.cfg.Failed = func(int, error) {}
+		shards := f.on(c.Node("a"))
+		stop := background(t, func(ctx context.Context) error {
+			return shards.Run(ctx, "a", func(ctx context.Context, p recipe.Partition) error {
+				if <-ctx.Done(); p.Index() == 0 {
+					<-unblock
+				}
+				return nil
+			})
+		})
+		c.Advance(time.Second)
+		go stop()
+		f.start(c.Node("a"), "b")
+		c.Advance(ttl + settle)
+		f.mu.Lock()
+		if len(f.periods) != 299 || f.periods[0] != nil {
+			t.Errorf("the other instance has %d partitions, want all but the first", len(f.periods))
+		}
+		f.mu.Unlock()
+		close(unblock)
+		c.Advance(settle)
+		f.want("at the end", 1, 300)
+	})
+}

@@ -108,10 +108,14 @@ func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key stri
 // its own wall clock has reached when. Until then the task delays no other and causes no
 // writes. Delayed tasks that are due are offered in order of time.
 //
-// Workers of releases without PutAt do not see a delayed task.
+// Workers of releases without PutAt do not see a delayed task. Its value may take 3 MiB when
+// encoded; a larger one fails with [cluster.ErrTooLarge].
 func (q *Queue) PutAt(ctx context.Context, when time.Time, value any, ops ...cluster.Op) (key string, err error) {
 	parent, containers := q.tasks, deleteWhenEmpty(q.tasks, q.path)
 	if when.After(time.Now()) {
+		if converted, err := tree.ValueOf(value); err == nil && !movable(converted) {
+			return "", wrap("put", q.path, fmt.Errorf("%w: a delayed task may take %d bytes", cluster.ErrTooLarge, maxMovedBytes))
+		}
 		parent, containers = q.delayedUntil(when), containers[1:] // the claim marks the others
 	}
 	task := map[string]any{"value": value, "deliveries": 0}
@@ -134,7 +138,8 @@ func (q *Queue) delayedUntil(when time.Time) tree.Path {
 //
 // When Take finds a task that has used up its deliveries, it moves that task to the
 // dead letters and continues. If a limit leaves no room for the dead letter, Take skips
-// the task, and returns [cluster.ErrQuota] only if no other task is available.
+// the task, and returns [cluster.ErrQuota] or [cluster.ErrTooLarge] only if no other task is
+// available.
 func (q *Queue) Take(ctx context.Context) (*Task, error) {
 	for {
 		task, err := q.await(ctx)
@@ -167,7 +172,7 @@ func (q *Queue) await(ctx context.Context) (*Task, error) {
 		}
 		chosen := offers[rand.IntN(len(offers))]
 		switch task, err := q.take(ctx, chosen); {
-		case errors.Is(err, cluster.ErrQuota) && q.exhausted(chosen.item):
+		case (errors.Is(err, cluster.ErrQuota) || errors.Is(err, cluster.ErrTooLarge)) && q.exhausted(chosen.item):
 			deadFull = err
 		case rejected(err):
 			among = spread
@@ -182,6 +187,11 @@ func (q *Queue) exhausted(task tree.Item) bool {
 	deliveries, _ := task.Child("deliveries")
 	return deliveries.Value().Int() >= q.deliveries
 }
+
+// maxMovedBytes leaves room for the rest of the write that moves a task, which may take 4 MiB.
+const maxMovedBytes = 3 << 20
+
+func movable(value tree.Value) bool { return len(tree.AppendValue(nil, value)) <= maxMovedBytes }
 
 // move returns the operations that store value under the task's key in another parent, and remove the
 // task. Every claim increments the deliveries, so an unchanged number means no claim in between.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/tree"
 )
 
 func TestDelayedTaskIsNeverEarlyAndBlocksNoOther(t *testing.T) {
@@ -182,5 +184,30 @@ func BenchmarkTake(b *testing.B) {
 				}
 			})
 		}
+	}
+}
+
+// Taking a delayed task, or making a dead letter, writes the whole task again along with more operations.
+func TestLargestTaskDoesNotBlockItsQueue(t *testing.T) {
+	for _, row := range []struct {
+		delay       time.Duration
+		short, dead int
+	}{{0, 1, 0}, {0, 256, 1}, {time.Second, 1, 1}} {
+		onBoth(t, 1, func(t *testing.T, c *testCluster) {
+			ctx, queue := within(t, time.Hour), queueOn(t, c.Node("a"), recipe.QueueConfig{Deliveries: 2})
+			text := strings.Repeat("x", tree.MaxValueBytes)
+			for short, err := row.short, cluster.ErrTooLarge; errors.Is(err, cluster.ErrTooLarge); short = min(2*short, len(text)) {
+				_, err = queue.PutAt(ctx, time.Now().Add(row.delay), []string{text, text, text[short:], text[short:]})
+			}
+			for range 2 {
+				if err := must(queue.Take(ctx))(t).Fail(ctx, errors.New(text)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			next := must(queue.Put(ctx, 1))(t)
+			if task := must(queue.Take(ctx))(t); task.Key() != next || len(must(queue.DeadLetters(ctx))(t)) != row.dead {
+				t.Errorf("%+v: took %s, want %s, or the dead letters differ", row, task.Key(), next)
+			}
+		})
 	}
 }

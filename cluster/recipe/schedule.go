@@ -267,9 +267,9 @@ type firing struct {
 	committed, inDoubt atomic.Bool
 }
 
-// Time returns the scheduled time. It is the same for every attempt, so it can serve as an
+// Time returns the scheduled time in UTC. It is the same for every attempt, so it can serve as an
 // idempotency key.
-func (f Firing) Time() time.Time { return f.status.Next }
+func (f Firing) Time() time.Time { return f.status.Next.UTC() }
 
 // Attempt returns how many times this scheduled time has been started, including this time.
 func (f Firing) Attempt() int { return f.status.Attempts }

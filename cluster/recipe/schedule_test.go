@@ -233,3 +233,26 @@ func TestScheduleRejectsInvalidUse(t *testing.T) {
 		}
 	})
 }
+
+// zoned is a timetable whose times are in a time zone.
+type zoned struct{ recipe.Timetable }
+
+func (z zoned) Next(t time.Time) time.Time {
+	return z.Timetable.Next(t).In(time.FixedZone("CET", 3600))
+}
+
+func TestFiringTimeHasTheSameTextInEveryAttempt(t *testing.T) {
+	onBoth(t, 1, func(t *testing.T, c *testCluster) {
+		var r recorder
+		for range 2 {
+			stop := runSchedule(t, c.Node("a"), recipe.ScheduleConfig{When: zoned{recipe.Every(time.Minute)}}, func(ctx context.Context, f recipe.Firing) error {
+				r.note("%v", f.Time())
+				<-ctx.Done()
+				return ctx.Err()
+			})
+			c.Advance(time.Minute)
+			_ = stop()
+		}
+		r.want(t, "2000-01-01 00:01:00 +0000 UTC", "2000-01-01 00:01:00 +0000 UTC")
+	})
+}

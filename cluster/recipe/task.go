@@ -99,7 +99,7 @@ func (t *Task) Nack(ctx context.Context) error { return t.Fail(ctx, nil) }
 
 // Fail is like [Task.Nack], and records the first 1,024 bytes of the text of reason, unless
 // that is nil, for [Task.Reason] and [DeadLetter.Reason]. If a limit leaves no room to record
-// the failure, Fail only makes the task available again.
+// the failure, or the value exceeds 3 MiB, Fail only makes the task available again.
 func (t *Task) Fail(ctx context.Context, reason error) error {
 	if errors.Is(reason, context.Canceled) && errors.Is(context.Cause(t.lease.ctx), ErrLost) {
 		reason = fmt.Errorf("the task was not finished or extended within its TTL of %v: %w", t.lease.ttl, reason)
@@ -120,6 +120,7 @@ func (t *Task) failure(reason string) []cluster.Op {
 		stored["reason"] = last
 	}
 	switch {
+	case !movable(t.value): // a later move, with the reason or from the delayed tasks, might not fit
 	case t.deliveries >= q.deliveries:
 		return move(t.key, t.deliveries, q.tasks, q.dead, stored)
 	case q.backoff > 0:
