@@ -82,7 +82,9 @@ func itemsByParameter() resource {
 			if c.options.path == nil {
 				return invalid("parameter path is missing; it is empty for the root")
 			}
-			if text := c.r.URL.Query().Get("path"); strings.Contains(text, "/") && !strings.Contains(text, `"`) {
+			// After a dot, the caller evidently knows the separator, and a slash is part of a key.
+			text := c.r.URL.Query().Get("path")
+			if first, _, _ := strings.Cut(text, "."); strings.Contains(first, "/") && !strings.Contains(text, `"`) {
 				return invalid("path %.40q has a slash: separate keys with dots, or put a key that has a slash in double quotes", text)
 			}
 			c.path = *c.options.path

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"testing"
 
 	"example.com/gstate/cmd/node/internal/cli"
@@ -154,5 +155,27 @@ func TestUndecodableResponseIsAnError(t *testing.T) {
 			node := respondWith(t, http.StatusOK, test.body)
 			runProgram(t.Context(), "", "get", "a", "--addr", node.url).check(t, cli.ExitError, "", test.stderr)
 		})
+	}
+}
+
+// A query's own syntax reserves more characters than a path does, so only --path takes every printed path.
+func TestListedPathsCanBeRead(t *testing.T) {
+	node := openLockNode(t)
+	run := func(args ...string) result {
+		return runProgram(testContext(t), "", append(args, "--addr", node.url)...)
+	}
+	run("put", "k", `{"x/y":1,"a=b":1,"<&>":1}`).check(t, cli.ExitOK, "revision 1\n", "")
+	run("ls", "k").check(t, cli.ExitOK, "k.<&>\nk.a=b\nk.x/y\n", "")
+	run("query", "k.x/y").check(t, cli.ExitOK, "1\n", "")
+	for _, key := range []string{"x/y", "a=b", "<&>"} {
+		run("query", ".", "--path", "k."+key).check(t, cli.ExitOK, "1\n", "")
+		run("query", `k."`+key+`"`).check(t, cli.ExitOK, "1\n", "")
+		response, err := http.Get(node.url + "/v1/item?path=" + url.QueryEscape("k."+key))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if response.Body.Close(); response.StatusCode != http.StatusOK {
+			t.Errorf("/v1/item for %s: %s", key, response.Status)
+		}
 	}
 }

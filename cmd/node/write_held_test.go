@@ -55,3 +55,14 @@ func TestWriteOfAFormerHolderIsRefused(t *testing.T) {
 	got := runProgram(t.Context(), "", "set", "a", "1", "--if-held", "locks.K:17", "--addr", node.url)
 	got.check(t, cli.ExitConflict, "", "condition held 17 locks.K: conflict")
 }
+
+func TestWriteUnderALostLockSaysSo(t *testing.T) {
+	node := openLockNode(t)
+	run := func(args ...string) result {
+		return runProgram(testContext(t), "", append(args, "--addr", node.url)...)
+	}
+	run("put", "r", "3", "--if-held", "locks.K:1").check(t, cli.ExitNotFound, "", "the lock is no longer held")
+	run("put", "locks.K", "true").check(t, cli.ExitOK, "revision 1\n", "")
+	run("put", "r", "3", "--if-held", "locks.K:7").check(t, cli.ExitConflict, "", "the lock is no longer held")
+	run("remove", "r", "--if-held", "locks.K:1").check(t, cli.ExitNotFound, "", "list existing items")
+}

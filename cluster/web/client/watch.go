@@ -38,9 +38,9 @@ const (
 // If the stream breaks or the node loses its leader, the watch resumes at the next
 // address, and never yields an older or duplicate result. Otherwise the sequence ends with
 // one error: the cause of ctx, a rejection, or the failures of a full round of addresses.
-// Nodes that only lack a leader are retried for the timeout. So are busy nodes, with a
-// growing delay, once the watch has received an event: a node that is short of memory ends
-// watches. To continue after an error, pass the last revision to [Since].
+// Nodes that only lack a leader are retried for the timeout. Once the watch has received an
+// event, so are unreachable nodes, and busy ones with a growing delay: a node that is short of
+// memory ends watches. To continue after an error, pass the last revision to [Since].
 //
 // If the cluster was created anew meanwhile, so that it has another [api.Status].Identity, the
 // next event has Reset set, and its revision may be lower.
@@ -97,7 +97,7 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 				// The jitter spreads out the watches that a node has ended together.
 				backoff = min(2*backoff, maxBusyDelay)
 				failed, delay = nil, backoff/2+rand.N(backoff/2)
-			case errors.Is(failed, ErrNoLeader):
+			case at.since != nil, errors.Is(failed, ErrNoLeader):
 				failed = nil
 			}
 			select {

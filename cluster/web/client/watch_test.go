@@ -149,6 +149,9 @@ func TestWatchSurvivesStreamsThatBreak(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				results, asked, ended := test.nodes.watched(t, test.query, test.hosts...)
+				if len(results) > 0 { // further rounds follow until the timeout
+					asked = asked[:min(len(asked), len(test.asked))]
+				}
 				if !slices.Equal(results, test.results) || !slices.Equal(asked, test.asked) {
 					t.Errorf("results %q after asking %q,\nwant    %q after        %q", results, asked, test.results, test.asked)
 				}
@@ -156,6 +159,36 @@ func TestWatchSurvivesStreamsThatBreak(t *testing.T) {
 					t.Errorf("the watch ended with %v", ended)
 				}
 			})
+		})
+	}
+}
+
+func TestRunningWatchReconnectsForTheTimeout(t *testing.T) {
+	for down, want := range map[time.Duration][]uint64{50 * time.Second: {3, 9}, time.Hour: {3}} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			nodes := &Client{bases: []string{"http://a", "http://b"}, route: &route{probed: true}, timeout: time.Minute}
+			nodes.http = &http.Client{Transport: fakehttp.Func(func(*http.Request) (*http.Response, error) {
+				body := resultEvent(3, "1")
+				if since := time.Since(start); since > down {
+					body = resultEvent(9, "2")
+				} else if since > 0 {
+					return nil, errors.New("connection refused")
+				}
+				return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
+			})}
+			var got []uint64
+			for event, err := range nodes.Watch(t.Context(), nil) {
+				if err != nil {
+					break
+				}
+				if got = append(got, event.Revision); len(got) == 2 {
+					break
+				}
+			}
+			if took := time.Since(start).Round(5 * time.Second); !slices.Equal(got, want) || took != min(down, time.Minute) {
+				t.Errorf("down for %v: revisions %v after %v, want %v", down, got, took, want)
+			}
 		})
 	}
 }

@@ -180,6 +180,9 @@ func OutcomeOf(err error) Outcome {
 		return Outcomes[api.CodeOutcomeUnknown]
 	}
 	if p, ok := errors.AsType[*api.Problem](err); ok {
+		if p.Condition == "held" && (p.Code == api.CodeNotFound || p.Code == api.CodeConflict) {
+			return Outcome{Outcomes[p.Code].Code, "the lock is no longer held, so nothing was written"}
+		}
 		if p.Code == api.CodeNotFound {
 			return notFound(p.Path)
 		}

@@ -45,8 +45,8 @@ whenever it changes. If changes arrive faster than they can be printed, only
 the latest result is printed. Items removed automatically, for example by
 lease expiry, are listed with the reason. If a node fails or is partitioned
 from the quorum, watch resumes at the next address. It exits with status 6 if
-no node is reachable or none has had a leader for --timeout, and with status 0
-when interrupted.
+no node is reachable at the start, or none has been reachable and had a leader
+for --timeout, and with status 0 when interrupted.
 
 --every prints every change, even across a switch to another node. --since
 resumes after a revision printed earlier. If the node no longer retains that

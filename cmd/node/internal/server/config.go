@@ -159,6 +159,9 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 // memberSetting matches the names of the settings that a mirror accepts, but does not use.
 var memberSetting = regexp.MustCompile(`^(snapshot-|disk-|history-|trailing-logs|replace-after|backup-|restore-from)`)
 
+// unexpanded matches what a shell would have expanded: a leading ~, ${NAME}, $(NAME) or $NAME.
+var unexpanded = regexp.MustCompile(`^~[\w-]*(/|$)|\$([{(]\w|[A-Z_]{2})`)
+
 // warnOfIneffectiveSettings logs the settings that do not do what they say. They are no errors,
 // because nodes with different roles may share a config file.
 func (c *runConfig) warnOfIneffectiveSettings(cmd *cobra.Command, empty []string) {
@@ -169,6 +172,8 @@ func (c *runConfig) warnOfIneffectiveSettings(cmd *cobra.Command, empty []string
 	isZero := func(text string) bool { return text == "0" || text == "0s" || text == "" }
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		switch origin := cli.Origin(cmd, flag.Name); {
+		case unexpanded.MatchString(flag.Value.String()): // the value may be a secret, so it is not logged
+			logger.Warn(origin + " is used literally: ~ and variables such as ${HOME} are not expanded")
 		case c.node.Mirror && memberSetting.MatchString(flag.Name):
 			logger.Warn(origin + " has no effect on a mirror")
 		case c.node.NoHistory && strings.HasPrefix(flag.Name, "history-"):
