@@ -48,6 +48,9 @@ func TestArraysWithGapsAreStillArraysAfterExportAndImport(t *testing.T) {
 	if !strings.Contains(exported.stderr, "renumbered 2 arrays") {
 		t.Errorf("export says %q", exported.stderr)
 	}
+	if exact := runProgram(t.Context(), "", "export", "-", "--keep-gaps"); !strings.Contains(strings.Join(strings.Fields(exact.stdout), ""), `"1":{"0":0,"2":2}`) {
+		t.Errorf("export --keep-gaps gives %s", exact.stdout)
+	}
 	mustRun(t, exported.stdout, "import", "-", "--addr", to.url)
 	if _, err := to.Apply(t.Context(), cluster.Append(tree.Path{"list"}, "new")); err != nil {
 		t.Fatal(err)

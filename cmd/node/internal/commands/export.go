@@ -36,6 +36,7 @@ to save them with their lifetimes.`,
 	}
 	from := cmd.Flags().String("from", "", "read the state from this backup `file` instead of a node")
 	all := cmd.Flags().Bool("include-temporary", false, "also export leased, ephemeral and keep-while items, as permanent ones")
+	gaps := cmd.Flags().Bool("keep-gaps", false, "export an array with removed elements as an object, with its indexes as keys")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		var exported cluster.Backup
@@ -47,13 +48,13 @@ to save them with their lifetimes.`,
 		if err != nil {
 			return err
 		}
-		return export(cmd, args[0], exported, *all)
+		return export(cmd, args[0], exported, *all, *gaps)
 	}
 	return cmd
 }
 
 // export writes the items of b to the named output, the temporary ones only if all is set.
-func export(cmd *cobra.Command, name string, b cluster.Backup, all bool) error {
+func export(cmd *cobra.Command, name string, b cluster.Backup, all, keepGaps bool) error {
 	items, temporary := b.Tree, b.Temporary()
 	note := "included %s; an import makes them permanent\n"
 	if !all {
@@ -67,12 +68,14 @@ func export(cmd *cobra.Command, name string, b cluster.Backup, all bool) error {
 		note = "left out %s; use backup to keep their lifetimes, or --include-temporary to export them as permanent\n"
 	}
 	edit := items.Edit()
-	closed, err := closeGaps(edit, items, items.Root(), nil)
-	if err != nil {
-		return err
-	}
-	if closed > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "renumbered %s with gaps, and any links to their elements\n", term.Count(closed, "array"))
+	if !keepGaps {
+		closed, err := closeGaps(edit, items, items.Root(), nil)
+		if err != nil {
+			return err
+		}
+		if closed > 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "renumbered %s with gaps, and any links to their elements\n", term.Count(closed, "array"))
+		}
 	}
 	if err := writeFile(cmd.Context(), name, 0o600, cmd.OutOrStdout(), edit.Tree().Root().WriteJSON); err != nil {
 		return err
@@ -83,7 +86,7 @@ func export(cmd *cobra.Command, name string, b cluster.Backup, all bool) error {
 	if isStdout(name) {
 		return nil
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "revision %d, %s, digest %v\n", b.Tree.Revision(), term.Count(items.Len(), "item"), items.Digest())
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "revision %d, %s, digest %v\n", b.Tree.Revision(), term.Count(items.Len(), "item"), items.Digest())
 	return err
 }
 
