@@ -29,8 +29,9 @@ const (
 type BackupConfig struct {
 	// To, if not nil, receives a backup from the leader after the cluster's first write, and then at
 	// each interval in which the state has changed. A slow or failing store delays no write, and is
-	// reported in Status.Backup. A cluster that was never restored does not add to another cluster's
-	// backups, because a later restore could then load the data of an accidental bootstrap.
+	// reported in Status.Backup. A cluster adds to another cluster's backups only if it has the same
+	// name and was restored from one of them, or recovered from that cluster. Otherwise a later restore
+	// could load the data of a drill or an accidental bootstrap.
 	To *backup.Archive
 	// Every is that interval. The default is DefaultBackupEvery.
 	Every time.Duration
@@ -38,6 +39,7 @@ type BackupConfig struct {
 	// Until the newest good backup is restored, as by Node.Restore, or the store is found empty,
 	// the node is not ready, and reads and writes wait or fail with ErrNotReady. The node retries
 	// while the store cannot be reached or decrypted. Calling Node.Restore also ends the wait.
+	// Backups with another cluster name count only if the store has none with Config.Cluster.
 	RestoreFrom *backup.Archive
 }
 
@@ -66,7 +68,7 @@ type BackupStatus struct {
 	// Age is the time since that backup was last found intact and equal to the state, so it bounds
 	// what a restore would lose. Without a backup, it is the time since Open, or 0 before the first write.
 	Age time.Duration
-	// Problem is why the last attempt failed, or empty.
+	// Problem is why the last attempt failed, or that another cluster writes to the store, or empty.
 	Problem string
 }
 
@@ -187,8 +189,7 @@ func (t *backupTaker) lead(ctx context.Context) {
 	// A cluster that was never written to has nothing to save, and its store must still mean a first start.
 	_, _ = t.node.applied.Await(ctx, func(s fsm.State) bool { return s.Tree.Revision() > 0 })
 	for pause := time.Second; ctx.Err() == nil; {
-		wait, err := t.backUpIfDue(ctx)
-		problem := ""
+		wait, problem, err := t.backUpIfDue(ctx)
 		if ctx.Err() != nil {
 			return
 		} else if err == nil {
@@ -203,32 +204,39 @@ func (t *backupTaker) lead(ctx context.Context) {
 	}
 }
 
-// backUpIfDue returns the time until the next backup is due.
-func (t *backupTaker) backUpIfDue(ctx context.Context) (time.Duration, error) {
+// backUpIfDue returns the time until the next backup is due, and a warning about the store or "".
+func (t *backupTaker) backUpIfDue(ctx context.Context) (_ time.Duration, warning string, _ error) {
 	n := t.node
 	identity := n.Identity()
 	if identity == "" {
-		return 0, fmt.Errorf("%w: the cluster has no identity until all members are upgraded", ErrLevel)
+		return 0, "", fmt.Errorf("%w: the cluster has no identity until all members are upgraded", ErrLevel)
 	}
 	source := hashOf(identity)
 	entries, err := t.archive.List(ctx)
 	if err != nil {
-		return 0, err
+		return 0, "", err
 	}
 	entries = slices.DeleteFunc(entries, func(e backup.Entry) bool { return !e.Verified })
 	var latest backup.Entry
 	if i := slices.IndexFunc(entries, func(e backup.Entry) bool { return e.Source == source }); i >= 0 {
 		latest = entries[i]
-		if age := time.Since(t.found(latest, latest.Time).Current); 0 <= age && age < t.every {
-			return t.every - age, nil
+		newer := func(e backup.Entry) bool {
+			return e.Source != source && (e.Revision > latest.Revision || e.Time.After(latest.Time))
 		}
-	} else if len(entries) > 0 && n.Tree().Revision() < max(blindJump, entries[0].Revision) { // every restore passes both
-		return 0, fmt.Errorf("the store holds backups of another cluster, from which this one was not restored: restore %s, or back up to an empty store", entries[0].Name)
+		if i := slices.IndexFunc(entries, newer); i >= 0 {
+			warning = "another cluster writes newer backups into this store, such as " + t.archive.Locate(entries[i].Name)
+			n.log.Warn(warning)
+		}
+		if age := time.Since(t.found(latest, latest.Time).Current); 0 <= age && age < t.every {
+			return t.every - age, warning, nil
+		}
+	} else if err := t.checkDescent(entries); err != nil {
+		return 0, "", err
 	}
 	began := time.Now()
 	state, err := n.reads.Read(ctx) // a deposed leader must not vouch for its state
 	if err != nil {
-		return 0, err
+		return 0, "", err
 	}
 	err = backup.ErrDamaged
 	if state.Tree.Revision() == latest.Revision && t.settingsOf(state) == latest.Settings {
@@ -240,15 +248,33 @@ func (t *backupTaker) backUpIfDue(ctx context.Context) (time.Duration, error) {
 		latest, err = t.save(ctx, source)
 	}
 	if err != nil {
-		return 0, err
+		return 0, "", err
 	}
 	t.found(latest, began)
 	if err := t.archive.Prune(ctx, latest); err != nil && ctx.Err() == nil {
 		t.failures.Add(1)
 		n.log.Warn("old backups were not deleted", "error", err)
 	}
-	return t.every - time.Since(began), nil
+	return t.every - time.Since(began), warning, nil
 }
+
+// checkDescent returns an error unless this cluster may add its first backup to entries.
+func (t *backupTaker) checkDescent(entries []backup.Entry) error {
+	name, state := t.node.cfg.Cluster, t.node.applied.State()
+	if len(entries) == 0 || slices.ContainsFunc(entries, func(e backup.Entry) bool {
+		return e.Cluster == hashOf(name) && (state.RestoredFrom(name, uint64(e.Time.UnixMilli())) || state.RestoredFrom(recoveredFrom(e.Source), 0))
+	}) {
+		return nil
+	}
+	if i := slices.IndexFunc(entries, func(e backup.Entry) bool { return e.Cluster == hashOf(name) }); i >= 0 {
+		return fmt.Errorf("the store holds backups of another cluster, from which this one was not restored: back up to an empty store, or restore %s", t.archive.Locate(entries[i].Name))
+	}
+	return fmt.Errorf("the store holds backups of another cluster, whose name is not %q: back up to an empty store instead of that of %s", name, t.archive.Locate(entries[0].Name))
+}
+
+// recoveredFrom returns the Backup.Cluster with which a recovery restores the state of the cluster
+// with the given backup.Entry.Source. It lets the recovered cluster continue that cluster's backups.
+func recoveredFrom(source uint64) string { return fmt.Sprintf("recovered from %016x", source) }
 
 func (t *backupTaker) save(ctx context.Context, source uint64) (e backup.Entry, _ error) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -262,6 +288,7 @@ func (t *backupTaker) save(ctx context.Context, source uint64) (e backup.Entry, 
 	}
 	err := t.node.withBackup(ctx, buffers, func(state fsm.State, b Backup) (err error) {
 		e = backup.Entry{Time: b.Time.Truncate(time.Millisecond), Revision: b.Tree.Revision(), Items: b.Tree.Len(), Source: source, Settings: t.settingsOf(state)}
+		e.Cluster = hashOf(b.Cluster)
 		e, err = t.archive.Save(ctx, e, b)
 		return err
 	})

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/membership"
@@ -163,14 +162,14 @@ func (r *Recovery) voterAddresses(cfg Config) (*membership.View, error) {
 // buildCluster bootstraps a single-member cluster in dir, and restores the old cluster's state into it.
 func (r *Recovery) buildCluster(ctx context.Context, cfg Config, dir string) error {
 	cfg.Dir, cfg.Peers, cfg.Join, cfg.Discover = dir, []Peer{{ID: cfg.ID, Address: cfg.Advertise}}, nil, nil
-	cfg.NoBootstrap = false
+	cfg.NoBootstrap, cfg.Backups = false, BackupConfig{}
 	node, err := Open(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer node.Close()
 	state := r.Folder.state
-	_, err = node.Restore(ctx, Backup{Cluster: cfg.Cluster, Time: time.Now(), Tree: state.Tree, lifetimes: state.Lasting()}, nil)
+	_, err = node.Restore(ctx, Backup{Cluster: recoveredFrom(hashOf(r.Folder.Identity)), Tree: state.Tree, lifetimes: state.Lasting()}, nil)
 	if chosen := state.Chosen(); err == nil && chosen != (Settings{}) {
 		err = node.SetSettings(ctx, chosen)
 	}

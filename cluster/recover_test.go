@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/backup"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/certs"
 )
@@ -233,4 +234,28 @@ func withCertificates(t *testing.T, brief []string) func(*cluster.Config) {
 		}
 		cfg.Network = transport.TLS{Network: cfg.Network, Credentials: func() certs.Credentials { return own }}
 	}
+}
+
+func TestRecoveredClusterContinuesItsBackups(t *testing.T) {
+	tune, _ := onDisk(t)
+	archive := &backup.Archive{Store: backup.Dir(t.TempDir())}
+	inVirtualTime(t, 3, func(cfg *cluster.Config) { tune(cfg); cfg.Backups.To = archive }, func(t *testing.T, v *virtual) {
+		ctx := within(t, time.Hour)
+		if _, err := v.nodes["a"].Apply(ctx, cluster.Set(path("x"), 1)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		for _, id := range []string{"a", "b", "c"} {
+			v.stop(id)
+		}
+		if _, err := cluster.Recover(ctx, v.configOf("a"), false); err != nil {
+			t.Fatal(err)
+		}
+		v.peers = v.peers[:1]
+		node := v.start("a")
+		time.Sleep(time.Minute)
+		if entries, err := archive.List(ctx); len(entries) != 2 || entries[0].Revision != node.Tree().Revision() {
+			t.Errorf("the store has %v, %v; status: %+v", entries, err, node.Status().Backup)
+		}
+	})
 }

@@ -51,8 +51,11 @@ func (r *firstRestore) run(ctx context.Context) {
 // attempt returns nil without a restore if the cluster has data, or another member is restoring.
 func (r *firstRestore) attempt(ctx context.Context) error {
 	n := r.node
-	if _, err := n.reads.Read(ctx); err != nil || !n.applied.Withheld() {
+	if _, err := n.reads.Read(ctx); err != nil {
 		return err
+	} else if !n.applied.Withheld() {
+		n.log.Info("ignoring the store to restore from, because the cluster has data")
+		return nil
 	}
 	staged := uint64(0)
 	for now := n.applied.State().Staged(); now != staged; now = n.applied.State().Staged() {
@@ -65,7 +68,9 @@ func (r *firstRestore) attempt(ctx context.Context) error {
 	ctx, job, done := n.account.Join(ctx)
 	defer done()
 	var b Backup
-	name, skipped, err := n.cfg.Backups.RestoreFrom.Load(ctx, func(content io.Reader, size int64) (err error) {
+	archive := *n.cfg.Backups.RestoreFrom
+	archive.Prefer = hashOf(n.cfg.Cluster)
+	name, skipped, err := archive.Load(ctx, func(content io.Reader, size int64) (err error) {
 		needs := min(n.memory.ReadLimit(), size*account.RestoreGrowth)
 		if err = job.Reserve(ctx, account.Snapshots, needs-job.Held(account.Snapshots)); err == nil {
 			b, err = n.ReadBackup(content)
@@ -82,6 +87,9 @@ func (r *firstRestore) attempt(ctx context.Context) error {
 	}
 	for _, reason := range skipped {
 		n.log.Warn("skipping a newer backup", "error", reason)
+	}
+	if b.Cluster != n.cfg.Cluster {
+		n.log.Warn("restoring a backup with another cluster name", "name", name, "cluster", b.Cluster)
 	}
 	revision, err := n.Restore(ctx, b, nil, Unmodified(nil, 0))
 	if err == nil {

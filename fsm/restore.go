@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"hash/fnv"
 	"io"
 	"math"
 	"slices"
@@ -255,6 +256,7 @@ func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 		d.noteChange(d.edit.Revision(), d.removedTemporary(), true)
 		d.removed.reset()
 		d.writeSetting(tree.Path{settingRestored}, tree.IntValue(int64(d.edit.Revision())))
+		d.writeSetting(tree.Path{settingOrigin}, originOf(b.Cluster, b.Taken))
 	}
 	d.restored, d.created, d.reasons = true, 0, 0
 	d.forgetQuotaBases(tree.Path{settingQuotaBases})
@@ -271,4 +273,17 @@ func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 		d.dropMissingCursors()
 	}
 	d.finishChange()
+}
+
+// RestoredFrom reports whether the last restore, from feature level 4 on, was of a [Backup] with
+// the given Cluster and Taken.
+func (s State) RestoredFrom(cluster string, taken uint64) bool {
+	origin, _ := s.Settings.Get(tree.Path{settingOrigin})
+	return origin.Value().Equal(originOf(cluster, taken))
+}
+
+func originOf(cluster string, taken uint64) tree.Value {
+	h := fnv.New64a()
+	h.Write(append(binary.AppendUvarint(nil, taken), cluster...))
+	return tree.IntValue(int64(h.Sum64()))
 }

@@ -22,6 +22,7 @@ const (
 	settingLevel, settingQuotas, settingConfigured = "level", "quotas", "chosen"
 	settingCursors, settingCompacted               = "cursors", "compacted"
 	settingQuotaBases, settingRestored             = "bases", "restored"
+	settingOrigin                                  = "origin"
 	quotaPath, quotaLimits                         = "path", "limits"
 )
 

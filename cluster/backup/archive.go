@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -54,6 +53,17 @@ type Archive struct {
 	Recent, Daily int
 	// Name, if not empty, is the only object that Load reads. It may be any backup file.
 	Name string
+	// Prefer is an [Entry].Cluster. If the store has backups with it, Load reads no others. A node
+	// that restores uses that of its own cluster name instead.
+	Prefer uint64
+}
+
+// Locate returns the path or URL of an object, or only its name if the store has no Locate method.
+func (a *Archive) Locate(name string) string {
+	if store, ok := a.Store.(interface{ Locate(string) string }); ok {
+		return store.Locate(name)
+	}
+	return name
 }
 
 // Recipients returns the public keys to which new backups are encrypted, or "".
@@ -67,9 +77,6 @@ func (a *Archive) Recipients() string {
 // List returns the automatic backups, the newest first.
 func (a *Archive) List(ctx context.Context) ([]Entry, error) {
 	objects, err := a.list(ctx)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
 	return entriesOf(objects), err
 }
 
@@ -193,6 +200,9 @@ func (a *Archive) Load(ctx context.Context, decode func(r io.Reader, size int64)
 		return "", nil, err
 	}
 	entries := slices.DeleteFunc(entriesOf(objects), func(e Entry) bool { return e.Name == "" })
+	if slices.ContainsFunc(entries, func(e Entry) bool { return e.Cluster == a.Prefer }) {
+		entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.Cluster != a.Prefer })
+	}
 	if a.Name != "" {
 		i := slices.IndexFunc(objects, func(o Object) bool { return o.Name == a.Name })
 		if i < 0 {

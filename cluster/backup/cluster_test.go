@@ -130,11 +130,16 @@ type newCluster struct {
 }
 
 func bootstrap(t *testing.T, configs ...cluster.BackupConfig) newCluster {
+	return bootstrapNamed(t, "", configs...)
+}
+
+func bootstrapNamed(t *testing.T, name string, configs ...cluster.BackupConfig) newCluster {
 	c := newCluster{network: memnet.New()}
 	peers := []cluster.Peer{{ID: "a", Address: "a:1"}, {ID: "b", Address: "b:1"}, {ID: "c", Address: "c:1"}}
 	for i, peer := range peers {
 		node := must(cluster.Open(t.Context(), cluster.Config{
 			ID: peer.ID, Peers: peers, Network: c.network.Host(peer.ID), Backups: configs[i%len(configs)],
+			Cluster: name,
 			Tune: func(e *cluster.Engine) {
 				e.Logs, e.Stable, e.Snapshots = raft.NewInmemStore(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 			},
@@ -322,8 +327,10 @@ func TestAccidentalClusterDisplacesNoBackup(t *testing.T) {
 		}
 		accident := bootstrap(t, config)
 		write(accident)
+		must(accident.nodes[0].Restore(t.Context(), cluster.Backup{Time: time.Now(), Tree: accident.nodes[0].Tree()}, nil)) // an import
+		write(accident)
 		wantRevisions(t, store, 1)
-		if s := accident.nodes[0].Status().Backup; !strings.Contains(s.Problem, "another cluster") || s.Name != "" {
+		if s := accident.nodes[0].Status().Backup; !strings.HasSuffix(s.Problem, "restore "+store.path(must(archive.List(t.Context()))[0].Name)) || s.Name != "" {
 			t.Errorf("status %+v", s)
 		}
 		accident.close()

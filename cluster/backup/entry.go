@@ -19,9 +19,9 @@ type Entry struct {
 	// Revision and Items describe the backup's tree.
 	Revision uint64
 	Items    int
-	// Source identifies the bootstrap of the cluster that took the backup. Settings is a hash of
-	// what can change without a new revision: lifetimes, quotas and encryption keys.
-	Source, Settings uint64
+	// Cluster is a hash of the name of the cluster that took the backup, and Source identifies its bootstrap.
+	// Settings is a hash of what can change without a new revision: lifetimes, quotas and encryption keys.
+	Cluster, Source, Settings uint64
 	// Verified reports that the backup was read back after its upload.
 	Verified bool
 
@@ -36,10 +36,10 @@ const (
 	checksumSuffix = ".sha256"
 )
 
-var namePattern = regexp.MustCompile(`^((\d{8}T\d{6}\.\d{3}Z)-r(\d+)-n(\d+)-([0-9a-f]{16})-([0-9a-f]{16})\.gstate(?:\.age)?)(\.sha256)?(\.tmp)?$`)
+var namePattern = regexp.MustCompile(`^((\d{8}T\d{6}\.\d{3}Z)-r(\d+)-n(\d+)-([0-9a-f]{16})-([0-9a-f]{16})-([0-9a-f]{16})\.gstate(?:\.age)?)(\.sha256)?(\.tmp)?$`)
 
 func (e Entry) fileName(encrypted bool) string {
-	name := fmt.Sprintf("%s-r%d-n%d-%016x-%016x.gstate", e.Time.UTC().Format(timeLayout), e.Revision, e.Items, e.Source, e.Settings)
+	name := fmt.Sprintf("%s-r%d-n%d-%016x-%016x-%016x.gstate", e.Time.UTC().Format(timeLayout), e.Revision, e.Items, e.Cluster, e.Source, e.Settings)
 	if encrypted {
 		name += ".age"
 	}
@@ -58,12 +58,13 @@ func entriesOf(objects []Object) []Entry {
 		}
 		if _, seen := places[m[1]]; !seen {
 			var e Entry
-			var errs [5]error
+			var errs [6]error
 			e.Time, errs[0] = time.Parse(timeLayout, m[2])
 			e.Revision, errs[1] = strconv.ParseUint(m[3], 10, 64)
 			e.Items, errs[2] = strconv.Atoi(m[4])
-			e.Source, errs[3] = strconv.ParseUint(m[5], 16, 64)
-			e.Settings, errs[4] = strconv.ParseUint(m[6], 16, 64)
+			e.Cluster, errs[3] = strconv.ParseUint(m[5], 16, 64)
+			e.Source, errs[4] = strconv.ParseUint(m[6], 16, 64)
+			e.Settings, errs[5] = strconv.ParseUint(m[7], 16, 64)
 			if cmp.Or(errs[:]...) != nil {
 				continue
 			}

@@ -11,6 +11,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -22,14 +23,15 @@ import (
 // their context is done. Their errors are logged and shown to clients, so they must contain no secrets.
 //
 // A store that buffers much of an upload should also have the method BufferBytes() int64. The node
-// reserves that much memory during Put.
+// reserves that much memory during Put. With the method Locate(name string) string, errors give an
+// object's full path or URL.
 type Store interface {
 	// Put reads content to its end and stores it durably. It fails if reading fails.
 	Put(ctx context.Context, name string, content io.Reader) error
 	// Get opens an object. The caller closes it.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
 	// List returns all objects in any order. It must fail, rather than return none, if the store
-	// cannot be reached. An error that matches fs.ErrNotExist means that Put would create the store.
+	// cannot be reached.
 	List(ctx context.Context) ([]Object, error)
 	// Delete removes an object. It succeeds if there is none.
 	Delete(ctx context.Context, name string) error
@@ -42,17 +44,16 @@ type Object struct {
 	Size int64
 }
 
-// Dir is a [Store] in a directory, which all members must share, for example over NFS. Put creates
-// the directory with mode 0700. A missing directory is not an empty store, because it may be a volume
-// that is not mounted.
+// Dir is a [Store] in a directory, which all members must share, for example over NFS. The directory
+// must exist: a missing one may be a volume that is not mounted, so it is neither empty nor created.
 type Dir string
+
+// Locate returns the path of an object.
+func (d Dir) Locate(name string) string { return filepath.Join(string(d), name) }
 
 // Put implements [Store]. The file gets its name once it is complete.
 func (d Dir) Put(_ context.Context, name string, content io.Reader) error {
-	if err := os.MkdirAll(string(d), 0o700); err != nil {
-		return err
-	}
-	path := filepath.Join(string(d), name)
+	path := d.Locate(name)
 	file, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -74,15 +75,18 @@ func (d Dir) Put(_ context.Context, name string, content io.Reader) error {
 
 // Get implements [Store].
 func (d Dir) Get(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.Open(filepath.Join(string(d), name))
+	return os.Open(d.Locate(name))
 }
 
 // List implements [Store]. It omits subdirectories.
 func (d Dir) List(context.Context) ([]Object, error) {
 	files, err := os.ReadDir(string(d))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: mount its volume, or create the directory if this is the first start", err)
+	}
 	var objects []Object
 	for _, file := range files {
-		switch info, err := os.Stat(filepath.Join(string(d), file.Name())); {
+		switch info, err := os.Stat(d.Locate(file.Name())); {
 		case errors.Is(err, fs.ErrNotExist): // just deleted
 		case err != nil:
 			return nil, err
@@ -95,7 +99,7 @@ func (d Dir) List(context.Context) ([]Object, error) {
 
 // Delete implements [Store].
 func (d Dir) Delete(_ context.Context, name string) error {
-	if err := os.Remove(filepath.Join(string(d), name)); !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(d.Locate(name)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

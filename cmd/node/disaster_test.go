@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -175,6 +176,29 @@ func TestClusterSurvivesTheLossOfEveryDisk(t *testing.T) {
 	d.destroy()
 
 	runProgram(t.Context(), "", "verify", older).check(t, cli.ExitError, "", "--backup-identity")
+	newest, _ := filepath.Glob(filepath.Join(d.store, fmt.Sprintf("*-r%d-*.age", lost)))
+	damaged := strings.Replace(newest[0], fmt.Sprintf("-r%d-", lost), fmt.Sprintf("-r%d-", lost+1), 1)
+	if err := os.WriteFile(damaged, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var verified struct {
+		File    string
+		Skipped []string
+	}
+	got := runProgram(t.Context(), "", "verify", d.store, "--json", "--backup-identity", d.identity)
+	if json.Unmarshal([]byte(got.stdout), &verified) != nil || !slices.Contains(newest, verified.File) ||
+		len(verified.Skipped) != 1 || !strings.HasPrefix(verified.Skipped[0], filepath.Base(damaged)) {
+		t.Errorf("verify prints %+v", got)
+	}
+	if err := os.Remove(damaged); err != nil {
+		t.Fatal(err)
+	}
+	if got := mustRun(t, "", "verify", d.store, "--backup-identity", d.identity); !strings.HasSuffix(got, "file "+verified.File+"\n") {
+		t.Errorf("verify prints %q", got)
+	}
+	if got := runProgram(t.Context(), "", "verify", verified.File+".sha256"); got.code != cli.ExitError || !strings.Contains(got.stderr, "without .sha256") {
+		t.Errorf("verify prints %+v", got)
+	}
 	if got := mustRun(t, textOf(t, older), "diff", "-", d.store, "--backup-identity", d.identity); got != "~ x: 1 -> 2\n" {
 		t.Errorf("diff prints %q", got)
 	}
@@ -187,6 +211,10 @@ func TestClusterSurvivesTheLossOfEveryDisk(t *testing.T) {
 	d.identity = ""
 	d.start()
 	d.await("the failure of the restore", func(s api.Status) bool { return !s.Ready && strings.Contains(s.NotReady, "encrypted") })
+	early := runProgram(t.Context(), "", "set", "x", "3", "--addr", strings.Join(d.addresses, ","), "--timeout", "3s")
+	if !strings.Contains(early.stderr, "yet to restore") || strings.Contains(early.stderr, "quorum") {
+		t.Errorf("a write prints %q", early.stderr)
+	}
 	d.run("", "restore", older, "--if-empty", "--backup-identity", identity)
 	d.checkRestored("1", lost)
 }
@@ -195,6 +223,34 @@ func (d *disaster) checkValue(want string) {
 	d.t.Helper()
 	if got := d.run("", "get", "x", "--read", "linearizable"); got != want+"\n" {
 		d.t.Errorf("x is %s, want %s", got, want)
+	}
+}
+
+func TestIneffectiveBackupFlagsAreLogged(t *testing.T) {
+	t.Parallel()
+	d, other := newDisaster(t, t.TempDir()), newDisaster(t, "")
+	start := func(flags ...string) *running {
+		node := startProgramFor(t, disasterTimeout, append([]string{"run", "--dev", "--data", d.data, "--http", d.addresses[0], "--backup-recipient", d.recipient}, flags...)...)
+		d.nodes = append(d.nodes, node)
+		return node
+	}
+	node := start("--backup-identity", d.identity)
+	node.await(t, "is ready")
+	mustRun(t, "", "set", "x", "1", "--addr", d.addresses[0])
+	_ = node.command.Process.Kill()
+	node.wait()
+	for _, want := range []string{"--backup-recipient has no effect without --backup-to", "--backup-identity has no effect without --restore-from"} {
+		if log := node.stderr.String(); !strings.Contains(log, want) {
+			t.Errorf("the log lacks %q:\n%s", want, log)
+		}
+	}
+	node = start("--backup-identity", other.identity, "--backup-to", d.store, "--restore-from", d.store)
+	node.await(t, "is ready")
+	mustRun(t, "", "set", "x", "2", "--addr", d.addresses[0])
+	d.destroy()
+	if log := node.stderr.String(); !strings.Contains(log, "because the cluster has data") ||
+		!strings.Contains(log, "--backup-identity matches no --backup-recipient") || strings.Contains(log, "no effect") {
+		t.Errorf("the log is\n%s", log)
 	}
 }
 

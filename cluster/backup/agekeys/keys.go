@@ -4,6 +4,7 @@ package agekeys
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -57,6 +58,17 @@ func Load(recipients []string, identityFile string) (*Keys, error) {
 
 // Recipients returns the public keys, one per line.
 func (k *Keys) Recipients() string { return k.public }
+
+// Mismatched reports whether k has both public and private keys, but cannot decrypt what it encrypts.
+func (k *Keys) Mismatched() bool {
+	var probe bytes.Buffer
+	w, err := k.Encrypt(&probe)
+	if err != nil || w.Close() != nil || len(k.identities) == 0 {
+		return false
+	}
+	_, err = k.Decrypt(&probe)
+	return err != nil
+}
 
 // Encrypt returns a writer that encrypts to w, and that the caller must close.
 func (k *Keys) Encrypt(w io.Writer) (io.WriteCloser, error) { return age.Encrypt(w, k.recipients...) }

@@ -40,6 +40,9 @@ func New(client *minio.Client, bucket, prefix string) *Store {
 	return &Store{client, bucket, prefix}
 }
 
+// Locate returns the URL of an object, without the parameters of [Open].
+func (s *Store) Locate(name string) string { return "s3://" + s.bucket + "/" + s.prefix + name }
+
 // Open returns the store at a URL of the form s3://bucket/prefix, without contacting it. getenv is
 // normally os.Getenv. The URL may have these parameters:
 //

@@ -100,7 +100,9 @@ func (c *Client) Connect(ctx context.Context) error {
 		return nil
 	}
 	if responded && strings.HasPrefix(p.Detail, "read: ") { // the caller did not ask for the probe's read
-		p.Detail = "no node reaches the quorum: " + strings.TrimPrefix(p.Detail, "read: ")
+		if p.Detail = strings.TrimPrefix(p.Detail, "read: "); !errors.Is(p, ErrNotReady) {
+			p.Detail = "no node reaches the quorum: " + p.Detail
+		}
 	}
 	return found.err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -97,7 +96,7 @@ func TestBannerReportsLowDiskSpace(t *testing.T) {
 }
 
 func TestPageShowsTheAgeAndFailureOfBackups(t *testing.T) {
-	store := filepath.Join(t.TempDir(), "store")
+	store := t.TempDir()
 	url := openNode(t, "--backup-to", store, "--backup-every", "1s")
 	v := openWindow(t, openBrowser(t), url)
 	set(t, url, `{"a": 1}`)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -105,12 +106,16 @@ truncated.` + storeHelp,
 	}
 	asJSON := cmd.Flags().Bool(cli.JSONFlag, false, "print the summary as JSON")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		b, err := readBackup(cmd, args[0])
+		b, err := findBackup(cmd, args[0])
 		if err != nil {
 			return err
 		}
 		if !*asJSON {
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\ntaken %s from cluster %q\n", backupSummary(b), b.Time.UTC().Format(time.RFC3339), b.Cluster)
+			text := fmt.Sprintf("%s\ntaken %s from cluster %q\n", backupSummary(b.Backup), b.Time.UTC().Format(time.RFC3339), b.Cluster)
+			if b.file != "" {
+				text += "file " + term.EscapeUnprintable(b.file) + "\n"
+			}
+			_, err := io.WriteString(cmd.OutOrStdout(), text)
 			return err
 		}
 		return json.NewEncoder(cmd.OutOrStdout()).Encode(struct {
@@ -119,7 +124,9 @@ truncated.` + storeHelp,
 			Digest   string    `json:"digest"`
 			Time     time.Time `json:"time"`
 			Cluster  string    `json:"cluster"`
-		}{b.Tree.Revision(), b.Tree.Len(), b.Tree.Digest().String(), b.Time.UTC(), b.Cluster})
+			File     string    `json:"file,omitempty"`
+			Skipped  []string  `json:"skipped,omitempty"`
+		}{b.Tree.Revision(), b.Tree.Len(), b.Tree.Digest().String(), b.Time.UTC(), b.Cluster, b.file, b.skipped})
 	}
 	return cmd
 }
@@ -141,7 +148,20 @@ func addIdentityFlag(cmd *cobra.Command) *cobra.Command {
 
 // readBackup reads, decrypts and verifies a backup: a file, the newest good one in a store, or
 // standard input if name is "-".
-func readBackup(cmd *cobra.Command, name string) (b cluster.Backup, _ error) {
+func readBackup(cmd *cobra.Command, name string) (cluster.Backup, error) {
+	found, err := findBackup(cmd, name)
+	return found.Backup, err
+}
+
+// foundBackup is a backup and, if it came from a store, its location and why newer ones were skipped.
+type foundBackup struct {
+	cluster.Backup
+	file    string
+	skipped []string
+}
+
+// findBackup is like readBackup, but also says which backup of a store it has read.
+func findBackup(cmd *cobra.Command, name string) (b foundBackup, _ error) {
 	if err := cli.FillFlags(cmd, []string{identityFlag}, cli.FromEnvironment()); err != nil {
 		return b, err
 	}
@@ -152,26 +172,30 @@ func readBackup(cmd *cobra.Command, name string) (b cluster.Backup, _ error) {
 	if name != "-" && cli.IsStore(name) {
 		b, err = readFromStore(cmd, name, keys)
 	} else {
-		b, err = readBackupFile(name, cmd.InOrStdin(), keys)
+		b.Backup, err = readBackupFile(name, cmd.InOrStdin(), keys)
 	}
 	if errors.Is(err, agekeys.ErrNoIdentity) {
 		err = &cli.HintedError{Err: err, Hint: "name the file with the private key in --" + identityFlag}
+	} else if err != nil && strings.HasSuffix(name, ".sha256") {
+		err = &cli.HintedError{Err: errors.New("a .sha256 file is only the checksum of a backup"), Hint: "give the name without .sha256"}
 	}
 	return b, err
 }
 
-func readFromStore(cmd *cobra.Command, location string, keys *agekeys.Keys) (b cluster.Backup, _ error) {
+func readFromStore(cmd *cobra.Command, location string, keys *agekeys.Keys) (b foundBackup, _ error) {
 	archive, err := cli.OpenArchive(location, keys)
 	if err != nil {
 		return b, cli.Usagef(cmd, "%w", err)
 	}
-	_, skipped, err := archive.Load(cmd.Context(), func(r io.Reader, _ int64) (err error) {
-		b, err = cluster.ReadBackup(r)
+	name, skipped, err := archive.Load(cmd.Context(), func(r io.Reader, _ int64) (err error) {
+		b.Backup, err = cluster.ReadBackup(r)
 		return err
 	})
 	for _, reason := range skipped {
 		fmt.Fprintln(cmd.ErrOrStderr(), "skipping", term.OneLine(reason))
+		b.skipped = append(b.skipped, reason.Error())
 	}
+	b.file = archive.Locate(name)
 	return b, err
 }
 

@@ -242,7 +242,7 @@ func backupText(reports []report) (text string) {
 		text = "last good backup: none\n"
 	}
 	if b.Problem != "" {
-		text += "backups are failing: " + term.EscapeUnprintable(b.Problem) + "\n"
+		text += "backup problem: " + term.EscapeUnprintable(b.Problem) + "\n"
 	}
 	return text
 }

@@ -17,6 +17,8 @@ type backupFlags struct {
 	to, from, identity string
 	recipients         []string
 	recent, daily      uint16
+	// mismatched reports that the identity belongs to none of the recipients.
+	mismatched bool
 }
 
 func (b *backupFlags) register(flags *pflag.FlagSet, config *cluster.BackupConfig) {
@@ -41,6 +43,7 @@ func (b *backupFlags) open(cmd *cobra.Command, config *cluster.BackupConfig) err
 	if err != nil {
 		return cli.Usagef(cmd, "%w", err)
 	}
+	b.mismatched = keys.Mismatched()
 	if b.from != "" {
 		if config.RestoreFrom, err = cli.OpenArchive(b.from, keys); err != nil {
 			return cli.Usagef(cmd, "%s: %w", cli.Origin(cmd, "restore-from"), err)

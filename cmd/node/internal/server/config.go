@@ -176,6 +176,12 @@ func (c *runConfig) warnOfIneffectiveSettings(cmd *cobra.Command, empty []string
 			logger.Warn(origin + " is used literally: ~ and variables such as ${HOME} are not expanded")
 		case c.node.Mirror && memberSetting.MatchString(flag.Name):
 			logger.Warn(origin + " has no effect on a mirror")
+		case flag.Name == "backup-identity" && c.backups.mismatched:
+			logger.Warn(origin + " matches no --backup-recipient, so it cannot decrypt new backups")
+		case flag.Name == "backup-identity" && c.backups.from == "":
+			logger.Warn(origin + " has no effect without --restore-from")
+		case flag.Name != "backup-identity" && strings.HasPrefix(flag.Name, "backup-") && c.backups.to == "":
+			logger.Warn(origin + " has no effect without --backup-to: no backups are taken")
 		case c.node.NoHistory && strings.HasPrefix(flag.Name, "history-"):
 			logger.Warn(origin + " has no effect with --no-history")
 		case flag.Name == "nonvoter" && c.node.Nonvoter && len(c.node.Join) == 0:
