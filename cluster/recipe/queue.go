@@ -104,7 +104,7 @@ func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key stri
 	return q.PutAt(ctx, time.Time{}, value, ops...)
 }
 
-// PutAt is like [Queue.Put], but if when is in the future, no worker takes the task before
+// PutAt is like [Queue.Put], but unless when is zero, no worker takes the task before
 // its own wall clock has reached when. Until then the task delays no other and causes no
 // writes. Delayed tasks that are due are offered in order of time.
 //
@@ -112,7 +112,7 @@ func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key stri
 // encoded; a larger one fails with [cluster.ErrTooLarge].
 func (q *Queue) PutAt(ctx context.Context, when time.Time, value any, ops ...cluster.Op) (key string, err error) {
 	parent, containers := q.tasks, deleteWhenEmpty(q.tasks, q.path)
-	if when.After(time.Now()) {
+	if !when.IsZero() { // even if it has passed here, because the worker's clock decides
 		if converted, err := tree.ValueOf(value); err == nil && !movable(converted) {
 			return "", wrap("put", q.path, fmt.Errorf("%w: a delayed task may take %d bytes", cluster.ErrTooLarge, maxMovedBytes))
 		}
@@ -127,7 +127,7 @@ func (q *Queue) PutAt(ctx context.Context, when time.Time, value any, ops ...clu
 func (q *Queue) delayedUntil(when time.Time) tree.Path {
 	due := int64(math.MaxInt64)
 	if when.Unix() < math.MaxInt64/1000-1 {
-		due = when.Add(time.Millisecond - 1).UnixMilli()
+		due = max(when.Add(time.Millisecond-1).UnixMilli(), 0)
 	}
 	return q.delayed.Child(strconv.FormatInt(due, 10)).Child("tasks")
 }
@@ -209,7 +209,11 @@ func (q *Queue) take(ctx context.Context, o offer) (*Task, error) {
 		containers = deleteWhenEmpty(o.parent, o.parent[:len(o.parent)-1], q.delayed)
 	}
 	if q.exhausted(o.item) {
-		_, err := q.node.Apply(ctx, append(move(task.key, task.deliveries, o.parent, q.dead, o.item.Value()), containers...)...)
+		ops = move(task.key, task.deliveries, o.parent, q.dead, o.item.Value())
+		if _, dead := q.node.Tree().Get(q.dead.Child(task.key)); dead {
+			ops = ops[1:] // a revert has brought the task back
+		}
+		_, err := q.node.Apply(ctx, append(ops, containers...)...)
 		return nil, err
 	}
 	counter := q.tasks.Child(task.key).Child("deliveries")

@@ -112,6 +112,22 @@ func TestCompetingWorkersTakeEachDelayedTaskOnce(t *testing.T) {
 	})
 }
 
+func TestTaskThatIsAlreadyADeadLetterBlocksNoOther(t *testing.T) {
+	onBoth(t, 1, func(t *testing.T, c *testCluster) {
+		ctx, node := within(t, time.Minute), c.Node("a")
+		q := queueOn(t, node, recipe.QueueConfig{Deliveries: 1})
+		key := must(q.Put(ctx, "poison"))(t)
+		if err := must(q.Take(ctx))(t).Nack(ctx); err != nil {
+			t.Fatal(err)
+		}
+		must(node.Put(ctx, queuePath.Child("tasks").Child(key), map[string]any{"value": "poison", "deliveries": 1}))(t)
+		must(q.PutAt(ctx, time.Now().Add(-time.Hour), "next"))(t)
+		if task := must(q.Take(ctx))(t); task.Value().Str() != "next" || len(must(q.DeadLetters(ctx))(t)) != 1 {
+			t.Errorf("took %v", task.Value())
+		}
+	})
+}
+
 func TestFailedTaskBacksOffAndCanBeRequeued(t *testing.T) {
 	const s = time.Second
 	for backoff, waits := range map[time.Duration][]time.Duration{0: {0, 0, 0, 0}, 2 * s: {0, 2 * s, 4 * s, 5 * s}} {
@@ -190,14 +206,18 @@ func BenchmarkTake(b *testing.B) {
 // Taking a delayed task, or making a dead letter, writes the whole task again along with more operations.
 func TestLargestTaskDoesNotBlockItsQueue(t *testing.T) {
 	for _, row := range []struct {
-		delay       time.Duration
+		delayed     bool
 		short, dead int
-	}{{0, 1, 0}, {0, 256, 1}, {time.Second, 1, 1}} {
+	}{{false, 1, 0}, {false, 256, 1}, {true, 1, 1}} {
 		onBoth(t, 1, func(t *testing.T, c *testCluster) {
 			ctx, queue := within(t, time.Hour), queueOn(t, c.Node("a"), recipe.QueueConfig{Deliveries: 2})
 			text := strings.Repeat("x", tree.MaxValueBytes)
+			var when time.Time
+			if row.delayed {
+				when = time.Now().Add(time.Second)
+			}
 			for short, err := row.short, cluster.ErrTooLarge; errors.Is(err, cluster.ErrTooLarge); short = min(2*short, len(text)) {
-				_, err = queue.PutAt(ctx, time.Now().Add(row.delay), []string{text, text, text[short:], text[short:]})
+				_, err = queue.PutAt(ctx, when, []string{text, text, text[short:], text[short:]})
 			}
 			for range 2 {
 				if err := must(queue.Take(ctx))(t).Fail(ctx, errors.New(text)); err != nil {
