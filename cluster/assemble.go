@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/join"
 	"example.com/gstate/cluster/internal/keepalive"
 	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/cluster/internal/peer"
@@ -67,6 +68,7 @@ func (o *opener) assemble() {
 		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },
 		func(ctx context.Context) { notifier.Run(ctx, n.leaders) },
 		func(ctx context.Context) { n.starter.Probe(ctx, n.raftTransport.InjectCommit) },
+		func(ctx context.Context) { n.starter.WatchEmpty(ctx, n.leaders.HasLeader) },
 		// The node catches up even if the user never calls WaitReady, which fails only if it stops.
 		func(ctx context.Context) { _ = n.WaitReady(ctx) },
 	} {
@@ -157,6 +159,14 @@ func (o *opener) assembleMembership() {
 	}
 }
 
+// serveTerm keeps a bootstrapping member from confirming the leader of an earlier bootstrap.
+func (n *memberPart) serveTerm(ctx context.Context, from string, request []byte) ([]byte, error) {
+	if !n.bootID.Trusts(from) {
+		return nil, membership.ErrNoLog
+	}
+	return n.reads.ServeTerm(ctx, from, request)
+}
+
 // handleRPCs assigns each RPC its handler. Those that only members may call are wrapped in only.
 func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.Detector, checker *checkpoint.Checker) {
 	only := o.members.MembersOnly
@@ -173,7 +183,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindHistory:      only(o.history.Serve),
 		peer.KindMirrors:      only(o.mirrors.ServeReports),
 		peer.KindBackup:       only(o.backups.serve),
-		peer.KindTerm:         o.reads.ServeTerm,
+		peer.KindTerm:         o.serveTerm,
 		peer.KindLevel:        o.levels.Serve,
 		peer.KindChange:       o.reconfig.Serve,
 		peer.KindProgress:     o.reconfig.ServeProgress,

@@ -26,6 +26,9 @@ func (n *memberPart) unready(s Status) error {
 	case mismatch != nil:
 		return fmt.Errorf("%w: %w", ErrNoLeader, mismatch)
 	case s.Leader == "":
+		if empty := n.starter.EmptyVoters(); empty != nil {
+			return fmt.Errorf("%w: %w", ErrNoLeader, empty)
+		}
 		reachable, voters := n.leaders.ReachableVoters()
 		return fmt.Errorf("%w for %v: %d of %d voters are reachable, including this node; a quorum is %d",
 			ErrNoLeader, n.leaders.Leaderless().Round(100*time.Millisecond), reachable, voters, voters/2+1)

@@ -64,6 +64,8 @@ func (s *Store) Committed(logs []*raft.Log) {
 	for _, log := range logs {
 		if e := decode(log); e.identity != "" && s != nil {
 			s.applied.Store(&entry{e.step, e.identity})
+		} else if log.Type == raft.LogCommand && s.Founders() != nil {
+			s.TrustAll() // only an earlier release commits a command before the identity
 		}
 	}
 }

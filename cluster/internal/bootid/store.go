@@ -40,6 +40,9 @@ type Store struct {
 	claim    atomic.Value // string
 	// applied is the last identity entry that the state machine was given since the start.
 	applied atomic.Pointer[entry]
+	// founders limits this member's peers until it has an identity or unrestricted is set; see founders.go.
+	founders     atomic.Pointer[[]string]
+	unrestricted atomic.Bool
 }
 
 // Open returns the store of a member. adopted is called when the member gets its identity.
@@ -51,6 +54,9 @@ func Open(stores *storage.Stores, adopted func()) (*Store, error) {
 		claim = legacy
 	}
 	s.claim.Store(claim)
+	if err == nil {
+		err = s.loadFounders(stores)
+	}
 	return s, err
 }
 

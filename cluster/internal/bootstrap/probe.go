@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,6 +90,7 @@ func (p *probe) mismatch() error {
 // that a member with a log is seen before a quorum without one is acted on.
 func (s *Starter) Probe(ctx context.Context, injectCommit func(ctx context.Context, leader string, index, term uint64)) {
 	if !s.Voting.Probing() {
+		s.awaitIdentity(ctx)
 		return
 	}
 	for blocked := false; ctx.Err() == nil; {
@@ -107,15 +109,74 @@ func (s *Starter) Probe(ctx context.Context, injectCommit func(ctx context.Conte
 			s.readmitAfterLogLoss(ctx, injectCommit)
 			return
 		case quorumEmpty && !blocked && !s.NoBootstrap:
+			if err := s.BootID.AddFounders(s.seenEmpty()); err != nil {
+				s.Tasks.Fail(err)
+				return
+			}
 			s.Voting.Admit()
+			s.awaitIdentity(ctx)
 			return
 		}
-		select {
-		case <-s.probe.peerFound: // retry now, or the others bootstrap without this member
-		case <-time.After(join.RetryInterval):
-		case <-ctx.Done():
+		s.probe.pause(ctx)
+	}
+}
+
+// pause waits until the next round is due.
+func (p *probe) pause(ctx context.Context) {
+	select {
+	case <-p.peerFound: // retry now, or the others bootstrap without this member
+	case <-time.After(join.RetryInterval):
+	case <-ctx.Done():
+	}
+}
+
+// seenEmpty returns this member and those that it has seen without a log.
+func (s *Starter) seenEmpty() []string {
+	s.probe.mu.Lock()
+	defer s.probe.mu.Unlock()
+	return slices.AppendSeq([]string{s.Self}, maps.Keys(s.probe.mu.empty))
+}
+
+// awaitIdentity runs while this member is restricted to the founders; see bootid/founders.go. It adds
+// members that start late, and asks the founders for the identity, because the leader may not be one.
+func (s *Starter) awaitIdentity(ctx context.Context) {
+	for s.probe.pause(ctx); ctx.Err() == nil && s.BootID.Founders() != nil; s.probe.pause(ctx) {
+		err := s.BootID.AddFounders(s.seenEmpty())
+		reports, _ := peer.All(ctx, s.Peers, s.Members.Others(s.Self), s.askProgress)
+		for _, report := range reports {
+			err = cmp.Or(err, s.BootID.Adopt(string(report.identity)))
+		}
+		if slices.ContainsFunc(reports, func(r progress) bool { return r.ready }) {
+			s.BootID.TrustAll() // a ready founder without an identity follows an earlier release
+		}
+		if err != nil {
+			s.Tasks.Fail(err)
+			return
 		}
 	}
+}
+
+// progress is how far a founder has got with the bootstrap.
+type progress struct {
+	ready    bool
+	identity []byte
+}
+
+// askProgress returns the progress of a founder. It asks any other member whether it has a log.
+func (s *Starter) askProgress(ctx context.Context, id string) (p progress) {
+	if !slices.Contains(s.BootID.Founders(), id) {
+		if s.Raft.LastIndex() <= storage.BootstrapIndex { // the request implies an empty log
+			_ = s.askHasLog(ctx, id)
+		}
+		return p
+	}
+	var role, term, ready uint64
+	if report, err := s.Peers.Call(ctx, id, peer.KindReport, nil); err == nil {
+		_, err = peer.ConsumeNumbers(report, &role, &term, &ready)
+		p.ready = err == nil && ready == 1
+	}
+	p.identity, _ = s.Peers.Call(ctx, id, peer.KindIdentity, nil) // earlier releases reject this RPC
+	return p
 }
 
 // recordPeersMismatch records that a mismatch has begun or, if it is nil, ended. During one
@@ -147,8 +208,7 @@ func (s *Starter) askHasLog(ctx context.Context, id string) error {
 // that the sender has no log.
 func (s *Starter) ServeHasLog(_ context.Context, from string, _ []byte) ([]byte, error) {
 	bootstrapped := s.Raft.LastIndex() > storage.BootstrapIndex
-	if s.Voting.Probing() {
-		s.probe.recordPeer(from, false)
+	if s.probe.recordPeer(from, false); s.Voting.Probing() {
 		bootstrapped, _ = s.probe.status()
 	}
 	return peer.EncodeNumbers(peer.Flag(bootstrapped)), nil

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -55,6 +56,8 @@ type Starter struct {
 	// instance is a random token that distinguishes this process from others with the same ID.
 	instance string
 	probe    *probe
+	// empty is the last result of WatchEmpty.
+	empty atomic.Pointer[[]string]
 }
 
 // New returns a starter.

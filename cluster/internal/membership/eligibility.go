@@ -28,6 +28,9 @@ const (
 // acknowledged.
 var ErrNotEligible = errors.New("this member has just joined and has not caught up with the log")
 
+// ErrNoLog is the response of a member that is probing, or is bootstrapping without the sender.
+var ErrNoLog = errors.New("this member does not have the cluster's Raft log")
+
 // Eligibility decides whether this node may vote, campaign, and accept entries.
 type Eligibility struct {
 	stores *storage.Stores

@@ -25,8 +25,12 @@ func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {
 
 // handleHeartbeat responds to a heartbeat and queues it for Raft's main loop. It does not block.
 func (t *Transport) handleHeartbeat(request raft.RPC) {
-	if !t.opt.Raft.Started() || t.opt.Voting.Probing() {
+	if !t.opt.Raft.Started() {
 		request.Respond(nil, membership.ErrNotEligible)
+		return
+	}
+	if t.opt.Voting.Probing() || !t.trustsSender(request.Command) {
+		request.Respond(nil, membership.ErrNoLog)
 		return
 	}
 	term, leaderTerm := t.opt.Raft.CurrentTerm(), request.Command.(*raft.AppendEntriesRequest).Term

@@ -123,7 +123,7 @@ func (t *Transport) Run(ctx context.Context) {
 func (t *Transport) handle(ctx context.Context, request raft.RPC, skipping *sync.WaitGroup) {
 	switch _, snapshot := request.Command.(*raft.InstallSnapshotRequest); {
 	case t.opt.Voting.Probing():
-		request.Respond(nil, membership.ErrNotEligible)
+		request.Respond(nil, membership.ErrNoLog)
 	case snapshot:
 		t.install(ctx, request, skipping)
 	default:
@@ -145,6 +145,9 @@ func (t *Transport) pass(ctx context.Context, request raft.RPC) {
 
 // checkRPC validates and adjusts an RPC for Raft. It returns an error if Raft must not see the RPC.
 func (t *Transport) checkRPC(ctx context.Context, message any) error {
+	if !t.trustsSender(message) {
+		return membership.ErrNoLog
+	}
 	switch message := message.(type) {
 	case *raft.AppendEntriesRequest:
 		if len(message.Entries) > 0 {
@@ -185,6 +188,21 @@ func (t *Transport) checkRPC(ctx context.Context, message any) error {
 	return nil
 }
 
+// trustsSender reports whether an RPC may be from this member's bootstrap; see bootid.Store.Trusts.
+// The RPCs of LastEntry and Campaign name no sender.
+func (t *Transport) trustsSender(message any) bool {
+	request, ok := message.(raft.WithRPCHeader)
+	return !ok || len(request.GetRPCHeader().ID) == 0 || t.opt.Identity.Trusts(string(request.GetRPCHeader().ID))
+}
+
+// checkReceiver returns an error if the member id may have the log of another bootstrap.
+func (t *Transport) checkReceiver(id raft.ServerID) error {
+	if !t.opt.Identity.Trusts(string(id)) {
+		return errors.New("the member has not reported an empty log, and the new cluster has no identity yet")
+	}
+	return nil
+}
+
 // redialInterval is the interval at which a leader retries an unreachable member.
 const redialInterval = 100 * time.Millisecond
 
@@ -201,7 +219,10 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	message := t.bounded(args)
 	for {
 		sent := time.Now()
-		err := t.NetworkTransport.AppendEntries(id, target, &message, resp)
+		err := t.checkReceiver(id)
+		if err == nil {
+			err = t.NetworkTransport.AppendEntries(id, target, &message, resp)
+		}
 		if err == nil {
 			args.Entries = message.Entries
 			if args.PrevLogEntry == 0 && len(args.Entries) == 0 { // a heartbeat waits for no disk

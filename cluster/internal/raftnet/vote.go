@@ -28,7 +28,7 @@ func (t *Transport) mayCampaign() error {
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.mayCampaign(); err != nil {
+	if err := cmp.Or(t.mayCampaign(), t.checkReceiver(id)); err != nil {
 		return err
 	}
 	err := t.NetworkTransport.RequestVote(id, target, args, resp)
@@ -38,7 +38,7 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.mayCampaign(); err != nil {
+	if err := cmp.Or(t.mayCampaign(), t.checkReceiver(id)); err != nil {
 		return err
 	}
 	err := t.NetworkTransport.RequestPreVote(id, target, args, resp)

@@ -188,7 +188,7 @@ func (r *Reader) askTerms(ctx context.Context, voters []string, term uint64) err
 // ServeTerm returns this node's current term, which Raft stores before exposing it.
 func (r *Reader) ServeTerm(context.Context, string, []byte) ([]byte, error) {
 	if r.Voting.Probing() {
-		return nil, membership.ErrNotEligible // it may have lost a later term with its log
+		return nil, membership.ErrNoLog // it may have lost a later term with its log
 	}
 	return peer.EncodeNumbers(r.Raft.CurrentTerm()), nil
 }
