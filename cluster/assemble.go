@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 
+	"github.com/hashicorp/raft"
+
 	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/checkpoint"
@@ -98,7 +100,9 @@ func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 			if err := o.firstRestore.checkProposal(commands); err != nil {
 				return propose.Result{}, err
 			}
-			o.levels.AwaitFirstRaise(ctx)
+			if !o.levels.AwaitFirstRaise(ctx) {
+				return propose.Result{}, propose.NotProposed(raft.ErrNotLeader)
+			}
 			return limiter.Propose(ctx, commands)
 		},
 	})

@@ -83,15 +83,19 @@ func (r *Raiser) Run(ctx context.Context) {
 // AwaitFirstRaise delays the first writes of a new cluster until its leader has tried
 // to raise the feature level, so that they are not applied by the rules of level 0.
 // The attempt fails while a member is unreachable, and the writes then go ahead.
-func (r *Raiser) AwaitFirstRaise(ctx context.Context) {
+// It returns false if this node is not known to lead, or ctx is done first. The write must
+// then not be proposed: Raft may lead already, and the write would precede the cluster's identity.
+func (r *Raiser) AwaitFirstRaise(ctx context.Context) bool {
 	if state := r.Applied.State(); state.Level > 0 || state.Tree.Revision() > 0 {
-		return
+		return true
 	}
 	ctx, cancel := r.Leaders.WhileLeader(ctx, r.Self)
 	defer cancel()
 	select {
 	case <-r.tried:
+		return true
 	case <-ctx.Done():
+		return false
 	}
 }
 

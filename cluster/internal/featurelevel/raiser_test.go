@@ -45,9 +45,12 @@ func TestLevelRisesToWhatEveryMemberSupports(t *testing.T) {
 				Self: "a", Known: 3, Applied: n.Applied, Members: n.Members, Leaders: n.Leaders, Peers: n.Peers, Propose: n.Propose,
 				LeaderWait: peertest.LeaderWait, Tasks: n.Tasks, Log: n.Log,
 			})
+			if r.AwaitFirstRaise(t.Context()) {
+				t.Errorf("%s: the first write may be proposed before the leadership is known", c.name)
+			}
 			n.Elect("a")
 			n.Tasks.Go(r.Run)
-			if r.AwaitFirstRaise(t.Context()); n.Applied.State().Level != c.want {
+			if !r.AwaitFirstRaise(t.Context()) || n.Applied.State().Level != c.want {
 				t.Errorf("%s: the first write sees level %d, want %d", c.name, n.Applied.State().Level, c.want)
 			}
 			began := time.Now()
