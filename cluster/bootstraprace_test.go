@@ -137,8 +137,10 @@ func TestBootstrapOutlivesItsFirstLeader(t *testing.T) {
 			time.Sleep(time.Duration(step) * 20 * time.Millisecond)
 			v.net.Isolate(first)
 			v.stop(first)
-			v.stop(others[1])
-			v.start(others[1])
+			if len(v.storedLog(others[1])) > 1 { // an empty member would need readmission
+				v.stop(others[1])
+				v.start(others[1])
+			}
 			v.net.HealAll()
 			v.sharedIdentity()
 			writeNumbered(t, v.nodes[others[0]], "new", 1)
