@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
+	"slices"
 
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/history"
@@ -20,8 +22,9 @@ import (
 // tree's revision after it. To revert to a time, call [Node.RevisionAt] first.
 //
 // A revert never brings back a temporary item: one that had a lease or was [Ephemeral] when it
-// was removed, such as the entry of a lock, or that such an item owned. Nor does it remove one. Other
-// items come back without their owners and on-leave operations, which have no history.
+// was removed, such as the entry of a lock, or that such an item owned. Nor does it remove one. The
+// exception is a permanent item that a later write has both changed and made temporary: it becomes permanent
+// again. Items come back without their owners and on-leave operations, which have no history.
 //
 // Revert blocks and fails as [Node.PlanRevert] and [RevertPlan.Apply] do.
 func (n *Node) Revert(ctx context.Context, path tree.Path, revision uint64, conditions ...Condition) (uint64, error) {
@@ -42,9 +45,15 @@ type RevertPlan struct {
 	Old, New tree.Item
 	// Skipped is the number of temporary items that are not brought back.
 	Skipped int
+	// Persisted is the number of temporary items that become permanent again. Leased is the number of those
+	// that stay temporary although their paths existed at the earlier revision, including ancestors of the item.
+	Persisted, Leased int
 
 	node *Node
 	path tree.Path
+	// persist lists the Persisted items, and target is a tree that has New.
+	persist []tree.Path
+	target  *tree.Tree
 }
 
 // PlanRevert prepares a [Node.Revert] and changes nothing. It blocks and fails as [Node.Read] and
@@ -69,7 +78,7 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 	}
 	ctx, session := n.history.Begin(ctx)
 	defer session.End()
-	temporary, err := removedTemporary(ctx, session, path, revision, plan.Revision)
+	temporary, permanent, err := pastLifetimes(ctx, session, path, revision, plan.Revision)
 	if err != nil {
 		return failed(err)
 	}
@@ -78,31 +87,45 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 		return failed(err)
 	}
 	past := draft.Extract(revision).Edit()
-	for _, at := range temporary {
+	for _, at := range slices.SortedFunc(maps.Values(temporary), slices.Compare) { // parents first
 		if past.Remove(at) == nil {
 			plan.Skipped++
 		}
 	}
 	plan.Old, _ = state.Tree.Get(path)
-	plan.New, _ = state.KeepTemporary(past.Tree(), path).Get(path)
+	target, shared := state.KeepTemporary(past.Tree(), path)
+	for _, at := range shared {
+		if item, _ := state.Tree.Get(at); permanent[at.String()] && item.Created() <= revision && at.HasPrefix(path) {
+			plan.persist = append(plan.persist, at)
+		}
+	}
+	plan.New, _ = target.Get(path)
+	plan.target, plan.Persisted, plan.Leased = target, len(plan.persist), len(shared)-len(plan.persist)
 	return plan, nil
 }
 
-// removedTemporary returns the temporary items at or below path that existed at the revision after, and that
-// the changes up to last have removed.
-func removedTemporary(ctx context.Context, session *history.Session, path tree.Path, after, last uint64) (paths []tree.Path, err error) {
+// pastLifetimes returns what the changes up to last tell about the items at or below path at the revision after:
+// which temporary ones they have removed, and which permanent ones they have made temporary. Both maps have
+// the text of a path as their key. The earliest change decides.
+func pastLifetimes(ctx context.Context, session *history.Session, path tree.Path, after, last uint64) (removed map[string]tree.Path, permanent map[string]bool, err error) {
 	if err := session.CheckFloor(after); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	removed, permanent = make(map[string]tree.Path), make(map[string]bool)
 	existed := func(item tree.Item) bool { return item.Exists() && item.Created() <= after }
 	var unknown error
 	err = session.Backward(ctx, after, last, history.Scope{path}, func(step history.Step) bool {
+		for _, at := range step.Leased {
+			permanent[at.String()] = true
+			delete(removed, at.String())
+		}
 		for _, at := range step.Temporary {
+			key := at.String()
 			if path.HasPrefix(at) {
 				at = path
 			}
 			if item, _ := step.Before.Get(at); existed(item) && at.HasPrefix(path) {
-				paths = append(paths, at)
+				removed[key], permanent[key] = at, false
 			}
 		}
 		if step.Time != 0 {
@@ -118,7 +141,31 @@ func removedTemporary(ctx context.Context, session *history.Session, path tree.P
 		}
 		return unknown == nil
 	})
-	return paths, cmp.Or(err, unknown)
+	return removed, permanent, cmp.Or(err, unknown)
+}
+
+// Check returns the error that [RevertPlan.Apply] would get now from a quota, from this node's memory limit, or
+// because an ancestor of the item is a leaf. It changes nothing.
+func (p *RevertPlan) Check(ctx context.Context) error {
+	ctx, job, done := p.node.account.Join(ctx)
+	defer done()
+	state := p.node.applied.State()
+	operations, err := p.operations(ctx, job)
+	_, full := p.node.checkGrowth(state, fsm.Transaction{Operations: operations})
+	if err = cmp.Or(err, p.checkAncestors(), state.CheckQuotas(p.target, p.path), full); err != nil {
+		return &Error{Operation: "revert", Path: p.path, Err: err}
+	}
+	return nil
+}
+
+// checkAncestors fails if the item would have to be created below a leaf other than null.
+func (p *RevertPlan) checkAncestors() error {
+	for n := range p.path {
+		if above, _ := p.node.Tree().Get(p.path[:n]); p.New.Exists() && above.IsLeaf() && above.Kind() != tree.Null {
+			return fmt.Errorf("%w: %v is now a leaf; revert %[2]v instead", ErrWrongKind, p.path[:n])
+		}
+	}
+	return nil
 }
 
 // Apply makes the planned write, if all conditions hold. It blocks and fails as [Node.Apply] does, so quotas and
@@ -139,6 +186,9 @@ func (p *RevertPlan) Apply(ctx context.Context, conditions ...Condition) (uint64
 	var answer fsm.Answer
 	if err == nil {
 		answer, err = n.submitAnySize(ctx, command)
+	}
+	if err == nil && answer.Code == fsm.CodeWrongKind {
+		err = p.checkAncestors()
 	}
 	if err != nil {
 		return 0, &Error{Operation: "revert", Path: p.path, Err: err}
@@ -167,6 +217,9 @@ func (p *RevertPlan) operations(ctx context.Context, job *account.Job) (operatio
 		default:
 			operations = appendPieces(operations, fsm.OpPut, change.Path, change.New)
 		}
+	}
+	for _, at := range p.persist {
+		operations = append(operations, fsm.Operation{Kind: fsm.OpPersist, Path: at})
 	}
 	return operations, nil
 }
@@ -211,10 +264,10 @@ func (n *Node) submitAnySize(ctx context.Context, command fsm.Transaction) (fsm.
 	} else if !errors.Is(err, ErrTooLarge) {
 		return fsm.Answer{}, err
 	}
-	growth := uint64(min(max(state.MemoryDelta(command).Alone, 0), math.MaxInt32))
 	// The leader decides, but the parts of a write that it rejects would stay in memory for an hour.
-	if m := n.memory.Usage(); growth > 0 && m.State+int64(growth) > m.Limit {
-		return fsm.Answer{}, &QuotaError{What: fsm.QuotaMemory, Would: uint64(m.State) + growth, Limit: uint64(m.Limit)}
+	growth, err := n.checkGrowth(state, command)
+	if err != nil {
+		return fsm.Answer{}, err
 	}
 	parts, err := n.stage(ctx, func(w io.Writer) error { return fsm.WriteStaged(w, command.Operations) }, func(int64) {})
 	if err != nil {
@@ -226,4 +279,13 @@ func (n *Node) submitAnySize(ctx context.Context, command fsm.Transaction) (fsm.
 	}
 	answer, err := n.submit(ctx, fsm.KindApplyStaged, body)
 	return answer, cmp.Or(err, stagingError(answer))
+}
+
+// checkGrowth returns the memory that command adds to state, and fails if that exceeds this node's limit.
+func (n *Node) checkGrowth(state fsm.State, command fsm.Transaction) (uint64, error) {
+	growth := uint64(min(max(state.MemoryDelta(command).Alone, 0), math.MaxInt32))
+	if m := n.memory.Usage(); growth > 0 && m.State+int64(growth) > m.Limit {
+		return 0, &QuotaError{What: fsm.QuotaMemory, Would: uint64(m.State) + growth, Limit: uint64(m.Limit)}
+	}
+	return growth, nil
 }

@@ -107,6 +107,78 @@ func TestRevertNeitherBringsBackNorRemovesALock(t *testing.T) {
 	})
 }
 
+func TestRevertMakesAnItemPermanentAgain(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, item, entry := t.Context(), path("t", "w"), path("t", "w", "entry")
+		for _, end := range []string{"none", "expiry", "removal", "restart"} {
+			node := c.Node("a")
+			applyAll(ctx, t, node, cluster.Put(item, map[string]int{"x": 1}))
+			want := node.Tree()
+			applyAll(ctx, t, node, cluster.Insert(entry, 1), cluster.Expire(entry, time.Hour))
+			target := node.Tree().Revision()
+			// Neither a renewal nor a change of the lease's kind makes the entry count as data.
+			applyAll(ctx, t, node, cluster.Put(entry, 2), cluster.Expire(entry, time.Hour))
+			applyAll(ctx, t, node, cluster.Put(entry, 3), cluster.Persist(entry), cluster.Expire(entry, time.Hour))
+			applyAll(ctx, t, node, cluster.Put(item, "oops"), cluster.Expire(cluster.Written, 3*time.Second))
+			if end == "removal" {
+				applyAll(ctx, t, node, cluster.Remove(item[:1]))
+			} else if end != "none" {
+				c.Advance(time.Minute)
+			}
+			if end == "restart" {
+				restoreTree(t, node, map[string]any{}) // the earlier changes are then read from their encoding
+				restartAll(c)
+				node = c.Node("a")
+			}
+			if _, err := node.Revert(ctx, item, target); err != nil {
+				t.Fatal(end, err)
+			}
+			c.Advance(time.Minute)
+			if got := node.Tree().Root().Value(); !got.Equal(want.Root().Value()) {
+				t.Errorf("%s: the tree is %v", end, got)
+			}
+		}
+		// An item that was created with its lease may be a lock, whatever its path had before.
+		node := c.Node("a")
+		target := node.Tree().Revision()
+		applyAll(ctx, t, node, cluster.Remove(item), cluster.Insert(item, 1), cluster.Expire(item, time.Hour))
+		if plan, err := node.PlanRevert(ctx, item, target); err != nil || plan.Persisted != 0 || plan.Leased != 1 {
+			t.Errorf("%+v, %v", plan, err)
+		}
+	}, quickSnapshots)
+}
+
+func TestRevertCheckAgreesWithApply(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, ctx, random := c.Node("a"), t.Context(), rand.New(rand.NewPCG(43, 2))
+		anyPath := func(least int) tree.Path {
+			return tree.Path{"a", string(rune('a' + random.IntN(2))), string(rune('a' + random.IntN(3)))}[:least+random.IntN(4-least)]
+		}
+		outcomes := make(map[[2]bool]int)
+		for range 400 {
+			applyAll(ctx, t, node, []cluster.Op{cluster.Delete(anyPath(1)), cluster.Put(anyPath(1), "leaf"), cluster.Put(anyPath(2), []int{1, 2})}[random.IntN(3)])
+			limited, limit := anyPath(1), 1+random.Uint64N(5)
+			err := node.SetQuota(ctx, limited, []cluster.Quota{{Items: limit}, {Children: limit/3 + 1}, {Bytes: 1 + random.Uint64N(40)}}[random.IntN(3)])
+			plan, planErr := node.PlanRevert(ctx, anyPath(0), random.Uint64N(node.Tree().Revision()+1))
+			if err != nil || planErr != nil {
+				t.Fatal(err, planErr)
+			}
+			checked := plan.Check(ctx)
+			_, err = plan.Apply(ctx)
+			outcome := [2]bool{errors.Is(err, cluster.ErrQuota), errors.Is(err, cluster.ErrWrongKind)}
+			if outcomes[outcome]++; outcome != [2]bool{errors.Is(checked, cluster.ErrQuota), errors.Is(checked, cluster.ErrWrongKind)} {
+				t.Fatalf("Check: %v; Apply: %v", checked, err)
+			}
+			if err := node.SetQuota(ctx, limited, cluster.Quota{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if len(outcomes) != 3 {
+			t.Errorf("the outcomes are %v", outcomes)
+		}
+	})
+}
+
 func TestRevertOfALargeSubtreeIsOneWriteWithinQuotas(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		mirror, ctx := c.Node(c.AddMirror()), t.Context()

@@ -23,6 +23,9 @@ type Change struct {
 	// Temporary lists the removed items that had a lease or an owner with a lease, and the dependents
 	// that were removed with them. It is empty below [StampLevel].
 	Temporary []tree.Path
+	// Leased lists the permanent items that the change has both modified and given a lease or an owner.
+	// It omits items that the change has created, as it does the entry of a lock.
+	Leased []tree.Path
 	// Opaque reports a restore, or a change that was too large for the journal. Its write can be
 	// undone, but not redone; see [tree.Edit.JournalDiff].
 	Opaque bool
@@ -32,7 +35,7 @@ type Change struct {
 // Bytes estimates the memory retained by keeping c together with a tree from before
 // it.
 func (c Change) Bytes() int {
-	bytes := (len(c.Expelled) + len(c.Temporary)) * expelledBytes
+	bytes := (len(c.Expelled) + len(c.Temporary) + len(c.Leased)) * expelledBytes
 	for _, write := range c.Writes {
 		bytes += write.Bytes()
 	}
@@ -111,12 +114,12 @@ func reasonOf(operations int) Reason {
 // changeEnd records a committed change, with the lengths of the journal and of
 // Draft.expelled at its end.
 type changeEnd struct {
-	revision         uint64
-	reasons          Reasons
-	writes, expelled int
-	temporary        []tree.Path
-	opaque           bool
-	stamp            Stamp
+	revision          uint64
+	reasons           Reasons
+	writes, expelled  int
+	temporary, leased []tree.Path
+	opaque            bool
+	stamp             Stamp
 }
 
 // reserve preallocates for the changes of the given number of commands.
@@ -147,7 +150,7 @@ func (d *Draft) keepJournal(limit int64) {
 func (d *Draft) journalOverflowed() bool { return d.edit.JournalBytes() > d.journalLimit }
 
 // noteChange records the change that was just committed.
-func (d *Draft) noteChange(revision uint64, temporary []tree.Path, opaque bool) {
+func (d *Draft) noteChange(revision uint64, temporary, leased []tree.Path, opaque bool) {
 	if opaque {
 		d.edit.JournalDiff(*d.whole)
 		*d.whole, d.opaque = d.edit.Mark(), true
@@ -155,7 +158,7 @@ func (d *Draft) noteChange(revision uint64, temporary []tree.Path, opaque bool) 
 	if stamp := d.nextStamp(); d.journalOverflowed() {
 		d.changes, d.expelled = nil, nil
 	} else {
-		d.changes = append(d.changes, changeEnd{revision, d.reasons, len(d.edit.Journal()), len(d.expelled), temporary, opaque, stamp})
+		d.changes = append(d.changes, changeEnd{revision, d.reasons, len(d.edit.Journal()), len(d.expelled), temporary, leased, opaque, stamp})
 	}
 }
 
@@ -177,7 +180,7 @@ func (d *Draft) listChanges() []Change {
 	changes := make([]Change, 0, len(d.changes))
 	journal, writes, expelled := d.edit.Journal(), 0, 0
 	for _, end := range d.changes {
-		changes = append(changes, Change{end.revision, end.reasons, journal[writes:end.writes], d.expelled[expelled:end.expelled], end.temporary, end.opaque, end.stamp})
+		changes = append(changes, Change{end.revision, end.reasons, journal[writes:end.writes], d.expelled[expelled:end.expelled], end.temporary, end.leased, end.opaque, end.stamp})
 		writes, expelled = end.writes, end.expelled
 	}
 	return changes

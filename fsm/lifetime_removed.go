@@ -36,6 +36,10 @@ type removedItems struct {
 	// from before the removal.
 	temporary []lifetime
 	records   tree.Item
+	// leased lists the permanent items to which the change gives a lease or an owner. persists reports an
+	// OpPersist, after which a temporary item only looks permanent.
+	leased   []lifetime
+	persists bool
 	// path and encoded are buffers, so that a lookup does not copy a path, which may have 64 KiB.
 	path    tree.Path
 	encoded []byte

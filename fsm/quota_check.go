@@ -148,3 +148,34 @@ func (q PathQuota) violated(usage, previous Usage) *QuotaError {
 	}
 	return nil
 }
+
+// CheckQuotas returns a [*QuotaError] if giving the item at path the value that it has in t would exceed a quota.
+func (s State) CheckQuotas(t *tree.Tree, path tree.Path) error {
+	for ; len(path) > 0; path = path[:len(path)-1] { // missing parents are written too
+		if _, exists := s.Tree.Get(path[:len(path)-1]); exists {
+			break
+		}
+	}
+	old, existed := s.Tree.Get(path)
+	next, exists := t.Get(path)
+	for _, quota := range s.Quotas() {
+		item, _ := s.Tree.Get(quota.Path)
+		usage := UsageOf(item)
+		if quota.Path.HasPrefix(path) {
+			written, _ := t.Get(quota.Path)
+			usage = UsageOf(written)
+		} else if exists && path.HasPrefix(quota.Path) {
+			usage.Items += uint64(next.Count()) - uint64(old.Count())
+			usage.Bytes += uint64(next.Bytes()) - uint64(old.Bytes())
+			if !existed {
+				if usage.Items++; len(quota.Path) == len(path)-1 {
+					usage.Children++
+				}
+			}
+		}
+		if over := quota.violated(usage, UsageOf(item)); over != nil {
+			return over
+		}
+	}
+	return nil
+}

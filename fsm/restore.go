@@ -253,7 +253,7 @@ func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 	}
 	if d.whole != nil {
 		d.reasons, d.removed.records = Reasons(0).With(ReasonRestore), records
-		d.noteChange(d.edit.Revision(), d.removedTemporary(), true)
+		d.noteChange(d.edit.Revision(), d.removedTemporary(), nil, true)
 		d.removed.reset()
 		d.writeSetting(tree.Path{settingRestored}, tree.IntValue(int64(d.edit.Revision())))
 		d.writeSetting(tree.Path{settingOrigin}, originOf(b.Cluster, b.Taken))

@@ -109,15 +109,46 @@ func (d *Draft) removedTemporary() (paths []tree.Path) {
 	return paths
 }
 
+// noteLeased tracks the item of o if it is permanent, and o is about to give it a lease or an owner.
+func (d *Draft) noteLeased(o Operation) {
+	d.removed.persists = d.removed.persists || o.Kind == OpPersist
+	if o.Kind != OpExpire && o.Kind != OpEphemeral && o.Kind != OpKeepWhile || !d.removed.tracked || d.removed.persists {
+		return
+	}
+	if o.OfWritten() {
+		o.Path = d.written
+	}
+	if item, exists := d.edit.Get(o.Path); exists && item.Created() <= d.edit.Revision() {
+		if record, ok := d.lifetimes.get(itemKey(o.Path)); !ok || !d.alive(record) || record.ttl == 0 && !record.hasOwners {
+			d.removed.leased = append(d.removed.leased, lifetime{path: o.Path, created: item.Created()})
+		}
+	}
+}
+
+// newlyLeased returns [Change].Leased for the current change.
+func (d *Draft) newlyLeased() (paths []tree.Path) {
+	for _, item := range d.removed.leased {
+		if now, _ := d.edit.Get(item.path); d.alive(item) && now.Newest() > d.edit.Revision() {
+			paths = append(paths, item.path)
+		}
+	}
+	return paths
+}
+
 // KeepTemporary returns t with the temporary items (see [Change].Temporary) that s has at or below path,
-// where t has neither an item nor a leaf above it.
-func (s State) KeepTemporary(t *tree.Tree, path tree.Path) *tree.Tree {
+// where t has neither an item nor a leaf above it. shared lists the temporary items at, below or above
+// path where t has an item already.
+func (s State) KeepTemporary(t *tree.Tree, path tree.Path) (_ *tree.Tree, shared []tree.Path) {
 	records, _ := s.Lives.Get(atRecords)
 	edit := t.Edit()
 	for _, item := range temporaryIn(records) {
-		if _, exists := t.Get(item.path); !exists && item.path.HasPrefix(path) && s.alive(item) {
+		switch _, exists := t.Get(item.path); {
+		case !s.alive(item):
+		case exists && (item.path.HasPrefix(path) || path.HasPrefix(item.path)):
+			shared = append(shared, item.path)
+		case item.path.HasPrefix(path):
 			s.copyItem(edit, item.path)
 		}
 	}
-	return edit.Tree()
+	return edit.Tree(), shared
 }

@@ -210,6 +210,7 @@ func (d *Draft) operateAll(t Transaction, operations []Operation, answer Answer)
 	}
 	var run setRun
 	for i := range operations {
+		d.noteLeased(operations[i])
 		result, err := d.operateWithinLimits(operations, i, &run)
 		if err != nil {
 			undo()
@@ -247,14 +248,14 @@ func (d *Draft) savepoint() (undo func(), present tree.Mark) {
 // finishChange finishes the current change, which gets the next revision if it modified the tree.
 func (d *Draft) finishChange() {
 	d.deleteEmptied()
-	temporary := d.removedTemporary()
+	temporary, leased := d.removedTemporary(), d.newlyLeased()
 	d.collectRemoved()
 	if d.lifetimes.sweepDue() {
 		d.sweep()
 	}
 	d.newRecords = nil
 	if revision, changed := d.edit.Commit(); changed {
-		d.noteChange(revision, temporary, d.whole != nil && d.journalOverflowed())
+		d.noteChange(revision, temporary, leased, d.whole != nil && d.journalOverflowed())
 	}
 	d.lifetimes.edit.Commit()
 }

@@ -92,7 +92,10 @@ func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChan
 		before, beforeFits := jsonWithin(delta.Old, left)
 		after, afterFits := jsonWithin(delta.New, left-len(before))
 		if !beforeFits || !afterFits {
-			entry.Omitted++
+			if entry.Omitted++; left > 0 {
+				entry.Summaries = append(entry.Summaries, api.ChangeSummary{Path: path, OldItems: itemCount(delta.Old), NewItems: itemCount(delta.New)})
+				size += 2*changeOverheadBytes + len(path)
+			}
 			continue
 		}
 		entry.Changes = append(entry.Changes, api.Change{Path: path, Old: before, New: after})
@@ -104,6 +107,14 @@ func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChan
 		entry.Old, entry.New = before, after
 	}
 	return entry, size + len(entry.Old) + len(entry.New)
+}
+
+// itemCount counts an item and its descendants.
+func itemCount(item tree.Item) int {
+	if !item.Exists() {
+		return 0
+	}
+	return item.Count() + 1
 }
 
 // jsonWithin returns the JSON of an item, unless it has more than limit bytes. An item that does not

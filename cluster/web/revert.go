@@ -27,20 +27,28 @@ func (h *handler) revert(ctx context.Context, c *call) error {
 	if err := h.resolveTime(ctx, c); err != nil {
 		return err
 	}
+	if c.at != nil && c.revision == 0 {
+		return invalid("that time is before the first write, so the revert would remove everything at the path; if you want that, revert to revision 0")
+	}
 	plan, err := node.PlanRevert(ctx, path, c.revision)
 	if err != nil {
 		return err
 	}
 	differences, _ := itemChangeOf(path, cluster.ItemChange{Old: plan.Old, New: plan.New})
 	result := api.Revert{Revision: plan.Revision, Target: c.revision, Changes: differences.Changes, Omitted: differences.Omitted, Skipped: plan.Skipped}
+	result.Summaries, result.Persisted, result.Leased = differences.Summaries, plan.Persisted, plan.Leased
+	result.Missing = !plan.Old.Exists() && !plan.New.Exists() && plan.Skipped == 0
 	var conditions []cluster.Condition
 	if c.unmodified != nil && plan.Old.Exists() { // if it is gone, the revert overwrites nothing
 		conditions = append(conditions, cluster.Unmodified(path, *c.unmodified))
 	}
-	if !c.dryRun {
-		if result.Revision, err = plan.Apply(ctx, conditions...); err != nil {
-			return c.rights.Redact(err)
-		}
+	if c.dryRun {
+		err = plan.Check(ctx)
+	} else {
+		result.Revision, err = plan.Apply(ctx, conditions...)
+	}
+	if err != nil {
+		return c.rights.Redact(err)
 	}
 	return respond(c.w, http.StatusOK, result)
 }

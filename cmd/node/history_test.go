@@ -45,7 +45,7 @@ func TestThePastIsReadListedAndCompacted(t *testing.T) {
 		{"history users.anna --limit 2", cli.ExitOK, third + second, "use --before 2"},
 		{"history users.anna --before 2 --limit 0", cli.ExitOK, first, "no earlier changes"},
 		{"history users.anna.age --before 2 --json", cli.ExitOK, `{"revision":1,"reasons":["write"],"time":"TIME","author":"a","new":41,"changes":[{"path":"users.anna.age","new":41}]}` + "\n", "no earlier changes"},
-		{"history big", cli.ExitOK, "revision 4 (write) at TIME by a\n  … 1 difference not shown: use get with --rev 3 and --rev 4\n", "no earlier changes"},
+		{"history big", cli.ExitOK, "revision 4 (write) at TIME by a\n  + big (1 item)\n", "no earlier changes"},
 		{"history users --limit -1", cli.ExitUsage, "", "--limit"},
 		{"compact all", cli.ExitUsage, "", "REVISION"},
 		{"compact 9", cli.ExitUsage, "", "9"},
@@ -117,6 +117,13 @@ func TestRevertUndoesARemovalAndAnImport(t *testing.T) {
 		{"revert users --rev 9", cli.ExitUsage, "", "future"},
 		{"revert users --rev 1 --dry-run", cli.ExitOK, "  + users: {\"anna\":{\"age\":41}}\nnothing was changed; the cluster is at revision 2\n", ""},
 		{"revert users" + at, cli.ExitOK, "revision 3, 1 difference\n", ""},
+		{"revert usres --rev 1", cli.ExitNotFound, "", "usres exists neither now nor at revision 1"},
+		{"revert users --at 24h", cli.ExitUsage, "", "before the first write"},
+		{"put users 1 --ttl 1h", cli.ExitOK, "revision 4\n", ""},
+		{"revert users --rev 4", cli.ExitOK, "still temporary: 1 leased or ephemeral item\nrevision 4, 0 differences\n", ""},
+		{"revert users.anna --rev 3 --dry-run", cli.ExitWrongKind, "", "revert users instead"},
+		{"revert users.anna --rev 3", cli.ExitWrongKind, "", "revert users instead"},
+		{"revert users --rev 3", cli.ExitOK, "permanent again: 1 leased or ephemeral item\nrevision 5, 1 difference\n", ""},
 	} {
 		t.Run(test.line, func(t *testing.T) { run(test.line).check(t, test.code, test.stdout, test.stderr) })
 	}
@@ -159,5 +166,20 @@ func TestCommandsWarnBeforeTheyEndTheHistory(t *testing.T) {
 	}
 	if oldest := node.Status().Remembered; oldest != 4 {
 		t.Errorf("the oldest revision is %d", oldest)
+	}
+	large := `{"a": "` + strings.Repeat("x", 200<<10) + `"}`
+	for _, test := range []struct {
+		verb, value string
+		warns       bool
+	}{{"put", large, true}, {"set", `{"b": 1}`, false}, {"put", `{"b": 1}`, true}, {"set", large, true}, {"set", "1", true}, {"put", "2", false}} {
+		if got := runProgram(t.Context(), test.value, test.verb, "new", "-", "--addr", node.url); got.code != cli.ExitOK || strings.Contains(got.stderr, "ends the history") != test.warns {
+			t.Errorf("%s %.20s: %+v", test.verb, test.value, got)
+		}
+	}
+}
+
+func TestRevertExplainsAConcurrentChange(t *testing.T) {
+	for _, code := range []string{"conflict", "exists"} {
+		runProgram(t.Context(), "", "revert", "x", "--rev", "1", "--addr", rejectWith(t, 412, code, "changed").url).check(t, cli.ExitConflict, "", "run revert again")
 	}
 }

@@ -299,7 +299,7 @@ func (p proxied) checkCommands() {
 		{`history users.anna`, cli.ExitOK, "41 -> 42"},
 		{`compact 4`, cli.ExitOK, "revision is 4"},
 		{`get users --rev 3`, cli.ExitCompacted, "revision is 4"},
-		{"revert users --at 0s", cli.ExitOK, "0 differences"},
+		{"revert users --at 0s", cli.ExitNotFound, "exists neither"},
 		{"restore --dry-run " + backup, cli.ExitOK, ""},
 		{"restore --if-empty " + backup, cli.ExitConflict, "not empty"},
 		{"restore " + backup, cli.ExitOK, "revision "},

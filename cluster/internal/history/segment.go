@@ -176,8 +176,8 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 const (
 	// stampedBit, which is no reason, says that a length byte and a stamp follow the reasons of a change.
 	stampedBit = 1
-	// temporaryMark replaces the reason of an automatic removal for a path of fsm.Change.Temporary.
-	temporaryMark = 0
+	// These marks replace the reason of an automatic removal for a path of fsm.Change.Temporary or Leased.
+	temporaryMark, leasedMark = 0, 255
 )
 
 // appendHead appends all that precedes the writes of a change.
@@ -198,6 +198,9 @@ func appendRemovals(dst []byte, change fsm.Change) []byte {
 	}
 	for _, path := range change.Temporary {
 		dst = tree.AppendPath(append(dst, temporaryMark), path)
+	}
+	for _, path := range change.Leased {
+		dst = tree.AppendPath(append(dst, leasedMark), path)
 	}
 	return dst
 }
@@ -291,6 +294,8 @@ func (c storedChange) describe() (change fsm.Change, writes []tree.EncodedWrite,
 		gone := fsm.Expelled{Revision: c.revision, Reason: fsm.Reason(expelled[0])}
 		if gone.Path, expelled, err = tree.ConsumePath(expelled[1:]); gone.Reason == temporaryMark {
 			change.Temporary = append(change.Temporary, gone.Path)
+		} else if gone.Reason == leasedMark {
+			change.Leased = append(change.Leased, gone.Path)
 		} else {
 			change.Expelled = append(change.Expelled, gone)
 		}

@@ -43,6 +43,16 @@ type ItemChange struct {
 	// Omitted counts the others. Read the item at Revision-1 and at Revision to see them.
 	Changes []Change `json:"changes"`
 	Omitted int      `json:"omitted,omitempty"`
+	// Summaries describes omitted differences, as far as they fit in the same 64 KiB.
+	Summaries []ChangeSummary `json:"summaries,omitempty"`
+}
+
+// ChangeSummary is a [Change] whose values are too large to send.
+type ChangeSummary struct {
+	Path string `json:"path"`
+	// OldItems and NewItems count the item and its descendants. They are 0 if it does not exist.
+	OldItems int `json:"old_items"`
+	NewItems int `json:"new_items"`
 }
 
 // Compaction is the response to POST /v1/history/compact.
@@ -57,11 +67,18 @@ type Revert struct {
 	// Target is the revision that the item was reverted to.
 	Revision uint64 `json:"revision"`
 	Target   uint64 `json:"target"`
-	// Changes and Omitted are the differences that the revert makes, as in [ItemChange].
-	Changes []Change `json:"changes"`
-	Omitted int      `json:"omitted,omitempty"`
+	// Changes, Omitted and Summaries are the differences that the revert makes, as in [ItemChange].
+	Changes   []Change        `json:"changes"`
+	Omitted   int             `json:"omitted,omitempty"`
+	Summaries []ChangeSummary `json:"summaries,omitempty"`
 	// Skipped counts the leased and ephemeral items that are not brought back.
 	Skipped int `json:"skipped,omitempty"`
+	// Persisted counts those that become permanent again, and Leased those that stay temporary although
+	// their paths existed at Target.
+	Persisted int `json:"persisted,omitempty"`
+	Leased    int `json:"leased,omitempty"`
+	// Missing reports that the item exists at neither revision.
+	Missing bool `json:"missing,omitempty"`
 }
 
 // ParseTime parses a time as the HTTP API and the CLI do: RFC 3339, or a duration before now as

@@ -104,12 +104,12 @@ func (f *historyFlags) print(out io.Writer, change api.ItemChange) error {
 	if !change.Time.IsZero() {
 		title += fmt.Sprintf(" at %s by %s", change.Time.Format(time.RFC3339Nano), term.EscapeUnprintable(change.Author))
 	}
-	_, err := fmt.Fprint(out, title, "\n", differencesText(change.Changes, change.Omitted, change.Revision-1, change.Revision))
+	_, err := fmt.Fprint(out, title, "\n", differencesText(change.Changes, change.Summaries, change.Omitted, change.Revision-1, change.Revision))
 	return err
 }
 
 // differencesText returns a line for each difference between two revisions.
-func differencesText(changes []api.Change, omitted int, from, to uint64) string {
+func differencesText(changes []api.Change, summaries []api.ChangeSummary, omitted int, from, to uint64) string {
 	var lines []string
 	for _, part := range changes {
 		switch path := term.Path(part.Path); {
@@ -121,7 +121,17 @@ func differencesText(changes []api.Change, omitted int, from, to uint64) string 
 			lines = append(lines, fmt.Sprintf("  ~ %s: %s -> %s", path, part.Old, part.New))
 		}
 	}
-	if omitted > 0 {
+	for _, part := range summaries {
+		switch path, old, next := term.Path(part.Path), term.Count(part.OldItems, "item"), term.Count(part.NewItems, "item"); {
+		case part.OldItems == 0:
+			lines = append(lines, fmt.Sprintf("  + %s (%s)", path, next))
+		case part.NewItems == 0:
+			lines = append(lines, fmt.Sprintf("  - %s (%s)", path, old))
+		default:
+			lines = append(lines, fmt.Sprintf("  ~ %s (%s -> %s)", path, old, next))
+		}
+	}
+	if omitted -= len(summaries); omitted > 0 {
 		lines = append(lines, fmt.Sprintf("  … %s not shown: use get with --rev %d and --rev %d", term.Count(omitted, "difference"), from, to))
 	}
 	for i := range lines {

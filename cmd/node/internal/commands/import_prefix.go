@@ -37,7 +37,7 @@ func (r *restoreFlags) replaceItem(cmd *cobra.Command, prefix tree.Path, importe
 	if err := write.checkLimits(cmd.Context(), nodes); err != nil {
 		return err
 	}
-	if warnOfLostHistory(cmd, &r.ClientFlags, prefix, item.Bytes()); r.dry || r.asks(cmd) {
+	if warnOfLostHistory(cmd, &r.ClientFlags, prefix, item.Bytes(), false); r.dry || r.asks(cmd) {
 		p, err := previewItem(cmd.Context(), nodes, prefix, imported)
 		if err != nil {
 			return err

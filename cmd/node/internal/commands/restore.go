@@ -52,7 +52,7 @@ func (r *restoreFlags) register(cmd *cobra.Command) {
 
 // replace replaces the cluster's state with b and prints the result.
 func (r *restoreFlags) replace(cmd *cobra.Command, b cluster.Backup) error {
-	if warnOfLostHistory(cmd, &r.ClientFlags, nil, 0); r.dry {
+	if warnOfLostHistory(cmd, &r.ClientFlags, nil, 0, false); r.dry {
 		return r.dryRun(cmd, b)
 	}
 	if err := r.confirm(cmd, b); err != nil {

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -23,6 +24,8 @@ type verb struct {
 	send func(*client.Client, context.Context, tree.Path, any, ...client.Option) (uint64, error)
 	// value reports that the command takes a VALUE argument.
 	value bool
+	// merges reports that an object VALUE leaves the item's other keys alone.
+	merges bool
 	// short, long and example are the command-specific help.
 	short, long, example string
 }
@@ -39,7 +42,7 @@ owners; --ttl sets a new TTL.`,
   node put tokens.t1 '"anna"' --ttl 30s`,
 	},
 	{
-		name: "set", send: (*client.Client).Set, value: true,
+		name: "set", send: (*client.Client).Set, value: true, merges: true,
 		short: "Merge a value into an item, creating it if needed",
 		long: `set merges VALUE into the item at PATH, creating missing items. Objects are
 merged key by key, so keys that VALUE omits keep their values. Any other
@@ -49,14 +52,14 @@ value replaces the old one. To overwrite an object, use put.`,
   generate | node set config -`,
 	},
 	{
-		name: "insert", send: (*client.Client).Insert, value: true,
+		name: "insert", send: (*client.Client).Insert, value: true, merges: true,
 		short: "Create an item that must not exist yet",
 		long: `insert creates the item at PATH with VALUE. It exits with status 4 if PATH
 already exists.`,
 		example: `  node insert locks.nightly '{"by": "worker-7"}'`,
 	},
 	{
-		name: "update", send: (*client.Client).Update, value: true,
+		name: "update", send: (*client.Client).Update, value: true, merges: true,
 		short: "Merge a value into an item that must exist",
 		long: `update merges VALUE into the item at PATH, like set. It exits with status 3
 if PATH does not exist, for example because another client removed it.`,
@@ -76,8 +79,7 @@ omits. It exits with status 3 if PATH does not exist.`,
 		},
 		short: "Remove an item and its descendants",
 		long: `remove deletes the item at PATH and its descendants. It exits with status 3
-if PATH does not exist. If the removal is too large for the history, so that
-it cannot be reverted, remove warns first, and asks on a terminal.`,
+if PATH does not exist.`,
 		example: `  node remove users.anna`,
 	},
 }
@@ -118,8 +120,8 @@ func newWriteCommand(v verb) *cobra.Command {
 		cli.CompleteFlag(cmd, "while", flags.CompletePathFlag)
 	} else {
 		cmd.Flags().BoolVar(&dry, "dry-run", false, "show how many items would be removed, and change nothing")
-		cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation on a terminal")
 	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation on a terminal")
 	flags.Register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path, err := cli.ItemPath(cmd, args[0])
@@ -139,8 +141,9 @@ func newWriteCommand(v verb) *cobra.Command {
 				options = append(options, client.Param(name, cmd.Flag(name).Value.String()))
 			}
 		}
-		if !v.value && warnOfLostHistory(cmd, &flags, path, 0) && !dry && !yes && isInteractive(cmd) {
-			if err := askToProceed(cmd, fmt.Sprintf("Remove %v?", path)); err != nil {
+		merge := v.merges && bytes.HasPrefix(bytes.TrimSpace(value), []byte("{"))
+		if warnOfLostHistory(cmd, &flags, path, len(value), merge) && !dry && !yes && isInteractive(cmd) {
+			if err := askToProceed(cmd, fmt.Sprintf("Proceed with %s %v?", v.name, path)); err != nil {
 				return err
 			}
 		}
@@ -164,7 +167,10 @@ const (
 input. Put -- before a negative number.
 
 `
-	writeHelp = `With several addresses, the next one is tried only if the write certainly did
+	writeHelp = `If the change is too large for the history, so that it cannot be reverted,
+the command warns first, and asks on a terminal.
+
+With several addresses, the next one is tried only if the write certainly did
 not arrive. If the response is lost, the write is not retried and the exit
 status is 7.`
 )
