@@ -121,8 +121,12 @@ func (t *backupTaker) update(change func(*backupRecord)) backupRecord {
 
 func (t *backupTaker) record() backupRecord { return t.update(func(*backupRecord) {}) }
 
-// found records that e equaled the state at the given time, or later if that is known.
+// found records that e equaled the state at the given time, or later if that is known. A time in the
+// future counts as unknown, because it would keep the age at 0 while backups fail.
 func (t *backupTaker) found(e backup.Entry, at time.Time) backupRecord {
+	if at.After(time.Now()) {
+		at = time.Time{}
+	}
 	return t.update(func(r *backupRecord) {
 		if r.Name != e.Name || at.After(r.Current) || r.Current.After(time.Now()) {
 			r.Name, r.Taken, r.Revision, r.Current = e.Name, e.Time, e.Revision, at
@@ -227,7 +231,7 @@ func (t *backupTaker) backUpIfDue(ctx context.Context) (_ time.Duration, warning
 			warning = "another cluster writes newer backups into this store, such as " + t.archive.Locate(entries[i].Name)
 			n.log.Warn(warning)
 		}
-		if age := time.Since(t.found(latest, latest.Time).Current); 0 <= age && age < t.every {
+		if age := time.Since(t.found(latest, latest.Time).Current); age < t.every {
 			return t.every - age, warning, nil
 		}
 	} else if err := t.checkDescent(entries); err != nil {
@@ -240,12 +244,12 @@ func (t *backupTaker) backUpIfDue(ctx context.Context) (_ time.Duration, warning
 	}
 	err = backup.ErrDamaged
 	if state.Tree.Revision() == latest.Revision && t.settingsOf(state) == latest.Settings {
-		if err = t.archive.Check(ctx, latest); errors.Is(err, backup.ErrDamaged) {
+		if err = t.archive.Check(ctx, latest); err != nil && ctx.Err() == nil {
 			n.log.Warn("replacing the last backup", "error", err)
 		}
 	}
-	if errors.Is(err, backup.ErrDamaged) {
-		latest, err = t.save(ctx, source)
+	if err != nil {
+		latest, err = t.save(ctx, source, latest)
 	}
 	if err != nil {
 		return 0, "", err
@@ -276,7 +280,8 @@ func (t *backupTaker) checkDescent(entries []backup.Entry) error {
 // with the given backup.Entry.Source. It lets the recovered cluster continue that cluster's backups.
 func recoveredFrom(source uint64) string { return fmt.Sprintf("recovered from %016x", source) }
 
-func (t *backupTaker) save(ctx context.Context, source uint64) (e backup.Entry, _ error) {
+// save stores a backup that sorts after previous, even if the clock that dated previous was ahead.
+func (t *backupTaker) save(ctx context.Context, source uint64, previous backup.Entry) (e backup.Entry, _ error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	ctx, job, done := t.node.account.Join(ctx)
@@ -287,6 +292,9 @@ func (t *backupTaker) save(ctx context.Context, source uint64) (e backup.Entry, 
 		buffers += store.BufferBytes()
 	}
 	err := t.node.withBackup(ctx, buffers, func(state fsm.State, b Backup) (err error) {
+		if earliest := previous.Time.Add(time.Millisecond); b.Tree.Revision() == previous.Revision && b.Time.Before(earliest) {
+			b.Time = earliest
+		}
 		e = backup.Entry{Time: b.Time.Truncate(time.Millisecond), Revision: b.Tree.Revision(), Items: b.Tree.Len(), Source: source, Settings: t.settingsOf(state)}
 		e.Cluster = hashOf(b.Cluster)
 		e, err = t.archive.Save(ctx, e, b)

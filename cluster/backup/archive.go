@@ -241,12 +241,12 @@ func (a *Archive) Load(ctx context.Context, decode func(r io.Reader, size int64)
 }
 
 // Prune deletes the backups of latest's source that the retention no longer needs, and the remnants
-// of its failed uploads.
+// of its failed uploads. It continues past a backup that cannot be deleted, and returns the last error.
 func (a *Archive) Prune(ctx context.Context, latest Entry) error {
 	entries, err := a.List(ctx)
 	for _, e := range expired(entries, latest, cmp.Or(a.Recent, DefaultRecent), cmp.Or(a.Daily, DefaultDaily)) {
-		if err == nil {
-			err = a.delete(ctx, e)
+		if ctx.Err() == nil && !errors.Is(err, errStalled) {
+			err = cmp.Or(a.delete(ctx, e), err)
 		}
 	}
 	return err

@@ -22,6 +22,8 @@ import (
 
 var x = tree.Path{"x"}
 
+const mirrorToken = "a token that only these tests use"
+
 func backingUp(to *backup.Archive) func(*cluster.Config) {
 	return func(cfg *cluster.Config) { cfg.Backups = cluster.BackupConfig{To: to, Every: time.Minute} }
 }
@@ -139,7 +141,7 @@ func bootstrapNamed(t *testing.T, name string, configs ...cluster.BackupConfig) 
 	for i, peer := range peers {
 		node := must(cluster.Open(t.Context(), cluster.Config{
 			ID: peer.ID, Peers: peers, Network: c.network.Host(peer.ID), Backups: configs[i%len(configs)],
-			Cluster: name,
+			Cluster: name, MirrorToken: mirrorToken,
 			Tune: func(e *cluster.Engine) {
 				e.Logs, e.Stable, e.Snapshots = raft.NewInmemStore(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 			},

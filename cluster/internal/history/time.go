@@ -13,6 +13,8 @@ type timeSearch struct {
 	// The revision is from low to high, and high has been current since the given time.
 	low, high uint64
 	since     int64
+	// next is the revision of the change after high, or 0. Only a restore makes it exceed high+1.
+	next uint64
 }
 
 // visit narrows the search by a change that follows the revision before. It reports whether to visit the next.
@@ -20,7 +22,7 @@ func (t *timeSearch) visit(before uint64, change fsm.Change) bool {
 	if change.Time <= t.at {
 		t.low = max(t.low, change.Revision)
 	} else if before < t.high {
-		t.high, t.since = before, change.Previous
+		t.high, t.since, t.next = before, change.Previous, change.Revision
 	}
 	return change.Time <= t.at
 }
@@ -35,7 +37,9 @@ func (s *Session) RevisionAt(ctx context.Context, at int64) (uint64, error) {
 			return 0, err
 		}
 	}
-	if search.high > 0 && (search.since > search.at || search.since == 0) || search.high < search.low {
+	// A cluster that begins with a restore replaces another, whose tree was not empty at that time.
+	if search.high == 0 && search.next > 1 ||
+		search.high > 0 && (search.since > search.at || search.since == 0) || search.high < search.low {
 		return 0, fmt.Errorf("the history has no times that far back: %w", &CompactedError{Revision: max(search.low, 1) - 1, Oldest: search.low})
 	}
 	return search.high, nil
