@@ -175,7 +175,9 @@ func (n *Node) submit(ctx context.Context, kind fsm.Kind, body []byte) (_ fsm.An
 	if body, err = fsm.AppendKey(body, key); err != nil {
 		return fsm.Answer{}, err
 	}
-	return n.outbox.Submit(ctx, kind, body)
+	answer, err := n.outbox.Submit(ctx, kind, body)
+	request.Learn(answer)
+	return answer, err
 }
 
 // admit checks that this node may send a command, and waits for the feature level that it needs.

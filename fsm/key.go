@@ -31,8 +31,8 @@ const (
 	// keyCallers is the number of groups into which callers are divided. The largest group loses its
 	// oldest key first, so a busy caller does not displace the keys of other groups.
 	keyCallers = 64
-	// keyTag precedes a Key in the encoding of a command.
-	keyTag = 'k'
+	// keyTag precedes a Key in the encoding of a command, and noteTag its Note, if it has one.
+	keyTag, noteTag = 'k', 'n'
 
 	indexKeys, keyIDs, keyOrder = "keys", "ids", "order"
 )
@@ -54,13 +54,25 @@ type Key struct {
 	Earliest uint64
 	// Capacity is the memory that all keys may take, in bytes.
 	Capacity uint64
+	// Note, unless it is zero, is appended to the [Answer].Results of a command that succeeds, as an array.
+	// A repetition can thus learn what the first request knew beside the result.
+	Note Note
 }
+
+// Note holds numbers that a caller stores with its [Key].
+type Note [8]int64
 
 // AppendKey appends key to a body from [EncodeBody], [EncodeRestore] or [EncodeRestoreAt].
 // The error wraps [tree.ErrTooLarge].
 func AppendKey(body []byte, key Key) ([]byte, error) {
 	body = append(append(append(body, keyTag, key.Caller), key.ID[:]...), key.Request[:]...)
 	body = binary.AppendUvarint(binary.AppendUvarint(body, key.Earliest), key.Capacity)
+	if key.Note != (Note{}) {
+		body = append(body, noteTag)
+		for _, number := range key.Note {
+			body = binary.AppendUvarint(body, uint64(number))
+		}
+	}
 	if len(body) > MaxCommandBytes-MaxHeaderBytes {
 		return nil, fmt.Errorf("%w: command with its idempotency key exceeds the limit of %d bytes; split it into several writes", tree.ErrTooLarge, MaxCommandBytes)
 	}
@@ -77,6 +89,12 @@ func (d *decoder) key() *Key {
 	copy(key.ID[:], d.bytes(uint64(len(key.ID))))
 	copy(key.Request[:], d.bytes(uint64(len(key.Request))))
 	key.Earliest, key.Capacity = d.uvarint(), d.uvarint()
+	if len(d.rest) > 0 && d.rest[0] == noteTag {
+		d.byte()
+		for i := range key.Note {
+			key.Note[i] = int64(d.uvarint())
+		}
+	}
 	return key
 }
 
@@ -104,6 +122,13 @@ func (b *batch) executeOnce(command Command) Answer {
 	if forgotten, _ := index.edit.Get(atForgotten); !found && uint64(forgotten.Value().Int()) < key.Earliest {
 		command.Key = nil
 		answer := b.execute(command)
+		if key.Note != (Note{}) && answer.Code == CodeOK && len(answer.Results) < MaxOperations {
+			var numbers []tree.Value
+			for _, number := range key.Note {
+				numbers = append(numbers, tree.IntValue(number))
+			}
+			answer.Results = append(answer.Results, tree.ArrayValue(numbers...))
+		}
 		index.storeKey(key, answer)
 		return answer
 	}

@@ -3,10 +3,14 @@ package web
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
 )
 
 // revert makes an item what it was at an earlier revision or time, or only reports the differences.
@@ -24,20 +28,59 @@ func (h *handler) revert(ctx context.Context, c *call) error {
 	} else if !ok {
 		return errNoHistory
 	}
-	if err := h.resolveTime(ctx, c); err != nil {
-		return err
+	request := idempotency.FromContext(ctx)
+	var lookup *idempotency.Request
+	if request != nil && !c.dryRun {
+		lookup = request.Lookup()
 	}
-	if c.at != nil && c.revision == 0 {
-		return invalid("that time is before the first write, so the revert would remove everything at the path; if you want that, revert to revision 0")
+	result, err := h.planAndRevert(ctx, c, node)
+	if lookup != nil && err != nil && !errors.Is(err, cluster.ErrOutcomeUnknown) {
+		// A repetition can fail before it reaches its key, for example after a compaction.
+		if revision, found := h.lookUpRevert(ctx, lookup); found {
+			result, request, err = plannedRevert{Revert: api.Revert{Revision: revision}}, lookup, nil
+		}
 	}
-	plan, err := node.PlanRevert(ctx, path, c.revision)
 	if err != nil {
 		return err
 	}
+	// A repetition has made a plan of its own, which was not applied.
+	if lookup != nil && request.Note != result.note {
+		result.Revert = h.pastRevert(ctx, path, result.Revision, request.Note)
+	}
+	return respond(c.w, http.StatusOK, result.Revert)
+}
+
+// plannedRevert is a response, and the note by which pastRevert can rebuild it: the plan's revision plus 1,
+// the target, the number of differences, Skipped, Persisted, Leased, and 1 for Missing.
+type plannedRevert struct {
+	api.Revert
+	note fsm.Note
+}
+
+func (h *handler) planAndRevert(ctx context.Context, c *call, node undoer) (result plannedRevert, _ error) {
+	path := *c.options.path
+	if err := h.resolveTime(ctx, c); err != nil {
+		return result, err
+	}
+	if c.at != nil && c.revision == 0 {
+		return result, invalid("that time is before the first write, so the revert would remove everything at the path; if you want that, revert to revision 0")
+	}
+	plan, err := node.PlanRevert(ctx, path, c.revision)
+	if err != nil {
+		return result, err
+	}
 	differences, _ := itemChangeOf(path, cluster.ItemChange{Old: plan.Old, New: plan.New})
-	result := api.Revert{Revision: plan.Revision, Target: c.revision, Changes: differences.Changes, Omitted: differences.Omitted, Skipped: plan.Skipped}
+	result.Revert = api.Revert{Revision: plan.Revision, Target: c.revision, Changes: differences.Changes, Omitted: differences.Omitted, Skipped: plan.Skipped}
 	result.Summaries, result.Persisted, result.Leased = differences.Summaries, plan.Persisted, plan.Leased
 	result.Missing = !plan.Old.Exists() && !plan.New.Exists() && plan.Skipped == 0
+	if request := idempotency.FromContext(ctx); request != nil {
+		result.note = fsm.Note{int64(plan.Revision) + 1, int64(c.revision), int64(len(result.Changes) + result.Omitted),
+			int64(plan.Skipped), int64(plan.Persisted), int64(plan.Leased)}
+		if result.Missing {
+			result.note[6] = 1
+		}
+		request.Note = result.note
+	}
 	var conditions []cluster.Condition
 	if c.unmodified != nil && plan.Old.Exists() { // if it is gone, the revert overwrites nothing
 		conditions = append(conditions, cluster.Unmodified(path, *c.unmodified))
@@ -48,7 +91,34 @@ func (h *handler) revert(ctx context.Context, c *call) error {
 		result.Revision, err = plan.Apply(ctx, conditions...)
 	}
 	if err != nil {
-		return c.rights.Redact(err)
+		return result, c.rights.Redact(err)
 	}
-	return respond(c.w, http.StatusOK, result)
+	return result, nil
+}
+
+// lookUpRevert returns the revision of the revert that was made with lookup's key, and sets lookup.Note.
+func (h *handler) lookUpRevert(ctx context.Context, lookup *idempotency.Request) (revision uint64, found bool) {
+	ctx, lookup.Note[0] = idempotency.NewContext(ctx, lookup), -1 // asks for the stored note
+	result, err := h.node.Decide(ctx, cluster.Transaction{})
+	if errors.Is(err, cluster.ErrTooLarge) { // the revert's second write was in parts
+		result, err = h.node.Decide(ctx, cluster.Transaction{})
+	}
+	return result.Revision, err == nil
+}
+
+// pastRevert describes the revert that returned revision. If the history cannot supply its differences,
+// they count as omitted.
+func (h *handler) pastRevert(ctx context.Context, path tree.Path, revision uint64, note fsm.Note) api.Revert {
+	result := api.Revert{Revision: revision, Target: uint64(note[1]), Changes: []api.Change{}, Omitted: int(note[2]), Skipped: int(note[3])}
+	result.Persisted, result.Leased, result.Missing = int(note[4]), int(note[5]), note[6] == 1
+	if node, err := h.keeper(); err == nil && result.Omitted > 0 {
+		for change, err := range node.History(ctx, path, revision+1) {
+			if err == nil && change.Revision == revision {
+				differences, _ := itemChangeOf(path, change)
+				result.Changes, result.Omitted, result.Summaries = differences.Changes, differences.Omitted, differences.Summaries
+			}
+			break
+		}
+	}
+	return result
 }

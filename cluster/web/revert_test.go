@@ -3,10 +3,12 @@ package web_test
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/policy"
@@ -40,7 +42,7 @@ func TestRevertAndReadsByTime(t *testing.T) {
 			{request: revert + "&at=30s&dry-run=true", header: guest, status: 200, want: `{"revision":4,` + changes},
 			{request: revert + "&rev=3&if-unmodified=3", header: anna, status: 412, code: "conflict", path: "users.anna"},
 			{request: revert + "&rev=3&if-unmodified=4", header: keyed, status: 200, want: `{"revision":5,` + changes},
-			{request: revert + "&rev=3&if-unmodified=4", header: keyed, status: 200, want: `{"revision":5,"target":3,"changes":[]}`},
+			{request: revert + "&rev=3&if-unmodified=4", header: keyed, status: 200, want: `{"revision":5,` + changes},
 		} {
 			e.name = e.request
 			e.check(t, handler)
@@ -48,6 +50,44 @@ func TestRevertAndReadsByTime(t *testing.T) {
 		page := decode[api.History](t, readAll(t, exchange{request: "GET /v1/history?path=users.anna", header: guest}.perform(t, handler).Body))
 		if got := page.Changes; got[0].Author != "anna" || got[1].Author != node.Status().ID || !got[0].Time.Equal(time.Now()) {
 			t.Errorf("%+v", got)
+		}
+	})
+}
+
+func TestRepeatedRevertGetsTheFirstResponse(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		a := c.Node("a")
+		expect(t, 200, ask(t, a, `PUT /v1/state/small {"kept": 1, "leased": 1}`))
+		apply(t, a, cluster.Expire([]string{"small", "leased"}, time.Hour))
+		for i := range 3 { // more than one command holds
+			apply(t, a, cluster.Put([]string{"large", fmt.Sprint("k", i)}, strings.Repeat("x", 600<<10)))
+		}
+		c.Advance(time.Minute)
+		apply(t, a, cluster.Remove([]string{"large"}))
+		apply(t, a, cluster.Put([]string{"small"}, map[string]int{"kept": 2}))
+		// The second changes nothing, and so has the revision of the first.
+		queries := []string{"path=small&at=30s", "path=small&rev=4", "path=large&rev=4"}
+		send := func(id string, i int) string {
+			return expect(t, 200, ask(t, c.Node(id), "POST /v1/history/revert?"+queries[i], keyHeader, fmt.Sprint("key", i)))
+		}
+		first := []string{send("a", 0), send("a", 1), send("a", 2)}
+		apply(t, a, cluster.Remove([]string{"large"}))
+		apply(t, a, cluster.Put([]string{"small"}, 3))
+		c.Advance(time.Minute)
+		revision := a.Tree().Revision()
+		for _, id := range []string{"b", c.AddMirror()} {
+			for i, want := range first {
+				if got := send(id, i); got != want {
+					t.Errorf("%s at %s: %s, but first %s", queries[i], id, got, want)
+				}
+			}
+		}
+		if err := a.CompactHistory(t.Context(), revision); err != nil {
+			t.Fatal(err)
+		}
+		const want = `{"revision":7,"target":4,"changes":[],"omitted":1,"skipped":1}`
+		if got := send("a", 0); strings.TrimSpace(got) != want || a.Tree().Revision() != revision {
+			t.Errorf("without the history: %s at revision %d, want %s", got, a.Tree().Revision(), want)
 		}
 	})
 }

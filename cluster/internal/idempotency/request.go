@@ -23,7 +23,9 @@ type Request struct {
 	Content hash.Hash
 	// Earliest is fsm.Key.Earliest.
 	Earliest uint64
-	writes   int
+	// Note is fsm.Key.Note, for writes that have no results of their own. See Learn.
+	Note   fsm.Note
+	writes int
 }
 
 type contextKey struct{}
@@ -53,7 +55,16 @@ func (r *Request) ID() [16]byte {
 
 // Next returns the key of the next write, without a capacity.
 func (r *Request) Next() fsm.Key {
-	key := fsm.Key{Caller: sha256.Sum256([]byte(r.Caller))[0], ID: r.ID(), Request: [16]byte(r.Content.Sum(nil)), Earliest: r.Earliest}
+	key := fsm.Key{Caller: sha256.Sum256([]byte(r.Caller))[0], ID: r.ID(), Request: [16]byte(r.Content.Sum(nil)), Earliest: r.Earliest, Note: r.Note}
 	r.writes++
 	return key
+}
+
+// Learn replaces a Note that is not zero with the one in answer, which is that of the first attempt.
+func (r *Request) Learn(answer fsm.Answer) {
+	if r.Note != (fsm.Note{}) && answer.Code == fsm.CodeOK && len(answer.Results) == 1 && answer.Results[0].Len() == len(r.Note) {
+		for i, number := range answer.Results[0].Elements() {
+			r.Note[i] = number.Int()
+		}
+	}
 }
