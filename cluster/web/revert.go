@@ -9,7 +9,6 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -54,7 +53,7 @@ func (h *handler) revert(ctx context.Context, c *call) error {
 // the target, the number of differences, Skipped, Persisted, Leased, and 1 for Missing.
 type plannedRevert struct {
 	api.Revert
-	note fsm.Note
+	note idempotency.Note
 }
 
 func (h *handler) planAndRevert(ctx context.Context, c *call, node undoer) (result plannedRevert, _ error) {
@@ -74,7 +73,7 @@ func (h *handler) planAndRevert(ctx context.Context, c *call, node undoer) (resu
 	result.Summaries, result.Persisted, result.Leased = differences.Summaries, plan.Persisted, plan.Leased
 	result.Missing = !plan.Old.Exists() && !plan.New.Exists() && plan.Skipped == 0
 	if request := idempotency.FromContext(ctx); request != nil {
-		result.note = fsm.Note{int64(plan.Revision) + 1, int64(c.revision), int64(len(result.Changes) + result.Omitted),
+		result.note = idempotency.Note{int64(plan.Revision) + 1, int64(c.revision), int64(len(result.Changes) + result.Omitted),
 			int64(plan.Skipped), int64(plan.Persisted), int64(plan.Leased)}
 		if result.Missing {
 			result.note[6] = 1
@@ -108,7 +107,7 @@ func (h *handler) lookUpRevert(ctx context.Context, lookup *idempotency.Request)
 
 // pastRevert describes the revert that returned revision. If the history cannot supply its differences,
 // they count as omitted.
-func (h *handler) pastRevert(ctx context.Context, path tree.Path, revision uint64, note fsm.Note) api.Revert {
+func (h *handler) pastRevert(ctx context.Context, path tree.Path, revision uint64, note idempotency.Note) api.Revert {
 	result := api.Revert{Revision: revision, Target: uint64(note[1]), Changes: []api.Change{}, Omitted: int(note[2]), Skipped: int(note[3])}
 	result.Persisted, result.Leased, result.Missing = int(note[4]), int(note[5]), note[6] == 1
 	if node, err := h.keeper(); err == nil && result.Omitted > 0 {

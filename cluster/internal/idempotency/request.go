@@ -14,6 +14,9 @@ import (
 // ErrReused is the error of a request whose key belongs to another request.
 var ErrReused = fsm.ErrKeyReused
 
+// Note holds numbers that a request stores with its key.
+type Note = fsm.Note
+
 // Request is a request with an idempotency key. Its writes are numbered, and each has a key of its
 // own, so a repetition of the request gets the same sequence of results. They must not be concurrent.
 type Request struct {
