@@ -187,6 +187,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindHistory:      only(o.history.Serve),
 		peer.KindMirrors:      only(o.mirrors.ServeReports),
 		peer.KindBackup:       only(o.backups.serve),
+		peer.KindQuorum:       only(o.reconfig.ServeQuorum),
 		peer.KindTerm:         o.serveTerm,
 		peer.KindLevel:        o.levels.Serve,
 		peer.KindChange:       o.reconfig.Serve,

@@ -62,29 +62,37 @@ func (n *memberPart) yieldOnSlowDisk(ctx context.Context) {
 	var awaited uint64
 	for waited := 0; ctx.Err() == nil; lifecycle.Sleep(ctx, n.cfg.ElectionTimeout) {
 		previous := awaited
-		if awaited = n.entryAwaitingDisk(); awaited == 0 || awaited != previous {
+		var slow []string
+		if awaited, slow = n.entryAwaitingDisk(); awaited == 0 || awaited != previous {
 			waited = 0
 		} else if waited++; waited >= slowDiskTimeouts {
-			n.log.Warn("transferring leadership because this member's disk is slow", "entry", awaited, "folder", n.cfg.Dir)
-			if err := n.reconfig.ForceStepDown(ctx); err != nil {
-				n.log.Warn("failed to transfer leadership", "error", err)
+			if err := n.reconfig.ForceStepDown(ctx, slow); err == nil {
+				n.log.Warn("transferred leadership because this member's disk is slow", "entry", awaited, "folder", n.cfg.Dir)
+			} else if waited == slowDiskTimeouts {
+				n.log.Warn("this member's disk is slow, but it failed to transfer leadership", "folder", n.cfg.Dir, "error", err)
 			}
 		}
 	}
 }
 
-// entryAwaitingDisk returns the first entry that this leader has not stored yet, if a quorum of
-// other voters has. Otherwise it returns 0.
-func (n *memberPart) entryAwaitingDisk() uint64 {
+// entryAwaitingDisk returns the first entry that this leader has not stored yet, if that is all that
+// its commit waits for. Otherwise it returns 0. If the voters that have stored it are no quorum by
+// themselves, slow lists this node and those that respond but lack the entry.
+func (n *memberPart) entryAwaitingDisk() (index uint64, slow []string) {
 	last, voters, stored := n.raft.LastIndex(), n.members.Voters(), 0
 	next := n.stores.DurableCommitIndex(last) + 1
 	for _, id := range voters {
-		if _, index := n.raftTransport.Progress(id); id != n.cfg.ID && index >= next {
+		if responded, index := n.raftTransport.Progress(id); id != n.cfg.ID && index >= next {
 			stored++
+		} else if id == n.cfg.ID || time.Since(responded) < slowDiskTimeouts*n.cfg.ElectionTimeout/2 {
+			slow = append(slow, id)
 		}
 	}
-	if _, own, _ := n.leaders.Current(); own.Term == 0 || next > last || stored <= len(voters)/2 {
-		return 0
+	if _, own, _ := n.leaders.Current(); own.Term == 0 || next > last || stored < max(len(voters)/2, 1) {
+		return 0, nil
 	}
-	return next
+	if stored > len(voters)/2 {
+		return next, nil
+	}
+	return next, slow
 }

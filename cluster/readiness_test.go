@@ -276,3 +276,29 @@ func TestLeaderClosedOnAStalledDiskLeavesNoGoroutine(t *testing.T) {
 		})
 	}
 }
+
+// The leader reaches only one follower, so every commit needs its own disk.
+func TestLeaderWithASlowDiskYieldsToAQuorumThatItCannotReach(t *testing.T) {
+	for _, exists := range []bool{true, false} {
+		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+			leader, near, far := c.Leader(), c.Followers()[0], c.Followers()[1]
+			must(c.Node(near).Put(t.Context(), path("x"), 0))
+			if exists {
+				c.Network().Cut(leader, far)
+				c.Network().Cut(far, leader)
+			} else {
+				c.Kill(far)
+			}
+			term := c.Node(near).Status().Term
+			c.SlowDisk(leader, 15*time.Second)
+			began := time.Now()
+			_, err := c.Node(near).Put(within(t, time.Minute), path("x"), 1)
+			took, elected := time.Since(began), c.Node(near).Status().Term > term
+			if err != nil || elected != exists || exists && took > 10*time.Second {
+				t.Errorf("with another quorum: %v; the write took %v and gave %v; new term: %v", exists, took, err, elected)
+			}
+			c.SlowDisk(leader, 0)
+			c.Advance(time.Minute)
+		})
+	}
+}

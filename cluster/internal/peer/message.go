@@ -43,6 +43,7 @@ import (
 //	KindDiskFull      empty (its disk is full)   empty
 //	KindIdentity      empty                      the receiver's identity (package bootid), or empty
 //	KindBackup        empty                      the last automatic backup, as JSON
+//	KindQuorum        voters' IDs, as JSON       empty if the receiver reaches a quorum without them, else an error
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -70,6 +71,7 @@ const (
 	KindDiskFull     transport.Kind = 31
 	KindIdentity     transport.Kind = 36
 	KindBackup       transport.Kind = 40
+	KindQuorum       transport.Kind = 41
 )
 
 // EncodeNumbers encodes the numbers as consecutive uvarints.

@@ -2,10 +2,14 @@ package reconfig
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/tree"
 )
 
@@ -100,4 +104,39 @@ func (m *Manager) TryStepDown(ctx context.Context) error {
 
 // ForceStepDown is like TryStepDown, but does not wait for other changes, which may themselves be
 // waiting for this node's disk. The caller must be the leader.
-func (m *Manager) ForceStepDown(ctx context.Context) error { return m.transfer(ctx, "") }
+//
+// If slow is not empty, it yields only to a voter that reaches a quorum without those voters, because
+// an election that needs a slow disk may never end.
+func (m *Manager) ForceStepDown(ctx context.Context, slow []string) error {
+	if len(slow) == 0 {
+		return m.transfer(ctx, "")
+	}
+	asking, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
+	defer cancel()
+	request, _ := json.Marshal(slow) // strings always marshal
+	others := slices.DeleteFunc(m.Members.Voters(), func(voter string) bool { return slices.Contains(slow, voter) })
+	successor, ok := m.Peers.First(asking, others, func(ctx context.Context, voter string) error {
+		return m.Peers.CallNumbers(ctx, voter, peer.KindQuorum, request)
+	})
+	if !ok {
+		return fmt.Errorf("no voter reaches a quorum without %q, whose disks are slow", slow)
+	}
+	return m.transfer(ctx, successor)
+}
+
+// ServeQuorum succeeds if this node reaches a quorum without the voters that the request lists.
+func (m *Manager) ServeQuorum(ctx context.Context, _ string, request []byte) ([]byte, error) {
+	var slow []string
+	if err := json.Unmarshal(request, &slow); err != nil {
+		return nil, fmt.Errorf("%w: list of voters: %w", tree.ErrCorrupt, err)
+	}
+	return nil, m.Peers.Quorum(ctx, m.Members.Voters(), func(ctx context.Context, voter string) error {
+		switch {
+		case slices.Contains(slow, voter):
+			return errors.New("its disk is slow")
+		case voter == m.Self:
+			return nil
+		}
+		return m.Peers.CheckTerm(ctx, voter, math.MaxUint64)
+	})
+}
