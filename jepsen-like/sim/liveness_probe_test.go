@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -212,7 +213,9 @@ func (p *probe) lock(ctx context.Context, _ *client, n node) {
 		p.mu.Lock()
 		healthy := p.clock() - p.mu.excused
 		p.mu.Unlock()
-		if healthy > recipe.Reliable(probeTTL) && n.Status().Role != cluster.RoleStopped {
+		// A node that is stopping fails its writes before its role changes.
+		stopped := n.Status().Role == cluster.RoleStopped || errors.Is(context.Cause(held.Context()), cluster.ErrClosed)
+		if healthy > recipe.Reliable(probeTTL) && !stopped {
 			p.report("a node that is ready or in the core keeps its locks", "lost one after %v in that state: %v; want it refreshed", healthy, context.Cause(held.Context()))
 		}
 	}
