@@ -2,6 +2,9 @@ package cluster_test
 
 import (
 	"errors"
+	"fmt"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,6 +32,15 @@ func TestClientWritesWithoutKeysUntilTheUpgradeEnds(t *testing.T) {
 		}
 		if _, err := add(client.IdempotencyKey("k")); !errors.Is(err, client.ErrLevel) {
 			t.Errorf("a key of the caller's own: %v", err)
+		}
+		// A program for an earlier release may have sent the header all along.
+		for value := range 2 {
+			request, response := httptest.NewRequest("PUT", "/v1/state/m", strings.NewReader(fmt.Sprint(value))), httptest.NewRecorder()
+			request.Header.Set("Idempotency-Key", "same")
+			web.Handler(v.nodes["a"], web.Config{}).ServeHTTP(response, request)
+			if m, _ := v.nodes["a"].Tree().Get(path("m")); !m.Exists() || m.Value().Int() != int64(value) {
+				t.Errorf("with an ignored key: status %d, %s", response.Code, response.Body)
+			}
 		}
 		delete(v.releases, "c")
 		v.start("c")

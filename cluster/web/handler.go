@@ -268,5 +268,5 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if (c.head || r.Method == http.MethodGet) && !endpoint.tagged {
 		return h.serveUntagged(ctx, c, endpoint)
 	}
-	return endpoint.serve(h, ctx, c)
+	return endpoint.serve(h, h.dropUnsupportedKey(ctx, c), c)
 }

@@ -33,6 +33,10 @@ const IdentityHeader = "Gstate-Identity"
 // a write with a revision from before its first attempt.
 const KeyHeader, RetryParameter = "Idempotency-Key", "retry-since"
 
+// RequireKeyHeader, with any value, makes a write fail with [CodeLevel] if the cluster's feature level
+// is too low for [KeyHeader]. Without it, the key is then ignored, as earlier releases do.
+const RequireKeyHeader = "Gstate-Require-Key"
+
 // LockRoot is the URL path of a lock's holder. The routes acquire, refresh and release are below it.
 const LockRoot = "/v1/lock"
 

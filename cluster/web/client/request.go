@@ -164,6 +164,7 @@ func (c *Client) send(ctx context.Context, base string, r request) (*http.Respon
 		// net/http resends a request with this header if it can rewind the body, but a node of an
 		// earlier release ignores the header.
 		out.Header.Set(api.KeyHeader, r.key)
+		out.Header.Set(api.RequireKeyHeader, "true")
 		out.GetBody = nil
 		if out.Body == http.NoBody {
 			out.Body = io.NopCloser(strings.NewReader(""))
