@@ -89,3 +89,37 @@ func TestPackedLeavesBehaveLikeOthers(t *testing.T) {
 		t.Error("a write of a sibling changes the result")
 	}
 }
+
+// A draft modifies its own records in place, while packing and unpacking replace them with copies.
+// The reference sets a mark before each operation, so it owns no earlier record.
+func TestWritesInPlaceSurvivePackingAndUnpacking(t *testing.T) {
+	for seed := range uint64(3000) {
+		r := rand.New(rand.NewPCG(seed, 7))
+		element := func() Value {
+			leaf := IntValue(r.Int64N(3))
+			return []Value{leaf, leaf, ArrayValue(leaf), ObjectValue(map[string]Value{"0": leaf})}[r.IntN(4)]
+		}
+		inPlace, copying := New().Edit(), New().Edit()
+		for range 12 {
+			at, list := Path{"list"}, ArrayValue(series(r.IntN(5), element)...)
+			child, value, from := at.Child(indexKey(r.IntN(4))), element(), r.IntN(3)
+			apply := []func(*Edit) error{
+				func(e *Edit) error { return e.Splice(at, from, list) },
+				func(e *Edit) error { return e.Splice(at, 0, list) },
+				func(e *Edit) error { return e.Set(at, list) },
+				func(e *Edit) error { return e.Set(child, value) },
+				func(e *Edit) error { return e.Replace(child, value) },
+				func(e *Edit) error { return e.Remove(child.Child("0")) },
+				func(e *Edit) error { return e.Move(child, at.Child(indexKey(from))) },
+			}[r.IntN(7)]
+			copying.Mark()
+			if got, want := apply(inPlace), apply(copying); (got == nil) != (want == nil) {
+				t.Fatalf("seed %d: got the error %v, want %v", seed, got, want)
+			}
+		}
+		got, want := inPlace.Tree(), copying.Tree()
+		if check(t, got); got.Digest() != want.Digest() {
+			t.Fatalf("seed %d: got %v, want %v", seed, got.Root().Value(), want.Root().Value())
+		}
+	}
+}

@@ -55,11 +55,11 @@ func (w writer) splice(old *record, key string, tail Value) (r *record, changed 
 		}
 		elements = elements[1:]
 	}
-	// Walking the existing elements is several times faster than looking each one up. The
-	// walk stays valid, because replacing an element does not change the shape of the pages,
-	// and setChild notices if the elements have been packed meanwhile.
-	if r.children.isArray() && w.from < r.children.length {
-		r.children.pages().walkFrom(w.from, func(child *record) bool {
+	// Walking the existing elements is several times faster than looking each one up. The walk
+	// stays valid, because replacing an element does not change the shape of the pages. That does
+	// not hold for a short array, which a write can pack or unpack.
+	if r.children.length > maxPackedLeaves && r.children.isArray() && w.from < r.children.length {
+		r.children.root.walkFrom(w.from, func(child *record) bool {
 			put(child, child.key)
 			return true
 		})
