@@ -95,7 +95,7 @@ var allowed = map[string][]string{
 	"cmd/node/internal/proc": {},
 	"cmd/node/internal/server": {
 		"cluster", "cluster/couch", "cluster/wal", "cluster/web", "cluster/web/api", "cluster/web/page",
-		"cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/proc", "transport", "transport/certs",
+		"cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/proc", "cmd/node/internal/term", "transport", "transport/certs",
 		"github.com/hashicorp/go-hclog", "github.com/spf13/cobra", "github.com/spf13/pflag",
 	},
 	"cmd/node/internal/term": {"github.com/mattn/go-runewidth", "golang.org/x/term"},

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-
-	"example.com/gstate/cluster/web"
 )
 
 // row is one row of an _all_docs response.
@@ -21,9 +19,6 @@ type row struct {
 
 // allDocs serves _all_docs.
 func (h *handler) allDocs(c *call) error {
-	if err := c.require(web.Read, c.db.path); err != nil {
-		return err
-	}
 	s, err := c.selection()
 	if err != nil {
 		return err

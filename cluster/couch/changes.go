@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/web"
 )
 
 // position is a sequence ID of the changes feed. Each document appears in the feed once, at the position
@@ -55,9 +54,6 @@ func (d document) position() position { return position{d.changed, d.id} }
 
 // changes serves _changes as a normal, longpoll or continuous feed.
 func (h *handler) changes(c *call) error {
-	if err := c.require(web.Read, c.db.path); err != nil {
-		return err
-	}
 	options, err := c.parseFeedOptions()
 	if err != nil {
 		return err

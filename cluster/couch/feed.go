@@ -42,15 +42,6 @@ func (f *feed) changedSince(x index, since position) listing {
 	return x.listing(f.call.db, sortedOf(changed), 0, len(changed))
 }
 
-// sort keeps the documents that come after since and pass the filter, and orders them by position.
-func (f *feed) sort(changed []document, since position) []document {
-	changed = slices.DeleteFunc(changed, func(d document) bool {
-		return d.position().compare(since) <= 0 || f.options.ids != nil && !f.options.ids[d.id]
-	})
-	slices.SortFunc(changed, func(a, b document) int { return a.position().compare(b.position()) })
-	return changed
-}
-
 // list writes a complete response with the given changes.
 func (f *feed) list(changed listing) error {
 	if f.options.descending {
@@ -205,9 +196,9 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 	return errors.Join(err, f.flush())
 }
 
-// changedIn advances the feed to t and returns the documents that changed. For each document that was
-// deleted without a tombstone, by a write that bypassed this package, it returns an update that writes
-// one. The deletion then appears as a later change.
+// changedIn advances the feed to t and returns the changed documents that pass the filter, in order. For each
+// document that was deleted without a tombstone, by a write that bypassed this package, it returns an
+// update that writes one. The deletion then appears as a later change.
 func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
 	db, before := f.call.db, f.current
 	f.current = t
@@ -218,9 +209,10 @@ func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
 		_, stands := t.Get(db.at(id)) // the path may now be part of another document
 		if was.item.Exists() && !stands && is.changed <= before.Revision() {
 			gone = append(gone, writeTombstone(was, before.Revision()))
-		} else if len(is.history.ids) > 0 {
+		} else if len(is.history.ids) > 0 && is.position().compare(f.at) > 0 && (f.options.ids == nil || f.options.ids[id]) {
 			changed = append(changed, is)
 		}
 	}
-	return f.sort(changed, f.at), gone
+	slices.SortFunc(changed, func(a, b document) int { return a.position().compare(b.position()) })
+	return changed, gone
 }

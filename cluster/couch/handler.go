@@ -112,7 +112,14 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	c := &call{w: w, r: r, ctx: ctx, query: r.URL.Query(), memory: memory}
 	if err := h.serve(c); err != nil {
-		c.writeError(err)
+		failure := couchErrorOf(err)
+		switch failure.status {
+		case http.StatusUnauthorized:
+			w.Header().Set("WWW-Authenticate", `Basic realm="gstate"`)
+		case http.StatusTooManyRequests:
+			w.Header().Set("Retry-After", "1")
+		}
+		_ = c.respond(failure.status, failure) // encoding two strings cannot fail
 	}
 }
 
@@ -122,18 +129,6 @@ func (c *call) reserve(bytes int64) {
 	if c.memory.Buffer(c.r.Context(), bytes) != nil {
 		panic(http.ErrAbortHandler)
 	}
-}
-
-// writeError writes the error response for err.
-func (c *call) writeError(err error) {
-	failure := couchErrorOf(err)
-	switch failure.status {
-	case http.StatusUnauthorized:
-		c.w.Header().Set("WWW-Authenticate", `Basic realm="gstate"`)
-	case http.StatusTooManyRequests:
-		c.w.Header().Set("Retry-After", "1")
-	}
-	_ = c.respond(failure.status, failure) // encoding two strings cannot fail
 }
 
 // serve handles a request. If it returns an error, no response has been sent.
@@ -183,6 +178,16 @@ func (c *call) require(right web.Right, path tree.Path) error {
 // resource maps the HTTP methods of a URL path to their handlers.
 type resource map[string]func(h *handler, c *call) error
 
+// reading restricts serve to callers that may read the whole database.
+func reading(serve func(*handler, *call) error) func(*handler, *call) error {
+	return func(h *handler, c *call) error {
+		if err := c.require(web.Read, c.db.path); err != nil {
+			return err
+		}
+		return serve(h, c)
+	}
+}
+
 // allowed returns the value of the Allow header.
 func (r resource) allowed() string {
 	methods := slices.Collect(maps.Keys(r))
@@ -195,16 +200,16 @@ func (r resource) allowed() string {
 
 var (
 	server    = resource{http.MethodGet: (*handler).welcome}
-	databases = resource{http.MethodGet: (*handler).info, http.MethodPut: (*handler).create, http.MethodPost: (*handler).post}
+	databases = resource{http.MethodGet: reading((*handler).info), http.MethodPut: (*handler).create, http.MethodPost: (*handler).post}
 	documents = resource{http.MethodGet: (*handler).get, http.MethodPut: (*handler).put, http.MethodDelete: (*handler).delete}
-	local     = resource{http.MethodGet: (*handler).getLocal, http.MethodPut: (*handler).putLocal, http.MethodDelete: (*handler).deleteLocal}
+	local     = resource{http.MethodGet: reading((*handler).getLocal), http.MethodPut: (*handler).putLocal, http.MethodDelete: (*handler).deleteLocal}
 	// endpoints holds the special resources of a database, by name.
 	endpoints = map[string]resource{
-		"_all_docs":           {http.MethodGet: (*handler).allDocs, http.MethodPost: (*handler).allDocs},
+		"_all_docs":           {http.MethodGet: reading((*handler).allDocs), http.MethodPost: reading((*handler).allDocs)},
 		"_bulk_docs":          {http.MethodPost: (*handler).bulkDocs},
-		"_bulk_get":           {http.MethodPost: (*handler).bulkGet},
-		"_changes":            {http.MethodGet: (*handler).changes, http.MethodPost: (*handler).changes},
-		"_revs_diff":          {http.MethodPost: (*handler).revsDiff},
+		"_bulk_get":           {http.MethodPost: reading((*handler).bulkGet)},
+		"_changes":            {http.MethodGet: reading((*handler).changes), http.MethodPost: reading((*handler).changes)},
+		"_revs_diff":          {http.MethodPost: reading((*handler).revsDiff)},
 		"_ensure_full_commit": {http.MethodPost: (*handler).ensureFullCommit},
 	}
 )
@@ -253,9 +258,6 @@ func (h *handler) welcome(c *call) error {
 
 // info serves a database's metadata. Every database exists implicitly, and may be empty.
 func (h *handler) info(c *call) error {
-	if err := c.require(web.Read, c.db.path); err != nil {
-		return err
-	}
 	t, err := h.node.ReadAt(c.ctx, 0)
 	if err != nil {
 		return err

@@ -29,9 +29,6 @@ func localHistory(number int64) history {
 
 // getLocal serves a local document.
 func (h *handler) getLocal(c *call) error {
-	if err := c.require(web.Read, c.db.path); err != nil {
-		return err
-	}
 	t, err := h.node.ReadAt(c.ctx, 0)
 	if err != nil {
 		return err

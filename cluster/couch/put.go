@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 
 	"example.com/gstate/cluster/web"
@@ -60,11 +61,7 @@ func newID() string {
 
 // setRevision sets doc's base revision from the rev parameter or the If-Match header, if present.
 func (c *call) setRevision(doc *clientDocument) (err error) {
-	text := c.query.Get("rev")
-	if text == "" {
-		text = strings.Trim(c.r.Header.Get("If-Match"), `"`)
-	}
-	if text != "" {
+	if text := cmp.Or(c.query.Get("rev"), strings.Trim(c.r.Header.Get("If-Match"), `"`)); text != "" {
 		doc.revision, err = parseHistory(text)
 	}
 	return err
@@ -171,18 +168,7 @@ func (h *handler) bulkDocs(c *call) error {
 		}
 	}
 	if replicates {
-		results = failures(results)
+		results = slices.DeleteFunc(results, func(r writeResult) bool { return r.OK })
 	}
 	return c.respond(http.StatusCreated, results)
-}
-
-// failures returns the results of the failed writes. It never returns nil.
-func failures(all []writeResult) []writeResult {
-	failed := []writeResult{}
-	for _, w := range all {
-		if !w.OK {
-			failed = append(failed, w)
-		}
-	}
-	return failed
 }

@@ -92,9 +92,6 @@ type listed struct {
 
 // revsDiff serves _revs_diff, which reports the revisions that a replicator needs to send.
 func (h *handler) revsDiff(c *call) error {
-	if err := c.require(web.Read, c.db.path); err != nil {
-		return err
-	}
 	var wanted map[string][]string
 	if err := c.readBody(&wanted); err != nil {
 		return err
@@ -122,9 +119,6 @@ func (h *handler) revsDiff(c *call) error {
 
 // bulkGet serves documents with their histories. Only the leaves of each are available.
 func (h *handler) bulkGet(c *call) error {
-	if err := c.require(web.Read, c.db.path); err != nil {
-		return err
-	}
 	var body struct{ Docs []struct{ ID, Rev string } }
 	if err := c.readBody(&body); err != nil {
 		return err

@@ -68,7 +68,11 @@ func newHistory(generation int64, ids []string) (history, error) {
 			return history{}, badRequest("Invalid rev format: %.60q", id)
 		}
 	}
-	return history{generation, ids[:min(len(ids), maxRevisions)]}, nil
+	return truncated(generation, ids), nil
+}
+
+func truncated(generation int64, ids []string) history {
+	return history{generation, ids[:min(len(ids), maxRevisions)]}
 }
 
 // has reports whether other's newest revision is in h.
@@ -90,7 +94,7 @@ func (h history) extend(generation int64, why string) history {
 	for g := generation; g > h.generation && len(ids) < maxRevisions; g-- {
 		ids = append(ids, h.descendantID(g, why))
 	}
-	return history{generation, slices.Concat(ids, h.ids)}.cut()
+	return truncated(generation, slices.Concat(ids, h.ids))
 }
 
 func (h history) descendantID(generation int64, why string) string {
@@ -128,12 +132,7 @@ func (h history) onto(older history) history {
 	if !h.has(older) {
 		return h
 	}
-	return history{h.generation, slices.Concat(h.ids[:h.generation-older.generation], older.ids)}.cut()
-}
-
-func (h history) cut() history {
-	h.ids = h.ids[:min(len(h.ids), maxRevisions)]
-	return h
+	return truncated(h.generation, slices.Concat(h.ids[:h.generation-older.generation], older.ids))
 }
 
 // beats reports whether h wins a conflict with other under CouchDB's rule, if neither is a deletion.

@@ -191,6 +191,3 @@ func (h *handler) commit(ctx context.Context, c *call, transaction cluster.Trans
 	result, err := h.node.Decide(ctx, transaction)
 	return result, c.rights.Redact(err)
 }
-
-// challenge sets the WWW-Authenticate header of a 401 response.
-func challenge(header http.Header) { header.Set("WWW-Authenticate", `Bearer realm="gstate"`) }

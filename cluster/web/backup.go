@@ -86,7 +86,10 @@ func (h *handler) restore(waiting context.Context, c *call) error {
 	stalled := fmt.Errorf("restore made no progress for %v: %w", c.timeout, context.DeadlineExceeded)
 	idle := time.AfterFunc(c.timeout, func() { cancel(stalled) })
 	defer idle.Stop()
-	report := newRestoreReport(c, h.cfg.EventTimeout)
+	report := &restoreReport{c: c, reported: time.Now()}
+	if acceptsEvents(c.r.Header) {
+		report.events = &deadlineWriter{w: c.w, control: http.NewResponseController(c.w), timeout: h.cfg.EventTimeout}
+	}
 	revision, err := h.node.Restore(ctx, backup, func(arrived, total int64) {
 		idle.Reset(c.timeout)
 		report.progress(arrived, total)
@@ -103,13 +106,6 @@ type notEmptyError struct{}
 
 func (notEmptyError) Error() string { return "conflict: the cluster is not empty" }
 func (notEmptyError) Unwrap() error { return cluster.ErrConflict }
-
-// backupReader is the optional part of Node that bounds the memory of a backup.
-type backupReader interface {
-	ReadBackup(r io.Reader) (cluster.Backup, error)
-}
-
-var _ backupReader = (*cluster.Node)(nil)
 
 // readBackup reads and verifies the body, within the node's memory limit if it has one.
 func (c *call) readBackup(waiting context.Context, node Node) (cluster.Backup, error) {

@@ -7,6 +7,7 @@ import (
 	"mime"
 	"net/http"
 	"os"
+	"slices"
 
 	"example.com/gstate/cluster"
 )
@@ -68,4 +69,27 @@ func checkContentType(r *http.Request) error {
 		return invalid("Content-Type %.40q is not %s", text, jsonType)
 	}
 	return nil
+}
+
+// readFields reads a body that is an object with the required fields, and perhaps the optional ones.
+func (c *call) readFields(ctx context.Context, required []string, optional ...string) (fields, error) {
+	body, err := c.readBody(ctx)
+	if err != nil {
+		return nil, err
+	}
+	read, err := parseFields(body, slices.Concat(required, optional)...)
+	for _, name := range required {
+		if err == nil && !read.has(name) {
+			err = invalid("%q is missing", name)
+		}
+	}
+	return read, inField("body", err)
+}
+
+// readUnconditional is like readFields, for a request that would ignore conditional headers.
+func (c *call) readUnconditional(ctx context.Context, required []string, optional ...string) (fields, error) {
+	if err := rejectConditions(c.r.Header); err != nil {
+		return nil, err
+	}
+	return c.readFields(ctx, required, optional...)
 }

@@ -27,10 +27,10 @@ type forms[T any] map[string]form[T]
 var conditionForms = forms[cluster.Condition]{
 	"exists":          pathForm(cluster.Exists),
 	"missing":         pathForm(cluster.Missing),
-	"unmodified":      revisionForm("since", cluster.Unmodified),
-	"item-unmodified": revisionForm("since", cluster.ItemUnmodified),
+	"unmodified":      argumentForm("since", fields.revision, cluster.Unmodified),
+	"item-unmodified": argumentForm("since", fields.revision, cluster.ItemUnmodified),
 	"equals":          valueForm(cluster.Equals),
-	"held":            revisionForm("token", cluster.Held),
+	"held":            argumentForm("token", fields.revision, cluster.Held),
 	"matches":         {required: "result", optional: "path", read: readMatches},
 }
 
@@ -79,11 +79,6 @@ func pathForm[T any](make func(tree.Path) T) form[T] {
 // valueForm returns the form of a kind that takes a value.
 func valueForm[T any](make func(tree.Path, any) T) form[T] {
 	return argumentForm("value", fields.value, func(path tree.Path, value tree.Value) T { return make(path, value) })
-}
-
-// revisionForm returns the form of a kind that takes a revision in the named field.
-func revisionForm[T any](name string, make func(tree.Path, uint64) T) form[T] {
-	return argumentForm(name, fields.revision, make)
 }
 
 // listForm returns the form of a kind that takes a list of values.
@@ -143,12 +138,15 @@ func (f forms[T]) names() []string {
 
 // read validates a clause and converts it to a condition or an operation.
 func (f forms[T]) read(clause fields) (made T, err error) {
-	kind, err := f.kindOf(clause)
-	if err != nil {
-		return made, err
+	names := slices.Sorted(maps.Keys(clause))
+	kinds := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return f[name].read == nil })
+	if len(kinds) == 0 {
+		return made, invalid("expected one of the fields %q", slices.Sorted(maps.Keys(f)))
+	} else if len(kinds) > 1 {
+		return made, invalid("fields %q are in one object: use one object for each", kinds)
 	}
-	known := f[kind]
-	for _, name := range slices.Sorted(maps.Keys(clause)) {
+	kind, known := kinds[0], f[kinds[0]]
+	for _, name := range names {
 		if name != kind && name != known.required && name != known.optional {
 			return made, invalid("%s does not accept the field %q", kind, name)
 		}
@@ -157,21 +155,4 @@ func (f forms[T]) read(clause fields) (made T, err error) {
 		return made, invalid("%s requires the field %q", kind, known.required)
 	}
 	return known.read(clause, kind)
-}
-
-// kindOf returns the kind of a clause, which must name exactly one.
-func (f forms[T]) kindOf(clause fields) (string, error) {
-	var kinds []string
-	for _, name := range slices.Sorted(maps.Keys(clause)) {
-		if _, ok := f[name]; ok {
-			kinds = append(kinds, name)
-		}
-	}
-	switch len(kinds) {
-	case 0:
-		return "", invalid("expected one of the fields %q", slices.Sorted(maps.Keys(f)))
-	case 1:
-		return kinds[0], nil
-	}
-	return "", invalid("fields %q are in one object: use one object for each", kinds)
 }

@@ -53,7 +53,8 @@ func (t *eventEncoder) frame(e cluster.Event) content {
 	var result content
 	var steps []step
 	switch {
-	case t.onlyRevisions || !t.includesResult(e):
+	case t.onlyRevisions:
+	case t.onlyChanges && !e.Reset && (t.resumed || t.sentResult): // the client has a result to apply the changes to
 	case t.deltas && !e.Reset && existed && e.Exists:
 		steps = stepsTo(e, before)
 		t.sentResult, result = true, shorter(steps, resultOf(e))
@@ -107,12 +108,6 @@ func writeChange(j *jsonWriter, d tree.Delta) {
 		j.text(`,"new":`).value(d.New)
 	}
 	j.text("}")
-}
-
-// includesResult reports whether e is sent with its result. With only-changes, that is needed only when the
-// client has no result to apply the changes to.
-func (t *eventEncoder) includesResult(e cluster.Event) bool {
-	return !t.onlyChanges || e.Reset || !t.resumed && !t.sentResult
 }
 
 // isOnlySynced reports whether e only signals that a resumed watch has caught up.

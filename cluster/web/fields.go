@@ -81,7 +81,7 @@ func (f fields) ttl(name string) (time.Duration, error) {
 
 // onLeaveOps parses the named field as a list of operations that run when an item is deleted.
 func (f fields) onLeaveOps(name string) (ops []cluster.Op, err error) {
-	r := newFieldReader(f[name])
+	r := newBodyReader(f[name])
 	if err := readClauses(r, name, onLeaveForms, nil, &ops); err != nil {
 		return nil, err
 	}
@@ -142,11 +142,8 @@ type bodyReader struct {
 	input span
 }
 
-// newBodyReader returns a reader whose errors give the line and column in body.
-func newBodyReader(body []byte) bodyReader { return newFieldReader(span{text: body, body: body}) }
-
-// newFieldReader is like newBodyReader for a part of the body.
-func newFieldReader(input span) bodyReader {
+// newBodyReader returns a reader of input whose errors give the line and column in the body.
+func newBodyReader(input span) bodyReader {
 	return bodyReader{strictjson.NewReader(input.text, func(offset int64, err error) error {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			err = errors.New("unexpected end of JSON")
@@ -157,7 +154,7 @@ func newFieldReader(input span) bodyReader {
 
 // parseFields parses a body that is a single object with only the known fields.
 func parseFields(body []byte, known ...string) (fields, error) {
-	r := newBodyReader(body)
+	r := newBodyReader(span{text: body, body: body})
 	read, err := r.fields(known)
 	if err == nil {
 		err = r.End("object")

@@ -80,7 +80,37 @@ type Node interface {
 	Err() error
 }
 
-var _ Node = (*cluster.Node)(nil)
+// The optional methods of a Node, in addition to historyKeeper and undoer.
+type (
+	identityReporter interface{ Identity() string }
+	memoryReporter   interface{ Memory() cluster.Memory }
+	workReporter     interface{ WorkMemory() cluster.WorkMemory }
+	leaseReporter    interface {
+		Lease(tree.Path) (time.Duration, bool)
+	}
+	ownerReporter interface {
+		Owners(tree.Path) (ephemeral, dependent bool)
+	}
+	mirrorReporter interface {
+		Mirrors(context.Context) []cluster.MirrorReport
+	}
+	backupReader interface {
+		ReadBackup(io.Reader) (cluster.Backup, error)
+	}
+)
+
+var _ interface {
+	Node
+	identityReporter
+	memoryReporter
+	workReporter
+	leaseReporter
+	ownerReporter
+	mirrorReporter
+	backupReader
+	historyKeeper
+	undoer
+} = (*cluster.Node)(nil)
 
 // Bounds on how long a request waits for the cluster.
 const (
@@ -144,15 +174,6 @@ type Config struct {
 	MaxQueryWork int
 }
 
-// withDefaults returns the configuration with every field positive.
-func (c Config) withDefaults() Config {
-	c.KeepAlive = cmp.Or(max(c.KeepAlive, 0), DefaultKeepAlive)
-	c.EventTimeout = cmp.Or(max(c.EventTimeout, 0), DefaultEventTimeout)
-	c.MaxWatches = cmp.Or(max(c.MaxWatches, 0), DefaultMaxWatches)
-	c.MaxQueryWork = cmp.Or(max(c.MaxQueryWork, 0), DefaultMaxQueryWork)
-	return c
-}
-
 // Handler returns an [http.Handler] that serves node's HTTP API under /v1/, and
 // /metrics, /healthz and /readyz. To serve them below a prefix, wrap the handler in
 // [http.StripPrefix].
@@ -161,7 +182,10 @@ func (c Config) withDefaults() Config {
 // goroutine outlives its request. A watch stays open until the client disconnects
 // or the node stops.
 func Handler(node Node, cfg Config) http.Handler {
-	cfg = cfg.withDefaults()
+	cfg.KeepAlive = cmp.Or(max(cfg.KeepAlive, 0), DefaultKeepAlive)
+	cfg.EventTimeout = cmp.Or(max(cfg.EventTimeout, 0), DefaultEventTimeout)
+	cfg.MaxWatches = cmp.Or(max(cfg.MaxWatches, 0), DefaultMaxWatches)
+	cfg.MaxQueryWork = cmp.Or(max(cfg.MaxQueryWork, 0), DefaultMaxQueryWork)
 	return &handler{
 		node:      node,
 		cfg:       cfg,

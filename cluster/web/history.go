@@ -132,14 +132,11 @@ func jsonWithin(item tree.Item, limit int) (text json.RawMessage, ok bool) {
 
 // compact discards the history before the revision in the body.
 func (h *handler) compact(ctx context.Context, c *call) error {
-	if err := rejectConditions(c.r.Header); err != nil {
-		return err
-	}
-	body, err := c.readBody(ctx)
+	body, err := c.readUnconditional(ctx, []string{"revision"})
 	if err != nil {
 		return err
 	}
-	revision, err := parseCompaction(body)
+	revision, err := body.revision("revision")
 	if err != nil {
 		return fmt.Errorf("body: %w", err)
 	}
@@ -151,16 +148,4 @@ func (h *handler) compact(ctx context.Context, c *call) error {
 		return err
 	}
 	return respond(c.w, http.StatusOK, api.Compaction{Oldest: max(revision, h.node.Status().Remembered)})
-}
-
-// parseCompaction returns the revision of a compaction request.
-func parseCompaction(body []byte) (uint64, error) {
-	read, err := parseFields(body, "revision")
-	if err != nil {
-		return 0, err
-	}
-	if !read.has("revision") {
-		return 0, invalid(`"revision" is missing`)
-	}
-	return read.revision("revision")
 }

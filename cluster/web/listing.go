@@ -39,7 +39,8 @@ func entryOf(key string, item tree.Item) api.Entry {
 // children serves one page of an item's children. The cost depends on the page size, so a client can
 // browse an item with a million children. As in a query, a missing item is not an error.
 func (h *handler) children(ctx context.Context, c *call) error {
-	t, path, err := h.listTarget(ctx, c)
+	path := c.pathOrRoot()
+	t, err := h.readFor(ctx, c, tree.Subtree(path))
 	if err != nil {
 		return err
 	}
@@ -103,11 +104,4 @@ func deepen(parent tree.Item, entries []api.Entry, depth, limit int) {
 			}
 		}
 	}
-}
-
-// listTarget checks read permission, and returns the tree and the path to list. The default is the root.
-func (h *handler) listTarget(ctx context.Context, c *call) (*tree.Tree, tree.Path, error) {
-	path := c.pathOrRoot()
-	t, err := h.readFor(ctx, c, tree.Subtree(path))
-	return t, path, err
 }

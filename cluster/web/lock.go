@@ -86,16 +86,8 @@ func (h *handler) releaseLock(ctx context.Context, c *call) error {
 
 // readWaiter reads the body of a lock route, which has the required fields and may have the optional ones.
 func (c *call) readWaiter(ctx context.Context, required []string, optional ...string) (body fields, w lockqueue.Waiter, err error) {
-	if err := rejectConditions(c.r.Header); err != nil {
+	if body, err = c.readUnconditional(ctx, required, optional...); err != nil {
 		return nil, w, err
-	}
-	if body, err = c.readFields(ctx, slices.Concat(required, optional)...); err != nil {
-		return nil, w, err
-	}
-	for _, name := range required {
-		if !body.has(name) {
-			return nil, w, invalid("body: %q is missing", name)
-		}
 	}
 	switch {
 	case body.has("path") == body.has("entry"), body.has("path") && body.has("token"):

@@ -2,12 +2,10 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/tree"
 )
 
 // members serves the membership known to the local node.
@@ -26,7 +24,7 @@ func memberJSON(m cluster.Member) api.Member {
 
 // addMember adds the node named in the body as a non-voter.
 func (h *handler) addMember(ctx context.Context, c *call) error {
-	request, err := c.readFields(ctx, "id", "address")
+	request, err := c.readFields(ctx, nil, "id", "address")
 	if err != nil {
 		return err
 	}
@@ -48,7 +46,7 @@ func (h *handler) removeMember(ctx context.Context, c *call) error {
 
 // changeMember promotes, demotes or transfers leadership to the member in the URL.
 func (h *handler) changeMember(ctx context.Context, c *call) error {
-	request, err := c.readFields(ctx, "voter", "leader")
+	request, err := c.readFields(ctx, nil, "voter", "leader")
 	if err != nil {
 		return err
 	}
@@ -65,31 +63,12 @@ func (h *handler) changeMember(ctx context.Context, c *call) error {
 	return h.changeMembers(ctx, c, func() error { return change(ctx, c.path[0]) })
 }
 
-// readFields reads a request body that is an object with only the known fields.
-func (c *call) readFields(ctx context.Context, known ...string) (fields, error) {
-	body, err := c.readBody(ctx)
-	if err != nil {
-		return nil, err
-	}
-	request, err := parseFields(body, known...)
-	return request, inField("body", err)
-}
-
 // changeMembers makes a membership change, and responds with the new membership.
 func (h *handler) changeMembers(ctx context.Context, c *call, change func() error) error {
 	if err := h.changeOnce(ctx, change); err != nil {
 		return err
 	}
 	return h.members(ctx, c)
-}
-
-// locateMember returns the resource of one member, and its id as a path of one key.
-func locateMember(escaped string) (resource, tree.Path, error) {
-	path, err := parsePath(escaped)
-	if err == nil && len(path) != 1 {
-		err = fmt.Errorf("%w: expected /v1/members/ID", errNoResource)
-	}
-	return oneMember, path, err
 }
 
 // survey serves a health report for every member. It succeeds even if no other member responds.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"example.com/gstate/cluster"
 )
@@ -24,9 +23,7 @@ func (h *handler) metrics(_ context.Context, c *call) error {
 			writeMetric(&text, metric)
 		}
 	}
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(responseTimeout))
-	c.w.Header().Set("Content-Type", textFormat)
-	c.w.Header().Set("Content-Length", strconv.Itoa(text.Len()))
+	writeHeader(c.w, http.StatusOK, textFormat, text.Len())
 	_, _ = io.WriteString(c.w, text.String())
 	return nil
 }
@@ -42,12 +39,12 @@ func revealsSize(name string) bool {
 
 // writeMetric appends a metric with its samples.
 func writeMetric(text *strings.Builder, m cluster.Metric) {
-	text.WriteString("# HELP " + m.Name + " " + escaped(m.Help, false) + "\n")
+	text.WriteString("# HELP " + m.Name + " " + helpEscapes.Replace(m.Help) + "\n")
 	text.WriteString("# TYPE " + m.Name + " " + string(m.Kind) + "\n")
 	for _, sample := range m.Samples {
 		var label string
 		if m.Label != "" {
-			label = m.Label + `="` + escaped(sample.Label, true) + `"`
+			label = m.Label + `="` + labelEscapes.Replace(sample.Label) + `"`
 		}
 		if m.Kind != cluster.Histogram {
 			writeValue(text, m.Name, label, sample.Value)
@@ -79,11 +76,8 @@ func writeValue(text *strings.Builder, name, labels string, value float64) {
 // number formats a sample value. Infinity becomes +Inf, as the format requires.
 func number(value float64) string { return strconv.FormatFloat(value, 'g', -1, 64) }
 
-// escaped escapes a help text or, if quoted is set, a label value.
-func escaped(text string, quoted bool) string {
-	text = strings.ReplaceAll(text, `\`, `\\`)
-	if quoted {
-		text = strings.ReplaceAll(text, `"`, `\"`)
-	}
-	return strings.ReplaceAll(text, "\n", `\n`)
-}
+// The escapes of a help text and of a label value.
+var (
+	helpEscapes  = strings.NewReplacer(`\`, `\\`, "\n", `\n`)
+	labelEscapes = strings.NewReplacer(`\`, `\\`, "\n", `\n`, `"`, `\"`)
+)

@@ -10,13 +10,6 @@ import (
 	"example.com/gstate/cluster/web/api"
 )
 
-// mirrorReporter is the optional part of Node that reports the cluster's mirrors.
-type mirrorReporter interface {
-	Mirrors(ctx context.Context) []cluster.MirrorReport
-}
-
-var _ mirrorReporter = (*cluster.Node)(nil)
-
 // mirrors serves a summary of each member's mirrors. The list is optional, because it can
 // have thousands of entries.
 func (h *handler) mirrors(ctx context.Context, c *call) error {

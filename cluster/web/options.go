@@ -77,71 +77,97 @@ type options struct {
 	list bool
 }
 
-// parameters maps each URL parameter to its parser.
-var parameters = map[string]func(o *options, text string) error{
-	"timeout":  (*options).setTimeout,
-	"revision": (*options).setRevision,
-	"rev":      (*options).setExactRevision,
-	"at": func(o *options, text string) error {
-		at, err := api.ParseTime(text, time.Now())
-		if o.at, o.exact = &at, true; err != nil {
+// boolParameters maps each boolean URL parameter to its field.
+var boolParameters = map[string]func(*options) *bool{
+	"replace":             func(o *options) *bool { return &o.replace },
+	"children":            func(o *options) *bool { return &o.children },
+	"every":               func(o *options) *bool { return &o.every },
+	"end-when-slow":       func(o *options) *bool { return &o.endWhenSlow },
+	"require-leader":      func(o *options) *bool { return &o.requireLeader },
+	"delta":               func(o *options) *bool { return &o.delta },
+	"changes":             func(o *options) *bool { return &o.changes },
+	"only-changes":        func(o *options) *bool { return &o.onlyChanges },
+	"only-revisions":      func(o *options) *bool { return &o.onlyRevisions },
+	"empty":               func(o *options) *bool { return &o.empty },
+	"dry-run":             func(o *options) *bool { return &o.dryRun },
+	"list":                func(o *options) *bool { return &o.list },
+	"delete-empty-parent": func(o *options) *bool { return &o.deleteEmptyParent },
+}
+
+// set parses one URL parameter.
+func (o *options) set(name, text string) (err error) {
+	label := "parameter " + name
+	switch name {
+	case "timeout":
+		if o.timeout, err = api.ParseDuration(text); err != nil || o.timeout <= 0 || o.timeout > MaxTimeout {
+			return invalid("timeout %.40q is not a duration above 0 and up to %v, such as 2s", text, MaxTimeout)
+		}
+	case "progress":
+		if o.progress, err = api.ParseDuration(text); err != nil || o.progress < MinProgress {
+			return invalid("progress %.40q is not a duration of at least %v, such as 10s", text, MinProgress)
+		}
+	case "pace":
+		if o.pace, err = api.ParseDuration(text); err != nil || o.pace < 0 || o.pace > MaxTimeout {
+			return invalid("pace %.40q is not a duration up to %v, such as 250ms", text, MaxTimeout)
+		}
+	case "at":
+		o.at, o.exact = new(time.Time), true
+		if *o.at, err = api.ParseTime(text, time.Now()); err != nil {
 			return invalid("at %.40q: %v", text, err)
 		}
-		return nil
-	},
-	"if-unmodified": func(o *options, text string) error {
-		revision, err := parseRevision("parameter if-unmodified", text)
-		o.unmodified = &revision
-		return err
-	},
-	"before":  (*options).setBefore,
-	"read":    (*options).setRead,
-	"replace": boolParameter("replace", func(o *options) *bool { return &o.replace }),
-	"merge": func(o *options, text string) error {
-		var merge bool
-		err := boolParameter("merge", func(*options) *bool { return &merge })(o, text)
-		o.noMerge = !merge
-		return err
-	},
-	"ttl": func(o *options, text string) (err error) {
-		o.ttl, err = parseTTL("ttl", text)
-		return err
-	},
-	"ephemeral": func(o *options, text string) (err error) {
-		o.ephemeral, err = parseTTL("ephemeral", text)
-		return err
-	},
-	"while":          (*options).setOwner,
-	"children":       boolParameter("children", func(o *options) *bool { return &o.children }),
-	"from":           func(o *options, text string) error { o.from = &text; return nil },
-	"offset":         intParameter("offset", math.MaxInt64, func(o *options) *int { return &o.offset }),
-	"limit":          intParameter("limit", MaxListed, func(o *options) *int { return &o.limit }),
-	"depth":          intParameter("depth", tree.MaxDepth, func(o *options) *int { return &o.depth }),
-	"text":           func(o *options, text string) error { o.text = text; return nil },
-	"if-held":        (*options).setHeld,
-	"query":          func(o *options, text string) error { o.query = []byte(text); return nil },
-	"path":           (*options).setPath,
-	"since":          (*options).setSince,
-	"every":          boolParameter("every", func(o *options) *bool { return &o.every }),
-	"end-when-slow":  boolParameter("end-when-slow", func(o *options) *bool { return &o.endWhenSlow }),
-	"require-leader": boolParameter("require-leader", func(o *options) *bool { return &o.requireLeader }),
-	"delta":          boolParameter("delta", func(o *options) *bool { return &o.delta }),
-	"changes":        boolParameter("changes", func(o *options) *bool { return &o.changes }),
-	"only-changes":   boolParameter("only-changes", func(o *options) *bool { return &o.onlyChanges }),
-	"only-revisions": boolParameter("only-revisions", func(o *options) *bool { return &o.onlyRevisions }),
-	"pace":           (*options).setPace,
-	"progress":       (*options).setProgress,
-	"empty":          boolParameter("empty", func(o *options) *bool { return &o.empty }),
-	"dry-run":        boolParameter("dry-run", func(o *options) *bool { return &o.dryRun }),
-	"list":           boolParameter("list", func(o *options) *bool { return &o.list }),
-
-	"delete-empty-parent": boolParameter("delete-empty-parent", func(o *options) *bool { return &o.deleteEmptyParent }),
-	api.RetryParameter: func(o *options, text string) error {
-		revision, err := parseRevision("parameter "+api.RetryParameter, text)
-		o.retrySince = &revision
-		return err
-	},
+	case "read":
+		if o.linearizable = text == "linearizable"; !o.linearizable && text != "local" {
+			return invalid("read %.40q is neither local nor linearizable", text)
+		}
+	case "rev", "revision":
+		o.exact = o.exact || name == "rev"
+		o.revision, err = parseRevision(label, text)
+	case "before":
+		o.before, err = parseRevision(label, text)
+	case "since":
+		o.since, err = pointerTo(parseRevision(label, text))
+	case "if-unmodified":
+		o.unmodified, err = pointerTo(parseRevision(label, text))
+	case api.RetryParameter:
+		o.retrySince, err = pointerTo(parseRevision(label, text))
+	case "if-held":
+		o.held, err = pointerTo(parseHeld(text))
+	case "path":
+		o.path, err = pointerTo(tree.ParsePath(text))
+		return inField(label, err)
+	case "while":
+		o.owner, err = pointerTo(tree.ParsePath(text))
+		return inField(label, err)
+	case "ttl":
+		o.ttl, err = parseTTL(name, text)
+	case "ephemeral":
+		o.ephemeral, err = parseTTL(name, text)
+	case "offset":
+		o.offset, err = parseInt(name, text, math.MaxInt64)
+	case "limit":
+		o.limit, err = parseInt(name, text, MaxListed)
+	case "depth":
+		o.depth, err = parseInt(name, text, tree.MaxDepth)
+	case "from":
+		o.from = new(text)
+	case "text":
+		o.text = text
+	case "query":
+		o.query = []byte(text)
+	default:
+		on, err := strconv.ParseBool(text)
+		if err != nil {
+			return invalid("%s %.40q is neither true nor false", name, text)
+		} else if name == "merge" {
+			o.noMerge = !on
+		} else {
+			*boolParameters[name](o) = on
+		}
+	}
+	return err
 }
+
+func pointerTo[T any](v T, err error) (*T, error) { return &v, err }
 
 // parseOptions parses the URL parameters. It rejects any but timeout that are not in takes, because
 // ignoring a misspelled one would silently weaken a read or widen a write.
@@ -158,35 +184,23 @@ func parseOptions(rawQuery string, takes []string) (options, error) {
 		if n := len(values[name]); n > 1 {
 			return parsed, invalid("parameter %s is given %d times", name, n)
 		}
-		if err := parameters[name](&parsed, values[name][0]); err != nil {
+		if err := parsed.set(name, values[name][0]); err != nil {
 			return parsed, err
 		}
 	}
-	if parsed.at != nil && (values.Has("rev") || values.Has("revision")) {
+	switch {
+	case parsed.at != nil && (values.Has("rev") || values.Has("revision")):
 		return parsed, invalid("parameter at conflicts with rev and revision")
-	}
-	if parsed.exact && values.Has("revision") {
+	case parsed.exact && values.Has("revision"):
 		return parsed, invalid("parameter rev (exactly this revision) conflicts with revision (at least this revision)")
-	}
-	if parsed.onlyChanges && values.Has("changes") && !parsed.changes {
+	case parsed.onlyChanges && values.Has("changes") && !parsed.changes:
 		return parsed, invalid("parameter changes=false conflicts with only-changes=true")
-	}
-	if parsed.replace && values.Has("merge") && !parsed.noMerge {
+	case parsed.replace && values.Has("merge") && !parsed.noMerge:
 		return parsed, invalid("parameter merge=true conflicts with replace=true")
-	}
-	if parsed.endWhenSlow && values.Has("every") && !parsed.every {
+	case parsed.endWhenSlow && values.Has("every") && !parsed.every:
 		return parsed, invalid("parameter every=false conflicts with end-when-slow=true")
 	}
 	return parsed, nil
-}
-
-func (o *options) setTimeout(text string) error {
-	timeout, err := api.ParseDuration(text)
-	if err != nil || timeout <= 0 || timeout > MaxTimeout {
-		return invalid("timeout %.40q is not a duration above 0 and up to %v, such as 2s", text, MaxTimeout)
-	}
-	o.timeout = timeout
-	return nil
 }
 
 // lifetimeOps returns the operations that set the lifetime of the item at path.
@@ -222,22 +236,6 @@ func parseTTL(name, text string) (time.Duration, error) {
 	return ttl, nil
 }
 
-func (o *options) setRevision(text string) (err error) {
-	o.revision, err = parseRevision("parameter revision", text)
-	return err
-}
-
-func (o *options) setExactRevision(text string) (err error) {
-	o.exact = true
-	o.revision, err = parseRevision("parameter rev", text)
-	return err
-}
-
-func (o *options) setBefore(text string) (err error) {
-	o.before, err = parseRevision("parameter before", text)
-	return err
-}
-
 // pathOrRoot returns the path parameter, whose default is the root.
 func (o *options) pathOrRoot() tree.Path {
 	if o.path == nil {
@@ -246,63 +244,28 @@ func (o *options) pathOrRoot() tree.Path {
 	return *o.path
 }
 
-func (o *options) setRead(text string) error {
-	if text != "local" && text != "linearizable" {
-		return invalid("read %.40q is neither local nor linearizable", text)
+// parseInt parses an integer parameter in the range [0, most]. A 32-bit node accepts the same range,
+// and saturates the value.
+func parseInt(name, text string, most int64) (int, error) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < 0 || n > most {
+		return 0, invalid("%s %.40q is not an integer from 0 to %d", name, text, most)
 	}
-	o.linearizable = text == "linearizable"
-	return nil
+	return int(min(n, math.MaxInt)), nil
 }
 
-// boolParameter returns the parser of a boolean parameter.
-func boolParameter(name string, field func(*options) *bool) func(*options, string) error {
-	return func(o *options, text string) (err error) {
-		if *field(o), err = strconv.ParseBool(text); err != nil {
-			return invalid("%s %.40q is neither true nor false", name, text)
-		}
-		return nil
-	}
-}
-
-// intParameter returns the parser of an integer parameter in the range [0, most]. A 32-bit node
-// accepts the same range, and saturates the value.
-func intParameter(name string, most int64, field func(*options) *int) func(*options, string) error {
-	return func(o *options, text string) error {
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || n < 0 || n > most {
-			return invalid("%s %.40q is not an integer from 0 to %d", name, text, most)
-		}
-		*field(o) = int(min(n, math.MaxInt))
-		return nil
-	}
-}
-
-// setHeld parses PATH:TOKEN. It splits at the last colon, because a key may contain colons.
-func (o *options) setHeld(text string) error {
+// parseHeld parses PATH:TOKEN. It splits at the last colon, because a key may contain colons.
+func parseHeld(text string) (cluster.Condition, error) {
 	colon := strings.LastIndexByte(text, ':')
 	if colon < 0 {
-		return invalid("if-held %.40q is not of the form PATH:TOKEN, such as locks.a:17", text)
+		return cluster.Condition{}, invalid("if-held %.40q is not of the form PATH:TOKEN, such as locks.a:17", text)
 	}
 	path, err := tree.ParsePath(text[:colon])
 	if err != nil {
-		return inField("parameter if-held", err)
+		return cluster.Condition{}, inField("parameter if-held", err)
 	}
 	token, err := parseRevision("token of if-held", text[colon+1:])
-	held := cluster.Held(path, token)
-	o.held = &held
-	return err
-}
-
-func (o *options) setPath(text string) error {
-	path, err := tree.ParsePath(text)
-	o.path = &path
-	return inField("parameter path", err)
-}
-
-func (o *options) setOwner(text string) error {
-	path, err := tree.ParsePath(text)
-	o.owner = &path
-	return inField("parameter while", err)
+	return cluster.Held(path, token), err
 }
 
 // parseRevision parses a revision. name identifies the input in the error.

@@ -23,8 +23,6 @@ type undoer interface {
 	HistoryLimit() int64
 }
 
-var _, _ = historyKeeper((*cluster.Node)(nil)), undoer((*cluster.Node)(nil))
-
 var errNoHistory = invalid("this node does not serve its history")
 
 // resolveTime replaces the request's time, if it has one, with the revision of that time.

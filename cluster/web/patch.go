@@ -90,8 +90,9 @@ func (p *patcher) object(place []byte, before, now []keyed) {
 // elements before at already match now, and the next step applies at at. The common suffix is trimmed
 // first, so that its elements are never mistaken for shifted ones.
 func (p *patcher) array(place []byte, first int, before, now []tree.Value) {
-	same := commonSuffix(before, now)
-	before, now = before[:len(before)-same], now[:len(now)-same]
+	for len(before) > 0 && len(now) > 0 && before[len(before)-1].Equal(now[len(now)-1]) {
+		before, now = before[:len(before)-1], now[:len(now)-1]
+	}
 	for at := 0; len(before) > 0 || at < len(now); {
 		gone, come := moved(before, now[at:])
 		for range gone {
@@ -132,15 +133,6 @@ func moved(before, now []tree.Value) (gone, come int) {
 		}
 	}
 	return 0, 0
-}
-
-// commonSuffix returns the length of the common suffix of two arrays.
-func commonSuffix(before, now []tree.Value) int {
-	n := 0
-	for n < len(before) && n < len(now) && before[len(before)-1-n].Equal(now[len(now)-1-n]) {
-		n++
-	}
-	return n
 }
 
 // keyed is a key-value pair of an object.

@@ -69,10 +69,6 @@ func mappingOf(err error) errorMapping {
 // same mapping. It returns 500 for nil and for errors that it does not recognize.
 func StatusOf(err error) int { return mappingOf(err).status }
 
-// retryAfter is the Retry-After value, in seconds, of a 429 response. A healthy cluster drains its queue
-// in less time.
-const retryAfter = "1"
-
 // problemOf returns the response body for err.
 func problemOf(err error) api.Problem {
 	mapping := mappingOf(err)
@@ -115,10 +111,10 @@ func RejectBusy(w http.ResponseWriter, reason string) {
 func writeProblem(w http.ResponseWriter, err error) {
 	body := problemOf(err)
 	if body.Status == http.StatusTooManyRequests {
-		w.Header().Set("Retry-After", retryAfter)
+		w.Header().Set("Retry-After", "1") // a healthy cluster drains its queue in less than a second
 	}
 	if body.Status == http.StatusUnauthorized {
-		challenge(w.Header())
+		w.Header().Set("WWW-Authenticate", `Bearer realm="gstate"`)
 	}
 	// Encoding strings and integers cannot fail.
 	_ = send(w, body.Status, api.ProblemType, body)

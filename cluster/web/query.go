@@ -20,7 +20,12 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	if err := c.memory.Reserve(ctx, account.Queries, parsedMemory(body)); err != nil {
 		return err
 	}
-	query, err := parseQueryRequest(body)
+	// Unknown fields are rejected: with a misspelled "path", the query would run at the root.
+	request, err := parseFields(body, "query", "path")
+	if err != nil {
+		return inField("body", err)
+	}
+	query, err := request.query("query", "path")
 	if err != nil {
 		return err
 	}
@@ -36,16 +41,6 @@ func (h *handler) query(ctx context.Context, c *call) error {
 		j.text(`{"revision":`).number(t.Revision()).text(`,"result":`).value(result)
 		j.text(`,"exists":`).boolean(result.Exists()).text("}")
 	})
-}
-
-// parseQueryRequest parses a query request, which has a shape in the syntax of tree.ParseQuery, a path, or
-// both. Unknown fields are rejected: with a misspelled "path", the query would run at the root.
-func parseQueryRequest(body []byte) (tree.Query, error) {
-	request, err := parseFields(body, "query", "path")
-	if err != nil {
-		return tree.Query{}, inField("body", err)
-	}
-	return request.query("query", "path")
 }
 
 // newQuery builds a query from a shape and a path, at most one of which may be absent. A nil path means the

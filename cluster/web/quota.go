@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 
 	"example.com/gstate/cluster"
@@ -23,47 +22,30 @@ func (h *handler) quotas(ctx context.Context, c *call) error {
 
 // setQuota sets the quota in the body.
 func (h *handler) setQuota(ctx context.Context, c *call) error {
-	return h.commitSetting(ctx, c, parseQuota)
+	body, err := c.readUnconditional(ctx, []string{"path"}, "items", "bytes", "children")
+	if err != nil {
+		return err
+	}
+	path, err := body.path("path")
+	var limits cluster.Quota
+	for name, limit := range map[string]*uint64{"items": &limits.Items, "bytes": &limits.Bytes, "children": &limits.Children} {
+		if err == nil && body.has(name) {
+			*limit, err = body.limit(name)
+		}
+	}
+	if err != nil {
+		return inField("body", err)
+	}
+	return h.commitSetting(ctx, c, cluster.SetQuota(path, limits))
 }
 
-// commitSetting commits the operation that parse extracts from the body. The operation changes cluster-wide
-// configuration and no item, so conditional headers are rejected.
-func (h *handler) commitSetting(ctx context.Context, c *call, parse func(body []byte) (cluster.Op, error)) error {
-	if err := rejectConditions(c.r.Header); err != nil {
-		return err
-	}
-	body, err := c.readBody(ctx)
-	if err != nil {
-		return err
-	}
-	op, err := parse(body)
-	if err != nil {
-		return fmt.Errorf("body: %w", err)
-	}
+// commitSetting commits an operation that changes cluster-wide configuration and no item.
+func (h *handler) commitSetting(ctx context.Context, c *call, op cluster.Op) error {
 	result, err := h.node.Decide(ctx, cluster.Transaction{Then: []cluster.Op{op}})
 	if err != nil {
 		return err
 	}
 	return respond(c.w, http.StatusOK, api.WriteResult{Revision: result.Revision})
-}
-
-// parseQuota parses a quota and its path.
-func parseQuota(body []byte) (cluster.Op, error) {
-	read, err := parseFields(body, "path", "items", "bytes", "children")
-	if err == nil && !read.has("path") {
-		err = invalid(`"path" is missing`)
-	}
-	if err != nil {
-		return cluster.Op{}, err
-	}
-	path, err := read.path("path")
-	var limits cluster.Quota
-	for name, limit := range map[string]*uint64{"items": &limits.Items, "bytes": &limits.Bytes, "children": &limits.Children} {
-		if err == nil && read.has(name) {
-			*limit, err = read.limit(name)
-		}
-	}
-	return cluster.SetQuota(path, limits), err
 }
 
 // limit parses the named field as a positive integer.

@@ -164,7 +164,11 @@ func locate(escaped string) (resource, tree.Path, error) {
 		return found, nil, nil
 	}
 	if id, ok := strings.CutPrefix(escaped, api.MembersRoot+"/"); ok {
-		return locateMember("/" + id)
+		path, err := parsePath("/" + id)
+		if err == nil && len(path) != 1 {
+			err = fmt.Errorf("%w: expected /v1/members/ID", errNoResource)
+		}
+		return oneMember, path, err
 	}
 	keys, ok := strings.CutPrefix(escaped, api.StateRoot)
 	if !ok || keys != "" && keys[0] != '/' {

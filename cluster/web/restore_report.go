@@ -23,14 +23,6 @@ type restoreReport struct {
 	reported time.Time
 }
 
-func newRestoreReport(c *call, timeout time.Duration) *restoreReport {
-	r := &restoreReport{c: c, reported: time.Now()}
-	if acceptsEvents(c.r.Header) {
-		r.events = &deadlineWriter{w: c.w, control: http.NewResponseController(c.w), timeout: timeout}
-	}
-	return r
-}
-
 // acceptsEvents reports whether the Accept header names server-sent events. A wildcard does not count.
 func acceptsEvents(header http.Header) bool {
 	for element := range strings.SplitSeq(strings.Join(header.Values("Accept"), ","), ",") {

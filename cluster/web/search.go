@@ -10,7 +10,8 @@ import (
 
 // search serves the items in a subtree whose key or leaf value contains the text, ignoring case.
 func (h *handler) search(ctx context.Context, c *call) error {
-	t, path, err := h.listTarget(ctx, c)
+	path := c.pathOrRoot()
+	t, err := h.readFor(ctx, c, tree.Subtree(path))
 	if err != nil {
 		return err
 	}

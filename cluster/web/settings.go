@@ -2,8 +2,10 @@ package web
 
 import (
 	"context"
+	"maps"
 	"math"
 	"net/http"
+	"slices"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
@@ -27,25 +29,23 @@ func (h *handler) maxWatches() int {
 	return cap(h.watches)
 }
 
-// setSettings changes the settings in the body.
+// setSettings changes the settings that the body names.
 func (h *handler) setSettings(ctx context.Context, c *call) error {
-	return h.commitSetting(ctx, c, parseSettings)
-}
-
-// parseSettings parses a settings request. Omitted settings are 0.
-func parseSettings(body []byte) (cluster.Op, error) {
-	read, err := parseFields(body, "key_bytes", "depth", "value_bytes", "command_bytes", "operations", "sessions", "watches", "voters")
-	var settings cluster.Settings
-	for name, setting := range map[string]*int{
-		"key_bytes": &settings.KeyBytes, "depth": &settings.Depth, "value_bytes": &settings.ValueBytes,
-		"command_bytes": &settings.CommandBytes, "operations": &settings.Operations, "sessions": &settings.Sessions,
-		"watches": &settings.Watches, "voters": &settings.Voters,
-	} {
-		if err == nil && read.has(name) {
-			var limit uint64
-			limit, err = read.limit(name)
-			*setting = int(min(limit, math.MaxInt32))
-		}
+	var s cluster.Settings
+	settings := map[string]*int{
+		"key_bytes": &s.KeyBytes, "depth": &s.Depth, "value_bytes": &s.ValueBytes, "command_bytes": &s.CommandBytes,
+		"operations": &s.Operations, "sessions": &s.Sessions, "watches": &s.Watches, "voters": &s.Voters,
 	}
-	return cluster.SetSettings(settings), err
+	body, err := c.readUnconditional(ctx, nil, slices.Sorted(maps.Keys(settings))...)
+	if err != nil {
+		return err
+	}
+	for name := range body {
+		limit, err := body.limit(name)
+		if err != nil {
+			return inField("body", err)
+		}
+		*settings[name] = int(min(limit, math.MaxInt32))
+	}
+	return h.commitSetting(ctx, c, cluster.SetSettings(s))
 }

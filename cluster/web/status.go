@@ -9,32 +9,6 @@ import (
 	"example.com/gstate/cluster/web/api"
 )
 
-// health is the success response of /healthz and /readyz.
-type health struct {
-	Status string `json:"status"`
-}
-
-// memoryReporter is the optional part of Node that reports the memory limit.
-type memoryReporter interface {
-	Memory() cluster.Memory
-}
-
-// workReporter is the optional part of Node that reports the memory beside the state.
-type workReporter interface {
-	WorkMemory() cluster.WorkMemory
-}
-
-// identityReporter is the optional part of Node that reports the cluster's identity.
-type identityReporter interface {
-	Identity() string
-}
-
-var (
-	_ identityReporter = (*cluster.Node)(nil)
-	_ memoryReporter   = (*cluster.Node)(nil)
-	_ workReporter     = (*cluster.Node)(nil)
-)
-
 // reportIdentity adds the cluster's identity to a response and returns it, if the node has one.
 func (h *handler) reportIdentity(w http.ResponseWriter) (identity string) {
 	if node, ok := h.node.(identityReporter); ok {
@@ -97,7 +71,7 @@ func (h *handler) health(_ context.Context, c *call) error {
 	if err := h.stoppedErr(); err != nil {
 		return err
 	}
-	return respond(c.w, http.StatusOK, health{Status: "ok"})
+	return respond(c.w, http.StatusOK, map[string]string{"status": "ok"})
 }
 
 // ready serves the readiness probe.
@@ -105,23 +79,18 @@ func (h *handler) ready(_ context.Context, c *call) error {
 	if err := h.node.Status().NotReady; err != nil {
 		return err
 	}
-	return respond(c.w, http.StatusOK, health{Status: "ready"})
+	return respond(c.w, http.StatusOK, map[string]string{"status": "ready"})
 }
 
 // stoppedErr returns an error if the node has stopped. It is much cheaper than Node.Status.
 func (h *handler) stoppedErr() error {
 	select {
 	case <-h.node.Done():
-		return closed(h.node.Err())
+		if reason := h.node.Err(); reason != nil {
+			return fmt.Errorf("%w: it stopped after a failure: %v", cluster.ErrClosed, reason)
+		}
+		return cluster.ErrClosed
 	default:
 		return nil
 	}
-}
-
-// closed returns the error for a stopped node. reason is nil if the node was closed normally.
-func closed(reason error) error {
-	if reason == nil {
-		return cluster.ErrClosed
-	}
-	return fmt.Errorf("%w: it stopped after a failure: %v", cluster.ErrClosed, reason)
 }

@@ -15,9 +15,6 @@ import (
 	"example.com/gstate/cluster/web/api"
 )
 
-// keepAliveFrame is an SSE comment, which clients ignore.
-const keepAliveFrame = ": keep-alive\n\n"
-
 // stream is a response of server-sent events (SSE). Two goroutines write to it: the request's goroutine
 // and the keep-alive goroutine.
 type stream struct {
@@ -30,13 +27,14 @@ type stream struct {
 	opened bool
 	// turn is a lock that guards w and control while a frame is written. A client can prolong a write by
 	// at most cfg.EventTimeout.
-	turn chan struct{}
-	// framing is shared with the other streams of the handler.
+	turn semaphore
+	// framing limits how many large events all streams of the handler encode at a time. A thousand
+	// watches of one large result must not starve the node's own goroutines.
 	framing semaphore
 }
 
 func newStream(w http.ResponseWriter, cfg Config, framing semaphore) *stream {
-	return &stream{w: w, cfg: cfg, framing: framing, control: http.NewResponseController(w), turn: make(chan struct{}, 1)}
+	return &stream{w: w, cfg: cfg, framing: framing, control: http.NewResponseController(w), turn: make(semaphore, 1)}
 }
 
 // CheckStreaming returns an error that names the cause if w cannot flush, and so cannot carry a
@@ -76,7 +74,16 @@ func (s *stream) open(ctx context.Context, cancel context.CancelFunc) {
 	setStreamHeader(s.w.Header())
 	s.keepAliveDone.Go(func() {
 		defer cancel()
-		s.keepAlive(ctx)
+		for tick := time.Tick(s.cfg.KeepAlive); ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick:
+				if s.keepAlive() != nil {
+					return
+				}
+			}
+		}
 	})
 }
 
@@ -95,31 +102,12 @@ func (s *stream) end(err error) error {
 	return nil
 }
 
-// wait waits for the keep-alive goroutine to exit. The context passed to open must be done.
-func (s *stream) wait() { s.keepAliveDone.Wait() }
-
-// keepAlive writes comments periodically until ctx is done or a write fails.
-func (s *stream) keepAlive(ctx context.Context) {
-	ticker := time.NewTicker(s.cfg.KeepAlive)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			if s.comment() != nil {
-				return
-			}
-		}
-	}
-}
-
-// comment writes a keep-alive comment, unless an event is being written.
-func (s *stream) comment() error {
+// keepAlive writes an SSE comment, which clients ignore, unless an event is being written.
+func (s *stream) keepAlive() error {
 	select {
 	case s.turn <- struct{}{}:
-		defer s.endTurn()
-		return s.write([]byte(keepAliveFrame), s.cfg.EventTimeout)
+		defer s.turn.release()
+		return s.write([]byte(": keep-alive\n\n"), s.cfg.EventTimeout)
 	default:
 		return nil
 	}
@@ -137,7 +125,7 @@ func (s *stream) send(ctx context.Context, frame content) error {
 		defer job.Release(account.Queries, streamingBytes)
 	}
 	s.turn <- struct{}{}
-	defer s.endTurn()
+	defer s.turn.release()
 	switch {
 	case err == nil:
 		return s.write(small.kept, s.cfg.EventTimeout)
@@ -156,8 +144,7 @@ func (s *stream) send(ctx context.Context, frame content) error {
 	return out.Flush()
 }
 
-// semaphore is a semaphore that limits how many large events are encoded at a time. A
-// thousand watches of one large result must not starve the node's own goroutines.
+// semaphore has one element for each token that is taken.
 type semaphore chan struct{}
 
 func (t semaphore) acquire(ctx context.Context) error {
@@ -202,8 +189,6 @@ func (f *largeFrame) pause() {
 		f.holding = false
 	}
 }
-
-func (s *stream) endTurn() { <-s.turn }
 
 // write writes and flushes all or part of a frame. The caller must hold s.turn. After an error the stream
 // is unusable.

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -51,7 +52,7 @@ func respondResult(w http.ResponseWriter, result cluster.Result, n int) error {
 // parseTransaction parses the body of a transaction. Any unrecognized input is an error, because ignoring
 // a condition would allow the write that it was meant to prevent.
 func parseTransaction(ctx context.Context, body []byte) (transaction cluster.Transaction, err error) {
-	r, queryTokens := newBodyReader(body), 0
+	r, queryTokens := newBodyReader(span{text: body, body: body}), 0
 	// A parsed query takes more memory than the body has reserved for its values.
 	admitQuery := func(clause fields) error {
 		query := clause["matches"].text
@@ -108,12 +109,13 @@ func readClauses[T any](r bodyReader, what string, known forms[T], admit func(fi
 // outcome resolves the write whose ID is in the body. It is a POST because it has a side effect: a write
 // that has not been applied yet is abandoned.
 func (h *handler) outcome(ctx context.Context, c *call) error {
-	body, err := c.readFields(ctx, "write")
+	body, err := c.readFields(ctx, []string{"write"})
 	if err != nil {
 		return err
 	}
-	id, err := body.writeID("write")
-	if err != nil {
+	text, err := body.value("write")
+	id, malformed := cluster.ParseWriteID(text.Str())
+	if err = cmp.Or(err, inField("write", malformed)); err != nil {
 		return inField("body", err)
 	}
 	result, err := h.node.Outcome(ctx, id)
@@ -121,17 +123,4 @@ func (h *handler) outcome(ctx context.Context, c *call) error {
 		return err
 	}
 	return respondResult(c.w, result, len(result.Values()))
-}
-
-// writeID parses the named field, which is required, as the ID of a write.
-func (f fields) writeID(name string) (cluster.WriteID, error) {
-	if !f.has(name) {
-		return cluster.WriteID{}, invalid("%q is missing", name)
-	}
-	text, err := f.value(name)
-	if err != nil {
-		return cluster.WriteID{}, err
-	}
-	id, err := cluster.ParseWriteID(text.Str())
-	return id, inField(name, err)
 }

@@ -1,24 +1,9 @@
 package web
 
 import (
-	"time"
-
-	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
-
-// leaseReporter is the optional method of a Node that reports remaining TTLs.
-type leaseReporter interface {
-	Lease(path tree.Path) (left time.Duration, ok bool)
-}
-
-// ownerReporter is the optional method of a Node that reports ephemeral and keep-while items.
-type ownerReporter interface {
-	Owners(path tree.Path) (ephemeral, dependent bool)
-}
-
-var _, _ = leaseReporter((*cluster.Node)(nil)), ownerReporter((*cluster.Node)(nil))
 
 // ttl returns the seconds that remain of an item's lease, or 0 if it has none. An item that is due
 // but not yet deleted has one millisecond, so that it does not look permanent. A read of an exact

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/account"
@@ -122,7 +123,7 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) err
 func (h *handler) follow(c *call, query tree.Query, since *uint64, reset bool) error {
 	ctx, cancel := context.WithCancel(c.r.Context())
 	out := newStream(c.w, h.cfg, h.framing)
-	defer out.wait()
+	defer out.keepAliveDone.Wait()
 	defer cancel()
 	encoder := &eventEncoder{resumed: since != nil, deltas: c.options.delta, changes: c.options.changes, onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions}
 	var denied error // the authorization error, without the node's wrapping
@@ -150,7 +151,12 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64, reset bool) e
 			return out.end(err)
 		}
 		c.memory.Idle()
-		c.waitPace(ctx)
+		if c.pace > 0 { // no events are queued meanwhile: the watch continues with the latest result
+			select {
+			case <-time.After(c.pace):
+			case <-ctx.Done():
+			}
+		}
 	}
 	return nil
 }

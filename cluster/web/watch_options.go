@@ -1,11 +1,9 @@
 package web
 
 import (
-	"context"
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/web/api"
 )
 
 // MinProgress is the shortest interval that a watch or a restore accepts in its
@@ -32,38 +30,4 @@ func (o *options) watchOptions(since *uint64) []cluster.WatchOption {
 		list = append(list, cluster.Progress(o.progress))
 	}
 	return list
-}
-
-func (o *options) setSince(text string) error {
-	revision, err := parseRevision("parameter since", text)
-	o.since = &revision
-	return err
-}
-
-func (o *options) setProgress(text string) (err error) {
-	o.progress, err = api.ParseDuration(text)
-	if err != nil || o.progress < MinProgress {
-		return invalid("progress %.40q is not a duration of at least %v, such as 10s", text, MinProgress)
-	}
-	return nil
-}
-
-func (o *options) setPace(text string) (err error) {
-	o.pace, err = api.ParseDuration(text)
-	if err != nil || o.pace < 0 || o.pace > MaxTimeout {
-		return invalid("pace %.40q is not a duration up to %v, such as 250ms", text, MaxTimeout)
-	}
-	return nil
-}
-
-// waitPace waits for the pace interval, or until ctx is done. Events are not queued meanwhile: the watch
-// continues with the latest result.
-func (o *options) waitPace(ctx context.Context) {
-	if o.pace == 0 {
-		return
-	}
-	select {
-	case <-time.After(o.pace):
-	case <-ctx.Done():
-	}
 }

@@ -14,9 +14,7 @@ import (
 // for the first page, then [api.History.Next] until that is 0. Any node can serve the next
 // page. A path that does not exist, or never did, is not an error.
 func (c *Client) History(ctx context.Context, path tree.Path, before uint64, limit int, options ...Option) (api.History, error) {
-	r := request{caller: "History", method: http.MethodGet, path: "/v1/history"}.with(options)
-	r.checkPath(path)
-	r.set("path", path.String())
+	r := request{caller: "History", method: http.MethodGet, path: "/v1/history"}.with(options).at(path)
 	r.set("before", strconv.FormatUint(before, 10))
 	r.set("limit", strconv.Itoa(min(limit, api.MaxListed)))
 	return decode[api.History](ctx, c, r, nil)
@@ -27,9 +25,7 @@ func (c *Client) History(ctx context.Context, path tree.Path, before uint64, lim
 // lists the differences. With [IfUnmodified] and the revision of that dry run, it fails with
 // [ErrConflict] if the item exists and has changed since.
 func (c *Client) Revert(ctx context.Context, path tree.Path, options ...Option) (api.Revert, error) {
-	r := request{caller: "Revert", method: http.MethodPost, path: "/v1/history/revert", write: true}.with(options)
-	r.checkPath(path)
-	r.set("path", path.String())
+	r := request{caller: "Revert", method: http.MethodPost, path: "/v1/history/revert", write: true}.with(options).at(path)
 	return decode[api.Revert](ctx, c, r, nil)
 }
 

@@ -145,9 +145,7 @@ func (c *Client) changeLock(ctx context.Context, route string, lock Lock, body a
 // Holder returns the entry that holds the lock at path, which in an election is the leader, or
 // [ErrNotFound]. A node whose release has no lock routes rejects it with [ErrInvalid].
 func (c *Client) Holder(ctx context.Context, path tree.Path, options ...Option) (api.Lock, error) {
-	r := request{caller: "Holder", method: http.MethodGet, path: api.LockRoot}.with(options)
-	r.checkPath(path)
-	r.set("path", path.String())
+	r := request{caller: "Holder", method: http.MethodGet, path: api.LockRoot}.with(options).at(path)
 	return decode[api.Lock](ctx, c, r, nil)
 }
 

@@ -94,11 +94,6 @@ func (r *request) set(name, value string) {
 func (c *Client) callNode(ctx context.Context, base string, r request, budget time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, budget+responseGrace)
 	defer cancel()
-	return c.exchange(ctx, base, r, budget)
-}
-
-// exchange is like callNode, but only the node enforces the budget.
-func (c *Client) exchange(ctx context.Context, base string, r request, budget time.Duration) ([]byte, error) {
 	response, err := c.open(ctx, base, r, budget)
 	if err != nil {
 		return nil, err

@@ -65,25 +65,19 @@ func readFrames(r io.Reader) iter.Seq2[frame, error] {
 				yield(frame{}, err)
 				return
 			case len(line) > 0:
-				next.take(line)
+				field, value, _ := bytes.Cut(line, []byte(":"))
+				switch value = bytes.TrimPrefix(value, []byte(" ")); string(field) {
+				case "event":
+					next.name = string(value)
+				case "data":
+					next.data = append(next.data, value...)
+				}
 				continue
 			case len(next.data) > 0 && !yield(next, nil):
 				return
 			}
 			next = frame{}
 		}
-	}
-}
-
-// take adds one line of the stream to f.
-func (f *frame) take(line []byte) {
-	field, value, _ := bytes.Cut(line, []byte(":"))
-	value = bytes.TrimPrefix(value, []byte(" "))
-	switch string(field) {
-	case "event":
-		f.name = string(value)
-	case "data":
-		f.data = append(f.data, value...)
 	}
 }
 

@@ -29,6 +29,13 @@ func (r request) about(path tree.Path) request {
 	return r
 }
 
+// at returns r with path in its "path" parameter.
+func (r request) at(path tree.Path) request {
+	r.checkPath(path)
+	r.set("path", path.String())
+	return r
+}
+
 // Query evaluates a query. A missing path is not an error; see [api.QueryResult.Exists].
 func (c *Client) Query(ctx context.Context, query tree.Query, options ...Option) (api.QueryResult, error) {
 	return decode[api.QueryResult](ctx, c, request{caller: "Query", method: http.MethodPost, path: "/v1/query"}.with(options), api.QueryRequest{Query: query})
@@ -38,9 +45,7 @@ func (c *Client) Query(ctx context.Context, query tree.Query, options ...Option)
 // The cost depends on limit, not on the size of the item. A missing path is not an
 // error. Use [Param] for "from", "offset" and "depth".
 func (c *Client) List(ctx context.Context, path tree.Path, limit int, options ...Option) (api.Listing, error) {
-	r := request{caller: "List", method: http.MethodGet, path: "/v1/children"}.with(options)
-	r.checkPath(path)
-	r.set("path", path.String())
+	r := request{caller: "List", method: http.MethodGet, path: "/v1/children"}.with(options).at(path)
 	r.set("limit", strconv.Itoa(min(limit, api.MaxListed)))
 	return decode[api.Listing](ctx, c, r, nil)
 }

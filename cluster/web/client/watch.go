@@ -100,10 +100,7 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 			case at.since != nil, errors.Is(failed, ErrNoLeader):
 				failed = nil
 			}
-			select {
-			case <-time.After(delay):
-			case <-ctx.Done():
-			}
+			pause(ctx, delay)
 		}
 		yield(api.Event{}, failed.mostInformative())
 	}

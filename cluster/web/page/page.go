@@ -51,27 +51,18 @@ const (
 // is safe for concurrent use and starts no goroutines.
 func Handler(next http.Handler, cfg Config) http.Handler {
 	h := &handler{next: next, served: map[string]file{}}
-	entries, err := files.ReadDir("files")
-	if err != nil {
-		panic(err) // the files are embedded
-	}
+	entries, _ := files.ReadDir("files") // reading embedded files cannot fail
 	for _, entry := range entries {
-		content, err := files.ReadFile(path.Join("files", entry.Name()))
-		if err != nil {
-			panic(err)
-		}
+		content, _ := files.ReadFile(path.Join("files", entry.Name()))
 		h.add(assets+entry.Name(), content)
 	}
 	h.served[root] = h.served[assets+"index.html"]
 	delete(h.served, assets+"index.html")
-	settings, err := json.Marshal(struct {
+	settings, _ := json.Marshal(struct {
 		Edit   bool   `json:"edit"`
 		Nodes  []Node `json:"nodes"`
 		Faults bool   `json:"faults"`
-	}{cfg.Edit, append([]Node{}, cfg.Nodes...), cfg.Faults})
-	if err != nil {
-		panic(err) // encoding strings and bools cannot fail
-	}
+	}{cfg.Edit, append([]Node{}, cfg.Nodes...), cfg.Faults}) // encoding strings and bools cannot fail
 	h.add(assets+"config.json", settings)
 	return h
 }

@@ -78,7 +78,7 @@ Exit status (lock returns the status of its command):
 		command.Flags().SortFlags = false // list a command's own flags before the shared ones
 		cli.AcceptTypedForms(command.Flags())
 		cli.CompleteFlags(command)
-		calls.NameProgram(command, name)
+		command.Long, command.Example = calls.Replace(name, command.Long), calls.Replace(name, command.Example)
 	}
 	return root
 }

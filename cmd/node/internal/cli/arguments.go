@@ -61,15 +61,6 @@ func ParsePath(text string) (tree.Path, error) {
 	return tree.ParsePath(term.QuoteEscapedKeys(text))
 }
 
-// ItemPath parses a PATH argument. Its error is a usage error.
-func ItemPath(cmd *cobra.Command, text string) (tree.Path, error) {
-	path, err := ParsePath(text)
-	if err != nil {
-		return nil, Usagef(cmd, "PATH: %w", err)
-	}
-	return path, nil
-}
-
 // NoteSlashes prints a note if the first argument is written like an etcd or Consul key, such as
 // /app/config/db. A slash is valid in a key, so this cannot be an error. Quoting the key, or
 // --json, which reserves stderr for JSON, turns the note off.

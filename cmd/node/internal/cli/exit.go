@@ -47,29 +47,15 @@ const (
 	ExitCompacted = 11
 )
 
-// NotFoundError reports that a query found nothing.
-type NotFoundError struct {
-	// Path is the queried path.
-	Path string
+// NotFound returns the error for a query that found nothing at path.
+func NotFound(path tree.Path) error {
+	return &HintedError{Err: errors.New("not found"), Hint: notFound(path.String()).hint, Code: ExitNotFound}
 }
 
-func (e *NotFoundError) Error() string { return "not found" }
-
-// usageError reports an invalid command line, or a value that every node would reject.
-type usageError struct {
-	// command is the command whose help to suggest, such as "node set".
-	command string
-	// err names the flag or argument and the expected form.
-	err error
-}
-
-func (e *usageError) Error() string { return e.err.Error() }
-
-func (e *usageError) Unwrap() error { return e.err }
-
-// Usagef returns a usageError for cmd, formatted as by fmt.Errorf.
+// Usagef returns the error for an invalid command line, or for a value that every node would reject.
+// The text should name the flag or argument and the expected form.
 func Usagef(cmd *cobra.Command, format string, args ...any) error {
-	return &usageError{command: cmd.CommandPath(), err: fmt.Errorf(format, args...)}
+	return &HintedError{Err: fmt.Errorf(format, args...), Hint: "see: " + cmd.CommandPath() + " --help", Code: ExitUsage}
 }
 
 // HintedError is an error with a suggested remedy.
@@ -81,16 +67,13 @@ type HintedError struct {
 	Code int
 }
 
-// Error omits the hint, which explain adds.
+// Error omits the hint, which Explain adds.
 func (e *HintedError) Error() string { return e.Err.Error() }
 
 func (e *HintedError) Unwrap() error { return e.Err }
 
 // Explain returns the exit status for err, and a hint to append to its message, if there is one.
 func Explain(err error) (code int, hint string) {
-	if usage, ok := errors.AsType[*usageError](err); ok {
-		return ExitUsage, "; see: " + usage.command + " --help"
-	}
 	if hinted, ok := errors.AsType[*HintedError](err); ok {
 		return cmp.Or(hinted.Code, ExitError), "; " + hinted.Hint
 	}
@@ -187,9 +170,6 @@ func OutcomeOf(err error) Outcome {
 			return notFound(p.Path)
 		}
 		return cmp.Or(Outcomes[p.Code], Outcome{Code: ExitError})
-	}
-	if missing, ok := errors.AsType[*NotFoundError](err); ok {
-		return notFound(missing.Path)
 	}
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {

@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/transport/certs"
+	"example.com/gstate/tree"
 )
 
 // ClientFlags holds the flags shared by all client commands.
@@ -33,6 +34,8 @@ type ClientFlags struct {
 	timeout time.Duration
 	// JSON prints the node's response, including an error response, as JSON.
 	JSON bool
+	// Path is the first argument of a command whose Args come from WithPath.
+	Path tree.Path
 }
 
 const JSONFlag = "json"
@@ -81,20 +84,56 @@ func (c *ClientFlags) Client(cmd *cobra.Command) (nodes *client.Client, err erro
 	return nodes, nil
 }
 
-// Call runs do with a client and prints the text that it returns. do must pass raw to its
-// request, whose response --json prints instead.
-func (c *ClientFlags) Call(cmd *cobra.Command, do func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error)) error {
+// WithPath returns a validator that calls check, and then parses the first argument into c.Path. The
+// default is the root.
+func (c *ClientFlags) WithPath(check cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) (err error) {
+		if err := check(cmd, args); err != nil || len(args) == 0 {
+			return err
+		}
+		if c.Path, err = ParsePath(args[0]); err != nil {
+			return Usagef(cmd, "PATH: %w", err)
+		}
+		return nil
+	}
+}
+
+// WithClient returns a RunE function that calls run with a client, and then closes the client.
+func (c *ClientFlags) WithClient(run func(nodes *client.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		nodes, err := c.Client(cmd)
+		if err != nil {
+			return err
+		}
+		defer nodes.Close()
+		return run(nodes, args)
+	}
+}
+
+// Action is the work of a command, and returns the text to print. It must pass raw to its request,
+// whose response --json prints instead.
+type Action func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error)
+
+// Call runs do with a client and prints its result.
+func (c *ClientFlags) Call(cmd *cobra.Command, args []string, do Action) error {
 	nodes, err := c.Client(cmd)
 	if err != nil {
 		return err
 	}
 	defer nodes.Close()
 	var response []byte
-	text, err := do(cmd.Context(), nodes, client.RawResponse(&response))
+	text, err := do(cmd.Context(), nodes, args, client.RawResponse(&response))
 	if err != nil {
 		return err
 	}
 	return c.PrintResponse(cmd, response, text)
+}
+
+// Command registers the flags on cmd, makes it call do, and returns it.
+func (c *ClientFlags) Command(cmd *cobra.Command, do Action) *cobra.Command {
+	c.Register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return c.Call(cmd, args, do) }
+	return cmd
 }
 
 // PrintResponse prints the raw response if --json is set, and text otherwise.

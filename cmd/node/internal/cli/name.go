@@ -46,9 +46,3 @@ func (i Invocations) Replace(name, text string) string {
 		return name + strings.TrimPrefix(call, sourceName)
 	})
 }
-
-// NameProgram substitutes name into a command's help, so that its examples run as shown.
-func (i Invocations) NameProgram(command *cobra.Command, name string) {
-	command.Long = i.Replace(name, command.Long)
-	command.Example = i.Replace(name, command.Example)
-}

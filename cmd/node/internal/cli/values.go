@@ -2,8 +2,10 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"math/big"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -110,4 +112,26 @@ func sizeText(text string) (string, error) {
 		return "", errors.New("a size must be less than 2^64 bytes")
 	}
 	return bytes.String(), nil
+}
+
+// Choice returns a flag value that stores one of choices in *value. kind names it in the help.
+func Choice[T ~string](value *T, kind string, choices ...T) pflag.Value {
+	return &choice[T]{value, kind, choices}
+}
+
+type choice[T ~string] struct {
+	value   *T
+	kind    string
+	choices []T
+}
+
+func (c *choice[T]) String() string { return string(*c.value) }
+func (c *choice[T]) Type() string   { return c.kind }
+
+func (c *choice[T]) Set(text string) error {
+	if !slices.Contains(c.choices, T(text)) {
+		return fmt.Errorf("want one of %q", c.choices)
+	}
+	*c.value = T(text)
+	return nil
 }

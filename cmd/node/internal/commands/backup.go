@@ -46,7 +46,7 @@ func download(cmd *cobra.Command, flags *cli.ClientFlags, local bool, target io.
 	defer source.Close()
 	shown := term.NewProgress(cmd.ErrOrStderr(), cmd.Name())
 	defer shown.End()
-	return cluster.ReadBackup(io.TeeReader(source, shown.Counting(target)))
+	return cluster.ReadBackup(io.TeeReader(source, io.MultiWriter(target, shown)))
 }
 
 // optionIf returns a list that holds option if set is true.
@@ -106,7 +106,7 @@ truncated.` + storeHelp,
 	}
 	asJSON := cmd.Flags().Bool(cli.JSONFlag, false, "print the summary as JSON")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		b, err := findBackup(cmd, args[0])
+		b, err := readBackup(cmd, args[0])
 		if err != nil {
 			return err
 		}
@@ -146,13 +146,6 @@ func addIdentityFlag(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// readBackup reads, decrypts and verifies a backup: a file, the newest good one in a store, or
-// standard input if name is "-".
-func readBackup(cmd *cobra.Command, name string) (cluster.Backup, error) {
-	found, err := findBackup(cmd, name)
-	return found.Backup, err
-}
-
 // foundBackup is a backup and, if it came from a store, its location and why newer ones were skipped.
 type foundBackup struct {
 	cluster.Backup
@@ -160,8 +153,9 @@ type foundBackup struct {
 	skipped []string
 }
 
-// findBackup is like readBackup, but also says which backup of a store it has read.
-func findBackup(cmd *cobra.Command, name string) (b foundBackup, _ error) {
+// readBackup reads, decrypts and verifies a backup: a file, the newest good one in a store, or
+// standard input if name is "-".
+func readBackup(cmd *cobra.Command, name string) (b foundBackup, _ error) {
 	if err := cli.FillFlags(cmd, []string{identityFlag}, cli.FromEnvironment()); err != nil {
 		return b, err
 	}

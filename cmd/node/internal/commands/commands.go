@@ -15,10 +15,12 @@ func AdminCommands() []*cobra.Command {
 
 // DataCommands returns the commands that read and write the tree.
 func DataCommands() []*cobra.Command {
-	writes, watch := newWriteCommands(), newWatchCommand()
+	var writes []*cobra.Command
+	watch := newWatchCommand()
 	// A read explains slashes in its "not found" error. A write succeeds, and a watch waits.
-	for _, write := range writes {
-		write.PostRun = cli.NoteSlashes
+	for i, v := range verbs {
+		writes = append(writes, newWriteCommand(v))
+		writes[i].PostRun = cli.NoteSlashes
 	}
 	watch.PreRun = cli.NoteSlashes
 	commands := append(writes,

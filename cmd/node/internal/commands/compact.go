@@ -32,22 +32,18 @@ standard input or standard error is redirected.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation on a terminal")
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
 		revision, err := strconv.ParseUint(args[0], 10, 64)
 		if err != nil {
-			return cli.Usagef(cmd, "REVISION %.40q: want a non-negative integer", args[0])
+			return "", cli.Usagef(cmd, "REVISION %.40q: want a non-negative integer", args[0])
 		}
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			if !*yes && isInteractive(cmd) {
-				question := fmt.Sprintf("watches and reactions that have not reached revision %d would miss changes\nDiscard the history before that revision on all members?", revision)
-				if err := askToProceed(cmd, question); err != nil {
-					return "", err
-				}
+		if !*yes && isInteractive(cmd) {
+			question := fmt.Sprintf("watches and reactions that have not reached revision %d would miss changes\nDiscard the history before that revision on all members?", revision)
+			if err := askToProceed(cmd, question); err != nil {
+				return "", err
 			}
-			oldest, err := nodes.CompactHistory(ctx, revision, raw)
-			return fmt.Sprintf("the oldest retained revision is %d", oldest), err
-		})
-	}
-	return cmd
+		}
+		oldest, err := nodes.CompactHistory(ctx, revision, raw)
+		return fmt.Sprintf("the oldest retained revision is %d", oldest), err
+	})
 }

@@ -36,20 +36,16 @@ status 5. If the write fails for any reason, your changes stay in a temporary
 file that the error names.`,
 		Example: `  node edit settings
   EDITOR='code --wait' node edit users.anna`,
-		Args:              cli.Arguments("PATH"),
+		Args:              flags.WithPath(cli.Arguments("PATH")),
 		ValidArgsFunction: flags.CompletePath,
 	}
 	flags.RegisterConnection(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := cli.ItemPath(cmd, args[0])
-		if err != nil {
-			return err
-		}
-		if len(path) == 0 {
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if len(flags.Path) == 0 {
 			return cli.Usagef(cmd, "PATH: the root cannot be replaced: edit one of its children")
 		}
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, _ client.Option) (string, error) {
-			return editItem(ctx, cmd, nodes, path)
+		return flags.Call(cmd, nil, func(ctx context.Context, nodes *client.Client, _ []string, _ client.Option) (string, error) {
+			return editItem(ctx, cmd, nodes, flags.Path)
 		})
 	}
 	return cmd

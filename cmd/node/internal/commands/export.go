@@ -39,16 +39,16 @@ to save them with their lifetimes.`,
 	gaps := cmd.Flags().Bool("keep-gaps", false, "export an array with removed elements as an object, with its indexes as keys")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		var exported cluster.Backup
+		var exported foundBackup
 		if *from != "" {
 			exported, err = readBackup(cmd, *from)
 		} else {
-			exported, err = download(cmd, &flags.ClientFlags, flags.local, io.Discard)
+			exported.Backup, err = download(cmd, &flags.ClientFlags, flags.local, io.Discard)
 		}
 		if err != nil {
 			return err
 		}
-		return export(cmd, args[0], exported, *all, *gaps)
+		return export(cmd, args[0], exported.Backup, *all, *gaps)
 	}
 	return cmd
 }

@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -53,10 +52,7 @@ compinit" before that line.`,
 			if !ok {
 				return cli.Usagef(cmd, "SHELL %q: want one of %s", args[0], strings.Join(names, ", "))
 			}
-			if err := script(cmd.Root(), cmd.OutOrStdout()); err != nil {
-				return fmt.Errorf("completion: %w", err)
-			}
-			return nil
+			return script(cmd.Root(), cmd.OutOrStdout())
 		},
 	}
 }

@@ -12,21 +12,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/tree"
 )
 
-// historyFlags holds the flags of history.
-type historyFlags struct {
-	readFlags
-	// limit is the maximum number of changes, and before their exclusive upper bound. 0 means none.
-	limit  int
-	before uint64
-}
-
 func newHistoryCommand() *cobra.Command {
-	var flags historyFlags
+	var flags readFlags
 	cmd := &cobra.Command{
 		Use:   "history PATH",
 		Short: "List the past changes of an item",
@@ -42,60 +34,46 @@ A note on standard error says how to continue, or where the history ends.`,
 		Example: `  node history users.anna
   node history users --limit 100 --before 8120
   node history users --limit 0 --json`,
-		Args:              cli.Arguments("PATH"),
+		Args:              flags.WithPath(cli.Arguments("PATH")),
 		ValidArgsFunction: flags.CompletePath,
 	}
-	cmd.Flags().IntVarP(&flags.limit, "limit", "n", 20, "maximum number of changes to list, or 0 for all")
-	cmd.Flags().Uint64Var(&flags.before, "before", 0, "list only the changes before this `revision`")
+	limit := cmd.Flags().IntP("limit", "n", 20, "maximum number of changes to list, or 0 for all")
+	first := cmd.Flags().Uint64("before", 0, "list only the changes before this `revision`")
 	flags.register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := cli.ParsePath(args[0])
-		if err != nil {
-			return cli.Usagef(cmd, "PATH: %w", err)
+	flags.Register(cmd)
+	cmd.RunE = flags.WithClient(func(nodes *client.Client, _ []string) error {
+		if *limit < 0 {
+			return cli.Usagef(cmd, "--limit %d: want 0 or more", *limit)
 		}
-		if flags.limit < 0 {
-			return cli.Usagef(cmd, "--limit %d: want 0 or more", flags.limit)
-		}
-		return flags.list(cmd, path)
-	}
-	return cmd
-}
-
-// list prints the changes of the item at path, a page at a time.
-func (f *historyFlags) list(cmd *cobra.Command, path tree.Path) error {
-	options, err := f.options(cmd)
-	if err != nil {
-		return err
-	}
-	nodes, err := f.Client(cmd)
-	if err != nil {
-		return err
-	}
-	defer nodes.Close()
-	before := f.before
-	for left := cmp.Or(f.limit, math.MaxInt); left > 0; {
-		page, err := nodes.History(cmd.Context(), path, before, left, options...)
+		options, err := flags.options(cmd)
 		if err != nil {
 			return err
 		}
-		for _, change := range page.Changes {
-			if err := f.print(cmd.OutOrStdout(), change); err != nil {
+		before := *first
+		for left := cmp.Or(*limit, math.MaxInt); left > 0; {
+			page, err := nodes.History(cmd.Context(), flags.Path, before, left, options...)
+			if err != nil {
 				return err
 			}
+			for _, change := range page.Changes {
+				if err := printChange(cmd.OutOrStdout(), change, flags.JSON); err != nil {
+					return err
+				}
+			}
+			if page.Next == 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "no earlier changes; the oldest retained revision is %d\n", page.Oldest)
+				return nil
+			}
+			before, left = page.Next, left-len(page.Changes)
 		}
-		if page.Next == 0 {
-			fmt.Fprintf(cmd.ErrOrStderr(), "no earlier changes; the oldest retained revision is %d\n", page.Oldest)
-			return nil
-		}
-		before, left = page.Next, left-len(page.Changes)
-	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "for earlier changes, use --before %d\n", before)
-	return nil
+		fmt.Fprintf(cmd.ErrOrStderr(), "for earlier changes, use --before %d\n", before)
+		return nil
+	})
+	return cmd
 }
 
-// print writes one change as text or as a line of JSON.
-func (f *historyFlags) print(out io.Writer, change api.ItemChange) error {
-	if f.JSON {
+func printChange(out io.Writer, change api.ItemChange, asJSON bool) error {
+	if asJSON {
 		encoder := json.NewEncoder(out)
 		encoder.SetEscapeHTML(false)
 		return encoder.Encode(change)

@@ -37,7 +37,7 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 	}
 	prefixText := cmd.Flags().String("prefix", "", "replace only the item at this `path`, and keep all others")
 	cli.CompleteFlag(cmd, "prefix", flags.CompletePathFlag)
-	cmd.Flags().Var(&options.Format, "format", "json, yaml, etcd or consul (default: YAML by the file's extension, the others by content)")
+	cmd.Flags().Var(cli.Choice(&options.Format, "name", importer.JSON, importer.YAML, importer.Etcd, importer.Consul), "format", "json, yaml, etcd or consul (default: YAML by the file's extension, the others by content)")
 	cmd.Flags().StringVar(&options.ValueKey, "value-key", "", "store the value of an etcd or Consul key that also has children in a child with this `name`")
 	cmd.Flags().BoolVar(&options.SkipInvalid, "skip-invalid", false, "leave out and list etcd or Consul keys that cannot be stored, instead of failing")
 	flags.register(cmd)

@@ -72,7 +72,7 @@ func (r *restoreFlags) itemConditions(cmd *cobra.Command, nodes *client.Client, 
 	switch {
 	case !current.Exists:
 		return nil, checkAncestors(cmd.Context(), nodes, prefix)
-	case r.empty && (!isContainer(current.Item) || len(current.Children) > 0):
+	case r.empty && (!isBranch(current.Item) || len(current.Children) > 0):
 		return nil, &cli.HintedError{Err: fmt.Errorf("%s is not empty", prefix), Hint: "omit --if-empty to replace it", Code: cli.ExitConflict}
 	case r.empty:
 		revisions = append(revisions, current.Revision)
@@ -96,10 +96,6 @@ func checkAncestors(ctx context.Context, nodes *client.Client, prefix tree.Path)
 		}
 	}
 	return nil
-}
-
-func isContainer(item api.Entry) bool {
-	return item.Kind == tree.Object.String() || item.Kind == tree.Array.String()
 }
 
 // previewItem compares the cluster's item at prefix with the one in imported.

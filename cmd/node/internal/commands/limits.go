@@ -31,7 +31,7 @@ and writes that do not increase usage, are always allowed.`,
 		Example: `  node quotas
   node quotas users --items 100000 --bytes 67108864
   node quotas users --none`,
-		Args: func(cmd *cobra.Command, args []string) error {
+		Args: flags.WithPath(func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return cli.Usagef(cmd, "quotas takes only PATH: unexpected argument %q", args[1])
 			}
@@ -39,36 +39,28 @@ and writes that do not increase usage, are always allowed.`,
 				return cli.Usagef(cmd, "setting a quota needs PATH and either limits or --none")
 			}
 			return nil
-		},
+		}),
 		ValidArgsFunction: flags.CompletePath,
 	}
 	cmd.Flags().Uint64Var(&limits.Items, "items", 0, "maximum `number` of items below PATH, at all levels")
 	cmd.Flags().Uint64Var(&limits.Bytes, "bytes", 0, "maximum `size` of all keys and values, such as 64MB")
 	cmd.Flags().Uint64Var(&limits.Children, "children", 0, "maximum `number` of direct children")
 	cmd.Flags().BoolVar(&none, "none", false, "remove the quota")
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := cli.ParsePath(strings.Join(args, ""))
-		if err != nil {
-			return cli.Usagef(cmd, "PATH: %w", err)
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
+		if len(args) > 0 {
+			return revisionText(nodes.SetQuota(ctx, flags.Path, limits, raw))
 		}
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			if len(args) > 0 {
-				return revisionText(nodes.SetQuota(ctx, path, limits, raw))
-			}
-			quotas, err := nodes.Quotas(ctx, raw)
-			if err != nil || flags.JSON {
-				return "", err
-			}
-			status, err := nodes.Status(ctx)
-			memory := memoryText(status.Memory)
-			if isSmallMirror(status) {
-				memory = smallMirrorText(status)
-			}
-			return strings.TrimSuffix(quotaTable(quotas)+"\n"+memory, "\n"), err
-		})
-	}
-	return cmd
+		quotas, err := nodes.Quotas(ctx, raw)
+		if err != nil || flags.JSON {
+			return "", err
+		}
+		status, err := nodes.Status(ctx)
+		memory := memoryText(status.Memory)
+		if isSmallMirror(status) {
+			memory = smallMirrorText(status)
+		}
+		return strings.TrimSuffix(quotaTable(quotas)+"\n"+memory, "\n"), err
+	})
 }
 
 // quotaTable formats a row for each quota.
@@ -133,37 +125,29 @@ be removed. The default limits are also the highest allowed.`,
 	cmd.Flags().IntVar(&changed.Sessions, "sessions", 0, "maximum `number` of sessions retained; every start of a node opens one")
 	cmd.Flags().IntVar(&changed.Watches, "watches", 0, "maximum `number` of HTTP watches per node")
 	cmd.Flags().IntVar(&changed.Voters, "voters", 0, "target `number` of voters: 3, 5 or 7")
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if err := wantPositive(cmd); err != nil {
-			return err
-		}
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			if changed != (api.Settings{}) {
-				return revisionText(nodes.SetSettings(ctx, changed, raw))
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
+		var invalid error
+		cmd.Flags().Visit(func(flag *pflag.Flag) {
+			if value, err := cmd.Flags().GetInt(flag.Name); err == nil && value < 1 { // a node takes 0 for "leave unchanged"
+				invalid = cli.Usagef(cmd, "--%s %d: want 1 or more", flag.Name, value)
 			}
-			s, err := nodes.Settings(ctx, raw)
-			return term.Table("SETTING\tVALUE", []string{
-				fmt.Sprintf("key-bytes\t%d", s.KeyBytes),
-				fmt.Sprintf("depth\t%d", s.Depth),
-				fmt.Sprintf("value-bytes\t%d", s.ValueBytes),
-				fmt.Sprintf("command-bytes\t%d", s.CommandBytes),
-				fmt.Sprintf("operations\t%d", s.Operations),
-				fmt.Sprintf("sessions\t%d", s.Sessions),
-				fmt.Sprintf("watches\t%d", s.Watches),
-				fmt.Sprintf("voters\t%d", s.Voters),
-			}), err
 		})
-	}
-	return cmd
-}
-
-// wantPositive rejects settings below 1, because a node treats 0 as "leave unchanged".
-func wantPositive(cmd *cobra.Command) (err error) {
-	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if value, failed := cmd.Flags().GetInt(flag.Name); failed == nil && value < 1 {
-			err = cli.Usagef(cmd, "--%s %d: want 1 or more", flag.Name, value)
+		if invalid != nil {
+			return "", invalid
 		}
+		if changed != (api.Settings{}) {
+			return revisionText(nodes.SetSettings(ctx, changed, raw))
+		}
+		s, err := nodes.Settings(ctx, raw)
+		return term.Table("SETTING\tVALUE", []string{
+			fmt.Sprintf("key-bytes\t%d", s.KeyBytes),
+			fmt.Sprintf("depth\t%d", s.Depth),
+			fmt.Sprintf("value-bytes\t%d", s.ValueBytes),
+			fmt.Sprintf("command-bytes\t%d", s.CommandBytes),
+			fmt.Sprintf("operations\t%d", s.Operations),
+			fmt.Sprintf("sessions\t%d", s.Sessions),
+			fmt.Sprintf("watches\t%d", s.Watches),
+			fmt.Sprintf("voters\t%d", s.Voters),
+		}), err
 	})
-	return err
 }

@@ -32,23 +32,14 @@ the path, key, kind, revisions and lifetime of each child, and short values.
 The output is a consistent snapshot if it has at most 1000 lines, or with --rev.`,
 		Example: `  node ls
   node ls users`,
-		Args:              cli.OptionalArgument("PATH"),
+		Args:              flags.WithPath(cli.OptionalArgument("PATH")),
 		ValidArgsFunction: flags.CompletePath,
 	}
 	registerRev(cmd, readPast)
 	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := cli.ParsePath(strings.Join(args, ""))
-		if err != nil {
-			return cli.Usagef(cmd, "PATH: %w", err)
-		}
-		nodes, err := flags.Client(cmd)
-		if err != nil {
-			return err
-		}
-		defer nodes.Close()
+	cmd.RunE = flags.WithClient(func(nodes *client.Client, _ []string) error {
 		var all *api.Listing
-		err = listChildren(cmd.Context(), nodes, path, revOption(cmd), func(page api.Listing) error {
+		err := listChildren(cmd.Context(), nodes, flags.Path, revOption(cmd), func(page api.Listing) error {
 			switch {
 			case !flags.JSON:
 				return printPaths(cmd.OutOrStdout(), page)
@@ -63,7 +54,7 @@ The output is a consistent snapshot if it has at most 1000 lines, or with --rev.
 			return err
 		}
 		return json.NewEncoder(cmd.OutOrStdout()).Encode(all)
-	}
+	})
 	return cmd
 }
 
@@ -90,7 +81,7 @@ func listChildren(ctx context.Context, nodes *client.Client, path tree.Path, exa
 		if err != nil {
 			return err
 		} else if !page.Exists {
-			return &cli.NotFoundError{Path: path.String()}
+			return cli.NotFound(path)
 		}
 		more := len(page.Children) == api.MaxListed
 		if last := len(page.Children) - 1; more {

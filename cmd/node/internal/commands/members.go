@@ -40,12 +40,10 @@ on any member, return when the change is committed, and are idempotent.`,
 		SuggestionsMinimumDistance: 2,
 	}
 	list := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the members, as members does without a subcommand", Args: cli.Arguments()}
-	listMembers(cmd)
-	listMembers(list)
 	remove := newMemberCommand("remove", "Remove a member permanently; its node exits if it is running", (*client.Client).RemoveMember)
 	remove.Aliases = aliases["remove"]
 	cmd.AddCommand(
-		list,
+		listMembers(list),
 		newMirrorsCommand(),
 		newMemberCommand("promote", "Make a member a voter, once it has caught up", (*client.Client).PromoteMember),
 		newMemberCommand("demote", "Make a member a non-voter", (*client.Client).DemoteMember),
@@ -53,24 +51,21 @@ on any member, return when the change is committed, and are idempotent.`,
 		remove,
 		newAddMemberCommand(),
 	)
-	return cmd
+	return listMembers(cmd)
 }
 
-// listMembers makes cmd print the members.
-func listMembers(cmd *cobra.Command) {
+// listMembers makes cmd print the members, and returns it.
+func listMembers(cmd *cobra.Command) *cobra.Command {
 	var flags cli.ClientFlags
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			text, err := memberTable(nodes.Members(ctx, raw))
-			if err == nil && !flags.JSON {
-				if mirrors := mirrorSummaryTable(pollMirrors(ctx, nodes)); mirrors != "" {
-					text += "\n\n" + mirrors
-				}
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
+		text, err := memberTable(nodes.Members(ctx, raw))
+		if err == nil && !flags.JSON {
+			if mirrors := mirrorSummaryTable(pollMirrors(ctx, nodes)); mirrors != "" {
+				text += "\n\n" + mirrors
 			}
-			return text, err
-		})
-	}
+		}
+		return text, err
+	})
 }
 
 // newMemberCommand returns a command that sends a request about one member.
@@ -82,17 +77,13 @@ func newMemberCommand(name, short string, change func(*client.Client, context.Co
 		Args:              cli.Arguments("ID"),
 		ValidArgsFunction: flags.CompleteMember,
 	}
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			members, err := change(nodes, ctx, args[0], raw)
-			if errors.Is(err, client.ErrNotFound) && !flags.JSON {
-				err = &cli.HintedError{Err: err, Hint: "list the members with 'node members'", Code: cli.ExitNotFound}
-			}
-			return memberTable(members, err)
-		})
-	}
-	return cmd
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
+		members, err := change(nodes, ctx, args[0], raw)
+		if errors.Is(err, client.ErrNotFound) && !flags.JSON {
+			err = &cli.HintedError{Err: err, Hint: "list the members with 'node members'", Code: cli.ExitNotFound}
+		}
+		return memberTable(members, err)
+	})
 }
 
 func newAddMemberCommand() *cobra.Command {
@@ -104,13 +95,9 @@ func newAddMemberCommand() *cobra.Command {
 'node run --join' registers itself and does not need this command.`,
 		Args: cli.Arguments("ID", "ADDRESS"),
 	}
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			return memberTable(nodes.AddMember(ctx, args[0], args[1], raw))
-		})
-	}
-	return cmd
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
+		return memberTable(nodes.AddMember(ctx, args[0], args[1], raw))
+	})
 }
 
 // memberTable formats the result of a membership call.
@@ -142,14 +129,10 @@ of log entries by which a mirror trails its member, and DELAY is how long it
 took to acknowledge that member's last heartbeat.`,
 		Args: cli.Arguments(),
 	}
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			mirrors, err := nodes.Mirrors(ctx, raw)
-			return mirrorTable(mirrors), err
-		})
-	}
-	return cmd
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
+		mirrors, err := nodes.Mirrors(ctx, raw)
+		return mirrorTable(mirrors), err
+	})
 }
 
 // mirrorTable has a row for each mirror.

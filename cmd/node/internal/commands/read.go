@@ -74,7 +74,6 @@ func (r *readFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&r.level, "read", readLocal,
 		"read `level`: local (the node's copy, possibly stale) or linearizable (includes every acknowledged write)")
 	flags.Uint64Var(&r.revision, "at-revision", 0, "wait until the node has applied at least this `revision`")
-	r.ClientFlags.Register(cmd)
 	cli.CompleteFlag(cmd, "read", cobra.FixedCompletions([]string{readLocal, readLinearizable}, cobra.ShellCompDirectiveNoFileComp))
 }
 
@@ -108,36 +107,24 @@ time in seconds.`,
   node get users.anna --rev 17
   node get users.anna --at 10m
   node get "" --read linearizable`,
-		Args:              cli.Arguments("PATH"),
+		Args:              flags.WithPath(cli.Arguments("PATH")),
 		ValidArgsFunction: flags.CompletePath,
 	}
 	cmd.Flags().BoolVar(&unquoted, "raw", false, "print a string without its quotes")
 	registerRev(cmd, readPast)
 	flags.register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := cli.ItemPath(cmd, args[0])
-		if err != nil {
-			return err
-		}
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
 		options, err := flags.options(cmd)
 		if err != nil {
-			return err
+			return "", err
 		}
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			item, err := nodes.Get(ctx, path, append(options, raw)...)
-			return valueText(item.Value, unquoted), err
-		})
-	}
-	return cmd
-}
-
-// valueText formats a value as indented JSON. If raw is set, a string is printed without quotes.
-func valueText(value json.RawMessage, raw bool) string {
-	var text string
-	if raw && json.Unmarshal(value, &text) == nil {
-		return text
-	}
-	return term.Indented(value)
+		item, err := nodes.Get(ctx, flags.Path, append(options, raw)...)
+		var text string
+		if !unquoted || json.Unmarshal(item.Value, &text) != nil {
+			text = term.Indented(item.Value)
+		}
+		return text, err
+	})
 }
 
 // newQueryCommand returns the query command. If the query finds nothing, --json still prints the
@@ -179,6 +166,7 @@ Options such as "where" and "order" go next to "_".`,
 	cmd.Flags().StringVar(&at, "path", "", "evaluate the query at this `path` instead of the root")
 	registerRev(cmd, readPast)
 	flags.register(cmd)
+	flags.Register(cmd)
 	cli.CompleteFlag(cmd, "path", flags.CompletePathFlag)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		query, err := readQuery(cmd, args[0], at)
@@ -190,10 +178,10 @@ Options such as "where" and "order" go next to "_".`,
 			return err
 		}
 		var missing error
-		err = flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+		err = flags.Call(cmd, nil, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
 			result, err := nodes.Query(ctx, query, append(options, raw)...)
 			if err == nil && !result.Exists {
-				if missing = (&cli.NotFoundError{Path: query.Path().String()}); !flags.JSON {
+				if missing = cli.NotFound(query.Path()); !flags.JSON {
 					err = missing
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -52,17 +53,23 @@ func (r *restoreFlags) register(cmd *cobra.Command) {
 
 // replace replaces the cluster's state with b and prints the result.
 func (r *restoreFlags) replace(cmd *cobra.Command, b cluster.Backup) error {
-	if warnOfLostHistory(cmd, &r.ClientFlags, nil, 0, false); r.dry {
-		return r.dryRun(cmd, b)
-	}
-	if err := r.confirm(cmd, b); err != nil {
-		return err
-	}
 	var data bytes.Buffer
 	if _, err := b.WriteTo(&data); err != nil {
 		return err
 	}
-	return r.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
+	if warnOfLostHistory(cmd, &r.ClientFlags, nil, 0, false); r.dry || r.asks(cmd) {
+		current, err := download(cmd, &r.ClientFlags, false, io.Discard)
+		if err != nil {
+			return err
+		}
+		if r.dry {
+			return r.dryRun(cmd, current, b, data.Bytes())
+		}
+		if err := previewOf(current, b).ask(cmd, "the cluster's state"); err != nil {
+			return err
+		}
+	}
+	return r.Call(cmd, nil, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
 		shown := term.NewProgress(cmd.ErrOrStderr(), cmd.Name())
 		defer shown.End()
 		options := append(optionIf(r.empty, client.IfEmpty()), optionIf(cmd.Flags().Changed("if-unmodified"), client.IfUnmodified(r.unmodified))...)
@@ -92,7 +99,7 @@ with it. Leases resume with the time they had left.` + storeHelp + restoreHelp,
 		if err != nil {
 			return err
 		}
-		return flags.replace(cmd, b)
+		return flags.replace(cmd, b.Backup)
 	}
 	return cmd
 }

@@ -3,7 +3,6 @@ package commands
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -90,13 +89,9 @@ func (p preview) String() string {
 	return text + "\n"
 }
 
-// dryRun prints what replacing the state with b would do. It fails as the restore would
+// dryRun prints what replacing current with b would do. It fails as the restore would
 // if a condition does not hold or b exceeds the memory limit.
-func (r *restoreFlags) dryRun(cmd *cobra.Command, b cluster.Backup) error {
-	current, err := download(cmd, &r.ClientFlags, false, io.Discard)
-	if err != nil {
-		return err
-	}
+func (r *restoreFlags) dryRun(cmd *cobra.Command, current, b cluster.Backup, encoded []byte) error {
 	revision := current.Tree.Revision()
 	if r.empty && current.Tree.Len() > 0 {
 		return errNotEmpty
@@ -104,7 +99,7 @@ func (r *restoreFlags) dryRun(cmd *cobra.Command, b cluster.Backup) error {
 	if cmd.Flags().Changed("if-unmodified") && (current.Tree.Root().Newest() > r.unmodified || r.unmodified > revision) {
 		return &cli.HintedError{Err: fmt.Errorf("conflict: the cluster is at revision %d, not %d", revision, r.unmodified), Hint: "nothing was changed", Code: cli.ExitConflict}
 	}
-	if err := r.checkFits(cmd, b); err != nil {
+	if err := r.checkFits(cmd, encoded); err != nil {
 		return err
 	}
 	return r.printPreview(cmd, previewOf(current, b), revision)
@@ -116,12 +111,8 @@ func (r *restoreFlags) printPreview(cmd *cobra.Command, p preview, revision uint
 	return r.PrintResponse(cmd, response, fmt.Sprintf("%vnothing was changed; the cluster is at revision %d", p, revision))
 }
 
-// checkFits has a node check b against the limits of a restore.
-func (r *restoreFlags) checkFits(cmd *cobra.Command, b cluster.Backup) error {
-	var data bytes.Buffer
-	if _, err := b.WriteTo(&data); err != nil {
-		return err
-	}
+// checkFits has a node check an encoded backup against the limits of a restore.
+func (r *restoreFlags) checkFits(cmd *cobra.Command, encoded []byte) error {
 	nodes, err := r.Client(cmd)
 	if err != nil {
 		return err
@@ -130,7 +121,7 @@ func (r *restoreFlags) checkFits(cmd *cobra.Command, b cluster.Backup) error {
 	if status, err := nodes.Status(cmd.Context()); err != nil || status.Memory.Limit == 0 {
 		return err // a node of the first release has neither a memory limit nor dry runs
 	}
-	_, err = nodes.Restore(cmd.Context(), bytes.NewReader(data.Bytes()), int64(data.Len()), client.DryRun())
+	_, err = nodes.Restore(cmd.Context(), bytes.NewReader(encoded), int64(len(encoded)), client.DryRun())
 	return err
 }
 
@@ -138,18 +129,6 @@ func (r *restoreFlags) checkFits(cmd *cobra.Command, b cluster.Backup) error {
 // already says when to proceed.
 func (r *restoreFlags) asks(cmd *cobra.Command) bool {
 	return !r.yes && !r.empty && !cmd.Flags().Changed("if-unmodified") && isInteractive(cmd)
-}
-
-// confirm asks a user at a terminal before b replaces data.
-func (r *restoreFlags) confirm(cmd *cobra.Command, b cluster.Backup) error {
-	if !r.asks(cmd) {
-		return nil
-	}
-	current, err := download(cmd, &r.ClientFlags, false, io.Discard)
-	if err != nil {
-		return err
-	}
-	return previewOf(current, b).ask(cmd, "the cluster's state")
 }
 
 // ask shows p and asks whether to replace what, unless nothing would be lost.

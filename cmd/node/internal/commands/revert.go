@@ -31,49 +31,41 @@ given. It exits with status 5 if the item changes in the meantime, and with
 status 3 if it exists at neither revision.`,
 		Example: `  node revert users.anna --rev 17
   node revert users --at 10m --dry-run`,
-		Args:              cli.Arguments("PATH"),
+		Args:              flags.WithPath(cli.Arguments("PATH")),
 		ValidArgsFunction: flags.CompletePath,
 	}
 	registerRev(cmd, "revert to the item as it was at")
 	dry := cmd.Flags().Bool("dry-run", false, "show the differences and change nothing")
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation on a terminal")
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := cli.ItemPath(cmd, args[0])
-		if err != nil {
-			return err
-		}
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
 		options := revOption(cmd)
 		if len(options) == 0 {
-			return cli.Usagef(cmd, "--rev or --at is required; '%s history PATH' lists both", cmd.Root().Name())
+			return "", cli.Usagef(cmd, "--rev or --at is required; '%s history PATH' lists both", cmd.Root().Name())
 		}
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			revert := func(options ...client.Option) (api.Revert, error) {
-				result, err := nodes.Revert(ctx, path, append(options, raw)...)
-				if result.Missing {
-					err = &cli.HintedError{Err: fmt.Errorf("%v exists neither now nor at revision %d", path, result.Target), Hint: "check the path", Code: cli.ExitNotFound}
-				}
-				return result, explainRevert(err, flags.JSON)
+		revert := func(options ...client.Option) (api.Revert, error) {
+			result, err := nodes.Revert(ctx, flags.Path, append(options, raw)...)
+			if result.Missing {
+				err = &cli.HintedError{Err: fmt.Errorf("%v exists neither now nor at revision %d", flags.Path, result.Target), Hint: "check the path", Code: cli.ExitNotFound}
 			}
-			if *dry || !*yes && isInteractive(cmd) {
-				plan, err := revert(append(options, client.DryRun())...)
-				if err != nil {
-					return "", err
-				}
-				text := differencesText(plan.Changes, plan.Summaries, plan.Omitted, plan.Revision, plan.Target) + leasesText(plan)
-				if *dry || len(plan.Changes)+plan.Omitted+plan.Persisted == 0 {
-					return fmt.Sprintf("%snothing was changed; the cluster is at revision %d", text, plan.Revision), nil
-				}
-				if err := askToProceed(cmd, fmt.Sprintf("%sRevert to revision %d?", text, plan.Target)); err != nil {
-					return "", err
-				}
-				options = []client.Option{client.ExactRevision(plan.Target), client.IfUnmodified(plan.Revision)}
+			return result, explainRevert(err, flags.JSON)
+		}
+		if *dry || !*yes && isInteractive(cmd) {
+			plan, err := revert(append(options, client.DryRun())...)
+			if err != nil {
+				return "", err
 			}
-			done, err := revert(options...)
-			return fmt.Sprintf("%srevision %d, %s", leasesText(done), done.Revision, term.Count(len(done.Changes)+done.Omitted, "difference")), err
-		})
-	}
-	return cmd
+			text := differencesText(plan.Changes, plan.Summaries, plan.Omitted, plan.Revision, plan.Target) + leasesText(plan)
+			if *dry || len(plan.Changes)+plan.Omitted+plan.Persisted == 0 {
+				return fmt.Sprintf("%snothing was changed; the cluster is at revision %d", text, plan.Revision), nil
+			}
+			if err := askToProceed(cmd, fmt.Sprintf("%sRevert to revision %d?", text, plan.Target)); err != nil {
+				return "", err
+			}
+			options = []client.Option{client.ExactRevision(plan.Target), client.IfUnmodified(plan.Revision)}
+		}
+		done, err := revert(options...)
+		return fmt.Sprintf("%srevision %d, %s", leasesText(done), done.Revision, term.Count(len(done.Changes)+done.Omitted, "difference")), err
+	})
 }
 
 // explainRevert replaces the hints for a failed condition, which the user of revert has not written. A node's

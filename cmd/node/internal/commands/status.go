@@ -40,12 +40,7 @@ or the digest of a revision.`,
 		Args: cli.Arguments(),
 	}
 	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		nodes, err := flags.Client(cmd)
-		if err != nil {
-			return err
-		}
-		defer nodes.Close()
+	cmd.RunE = flags.WithClient(func(nodes *client.Client, _ []string) error {
 		reports := pollAll(cmd.Context(), nodes)
 		if contradictions(reports) != nil {
 			// During an election a node may briefly report the old leader with the new term, so
@@ -56,7 +51,7 @@ or the digest of a revision.`,
 			return err
 		}
 		return assess(reports)
-	}
+	})
 	return cmd
 }
 
@@ -98,16 +93,9 @@ func pollAll(ctx context.Context, nodes *client.Client) []report {
 	return reports
 }
 
-// claim is a fact from a node's status on which all nodes must agree.
-type claim struct {
-	// subject is the subject, such as the leader of a term. Only claims with the same subject can
-	// conflict.
-	subject string
-	// value is the reported value.
-	value string
-	// nodeID is the ID of the reporting node.
-	nodeID string
-}
+// claim is a fact from a node's status on which all nodes must agree. Only claims with the same
+// subject, such as the leader of a term, can conflict.
+type claim struct{ subject, value, nodeID string }
 
 // claims returns the claims of r in the order in which an operator should check them. It omits
 // values that the node does not know.
@@ -170,12 +158,7 @@ func assess(reports []report) error {
 // printReports writes the reports as JSON, or as a table with one row per address and notes below.
 func printReports(out io.Writer, reports []report, asJSON bool) error {
 	if asJSON {
-		text, err := json.Marshal(map[string]any{"nodes": reports})
-		if err != nil {
-			return fmt.Errorf("cannot encode the status: %w", err)
-		}
-		_, err = fmt.Fprintln(out, string(text))
-		return err
+		return json.NewEncoder(out).Encode(map[string]any{"nodes": reports})
 	}
 	var rows []string
 	for _, r := range reports {
@@ -294,19 +277,15 @@ func oldestText(reports []report) string {
 	return "oldest retained revision: " + strings.Join(parts, ", ") + "\n"
 }
 
-// row formats the report as a table row.
+var yesNo = map[bool]string{true: "yes", false: "no"}
+
 func (r report) row() string {
 	s, address := r.status, strings.TrimPrefix(r.URL, "http://") // also a valid --addr
 	if r.err != nil {
 		return "?\tunknown\t\t\t\t\t\t\t" + address
 	}
-	ready := "no"
-	if s.Ready {
-		ready = "yes"
-	}
-	digest := term.ShortDigest(s.Digest)
 	return fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%d\t%s\t%d\t%s",
-		s.ID, s.Role, cmp.Or(s.Leader, "-"), s.Term, ready, s.Revision, digest, s.Items, address)
+		s.ID, s.Role, cmp.Or(s.Leader, "-"), s.Term, yesNo[s.Ready], s.Revision, term.ShortDigest(s.Digest), s.Items, address)
 }
 
 // unreportedMembers returns the IDs of known members without a report, in order of first mention, and the

@@ -46,15 +46,10 @@ exits.`,
 	cmd.Flags().BoolVar(&once, "once", false, "print one sample and exit, even on a terminal")
 	cmd.Flags().DurationVar(&every, "every", time.Second, "`interval` between samples")
 	flags.RegisterConnection(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+	cmd.RunE = flags.WithClient(func(nodes *client.Client, _ []string) error {
 		if every < 100*time.Millisecond {
 			return cli.Usagef(cmd, "--every %v: want 100ms or more", every)
 		}
-		nodes, err := flags.Client(cmd)
-		if err != nil {
-			return err
-		}
-		defer nodes.Close()
 		screen, ok := term.NewScreen(cmd.OutOrStdout())
 		if ok && !once {
 			ctx, quit := context.WithCancel(cmd.Context())
@@ -78,7 +73,7 @@ exits.`,
 			}
 		}
 		return context.Cause(cmd.Context())
-	}
+	})
 	return cmd
 }
 
@@ -288,16 +283,13 @@ func (v *topView) members() string {
 			rows = append(rows, m.ID+"\tunreachable\t-\t-\t-\t-\t-")
 			continue
 		}
-		role, ready := m.Role, "no"
+		role := m.Role
 		if !m.Voter {
 			role = "nonvoter"
 		}
-		if m.Ready {
-			ready = "yes"
-		}
 		rate, latency := v.rateAndLatency(totalIncrease(v.before.writes, v.now.writes, m.ID))
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s",
-			m.ID, role, ready, v.latest().Revision-m.Revision, rate, latency, milliseconds(m.RoundTrip)))
+			m.ID, role, yesNo[m.Ready], v.latest().Revision-m.Revision, rate, latency, milliseconds(m.RoundTrip)))
 	}
 	return term.Table("MEMBER\tROLE\tREADY\tBEHIND\tWRITES/S\tLATENCY\tROUND TRIP", rows)
 }

@@ -65,50 +65,40 @@ A PATH is a string, or an array of keys: ["users", "anna@example.com"].
   END`,
 		Args: cli.OptionalArgument("FILE"),
 	}
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
 		body, err := readTransaction(cmd, append(args, "-")[0])
 		if err != nil {
-			return err
+			return "", err
 		}
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			var result api.TransactionResult
-			response, err := nodes.Do(ctx, http.MethodPost, "/v1/transaction", body, raw)
-			if err == nil {
-				err = json.Unmarshal(response, &result)
-			}
-			return transactionText(result, err)
-		})
-	}
-	return cmd
+		var result api.TransactionResult
+		response, err := nodes.Do(ctx, http.MethodPost, "/v1/transaction", body, raw)
+		if err == nil {
+			err = json.Unmarshal(response, &result)
+		}
+		return transactionText(result, err)
+	})
 }
 
-// readTransaction reads the transaction and checks its JSON syntax. Its error is a usage error.
-func readTransaction(cmd *cobra.Command, arg string) ([]byte, error) {
-	body, err := transactionInput(cmd, arg)
+// readTransaction returns arg if it is an object, or else the text of that file or of standard input.
+// It checks only the JSON syntax, and its error is a usage error.
+func readTransaction(cmd *cobra.Command, arg string) (body []byte, err error) {
+	name, literal := inputName(arg, arg), strings.HasPrefix(strings.TrimSpace(arg), "{")
+	// A file whose name begins with @ takes precedence over the @FILE form.
+	if _, missing := os.Stat(arg); arg == "-" || missing != nil && strings.HasPrefix(arg, "@") || literal {
+		body, err = readInput(arg, cmd.InOrStdin())
+	} else {
+		body, err = cli.ReadTextFile(arg, MaxInputBytes)
+	}
 	if err != nil {
 		return nil, cli.Usagef(cmd, "FILE: %w", err)
 	}
-	var text json.RawMessage
-	if err := json.Unmarshal(body, &text); err != nil {
-		name := inputName(arg, arg)
-		if strings.HasPrefix(strings.TrimSpace(arg), "{") {
+	if err := json.Unmarshal(body, new(json.RawMessage)); err != nil {
+		if literal {
 			name = "the argument"
 		}
 		return nil, cli.Usagef(cmd, "%s: transaction is not valid JSON: %w", name, textfile.LocateJSONError(body, err))
 	}
 	return body, nil
-}
-
-// transactionInput returns the argument itself if it is an object, or else what
-// the file with that name or standard input holds, up to MaxInputBytes.
-func transactionInput(cmd *cobra.Command, arg string) ([]byte, error) {
-	// A file whose name begins with @ takes precedence over the @FILE form.
-	_, missing := os.Stat(arg)
-	if arg == "-" || missing != nil && strings.HasPrefix(arg, "@") || strings.HasPrefix(strings.TrimSpace(arg), "{") {
-		return readInput(arg, cmd.InOrStdin())
-	}
-	return cli.ReadTextFile(arg, MaxInputBytes)
 }
 
 // transactionText formats the result of a transaction.
@@ -142,15 +132,11 @@ record of the write.`,
 		Example: "  node outcome 2048-17",
 		Args:    cli.Arguments("ID"),
 	}
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
 		id, err := cluster.ParseWriteID(args[0])
 		if err != nil {
-			return cli.Usagef(cmd, "ID: %w", err)
+			return "", cli.Usagef(cmd, "ID: %w", err)
 		}
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			return transactionText(nodes.Outcome(ctx, id.String(), raw))
-		})
-	}
-	return cmd
+		return transactionText(nodes.Outcome(ctx, id.String(), raw))
+	})
 }

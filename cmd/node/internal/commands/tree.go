@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -38,34 +37,25 @@ or with --rev.`,
 		Example: `  node tree
   node tree users -L 1
   node tree users.anna --limit 1000`,
-		Args:              cli.OptionalArgument("PATH"),
+		Args:              flags.WithPath(cli.OptionalArgument("PATH")),
 		ValidArgsFunction: flags.CompletePath,
 	}
 	cmd.Flags().IntVarP(&depth, "depth", "L", tree.MaxDepth, "number of `levels` to show below PATH")
 	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of children to show per item, up to 1000")
 	registerRev(cmd, readPast)
 	flags.RegisterConnection(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := cli.ParsePath(strings.Join(args, ""))
-		if err != nil {
-			return cli.Usagef(cmd, "PATH: %w", err)
-		}
+	cmd.RunE = flags.WithClient(func(nodes *client.Client, _ []string) error {
 		if depth < 0 {
 			return cli.Usagef(cmd, "--depth %d: want 0 or more", depth)
 		}
 		if limit < 1 || limit > api.MaxListed {
 			return cli.Usagef(cmd, "--limit %d: want 1 to %d", limit, api.MaxListed)
 		}
-		nodes, err := flags.Client(cmd)
-		if err != nil {
-			return err
-		}
-		defer nodes.Close()
 		out := bufio.NewWriter(cmd.OutOrStdout())
 		printer := treePrinter{nodes: nodes, out: out, limit: limit, exact: revOption(cmd)}
 		printer.screen, _ = term.NewScreen(cmd.OutOrStdout())
-		return errors.Join(printer.draw(cmd.Context(), path, depth), out.Flush())
-	}
+		return errors.Join(printer.draw(cmd.Context(), flags.Path, depth), out.Flush())
+	})
 	return cmd
 }
 
@@ -85,14 +75,6 @@ type treePrinter struct {
 	items int
 }
 
-// Line prefixes for an item and for its descendants.
-const (
-	branchPrefix     = "├── "
-	branchIndent     = "│   "
-	lastBranchPrefix = "└── "
-	lastBranchIndent = "    "
-)
-
 // draw prints the item at path and depth levels below it, followed by a count of the items shown.
 func (d *treePrinter) draw(ctx context.Context, path tree.Path, depth int) error {
 	found, err := d.list(ctx, path, depth)
@@ -100,7 +82,7 @@ func (d *treePrinter) draw(ctx context.Context, path tree.Path, depth int) error
 		return err
 	}
 	if !found.Exists {
-		return &cli.NotFoundError{Path: path.String()}
+		return cli.NotFound(path)
 	}
 	d.revision = found.Revision
 	d.item("", term.Path(path.String()), found.Item, depth)
@@ -137,9 +119,9 @@ func (d *treePrinter) descendants(ctx context.Context, path tree.Path, item api.
 		item = found.Item
 	}
 	for i, child := range item.Children {
-		before, below := branchPrefix, branchIndent
+		before, below := "├── ", "│   "
 		if i == item.Length-1 {
-			before, below = lastBranchPrefix, lastBranchIndent
+			before, below = "└── ", "    "
 		}
 		d.items++
 		d.item(indent+before, term.Path(tree.Path{child.Key}.String()), child, depth-1)
@@ -148,7 +130,7 @@ func (d *treePrinter) descendants(ctx context.Context, path tree.Path, item api.
 		}
 	}
 	if more := item.Length - len(item.Children); more > 0 {
-		d.line(indent+lastBranchPrefix, term.Row{Kind: term.RowMore, Text: fmt.Sprintf("… %d more", more)})
+		d.line(indent+"└── ", term.Row{Kind: term.RowMore, Text: fmt.Sprintf("… %d more", more)})
 	}
 	return nil
 }
@@ -164,16 +146,15 @@ func (d *treePrinter) item(before, name string, item api.Entry, depth int) {
 	if item.Dependent {
 		name += " [keep-while]"
 	}
-	switch {
-	case item.Items > 0 && depth == 0:
-		d.line(before, term.Row{Kind: term.RowBranch, Text: name + " " + summary(item) + " …"})
-	case item.Items > 0:
-		d.line(before, term.Row{Kind: term.RowBranch, Text: name + " " + summary(item)})
-	case item.Kind == tree.Link.String():
-		d.line(before, term.Row{Kind: term.RowSame, Text: name + " " + summary(item)})
-	default:
-		d.line(before, term.Row{Kind: term.RowSame, Text: name + ": " + summary(item)})
+	row := term.Row{Kind: term.RowSame, Text: name + " " + summary(item)}
+	if item.Items > 0 {
+		if row.Kind = term.RowBranch; depth == 0 {
+			row.Text += " …"
+		}
+	} else if item.Kind != tree.Link.String() {
+		row.Text = name + ": " + summary(item)
 	}
+	d.line(before, row)
 }
 
 // ttlText formats seconds as --ttl accepts them, rounded up: 45s, 1d12h.

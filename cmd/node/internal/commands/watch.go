@@ -21,18 +21,9 @@ import (
 // watchFlags holds the flags of the watch command.
 type watchFlags struct {
 	cli.ClientFlags
-	// shape is the query to watch, if the flag was given.
-	shape string
-	// count is the number of results after which to exit. Zero means no limit.
-	count uint64
-	// plain prints one line per result, even on a terminal.
-	plain bool
-	// every requests every change, and changes requests the changed items.
-	every, changes bool
-	// since is the revision to resume after, if the flag was given.
-	since uint64
-	// local keeps watching a node that has no leader.
-	local bool
+	shape                        string
+	count, since                 uint64
+	plain, every, changes, local bool
 }
 
 func newWatchCommand() *cobra.Command {
@@ -67,12 +58,7 @@ not fit are counted. Otherwise, or with --plain, --json, --every, --since or
 		ValidArgsFunction: flags.CompletePath,
 	}
 	flags.register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		nodes, err := flags.Client(cmd)
-		if err != nil {
-			return err
-		}
-		defer nodes.Close()
+	cmd.RunE = flags.WithClient(func(nodes *client.Client, args []string) error {
 		watch, err := flags.watcher(cmd, nodes, args)
 		if err != nil {
 			return err
@@ -82,7 +68,7 @@ not fit are counted. Otherwise, or with --plain, --json, --every, --since or
 			return shown.follow(cmd.Context(), watch)
 		}
 		return flags.follow(cmd, watch)
-	}
+	})
 	return cmd
 }
 
@@ -139,8 +125,10 @@ func (w *watchFlags) watcher(cmd *cobra.Command, nodes *client.Client, args []st
 func (w *watchFlags) follow(cmd *cobra.Command, watch watcher) error {
 	var printed uint64
 	for event, err := range watch(cmd.Context()) {
-		if err == nil {
-			err = w.print(cmd, event)
+		if err == nil && w.JSON { // one line per result, so that a program can read line by line
+			err = json.NewEncoder(cmd.OutOrStdout()).Encode(event)
+		} else if err == nil {
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), eventText(event))
 		}
 		if errors.Is(err, context.Canceled) {
 			return nil
@@ -153,18 +141,6 @@ func (w *watchFlags) follow(cmd *cobra.Command, watch watcher) error {
 		}
 	}
 	return nil
-}
-
-// print writes one result on one line, so that a program can read line by line.
-func (w *watchFlags) print(cmd *cobra.Command, event api.Event) error {
-	if !w.JSON {
-		return w.PrintResponse(cmd, nil, eventText(event))
-	}
-	line, err := json.Marshal(event)
-	if err != nil {
-		return fmt.Errorf("cannot encode the result: %w", err)
-	}
-	return w.PrintResponse(cmd, line, "")
 }
 
 // missedText is printed for an event with Reset set.
@@ -183,17 +159,9 @@ func eventText(event api.Event) string {
 		text += " (" + expiryText(gone) + ")"
 	}
 	for _, part := range event.Changes {
-		text += fmt.Sprintf(" (%s: %s -> %s)", term.Path(part.Path), orNothing(part.Old), orNothing(part.New))
+		text += fmt.Sprintf(" (%s: %s -> %s)", term.Path(part.Path), cmp.Or(string(part.Old), "(nothing)"), cmp.Or(string(part.New), "(nothing)"))
 	}
 	return term.EscapeUnprintable(text)
-}
-
-// orNothing returns value as text, or a placeholder if it is nil.
-func orNothing(value json.RawMessage) string {
-	if value == nil {
-		return "(nothing)"
-	}
-	return string(value)
 }
 
 // expiryReasons maps reason codes to display text.

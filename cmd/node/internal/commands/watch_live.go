@@ -48,7 +48,13 @@ func (l *live) follow(ctx context.Context, watch watcher) error {
 	items := make(chan watchItem)
 	feeder.Go(func() {
 		defer close(items)
-		l.feed(ctx, watch, items)
+		for event, err := range watch(ctx, client.OnConnect(func(address string) { l.node.Store(address) })) {
+			select {
+			case items <- watchItem{event, err}:
+			case <-ctx.Done():
+				return
+			}
+		}
 	})
 	defer l.screen.End()
 	if err := l.screen.Begin(); err != nil {
@@ -58,17 +64,6 @@ func (l *live) follow(ctx context.Context, watch watcher) error {
 		return err
 	}
 	return nil
-}
-
-// feed forwards watch events to items until the watch ends or ctx is done.
-func (l *live) feed(ctx context.Context, watch watcher, items chan<- watchItem) {
-	for event, err := range watch(ctx, client.OnConnect(func(address string) { l.node.Store(address) })) {
-		select {
-		case items <- watchItem{event, err}:
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // show redraws on each event and tick, until it has shown count results or the watch ends.
@@ -170,11 +165,7 @@ func (v *liveView) Rows(width, height int, now time.Time) []term.Row {
 
 // status returns the text of the first row.
 func (v *liveView) status(now time.Time) string {
-	node := "no node"
-	if v.node != "" {
-		node = v.node
-	}
-	subject := cmp.Or(v.subject, "the root")
+	subject, node := cmp.Or(v.subject, "the root"), cmp.Or(v.node, "no node")
 	if v.since.IsZero() {
 		return fmt.Sprintf("%s: waiting for the first result, from %s", subject, node)
 	}

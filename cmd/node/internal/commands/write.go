@@ -84,15 +84,6 @@ if PATH does not exist.`,
 	},
 }
 
-// newWriteCommands returns a command for each verb.
-func newWriteCommands() []*cobra.Command {
-	commands := make([]*cobra.Command, len(verbs))
-	for i, v := range verbs {
-		commands[i] = newWriteCommand(v)
-	}
-	return commands
-}
-
 // newWriteCommand returns the command for v. --if-unmodified applies whenever it is given, because
 // revision 0 is a valid condition, which no item meets.
 func newWriteCommand(v verb) *cobra.Command {
@@ -105,7 +96,7 @@ func newWriteCommand(v verb) *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use: usage, Short: v.short, Long: help + writeHelp, Example: v.example,
-		Args:              cli.Arguments(names...),
+		Args:              flags.WithPath(cli.Arguments(names...)),
 		ValidArgsFunction: flags.CompletePath,
 	}
 	cmd.Flags().Uint64Var(&unmodified, "if-unmodified", 0,
@@ -122,18 +113,17 @@ func newWriteCommand(v verb) *cobra.Command {
 		cmd.Flags().BoolVar(&dry, "dry-run", false, "show how many items would be removed, and change nothing")
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation on a terminal")
-	flags.Register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := cli.ItemPath(cmd, args[0])
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
 		var value json.RawMessage
-		if err == nil && v.value {
+		var err error
+		if v.value {
 			value, err = readValue(cmd, args[1])
 		}
 		if err == nil && cmd.Flags().Changed("if-held") {
 			err = checkHeld(cmd, *held)
 		}
 		if err != nil {
-			return err
+			return "", err
 		}
 		options := optionIf(cmd.Flags().Changed("if-unmodified"), client.IfUnmodified(unmodified))
 		for _, name := range []string{"if-held", "ttl", "while", "ephemeral"} { // each is also a URL parameter
@@ -142,23 +132,20 @@ func newWriteCommand(v verb) *cobra.Command {
 			}
 		}
 		merge := v.merges && bytes.HasPrefix(bytes.TrimSpace(value), []byte("{"))
-		if warnOfLostHistory(cmd, &flags, path, len(value), merge) && !dry && !yes && isInteractive(cmd) {
-			if err := askToProceed(cmd, fmt.Sprintf("Proceed with %s %v?", v.name, path)); err != nil {
-				return err
+		if warnOfLostHistory(cmd, &flags, flags.Path, len(value), merge) && !dry && !yes && isInteractive(cmd) {
+			if err := askToProceed(cmd, fmt.Sprintf("Proceed with %s %v?", v.name, flags.Path)); err != nil {
+				return "", err
 			}
 		}
-		return flags.Call(cmd, func(ctx context.Context, nodes *client.Client, raw client.Option) (string, error) {
-			if dry {
-				listing, err := nodes.List(ctx, path, 1, raw)
-				if err == nil && !listing.Exists {
-					err = &cli.HintedError{Err: fmt.Errorf("%v: not found", path), Hint: "nothing was changed", Code: cli.ExitNotFound}
-				}
-				return fmt.Sprintf("this would remove %s; nothing was changed", term.Count(listing.Item.Items+1, "item")), err
+		if dry {
+			listing, err := nodes.List(ctx, flags.Path, 1, raw)
+			if err == nil && !listing.Exists {
+				err = &cli.HintedError{Err: fmt.Errorf("%v: not found", flags.Path), Hint: "nothing was changed", Code: cli.ExitNotFound}
 			}
-			return revisionText(v.send(nodes, ctx, path, value, append(options, raw)...))
-		})
-	}
-	return cmd
+			return fmt.Sprintf("this would remove %s; nothing was changed", term.Count(listing.Item.Items+1, "item")), err
+		}
+		return revisionText(v.send(nodes, ctx, flags.Path, value, append(options, raw)...))
+	})
 }
 
 // Help text appended to the write commands. valueHelp is only for those that take a VALUE.

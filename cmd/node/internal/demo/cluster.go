@@ -2,7 +2,6 @@ package demo
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -73,16 +72,6 @@ func (s *demoCluster) stop() {
 		i.client.Close()
 	}
 	stopping.Wait()
-}
-
-// named returns the node with the given ID.
-func (s *demoCluster) named(id string) (*demoNode, error) {
-	for _, i := range s.nodes {
-		if i.id == id {
-			return i, nil
-		}
-	}
-	return nil, errors.New("no such node: " + id)
 }
 
 // bootstrapLimit is the time within which the demo's cluster must bootstrap and accept writes.

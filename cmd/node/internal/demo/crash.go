@@ -2,7 +2,9 @@ package demo
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -27,9 +29,13 @@ const (
 func (s *demoCluster) crash(ctx context.Context, writing time.Duration, writes *writeRecorder) error {
 	s.title("The leader is killed under load")
 	s.printf("%d writers on each node insert jobs for %v.", writersEach, writing)
-	leader, err := s.leader(ctx)
+	status, err := s.nodes[0].client.Status(ctx)
 	if err != nil {
 		return err
+	}
+	leader := slices.IndexFunc(s.nodes, func(i *demoNode) bool { return i.id == status.Leader })
+	if leader < 0 {
+		return errors.New("the cluster has no leader")
 	}
 	var writers sync.WaitGroup
 	quit := make(chan struct{}) // closed to stop the writers after their current write
@@ -38,19 +44,10 @@ func (s *demoCluster) crash(ctx context.Context, writing time.Duration, writes *
 			writers.Go(func() { i.writeJobs(ctx, i.id+strconv.Itoa(n), quit, writes) })
 		}
 	}
-	err = s.killAndRestart(ctx, leader, writing, writes)
+	err = s.killAndRestart(ctx, s.nodes[leader], writing, writes)
 	close(quit)
 	writers.Wait()
 	return err
-}
-
-// leader returns the current leader.
-func (s *demoCluster) leader(ctx context.Context) (*demoNode, error) {
-	status, err := s.nodes[0].client.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return s.named(status.Leader)
 }
 
 // killAndRestart kills the leader after 1/4 of the writing time, and restarts it after 5/8.
@@ -75,7 +72,7 @@ func (s *demoCluster) killAndRestart(ctx context.Context, leader *demoNode, writ
 // leadership.
 func (s *demoCluster) awaitFailover(ctx context.Context, killed *demoNode, duration time.Duration, writes *writeRecorder) error {
 	begin := time.Now()
-	survivor := s.other(killed)
+	survivor := s.nodes[slices.IndexFunc(s.nodes, func(i *demoNode) bool { return i != killed })]
 	if _, err := survivor.awaitRevision(ctx, 0); err != nil {
 		return fmt.Errorf("new leader: %w", err)
 	}
@@ -104,14 +101,6 @@ func (s *demoCluster) restart(ctx context.Context, killed *demoNode, duration ti
 	s.printf("%s is restarted. After %v it has caught up from its own log and the leader.",
 		killed.id, took.Round(time.Millisecond))
 	return proc.Sleep(ctx, duration-took)
-}
-
-// other returns a node other than the given one.
-func (s *demoCluster) other(than *demoNode) *demoNode {
-	if s.nodes[0] != than {
-		return s.nodes[0]
-	}
-	return s.nodes[1]
 }
 
 // writeJobs inserts uniquely named jobs until quit is closed or ctx is done. It never retries a

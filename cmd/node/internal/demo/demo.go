@@ -26,13 +26,7 @@ const (
 	minWriting = 3 * time.Second
 )
 
-var (
-	// errCheckFailed is returned if a check of the demo failed.
-	errCheckFailed = errors.New("the demo found a violated guarantee")
-
-	// errInterrupted is returned if the demo was stopped early.
-	errInterrupted = errors.New("the demo was interrupted")
-)
+var errCheckFailed = errors.New("the demo found a violated guarantee")
 
 // demo holds the flags of the demo command.
 type demo struct {
@@ -94,7 +88,7 @@ func (d *demo) run(cmd *cobra.Command) error {
 	case err == nil:
 		return remove()
 	case ctx.Err() != nil && !errors.Is(err, errCheckFailed):
-		return errors.Join(errInterrupted, remove())
+		return errors.Join(errors.New("the demo was interrupted"), remove())
 	}
 	return &cli.HintedError{Err: err, Hint: "see the logs in " + filepath.Join(dir, "*.log")}
 }
@@ -122,23 +116,25 @@ func (d *demo) makeDir() (dir string, remove func() error, err error) {
 func (d *demo) runScenarios(ctx context.Context, s *demoCluster) error {
 	s.printf("gstate: three nodes share one state tree. Everything below runs in " +
 		"real processes that communicate over TCP and store their data on disk.")
-	if err := s.bootstrap(ctx); err != nil {
-		return err
+	for _, scenario := range []func(context.Context) error{s.bootstrap, s.sample, s.staleUpdate} {
+		if err := scenario(ctx); err != nil {
+			return err
+		}
 	}
-	if err := s.sample(ctx); err != nil {
-		return err
-	}
-	if err := s.staleUpdate(ctx); err != nil {
-		return err
-	}
-	writes := newWriteRecorder()
+	writes := new(writeRecorder)
 	if err := s.crash(ctx, d.writing, writes); err != nil {
 		return err
 	}
 	if err := s.summarize(ctx, writes); err != nil {
 		return err
 	}
-	s.printConclusion(d.keep)
+	if s.failedChecks == 0 {
+		fmt.Fprintln(s.out)
+		s.printf("All checks passed: no acknowledged write was lost, no rejected write was applied, and the nodes agree.")
+		if !d.keep {
+			s.printf("To keep the cluster running and try it yourself: %s demo --keep", s.program)
+		}
+	}
 	if d.keep {
 		if err := s.serveUntilDone(ctx); err != nil {
 			return err
@@ -148,18 +144,6 @@ func (d *demo) runScenarios(ctx context.Context, s *demoCluster) error {
 		return fmt.Errorf("%w: %d of the checks above failed", errCheckFailed, s.failedChecks)
 	}
 	return nil
-}
-
-// printConclusion prints the conclusion if all checks passed, and suggests --keep unless kept is set.
-func (s *demoCluster) printConclusion(kept bool) {
-	if s.failedChecks > 0 {
-		return
-	}
-	fmt.Fprintln(s.out)
-	s.printf("All checks passed: no acknowledged write was lost, no rejected write was applied, and the nodes agree.")
-	if !kept {
-		s.printf("To keep the cluster running and try it yourself: %s demo --keep", s.program)
-	}
 }
 
 // serveUntilDone keeps the nodes running until ctx is done, and serves a web UI that shows them and

@@ -74,8 +74,8 @@ func (i *demoNode) start() (err error) {
 	return nil
 }
 
-// waitReady waits up to startTimeout until the node knows a leader and has caught up. It returns
-// errExited if the process exits first.
+// waitReady waits up to startTimeout until the node knows a leader and has caught up. It fails
+// if the process exits first.
 func (i *demoNode) waitReady(ctx context.Context) error {
 	late := fmt.Errorf("not ready after %v", startTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, late)
@@ -102,9 +102,6 @@ func (i *demoNode) awaitRevision(ctx context.Context, revision uint64) (uint64, 
 // shutdown timeout.
 const stopTimeout = server.ShutdownTimeout + 2*time.Second
 
-// errExited reports that a child exited before it became ready.
-var errExited = errors.New("the process exited")
-
 // process is a child process that runs this program. It exits however the parent dies: it watches
 // its standard input for EOF, and on Linux the kernel kills it. One goroutine reaps the child, and
 // stop and kill wait for that goroutine.
@@ -115,8 +112,6 @@ type process struct {
 	// signal works on every system and when the parent is killed. It also carries partition
 	// commands.
 	input io.WriteCloser
-	// log receives the child's output. It is closed when the child exits.
-	log *os.File
 	// ready is closed when the child has printed its first line.
 	ready chan struct{}
 	// ended is closed when the child has exited and its log is complete.
@@ -134,8 +129,9 @@ func startProcess(logPath string, args ...string) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &process{command: exec.Command(program, args...), log: log, ready: make(chan struct{}), ended: make(chan struct{})}
-	p.command.Env = withoutSettings(os.Environ())
+	p := &process{command: exec.Command(program, args...), ready: make(chan struct{}), ended: make(chan struct{})}
+	// Settings in the user's shell must not affect the demo's nodes.
+	p.command.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, cli.EnvironmentPrefix) })
 	p.command.Stdout = &firstLine{copy: log, seen: p.ready}
 	p.command.Stderr = log
 	proc.TieToParent(p.command)
@@ -146,31 +142,21 @@ func startProcess(logPath string, args ...string) (*process, error) {
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	go p.wait()
+	go func() {
+		_ = p.command.Wait() // the log explains any failure
+		_ = log.Close()
+		close(p.ended)
+	}()
 	return p, nil
 }
 
-// withoutSettings removes the GSTATE_ variables from an environment, so that settings in the user's
-// shell do not affect the demo's nodes.
-func withoutSettings(environment []string) []string {
-	return slices.DeleteFunc(environment, func(v string) bool { return strings.HasPrefix(v, cli.EnvironmentPrefix) })
-}
-
-// wait reaps the child. It ignores the exit status, since the log explains any failure.
-func (p *process) wait() {
-	_ = p.command.Wait()
-	_ = p.log.Close()
-	close(p.ended)
-}
-
-// waitReady waits until the child is ready. It returns errExited if the child exits first, or the
-// cause of ctx.
+// waitReady waits until the child is ready. It fails if the child exits or ctx is done first.
 func (p *process) waitReady(ctx context.Context) error {
 	select {
 	case <-p.ready:
 		return nil
 	case <-p.ended:
-		return errExited
+		return errors.New("the process exited")
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

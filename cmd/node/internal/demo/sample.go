@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -46,20 +45,8 @@ func (s *demoCluster) sample(ctx context.Context) error {
 		for range results { // wait for the watch goroutine to exit
 		}
 	}()
-	inserted, last, err := s.insertAndWatch(ctx, writer, watcher, results)
-	if err != nil {
-		return err
-	}
-	s.check(slices.Equal(inserted, last.keys),
-		"node %s saw all %d items, in order", watcher.id, len(inserted))
-	return nil
-}
-
-// insertAndWatch inserts items while printing the watcher's results. It returns the inserted keys and
-// the last result.
-func (s *demoCluster) insertAndWatch(
-	ctx context.Context, writer, watcher *demoNode, results <-chan sampleResult,
-) (inserted []string, last sampleResult, err error) {
+	var inserted []string
+	var last sampleResult
 	due := time.NewTicker(samplePause)
 	defer due.Stop()
 	late := time.After(sampleItems*samplePause + callTimeout)
@@ -69,45 +56,29 @@ func (s *demoCluster) insertAndWatch(
 			if len(inserted) == sampleItems {
 				continue // only the watcher's results are outstanding
 			}
-			key, err := s.insertItem(ctx, writer)
+			key := strconv.FormatInt(time.Now().UnixMilli(), 10) // sorts numerically
+			revision, err := writer.client.Insert(ctx, tree.Path{"items", key}, map[string]any{"by": writer.id})
 			if err != nil {
-				return nil, last, err
+				return fmt.Errorf("insert of items.%s: %w", key, err)
 			}
+			s.printf("%s inserts items.%s at revision %d", writer.id, key, revision)
 			inserted = append(inserted, key)
 		case seen := <-results: // closed when ctx is done
 			if err := cmp.Or(seen.err, ctx.Err()); err != nil {
-				return nil, last, err
+				return err
 			}
-			s.checkSampleResult(watcher, last, seen)
+			s.printf("%s sees revision %d, keys: %d", watcher.id, seen.revision, len(seen.keys))
+			if seen.revision < last.revision || len(seen.keys) < len(last.keys) {
+				s.check(false, "a watch never returns to an older result")
+			}
 			last = seen
 		case <-late:
-			return nil, last, fmt.Errorf("node %s saw %d items, but %d were inserted",
+			return fmt.Errorf("node %s saw %d items, but %d were inserted",
 				watcher.id, len(last.keys), len(inserted))
 		}
 	}
-	return inserted, last, nil
-}
-
-// insertItem inserts an item and returns its key, the current time in milliseconds, which sorts
-// numerically.
-func (s *demoCluster) insertItem(ctx context.Context, writer *demoNode) (key string, err error) {
-	key = strconv.FormatInt(time.Now().UnixMilli(), 10)
-	path := tree.Path{"items", key}
-	revision, err := writer.client.Insert(ctx, path, map[string]any{"by": writer.id})
-	if err != nil {
-		return "", fmt.Errorf("insert of %s: %w", path, err)
-	}
-	s.printf("%s inserts %s at revision %d", writer.id, path, revision)
-	return key, nil
-}
-
-// checkSampleResult prints a result, and fails a check if it is older than the previous one. A watch
-// must never go back in time.
-func (s *demoCluster) checkSampleResult(watcher *demoNode, last, seen sampleResult) {
-	s.printf("%s sees revision %d, keys: %d", watcher.id, seen.revision, len(seen.keys))
-	if seen.revision < last.revision || len(seen.keys) < len(last.keys) {
-		s.check(false, "a watch never returns to an older result")
-	}
+	s.check(slices.Equal(inserted, last.keys), "node %s saw all %d items, in order", watcher.id, len(inserted))
+	return nil
 }
 
 // watchSample watches sampleQuery in a goroutine, which closes the channel when ctx is done. The node
@@ -118,23 +89,16 @@ func (i *demoNode) watchSample(ctx context.Context) <-chan sampleResult {
 		defer close(results)
 		query, _ := tree.ParseQuery([]byte(sampleQuery)) // a valid constant
 		for event, err := range i.client.WatchQuery(ctx, query) {
+			var result struct{ Items []string }
+			if err == nil {
+				err = event.Decode(&result)
+			}
 			select {
-			case results <- decodeSampleResult(event, err):
+			case results <- sampleResult{event.Revision, result.Items, err}:
 			case <-ctx.Done():
 				return
 			}
 		}
 	}()
 	return results
-}
-
-// decodeSampleResult decodes a watch event.
-func decodeSampleResult(event api.Event, err error) sampleResult {
-	var result struct {
-		Items []string `json:"items"`
-	}
-	if err == nil {
-		err = event.Decode(&result)
-	}
-	return sampleResult{event.Revision, result.Items, err}
 }

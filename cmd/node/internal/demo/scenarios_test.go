@@ -39,7 +39,7 @@ func onOneLine(text string) string { return strings.Join(strings.Fields(text), "
 func TestScenariosPassOnCorrectCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, output := newFakeCluster(faults{}).demo()
-		if err := s.runInProcess(t.Context(), newWriteRecorder()); err != nil || s.failedChecks != 0 {
+		if err := s.runInProcess(t.Context(), new(writeRecorder)); err != nil || s.failedChecks != 0 {
 			t.Errorf("error %v, %d broken promises in:\n%s", err, s.failedChecks, output)
 		}
 		for line := range strings.Lines(output.String()) {
@@ -77,7 +77,7 @@ func TestScenariosDetectViolations(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, output := newFakeCluster(test.faults).demo()
-				if err := s.runInProcess(t.Context(), newWriteRecorder()); err != nil {
+				if err := s.runInProcess(t.Context(), new(writeRecorder)); err != nil {
 					t.Fatal(err)
 				}
 				claims := failedChecks(t, output.String())
@@ -104,7 +104,7 @@ func TestDemoWaitsForTheFirstWriteAfterASlowElection(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, _ := newFakeCluster(faults{}).demo()
-				writes := newWriteRecorder()
+				writes := new(writeRecorder)
 				acknowledged := time.AfterFunc(test.written, func() { writes.record("a-1", nil) })
 				defer acknowledged.Stop()
 				begin := time.Now()
@@ -153,7 +153,7 @@ func TestAuditDetectsViolations(t *testing.T) {
 
 func TestWriteRecorderClassifiesResults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		writes := newWriteRecorder()
+		writes := new(writeRecorder)
 		for _, write := range []struct {
 			key  string
 			wait time.Duration

@@ -42,12 +42,6 @@ func (s *demoCluster) staleUpdate(ctx context.Context) error {
 	}
 	s.printf("4) Node %s saves the form without reading again: an update with age 42.", second.id)
 	_, err = second.client.Update(ctx, user, map[string]any{"age": 42})
-	return s.staleOutcome(ctx, err, before)
-}
-
-// staleOutcome runs the last two steps. err is the result of the update, and before is the state of
-// the nodes before it.
-func (s *demoCluster) staleOutcome(ctx context.Context, err error, before []treeState) error {
 	s.check(errors.Is(err, client.ErrNotFound), "5) The update is ordered after the removal, so it is rejected: %v.", err)
 	after, err := s.awaitConvergence(ctx)
 	if err != nil {

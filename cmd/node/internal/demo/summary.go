@@ -102,7 +102,7 @@ const convergenceTries = 10
 func (s *demoCluster) awaitConvergence(ctx context.Context) (views []treeState, err error) {
 	for range convergenceTries {
 		views, err = s.views(ctx)
-		if err != nil || atOneRevision(views) {
+		if err != nil || !slices.ContainsFunc(views, func(v treeState) bool { return v.revision != views[0].revision }) {
 			return views, err
 		}
 	}
@@ -130,11 +130,6 @@ func (s *demoCluster) views(ctx context.Context) ([]treeState, error) {
 	return views, nil
 }
 
-// atOneRevision reports whether all revisions are equal.
-func atOneRevision(views []treeState) bool {
-	return !slices.ContainsFunc(views, func(v treeState) bool { return v.revision != views[0].revision })
-}
-
 // writeRecorder records the result of each demo write, as its writer saw it. It is safe for concurrent
 // use.
 type writeRecorder struct {
@@ -147,8 +142,6 @@ type writeRecorder struct {
 		last time.Time
 	}
 }
-
-func newWriteRecorder() *writeRecorder { return new(writeRecorder) }
 
 // record stores the result of the write of key. A rejection or a failed dial means that the write
 // was not applied, which the audit later verifies.

@@ -16,7 +16,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Format names an input format. It is a pflag.Value, and its zero value means detection.
+// Format names an input format. Its zero value means detection.
 type Format string
 
 // The supported formats.
@@ -26,20 +26,6 @@ const (
 	Etcd   Format = "etcd"
 	Consul Format = "consul"
 )
-
-func (f *Format) String() string { return string(*f) }
-
-// Set rejects an unknown format.
-func (f *Format) Set(name string) error {
-	switch *f = Format(name); *f {
-	case JSON, YAML, Etcd, Consul:
-		return nil
-	}
-	return errors.New("want json, yaml, etcd or consul")
-}
-
-// Type names the flag's argument in help.
-func (*Format) Type() string { return "name" }
 
 // Options control a conversion.
 type Options struct {

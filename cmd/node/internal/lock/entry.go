@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/recipe"
@@ -32,12 +32,8 @@ type queueEntry struct {
 	refreshDone chan struct{}
 	// renewals holds a value when the deadline has moved since the last receive.
 	renewals chan struct{}
-
-	mu struct {
-		sync.Mutex
-		// failed is the error of the last refresh, or nil.
-		failed error
-	}
+	// failed is the error of the last refresh, or nil.
+	failed atomic.Pointer[error]
 }
 
 // newQueueEntry starts refreshing a lock. The caller must call release.
@@ -50,11 +46,9 @@ func newQueueEntry(nodes *client.Client, lock client.Lock) *queueEntry {
 
 // expiredError returns the error for a lease that was not refreshed in time.
 func (p *queueEntry) expiredError() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	text := fmt.Sprintf("its lease was not refreshed within %v", recipe.Reliable(p.TTL))
-	if p.mu.failed != nil {
-		return fmt.Errorf("%s: %w", text, p.mu.failed)
+	if failed := p.failed.Load(); failed != nil {
+		return fmt.Errorf("%s: %w", text, *failed)
 	}
 	return errors.New(text)
 }
@@ -80,17 +74,10 @@ func (p *queueEntry) refreshLoop(sent time.Time) {
 		case isNotApplied(err):
 			p.End(err)
 		default:
-			p.setLastError(err)
+			p.failed.Store(&err)
 			wait = p.TTL / recipe.RetriesPerTTL // retry until the lease deadline
 		}
 	}
-}
-
-// setLastError records the result of the last refresh, for the error of an expired lease.
-func (p *queueEntry) setLastError(err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.mu.failed = err
 }
 
 // extend refreshes the lease once, counting from sent.
@@ -98,7 +85,7 @@ func (p *queueEntry) extend(sent time.Time) error {
 	err := p.nodes.WithTimeout(min(p.Left(), p.nodes.Timeout())).Refresh(p.Context(), p.Lock)
 	if err == nil {
 		p.Renew(sent)
-		p.setLastError(nil)
+		p.failed.Store(nil)
 		select {
 		case p.renewals <- struct{}{}:
 		default:

@@ -17,7 +17,6 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/tree"
 )
 
 // Environment variables that identify the lock to COMMAND.
@@ -80,7 +79,7 @@ statuses apply.`,
   node lock locks.deploy --ttl 30s --wait 10m -- sh -c '
     node set deploy.state "\"running\"" \
       --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN"'`,
-		Args: lockArguments,
+		Args: flags.WithPath(lockArguments),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 			if len(args) > 0 {
 				return cli.CompleteFile(cmd, args, typed) // for COMMAND
@@ -117,9 +116,14 @@ func lockArguments(cmd *cobra.Command, args []string) error {
 // run acquires the lock, runs the command and releases the lock. It validates what it can before
 // joining the queue.
 func (l *lockFlags) run(cmd *cobra.Command, args []string) error {
-	path, err := l.check(cmd, args[0])
-	if err != nil {
-		return err
+	path := l.Path
+	switch {
+	case len(path) == 0:
+		return cli.Usagef(cmd, "PATH: the root of the tree cannot be a lock")
+	case l.ttl < recipe.MinTTL:
+		return cli.Usagef(cmd, "--ttl %v: want %v or more", l.ttl, recipe.MinTTL)
+	case l.wait < 0:
+		return cli.Usagef(cmd, "--wait %v: want 0 or more", l.wait)
 	}
 	command := exec.Command(args[1], args[2:]...)
 	if command.Err != nil {
@@ -154,24 +158,6 @@ func (l *lockFlags) run(cmd *cobra.Command, args []string) error {
 	command.Env = append(os.Environ(), lockPathVariable+"="+held.Entry.String(),
 		lockTokenVariable+"="+strconv.FormatUint(held.Token, 10))
 	return runLocked(ctx, command, held, note)
-}
-
-// check validates the flags and returns the lock's path. Its error is a usage error.
-func (l *lockFlags) check(cmd *cobra.Command, text string) (tree.Path, error) {
-	path, err := cli.ItemPath(cmd, text)
-	if err != nil {
-		return nil, err
-	}
-	if len(path) == 0 {
-		return nil, cli.Usagef(cmd, "PATH: the root of the tree cannot be a lock")
-	}
-	if l.ttl < recipe.MinTTL {
-		return nil, cli.Usagef(cmd, "--ttl %v: want %v or more", l.ttl, recipe.MinTTL)
-	}
-	if l.wait < 0 {
-		return nil, cli.Usagef(cmd, "--wait %v: want 0 or more", l.wait)
-	}
-	return path, nil
 }
 
 // holderDescription returns the human-readable value of a queue entry: host, process ID and command name. It

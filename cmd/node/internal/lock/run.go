@@ -12,7 +12,6 @@ import (
 
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/proc"
-	"example.com/gstate/tree"
 )
 
 // signalBuffer is the capacity of the signal channel: one signal of each kind, plus a few repeats.
@@ -66,9 +65,12 @@ func runLocked(
 		note("lock %s could not be released and expires within %v: %w", path, held.TTL, released)
 	}
 	if lost != nil {
-		return lockLost(path, lost)
+		return &cli.HintedError{Err: fmt.Errorf("lock %s was lost while COMMAND ran: %w", path, lost),
+			Hint: "another process may have acquired it: check for work that COMMAND left unfinished", Code: ExitLockLost}
+	} else if status != cli.ExitOK {
+		return cli.CommandStatus(status)
 	}
-	return statusError(status)
+	return nil
 }
 
 // execute runs the command and returns its exit status. It forwards signals, and stops the command
@@ -108,24 +110,10 @@ const (
 	ExitSignal = 128
 )
 
-// statusError returns status as an error, or nil if it is zero.
-func statusError(status int) error {
-	if status == cli.ExitOK {
-		return nil
-	}
-	return cli.CommandStatus(status)
-}
-
 // cannotRun returns the error for a command that failed to start.
 func cannotRun(err error) error {
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 		return &cli.HintedError{Err: fmt.Errorf("COMMAND not found: %w", err), Hint: "use its full path, or check $PATH", Code: exitNoCommand}
 	}
 	return &cli.HintedError{Err: fmt.Errorf("COMMAND cannot be run: %w", err), Hint: "check its permissions and its #! line", Code: exitCannotRun}
-}
-
-// lockLost returns the error for a lock that was lost while the command ran.
-func lockLost(path tree.Path, cause error) error {
-	return &cli.HintedError{Err: fmt.Errorf("lock %s was lost while COMMAND ran: %w", path, cause),
-		Hint: "another process may have acquired it: check for work that COMMAND left unfinished", Code: ExitLockLost}
 }

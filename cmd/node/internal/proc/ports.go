@@ -1,7 +1,6 @@
 package proc
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -15,43 +14,17 @@ const (
 	lastPort  = 29999
 )
 
-// portTries is the number of random ports to try for each address.
-const portTries = 100
-
-// errNoPort is returned when no free port was found.
-var errNoPort = errors.New("no free port")
-
 // FreeAddresses returns n distinct loopback addresses that are currently free. They are not
 // reserved: if another program takes one first, the node exits with an error.
-func FreeAddresses(n int) ([]string, error) {
-	addresses := make([]string, 0, n)
-	var held []net.Listener // kept open so that no address is chosen twice
-	defer func() {
-		for _, listener := range held {
-			_ = listener.Close()
+func FreeAddresses(n int) (addresses []string, _ error) {
+	for tries := 100 * n; len(addresses) < n; tries-- {
+		listener, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(firstPort+rand.IntN(lastPort-firstPort+1)))
+		if err == nil {
+			defer listener.Close() // kept open so that no address is chosen twice
+			addresses = append(addresses, listener.Addr().String())
+		} else if tries <= 0 {
+			return nil, fmt.Errorf("no free port from %d to %d: %w", firstPort, lastPort, err)
 		}
-	}()
-	for range n {
-		listener, err := listenSomewhere()
-		if err != nil {
-			return nil, err
-		}
-		held = append(held, listener)
-		addresses = append(addresses, listener.Addr().String())
 	}
 	return addresses, nil
-}
-
-// listenSomewhere listens on a random free port.
-func listenSomewhere() (net.Listener, error) {
-	var err error
-	for range portTries {
-		port := firstPort + rand.IntN(lastPort-firstPort+1)
-		listener, failed := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-		if failed == nil {
-			return listener, nil
-		}
-		err = failed
-	}
-	return nil, fmt.Errorf("%w from %d to %d: %w", errNoPort, firstPort, lastPort, err)
 }

@@ -24,21 +24,15 @@ import (
 type runConfig struct {
 	// node is passed to cluster.Open. Zero fields select the defaults.
 	node cluster.Config
-	// http is the address of the HTTP server.
-	http string
-	// page is the mode of the web UI.
-	page pageMode
-	// origins are those whose pages may use the HTTP API.
-	origins []string
-	// couch is the address of the CouchDB API, or empty to disable it.
-	couch string
-	// security applies to all ports.
-	security securityFlags
-	backups  backupFlags
-	// logLevel is the name of the minimum hclog level.
-	logLevel string
-	// logJSON selects JSON log lines.
-	logJSON bool
+	// http and couch are the addresses of the two APIs. couch may be empty.
+	http, couch string
+	storage     string
+	page        pageMode
+	origins     []string
+	security    securityFlags
+	backups     backupFlags
+	logLevel    string
+	logJSON     bool
 	// file is the path of the config file, if any.
 	file string
 	// untilInputEnds stops the node at EOF on standard input. A parent process holds the other end
@@ -59,7 +53,8 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.BoolVar(&c.node.Mirror, "mirror", false, "run a mirror of the cluster at --join: it serves the whole API, but has no vote, data directory or peer port")
 	flags.StringVar(&c.node.ID, "id", "", "unique `name` of this node, as listed in --peers")
 	flags.StringVar(&c.node.Dir, "data", "", "data `directory`; only one node can use it at a time")
-	flags.Var(storageFlag{&c.node.Storage}, "storage",
+	c.storage, c.page = "bolt", pageRead
+	flags.Var(cli.Choice(&c.storage, "bolt|wal", "bolt", "wal"), "storage",
 		"log storage: a bbolt file with a journal, or raft-wal's segment files; fixed when the data directory is created")
 	flags.Var((*cli.PeerList)(&c.node.Peers), "peers", "initial members and their peer addresses, the same on every node")
 	flags.BoolVar(&c.node.NoBootstrap, "no-bootstrap", false, "never create a new cluster from empty data directories; set it after the cluster's first start")
@@ -72,8 +67,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 		"how long a voter may be unreachable before a non-voter replaces it")
 	flags.StringVar(&c.node.Listen, "listen", "", "`address` to listen on for peers (default: --advertise)")
 	flags.StringVar(&c.http, "http", cli.DefaultAddress, "`address` to serve HTTP on")
-	c.page = pageRead
-	flags.Var(&c.page, "page", "mode of the web UI at /: read, write or off")
+	flags.Var(cli.Choice(&c.page, "mode", pageRead, pageWrite, pageOff), "page", "mode of the web UI at /: read, write or off")
 	flags.StringSliceVar(&c.origins, "cors-origin", nil, "`origin`s whose pages may use the HTTP API from a browser, such as https://app.example.com (default: none)")
 	flags.StringVar(&c.couch, "couch", "", "`address` to serve the CouchDB API on, such as 127.0.0.1:5984 (default: disabled)")
 	c.security.register(flags)
@@ -128,6 +122,9 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 	}
 	if err := cli.FillFlags(cmd, settings, sources...); err != nil {
 		return err
+	}
+	if c.storage == "wal" {
+		c.node.Storage = wal.Storage
 	}
 	// The container image sets these two for members, and also runs mirrors.
 	for name, value := range map[string]*string{"data": &c.node.Dir, "listen": &c.node.Listen} {
@@ -388,27 +385,3 @@ const settingsExample = `  {
     "http": "127.0.0.1:8003",
     "snapshot-age": "30m"
   }`
-
-// storageFlag is a pflag.Value that selects the log storage.
-type storageFlag struct{ chosen **cluster.Storage }
-
-func (f storageFlag) String() string {
-	if f.chosen == nil || *f.chosen == nil {
-		return "bolt"
-	}
-	return "wal"
-}
-
-func (f storageFlag) Set(name string) error {
-	switch name {
-	case "bolt":
-		*f.chosen = nil
-	case "wal":
-		*f.chosen = wal.Storage
-	default:
-		return errors.New("want bolt or wal")
-	}
-	return nil
-}
-
-func (storageFlag) Type() string { return "bolt|wal" }

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
 )
 
 // NewRecoverCommand returns the recover command.
@@ -61,11 +62,7 @@ cluster reject each other's connections.`,
 // recoveryText describes what a recovery did, or would do in a dry run.
 func recoveryText(r cluster.Recovery) string {
 	f := r.Folder
-	items := "items"
-	if f.Tree.Len() == 1 {
-		items = "item"
-	}
-	text := fmt.Sprintf("member %s has %d %s at revision %d, as of log entry %d\n", f.ID, f.Tree.Len(), items, f.Tree.Revision(), f.Applied)
+	text := fmt.Sprintf("member %s has %s at revision %d, as of log entry %d\n", f.ID, term.Count(f.Tree.Len(), "item"), f.Tree.Revision(), f.Applied)
 	if len(r.Answered) > 0 {
 		text += fmt.Sprintf("reachable, but not a quorum: %s; stop them\n", strings.Join(r.Answered, ", "))
 	}

@@ -20,6 +20,7 @@ import (
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/transport"
 )
 
@@ -274,15 +275,7 @@ func (m *nodeServer) announce(ctx context.Context, out io.Writer) {
 		kind = "mirror"
 	}
 	fmt.Fprintf(out, "%s %s is ready: %s (cluster %s of %s, leader %s, revision %d)\n",
-		kind, status.ID, m.url, status.Cluster, counted(len(m.node.Members()), "member"), status.Leader, status.Revision)
-}
-
-// counted formats n with noun, pluralized if needed.
-func counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
+		kind, status.ID, m.url, status.Cluster, term.Count(len(m.node.Members()), "member"), status.Leader, status.Revision)
 }
 
 // remind logs warnings until the node first learns of a leader, so that a user who has started only
@@ -332,7 +325,6 @@ func (m *nodeServer) shutdown() error {
 	return nil
 }
 
-// secureHint is the hint for an unencrypted non-loopback address.
 const secureHint = "create certificates with 'node certs' and set --certs, or allow unencrypted traffic with --insecure-plaintext"
 
 const httpAddressHint = "choose another --http or --couch address"

@@ -2,7 +2,6 @@ package server
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -71,7 +70,10 @@ func (p *securityFlags) load(logger hclog.Logger, role certs.Role) (s securityCo
 	if p.certs != "" {
 		dir, err := certs.OpenFolder(p.certs, warn(logger, "failed to reload the certificate"))
 		if err == nil {
-			err = checkRole(dir.Credentials().Certificate.Leaf, role)
+			names := certs.Names(dir.Credentials().Certificate.Leaf)
+			if !slices.ContainsFunc(names, func(name certs.Name) bool { return name.Role == role }) {
+				err = fmt.Errorf("the certificate was issued for %q, not for a %s", names, role)
+			}
 		}
 		if err != nil {
 			return s, &cli.HintedError{Err: err, Hint: fmt.Sprintf("set --certs to a %s directory created by 'node certs'", role)}
@@ -83,15 +85,6 @@ func (p *securityFlags) load(logger hclog.Logger, role certs.Role) (s securityCo
 	}
 	s.authorize, err = p.authorization(logger)
 	return s, err
-}
-
-// checkRole returns an error unless the certificate was issued for role.
-func checkRole(certificate *x509.Certificate, role certs.Role) error {
-	names := certs.Names(certificate)
-	if !slices.ContainsFunc(names, func(name certs.Name) bool { return name.Role == role }) {
-		return fmt.Errorf("the certificate was issued for %q, not for a %s", names, role)
-	}
-	return nil
 }
 
 // role returns the role that the node's certificate must have.

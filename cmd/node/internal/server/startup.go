@@ -2,7 +2,6 @@ package server
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"time"
 
@@ -50,8 +49,7 @@ func (h *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case !h.couch && r.URL.Path == "/healthz":
-		setStartupHeaders(w, "application/json")
-		_, _ = io.WriteString(w, `{"status":"ok"}`+"\n") // fails only if the client is gone
+		respondStarting(w, http.StatusOK, "application/json", map[string]string{"status": "ok"})
 	case !h.couch && r.URL.Path == "/readyz", !h.await(r):
 		h.reject(w)
 	default:
@@ -82,13 +80,13 @@ func (h *startupHandler) reject(w http.ResponseWriter) {
 	if h.couch {
 		contentType, body = "application/json", map[string]any{"error": "service_unavailable", "reason": h.detail}
 	}
-	setStartupHeaders(w, contentType)
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // fails only if the client is gone
+	respondStarting(w, status, contentType, body)
 }
 
-func setStartupHeaders(w http.ResponseWriter, contentType string) {
+func respondStarting(w http.ResponseWriter, status int, contentType string, body any) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // fails only if the client is gone
 }

@@ -13,9 +13,10 @@ const progressPause = 100 * time.Millisecond
 // nothing.
 type Progress struct {
 	// out is nil if there is no terminal.
-	out  io.Writer
-	what string
-	last time.Time
+	out     io.Writer
+	what    string
+	last    time.Time
+	written int64
 }
 
 // NewProgress returns a progress line on stderr, labeled with what.
@@ -46,21 +47,9 @@ func (p *Progress) End() {
 	}
 }
 
-// Counting wraps target in a writer that reports its progress to p.
-func (p *Progress) Counting(target io.Writer) io.Writer {
-	return &countedWriter{target: target, shown: p}
-}
-
-type countedWriter struct {
-	target io.Writer
-	bytes  int64
-	shown  *Progress
-}
-
-// Write implements io.Writer.
-func (w *countedWriter) Write(piece []byte) (int, error) {
-	n, err := w.target.Write(piece)
-	w.bytes += int64(n)
-	w.shown.Show(w.bytes, 0)
-	return n, err
+// Write counts a piece of a transfer of unknown size.
+func (p *Progress) Write(piece []byte) (int, error) {
+	p.written += int64(len(piece))
+	p.Show(p.written, 0)
+	return len(piece), nil
 }
