@@ -28,7 +28,6 @@ const (
 	MaxDocuments = 1 << 16
 )
 
-// checkCount rejects a request with more than MaxDocuments documents.
 func checkCount(n int) error {
 	if n > MaxDocuments {
 		return &couchError{http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("The request has %d documents, the limit is %d.", n, MaxDocuments)}
@@ -36,7 +35,6 @@ func checkCount(n int) error {
 	return nil
 }
 
-// readBody decodes the JSON request body into dst.
 func (c *call) readBody(dst any) error {
 	text, err := c.readText()
 	if err != nil {
@@ -147,7 +145,6 @@ func (d database) parseMembers(text json.RawMessage) (own reservedFields, conten
 	return own, content, nil
 }
 
-// parseDocument parses a document from a client.
 func (d database) parseDocument(text json.RawMessage) (clientDocument, error) {
 	own, content, err := d.parseMembers(text)
 	doc := clientDocument{id: own.ID, deleted: own.Deleted, content: tree.ObjectValue(content), size: len(text)}
@@ -248,7 +245,6 @@ func (d database) exportLinks(v tree.Value) tree.Value {
 // responseTimeout is how long a client may take to read one chunk of a response.
 const responseTimeout = 30 * time.Second
 
-// respond writes body as a JSON response.
 func (c *call) respond(status int, body any) error {
 	text, err := marshal(body)
 	if err != nil {
@@ -269,7 +265,6 @@ func (c *call) Write(piece []byte) (int, error) {
 	return c.w.Write(piece)
 }
 
-// chunkBytes is the chunk size of long responses.
 const chunkBytes = 32 << 10
 
 // list streams an object whose last field is an array, one element at a time, so that the encoded list is

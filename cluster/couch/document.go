@@ -63,7 +63,6 @@ func (d database) last(t *tree.Tree) position {
 	return position{root.Newest(), afterAllIDs}
 }
 
-// checkID returns an error if id is not a valid document ID.
 func (d database) checkID(id string) error {
 	switch {
 	case id == "":

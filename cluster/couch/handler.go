@@ -3,6 +3,7 @@ package couch
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -16,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/intake"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -69,7 +71,6 @@ func Handler(node Node, cfg Config) http.Handler {
 	return &handler{node: node, cfg: cfg, gate: intake.NewGate(node), feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds))}
 }
 
-// handler implements the CouchDB protocol.
 type handler struct {
 	node Node
 	cfg  Config
@@ -81,7 +82,6 @@ type handler struct {
 	indexes indexCache
 }
 
-// call holds the state of one request.
 type call struct {
 	w http.ResponseWriter
 	r *http.Request
@@ -158,7 +158,6 @@ func (h *handler) serve(c *call) error {
 	return c.rights.Redact(serve(h, c))
 }
 
-// authorize authenticates the caller and sets c.rights.
 func (h *handler) authorize(c *call) (err error) {
 	c.rights = func(web.Right, tree.Path) bool { return true }
 	if h.cfg.Authorize != nil {
@@ -167,7 +166,6 @@ func (h *handler) authorize(c *call) (err error) {
 	return err
 }
 
-// require returns an error unless the caller has right on path.
 func (c *call) require(right web.Right, path tree.Path) error {
 	if !c.rights(right, path) {
 		return forbidden("This request needs %v permission on %q.", right, path)
@@ -188,7 +186,6 @@ func reading(serve func(*handler, *call) error) func(*handler, *call) error {
 	}
 }
 
-// allowed returns the value of the Allow header.
 func (r resource) allowed() string {
 	methods := slices.Collect(maps.Keys(r))
 	if r[http.MethodGet] != nil {
@@ -289,7 +286,6 @@ func (h *handler) ensureFullCommit(c *call) error {
 	return c.respond(http.StatusCreated, map[string]any{"ok": true, "instance_start_time": "0"})
 }
 
-// flag returns a boolean URL parameter.
 func (c *call) flag(name string) bool { return c.query.Get(name) == "true" }
 
 // number returns a non-negative integer URL parameter, or otherwise if the parameter is absent.
@@ -302,4 +298,73 @@ func (c *call) number(name string, otherwise int) (int, error) {
 		return 0, badRequest("Invalid value for %s: %.40q", name, c.query.Get(name))
 	}
 	return n, nil
+}
+
+// couchError is an error in CouchDB's format: a machine-readable code and a human-readable reason.
+type couchError struct {
+	status int
+	Code   string `json:"error"`
+	Reason string `json:"reason"`
+}
+
+func (r *couchError) Error() string { return r.Reason }
+
+var (
+	errConflict = &couchError{http.StatusConflict, "conflict", "Document update conflict."}
+	errMissing  = &couchError{http.StatusNotFound, "not_found", "missing"}
+	errDeleted  = &couchError{http.StatusNotFound, "not_found", "deleted"}
+	errMethod   = &couchError{http.StatusMethodNotAllowed, "method_not_allowed", "Method not allowed for this resource."}
+	errResource = &couchError{http.StatusNotFound, "not_found", "No such resource."}
+	errFeeds    = &couchError{http.StatusTooManyRequests, "too_many_requests", "Too many feeds are open."}
+	errExists   = &couchError{http.StatusPreconditionFailed, "file_exists", "The database could not be created, the file already exists."}
+)
+
+func badRequest(format string, args ...any) error {
+	return &couchError{http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...)}
+}
+
+func forbidden(format string, args ...any) error {
+	return &couchError{http.StatusForbidden, "forbidden", fmt.Sprintf(format, args...)}
+}
+
+// couchErrorOf converts err to CouchDB's format. It uses the status from package web and CouchDB's name for
+// that status.
+func couchErrorOf(err error) *couchError {
+	if known, ok := errors.AsType[*couchError](err); ok {
+		return known
+	}
+	status := web.StatusOf(err)
+	if errors.Is(err, cluster.ErrOutcomeUnknown) {
+		return &couchError{status, string(api.CodeOutcomeUnknown), err.Error()}
+	}
+	switch status {
+	case http.StatusPreconditionFailed:
+		return &couchError{http.StatusConflict, "conflict", err.Error()}
+	case http.StatusRequestEntityTooLarge:
+		return &couchError{status, "too_large", err.Error()}
+	case http.StatusGatewayTimeout:
+		return &couchError{status, "timeout", err.Error()}
+	}
+	return &couchError{status, strings.ReplaceAll(strings.ToLower(http.StatusText(status)), " ", "_"), err.Error()}
+}
+
+// isPermanent reports whether err rejects a document for what it is, so that sending it again cannot help.
+// An exceeded quota is not permanent.
+func isPermanent(err error) bool {
+	switch couchErrorOf(err).status {
+	case http.StatusBadRequest, http.StatusForbidden, http.StatusRequestEntityTooLarge:
+		return true
+	case http.StatusConflict:
+		return errors.Is(err, cluster.ErrWrongKind)
+	}
+	return false
+}
+
+// forReplicator returns a permanent rejection as forbidden, and any other error unchanged. A replicator
+// skips a forbidden document, but stops at any other error and sends the same document again next time.
+func (c *call) forReplicator(err error) error {
+	if err != nil && isPermanent(err) {
+		return forbidden("%v", c.rights.Redact(err))
+	}
+	return err
 }

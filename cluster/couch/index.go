@@ -40,7 +40,6 @@ const (
 	documentBytes = 512
 )
 
-// buildIndex scans the database in t.
 func (d database) buildIndex(t *tree.Tree) index {
 	root, _ := t.Get(d.path)
 	ids := make(map[string]bool, root.Len())
@@ -248,7 +247,6 @@ func (s *sorted) with(p position) *sorted {
 	return newSorted(s.left, s.element, s.right.with(p))
 }
 
-// without returns s without p.
 func (s *sorted) without(p position) *sorted {
 	switch {
 	case s == nil:

@@ -27,7 +27,6 @@ func localHistory(number int64) history {
 	return history{ids: []string{strconv.FormatInt(number, 10)}}
 }
 
-// getLocal serves a local document.
 func (h *handler) getLocal(c *call) error {
 	t, err := h.node.ReadAt(c.ctx, 0)
 	if err != nil {
@@ -45,7 +44,6 @@ func (h *handler) getLocal(c *call) error {
 	return c.respond(http.StatusOK, body)
 }
 
-// putLocal writes a local document.
 func (h *handler) putLocal(c *call) error {
 	var body json.RawMessage
 	if err := c.readBody(&body); err != nil {
@@ -61,7 +59,6 @@ func (h *handler) putLocal(c *call) error {
 	})
 }
 
-// deleteLocal removes a local document.
 func (h *handler) deleteLocal(c *call) error {
 	return h.changeLocal(c, http.StatusOK, c.query.Get("rev"), func(int64) cluster.Op { return cluster.Delete(c.db.local(c.id)) })
 }

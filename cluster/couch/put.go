@@ -12,7 +12,6 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// put writes the document that the URL names.
 func (h *handler) put(c *call) error {
 	return h.writeBody(c, func(string) string { return c.id })
 }
@@ -43,7 +42,6 @@ func (h *handler) writeBody(c *call, name func(id string) string) error {
 	return err
 }
 
-// delete removes the document that the URL names.
 func (h *handler) delete(c *call) error {
 	doc := clientDocument{id: c.id, deleted: true}
 	if err := c.setRevision(&doc); err != nil {
@@ -52,7 +50,6 @@ func (h *handler) delete(c *call) error {
 	return h.writeOne(c, doc, http.StatusOK)
 }
 
-// newID returns a random document ID.
 func newID() string {
 	var random [16]byte
 	_, _ = rand.Read(random[:]) // never fails
@@ -67,7 +64,6 @@ func (c *call) setRevision(doc *clientDocument) (err error) {
 	return err
 }
 
-// writeResult is the result of writing one document.
 type writeResult struct {
 	OK     bool   `json:"ok,omitempty"`
 	ID     string `json:"id"`
@@ -76,7 +72,6 @@ type writeResult struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// writeOne writes a document and responds with its revision.
 func (h *handler) writeOne(c *call, doc clientDocument, status int) error {
 	if err := c.mayWrite(doc.id); err != nil {
 		return err

@@ -29,7 +29,6 @@ type nextState struct {
 	content tree.Value // unused with contentUnchanged
 }
 
-// contentEffect is the effect of an update on a document's content.
 type contentEffect uint8
 
 const (

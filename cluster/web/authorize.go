@@ -125,7 +125,6 @@ func (h *handler) authorize(c *call, who audience) error {
 	return nil
 }
 
-// require returns an error unless the caller has right on every path.
 func (c *call) require(right Right, paths ...tree.Path) error {
 	for _, path := range paths {
 		if !c.rights(right, path) {

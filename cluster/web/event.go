@@ -1,7 +1,10 @@
 package web
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"math"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
@@ -14,20 +17,17 @@ func frameOf(fields string, data any) content {
 	return func(j *jsonWriter) { j.text(fields).text("data: ").small(data).text("\n\n") }
 }
 
-// eventField returns the SSE field that names an event.
 func eventField(name string) string { return "event: " + name + "\n" }
 
 // idField returns the SSE id field, which holds the revision that a client can resume from.
 func idField(revision uint64) string { return fmt.Sprintf("id: %d\n", revision) }
 
-// eventEncoder converts the events of one watch to SSE frames.
 type eventEncoder struct {
 	// resumed reports that the client already has the result at the revision it resumes from.
 	resumed bool
 	// These options come from the request's parameters.
 	deltas, changes, onlyChanges, onlyRevisions bool
-	// sentResult reports whether a result has been sent.
-	sentResult bool
+	sentResult                                  bool
 	// existed and value are Exists and Value of the previous event.
 	existed bool
 	value   tree.Value
@@ -40,7 +40,6 @@ func (t *eventEncoder) compares(e cluster.Event) bool {
 	return !e.Progress && (t.deltas || t.changes || t.onlyChanges || t.resumed && e.Synced)
 }
 
-// frame returns the frame of the next event.
 func (t *eventEncoder) frame(e cluster.Event) content {
 	existed, before := t.existed, t.value
 	t.existed, t.value, t.held = e.Exists, e.Value, 0
@@ -117,11 +116,54 @@ func isOnlySynced(e cluster.Event) bool {
 	return e.Synced && !e.Reset && (previous == nil || current.Equal(previous) && len(e.Changes()) == 0)
 }
 
-// expiriesOf returns e.Expelled in its JSON form.
 func expiriesOf(e cluster.Event) []api.Expiry {
 	var list []api.Expiry
 	for _, gone := range e.Expelled {
 		list = append(list, api.Expiry{Path: gone.Path.String(), Revision: gone.Revision, Reason: gone.Reason.String()})
 	}
 	return list
+}
+
+// resultOf returns the result of an event without building its value. An event from a
+// Node other than a *cluster.Node has only a value.
+func resultOf(e cluster.Event) io.WriterTo {
+	if now, _ := e.Results(); now != nil && e.Value.Kind() == tree.Null {
+		return now
+	}
+	return e.Value
+}
+
+// stepsTo returns the JSON Patch from the previous event, whose Value was before, to e.
+func stepsTo(e cluster.Event, before tree.Value) []step {
+	now, previous := e.Results()
+	if previous == nil || e.Value.Kind() != tree.Null {
+		return patch(before, e.Value)
+	}
+	return splicePatch(now.Splices(previous))
+}
+
+// shorter returns the "patch" field if its value is shorter than the result, and
+// otherwise the "result" field.
+func shorter(steps []step, result io.WriterTo) content {
+	list := content(func(j *jsonWriter) { writeSteps(j, steps) })
+	size := measure{ctx: context.Background(), limit: math.MaxInt}
+	// A value that has no JSON form fails in the result too, where it is reported.
+	if list.writeTo(&size) != nil || fits(result, size.length) {
+		return resultField(result)
+	}
+	return func(j *jsonWriter) { list(j.text(`,"patch":`)) }
+}
+
+func resultField(result io.WriterTo) content {
+	return func(j *jsonWriter) { j.text(`,"result":`).value(result) }
+}
+
+func writeSteps(j *jsonWriter, steps []step) {
+	writeList(j, steps, func(s step) {
+		j.text(`{"op":"`).text(s.Op).text(`","path":`).quoted(s.Path)
+		if s.Value != nil {
+			j.text(`,"value":`).value(s.Value)
+		}
+		j.text("}")
+	})
 }

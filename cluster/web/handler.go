@@ -223,8 +223,7 @@ type call struct {
 	// head reports that the response's body is discarded, so a stream need not start.
 	head bool
 	// path is the item's path for /v1/state/, or the member ID as a single key for /v1/members/.
-	path tree.Path
-	// rights are the caller's permissions.
+	path   tree.Path
 	rights Rights
 	// memory is what the request holds of the node's memory.
 	memory *intake.Request

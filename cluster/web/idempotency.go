@@ -15,7 +15,6 @@ import (
 	"example.com/gstate/cluster/web/api"
 )
 
-// maxKeyBytes is the longest idempotency key.
 const maxKeyBytes = 255
 
 // attachKey makes the writes of a request with an Idempotency-Key header carry that key.

@@ -19,7 +19,6 @@ const (
 	maxListedValueBytes = 256
 )
 
-// entryOf returns the listing entry for an item.
 func entryOf(key string, item tree.Item) api.Entry {
 	e := api.Entry{
 		Key: key, Kind: item.Kind().String(), Length: item.Len(), Items: item.Count(),
@@ -103,5 +102,31 @@ func deepen(parent tree.Item, entries []api.Entry, depth, limit int) {
 				queue = append(queue, siblings{item, next.entries[i].Children, next.depth - 1})
 			}
 		}
+	}
+}
+
+// ttl returns the seconds that remain of an item's lease, or 0 if it has none. An item that is due
+// but not yet deleted has one millisecond, so that it does not look permanent. A read of an exact
+// revision has no TTLs, because the history does not record leases.
+func (h *handler) ttl(c *call, path tree.Path) float64 {
+	node, ok := h.node.(leaseReporter)
+	if !ok || c.exact {
+		return 0
+	}
+	left, ok := node.Lease(path)
+	if !ok {
+		return 0
+	}
+	return float64(max(left.Milliseconds(), 1)) / 1000
+}
+
+// addLifetimes fills in the lifetime of the entry for path, and those of its descendants.
+func (h *handler) addLifetimes(c *call, path tree.Path, e *api.Entry) {
+	e.TTL = h.ttl(c, path)
+	if node, ok := h.node.(ownerReporter); ok && !c.exact {
+		e.Ephemeral, e.Dependent = node.Owners(path)
+	}
+	for i := range e.Children {
+		h.addLifetimes(c, path.Child(e.Children[i].Key), &e.Children[i])
 	}
 }

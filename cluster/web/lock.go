@@ -66,7 +66,6 @@ func (h *handler) leaveQueue(ctx context.Context, c *call, w lockqueue.Waiter, w
 	_, _ = h.commit(ctx, c, cluster.Transaction{Then: []cluster.Op{leave}})
 }
 
-// refreshLock restarts the lease of an entry.
 func (h *handler) refreshLock(ctx context.Context, c *call) error {
 	_, w, err := c.readWaiter(ctx, []string{"entry", "token", "ttl"})
 	if err != nil {

@@ -33,7 +33,6 @@ func eventsOf(names ...string) map[string]openAPIMedia {
 	return map[string]openAPIMedia{api.EventStreamType: {&data}}
 }
 
-// itemWriteDoc describes a method that stores an item.
 func itemWriteDoc(id, summary string, status int) operationDoc {
 	return operationDoc{
 		id: id, summary: summary, request: jsonNamed("Value"), response: jsonNamed("WriteResult"), status: status,

@@ -15,7 +15,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// options holds the parsed URL parameters of a request.
 type options struct {
 	// timeout is how long the request may wait, never 0.
 	timeout time.Duration
@@ -77,7 +76,6 @@ type options struct {
 	list bool
 }
 
-// boolParameters maps each boolean URL parameter to its field.
 var boolParameters = map[string]func(*options) *bool{
 	"replace":             func(o *options) *bool { return &o.replace },
 	"children":            func(o *options) *bool { return &o.children },
@@ -94,7 +92,6 @@ var boolParameters = map[string]func(*options) *bool{
 	"delete-empty-parent": func(o *options) *bool { return &o.deleteEmptyParent },
 }
 
-// set parses one URL parameter.
 func (o *options) set(name, text string) (err error) {
 	label := "parameter " + name
 	switch name {

@@ -135,13 +135,11 @@ func moved(before, now []tree.Value) (gone, come int) {
 	return 0, 0
 }
 
-// keyed is a key-value pair of an object.
 type keyed struct {
 	key   string
 	value tree.Value
 }
 
-// membersOf returns the members of an object, sorted by key.
 func membersOf(object tree.Value) []keyed {
 	members := make([]keyed, 0, object.Len())
 	for key, value := range object.Members() {
@@ -150,7 +148,6 @@ func membersOf(object tree.Value) []keyed {
 	return members
 }
 
-// elementsOf returns the elements of an array.
 func elementsOf(array tree.Value) []tree.Value {
 	elements := make([]tree.Value, 0, array.Len())
 	for _, element := range array.Elements() {
@@ -173,12 +170,10 @@ func compareFirst(before, now []keyed) int {
 // pointerEscapes escapes a key as RFC 6901 requires.
 var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1")
 
-// memberPointer appends an object key to the JSON Pointer place.
 func memberPointer(place []byte, key string) []byte {
 	return append(append(place, '/'), pointerEscapes.Replace(key)...)
 }
 
-// elementPointer appends an array index to the JSON Pointer place.
 func elementPointer(place []byte, i int) []byte {
 	return strconv.AppendInt(append(place, '/'), int64(i), 10)
 }

@@ -12,7 +12,6 @@ import (
 	"example.com/gstate/cluster/web/api"
 )
 
-// errorMapping maps an error to its HTTP status and error code.
 type errorMapping struct {
 	err    error
 	status int
@@ -69,7 +68,6 @@ func mappingOf(err error) errorMapping {
 // same mapping. It returns 500 for nil and for errors that it does not recognize.
 func StatusOf(err error) int { return mappingOf(err).status }
 
-// problemOf returns the response body for err.
 func problemOf(err error) api.Problem {
 	mapping := mappingOf(err)
 	body := api.Problem{
@@ -107,7 +105,6 @@ func RejectBusy(w http.ResponseWriter, reason string) {
 	writeProblem(w, fmt.Errorf("%w: %s", cluster.ErrBusy, reason))
 }
 
-// writeProblem writes the error response for err.
 func writeProblem(w http.ResponseWriter, err error) {
 	body := problemOf(err)
 	if body.Status == http.StatusTooManyRequests {

@@ -10,7 +10,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// query evaluates the query in the request body.
 func (h *handler) query(ctx context.Context, c *call) error {
 	body, err := c.readBody(ctx)
 	if err != nil {

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -56,7 +58,6 @@ var (
 	itemWrite          = append([]string{"if-held", "delete-empty-parent"}, lifetimeParameters...)
 )
 
-// watchParameters lists the parameters of a watch.
 var watchParameters = []string{"query", "text", "path", "since", "every", "end-when-slow", "delta", "changes", "only-changes", "only-revisions", "pace", "progress", "require-leader"}
 
 // items is the resource for api.StateRoot and every path below it.
@@ -72,7 +73,6 @@ var items = resource{
 // several segments, so a generated client escapes their slashes and names a single key.
 const itemRoute = "/v1/item"
 
-// itemsByParameter returns the resource for itemRoute.
 func itemsByParameter() resource {
 	all := resource{}
 	for method, e := range items {
@@ -95,7 +95,6 @@ func itemsByParameter() resource {
 	return all
 }
 
-// oneMember is the resource for a single member.
 var oneMember = resource{
 	http.MethodPatch:  {serve: (*handler).changeMember},
 	http.MethodDelete: {serve: (*handler).removeMember},
@@ -143,7 +142,6 @@ var resources = map[string]resource{
 	"/readyz":  readOnly(anybody, (*handler).ready),
 }
 
-// readOnly returns a resource that supports only GET and HEAD.
 func readOnly(who audience, serve func(*handler, context.Context, *call) error) resource {
 	return resource{http.MethodGet: {serve: serve, who: who}}
 }
@@ -190,4 +188,35 @@ func (r resource) endpoint(header http.Header, method string) (endpoint, error) 
 		return endpoint{}, fmt.Errorf("%w: %.40q (allowed: %s)", errMethod, method, allowed)
 	}
 	return found, nil
+}
+
+// parsePath parses the part of an escaped URL path after api.StateRoot, which has a slash and a
+// percent-encoded key for each level. "" and "/" denote the root.
+//
+// Keys are literal. The path is not cleaned, because that could redirect a write to another item.
+func parsePath(escaped string) (tree.Path, error) {
+	if escaped == "" || escaped == "/" {
+		return nil, nil
+	}
+	var path tree.Path
+	for segment := range strings.SplitSeq(escaped[1:], "/") {
+		if len(path) == tree.MaxDepth {
+			return nil, fmt.Errorf("%w: URL path has more than %d keys, the maximum depth", cluster.ErrTooLarge, tree.MaxDepth)
+		}
+		if segment == "" {
+			return nil, invalid("URL path segment %d is empty, and an empty key cannot be written in a URL: "+
+				"remove the extra slash, or use /v1/query", len(path)+1)
+		}
+		key, err := url.PathUnescape(segment)
+		if err != nil {
+			return nil, invalid("URL path segment %d: %v", len(path)+1, err)
+		}
+		path = append(path, key)
+	}
+	return path, path.Validate()
+}
+
+// invalid returns an error that matches cluster.ErrInvalid.
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%w: "+format, append([]any{cluster.ErrInvalid}, args...)...)
 }

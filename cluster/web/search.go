@@ -46,7 +46,6 @@ type hit struct {
 	item tree.Item
 }
 
-// searcher holds the state of one search.
 type searcher struct {
 	ctx  context.Context
 	text string

@@ -11,7 +11,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// get serves the item at the request's path.
 func (h *handler) get(ctx context.Context, c *call) error {
 	t, err := h.readFor(ctx, c, tree.Subtree(c.path))
 	if err != nil {
@@ -92,7 +91,6 @@ func (h *handler) store(ctx context.Context, c *call, status int, operation func
 	return h.write(ctx, c, status, operation(c.path, value))
 }
 
-// readValue parses the request body as a value.
 func (c *call) readValue(ctx context.Context) (tree.Value, error) {
 	body, err := c.readBody(ctx)
 	if err != nil {

@@ -18,10 +18,9 @@ import (
 // stream is a response of server-sent events (SSE). Two goroutines write to it: the request's goroutine
 // and the keep-alive goroutine.
 type stream struct {
-	w       http.ResponseWriter
-	cfg     Config
-	control *http.ResponseController
-	// keepAliveDone tracks the keep-alive goroutine.
+	w             http.ResponseWriter
+	cfg           Config
+	control       *http.ResponseController
 	keepAliveDone sync.WaitGroup
 	// opened reports whether the response is committed to be a stream. Only the request's goroutine accesses it.
 	opened bool
@@ -54,7 +53,6 @@ func CheckStreaming(w http.ResponseWriter) error {
 	}
 }
 
-// setStreamHeader sets the header of a stream of server-sent events.
 func setStreamHeader(header http.Header) {
 	header.Set("Content-Type", api.EventStreamType)
 	// Disable response buffering in nginx and similar proxies.
@@ -113,7 +111,6 @@ func (s *stream) keepAlive() error {
 	}
 }
 
-// send writes a frame.
 func (s *stream) send(ctx context.Context, frame content) error {
 	small := measure{ctx: ctx, limit: bufferBytes, keep: bufferBytes}
 	err := frame.writeTo(&small)

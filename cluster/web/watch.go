@@ -16,7 +16,6 @@ import (
 // errWatches rejects a watch that exceeds Config.MaxWatches or the cluster's Watches setting.
 var errWatches = errors.New("busy: too many watches are open")
 
-// watch streams the results of the query in the URL.
 func (h *handler) watch(ctx context.Context, c *call) error {
 	// The stream holds the parsed query until it ends.
 	parsed := parsedMemory(c.options.query) + parsedMemory([]byte(c.text))
@@ -199,4 +198,30 @@ func isLarge(e cluster.Event) bool {
 		return structure+value > bufferBytes
 	}
 	return large(now) || previous != nil && large(previous)
+}
+
+// MinProgress is the shortest interval that a watch or a restore accepts in its
+// "progress" parameter.
+const MinProgress = time.Second
+
+// watchOptions returns the watch options for the request. since is the revision to resume from, or nil.
+func (o *options) watchOptions(since *uint64) []cluster.WatchOption {
+	// Results are streamed from the tree, so no watch needs their values.
+	list := []cluster.WatchOption{cluster.OnlyChanges()}
+	if since != nil {
+		list = append(list, cluster.Since(*since))
+	}
+	if o.every {
+		list = append(list, cluster.EveryChange())
+	}
+	if o.endWhenSlow {
+		list = append(list, cluster.EndWhenSlow())
+	}
+	if o.requireLeader {
+		list = append(list, cluster.RequireLeader())
+	}
+	if o.progress > 0 {
+		list = append(list, cluster.Progress(o.progress))
+	}
+	return list
 }

@@ -27,8 +27,7 @@ const (
 	responseGrace = time.Second
 	// maxResponseBytes limits one response or event. It fits a large tree.
 	maxResponseBytes = 1 << 30
-	// maxProblemBytes limits an error response.
-	maxProblemBytes = 8 << 20
+	maxProblemBytes  = 8 << 20
 )
 
 // request is an HTTP request that is not tied to a node. Sending does not modify it.
@@ -65,7 +64,6 @@ type request struct {
 	onRejoin    func()
 }
 
-// with returns r with the options applied.
 func (r request) with(options []Option) request {
 	for _, option := range options {
 		option(&r)
@@ -102,7 +100,6 @@ func (c *Client) callNode(ctx context.Context, base string, r request, budget ti
 	return readResponse(ctx, base, r, response.Body)
 }
 
-// readResponse reads the body of a successful response to r.
 func readResponse(ctx context.Context, base string, r request, response io.Reader) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(response, maxResponseBytes+1))
 	switch {

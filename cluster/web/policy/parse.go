@@ -16,7 +16,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// sumPrefix is the prefix of a Sum in text form.
 const sumPrefix = "sha256:"
 
 // rights lists the permissions that a policy can grant.
@@ -99,7 +98,6 @@ func (r reader) object(member func(name string) error) error {
 	})
 }
 
-// caller reads a caller's entry into c.
 func (r reader) caller(c *caller) error {
 	return r.object(func(name string) (err error) {
 		switch name {
@@ -120,7 +118,6 @@ func (r reader) caller(c *caller) error {
 	})
 }
 
-// grant reads the permission granted on path.
 func (r reader) grant(path string) (made grant, err error) {
 	if made.path, err = tree.ParsePath(path); err != nil {
 		return made, err

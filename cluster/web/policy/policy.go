@@ -1,12 +1,18 @@
 package policy
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
+	"encoding/base64"
 	"fmt"
+	"net"
 	"net/http"
+	"net/netip"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"example.com/gstate/cluster/web"
@@ -116,4 +122,115 @@ func Clients(r *http.Request) []string {
 		}
 	}
 	return names
+}
+
+func allowAll(web.Right, tree.Path) bool { return true }
+
+// Certificates grants full access to any request with a verified, unexpired gstate
+// client certificate. For other requests it returns an error that wraps
+// [web.ErrUnauthenticated]. Use it as [web.Config.Authorize] on a server that
+// verifies client certificates against the cluster's CA; package certs provides the
+// TLS configuration.
+func Certificates(r *http.Request) (web.Rights, error) {
+	names := Clients(r)
+	if len(names) == 0 {
+		return nil, fmt.Errorf("%w: a client certificate is required", web.ErrUnauthenticated)
+	}
+	web.SetAuthor(r, names[0])
+	return allowAll, nil
+}
+
+// Local grants full access to any request whose Host header is "localhost" or an IP
+// address. For other host names it returns an error that wraps
+// [web.ErrUnauthenticated], which stops DNS rebinding attacks by web pages.
+//
+// Local does not check where a request comes from. Use it as [web.Config.Authorize]
+// only on a server that listens on a loopback address.
+func Local(r *http.Request) (web.Rights, error) {
+	host := r.Host
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	host = strings.Trim(host, "[]")
+	if _, err := netip.ParseAddr(host); err != nil && !strings.EqualFold(host, "localhost") {
+		return nil, fmt.Errorf("%w: unauthenticated access is allowed only through localhost or an IP address, not host %.60q",
+			web.ErrUnauthenticated, host)
+	}
+	return allowAll, nil
+}
+
+// NewToken returns a new bearer token: 256 random bits in base64url, after the
+// prefix "gstate_" for secret scanners to match. Give the token to the client and
+// put its hash, from [SumOf], in the policy.
+func NewToken() string {
+	var random [32]byte
+	_, _ = rand.Read(random[:]) // never fails
+	return "gstate_" + base64.RawURLEncoding.EncodeToString(random[:])
+}
+
+// File is a [Policy] that is reloaded from its file whenever the file's size or
+// modification time changes. It is safe for concurrent use.
+type File struct {
+	path   string
+	report func(error)
+
+	mu struct {
+		sync.Mutex
+		policy *Policy
+		// size and modified describe the file at the last successful load.
+		size     int64
+		modified time.Time
+		failed   bool
+	}
+}
+
+// OpenFile loads the policy at path. It returns an error if the file cannot be read
+// or parsed. The extension .json, .yaml or .yml selects the format; for any other name,
+// the format is detected as by [Parse].
+//
+// If a later reload fails, the previous policy stays in effect and report is called
+// with the error. It is not called again until a reload has succeeded and another
+// one fails. report runs inside [File.Authorize]; it must not be nil or call the
+// File's methods.
+func OpenFile(path string, report func(error)) (*File, error) {
+	f := &File{path: path, report: report}
+	if err := f.read(); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// Authorize reloads the file if it has changed, then calls [Policy.Authorize].
+// Every call checks the file with [os.Stat].
+func (f *File) Authorize(r *http.Request) (web.Rights, error) { return f.current().Authorize(r) }
+
+func (f *File) current() *Policy {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.read(); err != nil && !f.mu.failed {
+		f.mu.failed = true
+		f.report(fmt.Errorf("reload failed, keeping the previous policy: %w", err))
+	}
+	return f.mu.policy
+}
+
+// read reloads the file, unless it is unchanged since the last successful load.
+func (f *File) read() error {
+	info, err := os.Stat(f.path)
+	if err != nil {
+		return err
+	}
+	if info.Size() == f.mu.size && info.ModTime().Equal(f.mu.modified) {
+		return nil
+	}
+	content, err := os.ReadFile(f.path)
+	if err != nil {
+		return err
+	}
+	policy, err := parseFile(f.path, content)
+	if err != nil {
+		return fmt.Errorf("policy %s: %w", f.path, err)
+	}
+	f.mu.policy, f.mu.size, f.mu.modified, f.mu.failed = policy, info.Size(), info.ModTime(), false
+	return nil
 }

@@ -1,3 +1,5 @@
+// Package app assembles the command tree, runs it, and turns its error into one line
+// of output and an exit status.
 package app
 
 import (
@@ -83,7 +85,6 @@ Exit status (lock returns the status of its command):
 	return root
 }
 
-// addGroup adds commands to root, under one heading of its help.
 func addGroup(root *cobra.Command, title string, commands []*cobra.Command) {
 	root.AddGroup(&cobra.Group{ID: title, Title: title})
 	for _, command := range commands {

@@ -153,7 +153,6 @@ func splitPartialPath(typed string) (parent tree.Path, key string) {
 	}
 }
 
-// unquotePartialKey unquotes a partially typed key.
 func unquotePartialKey(text string) string {
 	if !strings.HasPrefix(text, `"`) {
 		return text

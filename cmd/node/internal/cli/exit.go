@@ -116,7 +116,6 @@ var Outcomes = map[api.Code]Outcome{
 	api.CodeInternal:        {ExitError, "check the node's log"},
 }
 
-// notFound returns the outcome for a path that does not exist.
 func notFound(path string) Outcome {
 	known := Outcomes[api.CodeNotFound]
 	known.hint = cmp.Or(slashHint(path), parentHint(path), known.hint)

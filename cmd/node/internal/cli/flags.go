@@ -1,3 +1,6 @@
+// Package cli holds what the commands share: connection flags, settings from the
+// environment and from files, argument checks, shell completion, and the mapping
+// from errors to exit statuses and hints.
 package cli
 
 import (
@@ -27,8 +30,7 @@ type ClientFlags struct {
 	// addresses are node URLs or host:port pairs.
 	addresses []string
 	// certs is the client's certificate directory, if any.
-	certs string
-	// tokenFile is the file with the client's token, if any.
+	certs     string
 	tokenFile string
 	// timeout bounds a call across all addresses, and the time to open a stream.
 	timeout time.Duration

@@ -21,7 +21,6 @@ import (
 // localHosts are the loopback names included in the certificate of every node.
 var localHosts = []string{"localhost", "127.0.0.1", "::1"}
 
-// certsFlags holds the flags of the certs command.
 type certsFlags struct {
 	out     string
 	peers   []cluster.Peer

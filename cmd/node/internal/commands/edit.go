@@ -123,7 +123,6 @@ func confirmed(cmd *cobra.Command, question string) bool {
 	return err != io.EOF && (reply == "" || strings.HasPrefix(strings.ToLower(reply), "y"))
 }
 
-// openEditor runs the user's editor and waits for it to exit.
 func openEditor(file string) error {
 	// Ctrl-C belongs to the editor while it runs. Before and after, it terminates this program.
 	signal.Reset(os.Interrupt)

@@ -2,6 +2,8 @@ package commands
 
 import (
 	"bytes"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -9,8 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/importer"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -76,7 +83,6 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 	return cmd
 }
 
-// treeWith returns a tree that holds only value, at path.
 func treeWith(path tree.Path, value tree.Value) (*tree.Tree, error) {
 	if len(path) == 0 && value.Kind() != tree.Object {
 		return nil, errors.New("the top-level JSON value must be an object, unless --prefix is given")
@@ -84,4 +90,161 @@ func treeWith(path tree.Path, value tree.Value) (*tree.Tree, error) {
 	edit := tree.New().Edit()
 	err := edit.Set(path, value)
 	return edit.Tree(), err
+}
+
+// replaceItem overwrites the item at prefix with the one in imported. It uses an ordinary write,
+// not a restore, so other items keep their revisions and lifetimes, and the caller needs
+// permissions only on prefix.
+func (r *restoreFlags) replaceItem(cmd *cobra.Command, prefix tree.Path, imported *tree.Tree) error {
+	nodes, err := r.Client(cmd)
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	current, err := nodes.List(cmd.Context(), prefix, 1)
+	if err != nil {
+		return err
+	}
+	revisions, err := r.itemConditions(cmd, nodes, prefix, current)
+	if err != nil {
+		return err
+	}
+	item, _ := imported.Get(prefix)
+	write := itemWrite{path: prefix, value: item.Value(), exists: current.Exists, unmodified: revisions}
+	if err := write.checkLimits(cmd.Context(), nodes); err != nil {
+		return err
+	}
+	if warnOfLostHistory(cmd, &r.ClientFlags, prefix, item.Bytes(), false); r.dry || r.asks(cmd) {
+		p, err := previewItem(cmd.Context(), nodes, prefix, imported)
+		if err != nil {
+			return err
+		}
+		if r.dry {
+			return r.printPreview(cmd, p, current.Revision)
+		}
+		if err := p.ask(cmd, prefix.String()); err != nil {
+			return err
+		}
+	}
+	var response []byte
+	result, err := nodes.Transact(cmd.Context(), write.transaction(), client.RawResponse(&response))
+	if errors.Is(err, client.ErrTooLarge) {
+		return write.tooLarge(err)
+	} else if err != nil {
+		return err
+	}
+	return r.PrintResponse(cmd, response, fmt.Sprintf("revision %d, %s", result.Revision, term.Count(imported.Len()-len(prefix)+1, "item")))
+}
+
+// itemConditions checks that the write may proceed on current, the item at prefix, and returns
+// the revisions since which the item must be unmodified when the write is applied.
+func (r *restoreFlags) itemConditions(cmd *cobra.Command, nodes *client.Client, prefix tree.Path, current api.Listing) ([]uint64, error) {
+	var revisions []uint64
+	if cmd.Flags().Changed("if-unmodified") {
+		if !current.Exists || current.Item.Modified > r.unmodified || r.unmodified > current.Revision {
+			return nil, &cli.HintedError{Err: fmt.Errorf("conflict: %s is missing or not as at revision %d", prefix, r.unmodified), Hint: "nothing was changed", Code: cli.ExitConflict}
+		}
+		revisions = append(revisions, r.unmodified)
+	}
+	switch {
+	case !current.Exists:
+		return nil, checkAncestors(cmd.Context(), nodes, prefix)
+	case r.empty && (!isBranch(current.Item) || len(current.Children) > 0):
+		return nil, &cli.HintedError{Err: fmt.Errorf("%s is not empty", prefix), Hint: "omit --if-empty to replace it", Code: cli.ExitConflict}
+	case r.empty:
+		revisions = append(revisions, current.Revision)
+	}
+	return revisions, nil
+}
+
+// checkAncestors fails if creating the item at prefix would turn a leaf or an array above it into
+// an object. It cannot check ancestors that the caller may not read.
+func checkAncestors(ctx context.Context, nodes *client.Client, prefix tree.Path) error {
+	for path := prefix[:len(prefix)-1]; len(path) > 0; path = path[:len(path)-1] {
+		switch above, err := nodes.List(ctx, path, 1); {
+		case errors.Is(err, client.ErrForbidden):
+			return nil
+		case err != nil:
+			return err
+		case above.Exists && above.Item.Kind != tree.Object.String():
+			return &cli.HintedError{Err: fmt.Errorf("%s is not an object, and the import would overwrite it", path), Hint: "remove it first, or choose another --prefix", Code: cli.ExitConflict}
+		case above.Exists:
+			return nil
+		}
+	}
+	return nil
+}
+
+// previewItem compares the cluster's item at prefix with the one in imported.
+func previewItem(ctx context.Context, nodes *client.Client, prefix tree.Path, imported *tree.Tree) (preview, error) {
+	item, err := nodes.Get(ctx, prefix)
+	if errors.Is(err, client.ErrNotFound) {
+		return preview{added: imported.Len() - len(prefix) + 1}, nil
+	} else if err != nil {
+		return preview{}, err
+	}
+	value, err := tree.ParseJSON(item.Value)
+	if err != nil {
+		return preview{}, err
+	}
+	current, err := treeWith(prefix, value)
+	if err != nil {
+		return preview{}, err
+	}
+	return previewOf(cluster.Backup{Tree: current}, cluster.Backup{Tree: imported}), nil
+}
+
+// itemWrite is the single write of 'import --prefix'.
+type itemWrite struct {
+	path  tree.Path
+	value tree.Value
+	// exists selects a replace instead of an insert.
+	exists bool
+	// unmodified holds the revisions of the write's conditions.
+	unmodified []uint64
+}
+
+func (w itemWrite) transaction() client.Transaction {
+	t := client.Transaction{Then: []client.Op{client.Insert(w.path, w.value)}}
+	if w.exists {
+		t.Then[0] = client.Replace(w.path, w.value)
+	}
+	for _, revision := range w.unmodified {
+		t.If = append(t.If, client.Unmodified(w.path, revision))
+	}
+	return t
+}
+
+// checkLimits applies a node's size checks without sending the write, so that a dry run and
+// a real run reach the same verdict.
+func (w itemWrite) checkLimits(ctx context.Context, nodes *client.Client) error {
+	settings, err := nodes.Settings(ctx)
+	if err != nil && !errors.Is(err, client.ErrForbidden) { // the fixed limits still apply
+		return err
+	}
+	// An insert has the same size as a replace.
+	command := fsm.Transaction{Operations: []fsm.Operation{{Kind: fsm.OpInsert, Path: w.path, Value: w.value}}}
+	for _, revision := range w.unmodified {
+		command.Conditions = append(command.Conditions, fsm.Condition{Kind: fsm.CondUnmodified, Path: w.path, Revision: revision})
+	}
+	if err := fsm.Settings(settings).CheckWrite(command); errors.Is(err, tree.ErrTooLarge) {
+		return w.tooLarge(err)
+	} else if err != nil {
+		return err
+	}
+	body, err := json.Marshal(w.transaction())
+	if len(body) > web.MaxBodyBytes {
+		return w.tooLarge(fmt.Errorf("%w: its JSON has %d bytes, the limit of a request is %d", tree.ErrTooLarge, len(body), web.MaxBodyBytes))
+	}
+	return err
+}
+
+// tooLarge explains err, which names the limit that the write exceeds.
+func (w itemWrite) tooLarge(err error) error {
+	return &cli.HintedError{
+		Err: fmt.Errorf("cannot import %s in one write: %w", w.path, err),
+		Hint: fmt.Sprintf("--prefix makes one write of at most %d MiB: import each part under its own prefix, or omit --prefix to replace the whole state",
+			fsm.MaxCommandBytes>>20),
+		Code: cli.ExitUsage,
+	}
 }

@@ -63,7 +63,6 @@ and writes that do not increase usage, are always allowed.`,
 	})
 }
 
-// quotaTable formats a row for each quota.
 func quotaTable(quotas []api.Quota) string {
 	if len(quotas) == 0 {
 		return "no quotas are set"

@@ -100,7 +100,6 @@ func newAddMemberCommand() *cobra.Command {
 	})
 }
 
-// memberTable formats the result of a membership call.
 func memberTable(members []api.Member, err error) (string, error) {
 	var rows []string
 	for _, m := range members {
@@ -113,7 +112,6 @@ func memberTable(members []api.Member, err error) (string, error) {
 	return term.Table("MEMBER\tADDRESS\tROLE\tLAST CONTACT\tBEHIND", rows), err
 }
 
-// mirrorRole is the role in the status of a mirror.
 const mirrorRole = "mirror"
 
 // maxMirrorCell is the width of a cell with text that a mirror has chosen.
@@ -135,7 +133,6 @@ took to acknowledge that member's last heartbeat.`,
 	})
 }
 
-// mirrorTable has a row for each mirror.
 func mirrorTable(mirrors []api.Mirror) string {
 	if len(mirrors) == 0 {
 		return "no reachable member has mirrors"

@@ -38,7 +38,6 @@ func writeFile(ctx context.Context, name string, mode fs.FileMode, stdout io.Wri
 	return replaceFile(target, mode, write)
 }
 
-// writing returns a function that writes text.
 func writing(text string) func(io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := io.WriteString(w, text)

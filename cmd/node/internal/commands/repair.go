@@ -60,7 +60,6 @@ node starts nevertheless, and fetches those changes from another member.`,
 	return cmd
 }
 
-// dataDirText formats the contents of a data directory for display.
 func dataDirText(f cluster.Folder, entries []cluster.FolderEntry) string {
 	var b strings.Builder
 	line := func(format string, args ...any) {

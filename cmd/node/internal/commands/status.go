@@ -66,7 +66,6 @@ type report struct {
 	// Error is the message of err, or empty.
 	Error string `json:"error,omitempty"`
 
-	// status is the decoded Status.
 	status api.Status
 	// err is why the poll failed, or nil.
 	err error

@@ -86,7 +86,6 @@ func samples(ctx context.Context, nodes *client.Client, every time.Duration) ite
 	}
 }
 
-// liveTop redraws the screen for each sample.
 func liveTop(samples iter.Seq[sample], screen *term.Screen) error {
 	defer screen.End()
 	if err := screen.Begin(); err != nil {
@@ -120,10 +119,8 @@ type sample struct {
 	largest []api.Entry
 }
 
-// nodeStage identifies one write stage on one node.
 type nodeStage struct{ base, name string }
 
-// latencyTotal is a number of writes and their total latency.
 type latencyTotal struct{ writes, seconds float64 }
 
 // totalIncrease returns the increase of one total between two samples. It returns zero if the total is new
@@ -207,7 +204,6 @@ const maxLargest = 5
 // topView is the display state of top. Rates come from the difference between two samples.
 type topView struct{ before, now sample }
 
-// next makes taken the current sample.
 func (v *topView) next(taken sample) { v.before, v.now = v.now, taken }
 
 // Rows returns at least one row, fitted to the given size.
@@ -275,7 +271,6 @@ func (v *topView) title() string {
 	return fmt.Sprintf("%s, term %d, revision %d, %s", leader, latest.Term, latest.Revision, term.Count(latest.Items, "item"))
 }
 
-// members returns the table of members.
 func (v *topView) members() string {
 	var rows []string
 	for _, m := range v.now.members {

@@ -1,3 +1,5 @@
+// Package demo implements the demo command. It starts three nodes as child processes,
+// runs scenarios that check the guarantees, and serves a web UI that injects faults.
 package demo
 
 import (
@@ -28,12 +30,10 @@ const (
 
 var errCheckFailed = errors.New("the demo found a violated guarantee")
 
-// demo holds the flags of the demo command.
 type demo struct {
 	// writing is the duration of the leader crash scenario.
 	writing time.Duration
-	// keep leaves the nodes running after the last scenario.
-	keep bool
+	keep    bool
 	// dir is the directory for data and logs. If empty, a temporary directory is used.
 	dir string
 }

@@ -87,7 +87,6 @@ func (v treeState) String() string {
 	return fmt.Sprintf("%s has revision %d, digest %s", v.id, v.revision, term.ShortDigest(v.digest))
 }
 
-// sameTree reports whether the revisions and digests are equal.
 func (v treeState) sameTree(other treeState) bool {
 	return v.revision == other.revision && v.digest == other.digest
 }
@@ -167,7 +166,6 @@ func (l *writeRecorder) record(key string, err error) {
 	}
 }
 
-// acknowledged returns the number of acknowledged writes.
 func (l *writeRecorder) acknowledged() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -193,7 +191,6 @@ func (l *writeRecorder) awaitNext(ctx context.Context, atMost time.Duration) err
 	}
 }
 
-// writeResults holds the recorded write results.
 type writeResults struct {
 	// The key of each write is in exactly one of these lists.
 	acknowledged, rejected, unknown []string

@@ -125,7 +125,6 @@ func newFaultInjector(nodes []*demoNode) *faultInjector {
 	return f
 }
 
-// serveState responds with the fault state of every node.
 func (f *faultInjector) serveState(w http.ResponseWriter, _ *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -133,10 +132,8 @@ func (f *faultInjector) serveState(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]any{"members": f.mu.members, "traffic": f.mu.stopTraffic != nil})
 }
 
-// maxFaultRequestBytes limits the body of a fault request, in bytes.
 const maxFaultRequestBytes = 1 << 10
 
-// serveChange handles a request to inject or clear a fault.
 func (f *faultInjector) serveChange(w http.ResponseWriter, r *http.Request) {
 	var command struct {
 		Member, Fault string

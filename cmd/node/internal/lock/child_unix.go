@@ -60,7 +60,6 @@ func sentByTerminal(s syscall.Signal) bool {
 	return s == syscall.SIGINT || s == syscall.SIGHUP || s == syscall.SIGQUIT
 }
 
-// asksToExit reports whether the signal is a request to exit.
 func asksToExit(s syscall.Signal) bool { return s == syscall.SIGTERM || sentByTerminal(s) }
 
 func (c *child) terminate() { c.send(syscall.SIGTERM) }

@@ -15,11 +15,9 @@ import (
 const (
 	// removeTimeout bounds the first attempt to remove a queue entry. A healthy node responds sooner.
 	removeTimeout = 2 * time.Second
-	// retryDelay is the delay before a failed request is retried.
-	retryDelay = 200 * time.Millisecond
+	retryDelay    = 200 * time.Millisecond
 )
 
-// errEntryGone reports that the queue entry no longer exists.
 var errEntryGone = errors.New("its queue entry is gone: the lease expired or the entry was removed")
 
 // queueEntry is the queue entry with which this process holds the lock. It tracks its lease deadline

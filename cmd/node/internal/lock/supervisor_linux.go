@@ -83,7 +83,6 @@ func monotonic() time.Duration {
 	return time.Duration(now.Nano())
 }
 
-// supervisor is the state of the supervising process.
 type supervisor struct {
 	spec supervisorSpec
 	// subreaper reports that orphaned descendants become children of the supervisor.
@@ -127,7 +126,6 @@ func superviseCommand(spec supervisorSpec, messages *json.Decoder) supervisorRep
 	return s.report
 }
 
-// start starts COMMAND.
 func (s *supervisor) start() error {
 	// Emulators and some sandboxes lack subreapers. The supervisor then still stops the
 	// processes whose parents are alive, and those in COMMAND's group.

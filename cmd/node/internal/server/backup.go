@@ -12,7 +12,6 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 )
 
-// backupFlags holds the settings of automatic backups.
 type backupFlags struct {
 	to, from, identity string
 	recipients         []string

@@ -20,7 +20,6 @@ import (
 	"example.com/gstate/transport"
 )
 
-// runConfig holds the settings of 'node run'.
 type runConfig struct {
 	// node is passed to cluster.Open. Zero fields select the defaults.
 	node cluster.Config
@@ -33,8 +32,7 @@ type runConfig struct {
 	backups     backupFlags
 	logLevel    string
 	logJSON     bool
-	// file is the path of the config file, if any.
-	file string
+	file        string
 	// untilInputEnds stops the node at EOF on standard input. A parent process holds the other end
 	// of the pipe, so its nodes stop however it dies.
 	untilInputEnds bool
@@ -365,7 +363,6 @@ func (c *runConfig) checkMirror(cmd *cobra.Command) error {
 // that the lines align.
 const logTime = "2006-01-02T15:04:05.000000Z07:00"
 
-// logger returns the logger that the settings describe.
 func (c *runConfig) logger(out io.Writer) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{
 		Name:       "node",

@@ -46,7 +46,6 @@ func softLimit(memory uint64, mapped bool) uint64 {
 // request, which the node's account admits without limit.
 const connectionBytes = 128 << 10
 
-// connectionLimit returns the connection limit of an HTTP server.
 func (c *runConfig) connectionLimit() int {
 	return int(min(max(c.node.MemoryBudget/connectionBytes, minConnections), maxConnections))
 }

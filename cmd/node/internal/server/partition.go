@@ -39,7 +39,6 @@ func newPartitionNetwork(network transport.Network) *partitionNetwork {
 	return c
 }
 
-// setPartitioned starts or heals the partition.
 func (c *partitionNetwork) setPartitioned(cut bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

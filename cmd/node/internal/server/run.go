@@ -1,3 +1,5 @@
+// Package server implements the run and recover commands. It turns flags into a
+// node's configuration, and serves the node over HTTP until it shuts down.
 package server
 
 import (
@@ -193,8 +195,7 @@ func newServer(handler http.Handler, security securityConfig, connections int, l
 // nodeServer is a running node with its HTTP servers.
 type nodeServer struct {
 	// node is nil until it has opened.
-	node *cluster.Node
-	// ports are the node's HTTP listeners.
+	node  *cluster.Node
 	ports []*port
 	// url is the URL of the first port.
 	url    string

@@ -26,8 +26,7 @@ const certExpiryWarning = 30 * 24 * time.Hour
 // access.
 type securityFlags struct {
 	// certs is the node's certificate directory. If empty, TLS is off.
-	certs string
-	// policy is the path of the policy file, if any.
+	certs  string
 	policy string
 	// plaintext allows unencrypted non-loopback traffic, and anonymous disables authentication.
 	plaintext, anonymous bool
@@ -40,7 +39,6 @@ func (p *securityFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&p.anonymous, "insecure-anonymous", false, "give every client that can reach the HTTP port full access")
 }
 
-// check rejects conflicting flags.
 func (p *securityFlags) check() error {
 	switch {
 	case p.certs != "" && p.plaintext:
@@ -87,7 +85,6 @@ func (p *securityFlags) load(logger hclog.Logger, role certs.Role) (s securityCo
 	return s, err
 }
 
-// role returns the role that the node's certificate must have.
 func (c *runConfig) role() certs.Role {
 	if c.node.Mirror {
 		return certs.RoleMirror
@@ -113,7 +110,6 @@ func (p *securityFlags) authorization(logger hclog.Logger) (func(*http.Request) 
 	return policy.Local, nil
 }
 
-// warn returns a function that logs an error as a warning.
 func warn(logger hclog.Logger, text string) func(error) {
 	return func(err error) { logger.Warn(text, "error", err) }
 }
