@@ -66,7 +66,7 @@ func TestEndpoints(t *testing.T) {
 			201 {"ok":true,"id":"items.17","rev":"4-#"}
 			GET a/db
 			200 {"compact_running":false,"db_name":"db","doc_count":1,"doc_del_count":0,...`},
-		{"what is refused", `
+		{"what is rejected", `
 			PUT a/db/x {"_rev":"1-abc"}
 			409 {"error":"conflict",...
 			DELETE a/db/x
@@ -205,9 +205,9 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
-// TestStaleRevisionIsRefusedByTheCluster updates a document through a node that has not yet applied its
+// TestStaleRevisionIsRejectedByTheCluster updates a document through a node that has not yet applied its
 // latest revision.
-func TestStaleRevisionIsRefusedByTheCluster(t *testing.T) {
+func TestStaleRevisionIsRejectedByTheCluster(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		client := serve(t, c, couch.Config{})
 		leader, late := c.Leader(), c.Followers()[0]
@@ -394,12 +394,12 @@ func TestCallerHasTheRightsThatItWasGiven(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		mine := tree.Path{"db", "mine"}
 		client := serve(t, c, couch.Config{Authorize: func(r *http.Request) (web.Rights, error) {
-			if r.URL.Query().Has("stranger") {
+			if r.URL.Query().Has("unknown") {
 				return nil, fmt.Errorf("%w: who are you?", web.ErrUnauthenticated)
 			}
 			return func(_ web.Right, path tree.Path) bool { return path.HasPrefix(mine) }, nil
 		}})
-		client.play(`GET a/db?stranger
+		client.play(`GET a/db?unknown
 			401 {"error":"unauthorized","reason":"authentication failed: who are you?"}
 			PUT a/db/mine.1 {}
 			201 {"ok":true,"id":"mine.1","rev":"1-#"}

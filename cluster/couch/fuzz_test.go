@@ -45,7 +45,7 @@ func FuzzDocument(f *testing.F) {
 				t.Errorf("%s became %v", text, found.content())
 			}
 			if body, err := found.body(db, true); err != nil || !json.Valid(body) {
-				t.Errorf("%s is told as %s, %v", text, body, err)
+				t.Errorf("%s is served as %s, %v", text, body, err)
 			}
 			if all := db.buildIndex(after).byChange; all.len() != 1 || all.at(0).id != doc.id {
 				t.Errorf("%s is listed as %+v", text, all)

@@ -221,7 +221,7 @@ func TestRowsEndWithTheComma(t *testing.T) {
 	}
 }
 
-func TestReplicatorIsToldToSkipWhatCannotBeStored(t *testing.T) {
+func TestReplicatorSkipsWhatCannotBeStored(t *testing.T) {
 	megabyte := `"` + strings.Repeat("x", 1<<20) + `"`
 	for name, members := range map[string]string{
 		"reserved key":   `"_id":"bad","a":{"_":1}`,

@@ -19,8 +19,8 @@ func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
 		}
 	}
 	for _, err := range []error{errConflict, errMissing, errMethod, errFeeds, errExists, badRequest("x"), forbidden("x")} {
-		refused := couchErrorOf(err)
-		names = append(names, fmt.Sprint("error ", refused.Code, " ", refused.status))
+		rejected := couchErrorOf(err)
+		names = append(names, fmt.Sprint("error ", rejected.Code, " ", rejected.status))
 	}
 	release.Check(t, "testdata/released.txt", names)
 }

@@ -10,9 +10,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestEndpointIsForAdministratorsUnlessItSaysOtherwise checks that a new endpoint is restricted by
+// TestEndpointIsForAdministratorsByDefault checks that a new endpoint is restricted by
 // default.
-func TestEndpointIsForAdministratorsUnlessItSaysOtherwise(t *testing.T) {
+func TestEndpointIsForAdministratorsByDefault(t *testing.T) {
 	added := endpoint{serve: func(*handler, context.Context, *call) error { return nil }}
 	for _, has := range []Right{Read, Write, Admin} {
 		h := Handler(nil, Config{Authorize: func(r *http.Request) (Rights, error) {

@@ -36,8 +36,8 @@ func withSecret(t *testing.T, test func(t *testing.T, node web.Node)) {
 	})
 }
 
-// refused lists requests that exceed the guest's permissions.
-var refused = []struct{ name, request string }{
+// rejected lists requests that exceed the guest's permissions.
+var rejected = []struct{ name, request string }{
 	{"get beside", "GET /v1/state/secret"},
 	{"get above", "GET /v1/state/"},
 	{"get of what is missing", "GET /v1/state/none/there"},
@@ -72,15 +72,15 @@ var refused = []struct{ name, request string }{
 	{"outcome", `POST /v1/outcome {"write":"1-1"}`},
 }
 
-func TestCallerIsRefusedWhatItHasNoRightTo(t *testing.T) {
+func TestCallerIsRejectedWithoutPermission(t *testing.T) {
 	withSecret(t, func(t *testing.T, node web.Node) {
 		handler := web.Handler(node, web.Config{Authorize: guest})
 		before := node.Status().Digest
-		for _, r := range refused {
+		for _, r := range rejected {
 			exchange{name: r.name, request: r.request, header: asGuest, status: 403, code: "forbidden", says: "permission denied"}.check(t, handler)
 		}
 		if node.Status().Digest != before {
-			t.Error("a refused request has changed the tree")
+			t.Error("a rejected request has changed the tree")
 		}
 	})
 }
@@ -124,7 +124,7 @@ func TestConditionsAreNoOracle(t *testing.T) {
 func TestUnauthenticatedCallerGetsOnlyProbes(t *testing.T) {
 	withSecret(t, func(t *testing.T, node web.Node) {
 		handler := web.Handler(node, web.Config{Authorize: guest})
-		for _, r := range refused {
+		for _, r := range rejected {
 			header := exchange{name: r.name, request: r.request, status: 401, code: "unauthenticated", says: "say that you are the guest"}.check(t, handler)
 			if header.Get("WWW-Authenticate") != `Bearer realm="gstate"` {
 				t.Errorf("%s: header %v", r.name, header)

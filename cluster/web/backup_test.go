@@ -50,15 +50,15 @@ func TestABackupOverHTTPIsRestoredOverHTTP(t *testing.T) {
 func TestRestoreReportsProgress(t *testing.T) {
 	server := httptest.NewServer(web.Handler(newFakeNode(), web.Config{}))
 	defer server.Close()
-	var told []string
+	var progress []string
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
 		Got1xxResponse: func(code int, header textproto.MIMEHeader) error {
-			told = append(told, header.Get("Gstate-Progress"))
+			progress = append(progress, header.Get("Gstate-Progress"))
 			return nil
 		},
 	})
 	for parameters, want := range map[string][]string{"": nil, "?progress=1h": {"bytes 3/3"}} {
-		told = nil
+		progress = nil
 		var backup bytes.Buffer
 		if _, err := (cluster.Backup{Tree: tree.New()}).WriteTo(&backup); err != nil {
 			t.Fatal(err)
@@ -72,8 +72,8 @@ func TestRestoreReportsProgress(t *testing.T) {
 			t.Fatal(err)
 		}
 		body := readAll(t, response.Body)
-		if response.StatusCode != http.StatusOK || response.Header.Get("Gstate-Progress") != "" || !slices.Equal(told, want) {
-			t.Errorf("%q: told %q, status %d: %s", parameters, told, response.StatusCode, body)
+		if response.StatusCode != http.StatusOK || response.Header.Get("Gstate-Progress") != "" || !slices.Equal(progress, want) {
+			t.Errorf("%q: progress %q, status %d: %s", parameters, progress, response.StatusCode, body)
 		}
 	}
 }

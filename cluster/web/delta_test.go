@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-func TestAWatchWithDeltasSaysWhatHasChanged(t *testing.T) {
+func TestAWatchWithDeltasReportsTheChanges(t *testing.T) {
 	for name, on := range map[string]bench{"fake": onFake, "real": onReal} {
 		t.Run("of a "+name+" node", func(t *testing.T) {
 			on(t, func(t *testing.T, node web.Node) {

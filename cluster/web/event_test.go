@@ -35,7 +35,7 @@ func TestOnlyChangesWatchSendsTheInitialResult(t *testing.T) {
 	})
 }
 
-func TestAWatchSaysWhyAndWhatHasChanged(t *testing.T) {
+func TestAWatchReportsReasonsAndChanges(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
 		w := watch(t, client, "/v1/watch?path=users&changes=true&query=%7B%22_%22:%7B%22age%22:1%7D%7D", nil)

@@ -130,9 +130,9 @@ func TestAnEventSourceThatConnectsAgainMissesNothing(t *testing.T) {
 	})
 }
 
-// TestAWatchWhoseLinksBlowUpSaysWhyItEnds expects an error event, without which the client would just
+// TestAWatchWhoseLinksBlowUpReportsWhyItEnds expects an error event, without which the client would just
 // reconnect.
-func TestAWatchWhoseLinksBlowUpSaysWhyItEnds(t *testing.T) {
+func TestAWatchWhoseLinksBlowUpReportsWhyItEnds(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		const width = 150
 		var whole, links []cluster.Op

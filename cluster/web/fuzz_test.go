@@ -22,7 +22,7 @@ var codes = map[int][]string{
 // FuzzRequest checks that an arbitrary request gets a documented response, and that a rejected request
 // changes nothing.
 func FuzzRequest(f *testing.F) {
-	seeds := slices.Concat(reads, writes, conditions, refusals, lists, decisions, malformedTransactions)
+	seeds := slices.Concat(reads, writes, conditions, rejections, lists, decisions, malformedTransactions)
 	for _, form := range operationForms {
 		seeds = append(seeds, transaction(form.name, `{"then":[`+form.operation+`]}`))
 	}
@@ -68,7 +68,7 @@ func FuzzRequest(f *testing.F) {
 			t.Errorf("status %d, %v: %s", recorder.Code, err, recorder.Body)
 		}
 		if after := node.Status(); after != before {
-			t.Errorf("refused with %s, and yet %+v became %+v", problem.Code, before, after)
+			t.Errorf("rejected with %s, and yet %+v became %+v", problem.Code, before, after)
 		}
 	})
 }

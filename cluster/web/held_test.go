@@ -37,7 +37,7 @@ func TestWritesUnderALockOfAFakeNode(t *testing.T) {
 
 func TestWritesUnderALockOfARealNode(t *testing.T) { runOnReal(t, heldWrites) }
 
-func TestRefusedWritesUnderALockChangeNothing(t *testing.T) {
+func TestRejectedWritesUnderALockChangeNothing(t *testing.T) {
 	rejectionsChangeNothing(t, heldWrites)
 }
 

@@ -237,7 +237,7 @@ func TestPolicyAppliesToThePast(t *testing.T) {
 			{"guest", "GET /v1/history?path=mine.own.code", 200},
 			{"guest", "GET /v1/history?path=secret", 403},
 			{"guest", "GET /v1/history", 403},
-			{"stranger", "GET /v1/history?path=mine", 401},
+			{"unknown", "GET /v1/history?path=mine", 401},
 			{"guest", compact, 403},
 			{"writer", compact, 403},
 			{"admin", compact, 200},

@@ -43,7 +43,7 @@ func TestDependentItemsAreDeletedWithTheirOwner(t *testing.T) {
 		<-done
 		want := `"expelled":[{"path":"tasks.0000000000000003-0000","revision":4,"reason":"keeper"}]`
 		if got := watched.Body.String(); !strings.Contains(got, want) {
-			t.Errorf("the watch told\n%s\nwant in it %s", got, want)
+			t.Errorf("the watch sent\n%s\nwant in it %s", got, want)
 		}
 	})
 }
@@ -57,11 +57,11 @@ func TestInvalidLifetime(t *testing.T) {
 		{name: "of what is removed", request: `DELETE /v1/state/users?while=a`, status: 400, code: "invalid", says: `unknown parameter "while"`},
 		transaction("a number for a duration", `{"then":[{"expire":"users","ttl":5}]}`).malformed("ttl 5 is not a duration string"),
 		transaction("no keeper", `{"then":[{"keep-while":"users"}]}`).malformed(`requires the field "keeper"`),
-		transaction("itself", `{"then":[{"keep-while":"users","keeper":"users"}]}`).refused(400, "invalid", "users", "itself"),
+		transaction("itself", `{"then":[{"keep-while":"users","keeper":"users"}]}`).rejected(400, "invalid", "users", "itself"),
 		transaction("nothing to make", `{"then":[{"on-leave":"users"}]}`).malformed(`requires the field "make"`),
 		transaction("no list to make", `{"then":[{"on-leave":"users","make":{"set":"a","value":1}}]}`).malformed("invalid: line 1, column 38: expected an array"),
 		transaction("on-leave to make", `{"then":[{"on-leave":"users","make":[{"on-leave":"a","make":[]}]}]}`).malformed("on-leave"),
-		transaction("ephemeral to make", `{"then":[{"on-leave":"users","make":[{"ephemeral":"a","ttl":"5s"}]}]}`).refused(400, "invalid", "users", "ephemeral"),
+		transaction("ephemeral to make", `{"then":[{"on-leave":"users","make":[{"ephemeral":"a","ttl":"5s"}]}]}`).rejected(400, "invalid", "users", "ephemeral"),
 		transaction("a second of them wrong", `{"then":[{"on-leave":"users","make":[{"delete":"a"},{"set":"a"}]}]}`).malformed(`operation 1: make 2: invalid: set requires the field "value"`),
 		transaction("nothing written", `{"then":[{"expire":"","ttl":"5s"}]}`).malformed("this is the first operation"),
 	} {

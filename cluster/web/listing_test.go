@@ -127,7 +127,7 @@ func TestRevisionWatchIsLimitedByItsPace(t *testing.T) {
 		began := time.Now()
 		w.expect("id: 8\ndata: {\"revision\":8,\"exists\":true,\"reasons\":[\"write\"]}\n")
 		if waited := time.Since(began); waited < 400*time.Millisecond || waited > 600*time.Millisecond {
-			t.Errorf("the watch is told after %v more", waited)
+			t.Errorf("the watch gets an event after %v more", waited)
 		}
 		synctest.Wait()
 	})

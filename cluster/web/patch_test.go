@@ -55,7 +55,7 @@ func checkApplied(t testing.TB, before, now tree.Value) {
 	}
 }
 
-func TestAPatchSaysWhatHasChangedAndNoMore(t *testing.T) {
+func TestAPatchReportsTheChangesAndNoMore(t *testing.T) {
 	tests := []struct{ name, before, now, want string }{
 		{"nothing", `{"a":[1,{"b":2}]}`, `{"a":[1,{"b":2}]}`, `[]`},
 		{"a member that came", `{"a":1}`, `{"a":1,"b":{"c":2}}`, `[{"op":"add","path":"/b","value":{"c":2}}]`},

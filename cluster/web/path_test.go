@@ -35,7 +35,7 @@ func TestParsePath(t *testing.T) {
 	}
 }
 
-func TestParsePathRefuses(t *testing.T) {
+func TestParsePathRejects(t *testing.T) {
 	for _, test := range []struct {
 		name, escaped string
 		want          error

@@ -19,8 +19,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// refusals are requests that are invalid in any state.
-var refusals = []exchange{
+// rejections are requests that are invalid in any state.
+var rejections = []exchange{
 	// Paths.
 	{name: "a trailing slash", request: "GET /v1/state/users/", status: 400, code: "invalid", says: "empty key cannot be written in a URL"},
 	{name: "two slashes", request: "PUT /v1/state/users//age 1", status: 400, code: "invalid", says: "segment 2 is empty"},
@@ -100,8 +100,8 @@ func contentType(value string) http.Header { return http.Header{"Content-Type": 
 // jsonString returns a JSON string with n bytes between its quotes.
 func jsonString(n int) string { return `"` + strings.Repeat("x", n) + `"` }
 
-func TestRefusedRequests(t *testing.T) {
-	for _, e := range refusals {
+func TestRejectedRequests(t *testing.T) {
+	for _, e := range rejections {
 		e.run(t, onFake)
 	}
 }

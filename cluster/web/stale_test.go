@@ -71,8 +71,8 @@ func TestAStaleUpdateOverHTTPIsNotFound(t *testing.T) {
 			t.Fatalf("the follower is not late, the test tests nothing: %d %s", status, body)
 		}
 		status, body := s.call(t, late, "PATCH", anna, `{"name":"Annabel"}`)
-		refusal := decode[problem](t, body)
-		if status != 404 || refusal.Code != "not_found" || refusal.Path != "users.anna" {
+		rejection := decode[problem](t, body)
+		if status != 404 || rejection.Code != "not_found" || rejection.Path != "users.anna" {
 			t.Errorf("the stale update: %d %s", status, body)
 		}
 		// 6: no member has the user, and all have the revision of the removal.
@@ -82,7 +82,7 @@ func TestAStaleUpdateOverHTTPIsNotFound(t *testing.T) {
 			}
 		}
 		if revision := c.Converged().Revision(); revision != 2 {
-			t.Errorf("after the refusal the members are at revision %d", revision)
+			t.Errorf("after the rejection the members are at revision %d", revision)
 		}
 	})
 }

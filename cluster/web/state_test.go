@@ -128,7 +128,7 @@ func TestItemsOfARealNode(t *testing.T) {
 	runOnReal(t, slices.Concat(reads, writes, conditions))
 }
 
-func TestARefusedWriteChangesNothing(t *testing.T) {
+func TestARejectedWriteChangesNothing(t *testing.T) {
 	rejectionsChangeNothing(t, slices.Concat(writes, conditions))
 }
 
@@ -205,7 +205,7 @@ func TestAnEntityTagOfAReadIsTheConditionOfAWrite(t *testing.T) {
 	write.check(t, handler)
 }
 
-func TestARefusalSaysTheRevision(t *testing.T) {
+func TestRejectionReportsTheRevision(t *testing.T) {
 	handler := web.Handler(populated(t), web.Config{})
 	for _, request := range []string{"GET /v1/state/x", "DELETE /v1/state/x"} {
 		body := readAll(t, exchange{request: request}.perform(t, handler).Body)

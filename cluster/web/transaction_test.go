@@ -23,12 +23,12 @@ func (e exchange) wants(body string) exchange {
 	return e
 }
 
-func (e exchange) refused(status int, code, path, says string) exchange {
+func (e exchange) rejected(status int, code, path, says string) exchange {
 	e.status, e.code, e.path, e.says = status, code, path, says
 	return e
 }
 
-func (e exchange) malformed(says string) exchange { return e.refused(400, "invalid", "", says) }
+func (e exchange) malformed(says string) exchange { return e.rejected(400, "invalid", "", says) }
 
 // operationForms lists each operation and the value that it leaves at a path.
 var operationForms = []struct {
@@ -106,7 +106,7 @@ func TestTransactionDecidesByEachCondition(t *testing.T) {
 			for _, e := range []exchange{
 				transaction("holds", `{"if": [`+test.holds+`]`+then+`}`).wants(`{"revision":4,"else":false,"results":[null]}`),
 				transaction("fails", `{"if": [`+test.holds+`, `+test.fails+`]`+then+`}`).
-					refused(test.status, test.code, test.path, "condition "),
+					rejected(test.status, test.code, test.path, "condition "),
 				transaction("fails with an empty else", `{"if": [`+test.fails+`], "else": []`+then+`}`).
 					wants(`{"revision":3,"else":true,"results":[]}`),
 				transaction("fails with an else", `{"else": [{"add": "x", "value": 5}, {"delete": "none"}], "if": [`+test.fails+`]`+then+`}`).
@@ -125,16 +125,16 @@ var decisions = []exchange{
 	transaction("conditions alone", `{"if": [{"exists": "users"}]}`).wants(`{"revision":3,"else":false,"results":[]}`),
 	transaction("nothing to do", ` { "then" : [ ] } `).wants(`{"revision":3,"else":false,"results":[]}`),
 	transaction("a condition that fails", `{"if": [{"exists": "users"}, {"unmodified": "users.bert", "since": 1}], "then": []}`).
-		refused(412, "conflict", "users.bert", "condition unmodified since 1 users.bert"),
-	transaction("an operation that is refused", `{"then": [{"set": "x", "value": 1}, {"update": "users.carl", "value": 1}]}`).
-		refused(404, "not_found", "users.carl", "update users.carl"),
-	transaction("an insert of what is there", `{"then": [{"insert": "none", "value": 1}]}`).refused(409, "exists", "none", "insert none"),
+		rejected(412, "conflict", "users.bert", "condition unmodified since 1 users.bert"),
+	transaction("an operation that is rejected", `{"then": [{"set": "x", "value": 1}, {"update": "users.carl", "value": 1}]}`).
+		rejected(404, "not_found", "users.carl", "update users.carl"),
+	transaction("an insert of what is there", `{"then": [{"insert": "none", "value": 1}]}`).rejected(409, "exists", "none", "insert none"),
 	transaction("an operation on the wrong kind", `{"then": [{"set": "x", "value": 1}, {"add": "users.anna", "value": 1}]}`).
-		refused(409, "wrong_kind", "users.anna", "add users.anna"),
+		rejected(409, "wrong_kind", "users.anna", "add users.anna"),
 	transaction("the wrong kind in else", `{"if": [{"exists": "x"}], "then": [], "else": [{"append": "users.anna.age", "value": 1}]}`).
-		refused(409, "wrong_kind", "users.anna.age", "append users.anna.age"),
+		rejected(409, "wrong_kind", "users.anna.age", "append users.anna.age"),
 	transaction("a sum that does not fit", `{"then": [{"add": "users.anna.age", "value": 9223372036854775807}]}`).
-		refused(413, "too_large", "users.anna.age", "add"),
+		rejected(413, "too_large", "users.anna.age", "add"),
 }
 
 // malformedTransactions are rejected in any state.
@@ -187,9 +187,9 @@ var malformedTransactions = []exchange{
 	transaction("a path of a number", `{"if": [{"exists": 1}]}`).malformed("condition 1: exists: invalid: expected a path"),
 	transaction("a path with a number", `{"then": [{"remove": ["list", 0]}]}`).malformed("index 1: expected a string, got int"),
 	transaction("a path with a reserved key", `{"then": [{"remove": ["a", "_"]}]}`).malformed(`key "_" is reserved`),
-	transaction("a path that is too deep", `{"then": [{"remove": [`+strings.Repeat(`"k",`, tree.MaxDepth)+`"k"]}]}`).refused(413, "too_large", "", "path has 65 keys"),
-	transaction("a path with a key that is too long", `{"then": [{"remove": [`+jsonString(tree.MaxKeyBytes+1)+`]}]}`).refused(413, "too_large", "", "remove"),
-	transaction("a removal of the root", `{"then": [{"remove": ""}]}`).refused(400, "invalid", "", "the root"),
+	transaction("a path that is too deep", `{"then": [{"remove": [`+strings.Repeat(`"k",`, tree.MaxDepth)+`"k"]}]}`).rejected(413, "too_large", "", "path has 65 keys"),
+	transaction("a path with a key that is too long", `{"then": [{"remove": [`+jsonString(tree.MaxKeyBytes+1)+`]}]}`).rejected(413, "too_large", "", "remove"),
+	transaction("a removal of the root", `{"then": [{"remove": ""}]}`).rejected(400, "invalid", "", "the root"),
 	transaction("a missing revision", `{"if": [{"unmodified": "x"}]}`).malformed(`unmodified requires the field "since"`),
 	transaction("a revision of another kind", `{"if": [{"held": "x", "since": 1}]}`).malformed(`held does not accept the field "since"`),
 	transaction("a name without a value", `{"then": [{"set" "x"}]}`).malformed("operation 1: invalid: line 1, column 18: "),
@@ -217,7 +217,7 @@ func TestTransactionOnARealNode(t *testing.T) {
 	runOnReal(t, slices.Concat(decisions, malformedTransactions))
 }
 
-func TestARefusedTransactionChangesNothing(t *testing.T) {
+func TestARejectedTransactionChangesNothing(t *testing.T) {
 	rejectionsChangeNothing(t, slices.Concat(decisions, malformedTransactions))
 }
 
@@ -246,15 +246,15 @@ func TestATransactionIsAsLongAsACommandMayBe(t *testing.T) {
 		transaction("operations at the limit", `{"then":`+repeated(fsm.MaxOperations, remove)+`}`).
 			wants(`{"revision":3,"else":false,"results":` + repeated(fsm.MaxOperations, "null") + `}`),
 		transaction("one operation too many", `{"then":`+repeated(fsm.MaxOperations+1, remove)+`}`).
-			refused(413, "too_large", "", "more than 4096 operations"),
+			rejected(413, "too_large", "", "more than 4096 operations"),
 		transaction("one too many in both branches", `{"then":`+repeated(2, remove)+`,"else":`+repeated(fsm.MaxOperations-1, remove)+`}`).
-			refused(413, "too_large", "", "4097 operations"),
+			rejected(413, "too_large", "", "4097 operations"),
 		transaction("one condition too many", `{"if":`+repeated(fsm.MaxOperations+1, exists)+`}`).
-			refused(413, "too_large", "", "more than 4096 conditions"),
+			rejected(413, "too_large", "", "more than 4096 conditions"),
 		transaction("a value as deep as a tree", `{"then":[{"set":"","value":`+nested(tree.MaxDepth)+`}]}`).
 			wants(`{"revision":4,"else":false,"results":[null]}`),
 		transaction("a value that is deeper", `{"then":[{"set":"","value":`+nested(tree.MaxDepth+1)+`}]}`).
-			refused(413, "too_large", "", "operation 1: value"),
+			rejected(413, "too_large", "", "operation 1: value"),
 	} {
 		e.run(t, onFake)
 	}
@@ -291,13 +291,13 @@ func TestTransactionThroughAnyNodeOfACluster(t *testing.T) {
 		exchange{request: `PUT /v1/state/accounts {"anna": 100, "bert": 0}`, status: 200, want: `{"revision":1}`}.check(t, on(0))
 		const transfer = `{"if": [{"matches": 1, "path": "accounts", "result": {"anna": %d, "bert": %d}}],
 			"then": [{"add": "accounts.anna", "value": -30}, {"add": "accounts.bert", "value": 30}, {"create": "transfers", "value": 30}],
-			"else": [{"add": "refused", "value": 1}]}`
+			"else": [{"add": "rejected", "value": 1}]}`
 		transaction("transfer", fmt.Sprintf(transfer, 100, 0)).
 			wants(`{"revision":2,"else":false,"results":[70,30,"0000000000000002-0000"]}`).check(t, on(1))
 		transaction("the same again", fmt.Sprintf(transfer, 100, 0)).
 			wants(`{"revision":3,"else":true,"results":[1]}`).check(t, on(2))
 		transaction("half of it", `{"then": [{"add": "accounts.anna", "value": 1}, {"append": "accounts.bert", "value": 1}]}`).
-			refused(409, "wrong_kind", "accounts.bert", "append accounts.bert").check(t, on(1))
+			rejected(409, "wrong_kind", "accounts.bert", "append accounts.bert").check(t, on(1))
 		exchange{request: "GET /v1/state/accounts?read=linearizable", status: 200,
 			want: `{"revision":3,"value":{"anna":70,"bert":30},"modified":2,"version":1}`}.check(t, on(0))
 	})

@@ -86,7 +86,7 @@ func TestEachClientWatchesItsOwnPage(t *testing.T) {
 	}
 }
 
-func TestWatchThatNoLongerFitsEndsAndIsRefusedAsBusy(t *testing.T) {
+func TestWatchThatNoLongerFitsEndsAndIsRejectedAsBusy(t *testing.T) {
 	smallServer(t, func(t *testing.T, node *cluster.Node, dial func() net.Conn) {
 		addScores(t, node, 0, 10)
 		large := "GET /v1/watch?text=" + url.QueryEscape("users[order score, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t limit 1]")

@@ -359,7 +359,7 @@ func TestAWatchEndsWithTheNode(t *testing.T) {
 	})
 }
 
-func TestAnEndedNodeRefusesAWatch(t *testing.T) {
+func TestStoppedNodeRejectsAWatch(t *testing.T) {
 	node := populated(t)
 	node.stop(nil)
 	exchange{request: "GET /v1/watch?path=none", status: 503, code: "closed"}.check(t, web.Handler(node, web.Config{}))
@@ -380,8 +380,8 @@ func watchesAreLimited(t *testing.T, configured, chosen int) {
 		if w := watch(t, client, "/v1/watch?path=none", nil); w.response.StatusCode != 429 {
 			t.Fatalf("status %d for one watch too many", w.response.StatusCode)
 		}
-		refused := exchange{request: "GET /v1/watch?path=none", status: 429, code: "busy", says: "too many watches"}
-		if again := refused.check(t, handler).Get("Retry-After"); again != "1" {
+		rejected := exchange{request: "GET /v1/watch?path=none", status: 429, code: "busy", says: "too many watches"}
+		if again := rejected.check(t, handler).Get("Retry-After"); again != "1" {
 			t.Errorf("Retry-After: %q", again)
 		}
 		first.disconnect()

@@ -27,8 +27,8 @@ func mustRun(t *testing.T, stdin string, args ...string) string {
 }
 
 func TestBackupIsVerifiedComparedAndRestored(t *testing.T) {
-	node, folder := openLockNode(t), t.TempDir()
-	monday, tuesday := filepath.Join(folder, "monday"), filepath.Join(folder, "tuesday")
+	node, dir := openLockNode(t), t.TempDir()
+	monday, tuesday := filepath.Join(dir, "monday"), filepath.Join(dir, "tuesday")
 	run := func(args ...string) string { return mustRun(t, "", append(args, "--addr", node.url)...) }
 	run("set", "a", everyValue)
 	content := node.Tree().Root().Value()
@@ -51,15 +51,15 @@ func TestBackupIsVerifiedComparedAndRestored(t *testing.T) {
 }
 
 func TestExportedStateIsImportedAsItWas(t *testing.T) {
-	node, folder := openLockNode(t), t.TempDir()
+	node, dir := openLockNode(t), t.TempDir()
 	run := func(stdin string, args ...string) string {
 		return mustRun(t, stdin, append(args, "--addr", node.url)...)
 	}
 	run("", "set", "a", everyValue)
 	content := node.Tree().Root().Value()
 	text := run("", "export", "-")
-	run("", "backup", filepath.Join(folder, "backup"))
-	if got := mustRun(t, "", "export", "-", "--from", filepath.Join(folder, "backup")); got != text {
+	run("", "backup", filepath.Join(dir, "backup"))
+	if got := mustRun(t, "", "export", "-", "--from", filepath.Join(dir, "backup")); got != text {
 		t.Errorf("exported from a backup: %s, from a node: %s", got, text)
 	}
 	run("", "set", "b", "1")
@@ -109,6 +109,6 @@ func TestRestoreIsSentOnce(t *testing.T) {
 	}
 	runProgram(t.Context(), "", "restore", name, "--addr", broken.url+","+other.url).check(t, cli.ExitUnknown, "", "outcome unknown")
 	other.only(t)
-	refusing := rejectWith(t, http.StatusPreconditionFailed, "conflict", "the state has changed")
-	runProgram(t.Context(), "", "restore", name, "--addr", refusing.url).check(t, cli.ExitConflict, "", "the state has changed")
+	rejecting := rejectWith(t, http.StatusPreconditionFailed, "conflict", "the state has changed")
+	runProgram(t.Context(), "", "restore", name, "--addr", rejecting.url).check(t, cli.ExitConflict, "", "the state has changed")
 }

@@ -13,11 +13,11 @@ import (
 func TestCertsExpiryIsCappedByCA(t *testing.T) {
 	dir := t.TempDir()
 	said := mustRun(t, "", "certs", "--out", dir, "--client", "ops", "--days", "7300")
-	folder, err := certs.OpenFolder(filepath.Join(dir, "client-ops"), func(error) {})
+	certDir, err := certs.OpenFolder(filepath.Join(dir, "client-ops"), func(error) {})
 	if err != nil {
 		t.Fatal(err)
 	}
-	ends := folder.Credentials().Certificate.Leaf.NotAfter.Local().Format(time.DateOnly)
+	ends := certDir.Credentials().Certificate.Leaf.NotAfter.Local().Format(time.DateOnly)
 	if !strings.Contains(said, "valid until "+ends+", when the CA expires") {
 		t.Errorf("it ends on %s, and certs says %q", ends, said)
 	}

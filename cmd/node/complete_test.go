@@ -84,8 +84,8 @@ func TestAllPathArgumentsAreCompleted(t *testing.T) {
 func TestCompletionIgnoresNodeFailures(t *testing.T) {
 	silent := script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	lost := script(t, func(w http.ResponseWriter, r *http.Request) {
-		if patience, err := time.ParseDuration(r.URL.Query().Get("timeout")); err != nil || patience > cli.CompletionTimeout {
-			t.Errorf("a node may take %v", patience)
+		if timeout, err := time.ParseDuration(r.URL.Query().Get("timeout")); err != nil || timeout > cli.CompletionTimeout {
+			t.Errorf("a node may take %v", timeout)
 		}
 		hangUp(w, r)
 	})

@@ -78,18 +78,18 @@ const (
 // clientsDir returns the node_modules of the directory that variable names, or skips the test.
 func clientsDir(t *testing.T, variable string) string {
 	t.Helper()
-	folder := os.Getenv(variable)
-	if folder == "" {
+	dir := os.Getenv(variable)
+	if dir == "" {
 		t.Skipf("NOT RUN: %s names no directory with the JavaScript clients", variable)
 	}
-	return filepath.Join(folder, "node_modules")
+	return filepath.Join(dir, "node_modules")
 }
 
 // javascript returns a command that runs program in Node.js with the modules in the given
 // directory.
-func javascript(ctx context.Context, folder, program string, args ...string) *exec.Cmd {
+func javascript(ctx context.Context, dir, program string, args ...string) *exec.Cmd {
 	command := exec.CommandContext(ctx, "node", append([]string{program}, args...)...)
-	command.Dir, command.Env, command.Stderr = folder, append(os.Environ(), "NODE_PATH="+folder), os.Stderr
+	command.Dir, command.Env, command.Stderr = dir, append(os.Environ(), "NODE_PATH="+dir), os.Stderr
 	return command
 }
 
@@ -143,11 +143,11 @@ func (f *fleet) killLeader(t *testing.T) (killed bool) {
 // TestSampleOfTheOriginalRunsUnchanged runs GState's couchdb/index.js for a minute and kills the
 // leader meanwhile. The script inserts an item every 2 s and watches the items.
 func TestSampleOfTheOriginalRunsUnchanged(t *testing.T) {
-	folder := clientsDir(t, originalVariable)
+	dir := clientsDir(t, originalVariable)
 	f := startFleet(t, "127.0.0.1:5984") // the sample hard-codes this address
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	sample := javascript(ctx, folder, "gstate/couchdb/index.js")
+	sample := javascript(ctx, dir, "gstate/couchdb/index.js")
 	var out strings.Builder
 	sample.Stdout = &out
 	if err := sample.Start(); err != nil {
@@ -160,29 +160,29 @@ func TestSampleOfTheOriginalRunsUnchanged(t *testing.T) {
 	if err := sample.Wait(); ctx.Err() == nil {
 		t.Errorf("the sample ended by itself: %v", err)
 	}
-	var told []string
+	var received []string
 	for _, list := range regexp.MustCompile(`items: \[([^\]]*)\]`).FindAllStringSubmatch(out.String(), -1) {
 		keys := regexp.MustCompile(`'([0-9]+)'`).FindAllString(list[1], -1)
-		if len(keys) != len(told)+1 || !slices.Equal(keys[:len(told)], told) {
-			t.Errorf("after %v the watcher got %v", told, keys)
+		if len(keys) != len(received)+1 || !slices.Equal(keys[:len(received)], received) {
+			t.Errorf("after %v the watcher got %v", received, keys)
 		}
-		told = keys
+		received = keys
 	}
 	got := runProgram(t.Context(), "", "query", `gstate.items[] $key`, "--addr", f.urls[0])
-	for _, key := range told {
+	for _, key := range received {
 		if !strings.Contains(got.stdout, strings.Trim(key, "'")) {
-			t.Errorf("%s was told of, and is not there", key)
+			t.Errorf("%s was reported, and is not there", key)
 		}
 	}
-	if stored := len(regexp.MustCompile(`[0-9]{13}`).FindAllString(got.stdout, -1)); stored < 25 || stored-len(told) > 1 {
-		t.Errorf("%d items are stored, and the watcher saw %d", stored, len(told))
+	if stored := len(regexp.MustCompile(`[0-9]{13}`).FindAllString(got.stdout, -1)); stored < 25 || stored-len(received) > 1 {
+		t.Errorf("%d items are stored, and the watcher saw %d", stored, len(received))
 	}
-	t.Logf("%d inserts arrived once each", len(told))
+	t.Logf("%d inserts arrived once each", len(received))
 }
 
 // TestPouchDBReplicatesBothWays runs testdata/pouchdb.js, which reports its own failures.
 func TestPouchDBReplicatesBothWays(t *testing.T) {
-	folder := clientsDir(t, clientsVariable)
+	dir := clientsDir(t, clientsVariable)
 	program, err := filepath.Abs("testdata/pouchdb.js")
 	if err != nil {
 		t.Fatal(err)
@@ -193,7 +193,7 @@ func TestPouchDBReplicatesBothWays(t *testing.T) {
 	}
 	f := startFleet(t, addresses[0])
 	runProgram(t.Context(), "", "set", "notes.by-go", `{"v": "from a service"}`, "--addr", f.urls[0]).check(t, cli.ExitOK, "revision 1\n", "")
-	out, err := javascript(t.Context(), folder, program, "http://"+addresses[0]+"/notes").Output()
+	out, err := javascript(t.Context(), dir, program, "http://"+addresses[0]+"/notes").Output()
 	t.Logf("%s", out)
 	if err != nil {
 		t.Error(err)
@@ -202,7 +202,7 @@ func TestPouchDBReplicatesBothWays(t *testing.T) {
 
 // TestNanoAndPouchDBAgreeWithTheServer runs testdata/clients.js, which reports its own failures.
 func TestNanoAndPouchDBAgreeWithTheServer(t *testing.T) {
-	folder := clientsDir(t, clientsVariable)
+	dir := clientsDir(t, clientsVariable)
 	program, err := filepath.Abs("testdata/clients.js")
 	if err != nil {
 		t.Fatal(err)
@@ -215,7 +215,7 @@ func TestNanoAndPouchDBAgreeWithTheServer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), fleetLife)
 	defer cancel()
 	for _, mode := range []string{"bulk_get", "open_revs"} {
-		out, err := javascript(ctx, folder, program, "http://"+addresses[0], mode).Output()
+		out, err := javascript(ctx, dir, program, "http://"+addresses[0], mode).Output()
 		t.Logf("%s:\n%s", mode, out)
 		// Node.js also exits with status 0 if a promise is never settled.
 		if err != nil || !strings.HasSuffix(string(out), "done\n") {

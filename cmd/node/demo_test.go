@@ -54,7 +54,7 @@ func TestDemoPassesWithRealProcesses(t *testing.T) {
 	}
 	for _, name := range []string{"a", "a.log", "b", "b.log", "c", "c.log"} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
-			t.Errorf("the demo's folder lacks %s: %v", name, err)
+			t.Errorf("the demo's directory lacks %s: %v", name, err)
 		}
 	}
 	again := runProgram(t.Context(), "", "demo", "--data", dir)

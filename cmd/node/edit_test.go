@@ -11,8 +11,8 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 )
 
-// refusing starts a fake node that serves one value and responds to writes with status.
-func refusing(t *testing.T, status int, answer string) *scripted {
+// rejecting starts a fake node that serves one value and responds to writes with status.
+func rejecting(t *testing.T, status int, answer string) *scripted {
 	return script(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
 			io.WriteString(w, `{"revision":9,"value":{"age":41,"name":"Anna"},"modified":7,"version":1}`)
@@ -52,11 +52,11 @@ func TestEditWritesWhatHasChanged(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			folder := t.TempDir()
-			t.Setenv("TMPDIR", folder)
+			dir := t.TempDir()
+			t.Setenv("TMPDIR", dir)
 			t.Setenv("VISUAL", "")
 			t.Setenv("EDITOR", test.editor)
-			node := refusing(t, test.status, test.answer)
+			node := rejecting(t, test.status, test.answer)
 			got := runProgram(t.Context(), test.input, "edit", "a.'b", "--addr", node.url)
 			if got.code != test.exit || got.stdout != test.stdout || !strings.Contains(got.stderr, test.stderr) {
 				t.Errorf("%+v", got)
@@ -65,13 +65,13 @@ func TestEditWritesWhatHasChanged(t *testing.T) {
 			if requests := node.requests()[1:]; len(requests) > 0 != (test.written != "") || len(requests) > 0 && requests[0] != want {
 				t.Errorf("sent %+v", requests)
 			}
-			left, _ := filepath.Glob(filepath.Join(folder, "*"))
+			left, _ := filepath.Glob(filepath.Join(dir, "*"))
 			if len(left) == 0 && test.kept == "" {
 				return
 			}
 			if text, err := os.ReadFile(left[0]); err != nil || test.kept == "" || !strings.Contains(string(text), test.kept) ||
 				!strings.Contains(got.stderr, ` 'a.'\''b' - <`+left[0]) || strings.Contains(got.stderr, "node insert") != (test.exit == cli.ExitNotFound) {
-				t.Errorf("left is %q, error %v, told %s", text, err, got.stderr)
+				t.Errorf("left is %q, error %v, stderr %s", text, err, got.stderr)
 			}
 		})
 	}

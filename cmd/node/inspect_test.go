@@ -16,9 +16,9 @@ import (
 )
 
 func TestInspectShowsDataDirAndCorruption(t *testing.T) {
-	folder := t.TempDir()
+	dir := t.TempDir()
 	node, err := cluster.Open(t.Context(), cluster.Config{
-		ID: "a", Dir: folder, Network: memnet.New().Host("a"), Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}},
+		ID: "a", Dir: dir, Network: memnet.New().Host("a"), Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +28,7 @@ func TestInspectShowsDataDirAndCorruption(t *testing.T) {
 	}
 	node.Close()
 
-	shown := mustRun(t, "", "inspect", folder, "--entries", "-1")
+	shown := mustRun(t, "", "inspect", dir, "--entries", "-1")
 	for _, want := range []string{`member "a" of cluster "gstate"`, `revision 1, 2 items`, `set users.anna "\u001b[2J"`, "\n  1 term 1  configuration\n"} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("it does not have %s:\n%s", want, shown)
@@ -40,14 +40,14 @@ func TestInspectShowsDataDirAndCorruption(t *testing.T) {
 		Entries []struct{ Commands []string }
 		Damage  []string
 	}
-	if err := json.Unmarshal([]byte(mustRun(t, "", "inspect", folder, "--json", "--entries", "1")), &object); err != nil || object.ID != "a" || object.Items != 2 || len(object.Entries) != 1 {
+	if err := json.Unmarshal([]byte(mustRun(t, "", "inspect", dir, "--json", "--entries", "1")), &object); err != nil || object.ID != "a" || object.Items != 2 || len(object.Entries) != 1 {
 		t.Errorf("JSON %+v, error %v", object, err)
 	}
-	if err := os.Truncate(filepath.Join(folder, "raft.db"), 5000); err != nil {
+	if err := os.Truncate(filepath.Join(dir, "raft.db"), 5000); err != nil {
 		t.Fatal(err)
 	}
-	if r := runProgram(t.Context(), "", "inspect", folder); r.code != cli.ExitError || !strings.Contains(r.stdout, "\ncorrupt: ") {
-		t.Errorf("of a damaged folder: status %d, %s%s", r.code, r.stdout, r.stderr)
+	if r := runProgram(t.Context(), "", "inspect", dir); r.code != cli.ExitError || !strings.Contains(r.stdout, "\ncorrupt: ") {
+		t.Errorf("of a damaged directory: status %d, %s%s", r.code, r.stdout, r.stderr)
 	}
 	runProgram(t.Context(), "", "inspect", t.TempDir()).check(t, cli.ExitError, "", "is not a data directory")
 }

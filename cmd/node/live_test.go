@@ -16,7 +16,7 @@ import (
 
 // terminalRun runs the program on a pseudo-terminal, and returns its exit status and output. It
 // interrupts the program once the output contains until.
-func terminalRun(t *testing.T, until string, args ...string) (code int, told string) {
+func terminalRun(t *testing.T, until string, args ...string) (code int, output string) {
 	t.Helper()
 	ours, theirs, err := pty.Open()
 	if err != nil {
@@ -57,13 +57,13 @@ func TestWatchOnATerminalIsDrawnInPlace(t *testing.T) {
 	t.Setenv("TERM", "xterm")
 	t.Setenv("NO_COLOR", "")
 	node := waiting(t, event(3, `{"b":1}`))
-	code, told := terminalRun(t, "b: 1", "watch", "a", "--addr", node.url)
+	code, output := terminalRun(t, "b: 1", "watch", "a", "--addr", node.url)
 	if code != cli.ExitOK {
 		t.Errorf("exit status %d", code)
 	}
 	last := "\x1b[1ma: revision 3, unchanged for 0s, from " + node.url + "\x1b[m\r\n\x1b[K  b: 1\r\n\x1b[J"
-	if !strings.HasPrefix(told, term.HideCursor+term.WrapOff) || !strings.Contains(told, last) || !strings.HasSuffix(told, "\r"+term.ClearBelow+term.WrapOn+term.ShowCursor) {
-		t.Errorf("the terminal was told %q", told)
+	if !strings.HasPrefix(output, term.HideCursor+term.WrapOff) || !strings.Contains(output, last) || !strings.HasSuffix(output, "\r"+term.ClearBelow+term.WrapOn+term.ShowCursor) {
+		t.Errorf("the terminal received %q", output)
 	}
 }
 
@@ -71,9 +71,9 @@ func TestWatchOnATerminalEndsWithItsCount(t *testing.T) {
 	t.Setenv("TERM", "xterm")
 	t.Setenv("NO_COLOR", "1")
 	node := waiting(t, event(3, `{"b":1}`)+event(4, `{"b":2}`))
-	code, told := terminalRun(t, "never", "watch", "a", "--addr", node.url, "--count", "2")
-	if code != cli.ExitOK || !strings.Contains(told, "\x1b[K- b: 1\r\n\x1b[K+ b: 2\r\n") || strings.Contains(told, "\x1b[1m") {
-		t.Errorf("exit status %d, the terminal was told %q", code, told)
+	code, output := terminalRun(t, "never", "watch", "a", "--addr", node.url, "--count", "2")
+	if code != cli.ExitOK || !strings.Contains(output, "\x1b[K- b: 1\r\n\x1b[K+ b: 2\r\n") || strings.Contains(output, "\x1b[1m") {
+		t.Errorf("exit status %d, the terminal received %q", code, output)
 	}
 }
 
@@ -91,8 +91,8 @@ func TestWatchLineModeOnATerminal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("TERM", test.term)
 			node := waiting(t, event(3, `{"b":1}`))
-			if code, told := terminalRun(t, "never", "watch", "a", "--addr", node.url, "--count", "1", test.flag); code != cli.ExitOK || told != test.want {
-				t.Errorf("exit status %d, the terminal was told %q, want %q", code, told, test.want)
+			if code, output := terminalRun(t, "never", "watch", "a", "--addr", node.url, "--count", "1", test.flag); code != cli.ExitOK || output != test.want {
+				t.Errorf("exit status %d, the terminal received %q, want %q", code, output, test.want)
 			}
 		})
 	}

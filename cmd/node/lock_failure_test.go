@@ -42,10 +42,10 @@ func hang(r *http.Request) {
 }
 
 // arrives waits for a notification from a test server.
-func arrives(t *testing.T, told <-chan struct{}) {
+func arrives(t *testing.T, arrived <-chan struct{}) {
 	t.Helper()
 	select {
-	case <-told:
+	case <-arrived:
 	case <-testContext(t).Done():
 		t.Fatal("a call did not come")
 	}
@@ -264,10 +264,10 @@ func TestWaiterFailsOver(t *testing.T) {
 	node := openEarlierLockNode(t)
 	held := node.mutex(t)
 	watched, again := make(chan struct{}, 8), make(chan struct{}, 8)
-	watching := func(told chan<- struct{}) http.HandlerFunc {
+	watching := func(arrived chan<- struct{}) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/v1/watch" {
-				told <- struct{}{}
+				arrived <- struct{}{}
 			}
 			node.handler.ServeHTTP(w, r)
 		}

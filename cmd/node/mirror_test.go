@@ -64,11 +64,11 @@ func TestMirrorProcessServesTheCommands(t *testing.T) {
 func TestMirrorCertificateIsNotValidForTheHostsOfMembers(t *testing.T) {
 	dir := t.TempDir()
 	mustRun(t, "", "certs", "--out", dir, "--mirror", "web", "--host", "members.test", "--mirror-host", "mirrors.test")
-	folder, err := certs.OpenFolder(filepath.Join(dir, "mirror-web"), func(error) {})
+	certDir, err := certs.OpenFolder(filepath.Join(dir, "mirror-web"), func(error) {})
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaf := folder.Credentials().Certificate.Leaf
+	leaf := certDir.Credentials().Certificate.Leaf
 	if names := certs.Names(leaf); !slices.Equal(names, []certs.Name{certs.Mirror("web")}) || !slices.Equal(leaf.DNSNames, []string{"mirrors.test", "localhost"}) {
 		t.Errorf("names %v, hosts %q", names, leaf.DNSNames)
 	}

@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/cmd/node/internal/proc"
 )
 
-func TestRecoverSaysWhatItWouldDoAndDoesIt(t *testing.T) {
+func TestRecoverReportsWhatItWouldDoAndDoesIt(t *testing.T) {
 	for _, storage := range []string{"bolt", "wal"} {
 		t.Run(storage, func(t *testing.T) { recoverFrom(t, storage) })
 	}
@@ -27,24 +27,24 @@ func recoverFrom(t *testing.T, storage string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder := filepath.Join(t.TempDir(), "a")
+	dir := filepath.Join(t.TempDir(), "a")
 	peers := []cluster.Peer{{ID: "a", Address: addresses[0]}, {ID: "b", Address: addresses[1]}, {ID: "c", Address: addresses[2]}}
-	config.ID, config.Dir, config.Peers = "a", folder, peers
+	config.ID, config.Dir, config.Peers = "a", dir, peers
 	node, err := cluster.Open(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	node.Close()
-	if text := mustRun(t, "", "inspect", folder); !strings.Contains(text, `member "a"`) {
+	if text := mustRun(t, "", "inspect", dir); !strings.Contains(text, `member "a"`) {
 		t.Errorf("inspect says\n%s", text)
 	}
-	settings := []string{"--storage", storage, "--id", "a", "--data", folder, "--peers", (*cli.PeerList)(&peers).String()}
+	settings := []string{"--storage", storage, "--id", "a", "--data", dir, "--peers", (*cli.PeerList)(&peers).String()}
 	planned := mustRun(t, "", append([]string{"recover", "--dry-run"}, settings...)...)
 	if !strings.Contains(planned, "unreachable: b, c;") || !strings.Contains(planned, "nothing was changed") {
 		t.Errorf("it would do this:\n%s", planned)
 	}
 	done := mustRun(t, "", append([]string{"recover"}, settings...)...)
-	if _, err := os.Stat(folder + ".former"); err != nil || !strings.Contains(done, "created a one-node cluster") {
+	if _, err := os.Stat(dir + ".former"); err != nil || !strings.Contains(done, "created a one-node cluster") {
 		t.Errorf("%v, and it has done this:\n%s", err, done)
 	}
 	runProgram(t.Context(), "", append([]string{"recover"}, settings...)...).check(t, cli.ExitError, "", "this member bootstrapped cluster")

@@ -190,7 +190,7 @@ func TestMemberEndsWithItsInputWhenAskedTo(t *testing.T) {
 	}
 }
 
-func TestMemberThatCannotStartSaysWhatToDo(t *testing.T) {
+func TestMemberThatCannotStartGivesAHint(t *testing.T) {
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -210,9 +210,9 @@ func TestMemberThatCannotStartSaysWhatToDo(t *testing.T) {
 		name, stderr string
 		args         []string
 	}{
-		{"the folder is in use", "in use: " + dir + "; stop the node that uses it", single(t, dir)},
-		{"the folder is another cluster's", "use the --id and --cluster that created the data directory", single(t, foreign)},
-		{"the folder is a file", file, single(t, file)},
+		{"the directory is in use", "in use: " + dir + "; stop the node that uses it", single(t, dir)},
+		{"the directory is another cluster's", "use the --id and --cluster that created the data directory", single(t, foreign)},
+		{"the directory is a file", file, single(t, file)},
 		{"the address is in use", "; choose another --listen", append(single(t, t.TempDir()), "--listen", taken)},
 		{"the HTTP address is in use", "; choose another --http", append(single(t, t.TempDir()), "--http", taken)},
 		{"the HTTP address is none", "no-port", append(single(t, t.TempDir()), "--http", "no-port")},

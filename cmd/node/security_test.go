@@ -60,7 +60,7 @@ func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
 	}
 	log := node.stderr.String()
 	if strings.Contains(log, "[WARN]  node.http") {
-		t.Errorf("strangers can fill the log: %s", log)
+		t.Errorf("unauthenticated clients can fill the log: %s", log)
 	}
 	for _, text := range []string{token, "open-sesame", "PRIVATE KEY", "wrong", strings.TrimPrefix(policy.SumOf(token).String(), "sha256:")} {
 		if strings.Contains(log, text) {

@@ -38,7 +38,7 @@ const (
 		`"revision":9,"digest":"fedcba9876543210","items":2,"error":"disk is full"}`
 )
 
-func TestStatusShowsWhatEachMemberSays(t *testing.T) {
+func TestStatusShowsEachMembersReport(t *testing.T) {
 	a, b := statusOf(t, statusA), statusOf(t, statusB)
 	got := runProgram(t.Context(), "", "status", "--addr", a.url+","+b.url)
 	if got.code != cli.ExitOK || got.stderr != "" {
@@ -56,7 +56,7 @@ func TestStatusShowsWhatEachMemberSays(t *testing.T) {
 	}
 }
 
-func TestStatusSaysWhyANodeIsNotReady(t *testing.T) {
+func TestStatusReportsWhyANodeIsNotReady(t *testing.T) {
 	node := statusOf(t, `{"id":"a","role":"candidate","not_ready":"no leader for 3s"}`)
 	const want = "a is not ready: no leader for 3s\nuntil a restarted node has caught up, it shows an older state than it has on disk\n"
 	if got := mustRun(t, "", "status", "--addr", node.url); !strings.HasSuffix(got, want) {

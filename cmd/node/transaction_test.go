@@ -99,7 +99,7 @@ func TestTransactionThatCannotBeReadIsAUsageError(t *testing.T) {
 		stderr      string
 	}{
 		{"no file", "", []string{"nowhere.json"}, "FILE: open nowhere.json"},
-		{"a folder", "", []string{t.TempDir()}, "is a directory"},
+		{"a directory", "", []string{t.TempDir()}, "is a directory"},
 		{"a file that is too large", "", []string{large}, "large.json is larger than 8388608 bytes"},
 		{"an empty input", " \n", nil, "standard input is empty"},
 		{"no JSON", "", []string{"{set: a}"}, "transaction is not valid JSON: line 1, column 2: invalid character 's'"},

@@ -90,8 +90,8 @@ func TestListAsJSONHasEveryPageInOneObject(t *testing.T) {
 func TestTreeFitsATerminal(t *testing.T) {
 	t.Setenv("TERM", "xterm")
 	t.Setenv("NO_COLOR", "")
-	code, told := terminalRun(t, "never", "tree", "users", "--addr", serveStaticTree(t, sampleTree))
-	if code != cli.ExitOK || !strings.HasPrefix(told, "\x1b[1musers (6)\x1b[m\r\n├── ") || !strings.HasSuffix(told, "\x1b[2m6 items, revision 1\x1b[m\r\n") {
-		t.Errorf("exit status %d, the terminal was told %q", code, told)
+	code, output := terminalRun(t, "never", "tree", "users", "--addr", serveStaticTree(t, sampleTree))
+	if code != cli.ExitOK || !strings.HasPrefix(output, "\x1b[1musers (6)\x1b[m\r\n├── ") || !strings.HasSuffix(output, "\x1b[2m6 items, revision 1\x1b[m\r\n") {
+		t.Errorf("exit status %d, the terminal received %q", code, output)
 	}
 }

@@ -16,7 +16,7 @@ func TestValueComesFromAFile(t *testing.T) {
 	}
 }
 
-func TestInvalidValueSaysHowToWriteIt(t *testing.T) {
+func TestInvalidValueExplainsHowToWriteIt(t *testing.T) {
 	file := settingsFile(t, "plain text")
 	for value, want := range map[string]string{
 		"True":                           "write true in lower case",

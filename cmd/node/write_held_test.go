@@ -50,13 +50,13 @@ func TestWriteUnderNoLockIsAUsageError(t *testing.T) {
 	}
 }
 
-func TestWriteOfAFormerHolderIsRefused(t *testing.T) {
+func TestWriteOfAFormerHolderIsRejected(t *testing.T) {
 	node := respondWith(t, http.StatusPreconditionFailed, `{"code":"conflict","detail":"condition held 17 locks.K: conflict","path":"locks.K","revision":20}`)
 	got := runProgram(t.Context(), "", "set", "a", "1", "--if-held", "locks.K:17", "--addr", node.url)
 	got.check(t, cli.ExitConflict, "", "condition held 17 locks.K: conflict")
 }
 
-func TestWriteUnderALostLockSaysSo(t *testing.T) {
+func TestWriteUnderALostLockReportsIt(t *testing.T) {
 	node := openLockNode(t)
 	run := func(args ...string) result {
 		return runProgram(testContext(t), "", append(args, "--addr", node.url)...)

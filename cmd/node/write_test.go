@@ -213,7 +213,7 @@ func TestEmptyInputIsNamed(t *testing.T) {
 	}
 }
 
-func TestOversizeInputIsRefusedHere(t *testing.T) {
+func TestOversizeInputIsRejectedHere(t *testing.T) {
 	input := `"` + strings.Repeat("x", commands.MaxInputBytes) + `"`
 	runProgram(t.Context(), input, "set", "a", "-").check(t, cli.ExitUsage, "", "standard input is larger than 8388608 bytes")
 }

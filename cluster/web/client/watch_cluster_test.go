@@ -73,7 +73,7 @@ func TestWatchOfEveryChangeNeitherLosesNorRepeatsOne(t *testing.T) {
 }
 
 // A node in dev mode is a new cluster at each start, and may have fewer, as many or more revisions.
-func TestWatchResetsWhenTheClusterIsCreatedAnew(t *testing.T) {
+func TestWatchResetsWhenTheClusterIsRecreated(t *testing.T) {
 	for _, options := range [][]Option{nil, {EveryChange()}, {Since(1)}} {
 		synctest.Test(t, func(t *testing.T) {
 			var node *cluster.Node

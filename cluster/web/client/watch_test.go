@@ -138,10 +138,10 @@ func TestWatchSurvivesStreamsThatBreak(t *testing.T) {
 			streams{"a": {resultEvent(0, "null")}, "b": {resultEvent(1, "1")}},
 			[]string{"a", "b"}, []string{"0: null", "1: 1"},
 			[]string{"a from ", "b from 0", "a from 1", "b from 1"}},
-		{"without telling one result twice, even if there were others between", nil,
+		{"without delivering one result twice, even if there were others between", nil,
 			streams{"a": {resultEvent(3, "1")}, "b": {reset(9, "1")}},
 			[]string{"a", "b"}, []string{"3: 1"}, []string{"a from ", "b from 3", "a from 9", "b from 9"}},
-		{"by saying that changes may have been missed, if each is to be told", url.Values{"every": {"true"}},
+		{"by saying that changes may have been missed, if each is to be delivered", url.Values{"every": {"true"}},
 			streams{"a": {resultEvent(3, "1")}, "b": {reset(9, "1")}},
 			[]string{"a", "b"}, []string{"3: 1", "9: 1, reset"}, []string{"a from ", "b from 3", "a from 9", "b from 9"}},
 	}
@@ -229,7 +229,7 @@ func TestEndedWatchRetriesBusyNodesWithBackoff(t *testing.T) {
 	}
 }
 
-func TestEventsAreReadAsTheStandardSays(t *testing.T) {
+func TestEventsAreReadAsSpecified(t *testing.T) {
 	tests := []struct {
 		name, text string
 		revisions  []uint64
@@ -264,7 +264,7 @@ func TestEventsAreReadAsTheStandardSays(t *testing.T) {
 	}
 }
 
-func TestLineBeyondTheLimitIsRefused(t *testing.T) {
+func TestLineBeyondTheLimitIsRejected(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		limit int

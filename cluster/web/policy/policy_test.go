@@ -86,7 +86,7 @@ func TestCallerHasTheRightsOfItsEntryAndNoOthers(t *testing.T) {
 	}
 }
 
-func TestUnknownCallersAreRefused(t *testing.T) {
+func TestUnknownCallersAreRejected(t *testing.T) {
 	p, later := parse(t, example), time.Now().Add(time.Hour)
 	unverified := withCertificate(t, certs.Client("ops"), later)
 	unverified.TLS.VerifiedChains = nil
@@ -111,7 +111,7 @@ func TestUnknownCallersAreRefused(t *testing.T) {
 	}
 }
 
-func TestParseRefusesWithTheLine(t *testing.T) {
+func TestParseRejectsWithTheLine(t *testing.T) {
 	sum := policy.SumOf("x").String()
 	for _, test := range []struct{ text, want string }{
 		{"", "line 1, column 1: unexpected EOF"},

@@ -21,7 +21,7 @@ import (
 
 var (
 	chromium    = flag.String("chromium", "", "the browser's `file` (default: the one in PATH)")
-	screenshots = flag.String("screenshots", "", "`folder` to keep pictures of the page in")
+	screenshots = flag.String("screenshots", "", "`directory` for screenshots of the page")
 )
 
 // testTimeout is the timeout of a whole test. It allows for a busy machine.

@@ -67,7 +67,7 @@ func TestServiceRunsUnchangedOnMirrors(t *testing.T) {
 	})
 }
 
-func TestWrongFlagsAreRefused(t *testing.T) {
+func TestWrongFlagsAreRejected(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		s := start(t, c, "a")
 		c.Advance(time.Second)

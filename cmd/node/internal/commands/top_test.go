@@ -85,7 +85,7 @@ func TestTopIsDrawnInPlace(t *testing.T) {
 			t.Error(err)
 		}
 		if text := out.String(); strings.Count(text, "leader a, term") != 2 || !strings.Contains(text, "\r\x1b[3A") || !strings.HasSuffix(text, term.WrapOn+term.ShowCursor) {
-			t.Errorf("the terminal was told %q", text)
+			t.Errorf("the terminal received %q", text)
 		}
 	})
 }

@@ -100,7 +100,7 @@ users: revision 7, unchanged for 2s, from http://n
 	}
 }
 
-func TestLiveViewSaysWhyTheResultHasChanged(t *testing.T) {
+func TestLiveViewReportsWhyTheResultHasChanged(t *testing.T) {
 	v := &liveView{subject: "a"}
 	for _, step := range []struct{ data, want string }{
 		{`{"revision":3,"result":1}`, "a: revision 3, unchanged"},
@@ -164,7 +164,7 @@ the root: revision 2, unchanged for 1m0s, from no node
 	}
 }
 
-func TestLiveViewWithoutAResultSaysSo(t *testing.T) {
+func TestLiveViewWithoutAResultReportsIt(t *testing.T) {
 	v := &liveView{subject: "a.b"}
 	if got := seen(v, 80, 24, at(0)); got != "a.b: waiting for the first result, from no node\n" {
 		t.Error(got)
@@ -284,7 +284,7 @@ func TestScreenDrawsInPlace(t *testing.T) {
 		out.Reset()
 		step.before()
 		if err := s.Draw(v, at(0)); err != nil || out.String() != step.want {
-			t.Errorf("%s: error %v, told\n%q, want\n%q", step.name, err, out, step.want)
+			t.Errorf("%s: error %v, got\n%q, want\n%q", step.name, err, out, step.want)
 		}
 	}
 }

@@ -67,8 +67,8 @@ func TestScenariosDetectViolations(t *testing.T) {
 		want   []string // prefixes of the failed checks
 	}{
 		{"a stale update is accepted", faults{staleUpdates: true}, []string{"5) ", "6) "}},
-		{"a refused update leaves a trace", faults{quietly: true}, []string{"6) "}},
-		{"a watcher is told something else", faults{renames: true}, []string{"node c saw"}},
+		{"a rejected update leaves a trace", faults{quietly: true}, []string{"6) "}},
+		{"a watcher receives something else", faults{renames: true}, []string{"node c saw"}},
 		{"an acknowledged write is lost", faults{forgets: "a-000007"}, []string{"b has every"}},
 		{"there is a write that nobody made", faults{invents: "x-000001"}, []string{"b has every"}},
 		{"a member has another tree", faults{differs: true}, []string{"all nodes have"}},
@@ -138,7 +138,7 @@ func TestAuditDetectsViolations(t *testing.T) {
 		{"all is well with no unknown write made", map[string]string{"a": "a", "b": "b"}, true},
 		{"an acknowledged write is missing", map[string]string{"a": "a", "u": "u"}, false},
 		{"an acknowledged write has another value", map[string]string{"a": "a", "b": "a"}, false},
-		{"a refused write was made", map[string]string{"a": "a", "b": "b", "r": "r"}, false},
+		{"a rejected write was made", map[string]string{"a": "a", "b": "b", "r": "r"}, false},
 		{"something nobody wrote is there", map[string]string{"a": "a", "b": "b", "x": "x"}, false},
 		{"not found", nil, false},
 	}

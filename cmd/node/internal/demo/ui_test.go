@@ -57,9 +57,9 @@ func order(t *testing.T, url, member, fault string, on bool) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	told, _ := io.ReadAll(response.Body)
-	if !strings.Contains(string(told), `"`+fault+`":`+state) {
-		t.Errorf("%s: %s", body, told)
+	reply, _ := io.ReadAll(response.Body)
+	if !strings.Contains(string(reply), `"`+fault+`":`+state) {
+		t.Errorf("%s: %s", body, reply)
 	}
 }
 

@@ -27,7 +27,7 @@ func consul(pairs ...string) string {
 
 func encode(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 
-func TestParseKeepsEveryValueOrSaysWhyNot(t *testing.T) {
+func TestParseKeepsEveryValueOrReportsWhyNot(t *testing.T) {
 	for _, test := range []struct {
 		name, text string
 		options    Options

@@ -51,7 +51,7 @@ func TestLeaseExpiresLocallyFirst(t *testing.T) {
 		{"refreshed at once after an answer that was late", refreshing{{6 * time.Second, 200, ok}}, seconds(5, 11), 17 * time.Second, "within 12s"},
 		{"refreshes that fail are made again soon", refreshing{{0, 503, noLeader}, {0, 504, `{"code":"outcome_unknown","detail":"made good since"}`}, {0, 200, ok}},
 			seconds(5, 5.75, 6.5, 11.5), 18500 * time.Millisecond, "within 12s"},
-		{"and the last failure is told", slices.Repeat(refreshing{{0, 503, noLeader}}, 10),
+		{"and the last failure is reported", slices.Repeat(refreshing{{0, 503, noLeader}}, 10),
 			seconds(5, 5.75, 6.5, 7.25, 8, 8.75, 9.5, 10.25, 11, 11.75), 12 * time.Second, "within 12s: no leader is known"},
 		{"when the item is another's", refreshing{{0, 412, `{"code":"conflict"}`}}, seconds(5), 5 * time.Second, errEntryGone.Error()},
 		{"when the item is gone", refreshing{{time.Second, 404, `{"code":"not_found"}`}}, seconds(5), 6 * time.Second, errEntryGone.Error()},
@@ -79,7 +79,7 @@ func TestLeaseExpiresLocallyFirst(t *testing.T) {
 					t.Errorf("ended after %v with %v, want %v and %q", took, cause, test.ended, test.cause)
 				}
 				if cause := context.Cause(p.Context()).Error(); strings.Contains(cause, "made good since") {
-					t.Errorf("an old failure is told: %s", cause)
+					t.Errorf("an old failure is reported: %s", cause)
 				}
 				if !slices.Equal(asked, test.asked) {
 					t.Errorf("asked after %v, want %v", asked, test.asked)

@@ -144,7 +144,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 	const good = "--data=d --id=a --peers=a=127.0.0.1:7001"
 	tests := []struct{ name, args, file, environment, want string }{
 		{"no id", "--data=d --peers=a=h:1", "", "", "--id is required"},
-		{"no folder", "--id=a --peers=a=h:1", "", "", "--data is required"},
+		{"no directory", "--id=a --peers=a=h:1", "", "", "--data is required"},
 		{"no peers", "--id=a --data=d", "", "", "--peers or --join is required: list all initial members, such as --peers a=127.0.0.1:7001"},
 		{"a member that is no peer", "--id=x --data=d --peers=a=h:1,b=h:2", "", "", "--id x is not listed in --peers a=h:1,b=h:2"},
 		{"a mistyped member with the token", "--id=x --data=d --peers=a=h:1,b=h:2 --advertise=h:1 --join-token=t", "", "", "--id x is not listed"},

@@ -13,8 +13,8 @@ import (
 func TestPartitionBlocksAllConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net := memnet.New()
-		cable, other := newPartitionNetwork(net.Host("a")), net.Host("b")
-		listener, err := cable.Listen(t.Context(), "a:1")
+		network, other := newPartitionNetwork(net.Host("a")), net.Host("b")
+		listener, err := network.Listen(t.Context(), "a:1")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,17 +49,17 @@ func TestPartitionBlocksAllConnections(t *testing.T) {
 		}
 		defer open.Close()
 		synctest.Wait()
-		cable.readCommands(strings.NewReader("cut\n"))
+		network.readCommands(strings.NewReader("cut\n"))
 		if _, err := open.Read(make([]byte, 1)); err == nil {
 			t.Error("a connection has outlived the cut")
 		}
 		if echoes() == nil {
 			t.Error("a connection has come about after the cut")
 		}
-		if _, err := cable.Dial(t.Context(), "a:1"); !errors.Is(err, errPartitioned) {
+		if _, err := network.Dial(t.Context(), "a:1"); !errors.Is(err, errPartitioned) {
 			t.Errorf("dial after the cut: %v", err)
 		}
-		cable.readCommands(strings.NewReader("connect\n"))
+		network.readCommands(strings.NewReader("connect\n"))
 		if err := echoes(); err != nil {
 			t.Errorf("connected again: %v", err)
 		}

@@ -33,11 +33,11 @@ func TestNoLeaderWarningBacksOff(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), test.after)
 				defer cancel()
 				begin := time.Now()
-				var told []time.Duration
+				var warnings []time.Duration
 				remindUntil(ctx, func() bool { return time.Since(begin) >= test.known },
-					func() { told = append(told, time.Since(begin)) })
-				if !slices.Equal(told, test.want) {
-					t.Errorf("told after %v, want %v", told, test.want)
+					func() { warnings = append(warnings, time.Since(begin)) })
+				if !slices.Equal(warnings, test.want) {
+					t.Errorf("warned after %v, want %v", warnings, test.want)
 				}
 			})
 		})
