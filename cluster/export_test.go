@@ -115,3 +115,6 @@ func (n *Node) OccupyAccount(left int64) (free func()) {
 
 // HistoryReserved returns what the readers of the history hold of the memory account.
 func (n *Node) HistoryReserved() int64 { return n.account.Stats().Used[account.History] }
+
+// Preparation returns the work that the node does for an announced restore, or nil.
+func (n *Node) Preparation() *fsm.Preparation { return n.applied.State().Preparation }

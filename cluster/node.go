@@ -155,7 +155,10 @@ func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine
 
 // publish makes a state visible to readers.
 func (n *Node) publish(state fsm.State) {
-	n.applied.Publish(state)
+	offered := state.Preparation != nil && state.Preparation != n.applied.State().Preparation
+	if n.applied.Publish(state); offered {
+		n.startPreparation(state.Preparation, state.Tree)
+	}
 	if state.Err != nil {
 		n.tasks.Fail(state.Err)
 	}

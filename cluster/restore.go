@@ -17,8 +17,8 @@ const (
 	// partBytes is the size of one part of a backup. With its framing, a part fills one log entry.
 	partBytes = propose.EntryBytes - 1<<10
 	// partsInFlight is how many parts are uploaded at once: enough to keep the log busy, and few
-	// enough not to starve other writes.
-	partsInFlight = 32
+	// enough not to delay other writes, which queue behind them.
+	partsInFlight = 4
 )
 
 // Restore replaces the cluster's state with a backup, if all conditions hold, and
@@ -47,9 +47,10 @@ const (
 //
 // The backup is uploaded in parts, interleaved with other writes, and takes effect
 // at the end. If progress is not nil, it is called after each part with the bytes
-// uploaded and the total; it is never called concurrently and must not block. Other
-// writes wait while the members apply the backup, which takes seconds per million
-// items.
+// uploaded and the total; it is never called concurrently and must not block. The
+// nodes then build the new tree in the background. Other writes wait only while they
+// switch to it and recreate the backup's leases. Below feature level 4, writes wait
+// for all of that, which takes seconds per million items.
 //
 // A backup that, together with the items that stay, exceeds the memory limit (see
 // [Node.Memory]) is rejected with [ErrQuota] before it is uploaded. If the state has been above
@@ -88,6 +89,9 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 		return 0, &Error{Operation: "restore", Err: err}
 	}
 	kind, body, err := n.restoreCommand(origin, parts, command.Conditions)
+	if err == nil && kind == fsm.KindRestoreAt {
+		err = n.prepareRestore(ctx, body)
+	}
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}

@@ -1,8 +1,10 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"io"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -93,6 +95,44 @@ func TestRestoreKeepsWhatClientsHold(t *testing.T) {
 		mustBe("after it", `{"data":1,"joined":1,"leaf":1,"left":true,"node":1,"same":1}`)
 		if got := mustBackUp(t, node).Temporary(); len(got) != 3 {
 			t.Errorf("the temporary items are %v, want joined, node and same", got)
+		}
+	})
+}
+
+// The caller gives up between announcing a restore and submitting it.
+func TestAbandonedRestoreReleasesItsPreparation(t *testing.T) {
+	var abandon atomic.Pointer[func()]
+	trace := func(cfg *cluster.Config) {
+		cfg.Trace = func(context.Context, cluster.WriteTrace) {
+			if f := abandon.Load(); f != nil {
+				(*f)()
+			}
+		}
+	}
+	inVirtualTime(t, 3, trace, func(t *testing.T, v *virtual) {
+		v.leader()
+		node := v.nodes["a"]
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		abandon.Store(new(func() {
+			if node.Preparation() != nil {
+				cancel()
+			}
+		}))
+		if _, err := node.Restore(ctx, filled(t, "a"), nil); !errors.Is(err, context.Canceled) || errors.Is(err, cluster.ErrOutcomeUnknown) {
+			t.Fatalf("the restore ended with %v, want a plain cancellation", err)
+		}
+		abandon.Store(nil)
+		for _, want := range []bool{true, false} {
+			time.Sleep(20 * time.Second)
+			for id, n := range v.nodes {
+				if n.Preparation().Active() != want || n.Tree().Len() != 0 {
+					t.Errorf("%s: %d items, preparation active: %v, want %v", id, n.Tree().Len(), !want, want)
+				}
+			}
+		}
+		if _, err := node.Restore(t.Context(), filled(t, "a"), nil); err != nil || node.Preparation() != nil {
+			t.Errorf("the next restore returned %v, and left the preparation %v", err, node.Preparation())
 		}
 	})
 }

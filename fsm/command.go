@@ -53,6 +53,9 @@ const (
 	// [WriteStaged] encodes them. The limits on the size of a command do not apply. It requires
 	// feature level 4.
 	KindApplyStaged Kind = 12
+	// KindPrepareRestore announces a [KindRestoreAt] with the same body. It changes nothing, but
+	// offers each replica a [Preparation]. It requires feature level 4.
+	KindPrepareRestore Kind = 13
 )
 
 // commandKinds is indexed by Kind. Index 0 is unused.
@@ -76,7 +79,8 @@ var commandKinds = [...]struct {
 	KindCheckpoint: {name: "checkpoint", level: 1, leader: true},
 	KindRestoreAt:  {name: "restore-at", level: 3},
 
-	KindApplyStaged: {name: "apply-staged", level: 4},
+	KindApplyStaged:    {name: "apply-staged", level: 4},
+	KindPrepareRestore: {name: "prepare-restore", level: 4},
 }
 
 func (k Kind) known() bool { return k > 0 && int(k) < len(commandKinds) }
@@ -195,7 +199,7 @@ func (c Command) Validate() error {
 		return nil
 	case KindStage:
 		return c.Part.validate()
-	case KindRestore, KindRestoreAt, KindApplyStaged:
+	case KindRestore, KindRestoreAt, KindApplyStaged, KindPrepareRestore:
 		if c.Point.Floor > MaxRestoreFloor {
 			return fmt.Errorf("%w: restore revision %d exceeds the limit of %d", tree.ErrTooLarge, c.Point.Floor, uint64(MaxRestoreFloor))
 		}

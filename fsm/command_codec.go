@@ -173,7 +173,7 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 		command.Raise = Level(d.uvarint())
 	case KindStage:
 		command.Part = decodePart(d)
-	case KindRestoreAt:
+	case KindRestoreAt, KindPrepareRestore:
 		command.Point = RestorePoint{Floor: d.uvarint(), Foreign: d.flag()}
 		fallthrough
 	case KindRestore:

@@ -50,7 +50,7 @@ func estimateCommand(command []byte) estimate {
 	switch kind {
 	case KindStage:
 		e.growth.Values = len(command)
-	case KindRestoreAt:
+	case KindRestoreAt, KindPrepareRestore:
 		e.uvarint()
 		e.flag()
 		fallthrough

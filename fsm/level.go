@@ -38,6 +38,7 @@ type Level uint64
 //	        a session has a lease for each TTL of its ephemeral items;
 //	        a command may have an idempotency Key;
 //	        entries have a time and authors, and snapshots the time; KindApplyStaged;
+//	        KindPrepareRestore;
 //	        coordination may exceed a quota by a bounded room;
 //	        a restore preserves the claims of partitions
 const KnownLevel Level = 4

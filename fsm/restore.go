@@ -201,13 +201,13 @@ func (d *Draft) applyStaged(c Command) Answer {
 	return d.apply(c.Transaction)
 }
 
-// restore replaces the state with the staged backup.
-func (d *Draft) restore(c Command, now uint64) Answer {
+// restore replaces the state with the staged backup. p may be nil.
+func (d *Draft) restore(c Command, p *Preparation, now uint64) Answer {
 	source, rejection := d.takeStaged(c)
 	if source == nil {
 		return rejection
 	}
-	backup, err := DecodeBackup(source)
+	backup, err := p.backupFor(c.Parts, source)
 	if err != nil {
 		return d.answerWith(CodeInvalid)
 	}
@@ -236,10 +236,10 @@ func join(staged tree.Item, parts Parts) (io.Reader, bool) {
 // replaceState replaces the state with a backup. Restoring the tree is one change, and
 // removing the ephemeral items, with their cascades, is a second. Quotas at paths
 // that the backup does not mention remain.
-func (d *Draft) replaceState(b Backup, c Command, now uint64) {
+func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 	var held []portableLifetime
 	if c.Kind == KindRestoreAt {
-		b, held = State{Tree: d.edit.Tree(), Lives: d.lifetimes.edit.Tree(), Clock: now, Level: levelIn(d.settings)}.preserveInto(b)
+		b.Backup, held = State{Tree: d.edit.Tree(), Lives: d.lifetimes.edit.Tree(), Clock: now, Level: levelIn(d.settings)}.preserveInto(b.Backup)
 	}
 	records, _ := d.lifetimes.edit.Mark().Get(atRecords)
 	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded} {
@@ -247,7 +247,7 @@ func (d *Draft) replaceState(b Backup, c Command, now uint64) {
 	}
 	d.implied.onLeave = 0
 	if c.Kind == KindRestoreAt {
-		d.edit.RestoreAt(b.Tree, c.Point.Floor, c.Point.Foreign)
+		d.edit.RestorePrepared(b.restore, b.Tree, c.Point.Floor, c.Point.Foreign)
 	} else {
 		d.edit.Restore(b.Tree)
 	}

@@ -27,7 +27,7 @@ func (c Command) String() string {
 		text += fmt.Sprintf(" to level %d", c.Raise)
 	case KindStage:
 		text += fmt.Sprintf(": part %d of restore %d, %d bytes", c.Part.Number, c.Part.Restore, len(c.Part.Bytes))
-	case KindRestore, KindRestoreAt, KindApplyStaged:
+	case KindRestore, KindRestoreAt, KindApplyStaged, KindPrepareRestore:
 		text += fmt.Sprintf(": %d parts of restore %d", c.Parts.Count, c.Parts.Restore)
 		if c.Kind == KindRestoreAt {
 			text += fmt.Sprintf(", at revision %d or later", c.Point.Floor)

@@ -24,6 +24,7 @@ type Edit struct {
 	root      *record
 	revision  uint64 // of the last committed change
 	changed   bool   // the draft has uncommitted changes
+	touched   uint64 // revision of the last restore that modified every item
 	published *Tree  // the last published tree, initially the base tree
 
 	created    int // items on the current operation's path that were created or had been leaves

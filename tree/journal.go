@@ -156,7 +156,7 @@ func (e *Edit) JournalDiff(m Mark) {
 	if m.journaling {
 		e.rollbackJournal(m)
 		write := Write{Revision: e.revision, form: formRemoval}
-		writer{revision: e.revision, undo: &write.undo}.saveDiff(m.root, e.root, "")
+		writer{revision: e.revision, undo: &write.undo}.saveDiff(m.root, e.root, "", e.touched == e.revision)
 		e.journal = append(e.journal, write)
 	}
 }

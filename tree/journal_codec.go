@@ -80,11 +80,7 @@ func (p payloads) Write(block []byte) (int, error) {
 
 // EncodedBytes estimates the size of the write's encoding, without visiting what it removed.
 func (w Write) EncodedBytes() int64 {
-	bytes := int64(len(w.undo.steps) + w.Value.Size().Bytes)
-	for _, old := range w.undo.old {
-		bytes += Item{rec: old}.EncodedBytes()
-	}
-	return bytes
+	return int64(len(w.undo.steps)+w.Value.Size().Bytes) + w.undo.oldBytes
 }
 
 // EncodedBytes estimates what removing or overwriting the item adds to [Write.EncodedBytes], in constant time.

@@ -26,10 +26,7 @@ func (e *Edit) Restore(t *Tree) uint64 {
 // it advances even if the contents are already equal. If touch is true, items that
 // are already equal count as modified too; they keep only their creation revision.
 func (e *Edit) RestoreAt(t *Tree, floor uint64, touch bool) uint64 {
-	before, _ := e.Commit()
-	e.revision = max(before+1, t.revision+1, floor)
-	e.root = restorer{owner: e.owner, revision: e.revision, touch: touch}.record(e.root, t.root)
-	return e.revision
+	return e.RestorePrepared(nil, t, floor, touch)
 }
 
 // restorer makes a draft's content equal to that of another tree in one revision. It shares
@@ -57,8 +54,7 @@ func (r restorer) record(old, from *record) *record {
 
 // parent implements record for an array or object.
 func (r restorer) parent(old, from *record) *record {
-	selfChanged := r.touch || old == nil || old.isLeaf() || old.kind() != from.kind() || old.children.length != from.children.length
-	beneath := false
+	selfChanged, beneath := r.changesShape(old, from), false
 	children := make([]*record, 0, from.children.length)
 	var previous []*record
 	if old != nil && !old.isLeaf() {
@@ -74,12 +70,22 @@ func (r restorer) parent(old, from *record) *record {
 	if !selfChanged && !beneath {
 		return old
 	}
-	array := from.children.array
+	return r.withChildren(old, from, newChildren(r.owner, children, r.revision, false), selfChanged)
+}
+
+// changesShape reports whether a parent is modified whatever the keys of its children are.
+func (r restorer) changesShape(old, from *record) bool {
+	return r.touch || old == nil || old.isLeaf() || old.kind() != from.kind() || old.children.length != from.children.length
+}
+
+// withChildren returns the replacement for old with the restored children c.
+func (r restorer) withChildren(old, from *record, c *children, selfChanged bool) *record {
+	c.array = from.children.array
 	if !selfChanged {
-		array = old.children.array // keep the array flag, as Replace does
+		c.array = old.children.array // keep the array flag, as Replace does
 	}
 	rebuilt := r.newRecord(old, from.key, selfChanged)
-	rebuilt.value, rebuilt.children = Value{}, newChildren(r.owner, children, rebuilt.modified, array)
+	rebuilt.value, rebuilt.children = Value{}, c
 	return rebuilt
 }
 

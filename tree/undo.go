@@ -15,6 +15,8 @@ type undoLog struct {
 	old []*record
 	// copies counts the records in old that no tree has, because the draft wrote them itself.
 	copies int
+	// oldBytes is the sum of Item.EncodedBytes over old. Reading the records again later would miss the cache.
+	oldBytes int64
 }
 
 // The steps of an undoLog. They are part of the encoding of a write: never change or reuse one.
@@ -36,7 +38,7 @@ const (
 
 // begin prepares the log for the next write. Consecutive writes share their allocations.
 func (u *undoLog) begin() {
-	u.steps, u.old, u.copies = u.steps[len(u.steps):], u.old[len(u.old):], 0
+	u.steps, u.old, u.copies, u.oldBytes = u.steps[len(u.steps):], u.old[len(u.old):], 0, 0
 	if cap(u.steps) < undoStepBytes {
 		u.reserve(2)
 	}
@@ -61,12 +63,14 @@ func (u *undoLog) keep(step byte, r *record, o *owner) {
 		r, u.copies = &copied, u.copies+1
 	}
 	u.steps, u.old = append(u.steps, step), append(u.old, r)
+	u.oldBytes += Item{rec: r}.EncodedBytes()
 }
 
 // undoMark is the position in an undoLog before the steps for one item.
 type undoMark struct {
 	log        *undoLog
 	steps, old int
+	oldBytes   int64
 	parent     bool
 }
 
@@ -77,7 +81,7 @@ func (w *writer) save(old *record, key string, replaced bool) undoMark {
 	if u == nil {
 		return undoMark{}
 	}
-	mark := undoMark{log: u, steps: len(u.steps), old: len(u.old)}
+	mark := undoMark{log: u, steps: len(u.steps), old: len(u.old), oldBytes: u.oldBytes}
 	switch {
 	case old == nil:
 		u.steps, w.undo = appendString(append(u.steps, undoRemove), key), nil
@@ -98,12 +102,14 @@ func (w *writer) save(old *record, key string, replaced bool) undoMark {
 	return mark
 }
 
-// saveDiff records how to get old back from next. Either may be nil.
-func (w writer) saveDiff(old, next *record, key string) {
-	saved := w.save(old, key, next == nil || next.isLeaf() || old != nil && old.created != next.created)
+// saveDiff records how to get old back from next. Either may be nil. all reports that every item differs.
+func (w writer) saveDiff(old, next *record, key string, all bool) {
+	// A packed item is small, and comparing its leaves would take far longer than saving it whole.
+	whole := key != "" && (all || old.isPacked()) || next == nil || next.isLeaf() || old != nil && old.created != next.created
+	saved := w.save(old, key, whole)
 	if saved.parent {
 		pairs(old, next, func(a, b *record) bool {
-			w.saveDiff(a, b, keyOf(a, b))
+			w.saveDiff(a, b, keyOf(a, b), all)
 			return true
 		})
 	}
@@ -115,7 +121,7 @@ func (m undoMark) end(changed bool) {
 	switch u := m.log; {
 	case u == nil:
 	case !changed:
-		u.steps, u.old = u.steps[:m.steps], u.old[:m.old]
+		u.steps, u.old, u.oldBytes = u.steps[:m.steps], u.old[:m.old], m.oldBytes
 	case m.parent:
 		u.steps = append(u.steps, undoEnd)
 	}

@@ -114,7 +114,7 @@ func (m *monitor) expectRestore(state fsm.State) bool {
 		m.staged, m.stagedAt = staged, time.Now()
 	}
 	bytes := int64(m.staged)
-	expected := bytes > 0 && time.Since(m.stagedAt) < maxTurn
+	expected := bytes > 0 && (time.Since(m.stagedAt) < maxTurn || state.Preparation.Active())
 	if expected {
 		bytes += min(bytes*RestoreGrowth, m.StateLimit)
 	}

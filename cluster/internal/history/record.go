@@ -114,6 +114,9 @@ func (s *Store) enqueue(state fsm.State) (bytes int) {
 		q.batches = append(q.batches, batch{revision: revision, cut: true})
 		next.changes = append([]fsm.Change{}, next.changes[cut+1:]...) // not nil
 	}
+	if state.Undo != nil {
+		bytes = min(bytes, queueBytes/2) // the write after a restore must not have to record that
+	}
 	before := q.bytes
 	q.batches, q.revision, q.bytes = append(q.batches, next), next.revision, q.bytes+bytes
 	if next.changes == nil || cut >= 0 || bytes >= wakeBytes || state.Undo != nil {

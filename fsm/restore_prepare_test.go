@@ -1,0 +1,73 @@
+package fsm
+
+import (
+	"bytes"
+	"context"
+	"testing"
+
+	"example.com/gstate/tree"
+)
+
+// A replica that prepares a restore must arrive at the same state as one that does not, whatever happens
+// between the preparation and the restore.
+func TestPreparationDoesNotChangeTheResult(t *testing.T) {
+	backupOf := func(seed uint64) []byte {
+		other := New(nil)
+		other.ApplyBatch(planLogs(t, randomPlan(seed, 300), everything))
+		return encodeBackup(t, Backup{Tree: other.State().Tree, Lives: other.State().Lasting()})
+	}
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for name, c := range map[string]struct {
+		prepare func(*Preparation)
+		// replace stages another backup under the same ID after the preparation.
+		replace, decodes bool
+	}{
+		"run":       {prepare: func(p *Preparation) { p.Run(t.Context()) }, decodes: true},
+		"canceled":  {prepare: func(p *Preparation) { p.Run(canceled) }},
+		"discarded": {prepare: func(p *Preparation) { p.Run(t.Context()); p.Discard() }},
+		"replaced":  {prepare: func(p *Preparation) { p.Run(t.Context()) }, decodes: true, replace: true},
+	} {
+		for seed := range uint64(6) {
+			var snapshots [2]bytes.Buffer
+			for i := range snapshots {
+				m := New(nil)
+				m.ApplyBatch(planLogs(t, randomPlan(seed, 300), everything))
+				header := Header{Session: applied(t, m, commandLog(m.State().Index+1, openCommand(), EncodeRaise(KnownLevel)))[0].Detail, Floor: 1}
+				submit := func(kind Kind) func([]byte, error) {
+					return func(body []byte, err error) {
+						header.Sequence++
+						if answer := applied(t, m, commandLog(m.State().Index+1, AppendCommand(nil, kind, header, body)))[0]; err != nil || answer.Code != CodeOK {
+							t.Fatalf("%s, seed %d: %v: %v, %+v", name, seed, kind, err, answer)
+						}
+					}
+				}
+				parts, point := Parts{Restore: 7, Count: 1}, RestorePoint{Floor: 1 << 20, Foreign: seed%2 == 0}
+				submit(KindStage)(EncodePart(Part{Restore: 7, Bytes: backupOf(seed + seed%3)}))
+				submit(KindPrepareRestore)(EncodeRestoreAt(parts, point, nil))
+				p := m.State().Preparation
+				if i == 0 {
+					if c.prepare(p); (p.mu.result.restore != nil) != c.decodes {
+						t.Fatalf("%s, seed %d: the preparation has the result %v", name, seed, p.mu.result.restore)
+					}
+				}
+				submit(KindApply)(EncodeBody(Transaction{Operations: []Operation{
+					write(OpSet, word(1), "late", "item"), write(OpSet, word(2), "late", "lock"), write(OpExpire, tree.IntValue(5000)),
+				}}))
+				if c.replace {
+					submit(KindStage)(EncodePart(Part{Restore: 7, Bytes: backupOf(seed + 100)}))
+				}
+				submit(KindRestoreAt)(EncodeRestoreAt(parts, point, nil))
+				if m.State().Preparation != nil || p.Active() != c.replace {
+					t.Fatalf("%s, seed %d: the restore has not used up the preparation", name, seed)
+				}
+				if err := m.Dump(&snapshots[i]); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if !bytes.Equal(snapshots[0].Bytes(), snapshots[1].Bytes()) {
+				t.Errorf("%s, seed %d: the snapshots differ", name, seed)
+			}
+		}
+	}
+}
