@@ -45,12 +45,12 @@ const (
 // only higher than those of the cluster and the backup, and current leased and
 // ephemeral items are replaced like all others.
 //
-// The backup is uploaded in parts, interleaved with other writes, and takes effect
-// at the end. If progress is not nil, it is called after each part with the bytes
-// uploaded and the total; it is never called concurrently and must not block. The
-// nodes then build the new tree in the background. Other writes wait only while they
-// switch to it and recreate the backup's leases. Below feature level 4, writes wait
-// for all of that, which takes seconds per million items.
+// The backup is uploaded in parts, interleaved with other writes, and the nodes then
+// build the new tree in the background. Other writes wait only while the nodes switch to
+// that tree and recreate the backup's leases. Below feature level 4, they also wait while
+// it is built, which takes seconds per million items. If progress is not nil, it is called
+// with the bytes uploaded and the total: after each part, and repeatedly while the tree is
+// built. It is never called concurrently and must not block.
 //
 // A backup that, together with the items that stay, exceeds the memory limit (see
 // [Node.Memory]) is rejected with [ErrQuota] before it is uploaded. If the state has been above
@@ -77,20 +77,21 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	}
 	// b must not be used after it is staged, so that its memory is free while the restore is applied.
 	origin := backupOrigin{b.Cluster, b.Time, b.Tree.Revision()}
-	parts, err := n.stage(ctx, func(w io.Writer) error {
-		_, err := b.WriteTo(w)
-		return err
-	}, func(arrived int64) {
+	report := func(arrived int64) {
 		if progress != nil {
 			progress(arrived, total)
 		}
-	})
+	}
+	parts, err := n.stage(ctx, func(w io.Writer) error {
+		_, err := b.WriteTo(w)
+		return err
+	}, report)
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
 	kind, body, err := n.restoreCommand(origin, parts, command.Conditions)
 	if err == nil && kind == fsm.KindRestoreAt {
-		err = n.prepareRestore(ctx, body)
+		err = n.prepareRestore(ctx, body, func() { report(total) })
 	}
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}

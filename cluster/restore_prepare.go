@@ -4,32 +4,51 @@ import (
 	"context"
 	"time"
 
-	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
-// preparedTTL is how long a node keeps a prepared restore whose final command does not come.
-const preparedTTL = 30 * time.Second
+const (
+	// preparedTTL is how long a node keeps a prepared restore whose final command does not come.
+	preparedTTL = 30 * time.Second
+	// preparingInterval is how often a restore reports progress while it is being prepared.
+	preparingInterval = 250 * time.Millisecond
+)
 
 // prepareRestore makes all nodes build the restored tree in the background, and waits until this node has.
 // body is that of the restore command. It fails only if ctx is done: without a preparation, the restore
 // merely stalls other writes for longer.
-func (n *Node) prepareRestore(ctx context.Context, body []byte) error {
+func (n *Node) prepareRestore(ctx context.Context, body []byte, progress func()) error {
 	if n.applied.Level() < fsm.KindPrepareRestore.Level() {
 		return nil
 	}
 	ctx, cancel := n.tasks.Bind(ctx)
 	defer cancel()
 	_, err := n.outbox.Submit(ctx, fsm.KindPrepareRestore, body)
-	if p, began := n.applied.State().Preparation, time.Now(); err == nil && p != nil {
-		select {
-		case <-p.Done():
-			lifecycle.Sleep(ctx, time.Since(began)/4) // other nodes may be a little slower
-		case <-ctx.Done():
-		}
+	if p := n.applied.State().Preparation; err == nil && p != nil {
+		awaitPreparation(ctx, p.Done(), progress)
 	}
 	return context.Cause(ctx)
+}
+
+// awaitPreparation waits for done, and then a quarter as long again, because other nodes may be a little
+// slower. It calls progress meanwhile, so that a caller's idle timeout does not end a large restore.
+func awaitPreparation(ctx context.Context, done <-chan struct{}, progress func()) {
+	began, ticker := time.Now(), time.NewTicker(preparingInterval)
+	defer ticker.Stop()
+	var others <-chan time.Time
+	for {
+		select {
+		case <-ticker.C:
+			progress()
+		case <-done:
+			done, others = nil, time.After(time.Since(began)/4)
+		case <-others:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // startPreparation runs p for the tree base in the background, and holds its result until the restore or

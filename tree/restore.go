@@ -41,7 +41,13 @@ type restorer struct {
 // record returns the replacement for old, which may be nil, with the content of from. It returns
 // old itself if nothing has to change.
 func (r restorer) record(old, from *record) *record {
-	if !from.isLeaf() {
+	switch {
+	// These two cases spare the copies of packed leaves.
+	case from.isPacked() && old == nil:
+		return r.withChildren(nil, from, packValue(from.content(), r.revision), true)
+	case from.isPacked() && old.isPacked() && !r.touch && old.content().Equal(from.content()):
+		return old
+	case !from.isLeaf():
 		return r.parent(old, from)
 	}
 	if !r.touch && old != nil && old.isLeaf() && old.value.Equal(from.value) {
