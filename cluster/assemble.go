@@ -7,17 +7,12 @@ import (
 
 	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/bootid"
-	"example.com/gstate/cluster/internal/checkpoint"
-	"example.com/gstate/cluster/internal/clock"
+	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/commitnotice"
-	"example.com/gstate/cluster/internal/diskquorum"
 	"example.com/gstate/cluster/internal/failover"
-	"example.com/gstate/cluster/internal/featurelevel"
-	"example.com/gstate/cluster/internal/forward"
 	"example.com/gstate/cluster/internal/history"
-	"example.com/gstate/cluster/internal/join"
-	"example.com/gstate/cluster/internal/keepalive"
 	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/leadertask"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/cluster/internal/outbox"
@@ -33,29 +28,24 @@ import (
 // assemble builds the components that need a running Raft, registers their RPCs and starts them.
 func (o *opener) assemble() {
 	cfg := o.cfg
-	keeper := &bootid.Keeper{Store: o.bootID, Raft: o.raft, Applied: o.applied, Members: o.members, Peers: o.peers, Tasks: o.tasks}
+	keeper := &bootid.Keeper{Env: o.env(), Store: o.bootID, Raft: o.raft}
 	o.leaders = leadership.NewTracker(leadership.Options{
 		Self: cfg.ID, Raft: o.raft, Elected: o.elected, NewerTerms: o.raftTransport.NewerTerms(), Members: o.members, Prepare: keeper.Establish,
 		LastContact: o.raftTransport.LastContact, ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log,
 	})
-	keeper.Leaders = o.leaders
-	o.reads = readindex.New(readindex.Options{
-		Self: cfg.ID, Raft: o.raft, Applied: o.applied, Members: o.members, Voting: o.voting, Leaders: o.leaders, Peers: o.peers,
-		ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks,
-	})
+	keeper.Leaders, o.notifier.Leaders, o.starter.Leaders = o.leaders, o.leaders, o.leaders // these precede the tracker
+	o.reads = readindex.New(readindex.Options{Env: o.env(), Raft: o.raft, Voting: o.voting})
 	o.commits = readindex.NewFreshness(cfg.ElectionTimeout)
 	notices := commitnotice.NewReceiver(o.stores, o.raftTransport.InjectCommit)
 	o.assembleWritePath(notices)
 	o.assembleMembership()
 	o.assembleHistory()
 	o.serveMirrors()
-	detector := &failover.Detector{
-		Self: cfg.ID, Raft: o.raftTransport, Members: o.members, Leaders: o.leaders, Peers: o.peers, CheckDisk: o.disk.Err, HeartbeatTimeout: cfg.HeartbeatTimeout,
-	}
-	checker := &checkpoint.Checker{Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers, Propose: o.proposer.Propose, Log: o.log}
+	detector := &failover.Detector{Env: o.env(), Raft: o.raftTransport, CheckDisk: o.disk.Err}
+	checker := &leadertask.Checker{Env: o.env(), Propose: o.proposer.Propose}
 	o.handleRPCs(notices, detector, checker)
 
-	n, notifier := o.memberPart, o.notifier
+	n := o.memberPart
 	n.tasks.GoOnRaft(func(context.Context) { n.proposer.Collect() })
 	n.tasks.GoOnRaft(keeper.Acquire)
 	n.tasks.GoOnRaft(raftfsm.NewSnapshotter(raftfsm.SnapshotterOptions{
@@ -66,11 +56,9 @@ func (o *opener) assemble() {
 		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run, n.reads.Run, n.probeCommits,
 		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, keeper.StopIfForeign,
 		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
-		n.yieldOnSlowDisk, (&clock.Ticker{Applied: n.applied, Leaders: n.leaders, Propose: n.proposer.Propose}).Run,
+		n.yieldOnSlowDisk, (&leadertask.Ticker{Env: n.env(), Propose: n.proposer.Propose}).Run, o.notifier.Run, n.starter.WatchEmpty,
 		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },
-		func(ctx context.Context) { notifier.Run(ctx, n.leaders) },
 		func(ctx context.Context) { n.starter.Probe(ctx, n.raftTransport.InjectCommit) },
-		func(ctx context.Context) { n.starter.WatchEmpty(ctx, n.leaders.HasLeader) },
 		// The node catches up even if the user never calls WaitReady, which fails only if it stops.
 		func(ctx context.Context) { _ = n.WaitReady(ctx) },
 	} {
@@ -84,18 +72,18 @@ func (o *opener) assemble() {
 
 // assembleWritePath builds the components that a write passes, from the last to the first.
 func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
-	cfg := o.cfg
 	o.proposer = propose.New(o.raft, o.raftTransport.QuorumRoundTrip)
 	o.proposer.Level = o.applied.Level
-	o.assembleLimits()
+	o.memory = &memory.Monitor{Env: o.env(), Budget: o.cfg.MemoryBudget}
+	o.levels = leadertask.NewRaiser(o.env(), o.known)
+	o.levels.Check, o.levels.Propose = o.memory.CheckUpgrade, o.proposer.Propose
+	o.levels.Mirrors = func() fsm.Level { return o.mirrors.KnownLevel() } // the server needs the router, which needs the raiser
 	limiter := memory.NewLimiter(o.memory.Usage, o.applied, o.leaders, o.proposer.Propose)
 	limiter.RestoreLimit = o.memory.RestoreLimit
-	o.diskQuorum = &diskquorum.Tracker{
-		Self: cfg.ID, Full: o.disk.Full, Members: o.members, Leaders: o.leaders, Peers: o.peers, LastContact: o.raftTransport.LastContact, ElectionTimeout: cfg.ElectionTimeout,
-	}
+	o.diskQuorum = &leadertask.DiskQuorum{Env: o.env(), Full: o.disk.Full, LastContact: o.raftTransport.LastContact}
 	limiter.DiskFull = o.diskQuorum.Lost
-	o.router = forward.NewRouter(forward.Options{
-		Self: cfg.ID, Applied: o.applied, Leaders: o.leaders, Peers: o.peers, OnCommit: notices.Offer,
+	o.router = &outbox.Forwarder{
+		Env: o.env(), OnCommit: notices.Offer,
 		Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
 			if err := o.firstRestore.checkProposal(commands); err != nil {
 				return propose.Result{}, err
@@ -105,21 +93,8 @@ func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 			}
 			return limiter.Propose(ctx, commands)
 		},
-	})
+	}
 	o.assembleOutbox(o.disk.Err)
-}
-
-// assembleLimits builds the components that know the memory limit and the feature level.
-func (o *opener) assembleLimits() {
-	cfg := o.cfg
-	o.memory = memory.NewMonitor(memory.Options{
-		Self: cfg.ID, Budget: cfg.MemoryBudget, Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers, Log: o.log,
-	})
-	o.levels = featurelevel.New(featurelevel.Options{
-		Self: cfg.ID, Known: o.known, Applied: o.applied, Members: o.members, Leaders: o.leaders, Peers: o.peers,
-		Mirrors: func() fsm.Level { return o.mirrors.KnownLevel() }, // the server needs the router, which needs the raiser
-		Check:   o.memory.CheckUpgrade, Propose: o.proposer.Propose, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log,
-	})
 }
 
 // assembleOutbox builds the components that send this node's own commands through the router.
@@ -132,9 +107,7 @@ func (n *Node) assembleOutbox(checkApply func() error) {
 		UnknownOutcome: func(id outbox.ID, cause error) error { return &UnknownOutcome{ID: WriteID(id), Err: cause} },
 		MaxBytes:       cfg.memoryShare(32, 2*fsm.MaxCommandBytes, outbox.QueuedBytes),
 	})
-	n.keepalive = keepalive.New(keepalive.Options{
-		Session: n.outbox.Session, Applied: n.applied, Leaders: n.leaders, Router: n.router, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
-	})
+	n.keepalive = &outbox.Keepalive{Env: n.env(), Session: n.outbox.Session, Router: n.router}
 }
 
 // assembleHistory builds the reader of the history, and starts the store if the node has one.
@@ -150,17 +123,12 @@ func (o *opener) assembleHistory() {
 }
 
 func (o *opener) assembleMembership() {
-	cfg := o.cfg
 	o.reconfig = reconfig.New(reconfig.Options{
-		Self: cfg.ID, Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Members: o.members, Voting: o.voting, Identity: o.bootID,
-		Leaders: o.leaders, Peers: o.peers, ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err,
-		WantedVoters: func() int { return o.Settings().Voters }, Nonvoter: cfg.Nonvoter, ReplaceAfter: cfg.ReplaceAfter,
-		HeartbeatTimeout: cfg.HeartbeatTimeout, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,
+		Env: o.env(), Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Voting: o.voting, Identity: o.bootID,
+		ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err,
+		WantedVoters: func() int { return o.Settings().Voters }, Nonvoter: o.cfg.Nonvoter, ReplaceAfter: o.cfg.ReplaceAfter,
 	})
-	o.joins = &join.Service{
-		Client: o.joiner, Identity: o.identity, Members: o.members, Leaders: o.leaders, Peers: o.peers, Change: o.reconfig.Request,
-		Read: o.reads.Read, HeartbeatTimeout: cfg.HeartbeatTimeout, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks,
-	}
+	o.joins = &bootstrap.JoinService{Env: o.env(), Client: o.joiner, Identity: o.identity, Change: o.reconfig.Request, Read: o.reads.Read}
 }
 
 // serveTerm keeps a bootstrapping member from confirming the leader of an earlier bootstrap.
@@ -172,7 +140,7 @@ func (n *memberPart) serveTerm(ctx context.Context, from string, request []byte)
 }
 
 // handleRPCs assigns each RPC its handler. Those that only members may call are wrapped in only.
-func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.Detector, checker *checkpoint.Checker) {
+func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.Detector, checker *leadertask.Checker) {
 	only := o.members.MembersOnly
 	for kind, serve := range map[transport.Kind]transport.Handler{
 		peer.KindForward:      only(o.router.Serve),

@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/history"
+	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -196,11 +197,5 @@ func (n *Node) historySources() []string {
 	if n.cfg.NoHistory {
 		return nil
 	}
-	var ids []string
-	for _, server := range n.members.Latest().Servers {
-		if id := string(server.ID); id != n.part.memberID() {
-			ids = append(ids, id)
-		}
-	}
-	return ids
+	return slices.DeleteFunc(membership.IDs(n.members.Latest()), func(id string) bool { return id == n.part.memberID() })
 }

@@ -106,9 +106,8 @@ var allowed = map[string][]string{
 var components = []string{
 	"errs", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
-	"peer", "history", "watch", "membership", "leadership", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
-	"propose", "peertest", "memory", "featurelevel", "forward", "outbox", "keepalive", "clock", "checkpoint",
-	"diskquorum", "reconfig", "join", "bootstrap", "failover", "mirror",
+	"peer", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
+	"propose", "peertest", "memory", "leadertask", "outbox", "reconfig", "bootstrap", "failover", "mirror",
 }
 
 // harness lists the packages below jepsen-like. They may import each other.

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/logfile"
+	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -155,10 +156,7 @@ func (f *Folder) readSnapshots(dir string, machine *fsm.Machine) {
 	f.addDamage(err)
 	for _, saved := range all {
 		configuration, state, bytes, err := saved.Read(dir, f.Founders)
-		s := FolderSnapshot{Name: saved.Name, Index: saved.Index, Term: saved.Term, Bytes: bytes, Err: err}
-		for _, server := range configuration.Servers {
-			s.Members = append(s.Members, string(server.ID))
-		}
+		s := FolderSnapshot{Name: saved.Name, Index: saved.Index, Term: saved.Term, Members: membership.IDs(configuration), Bytes: bytes, Err: err}
 		if err != nil {
 			f.addDamage(fmt.Errorf("snapshot %s: %w", s.Name, err))
 		} else if s.Revision, s.Items = state.Tree.Revision(), state.Tree.Len(); f.snapshotEnd() == 0 {

@@ -9,9 +9,8 @@ import (
 
 	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/datadir"
-	"example.com/gstate/cluster/internal/diskquorum"
 	"example.com/gstate/cluster/internal/history"
-	"example.com/gstate/cluster/internal/join"
+	"example.com/gstate/cluster/internal/leadertask"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/mirror"
 	"example.com/gstate/cluster/internal/propose"
@@ -38,7 +37,7 @@ type memberPart struct {
 	raftLogger    *raftlog.Logger
 	raft          *raft.Raft
 	applier       *raftfsm.FSM
-	diskQuorum    *diskquorum.Tracker
+	diskQuorum    *leadertask.DiskQuorum
 	proposer      *propose.Proposer
 	// commits is fed by probeCommits.
 	commits *readindex.Freshness
@@ -49,7 +48,7 @@ type memberPart struct {
 	voting   *membership.Eligibility
 	starter  *bootstrap.Starter
 	reconfig *reconfig.Manager
-	joins    *join.Service
+	joins    *bootstrap.JoinService
 	mirrors  *mirror.Server
 }
 
@@ -124,9 +123,8 @@ func (n *memberPart) leave(ctx context.Context) error {
 func (o *opener) serveMirrors() {
 	n, cfg := o.memberPart, o.cfg
 	n.mirrors = mirror.NewServer(mirror.ServerOptions{
-		Feed: o.feed, Account: n.account, Applied: n.applied, Logs: n.stores.Logs(), Freeze: n.applier.Freeze, SharedBytes: cfg.memoryShare(64, 1<<20, 64<<20),
-		Status: n.statusForMirrors, Heartbeat: cfg.HeartbeatTimeout, Members: n.members, Leaders: n.leaders,
-		Router: n.router, Reads: n.reads, Peers: n.history.Relay(), Log: n.log,
+		Env: n.env(), Feed: o.feed, Account: n.account, Logs: n.stores.Logs(), Freeze: n.applier.Freeze, SharedBytes: cfg.memoryShare(64, 1<<20, 64<<20),
+		Status: n.statusForMirrors, Heartbeat: cfg.HeartbeatTimeout, Router: n.router, Reads: n.reads, Caller: n.history.Relay(),
 	})
 	n.transport.ServeMirrors(transport.MirrorService{
 		Cluster: cfg.Cluster, Tokens: []string{cfg.MirrorToken, cfg.JoinToken}, Feed: n.mirrors.ServeFeed, Call: n.mirrors.Relay,

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/cluster/internal/join"
+	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/fsm"
@@ -29,8 +29,8 @@ func TestBytesOfMessages(t *testing.T) {
 		"change":     {encoded(t, reconfig.Change{Action: reconfig.Move, Member: "a", Address: "b:1"}), []byte(`{"action":"move","member":"a","address":"b:1"}`)},
 		"changed":    {encoded(t, reconfig.Result{Leader: "a", Term: 7}), []byte(`{"leader":"a","term":7}`)},
 		"refusal":    {encoded(t, reconfig.Result{Rejection: "majority", Text: "no"}), []byte(`{"refusal":"majority","text":"no"}`)},
-		"join":       {encoded(t, join.Request{Cluster: "c", ID: "a", Address: "a:1", Token: "t"}), []byte(`{"cluster":"c","id":"a","address":"a:1","token":"t"}`)},
-		"admission": {encoded(t, join.Response{Result: reconfig.Result{Leader: "a", Term: 7}, InitialMembers: []string{"a"}, Members: map[string]string{"a": "a:1"}}),
+		"join":       {encoded(t, bootstrap.JoinRequest{Cluster: "c", ID: "a", Address: "a:1", Token: "t"}), []byte(`{"cluster":"c","id":"a","address":"a:1","token":"t"}`)},
+		"admission": {encoded(t, bootstrap.JoinResponse{Result: reconfig.Result{Leader: "a", Term: 7}, InitialMembers: []string{"a"}, Members: map[string]string{"a": "a:1"}}),
 			[]byte(`{"leader":"a","term":7,"founders":["a"],"members":{"a":"a:1"}}`)},
 	} {
 		if !bytes.Equal(test.got, test.want) {
@@ -91,7 +91,7 @@ func FuzzAnswerOfAMember(f *testing.F) {
 		if level, version, err := peer.DecodeVersion(data); err == nil && !bytes.Equal(peer.EncodeVersion(level, version), data) {
 			t.Errorf("%x is decoded as level %d and version %q", data, level, version)
 		}
-		var answer join.Response
+		var answer bootstrap.JoinResponse
 		if json.Unmarshal(data, &answer) != nil || answer.Err() != nil {
 			return
 		}

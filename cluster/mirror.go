@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/bootid"
-	"example.com/gstate/cluster/internal/featurelevel"
-	"example.com/gstate/cluster/internal/forward"
 	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/leadertask"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/cluster/internal/mirror"
+	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/raftstate"
 	"example.com/gstate/cluster/internal/readindex"
@@ -143,22 +143,18 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.leaders = leadership.NewTracker(leadership.Options{
 		Obstacle: func() error { return n.follower.Outgrown() }, ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: n.tasks, Log: n.log,
 	})
-	n.peers = peer.NewClient(peer.Options{Caller: n, Timeout: cfg.ElectionTimeout, Tasks: n.tasks})
-	n.memory = memory.NewMonitor(memory.Options{
-		Self: cfg.ID, Mirror: true, Budget: cfg.MemoryBudget, Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers, Log: n.log,
-	})
+	n.peers = &peer.Client{Caller: n, Timeout: cfg.ElectionTimeout, Tasks: n.tasks}
+	n.memory = &memory.Monitor{Env: n.env(), Mirror: true, Budget: cfg.MemoryBudget}
+	n.memory.Self = cfg.ID // for Memory.LimitedBy
 	n.history = history.NewReader(history.ReaderOptions{Applied: n.applied, Account: n.account, Peers: n.peers, Others: n.historySources})
-	n.reads = readindex.New(readindex.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks})
+	n.reads = readindex.New(readindex.Options{Env: n.env()})
 	n.follower = mirror.NewFollower(mirror.FollowerOptions{
-		Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Members: n.members, Leaders: n.leaders,
-		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, SetHistory: n.history.SetReach,
-		Identity: n.bootID, Applied: n.applied, Freshness: n.reads.Freshness, ElectionTimeout: cfg.ElectionTimeout, Tasks: n.tasks, Log: n.log,
+		Env: n.env(), Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Identity: n.bootID,
+		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, SetHistory: n.history.SetReach, Freshness: n.reads.Freshness,
 	})
-	n.router = forward.NewRouter(forward.Options{Applied: n.applied, Leaders: n.leaders, Peers: n.peers, OnCommit: func(string, uint64, uint64) {}})
-	n.levels = featurelevel.New(featurelevel.Options{
-		Known: known, Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers,
-		Check: n.memory.CheckUpgrade, LeaderWait: cfg.LeaderWait, Tasks: n.tasks, Log: n.log,
-	})
+	n.router = &outbox.Forwarder{Env: n.env(), OnCommit: func(string, uint64, uint64) {}}
+	n.levels = leadertask.NewRaiser(n.env(), known)
+	n.levels.Check = n.memory.CheckUpgrade
 	n.assembleOutbox(n.follower.Outgrown)
 }
 

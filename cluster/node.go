@@ -10,12 +10,11 @@ import (
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/bootid"
-	"example.com/gstate/cluster/internal/featurelevel"
-	"example.com/gstate/cluster/internal/forward"
+	"example.com/gstate/cluster/internal/bootstrap"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/history"
-	"example.com/gstate/cluster/internal/join"
-	"example.com/gstate/cluster/internal/keepalive"
 	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/leadertask"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/memory"
@@ -44,11 +43,11 @@ type Node struct {
 
 	// Writes, in the order in which they pass.
 	contention contention
-	levels     *featurelevel.Raiser
+	levels     *leadertask.Raiser
 	outbox     *outbox.Outbox
-	router     *forward.Router
+	router     *outbox.Forwarder
 	memory     *memory.Monitor
-	keepalive  *keepalive.Keeper
+	keepalive  *outbox.Keepalive
 
 	// Reads and watches.
 	applied *applied.Publisher
@@ -153,6 +152,14 @@ func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine
 	return machine
 }
 
+// env returns what the components share. Its Leaders field is nil until Raft has started.
+func (n *Node) env() component.Env {
+	return component.Env{
+		Self: n.part.memberID(), Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers, Tasks: n.tasks, Log: n.log,
+		HeartbeatTimeout: n.cfg.HeartbeatTimeout, ElectionTimeout: n.cfg.ElectionTimeout, LeaderWait: n.cfg.LeaderWait,
+	}
+}
+
 // publish makes a state visible to readers.
 func (n *Node) publish(state fsm.State) {
 	offered := state.Preparation != nil && state.Preparation != n.applied.State().Preparation
@@ -164,9 +171,9 @@ func (n *Node) publish(state fsm.State) {
 	}
 }
 
-func (n *Node) newJoinClient() *join.Client {
+func (n *Node) newJoinClient() *bootstrap.JoinClient {
 	cfg := n.cfg
-	return &join.Client{
+	return &bootstrap.JoinClient{
 		Self: cfg.ID, Cluster: cfg.Cluster, Advertise: cfg.Advertise, JoinToken: cfg.JoinToken,
 		Addresses: cfg.Join, Discover: cfg.Discover, Network: cfg.Network, Log: n.log,
 	}

@@ -16,7 +16,6 @@ import (
 	"example.com/gstate/cluster/internal/commitnotice"
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/history"
-	"example.com/gstate/cluster/internal/join"
 	"example.com/gstate/cluster/internal/logfile"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/mirror"
@@ -38,7 +37,7 @@ type opener struct {
 	known     fsm.Level
 	machine   *fsm.Machine
 	raftState *raftstate.Ref
-	joiner    *join.Client
+	joiner    *bootstrap.JoinClient
 	notifier  *commitnotice.Notifier
 	feed      *mirror.Feed
 	// elected is Raft's NotifyCh.
@@ -219,11 +218,10 @@ func (o *opener) openTransport(ctx context.Context, ownsLog bool) (err error) {
 	if err != nil {
 		return err
 	}
-	o.peers = peer.NewClient(peer.Options{Caller: o.transport, Self: cfg.ID, Network: cfg.Network, Timeout: cfg.ElectionTimeout, Tasks: o.tasks})
+	o.peers = &peer.Client{Caller: o.transport, Self: cfg.ID, Network: cfg.Network, Timeout: cfg.ElectionTimeout, Tasks: o.tasks}
 	o.starter = bootstrap.New(bootstrap.Options{
-		Self: cfg.ID, Advertise: cfg.Advertise, PeerList: cfg.addresses(), Joins: cfg.joins(), OwnsLog: ownsLog,
-		Identity: o.identity, Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting, Peers: o.peers,
-		BootID: o.bootID, NoBootstrap: cfg.NoBootstrap, ElectionTimeout: cfg.ElectionTimeout, Tasks: o.tasks, Log: o.log,
+		Env: o.env(), Advertise: cfg.Advertise, PeerList: cfg.addresses(), Joins: cfg.joins(), OwnsLog: ownsLog,
+		Identity: o.identity, Raft: o.raftState, Stores: o.stores, Voting: o.voting, BootID: o.bootID, NoBootstrap: cfg.NoBootstrap,
 	})
 	if identity != nil {
 		o.transport.Handle(peer.KindIdentity, o.bootID.Serve)
@@ -277,10 +275,7 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 			return err
 		}
 	}
-	o.notifier = commitnotice.NewNotifier(commitnotice.Options{
-		Self: o.cfg.ID, Raft: o.raftState, Members: o.members, Peers: o.peers, Pipeline: o.raftTransport.NotifyCommit,
-		HeartbeatTimeout: o.cfg.HeartbeatTimeout, Tasks: o.tasks, Log: o.log,
-	})
+	o.notifier = &commitnotice.Notifier{Env: o.env(), Raft: o.raftState, Pipeline: o.raftTransport.NotifyCommit}
 	o.applier = raftfsm.New(o.machine, o.stores, raftfsm.Options{
 		Members: o.members, Committed: o.notifier.Notify, History: o.recorded, Feed: o.feed, Identity: o.bootID, Account: o.account,
 	})

@@ -28,7 +28,7 @@ func newWatchFixture(tb testing.TB) *watchFixture {
 	h := &watchFixture{Log: appliedtest.NewLog(tb), tb: tb}
 	h.registry = watch.NewRegistry(h.Applied, nil)
 	h.node = &Node{applied: h.Applied, watches: h.registry, tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil)}
-	h.node.history = history.NewReader(history.ReaderOptions{Applied: h.Applied, Peers: peer.NewClient(peer.Options{Tasks: h.node.tasks}), Others: func() []string { return nil }})
+	h.node.history = history.NewReader(history.ReaderOptions{Applied: h.Applied, Peers: &peer.Client{Tasks: h.node.tasks}, Others: func() []string { return nil }})
 	if _, err := h.Applied.AwaitIndex(tb.Context(), 0); err != nil { // marks the state as caught up
 		tb.Fatal(err)
 	}

@@ -10,11 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
@@ -22,13 +20,9 @@ import (
 
 // Keeper gets a member its identity, and stops a member whose cluster has another one.
 type Keeper struct {
-	Store   *Store
-	Raft    *raft.Raft
-	Applied *applied.Publisher
-	Members *membership.View
-	Leaders *leadership.Tracker
-	Peers   *peer.Client
-	Tasks   *lifecycle.Group
+	component.Env
+	Store *Store
+	Raft  *raft.Raft
 }
 
 // Establish gives a new cluster its identity, or completes the attempt of an earlier leader. A new

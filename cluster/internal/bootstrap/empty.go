@@ -12,10 +12,10 @@ import (
 )
 
 // WatchEmpty finds the voters that lack the cluster's log while there is no leader, until ctx is done.
-func (s *Starter) WatchEmpty(ctx context.Context, hasLeader func() bool) {
+func (s *Starter) WatchEmpty(ctx context.Context) {
 	for lifecycle.Sleep(ctx, s.ElectionTimeout); ctx.Err() == nil; lifecycle.Sleep(ctx, s.ElectionTimeout) {
 		var empty []string
-		if !hasLeader() {
+		if !s.Leaders.HasLeader() {
 			empty = s.findEmpty(ctx)
 		}
 		if last := s.empty.Swap(&empty); len(empty) > 0 && (last == nil || !slices.Equal(*last, empty)) {

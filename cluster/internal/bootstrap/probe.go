@@ -12,7 +12,6 @@ import (
 
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/join"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
@@ -125,7 +124,7 @@ func (s *Starter) Probe(ctx context.Context, injectCommit func(ctx context.Conte
 func (p *probe) pause(ctx context.Context) {
 	select {
 	case <-p.peerFound: // retry now, or the others bootstrap without this member
-	case <-time.After(join.RetryInterval):
+	case <-time.After(retryInterval):
 	case <-ctx.Done():
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/gstate/cluster/internal/join"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/reconfig"
@@ -35,7 +34,7 @@ func (s *Starter) AwaitReadmission(ctx context.Context, others []string) (reconf
 		if first {
 			s.Log.Warn("readmission needs a quorum of the other voters; retrying", "answers", problems)
 		}
-		if lifecycle.Sleep(ctx, join.RetryInterval); ctx.Err() != nil {
+		if lifecycle.Sleep(ctx, retryInterval); ctx.Err() != nil {
 			return reconfig.Result{}, fmt.Errorf("waiting for readmission: %w; responses: %q", context.Cause(ctx), problems)
 		}
 	}

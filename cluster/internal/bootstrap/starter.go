@@ -1,6 +1,7 @@
-// Package bootstrap decides how a node with a peer list enters its cluster. It keeps a changed
+// Package bootstrap decides how a node enters its cluster. It keeps a changed peer
 // list from creating a second cluster, and finds out whether a member without a log is
-// bootstrapping or must be readmitted.
+// bootstrapping or must be readmitted. It also adds a node to a running cluster, announces a
+// member's new address, and notices its removal.
 package bootstrap
 
 import (
@@ -10,22 +11,19 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
-	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster/internal/bootid"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/datadir"
-	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
-	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/raftstate"
 	"example.com/gstate/cluster/internal/storage"
 )
 
 // Options configures a Starter.
 type Options struct {
-	Self, Advertise string
+	component.Env
+	Advertise string
 	// PeerList maps the IDs in Config.Peers to their addresses.
 	PeerList map[string]string
 	// Joins reports that the node is configured to join, and so never bootstraps.
@@ -33,17 +31,12 @@ type Options struct {
 	// NoBootstrap makes a node without a log wait for a member that has one.
 	NoBootstrap bool
 	// OwnsLog reports that the log is in the data directory.
-	OwnsLog         bool
-	Identity        *datadir.IdentityStore
-	BootID          *bootid.Store
-	Raft            *raftstate.Ref
-	Stores          *storage.Stores
-	Members         *membership.View
-	Voting          *membership.Eligibility
-	Peers           *peer.Client
-	ElectionTimeout time.Duration
-	Tasks           *lifecycle.Group
-	Log             hclog.Logger
+	OwnsLog  bool
+	Identity *datadir.IdentityStore
+	BootID   *bootid.Store
+	Raft     *raftstate.Ref
+	Stores   *storage.Stores
+	Voting   *membership.Eligibility
 }
 
 // Starter runs the protocols of this package, and serves their RPCs.

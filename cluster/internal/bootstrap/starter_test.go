@@ -52,8 +52,8 @@ func newStarter(t *testing.T, network *memnet.Network, self, listed string, log 
 		peerList[id] = id + ":1"
 	}
 	s := bootstrap.New(bootstrap.Options{
-		Self: self, Advertise: self + ":1", PeerList: peerList, Identity: datadir.NewIdentityStore(identity, "", stores.Stable()), Raft: new(raftstate.Ref),
-		Stores: stores, Members: n.Members, Voting: voting, Peers: n.Peers, ElectionTimeout: peertest.ElectionTimeout, Tasks: n.Tasks, Log: n.Log,
+		Env: n.Env, Advertise: self + ":1", PeerList: peerList, Identity: datadir.NewIdentityStore(identity, "", stores.Stable()), Raft: new(raftstate.Ref),
+		Stores: stores, Voting: voting,
 	})
 	server, err := transport.Open(t.Context(), transport.Config{
 		Network: n.Peers.Network, Listen: s.Advertise, Cluster: identity.ClusterID, ID: self, Resolve: n.Members.Address,

@@ -72,8 +72,8 @@ func TestNotifierAnnouncesBarriersAndConfigurationsToTheOtherMembers(t *testing.
 			}
 			return id == "d"
 		}
-		notifier := commitnotice.NewNotifier(commitnotice.Options{Self: "a", Raft: ref, Members: n.Members, Peers: n.Peers, Pipeline: pipeline, Tasks: n.Tasks, Log: n.Log})
-		n.Tasks.Go(func(ctx context.Context) { notifier.Run(ctx, n.Leaders) })
+		notifier := &commitnotice.Notifier{Env: n.Env, Raft: ref, Pipeline: pipeline}
+		n.Tasks.Go(notifier.Run)
 		expect(t, sent)
 		n.Elect("a")
 		expect(t, sent, "b[2 1]", "c[2 1]")

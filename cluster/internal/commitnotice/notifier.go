@@ -5,40 +5,23 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
-	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/leadership"
-	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/raftstate"
 )
 
-// Options configures a Notifier.
-type Options struct {
-	Self    string
-	Raft    *raftstate.Ref
-	Members *membership.View
-	Peers   peer.Caller
-	// Pipeline sends a notification without an RPC, if it can; see raftnet.Transport.NotifyCommit.
-	Pipeline func(ctx context.Context, member string, index, term uint64) bool
-	// HeartbeatTimeout bounds one notification.
-	HeartbeatTimeout time.Duration
-	Tasks            *lifecycle.Group
-	Log              hclog.Logger
-}
-
 // Notifier is the leader's side: it sends commit notifications to all other members.
 type Notifier struct {
-	Options
-	senders atomic.Pointer[[]*sender]
+	component.Env
+	Raft *raftstate.Ref
+	// Pipeline sends a notification without an RPC, if it can; see raftnet.Transport.NotifyCommit.
+	Pipeline func(ctx context.Context, member string, index, term uint64) bool
+	senders  atomic.Pointer[[]*sender]
 }
-
-// NewNotifier returns a notifier that sends nothing until Run is called.
-func NewNotifier(opt Options) *Notifier { return &Notifier{Options: opt} }
 
 // sender notifies one follower of the newest commit.
 // One message is in flight at a time, and later commits go with the next.
@@ -70,11 +53,11 @@ func (n *Notifier) newSender(member string) *sender {
 
 // Run runs one sender per other member. It also announces the entries
 // that bypass the proposer: barriers and configurations.
-func (n *Notifier) Run(ctx context.Context, leaders *leadership.Tracker) {
+func (n *Notifier) Run(ctx context.Context) {
 	running := make(map[string]*sender)
 	for {
 		configuration, index, changed := n.Members.Committed()
-		_, own, leaderChanged := leaders.Current()
+		_, own, leaderChanged := n.Leaders.Current()
 		for id, s := range running {
 			if _, member := membership.ServerOf(configuration, id); !member {
 				s.stop()

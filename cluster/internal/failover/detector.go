@@ -8,11 +8,9 @@ import (
 	"fmt"
 	"slices"
 	"syscall"
-	"time"
 
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/leadership"
-	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/transport"
 )
@@ -39,14 +37,10 @@ type Raft interface {
 
 // Detector watches the leader's process, and takes part in the choice of its successor.
 type Detector struct {
-	Self    string
-	Raft    Raft
-	Members *membership.View
-	Leaders *leadership.Tracker
-	Peers   *peer.Client
+	component.Env
+	Raft Raft
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
-	CheckDisk        func() error
-	HeartbeatTimeout time.Duration
+	CheckDisk func() error
 }
 
 // Run keeps a long poll open to the current leader, across leader changes.

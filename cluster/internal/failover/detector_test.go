@@ -7,7 +7,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"example.com/gstate/cluster/internal/failover"
 	"example.com/gstate/cluster/internal/peer"
@@ -23,9 +22,7 @@ func (r *fakeRaft) Campaign(context.Context)                                { r.
 
 func newDetector(t *testing.T, r *fakeRaft, disk error) (*failover.Detector, *peertest.Node) {
 	n := peertest.New(t, "c", "a", "b", "c", "d", "e")
-	return &failover.Detector{
-		Self: "c", Raft: r, Members: n.Members, Leaders: n.Leaders, Peers: n.Peers, CheckDisk: func() error { return disk }, HeartbeatTimeout: time.Second,
-	}, n
+	return &failover.Detector{Env: n.Env, Raft: r, CheckDisk: func() error { return disk }}, n
 }
 
 func TestCampaignNeedsADeadLeaderAQuorumAndNoObjection(t *testing.T) {

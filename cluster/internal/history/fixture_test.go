@@ -50,7 +50,7 @@ func newNode(t *testing.T, files Files) *node {
 	tasks = lifecycle.NewGroup(hclog.NewNullLogger(), func() error { tasks.Wait(); return nil })
 	t.Cleanup(func() { _ = tasks.Stop() })
 	n.Reader = NewReader(ReaderOptions{
-		Applied: published, Store: n.store, Peers: peer.NewClient(peer.Options{Caller: n, Timeout: time.Second, Tasks: tasks}),
+		Applied: published, Store: n.store, Peers: &peer.Client{Caller: n, Timeout: time.Second, Tasks: tasks},
 		Others: func() (ids []string) {
 			for id := range n.peers {
 				ids = append(ids, id)

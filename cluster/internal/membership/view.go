@@ -66,9 +66,7 @@ func (v *View) Others(self string) []string {
 	v.mu.Lock()
 	ids := slices.Collect(maps.Keys(v.mu.learned))
 	v.mu.Unlock()
-	for _, server := range v.Latest().Servers {
-		ids = append(ids, string(server.ID))
-	}
+	ids = append(ids, IDs(v.Latest())...)
 	slices.Sort(ids)
 	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == self })
 }
@@ -124,6 +122,14 @@ func (v *View) Latest() raft.Configuration {
 
 // Voters returns the IDs of the voters in the latest configuration.
 func (v *View) Voters() []string { return storage.Voters(v.Latest()) }
+
+// IDs returns the IDs of all members of a configuration, in order.
+func IDs(configuration raft.Configuration) (ids []string) {
+	for _, server := range configuration.Servers {
+		ids = append(ids, string(server.ID))
+	}
+	return ids
+}
 
 // ServerOf returns the member with the given ID.
 func ServerOf(configuration raft.Configuration, id string) (raft.Server, bool) {
@@ -215,7 +221,7 @@ func CheckAddress(address string) error {
 
 // A certificate proves an ID, but a removed member still has its certificate. So
 // the ID is also checked against the membership. A non-member may ask whether it is
-// a member (package join), and for terms and feature levels, but cannot write or send
+// a member (package bootstrap), and for terms and feature levels, but cannot write or send
 // Raft RPCs.
 
 // Authorized reports whether to accept RPCs from a peer. Members and the current leader

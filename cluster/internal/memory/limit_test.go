@@ -106,7 +106,7 @@ func TestLimitFollowsTheSmallestVoterAcrossALeaderChange(t *testing.T) {
 				}
 				return monitors[to].Serve(ctx, id, body)
 			}
-			nodes[id], monitors[id] = n, memory.NewMonitor(memory.Options{Self: id, Budget: budget, Applied: n.Applied, Members: n.Members, Leaders: n.Leaders, Peers: n.Peers, Log: n.Log})
+			nodes[id], monitors[id] = n, &memory.Monitor{Env: n.Env, Budget: budget}
 			n.Tasks.Go(monitors[id].Run)
 		}
 		check := func(id, by string, limit int64) {

@@ -11,12 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/applied"
-	"example.com/gstate/cluster/internal/leadership"
-	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/tree"
@@ -59,30 +56,17 @@ type Usage struct {
 // Headroom is how far a restore may exceed Limit, so that a full cluster's backup fits.
 func (u Usage) Headroom() int64 { return u.Limit / 16 }
 
-// Options configures a Monitor.
-type Options struct {
-	Self string
+// Monitor exchanges the members' budgets, and derives the limit of the state from them.
+type Monitor struct {
+	component.Env
 	// Mirror reports that this node's budget limits only its own copy of the state.
 	Mirror bool
 	// Budget is Config.MemoryBudget.
 	Budget  uint64
-	Applied *applied.Publisher
-	Members *membership.View
-	Leaders *leadership.Tracker
-	Peers   *peer.Client
-	Log     hclog.Logger
-}
-
-// Monitor exchanges the members' budgets, and derives the limit of the state from them.
-type Monitor struct {
-	Options
 	budgets budgets
 	// excess is the largest state that this node has held above the limit and its headroom.
 	excess atomic.Int64
 }
-
-// NewMonitor returns a monitor that knows only this node's budget.
-func NewMonitor(opt Options) *Monitor { return &Monitor{Options: opt} }
 
 // Usage returns the size of the state and the limit that the cluster enforces. It does not block.
 func (m *Monitor) Usage() Usage {
@@ -253,10 +237,7 @@ func (m *Monitor) Serve(_ context.Context, from string, body []byte) ([]byte, er
 	}
 	maps.DeleteFunc(known, func(id string, budget int64) bool { return id == m.Self || budget < MinBudget })
 	if leader, _, _ := m.Leaders.Current(); leader == from || leader == "" {
-		m.budgets.update(func(byID map[string]int64) {
-			clear(byID)
-			maps.Copy(byID, known)
-		})
+		m.SetBudgets(known)
 	}
 	return peer.EncodeNumbers(m.Budget), nil
 }

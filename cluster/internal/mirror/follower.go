@@ -7,17 +7,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/bootid"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/history"
-	"example.com/gstate/cluster/internal/leadership"
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
@@ -25,28 +21,23 @@ import (
 
 // FollowerOptions configures a Follower.
 type FollowerOptions struct {
+	component.Env
 	Transport *transport.Mirror
 	// Addresses returns the configured addresses of members.
 	Addresses func(ctx context.Context) ([]string, error)
 	Machine   *fsm.Machine
 	Known     fsm.Level
-	Applied   *applied.Publisher
 	// Freshness gets the results of the probes.
 	Freshness *readindex.Freshness
 	// SetHistory, if not nil, is called with the history in the member's status.
 	SetHistory func(history.Reach)
 	// Identity is set from the first member that has one, and limits the members that may follow.
 	Identity *bootid.Store
-	// Members and Leaders are kept up to date from the member's status, and SetBudgets is called with it.
-	Members    *membership.View
-	Leaders    *leadership.Tracker
+	// SetBudgets is called with the member's status, from which Members and Leaders are also kept up to date.
 	SetBudgets func(map[string]int64)
 	// Limits returns the size of the state for which this mirror has memory, and that which the members allow.
-	Limits          func(budgets map[string]int64) (own, cluster int64)
-	Account         *account.Account
-	ElectionTimeout time.Duration
-	Tasks           *lifecycle.Group
-	Log             hclog.Logger
+	Limits  func(budgets map[string]int64) (own, cluster int64)
+	Account *account.Account
 }
 
 // Follower is the mirror's side. It follows one member at a time. This file has what it knows,

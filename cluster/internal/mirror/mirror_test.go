@@ -17,6 +17,7 @@ import (
 
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/bootid"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
@@ -45,7 +46,7 @@ func newMember(t *testing.T, sharedBytes int) *member {
 	members := membership.NewView(nil, new(raftstate.Ref))
 	members.SetCommitted(1, raft.Configuration{Servers: []raft.Server{{ID: "a"}}})
 	m.Server = NewServer(ServerOptions{
-		Feed: new(Feed), Applied: published, Logs: m.logs, SharedBytes: sharedBytes, Members: members, Log: hclog.NewNullLogger(),
+		Env: component.Env{Applied: published, Members: members, Log: hclog.NewNullLogger()}, Feed: new(Feed), Logs: m.logs, SharedBytes: sharedBytes,
 		Status: func() Status { return Status{ID: "a", Leader: "a"} }, Heartbeat: time.Hour,
 		Freeze: func() (raft.FSMSnapshot, fsm.State, error) {
 			frozen, err := m.machine.Snapshot()
@@ -89,8 +90,11 @@ func (m *member) subscribe() (f *Follower, start func()) {
 		Freshness: readindex.NewFreshness(0),
 		Identity:  new(bootid.Store),
 		Limits:    func(map[string]int64) (own, cluster int64) { return 1, 1 },
-		Machine:   fsm.New(nil), Members: membership.NewView(nil, new(raftstate.Ref)), SetBudgets: func(map[string]int64) {},
-		Leaders: leadership.NewTracker(leadership.Options{Log: hclog.NewNullLogger()}), Tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil), Log: hclog.NewNullLogger(),
+		Machine:   fsm.New(nil), SetBudgets: func(map[string]int64) {},
+		Env: component.Env{
+			Members: membership.NewView(nil, new(raftstate.Ref)), Leaders: leadership.NewTracker(leadership.Options{Log: hclog.NewNullLogger()}),
+			Tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil), Log: hclog.NewNullLogger(),
+		},
 	})
 	up := &upstream{wire: newWire(own, maxFeedBytes, 256, 256)}
 	up.status, _ = expectJSON[Status](up.wire, msgStatus)

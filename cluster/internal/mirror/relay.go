@@ -47,7 +47,7 @@ func (s *Server) Relay(ctx context.Context, _ string, kind transport.Kind, reque
 		}
 		return s.Reads.Relay(ctx)
 	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindMirrors:
-		return s.Peers.Call(ctx, id, kind, body)
+		return s.Caller.Call(ctx, id, kind, body)
 	}
 	return nil, fmt.Errorf("a mirror may not send requests of kind %d", kind)
 }

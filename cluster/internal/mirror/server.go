@@ -9,15 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/applied"
-	"example.com/gstate/cluster/internal/forward"
-	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/fsm"
@@ -25,9 +22,9 @@ import (
 
 // ServerOptions configures a Server.
 type ServerOptions struct {
-	Feed    *Feed
-	Applied *applied.Publisher
-	Logs    raft.LogStore
+	component.Env
+	Feed *Feed
+	Logs raft.LogStore
 	// Freeze returns a snapshot of the applied state, and that state.
 	Freeze  func() (raft.FSMSnapshot, fsm.State, error)
 	Account *account.Account
@@ -36,12 +33,10 @@ type ServerOptions struct {
 	// Status returns this member's status. The server fills in the heartbeat interval.
 	Status    func() Status
 	Heartbeat time.Duration
-	Members   *membership.View
-	Leaders   *leadership.Tracker
-	Router    *forward.Router
+	Router    *outbox.Forwarder
 	Reads     *readindex.Reader
-	Peers     peer.Caller
-	Log       hclog.Logger
+	// Caller sends the relayed RPCs other than writes and reads.
+	Caller peer.Caller
 }
 
 // Server is a member's side of its mirrors. This file streams the feed, snapshots.go sends

@@ -1,5 +1,6 @@
 // Package outbox is the writer's side of a write: it numbers, batches and retries this
-// node's commands, so that each is applied exactly once.
+// node's commands, so that each is applied exactly once. It also forwards them to the leader, and
+// keeps their session alive.
 package outbox
 
 import (
@@ -106,7 +107,7 @@ type Leaders interface {
 	ExplainWait(cause error) error
 }
 
-// Router is the part of *forward.Router that an Outbox uses.
+// Router is the part of *Forwarder that an Outbox uses.
 type Router interface {
 	Route(ctx context.Context, leader string, commands [][]byte) (propose.Result, error)
 	AwaitApplied(ctx context.Context, result propose.Result) error

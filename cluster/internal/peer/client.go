@@ -18,8 +18,8 @@ type Caller interface {
 	Call(ctx context.Context, id string, kind transport.Kind, body []byte) ([]byte, error)
 }
 
-// Options configures a Client.
-type Options struct {
+// Client sends this node's RPCs.
+type Client struct {
 	Caller
 	Self    string
 	Network transport.Network
@@ -27,12 +27,6 @@ type Options struct {
 	Timeout time.Duration
 	Tasks   *lifecycle.Group
 }
-
-// Client sends this node's RPCs.
-type Client struct{ Options }
-
-// NewClient returns a client.
-func NewClient(opt Options) *Client { return &Client{opt} }
 
 // Ask sends an RPC to whichever node listens at address, even one of another cluster.
 func (c *Client) Ask(ctx context.Context, address string, kind transport.Kind, body []byte) ([]byte, error) {

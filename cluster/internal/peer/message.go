@@ -23,7 +23,7 @@ import (
 //	KindCommitted     an entry's index and term  empty
 //	KindLevel         empty                      feature level
 //	KindCheckpoint    empty                      last checkpoint (fsm.AppendCheckpoint)
-//	KindJoin *        join.Request, as JSON      join.Response, as JSON
+//	KindJoin *        bootstrap.JoinRequest      bootstrap.JoinResponse, both as JSON
 //	KindChange        reconfig.Change, as JSON   reconfig.Result, as JSON
 //	KindProgress      empty                      applied index, willing to vote
 //	KindMember        the sender's address       whether the sender is a member

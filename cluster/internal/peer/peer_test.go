@@ -33,7 +33,7 @@ func TestQuorumReturnsAsSoonAsItIsDecided(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				// Voter i responds after i seconds. Those without a response never do.
 				began := time.Now()
-				got := NewClient(Options{Tasks: lifecycle.NewGroup(nil, nil)}).Quorum(t.Context(), strings.Split("01234"[:test.voters], ""), func(ctx context.Context, id string) error {
+				got := (&Client{Tasks: lifecycle.NewGroup(nil, nil)}).Quorum(t.Context(), strings.Split("01234"[:test.voters], ""), func(ctx context.Context, id string) error {
 					i := int(id[0] - '0')
 					if i >= len(test.answers) {
 						<-ctx.Done()

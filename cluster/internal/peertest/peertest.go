@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
@@ -42,13 +43,8 @@ func (s Script) Call(ctx context.Context, id string, kind transport.Kind, body [
 
 // Node holds the lower components of a member, and is their Raft.
 type Node struct {
-	Script  Script
-	Tasks   *lifecycle.Group
-	Log     hclog.Logger
-	Members *membership.View
-	Leaders *leadership.Tracker
-	Peers   *peer.Client
-	Applied *applied.Publisher
+	component.Env
+	Script Script
 	// Term is Raft's current term. NewerTerms is the tracker's input of that name.
 	Term       atomic.Uint64
 	NewerTerms chan uint64
@@ -62,7 +58,8 @@ type Node struct {
 
 // New returns the member self of a bootstrapped cluster without a leader. It stops when the test ends.
 func New(t testing.TB, self string, voters ...string) *Node {
-	n := &Node{Script: Script{}, Log: hclog.NewNullLogger(), NewerTerms: make(chan uint64), elected: make(chan bool)}
+	n := &Node{Script: Script{}, NewerTerms: make(chan uint64), elected: make(chan bool)}
+	n.Env = component.Env{Self: self, Log: hclog.NewNullLogger(), HeartbeatTimeout: ElectionTimeout, ElectionTimeout: ElectionTimeout, LeaderWait: LeaderWait}
 	n.BeforeBarrier = func() error { return nil }
 	n.leader.Store("")
 	n.Tasks = lifecycle.NewGroup(n.Log, func() error { n.Tasks.WaitOnRaft(); n.Tasks.Wait(); return nil })
@@ -71,7 +68,7 @@ func New(t testing.TB, self string, voters ...string) *Node {
 	n.Applied = applied.NewPublisher(n.machine.State(), 0)
 	n.Members = membership.NewView(nil, new(raftstate.Ref))
 	n.Members.SetCommitted(storage.BootstrapIndex, storage.BootstrapConfiguration(voters))
-	n.Peers = peer.NewClient(peer.Options{Caller: n.Script, Self: self, Timeout: ElectionTimeout, Tasks: n.Tasks})
+	n.Peers = &peer.Client{Caller: n.Script, Self: self, Timeout: ElectionTimeout, Tasks: n.Tasks}
 	n.Leaders = leadership.NewTracker(leadership.Options{
 		Self: self, Raft: fakeRaft{n}, Elected: n.elected, NewerTerms: n.NewerTerms, Members: n.Members, Tasks: n.Tasks, Log: n.Log,
 		LastContact: func(string) time.Time { return time.Time{} }, ElectionTimeout: ElectionTimeout, LeaderWait: LeaderWait,

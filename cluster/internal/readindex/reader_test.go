@@ -35,10 +35,7 @@ func newReader(t *testing.T, self, voters string, mayVote bool) (*readindex.Read
 		voting.Admit()
 	}
 	n.Elect("a")
-	return readindex.New(readindex.Options{
-		Self: self, Raft: fakeRaft{n}, Applied: n.Applied, Members: n.Members, Voting: voting, Leaders: n.Leaders, Peers: n.Peers,
-		ElectionTimeout: peertest.ElectionTimeout, Tasks: n.Tasks,
-	}), n
+	return readindex.New(readindex.Options{Env: n.Env, Raft: fakeRaft{n}, Voting: voting}), n
 }
 
 func applyAfter(d time.Duration, n *peertest.Node) {

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/leadership"
-	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/fsm"
@@ -41,16 +40,10 @@ type Raft interface {
 
 // Options configures a Reader.
 type Options struct {
-	Self    string
-	Raft    Raft
-	Applied *applied.Publisher
-	Members *membership.View
-	// Voting is nil on a mirror, as are Raft and Members.
-	Voting          *membership.Eligibility
-	Leaders         *leadership.Tracker
-	Peers           *peer.Client
-	ElectionTimeout time.Duration
-	Tasks           *lifecycle.Group
+	component.Env
+	Raft Raft
+	// Voting is nil on a mirror, as is Raft.
+	Voting *membership.Eligibility
 }
 
 // Reader performs linearizable reads, and serves the RPCs that those of other nodes need.

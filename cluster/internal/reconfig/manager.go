@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/bootid"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
@@ -44,27 +44,22 @@ type Followers interface {
 	AskToCampaign(id string) error
 }
 
-// Options configures a Manager. The durations and Nonvoter are those of cluster.Config.
+// Options configures a Manager. ReplaceAfter and Nonvoter are those of cluster.Config.
 type Options struct {
-	Self      string
+	component.Env
 	Raft      Raft
 	Proposer  Proposer
 	Followers Followers
-	Members   *membership.View
 	Voting    *membership.Eligibility
 	Identity  *bootid.Store
-	Leaders   *leadership.Tracker
-	Peers     *peer.Client
 	// ConfirmLeadership succeeds if a quorum confirms that this node is the leader.
 	ConfirmLeadership func(ctx context.Context) (readIndex uint64, err error)
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
 	// WantedVoters returns the number of voters that the autopilot maintains.
-	WantedVoters                                    func() int
-	Nonvoter                                        bool
-	HeartbeatTimeout, ElectionTimeout, ReplaceAfter time.Duration
-	Tasks                                           *lifecycle.Group
-	Log                                             hclog.Logger
+	WantedVoters func() int
+	Nonvoter     bool
+	ReplaceAfter time.Duration
 }
 
 // Manager requests membership changes on any node, and makes them on the leader.

@@ -61,9 +61,8 @@ func newLeader(t *testing.T, members string, faults map[string]string) *leader {
 		return peer.EncodeNumbers(l.CurrentTerm() + peer.Flag(faults[id] == "newer term")), nil
 	}
 	l.manager = reconfig.New(reconfig.Options{
-		Self: "a", Raft: l, Proposer: l, Followers: l, Members: l.Members, Leaders: l.Leaders, Peers: l.Peers, Tasks: l.Tasks, Log: l.Log,
+		Env: l.Env, Raft: l, Proposer: l, Followers: l,
 		ConfirmLeadership: func(context.Context) (uint64, error) { return 0, l.confirmErr },
-		HeartbeatTimeout:  time.Second, ElectionTimeout: peertest.ElectionTimeout,
 	})
 	l.Elect("a")
 	return l
@@ -200,7 +199,7 @@ func TestOutdatedRequestIsRetriedWithTheLeadersIndex(t *testing.T) {
 			return l.manager.Serve(ctx, "b", body)
 		}
 		follower.Elect("a")
-		manager := reconfig.New(reconfig.Options{Self: "b", Members: follower.Members, Leaders: follower.Leaders, Peers: follower.Peers, Tasks: follower.Tasks})
+		manager := reconfig.New(reconfig.Options{Env: follower.Env})
 		result, err := manager.Request(t.Context(), reconfig.Change{Action: reconfig.Remove, Member: "c"})
 		if want := (reconfig.Result{Leader: "a", Term: 1, Index: 6}); err != nil || result != want || !slices.Equal(seen, []uint64{1, 5}) {
 			t.Errorf("Request = %+v, %v, after requests for the configurations %v", result, err, seen)

@@ -1,4 +1,4 @@
-package join
+package bootstrap
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 // read.
 
 // WatchRemoval stops this node when the cluster has removed it.
-func (s *Service) WatchRemoval(ctx context.Context) {
+func (s *JoinService) WatchRemoval(ctx context.Context) {
 	s.exchangeAddresses(ctx)
 	for s.awaitLeaderless(ctx) == nil {
 		s.exchangeAddresses(ctx)
@@ -34,12 +34,12 @@ func (s *Service) WatchRemoval(ctx context.Context) {
 }
 
 // RecordRemoval keeps the data directory from being opened again.
-func (s *Service) RecordRemoval() error {
+func (s *JoinService) RecordRemoval() error {
 	return s.Identity.Update(func(i *datadir.Identity) { i.Removed = true })
 }
 
 // awaitLeaderless waits until no leader has been known for about two election rounds.
-func (s *Service) awaitLeaderless(ctx context.Context) error {
+func (s *JoinService) awaitLeaderless(ctx context.Context) error {
 	timeout := 2 * (s.HeartbeatTimeout + s.ElectionTimeout)
 	for {
 		leader, _, changed := s.Leaders.Current()
@@ -59,12 +59,12 @@ func (s *Service) awaitLeaderless(ctx context.Context) error {
 
 // askWhetherRemoved asks all other members concurrently, and reports whether any of them confirms
 // that this node was removed.
-func (s *Service) askWhetherRemoved(ctx context.Context) bool {
+func (s *JoinService) askWhetherRemoved(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, s.ElectionTimeout)
 	defer cancel()
 	_, removed := s.Peers.First(ctx, s.Members.Others(s.Self), func(ctx context.Context, id string) error {
 		var member uint64
-		err := s.Peers.CallNumbers(ctx, id, peer.KindMember, []byte(s.Advertise), &member)
+		err := s.Peers.CallNumbers(ctx, id, peer.KindMember, []byte(s.Client.Advertise), &member)
 		if err == nil && member != 0 {
 			return errors.New("still a member")
 		}
@@ -76,7 +76,7 @@ func (s *Service) askWhetherRemoved(ctx context.Context) bool {
 // ServeMember reports whether the sender is a member. It does a linearizable read first, because
 // the local configuration may be stale. The request carries the sender's address, because a sender
 // that has moved may be leaderless only because the leader cannot find it.
-func (s *Service) ServeMember(ctx context.Context, from string, address []byte) ([]byte, error) {
+func (s *JoinService) ServeMember(ctx context.Context, from string, address []byte) ([]byte, error) {
 	if err := membership.CheckAddress(string(address)); err != nil {
 		return nil, err
 	}

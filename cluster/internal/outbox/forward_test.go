@@ -1,4 +1,4 @@
-package forward
+package outbox
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/propose"
 	"example.com/gstate/fsm"
 )
@@ -14,10 +15,10 @@ import (
 // TestTickOfAnotherMemberIsNotProposed checks that only the leader advances the replicated clock.
 func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 	proposed := false
-	r := NewRouter(Options{Applied: applied.NewPublisher(fsm.New(nil).State(), 0), Propose: func(context.Context, [][]byte) (propose.Result, error) {
+	r := &Forwarder{Env: component.Env{Applied: applied.NewPublisher(fsm.New(nil).State(), 0)}, Propose: func(context.Context, [][]byte) (propose.Result, error) {
 		proposed = true
 		return propose.Result{}, nil
-	}})
+	}}
 	body := fsm.AppendList(nil, [][]byte{fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil), fsm.EncodeTick(1000)})
 	answer, err := r.Serve(t.Context(), "b", body)
 	if err != nil {

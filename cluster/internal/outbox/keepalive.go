@@ -1,38 +1,23 @@
-// Package keepalive renews the lease of this node's session while it owns ephemeral items.
-package keepalive
+package outbox
 
 import (
 	"context"
 	"errors"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
-	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/leadership"
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/fsm"
 )
 
-// Options configures a Keeper.
-type Options struct {
+// Keepalive renews the lease of this node's session while the session owns ephemeral items, and
+// revokes the lease when the node closes or leaves.
+type Keepalive struct {
+	component.Env
 	// Session returns the number of this node's session, or 0.
-	Session         func() uint64
-	Applied         *applied.Publisher
-	Leaders         *leadership.Tracker
-	Router          outbox.Router
-	ElectionTimeout time.Duration
-	Tasks           *lifecycle.Group
-	Log             hclog.Logger
+	Session func() uint64
+	Router  Router
 }
-
-// Keeper sends the keepalives, and revokes the lease when the node closes or leaves.
-type Keeper struct{ Options }
-
-// New returns a keeper.
-func New(opt Options) *Keeper { return &Keeper{opt} }
 
 const (
 	// refreshesPerTTL allows one keepalive to be lost, or delayed by an election,
@@ -42,9 +27,8 @@ const (
 	retriesPerTTL = 20
 )
 
-// Run sends keepalives for this node's session while the session owns
-// ephemeral items.
-func (k *Keeper) Run(ctx context.Context) {
+// Run sends the keepalives until ctx is done.
+func (k *Keepalive) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		ttl, err := k.awaitSessionTTL(ctx, 0)
 		if err != nil {
@@ -68,7 +52,7 @@ func keepaliveInterval(ttl time.Duration) time.Duration {
 
 // awaitSessionTTL waits until the TTL of this node's session differs from known,
 // and returns it. 0 means that the session has no lease.
-func (k *Keeper) awaitSessionTTL(ctx context.Context, known time.Duration) (ttl time.Duration, err error) {
+func (k *Keepalive) awaitSessionTTL(ctx context.Context, known time.Duration) (ttl time.Duration, err error) {
 	_, err = k.Applied.Await(ctx, func(state fsm.State) bool {
 		milliseconds, _ := state.SessionTTL(k.Session())
 		ttl = time.Duration(milliseconds) * time.Millisecond
@@ -78,7 +62,7 @@ func (k *Keeper) awaitSessionTTL(ctx context.Context, known time.Duration) (ttl 
 }
 
 // refreshSession sends one keepalive, with a timeout.
-func (k *Keeper) refreshSession(ctx context.Context, timeout time.Duration) error {
+func (k *Keepalive) refreshSession(ctx context.Context, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return k.commandSession(ctx, fsm.KindRefresh)
@@ -86,7 +70,7 @@ func (k *Keeper) refreshSession(ctx context.Context, timeout time.Duration) erro
 
 // TryRevoke revokes the lease of this node's session, so that other nodes need
 // not wait for it to expire. It takes at most the election timeout.
-func (k *Keeper) TryRevoke() {
+func (k *Keepalive) TryRevoke() {
 	if _, leased := k.Applied.State().SessionTTL(k.Session()); !leased {
 		return
 	}
@@ -99,7 +83,7 @@ func (k *Keeper) TryRevoke() {
 
 // Revoke retries TryRevoke until it succeeds, ctx is done, or there has been
 // no leader for Config.LeaderWait.
-func (k *Keeper) Revoke(ctx context.Context) error {
+func (k *Keepalive) Revoke(ctx context.Context) error {
 	for attempt := 0; k.Tasks.Context().Err() == nil; attempt++ {
 		if _, leased := k.Applied.State().SessionTTL(k.Session()); !leased {
 			return nil
@@ -115,7 +99,7 @@ func (k *Keeper) Revoke(ctx context.Context) error {
 
 // commandSession makes one attempt to commit a command for this node's session, and waits until the
 // command is applied locally.
-func (k *Keeper) commandSession(ctx context.Context, kind fsm.Kind) error {
+func (k *Keepalive) commandSession(ctx context.Context, kind fsm.Kind) error {
 	leader, err := k.Leaders.Await(ctx)
 	if err != nil {
 		return err

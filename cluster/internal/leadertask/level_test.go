@@ -1,4 +1,4 @@
-package featurelevel_test
+package leadertask_test
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/featurelevel"
+	"example.com/gstate/cluster/internal/leadertask"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/peertest"
 	"example.com/gstate/fsm"
@@ -41,10 +41,8 @@ func TestLevelRisesToWhatEveryMemberSupports(t *testing.T) {
 				}
 				return peer.EncodeNumbers(c.levels[id]), nil
 			}
-			r := featurelevel.New(featurelevel.Options{
-				Self: "a", Known: 3, Applied: n.Applied, Members: n.Members, Leaders: n.Leaders, Peers: n.Peers, Propose: n.Propose,
-				LeaderWait: peertest.LeaderWait, Tasks: n.Tasks, Log: n.Log,
-			})
+			r := leadertask.NewRaiser(n.Env, 3)
+			r.Propose = n.Propose
 			if r.AwaitFirstRaise(t.Context()) {
 				t.Errorf("%s: the first write may be proposed before the leadership is known", c.name)
 			}

@@ -1,5 +1,4 @@
-// Package diskquorum tells the leader whether a quorum of voters has disk space.
-package diskquorum
+package leadertask
 
 import (
 	"context"
@@ -7,8 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/leadership"
-	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/peer"
 )
 
@@ -16,18 +14,14 @@ import (
 // disk, and lets writes resume within 2 s after space is freed.
 const reportLifetime = 1500 * time.Millisecond
 
-// Tracker collects the reports of members whose disk is full. Members with space send nothing, so a
-// healthy cluster pays nothing, and a member of an earlier release counts as having space.
-type Tracker struct {
-	Self string
+// DiskQuorum knows on the leader whether a quorum of voters has disk space. Only members whose disk is full
+// report, so a healthy cluster pays nothing, and a member of an earlier release counts as having space.
+type DiskQuorum struct {
+	component.Env
 	// Full reports whether this member's disk is full.
-	Full    func() bool
-	Members *membership.View
-	Leaders *leadership.Tracker
-	Peers   *peer.Client
+	Full func() bool
 	// LastContact returns the time of a member's last response to Raft.
-	LastContact     func(id string) time.Time
-	ElectionTimeout time.Duration
+	LastContact func(id string) time.Time
 
 	mu sync.Mutex
 	// reported holds the time of each member's last report.
@@ -35,7 +29,7 @@ type Tracker struct {
 }
 
 // Report tells the leader that this member's disk is full. The caller repeats it while that is so.
-func (t *Tracker) Report(ctx context.Context) {
+func (t *DiskQuorum) Report(ctx context.Context) {
 	if leader, _, _ := t.Leaders.Current(); leader != "" && leader != t.Self {
 		ctx, cancel := context.WithTimeout(ctx, reportLifetime)
 		defer cancel()
@@ -44,7 +38,7 @@ func (t *Tracker) Report(ctx context.Context) {
 }
 
 // Serve records a member's report.
-func (t *Tracker) Serve(_ context.Context, from string, _ []byte) ([]byte, error) {
+func (t *DiskQuorum) Serve(_ context.Context, from string, _ []byte) ([]byte, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.reported == nil {
@@ -56,7 +50,7 @@ func (t *Tracker) Serve(_ context.Context, from string, _ []byte) ([]byte, error
 
 // Lost reports whether a disk is full, and the reachable voters with space are no quorum. Producers
 // would then use up the space that consumers need. It is meaningful only on the leader.
-func (t *Tracker) Lost() bool {
+func (t *DiskQuorum) Lost() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.reported, func(_ string, at time.Time) bool { return time.Since(at) >= reportLifetime })
@@ -73,7 +67,7 @@ func (t *Tracker) Lost() bool {
 }
 
 // hasSpace reports whether a voter can store more entries. t.mu must be held.
-func (t *Tracker) hasSpace(id string) bool {
+func (t *DiskQuorum) hasSpace(id string) bool {
 	if id == t.Self {
 		return !t.Full()
 	}

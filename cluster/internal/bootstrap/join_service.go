@@ -1,4 +1,4 @@
-package join
+package bootstrap
 
 import (
 	"context"
@@ -6,43 +6,35 @@ import (
 	"crypto/subtle"
 	"encoding/json"
 	"fmt"
-	"time"
 
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/leadership"
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/membership"
-	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
-// Service handles join requests, and looks after this node's own membership.
-type Service struct {
-	*Client
+// JoinService handles join requests, and looks after this node's own membership.
+type JoinService struct {
+	component.Env
+	Client   *JoinClient
 	Identity *datadir.IdentityStore
-	Members  *membership.View
-	Leaders  *leadership.Tracker
-	Peers    *peer.Client
 	// Change requests a membership change from the leader.
 	Change func(ctx context.Context, c reconfig.Change) (reconfig.Result, error)
 	// Read performs a linearizable read.
-	Read                              func(ctx context.Context) (fsm.State, error)
-	HeartbeatTimeout, ElectionTimeout time.Duration
-	Tasks                             *lifecycle.Group
+	Read func(ctx context.Context) (fsm.State, error)
 }
 
 // ServeJoin handles a join request.
-func (s *Service) ServeJoin(ctx context.Context, from string, body []byte) ([]byte, error) {
-	var request Request
+func (s *JoinService) ServeJoin(ctx context.Context, from string, body []byte) ([]byte, error) {
+	var request JoinRequest
 	if err := json.Unmarshal(body, &request); err != nil {
 		return nil, err
 	}
 	if err := s.checkJoinRequest(from, request); err != nil {
 		s.Log.Warn("rejected join request", "id", from, "error", err)
-		return json.Marshal(Response{Result: reconfig.Rejected(err)})
+		return json.Marshal(JoinResponse{Result: reconfig.Rejected(err)})
 	}
 	if request.Member {
 		if s.Members.Has(request.ID) {
@@ -52,7 +44,7 @@ func (s *Service) ServeJoin(ctx context.Context, from string, body []byte) ([]by
 	}
 	result, err := s.Change(ctx, reconfig.Change{Action: reconfig.Add, Member: request.ID, Address: request.Address, Empty: true})
 	if result.Rejection != "" {
-		return json.Marshal(Response{Result: result})
+		return json.Marshal(JoinResponse{Result: result})
 	}
 	if err != nil {
 		return nil, err
@@ -61,23 +53,23 @@ func (s *Service) ServeJoin(ctx context.Context, from string, body []byte) ([]by
 }
 
 // accepted returns the response to an accepted request, with the known addresses of all members.
-func (s *Service) accepted(result reconfig.Result) Response {
+func (s *JoinService) accepted(result reconfig.Result) JoinResponse {
 	found := make(map[string]string)
 	for _, server := range s.Members.Latest().Servers {
 		found[string(server.ID)], _ = s.Members.Address(string(server.ID))
 	}
-	found[s.Self] = s.Advertise
-	return Response{Result: result, InitialMembers: s.Identity.Initial().Members, Members: found}
+	found[s.Self] = s.Client.Advertise
+	return JoinResponse{Result: result, InitialMembers: s.Identity.Initial().Members, Members: found}
 }
 
 // checkJoinRequest validates a join request. It compares the tokens in constant
 // time.
-func (s *Service) checkJoinRequest(from string, request Request) error {
-	given, want := sha256.Sum256([]byte(request.Token)), sha256.Sum256([]byte(s.JoinToken))
+func (s *JoinService) checkJoinRequest(from string, request JoinRequest) error {
+	given, want := sha256.Sum256([]byte(request.Token)), sha256.Sum256([]byte(s.Client.JoinToken))
 	switch {
-	case request.Cluster != s.Cluster:
-		return fmt.Errorf("%w: this is cluster %q, not %q", errs.ErrJoinDenied, s.Cluster, request.Cluster)
-	case s.JoinToken == "":
+	case request.Cluster != s.Client.Cluster:
+		return fmt.Errorf("%w: this is cluster %q, not %q", errs.ErrJoinDenied, s.Client.Cluster, request.Cluster)
+	case s.Client.JoinToken == "":
 		return fmt.Errorf("%w: member %q has no JoinToken and accepts no join requests", errs.ErrJoinDenied, s.Self)
 	case subtle.ConstantTimeCompare(given[:], want[:]) != 1:
 		return fmt.Errorf("%w: JoinToken does not match the cluster's", errs.ErrJoinDenied)

@@ -1,6 +1,4 @@
-// Package join adds a node to a running cluster, and keeps its membership current afterwards:
-// it announces a new address, and notices a removal.
-package join
+package bootstrap
 
 import (
 	"context"
@@ -19,9 +17,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Client sends join requests. It needs no open transport, because the response determines the
+// JoinClient sends join requests. It needs no open transport, because the response determines the
 // cluster ID with which the transport is opened. The fields are those of cluster.Config.
-type Client struct {
+type JoinClient struct {
 	Self, Cluster, Advertise, JoinToken string
 	Addresses                           []string
 	Discover                            func(ctx context.Context) ([]string, error)
@@ -29,8 +27,8 @@ type Client struct {
 	Log                                 hclog.Logger
 }
 
-// Request is a join request.
-type Request struct {
+// JoinRequest is a join request.
+type JoinRequest struct {
 	Cluster string `json:"cluster"`
 	ID      string `json:"id"`
 	Address string `json:"address"`
@@ -39,8 +37,8 @@ type Request struct {
 	Member bool `json:"member,omitempty"`
 }
 
-// Response is the response to a join request.
-type Response struct {
+// JoinResponse is the response to a join request.
+type JoinResponse struct {
 	reconfig.Result
 	// InitialMembers are the initial members' IDs, from which the cluster ID is derived.
 	InitialMembers []string `json:"founders,omitempty"`
@@ -49,34 +47,34 @@ type Response struct {
 	Members map[string]string `json:"members,omitempty"`
 }
 
-// RetryInterval is the delay between two rounds of join requests.
-const RetryInterval = time.Second
+// retryInterval is the delay between two rounds of join requests, probes or readmission requests.
+const retryInterval = time.Second
 
 // Join adds this node, whose data directory is empty, to a running cluster. It tries all addresses
 // until a request is accepted or permanently rejected, or ctx is done.
-func (c *Client) Join(ctx context.Context) (Response, error) {
+func (c *JoinClient) Join(ctx context.Context) (JoinResponse, error) {
 	for first := true; ; first = false {
 		addresses, err := c.FindAddresses(ctx)
 		for _, address := range addresses {
-			var admitted Response
+			var admitted JoinResponse
 			if admitted, err = c.requestJoin(ctx, address, false); err == nil {
 				return admitted, admitted.Check()
 			}
 			if reconfig.ReasonOf(err) != "" {
-				return Response{}, fmt.Errorf("joining through %s: %w", address, err)
+				return JoinResponse{}, fmt.Errorf("joining through %s: %w", address, err)
 			}
 		}
 		if first {
 			c.Log.Warn("failed to join the cluster; retrying", "addresses", addresses, "error", err)
 		}
-		if lifecycle.Sleep(ctx, RetryInterval); ctx.Err() != nil {
-			return Response{}, fmt.Errorf("joining through %q: %w: %w", addresses, context.Cause(ctx), err)
+		if lifecycle.Sleep(ctx, retryInterval); ctx.Err() != nil {
+			return JoinResponse{}, fmt.Errorf("joining through %q: %w: %w", addresses, context.Cause(ctx), err)
 		}
 	}
 }
 
 // FindAddresses returns the discovered and the configured addresses.
-func (c *Client) FindAddresses(ctx context.Context) ([]string, error) {
+func (c *JoinClient) FindAddresses(ctx context.Context) ([]string, error) {
 	if c.Discover == nil {
 		return c.Addresses, nil
 	}
@@ -88,20 +86,20 @@ func (c *Client) FindAddresses(ctx context.Context) ([]string, error) {
 }
 
 // requestJoin sends a join request to one address.
-func (c *Client) requestJoin(ctx context.Context, address string, member bool) (Response, error) {
+func (c *JoinClient) requestJoin(ctx context.Context, address string, member bool) (JoinResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	body, err := json.Marshal(Request{Cluster: c.Cluster, ID: c.Self, Address: c.Advertise, Token: c.JoinToken, Member: member})
+	body, err := json.Marshal(JoinRequest{Cluster: c.Cluster, ID: c.Self, Address: c.Advertise, Token: c.JoinToken, Member: member})
 	if err != nil {
-		return Response{}, err
+		return JoinResponse{}, err
 	}
 	encoded, err := transport.Ask(ctx, c.Network, c.Self, address, peer.KindJoin, body)
 	if err != nil {
-		return Response{}, err
+		return JoinResponse{}, err
 	}
-	var response Response
+	var response JoinResponse
 	if err := json.Unmarshal(encoded, &response); err != nil {
-		return Response{}, fmt.Errorf("%w: decoding the response from %s: %w", tree.ErrCorrupt, address, err)
+		return JoinResponse{}, fmt.Errorf("%w: decoding the response from %s: %w", tree.ErrCorrupt, address, err)
 	}
 	return response, response.Err()
 }
@@ -110,7 +108,7 @@ func (c *Client) requestJoin(ctx context.Context, address string, member bool) (
 const joinTimeout = 15 * time.Second
 
 // Check returns an error unless the response has all that a new member needs.
-func (r Response) Check() error {
+func (r JoinResponse) Check() error {
 	if len(r.InitialMembers) == 0 || r.Term == 0 || r.Leader == "" {
 		return fmt.Errorf("%w: the join response lacks the initial members or the leader", tree.ErrCorrupt)
 	}
@@ -122,21 +120,21 @@ func (r Response) Check() error {
 // they find each other through Config.Join and exchange addresses directly.
 
 // RunAdvertiser keeps this node's address in the log up to date.
-func (s *Service) RunAdvertiser(ctx context.Context) {
+func (s *JoinService) RunAdvertiser(ctx context.Context) {
 	agreed := "" // the last leader that accepted this node's address
 	for ctx.Err() == nil {
 		leader, _, elected := s.Leaders.Current()
 		configuration, _, changed := s.Members.Committed()
 		server, known := membership.ServerOf(configuration, s.Self)
 		written := string(server.Address)
-		if known && leader != "" && written != s.Advertise && (written != s.Self || leader != agreed) {
-			_, err := s.Change(ctx, reconfig.Change{Action: reconfig.Move, Member: s.Self, Address: s.Advertise})
+		if known && leader != "" && written != s.Client.Advertise && (written != s.Self || leader != agreed) {
+			_, err := s.Change(ctx, reconfig.Change{Action: reconfig.Move, Member: s.Self, Address: s.Client.Advertise})
 			if ctx.Err() != nil {
 				return
 			}
 			if err != nil {
-				s.Log.Warn("failed to update this member's address in the cluster; retrying", "address", s.Advertise, "error", err)
-				lifecycle.Sleep(ctx, RetryInterval)
+				s.Log.Warn("failed to update this member's address in the cluster; retrying", "address", s.Client.Advertise, "error", err)
+				lifecycle.Sleep(ctx, retryInterval)
 				continue
 			}
 			agreed = leader
@@ -151,10 +149,10 @@ func (s *Service) RunAdvertiser(ctx context.Context) {
 
 // exchangeAddresses exchanges member addresses with all join addresses. It asks them
 // concurrently, because stale addresses may time out.
-func (s *Service) exchangeAddresses(ctx context.Context) {
-	addresses, _ := s.FindAddresses(ctx)
-	responses, _ := peer.All(ctx, s.Peers, addresses, func(ctx context.Context, address string) Response {
-		response, _ := s.requestJoin(ctx, address, true) // a failed request yields no members
+func (s *JoinService) exchangeAddresses(ctx context.Context) {
+	addresses, _ := s.Client.FindAddresses(ctx)
+	responses, _ := peer.All(ctx, s.Peers, addresses, func(ctx context.Context, address string) JoinResponse {
+		response, _ := s.Client.requestJoin(ctx, address, true) // a failed request yields no members
 		return response
 	})
 	own := s.Identity.Initial()

@@ -1,16 +1,11 @@
-// Package checkpoint has the members compare their states, so that one that diverges stops.
-package checkpoint
+package leadertask
 
 import (
 	"context"
 	"fmt"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
-	"example.com/gstate/cluster/internal/applied"
-	"example.com/gstate/cluster/internal/leadership"
-	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/propose"
 	"example.com/gstate/fsm"
@@ -24,12 +19,8 @@ import (
 
 // Checker proposes checkpoints on the leader, and reports this node's last one.
 type Checker struct {
-	Applied *applied.Publisher
-	Members *membership.View
-	Leaders *leadership.Tracker
-	Peers   *peer.Client
+	component.Env
 	Propose propose.Func
-	Log     hclog.Logger
 }
 
 // checkpointInterval is the interval between checkpoints while entries are being applied.

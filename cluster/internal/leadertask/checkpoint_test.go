@@ -1,4 +1,4 @@
-package checkpoint_test
+package leadertask_test
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"example.com/gstate/cluster/internal/checkpoint"
+	"example.com/gstate/cluster/internal/leadertask"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/peertest"
 	"example.com/gstate/cluster/internal/propose"
@@ -49,8 +49,10 @@ func TestLeaderProposesTheCheckpointOfAQuorum(t *testing.T) {
 			}
 			var proposed []fsm.Checkpoint
 			var log bytes.Buffer
-			n.Tasks.Go((&checkpoint.Checker{
-				Applied: n.Applied, Members: n.Members, Leaders: n.Leaders, Peers: n.Peers, Log: hclog.New(&hclog.LoggerOptions{Output: &log}),
+			env := n.Env
+			env.Log = hclog.New(&hclog.LoggerOptions{Output: &log})
+			n.Tasks.Go((&leadertask.Checker{
+				Env: env,
 				Propose: func(_ context.Context, commands [][]byte) (propose.Result, error) {
 					command, err := fsm.DecodeCommand(commands[0])
 					proposed = append(proposed, command.Agreed)

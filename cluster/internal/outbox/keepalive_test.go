@@ -1,4 +1,4 @@
-package keepalive_test
+package outbox_test
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/keepalive"
+	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/cluster/internal/peertest"
 	"example.com/gstate/cluster/internal/propose"
 	"example.com/gstate/fsm"
@@ -33,14 +33,11 @@ func (r *router) Route(ctx context.Context, _ string, commands [][]byte) (propos
 
 func (*router) AwaitApplied(context.Context, propose.Result) error { return nil }
 
-// newKeeper returns the keeper of a session that has written an item with the given lifetime and a TTL of a minute.
-func newKeeper(t *testing.T, lifetime fsm.OperationKind, lost int) (*keepalive.Keeper, *router) {
+// newKeepalive returns the keepalive of a session that has written an item with the given lifetime and a TTL of a minute.
+func newKeepalive(t *testing.T, lifetime fsm.OperationKind, lost int) (*outbox.Keepalive, *router) {
 	r := &router{Node: peertest.New(t, "a"), began: time.Now(), lost: lost}
 	session := r.Write(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"x"}, Value: tree.IntValue(1)}, fsm.Operation{Kind: lifetime, Value: tree.IntValue(60_000)})
-	return keepalive.New(keepalive.Options{
-		Session: func() uint64 { return session }, Applied: r.Applied, Leaders: r.Leaders, Router: r,
-		ElectionTimeout: peertest.ElectionTimeout, Tasks: r.Tasks, Log: r.Log,
-	}), r
+	return &outbox.Keepalive{Env: r.Env, Session: func() uint64 { return session }, Router: r}, r
 }
 
 func TestKeepalivesAreSentWhileTheSessionHasALease(t *testing.T) {
@@ -50,7 +47,7 @@ func TestKeepalivesAreSentWhileTheSessionHasALease(t *testing.T) {
 		want     []int
 	}{{fsm.OpExpire, 0, nil}, {fsm.OpEphemeral, 0, []int{0, 20, 40}}, {fsm.OpEphemeral, 2, []int{0, 3, 6, 26, 46}}} {
 		synctest.Test(t, func(t *testing.T) {
-			k, r := newKeeper(t, c.lifetime, c.lost)
+			k, r := newKeepalive(t, c.lifetime, c.lost)
 			r.Elect("b")
 			r.Tasks.Go(k.Run)
 			time.Sleep(50 * time.Second)
@@ -63,7 +60,7 @@ func TestKeepalivesAreSentWhileTheSessionHasALease(t *testing.T) {
 
 func TestRevokeRetriesWhileThereIsALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k, r := newKeeper(t, fsm.OpEphemeral, 2)
+		k, r := newKeepalive(t, fsm.OpEphemeral, 2)
 		if err := k.Revoke(t.Context()); !errors.Is(err, errs.ErrNoLeader) {
 			t.Errorf("Revoke without a leader = %v", err)
 		}

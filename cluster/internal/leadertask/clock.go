@@ -1,20 +1,19 @@
-// Package clock advances the replicated clock, on which leases expire.
-package clock
+// Package leadertask holds the leader's background work. It advances the replicated clock, has the
+// members compare their states, raises the feature level, and tracks the voters' disk space.
+package leadertask
 
 import (
 	"context"
 	"time"
 
-	"example.com/gstate/cluster/internal/applied"
-	"example.com/gstate/cluster/internal/leadership"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/propose"
 	"example.com/gstate/fsm"
 )
 
-// Ticker proposes the ticks of the replicated clock.
+// Ticker proposes the ticks of the replicated clock, on which leases expire.
 type Ticker struct {
-	Applied *applied.Publisher
-	Leaders *leadership.Tracker
+	component.Env
 	Propose propose.Func
 }
 
@@ -47,14 +46,12 @@ func (t *Ticker) tickWhileLeading(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		due := time.NewTimer(time.Until(last.Add(tickInterval(state))))
 		select {
-		case <-due.C:
+		case <-time.After(time.Until(last.Add(tickInterval(state)))):
 			last = t.tick(ctx, state, last)
 		case <-changed:
 		case <-ctx.Done():
 		}
-		due.Stop()
 	}
 }
 

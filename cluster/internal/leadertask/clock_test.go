@@ -1,4 +1,4 @@
-package clock_test
+package leadertask_test
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/gstate/cluster/internal/clock"
+	"example.com/gstate/cluster/internal/leadertask"
 	"example.com/gstate/cluster/internal/peertest"
 	"example.com/gstate/cluster/internal/propose"
 	"example.com/gstate/fsm"
@@ -31,7 +31,7 @@ func TestTicksCountOnlyTheTimeOfAWorkingLeader(t *testing.T) {
 			n := peertest.New(t, "a")
 			n.Write(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"x"}, Value: tree.IntValue(1)}, fsm.Operation{Kind: fsm.OpExpire, Value: tree.IntValue(c.ttl)})
 			var ticks []uint64
-			n.Tasks.Go((&clock.Ticker{Applied: n.Applied, Leaders: n.Leaders, Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
+			n.Tasks.Go((&leadertask.Ticker{Env: n.Env, Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
 				command, _ := fsm.DecodeCommand(commands[0])
 				if ticks = append(ticks, command.Elapsed); len(ticks) == 3 {
 					time.Sleep(c.stall)

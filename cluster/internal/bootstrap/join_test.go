@@ -1,4 +1,4 @@
-package join_test
+package bootstrap_test
 
 import (
 	"context"
@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/join"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/peertest"
 	"example.com/gstate/cluster/internal/reconfig"
@@ -26,13 +26,13 @@ import (
 )
 
 // newService returns the service of a member of a, b and c, which saves its identity in stable.
-func newService(t *testing.T, self string, stable raft.StableStore) (*join.Service, *peertest.Node) {
+func newService(t *testing.T, self string, stable raft.StableStore) (*bootstrap.JoinService, *peertest.Node) {
 	members := []string{"a", "b", "c"}
 	n := peertest.New(t, self, members...)
-	return &join.Service{
-		Client:   &join.Client{Self: self, Cluster: "test", Advertise: self + ":1", Log: n.Log},
+	return &bootstrap.JoinService{
+		Client:   &bootstrap.JoinClient{Self: self, Cluster: "test", Advertise: self + ":1", Log: n.Log},
 		Identity: datadir.NewIdentityStore(datadir.NewIdentity(self, "test", members), "", stable),
-		Members:  n.Members, Leaders: n.Leaders, Peers: n.Peers, HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, Tasks: n.Tasks,
+		Env:      n.Env,
 	}, n
 }
 
@@ -59,7 +59,7 @@ func TestJoinRetriesUnlessRejected(t *testing.T) {
 			s, n := newService(t, "a", nil)
 			n.Members.LearnAddresses(map[string]string{"b": "b:1", "c": "c:1"})
 			var changes atomic.Int32
-			s.JoinToken = c.clusterToken
+			s.Client.JoinToken = c.clusterToken
 			s.Change = func(_ context.Context, change reconfig.Change) (reconfig.Result, error) {
 				if change != (reconfig.Change{Action: reconfig.Add, Member: "d", Address: "d:1", Empty: true}) {
 					t.Errorf("%s: requested %+v", c.name, change)
@@ -78,9 +78,9 @@ func TestJoinRetriesUnlessRejected(t *testing.T) {
 			defer server.Close()
 			server.HandleGuests(peer.KindJoin, s.ServeJoin)
 
-			ctx, cancel := context.WithTimeout(t.Context(), 9*join.RetryInterval/2)
+			ctx, cancel := context.WithTimeout(t.Context(), 4500*time.Millisecond)
 			defer cancel()
-			client := join.Client{Self: "d", Cluster: c.cluster, Advertise: "d:1", JoinToken: c.token, Addresses: []string{"down:1", "a:1"}, Network: network.Host("d"), Log: n.Log}
+			client := bootstrap.JoinClient{Self: "d", Cluster: c.cluster, Advertise: "d:1", JoinToken: c.token, Addresses: []string{"down:1", "a:1"}, Network: network.Host("d"), Log: n.Log}
 			response, err := client.Join(ctx)
 			if !errors.Is(err, c.want) || changes.Load() != c.changes {
 				t.Errorf("%s: Join = %v after %d changes, want %v after %d", c.name, err, changes.Load(), c.want, c.changes)

@@ -1,5 +1,4 @@
-// Package featurelevel raises the cluster's feature level once all members support it.
-package featurelevel
+package leadertask
 
 import (
 	"context"
@@ -8,11 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
-	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
@@ -25,39 +21,29 @@ import (
 // (fsm/level.go). The leader polls the members and then raises the level,
 // irreversibly.
 
-// Options configures a Raiser.
-type Options struct {
-	Self string
+// Raiser polls the members' levels, raises the cluster's, and lets writes wait for it.
+type Raiser struct {
+	component.Env
 	// Known is the highest level that this node supports.
 	Known fsm.Level
 	// Mirrors, if not nil, returns the highest level that all of this node's mirrors support.
 	Mirrors func() fsm.Level
 	// Check, if not nil, returns a reason to keep the level although all members support a higher one.
-	Check      func(context.Context) error
-	Applied    *applied.Publisher
-	Members    *membership.View
-	Leaders    *leadership.Tracker
-	Peers      *peer.Client
-	Propose    propose.Func
-	LeaderWait time.Duration
-	Tasks      *lifecycle.Group
-	Log        hclog.Logger
-}
-
-// Raiser polls the members' levels, raises the cluster's, and lets writes wait for it.
-type Raiser struct {
-	Options
+	Check   func(context.Context) error
+	Propose propose.Func
 	// tried is closed once this node has tried to raise the level.
 	tried chan struct{}
 }
 
-// New returns a raiser.
-func New(opt Options) *Raiser { return &Raiser{Options: opt, tried: make(chan struct{})} }
+// NewRaiser returns a raiser for a node that supports levels up to known.
+func NewRaiser(env component.Env, known fsm.Level) *Raiser {
+	return &Raiser{Env: env, Known: known, tried: make(chan struct{})}
+}
 
 // levelPollInterval is the interval at which the leader polls the members' feature levels.
 const levelPollInterval = time.Second
 
-// heldPollInterval replaces levelPollInterval while only Options.Check holds the level back. After data is
+// heldPollInterval replaces levelPollInterval while only Raiser.Check holds the level back. After data is
 // removed, writes may have to wait for the raise, which frees the garbage of lower levels.
 const heldPollInterval = levelPollInterval / 2
 
@@ -100,7 +86,7 @@ func (r *Raiser) AwaitFirstRaise(ctx context.Context) bool {
 }
 
 // raiseLevel proposes the highest level that all members support, if that is an increase. It returns
-// only the error of Options.Check.
+// only the error of Raiser.Check.
 func (r *Raiser) raiseLevel(ctx context.Context) error {
 	members, err := r.pollLevels(ctx)
 	if err != nil {
@@ -129,7 +115,7 @@ func (r *Raiser) check(ctx context.Context) error {
 }
 
 // Await waits until the cluster has the feature level that a write needs. It
-// fails with ErrLevel immediately if a member does not support the level or Options.Check
+// fails with ErrLevel immediately if a member does not support the level or Raiser.Check
 // fails, or after Config.LeaderWait if a member is unreachable.
 func (r *Raiser) Await(ctx context.Context, level fsm.Level) error {
 	if r.Applied.State().Level >= level {
@@ -183,11 +169,7 @@ func checkLevelSupport(members []memberLevel, level fsm.Level) error {
 
 // pollLevels polls the feature level of every member, including non-voters.
 func (r *Raiser) pollLevels(ctx context.Context) ([]memberLevel, error) {
-	var members []string
-	for _, server := range r.Members.Latest().Servers {
-		members = append(members, string(server.ID))
-	}
-	return peer.All(ctx, r.Peers, members, r.pollLevel)
+	return peer.All(ctx, r.Peers, membership.IDs(r.Members.Latest()), r.pollLevel)
 }
 
 func (r *Raiser) pollLevel(ctx context.Context, id string) memberLevel {
