@@ -146,7 +146,6 @@ type countingWriter struct {
 	bytes  int64
 }
 
-// Write implements io.Writer.
 func (w *countingWriter) Write(p []byte) (int, error) {
 	n, err := w.target.Write(p)
 	w.bytes += int64(n)
@@ -159,7 +158,6 @@ type contextWriter struct {
 	target io.Writer
 }
 
-// Write implements io.Writer.
 func (w contextWriter) Write(p []byte) (int, error) {
 	if w.ctx.Err() != nil {
 		return 0, context.Cause(w.ctx)

@@ -43,17 +43,11 @@ type BackupConfig struct {
 	RestoreFrom *backup.Archive
 }
 
-func (c BackupConfig) problems() (problems []error) {
-	if c.Every != 0 && c.Every < MinBackupEvery {
-		problems = append(problems, fmt.Errorf("field Backups.Every is %v, the minimum is %v", c.Every, MinBackupEvery))
-	}
-	if c.To != nil && c.To.Store == nil || c.RestoreFrom != nil && c.RestoreFrom.Store == nil {
-		problems = append(problems, errors.New("field Backups has an archive without a Store"))
-	}
-	if c.To != nil && (c.To.Recent < 0 || c.To.Name != "") {
-		problems = append(problems, errors.New("field Backups.To has a negative Recent, or names a single backup"))
-	}
-	return problems
+func (c BackupConfig) problems() (p problems) {
+	p.addIf(c.Every != 0 && c.Every < MinBackupEvery, "field Backups.Every is %v, the minimum is %v", c.Every, MinBackupEvery)
+	p.addIf(c.To != nil && c.To.Store == nil || c.RestoreFrom != nil && c.RestoreFrom.Store == nil, "field Backups has an archive without a Store")
+	p.addIf(c.To != nil && (c.To.Recent < 0 || c.To.Name != ""), "field Backups.To has a negative Recent, or names a single backup")
+	return p
 }
 
 // BackupStatus describes the automatic backups. It is zero on a mirror and without [BackupConfig].To.

@@ -100,12 +100,10 @@ func (n *memberPart) stopRaft() error {
 		}
 		stopped <- errors.Join(problems...)
 	}()
-	timer := time.NewTimer(2 * n.raftStopTimeout())
-	defer timer.Stop()
 	select {
 	case err := <-stopped:
 		return err
-	case <-timer.C:
+	case <-time.After(2 * n.raftStopTimeout()):
 		return errRaftBlocked
 	}
 }

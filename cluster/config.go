@@ -290,8 +290,7 @@ func (c Config) withDefaults() Config {
 	if c.freeBytes == nil {
 		c.freeBytes = datadir.FreeBytes
 	}
-	own, _ := c.peer(c.ID)
-	c.Advertise = cmp.Or(c.Advertise, own.Address)
+	c.Advertise = cmp.Or(c.Advertise, c.addresses()[c.ID])
 	c.Listen = cmp.Or(c.Listen, c.Advertise)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
@@ -302,50 +301,35 @@ func (c Config) withDefaults() Config {
 // joins reports whether the node joins an existing cluster instead of bootstrapping one.
 func (c Config) joins() bool { return len(c.Join) > 0 || c.Discover != nil }
 
-// peer returns the entry of Peers with the given ID.
-func (c Config) peer(id string) (Peer, bool) {
-	for _, peer := range c.Peers {
-		if peer.ID == id {
-			return peer, true
-		}
-	}
-	return Peer{}, false
-}
-
 // Validate checks the configuration and reports all problems in one error, which
 // matches [ErrInvalid]. [Open] calls it.
 func (c Config) Validate() error {
-	problems := c.devProblems()
+	p := c.devProblems()
 	if c.Mirror {
-		problems = c.mirrorProblems()
+		p = c.mirrorProblems()
 	}
 	c = c.withDefaults()
-	problems = slices.Concat(problems, c.peerProblems(), c.joinProblems(), c.Backups.problems())
-	if c.Dir == "" && c.Tune == nil && !c.Dev && !c.Mirror {
-		problems = append(problems, errors.New("field Dir is empty; set it to the data directory, or set Dev for a single node in memory"))
-	}
-	if c.HeartbeatTimeout < raftTimeoutMin {
-		problems = append(problems, fmt.Errorf("HeartbeatTimeout is %v, the minimum is %v", c.HeartbeatTimeout, raftTimeoutMin))
-	}
-	if c.ElectionTimeout < c.HeartbeatTimeout {
-		problems = append(problems, fmt.Errorf("ElectionTimeout %v is less than HeartbeatTimeout %v", c.ElectionTimeout, c.HeartbeatTimeout))
-	}
-	if c.LeaderWait < 0 || c.SnapshotAge < 0 || c.ReplaceAfter < 0 {
-		problems = append(problems, errors.New("field LeaderWait, SnapshotAge or ReplaceAfter is negative"))
-	}
-	if c.HistoryAge < 0 {
-		problems = append(problems, fmt.Errorf("HistoryAge is %v, which is negative; set NoHistory to store none", c.HistoryAge))
-	}
-	if c.HistoryBytes < MinHistoryBytes {
-		problems = append(problems, fmt.Errorf("HistoryBytes is %d, the minimum is %d; set NoHistory to store none", c.HistoryBytes, MinHistoryBytes))
-	}
-	if c.MemoryBudget < MinMemoryBudget {
-		problems = append(problems, fmt.Errorf("MemoryBudget is %d bytes, the minimum is %d", c.MemoryBudget, MinMemoryBudget))
-	}
-	if len(problems) == 0 {
+	p = slices.Concat(p, c.peerProblems(), c.joinProblems(), c.Backups.problems())
+	p.addIf(c.Dir == "" && c.Tune == nil && !c.Dev && !c.Mirror, "field Dir is empty; set it to the data directory, or set Dev for a single node in memory")
+	p.addIf(c.HeartbeatTimeout < raftTimeoutMin, "HeartbeatTimeout is %v, the minimum is %v", c.HeartbeatTimeout, raftTimeoutMin)
+	p.addIf(c.ElectionTimeout < c.HeartbeatTimeout, "ElectionTimeout %v is less than HeartbeatTimeout %v", c.ElectionTimeout, c.HeartbeatTimeout)
+	p.addIf(c.LeaderWait < 0 || c.SnapshotAge < 0 || c.ReplaceAfter < 0, "field LeaderWait, SnapshotAge or ReplaceAfter is negative")
+	p.addIf(c.HistoryAge < 0, "HistoryAge is %v, which is negative; set NoHistory to store none", c.HistoryAge)
+	p.addIf(c.HistoryBytes < MinHistoryBytes, "HistoryBytes is %d, the minimum is %d; set NoHistory to store none", c.HistoryBytes, MinHistoryBytes)
+	p.addIf(c.MemoryBudget < MinMemoryBudget, "MemoryBudget is %d bytes, the minimum is %d", c.MemoryBudget, MinMemoryBudget)
+	if len(p) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w configuration: %w", ErrInvalid, errors.Join(problems...))
+	return fmt.Errorf("%w configuration: %w", ErrInvalid, errors.Join(p...))
+}
+
+// problems collects what is wrong with a configuration.
+type problems []error
+
+func (p *problems) addIf(wrong bool, format string, args ...any) {
+	if wrong {
+		*p = append(*p, fmt.Errorf(format, args...))
+	}
 }
 
 // raftTimeoutMin is twice hashicorp/raft's minimum, because the leader lease is half the heartbeat
@@ -355,58 +339,41 @@ const raftTimeoutMin = 10 * time.Millisecond
 // clusterNameMax leaves space for the hash suffix of the cluster ID.
 const clusterNameMax = transport.MaxNameBytes - 32
 
-func (c Config) peerProblems() []error {
-	var problems []error
-	if !utf8.ValidString(c.Cluster) {
-		problems = append(problems, fmt.Errorf("field Cluster %q is not valid UTF-8", c.Cluster))
-	}
-	if len(c.Cluster) > clusterNameMax {
-		problems = append(problems, fmt.Errorf("field Cluster has %d bytes, the limit is %d", len(c.Cluster), clusterNameMax))
-	}
-	if _, ok := c.peer(c.ID); !ok && !c.joins() && !c.Mirror {
-		problems = append(problems, fmt.Errorf("ID %q is not in Peers %v", c.ID, peerIDs(c.Peers)))
-	}
+func (c Config) peerProblems() (p problems) {
+	p.addIf(!utf8.ValidString(c.Cluster), "field Cluster %q is not valid UTF-8", c.Cluster)
+	p.addIf(len(c.Cluster) > clusterNameMax, "field Cluster has %d bytes, the limit is %d", len(c.Cluster), clusterNameMax)
+	_, listed := c.addresses()[c.ID]
+	p.addIf(!listed && !c.joins() && !c.Mirror, "ID %q is not in Peers %v", c.ID, peerIDs(c.Peers))
 	seen, at := make(map[string]bool), make(map[string]string)
 	for _, peer := range c.Peers {
-		if err := membership.CheckID(peer.ID); err != nil {
-			problems = append(problems, fmt.Errorf("peer %w", err))
-		}
-		if seen[peer.ID] {
-			problems = append(problems, fmt.Errorf("peer %q is listed twice", peer.ID))
-		}
+		err := membership.CheckID(peer.ID)
+		p.addIf(err != nil, "peer %w", err)
+		p.addIf(seen[peer.ID], "peer %q is listed twice", peer.ID)
 		seen[peer.ID] = true
-		if former, taken := at[peer.Address]; taken && peer.ID != former {
-			problems = append(problems, fmt.Errorf("peers %q and %q have the same address %s", former, peer.ID, peer.Address))
-		}
+		former, taken := at[peer.Address]
+		p.addIf(taken && peer.ID != former, "peers %q and %q have the same address %s", former, peer.ID, peer.Address)
 		at[peer.Address] = peer.ID
-		if err := membership.CheckAddress(peer.Address); err != nil {
-			problems = append(problems, fmt.Errorf("peer %q: %w", peer.ID, err))
-		}
+		err = membership.CheckAddress(peer.Address)
+		p.addIf(err != nil, "peer %q: %w", peer.ID, err)
 	}
-	return problems
+	return p
 }
 
 // joinProblems validates the fields that joining a cluster requires.
-func (c Config) joinProblems() []error {
-	var problems []error
+func (c Config) joinProblems() (p problems) {
 	if !c.joins() {
 		return nil
 	}
-	if err := membership.CheckID(c.ID); err != nil {
-		problems = append(problems, err)
-	}
-	if err := membership.CheckAddress(c.Advertise); err != nil && !c.Mirror {
-		problems = append(problems, fmt.Errorf("field Advertise: %w", err))
-	}
-	if c.JoinToken == "" && !c.Mirror {
-		problems = append(problems, errors.New("field JoinToken is empty; joining requires the cluster's token"))
-	}
+	err := membership.CheckID(c.ID)
+	p.addIf(err != nil, "%w", err)
+	err = membership.CheckAddress(c.Advertise)
+	p.addIf(err != nil && !c.Mirror, "field Advertise: %w", err)
+	p.addIf(c.JoinToken == "" && !c.Mirror, "field JoinToken is empty; joining requires the cluster's token")
 	for _, address := range c.Join {
-		if err := membership.CheckAddress(address); err != nil {
-			problems = append(problems, fmt.Errorf("field Join: %w", err))
-		}
+		err := membership.CheckAddress(address)
+		p.addIf(err != nil, "field Join: %w", err)
 	}
-	return problems
+	return p
 }
 
 // peerIDs returns the peers' IDs, sorted so that the result does not depend on the list's order.

@@ -3,10 +3,8 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"sync"
 
 	"github.com/hashicorp/raft"
 )
@@ -22,11 +20,10 @@ const devAddress = "dev.invalid:0"
 var errDevPeers = fmt.Errorf("%w: a node in dev mode has no peers", ErrInvalid)
 
 // devProblems lists the fields that contradict Dev. It must see c before withDefaults does.
-func (c Config) devProblems() []error {
+func (c Config) devProblems() (p problems) {
 	if !c.Dev {
 		return nil
 	}
-	var problems []error
 	for _, field := range []struct {
 		name string
 		set  bool
@@ -34,14 +31,10 @@ func (c Config) devProblems() []error {
 		{"Peers", len(c.Peers) > 0}, {"Join", len(c.Join) > 0}, {"Discover", c.Discover != nil},
 		{"Advertise", c.Advertise != ""}, {"Listen", c.Listen != ""}, {"Nonvoter", c.Nonvoter},
 	} {
-		if field.set {
-			problems = append(problems, fmt.Errorf("field %s conflicts with Dev, which runs a single node without a port; unset one of them", field.name))
-		}
+		p.addIf(field.set, "field %s conflicts with Dev, which runs a single node without a port; unset one of them", field.name)
 	}
-	if c.Storage != nil && c.Dir == "" {
-		problems = append(problems, errors.New("field Storage needs Dir; without it, Dev keeps the log in memory"))
-	}
-	return problems
+	p.addIf(c.Storage != nil && c.Dir == "", "field Storage needs Dir; without it, Dev keeps the log in memory")
+	return p
 }
 
 // asDev returns the configuration of the one-member cluster that Dev stands for.
@@ -80,8 +73,8 @@ type noNetwork struct{}
 func (noNetwork) Dial(context.Context, string) (net.Conn, error) { return nil, errDevPeers }
 
 func (noNetwork) Listen(context.Context, string) (net.Listener, error) {
-	closed := make(chan struct{})
-	return idleListener{closed: closed, close: sync.OnceFunc(func() { close(closed) })}, nil
+	open, cancel := context.WithCancel(context.Background())
+	return idleListener{open.Done(), cancel}, nil
 }
 
 // idleListener is a net.Listener that never accepts a connection.

@@ -45,7 +45,7 @@ func (n *memberPart) suspendWrites(ctx context.Context) {
 	for n.checkDisk() != nil {
 		// The transfer fails if this node is not the leader, or no other voter can take over.
 		_ = n.reconfig.TryStepDown(ctx)
-		if lifecycle.Sleep(ctx, diskCheckInterval); ctx.Err() != nil {
+		if !lifecycle.Sleep(ctx, diskCheckInterval) {
 			return
 		}
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"iter"
+	"sync"
 )
 
 // Leader describes the cluster's leader as seen by one node.
@@ -87,9 +88,7 @@ func (n *Node) WhileLeading(ctx context.Context, run func(ctx context.Context, t
 
 // runInTerm calls run for one term in which this node is the leader. finished is false if run was
 // skipped or its context was canceled.
-func (n *Node) runInTerm(
-	ctx context.Context, own Leader, run func(ctx context.Context, term uint64) error,
-) (finished bool, err error) {
+func (n *Node) runInTerm(ctx context.Context, own Leader, run func(context.Context, uint64) error) (finished bool, err error) {
 	ctx, stop := n.leaders.WhileLeader(ctx, own.ID)
 	defer stop()
 	defer context.AfterFunc(n.tasks.Context(), stop)()
@@ -121,15 +120,10 @@ func RequireLeader() WatchOption { return func(o *watchOptions) { o.requireLeade
 // runWithLeader is like run, but ends as RequireLeader describes.
 func (w *watchLoop) runWithLeader(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
-	monitored := make(chan struct{})
-	go func() {
-		defer close(monitored)
-		cancel(w.node.leaders.AwaitLoss(ctx, leaderlessTimeouts*w.node.cfg.ElectionTimeout))
-	}()
-	defer func() {
-		cancel(nil)
-		<-monitored
-	}()
+	var monitor sync.WaitGroup
+	defer monitor.Wait()
+	defer cancel(nil)
+	monitor.Go(func() { cancel(w.node.leaders.AwaitLoss(ctx, leaderlessTimeouts*w.node.cfg.ElectionTimeout)) })
 	if _, err := w.node.leaders.Await(ctx); err != nil {
 		return err
 	}

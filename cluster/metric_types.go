@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/histogram"
+	"example.com/gstate/cluster/internal/peer"
 )
 
 // Metric is one of a node's metrics with its current samples. Names, kinds and
@@ -72,12 +73,7 @@ func timestamp(name, help string, at time.Time) Metric {
 }
 
 // boolGauge returns a gauge that is 1 for true and 0 for false.
-func boolGauge(name, help string, is bool) Metric {
-	if is {
-		return gauge(name, help, 1)
-	}
-	return gauge(name, help, 0)
-}
+func boolGauge(name, help string, is bool) Metric { return gauge(name, help, peer.Flag(is)) }
 
 func distribution(name, help string, counted Sample) Metric {
 	return Metric{Name: name, Help: help, Kind: Histogram, Samples: []Sample{counted}}

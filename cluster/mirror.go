@@ -69,8 +69,7 @@ func (n *Node) Mirrors(ctx context.Context) []MirrorReport {
 }
 
 // mirrorProblems validates the fields of a mirror. It must see c before withDefaults does.
-func (c Config) mirrorProblems() []error {
-	var problems []error
+func (c Config) mirrorProblems() (p problems) {
 	for _, field := range []struct {
 		name string
 		set  bool
@@ -78,22 +77,16 @@ func (c Config) mirrorProblems() []error {
 		{"Dev", c.Dev}, {"Peers", len(c.Peers) > 0}, {"Dir", c.Dir != ""}, {"Storage", c.Storage != nil},
 		{"Advertise", c.Advertise != ""}, {"Listen", c.Listen != ""}, {"Nonvoter", c.Nonvoter},
 	} {
-		if field.set {
-			problems = append(problems, fmt.Errorf("field %s conflicts with Mirror: a mirror has no data directory or port, and finds the members through Join or Discover", field.name))
-		}
+		p.addIf(field.set, "field %s conflicts with Mirror: a mirror has no data directory or port, and finds the members through Join or Discover", field.name)
 	}
-	if !c.joins() {
-		problems = append(problems, errors.New("fields Join and Discover are empty; a mirror needs the address of a member"))
-	}
+	p.addIf(!c.joins(), "fields Join and Discover are empty; a mirror needs the address of a member")
 	for _, address := range c.Join {
-		if _, rest, found := strings.Cut(address, "="); found {
-			problems = append(problems, fmt.Errorf("field Join: %q is not host:port; leave out the ID, as in %q", address, rest))
-		}
+		_, rest, found := strings.Cut(address, "=")
+		p.addIf(found, "field Join: %q is not host:port; leave out the ID, as in %q", address, rest)
 	}
-	if _, secure := c.Network.(transport.TLS); !secure && c.MirrorToken == "" && c.JoinToken == "" {
-		problems = append(problems, errors.New("field MirrorToken is empty; without TLS, a mirror needs the token that the members have"))
-	}
-	return problems
+	_, secure := c.Network.(transport.TLS)
+	p.addIf(!secure && c.MirrorToken == "" && c.JoinToken == "", "field MirrorToken is empty; without TLS, a mirror needs the token that the members have")
+	return p
 }
 
 // defaultMirrorID returns the host's name with a random suffix.

@@ -45,8 +45,8 @@ func (n *Node) Transact(ctx context.Context, run func(tx *Tx) error) (Result, er
 func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) error) (Result, *tree.Tree, error) {
 	tx := newTx(base, func() fsm.Level { return n.levels.Initialized(ctx) })
 	failure := run(tx)
-	if failure == nil {
-		failure = tx.problem()
+	if failure == nil && tx.err != nil { // an invalid read
+		failure = &Error{Operation: "transaction", Err: tx.err}
 	}
 	if failure == nil && len(tx.ops) > 0 {
 		return n.submitTransaction(ctx, tx)
@@ -67,10 +67,10 @@ func (n *Node) submitTransaction(ctx context.Context, tx *Tx) (Result, *tree.Tre
 	if err == nil {
 		err = n.admit(ctx, command)
 	}
-	if err != nil {
-		return Result{}, nil, &Error{Operation: "transaction", Err: err}
+	var answer fsm.Answer
+	if err == nil {
+		answer, err = n.submit(ctx, fsm.KindApply, body)
 	}
-	answer, err := n.submit(ctx, fsm.KindApply, body)
 	if err != nil {
 		return Result{}, nil, &Error{Operation: "transaction", Err: err}
 	}
@@ -114,12 +114,10 @@ type contention chan struct{}
 // enter waits for the caller's turn, and returns the function that ends it. It
 // waits at most contentionTimeout, so that a nested transaction does not deadlock.
 func (c contention) enter(ctx context.Context) (leave func()) {
-	timer := time.NewTimer(contentionTimeout)
-	defer timer.Stop()
 	select {
 	case c <- struct{}{}:
 		return func() { <-c }
-	case <-timer.C:
+	case <-time.After(contentionTimeout):
 	case <-ctx.Done():
 	}
 	return func() {}

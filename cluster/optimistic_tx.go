@@ -226,14 +226,6 @@ func (tx *Tx) remember(where string, c fsm.Condition) {
 	}
 }
 
-// problem returns the error of a transaction that made an invalid read.
-func (tx *Tx) problem() error {
-	if tx.err == nil {
-		return nil
-	}
-	return &Error{Operation: "transaction", Err: tx.err}
-}
-
 // readsHold reports whether the read set is unchanged in now.
 func (tx *Tx) readsHold(now *tree.Tree) bool {
 	draft := fsm.NewDraft(now)

@@ -27,10 +27,9 @@ func (id WriteID) String() string { return fmt.Sprintf("%d-%d", id.Session, id.S
 func ParseWriteID(text string) (WriteID, error) {
 	session, sequence, _ := strings.Cut(text, "-")
 	var id WriteID
-	var problems [2]error
-	id.Session, problems[0] = strconv.ParseUint(session, 10, 64)
-	id.Sequence, problems[1] = strconv.ParseUint(sequence, 10, 64)
-	if errors.Join(problems[:]...) != nil || id.String() != text {
+	id.Session, _ = strconv.ParseUint(session, 10, 64) // after an error, the ID does not format as text
+	id.Sequence, _ = strconv.ParseUint(sequence, 10, 64)
+	if id.String() != text {
 		return WriteID{}, fmt.Errorf("%w: %.40q is not a write ID such as 2048-17", ErrInvalid, text)
 	}
 	return id, nil

@@ -20,12 +20,7 @@ func Slog(logger *slog.Logger) hclog.Logger {
 // slogSink implements hclog.SinkAdapter.
 type slogSink struct{ logger *slog.Logger }
 
-// Accept implements hclog.SinkAdapter.
 func (s slogSink) Accept(part string, level hclog.Level, message string, args ...any) {
-	s.logger.Log(context.Background(), slogLevel(level), message, append([]any{"part", part}, args...)...)
-}
-
-// slogLevel returns the slog level of the same name. hclog's levels are 1 apart, and slog's 4.
-func slogLevel(level hclog.Level) slog.Level {
-	return slog.LevelInfo + 4*slog.Level(level-hclog.Info)
+	// The levels have the same names. hclog's are 1 apart, and slog's 4.
+	s.logger.Log(context.Background(), slog.LevelInfo+4*slog.Level(level-hclog.Info), message, append([]any{"part", part}, args...)...)
 }

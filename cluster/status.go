@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -127,7 +128,7 @@ func (n *Node) Status() Status {
 }
 
 func (n *memberPart) addStatus(s *Status) {
-	s.Role = n.role()
+	s.Role = cmp.Or(raftRoles[n.raft.State()], RoleStopped)
 	s.Term, s.CommitIndex, s.SnapshotIndex = n.raft.CurrentTerm(), n.stores.DurableCommitIndex(n.raft.CommitIndex()), n.stores.SnapshotIndex()
 	s.DiskFree, s.DiskLow = n.disk.Free()
 	s.NotReady = n.unready(*s)
@@ -149,14 +150,5 @@ func (n *mirrorPart) addStatus(s *Status) {
 	}
 }
 
-func (n *memberPart) role() Role {
-	switch n.raft.State() {
-	case raft.Leader:
-		return RoleLeader
-	case raft.Follower:
-		return RoleFollower
-	case raft.Candidate:
-		return RoleCandidate
-	}
-	return RoleStopped
-}
+// raftRoles lacks raft.Shutdown.
+var raftRoles = map[raft.RaftState]Role{raft.Leader: RoleLeader, raft.Follower: RoleFollower, raft.Candidate: RoleCandidate}

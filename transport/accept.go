@@ -28,19 +28,12 @@ func (t *Transport) accept() {
 			return
 		default:
 			t.log.Warn("cannot accept a connection; retrying", "error", err, "retry", wait)
-			t.sleep(wait)
+			select {
+			case <-time.After(wait):
+			case <-t.ctx.Done():
+			}
 			wait = min(2*wait, acceptMaxBackoff)
 		}
-	}
-}
-
-// sleep sleeps for d or until the transport closes.
-func (t *Transport) sleep(d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-t.ctx.Done():
 	}
 }
 

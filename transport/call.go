@@ -80,7 +80,7 @@ func (t *Transport) handleSelf(ctx context.Context, kind Kind, body []byte) outc
 // respond runs a handler, which is nil if none is registered, and returns either a response of at
 // most limit bytes or a failure.
 func respond(ctx context.Context, h *Handler, from string, body []byte, limit int) ([]byte, *failure) {
-	if h == nil {
+	if h == nil || *h == nil {
 		return nil, &failure{code: failedKind}
 	}
 	response, err := (*h)(ctx, from, body)
@@ -149,7 +149,7 @@ func (t *Transport) runPeer(p *peer) {
 	p.client = newClient(c, limits, t.cfg)
 	close(p.ready)
 	t.start(p.client.write)
-	err = p.client.receive()
+	err = p.client.receive(p.client.deliver)
 	c.Close()
 	t.removePeer(p)
 	if t.ctx.Err() != nil {

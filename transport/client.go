@@ -126,24 +126,11 @@ func (l *client) finish(id uint64) *call {
 	return c
 }
 
-// receive delivers replies until the connection fails, and returns the cause.
-func (l *client) receive() error {
-	for {
-		f, err := l.read()
-		if err != nil {
-			return err
-		}
-		if f.typ == framePong {
-			continue
-		}
-		if err := l.deliver(f); err != nil {
-			return err
-		}
-	}
-}
-
-// deliver completes the call that f replies to.
+// deliver completes the call that f replies to, unless f is a pong.
 func (l *client) deliver(f frame) error {
+	if f.typ == framePong {
+		return nil
+	}
 	result := outcome{response: f.body, sent: true}
 	if !f.isReply() {
 		return fmt.Errorf("%w: unexpected frame of type %d from the server", ErrMalformed, f.typ)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -134,15 +135,12 @@ func (c Config) Validate() error {
 		need("Listen", c.Listen != ""),
 		need("Resolve", c.Resolve != nil),
 		c.checkCertificate(),
-		atLeast("HandshakeTimeout", int64(c.HandshakeTimeout), 1),
-		atLeast("SilenceTimeout", int64(c.SilenceTimeout), int64(time.Millisecond)),
-		atLeast("MaxBodyBytes", int64(c.MaxBodyBytes), 1),
-		atMost("MaxBodyBytes", int64(c.MaxBodyBytes), maxWireBytes),
-		atLeast("MaxConns", int64(c.MaxConns), 1),
-		atLeast("MaxRequests", int64(c.MaxRequests), 1),
-		atMost("MaxRequests", int64(c.MaxRequests), maxWireBytes),
-		atLeast("MaxRequestBytes", int64(c.MaxRequestBytes), int64(c.MaxBodyBytes)),
-		atMost("MaxRequestBytes", int64(c.MaxRequestBytes), maxWireBytes),
+		inRange("HandshakeTimeout", int64(c.HandshakeTimeout), 1, math.MaxInt64),
+		inRange("SilenceTimeout", int64(c.SilenceTimeout), int64(time.Millisecond), math.MaxInt64),
+		inRange("MaxBodyBytes", int64(c.MaxBodyBytes), 1, maxWireBytes),
+		inRange("MaxConns", int64(c.MaxConns), 1, math.MaxInt64),
+		inRange("MaxRequests", int64(c.MaxRequests), 1, maxWireBytes),
+		inRange("MaxRequestBytes", int64(c.MaxRequestBytes), int64(c.MaxBodyBytes), maxWireBytes),
 	))
 }
 
@@ -207,15 +205,11 @@ func validName(field, name string) error {
 	return nil
 }
 
-func atLeast(field string, value, least int64) error {
-	if value < least {
+func inRange(field string, value, least, most int64) error {
+	switch {
+	case value < least:
 		return fmt.Errorf("%s is %d; it must be at least %d", field, value, least)
-	}
-	return nil
-}
-
-func atMost(field string, value, most int64) error {
-	if value > most {
+	case value > most:
 		return fmt.Errorf("%s is %d; it must be at most %d", field, value, most)
 	}
 	return nil

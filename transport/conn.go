@@ -1,7 +1,9 @@
 package transport
 
 import (
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -85,25 +87,15 @@ func (t *Transport) untrack(c *conn) {
 	}
 }
 
-// closeWhere closes the connections that match.
+// closeWhere closes the connections that match. It releases t.mu first, because closing a connection
+// acquires that lock.
 func (t *Transport) closeWhere(match func(*conn) bool) {
-	for _, c := range t.connsWhere(match) {
+	t.mu.Lock()
+	found := slices.DeleteFunc(slices.Collect(maps.Keys(t.mu.conns)), func(c *conn) bool { return !match(c) })
+	t.mu.Unlock()
+	for _, c := range found {
 		c.Close()
 	}
-}
-
-// connsWhere returns the connections that match. The caller closes them without holding t.mu,
-// because closing a connection acquires that lock.
-func (t *Transport) connsWhere(match func(*conn) bool) []*conn {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	var found []*conn
-	for c := range t.mu.conns {
-		if match(c) {
-			found = append(found, c)
-		}
-	}
-	return found
 }
 
 // connLimit returns the counter and the limit for an incoming connection. Mirrors have their own,
@@ -140,17 +132,12 @@ func (t *Transport) Stats() Stats {
 	return Stats{Conns: len(t.mu.conns), Received: t.received.Load(), Sent: t.sent.Load()}
 }
 
-// traffic counts bytes.
-type traffic struct{ received, sent atomic.Uint64 }
-
-// Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.t.received.Add(uint64(n))
 	return n, err
 }
 
-// Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	c.t.sent.Add(uint64(n))

@@ -81,13 +81,7 @@ func exchange(c net.Conn, request frame) ([]byte, error) {
 // cluster send with [Ask]. A nil h removes the handler. Membership and cluster ID
 // are not checked for these requests, so h must authorize the caller itself. It
 // runs like any [Handler], and its context times out after 30 seconds.
-func (t *Transport) HandleGuests(kind Kind, h Handler) {
-	if h == nil {
-		t.guestHandlers[kind].Store(nil)
-		return
-	}
-	t.guestHandlers[kind].Store(&h)
-}
+func (t *Transport) HandleGuests(kind Kind, h Handler) { t.guestHandlers[kind].Store(&h) }
 
 // serveGuest serves a guest's single request and closes the connection.
 func (t *Transport) serveGuest(c *conn, p handshakeRequest) {

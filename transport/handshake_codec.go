@@ -259,7 +259,6 @@ func reject(code rejectionCode, format string, args ...any) *rejection {
 	return &rejection{code: code, detail: fmt.Sprintf(format, args...)}
 }
 
-// Error returns the reason and the detail.
 func (r *rejection) Error() string { return fmt.Sprintf("%v: %s", r.Unwrap(), r.detail) }
 
 // Unwrap returns the code's sentinel error. An unknown code must come from a later version.

@@ -119,10 +119,7 @@ func (l *streamLayer) Close() error {
 // nodeAddr is a node ID as a net.Addr.
 type nodeAddr string
 
-// Network returns "gstate".
-func (nodeAddr) Network() string { return "gstate" }
-
-// String returns the node ID.
+func (nodeAddr) Network() string  { return "gstate" }
 func (a nodeAddr) String() string { return string(a) }
 
 // streamLayer returns the active stream layer, or nil.
@@ -152,11 +149,9 @@ func (t *Transport) handOver(c *conn) {
 		c.Close()
 		return
 	}
-	timer := time.NewTimer(t.cfg.HandshakeTimeout)
-	defer timer.Stop()
 	select {
 	case l.arrived <- c:
-	case <-timer.C:
+	case <-time.After(t.cfg.HandshakeTimeout):
 		c.Close()
 	case <-l.ctx.Done():
 		c.Close()
@@ -187,7 +182,6 @@ func (t *Transport) DialReplication(ctx context.Context, id string) (net.Conn, e
 // heededConn is an incoming connection that ends when its peer is no longer authorized.
 type heededConn struct{ *conn }
 
-// Read implements net.Conn.
 func (c heededConn) Read(b []byte) (int, error) {
 	n, err := c.conn.Read(b)
 	if !c.t.cfg.Heeded(c.peer) { // c.peer was set before the connection was handed over

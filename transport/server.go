@@ -52,7 +52,7 @@ func (t *Transport) serve(c *conn, p handshakeRequest) {
 	s.ctx, s.cancel = context.WithCancel(t.ctx)
 	s.mu.running = make(map[uint64]context.CancelFunc)
 	t.start(s.write)
-	err := s.receive()
+	err := s.receive(s.dispatch)
 	s.cancel()
 	s.out.close()
 	c.Close()
@@ -74,20 +74,6 @@ func (s *server) pong() error {
 	return s.out.put(frame{typ: framePong})
 }
 
-// receive processes frames until the connection fails, and returns the cause.
-func (s *server) receive() error {
-	for {
-		f, err := s.read()
-		if err != nil {
-			return err
-		}
-		if err := s.dispatch(f); err != nil {
-			return err
-		}
-	}
-}
-
-// dispatch dispatches one frame.
 func (s *server) dispatch(f frame) error {
 	switch f.typ {
 	case frameRequest:

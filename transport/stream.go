@@ -62,25 +62,32 @@ func newStream(c *conn, requests int, cfg Config) *stream {
 	}
 }
 
-// read returns the next frame. If the writer failed first, read returns the writer's error.
-func (s *stream) read() (frame, error) {
-	f, err := readFrame(s.reader, s.maxBody)
-	if err == nil {
-		return f, nil
+// receive passes frames to handle until that or the connection fails, and returns the cause. If the
+// writer failed first, receive returns the writer's error.
+func (s *stream) receive(handle func(frame) error) error {
+	for {
+		f, err := readFrame(s.reader, s.maxBody)
+		if err != nil {
+			select {
+			case err = <-s.writeError:
+			default:
+			}
+			return err
+		}
+		if err := handle(f); err != nil {
+			return err
+		}
 	}
-	select {
-	case err = <-s.writeError:
-	default:
-	}
-	return frame{}, err
 }
 
 // write sends queued frames until the queue is closed or the connection fails. It then closes the
 // connection, which also stops the reader.
 func (s *stream) write() {
 	defer s.conn.Close()
-	ticks, stop := s.pingTicks()
-	defer stop()
+	var ticks <-chan time.Time
+	if s.pings {
+		ticks = time.Tick(s.idleTimeout / pingsPerIdleTimeout)
+	}
 	w := bufio.NewWriterSize(idleTimeoutConn{s.conn, s.idleTimeout}, s.conn.bufferSize(writeBufferBytes))
 	var batch []frame
 	for open := true; open; {
@@ -131,15 +138,6 @@ func (s *stream) writeBatch(w *bufio.Writer, batch []frame) error {
 		}
 	}
 	return nil
-}
-
-// pingTicks returns the ping ticker's channel, or nil if this end sends no pings.
-func (s *stream) pingTicks() (ticks <-chan time.Time, stop func()) {
-	if !s.pings {
-		return nil, func() {}
-	}
-	ticker := time.NewTicker(s.idleTimeout / pingsPerIdleTimeout)
-	return ticker.C, ticker.Stop
 }
 
 // idleTimeoutConn sets a fresh deadline for every read and write, so that a peer that

@@ -151,11 +151,10 @@ type tlsConn struct{ *tls.Conn }
 // verifyPeerID returns an error unless the peer's certificate was issued for the member with the given
 // ID. The TLS handshake must be complete. A plaintext connection always passes.
 func verifyPeerID(c net.Conn, id string) error {
-	authenticated, ok := c.(tlsConn)
-	if !ok {
-		return nil
+	if certificate := peerCertificate(c); certificate != nil {
+		return certs.Member(id).Confirm(certificate)
 	}
-	return certs.Member(id).Confirm(authenticated.ConnectionState().PeerCertificates[0])
+	return nil
 }
 
 // certificateRejected reports whether a dial failed because of the certificate of

@@ -63,7 +63,8 @@ type Transport struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
-	traffic
+	// received and sent count bytes.
+	received, sent atomic.Uint64
 
 	// running counts all goroutines. It is incremented only under mu, while closed is false.
 	running sync.WaitGroup
@@ -151,13 +152,7 @@ func (t *Transport) Addr() net.Addr { return t.listener.Addr() }
 // Handle registers h for requests of the given kind, replacing any previous
 // handler. A nil h removes the handler. Handle may be called at any time and does
 // not affect requests in progress.
-func (t *Transport) Handle(kind Kind, h Handler) {
-	if h == nil {
-		t.handlers[kind].Store(nil)
-		return
-	}
-	t.handlers[kind].Store(&h)
-}
+func (t *Transport) Handle(kind Kind, h Handler) { t.handlers[kind].Store(&h) }
 
 // Disconnect closes all incoming and outgoing connections to the node with the
 // given ID, for example after it has moved or left the cluster. Calls in flight

@@ -82,25 +82,20 @@ func (m *mount) flush() {
 	}
 }
 
-// StoreLog implements raft.LogStore.
 func (m *mount) StoreLog(entry *raft.Log) error { return m.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs implements raft.LogStore.
 func (m *mount) StoreLogs(entries []*raft.Log) error {
 	return m.write(func() error { return m.InmemStore.StoreLogs(entries) })
 }
 
-// DeleteRange implements raft.LogStore.
 func (m *mount) DeleteRange(first, last uint64) error {
 	return m.write(func() error { return m.InmemStore.DeleteRange(first, last) })
 }
 
-// Set implements raft.StableStore.
 func (m *mount) Set(key, value []byte) error {
 	return m.write(func() error { return m.InmemStore.Set(key, value) })
 }
 
-// SetUint64 implements raft.StableStore.
 func (m *mount) SetUint64(key []byte, value uint64) error {
 	return m.write(func() error { return m.InmemStore.SetUint64(key, value) })
 }

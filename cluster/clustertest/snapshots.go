@@ -22,7 +22,6 @@ type snapshot struct {
 // that was incomplete when the node was killed.
 type snapshots struct{ *mount }
 
-// Create implements raft.SnapshotStore.
 func (s snapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	return &sink{disk: s.mount, snapshot: snapshot{meta: raft.SnapshotMeta{
 		Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,
@@ -30,7 +29,6 @@ func (s snapshots) Create(version raft.SnapshotVersion, index, term uint64, memb
 	}}}, nil
 }
 
-// List implements raft.SnapshotStore.
 func (s snapshots) List() ([]*raft.SnapshotMeta, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,7 +40,6 @@ func (s snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return metas, nil
 }
 
-// Open implements raft.SnapshotStore.
 func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,16 +57,13 @@ type sink struct {
 	snapshot
 }
 
-// ID implements raft.SnapshotSink.
 func (s *sink) ID() string { return s.meta.ID }
 
-// Write implements raft.SnapshotSink.
 func (s *sink) Write(p []byte) (int, error) {
 	s.content = append(s.content, p...)
 	return len(p), nil
 }
 
-// Cancel implements raft.SnapshotSink.
 func (s *sink) Cancel() error { return nil }
 
 // Close implements raft.SnapshotSink. It makes the snapshot durable and visible.

@@ -116,7 +116,7 @@ func (b *Barrier) await(ctx context.Context, entry *lease, key string) (met bool
 	_, late := b.node.Tree().Get(b.released.Child(key))
 	entry.stopRefresh()
 	if met || late {
-		go withdrawReleaseMarker(b.node, b.released.Child(key), b.ttl)
+		go cleanUp(b.node, b.ttl, cluster.Delete(b.released.Child(key)))
 		return true, nil
 	}
 	if ctx.Err() != nil {
@@ -124,11 +124,4 @@ func (b *Barrier) await(ctx context.Context, entry *lease, key string) (met bool
 		return false, context.Cause(ctx)
 	}
 	return false, err
-}
-
-// withdrawReleaseMarker deletes a party's release marker. If that fails, the marker expires with its lease.
-func withdrawReleaseMarker(node Node, path tree.Path, ttl time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), ttl)
-	defer cancel()
-	_, _ = node.Apply(ctx, cluster.Delete(path))
 }

@@ -143,9 +143,7 @@ func (e *Election) RunWhileLeader(
 
 // run calls the function once and then resigns. finished is false if the leadership was lost, in which case
 // the caller campaigns again.
-func (l *Leadership) run(
-	ctx context.Context, run func(ctx context.Context, token uint64) error,
-) (finished bool, err error) {
+func (l *Leadership) run(ctx context.Context, run func(context.Context, uint64) error) (finished bool, err error) {
 	defer l.lease.leave(ctx, "resign") // even if run panics
 	work, stop := mergeContexts(ctx, l.Context())
 	defer stop()

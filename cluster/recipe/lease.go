@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -20,12 +20,8 @@ type lease struct {
 	token uint64
 	// refreshDone is closed when no goroutine refreshes the lease any longer.
 	refreshDone chan struct{}
-
-	mu struct {
-		sync.Mutex
-		// pending is the last release attempt, if its outcome is unknown.
-		pending *pendingRelease
-	}
+	// pending is the last release attempt, if its outcome is unknown.
+	pending atomic.Pointer[pendingRelease]
 }
 
 // pendingRelease identifies a release whose outcome is unknown. kind names the call, such as "ack".
@@ -68,9 +64,7 @@ func transact(node Node, run func(tx *cluster.Tx) error) write {
 }
 
 // acquireLeaseWith is like acquireLease, but uses a custom write, which must include the operations from leased.
-func acquireLeaseWith(
-	ctx context.Context, node Node, path tree.Path, ttl time.Duration, write write,
-) (*lease, error) {
+func acquireLeaseWith(ctx context.Context, node Node, path tree.Path, ttl time.Duration, write write) (*lease, error) {
 	sent := time.Now()
 	result, err := write(ctx)
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
@@ -83,8 +77,7 @@ func acquireLeaseWith(
 	term := NewTerm(context.WithoutCancel(ctx), ttl, sent, func() error {
 		return fmt.Errorf("%w: not refreshed before its deadline", ErrLost)
 	})
-	l := &lease{Term: term, node: node, path: path, token: result.Revision, refreshDone: make(chan struct{})}
-	return l, nil
+	return &lease{Term: term, node: node, path: path, token: result.Revision, refreshDone: make(chan struct{})}, nil
 }
 
 // resume returns a new lease for the item of l, which has ended locally. It returns ErrLost if the item is
@@ -122,10 +115,8 @@ func (l *lease) refreshLoop() {
 
 // pause waits for d. It returns false if the lease ended in the meantime.
 func (l *lease) pause(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 	case <-l.ctx.Done():
 	case <-l.node.Done():
 		l.lose(cluster.ErrClosed)
@@ -223,7 +214,7 @@ func (l *lease) release(ctx context.Context, kind string, ops ...cluster.Op) err
 	}
 	_, err := l.node.Apply(ctx, append(ops, cluster.Remove(l.path).If(l.held()))...)
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
-		l.setPendingRelease(&pendingRelease{unknown.ID, kind})
+		l.pending.Store(&pendingRelease{unknown.ID, kind})
 	}
 	return err
 }
@@ -241,9 +232,7 @@ func (l *lease) leave(ctx context.Context, kind string, ops ...cluster.Op) {
 // resolve determines whether an earlier release with unknown outcome was applied. If done is true, the
 // caller must return err instead of releasing again.
 func (l *lease) resolve(ctx context.Context, kind string) (done bool, err error) {
-	l.mu.Lock()
-	pending := l.mu.pending
-	l.mu.Unlock()
+	pending := l.pending.Load()
 	if pending == nil {
 		return false, nil
 	}
@@ -254,14 +243,8 @@ func (l *lease) resolve(ctx context.Context, kind string) (done bool, err error)
 	case err == nil, errors.Is(err, cluster.ErrOutcomeUnknown):
 		return true, err
 	}
-	l.setPendingRelease(nil)
+	l.pending.Store(nil)
 	return false, nil
-}
-
-func (l *lease) setPendingRelease(d *pendingRelease) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.pending = d
 }
 
 // abandon ends the lease locally and deletes its item in the background.
@@ -270,12 +253,16 @@ func (l *lease) abandon() {
 	go withdraw(l.node, l.path, l.ttl, l.token)
 }
 
-// withdraw makes a best-effort attempt to delete a leased item. It gives up when the lease would have
-// expired anyway, or when the node is closed.
+// withdraw makes a best-effort attempt to delete a leased item.
 func withdraw(node Node, path tree.Path, ttl time.Duration, token uint64) {
+	cleanUp(node, ttl, cluster.Remove(path).If(cluster.Held(path, token)))
+}
+
+// cleanUp applies a deletion. It gives up when the item's lease would have expired anyway, or when the node is closed.
+func cleanUp(node Node, ttl time.Duration, deletion cluster.Op) {
 	ctx, cancel := context.WithTimeout(context.Background(), ttl)
 	defer cancel()
-	_, _ = node.Apply(ctx, cluster.Remove(path).If(cluster.Held(path, token)))
+	_, _ = node.Apply(ctx, deletion)
 }
 
 // withdrawUnknown is like withdraw, for an item whose creation has an unknown outcome.

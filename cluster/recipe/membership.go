@@ -126,21 +126,18 @@ func (s *Membership) write(ctx context.Context, data *tree.Value) error {
 // refreshLoop refreshes the entry until Leave is called, the entry is replaced, or the node is closed.
 func (s *Membership) refreshLoop() {
 	defer close(s.refreshDone)
-	timer := time.NewTimer(s.registry.ttl / RefreshesPerTTL)
-	defer timer.Stop()
-	for {
+	for pause := s.registry.ttl / RefreshesPerTTL; ; {
 		select {
-		case <-timer.C:
+		case <-time.After(pause):
 		case <-s.registry.node.Done():
 			s.cancel(cluster.ErrClosed)
 		case <-s.ctx.Done():
 			return
 		}
-		pause := s.registry.ttl / RefreshesPerTTL
+		pause = s.registry.ttl / RefreshesPerTTL
 		if err := s.write(s.ctx, nil); err != nil {
 			pause = s.registry.ttl / RetriesPerTTL
 		}
-		timer.Reset(pause)
 	}
 }
 

@@ -1,6 +1,7 @@
 package recipe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,10 +68,7 @@ func validate(node Node, path tree.Path) error {
 
 // validateLeased is like validate, but also checks ttl. It returns ttl, or DefaultTTL if ttl is zero.
 func validateLeased(node Node, path tree.Path, ttl time.Duration) (time.Duration, error) {
-	if ttl == 0 {
-		ttl = DefaultTTL
-	}
-	if ttl < MinTTL {
+	if ttl = cmp.Or(ttl, DefaultTTL); ttl < MinTTL {
 		return 0, fmt.Errorf("%w: ttl %v is below the minimum of %v", cluster.ErrInvalid, ttl, MinTTL)
 	}
 	return ttl, validate(node, path)
@@ -150,10 +148,8 @@ func shouldRetry(ctx context.Context, ttl time.Duration, err *error) bool {
 
 // wait sleeps for d, or until ctx is done.
 func wait(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 	case <-ctx.Done():
 	}
 }

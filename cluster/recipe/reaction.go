@@ -57,7 +57,9 @@ func NewReaction(node Node, path tree.Path, query tree.Query, cfg ReactionConfig
 		cursor: path.Child("cursor"), failed: cfg.Failed,
 	}
 	if r.failed == nil {
-		r.failed = r.log
+		r.failed = func(c Change, err error) {
+			slog.Error("reaction failed", "path", r.path, "revision", c.Revision, "error", err)
+		}
 	}
 	return r, nil
 }
@@ -75,11 +77,6 @@ func reads(query tree.Query, path tree.Path) (affected bool) {
 		matcher.Concerned(write, func(bool) { affected = true })
 	}
 	return affected
-}
-
-// log is the default for ReactionConfig.Failed.
-func (r *Reaction) log(change Change, err error) {
-	slog.Error("reaction failed", "path", r.path, "revision", change.Revision, "error", err)
 }
 
 // OnLeader blocks until this instance is the active one, then calls react for each

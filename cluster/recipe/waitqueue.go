@@ -142,16 +142,10 @@ func (l waitQueue) first(before []queueEntry) (tree.Query, bool) {
 }
 
 // watchAll returns a query whose result changes whenever an entry is added or deleted.
-func (l waitQueue) watchAll() tree.Query { return shape(childKeys).At(l.path) }
-
-// childKeys is the query shape that selects the keys of an item's children.
-var childKeys = map[string]any{"_": "$key"}
-
-// shape compiles a constant query shape. It panics if the shape is invalid.
-func shape(form map[string]any) tree.Query {
-	query, err := tree.NewQuery(form)
+func (l waitQueue) watchAll() tree.Query {
+	keys, err := tree.NewQuery(map[string]any{"_": "$key"})
 	if err != nil {
-		panic(fmt.Sprintf("the query %v: %v", form, err))
+		panic(err) // the shape is constant
 	}
-	return query
+	return keys.At(l.path)
 }

@@ -66,7 +66,6 @@ func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
 // does that for its own calls, but raft-wal rotates segments on a separate goroutine.
 type metaStore struct{ metadb.BoltMetaDB }
 
-// CommitState implements types.MetaStore.
 func (l *metaStore) CommitState(state types.PersistentState) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

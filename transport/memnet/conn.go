@@ -141,10 +141,7 @@ func (c *conn) shut(end error) {
 	c.in.from.wake.Broadcast()
 }
 
-// LocalAddr returns the address of this end.
-func (c *conn) LocalAddr() net.Addr { return c.local }
-
-// RemoteAddr returns the address of the other end.
+func (c *conn) LocalAddr() net.Addr  { return c.local }
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
 // SetDeadline sets both deadlines; the zero time means none.
@@ -201,7 +198,6 @@ func (d *deadline) set(at time.Time, wake func()) {
 	}
 }
 
-// expired reports whether the deadline has expired.
 func (d *deadline) expired() bool {
 	return !d.at.IsZero() && !time.Now().Before(d.at)
 }

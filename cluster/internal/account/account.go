@@ -29,6 +29,7 @@ import (
 
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/tree"
 )
 
@@ -154,7 +155,7 @@ func (a *Account) reserve(ctx context.Context, j *Job, kind Kind, bytes int64) e
 	at, _ := slices.BinarySearchFunc(a.mu.queue, j.number, func(w *waiter, number uint64) int { return cmp.Compare(w.job.number, number) })
 	a.mu.queue = slices.Insert(a.mu.queue, at, w)
 	a.serveQueue()
-	a.wakeUp()
+	lifecycle.Wake(a.wake)
 	a.mu.Unlock()
 	select {
 	case <-w.granted:
@@ -246,13 +247,6 @@ func (a *Account) list(j *Job) {
 	if j.element == nil && !j.ended {
 		j.element = a.mu.jobs.PushBack(j)
 		j.listed.Store(true)
-	}
-}
-
-func (a *Account) wakeUp() {
-	select {
-	case a.wake <- struct{}{}:
-	default:
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -139,7 +140,7 @@ func (j *Job) Record(kind Kind, total int64) {
 	defer a.mu.Unlock()
 	if more := total - j.held[kind]; more != 0 {
 		a.add(j, kind, more)
-		a.wakeUp()
+		lifecycle.Wake(a.wake)
 	}
 }
 

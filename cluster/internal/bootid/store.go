@@ -60,7 +60,6 @@ func Open(stores *storage.Stores, adopted func()) (*Store, error) {
 	return s, err
 }
 
-// Claim implements transport.Identity.
 func (s *Store) Claim() string {
 	if s == nil {
 		return ""
@@ -77,7 +76,6 @@ func (s *Store) Get() string {
 	return ""
 }
 
-// Conflicts implements transport.Identity.
 func (s *Store) Conflicts(claim string) bool {
 	own := s.Claim()
 	acquires := func(a, b string) bool { return a == legacy && strings.HasSuffix(b, upgradedSuffix) }

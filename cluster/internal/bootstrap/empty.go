@@ -13,7 +13,7 @@ import (
 
 // WatchEmpty finds the voters that lack the cluster's log while there is no leader, until ctx is done.
 func (s *Starter) WatchEmpty(ctx context.Context) {
-	for lifecycle.Sleep(ctx, s.ElectionTimeout); ctx.Err() == nil; lifecycle.Sleep(ctx, s.ElectionTimeout) {
+	for lifecycle.Sleep(ctx, s.ElectionTimeout) {
 		var empty []string
 		if !s.Leaders.HasLeader() {
 			empty = s.findEmpty(ctx)

@@ -67,7 +67,7 @@ func (c *JoinClient) Join(ctx context.Context) (JoinResponse, error) {
 		if first {
 			c.Log.Warn("failed to join the cluster; retrying", "addresses", addresses, "error", err)
 		}
-		if lifecycle.Sleep(ctx, retryInterval); ctx.Err() != nil {
+		if !lifecycle.Sleep(ctx, retryInterval) {
 			return JoinResponse{}, fmt.Errorf("joining through %q: %w: %w", addresses, context.Cause(ctx), err)
 		}
 	}

@@ -172,7 +172,7 @@ func (s *Starter) WatchRival(ctx context.Context) {
 	if s.mayHaveRival() {
 		s.Log.Warn("the peer list names nodes that are not members; they are not added, and can only join", "peers", s.listed)
 	}
-	for lifecycle.Sleep(ctx, rivalCheckInterval); ctx.Err() == nil; lifecycle.Sleep(ctx, rivalCheckInterval) {
+	for lifecycle.Sleep(ctx, rivalCheckInterval) {
 		if !s.mayHaveRival() {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
@@ -50,10 +51,7 @@ func (p *probe) recordPeer(id string, hasLog bool) {
 		p.mu.logExists = true
 	} else if !p.mu.empty[id] {
 		p.mu.empty[id] = true
-		select {
-		case p.peerFound <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(p.peerFound)
 	}
 }
 

@@ -24,7 +24,15 @@ func (s *Starter) AwaitReadmission(ctx context.Context, others []string) (reconf
 	change := reconfig.Change{Action: reconfig.Readmit, Member: s.Self, Address: s.Advertise, Instance: s.instance}
 	for first := true; ; first = false {
 		var problems []string
-		responses, _ := peer.All(ctx, s.Peers, others, func(ctx context.Context, id string) readmissionResponse { return s.requestReadmission(ctx, id, change) })
+		responses, _ := peer.All(ctx, s.Peers, others, func(ctx context.Context, id string) (r readmissionResponse) {
+			if r.Result, r.err = reconfig.Send(ctx, s.Peers, id, change); r.err == nil {
+				r.err = r.Err()
+			}
+			if r.err != nil {
+				r.err = fmt.Errorf("%s: %w", id, r.err)
+			}
+			return r
+		})
 		for _, response := range responses { // empty if the node is closing
 			if response.err == nil || errors.Is(response.err, tree.ErrExists) {
 				return response.Result, response.err
@@ -34,7 +42,7 @@ func (s *Starter) AwaitReadmission(ctx context.Context, others []string) (reconf
 		if first {
 			s.Log.Warn("readmission needs a quorum of the other voters; retrying", "answers", problems)
 		}
-		if lifecycle.Sleep(ctx, retryInterval); ctx.Err() != nil {
+		if !lifecycle.Sleep(ctx, retryInterval) {
 			return reconfig.Result{}, fmt.Errorf("waiting for readmission: %w; responses: %q", context.Cause(ctx), problems)
 		}
 	}
@@ -44,17 +52,6 @@ func (s *Starter) AwaitReadmission(ctx context.Context, others []string) (reconf
 type readmissionResponse struct {
 	reconfig.Result
 	err error
-}
-
-func (s *Starter) requestReadmission(ctx context.Context, id string, change reconfig.Change) readmissionResponse {
-	response, err := reconfig.Send(ctx, s.Peers, id, change)
-	if err == nil {
-		err = response.Err()
-	}
-	if err != nil {
-		err = fmt.Errorf("%s: %w", id, err)
-	}
-	return readmissionResponse{response, err}
 }
 
 // ServeInstance returns this node's instance token, if the node has the requested ID.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"sync"
 
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/storage"
 )
@@ -48,10 +49,7 @@ func (m *noticeMailbox) offer(next notice) {
 		return
 	}
 	m.mu.newest = next
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
+	lifecycle.Wake(m.wake)
 }
 
 func (m *noticeMailbox) newest() notice {

@@ -29,10 +29,7 @@ func (t *Tracker) AwaitOther(ctx context.Context) error {
 // awaitChange waits until done accepts the leader. A done context takes precedence,
 // because callers rely on the error to leave their retry loops.
 func (t *Tracker) awaitChange(ctx context.Context, done func(leader string) bool) error {
-	for {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
+	for ctx.Err() == nil {
 		leader, _, changed := t.Current()
 		if done(leader) {
 			return nil
@@ -40,9 +37,9 @@ func (t *Tracker) awaitChange(ctx context.Context, done func(leader string) bool
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return context.Cause(ctx)
 		}
 	}
+	return context.Cause(ctx)
 }
 
 // ErrNotLeading is returned by a node that is not an established leader.
@@ -138,10 +135,8 @@ const (
 // Backoff waits before a retry. A leader change ends the wait early.
 func (t *Tracker) Backoff(ctx context.Context, attempt int) {
 	_, _, changed := t.Current()
-	timer := time.NewTimer(min(minBackoff<<min(attempt, 10), maxBackoff))
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(min(minBackoff<<min(attempt, 10), maxBackoff)):
 	case <-changed:
 	case <-ctx.Done():
 	}
@@ -184,7 +179,7 @@ func (t *Tracker) WhileLeading(ctx context.Context, run func(ctx context.Context
 // Every calls run at each interval at which this node is the established leader, until ctx is
 // done. run's context is canceled when that leadership ends.
 func (t *Tracker) Every(ctx context.Context, interval time.Duration, run func(ctx context.Context)) {
-	for lifecycle.Sleep(ctx, interval); ctx.Err() == nil; lifecycle.Sleep(ctx, interval) {
+	for lifecycle.Sleep(ctx, interval) {
 		if _, term, _ := t.Leader(); term > 0 {
 			leading, cancel := t.WhileLeader(ctx, t.opt.Self)
 			run(leading)

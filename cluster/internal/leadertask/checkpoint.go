@@ -80,11 +80,10 @@ func (c *Checker) fetchCheckpoint(ctx context.Context, id string) fsm.Checkpoint
 	if err != nil {
 		return fsm.Checkpoint{}
 	}
-	checkpoint, err := fsm.DecodeCheckpoint(response)
-	if err != nil {
-		return fsm.Checkpoint{}
+	if checkpoint, err := fsm.DecodeCheckpoint(response); err == nil {
+		return checkpoint
 	}
-	return checkpoint
+	return fsm.Checkpoint{}
 }
 
 // Serve responds with this node's last checkpoint.

@@ -50,9 +50,7 @@ func (g *Group) Context() context.Context { return g.ctx }
 
 // Bind returns a context that is also canceled, with cause ErrClosed, when the node stops.
 func (g *Group) Bind(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(g.ctx, func() { cancel(errs.ErrClosed) })
-	return ctx, func() { stop(); cancel(nil) }
+	return Merge(ctx, g.ctx)
 }
 
 // Go runs f on a goroutine that Wait waits for. f must return when its context is done. If

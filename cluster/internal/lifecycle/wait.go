@@ -28,12 +28,26 @@ func (s *Signal) Fire() {
 	}
 }
 
-// Sleep waits for d, or until ctx is done.
-func Sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
+// Wake sends on a channel of capacity 1, unless a value is waiting there.
+func Wake(c chan<- struct{}) {
 	select {
-	case <-timer.C:
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Sleep waits for d, or until ctx is done. It returns false if ctx is done.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
 	case <-ctx.Done():
 	}
+	return ctx.Err() == nil
+}
+
+// Merge returns a context that is also canceled when other is, with the cause of other.
+func Merge(ctx, other context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(other, func() { cancel(context.Cause(other)) })
+	return ctx, func() { stop(); cancel(nil) }
 }

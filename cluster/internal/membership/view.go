@@ -187,7 +187,6 @@ type startupLog struct {
 	members *View
 }
 
-// GetLog implements raft.LogStore.
 func (l startupLog) GetLog(index uint64, entry *raft.Log) error {
 	err := l.LogStore.GetLog(index, entry)
 	if err == nil {

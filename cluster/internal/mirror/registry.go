@@ -47,9 +47,6 @@ func (r *registry) add(report Report) *subscriber {
 	s := &subscriber{report, time.Now()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.mirrors == nil {
-		r.mirrors = make(map[*subscriber]struct{})
-	}
 	r.mirrors[s] = struct{}{}
 	return s
 }

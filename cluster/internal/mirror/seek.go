@@ -61,7 +61,7 @@ func (f *Follower) Start(ctx context.Context) error {
 		if attempt == 0 {
 			f.Log.Warn("found no ready member to mirror; retrying", "error", err, "hint", startHint)
 		}
-		if lifecycle.Sleep(ctx, retryDelay(attempt)); ctx.Err() != nil {
+		if !lifecycle.Sleep(ctx, retryDelay(attempt)) {
 			return fmt.Errorf("finding a ready member: %w: %w", context.Cause(ctx), err)
 		}
 	}

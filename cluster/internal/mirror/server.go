@@ -55,6 +55,7 @@ func NewServer(opt ServerOptions) *Server {
 	opt.Heartbeat = max(opt.Heartbeat, minHeartbeat)
 	s := &Server{ServerOptions: opt, began: time.Now()}
 	s.snapshots.slots = make(chan struct{}, snapshotTransfers)
+	s.registry.mirrors = make(map[*subscriber]struct{})
 	return s
 }
 

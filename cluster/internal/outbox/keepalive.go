@@ -35,9 +35,11 @@ func (k *Keepalive) Run(ctx context.Context) {
 			return
 		}
 		pause := keepaliveInterval(ttl)
-		if err := k.refreshSession(ctx, pause); err != nil {
+		sending, cancel := context.WithTimeout(ctx, pause)
+		if err := k.commandSession(sending, fsm.KindRefresh); err != nil {
 			pause = ttl / retriesPerTTL
 		}
+		cancel()
 		pausing, cancel := context.WithTimeout(ctx, pause)
 		_, _ = k.awaitSessionTTL(pausing, ttl)
 		cancel()
@@ -59,13 +61,6 @@ func (k *Keepalive) awaitSessionTTL(ctx context.Context, known time.Duration) (t
 		return ttl != known
 	})
 	return ttl, err
-}
-
-// refreshSession sends one keepalive, with a timeout.
-func (k *Keepalive) refreshSession(ctx context.Context, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return k.commandSession(ctx, fsm.KindRefresh)
 }
 
 // TryRevoke revokes the lease of this node's session, so that other nodes need

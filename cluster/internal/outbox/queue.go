@@ -206,7 +206,7 @@ func (o *Outbox) enqueue(w *write) error {
 	o.mu.queue = append(o.mu.queue, w)
 	o.mu.bytes += len(w.body)
 	o.mu.callers++
-	o.wake()
+	lifecycle.Wake(o.queued)
 	return nil
 }
 
@@ -233,13 +233,6 @@ func (o *Outbox) Waiting() (writes, bytes int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.mu.queue), o.mu.bytes
-}
-
-func (o *Outbox) wake() {
-	select {
-	case o.queued <- struct{}{}:
-	default:
-	}
 }
 
 // take removes up to one batch of the oldest writes from the queue, dropping
@@ -278,7 +271,7 @@ func (o *Outbox) putBack(writes []*write) {
 		return true
 	})
 	o.mu.queue = slices.Insert(o.mu.queue, 0, writes...)
-	o.wake()
+	lifecycle.Wake(o.queued)
 }
 
 // Drain waits until all writes have returned, or until ctx ends.

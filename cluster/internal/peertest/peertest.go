@@ -33,7 +33,6 @@ const ElectionTimeout, LeaderWait = time.Second, 10 * time.Second
 // of the caller's. Any other RPC fails as if the member's process were dead.
 type Script map[transport.Kind]transport.Handler
 
-// Call implements peer.Caller.
 func (s Script) Call(ctx context.Context, id string, kind transport.Kind, body []byte) ([]byte, error) {
 	if serve := s[kind]; serve != nil {
 		return serve(ctx, id, body)

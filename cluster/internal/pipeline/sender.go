@@ -251,7 +251,6 @@ func (s *Sender) record(a ack) (term uint64, valid bool) {
 	return s.mu.term, true
 }
 
-// Consumer implements raft.AppendPipeline.
 func (s *Sender) Consumer() <-chan raft.AppendFuture { return s.acks }
 
 // Close closes the connection and waits for the sender's goroutine. It is idempotent.

@@ -54,11 +54,9 @@ type Logger struct {
 
 // seenLines is the suppression state that a logger shares with the loggers derived from it.
 type seenLines struct {
-	mu struct {
-		sync.Mutex
-		quiet bool
-		lines map[string]*seenLine
-	}
+	mu    sync.Mutex
+	quiet bool
+	lines map[string]*seenLine
 }
 
 // seenLine records when a line last occurred, when it was last logged, and for how long after that
@@ -97,19 +95,15 @@ func New(logger hclog.Logger) *Logger {
 func (l *Logger) Quiet() {
 	l.seen.mu.Lock()
 	defer l.seen.mu.Unlock()
-	l.seen.mu.quiet = true
+	l.seen.quiet = true
 }
 
-// Info implements hclog.Logger.
 func (l *Logger) Info(message string, args ...any) { l.Log(hclog.Info, message, args...) }
 
-// Warn implements hclog.Logger.
 func (l *Logger) Warn(message string, args ...any) { l.Log(hclog.Warn, message, args...) }
 
-// Error implements hclog.Logger.
 func (l *Logger) Error(message string, args ...any) { l.Log(hclog.Error, message, args...) }
 
-// Log implements hclog.Logger.
 func (l *Logger) Log(level hclog.Level, message string, args ...any) {
 	if level == hclog.Info || level > hclog.Info && (routineRaftMessages[message] || l.seen.repeated(logLineKey(level, message, args))) {
 		level = hclog.Debug
@@ -131,24 +125,22 @@ func logLineKey(level hclog.Level, message string, args []any) string {
 func (s *seenLines) repeated(line string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.quiet {
+	if s.quiet {
 		return true
 	}
-	if s.mu.lines == nil || len(s.mu.lines) >= seenLinesMax {
-		s.mu.lines = make(map[string]*seenLine)
+	if s.lines == nil || len(s.lines) >= seenLinesMax {
+		s.lines = make(map[string]*seenLine)
 	}
-	if s.mu.lines[line] == nil {
-		s.mu.lines[line] = new(seenLine)
+	if s.lines[line] == nil {
+		s.lines[line] = new(seenLine)
 	}
-	return s.mu.lines[line].suppress(time.Now())
+	return s.lines[line].suppress(time.Now())
 }
 
-// Named implements hclog.Logger.
 func (l *Logger) Named(name string) hclog.Logger {
 	return &Logger{Logger: l.Logger.Named(name), seen: l.seen}
 }
 
-// With implements hclog.Logger.
 func (l *Logger) With(args ...any) hclog.Logger {
 	return &Logger{Logger: l.Logger.With(args...), seen: l.seen}
 }

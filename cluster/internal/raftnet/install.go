@@ -48,7 +48,6 @@ func (t *Transport) logCoversSnapshot(ctx context.Context, snapshot *raft.Instal
 	return ok && response.Success
 }
 
-// InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, state io.Reader) error {
 	if t.termEnded(args.Term) {
 		return raft.ErrLeadershipLost

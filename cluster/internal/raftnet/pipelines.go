@@ -80,7 +80,6 @@ type registeredSender struct {
 	id  raft.ServerID
 }
 
-// Close implements raft.AppendPipeline.
 func (s registeredSender) Close() error {
 	s.all.Lock()
 	if s.all.open[s.id] == s.Sender {
@@ -93,15 +92,11 @@ func (s registeredSender) Close() error {
 // leaderState implements pipeline.Leader.
 type leaderState struct {
 	raft.LogStore
-	stores    *storage.Stores
+	*storage.Stores
 	transport *Transport
 }
 
 func (l leaderState) TermEnded(term uint64) bool { return l.transport.termEnded(term) }
-
-func (l leaderState) DurableCommitIndex(commit uint64) uint64 {
-	return l.stores.DurableCommitIndex(commit)
-}
 
 // NotifyCommit sends a commit notification through the pipeline to a member. It returns false if
 // there is none for that term, or when ctx is done.

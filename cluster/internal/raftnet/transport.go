@@ -94,12 +94,10 @@ func New(opt Options) *Transport {
 // byID makes Raft use member IDs as addresses.
 type byID struct{}
 
-// ServerAddr implements raft.ServerAddressProvider.
 func (byID) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return raft.ServerAddress(id), nil
 }
 
-// Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // Run forwards requests from the network to Raft until ctx is done.

@@ -26,7 +26,6 @@ func (t *Transport) mayCampaign() error {
 	return t.opt.Voting.CheckCampaign()
 }
 
-// RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	if err := cmp.Or(t.mayCampaign(), t.checkReceiver(id)); err != nil {
 		return err
@@ -36,7 +35,6 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	return err
 }
 
-// RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if err := cmp.Or(t.mayCampaign(), t.checkReceiver(id)); err != nil {
 		return err

@@ -104,10 +104,7 @@ type rejectedError struct {
 	text     string
 }
 
-// Error returns the remote node's message.
 func (e *rejectedError) Error() string { return e.text }
-
-// Unwrap returns the sentinel.
 func (e *rejectedError) Unwrap() error { return e.sentinel }
 
 // Rejected returns the response that reports a permanent rejection.

@@ -242,7 +242,7 @@ func (m *Manager) commitStep(ctx context.Context, index uint64, next configStep)
 // the voter acknowledges another entry.
 func (m *Manager) nudgeCommit(ctx context.Context) {
 	interval := m.HeartbeatTimeout / 4
-	for lifecycle.Sleep(ctx, interval); ctx.Err() == nil; lifecycle.Sleep(ctx, interval) {
+	for lifecycle.Sleep(ctx, interval) {
 		_, _ = m.Proposer.Propose(ctx, nil) // an error here also fails the step
 	}
 }

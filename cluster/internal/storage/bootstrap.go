@@ -31,7 +31,6 @@ func BootstrapConfiguration(initialMembers []string) raft.Configuration {
 // Later terms are not hidden, because they must never be overwritten.
 type bootstrapStore struct{ raft.StableStore }
 
-// GetUint64 implements raft.StableStore.
 func (s bootstrapStore) GetUint64(key []byte) (uint64, error) {
 	value, err := s.StableStore.GetUint64(key)
 	if value <= 1 {

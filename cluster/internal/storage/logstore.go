@@ -65,10 +65,8 @@ func (s *logStore) last() (uint64, <-chan struct{}) {
 	return s.mu.lastIndex, s.mu.stored.Wait()
 }
 
-// StoreLog implements raft.LogStore.
 func (s *logStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs implements raft.LogStore.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	stored := make([]*raft.Log, len(logs))
 	for i, entry := range logs {

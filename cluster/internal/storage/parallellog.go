@@ -43,7 +43,6 @@ type parallelLog struct {
 	writing sync.WaitGroup
 }
 
-// StoreLogs implements raft.LogStore.
 func (l *parallelLog) StoreLogs(logs []*raft.Log) error {
 	if !l.isLeader() || slices.ContainsFunc(logs, func(log *raft.Log) bool { return log.Type != raft.LogCommand }) {
 		if err := l.flush(context.Background()); err != nil {
@@ -63,7 +62,6 @@ func (l *parallelLog) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// StoreLog implements raft.LogStore.
 func (l *parallelLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
 // write writes queued entries until none is left. Entries that arrive during a
@@ -131,7 +129,6 @@ func (l *parallelLog) durableCommitIndex(commit uint64) uint64 {
 	return commit
 }
 
-// GetLog implements raft.LogStore.
 func (l *parallelLog) GetLog(index uint64, log *raft.Log) error {
 	l.mu.Lock()
 	if n := len(l.mu.queued); n > 0 && index >= l.mu.queued[0].Index && index <= l.mu.queued[n-1].Index {
@@ -143,7 +140,6 @@ func (l *parallelLog) GetLog(index uint64, log *raft.Log) error {
 	return l.LogStore.GetLog(index, log)
 }
 
-// LastIndex implements raft.LogStore.
 func (l *parallelLog) LastIndex() (uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -153,7 +149,6 @@ func (l *parallelLog) LastIndex() (uint64, error) {
 	return l.LogStore.LastIndex()
 }
 
-// FirstIndex implements raft.LogStore.
 func (l *parallelLog) FirstIndex() (uint64, error) {
 	if err := l.flush(context.Background()); err != nil {
 		return 0, err
@@ -161,7 +156,6 @@ func (l *parallelLog) FirstIndex() (uint64, error) {
 	return l.LogStore.FirstIndex()
 }
 
-// DeleteRange implements raft.LogStore.
 func (l *parallelLog) DeleteRange(first, last uint64) error {
 	if err := l.flush(context.Background()); err != nil {
 		return err

@@ -256,7 +256,6 @@ type countingReader struct {
 	bytes  int64
 }
 
-// Read implements io.Reader.
 func (r *countingReader) Read(p []byte) (int, error) {
 	n, err := r.source.Read(p)
 	r.bytes += int64(n)

@@ -198,7 +198,6 @@ func (s *snapshotLog) StoreLogs(logs []*raft.Log) error {
 	return s.LogStore.StoreLogs(logs)
 }
 
-// StoreLog implements raft.LogStore.
 func (s *snapshotLog) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
 
 // deleteThrough deletes the log entries up to and including last.

@@ -86,7 +86,6 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return nil, nil, err
 }
 
-// Create implements raft.SnapshotStore.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	defer s.sticky.watchdog(diskTimeout).Stop()
 	below, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
@@ -116,7 +115,6 @@ type snapshotSink struct {
 	ended       bool
 }
 
-// Write implements raft.SnapshotSink.
 func (s *snapshotSink) Write(data []byte) (int, error) {
 	defer s.store.sticky.watchdog(diskTimeout).Stop()
 	if (s.bytes+len(data))/snapshotStride > s.bytes/snapshotStride {
@@ -129,7 +127,6 @@ func (s *snapshotSink) Write(data []byte) (int, error) {
 	return n, err
 }
 
-// Close implements raft.SnapshotSink.
 func (s *snapshotSink) Close() error {
 	return s.end(func() error {
 		if err := s.SnapshotSink.Close(); err != nil {
@@ -139,7 +136,6 @@ func (s *snapshotSink) Close() error {
 	})
 }
 
-// Cancel implements raft.SnapshotSink.
 func (s *snapshotSink) Cancel() error {
 	return s.end(func() error { return errors.Join(s.SnapshotSink.Cancel(), s.discard()) })
 }

@@ -23,7 +23,6 @@ type stableStore struct {
 	sticky *stickyError
 }
 
-// Set implements raft.StableStore.
 func (s *stableStore) Set(key, value []byte) error {
 	err := s.sticky.guard(func() error { return s.StableStore.Set(key, logfile.ChecksummedValue(key, value)) })
 	if err != nil {
@@ -47,12 +46,10 @@ func (s *stableStore) Get(key []byte) ([]byte, error) {
 	return value, err
 }
 
-// SetUint64 implements raft.StableStore.
 func (s *stableStore) SetUint64(key []byte, value uint64) error {
 	return s.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
-// GetUint64 implements raft.StableStore.
 func (s *stableStore) GetUint64(key []byte) (uint64, error) {
 	value, err := s.Get(key)
 	if err != nil || value == nil {

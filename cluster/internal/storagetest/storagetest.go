@@ -50,7 +50,6 @@ type heldLog struct {
 	finish chan error
 }
 
-// StoreLogs implements raft.LogStore.
 func (l heldLog) StoreLogs(logs []*raft.Log) error {
 	if err := <-l.finish; err != nil {
 		return err

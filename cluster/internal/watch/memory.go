@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/tree"
 )
 
@@ -60,7 +61,7 @@ func (r *Registry) charge(h *holding, bytes int64, required bool) error {
 		h.sheddable = true
 		h.job.OnShed(func(cause error) {
 			h.shed.Store(&cause)
-			signal(r.shedding)
+			lifecycle.Wake(r.shedding)
 		})
 	} else if !sheddable && h.sheddable {
 		h.sheddable = false
@@ -99,7 +100,7 @@ func (r *Registry) reserve(ctx context.Context, query tree.Query, role Role) (_ 
 	if bound <= account.SmallJob {
 		return current, func() {}, nil
 	}
-	ctx, cancel := r.whileRunning(ctx)
+	ctx, cancel := lifecycle.Merge(ctx, r.running)
 	defer cancel()
 	ctx, job, done := r.account.Join(ctx)
 	var reserved int64
@@ -121,16 +122,6 @@ func (r *Registry) reserve(ctx context.Context, query tree.Query, role Role) (_ 
 		}
 	}
 	return current, release, nil
-}
-
-// whileRunning returns a context that also ends when Run does.
-func (r *Registry) whileRunning(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(r.running, func() { cancel(context.Cause(r.running)) })
-	return ctx, func() {
-		stop()
-		cancel(nil)
-	}
 }
 
 // endShed ends the watches that depend on something that the account has shed.

@@ -5,12 +5,14 @@ package watch
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -187,9 +189,7 @@ func (r *Registry) advanceLocked() *tree.Tree {
 	if known {
 		touched = r.affected(segments, old.Revision())
 	} else {
-		for _, q := range r.mu.queries {
-			touched = append(touched, q)
-		}
+		touched = slices.Collect(maps.Values(r.mu.queries))
 	}
 	for _, q := range touched {
 		if err := r.advance(q, old, state.Tree); err != nil {
@@ -335,15 +335,7 @@ func (r *Registry) Reported(s *Subscriber) {
 }
 
 // WakeUp wakes the subscriber. It does not block.
-func (s *Subscriber) WakeUp() { signal(s.Wake) }
-
-// signal sends on a channel of capacity 1, unless a value is waiting there.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (s *Subscriber) WakeUp() { lifecycle.Wake(s.Wake) }
 
 // Take returns the subscriber's current result and the tree that it reflects, and removes and
 // returns the pending update. It fails once a Watch has ended for lack of memory.

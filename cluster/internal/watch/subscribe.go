@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/tree"
 )
 
@@ -106,16 +107,12 @@ func (r *Registry) joinOrEvaluate(ctx context.Context, key flightKey, role Role,
 		select {
 		case <-f.done:
 		case <-ctx.Done():
-			return errWaiting(ctx)
+			return fmt.Errorf("%w: another watch was still evaluating the same query; retry later: %w", errs.ErrBusy, context.Cause(ctx))
 		}
 		if f.err != nil {
 			return f.err
 		}
 	}
-}
-
-func errWaiting(ctx context.Context) error {
-	return fmt.Errorf("%w: another watch was still evaluating the same query; retry later: %w", errs.ErrBusy, context.Cause(ctx))
 }
 
 func (r *Registry) endFlight(key flightKey, f *flight) {
@@ -204,7 +201,7 @@ func (r *Registry) add(s *Subscriber, q *watchedQuery) error {
 			_ = r.chargeOrder(o, true) // withdraws it from shedding
 		}
 	}
-	signal(r.watchAdded)
+	lifecycle.Wake(r.watchAdded)
 	return nil
 }
 
