@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// TestBytesOfMessages pins the wire formats of message.go, because members of two releases
+// TestBytesOfMessages pins the wire formats of package peer, because members of two releases
 // communicate during an upgrade.
 func TestBytesOfMessages(t *testing.T) {
 	for name, test := range map[string]struct{ got, want []byte }{

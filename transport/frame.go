@@ -42,11 +42,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type frame struct {
 	typ  frameType
 	kind Kind
-
 	// id matches a reply to its request. It is unique among a connection's pending requests.
 	id   uint64
 	body []byte
-
 	// requestBytes is set in a reply to the size of its request, which is released from the window just
 	// before the reply is written. It is not transmitted.
 	requestBytes int

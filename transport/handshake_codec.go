@@ -60,15 +60,12 @@ func (s streamType) isMirror() bool { return s == streamMirrorFeed || s == strea
 // handshakeRequest is the first message on a connection, sent by the dialing node.
 type handshakeRequest struct {
 	stream streamType
-
 	// maxBody is the largest response body that the dialing node accepts, in bytes.
 	maxBody int
-
 	// The dialing node's cluster ID and node ID, and the ID of the node that it expects to reach.
 	// A mirror knows neither ID, and sends the cluster's name and the hash of its token instead.
 	cluster, from, to string
-
-	// identity is the dialing node's. It is encoded only if it is not empty; see identity.go.
+	// identity is the dialing node's. It is encoded only if it is not empty; see handshake.go.
 	identity string
 }
 
@@ -118,7 +115,6 @@ type handshakeResponse struct {
 	// code reports success or the reason for the rejection.
 	code rejectionCode
 	serverLimits
-
 	// detail is a human-readable explanation of a rejection, truncated to MaxNameBytes. In an
 	// acceptance it reports the node's identity.
 	detail string

@@ -38,10 +38,8 @@ func (t *Transport) StreamLayer() raft.StreamLayer {
 // streamLayer implements raft.StreamLayer on a Transport.
 type streamLayer struct {
 	t *Transport
-
 	// arrived hands accepted connections to Accept.
 	arrived chan *conn
-
 	// ctx is cancelled when the layer or the transport closes.
 	ctx    context.Context
 	cancel context.CancelCauseFunc

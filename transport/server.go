@@ -11,26 +11,20 @@ import (
 type server struct {
 	*stream
 	t *Transport
-
 	// from is the ID of the calling node.
 	from string
-
 	// window enforces the limits that were announced in the handshake.
 	window *window
-
 	// maxResponse is the largest response body that the peer accepts, in bytes.
 	maxResponse int
-
 	// ponged is when the reader last queued a pong, or when the connection was opened.
 	ponged time.Time
-
 	// ctx is cancelled when the connection closes.
 	ctx    context.Context
 	cancel context.CancelFunc
 
 	mu struct {
 		sync.Mutex
-
 		// running holds the cancel function of each request in progress, by ID.
 		running map[uint64]context.CancelFunc
 	}

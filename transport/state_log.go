@@ -19,7 +19,6 @@ type stateLog struct {
 
 	mu struct {
 		sync.Mutex
-
 		// states holds the last logged error class for each key, or nil for connected. It has at
 		// most maxStateKeys entries.
 		states map[stateKey]error
@@ -31,7 +30,6 @@ type stateKey struct {
 	// event is eventDial or eventAccept.
 	event  string
 	stream streamType
-
 	// peer is the remote node's ID, or empty if the handshake did not provide one.
 	peer string
 }

@@ -39,33 +39,25 @@ type Transport struct {
 	log      hclog.Logger
 	stateLog *stateLog
 	listener net.Listener
-
 	// handlers holds the handler for each kind, or nil.
 	handlers [kinds]atomic.Pointer[Handler]
-
 	// guestHandlers holds the handlers for guests. The channel is a semaphore that limits
 	// concurrent guest requests.
 	guestHandlers [kinds]atomic.Pointer[Handler]
 	guests        chan struct{}
-
 	// mirrors serves mirrors. They are rejected while it is nil.
 	mirrors atomic.Pointer[MirrorService]
 	// replication serves replication streams. They are rejected while it is nil.
 	replication atomic.Pointer[ReplicationHandler]
-
 	// dialRequests opens the RPC connection to a peer.
 	dialRequests func(peer string) (*conn, serverLimits, error)
-
 	// localWindow is the flow-control window for calls that this node makes to itself.
 	localWindow *window
-
 	// ctx is cancelled with the cause ErrClosed when the transport closes.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-
 	// received and sent count bytes.
 	received, sent atomic.Uint64
-
 	// running counts all goroutines. It is incremented only under mu, while closed is false.
 	running sync.WaitGroup
 
@@ -73,23 +65,17 @@ type Transport struct {
 	mu struct {
 		sync.Mutex
 		closed bool
-
 		// conns holds every open connection, incoming and outgoing.
 		conns map[*conn]struct{}
-
 		// pending holds the incoming connections whose handshake or guest request has not been
 		// read yet, oldest first. It has at most maxPendingHandshakes entries.
 		pending []*conn
-
 		// accepted is the number of connections that count towards Config.MaxConns.
 		accepted int
-
 		// mirrorConns is the number of connections from mirrors.
 		mirrorConns int
-
 		// peers holds the outgoing RPC connections by node ID, including dials in progress.
 		peers map[string]*peer
-
 		// layer receives incoming Raft connections. It is nil while Raft is not running.
 		layer *streamLayer
 	}

@@ -2,7 +2,9 @@ package recipe
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
+	"math"
 	"slices"
 
 	"example.com/gstate/cluster"
@@ -51,4 +53,64 @@ func (c *Counter) Get(ctx context.Context) (int64, error) {
 		return 0, wrap("counter", c.path, fmt.Errorf("%w: expected an integer, got %v", cluster.ErrWrongKind, value.Kind()))
 	}
 	return value.Int(), nil
+}
+
+// IDs generates positive integers that are unique across the cluster and across
+// restarts. It reserves them in blocks, with one write per block, and later blocks
+// have higher numbers. The numbers from one IDs value increase; those from
+// different values interleave. The unused part of a block is lost when the process
+// exits. An IDs is safe for concurrent use.
+type IDs struct {
+	node Node
+	path tree.Path
+	size int64
+	// left holds the current block. Receiving from it locks the block.
+	left chan block
+}
+
+// block is the inclusive range of IDs from next to last.
+type block struct{ next, last int64 }
+
+// NewIDs returns the ID generator stored at path, where the highest reserved number
+// is kept. size is the block size: larger blocks mean fewer writes and larger gaps.
+//
+// NewIDs does not contact the cluster. It returns an error if size is not between 1
+// and [math.MaxInt32], node is nil, or path is empty or invalid.
+func NewIDs(node Node, path tree.Path, size int) (*IDs, error) {
+	err := validate(node, path)
+	if err == nil && (size < 1 || size > math.MaxInt32) {
+		err = fmt.Errorf("%w: block size %d, must be between 1 and %d", cluster.ErrInvalid, size, math.MaxInt32)
+	}
+	if err != nil {
+		return nil, wrap("new ids", path, err)
+	}
+	s := &IDs{node: node, path: slices.Clone(path), size: int64(size), left: make(chan block, 1)}
+	s.left <- block{next: 1, last: 0}
+	return s, nil
+}
+
+// Next returns the next ID. When the current block is used up, it blocks until a
+// new one is reserved or ctx is done. It is safe to call Next again after any
+// error; a block whose reservation had an unknown outcome is skipped.
+func (s *IDs) Next(ctx context.Context) (int64, error) {
+	var b block
+	select {
+	case b = <-s.left:
+	case <-ctx.Done():
+		return 0, wrap("next id", s.path, context.Cause(ctx))
+	}
+	defer func() { s.left <- b }()
+	if b.next > b.last {
+		// The condition always holds. It tells this write from an ordinary increment, which a full
+		// cluster rejects; see fsm.Coordination.
+		result, err := s.node.Apply(ctx, cluster.Add(s.path, s.size).If(cluster.Missing(tree.Path{rand.Text()})))
+		if err != nil {
+			return 0, wrap("next id", s.path, err)
+		}
+		last := result.Value(0).Int()
+		b = block{next: last - s.size + 1, last: last}
+	}
+	id := b.next
+	b.next++
+	return id, nil
 }

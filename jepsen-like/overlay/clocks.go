@@ -135,12 +135,12 @@ const memnet = "example.com/gstate/transport/memnet"
 // deadline is converted to the same distance on the system clock.
 var networkClock = []Edit{
 	{
-		memnet, "flow.go",
+		memnet, "conn.go",
 		"func (f *flow) send(s segment) {\n",
 		"func (f *flow) send(s segment) {\n	defer time.EnterSystem()()\n",
 	},
 	{
-		memnet, "flow.go",
+		memnet, "conn.go",
 		"func (f *flow) deliver() {\n",
 		"func (f *flow) deliver() {\n	defer time.EnterSystem()()\n",
 	},

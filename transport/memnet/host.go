@@ -14,7 +14,6 @@ import (
 type Host struct {
 	net  *Network
 	name string
-
 	// dead is set by Crash and guarded by Network.mu.
 	dead bool
 }
@@ -126,13 +125,10 @@ type listener struct {
 	net  *Network
 	host string
 	addr address
-
 	// queue holds the connections that await Accept, at most maxBacklog.
 	queue []*conn
-
 	// wake is signalled when the queue grows or the listener closes.
-	wake *sync.Cond
-
+	wake   *sync.Cond
 	closed bool
 }
 

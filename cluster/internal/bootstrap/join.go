@@ -2,6 +2,8 @@ package bootstrap
 
 import (
 	"context"
+	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,10 +11,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"example.com/gstate/cluster/internal/component"
+	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -166,4 +172,147 @@ func (s *JoinService) exchangeAddresses(ctx context.Context) {
 		}
 		s.Members.LearnAddresses(response.Members)
 	}
+}
+
+// JoinService handles join requests, and looks after this node's own membership.
+type JoinService struct {
+	component.Env
+	Client   *JoinClient
+	Identity *datadir.IdentityStore
+	// Change requests a membership change from the leader.
+	Change func(ctx context.Context, c reconfig.Change) (reconfig.Result, error)
+	// Read performs a linearizable read.
+	Read func(ctx context.Context) (fsm.State, error)
+}
+
+// ServeJoin handles a join request.
+func (s *JoinService) ServeJoin(ctx context.Context, from string, body []byte) ([]byte, error) {
+	var request JoinRequest
+	if err := json.Unmarshal(body, &request); err != nil {
+		return nil, err
+	}
+	if err := s.checkJoinRequest(from, request); err != nil {
+		s.Log.Warn("rejected join request", "id", from, "error", err)
+		return json.Marshal(JoinResponse{Result: reconfig.Rejected(err)})
+	}
+	if request.Member {
+		if s.Members.Has(request.ID) {
+			s.Members.LearnAddresses(map[string]string{request.ID: request.Address})
+		}
+		return json.Marshal(s.accepted(reconfig.Result{}))
+	}
+	result, err := s.Change(ctx, reconfig.Change{Action: reconfig.Add, Member: request.ID, Address: request.Address, Empty: true})
+	if result.Rejection != "" {
+		return json.Marshal(JoinResponse{Result: result})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(s.accepted(result))
+}
+
+// accepted returns the response to an accepted request, with the known addresses of all members.
+func (s *JoinService) accepted(result reconfig.Result) JoinResponse {
+	found := make(map[string]string)
+	for _, server := range s.Members.Latest().Servers {
+		found[string(server.ID)], _ = s.Members.Address(string(server.ID))
+	}
+	found[s.Self] = s.Client.Advertise
+	return JoinResponse{Result: result, InitialMembers: s.Identity.Initial().Members, Members: found}
+}
+
+// checkJoinRequest validates a join request. It compares the tokens in constant
+// time.
+func (s *JoinService) checkJoinRequest(from string, request JoinRequest) error {
+	given, want := sha256.Sum256([]byte(request.Token)), sha256.Sum256([]byte(s.Client.JoinToken))
+	switch {
+	case request.Cluster != s.Client.Cluster:
+		return fmt.Errorf("%w: this is cluster %q, not %q", errs.ErrJoinDenied, s.Client.Cluster, request.Cluster)
+	case s.Client.JoinToken == "":
+		return fmt.Errorf("%w: member %q has no JoinToken and accepts no join requests", errs.ErrJoinDenied, s.Self)
+	case subtle.ConstantTimeCompare(given[:], want[:]) != 1:
+		return fmt.Errorf("%w: JoinToken does not match the cluster's", errs.ErrJoinDenied)
+	case from != request.ID:
+		return fmt.Errorf("%w: peer %q sent a join request for %q", tree.ErrInvalid, from, request.ID)
+	}
+	return nil
+}
+
+// A member that missed its own removal would start elections forever. It cannot rely on its log,
+// because a lagging log also has configurations from before the member joined. So a member that has
+// had no leader for a while asks the others, and trusts only a response backed by a linearizable
+// read.
+
+// WatchRemoval stops this node when the cluster has removed it.
+func (s *JoinService) WatchRemoval(ctx context.Context) {
+	s.exchangeAddresses(ctx)
+	for s.awaitLeaderless(ctx) == nil {
+		s.exchangeAddresses(ctx)
+		if !s.askWhetherRemoved(ctx) {
+			continue
+		}
+		if err := s.RecordRemoval(); err != nil {
+			s.Log.Error("failed to record the removal in the data directory", "error", err)
+		}
+		s.Tasks.Fail(fmt.Errorf("%w: %q is no longer a member", errs.ErrRemoved, s.Self))
+		return
+	}
+}
+
+// RecordRemoval keeps the data directory from being opened again.
+func (s *JoinService) RecordRemoval() error {
+	return s.Identity.Update(func(i *datadir.Identity) { i.Removed = true })
+}
+
+// awaitLeaderless waits until no leader has been known for about two election rounds.
+func (s *JoinService) awaitLeaderless(ctx context.Context) error {
+	timeout := 2 * (s.HeartbeatTimeout + s.ElectionTimeout)
+	for {
+		leader, _, changed := s.Leaders.Current()
+		timer := time.NewTimer(timeout)
+		select {
+		case <-timer.C:
+		case <-changed:
+		case <-ctx.Done():
+			timer.Stop()
+			return context.Cause(ctx)
+		}
+		if again, _, _ := s.Leaders.Current(); !timer.Stop() && leader == "" && again == "" {
+			return nil
+		}
+	}
+}
+
+// askWhetherRemoved asks all other members concurrently, and reports whether any of them confirms
+// that this node was removed.
+func (s *JoinService) askWhetherRemoved(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, s.ElectionTimeout)
+	defer cancel()
+	_, removed := s.Peers.First(ctx, s.Members.Others(s.Self), func(ctx context.Context, id string) error {
+		var member uint64
+		err := s.Peers.CallNumbers(ctx, id, peer.KindMember, []byte(s.Client.Advertise), &member)
+		if err == nil && member != 0 {
+			return errors.New("still a member")
+		}
+		return err
+	})
+	return removed
+}
+
+// ServeMember reports whether the sender is a member. It does a linearizable read first, because
+// the local configuration may be stale. The request carries the sender's address, because a sender
+// that has moved may be leaderless only because the leader cannot find it.
+func (s *JoinService) ServeMember(ctx context.Context, from string, address []byte) ([]byte, error) {
+	if err := membership.CheckAddress(string(address)); err != nil {
+		return nil, err
+	}
+	if s.Members.Has(from) {
+		s.Members.LearnAddresses(map[string]string{from: string(address)})
+	}
+	if _, err := s.Read(ctx); err != nil {
+		return nil, err
+	}
+	configuration, _, _ := s.Members.Committed()
+	_, member := membership.ServerOf(configuration, from)
+	return peer.EncodeNumbers(peer.Flag(member)), nil
 }

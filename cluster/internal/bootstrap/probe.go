@@ -7,22 +7,26 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
+	"example.com/gstate/tree"
 )
 
 // A member without a log cannot tell whether it is starting for the first time or
 // has lost its disk. If a quorum of the initial members has no log either, nothing
 // was ever acknowledged. Until the member has confirmed that, it neither votes nor
 // accepts entries. If it finds a member with a log, it must first be readmitted;
-// see readmission.go. docs/architecture.md describes the failures that this prevents.
+// see AwaitReadmission. docs/architecture.md describes the failures that this prevents.
 
 // probe holds what a member without a log has learned from its peers.
 type probe struct {
@@ -36,7 +40,7 @@ type probe struct {
 		// logExists is set once any member reports a log. It is never cleared, because
 		// that member may be down by the time the rest could bootstrap without it.
 		logExists bool
-		// foreign holds the peers that have the log of another cluster; see peerlist.go. A
+		// foreign holds the peers that have the log of another cluster; see CheckPeers. A
 		// peer stays in it while it is unreachable.
 		foreign map[string]bool
 	}
@@ -134,7 +138,7 @@ func (s *Starter) seenEmpty() []string {
 	return slices.AppendSeq([]string{s.Self}, maps.Keys(s.probe.mu.empty))
 }
 
-// awaitIdentity runs while this member is restricted to the founders; see bootid/founders.go. It adds
+// awaitIdentity runs while this member is restricted to the founders; see bootid.Store.Founders. It adds
 // members that start late, and asks the founders for the identity, because the leader may not be one.
 func (s *Starter) awaitIdentity(ctx context.Context) {
 	for s.probe.pause(ctx); ctx.Err() == nil && s.BootID.Founders() != nil; s.probe.pause(ctx) {
@@ -234,4 +238,102 @@ func (s *Starter) readmitAfterLogLoss(ctx context.Context, injectCommit func(ctx
 	}
 	s.Voting.Admit()
 	s.Log.Info("readmitted to the cluster; catching up from the leader", "leader", readmitted.Leader)
+}
+
+// WatchEmpty finds the voters that lack the cluster's log while there is no leader, until ctx is done.
+func (s *Starter) WatchEmpty(ctx context.Context) {
+	for lifecycle.Sleep(ctx, s.ElectionTimeout) {
+		var empty []string
+		if !s.Leaders.HasLeader() {
+			empty = s.findEmpty(ctx)
+		}
+		if last := s.empty.Swap(&empty); len(empty) > 0 && (last == nil || !slices.Equal(*last, empty)) {
+			s.Log.Warn("no leader", "error", s.EmptyVoters())
+		}
+	}
+}
+
+// findEmpty returns the sorted voters without a log, or nil if the cluster is not known to exist.
+func (s *Starter) findEmpty(ctx context.Context) (empty []string) {
+	if s.Voting.Probing() || s.BootID.Founders() != nil {
+		if exists, _ := s.probe.status(); !exists {
+			return nil
+		}
+		empty = s.seenEmpty()
+	}
+	voters := s.Members.Voters()
+	failures, _ := peer.All(ctx, s.Peers, voters, func(ctx context.Context, id string) (err error) {
+		if id != s.Self {
+			_, err = s.Peers.Call(ctx, id, peer.KindTerm, nil)
+		}
+		return err
+	})
+	for i, err := range failures {
+		if err != nil && strings.Contains(err.Error(), membership.ErrNoLog.Error()) { // only the text crosses the network
+			empty = append(empty, voters[i])
+		}
+	}
+	slices.Sort(empty)
+	return slices.Compact(empty)
+}
+
+// EmptyVoters returns an error that names the voters which WatchEmpty has found, or nil.
+func (s *Starter) EmptyVoters() error {
+	empty := s.empty.Load()
+	if empty == nil || len(*empty) == 0 {
+		return nil
+	}
+	return fmt.Errorf("voters %q have no Raft log, and cannot vote until a quorum of %d readmits them; start any voter that is down, "+
+		`and if too few have a log, use gstate recover: see "Recovering from quorum loss" in docs/runbooks.md`, *empty, len(s.Members.Voters())/2+1)
+}
+
+// A member that has lost its log has forgotten its acknowledgments and its votes.
+// It may participate again once a quorum that excludes it has committed a new
+// entry, provided it votes only for candidates that have that entry. Every later
+// leader then has everything that the member forgot. So the member asks the leader
+// to write such an entry.
+
+// AwaitReadmission waits until a leader has committed a readmission entry for this member,
+// which does not participate in the meantime. It retries until ctx is done or
+// another process with the same ID is found.
+func (s *Starter) AwaitReadmission(ctx context.Context, others []string) (reconfig.Result, error) {
+	change := reconfig.Change{Action: reconfig.Readmit, Member: s.Self, Address: s.Advertise, Instance: s.instance}
+	for first := true; ; first = false {
+		var problems []string
+		responses, _ := peer.All(ctx, s.Peers, others, func(ctx context.Context, id string) (r readmissionResponse) {
+			if r.Result, r.err = reconfig.Send(ctx, s.Peers, id, change); r.err == nil {
+				r.err = r.Err()
+			}
+			if r.err != nil {
+				r.err = fmt.Errorf("%s: %w", id, r.err)
+			}
+			return r
+		})
+		for _, response := range responses { // empty if the node is closing
+			if response.err == nil || errors.Is(response.err, tree.ErrExists) {
+				return response.Result, response.err
+			}
+			problems = append(problems, response.err.Error())
+		}
+		if first {
+			s.Log.Warn("readmission needs a quorum of the other voters; retrying", "answers", problems)
+		}
+		if !lifecycle.Sleep(ctx, retryInterval) {
+			return reconfig.Result{}, fmt.Errorf("waiting for readmission: %w; responses: %q", context.Cause(ctx), problems)
+		}
+	}
+}
+
+// readmissionResponse is one member's response to a readmission request. Only the leader's can succeed.
+type readmissionResponse struct {
+	reconfig.Result
+	err error
+}
+
+// ServeInstance returns this node's instance token, if the node has the requested ID.
+func (s *Starter) ServeInstance(_ context.Context, _ string, id []byte) ([]byte, error) {
+	if string(id) != s.Self {
+		return nil, nil
+	}
+	return []byte(s.instance), nil
 }

@@ -14,6 +14,8 @@ import (
 	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/history"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
@@ -40,8 +42,8 @@ type FollowerOptions struct {
 	Account *account.Account
 }
 
-// Follower is the mirror's side. It follows one member at a time. This file has what it knows,
-// seek.go chooses the member, upstream.go applies its feed, and probe.go tests the result.
+// Follower is the mirror's side. It follows one member at a time. seek.go chooses the member,
+// and upstream.go applies its feed.
 type Follower struct {
 	FollowerOptions
 	// Applies records the time to apply each batch.
@@ -63,7 +65,7 @@ type Follower struct {
 		// committed is the highest index that a member has reported.
 		committed uint64
 		moves     uint64
-		// outgrown is set while the cluster's state is too large for this mirror; see memory.go.
+		// outgrown is set while the cluster's state is too large for this mirror; see checkFits.
 		outgrown error
 	}
 }
@@ -158,4 +160,44 @@ func (f *Follower) setCommitted(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.committed = max(f.mu.committed, index)
+}
+
+// probe measures the mirror against the cluster until ctx is done. A read index arrives on the
+// connection for requests and its entry on the feed, so a probe tests both, like a write or a read.
+// Behind a load balancer they may lead to different members.
+func (f *Follower) probe(ctx context.Context) {
+	for {
+		var index, age uint64
+		var sent time.Time
+		err := f.Leaders.Retry(ctx, func(leader string) bool {
+			ctx, cancel := context.WithTimeout(ctx, f.Freshness.Limit)
+			defer cancel()
+			sent = time.Now()
+			response, err := f.Call(ctx, leader, peer.KindReadIndex, []byte{lastReadIndex})
+			if _, rejected := errors.AsType[*transport.RemoteError](err); rejected {
+				f.redial()
+			}
+			// An older member ignores the body, and responds with only a new index.
+			return err == nil && (peer.DecodeNumbers(response, &index) == nil || peer.DecodeNumbers(response, &index, &age) == nil)
+		})
+		if err == nil {
+			_, err = f.Applied.Await(ctx, func(s fsm.State) bool { return s.Index >= index })
+		}
+		if err != nil {
+			return
+		}
+		f.Freshness.Record(sent.Add(-time.Duration(age) * time.Microsecond))
+		lifecycle.Sleep(ctx, max(2*readindex.ProbeInterval-time.Since(sent), minRetry))
+	}
+}
+
+// redial closes the connection for requests, whose member is cut off, if the feed's member is not.
+// A load balancer then gets to choose again.
+func (f *Follower) redial() {
+	f.mu.Lock()
+	up, ready := f.mu.upstream, f.mu.status.NotReady == ""
+	f.mu.Unlock()
+	if up != nil && ready {
+		f.Transport.Disconnect(up.address)
+	}
 }

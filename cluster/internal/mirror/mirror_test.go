@@ -253,7 +253,7 @@ func (f callerFunc) Call(_ context.Context, _ string, kind transport.Kind, _ []b
 func TestRelayPassesOnlyHarmlessRequests(t *testing.T) {
 	m := newMember(t, 0)
 	var passed []transport.Kind
-	m.Peers = callerFunc(func(kind transport.Kind) { passed = append(passed, kind) })
+	m.Caller = callerFunc(func(kind transport.Kind) { passed = append(passed, kind) })
 	for kind := range 256 {
 		if kind := transport.Kind(kind); kind != peer.KindForward && kind != peer.KindReadIndex {
 			for _, request := range [][]byte{addressed("a", nil), addressed("host:1", nil), nil, {9, 'a'}} {

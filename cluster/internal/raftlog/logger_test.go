@@ -48,11 +48,11 @@ func TestMemberThatIsDownDoesNotFillTheLog(t *testing.T) {
 		if n := lines(); n != 0 {
 			t.Errorf("%d lines while the node closes", n)
 		}
-		log.seen.mu.quiet = false
+		log.seen.quiet = false
 		for i := range 2 * seenLinesMax {
 			log.seen.repeated(strings.Repeat("x", i))
 		}
-		if n := len(log.seen.mu.lines); n > seenLinesMax {
+		if n := len(log.seen.lines); n > seenLinesMax {
 			t.Errorf("%d lines are remembered", n)
 		}
 	})

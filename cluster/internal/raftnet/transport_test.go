@@ -21,7 +21,7 @@ func TestUnwrittenEntriesAreNotReportedToPeers(t *testing.T) {
 		if sent := transport.bounded(&raft.AppendEntriesRequest{LeaderCommitIndex: entry.Index}); sent.LeaderCommitIndex != 0 {
 			t.Errorf("followers are sent commit index %d", sent.LeaderCommitIndex)
 		}
-		if commit := (leaderState{stores: stores}).DurableCommitIndex(entry.Index); commit != 0 {
+		if commit := (leaderState{Stores: stores}).DurableCommitIndex(entry.Index); commit != 0 {
 			t.Errorf("pipelines are given commit index %d", commit)
 		}
 		response := make(chan raft.RPCResponse, 1)

@@ -3,6 +3,8 @@ package recipe
 import (
 	"context"
 	"crypto/rand"
+	"errors"
+	"fmt"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -116,4 +118,109 @@ type heldContext struct {
 func (c heldContext) Err() error {
 	c.lease.Check()
 	return c.Context.Err()
+}
+
+// RWMutex is a distributed lock held by either one writer or any number of readers.
+// Readers and writers share one FIFO queue, so neither can starve. It is not
+// reentrant or upgradable: a reader that calls Lock waits for its own read lock.
+// Leases and fencing work as for [Mutex]. It is safe for concurrent use.
+type RWMutex struct{ queue waitQueue }
+
+// Values of the queue's entries.
+const (
+	reading = "read"
+	writing = "write"
+)
+
+// NewRWMutex returns the reader/writer lock stored at path, which must not be used
+// for anything else. If a holder crashes, its lock is released after about ttl;
+// zero means [DefaultTTL].
+//
+// NewRWMutex does not contact the cluster. It returns an error if node is nil, path
+// is empty or invalid, or ttl is below [MinTTL].
+func NewRWMutex(node Node, path tree.Path, ttl time.Duration) (*RWMutex, error) {
+	l, err := newWaitQueue(node, path, ttl, "lock")
+	if err != nil {
+		return nil, err
+	}
+	return &RWMutex{l}, nil
+}
+
+// Lock blocks until it acquires the write lock or ctx is done. Release the lock
+// with [Held.Unlock]. Retries and errors are those of [Mutex.Lock].
+func (m *RWMutex) Lock(ctx context.Context) (*Held, error) {
+	return m.queue.enter(ctx, writing, m.queue.first)
+}
+
+// RLock blocks until it acquires a read lock or ctx is done. It waits for every
+// writer that queued earlier, and its token is greater than theirs. Release the
+// lock with [Held.Unlock]. Retries and errors are those of [Mutex.Lock].
+func (m *RWMutex) RLock(ctx context.Context) (*Held, error) {
+	return m.queue.enter(ctx, reading, m.withReaders)
+}
+
+// withReaders admits a reader that has no writer ahead of it. It watches only the nearest writer, because
+// earlier writers acquire the lock before that one.
+func (m *RWMutex) withReaders(before []queueEntry) (tree.Query, bool) {
+	for i := len(before) - 1; i >= 0; i-- {
+		if before[i].value.Str() != reading {
+			return m.queue.watch(before[i]), true
+		}
+	}
+	return tree.Query{}, false
+}
+
+// Semaphore is a distributed counting semaphore that grants a fixed number of
+// permits in FIFO order. Each permit is a lease, as for [Mutex]. Every waiter
+// rescans its local copy of the queue whenever an entry is added or removed. It is
+// safe for concurrent use.
+type Semaphore struct {
+	queue waitQueue
+	limit tree.Path
+	n     int
+}
+
+// NewSemaphore returns the semaphore with n permits stored at path, which must not
+// be used for anything else. The cluster stores n while there are holders or
+// waiters, and all of them must pass the same value. If a holder crashes, its permit
+// is released after about ttl; zero means [DefaultTTL].
+//
+// NewSemaphore does not contact the cluster. It returns an error if n is below 1,
+// node is nil, path is empty or invalid, or ttl is below [MinTTL].
+func NewSemaphore(node Node, path tree.Path, n int, ttl time.Duration) (*Semaphore, error) {
+	if n < 1 {
+		return nil, fmt.Errorf("new semaphore %v: %w: %d permits, must be at least 1", path, cluster.ErrInvalid, n)
+	}
+	l, err := newWaitQueue(node, path, ttl, "acquire")
+	if err != nil {
+		return nil, err
+	}
+	l.path = path.Child("line")
+	l.cleanup = deleteWhenEmpty(l.path, path)
+	return &Semaphore{queue: l, limit: path.Child("limit"), n: n}, nil
+}
+
+// Acquire blocks until it gets a permit or ctx is done. Release the permit with
+// [Held.Unlock]. It returns [cluster.ErrConflict] if the stored number of permits
+// differs from this Semaphore's. Retries and other errors are those of
+// [Mutex.Lock].
+func (s *Semaphore) Acquire(ctx context.Context) (*Held, error) {
+	for {
+		// The limit is stored with the first entry and deleted with the last, so the
+		// local tree may be wrong about it. It is current after the write has failed.
+		store := cluster.Insert(s.limit, s.n)
+		if _, ok := s.queue.node.Tree().Get(s.limit); ok {
+			store = cluster.Update(s.limit, s.n).If(cluster.Equals(s.limit, s.n))
+		}
+		held, err := s.queue.enter(ctx, true, s.free, store, cluster.KeepWhile(s.limit, s.queue.path))
+		failed, ok := errors.AsType[*cluster.Error](err)
+		stale := errors.Is(err, cluster.ErrExists) || errors.Is(err, cluster.ErrNotFound)
+		if !ok || !stale || !failed.Path.Equal(s.limit) {
+			return held, err
+		}
+	}
+}
+
+func (s *Semaphore) free(before []queueEntry) (tree.Query, bool) {
+	return s.queue.watchAll(), len(before) >= s.n
 }
