@@ -114,9 +114,9 @@ func TestMemberThatLostItsDiskFollowsNoFormerLeader(t *testing.T) {
 	})
 }
 
-// TestMemberThatLostItsDiskElectsNobodyWhoWasRemoved: a does not know that d has replaced it, and c
+// TestMemberThatLostItsDiskElectsNoRemovedMember: a does not know that d has replaced it, and c
 // has lost that entry with its disk. In their stale configuration, a and c are two of three voters.
-func TestMemberThatLostItsDiskElectsNobodyWhoWasRemoved(t *testing.T) {
+func TestMemberThatLostItsDiskElectsNoRemovedMember(t *testing.T) {
 	var hidden atomic.Value // an address that only a can reach
 	tune := func(cfg *cluster.Config) {
 		withToken(cfg)

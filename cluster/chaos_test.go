@@ -43,7 +43,7 @@ type chaos struct {
 	*virtual
 	random *rand.Rand
 
-	told         sync.Mutex
+	writesMu     sync.Mutex
 	acknowledged map[string]uint64 // revisions by key
 	refused      map[string]error  // certainly not applied
 	// newest is the highest acknowledged revision.
@@ -85,16 +85,16 @@ func (c *chaos) write(ctx context.Context, id string, w int, random *rand.Rand) 
 		key := fmt.Sprintf("%s-%d-%d", id, w, i)
 		revision, err := node.Insert(attempt, path("keys", key), i)
 		cancel()
-		c.tell(key, revision, err)
+		c.recordWrite(key, revision, err)
 		if item, ok := node.Tree().Get(path("keys", key)); err == nil && (!ok || item.Modified() != revision) {
 			c.t.Errorf("%s does not see its own write of %s", id, key)
 		}
 	}
 }
 
-func (c *chaos) tell(key string, revision uint64, err error) {
-	c.told.Lock()
-	defer c.told.Unlock()
+func (c *chaos) recordWrite(key string, revision uint64, err error) {
+	c.writesMu.Lock()
+	defer c.writesMu.Unlock()
 	switch {
 	case err == nil:
 		c.acknowledged[key] = revision

@@ -27,8 +27,8 @@ func grant(t *testing.T, node *cluster.Node, ttl time.Duration) {
 	}
 }
 
-// lives reports whether the node still has the item.
-func lives(node *cluster.Node) bool {
+// hasLeasedItem reports whether the node still has the item.
+func hasLeasedItem(node *cluster.Node) bool {
 	_, ok := node.Tree().Get(leased)
 	return ok
 }
@@ -47,7 +47,7 @@ func awaitEnd(t *testing.T, node *cluster.Node) time.Time {
 	return time.Now()
 }
 
-func TestItemLivesAsLongAsItsLeaseAndLittleLonger(t *testing.T) {
+func TestItemExpiresSoonAfterItsLease(t *testing.T) {
 	for _, ttl := range []time.Duration{time.Millisecond, 150 * time.Millisecond, time.Second, time.Minute} {
 		t.Run(ttl.String(), func(t *testing.T) {
 			inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
@@ -91,7 +91,7 @@ func TestLeaseThatIsRefreshedDoesNotEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if !lives(v.nodes["a"]) {
+		if !hasLeasedItem(v.nodes["a"]) {
 			t.Error("it is gone, and had no lease any more")
 		}
 		if _, err := v.nodes["a"].Apply(within(t, time.Minute), cluster.Expire(path("none"), time.Second)); !errors.Is(err, cluster.ErrNotFound) {
@@ -166,7 +166,7 @@ func TestLeaseSurvivesARestartOfAllMembers(t *testing.T) {
 			v.start(peer.ID)
 		}
 		v.leader()
-		if !lives(v.nodes["a"]) {
+		if !hasLeasedItem(v.nodes["a"]) {
 			t.Fatal("it is gone with the time in which nobody ran")
 		}
 		if took := awaitEnd(t, v.nodes["b"]).Sub(started); took < 30*time.Second || took > 40*time.Second {
@@ -201,7 +201,7 @@ func TestDeposedLeaderEndsNoLease(t *testing.T) {
 			t.Fatal(err)
 		}
 		v.converged()
-		if !lives(v.nodes["a"]) || !lives(v.nodes["b"]) {
+		if !hasLeasedItem(v.nodes["a"]) || !hasLeasedItem(v.nodes["b"]) {
 			t.Error("it is gone, and was refreshed in time")
 		}
 	})
@@ -210,8 +210,8 @@ func TestDeposedLeaderEndsNoLease(t *testing.T) {
 // TestLeaseSurvivesALeaderStall stalls the leader's writes, which blocks renewals. The stall
 // must not be charged to leases when the leader resumes, before clients can write again.
 func TestLeaseSurvivesALeaderStall(t *testing.T) {
-	patient := func(cfg *cluster.Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout = 2*time.Minute, 2*time.Minute }
-	inVirtualTime(t, 3, patient, func(t *testing.T, v *virtual) {
+	longTimeouts := func(cfg *cluster.Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout = 2*time.Minute, 2*time.Minute }
+	inVirtualTime(t, 3, longTimeouts, func(t *testing.T, v *virtual) {
 		const ttl = 20 * time.Second
 		time.Sleep(10 * time.Minute) // until the first election
 		leader := v.leader()
@@ -283,7 +283,7 @@ func TestNoLeaseEndsEarly(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
 		random := rand.New(rand.NewPCG(1, 1))
-		var lives sync.WaitGroup
+		var checks sync.WaitGroup
 		for i := range 300 {
 			pause := 20_000
 			if i%5 == 0 {
@@ -293,7 +293,7 @@ func TestNoLeaseEndsEarly(t *testing.T) {
 			ttl := time.Duration(1+random.IntN(300)) * time.Millisecond
 			item := path("leased", fmt.Sprint(i))
 			writer := v.nodes[string(rune('a'+i%3))]
-			lives.Go(func() {
+			checks.Go(func() {
 				began := time.Now()
 				if _, err := writer.Apply(within(t, time.Minute), cluster.Insert(item, i), cluster.Expire(item, ttl)); err != nil {
 					t.Error(err)
@@ -309,6 +309,6 @@ func TestNoLeaseEndsEarly(t *testing.T) {
 				}
 			})
 		}
-		lives.Wait()
+		checks.Wait()
 	})
 }

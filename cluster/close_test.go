@@ -146,7 +146,7 @@ func TestCloseMayBeCalledByManyAtOnce(t *testing.T) {
 			t.Errorf("a closed node is %v: %v", node.Status().Role, node.Err())
 		}
 		if node.Tree() == nil || len(node.Members()) != 1 {
-			t.Error("a closed node does not tell its last state")
+			t.Error("a closed node does not return its last state")
 		}
 	})
 }

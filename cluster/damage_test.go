@@ -173,7 +173,7 @@ func TestCorruptEntryStopsTheNodeWithoutPanic(t *testing.T) {
 		if err := v.nodes["a"].Err(); !errors.Is(err, cluster.ErrCorrupt) {
 			t.Errorf("it stopped with %v", err)
 		}
-		mustSay(t, v.nodes["a"].Err(), diskFaults["an entry that cannot be read"])
+		mustContain(t, v.nodes["a"].Err(), diskFaults["an entry that cannot be read"])
 		if _, err := v.nodes["b"].Set(within(t, time.Minute), path("n"), "more"); err != nil {
 			t.Error(err)
 		}
@@ -282,7 +282,7 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 				}
 			}
 			<-node.Done()
-			mustSay(t, node.Err(), diskFaults["a log that becomes unreadable"])
+			mustContain(t, node.Err(), diskFaults["a log that becomes unreadable"])
 			item, _ := node.Tree().Get(path("n"))
 			if got := item.Value().Int(); got != acknowledged && (got != acknowledged+1 || !errors.Is(err, cluster.ErrOutcomeUnknown)) {
 				t.Errorf("a local read gives %d after %d writes and the error %v", got, acknowledged, err)
@@ -316,9 +316,9 @@ func TestMemberCatchesUpDespiteCorruptLeaderSnapshot(t *testing.T) {
 		"members": describe(`"Suffrage":0`, `"Suffrage":1`),
 	} {
 		t.Run(name, func(t *testing.T) {
-			folders, dir := onDisk(t)
+			useDirs, dir := onDisk(t)
 			tune := func(cfg *cluster.Config) {
-				folders(cfg)
+				useDirs(cfg)
 				cfg.SnapshotAge, cfg.TrailingLogs = 2*time.Minute, 1
 			}
 			inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {

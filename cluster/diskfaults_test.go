@@ -24,8 +24,8 @@ var diskFaults = map[string][]string{
 	"a damaged identity":                     {"corrupt encoding", "identity.json"},
 }
 
-// mustSay fails the test unless texts is non-empty and err contains all of them.
-func mustSay(t *testing.T, err error, texts []string) {
+// mustContain fails the test unless texts is non-empty and err contains all of them.
+func mustContain(t *testing.T, err error, texts []string) {
 	t.Helper()
 	if len(texts) == 0 {
 		t.Errorf("no text is expected of error %v: is the fault in diskFaults?", err)

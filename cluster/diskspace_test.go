@@ -41,7 +41,7 @@ func TestLeaderWithFullDiskStepsDownUntilSpaceIsFreed(t *testing.T) {
 		if status.Role != cluster.RoleFollower || status.Ready || status.Revision != before {
 			t.Errorf("with a full disk after revision %d: %+v", before, status)
 		}
-		mustSay(t, status.NotReady, diskFaults["a disk that fills up"])
+		mustContain(t, status.NotReady, diskFaults["a disk that fills up"])
 		if _, err := a.Set(within(t, time.Second), path("n"), 3); !errors.Is(err, cluster.ErrBusy) {
 			t.Errorf("a write there: %v, want ErrBusy", err)
 		}
@@ -109,8 +109,8 @@ func TestFullVoterIsNoPartOfAMajorityAndIsReplaced(t *testing.T) {
 }
 
 func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
-	folders, dir := onDisk(t)
-	inVirtualTime(t, 3, folders, func(t *testing.T, v *virtual) {
+	useDirs, dir := onDisk(t)
+	inVirtualTime(t, 3, useDirs, func(t *testing.T, v *virtual) {
 		v.set("a", 1)
 		if err := os.RemoveAll(dir("")); err != nil {
 			t.Fatal(err)
@@ -120,7 +120,7 @@ func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
 			if _, err := node.Set(within(t, time.Second), path("n"), 2); !errors.Is(err, cluster.ErrBusy) {
 				t.Errorf("a write on %s: %v, want ErrBusy", id, err)
 			}
-			mustSay(t, node.Status().NotReady, diskFaults["a log that is removed while it is open"])
+			mustContain(t, node.Status().NotReady, diskFaults["a log that is removed while it is open"])
 			if backup, err := node.Backup(t.Context(), io.Discard); err != nil || backup.Tree.Revision() != 1 {
 				t.Errorf("a backup of %s has revision %d, error %v", id, backup.Tree.Revision(), err)
 			}
@@ -129,11 +129,11 @@ func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
 }
 
 func TestSnapshotLeavesDiskSpaceForTheLog(t *testing.T) {
-	folders, dir := onDisk(t)
+	useDirs, dir := onDisk(t)
 	var free atomic.Uint64
 	free.Store(1 << 40)
 	tune := func(cfg *cluster.Config) {
-		folders(cfg)
+		useDirs(cfg)
 		cfg.SnapshotAge = 10 * time.Second
 		cfg.MeasureDiskBy(free.Load)
 	}

@@ -156,12 +156,12 @@ func TestClusterAtRestWritesNothing(t *testing.T) {
 // the others responds.
 func TestDivergedMemberRequiresRejoin(t *testing.T) {
 	dir := t.TempDir()
-	withFolder := func(cfg *cluster.Config) {
+	withDir := func(cfg *cluster.Config) {
 		if cfg.ID == "c" {
 			cfg.Dir, cfg.Tune, cfg.SnapshotEntries = dir, nil, 1
 		}
 	}
-	inVirtualTime(t, 3, withFolder, func(t *testing.T, v *virtual) {
+	inVirtualTime(t, 3, withDir, func(t *testing.T, v *virtual) {
 		if err := cluster.Rejoin(dir); !errors.Is(err, cluster.ErrNotFound) {
 			t.Errorf("before it has diverged: %v", err)
 		}

@@ -56,7 +56,7 @@ func TestInspectDescribesDataDirWithoutModifyingIt(t *testing.T) {
 	t.Parallel()
 	cfg, node := usedDataDir(t)
 	if _, err := cluster.Inspect(cfg.Dir, nil, nil); !errors.Is(err, cluster.ErrInUse) {
-		t.Errorf("a folder in use is inspected with error %v", err)
+		t.Errorf("a directory in use is inspected with error %v", err)
 	}
 	node.Close()
 	before := contentsOf(t, cfg.Dir)
@@ -66,7 +66,7 @@ func TestInspectDescribesDataDirWithoutModifyingIt(t *testing.T) {
 		t.Fatal(err, found.Damage)
 	}
 	if !maps.Equal(contentsOf(t, cfg.Dir), before) {
-		t.Error("it has changed the folder")
+		t.Error("it has changed the directory")
 	}
 	if found.ID != cfg.ID || found.Cluster != cluster.DefaultCluster || !slices.Equal(found.Founders, []string{cfg.ID}) || found.VotedFor != cfg.ID || found.Term != found.VotedIn || found.Term == 0 {
 		t.Errorf("found %+v", found)
@@ -118,6 +118,6 @@ func TestInspectDescribesCorruptDataDir(t *testing.T) {
 		t.Errorf("damage %v is left, error %v", found.Damage, err)
 	}
 	if _, err := cluster.Inspect(t.TempDir(), nil, nil); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("an empty folder is inspected with error %v", err)
+		t.Errorf("an empty directory is inspected with error %v", err)
 	}
 }

@@ -94,7 +94,7 @@ func TestDamagedJournalPreventsTheStart(t *testing.T) {
 			if !errors.Is(err, cluster.ErrCorrupt) || !maps.Equal(contentsOf(t, cfg.Dir), before) {
 				t.Errorf("%s: error is %v, want ErrCorrupt and an unchanged directory", name, err)
 			}
-			mustSay(t, err, diskFaults["a damaged journal"])
+			mustContain(t, err, diskFaults["a damaged journal"])
 			if inspected, err := cluster.Inspect(cfg.Dir, nil, nil); err != nil || len(inspected.Damage) != 1 {
 				t.Errorf("%s: Inspect finds the damage %v, error %v", name, inspected.Damage, err)
 			}
@@ -114,7 +114,7 @@ func TestDeletedJournalStopsWritesAndACleanStopSavesItsEntries(t *testing.T) {
 		if _, err := v.nodes["a"].Set(within(t, time.Second), path("n"), 8); !errors.Is(err, cluster.ErrBusy) {
 			t.Errorf("a write: %v, want ErrBusy", err)
 		}
-		mustSay(t, v.nodes["a"].Status().NotReady, diskFaults["a log that is removed while it is open"])
+		mustContain(t, v.nodes["a"].Status().NotReady, diskFaults["a log that is removed while it is open"])
 		v.stop("a")
 		inspected, err := cluster.Inspect(dir("a"), nil, nil)
 		if item, _ := inspected.Tree.Get(path("n", "7")); err != nil || len(inspected.Damage) > 0 || item.Value().Int() != 7 {

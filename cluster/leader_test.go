@@ -115,8 +115,8 @@ func TestWorkOfTheLeaderThatIsDoneIsNotRepeated(t *testing.T) {
 	})
 }
 
-// TestEveryObserverSeesWhoLeadsNow uses many observers, including slow ones.
-func TestEveryObserverSeesWhoLeadsNow(t *testing.T) {
+// TestEveryObserverSeesTheCurrentLeader uses many observers, including slow ones.
+func TestEveryObserverSeesTheCurrentLeader(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var mu sync.Mutex

@@ -49,7 +49,7 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 	inVirtualTime(t, 3, quiet, func(t *testing.T, v *virtual) {
 		leader, first := v.leader(), v.follower()
 		second := strings.Trim("abc", leader+first)
-		says := func(id string, want ...string) {
+		expectLog := func(id string, want ...string) {
 			t.Helper()
 			if got := logs[id].take(); !slices.Equal(got, want) {
 				t.Errorf("%s says %q, want %q", id, got, want)
@@ -62,17 +62,17 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 
 		v.stop(first)
 		time.Sleep(20 * time.Minute)
-		says(leader, "WARN member is unreachable")
-		says(second)
+		expectLog(leader, "WARN member is unreachable")
+		expectLog(second)
 		v.start(first)
 		time.Sleep(time.Minute)
-		says(leader, "INFO member is reachable again")
-		says(second)
+		expectLog(leader, "INFO member is reachable again")
+		expectLog(second)
 
 		v.stop(first)
 		v.stop(second)
 		time.Sleep(20 * time.Minute)
-		says(leader, "WARN member is unreachable", "WARN member is unreachable", "WARN no leader: an election needs a quorum of the voters")
+		expectLog(leader, "WARN member is unreachable", "WARN member is unreachable", "WARN no leader: an election needs a quorum of the voters")
 		v.start(second)
 		time.Sleep(time.Minute)
 		if got := logs[leader].take(); len(got) == 0 || len(got) > 2 || got[len(got)-1] != "INFO new leader" {
@@ -94,8 +94,8 @@ func TestMemberThatIsClosedDoesNotWarnOfItsAddress(t *testing.T) {
 		v.start(id)
 		v.leader()
 		v.stop(id)
-		if said := log.take(); slices.Contains(said, "WARN failed to update this member's address in the cluster; retrying") {
-			t.Errorf("it says %q", said)
+		if logged := log.take(); slices.Contains(logged, "WARN failed to update this member's address in the cluster; retrying") {
+			t.Errorf("it says %q", logged)
 		}
 	})
 }
@@ -115,8 +115,8 @@ func TestFirstInitialMemberNeedsNoReadmission(t *testing.T) {
 		v.start("b")
 		v.start("c")
 		v.leader()
-		if said := strings.Join(log.take(), "\n"); strings.Contains(said, "this member has no Raft log") {
-			t.Errorf("they say:\n%s", said)
+		if logged := strings.Join(log.take(), "\n"); strings.Contains(logged, "this member has no Raft log") {
+			t.Errorf("they say:\n%s", logged)
 		}
 	})
 }

@@ -70,7 +70,7 @@ func checkReports(t *testing.T, v *virtual, reports []cluster.MemberReport, sile
 		}
 		if report.ID == silent {
 			if report.Err == nil || report.Role != "" {
-				t.Errorf("the member that is cut off has told %+v", report)
+				t.Errorf("the member that is cut off has reported %+v", report)
 			}
 			continue
 		}
@@ -78,7 +78,7 @@ func checkReports(t *testing.T, v *virtual, reports []cluster.MemberReport, sile
 		if report.Err != nil || report.Role != s.Role || report.Term != s.Term || report.Ready != s.Ready ||
 			report.Revision != s.Revision || report.Items != s.Items || report.DiskLow != s.DiskLow ||
 			report.Version == "" || report.KnownLevel != s.KnownLevel {
-			t.Errorf("%+v is told of a node that says %+v", report, s)
+			t.Errorf("report %+v for a node with status %+v", report, s)
 		}
 	}
 }

@@ -222,7 +222,7 @@ func TestMemberIsRemovedWhileItRuns(t *testing.T) {
 // TestMemberThatWasRemovedWhileItWasAwayLearnsSo also checks that the removed member does not
 // disrupt the others with elections.
 func TestMemberThatWasRemovedWhileItWasAwayLearnsSo(t *testing.T) {
-	for name, lost := range map[string]bool{"with its log": false, "with an empty folder": true} {
+	for name, lost := range map[string]bool{"with its log": false, "with an empty directory": true} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, 3, withToken, func(t *testing.T, v *virtual) {
 				id := v.follower()

@@ -227,8 +227,8 @@ func TestSnapshotsAreMeasured(t *testing.T) {
 	})
 }
 
-// TestNodeThatIsNotReadySaysWhy checks that the error includes the figures needed for diagnosis.
-func TestNodeThatIsNotReadySaysWhy(t *testing.T) {
+// TestNotReadyReportsTheReason checks that the error includes the figures needed for diagnosis.
+func TestNotReadyReportsTheReason(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		leader := v.leader()
 		node := v.nodes[leader]

@@ -56,12 +56,12 @@ func TestMirrorWithLessMemoryPausesUntilTheStateFits(t *testing.T) {
 				_, writeErr := mirror.Put(t.Context(), ordersPath, 1)
 				_, readErr := mirror.Read(within(t, time.Second))
 				for _, err := range []error{writeErr, readErr, mirror.Status().NotReady} {
-					if mustSay(t, err, []string{"too large for this mirror's memory budget"}); errors.Is(err, cluster.ErrNoLeader) {
+					if mustContain(t, err, []string{"too large for this mirror's memory budget"}); errors.Is(err, cluster.ErrNoLeader) {
 						t.Errorf("the error blames the leader: %v", err)
 					}
 				}
 				_, err = cluster.Open(within(t, 10*time.Second), cfg)
-				mustSay(t, err, []string{"give the mirror as much memory as the members"})
+				mustContain(t, err, []string{"give the mirror as much memory as the members"})
 
 				mustApply(t, leader, cluster.Remove(path("fill")))
 				c.Advance(10 * time.Second)

@@ -106,7 +106,7 @@ func TestOpenRefuses(t *testing.T) {
 		want  error
 		text  string
 	}{
-		"a folder in use": {func(t *testing.T, cfg *cluster.Config) {
+		"a directory in use": {func(t *testing.T, cfg *cluster.Config) {
 			open(t, *cfg)
 			cfg.Peers = []cluster.Peer{{ID: "a", Address: freeAddress(t)}}
 		}, cluster.ErrInUse, ""},
@@ -114,11 +114,11 @@ func TestOpenRefuses(t *testing.T) {
 			open(t, *cfg)
 			cfg.Dir = t.TempDir()
 		}, cluster.ErrAddressInUse, ""},
-		"the folder of another member": {func(t *testing.T, cfg *cluster.Config) {
+		"the directory of another member": {func(t *testing.T, cfg *cluster.Config) {
 			historyFixture(t, *cfg, 1)
 			cfg.ID, cfg.Peers[0].ID = "b", "b"
 		}, cluster.ErrWrongIdentity, `member "a"`},
-		"the folder of another cluster": {func(t *testing.T, cfg *cluster.Config) {
+		"the directory of another cluster": {func(t *testing.T, cfg *cluster.Config) {
 			historyFixture(t, *cfg, 1)
 			cfg.Cluster = "another"
 		}, cluster.ErrWrongIdentity, `"another"`},
@@ -136,7 +136,7 @@ func TestOpenRefuses(t *testing.T) {
 			content, _ := os.ReadFile(file)
 			overwrite(t, file, 0, strings.Replace(string(content), `"cluster_id": "gstate/`, `"cluster_id": "gstatf/`, 1))
 		}, cluster.ErrCorrupt, "cluster_id"},
-		"a folder of a later release": {func(t *testing.T, cfg *cluster.Config) {
+		"a directory of a later release": {func(t *testing.T, cfg *cluster.Config) {
 			historyFixture(t, *cfg, 1)
 			file := filepath.Join(cfg.Dir, "identity.json")
 			content, _ := os.ReadFile(file)
@@ -174,7 +174,7 @@ func TestOpenRefuses(t *testing.T) {
 			snapshotted(t, *cfg)
 			spoilSnapshots(t, *cfg, func(file string) { truncate(t, file, 2) })
 		}, cluster.ErrCorrupt, "snapshot"},
-		"a folder that cannot be made": {func(t *testing.T, cfg *cluster.Config) {
+		"a directory that cannot be made": {func(t *testing.T, cfg *cluster.Config) {
 			file := filepath.Join(t.TempDir(), "file")
 			overwrite(t, file, 0, "x")
 			cfg.Dir = filepath.Join(file, "data")
@@ -193,7 +193,7 @@ func TestOpenRefuses(t *testing.T) {
 				t.Errorf("%v, want %v with %q in it", err, c.want, c.text)
 			}
 			if messages, ok := diskFaults[name]; ok {
-				mustSay(t, err, messages)
+				mustContain(t, err, messages)
 			}
 		})
 	}
@@ -297,18 +297,18 @@ func TestMembersOfAnotherClusterAreRefused(t *testing.T) {
 		before := v.nodes["a"].Status().Term
 		// A node with a different peer list belongs to another cluster, even if it has the ID and
 		// address of a real member.
-		stranger := v.follower()
-		v.stop(stranger)
-		v.disks[stranger] = nil
+		outsider := v.follower()
+		v.stop(outsider)
+		v.disks[outsider] = nil
 		peers := v.peers
 		v.peers = append(v.peers[:len(v.peers):len(v.peers)], cluster.Peer{ID: "x", Address: "x:7000"})
-		v.start(stranger)
+		v.start(outsider)
 		time.Sleep(time.Minute)
-		if err := v.nodes[stranger].WaitReady(within(t, time.Second)); !errors.Is(err, cluster.ErrNoLeader) {
-			t.Errorf("the stranger: %v, want ErrNoLeader", err)
+		if err := v.nodes[outsider].WaitReady(within(t, time.Second)); !errors.Is(err, cluster.ErrNoLeader) {
+			t.Errorf("the non-member: %v, want ErrNoLeader", err)
 		}
 		v.peers = peers
-		v.stop(stranger)
+		v.stop(outsider)
 		for id, node := range v.nodes {
 			if term := node.Status().Term; term != before {
 				t.Errorf("%s went from term %d to %d", id, before, term)
@@ -336,7 +336,7 @@ func TestStoreThatFailsStopsTheNodeAndNotTheProcess(t *testing.T) {
 		if !errors.Is(node.Err(), disk.cause) || node.Status().Role != cluster.RoleStopped {
 			t.Errorf("the node is %v: %v", node.Status().Role, node.Err())
 		}
-		mustSay(t, node.Err(), diskFaults["a full disk"])
+		mustContain(t, node.Err(), diskFaults["a full disk"])
 		if item, ok := node.Tree().Get(path("a")); !ok || item.Modified() != kept {
 			t.Error("a stopped node does not serve its last state")
 		}
@@ -366,7 +366,7 @@ func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 		}
 		select {
 		case <-v.nodes[old].Done():
-			mustSay(t, v.nodes[old].Err(), diskFaults["a disk that hangs"])
+			mustContain(t, v.nodes[old].Err(), diskFaults["a disk that hangs"])
 		case <-time.After(time.Minute):
 			t.Error("the node still runs after a minute")
 		}
@@ -401,7 +401,7 @@ func TestNodeThatCannotStoreItsTermStopsWithoutAPanic(t *testing.T) {
 		if !errors.Is(v.nodes["a"].Err(), disk.cause) {
 			t.Errorf("stopped with %v", v.nodes["a"].Err())
 		}
-		mustSay(t, v.nodes["a"].Err(), diskFaults["a failed flush"])
+		mustContain(t, v.nodes["a"].Err(), diskFaults["a failed flush"])
 	})
 }
 

@@ -42,14 +42,14 @@ func TestOutcomeOfAWriteWhoseAnswerWasLost(t *testing.T) {
 				leader, follower := v.leader(), v.follower()
 				node, other := v.nodes[follower], v.nodes[leader]
 				id := indeterminateWrite(t, node, func() { c.fault(v.net, leader, follower) })
-				check := func(who string, asked *cluster.Node) {
+				check := func(where string, asked *cluster.Node) {
 					t.Helper()
 					result, err := asked.Outcome(within(t, time.Minute), id)
 					switch {
 					case c.applied && (err != nil || result.Revision != 2 || result.Value(0).Int() != 2):
-						t.Errorf("asked on %s: %+v, %v, and it was applied", who, result, err)
+						t.Errorf("asked on %s: %+v, %v, and it was applied", where, result, err)
 					case !c.applied && (!errors.Is(err, cluster.ErrGivenUp) || errors.Is(err, cluster.ErrOutcomeUnknown)):
-						t.Errorf("asked on %s: %+v, %v, want ErrGivenUp", who, result, err)
+						t.Errorf("asked on %s: %+v, %v, want ErrGivenUp", where, result, err)
 					}
 				}
 				check("another instance", other)
@@ -86,7 +86,7 @@ func TestOutcomeIsKnownWhenTheInstanceIsGone(t *testing.T) {
 	})
 }
 
-func TestOutcomeThatNobodyKnows(t *testing.T) {
+func TestOutcomeThatCannotBeResolved(t *testing.T) {
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		node := v.nodes[v.leader()]
 		for range 3 {

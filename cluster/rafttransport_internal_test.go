@@ -156,7 +156,7 @@ func TestDeposedLeaderSendsNothingThatItMayHaveFromItsSuccessor(t *testing.T) {
 	})
 }
 
-func TestVoteThatACrashHasTornElectsNobodyWithAnOlderLog(t *testing.T) {
+func TestTornVoteElectsNoCandidateWithAnOlderLog(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		if !b.elected(2, 1) {
 			t.Fatal("no vote for an equal log")

@@ -201,7 +201,7 @@ func TestReadAtWaitsForTheRevision(t *testing.T) {
 	})
 }
 
-func TestReadWithoutAMajoritySaysNoLeader(t *testing.T) {
+func TestReadWithoutAQuorumReportsNoLeader(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
 		v.net.Isolate(id)

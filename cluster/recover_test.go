@@ -199,9 +199,9 @@ func TestSoleInitialMemberIsRecoveredUnderANewName(t *testing.T) {
 func TestExpiredCertificateMakesNoSecondClusterBesideALivingOne(t *testing.T) {
 	for name, expired := range map[string][]string{"its own": {"a"}, "those of the others": {"b", "c"}} {
 		t.Run(name, func(t *testing.T) {
-			folders, _ := onDisk(t)
+			useDirs, _ := onDisk(t)
 			secure := withCertificates(t, expired)
-			inVirtualTime(t, 3, func(cfg *cluster.Config) { folders(cfg); secure(cfg) }, func(t *testing.T, v *virtual) {
+			inVirtualTime(t, 3, func(cfg *cluster.Config) { useDirs(cfg); secure(cfg) }, func(t *testing.T, v *virtual) {
 				v.set("a", 1)
 				v.stop("a")
 				cfg := v.configOf("a")

@@ -199,8 +199,8 @@ func TestRefReadsWhatItHasWritten(t *testing.T) {
 func readsBack[T any](t *testing.T, node *cluster.Node, value T) {
 	t.Helper()
 	ref := cluster.NewRef[T](node, path("box", "value"))
-	standing := []any{nil, "leaf", []any{1, map[string]any{"b": 2}}, map[string]any{"a": 1, "z": map[string]any{}}}
-	for _, before := range standing {
+	existing := []any{nil, "leaf", []any{1, map[string]any{"b": 2}}, map[string]any{"a": 1, "z": map[string]any{}}}
+	for _, before := range existing {
 		if _, err := node.Set(within(t, time.Minute), path("box", "value"), before); err != nil {
 			t.Fatal(err)
 		}

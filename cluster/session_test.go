@@ -24,9 +24,9 @@ var (
 	counted = path("left")
 )
 
-// attend gives a node an ephemeral item, a second item that depends on it, and an OnLeave
+// registerItems gives a node an ephemeral item, a second item that depends on it, and an OnLeave
 // operation.
-func attend(t *testing.T, node *cluster.Node) {
+func registerItems(t *testing.T, node *cluster.Node) {
 	t.Helper()
 	mustApply(t, node,
 		cluster.Set(present, "here"), cluster.Ephemeral(cluster.Written, sessionTTL),
@@ -43,8 +43,8 @@ func mustApply(t *testing.T, node *cluster.Node, ops ...cluster.Op) cluster.Resu
 	return result
 }
 
-// attends reports whether a node has both items.
-func attends(node *cluster.Node) bool {
+// hasRegisteredItems reports whether a node has both items.
+func hasRegisteredItems(node *cluster.Node) bool {
 	_, first := node.Tree().Get(present)
 	_, second := node.Tree().Get(job)
 	if first != second {
@@ -72,7 +72,7 @@ func awaitDeparture(t *testing.T, node *cluster.Node, cause func()) departure {
 			cause()
 			continue
 		}
-		if !attends(node) {
+		if !hasRegisteredItems(node) {
 			return departure{time.Since(began), event.Expelled}
 		}
 	}
@@ -97,19 +97,19 @@ func (d departure) mustBe(t *testing.T, node *cluster.Node, from, to time.Durati
 	}
 }
 
-func TestEphemeralItemLivesAsLongAsItsInstance(t *testing.T) {
+func TestEphemeralItemLastsAsLongAsItsNode(t *testing.T) {
 	tier.Slow(t)
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
-		attend(t, v.nodes["a"])
+		registerItems(t, v.nodes["a"])
 		for range tier.Pick(2, 10) {
 			time.Sleep(time.Minute)
-			if !attends(v.nodes["b"]) {
-				t.Fatal("it is gone, and its instance lives")
+			if !hasRegisteredItems(v.nodes["b"]) {
+				t.Fatal("the item is gone while its node is running")
 			}
 		}
 		mustApply(t, v.nodes["b"], cluster.Remove(present))
-		if attends(v.nodes["b"]) {
+		if hasRegisteredItems(v.nodes["b"]) {
 			t.Error("what lived with it is left")
 		}
 		time.Sleep(sessionTTL)
@@ -141,7 +141,7 @@ func TestClosedInstanceLeavesAtOnce(t *testing.T) {
 					if leads {
 						id, other = v.leader(), v.nodes[v.follower()]
 					}
-					attend(t, v.nodes[id])
+					registerItems(t, v.nodes[id])
 					if err := other.WaitReady(within(t, time.Minute)); err != nil {
 						t.Fatal(err)
 					}
@@ -167,10 +167,10 @@ func TestShorterSessionTTLTakesEffectAtOnce(t *testing.T) {
 		node := v.nodes[v.follower()]
 		mustApply(t, node, cluster.Set(path("first"), 1), cluster.Ephemeral(cluster.Written, time.Hour))
 		time.Sleep(time.Minute)
-		attend(t, node)
+		registerItems(t, node)
 		time.Sleep(10 * sessionTTL)
-		if _, there := node.Tree().Get(path("first")); !there || !attends(node) {
-			t.Error("it is gone, and its instance lives")
+		if _, there := node.Tree().Get(path("first")); !there || !hasRegisteredItems(node) {
+			t.Error("the item is gone while its node is running")
 		}
 	})
 }
@@ -185,7 +185,7 @@ func TestCloseWithoutAMajorityIsBounded(t *testing.T) {
 				if leads {
 					id = v.leader()
 				}
-				attend(t, v.nodes[id])
+				registerItems(t, v.nodes[id])
 				v.net.Isolate(id)
 				began := time.Now()
 				v.nodes[id].Close()
@@ -207,7 +207,7 @@ func TestCloseWithoutAMajorityIsBounded(t *testing.T) {
 func TestEphemeralItemsOfADeadNodeExpire(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		follower := v.follower()
-		attend(t, v.nodes[follower])
+		registerItems(t, v.nodes[follower])
 		time.Sleep(time.Minute)
 		other := v.nodes[v.otherThan(follower)]
 		seen := awaitDeparture(t, other, func() {
@@ -235,7 +235,7 @@ func TestPartitionedNodeOpensANewSession(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
 		node := v.nodes[id]
-		attend(t, node)
+		registerItems(t, node)
 		inDoubt := make(chan error, 1)
 		other := v.nodes[v.otherThan(id)]
 		seen := awaitDeparture(t, other, func() {
@@ -246,19 +246,19 @@ func TestPartitionedNodeOpensANewSession(t *testing.T) {
 			}()
 		})
 		seen.mustBe(t, other, sessionTTL-sessionTTL/3, sessionTTL+leaseBound)
-		if !attends(node) {
+		if !hasRegisteredItems(node) {
 			t.Error("the node that is cut off has seen it")
 		}
 		v.net.HealAll()
 		if err := <-inDoubt; err != nil {
 			t.Errorf("the write that was under way: %v", err)
 		}
-		if err := node.WaitReady(within(t, time.Minute)); err != nil || attends(node) {
-			t.Errorf("%v; it has its items: %v", err, attends(node))
+		if err := node.WaitReady(within(t, time.Minute)); err != nil || hasRegisteredItems(node) {
+			t.Errorf("%v; it has its items: %v", err, hasRegisteredItems(node))
 		}
-		attend(t, node)
+		registerItems(t, node)
 		time.Sleep(10 * time.Minute)
-		if !attends(other) {
+		if !hasRegisteredItems(other) {
 			t.Error("its new items have gone")
 		}
 		if writes, _ := other.Tree().Get(path("writes")); writes.Value().Int() != 1 {
@@ -272,15 +272,15 @@ func TestPartitionedNodeOpensANewSession(t *testing.T) {
 func TestEphemeralItemOutlivesLeaders(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		v.leader()
-		attend(t, v.nodes["a"])
+		registerItems(t, v.nodes["a"])
 		for range 20 {
 			old := v.leader()
 			v.net.Isolate(old)
 			time.Sleep(3 * time.Second)
 			v.net.HealAll()
 			v.leader()
-			if _, err := v.nodes["a"].Read(within(t, time.Minute)); err != nil || !attends(v.nodes["a"]) {
-				t.Fatalf("it is gone, and its instance lives: %v", err)
+			if _, err := v.nodes["a"].Read(within(t, time.Minute)); err != nil || !hasRegisteredItems(v.nodes["a"]) {
+				t.Fatalf("the item is gone while its node is running: %v", err)
 			}
 		}
 	})
@@ -290,14 +290,14 @@ func TestEphemeralItemOutlivesLeaders(t *testing.T) {
 func TestEphemeralItemOutlivesShortCuts(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
-		attend(t, v.nodes[id])
+		registerItems(t, v.nodes[id])
 		other := v.nodes[v.otherThan(id)]
 		for range 20 {
 			v.net.Isolate(id)
 			time.Sleep(4 * time.Second)
 			v.net.HealAll()
 			time.Sleep(8 * time.Second)
-			if !attends(other) {
+			if !hasRegisteredItems(other) {
 				t.Fatal("it is gone, and its instance was never silent for long")
 			}
 		}
@@ -309,13 +309,13 @@ func TestEphemeralItemOutlivesShortCuts(t *testing.T) {
 func TestNextSessionTakesItsItemsOver(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
-		attend(t, v.nodes[id])
+		registerItems(t, v.nodes[id])
 		v.net.Crash(id)
 		v.stop(id)
 		node := v.start(id)
-		attend(t, node)
+		registerItems(t, node)
 		time.Sleep(10 * sessionTTL)
-		if !attends(node) {
+		if !hasRegisteredItems(node) {
 			t.Error("it is gone with the session before")
 		}
 		if left, there := node.Tree().Get(counted); there {

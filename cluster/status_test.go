@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-func TestNodeIsReadyAsSoonAsWaitReadySaysSo(t *testing.T) {
+func TestNodeIsReadyWhenWaitReadyReturns(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		for id, node := range v.nodes {
 			if node.Status().Ready {

@@ -310,7 +310,7 @@ func TestChangesReferToTheItemsOfThePreviousEvent(t *testing.T) {
 		}
 		want := `[{items.a {"n":1} true null false}]`
 		if got := fmt.Sprint(w.events[1].Changes()); got != want || fmt.Sprint(inView) != want {
-			t.Errorf("the watch told %s, the view %v, want %s", got, inView, want)
+			t.Errorf("the watch reported %s, the view %v, want %s", got, inView, want)
 		}
 	})
 }

@@ -207,7 +207,7 @@ func hugeValue() []any {
 	return leaves
 }
 
-func TestWriteWithoutAMajoritySaysNoLeader(t *testing.T) {
+func TestWriteWithoutAQuorumReportsNoLeader(t *testing.T) {
 	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 		id := v.follower()
 		lonely := v.nodes[id]

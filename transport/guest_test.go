@@ -25,7 +25,7 @@ func TestGuestsReachOnlyGuestHandlers(t *testing.T) {
 			t.Errorf("answer %q, %v", response, err)
 		}
 		if _, err := ask(kindError); err == nil || err.Error() != "not you" {
-			t.Errorf("a refusal is told as %v", err)
+			t.Errorf("a rejection is reported as %v", err)
 		}
 		if _, err := ask(kindLarge); !errors.Is(err, ErrNoHandler) {
 			t.Errorf("a question for members ends with %v", err)
@@ -34,7 +34,7 @@ func TestGuestsReachOnlyGuestHandlers(t *testing.T) {
 }
 
 // The test opens more than maxPendingHandshakes guest connections and sends no request on any of them.
-func TestIdleGuestsBlockNobody(t *testing.T) {
+func TestIdleGuestsDoNotBlockOtherPeers(t *testing.T) {
 	inTestNetwork(t, func(w *testNetwork) {
 		a := w.open("a")
 		w.open("b")

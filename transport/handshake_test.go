@@ -167,16 +167,16 @@ func TestInvalidHandshakesGetNoResponse(t *testing.T) {
 	broken[len(broken)-1]++
 	huge := append([]byte(magic), protocolVersion, byte(streamRequests), 0xff, 0xff)
 	tests := []struct {
-		name string
-		says []byte
+		name    string
+		message []byte
 		// waits is set if only the handshake timeout closes the connection.
 		waits bool
 	}{
 		{name: "nothing", waits: true},
-		{name: "half a preface", says: valid[:20], waits: true},
-		{name: "a request for a web page", says: []byte("GET / HTTP/1.1\r\n\r\n")},
-		{name: "a preface with a wrong checksum", says: broken},
-		{name: "a preface that is too long", says: huge},
+		{name: "half a preface", message: valid[:20], waits: true},
+		{name: "a request for a web page", message: []byte("GET / HTTP/1.1\r\n\r\n")},
+		{name: "a preface with a wrong checksum", message: broken},
+		{name: "a preface that is too long", message: huge},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -184,7 +184,7 @@ func TestInvalidHandshakesGetNoResponse(t *testing.T) {
 				w.open("a")
 				nonMember := w.connect("a")
 				start := time.Now()
-				nonMember.Write(test.says)
+				nonMember.Write(test.message)
 				expectClose(w, nonMember)
 				if waited := time.Since(start) == DefaultHandshakeTimeout; waited != test.waits {
 					w.Errorf("dropped after %v", time.Since(start))
@@ -205,9 +205,9 @@ func expectClose(w *testNetwork, r io.Reader) {
 
 func TestDialRejectsAnInvalidHandshakeResponse(t *testing.T) {
 	tests := []struct {
-		name string
-		says []byte
-		want error
+		name    string
+		message []byte
+		want    error
 	}{
 		{"garbage", []byte("HTTP/1.1 400 Bad Request\r\n\r\n"), ErrMalformed},
 		{"limits that allow nothing", handshakeResponse{code: accepted}.encode(), ErrMalformed},
@@ -229,7 +229,7 @@ func TestDialRejectsAnInvalidHandshakeResponse(t *testing.T) {
 						return
 					}
 					defer c.Close()
-					c.Write(test.says)
+					c.Write(test.message)
 					readHandshakeRequest(c)
 				}()
 				_, err = a.Call(w.Context(), "b", kindEcho, nil)

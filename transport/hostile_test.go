@@ -44,19 +44,19 @@ func TestServerClosesOnProtocolViolation(t *testing.T) {
 	oversize := append([]byte(nil), request...)
 	oversize[frameLengthAt] = 0xff
 	tests := []struct {
-		name string
-		says []byte
+		name    string
+		message []byte
 		// after is the time until the violation is detected.
 		after time.Duration
 	}{
-		{name: "garbage", says: make([]byte, 1000)},
-		{name: "damaged frame", says: damaged},
-		{name: "oversize frame", says: oversize},
-		{name: "same request twice", says: append(append([]byte(nil), request...), request...)},
-		{name: "frame of the serving side", says: encodeFrame(frame{typ: frameResponse, id: 1})},
-		{name: "frame of no known type", says: encodeFrame(frame{typ: 99})},
-		{name: "half a header", says: request[:10], after: DefaultSilenceTimeout},
-		{name: "half a body", says: request[:len(request)-1], after: DefaultSilenceTimeout},
+		{name: "garbage", message: make([]byte, 1000)},
+		{name: "damaged frame", message: damaged},
+		{name: "oversize frame", message: oversize},
+		{name: "same request twice", message: append(append([]byte(nil), request...), request...)},
+		{name: "frame of the serving side", message: encodeFrame(frame{typ: frameResponse, id: 1})},
+		{name: "frame of no known type", message: encodeFrame(frame{typ: 99})},
+		{name: "half a header", message: request[:10], after: DefaultSilenceTimeout},
+		{name: "half a body", message: request[:len(request)-1], after: DefaultSilenceTimeout},
 		{name: "nothing", after: DefaultSilenceTimeout},
 	}
 	for _, test := range tests {
@@ -65,7 +65,7 @@ func TestServerClosesOnProtocolViolation(t *testing.T) {
 				w.open("a")
 				c := member(w)
 				start := time.Now()
-				c.Write(test.says)
+				c.Write(test.message)
 				expectClose(w, c)
 				if took := time.Since(start); took != test.after {
 					w.Errorf("dropped after %v, want %v", took, test.after)
@@ -152,8 +152,8 @@ func impostor(w *testNetwork, serve func(c net.Conn)) {
 
 func TestClientClosesOnProtocolViolation(t *testing.T) {
 	tests := []struct {
-		name string
-		says frame
+		name    string
+		message frame
 	}{
 		{"answer to nothing", frame{typ: frameResponse, id: 99}},
 		{"frame of the calling side", frame{typ: frameRequest, id: 1}},
@@ -166,7 +166,7 @@ func TestClientClosesOnProtocolViolation(t *testing.T) {
 				a := w.open("a")
 				impostor(w, func(c net.Conn) {
 					readFrame(bufio.NewReader(c), 100)
-					c.Write(encodeFrame(test.says))
+					c.Write(encodeFrame(test.message))
 					expectClose(w, c)
 				})
 				_, err := a.Call(w.Context(), "b", kindEcho, nil)

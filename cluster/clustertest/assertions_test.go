@@ -136,14 +136,14 @@ func TestFailureReport(t *testing.T) {
 		"log tail of a:", "log tail of b:", "log tail of c:", "new leader: leader=" + leader,
 	} {
 		if !strings.Contains(report, want) {
-			t.Errorf("nothing is said of %q in\n%s", want, report)
+			t.Errorf("%q is missing from\n%s", want, report)
 		}
 	}
 }
 
 func TestPassingTestLogsNothing(t *testing.T) {
 	if passed := outcome(t, func(testing.TB, *clustertest.Cluster) {}); passed.Failed() || len(passed.logged) > 0 {
-		t.Errorf("it failed: %q, and said: %q", passed.failures, passed.logged)
+		t.Errorf("it failed: %q, and logged: %q", passed.failures, passed.logged)
 	}
 }
 

@@ -298,7 +298,7 @@ func TestReactionRepeatsAChangeThatFailed(t *testing.T) {
 			t.Errorf("failures: %v", failures)
 		}
 		if text := failures[1].Error(); !strings.HasPrefix(text, "panic: so bad\n") || !strings.Contains(text, "reaction_test.go") {
-			t.Errorf("the panic is told as %s", text)
+			t.Errorf("the panic is reported as %s", text)
 		}
 		tries, began = 0, time.Now()
 		order(t, c.Node("b"), 1)

@@ -140,7 +140,7 @@ func TestStoppedMemberIsInspectedAndRecovered(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := cluster.Inspect(cfg.Dir, wal.Storage, nil); !errors.Is(err, cluster.ErrInUse) {
-			t.Errorf("the folder of a running member: %v", err)
+			t.Errorf("the directory of a running member: %v", err)
 		}
 	})
 	// Simulate a file left by a crash, which raft-wal deletes when it opens the log.
@@ -156,7 +156,7 @@ func TestStoppedMemberIsInspectedAndRecovered(t *testing.T) {
 		t.Errorf("%+v, %d entries, error %v", found, entries, err)
 	}
 	if after := content(t, cfg.Dir); !maps.Equal(before, after) {
-		t.Error("the folder has changed")
+		t.Error("the directory has changed")
 	}
 	cfg.Network = memnet.New().Host("a")
 	if _, err := cluster.Recover(t.Context(), cfg, false); err != nil {

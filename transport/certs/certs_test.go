@@ -164,8 +164,8 @@ func TestStoreWithCertificatesDoesNotCreateANewCA(t *testing.T) {
 	}
 }
 
-// folder opens a certificate directory and collects the errors that it reports.
-func folder(t *testing.T, path string) (*certs.Folder, *[]error) {
+// openDir opens a certificate directory and collects the errors that it reports.
+func openDir(t *testing.T, path string) (*certs.Folder, *[]error) {
 	t.Helper()
 	var reports []error
 	opened, err := certs.OpenFolder(path, func(err error) { reports = append(reports, err) })
@@ -189,7 +189,7 @@ func replace(t *testing.T, from, to, name string, at time.Time) {
 func TestChangedFilesAreReloaded(t *testing.T) {
 	_, store := open(t)
 	first, second := issue(t, store, certs.Request{Name: certs.Member("a")}), issue(t, store, certs.Request{Name: certs.Member("b")})
-	opened, reports := folder(t, first)
+	opened, reports := openDir(t, first)
 	later := time.Now().Add(time.Minute)
 	for _, name := range []string{certs.CertificateFile, certs.KeyFile} {
 		replace(t, second, first, name, later)
@@ -205,7 +205,7 @@ func TestChangedFilesAreReloaded(t *testing.T) {
 func TestFailedReloadKeepsThePreviousCredentials(t *testing.T) {
 	_, store := open(t)
 	first, second := issue(t, store, certs.Request{Name: certs.Member("a")}), issue(t, store, certs.Request{Name: certs.Member("b")})
-	opened, reports := folder(t, first)
+	opened, reports := openDir(t, first)
 	later := time.Now().Add(time.Minute)
 	replace(t, second, first, certs.CertificateFile, later)
 	for range 3 {
@@ -231,7 +231,7 @@ func TestFailedReloadKeepsThePreviousCredentials(t *testing.T) {
 func TestDirectoryWithoutCertificatesIsRejected(t *testing.T) {
 	path := t.TempDir()
 	if _, err := certs.OpenFolder(path, nil); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("an empty folder: %v", err)
+		t.Errorf("an empty directory: %v", err)
 	}
 	for _, name := range []string{certs.CertificateFile, certs.KeyFile, certs.AuthorityFile} {
 		write(t, filepath.Join(path, name), []byte("none"))

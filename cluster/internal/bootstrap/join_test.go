@@ -92,7 +92,7 @@ func TestJoinRetriesUnlessRejected(t *testing.T) {
 	}
 }
 
-func TestRemovalIsBelievedOnlyAfterALinearizableRead(t *testing.T) {
+func TestRemovalNeedsALinearizableRead(t *testing.T) {
 	for _, c := range []struct {
 		name, leader string
 		// stale is b's configuration before its read, and current the one that the read reveals.

@@ -37,7 +37,7 @@ func TestCrashDuringJoinAllowsNoVoteForStaleLog(t *testing.T) {
 	}
 }
 
-func TestMemberWhoseAdmissionIsDamagedElectsNobodyAndStops(t *testing.T) {
+func TestDamagedAdmissionDeniesVotesAndStopsTheMember(t *testing.T) {
 	var stopped error
 	raw := raft.NewInmemStore()
 	e := &Eligibility{stores: storagetest.Open(t, storage.Options{Stable: raw, OnFailure: func(err error) { stopped = err }})}

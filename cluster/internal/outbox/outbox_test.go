@@ -177,8 +177,8 @@ func TestContextThatEnds(t *testing.T) {
 				}
 				before := router.attempts.Load()
 				time.Sleep(time.Second)
-				if goesOn := router.attempts.Load() > before+1; goesOn != c.unknown {
-					t.Errorf("it goes on: %v", goesOn)
+				if retrying := router.attempts.Load() > before+1; retrying != c.unknown {
+					t.Errorf("still retrying: %v", retrying)
 				}
 				if unknown, ok := errors.AsType[*unknownOutcome](err); ok != c.unknown || ok && unknown.ID != (ID{1, 1}) {
 					t.Errorf("the error has the ID %+v", unknown)

@@ -15,7 +15,7 @@ func TestSmallEntryWaitsForTheWritersOfTheLastOne(t *testing.T) {
 		// New commands of the given size arrive at these times.
 		come  []time.Duration
 		bytes int
-		goes  time.Duration
+		delay time.Duration
 	}{
 		"a lone writer":         {1, ms, []time.Duration{1010 * us}, 1, 1010 * us},
 		"all come again":        {3, ms, []time.Duration{1010 * us, 1020 * us, 1300 * us}, 1, 1300 * us},
@@ -34,8 +34,8 @@ func TestSmallEntryWaitsForTheWritersOfTheLastOne(t *testing.T) {
 			for _, at := range test.come {
 				time.AfterFunc(at, func() { p.proposals <- proposalOf(1, test.bytes) })
 			}
-			if batch, _ := p.gather(t.Context(), nil); len(batch) != len(test.come) || time.Since(began) != test.goes {
-				t.Errorf("%s: %d go after %v, want all after %v", name, len(batch), time.Since(began), test.goes)
+			if batch, _ := p.gather(t.Context(), nil); len(batch) != len(test.come) || time.Since(began) != test.delay {
+				t.Errorf("%s: %d go after %v, want all after %v", name, len(batch), time.Since(began), test.delay)
 			}
 		})
 	}
