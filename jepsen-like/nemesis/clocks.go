@@ -37,26 +37,23 @@ type Clocks interface {
 
 // OfClocks returns the clock faults.
 func OfClocks(clocks Clocks) []Nemesis {
-	d := clockFault{clocks: clocks}
+	base := func(name string) clockFault { return clockFault{identity{name, Clock}, clocks, 0} }
 	return []Nemesis{
-		&WrongClock{clockFault: d, name: ClockForwardName, draw: drawForward},
-		&WrongClock{clockFault: d, name: ClockBackName, draw: drawBack},
-		&Strobe{clockFault: d},
-		&WrongClock{clockFault: d, name: ClockDriftName, draw: drawDrift},
-		&WrongClock{clockFault: d, name: ClockLeapName, draw: drawLeap},
+		&WrongClock{base(ClockForwardName), drawForward},
+		&WrongClock{base(ClockBackName), drawBack},
+		&Strobe{clockFault: base(ClockStrobeName)},
+		&WrongClock{base(ClockDriftName), drawDrift},
+		&WrongClock{base(ClockLeapName), drawLeap},
 	}
 }
 
 // clockFault is the base of all clock faults.
 type clockFault struct {
-	defaultDuration
+	identity
 	clocks Clocks
 	// reads is the node's count of skewed clock reads when the fault started.
 	reads uint64
 }
-
-// Kind returns Clock.
-func (d *clockFault) Kind() Kind { return Clock }
 
 // Available returns nil if clocks can be changed.
 func (d *clockFault) Available() error { return d.clocks.CanShift() }
@@ -82,12 +79,8 @@ func (d *clockFault) repair(id string) error { return d.clocks.SetClock(id, skew
 // leader expires leases by its monotonic clock.
 type WrongClock struct {
 	clockFault
-	name string
 	draw func(*rand.Rand) (to skew.Skew, detail string)
 }
-
-// Name returns the name of the fault.
-func (w *WrongClock) Name() string { return w.name }
 
 // Start skews the clocks.
 func (w *WrongClock) Start(target Target) (string, error) {
@@ -158,9 +151,6 @@ type Strobe struct {
 	clockFault
 	changes background
 }
-
-// Name returns ClockStrobeName.
-func (s *Strobe) Name() string { return ClockStrobeName }
 
 // Start moves the clock forward and starts strobing.
 func (s *Strobe) Start(target Target) (string, error) {

@@ -7,6 +7,18 @@ import (
 	"time"
 )
 
+// The names of the disk faults.
+const (
+	PowerCutName      = "power-cut"
+	PowerCutAllName   = "power-cut-all"
+	DeadDiskName      = "dead-disk"
+	FullDiskName      = "full-disk"
+	FailedFlushesName = "failed-flushes"
+	SlowDiskName      = "slow-disk"
+	HungDiskName      = "hung-disk"
+	LongHungDiskName  = "long-hung-disk"
+)
+
 // Disks is a cluster in which each node has its own disk.
 type Disks interface {
 	Nodes
@@ -45,13 +57,13 @@ func OfDisks(disks Disks) []Nemesis {
 
 // diskFault is the base of all disk faults.
 type diskFault struct {
+	identity
 	disks Disks
 	// before is the result of Hindered when the fault started.
 	before uint64
 }
 
-// Kind returns Node.
-func (h *diskFault) Kind() Kind { return Node }
+func onDisks(name string, disks Disks) diskFault { return diskFault{identity{name, Node}, disks, 0} }
 
 // begin sets the behavior of the nodes' disks at the start of a fault.
 func (h *diskFault) begin(disk Disk, ids ...string) error {
@@ -72,7 +84,7 @@ func (h *diskFault) effect() string {
 func (h *diskFault) repair(id string) error { return h.disks.SetDisk(id, Disk{}) }
 
 // Heal repairs all disks and starts every stopped node.
-func (h *diskFault) Heal() error { return onAll(h.disks, h.restore) }
+func (h *diskFault) Heal() error { return each(h.disks.IDs(), h.restore) }
 
 // restore repairs a node's disk and starts the node if it is stopped.
 func (h *diskFault) restore(id string) error {
@@ -91,22 +103,17 @@ func (h *diskFault) restart(id string) error {
 	return h.restore(id)
 }
 
-// PowerCutName is the name of PowerCut.
-const PowerCutName = "power-cut"
-
 // PowerCut stops a node together with its disk, so that unsynced data is lost.
 type PowerCut struct {
-	defaultDuration
 	diskFault
 	// ran is set if any target was running.
 	ran bool
 }
 
 // NewPowerCut returns a new PowerCut.
-func NewPowerCut(disks Disks) *PowerCut { return &PowerCut{diskFault: diskFault{disks: disks}} }
-
-// Name returns PowerCutName.
-func (p *PowerCut) Name() string { return PowerCutName }
+func NewPowerCut(disks Disks) *PowerCut {
+	return &PowerCut{diskFault: onDisks(PowerCutName, disks)}
+}
 
 // Available returns nil if disks can fail.
 func (p *PowerCut) Available() error { return p.disks.SupportsDisk(Disk{Dead: true}) }
@@ -134,18 +141,14 @@ func (p *PowerCut) powerOn(ids ...string) (string, error) {
 	return effectIf(p.ran, "killed"), each(ids, p.restore)
 }
 
-// PowerCutAllName is the name of PowerCutAll.
-const PowerCutAllName = "power-cut-all"
-
 // PowerCutAll cuts the power of all nodes at once. No node can recover unsynced data from a peer,
 // so every acknowledged write must have been synced by a quorum.
 type PowerCutAll struct{ PowerCut }
 
 // NewPowerCutAll returns a new PowerCutAll.
-func NewPowerCutAll(disks Disks) *PowerCutAll { return &PowerCutAll{*NewPowerCut(disks)} }
-
-// Name returns PowerCutAllName.
-func (p *PowerCutAll) Name() string { return PowerCutAllName }
+func NewPowerCutAll(disks Disks) *PowerCutAll {
+	return &PowerCutAll{PowerCut{diskFault: onDisks(PowerCutAllName, disks)}}
+}
 
 // Start cuts the power of all nodes.
 func (p *PowerCutAll) Start(Target) (string, error) { return "", p.cut(p.disks.IDs()...) }
@@ -159,22 +162,13 @@ func (p *PowerCutAll) Lasts(period time.Duration) (least, most time.Duration) {
 	return 0, period / 5
 }
 
-// DeadDiskName is the name of DeadDisk.
-const DeadDiskName = "dead-disk"
-
 // DeadDisk fails every write of a node, and then restores the disk with only its synced data. The
 // node must exit and must not acknowledge anything as stored. Reads of a real disk fail too, but
 // mapped pages may remain in memory.
-type DeadDisk struct {
-	defaultDuration
-	diskFault
-}
+type DeadDisk struct{ diskFault }
 
 // NewDeadDisk returns a new DeadDisk.
-func NewDeadDisk(disks Disks) *DeadDisk { return &DeadDisk{diskFault: diskFault{disks: disks}} }
-
-// Name returns DeadDiskName.
-func (d *DeadDisk) Name() string { return DeadDiskName }
+func NewDeadDisk(disks Disks) *DeadDisk { return &DeadDisk{onDisks(DeadDiskName, disks)} }
 
 // Available returns nil if disks can fail.
 func (d *DeadDisk) Available() error { return d.disks.SupportsDisk(Disk{Dead: true}) }
@@ -189,9 +183,6 @@ func (d *DeadDisk) Stop(target Target) (string, error) {
 	return d.effect(), d.restart(target.Node)
 }
 
-// FullDiskName is the name of FullDisk.
-const FullDiskName = "full-disk"
-
 // FullDisk fills a node's disk. The node waits for free space if it notices in time, and exits if a
 // write fails first.
 type FullDisk struct {
@@ -201,10 +192,9 @@ type FullDisk struct {
 }
 
 // NewFullDisk returns a new FullDisk.
-func NewFullDisk(disks Disks) *FullDisk { return &FullDisk{diskFault: diskFault{disks: disks}} }
-
-// Name returns FullDiskName.
-func (f *FullDisk) Name() string { return FullDiskName }
+func NewFullDisk(disks Disks) *FullDisk {
+	return &FullDisk{diskFault: onDisks(FullDiskName, disks)}
+}
 
 // Available returns nil if disks can be filled.
 func (f *FullDisk) Available() error { return f.disks.SupportsDisk(Disk{Full: true}) }
@@ -226,9 +216,6 @@ func (f *FullDisk) Stop(target Target) (string, error) {
 	return effect, f.restart(target.Node)
 }
 
-// FailedFlushesName is the name of FailedFlushes.
-const FailedFlushesName = "failed-flushes"
-
 // FailedFlushes fails every fsync on one node or on all, and then cuts their power. A node that
 // ignored the error, or retried on the same file, loses data that it acknowledged.
 type FailedFlushes struct {
@@ -239,11 +226,8 @@ type FailedFlushes struct {
 
 // NewFailedFlushes returns a new FailedFlushes.
 func NewFailedFlushes(disks Disks) *FailedFlushes {
-	return &FailedFlushes{PowerCut: *NewPowerCut(disks)}
+	return &FailedFlushes{PowerCut: PowerCut{diskFault: onDisks(FailedFlushesName, disks)}}
 }
-
-// Name returns FailedFlushesName.
-func (f *FailedFlushes) Name() string { return FailedFlushesName }
 
 // Available returns nil if fsync can fail and power can be cut.
 func (f *FailedFlushes) Available() error {
@@ -270,18 +254,12 @@ func (f *FailedFlushes) Stop(Target) (string, error) {
 	return effect, err
 }
 
-// SlowDiskName is the name of SlowDisk.
-const SlowDiskName = "slow-disk"
-
 // SlowDisk delays each fsync of a node by 8 to 512 ms, which at the upper end makes the node miss
 // elections.
 type SlowDisk struct{ diskFault }
 
 // NewSlowDisk returns a new SlowDisk.
-func NewSlowDisk(disks Disks) *SlowDisk { return &SlowDisk{diskFault{disks: disks}} }
-
-// Name returns SlowDiskName.
-func (s *SlowDisk) Name() string { return SlowDiskName }
+func NewSlowDisk(disks Disks) *SlowDisk { return &SlowDisk{onDisks(SlowDiskName, disks)} }
 
 // Available returns nil if disks can be slowed.
 func (s *SlowDisk) Available() error { return s.disks.SupportsDisk(Disk{Delay: time.Millisecond}) }
@@ -303,18 +281,12 @@ func (s *SlowDisk) Stop(target Target) (string, error) {
 	return s.effect(), err
 }
 
-// HungDiskName is the name of HungDisk.
-const HungDiskName = "hung-disk"
-
 // HungDisk blocks a node's disk writes for a while. Reads and messages continue, so a leader keeps
 // leading but can store nothing.
 type HungDisk struct{ diskFault }
 
 // NewHungDisk returns a new HungDisk.
-func NewHungDisk(disks Disks) *HungDisk { return &HungDisk{diskFault{disks: disks}} }
-
-// Name returns HungDiskName.
-func (h *HungDisk) Name() string { return HungDiskName }
+func NewHungDisk(disks Disks) *HungDisk { return &HungDisk{onDisks(HungDiskName, disks)} }
 
 // Available returns nil if disks can hang.
 func (h *HungDisk) Available() error { return h.disks.SupportsDisk(Disk{Hung: true}) }
@@ -339,18 +311,14 @@ func (h *HungDisk) Stop(target Target) (string, error) {
 	return h.effect(), err
 }
 
-// LongHungDiskName is the name of LongHungDisk.
-const LongHungDiskName = "long-hung-disk"
-
 // LongHungDisk blocks a node's disk for longer than the node's disk timeout of 20 s. The node must
 // stop by then, or its followers would never elect another leader.
 type LongHungDisk struct{ HungDisk }
 
 // NewLongHungDisk returns a new LongHungDisk.
-func NewLongHungDisk(disks Disks) *LongHungDisk { return &LongHungDisk{*NewHungDisk(disks)} }
-
-// Name returns LongHungDiskName.
-func (h *LongHungDisk) Name() string { return LongHungDiskName }
+func NewLongHungDisk(disks Disks) *LongHungDisk {
+	return &LongHungDisk{HungDisk{onDisks(LongHungDiskName, disks)}}
+}
 
 // Lasts ignores the period, as the node's timeout does. It leaves time to see the others make
 // progress.

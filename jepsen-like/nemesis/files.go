@@ -12,6 +12,14 @@ import (
 	"example.com/gstate/jepsen-like/files"
 )
 
+// The names of the faults that damage files.
+const (
+	BitFlipsName   = "bit-flips"
+	TornTailName   = "torn-tail"
+	LostFileName   = "lost-file"
+	ReadErrorsName = "read-errors"
+)
+
 // Files is a cluster whose stopped nodes' files can be damaged.
 type Files interface {
 	Services
@@ -38,6 +46,7 @@ func OfFiles(files Files) []Nemesis {
 // that detects the damage must refuse to start, and then gets its original files back. A node that
 // starts keeps the damaged files, and the checkers must see any consequence.
 type fileFault struct {
+	identity
 	files Files
 	// effect says whether the node refused to start or tolerated the damage. Much of its data is no
 	// longer needed.
@@ -46,8 +55,9 @@ type fileFault struct {
 	changed bool
 }
 
-// Kind returns Node.
-func (d *fileFault) Kind() Kind { return Node }
+func onFiles(name string, files Files) fileFault {
+	return fileFault{identity: identity{name, Node}, files: files}
+}
 
 // Available returns nil if files can be changed.
 func (d *fileFault) Available() error { return d.files.CanDamage() }
@@ -100,18 +110,13 @@ func (d *fileFault) alter(node, file string, change func([]byte) []byte) error {
 	})
 }
 
-func (d *fileFault) remove(node, file string) error {
-	d.changed = true
-	return d.files.Damage(node, file, nil)
-}
-
 // Stop restores the files of a node that refused to start, and starts it.
 func (d *fileFault) Stop(target Target) (string, error) {
 	return d.effect, d.restore(target.Node)
 }
 
 // Heal does the same for all nodes.
-func (d *fileFault) Heal() error { return onAll(d.files, d.restore) }
+func (d *fileFault) Heal() error { return each(d.files.IDs(), d.restore) }
 
 func (d *fileFault) restore(id string) error {
 	if err := d.files.Repair(id); err != nil {
@@ -120,18 +125,12 @@ func (d *fileFault) restore(id string) error {
 	return d.files.Start(id)
 }
 
-// BitFlipsName is the name of BitFlips.
-const BitFlipsName = "bit-flips"
-
 // BitFlips flips 1 to 100 bits in a file of a stopped node. Most of a log file is free space, so a
 // single bit seldom matters.
 type BitFlips struct{ fileFault }
 
 // NewBitFlips returns a new BitFlips.
-func NewBitFlips(files Files) *BitFlips { return &BitFlips{fileFault{files: files}} }
-
-// Name returns BitFlipsName.
-func (b *BitFlips) Name() string { return BitFlipsName }
+func NewBitFlips(files Files) *BitFlips { return &BitFlips{onFiles(BitFlipsName, files)} }
 
 // Start flips bits of a file.
 func (b *BitFlips) Start(target Target) (string, error) {
@@ -153,17 +152,11 @@ func (b *BitFlips) Start(target Target) (string, error) {
 	})
 }
 
-// TornTailName is the name of TornTail.
-const TornTailName = "torn-tail"
-
 // TornTail truncates a file of a stopped node, like an interrupted copy.
 type TornTail struct{ fileFault }
 
 // NewTornTail returns a new TornTail.
-func NewTornTail(files Files) *TornTail { return &TornTail{fileFault{files: files}} }
-
-// Name returns TornTailName.
-func (t *TornTail) Name() string { return TornTailName }
+func NewTornTail(files Files) *TornTail { return &TornTail{onFiles(TornTailName, files)} }
 
 // Start truncates a file.
 func (t *TornTail) Start(target Target) (string, error) {
@@ -177,29 +170,21 @@ func (t *TornTail) Start(target Target) (string, error) {
 	})
 }
 
-// LostFileName is the name of LostFile.
-const LostFileName = "lost-file"
-
 // LostFile removes one top-level file or directory from a stopped node's data directory. It never
 // removes everything, because the next node might lose its data before this one has caught up.
 type LostFile struct{ fileFault }
 
 // NewLostFile returns a new LostFile.
-func NewLostFile(files Files) *LostFile { return &LostFile{fileFault{files: files}} }
-
-// Name returns LostFileName.
-func (l *LostFile) Name() string { return LostFileName }
+func NewLostFile(files Files) *LostFile { return &LostFile{onFiles(LostFileName, files)} }
 
 // Start removes a file or directory.
 func (l *LostFile) Start(target Target) (string, error) {
 	return l.inject(target, func(file string, _ *rand.Rand) (string, error) {
 		top, _, _ := strings.Cut(file, "/")
-		return top, l.remove(target.Node, top)
+		l.changed = true
+		return top, l.files.Damage(target.Node, top, nil)
 	})
 }
-
-// ReadErrorsName is the name of ReadErrors.
-const ReadErrorsName = "read-errors"
 
 // OpenFiles is a cluster in which a running node's files can be damaged.
 type OpenFiles interface {
@@ -218,19 +203,16 @@ func OfOpenFiles(files OpenFiles) []Nemesis { return []Nemesis{NewReadErrors(fil
 // error; it must not crash. The fault destroys synced data, so its victim is a non-voter that joins
 // for the purpose.
 type ReadErrors struct {
+	identity
 	files OpenFiles
 	// joined is set if the victim may be a member, and cut if this fault truncated its files.
 	joined, cut bool
 }
 
 // NewReadErrors returns a new ReadErrors.
-func NewReadErrors(files OpenFiles) *ReadErrors { return &ReadErrors{files: files} }
-
-// Name returns ReadErrorsName.
-func (r *ReadErrors) Name() string { return ReadErrorsName }
-
-// Kind returns Member.
-func (r *ReadErrors) Kind() Kind { return Member }
+func NewReadErrors(files OpenFiles) *ReadErrors {
+	return &ReadErrors{identity: identity{ReadErrorsName, Member}, files: files}
+}
 
 // Available returns nil if nodes can join.
 func (r *ReadErrors) Available() error { return r.files.CanJoin() }

@@ -11,6 +11,17 @@ import (
 	"example.com/gstate/jepsen-like/internal/wait"
 )
 
+// The names of the faults that change membership or leadership.
+const (
+	TransfersName   = "transfers"
+	DemotionName    = "demotion"
+	ReplacementName = "replacement"
+	GrowthName      = "growth"
+	NoShowsName     = "no-shows"
+	MoveName        = "move"
+	MoveAllName     = "move-all"
+)
+
 // Members is a cluster whose membership can change. Lead, Promote, Demote and Remove are
 // idempotent, and may still take effect after an error, for example if there was no quorum.
 type Members interface {
@@ -83,15 +94,13 @@ func promoteAll(members Members, timeout time.Duration) {
 	}
 }
 
-// TransfersName is the name of Transfers.
-const TransfersName = "transfers"
-
 // transferPause is the interval between transfers. It is shorter than a new leader needs to become
 // ready.
 const transferPause = 50 * time.Millisecond
 
 // Transfers transfers leadership repeatedly, also to lagging nodes.
 type Transfers struct {
+	identity
 	members Members
 	turns   background
 	// made may be read only after turns has ended.
@@ -99,13 +108,9 @@ type Transfers struct {
 }
 
 // NewTransfers returns a new Transfers.
-func NewTransfers(members Members) *Transfers { return &Transfers{members: members} }
-
-// Name returns TransfersName.
-func (s *Transfers) Name() string { return TransfersName }
-
-// Kind returns Node.
-func (s *Transfers) Kind() Kind { return Node }
+func NewTransfers(members Members) *Transfers {
+	return &Transfers{identity: identity{TransfersName, Node}, members: members}
+}
 
 // Available returns nil.
 func (s *Transfers) Available() error { return nil }
@@ -146,24 +151,17 @@ func (s *Transfers) Stop(Target) (string, error) {
 // Heal ends the transfers.
 func (s *Transfers) Heal() error { return s.turns.end() }
 
-// DemotionName is the name of Demotion.
-const DemotionName = "demotion"
-
 // Demotion makes a voter a non-voter for a while.
 type Demotion struct {
-	defaultDuration
+	identity
 	members Members
 	demoted bool
 }
 
 // NewDemotion returns a new Demotion.
-func NewDemotion(members Members) *Demotion { return &Demotion{members: members} }
-
-// Name returns DemotionName.
-func (d *Demotion) Name() string { return DemotionName }
-
-// Kind returns Node.
-func (d *Demotion) Kind() Kind { return Node }
+func NewDemotion(members Members) *Demotion {
+	return &Demotion{identity: identity{DemotionName, Node}, members: members}
+}
 
 // Available returns nil.
 func (d *Demotion) Available() error { return nil }
@@ -189,13 +187,10 @@ func (d *Demotion) Complete() error {
 	return nil
 }
 
-// ReplacementName is the name of Replacement.
-const ReplacementName = "replacement"
-
 // Replacement removes a node, even the leader, and joins one with the same ID and an empty data
 // directory.
 type Replacement struct {
-	defaultDuration
+	identity
 	members Members
 	// begun holds the nodes whose removal was requested and may take effect at any time.
 	begun map[string]bool
@@ -203,14 +198,8 @@ type Replacement struct {
 
 // NewReplacement returns a new Replacement.
 func NewReplacement(members Members) *Replacement {
-	return &Replacement{members: members, begun: map[string]bool{}}
+	return &Replacement{identity{ReplacementName, Node}, members, map[string]bool{}}
 }
-
-// Name returns ReplacementName.
-func (r *Replacement) Name() string { return ReplacementName }
-
-// Kind returns Node.
-func (r *Replacement) Kind() Kind { return Node }
 
 // Available returns nil if nodes can join.
 func (r *Replacement) Available() error { return r.members.CanJoin() }
@@ -243,7 +232,7 @@ func (r *Replacement) join(id string) error {
 }
 
 // Heal starts every node that is not running.
-func (r *Replacement) Heal() error { return onAll(r.members, r.members.Start) }
+func (r *Replacement) Heal() error { return each(r.members.IDs(), r.members.Start) }
 
 // Complete finishes the pending replacements and promotes all nodes.
 func (r *Replacement) Complete() error {
@@ -258,12 +247,10 @@ func (r *Replacement) Complete() error {
 	return errors.Join(problems...)
 }
 
-// GrowthName is the name of Growth.
-const GrowthName = "growth"
-
 // Growth adds spare nodes to the cluster, promotes them and removes them again, while the other
 // nodes have their own faults.
 type Growth struct {
+	identity
 	members Members
 	// joined holds the spares that may be members. voted counts the promotions of this fault.
 	joined map[string]bool
@@ -271,13 +258,9 @@ type Growth struct {
 }
 
 // NewGrowth returns a new Growth.
-func NewGrowth(members Members) *Growth { return &Growth{members: members, joined: map[string]bool{}} }
-
-// Name returns GrowthName.
-func (g *Growth) Name() string { return GrowthName }
-
-// Kind returns Member.
-func (g *Growth) Kind() Kind { return Member }
+func NewGrowth(members Members) *Growth {
+	return &Growth{identity: identity{GrowthName, Member}, members: members, joined: map[string]bool{}}
+}
 
 // Available returns nil if nodes can join.
 func (g *Growth) Available() error { return g.members.CanJoin() }
@@ -338,9 +321,6 @@ func (g *Growth) Heal() error { return nil }
 // Complete removes the remaining spares.
 func (g *Growth) Complete() error { return g.leave(completeTimeout) }
 
-// NoShowsName is the name of NoShows.
-const NoShowsName = "no-shows"
-
 // absent are members that never start: nothing listens at their addresses.
 var absent = []struct{ id, address string }{{"y", "127.0.0.1:1"}, {"z", "127.0.0.1:2"}}
 
@@ -355,11 +335,8 @@ type NoShows struct {
 
 // NewNoShows returns a new NoShows.
 func NewNoShows(members Members) *NoShows {
-	return &NoShows{Kill: *NewKill(members), members: members}
+	return &NoShows{Kill: killing(NoShowsName, members), members: members}
 }
-
-// Name returns NoShowsName.
-func (s *NoShows) Name() string { return NoShowsName }
 
 // Lasts returns several periods, which is longer than any election.
 func (s *NoShows) Lasts(period time.Duration) (least, most time.Duration) {
@@ -396,12 +373,6 @@ func (s *NoShows) Complete() error {
 	return nil
 }
 
-// The names of Move and MoveAll.
-const (
-	MoveName    = "move"
-	MoveAllName = "move-all"
-)
-
 // Move kills a node and restarts it at another address, which the others must discover.
 type Move struct {
 	Kill
@@ -409,10 +380,7 @@ type Move struct {
 }
 
 // NewMove returns a new Move.
-func NewMove(members Members) *Move { return &Move{*NewKill(members), members} }
-
-// Name returns MoveName.
-func (m *Move) Name() string { return MoveName }
+func NewMove(members Members) *Move { return &Move{killing(MoveName, members), members} }
 
 // Available returns nil if nodes can change their addresses.
 func (m *Move) Available() error { return m.members.CanJoin() }
@@ -436,10 +404,9 @@ type MoveAll struct {
 }
 
 // NewMoveAll returns a new MoveAll.
-func NewMoveAll(members Members) *MoveAll { return &MoveAll{*NewKillAll(members), members} }
-
-// Name returns MoveAllName.
-func (m *MoveAll) Name() string { return MoveAllName }
+func NewMoveAll(members Members) *MoveAll {
+	return &MoveAll{KillAll{killing(MoveAllName, members)}, members}
+}
 
 // Available returns nil if nodes can change their addresses.
 func (m *MoveAll) Available() error { return m.members.CanJoin() }
@@ -447,7 +414,7 @@ func (m *MoveAll) Available() error { return m.members.CanJoin() }
 // Start kills all nodes and assigns them new addresses.
 func (m *MoveAll) Start(target Target) (string, error) {
 	detail, err := m.KillAll.Start(target)
-	return detail, errors.Join(err, onAll(m.members, m.members.Move))
+	return detail, errors.Join(err, each(m.members.IDs(), m.members.Move))
 }
 
 // Stop starts all nodes at their new addresses.

@@ -1,7 +1,6 @@
 package nemesis
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,7 +36,7 @@ func OfMirrors(cluster Mirrored, links *ZonedLinks) []Nemesis {
 	mirrors := onlyMirrors{cluster}
 	return []Nemesis{
 		ofMirror{NewKill(mirrors)}, ofMirror{NewRestart(mirrors)}, ofMirror{NewPause(mirrors)},
-		&mirrorPartition{mirrors: mirrors, links: links},
+		&mirrorPartition{identity: identity{MirrorPartitionName, Mirror}, mirrors: mirrors, links: links},
 	}
 }
 
@@ -54,13 +53,11 @@ func (f ofMirror) Kind() Kind   { return Mirror }
 
 // mirrorPartition cuts a mirror off from some or all members, in one direction or both.
 type mirrorPartition struct {
+	identity
 	mirrors Nodes
 	links   *ZonedLinks
 	ran     bool
 }
-
-func (p *mirrorPartition) Name() string { return MirrorPartitionName }
-func (p *mirrorPartition) Kind() Kind   { return Mirror }
 
 func (p *mirrorPartition) Available() error { return p.links.Supports(Link{Cut: true}) }
 
@@ -147,11 +144,9 @@ func (z *ZonedLinks) cutOnly(routes []route) error {
 }
 
 func (z *ZonedLinks) updateLocked(routes []route) error {
-	var problems []error
-	for _, r := range routes {
+	return each(routes, func(r route) error {
 		link := z.shared[r]
 		link.Cut = link.Cut || slices.Contains(z.cut, r)
-		problems = append(problems, z.Links.SetLink(r.from, r.to, link))
-	}
-	return errors.Join(problems...)
+		return z.Links.SetLink(r.from, r.to, link)
+	})
 }

@@ -45,7 +45,22 @@ type Link struct {
 
 // OfNetwork returns the network faults.
 func OfNetwork(links Links) []Nemesis {
-	return append(partitions(links), degradations(links)...)
+	base := func(name string) linkFault { return linkFault{identity{name, Network}, links, 0} }
+	return []Nemesis{
+		&Partition{base(PartitionOneName), cutOne},
+		&Partition{base(PartitionHalvesName), cutHalves},
+		&Partition{base(PartitionRingName), cutRing},
+		&Partition{base(PartitionBridgeName), cutBridge},
+		&Partition{base(PartitionOneWayName), cutOneWay},
+		&Flapping{linkFault: base(PartitionFlappingName)},
+		&Weather{base(LinkSlowName), drawSlow},
+		&Weather{base(LinkLossyName), func(r *rand.Rand) Link { return Link{Loss: chance(r, 10, 50)} }},
+		&Weather{base(LinkDuplicatingName), func(r *rand.Rand) Link { return Link{Duplicate: chance(r, 30, 100)} }},
+		&Weather{base(LinkReorderingName), func(r *rand.Rand) Link { return Link{Reorder: chance(r, 10, 60)} }},
+		&Weather{base(LinkCorruptingName), func(r *rand.Rand) Link { return Link{Corrupt: chance(r, 5, 40)} }},
+		&Weather{base(LinkResettingName), func(r *rand.Rand) Link { return Link{Reset: chance(r, 2, 20)} }},
+		&Weather{base(LinkNarrowName), drawNarrow},
+	}
 }
 
 // route is one direction between two nodes.
@@ -58,13 +73,11 @@ func routes(ids []string) []route {
 
 // linkFault is the base of all network faults.
 type linkFault struct {
+	identity
 	links Links
 	// touched is the result of Touched when the fault started.
 	touched uint64
 }
-
-// Kind returns Network.
-func (w *linkFault) Kind() Kind { return Network }
 
 // begin sets the links at the start of a fault.
 func (w *linkFault) begin(hit []route, link Link) error {
@@ -73,11 +86,7 @@ func (w *linkFault) begin(hit []route, link Link) error {
 }
 
 func (w *linkFault) set(hit []route, link Link) error {
-	var problems []error
-	for _, r := range hit {
-		problems = append(problems, w.links.SetLink(r.from, r.to, link))
-	}
-	return errors.Join(problems...)
+	return each(hit, func(r route) error { return w.links.SetLink(r.from, r.to, link) })
 }
 
 // Stop repairs all links. The effect is the number of packets affected.
@@ -91,11 +100,12 @@ func (w *linkFault) Heal() error { return w.set(routes(w.links.IDs()), Link{}) }
 
 // The names of the partitions.
 const (
-	PartitionOneName    = "partition-one"
-	PartitionHalvesName = "partition-halves"
-	PartitionRingName   = "partition-ring"
-	PartitionBridgeName = "partition-bridge"
-	PartitionOneWayName = "partition-one-way"
+	PartitionOneName      = "partition-one"
+	PartitionHalvesName   = "partition-halves"
+	PartitionRingName     = "partition-ring"
+	PartitionBridgeName   = "partition-bridge"
+	PartitionOneWayName   = "partition-one-way"
+	PartitionFlappingName = "partition-flapping"
 )
 
 // The names of two faults that only simulations have. Both cut all links from a node.
@@ -127,25 +137,8 @@ type shape func(ids []string, random *rand.Rand) (cut []route, detail string)
 // Partition cuts links between nodes.
 type Partition struct {
 	linkFault
-	name  string
 	shape shape
 }
-
-// partitions returns the faults that only cut links.
-func partitions(links Links) []Nemesis {
-	base := linkFault{links: links}
-	return []Nemesis{
-		&Partition{base, PartitionOneName, cutOne},
-		&Partition{base, PartitionHalvesName, cutHalves},
-		&Partition{base, PartitionRingName, cutRing},
-		&Partition{base, PartitionBridgeName, cutBridge},
-		&Partition{base, PartitionOneWayName, cutOneWay},
-		&Flapping{linkFault: base},
-	}
-}
-
-// Name returns the name of the partition's shape.
-func (p *Partition) Name() string { return p.name }
 
 // Available returns nil if links can be cut and there are enough nodes for the shape.
 func (p *Partition) Available() error {
@@ -236,9 +229,6 @@ func sides(some, others []string) string {
 	return fmt.Sprintf("%s | %s", strings.Join(some, " "), strings.Join(others, " "))
 }
 
-// PartitionFlappingName is the name of Flapping.
-const PartitionFlappingName = "partition-flapping"
-
 // The range of intervals between Flapping's changes. The heartbeat timeout is 300 to 600 ms, so
 // these intervals start elections that the next change disrupts.
 const (
@@ -251,9 +241,6 @@ type Flapping struct {
 	linkFault
 	changes background
 }
-
-// Name returns PartitionFlappingName.
-func (f *Flapping) Name() string { return PartitionFlappingName }
 
 // Available returns nil if links can be cut.
 func (f *Flapping) Available() error { return f.links.Supports(Link{Cut: true}) }
@@ -308,28 +295,9 @@ const (
 
 // Weather degrades links without cutting them: those of one node, or all.
 type Weather struct {
-	defaultDuration
 	linkFault
-	name string
 	draw func(*rand.Rand) Link
 }
-
-// degradations returns the faults that degrade links.
-func degradations(links Links) []Nemesis {
-	base := linkFault{links: links}
-	return []Nemesis{
-		&Weather{linkFault: base, name: LinkSlowName, draw: drawSlow},
-		&Weather{linkFault: base, name: LinkLossyName, draw: drawLossy},
-		&Weather{linkFault: base, name: LinkDuplicatingName, draw: drawDuplicating},
-		&Weather{linkFault: base, name: LinkReorderingName, draw: drawReordering},
-		&Weather{linkFault: base, name: LinkCorruptingName, draw: drawCorrupting},
-		&Weather{linkFault: base, name: LinkResettingName, draw: drawResetting},
-		&Weather{linkFault: base, name: LinkNarrowName, draw: drawNarrow},
-	}
-}
-
-// Name returns the name of the fault.
-func (w *Weather) Name() string { return w.name }
 
 // Available returns nil if the network supports the fault.
 func (w *Weather) Available() error { return w.links.Supports(w.draw(rand.New(rand.NewPCG(0, 0)))) }
@@ -354,16 +322,6 @@ func drawSlow(random *rand.Rand) Link {
 func millis(random *rand.Rand, least, most int) time.Duration {
 	return time.Duration(least+random.IntN(most-least)) * time.Millisecond
 }
-
-func drawLossy(random *rand.Rand) Link { return Link{Loss: chance(random, 10, 50)} }
-
-func drawDuplicating(random *rand.Rand) Link { return Link{Duplicate: chance(random, 30, 100)} }
-
-func drawReordering(random *rand.Rand) Link { return Link{Reorder: chance(random, 10, 60)} }
-
-func drawCorrupting(random *rand.Rand) Link { return Link{Corrupt: chance(random, 5, 40)} }
-
-func drawResetting(random *rand.Rand) Link { return Link{Reset: chance(random, 2, 20)} }
 
 // chance returns a probability in whole percent.
 func chance(random *rand.Rand, least, most int) float64 {

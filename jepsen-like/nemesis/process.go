@@ -9,6 +9,16 @@ import (
 	"example.com/gstate/jepsen-like/internal/wait"
 )
 
+// The names of the faults that kill or pause nodes.
+const (
+	KillName        = "kill"
+	KillAllName     = "kill-all"
+	LoneRestartName = "lone-restart"
+	PauseName       = "pause"
+	LongPauseName   = "long-pause"
+	StarveName      = "starve"
+)
+
 // Nodes is a cluster whose nodes can be killed and paused. Each method is idempotent, and ignores a
 // node that cannot enter the requested state.
 type Nodes interface {
@@ -31,16 +41,11 @@ func OfNodes(nodes Nodes) []Nemesis {
 	return []Nemesis{NewKill(nodes), NewKillAll(nodes), NewPause(nodes), NewLongPause(nodes), NewStarve(nodes)}
 }
 
-// onAll calls action on every node and joins the errors.
-func onAll(nodes Nodes, action func(id string) error) error {
-	return each(nodes.IDs(), action)
-}
-
-// each calls action on the given nodes and joins the errors.
-func each(ids []string, action func(id string) error) error {
+// each calls action on every element and joins the errors.
+func each[T any](all []T, action func(T) error) error {
 	var problems []error
-	for _, id := range ids {
-		problems = append(problems, action(id))
+	for _, element := range all {
+		problems = append(problems, action(element))
 	}
 	return errors.Join(problems...)
 }
@@ -53,25 +58,18 @@ func effectIf(is bool, word string) string {
 	return ""
 }
 
-// KillName is the name of Kill.
-const KillName = "kill"
-
 // Kill kills a node with SIGKILL and restarts it from its data directory.
 type Kill struct {
-	defaultDuration
+	identity
 	nodes Nodes
 	// ran is set if the target was running.
 	ran bool
 }
 
 // NewKill returns a new Kill.
-func NewKill(nodes Nodes) *Kill { return &Kill{nodes: nodes} }
+func NewKill(nodes Nodes) *Kill { return new(killing(KillName, nodes)) }
 
-// Name returns KillName.
-func (k *Kill) Name() string { return KillName }
-
-// Kind returns Node.
-func (k *Kill) Kind() Kind { return Node }
+func killing(name string, nodes Nodes) Kill { return Kill{identity{name, Node}, nodes, false} }
 
 // Available returns nil.
 func (k *Kill) Available() error { return nil }
@@ -88,29 +86,23 @@ func (k *Kill) Stop(target Target) (string, error) {
 }
 
 // Heal starts every node that is not running.
-func (k *Kill) Heal() error { return onAll(k.nodes, k.nodes.Start) }
-
-// KillAllName is the name of KillAll.
-const KillAllName = "kill-all"
+func (k *Kill) Heal() error { return each(k.nodes.IDs(), k.nodes.Start) }
 
 // KillAll kills all nodes at once, so that only stored data survives.
 type KillAll struct{ Kill }
 
 // NewKillAll returns a new KillAll.
-func NewKillAll(nodes Nodes) *KillAll { return &KillAll{*NewKill(nodes)} }
-
-// Name returns KillAllName.
-func (k *KillAll) Name() string { return KillAllName }
+func NewKillAll(nodes Nodes) *KillAll { return &KillAll{killing(KillAllName, nodes)} }
 
 // Start kills all nodes.
 func (k *KillAll) Start(target Target) (string, error) {
 	k.ran = k.nodes.Running(target.Node)
-	return "", onAll(k.nodes, k.nodes.Kill)
+	return "", each(k.nodes.IDs(), k.nodes.Kill)
 }
 
 // Stop starts all nodes.
 func (k *KillAll) Stop(Target) (string, error) {
-	return effectIf(k.ran, "killed"), onAll(k.nodes, k.nodes.Start)
+	return effectIf(k.ran, "killed"), each(k.nodes.IDs(), k.nodes.Start)
 }
 
 // Lasts returns a short time: the nodes need the rest of the period to elect a
@@ -119,18 +111,14 @@ func (k *KillAll) Lasts(period time.Duration) (least, most time.Duration) {
 	return 0, period / 5
 }
 
-// LoneRestartName is the name of LoneRestart.
-const LoneRestartName = "lone-restart"
-
 // LoneRestart kills all nodes and starts only the target, which then gets requests
 // without a quorum. The other nodes start when the fault ends.
 type LoneRestart struct{ KillAll }
 
 // NewLoneRestart returns a new LoneRestart.
-func NewLoneRestart(nodes Nodes) *LoneRestart { return &LoneRestart{*NewKillAll(nodes)} }
-
-// Name returns LoneRestartName.
-func (l *LoneRestart) Name() string { return LoneRestartName }
+func NewLoneRestart(nodes Nodes) *LoneRestart {
+	return &LoneRestart{KillAll{killing(LoneRestartName, nodes)}}
+}
 
 // Start kills all nodes and starts the target.
 func (l *LoneRestart) Start(target Target) (string, error) {
@@ -143,14 +131,11 @@ func (l *LoneRestart) Lasts(period time.Duration) (least, most time.Duration) {
 	return period / 8, period / 4
 }
 
-// PauseName is the name of Pause.
-const PauseName = "pause"
-
 // Pause suspends a node with SIGSTOP or the cgroup freezer, like a long garbage collection or a
 // virtual machine migration. Connections stay open, responses come late, and a deposed leader
 // resumes without knowing it.
 type Pause struct {
-	defaultDuration
+	identity
 	nodes Nodes
 	// ran is set if the target was running.
 	ran bool
@@ -163,13 +148,9 @@ type freezer interface {
 }
 
 // NewPause returns a new Pause.
-func NewPause(nodes Nodes) *Pause { return &Pause{nodes: nodes} }
+func NewPause(nodes Nodes) *Pause { return new(pausing(PauseName, nodes)) }
 
-// Name returns PauseName.
-func (p *Pause) Name() string { return PauseName }
-
-// Kind returns Node.
-func (p *Pause) Kind() Kind { return Node }
+func pausing(name string, nodes Nodes) Pause { return Pause{identity{name, Node}, nodes, false} }
 
 // Available returns nil if nodes can be paused.
 func (p *Pause) Available() error { return p.nodes.CanPause() }
@@ -189,28 +170,19 @@ func (p *Pause) Stop(target Target) (string, error) {
 }
 
 // Heal resumes all nodes.
-func (p *Pause) Heal() error { return onAll(p.nodes, p.nodes.Resume) }
-
-// LongPauseName is the name of LongPause.
-const LongPauseName = "long-pause"
+func (p *Pause) Heal() error { return each(p.nodes.IDs(), p.nodes.Resume) }
 
 // LongPause pauses a node for much longer than any lease or election, so that it resumes after its
 // locks and its leadership have passed to others.
 type LongPause struct{ Pause }
 
 // NewLongPause returns a new LongPause.
-func NewLongPause(nodes Nodes) *LongPause { return &LongPause{*NewPause(nodes)} }
-
-// Name returns LongPauseName.
-func (p *LongPause) Name() string { return LongPauseName }
+func NewLongPause(nodes Nodes) *LongPause { return &LongPause{pausing(LongPauseName, nodes)} }
 
 // Lasts returns several periods.
 func (p *LongPause) Lasts(period time.Duration) (least, most time.Duration) {
 	return 3 * period, 8 * period
 }
-
-// StarveName is the name of Starve.
-const StarveName = "starve"
 
 // A starved node alternates between running and being paused. Some heartbeats get through, and work
 // piles up.
@@ -228,10 +200,7 @@ type Starve struct {
 }
 
 // NewStarve returns a new Starve.
-func NewStarve(nodes Nodes) *Starve { return &Starve{Pause: *NewPause(nodes)} }
-
-// Name returns StarveName.
-func (s *Starve) Name() string { return StarveName }
+func NewStarve(nodes Nodes) *Starve { return &Starve{Pause: pausing(StarveName, nodes)} }
 
 // Lasts returns up to two periods.
 func (s *Starve) Lasts(period time.Duration) (least, most time.Duration) {

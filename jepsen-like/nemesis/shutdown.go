@@ -5,6 +5,14 @@ import (
 	"time"
 )
 
+// The names of the faults that shut nodes down gracefully.
+const (
+	RestartName        = "restart"
+	RollingRestartName = "rolling-restart"
+	SuccessionName     = "succession"
+	UpgradeName        = "upgrade"
+)
+
 // Services is a cluster whose nodes can shut down gracefully and whose startup can be awaited.
 type Services interface {
 	Nodes
@@ -32,13 +40,15 @@ func IsOrderly(name string) bool {
 
 // shutdownFault is the base of the faults that start with a graceful shutdown.
 type shutdownFault struct {
+	identity
 	services Services
 	// ran is set if the target was running.
 	ran bool
 }
 
-// Kind returns Node.
-func (o *shutdownFault) Kind() Kind { return Node }
+func shuttingDown(name string, services Services) shutdownFault {
+	return shutdownFault{identity: identity{name, Node}, services: services}
+}
 
 // Available returns nil if nodes can shut down gracefully.
 func (o *shutdownFault) Available() error { return o.services.CanEnd() }
@@ -54,20 +64,14 @@ func (o *shutdownFault) Stop(target Target) (string, error) {
 }
 
 // Heal starts every node that is not running.
-func (o *shutdownFault) Heal() error { return onAll(o.services, o.services.Start) }
-
-// RestartName is the name of Restart.
-const RestartName = "restart"
+func (o *shutdownFault) Heal() error { return each(o.services.IDs(), o.services.Start) }
 
 // Restart shuts a node down gracefully under load and restarts it. A leader transfers its
 // leadership, and pending requests get responses.
 type Restart struct{ shutdownFault }
 
 // NewRestart returns a new Restart.
-func NewRestart(services Services) *Restart { return &Restart{shutdownFault{services: services}} }
-
-// Name returns RestartName.
-func (r *Restart) Name() string { return RestartName }
+func NewRestart(services Services) *Restart { return &Restart{shuttingDown(RestartName, services)} }
 
 // Start shuts the node down.
 func (r *Restart) Start(target Target) (string, error) {
@@ -75,26 +79,23 @@ func (r *Restart) Start(target Target) (string, error) {
 	return "", r.services.End(target.Node)
 }
 
-// RollingRestartName is the name of RollingRestart.
-const RollingRestartName = "rolling-restart"
-
 // RollingRestart gracefully restarts each node in turn, as a deployment does.
 type RollingRestart struct{ shutdownFault }
 
 // NewRollingRestart returns a new RollingRestart.
 func NewRollingRestart(services Services) *RollingRestart {
-	return &RollingRestart{shutdownFault{services: services}}
+	return &RollingRestart{shuttingDown(RollingRestartName, services)}
 }
-
-// Name returns RollingRestartName.
-func (r *RollingRestart) Name() string { return RollingRestartName }
 
 // Start restarts the nodes. Like an operator, it stops at a node that does not come back. The run
 // reports that node's exit as a crash.
 func (r *RollingRestart) Start(target Target) (string, error) {
 	r.ran = r.services.Running(target.Node)
 	for _, id := range r.services.IDs() {
-		opened, err := r.restart(id)
+		if err := r.services.End(id); err != nil {
+			return "", err
+		}
+		opened, err := r.services.Open(id)
 		if err != nil {
 			return "", err
 		}
@@ -105,16 +106,6 @@ func (r *RollingRestart) Start(target Target) (string, error) {
 	return "", nil
 }
 
-func (r *RollingRestart) restart(id string) (opened bool, err error) {
-	if err := r.services.End(id); err != nil {
-		return false, err
-	}
-	return r.services.Open(id)
-}
-
-// SuccessionName is the name of Succession.
-const SuccessionName = "succession"
-
 // Succession starts a node while its previous process is still shutting down, as a service manager
 // might that lost track of it. The data directory is locked and the addresses are in use. Two
 // processes must never share a directory.
@@ -122,11 +113,8 @@ type Succession struct{ shutdownFault }
 
 // NewSuccession returns a new Succession.
 func NewSuccession(services Services) *Succession {
-	return &Succession{shutdownFault{services: services}}
+	return &Succession{shuttingDown(SuccessionName, services)}
 }
-
-// Name returns SuccessionName.
-func (s *Succession) Name() string { return SuccessionName }
 
 // Start asks the node to shut down and starts its next process.
 func (s *Succession) Start(target Target) (string, error) {
@@ -142,9 +130,6 @@ func (s *Succession) Stop(target Target) (string, error) {
 	}
 	return effectIf(s.ran, "processes overlapped"), err
 }
-
-// UpgradeName is the name of Upgrade.
-const UpgradeName = "upgrade"
 
 // One in downgradeEvery faults on an upgraded node downgrades it.
 const downgradeEvery = 4
@@ -182,11 +167,8 @@ type Upgrade struct {
 
 // NewUpgrade returns a new Upgrade.
 func NewUpgrade(releases Releases) *Upgrade {
-	return &Upgrade{shutdownFault: shutdownFault{services: releases}, releases: releases}
+	return &Upgrade{shutdownFault: shuttingDown(UpgradeName, releases), releases: releases}
 }
-
-// Name returns UpgradeName.
-func (u *Upgrade) Name() string { return UpgradeName }
 
 // Available returns nil if there are two binaries and nodes can shut down gracefully.
 func (u *Upgrade) Available() error {
@@ -205,13 +187,7 @@ func (u *Upgrade) Start(target Target) (string, error) {
 	if keeps {
 		u.kept++
 	}
-	if err := u.releases.End(target.Node); err != nil {
-		return "", err
-	}
-	if err := u.releases.Install(target.Node, !u.back && !keeps); err != nil {
-		return "", err
-	}
-	_, err := u.releases.Open(target.Node)
+	err := u.restart(target.Node, !u.back && !keeps)
 	return effectIf(u.back, "downgrade") + effectIf(keeps, "still on the older release"), err
 }
 
@@ -231,17 +207,22 @@ func (u *Upgrade) Stop(target Target) (string, error) {
 
 // Heal upgrades all remaining nodes.
 func (u *Upgrade) Heal() error {
-	return onAll(u.releases, func(id string) error {
+	return each(u.releases.IDs(), func(id string) error {
 		if u.releases.CanUpgrade() != nil || u.releases.Upgraded(id) {
 			return u.releases.Start(id)
 		}
-		if err := u.releases.End(id); err != nil {
-			return err
-		}
-		if err := u.releases.Install(id, true); err != nil {
-			return err
-		}
-		_, err := u.releases.Open(id)
-		return err
+		return u.restart(id, true)
 	})
+}
+
+// restart shuts a node down and starts it with the chosen binary.
+func (u *Upgrade) restart(id string, upgraded bool) error {
+	if err := u.releases.End(id); err != nil {
+		return err
+	}
+	if err := u.releases.Install(id, upgraded); err != nil {
+		return err
+	}
+	_, err := u.releases.Open(id)
+	return err
 }
