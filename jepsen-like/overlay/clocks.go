@@ -1,27 +1,8 @@
 package overlay
 
 import (
-	_ "embed" // the new files
 	"slices"
 )
-
-//go:embed _source/time_skew.go
-var timeSkew string
-
-//go:embed _source/time_process.go
-var timeProcess string
-
-//go:embed _source/node_skew.go
-var nodeSkew string
-
-//go:embed _source/time_local.go
-var timeLocal string
-
-//go:embed _source/runtime_local.go
-var runtimeLocal string
-
-//go:embed _source/skew_hook.go
-var skewHook string
 
 // Clocks makes cmd/node read its clocks from a file that package skew writes. time.Now, time.Since
 // and time.Until are offset, and timers and tickers use the rate in effect when they are set. The
@@ -30,9 +11,9 @@ func Clocks() Set {
 	return Set{
 		Name: "clocks",
 		Files: []File{
-			{"time", "skew.go", timeSkew},
-			{"time", "skew_process.go", timeProcess},
-			{"example.com/gstate/cmd/node", "skew.go", nodeSkew},
+			{"time", "skew.go", source("time_skew.go")},
+			{"time", "skew_process.go", source("time_process.go")},
+			{"example.com/gstate/cmd/node", "skew.go", source("node_skew.go")},
 		},
 		Edits:    clockReads,
 		Versions: supported(),
@@ -51,10 +32,10 @@ func LocalClocks() Set {
 	return Set{
 		Name: "local clocks",
 		Files: []File{
-			{"time", "skew.go", timeSkew},
-			{"time", "skew_local.go", timeLocal},
-			{"runtime", "skew.go", runtimeLocal},
-			{"example.com/gstate/jepsen-like/overlay/skew", "hook.go", skewHook},
+			{"time", "skew.go", source("time_skew.go")},
+			{"time", "skew_local.go", source("time_local.go")},
+			{"runtime", "skew.go", source("runtime_local.go")},
+			{"example.com/gstate/jepsen-like/overlay/skew", "hook.go", source("skew_hook.go")},
 		},
 		Edits:    slices.Concat(clockReads, origin, inheritance, networkClock),
 		Versions: supported(),
@@ -106,21 +87,12 @@ var origin = []Edit{
 
 // inheritance gives a goroutine the skew of its parent.
 var inheritance = []Edit{
-	{
-		"runtime", "runtime2.go",
-		"	labels          unsafe.Pointer // profiler labels\n",
-		"	labels          unsafe.Pointer // profiler labels\n	skew            unsafe.Pointer // see package time\n",
-	},
-	{
-		"runtime", "proc.go",
-		"			newg.labels = mp.curg.labels\n",
-		"			newg.labels = mp.curg.labels\n			newg.skew = mp.curg.skew\n",
-	},
-	{
-		"runtime", "proc.go",
-		"	gp.labels = nil\n",
-		"	gp.labels = nil\n	gp.skew = nil\n",
-	},
+	after("runtime", "runtime2.go", "	labels          unsafe.Pointer // profiler labels\n",
+		"	skew            unsafe.Pointer // see package time\n"),
+	after("runtime", "proc.go", "			newg.labels = mp.curg.labels\n",
+		"			newg.skew = mp.curg.skew\n"),
+	after("runtime", "proc.go", "	gp.labels = nil\n",
+		"	gp.skew = nil\n"),
 	{
 		"time", "sleep.go",
 		"	return newTimer(when(d), 0, goFunc, f, nil)\n",
@@ -134,29 +106,17 @@ const memnet = "example.com/gstate/transport/memnet"
 // networkClock makes the network use the system clock, whatever the calling node's clock shows. A
 // deadline is converted to the same distance on the system clock.
 var networkClock = []Edit{
-	{
-		memnet, "conn.go",
-		"func (f *flow) send(s segment) {\n",
-		"func (f *flow) send(s segment) {\n	defer time.EnterSystem()()\n",
-	},
-	{
-		memnet, "conn.go",
-		"func (f *flow) deliver() {\n",
-		"func (f *flow) deliver() {\n	defer time.EnterSystem()()\n",
-	},
+	after(memnet, "conn.go", "func (f *flow) send(s segment) {\n",
+		"	defer time.EnterSystem()()\n"),
+	after(memnet, "conn.go", "func (f *flow) deliver() {\n",
+		"	defer time.EnterSystem()()\n"),
 	{
 		memnet, "host.go",
 		"	n.mu.Unlock()\n	defer n.mu.Lock()\n	timer := time.NewTimer(d)\n",
 		"	n.mu.Unlock()\n	defer n.mu.Lock()\n	defer time.EnterSystem()()\n	timer := time.NewTimer(d)\n",
 	},
-	{
-		memnet, "conn.go",
-		"	d.at = at\n",
-		"	if !at.IsZero() {\n		at = time.SystemNow().Add(time.Until(at))\n	}\n	defer time.EnterSystem()()\n	d.at = at\n",
-	},
-	{
-		memnet, "conn.go",
-		"func (d *deadline) expired() bool {\n",
-		"func (d *deadline) expired() bool {\n	defer time.EnterSystem()()\n",
-	},
+	before(memnet, "conn.go", "	d.at = at\n",
+		"	if !at.IsZero() {\n		at = time.SystemNow().Add(time.Until(at))\n	}\n	defer time.EnterSystem()()\n"),
+	after(memnet, "conn.go", "func (d *deadline) expired() bool {\n",
+		"	defer time.EnterSystem()()\n"),
 }

@@ -1,21 +1,8 @@
 package overlay
 
 import (
-	_ "embed" // the new files
 	"slices"
 )
-
-//go:embed _source/runtime_seeded.go
-var runtimeSeeded string
-
-//go:embed _source/maps_seeded.go
-var mapsSeeded string
-
-//go:embed _source/sysrand_seeded.go
-var sysrandSeeded string
-
-//go:embed _source/seeded_bubble.go
-var seededBubble string
 
 // Seeded makes a testing/synctest bubble deterministic once it has called seeded.Bubble. The seed
 // decides map order, select, the order of simultaneous timers, math/rand and crypto/rand. Mutex
@@ -37,10 +24,10 @@ func Seeded() Set {
 	return Set{
 		Name: "seeded",
 		Files: []File{
-			{"runtime", "seeded.go", runtimeSeeded},
-			{"internal/runtime/maps", "seeded.go", mapsSeeded},
-			{"crypto/internal/sysrand", "seeded.go", sysrandSeeded},
-			{"example.com/gstate/jepsen-like/overlay/seeded", "bubble.go", seededBubble},
+			{"runtime", "seeded.go", source("runtime_seeded.go")},
+			{"internal/runtime/maps", "seeded.go", source("maps_seeded.go")},
+			{"crypto/internal/sysrand", "seeded.go", source("sysrand_seeded.go")},
+			{"example.com/gstate/jepsen-like/overlay/seeded", "bubble.go", source("seeded_bubble.go")},
 		},
 		Edits: slices.Concat(bubbles, draws, queues, addresses, collections),
 		Throughout: []Edit{
@@ -96,17 +83,11 @@ var bubbles = []Edit{
 // draws derives the runtime's random values from the seed, or makes them constant.
 var draws = []Edit{
 	// The key of the process's hash functions.
-	{
-		"runtime", "rand.go",
-		"	globalRand.state.Init(*seed)\n",
-		"	*seed = [32]byte{}\n	globalRand.state.Init(*seed)\n",
-	},
+	before("runtime", "rand.go", "	globalRand.state.Init(*seed)\n",
+		"	*seed = [32]byte{}\n"),
 	// Maps, math/rand.
-	{
-		"runtime", "rand.go",
-		"func rand() uint64 {\n",
-		"func rand() uint64 {\n	if bubble := seededBubble(); bubble != nil {\n		return bubble.rand()\n	}\n",
-	},
+	after("runtime", "rand.go", "func rand() uint64 {\n",
+		"	if bubble := seededBubble(); bubble != nil {\n		return bubble.rand()\n	}\n"),
 	{
 		"runtime", "select.go",
 		"		j := cheaprandn(uint32(norder + 1))\n",
@@ -123,33 +104,21 @@ var draws = []Edit{
 		"	s.ticket = cheaprand() | 1\n",
 		"	s.ticket = orderRand() | 1\n",
 	},
-	{
-		"crypto/internal/sysrand", "rand.go",
-		"func Read(b []byte) {\n",
-		"func Read(b []byte) {\n	if seededRead(b) {\n		return\n	}\n",
-	},
+	after("crypto/internal/sysrand", "rand.go", "func Read(b []byte) {\n",
+		"	if seededRead(b) {\n		return\n	}\n"),
 }
 
 // queues makes the scheduling order independent of real time.
 var queues = []Edit{
 	// How long a goroutine has waited for a mutex.
-	{
-		"runtime", "sema.go",
-		"func internal_sync_nanotime() int64 {\n",
-		"func internal_sync_nanotime() int64 {\n	if bubble := seededBubble(); bubble != nil {\n		return bubble.now\n	}\n",
-	},
-	{
-		"runtime", "proc.go",
-		"func retake(now int64) uint32 {\n",
-		"func retake(now int64) uint32 {\n	if gomaxprocs == 1 {\n		return 0\n	}\n",
-	},
+	after("runtime", "sema.go", "func internal_sync_nanotime() int64 {\n",
+		"	if bubble := seededBubble(); bubble != nil {\n		return bubble.now\n	}\n"),
+	after("runtime", "proc.go", "func retake(now int64) uint32 {\n",
+		"	if gomaxprocs == 1 {\n		return 0\n	}\n"),
 	// The scheduler periodically prefers the global run queue to the local one. Its tick count must
 	// ignore the runtime's own goroutines.
-	{
-		"runtime", "proc.go",
-		"		mp.p.ptr().schedtick++\n",
-		"		mp.p.ptr().schedtick++\n		gp.bubble.tick()\n",
-	},
+	after("runtime", "proc.go", "		mp.p.ptr().schedtick++\n",
+		"		gp.bubble.tick()\n"),
 	{
 		"runtime", "proc.go",
 		"	if pp.schedtick%61 == 0 && !sched.runq.empty() {\n",

@@ -112,20 +112,13 @@ func findOpen(descriptor uintptr) *file {
 	disks.Lock()
 	defer disks.Unlock()
 	for _, d := range disks.open {
-		if f := d.openFile(descriptor); f != nil {
-			return f
+		d.mu.Lock()
+		at := slices.IndexFunc(d.mu.open, func(f *file) bool { return f.handle.Fd() == descriptor })
+		if at >= 0 {
+			defer d.mu.Unlock()
+			return d.mu.open[at]
 		}
-	}
-	return nil
-}
-
-func (d *Disk) openFile(descriptor uintptr) *file {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, f := range d.mu.open {
-		if f.handle.Fd() == descriptor {
-			return f
-		}
+		d.mu.Unlock()
 	}
 	return nil
 }

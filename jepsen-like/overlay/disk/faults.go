@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"errors"
 	"syscall"
 	"time"
 )
@@ -114,7 +115,11 @@ func (d *Disk) pass(op Op, generation int) error {
 		<-stalled
 		d.mu.Lock()
 	}
-	if latency := d.latency(op); latency > 0 && d.alive(generation) {
+	var latency time.Duration
+	if f := d.mu.faults; op == Sync {
+		latency = f.delay + f.least + time.Duration(d.mu.random.Int64N(int64(max(f.most-f.least, 0))+1))
+	}
+	if latency > 0 && d.alive(generation) {
 		d.mu.Unlock()
 		time.Sleep(latency)
 		d.mu.Lock()
@@ -122,23 +127,6 @@ func (d *Disk) pass(op Op, generation int) error {
 	if !d.alive(generation) {
 		return syscall.EIO
 	}
-	return d.failure(op)
-}
-
-// alive reports whether the disk has had power throughout the generation.
-func (d *Disk) alive(generation int) bool {
-	return !d.mu.off && generation == d.mu.generation
-}
-
-func (d *Disk) latency(op Op) time.Duration {
-	f := d.mu.faults
-	if op != Sync {
-		return 0
-	}
-	return f.delay + f.least + time.Duration(d.mu.random.Int64N(int64(max(f.most-f.least, 0))+1))
-}
-
-func (d *Disk) failure(op Op) error {
 	failing := &d.mu.faults.failing[op]
 	if failing.left == 0 {
 		return nil
@@ -147,4 +135,67 @@ func (d *Disk) failure(op Op) error {
 		failing.left--
 	}
 	return failing.err
+}
+
+// alive reports whether the disk has had power throughout the generation.
+func (d *Disk) alive(generation int) bool {
+	return !d.mu.off && generation == d.mu.generation
+}
+
+// Lost counts what a power cut lost.
+type Lost struct {
+	// The numbers of unsynced sectors, name changes and size changes that were lost.
+	Sectors, Names, Sizes int
+}
+
+// Cut cuts the power. All calls fail until Restore, and those on files that are now open fail
+// forever. The files still look unchanged, so that a process that has mapped them can be stopped
+// before Restore.
+func (d *Disk) Cut() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.mu.off {
+		return
+	}
+	d.mu.off = true
+	d.mu.generation++
+	d.endStall()
+}
+
+// Restore restores the power after Cut and returns what was lost. A random part of the unsynced
+// changes survives: any sectors of each file, and the oldest name changes. No process may have the
+// files open or mapped, because changing a mapped file crashes its readers.
+func (d *Disk) Restore() (Lost, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.mu.off {
+		return Lost{}, nil
+	}
+	d.mu.lost = Lost{}
+	problems := []error{}
+	for _, in := range d.mu.inodes {
+		kept := d.mu.random.Float64() // the share of this file's unsynced changes that survives
+		lost, err := in.revert(func() bool { return d.mu.random.Float64() < kept })
+		d.mu.lost.Sectors += lost.Sectors
+		d.mu.lost.Sizes += lost.Sizes
+		problems = append(problems, err, in.close())
+	}
+	problems = append(problems, d.forgetNames())
+	d.mu.inodes = nil
+	d.mu.off = false
+	return d.mu.lost, errors.Join(problems...)
+}
+
+// forgetNames undoes a random number of the newest unsynced name changes. File systems write those
+// in order.
+func (d *Disk) forgetNames() error {
+	unsynced := d.mu.names.unsynced
+	kept := d.mu.random.IntN(len(unsynced) + 1)
+	var problems []error
+	for i := len(unsynced) - 1; i >= kept; i-- {
+		problems = append(problems, unsynced[i].undo())
+		d.mu.lost.Names++
+	}
+	d.commit(d.mu.names.synced + len(unsynced))
+	return errors.Join(problems...)
 }
