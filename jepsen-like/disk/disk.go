@@ -1,13 +1,58 @@
 package disk
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"time"
+
+	"example.com/gstate/jepsen-like/files"
+	"example.com/gstate/jepsen-like/internal/thread"
 )
+
+// ErrUnavailable is matched by the error for a feature that this machine lacks or this user may not
+// use.
+var ErrUnavailable = errors.New("not available on this machine")
+
+// Room is a private mount namespace for disks. They are visible only to functions passed to Do and
+// to processes started after Enter. The kernel unmounts them when the last of those exits. A Room
+// is safe for concurrent use. Create one with NewRoom.
+type Room struct {
+	space  *namespace
+	thread *thread.Thread
+}
+
+// NewRoom creates an empty mount namespace. The error matches ErrUnavailable if the machine does
+// not allow it.
+func NewRoom() (*Room, error) {
+	var space *namespace
+	own, err := thread.Start(func() (err error) {
+		space, err = newNamespace()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: creating a mount namespace: %w", ErrUnavailable, err)
+	}
+	return &Room{space, own}, nil
+}
+
+// Do calls action on a thread that sees the disks. Calls are serialized.
+func (r *Room) Do(action func() error) error { return r.thread.Do(action) }
+
+// Enter makes the disks visible to the calling goroutine and the processes that it starts. The
+// goroutine must stay locked to its thread until it exits.
+func (r *Room) Enter() error { return r.space.enter() }
+
+// Close releases the namespace. Its disks must be closed first, and no method may be called
+// afterwards.
+func (r *Room) Close() error {
+	r.thread.Close()
+	return r.space.close()
+}
 
 const (
 	// imageBytes is the size of a disk. A node uses about a tenth of it.
@@ -108,24 +153,15 @@ func (d *Disk) unmount() error {
 // Fill allocates all free space until Free. Both survive a power cut.
 func (d *Disk) Fill() error {
 	return d.room.Do(func() error {
-		return errors.Join(takeAll(filepath.Join(d.dir, filler)), d.flush())
+		return errors.Join(takeAll(filepath.Join(d.dir, filler)), files.Flush(d.dir))
 	})
 }
 
 // Free releases the space that Fill allocated.
 func (d *Disk) Free() error {
 	return d.room.Do(func() error {
-		return errors.Join(os.Remove(filepath.Join(d.dir, filler)), d.flush())
+		return errors.Join(os.Remove(filepath.Join(d.dir, filler)), files.Flush(d.dir))
 	})
-}
-
-// flush syncs the root directory.
-func (d *Disk) flush() error {
-	root, err := os.Open(d.dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(root.Sync(), root.Close())
 }
 
 // Freeze blocks all writes until Thaw. A blocked process cannot even be killed. The disk is also
@@ -196,4 +232,72 @@ func findTool(name string) (string, error) {
 		}
 	}
 	return "", err
+}
+
+// unfreezer is a child process that thaws a disk when its input is closed, which also happens if this
+// process is killed. Otherwise processes blocked on the disk would hang forever.
+type unfreezer struct {
+	command *exec.Cmd
+	input   io.Closer
+	output  *bytes.Buffer
+}
+
+// thawScript waits for the end of the input. $0 is the tool and $1 the disk.
+const thawScript = `cat >/dev/null; exec "$0" --unfreeze "$1"`
+
+// thawTool is the program that thaws a disk.
+const thawTool = "fsfreeze"
+
+// CanFreeze returns an error matching ErrUnavailable if there is no tool to thaw a disk.
+func CanFreeze() error {
+	if _, err := findTool(thawTool); err != nil {
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	return nil
+}
+
+func (r *Room) newUnfreezer(dir string) (*unfreezer, error) {
+	tool, err := findTool(thawTool)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	t := &unfreezer{command: exec.Command("sh", "-c", thawScript, tool, dir), output: new(bytes.Buffer)}
+	t.command.Stdout, t.command.Stderr = t.output, t.output
+	// A terminal's interrupt must not reach it.
+	t.command.SysProcAttr = ownGroup()
+	if t.input, err = t.command.StdinPipe(); err != nil {
+		return nil, err
+	}
+	return t, r.Do(t.command.Start)
+}
+
+func (t *unfreezer) thaw() error {
+	_ = t.input.Close()
+	if err := t.command.Wait(); err != nil {
+		return fmt.Errorf("thawing: %w\n%s", err, t.output)
+	}
+	return nil
+}
+
+// dismiss stops an unfreezer that is not needed.
+func (t *unfreezer) dismiss() error {
+	err := t.command.Process.Kill()
+	_ = t.command.Wait()
+	return err
+}
+
+// Waiting returns how many threads of a process are in uninterruptible sleep, waiting for a disk.
+func Waiting(pid int) int {
+	// The pattern is valid.
+	stats, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	waiting := 0
+	for _, path := range stats {
+		// A thread may exit concurrently.
+		stat, err := os.ReadFile(path)
+		// The state follows the name, which may itself contain parentheses.
+		if err == nil && bytes.HasPrefix(stat[bytes.LastIndexByte(stat, ')')+1:], []byte(" D")) {
+			waiting++
+		}
+	}
+	return waiting
 }

@@ -41,7 +41,8 @@ func openNamespaces(ids []string, seed uint64) (Network, error) {
 		address = address.Next()
 		own, device, err := newSpace(netip.PrefixFrom(address, nodesNet.Bits()))
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("namespaces: %w: %w", ErrUnavailable, err), n.leave(ports))
+			n.packetSwitch = newSwitch(newLines(ids, seed), ports) // for Close to release the ports
+			return nil, errors.Join(fmt.Errorf("namespaces: %w: %w", ErrUnavailable, err), n.Close())
 		}
 		n.spaces[id] = own
 		ports = append(ports, port{id, address, device})
@@ -52,36 +53,16 @@ func openNamespaces(ids []string, seed uint64) (Network, error) {
 	return n, nil
 }
 
-// leave releases the ports and namespaces after a partial setup.
-func (n *namespaces) leave(ports []port) error {
-	var problems []error
-	for _, p := range ports {
-		problems = append(problems, p.Close())
-	}
-	return errors.Join(append(problems, n.closeSpaces())...)
-}
-
-func (n *namespaces) closeSpaces() error {
-	var problems []error
-	for _, s := range n.spaces {
-		problems = append(problems, s.close())
-	}
-	return errors.Join(problems...)
-}
-
 // Supports returns nil, because the switch supports every fault.
 func (n *namespaces) Supports(nemesis.Link) error { return nil }
 
-// Place implements Network.
 func (n *namespaces) Place(id string) Place { return n.places[id] }
 
-// Elsewhere implements Network.
 func (n *namespaces) Elsewhere(listen string) (string, error) {
 	address, err := netip.ParseAddrPort(listen)
 	return netip.AddrPortFrom(address.Addr(), address.Port()+1).String(), err
 }
 
-// Enter implements Network.
 func (n *namespaces) Enter(id string, start func() error) error {
 	own, ok := n.spaces[id]
 	if !ok {
@@ -103,8 +84,13 @@ func (n *namespaces) Dial(dial Dial) Dial {
 	}
 }
 
-// Close implements Network.
-func (n *namespaces) Close() error { return errors.Join(n.packetSwitch.close(), n.closeSpaces()) }
+func (n *namespaces) Close() error {
+	problems := []error{n.packetSwitch.close()}
+	for _, s := range n.spaces {
+		problems = append(problems, s.close())
+	}
+	return errors.Join(problems...)
+}
 
 // threadNamespace is the network namespace of the thread that opens it.
 const threadNamespace = "/proc/thread-self/ns/net"
@@ -183,3 +169,73 @@ func (s *space) dial(ctx context.Context, dial Dial, network, address string) (c
 }
 
 func (s *space) close() error { return s.handle.Close() }
+
+const (
+	tunPath    = "/dev/net/tun"
+	deviceName = "nodes"
+	loopback   = "lo"
+)
+
+// createDevice creates the TUN device in the calling thread's namespace, and brings it and the loopback
+// interface up. Closing the device removes it.
+func createDevice(address netip.Prefix) (*os.File, error) {
+	device, err := openTUN()
+	if err != nil {
+		return nil, err
+	}
+	if err := bringUp(address); err != nil {
+		return nil, errors.Join(err, device.Close())
+	}
+	return device, nil
+}
+
+// openTUN creates a device for raw IP packets. The descriptor is non-blocking and is attached
+// before the runtime's poller sees it, so that a read waits and Close interrupts it.
+func openTUN() (*os.File, error) {
+	fd, err := unix.Open(tunPath, unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", tunPath, err)
+	}
+	request, err := unix.NewIfreq(deviceName)
+	if err == nil {
+		request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
+		err = unix.IoctlIfreq(fd, unix.TUNSETIFF, request)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("creating a device with %s: %w", tunPath, err), unix.Close(fd))
+	}
+	return os.NewFile(uintptr(fd), tunPath), nil
+}
+
+// bringUp gives the device its address. The mask adds a route to the whole prefix.
+func bringUp(address netip.Prefix) (err error) {
+	// Any socket gives access to its namespace's interfaces.
+	control, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return fmt.Errorf("opening a control socket: %w", err)
+	}
+	defer func() { err = errors.Join(err, unix.Close(control)) }()
+	mask, _ := netip.AddrFrom4([4]byte{255, 255, 255, 255}).Prefix(address.Bits())
+	up := func(r *unix.Ifreq) error { r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING); return nil }
+	return errors.Join(
+		configure(control, deviceName, unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(address.Addr().AsSlice()) }),
+		configure(control, deviceName, unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr(mask.Addr().AsSlice()) }),
+		configure(control, deviceName, unix.SIOCSIFFLAGS, up),
+		configure(control, loopback, unix.SIOCSIFFLAGS, up),
+	)
+}
+
+// configure performs an ioctl on an interface. fill sets the argument.
+func configure(fd int, name string, ioctl uint, fill func(*unix.Ifreq) error) error {
+	request, err := unix.NewIfreq(name)
+	if err == nil {
+		err = fill(request)
+	}
+	if err == nil {
+		err = unix.IoctlIfreq(fd, ioctl, request)
+	}
+	if err != nil {
+		return fmt.Errorf("ioctl %#x on interface %s: %w", ioctl, name, err)
+	}
+	return nil
+}

@@ -15,8 +15,8 @@ import (
 // proxies relays the connections between nodes. Each ordered pair of nodes has its own listener,
 // which identifies the caller. The two directions of a connection use two lines.
 type proxies struct {
-	*lines
-	places    map[string]Place
+	// plain provides the places. The harness bypasses the proxies.
+	*plain
 	listeners []net.Listener
 	// ctx is cancelled by Close.
 	ctx context.Context
@@ -33,7 +33,8 @@ func openProxies(ids []string, seed uint64) (Network, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &proxies{lines: newLines(ids, seed), places: map[string]Place{}, changed: make(chan struct{})}
+	direct.lines = newLines(ids, seed)
+	p := &proxies{plain: direct, changed: make(chan struct{})}
 	p.ctx, p.end = context.WithCancel(context.Background())
 	for _, from := range ids {
 		place := direct.Place(from)
@@ -136,7 +137,6 @@ func (p *proxies) Supports(link nemesis.Link) error {
 	return nil
 }
 
-// SetLink implements nemesis.Links.
 func (p *proxies) SetLink(from, to string, link nemesis.Link) error {
 	if err := p.Supports(link); err != nil {
 		return err
@@ -151,21 +151,11 @@ func (p *proxies) SetLink(from, to string, link nemesis.Link) error {
 	return nil
 }
 
-// Place implements Network.
-func (p *proxies) Place(id string) Place { return p.places[id] }
-
 // Elsewhere implements Network. It fails, because the proxies' targets are fixed.
 func (p *proxies) Elsewhere(string) (string, error) {
 	return "", fmt.Errorf("%w: a node behind proxies cannot move", ErrUnsupported)
 }
 
-// Enter implements Network. All processes share the loopback interface.
-func (p *proxies) Enter(_ string, start func() error) error { return start() }
-
-// Dial implements Network. The harness bypasses the proxies.
-func (p *proxies) Dial(dial Dial) Dial { return dial }
-
-// Close implements Network.
 func (p *proxies) Close() error {
 	p.end()
 	var problems []error
@@ -246,10 +236,8 @@ func (s stream) write() {
 
 // hold waits until the chunk is due. It returns false if the connection has ended.
 func (s stream) hold(c chunk) bool {
-	due := time.NewTimer(time.Until(c.at))
-	defer due.Stop()
 	select {
-	case <-due.C:
+	case <-time.After(time.Until(c.at)):
 	case <-c.changed:
 	case <-s.ctx.Done():
 	}

@@ -2,6 +2,7 @@ package network
 
 import (
 	"container/heap"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net/netip"
@@ -57,19 +58,11 @@ func (s *packetSwitch) read(from port) {
 			return
 		}
 		packet := buffer[:n]
-		if to := s.portOf(destination(packet)); to != nil && to.id != from.id {
-			s.forward(route{from.id, to.id}, to, packet)
+		at := slices.IndexFunc(s.ports, func(p port) bool { return p.address == destination(packet) })
+		if at >= 0 && s.ports[at].id != from.id {
+			s.forward(route{from.id, s.ports[at].id}, &s.ports[at], packet)
 		}
 	}
-}
-
-// portOf returns the port with this address, or nil.
-func (s *packetSwitch) portOf(address netip.Addr) *port {
-	at := slices.IndexFunc(s.ports, func(p port) bool { return p.address == address })
-	if at < 0 {
-		return nil
-	}
-	return &s.ports[at]
 }
 
 // forward decides a packet's fate and delivers all packets that are due.
@@ -92,7 +85,10 @@ func (s *packetSwitch) forward(r route, to *port, packet []byte) {
 	}
 	s.flush(now)
 	if len(s.inFlight) > 0 {
-		s.wakeDeliver()
+		select {
+		case s.wake <- struct{}{}:
+		default: // one signal covers any number of packets
+		}
 	}
 }
 
@@ -115,14 +111,6 @@ func (s *packetSwitch) SetLink(from, to string, link nemesis.Link) error {
 	return nil
 }
 
-// wakeDeliver wakes deliver without blocking. One signal covers any number of packets.
-func (s *packetSwitch) wakeDeliver() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
 // flush delivers the packets that are due, and drops any that cannot be written. The caller holds
 // mu, which preserves the order.
 func (s *packetSwitch) flush(now time.Time) {
@@ -139,31 +127,19 @@ func (s *packetSwitch) flush(now time.Time) {
 // deliver delivers each packet when it is due, until the switch is closed.
 func (s *packetSwitch) deliver() {
 	for {
-		next := time.NewTimer(s.untilNext())
+		var due <-chan time.Time
+		s.mu.Lock()
+		if s.flush(time.Now()); len(s.inFlight) > 0 {
+			due = time.After(time.Until(s.inFlight[0].at))
+		}
+		s.mu.Unlock()
 		select {
-		case <-next.C:
-			s.mu.Lock()
-			s.flush(time.Now())
-			s.mu.Unlock()
+		case <-due:
 		case <-s.wake:
 		case <-s.closed:
-			next.Stop()
 			return
 		}
-		next.Stop()
 	}
-}
-
-// idle is how long deliver sleeps on an empty queue. A new packet wakes it.
-const idle = time.Hour
-
-func (s *packetSwitch) untilNext() time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.inFlight) == 0 {
-		return idle
-	}
-	return time.Until(s.inFlight[0].at)
 }
 
 // close closes the ports and drops the packets in flight.
@@ -198,14 +174,98 @@ func (p transitHeap) Less(i, j int) bool {
 	return p[i].at.Before(p[j].at)
 }
 
-// Push implements heap.Interface.
 func (p *transitHeap) Push(x any) { *p = append(*p, x.(transit)) }
 
-// Pop implements heap.Interface.
 func (p *transitHeap) Pop() any {
 	last := len(*p) - 1
 	x := (*p)[last]
 	(*p)[last] = transit{}
 	*p = (*p)[:last]
 	return x
+}
+
+// The fields of an IPv4 header that the switch reads or changes.
+const (
+	headerBytes       = 20
+	lengthOffset      = 2
+	protocolOffset    = 9
+	ipSumOffset       = 10
+	sourceOffset      = 12
+	destinationOffset = 16
+	protocolTCP       = 6
+)
+
+// The fields of a TCP header that reset changes.
+const (
+	tcpBytes       = 20
+	tcpSizeOffset  = 12
+	tcpFlagsOffset = 13
+	tcpSumOffset   = 16
+	flagSYN        = 0x02
+	flagRST        = 0x04
+	flagACK        = 0x10
+)
+
+// destination returns an IPv4 packet's destination, or the zero address for anything else, such as
+// the IPv6 packets that a kernel sends.
+func destination(packet []byte) netip.Addr {
+	if len(packet) < headerBytes || packet[0]>>4 != 4 {
+		return netip.Addr{}
+	}
+	return netip.AddrFrom4([4]byte(packet[destinationOffset:]))
+}
+
+// headerOf returns the length of a packet's IPv4 header.
+func headerOf(packet []byte) int { return int(packet[0]&0xf) * 4 }
+
+// flip flips one bit after the IP header, where the transport checksum covers it. A packet without
+// a payload is unchanged.
+func flip(packet []byte, bit int) {
+	if headerOf(packet) >= len(packet) {
+		return
+	}
+	body := packet[headerOf(packet):]
+	bit %= len(body) * 8
+	body[bit/8] ^= 1 << (bit % 8)
+}
+
+// reset turns a TCP packet into a reset with the same sequence number, so that the receiver accepts
+// it. SYN packets and other protocols are unchanged.
+func reset(packet []byte) []byte {
+	header := headerOf(packet)
+	if packet[protocolOffset] != protocolTCP || len(packet) < header+tcpBytes {
+		return packet
+	}
+	tcp := packet[header : header+tcpBytes]
+	if tcp[tcpFlagsOffset]&flagSYN != 0 {
+		return packet
+	}
+	tcp[tcpSizeOffset] = tcpBytes / 4 << 4
+	tcp[tcpFlagsOffset] = flagRST | flagACK
+	packet = packet[:header+tcpBytes]
+	binary.BigEndian.PutUint16(packet[lengthOffset:], uint16(len(packet)))
+	setSum(packet[:header], ipSumOffset, 0)
+	addresses := packet[sourceOffset : destinationOffset+4]
+	setSum(tcp, tcpSumOffset, sum(addresses)+protocolTCP+tcpBytes)
+	return packet
+}
+
+// setSum writes the Internet checksum of bytes plus the partial sum other at offset.
+func setSum(bytes []byte, offset int, other uint32) {
+	field := bytes[offset:]
+	binary.BigEndian.PutUint16(field, 0)
+	total := other + sum(bytes)
+	for total>>16 != 0 {
+		total = total&0xffff + total>>16
+	}
+	binary.BigEndian.PutUint16(field, ^uint16(total))
+}
+
+// sum adds up an even number of bytes as 16-bit numbers.
+func sum(bytes []byte) uint32 {
+	var total uint32
+	for i := 0; i < len(bytes); i += 2 {
+		total += uint32(binary.BigEndian.Uint16(bytes[i:]))
+	}
+	return total
 }

@@ -8,14 +8,11 @@ import (
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 
-// clockSuffix is appended to a node's ID to name its clock file.
-const clockSuffix = ".clock"
-
 // makeClocks gives each node an adjustable clock, if the binary and the machine support it.
 func (c *Cluster) makeClocks() error {
 	c.noClocks = c.config.Program.NoClocks
 	if c.noClocks == nil && c.CanUpgrade() == nil {
-		c.noClocks = errOlderReleaseClocks
+		c.noClocks = errors.New("the binary of the older release does not support clock faults")
 	}
 	if c.noClocks != nil {
 		return nil
@@ -35,7 +32,7 @@ func (c *Cluster) makeClocks() error {
 
 // clockFile returns the path of the node's clock file, which is not on the node's disk.
 func (n *node) clockFile() string {
-	return filepath.Join(filepath.Dir(n.log), n.id+clockSuffix)
+	return filepath.Join(filepath.Dir(n.log), n.id+".clock")
 }
 
 // clockVariables returns the environment variables that point a node to its clock.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/disk"
+	"example.com/gstate/jepsen-like/internal/thread"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/network"
 	"example.com/gstate/jepsen-like/overlay/skew"
@@ -35,7 +36,8 @@ type Cluster struct {
 	mirrors   []*node
 	network   network.Network
 	connected string
-	launcher  *launcher
+	// launcher starts all processes. The kernel kills a child when the thread that started it exits.
+	launcher *thread.Thread
 	// room is the mount namespace of the nodes' disks. If it is nil, noDisks says why.
 	room    *disk.Room
 	noDisks error
@@ -103,7 +105,11 @@ func New(config Config) (*Cluster, error) {
 		}
 		c.nodes = append(c.nodes, n)
 	}
-	c.addMirrors(dir)
+	for i := range config.Mirrors {
+		id := fmt.Sprint("m", i+1)
+		zone := c.nodes[slices.Index(c.IDs(), nemesis.ZoneOf(i, c.IDs()))]
+		c.mirrors = append(c.mirrors, &node{id: id, log: filepath.Join(dir, id+".log"), upgraded: true, zone: zone})
+	}
 	if err := c.setUp(); err != nil {
 		return nil, errors.Join(err, c.tearDown())
 	}
@@ -134,7 +140,12 @@ func (c *Cluster) setUp() (err error) {
 	if err := errors.Join(c.makeDisks(), c.makeClocks(), c.chooseCouchPorts()); err != nil {
 		return err
 	}
-	c.launcher, err = newLauncher(c.enter)
+	c.launcher, err = thread.Start(func() error {
+		if c.room == nil {
+			return nil
+		}
+		return c.room.Enter() // the nodes inherit the mount namespace
+	})
 	return err
 }
 
@@ -338,7 +349,7 @@ func (c *Cluster) Close() error {
 // tearDown undoes setUp. All processes must have exited.
 func (c *Cluster) tearDown() error {
 	if c.launcher != nil {
-		c.launcher.close()
+		c.launcher.Close()
 	}
 	problem := errors.Join(c.closeDisks(), c.closeClocks())
 	if c.network != nil {

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 )
 
 // maxNodes is the number of one-letter IDs. It includes the spares.
@@ -103,15 +101,6 @@ func (c *Cluster) environment(n *node) []string {
 		return common
 	}
 	return append(common, "GSTATE_STORAGE="+c.config.Storage, "GSTATE_JOIN_TOKEN="+joinToken, "GSTATE_MIRROR_TOKEN="+mirrorToken)
-}
-
-// list formats peers for --peers, as in a=127.0.0.1:7001,b=127.0.0.1:7002.
-func list(peers map[string]string) string {
-	var pairs []string
-	for _, id := range slices.Sorted(maps.Keys(peers)) {
-		pairs = append(pairs, id+"="+peers[id])
-	}
-	return strings.Join(pairs, ",")
 }
 
 func (c Config) validate() error {

@@ -1,12 +1,17 @@
 package nodes
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"example.com/gstate/jepsen-like/disk"
 	"example.com/gstate/jepsen-like/files"
@@ -53,26 +58,27 @@ func (c *Cluster) makeDisks() error {
 }
 
 // makeDisk moves the node's data directory to its own disk.
-func (c *Cluster) makeDisk(n *node) error {
+func (c *Cluster) makeDisk(n *node) (err error) {
 	place := n.dir + ".disk"
 	if err := os.Mkdir(place, 0o755); err != nil {
 		return err
 	}
-	made, err := c.room.Make(place)
-	if err != nil {
+	if n.storage.disk, err = c.room.Make(place); err != nil {
 		return errors.Join(err, os.Remove(place))
 	}
-	n.storage.disk = made
 	n.saved, n.dir = n.dir, filepath.Join(place, "data")
 	return nil
 }
 
-// enter moves the calling thread, which starts the nodes, into the disks' mount namespace.
-func (c *Cluster) enter() error {
-	if c.room == nil {
-		return nil
+// withFiles calls action on a node in the mount namespace, with the lock of its storage held.
+func (c *Cluster) withFiles(id string, action func(*node) error) error {
+	n, err := c.node(id)
+	if err != nil {
+		return err
 	}
-	return c.room.Enter()
+	n.storage.mu.Lock()
+	defer n.storage.mu.Unlock()
+	return c.inMounts(func() error { return action(n) })
 }
 
 // inMounts calls action in the mount namespace that has the data directories.
@@ -208,7 +214,11 @@ func (c *Cluster) undoFaults(n *node, staysDead bool) error {
 		problems = append(problems, err)
 	}
 	if s.behavior.Hung {
-		problems = append(problems, c.thaw(n))
+		if pid := c.pid(n); pid != 0 {
+			c.addHindered(disk.Waiting(pid))
+		}
+		s.behavior.Hung = false
+		problems = append(problems, s.disk.Thaw())
 	}
 	if s.behavior.Full {
 		problems = append(problems, s.disk.Free())
@@ -239,17 +249,6 @@ func (c *Cluster) faultFsync(n *node, flushes disk.Flushes) error {
 	return err
 }
 
-// thaw counts the blocked threads and then unfreezes the disk.
-func (c *Cluster) thaw(n *node) error {
-	waiting := 0
-	if pid := c.pid(n); pid != 0 {
-		waiting = disk.Waiting(pid)
-	}
-	c.addHindered(waiting)
-	n.storage.behavior.Hung = false
-	return n.storage.disk.Thaw()
-}
-
 func (c *Cluster) addHindered(count int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -273,4 +272,92 @@ func (c *Cluster) pid(n *node) int {
 		return 0
 	}
 	return present.command.Process.Pid
+}
+
+// CanDamage returns nil, because files can be changed on every system.
+func (c *Cluster) CanDamage() error { return nil }
+
+// Files returns the sorted, slash-separated paths of the files in a node's data directory.
+func (c *Cluster) Files(id string) ([]string, error) {
+	var found files.Contents
+	err := c.withFiles(id, func(n *node) (err error) {
+		found, err = files.Read(n.dir)
+		return err
+	})
+	return slices.Sorted(maps.Keys(found)), err
+}
+
+// Damage replaces the content of a stopped node's file with the result of change. If change is nil,
+// it removes the file or directory. Until Repair, or until the node opens the directory anyway,
+// each new process may exit with status 1, at once or when it encounters the damage. Damage to the
+// history of changes allows no exit and is not repaired.
+func (c *Cluster) Damage(id, name string, change func([]byte) []byte) error {
+	return c.withFiles(id, func(n *node) (err error) {
+		if s := &n.storage; s.originals == nil && !files.InHistory(name) {
+			if s.originals, err = files.Read(n.dir); err != nil {
+				return err
+			}
+			s.damaged.Store(true)
+		}
+		path := filepath.Join(n.dir, filepath.FromSlash(name))
+		if change == nil {
+			return os.RemoveAll(path)
+		}
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(path, change(content), 0o600)
+	})
+}
+
+// Cut truncates all files of a running node to two pages. Through a memory map, that looks like a
+// disk with read errors. It fails unless the node responds within 1 s.
+func (c *Cluster) Cut(id string) error {
+	n, err := c.node(id)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if opened, err := c.awaitResponse(ctx, n); !opened {
+		return errors.Join(err, fmt.Errorf("node %s did not open its data directory", id))
+	}
+	return c.inMounts(func() error { return filepath.WalkDir(n.dir, truncate) })
+}
+
+// truncate truncates a file to two pages. It ignores files that have disappeared.
+func truncate(path string, _ fs.DirEntry, _ error) error {
+	left := int64(2 * os.Getpagesize())
+	file, err := os.Stat(path)
+	if err == nil && file.Mode().IsRegular() && file.Size() > left {
+		err = os.Truncate(path, left)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// Repair restores a stopped node's files to their state before the first Damage. It does nothing if
+// the node has opened its data directory since.
+func (c *Cluster) Repair(id string) error {
+	return c.withFiles(id, func(n *node) error {
+		if n.storage.originals == nil {
+			return nil
+		}
+		err := errors.Join(os.RemoveAll(n.dir), n.storage.originals.Restore(n.dir))
+		if err == nil {
+			n.storage.acceptLocked()
+		}
+		return err
+	})
+}
+
+// acceptLocked discards the originals, so that the damage stays.
+func (s *storage) acceptLocked() {
+	if s.originals != nil {
+		s.originals = nil
+		s.damaged.Store(false)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -12,15 +13,12 @@ import (
 // joinToken is the secret that lets nodes become members.
 const joinToken = "of-a-cluster-that-is-broken-for-a-living"
 
-// errManyAddresses is the reason why nodes cannot join or move behind proxies.
-var errManyAddresses = errors.New("behind proxies a node has a different address for each peer, but a joining or moving node can advertise only one")
-
 // CanJoin returns an error if nodes cannot join or change their addresses.
 func (c *Cluster) CanJoin() error {
 	for _, n := range c.nodes {
 		for id, address := range c.network.Place(n.id).Peers {
 			if address != c.network.Place(id).Listen {
-				return errManyAddresses
+				return errors.New("behind proxies a node has a different address for each peer, but a joining or moving node can advertise only one")
 			}
 		}
 	}
@@ -68,17 +66,13 @@ func (c *Cluster) Move(id string) error {
 // Join kills a node that is not a member and restarts it with an empty data directory and --join.
 // From then on it runs Config.Program, because the older release may not support joining.
 func (c *Cluster) Join(id string) error {
-	n, err := c.node(id)
-	if err != nil {
-		return err
-	}
 	if err := c.Kill(id); err != nil {
 		return err
 	}
-	n.storage.mu.Lock()
-	err = c.inMounts(func() error { return errors.Join(os.RemoveAll(n.dir), os.MkdirAll(n.dir, 0o755)) })
-	n.storage.acceptLocked()
-	n.storage.mu.Unlock()
+	err := c.withFiles(id, func(n *node) error {
+		defer n.storage.acceptLocked()
+		return errors.Join(os.RemoveAll(n.dir), os.MkdirAll(n.dir, 0o755))
+	})
 	if err != nil {
 		return err
 	}
@@ -103,9 +97,105 @@ func (c *Cluster) membership(n *node) []string {
 		}
 	}
 	if !n.joins || c.mu.sparesListed {
-		return []string{"--peers", list(peers)}
+		var pairs []string
+		for _, id := range slices.Sorted(maps.Keys(peers)) {
+			pairs = append(pairs, id+"="+peers[id])
+		}
+		return []string{"--peers", strings.Join(pairs, ",")}
 	}
 	delete(peers, n.id)
 	others := slices.Sorted(maps.Values(peers))
 	return []string{"--join", strings.Join(others, ","), "--advertise", c.addressLocked(n)}
+}
+
+// mirrorToken is the secret that lets mirrors follow the members.
+const mirrorToken = "of-mirrors-that-come-and-go-for-a-living"
+
+// Mirrors returns the IDs of the mirrors. The methods that start, stop and pause nodes accept them.
+func (c *Cluster) Mirrors() []string {
+	var ids []string
+	for _, n := range c.mirrors {
+		ids = append(ids, n.id)
+	}
+	return ids
+}
+
+// mirrorArguments returns the command line of a mirror, and needs the lock.
+func (c *Cluster) mirrorArguments(n *node) []string {
+	n.known = c.memberAddressesLocked(n)
+	arguments := []string{
+		"run", "--mirror", "--id", n.id, "--http", c.network.Place(n.id).HTTP,
+		"--join", strings.Join(n.known, ","), "--mirror-token", mirrorToken,
+	}
+	if !c.config.Defaults {
+		arguments = append(arguments, "--heartbeat", heartbeat, "--election", election)
+	}
+	return arguments
+}
+
+// memberAddressesLocked returns the addresses at which a mirror now reaches the members.
+func (c *Cluster) memberAddressesLocked(mirror *node) (addresses []string) {
+	for _, member := range c.nodes[:c.config.Count] {
+		addresses = append(addresses, cmp.Or(member.moved, c.network.Place(mirror.id).Peers[member.id]))
+	}
+	return addresses
+}
+
+// redirectMirrors restarts the mirrors whose --join addresses are all out of date, as an operator
+// without DNS would.
+func (c *Cluster) redirectMirrors() error {
+	var problems []error
+	for _, n := range c.mirrors {
+		c.mu.Lock()
+		current := c.memberAddressesLocked(n)
+		lost := n.process != nil && !slices.ContainsFunc(n.known, func(address string) bool { return slices.Contains(current, address) })
+		c.mu.Unlock()
+		if lost {
+			problems = append(problems, c.Kill(n.id), c.Start(n.id))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// CanUpgrade returns an error if there is no older release.
+func (c *Cluster) CanUpgrade() error {
+	if c.config.Former == "" {
+		return errors.New("needs the binary of an older release (-other or -other-commit)")
+	}
+	return nil
+}
+
+// Upgraded reports whether a node's next start uses Config.Program and not Config.Former.
+func (c *Cluster) Upgraded(id string) (upgraded bool) {
+	c.read(id, func(n *node) { upgraded = n.upgraded })
+	return upgraded
+}
+
+// Install selects the binary for a node's next start: Config.Program if upgraded is set, and
+// otherwise Config.Former. Once all nodes have been upgraded at the same time, the older release
+// may refuse to run; the node is then upgraded and restarted, as an operator would do. A node that
+// did not stop cleanly is not downgraded, because the older release may reject its journal.
+func (c *Cluster) Install(id string, upgraded bool) error {
+	crashed := c.withFiles(id, func(n *node) error {
+		_, err := os.Stat(filepath.Join(n.dir, "raft.journal")) // a clean stop removes it
+		return err
+	}) == nil
+	return c.with(id, func(n *node) error {
+		if err := c.CanUpgrade(); err != nil {
+			return err
+		}
+		c.installLocked(n, upgraded || n.joins || n.upgraded && crashed)
+		return nil
+	})
+}
+
+func (c *Cluster) installLocked(n *node, upgraded bool) {
+	n.upgraded = upgraded
+	c.mu.allUpgraded = c.mu.allUpgraded || !slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.upgraded })
+}
+
+// isOutdated reports whether the process exited with an error because its release is too old for
+// the cluster.
+func (p *process) isOutdated() bool {
+	return p.outdated && !p.killed && !p.asked && p.command.ProcessState.ExitCode() == errorStatus
 }

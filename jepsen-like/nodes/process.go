@@ -1,11 +1,17 @@
 package nodes
 
 import (
+	"bufio"
+	"context"
+	"errors"
 	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
+	"strconv"
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
@@ -38,7 +44,11 @@ func (c *Cluster) spawn(n *node) (*process, error) {
 	}
 	// The child has its own descriptor.
 	defer output.Close()
-	command := exec.Command(c.program(n), c.arguments(n)...)
+	program := c.config.Former
+	if n.upgraded {
+		program = c.config.Program.Path
+	}
+	command := exec.Command(program, c.arguments(n)...)
 	if c.config.Memory > 0 {
 		// The limit must be in place before the node starts, since it derives its budget from it.
 		script := fmt.Sprintf(`ulimit -d %d && exec "$@"`, c.config.Memory/1024)
@@ -49,7 +59,7 @@ func (c *Cluster) spawn(n *node) (*process, error) {
 	command.Stdout, command.Stderr = output, output
 	command.SysProcAttr = attributes()
 	enter := func() error { return c.network.Enter(n.id, command.Start) }
-	if err := c.launcher.start(enter); err != nil {
+	if err := c.launcher.Do(enter); err != nil {
 		return nil, err
 	}
 	return &process{command: command, outdated: c.mu.allUpgraded && !n.upgraded, ended: make(chan struct{})}, nil
@@ -121,51 +131,6 @@ func (e Excuse) Holds() bool {
 	return e.lasting || e.failing || !e.repaired.IsZero() && time.Since(e.repaired) <= exitGrace
 }
 
-// launcher starts all processes from one locked thread. The kernel kills a child when the thread
-// that started it exits, so that thread must outlive all children.
-type launcher struct {
-	// launches receives the requests. close closes it.
-	launches chan func()
-	// done is closed when the goroutine has exited.
-	done chan struct{}
-}
-
-// newLauncher returns a launcher whose thread calls enter first. Its children inherit the
-// namespaces that enter selects.
-func newLauncher(enter func() error) (*launcher, error) {
-	l := &launcher{launches: make(chan func()), done: make(chan struct{})}
-	entered := make(chan error)
-	go l.run(enter, entered)
-	return l, <-entered
-}
-
-func (l *launcher) run(enter func() error, entered chan<- error) {
-	defer close(l.done)
-	// Never unlocked, so that the thread exits with the goroutine.
-	runtime.LockOSThread()
-	err := enter()
-	entered <- err
-	if err != nil {
-		return
-	}
-	for launch := range l.launches {
-		launch()
-	}
-}
-
-// start calls start on the launcher's thread.
-func (l *launcher) start(start func() error) error {
-	started := make(chan error, 1)
-	l.launches <- func() { started <- start() }
-	return <-started
-}
-
-// close stops the thread, which kills its remaining children.
-func (l *launcher) close() {
-	close(l.launches)
-	<-l.done
-}
-
 // Usage returns the resource usage of the node's process. It is zero if the node is stopped or the
 // system does not report it.
 func (c *Cluster) Usage(id string) history.Usage {
@@ -181,4 +146,209 @@ func (c *Cluster) Usage(id string) history.Usage {
 	usage := usageOf(pid)
 	usage.Start = start
 	return usage
+}
+
+const (
+	// endTimeout is how long a graceful shutdown may take. The node transfers leadership and
+	// abandons other work after 8 s.
+	endTimeout = 20 * time.Second
+	// openTimeout is how long a node may take to open its data directory.
+	openTimeout = 30 * time.Second
+	// retryPause is the pause between requests to a node that is not listening yet.
+	retryPause = 10 * time.Millisecond
+)
+
+// Errors for nodes that do not stop or start in time.
+var (
+	errShutdownTimeout = fmt.Errorf("the node did not exit within %v", endTimeout)
+	errOpenTimeout     = fmt.Errorf("the node neither opened its data directory nor exited within %v", openTimeout)
+)
+
+// End sends SIGTERM to a node and waits for it to exit. An exit status other than 0 is a crash.
+func (c *Cluster) End(id string) error {
+	var ending *process
+	err := c.with(id, func(n *node) error {
+		if ending = n.process; ending == nil {
+			return nil
+		}
+		return terminateLocked(ending)
+	})
+	if ending == nil || err != nil {
+		return err
+	}
+	select {
+	case <-ending.ended:
+		return nil
+	case <-time.After(endTimeout):
+		return fmt.Errorf("node %s: %w", id, errShutdownTimeout)
+	}
+}
+
+func terminateLocked(p *process) error {
+	p.asked = true
+	return ignoreEnded(sendTerm(p.command.Process))
+}
+
+// Succeed sends SIGTERM to a node and starts its next process at once. That process may exit with
+// status 1 until Open has seen it open the data directory. A stopped node is simply started.
+func (c *Cluster) Succeed(id string) error {
+	return c.with(id, func(n *node) error {
+		former := n.process
+		if former == nil {
+			return c.spawnLocked(n, n.storage.damaged.Load())
+		}
+		if err := terminateLocked(former); err != nil {
+			return err
+		}
+		n.predecessor, n.process = former, nil
+		return c.spawnLocked(n, true)
+	})
+}
+
+// Open starts a node if it is stopped, and waits until it responds or exits.
+func (c *Cluster) Open(id string) (opened bool, err error) {
+	n, err := c.node(id)
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), openTimeout)
+	defer cancel()
+	if _, former := c.processes(n); former != nil { // it holds the data directory and the addresses
+		select {
+		case <-former.ended:
+		case <-ctx.Done():
+			return false, fmt.Errorf("predecessor of node %s: %w", id, errShutdownTimeout)
+		}
+	}
+	if err := c.Start(id); err != nil {
+		return false, err
+	}
+	if opened, err = c.awaitResponse(ctx, n); opened {
+		c.accept(n)
+	}
+	return opened, err
+}
+
+// accept records that the node has opened its data directory. Damaged files then stay, and the
+// process may still fail on them. A process that opened an undamaged directory may no longer exit,
+// even if it started while its predecessor held the lock.
+func (c *Cluster) accept(n *node) {
+	n.storage.mu.Lock()
+	defer n.storage.mu.Unlock()
+	damaged := n.storage.originals != nil
+	n.storage.acceptLocked()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n.process != nil && !damaged && !n.dismissed {
+		n.process.excuse.Opened()
+	}
+}
+
+// awaitResponse waits for any HTTP response, which the node sends only after it has opened its data
+// directory. It returns false if the process exits first.
+func (c *Cluster) awaitResponse(ctx context.Context, n *node) (bool, error) {
+	present, _ := c.processes(n)
+	if present == nil {
+		return false, nil
+	}
+	transport := &http.Transport{
+		DialContext:       c.network.Dial(new(net.Dialer).DialContext),
+		DisableKeepAlives: true,
+	}
+	client := &http.Client{Transport: transport, Timeout: time.Second}
+	for {
+		response, err := client.Get("http://" + c.network.Place(n.id).HTTP + "/v1/status")
+		if err == nil {
+			return true, response.Body.Close()
+		}
+		select {
+		case <-present.ended:
+			return false, nil
+		case <-ctx.Done():
+			return false, fmt.Errorf("node %s: %w: %w", n.id, errOpenTimeout, err)
+		case <-time.After(retryPause):
+		}
+	}
+}
+
+// processes returns the node's process and its predecessor. Each is nil if it has exited.
+func (c *Cluster) processes(n *node) (present, former *process) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return n.process, n.predecessor
+}
+
+// freezeScript keeps process $0 in a frozen cgroup until its input is closed, which also happens if
+// the harness is killed. It prints a line once the process is frozen. It needs cgroup v2, where a
+// frozen process can be killed.
+const freezeScript = `
+trap '' INT TERM HUP PIPE
+root=$(awk '$3 == "cgroup2" { print $2; exit }' /proc/mounts)
+home=$root$(sed -n 's/^0:://p' /proc/self/cgroup)
+group=$home/jepsen-like-$0
+[ -n "$root" ] && mkdir "$group" || exit 1
+if echo "$0" >"$group/cgroup.procs" && echo 1 >"$group/cgroup.freeze"; then
+	until grep -q -e 'frozen 1' -e 'populated 0' "$group/cgroup.events"; do sleep 0.01; done
+	echo frozen
+	cat >/dev/null
+	echo 0 >"$group/cgroup.freeze"
+fi
+for pid in $(cat "$group/cgroup.procs"); do echo "$pid" >"$home/cgroup.procs"; done
+for attempt in $(seq 500); do rmdir "$group" && exit 0; sleep 0.01; done
+exit 1`
+
+var errNoFreezer = errors.New("no usable cgroup v2 freezer")
+
+// freezer is the child process that runs freezeScript.
+type freezer struct {
+	command *exec.Cmd
+	input   io.Closer
+}
+
+// freeze returns once the process is frozen.
+func freeze(pid int) (*freezer, error) {
+	f := &freezer{command: exec.Command("sh", "-c", freezeScript, strconv.Itoa(pid))}
+	f.command.SysProcAttr = detached()
+	output, err := f.command.StdoutPipe()
+	if err == nil {
+		f.input, err = f.command.StdinPipe()
+	}
+	if err == nil {
+		err = f.command.Start()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNoFreezer, err)
+	}
+	if !bufio.NewScanner(output).Scan() {
+		return nil, errors.Join(errNoFreezer, f.thaw())
+	}
+	return f, nil
+}
+
+func (f *freezer) thaw() error { return errors.Join(f.input.Close(), f.command.Wait()) }
+
+// Freeze is like Pause but uses the cgroup freezer, as pausing a container does, so the process
+// gets no signal. It returns false and does nothing if the node is not running or the machine has
+// no freezer.
+func (c *Cluster) Freeze(id string) bool {
+	return c.with(id, func(n *node) error {
+		if n.process == nil || n.process.paused {
+			return errors.New("the node is not running")
+		}
+		f, err := freeze(n.process.command.Process.Pid)
+		if err == nil {
+			n.process.paused, n.process.freezer = true, f
+		}
+		return err
+	}) == nil
+}
+
+// thaw unfreezes the process if it is frozen.
+func (p *process) thaw() error {
+	f := p.freezer
+	if f == nil {
+		return nil
+	}
+	p.freezer, p.paused = nil, false
+	return f.thaw()
 }

@@ -4,9 +4,53 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
+
+// namespace is a mount namespace.
+type namespace struct{ file *os.File }
+
+// newNamespace moves the calling thread into a new namespace whose mounts do not propagate.
+func newNamespace() (*namespace, error) {
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+		return nil, os.NewSyscallError("unshare", err)
+	}
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+		return nil, os.NewSyscallError("mount", err)
+	}
+	file, err := os.Open("/proc/thread-self/ns/mnt")
+	return &namespace{file}, err
+}
+
+// enter puts the calling thread into the namespace, and keeps its working
+// directory.
+func (n *namespace) enter() error {
+	dir, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	if err := unix.Unshare(unix.CLONE_FS); err != nil {
+		return os.NewSyscallError("unshare", err)
+	}
+	if err := unix.Setns(int(n.file.Fd()), unix.CLONE_NEWNS); err != nil {
+		return os.NewSyscallError("setns", err)
+	}
+	// os.Chdir would affect the whole process.
+	return os.NewSyscallError("chdir", unix.Chdir(dir))
+}
+
+func (n *namespace) close() error { return n.file.Close() }
+
+// ownGroup puts a child into its own process group.
+func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+
+// boundToThread is like ownGroup, and also makes the kernel kill the child when the starting thread
+// exits.
+func boundToThread() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+}
 
 // mount mounts the device with a journal commit interval of 10 minutes, so that unsynced data does
 // not reach the disk by chance.
@@ -77,7 +121,11 @@ func attach(image *os.File) (*os.File, error) {
 	}
 	defer control.Close()
 	for {
-		device, err := freeDevice(control)
+		number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
+		if err != nil {
+			return nil, os.NewSyscallError("ioctl LOOP_CTL_GET_FREE", err)
+		}
+		device, err := os.OpenFile(fmt.Sprintf("/dev/loop%d", number), os.O_RDWR, 0)
 		if err != nil {
 			return nil, err
 		}
@@ -93,30 +141,6 @@ func attach(image *os.File) (*os.File, error) {
 	}
 }
 
-// freeDevice opens a loop device that was free a moment ago.
-func freeDevice(control *os.File) (*os.File, error) {
-	number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
-	if err != nil {
-		return nil, os.NewSyscallError("ioctl LOOP_CTL_GET_FREE", err)
-	}
-	return os.OpenFile(fmt.Sprintf("/dev/loop%d", number), os.O_RDWR, 0)
-}
-
-// origin is the file behind a loop device.
-type origin struct{ device, inode uint64 }
-
-// originOf returns the file behind a device, and false if there is none.
-func originOf(device *os.File) (origin, bool, error) {
-	info, err := unix.IoctlLoopGetStatus64(int(device.Fd()))
-	if errors.Is(err, unix.ENXIO) {
-		return origin{}, false, nil
-	}
-	if err != nil {
-		return origin{}, false, os.NewSyscallError("ioctl LOOP_GET_STATUS64", err)
-	}
-	return origin{info.Device, info.Inode}, true, nil
-}
-
 // isAttached reports whether the device is still backed by the image, which it is while any
 // namespace has it mounted. Afterwards it may back another file.
 func isAttached(device string, image *os.File) (bool, error) {
@@ -125,13 +149,16 @@ func isAttached(device string, image *os.File) (bool, error) {
 		return false, err
 	}
 	defer file.Close()
-	of, attached, err := originOf(file)
-	if !attached || err != nil {
-		return false, err
+	info, err := unix.IoctlLoopGetStatus64(int(file.Fd()))
+	if errors.Is(err, unix.ENXIO) { // no file backs the device
+		return false, nil
+	}
+	if err != nil {
+		return false, os.NewSyscallError("ioctl LOOP_GET_STATUS64", err)
 	}
 	var stat unix.Stat_t
 	if err := unix.Fstat(int(image.Fd()), &stat); err != nil {
 		return false, os.NewSyscallError("fstat", err)
 	}
-	return of == origin{stat.Dev, stat.Ino}, nil
+	return info.Device == stat.Dev && info.Inode == stat.Ino, nil
 }
