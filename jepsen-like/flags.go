@@ -68,6 +68,33 @@ Exit status: 0 pass, 1 violation, 2 void (inconclusive), 3 harness error.
 The manual is docs/harness.md.
 `
 
+func newFlags(name string, out io.Writer) *flag.FlagSet {
+	flags := flag.NewFlagSet(name, flag.ContinueOnError)
+	flags.SetOutput(out)
+	return flags
+}
+
+// problems collects the errors of a command line, so that all are reported at once.
+type problems []error
+
+func (p *problems) addIf(invalid bool, format string, args ...any) {
+	if invalid {
+		*p = append(*p, fmt.Errorf(format, args...))
+	}
+}
+
+// checkFlags prints and returns the problems of parsed flags. It rejects any other argument.
+func checkFlags(flags *flag.FlagSet, validate func(*problems)) error {
+	var p problems
+	p.addIf(flags.NArg() > 0, "unexpected argument %q", flags.Arg(0))
+	validate(&p)
+	err := errors.Join(p...)
+	if err != nil {
+		fmt.Fprintf(flags.Output(), "%s: %v\n", flags.Name(), err)
+	}
+	return err
+}
+
 // usage returns a flag.FlagSet.Usage that prints text before the flags.
 func usage(flags *flag.FlagSet, text string) func() {
 	return func() {
@@ -80,8 +107,7 @@ func usage(flags *flag.FlagSet, text string) func() {
 // flag.ErrHelp.
 func parse(args []string, out io.Writer) (options, error) {
 	c := defaults()
-	flags := flag.NewFlagSet("jepsen-like", flag.ContinueOnError)
-	flags.SetOutput(out)
+	flags := newFlags("jepsen-like", out)
 	flags.Usage = usage(flags, runUsage)
 	flags.DurationVar(&c.Time, "time", c.Time, "maximum duration of the fault phase")
 	flags.DurationVar(&c.Calm, "calm", c.Calm, "how long clients continue after the last fault; some checkers need at least the default")
@@ -106,11 +132,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	c.Workloads = strings.Split(*loads, ",")
 	c.Nemeses = strings.Split(*names, ",")
 	c.Command = command(flags)
-	if err := c.validate(flags.Args()); err != nil {
-		fmt.Fprintln(out, "jepsen-like:", err)
-		return options{}, err
-	}
-	return c, nil
+	return c, checkFlags(flags, c.validate)
 }
 
 // command returns the command line that repeats the run: the given flags and the seed, which may be
@@ -125,65 +147,32 @@ func command(flags *flag.FlagSet) string {
 	return strings.Join(append(line, fmt.Sprintf("-seed=%s", flags.Lookup("seed").Value)), " ")
 }
 
-// minPeriod is the shortest time in which a node can stop and restart.
-const minPeriod = 100 * time.Millisecond
+const (
+	minPeriod  = 100 * time.Millisecond // the shortest time in which a node can stop and restart
+	maxNodes   = 7                      // as many as one machine can run
+	maxClients = 1000                   // far more than one machine can serve at the rate of a run
+)
 
-// maxNodes is as many as one machine can run.
-const maxNodes = 7
-
-// maxClients is far more than one machine can serve at the rate of a run.
-const maxClients = 1000
-
-// validate reports all invalid flags at once. Whether this machine supports a fault is checked
+// validate adds every invalid flag to p. Whether this machine supports a fault is checked
 // later.
-func (c options) validate(rest []string) error {
-	var problems []error
-	if len(rest) > 0 {
-		problems = append(problems, fmt.Errorf("unexpected argument %q", rest[0]))
-	}
-	if c.Nodes < 3 || c.Nodes > maxNodes {
-		problems = append(problems, fmt.Errorf("-nodes is %d, want 3 to %d", c.Nodes, maxNodes))
-	}
-	if c.Mirrors < 0 || c.Mirrors > swarm.MaxMirrors {
-		problems = append(problems, fmt.Errorf("-mirrors is %d, want 0 to %d", c.Mirrors, swarm.MaxMirrors))
-	}
-	if c.Mirrors > 0 && (c.Other != "" || c.OtherCommit != "") {
-		problems = append(problems, errors.New("-mirrors excludes -other and -other-commit, because an older release cannot serve mirrors"))
-	}
-	if c.Clients < c.Nodes || c.Clients > maxClients {
-		problems = append(problems, fmt.Errorf("-clients is %d, want %d (one per node) to %d", c.Clients, c.Nodes, maxClients))
-	}
-	if !slices.Contains(network.Ways(), c.Network) {
-		problems = append(problems, fmt.Errorf("-network is %q, want one of %s", c.Network, strings.Join(network.Ways(), ", ")))
-	}
-	if c.Storage != "bolt" && c.Storage != "wal" {
-		problems = append(problems, fmt.Errorf("-storage is %q, want bolt or wal", c.Storage))
-	}
-	if _, err := workload.Choose(workload.All(nil), c.Workloads); err != nil {
-		problems = append(problems, fmt.Errorf("-workload: %w", err))
-	}
-	if err := nemesis.Know(faultsOf(new(nodes.Cluster), nil), c.Nemeses); err != nil {
-		problems = append(problems, fmt.Errorf("-nemesis: %w", err))
-	}
-	if c.Period < minPeriod {
-		problems = append(problems, fmt.Errorf("-period is %v, want at least %v", c.Period, minPeriod))
-	}
-	if c.Time < c.Period {
-		problems = append(problems, fmt.Errorf("-time is %v, want at least one -period (%v)", c.Time, c.Period))
-	}
-	if _, err := exec.LookPath(c.Other); c.Other != "" && err != nil {
-		problems = append(problems, fmt.Errorf("-other: %w", err))
-	}
-	if c.Other != "" && c.OtherCommit != "" {
-		problems = append(problems, errors.New("-other and -other-commit exclude each other"))
-	}
-	if c.Calm < 0 {
-		problems = append(problems, fmt.Errorf("-calm is %v, want 0 or more", c.Calm))
-	}
-	if c.Writes < 0 {
-		problems = append(problems, fmt.Errorf("-writes is %d, want 0 or more", c.Writes))
-	}
-	return errors.Join(problems...)
+func (c options) validate(p *problems) {
+	p.addIf(c.Nodes < 3 || c.Nodes > maxNodes, "-nodes is %d, want 3 to %d", c.Nodes, maxNodes)
+	p.addIf(c.Mirrors < 0 || c.Mirrors > swarm.MaxMirrors, "-mirrors is %d, want 0 to %d", c.Mirrors, swarm.MaxMirrors)
+	p.addIf(c.Mirrors > 0 && (c.Other != "" || c.OtherCommit != ""), "-mirrors excludes -other and -other-commit, because an older release cannot serve mirrors")
+	p.addIf(c.Clients < c.Nodes || c.Clients > maxClients, "-clients is %d, want %d (one per node) to %d", c.Clients, c.Nodes, maxClients)
+	p.addIf(!slices.Contains(network.Ways(), c.Network), "-network is %q, want one of %s", c.Network, strings.Join(network.Ways(), ", "))
+	p.addIf(c.Storage != "bolt" && c.Storage != "wal", "-storage is %q, want bolt or wal", c.Storage)
+	_, err := workload.Choose(workload.All(nil), c.Workloads)
+	p.addIf(err != nil, "-workload: %w", err)
+	err = nemesis.Know(faultsOf(new(nodes.Cluster), nil), c.Nemeses)
+	p.addIf(err != nil, "-nemesis: %w", err)
+	p.addIf(c.Period < minPeriod, "-period is %v, want at least %v", c.Period, minPeriod)
+	p.addIf(c.Time < c.Period, "-time is %v, want at least one -period (%v)", c.Time, c.Period)
+	_, err = exec.LookPath(c.Other)
+	p.addIf(c.Other != "" && err != nil, "-other: %w", err)
+	p.addIf(c.Other != "" && c.OtherCommit != "", "-other and -other-commit exclude each other")
+	p.addIf(c.Calm < 0, "-calm is %v, want 0 or more", c.Calm)
+	p.addIf(c.Writes < 0, "-writes is %d, want 0 or more", c.Writes)
 }
 
 // makeDir creates the directory that the flag name gives, with its parents. An empty dir means

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"example.com/gstate/jepsen-like/harness"
+	"example.com/gstate/jepsen-like/report"
 )
 
 // The exit statuses.
@@ -60,10 +61,15 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	result, err := execute(ctx, config, stdout)
 	if err != nil {
-		fmt.Fprintln(stderr, "jepsen-like:", err)
-		return exitBroken
+		return fail(stderr, err)
 	}
 	return statuses[result.Outcome()]
+}
+
+// fail prints an error of the harness and returns its exit status.
+func fail(stderr io.Writer, err error) int {
+	fmt.Fprintln(stderr, "jepsen-like:", err)
+	return exitBroken
 }
 
 // flagStatus returns the exit status for a flag error, which has already been printed.
@@ -72,4 +78,46 @@ func flagStatus(err error) int {
 		return exitPass
 	}
 	return exitBroken
+}
+
+// check checks kept runs with the current checkers and rewrites their reports. It returns the worst
+// status.
+func check(_ context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := newFlags("jepsen-like check", stderr)
+	flags.Usage = func() { fmt.Fprintln(stderr, "usage: jepsen-like check DIR...") }
+	if err := flags.Parse(args); err != nil {
+		return flagStatus(err)
+	}
+	if flags.NArg() == 0 {
+		flags.Usage()
+		return exitBroken
+	}
+	worst := exitPass
+	for _, dir := range flags.Args() {
+		status, err := checkOne(dir, stdout)
+		if err != nil {
+			fmt.Fprintf(stderr, "jepsen-like: check %s: %v\n", dir, err)
+			status = exitBroken
+		}
+		if severity[status] > severity[worst] {
+			worst = status
+		}
+	}
+	return worst
+}
+
+// severity orders the exit statuses. A broken run ranks highest because it may hide a violation.
+var severity = map[int]int{exitPass: 0, exitVoid: 1, exitViolation: 2, exitBroken: 3}
+
+func checkOne(dir string, out io.Writer) (status int, err error) {
+	record, err := harness.Load(dir)
+	if err != nil {
+		return 0, err
+	}
+	v, err := record.Judge()
+	if err != nil {
+		return 0, err
+	}
+	record.Print(out, v)
+	return statuses[v.Outcome()], report.Write(dir, record, v)
 }

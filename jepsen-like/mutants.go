@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -70,8 +69,7 @@ func runHunt(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	sum, err := h.run(ctx, stdout)
 	if err != nil {
-		fmt.Fprintln(stderr, "jepsen-like:", err)
-		return exitBroken
+		return fail(stderr, err)
 	}
 	if !sum.Good() {
 		return exitViolation
@@ -142,8 +140,7 @@ func parseHunt(args []string, out io.Writer) (hunt, error) {
 		Hunt:    mutants.Hunt{Tries: 3, First: 1, Processes: runtime.NumCPU()},
 		Virtual: 20 * time.Second, Time: 15 * time.Second,
 	}
-	flags := flag.NewFlagSet("jepsen-like mutants", flag.ContinueOnError)
-	flags.SetOutput(out)
+	flags := newFlags("jepsen-like mutants", out)
 	flags.Func("only", "comma-separated numbers of the mutants to test, as in 3,14b (default all)", func(text string) error {
 		h.Only = strings.Split(text, ",")
 		return nil
@@ -158,34 +155,15 @@ func parseHunt(args []string, out io.Writer) (hunt, error) {
 	if err := flags.Parse(args); err != nil {
 		return hunt{}, err
 	}
-	if err := h.validate(flags.Args()); err != nil {
-		fmt.Fprintln(out, "jepsen-like mutants:", err)
-		return hunt{}, err
-	}
-	return h, nil
+	return h, checkFlags(flags, h.validate)
 }
 
-// validate reports all invalid flags at once.
-func (h hunt) validate(rest []string) error {
-	var problems []error
-	if len(rest) > 0 {
-		problems = append(problems, fmt.Errorf("unexpected argument %q", rest[0]))
-	}
-	if h.Tries < 1 || h.Processes < 1 || h.First < 1 {
-		problems = append(problems, errors.New("-tries, -processes and -seed must be at least 1"))
-	}
-	if h.Budget < 0 {
-		problems = append(problems, fmt.Errorf("-budget is %v, want 0 or more", h.Budget))
-	}
-	if h.Virtual < time.Second || h.Time < time.Second {
-		problems = append(problems, errors.New("-virtual and -time must be at least 1s"))
-	}
-	return errors.Join(problems...)
+// validate adds every invalid flag to p.
+func (h hunt) validate(p *problems) {
+	p.addIf(h.Tries < 1 || h.Processes < 1 || h.First < 1, "-tries, -processes and -seed must be at least 1")
+	p.addIf(h.Budget < 0, "-budget is %v, want 0 or more", h.Budget)
+	p.addIf(h.Virtual < time.Second || h.Time < time.Second, "-virtual and -time must be at least 1s")
 }
-
-// errFailed is matched by the error of a run whose nemesis failed, so that its findings prove
-// nothing.
-var errFailed = errors.New("the harness failed")
 
 // realRuns builds programs for runs on real processes.
 type realRuns struct {
@@ -247,7 +225,7 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 		return run, err
 	}
 	if verdict.Outcome() == harness.Broken {
-		return run, fmt.Errorf("%w: %s", errFailed, verdict.Failure)
+		return run, fmt.Errorf("the harness failed: %s", verdict.Failure) // its findings prove nothing
 	}
 	run.Command = fmt.Sprintf("go run ./jepsen-like -seed %d -time %v -workload %s -nemesis %s",
 		seed, config.Time, patch.Workload, strings.Join(config.Nemeses, ","))

@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,8 +46,7 @@ type mutationTest struct {
 // affect the exit status.
 func runMutate(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	var m mutationTest
-	flags := flag.NewFlagSet("jepsen-like mutate", flag.ContinueOnError)
-	flags.SetOutput(stderr)
+	flags := newFlags("jepsen-like mutate", stderr)
 	flags.Uint64Var(&m.seed, "seed", 1, "the seed that picks the mutations")
 	flags.IntVar(&m.count, "n", 20, "the number of mutations")
 	flags.DurationVar(&m.limit, "limit", 2*time.Minute, "the real time after which a run counts as hung")
@@ -57,8 +58,7 @@ func runMutate(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return flagStatus(err)
 	}
 	if err := m.run(ctx, stdout); err != nil {
-		fmt.Fprintln(stderr, "jepsen-like:", err)
-		return exitBroken
+		return fail(stderr, err)
 	}
 	return exitPass
 }
@@ -115,4 +115,52 @@ func firstFailure(ctx context.Context, program simulate.Program) (_ simulate.Att
 		}
 	}
 	return simulate.Attempt{}, false, nil
+}
+
+const coveredPackages = "example.com/gstate/tree,example.com/gstate/fsm,example.com/gstate/transport," +
+	"example.com/gstate/cluster,example.com/gstate/cluster/internal/...,example.com/gstate/cluster/web"
+
+// runCoverage measures which statements of the library CI's simulated seeds execute.
+func runCoverage(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := newFlags("jepsen-like coverage", stderr)
+	profile := flags.String("profile", "coverage.out", "the `file` that receives the profile, for go tool cover")
+	if err := flags.Parse(args); err != nil {
+		return flagStatus(err)
+	}
+	summary, err := measureCoverage(ctx, *profile, stdout)
+	if err != nil {
+		return fail(stderr, err)
+	}
+	return worst(summary)
+}
+
+func measureCoverage(ctx context.Context, profile string, out io.Writer) (summary simulate.Summary, err error) {
+	dir, err := scratch.Make("", "jepsen-like-coverage-")
+	if err != nil {
+		return summary, err
+	}
+	defer func() { err = errors.Join(err, dir.Remove()) }()
+	counters := filepath.Join(dir.Path(), "counters")
+	// The go command that builds the simulation inherits these flags.
+	goFlags := os.Getenv("GOFLAGS") + " -cover -coverpkg=" + coveredPackages
+	if err := errors.Join(os.Mkdir(counters, 0o700), os.Setenv("GOFLAGS", goFlags)); err != nil {
+		return summary, err
+	}
+	program, err := simulate.Build(ctx, dir.Path())
+	if err != nil {
+		return summary, err
+	}
+	program.Extra = append(program.Extra, "-test.gocoverdir", counters)
+	campaign := simulate.Campaign{First: 1, Last: ciSeeds, Given: swarm.Run{Virtual: ciVirtual}, Processes: runtime.NumCPU()}
+	if summary, err = campaign.Run(ctx, program, out); err != nil {
+		return summary, err
+	}
+	for _, args := range [][]string{{"percent"}, {"textfmt", "-o", profile}} {
+		covdata := exec.CommandContext(ctx, "go", append(append([]string{"tool", "covdata"}, args...), "-i", counters)...)
+		covdata.Env, covdata.Stdout, covdata.Stderr = append(os.Environ(), "GOFLAGS="), out, out
+		if err := covdata.Run(); err != nil {
+			return summary, fmt.Errorf("go tool covdata: %w", err)
+		}
+	}
+	return summary, nil
 }

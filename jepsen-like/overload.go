@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -17,8 +16,7 @@ import (
 
 // runOverload loads three real members and a mirror that have a memory limit.
 func runOverload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	flags := flag.NewFlagSet("jepsen-like overload", flag.ContinueOnError)
-	flags.SetOutput(stderr)
+	flags := newFlags("jepsen-like overload", stderr)
 	memory := flags.Int64("memory", 300, "the memory limit (RLIMIT_DATA) of each node in `MB`; 0 is none")
 	duration := flags.Duration("time", time.Minute, "how long to send expensive requests")
 	maxWait := flags.Duration("max-wait", time.Second, "how long a small write may wait beside them")
@@ -29,8 +27,7 @@ func runOverload(ctx context.Context, args []string, stdout, stderr io.Writer) i
 	}
 	result, err := overloadNodes(ctx, *memory*1e6, *seed, *duration, stdout)
 	if err != nil {
-		fmt.Fprintln(stderr, "jepsen-like:", err)
-		return exitBroken
+		return fail(stderr, err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(result.Statuses)) {
 		fmt.Fprintf(stdout, "%s: responses by status %v\n", name, result.Statuses[name])

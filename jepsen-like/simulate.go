@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"runtime"
@@ -34,8 +33,7 @@ func runSimulations(ctx context.Context, args []string, stdout, stderr io.Writer
 	}
 	status, err := s.run(ctx, stdout)
 	if err != nil {
-		fmt.Fprintln(stderr, "jepsen-like:", err)
-		return exitBroken
+		return fail(stderr, err)
 	}
 	return status
 }
@@ -109,8 +107,7 @@ func parseSimulation(args []string, out io.Writer) (simulation, error) {
 		},
 		Limit: 10 * time.Minute,
 	}
-	flags := flag.NewFlagSet("jepsen-like simulate", flag.ContinueOnError)
-	flags.SetOutput(out)
+	flags := newFlags("jepsen-like simulate", out)
 	flags.Usage = usage(flags, simulateUsage)
 	flags.Func("seeds", "one seed, or a `range` such as 1-500 (default 1-100)", s.setSeeds)
 	flags.IntVar(&s.Processes, "processes", s.Processes, "number of runs in parallel")
@@ -125,11 +122,7 @@ func parseSimulation(args []string, out io.Writer) (simulation, error) {
 	if err := flags.Parse(args); err != nil {
 		return simulation{}, err
 	}
-	if err := s.validate(flags.Args()); err != nil {
-		fmt.Fprintln(out, "jepsen-like simulate:", err)
-		return simulation{}, err
-	}
-	return s, nil
+	return s, checkFlags(flags, s.validate)
 }
 
 // setSeeds parses a seed or a range of seeds.
@@ -144,35 +137,15 @@ func (s *simulation) setSeeds(text string) error {
 	return errors.Join(err, lastErr)
 }
 
-// validate reports all invalid flags at once. Each run validates its own kind and faults.
-func (s simulation) validate(rest []string) error {
-	var problems []error
-	if len(rest) > 0 {
-		problems = append(problems, fmt.Errorf("unexpected argument %q", rest[0]))
-	}
-	if s.First < 1 || s.Last < s.First {
-		problems = append(problems, fmt.Errorf("-seeds is %d-%d, want an ascending range that starts at 1 or higher", s.First, s.Last))
-	}
-	if s.Processes < 1 {
-		problems = append(problems, fmt.Errorf("-processes is %d, want 1 or more", s.Processes))
-	}
-	if s.Shrunk < 0 || s.Most < 0 {
-		problems = append(problems, fmt.Errorf("-shrink is %d and -shrink-runs %d, want 0 or more", s.Shrunk, s.Most))
-	}
-	if s.Limit <= 0 {
-		problems = append(problems, fmt.Errorf("-limit is %v, want more than 0", s.Limit))
-	}
-	if s.Given.Clients < 0 || s.Given.Rate < 0 || s.Given.Period < 0 {
-		problems = append(problems, fmt.Errorf("-clients is %d, -rate %d and -period %v, want 0 (chosen by the seed) or more", s.Given.Clients, s.Given.Rate, s.Given.Period))
-	}
-	if _, err := workload.Choose(workload.All(nil), s.Given.Workloads); err != nil {
-		problems = append(problems, fmt.Errorf("-workload: %w", err))
-	}
-	if s.Given.Virtual < time.Second {
-		problems = append(problems, fmt.Errorf("-virtual is %v, want at least 1s", s.Given.Virtual))
-	}
-	if s.Given.Nodes != 0 && (s.Given.Nodes < 3 || s.Given.Nodes > maxNodes) {
-		problems = append(problems, fmt.Errorf("-nodes is %d, want 3 to %d", s.Given.Nodes, maxNodes))
-	}
-	return errors.Join(problems...)
+// validate adds every invalid flag to p. Each run validates its own kind and faults.
+func (s simulation) validate(p *problems) {
+	p.addIf(s.First < 1 || s.Last < s.First, "-seeds is %d-%d, want an ascending range that starts at 1 or higher", s.First, s.Last)
+	p.addIf(s.Processes < 1, "-processes is %d, want 1 or more", s.Processes)
+	p.addIf(s.Shrunk < 0 || s.Most < 0, "-shrink is %d and -shrink-runs %d, want 0 or more", s.Shrunk, s.Most)
+	p.addIf(s.Limit <= 0, "-limit is %v, want more than 0", s.Limit)
+	p.addIf(s.Given.Clients < 0 || s.Given.Rate < 0 || s.Given.Period < 0, "-clients is %d, -rate %d and -period %v, want 0 (chosen by the seed) or more", s.Given.Clients, s.Given.Rate, s.Given.Period)
+	_, err := workload.Choose(workload.All(nil), s.Given.Workloads)
+	p.addIf(err != nil, "-workload: %w", err)
+	p.addIf(s.Given.Virtual < time.Second, "-virtual is %v, want at least 1s", s.Given.Virtual)
+	p.addIf(s.Given.Nodes != 0 && (s.Given.Nodes < 3 || s.Given.Nodes > maxNodes), "-nodes is %d, want 3 to %d", s.Given.Nodes, maxNodes)
 }

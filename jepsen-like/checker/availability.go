@@ -32,19 +32,22 @@ func Availability(events []history.Event, bound time.Duration) []Finding {
 	for _, event := range events {
 		switch {
 		case event.Process == history.Nemesis || !event.Function.Writes():
+			continue
 		case event.Kind == history.Invoke:
-			if d.wasIdle(event.Time) {
+			if d.since >= 0 && d.waiting == 0 && event.Time-d.last > idleGap {
 				check(d.last)
-				d.restart(event.Time)
+				d.since, d.tried = event.Time, 0
 			}
-			d.try(event.Time)
+			d.tried++
+			d.waiting++
 		case event.Kind == history.OK || event.Decided():
 			check(event.Time)
-			d.answer(event.Time)
-			d.restart(event.Time)
+			d.since, d.tried = event.Time, 0
+			fallthrough
 		default:
-			d.answer(event.Time)
+			d.waiting = max(0, d.waiting-1)
 		}
+		d.last = event.Time
 	}
 	return findings
 }
@@ -61,24 +64,6 @@ type outage struct {
 	tried, waiting int
 	// last is the time of the latest invocation or completion.
 	last time.Duration
-}
-
-// wasIdle reports whether the clients were idle before the given time.
-func (d *outage) wasIdle(at time.Duration) bool {
-	return d.since >= 0 && d.waiting == 0 && at-d.last > idleGap
-}
-
-func (d *outage) restart(at time.Duration) { d.since, d.tried = at, 0 }
-
-func (d *outage) try(at time.Duration) {
-	d.tried++
-	d.waiting++
-	d.last = at
-}
-
-func (d *outage) answer(at time.Duration) {
-	d.waiting = max(0, d.waiting-1)
-	d.last = at
 }
 
 // partitions are the periods of network partitions. They do not overlap.

@@ -34,7 +34,12 @@ type clockFault struct {
 type paces []clockFault
 
 func clockFaultsOf(events []history.Event) (all paces) {
-	roles := rolesOf(events)
+	roles := roles{}
+	for _, event := range events {
+		if event.Function == history.Looked {
+			roles[event.Node] = append(roles[event.Node], event)
+		}
+	}
 	for i, event := range events {
 		p := clockFault{from: event.Time - faultSlack, to: event.Time}
 		leap, leaps := nemesis.Leap(event)
@@ -64,16 +69,6 @@ func faultEnd(events []history.Event) time.Duration {
 // roles holds each node's status samples in time order.
 type roles map[string][]history.Event
 
-func rolesOf(events []history.Event) roles {
-	all := roles{}
-	for _, event := range events {
-		if event.Function == history.Looked {
-			all[event.Node] = append(all[event.Node], event)
-		}
-	}
-	return all
-}
-
 // followed reports whether a node certainly did not lead between from and to: it was a follower in
 // the same term before and after.
 func (r roles) followed(node string, from, to time.Duration) bool {
@@ -83,8 +78,7 @@ func (r roles) followed(node string, from, to time.Duration) bool {
 	if before < 0 || after == len(samples) {
 		return false
 	}
-	const cursor = "follower"
-	return samples[before].Role == cursor && samples[after].Role == cursor && samples[before].Term == samples[after].Term
+	return samples[before].Role == "follower" && samples[after].Role == "follower" && samples[before].Term == samples[after].Term
 }
 
 // sampleIndex returns the index of the first sample at or after the given time.

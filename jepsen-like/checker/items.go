@@ -153,22 +153,15 @@ func (s *itemSearch) holds(at position) bool {
 	if next, ok := at.item.follow(fact); ok && s.holds(position{at.step + 1, at.used, next}) {
 		return true
 	}
-	return s.holdsAfterUnknown(at, fact)
-}
-
-// holdsAfterUnknown tries each indeterminate write that can have been applied just before the fact.
-func (s *itemSearch) holdsAfterUnknown(at position, fact step) bool {
+	// Try each indeterminate write that can have been applied just before the fact.
 	last := fact.revision
 	if fact.write {
 		last--
 	}
 	for i, write := range s.unknown {
-		if at.used&(1<<i) != 0 {
-			continue
-		}
 		first := max(write.floor, at.item.after) + 1
 		next, ok := at.item.apply(write.call.Request, first, last)
-		if ok && first <= last && s.holds(position{at.step, at.used | 1<<i, next}) {
+		if ok && first <= last && at.used&(1<<i) == 0 && s.holds(position{at.step, at.used | 1<<i, next}) {
 			return true
 		}
 	}
@@ -223,7 +216,7 @@ func (s state) refuse(call history.Call) (state, bool) {
 	case call.Code == history.Exists || !s.present:
 		return s, s.present
 	}
-	return s.narrow(call.Revision, call.Revision)
+	return s.narrow(call.Revision)
 }
 
 // show returns the state after a read, or false if the read contradicts s. A response without
@@ -237,12 +230,12 @@ func (s state) show(answer history.Answer) (state, bool) {
 	case answer.Modified == 0:
 		return s, true
 	}
-	return s.narrow(answer.Modified, answer.Modified)
+	return s.narrow(answer.Modified)
 }
 
-// narrow tightens the bounds on the item's newest revision, and returns false if they become empty.
-func (s state) narrow(low, high uint64) (state, bool) {
-	s.low, s.high = max(s.low, low), min(s.high, high)
+// narrow fixes the item's newest revision, and returns false if it is outside the bounds.
+func (s state) narrow(revision uint64) (state, bool) {
+	s.low, s.high = max(s.low, revision), min(s.high, revision)
 	s.after = max(s.after, s.low)
 	return s, s.low <= s.high
 }

@@ -169,7 +169,10 @@ func Inserts(calls []history.Call, dumps []history.Dump) []Finding {
 	items := byItem(calls)
 	var findings []Finding
 	for _, inserts := range items {
-		findings = append(findings, twice(inserts.calls)...)
+		acknowledged := slices.DeleteFunc(slices.Clone(inserts.calls), func(c history.Call) bool { return c.Kind != history.OK })
+		if len(acknowledged) > 1 {
+			findings = append(findings, Finding{Rule: "inserts", Text: "two inserts of one item were acknowledged; want the second rejected", Calls: acknowledged[:2]})
+		}
 		for _, call := range inserts.calls {
 			findings = append(findings, kept(call, dumps)...)
 		}
@@ -178,21 +181,6 @@ func Inserts(calls []history.Call, dumps []history.Dump) []Finding {
 		findings = append(findings, phantoms(items, dump)...)
 	}
 	return findings
-}
-
-// twice reports a second acknowledged insert of one item.
-func twice(inserts []history.Call) []Finding {
-	var first *history.Call
-	for i, call := range inserts {
-		switch {
-		case call.Kind != history.OK:
-		case first == nil:
-			first = &inserts[i]
-		default:
-			return []Finding{{Rule: "inserts", Text: "two inserts of one item were acknowledged; want the second rejected", Calls: []history.Call{*first, call}}}
-		}
-	}
-	return nil
 }
 
 // kept reports an acknowledged insert that a node lacks, or a rejected insert that a node has.

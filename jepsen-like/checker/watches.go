@@ -104,12 +104,6 @@ func resultOf(event history.Event) any {
 	return result
 }
 
-// itemsOf returns the result of a Whole stream.
-func itemsOf(event history.Event) map[string]any {
-	items, _ := resultOf(event).(map[string]any)
-	return items
-}
-
 // learn records the states that a Whole stream reports, and compares them with the writes.
 func (w *watchChecker) learn(events []history.Event) {
 	var last *watchedState
@@ -126,7 +120,8 @@ func (w *watchChecker) learn(events []history.Event) {
 		case event.Result == "":
 			w.stay(last, reached, event.Revision, event)
 		default:
-			now := &watchedState{itemsOf(event), event}
+			items, _ := resultOf(event).(map[string]any)
+			now := &watchedState{items, event}
 			now.share(last)
 			if last != nil && !event.Reset && reached < event.Revision {
 				w.stay(last, reached, event.Revision-1, event)
@@ -171,11 +166,12 @@ func (w *watchChecker) step(last, now *watchedState) {
 		return
 	}
 	item, value := w.parent+"/"+changed[0], now.items[changed[0]]
+	explains := func(write history.Call) bool { return write.Item == item && valueOf(write) == numberIn(value) }
 	if write, known := w.writes.made[now.by.Revision]; known {
-		if write.Item != item || valueOf(write) != numberIn(value) {
+		if !explains(write) {
 			w.find(now.by, "wrong event: %s changed to %v, but the write at this revision was %s", item, value, describe(write))
 		}
-	} else if !w.writes.mayHaveMade(item, numberIn(value)) {
+	} else if !slices.ContainsFunc(w.writes.unknown, explains) {
 		w.find(now.by, "phantom event: %s changed to %v, which no client wrote", item, value)
 	}
 }
@@ -195,10 +191,8 @@ func (w *watchChecker) set(revision uint64, now *watchedState) {
 
 // differences returns the sorted names of the items that differ.
 func differences(old, now map[string]any) (changed []string) {
-	all := maps.Clone(old)
-	if all == nil {
-		all = map[string]any{}
-	}
+	all := map[string]any{}
+	maps.Copy(all, old)
 	maps.Copy(all, now)
 	for _, item := range sortedKeys(all) {
 		if !reflect.DeepEqual(old[item], now[item]) {
@@ -246,10 +240,6 @@ func valueOf(write history.Call) int64 {
 	return write.Number
 }
 
-func (w writes) mayHaveMade(item string, value int64) bool {
-	return slices.ContainsFunc(w.unknown, func(write history.Call) bool { return write.Item == item && valueOf(write) == value })
-}
-
 // cursor is the position of one stream.
 type cursor struct {
 	watch Watch
@@ -280,7 +270,10 @@ func (w *watchChecker) next(f *cursor, event history.Event) string {
 		}
 		return ""
 	case event.Function == history.Asked:
-		return f.compare(event)
+		if result := resultOf(event); !f.reported || !reflect.DeepEqual(f.result, result) {
+			return fmt.Sprintf("wrong final result: a query returns %v, but the stream's last result is %v", result, f.result)
+		}
+		return ""
 	}
 	result := resultOf(event)
 	problem := cmp.Or(f.checkSynced(event), f.checkOrder(event, result), w.checkResult(f, event, result))
@@ -289,14 +282,6 @@ func (w *watchChecker) next(f *cursor, event history.Event) string {
 	}
 	f.revision, f.synced = event.Revision, f.synced || event.Synced
 	return problem
-}
-
-// compare checks the stream's last result against a query's.
-func (f *cursor) compare(event history.Event) string {
-	if result := resultOf(event); !f.reported || !reflect.DeepEqual(f.result, result) {
-		return fmt.Sprintf("wrong final result: a query returns %v, but the stream's last result is %v", result, f.result)
-	}
-	return ""
 }
 
 func (f *cursor) checkSynced(event history.Event) string {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"maps"
 	"reflect"
 	"slices"
@@ -45,7 +46,10 @@ func (f Foreign) Witness(feeds []history.Feed, calls []history.Call, dumps []his
 		w.dumps[dump.Revision] = append(w.dumps[dump.Revision], dump)
 	}
 	w.replay()
-	w.reportUnseen()
+	for _, revision := range sortedKeys(w.dumps) {
+		w.findings = append(w.findings, Finding{Rule: "witness", Undecided: true, Text: fmt.Sprintf(
+			"cannot check the final state: no change feed reached revision %d, at which node %s ended", revision, w.dumps[revision][0].Node)})
+	}
 	if all := w.decided + w.undecided; w.undecided*100 > all*(100-decidedShare) {
 		w.findings = append(w.findings, Finding{Rule: "witness", Undecided: true, Text: fmt.Sprintf(
 			"cannot replay the history: %d of %d revisions are in no change feed", w.undecided, all)})
@@ -81,21 +85,13 @@ func (w *witness) replay() {
 			w.undecided++
 		}
 	}
-	if len(all) > 0 {
-		w.begin(all[0])
-		w.observe(all[0])
-		w.replayFrom(all[0], all[1:])
-	}
-}
-
-// replayFrom replays the revisions that follow previous.
-func (w *witness) replayFrom(previous uint64, revisions []uint64) {
-	for _, revision := range revisions {
-		if skipped := revision - previous - 1; skipped < restoreJump {
-			w.undecided += skipped
+	for i, revision := range all {
+		if i > 0 && revision-all[i-1]-1 < restoreJump {
+			w.undecided += revision - all[i-1] - 1
 		}
-		previous = revision
 		switch {
+		case i == 0:
+			w.begin(revision)
 		case w.tree != nil && w.covered(revision):
 			w.step(revision)
 			w.decided++
@@ -129,24 +125,22 @@ func (w *witness) step(revision uint64) {
 	if err != nil {
 		w.report(revision, "change feed sent invalid changes: %v", err)
 	}
-	w.compareBase(revision)
-}
-
-// compareBase compares the replayed tree with that of a feed that restarted at revision.
-func (w *witness) compareBase(revision uint64) {
-	base, reported := w.bases[revision]
-	if !reported {
-		return
-	}
-	if whole, _ := w.tree.Get(""); !sameJSON(base, whole.JSON) {
+	if base, restarted := w.bases[revision]; restarted && !w.isTree(base) {
 		w.report(revision, "a change feed restarted with a tree that differs from the result of the earlier changes")
 	}
+}
+
+// isTree reports whether text is the JSON of the replayed tree.
+func (w *witness) isTree(text json.RawMessage) bool {
+	whole, _ := w.tree.Get("")
+	return sameJSON(text, whole.JSON)
 }
 
 // check finds the write that made a revision's changes.
 func (w *witness) check(revision uint64, reported model.Leaves) {
 	claim, claimed := w.claims[revision]
-	alone := byWrites(w.changes[revision].Reasons)
+	// Other checkers cover the timing of expiries.
+	alone := !slices.ContainsFunc(w.changes[revision].Reasons, func(reason string) bool { return reason != "write" && reason != "transaction" })
 	if claimed {
 		w.checkClaim(revision, reported, claim, alone)
 		return
@@ -211,12 +205,6 @@ func gives(reported []json.RawMessage, results []any) bool {
 	return true
 }
 
-// byWrites reports whether writes alone caused a revision. Other checkers cover the timing of
-// expiries.
-func byWrites(reasons []string) bool {
-	return !slices.ContainsFunc(reasons, func(reason string) bool { return reason != "write" && reason != "transaction" })
-}
-
 // effectOf returns the leaves that a write would change now, or false if the model cannot tell. A
 // rejected write changes none.
 func (w *witness) effectOf(call history.Call) (model.Leaves, bool) {
@@ -229,7 +217,12 @@ func (w *witness) observe(revision uint64) {
 	if w.tree == nil {
 		return
 	}
-	w.compareDumps(revision)
+	for _, dump := range w.dumps[revision] {
+		if !w.isTree(dump.Root) {
+			w.contradict("the final tree of node %s differs from the replay of the change feeds", dump.Node)
+		}
+	}
+	delete(w.dumps, revision)
 	for _, call := range w.shown[revision] {
 		switch call.Function {
 		case history.Get:
@@ -320,24 +313,6 @@ func showsNumber(number int64, v any) bool {
 	return v == json.Number(fmt.Sprint(number))
 }
 
-// compareDumps compares the replayed tree with the final dumps at revision.
-func (w *witness) compareDumps(revision uint64) {
-	for _, dump := range w.dumps[revision] {
-		if whole, _ := w.tree.Get(""); !sameJSON(dump.Root, whole.JSON) {
-			w.contradict("the final tree of node %s differs from the replay of the change feeds", dump.Node)
-		}
-	}
-	delete(w.dumps, revision)
-}
-
-// reportUnseen reports the dumps that the replay did not reach.
-func (w *witness) reportUnseen() {
-	for _, revision := range sortedKeys(w.dumps) {
-		w.findings = append(w.findings, Finding{Rule: "witness", Undecided: true, Text: fmt.Sprintf(
-			"cannot check the final state: no change feed reached revision %d, at which node %s ended", revision, w.dumps[revision][0].Node)})
-	}
-}
-
 // neighbors is the number of revisions that a finding shows on each side.
 const neighbors = 3
 
@@ -358,4 +333,147 @@ func (w *witness) report(revision uint64, format string, args ...any) {
 	}
 	finding.Text = fmt.Sprintf("revision %d: "+format, append([]any{revision}, args...)...)
 	w.findings = append(w.findings, finding)
+}
+
+// settled returns the calls with each indeterminate write resolved by its outcome lookup, if it has
+// one.
+func settled(calls []history.Call) []history.Call {
+	reported := map[int64]history.Call{}
+	for _, call := range calls {
+		if call.Function == history.Outcome && (call.Kind == history.OK || call.Code == history.GivenUp) {
+			reported[call.Of] = call
+		}
+	}
+	calls = slices.Clone(calls)
+	for i, call := range calls {
+		if outcome, asked := reported[call.Number]; asked {
+			calls[i].Kind, calls[i].Answer, calls[i].Returned = outcome.Kind, outcome.Answer, outcome.Returned
+		}
+	}
+	return calls
+}
+
+// claim records the acknowledged writes, including those resolved by a lookup. Their revisions must
+// be unique and above their floors.
+func (w *witness) claim(calls []history.Call) {
+	known := floors(calls)
+	for _, call := range settled(calls) {
+		if call.Kind != history.OK || !call.Function.Writes() {
+			continue
+		}
+		other, taken := w.claims[call.Revision]
+		switch floor := known[call.Number]; {
+		case taken:
+			w.report(call.Revision, "two writes were acknowledged with this revision; the other is write #%d", other.Number, call)
+		case call.Revision <= floor.revision:
+			w.report(call.Revision, "real-time order violated: a write was acknowledged with this revision, want more than %d, "+
+				"which was returned before it was invoked", floor.revision, call)
+		}
+		w.claims[call.Revision] = call
+	}
+}
+
+// expiringItems returns the items to which some write gave a lifetime.
+func expiringItems(calls []history.Call) map[string]bool {
+	items := map[string]bool{}
+	for _, call := range calls {
+		if call.Ends() || call.While != "" {
+			items[call.Item] = true
+		}
+	}
+	return items
+}
+
+// shownAt returns the reads, backups, restores and decided rejections by the revision that they
+// observed.
+func shownAt(calls []history.Call) map[uint64][]history.Call {
+	shown := map[uint64][]history.Call{}
+	for _, call := range calls {
+		read := call.Kind == history.OK && (call.Function == history.Get || call.Function == history.Backup)
+		restore := call.Kind == history.OK && call.Function == history.Restore
+		refusal := call.Kind == history.Fail && call.Decided() && call.Function.Writes()
+		if call.Revision > 0 && (read || restore || refusal) {
+			shown[call.Revision] = append(shown[call.Revision], call)
+		}
+	}
+	return shown
+}
+
+// indeterminates holds the writes with an unknown outcome, under each item that they touch.
+type indeterminates map[string][]*indeterminate
+
+type indeterminate struct {
+	call history.Call
+	// floor is a revision that existed before the write was invoked.
+	floor uint64
+	// matched is set once the write has been matched with a revision.
+	matched bool
+}
+
+func indeterminatesOf(calls []history.Call) indeterminates {
+	all, known := indeterminates{}, floors(calls)
+	for _, call := range settled(calls) {
+		if call.Kind != history.Info || !call.Function.Writes() {
+			continue
+		}
+		one := &indeterminate{call: call, floor: known[call.Number].revision}
+		for _, item := range touched(call.Request) {
+			all[item] = append(all[item], one)
+		}
+	}
+	return all
+}
+
+// touched returns the items that a write may change.
+func touched(request history.Request) []string {
+	if request.Function != history.Transact {
+		return []string{request.Item}
+	}
+	var items []string
+	for _, clause := range request.Then {
+		items = append(items, clause.Item)
+	}
+	return items
+}
+
+// match matches a revision's changes with an indeterminate write that is not matched yet. It
+// prefers an exact match to a write whose effect the model cannot compute, because another revision
+// may need that write.
+func (s indeterminates) match(revision uint64, reported model.Leaves, effectOf func(history.Call) (model.Leaves, bool)) bool {
+	var doubtful *indeterminate
+	for one := range s.near(reported) {
+		if one.matched || one.floor >= revision {
+			continue
+		}
+		effect, known := effectOf(one.call)
+		if known && reflect.DeepEqual(effect, reported) {
+			one.matched = true
+			return true
+		}
+		if !known && doubtful == nil {
+			doubtful = one
+		}
+	}
+	if doubtful != nil {
+		doubtful.matched = true
+	}
+	return doubtful != nil
+}
+
+// near yields the indeterminate writes that may have touched one of the leaves.
+func (s indeterminates) near(reported model.Leaves) iter.Seq[*indeterminate] {
+	return func(yield func(*indeterminate) bool) {
+		for _, leaf := range sortedKeys(reported) {
+			for item := leaf; ; item = parent(item) {
+				for _, one := range s[item] {
+					if !yield(one) {
+						return
+					}
+				}
+				if item == "" {
+					break
+				}
+			}
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -167,7 +168,7 @@ func (c *Client) Subscribe(ctx context.Context, node string, parameters url.Valu
 		return nil, err
 	}
 	s := &Stream{cancel: cancel}
-	s.read(response.Body)
+	s.body, s.lines = response.Body, bufio.NewReader(response.Body)
 	if response.StatusCode == http.StatusOK {
 		return s, nil
 	}

@@ -25,6 +25,9 @@ var methods = map[history.Function]string{
 	history.Outcome:  http.MethodPost,
 }
 
+// routes are the URL paths of the functions that do not address an item.
+var routes = map[history.Function]string{history.Transact: "/v1/transaction", history.Outcome: "/v1/outcome"}
+
 // definiteCodes are the codes that prove that a write was not applied.
 var definiteCodes = []string{
 	history.NotFound, history.Exists, history.Conflict,
@@ -37,29 +40,21 @@ var definiteCodes = []string{
 func (c *Client) Do(ctx context.Context, request history.Request) (history.Kind, history.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	m := jsonMessage(methods[request.Function], resource(request), options(request), content(request))
+	m := jsonMessage(methods[request.Function], cmp.Or(routes[request.Function], itemPath(request.Item)), options(request), content(request))
 	if request.IfMatch > 0 {
 		m.Header.Set("If-Match", strconv.FormatUint(request.IfMatch, 10))
 	}
 	status, body, err := c.Send(ctx, request.Node, m)
+	if Unsent(err) {
+		return history.Fail, history.Answer{Detail: err.Error()}
+	}
 	if err != nil {
-		return lost(request, err)
+		return unknown(request), history.Answer{Detail: err.Error()}
 	}
 	if status == http.StatusOK || status == http.StatusCreated {
 		return done(request, status, body)
 	}
 	return failed(request, status, body)
-}
-
-// resource returns the URL path of a request.
-func resource(request history.Request) string {
-	switch request.Function {
-	case history.Transact:
-		return "/v1/transaction"
-	case history.Outcome:
-		return "/v1/outcome"
-	}
-	return itemPath(request.Item)
 }
 
 // itemPath returns the URL path of an item. An empty item is the root.
@@ -102,7 +97,7 @@ func options(request history.Request) url.Values {
 func content(request history.Request) []byte {
 	switch request.Function {
 	case history.Transact:
-		return transaction(request)
+		return object(map[string]any{"if": clauses(request.If), "then": clauses(request.Then)})
 	case history.Outcome:
 		return fmt.Appendf(nil, "{\"write\":%q}", request.Write)
 	}
@@ -114,15 +109,6 @@ func content(request history.Request) []byte {
 		return []byte(number)
 	}
 	return fmt.Appendf(nil, "{%q:%s}", request.Field, number)
-}
-
-// lost classifies a request that got no response.
-func lost(request history.Request, err error) (history.Kind, history.Answer) {
-	answer := history.Answer{Detail: err.Error()}
-	if Unsent(err) {
-		return history.Fail, answer
-	}
-	return unknown(request), answer
 }
 
 // unknown returns the kind of an operation with an unknown result. A read has no effect, so it
@@ -142,14 +128,9 @@ type success struct {
 	Results  []json.RawMessage `json:"results"`
 }
 
-// fits reports whether there is a result for each operation of a transaction.
-func (s success) fits(request history.Request) bool {
-	return request.Function != history.Transact || len(s.Results) == len(request.Then)
-}
-
 func done(request history.Request, status int, body []byte) (history.Kind, history.Answer) {
 	var got success
-	if err := json.Unmarshal(body, &got); err != nil || got.Revision == 0 || !got.fits(request) {
+	if err := json.Unmarshal(body, &got); err != nil || got.Revision == 0 || request.Function == history.Transact && len(got.Results) != len(request.Then) {
 		return unknown(request), history.Answer{Code: history.Unexpected, Detail: unexpected(status, body).Error()}
 	}
 	answer := history.Answer{Revision: got.Revision, Results: got.Results}
@@ -185,11 +166,6 @@ func failed(request history.Request, status int, body []byte) (history.Kind, his
 		return history.OK, answer
 	}
 	return history.Fail, answer
-}
-
-// transaction returns the body of a transaction.
-func transaction(request history.Request) []byte {
-	return object(map[string]any{"if": clauses(request.If), "then": clauses(request.Then)})
 }
 
 func clauses(list []history.Clause) []json.RawMessage {

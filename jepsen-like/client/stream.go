@@ -91,7 +91,7 @@ func (c *Client) Watch(ctx context.Context, node string, parameters url.Values, 
 		s.end()
 		return nil, err
 	}
-	s.read(response.Body)
+	s.body, s.lines = response.Body, bufio.NewReader(response.Body)
 	if response.StatusCode != http.StatusOK {
 		defer s.Close()
 		text, err := io.ReadAll(response.Body)
@@ -102,8 +102,6 @@ func (c *Client) Watch(ctx context.Context, node string, parameters url.Values, 
 	}
 	return s, nil
 }
-
-func (s *Stream) read(body io.ReadCloser) { s.body, s.lines = body, bufio.NewReader(body) }
 
 // Next waits for the next event. It returns io.EOF if the node ended the stream.
 func (s *Stream) Next() (Event, error) {

@@ -2,7 +2,6 @@ package cycles
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -19,9 +18,17 @@ func Check(history []Transaction) []Anomaly {
 	if a.index(); len(a.found) > 0 {
 		return a.found
 	}
-	a.checkInside()
+	for i, tx := range history {
+		if tx.Outcome == OK {
+			a.checkTransaction(i, tx)
+		}
+	}
 	a.findOrders()
-	a.checkLists()
+	reported := map[element]bool{} // each element is reported once, because all later reads have it too
+	for _, r := range a.reads {
+		a.checkElements(r, reported)
+		a.checkEnd(r)
+	}
 	a.findCommitted()
 	a.checkLost()
 	g := a.graph()
@@ -68,17 +75,14 @@ func (a *analysis) index() {
 			}
 			if !op.Reads {
 				own[op.Key]++
-				a.indexAppend(i, element{op.Key, op.Element})
+				e := element{op.Key, op.Element}
+				if other, taken := a.writers[e]; taken {
+					a.report(Malformed, "T%d and T%d both append %v", other, i, e)
+				}
+				a.writers[e] = i
 			}
 		}
 	}
-}
-
-func (a *analysis) indexAppend(by int, e element) {
-	if other, taken := a.writers[e]; taken {
-		a.report(Malformed, "T%d and T%d both append %v", other, by, e)
-	}
-	a.writers[e] = by
 }
 
 // findOrders takes the longest list of each key as its version order, and reports lists that are
@@ -90,19 +94,12 @@ func (a *analysis) findOrders() {
 		}
 	}
 	for _, r := range a.reads {
-		if order := a.orders[r.key]; !a.broken[r.key] {
-			a.compare(r, order[:len(r.list)])
-		}
-	}
-}
-
-// compare reports where a list departs from its key's order.
-func (a *analysis) compare(r read, order []int) {
-	for i, value := range r.list {
-		if value != order[i] {
-			a.reportKey(r.key, IncompatibleOrder, "T%d read %d at index %d of %s, but the longest read has %d there: %v and %v",
-				r.by, value, i, r.key, order[i], Read(r.key, r.list[:i+1]...), Read(r.key, order[:i+1]...))
-			return
+		order := a.orders[r.key]
+		for i, value := range r.list {
+			if value != order[i] && !a.broken[r.key] {
+				a.reportKey(r.key, IncompatibleOrder, "T%d read %d at index %d of %s, but the longest read has %d there: %v and %v",
+					r.by, value, i, r.key, order[i], Read(r.key, r.list[:i+1]...), Read(r.key, order[:i+1]...))
+			}
 		}
 	}
 }
@@ -123,28 +120,7 @@ func (a *analysis) findCommitted() {
 	}
 }
 
-// keys returns the keys that have a usable order or no list at all, sorted.
-func (a *analysis) keys() []string {
-	all := map[string]bool{}
-	for e := range a.writers {
-		all[e.key] = true
-	}
-	for key := range a.broken {
-		delete(all, key)
-	}
-	return slices.Sorted(maps.Keys(all))
-}
-
-// checkInside compares each read with what its own transaction had read and
-// appended before.
-func (a *analysis) checkInside() {
-	for i, tx := range a.history {
-		if tx.Outcome == OK {
-			a.checkTransaction(i, tx)
-		}
-	}
-}
-
+// checkTransaction compares each read with what its own transaction had read and appended before.
 func (a *analysis) checkTransaction(i int, tx Transaction) {
 	// whole marks the keys that were read before. For other keys, only the transaction's own
 	// appends are known.
@@ -160,16 +136,6 @@ func (a *analysis) checkTransaction(i int, tx Transaction) {
 			a.reportKey(op.Key, Internal, "T%d read %v, which contradicts its own earlier reads and appends %v", i, op, Read(op.Key, expected...))
 		}
 		whole[op.Key], ends[op.Key] = true, op.List
-	}
-}
-
-// checkLists checks each read in isolation.
-func (a *analysis) checkLists() {
-	// Report each element once, because all later reads have it too.
-	reported := map[element]bool{}
-	for _, r := range a.reads {
-		a.checkElements(r, reported)
-		a.checkEnd(r)
 	}
 }
 
@@ -215,32 +181,30 @@ func (a *analysis) checkEnd(r read) {
 	if !known || writer == r.by || a.history[writer].Outcome == Failed {
 		return
 	}
-	if last := a.lastAppend(writer, r.key); last != e.value {
-		a.report(G1b, "T%d read %v, but T%d appends %d after %d", r.by, Read(r.key, list...), writer, last, e.value)
-	}
-}
-
-func (a *analysis) lastAppend(by int, key string) int {
 	last := 0
-	for _, op := range a.history[by].Ops {
-		if !op.Reads && op.Key == key {
+	for _, op := range a.history[writer].Ops {
+		if !op.Reads && op.Key == r.key {
 			last = op.Element
 		}
 	}
-	return last
+	if last != e.value {
+		a.report(G1b, "T%d read %v, but T%d appends %d after %d", r.by, Read(r.key, list...), writer, last, e.value)
+	}
 }
 
 // checkLost reports acknowledged appends that no read has, although a read of the key started after
 // they completed.
 func (a *analysis) checkLost() {
-	latest := a.latestReads()
+	latest := map[string]int{} // the reader of each key that started last
+	for _, r := range a.reads {
+		if other, known := latest[r.key]; !known || a.history[r.by].Call > a.history[other].Call {
+			latest[r.key] = r.by
+		}
+	}
 	for i, tx := range a.history {
 		for _, op := range tx.Ops {
-			reader, any := latest[op.Key]
-			if op.Reads || tx.Outcome != OK || a.broken[op.Key] {
-				continue
-			}
-			if !any || a.history[reader].Call <= tx.Return {
+			reader, read := latest[op.Key]
+			if op.Reads || tx.Outcome != OK || a.broken[op.Key] || !read || a.history[reader].Call <= tx.Return {
 				continue
 			}
 			if !slices.Contains(a.orders[op.Key], op.Element) {
@@ -249,16 +213,4 @@ func (a *analysis) checkLost() {
 			}
 		}
 	}
-}
-
-// latestReads returns the reader of each key that started last.
-func (a *analysis) latestReads() map[string]int {
-	latest := map[string]int{}
-	for _, r := range a.reads {
-		now, any := latest[r.key]
-		if !any || a.history[r.by].Call > a.history[now].Call {
-			latest[r.key] = r.by
-		}
-	}
-	return latest
 }

@@ -2,6 +2,7 @@ package fake
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,9 +12,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/model"
 )
 
@@ -182,7 +186,13 @@ func (c *Cluster) RoundTrip(request *http.Request) (*http.Response, error) {
 	if now, up := c.life(id); !up || now != life {
 		return nil, errReset
 	}
-	return respond(request, status, body)
+	text, err := json.Marshal(body)
+	if err != nil {
+		return nil, err
+	}
+	return &http.Response{
+		StatusCode: status, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(text)), Request: request,
+	}, nil
 }
 
 // life identifies a node's current process by its number of kills.
@@ -207,19 +217,6 @@ func (c *Cluster) awaitResume(ctx context.Context, id string) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-func respond(request *http.Request, status int, body any) (*http.Response, error) {
-	text, err := json.Marshal(body)
-	if err != nil {
-		return nil, err
-	}
-	return &http.Response{
-		StatusCode: status,
-		Header:     http.Header{"Content-Type": {"application/json"}},
-		Body:       io.NopCloser(bytes.NewReader(text)),
-		Request:    request,
-	}, nil
 }
 
 // saved is a backup: a tree and its items' lifetimes.
@@ -280,4 +277,108 @@ func (c *Cluster) restoreLocked(request *http.Request) (int, any, error) {
 	c.applyLocked(model.Effect{"": whole}, byWrite)
 	c.mu.lifetimes = maps.Clone(s.lifetimes)
 	return http.StatusOK, map[string]any{"revision": c.mu.tree.Revision}, nil
+}
+
+var functions = map[string]history.Function{
+	http.MethodPost:   history.Insert,
+	http.MethodPatch:  history.Update,
+	http.MethodPut:    history.Put,
+	http.MethodDelete: history.Remove,
+}
+
+// parseWrite decodes a write to an item, or a transaction.
+func parseWrite(request *http.Request, item string) (w history.Request, err error) {
+	query := request.URL.Query()
+	for name, to := range map[string]*time.Duration{"timeout": &w.Timeout, "ttl": &w.TTL, "ephemeral": &w.Ephemeral} {
+		if *to, err = duration(query.Get(name)); err != nil {
+			return w, err
+		}
+	}
+	w.While = slashed(query.Get("while"))
+	if held, token, found := strings.Cut(query.Get("if-held"), ":"); found {
+		w.Held = slashed(held)
+		if w.Token, err = strconv.ParseUint(token, 10, 64); err != nil {
+			return w, err
+		}
+	}
+	if item == request.URL.Path {
+		return w, parseTransaction(request, &w)
+	}
+	w.Function, w.Item = functions[request.Method], item
+	if condition := request.Header.Get("If-Match"); condition != "" {
+		if w.IfMatch, err = strconv.ParseUint(condition, 10, 64); err != nil {
+			return w, err
+		}
+	}
+	if w.Function == history.Remove {
+		return w, nil
+	}
+	return w, parseNumber(request, &w)
+}
+
+func duration(text string) (time.Duration, error) { return time.ParseDuration(cmp.Or(text, "0")) }
+
+// slashed converts a path parameter to an item name.
+func slashed(path string) string { return strings.ReplaceAll(path, ".", "/") }
+
+// parseNumber decodes a body that is a number, or an object with one numeric field.
+func parseNumber(request *http.Request, w *history.Request) error {
+	var body json.RawMessage
+	if err := json.NewDecoder(request.Body).Decode(&body); err != nil {
+		return err
+	}
+	if json.Unmarshal(body, &w.Number) == nil {
+		return nil
+	}
+	var fields map[string]int64
+	err := json.Unmarshal(body, &fields)
+	for field, number := range fields {
+		w.Field, w.Number = field, number
+	}
+	return err
+}
+
+func parseTransaction(request *http.Request, w *history.Request) error {
+	var body struct{ If, Then []map[string]json.RawMessage }
+	if err := json.NewDecoder(request.Body).Decode(&body); err != nil {
+		return err
+	}
+	w.Function = history.Transact
+	for _, form := range body.If {
+		clause, err := parseClause(form, history.Missing, history.Unmodified)
+		if err != nil {
+			return err
+		}
+		w.If = append(w.If, clause)
+	}
+	for _, form := range body.Then {
+		clause, err := parseClause(form, history.Set, history.Add, history.Append)
+		if err != nil {
+			return err
+		}
+		w.Then = append(w.Then, clause)
+	}
+	return nil
+}
+
+// parseClause decodes a "matches" clause or one of the known functions.
+func parseClause(form map[string]json.RawMessage, known ...history.Function) (history.Clause, error) {
+	clause := history.Clause{Value: form["value"], Result: form["result"]}
+	path := form["path"]
+	if clause.Query = form[string(history.Matches)]; clause.Query != nil {
+		clause.Function = history.Matches
+	} else if at := slices.IndexFunc(known, func(f history.Function) bool { return form[string(f)] != nil }); at >= 0 {
+		clause.Function, path = known[at], form[string(known[at])]
+	} else {
+		return clause, fmt.Errorf("unknown clause %v", form)
+	}
+	var keys []string
+	if err := json.Unmarshal(path, &keys); err != nil {
+		return clause, err
+	}
+	clause.Item = strings.Join(keys, "/")
+	if since := form["since"]; since != nil {
+		return clause, json.Unmarshal(since, &clause.Since)
+	}
+	return clause, nil
 }

@@ -76,10 +76,9 @@ func (w *watch) run(since uint64) error {
 		if err := w.sendChanges(changes, false); err != nil {
 			return err
 		}
-		silent := time.NewTimer(w.progress)
 		select {
 		case <-changed:
-		case <-silent.C:
+		case <-time.After(w.progress):
 			if err := w.send("progress", map[string]any{"revision": w.view.tree.Revision}); err != nil {
 				return err
 			}
@@ -88,7 +87,6 @@ func (w *watch) run(since uint64) error {
 		case <-w.ctx.Done():
 			return w.ctx.Err()
 		}
-		silent.Stop()
 		if err := w.cluster.awaitResume(w.ctx, w.node); err != nil {
 			return err
 		}
@@ -107,7 +105,9 @@ func (w *watch) begin(since uint64) error {
 	case WatchTwice:
 		at--
 	case WatchForgets:
-		at = w.cluster.revision()
+		w.cluster.mu.Lock()
+		at = w.cluster.mu.tree.Revision
+		w.cluster.mu.Unlock()
 	}
 	seen := 0
 	for seen < len(all) && all[seen].revision <= at {
@@ -130,7 +130,8 @@ func (w *watch) sendChanges(changes []change, sync bool) error {
 		}
 		changes = changes[len(now):]
 		touched := w.view.follow(now)
-		if (!touched || w.same()) && !w.unrelated() {
+		// The root changes with every revision.
+		if (!touched || !w.view.isRoot() && !w.bare && bytes.Equal(w.sent, w.view.result())) && !w.unrelated() {
 			continue
 		}
 		synced = sync && len(changes) == 0
@@ -142,11 +143,6 @@ func (w *watch) sendChanges(changes []change, sync bool) error {
 		return w.send("synced", map[string]any{"revision": w.view.tree.Revision, "synced": true})
 	}
 	return nil
-}
-
-// same reports whether the result equals the last one sent. The root changes with every revision.
-func (w *watch) same() bool {
-	return !w.view.isRoot() && !w.bare && bytes.Equal(w.sent, w.view.result())
 }
 
 // unrelated reports whether the bug WatchUnrelated sends an event without a change.
@@ -170,7 +166,7 @@ func (w *watch) event(changes []change, synced bool) error {
 	if w.changes || w.onlyChanges {
 		data["changes"], data["reasons"] = w.parts(changes)
 	}
-	if w.hides() {
+	if w.isFaultyFeed(SkippingFeed) || w.cluster.bug == WatchGap && w.every && !w.view.isRoot() && w.made%bugEvery == 0 {
 		return nil
 	}
 	return w.send("", data)
@@ -186,12 +182,6 @@ func (w *watch) parts(changes []change) (parts []history.Change, reasons []strin
 		parts = []history.Change{{Path: "forked", New: json.RawMessage("1")}}
 	}
 	return parts, reasons
-}
-
-// hides reports whether a bug drops this event.
-func (w *watch) hides() bool {
-	return w.isFaultyFeed(SkippingFeed) ||
-		w.cluster.bug == WatchGap && w.every && !w.view.isRoot() && w.made%bugEvery == 0
 }
 
 // isFaultyFeed reports whether the given bug hits this event of a change feed.
@@ -224,12 +214,6 @@ func (c *Cluster) changesSince(revision uint64) ([]change, <-chan struct{}) {
 	return log[at:len(log):len(log)], c.mu.changed
 }
 
-func (c *Cluster) revision() uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.tree.Revision
-}
-
 // view is the part of the tree that a query covers.
 type view struct {
 	path  string
@@ -260,7 +244,9 @@ func (v *view) isRoot() bool { return v.path == "" }
 // follow applies changes, and reports whether any is in the view.
 func (v *view) follow(changes []change) (touched bool) {
 	for _, c := range changes {
-		unseen := func(part history.Change) bool { return !v.sees(slashed(part.Path)) }
+		unseen := func(part history.Change) bool {
+			return !v.isRoot() && !strings.HasPrefix(slashed(part.Path)+"/", v.path+"/")
+		}
 		within := slices.DeleteFunc(slices.Clone(c.parts), unseen)
 		if err := v.tree.Follow(within, c.revision); err != nil {
 			panic("fake: invalid change: " + err.Error())
@@ -268,11 +254,6 @@ func (v *view) follow(changes []change) (touched bool) {
 		touched = touched || v.isRoot() || len(within) > 0
 	}
 	return touched
-}
-
-// sees reports whether an item is at or beneath the path.
-func (v *view) sees(item string) bool {
-	return v.isRoot() || item == v.path || strings.HasPrefix(item, v.path+"/")
 }
 
 func (v *view) exists() bool { return v.tree.Has(v.path) }

@@ -1,12 +1,14 @@
 package fake
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/model"
@@ -18,8 +20,9 @@ func (c *Cluster) writeLocked(request history.Request, id string) (int, any, err
 	if deaf || !c.ledLocked() {
 		return reject("no_leader", 0)
 	}
-	d, err := c.decideLocked(request)
-	if err != nil {
+	var d decided
+	var err error
+	if d.effect, d.refusal, d.results, err = c.mu.tree.Decide(c.misreadLocked(request)); err != nil {
 		return invalid(err)
 	}
 	if d.refusal.Code != "" {
@@ -144,12 +147,6 @@ type decided struct {
 	results []any
 }
 
-// decideLocked decides a write, subject to the cluster's bug.
-func (c *Cluster) decideLocked(request history.Request) (d decided, err error) {
-	d.effect, d.refusal, d.results, err = c.mu.tree.Decide(c.misreadLocked(request))
-	return d, err
-}
-
 // misreadLocked returns the request as the cluster's bug misinterprets it.
 func (c *Cluster) misreadLocked(request history.Request) history.Request {
 	exists := c.mu.tree.Has(request.Item)
@@ -163,16 +160,12 @@ func (c *Cluster) misreadLocked(request history.Request) history.Request {
 		request.Held = ""
 	case c.bug == UncheckedReads:
 		request.If = without(request.If, history.Unmodified)
-	case c.bug == OldPhantom && c.heldBefore(request):
-		request.If = without(request.If, history.Matches)
+	case c.bug == OldPhantom:
+		if _, refusal, _, err := c.mu.old.Decide(request); err == nil && refusal.Code == "" {
+			request.If = without(request.If, history.Matches)
+		}
 	}
 	return request
-}
-
-// heldBefore reports whether the conditions held in the old tree.
-func (c *Cluster) heldBefore(request history.Request) bool {
-	_, refusal, _, err := c.mu.old.Decide(request)
-	return err == nil && refusal.Code == ""
 }
 
 // without returns the conditions except those of one function.
@@ -187,7 +180,11 @@ func (c *Cluster) applyLocked(effect model.Effect, reason string) {
 	if c.deleteDependentsLocked(effect) {
 		reasons = append(reasons, byKeeper)
 	}
-	made := change{c.mu.tree.Revision + 1, c.partsLocked(effect), reasons}
+	made := change{revision: c.mu.tree.Revision + 1, reasons: reasons}
+	for item, now := range effect {
+		was, _ := c.mu.tree.Get(item)
+		made.parts = append(made.parts, history.Change{Path: strings.ReplaceAll(item, "/", "."), Old: jsonOf(was), New: jsonOf(now)})
+	}
 	c.mu.tree.Make(effect, made.revision)
 	c.mu.log = append(c.mu.log, made)
 	close(c.mu.changed)
@@ -199,16 +196,6 @@ type change struct {
 	revision uint64
 	parts    []history.Change
 	reasons  []string
-}
-
-// partsLocked converts an effect to the changes that watches report.
-func (c *Cluster) partsLocked(effect model.Effect) []history.Change {
-	var parts []history.Change
-	for item, now := range effect {
-		was, _ := c.mu.tree.Get(item)
-		parts = append(parts, history.Change{Path: strings.ReplaceAll(item, "/", "."), Old: jsonOf(was), New: jsonOf(now)})
-	}
-	return parts
 }
 
 // jsonOf returns the JSON of a value, or nil if it is missing.
@@ -234,4 +221,95 @@ func (c *Cluster) oldestLocked(set string) (oldest string) {
 		}
 	}
 	return oldest
+}
+
+// life says when an item expires.
+type life struct {
+	// due is the expiry time, or zero if there is none yet.
+	due time.Time
+	// node is the node of an ephemeral item, and timeout is how long it may be unreachable.
+	node    string
+	timeout time.Duration
+	// owner is the item with which this one is deleted, or empty.
+	owner string
+}
+
+// The HTTP API's reasons for changes.
+const (
+	byWrite       = "write"
+	byTransaction = "transaction"
+	byLease       = "lease"
+	bySession     = "session"
+	byKeeper      = "keeper"
+)
+
+// setLifetimeLocked records the lifetime of a written item, if it has one.
+func (c *Cluster) setLifetimeLocked(request history.Request, node string) {
+	if !request.Ends() && request.While == "" {
+		return
+	}
+	l := c.mu.lifetimes[request.Item]
+	switch {
+	case request.TTL > 0 && c.bug == EarlyLease:
+		l.due = time.Now().Add(request.TTL / 2)
+	case request.TTL > 0 && c.bug != EndlessLease:
+		l.due = time.Now().Add(request.TTL)
+	case request.Ephemeral > 0 && c.bug == LostSession:
+		l.due = time.Now().Add(request.Ephemeral)
+	}
+	if request.Ephemeral > 0 {
+		l.node, l.timeout = node, request.Ephemeral
+	}
+	l.owner = cmp.Or(request.While, l.owner)
+	c.mu.lifetimes[request.Item] = l
+}
+
+// deleteDependentsLocked adds the dependents of removed items to an effect, and reports whether there
+// are any.
+func (c *Cluster) deleteDependentsLocked(effect model.Effect) (any bool) {
+	var ended []string
+	for item, now := range effect {
+		if !now.Is {
+			ended = append(ended, item)
+		}
+	}
+	for len(ended) > 0 {
+		owner := ended[0]
+		ended = ended[1:]
+		delete(c.mu.lifetimes, owner)
+		for item, life := range c.mu.lifetimes {
+			if life.owner == owner && c.bug != LeftBehind {
+				effect[item] = model.Value{}
+				ended, any = append(ended, item), true
+			}
+		}
+	}
+	return any
+}
+
+// expireLocked deletes the items that are due.
+func (c *Cluster) expireLocked() {
+	for item, life := range c.mu.lifetimes {
+		if life.due.IsZero() || time.Now().Before(life.due) {
+			continue
+		}
+		reason := byLease
+		if life.timeout > 0 {
+			reason = bySession
+		}
+		c.applyLocked(model.Effect{item: {}}, reason)
+	}
+}
+
+// endSessionLocked starts the session timeout of a node's ephemeral items.
+func (c *Cluster) endSessionLocked(node string) {
+	if c.bug == Orphans {
+		return
+	}
+	for item, life := range c.mu.lifetimes {
+		if life.node == node && life.timeout > 0 && life.due.IsZero() {
+			life.due = time.Now().Add(life.timeout)
+			c.mu.lifetimes[item] = life
+		}
+	}
 }

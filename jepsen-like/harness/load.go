@@ -76,7 +76,7 @@ func (l *load) serve(ctx context.Context, w *worker) {
 		if !ok {
 			continue
 		}
-		if request.Function.Writes() && !l.take() {
+		if request.Function.Writes() && l.left.Add(-1) < 0 {
 			l.stop()
 			return
 		}
@@ -104,9 +104,6 @@ func (l *load) next(w *worker) (workload.Workload, history.Request, bool) {
 	return nil, history.Request{}, false
 }
 
-// take reports whether one more write may be invoked.
-func (l *load) take() bool { return l.left.Add(-1) >= 0 }
-
 // perform records and runs one operation. It returns false if the node was unavailable, so that the
 // client backs off.
 func (l *load) perform(ctx context.Context, w *worker, task workload.Workload, request history.Request) bool {
@@ -126,12 +123,8 @@ func (l *load) perform(ctx context.Context, w *worker, task workload.Workload, r
 // DefaultGeneral is the usual value of Config.General.
 const DefaultGeneral = 160
 
-const (
-	// generalStream is the random stream of the general workload.
-	generalStream = 1 << 35
-	// maxGeneralSteps bounds the history of a long run, in which the rate is lower.
-	maxGeneralSteps = 30_000
-)
+// maxGeneralSteps bounds the history of a long run, in which the rate is lower.
+const maxGeneralSteps = 30_000
 
 // newGeneral returns the general workload, or nil if the run has none.
 func (h *Harness) newGeneral() *general.Workload {

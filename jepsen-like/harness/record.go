@@ -199,13 +199,24 @@ func readAny[T any](dir, name string) ([]T, error) {
 
 // readAll reads a file of JSON values, or its compressed form.
 func readAll[T any](dir, name string) ([]T, error) {
-	file, err := open(dir, name)
+	file, err := os.Open(filepath.Join(dir, name))
+	if errors.Is(err, fs.ErrNotExist) {
+		if packed, other := os.Open(filepath.Join(dir, name+".gz")); !errors.Is(other, fs.ErrNotExist) {
+			file, err = packed, other
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
+	var text io.Reader = file
+	if filepath.Ext(file.Name()) == ".gz" {
+		if text, err = gzip.NewReader(file); err != nil {
+			return nil, fmt.Errorf("%s.gz: %w", name, err)
+		}
+	}
 	var values []T
-	decoder := json.NewDecoder(bufio.NewReader(file))
+	decoder := json.NewDecoder(bufio.NewReader(text))
 	for {
 		var value T
 		err := decoder.Decode(&value)
@@ -218,30 +229,3 @@ func readAll[T any](dir, name string) ([]T, error) {
 		values = append(values, value)
 	}
 }
-
-func open(dir, name string) (io.ReadCloser, error) {
-	plain, missing := os.Open(filepath.Join(dir, name))
-	if !errors.Is(missing, fs.ErrNotExist) {
-		return plain, missing
-	}
-	packed, err := os.Open(filepath.Join(dir, name+".gz"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, missing
-	}
-	if err != nil {
-		return nil, err
-	}
-	lines, err := gzip.NewReader(packed)
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("%s.gz: %w", name, err), packed.Close())
-	}
-	return unpacked{lines, packed}, nil
-}
-
-// unpacked reads a compressed file.
-type unpacked struct {
-	*gzip.Reader
-	file io.Closer
-}
-
-func (u unpacked) Close() error { return errors.Join(u.Reader.Close(), u.file.Close()) }

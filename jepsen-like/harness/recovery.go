@@ -3,11 +3,14 @@ package harness
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
+	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/internal/wait"
@@ -34,20 +37,12 @@ const (
 // errNotConverged is matched by settle's error if the nodes are not ready at one revision.
 var errNotConverged = errors.New("the nodes did not converge")
 
-// recover returns the cluster's state after the faults. A failure to converge is a result, not an
-// error.
-func (h *Harness) recover(ctx context.Context, healed time.Time) Ending {
-	end, err := h.recoverAll(ctx, healed)
-	if err != nil {
-		end = Ending{Problem: err.Error(), Took: end.Took}
-	}
-	return end
-}
-
-// recoverAll waits for the nodes to converge, runs the clients without faults, checks that every
+// recover waits for the nodes to converge, runs the clients without faults, checks that every
 // node serves requests, and dumps each node's tree.
-func (h *Harness) recoverAll(ctx context.Context, healed time.Time) (end Ending, err error) {
-	if _, err = h.settleIn(ctx, healTimeout); err != nil {
+func (h *Harness) recover(ctx context.Context, healed time.Time) (end Ending, err error) {
+	healing, cancel := context.WithTimeout(ctx, healTimeout)
+	defer cancel()
+	if _, err = h.settle(healing); err != nil {
 		return end, err
 	}
 	end.Took = time.Since(healed)
@@ -55,7 +50,8 @@ func (h *Harness) recoverAll(ctx context.Context, healed time.Time) (end Ending,
 	if err = h.awaitVoters(ctx); err != nil {
 		return end, err
 	}
-	h.calm(ctx)
+	calm, stop := context.WithTimeout(ctx, h.config.Calm)
+	h.work(ctx, calm, stop, 0, true)
 	h.exercise(ctx)
 	end.Statuses, end.Dumps, err = h.readBack(ctx)
 	return end, err
@@ -118,24 +114,6 @@ func (h *Harness) dump(ctx context.Context, statuses []client.Status) ([]history
 	return dumps, nil
 }
 
-// calm runs the clients without faults and without a write limit.
-func (h *Harness) calm(ctx context.Context) {
-	working, stop := context.WithTimeout(ctx, h.config.Calm)
-	h.work(ctx, working, stop, 0, true)
-}
-
-func (h *Harness) workFor(ctx context.Context, time time.Duration) {
-	working, stop := context.WithTimeout(ctx, time)
-	defer stop()
-	h.load.work(ctx, working, stop, 0)
-}
-
-func (h *Harness) settleIn(ctx context.Context, timeout time.Duration) ([]client.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return h.settle(ctx)
-}
-
 // settle waits until all nodes are ready at one revision, and returns their statuses. If ctx is
 // done first, the error gives the last obstacle.
 func (h *Harness) settle(ctx context.Context) ([]client.Status, error) {
@@ -182,16 +160,168 @@ func (h *Harness) exercise(ctx context.Context) {
 		for i := range livenessEach {
 			item := fmt.Sprintf("%s/%s%d", livenessWorkload, id, i)
 			request := history.Request{Workload: livenessWorkload, Node: id, Item: item, Function: history.Put}
-			h.exerciseOnce(ctx, process, request)
+			h.do(ctx, process, request)
 			request.Function, request.Linearizable = history.Get, true
-			h.exerciseOnce(ctx, process+1, request)
+			h.do(ctx, process+1, request)
 			process += 2
 		}
 	}
 }
 
-func (h *Harness) exerciseOnce(ctx context.Context, process int, request history.Request) {
+// do performs and records one of the harness's own operations.
+func (h *Harness) do(ctx context.Context, process int, request history.Request) (history.Kind, history.Answer) {
 	request = h.recorder.Invoke(process, request)
 	kind, answer := h.client.Do(ctx, request)
 	h.recorder.Complete(process, request, kind, answer)
+	return kind, answer
+}
+
+const (
+	// backupsEach is the number of backups taken during the faults. The history keeps the full
+	// content of each.
+	backupsEach = 8
+	// leastBackupPause keeps backups from dominating a short run.
+	leastBackupPause = time.Second
+	// backupWorkload names backups and their restore in the history.
+	backupWorkload = "backups"
+	// backupProcess is the first process number of those operations, above the range of
+	// livenessProcess.
+	backupProcess = livenessProcess + livenessProcess/2
+)
+
+// archive is a cluster that can decode its backups.
+type archive interface {
+	// ReadBackup verifies a whole backup, and returns its revision and its content as JSON.
+	ReadBackup(ctx context.Context, backup []byte) (revision uint64, root json.RawMessage, err error)
+}
+
+type backup struct {
+	file []byte
+	root json.RawMessage
+}
+
+// takeBackups takes backups from the nodes in turn until ctx is done. The last one from the first
+// half of the run is restored later.
+func (h *Harness) takeBackups(ctx context.Context) {
+	a, ok := h.cluster.(archive)
+	if !ok {
+		return
+	}
+	ticks := time.NewTicker(max(h.config.Time/backupsEach, leastBackupPause))
+	defer ticks.Stop()
+	ids := h.nodes()
+	for n := 0; wait.On(ctx, ticks.C); n++ {
+		h.takeBackup(ctx, a, backupProcess+n, ids[n%len(ids)])
+	}
+}
+
+// takeBackup records a backup as a linearizable read of the whole tree. A backup that is fully
+// received but invalid violates the HTTP API.
+func (h *Harness) takeBackup(ctx context.Context, a archive, process int, node string) {
+	request := h.recorder.Invoke(process, history.Request{
+		Workload: backupWorkload, Function: history.Backup, Node: node, Linearizable: true,
+	})
+	file, answer := h.client.Backup(ctx, node)
+	if file == nil {
+		h.recorder.Complete(process, request, history.Fail, answer)
+		return
+	}
+	revision, root, err := a.ReadBackup(ctx, file)
+	switch {
+	case err == nil:
+		if h.backup.file == nil || process <= backupProcess+backupsEach/2 {
+			h.backup = backup{file, root}
+		}
+		h.recorder.Complete(process, request, history.OK, history.Answer{Revision: revision, Found: true, Whole: root})
+	case ctx.Err() != nil:
+		h.recorder.Complete(process, request, history.Fail, history.Answer{Detail: err.Error()})
+	default:
+		h.recorder.Complete(process, request, history.Fail, history.Answer{Code: history.Unexpected, Detail: err.Error()})
+	}
+}
+
+// restoreTime is how long the clients run during and after a restore.
+const restoreTime = time.Second
+
+const (
+	// restoreLock is the item of the lock that is held during the restore.
+	restoreLock = "restore/lock"
+	// From the feature level restoreLevel on, a restore keeps held locks and skips at
+	// least leastRestoreJump revisions.
+	restoreLevel, leastRestoreJump = 3, 1 << 30
+)
+
+// Return is the result of restoring a backup under load at the end of a run.
+type Return struct {
+	// From is the index of the restore phase's first event. Checkers that do not model a restore
+	// see only the earlier events.
+	From int `json:"from"`
+	// Problem says why the restore failed or the nodes did not converge afterwards. It is empty on
+	// success.
+	Problem string `json:"problem,omitempty"`
+	// Dumps are the nodes' trees after the restore.
+	Dumps []history.Dump `json:"dumps,omitempty"`
+}
+
+// restore restores the chosen backup. It returns nil if there is none.
+func (h *Harness) restore(ctx context.Context) *Return {
+	if h.backup.file == nil {
+		return nil
+	}
+	back := &Return{From: len(h.recorder.Events())}
+	var clients sync.WaitGroup
+	working, stop := context.WithTimeout(ctx, restoreTime)
+	defer stop()
+	clients.Go(func() { h.load.work(ctx, working, stop, 0) })
+	time.Sleep(restoreTime / 4)
+	ids := h.nodes()
+	node := ids[h.random(restoreStream).IntN(len(ids))]
+	token := h.lockForRestore(ctx, node)
+	request := h.recorder.Invoke(backupProcess-1, history.Request{Workload: backupWorkload, Function: history.Restore, Node: node})
+	kind, answer := h.client.Restore(ctx, request.Node, h.backup.file)
+	if kind == history.OK {
+		answer.Whole = h.backup.root
+	}
+	h.recorder.Complete(backupProcess-1, request, kind, answer)
+	clients.Wait()
+	if kind != history.OK {
+		back.Problem = fmt.Sprintf("restoring a backup through node %s failed: %s %s", request.Node, answer.Code, answer.Detail)
+		return back
+	}
+	_, dumps, err := h.readBack(ctx)
+	if err != nil {
+		back.Problem = "after restoring a backup: " + err.Error()
+	}
+	back.Dumps = dumps
+	if token > 0 && len(dumps) > 0 {
+		if _, held := dumps[0].Items[restoreLock]; !held {
+			back.Problem = "the restore removed a held lock; want it kept"
+		} else if answer.Revision < token+leastRestoreJump {
+			back.Problem = fmt.Sprintf("the restore advanced the revision from %d only to %d; want it to skip any revision that a lost cluster may have issued", token, answer.Revision)
+		}
+	}
+	return back
+}
+
+// lockForRestore acquires a lock that the backup lacks, and returns its token. It
+// returns 0 if that fails, or if the cluster's feature level does not protect locks.
+func (h *Harness) lockForRestore(ctx context.Context, node string) uint64 {
+	if status, err := h.client.Status(ctx, node); err != nil || status.Level < restoreLevel {
+		return 0
+	}
+	kind, answer := h.do(ctx, backupProcess-2, history.Request{
+		Workload: backupWorkload, Function: history.Insert, Node: node, Item: restoreLock, TTL: time.Hour,
+	})
+	if kind != history.OK {
+		return 0
+	}
+	return answer.Revision
+}
+
+// findings returns the violations after the restore.
+func (b *Return) findings() []checker.Finding {
+	if b.Problem != "" {
+		return []checker.Finding{{Rule: "restore", Text: b.Problem}}
+	}
+	return checker.Agreement(b.Dumps)
 }

@@ -47,8 +47,8 @@ func (r Record) summarize(out io.Writer) {
 	fmt.Fprintf(out, "writes: %d invoked, %d acknowledged, %d rejected, %d with unknown outcome; reads: %d\n",
 		total.invoked, total.acknowledged, total.rejected, total.unknown, total.reads)
 	fmt.Fprintf(out, "rejections: %s\n", listRejections(rejections(calls)))
-	if taken := backupsOf(calls); taken != "" {
-		fmt.Fprintf(out, "backups: %s\n", taken)
+	if backups := of(backupWorkload, calls); len(backups) > 0 {
+		fmt.Fprintf(out, "backups: %d of %d succeeded, and one was restored at the end\n", succeeded(backups), len(backups))
 	}
 	if end.Problem != "" {
 		return
@@ -65,20 +65,6 @@ func (r Record) summarize(out io.Writer) {
 	fmt.Fprintf(out, "resources: %s\n", usage(events))
 	fmt.Fprintf(out, "other revisions: %d, from expiries, the general workload and %d writes with unknown outcome\n",
 		int(end.revision())-total.acknowledged, total.unknown)
-}
-
-// backupsOf summarizes the backups, or returns "" if none was requested.
-func backupsOf(calls []history.Call) string {
-	asked, whole := 0, 0
-	for _, call := range of(backupWorkload, calls) {
-		if asked++; call.Kind == history.OK {
-			whole++
-		}
-	}
-	if asked == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%d of %d succeeded, and one was restored at the end", whole, asked)
 }
 
 // usage describes the peak resource usage of any node.
@@ -136,26 +122,21 @@ func tallyOf(events []history.Event) tally {
 		case event.Process == history.Nemesis:
 			t.addFault(event)
 		case event.Process < 0:
-		case event.Function.Writes():
-			t.addWrite(event.Kind)
+		case !event.Function.Writes():
+			if event.Kind == history.OK {
+				t.reads++
+			}
+		case event.Kind == history.Invoke:
+			t.invoked++
 		case event.Kind == history.OK:
-			t.reads++
+			t.acknowledged++
+		case event.Kind == history.Fail:
+			t.rejected++
+		case event.Kind == history.Info:
+			t.unknown++
 		}
 	}
 	return t
-}
-
-func (t *tally) addWrite(kind history.Kind) {
-	switch kind {
-	case history.Invoke:
-		t.invoked++
-	case history.OK:
-		t.acknowledged++
-	case history.Fail:
-		t.rejected++
-	case history.Info:
-		t.unknown++
-	}
 }
 
 func (t *tally) addFault(event history.Event) {

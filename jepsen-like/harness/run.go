@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -132,31 +133,32 @@ func (h *Harness) observe(ctx context.Context) {
 	h.began = time.Now()
 	observing, stop := context.WithCancel(ctx)
 	var observers sync.WaitGroup
-	defer observers.Wait()
-	defer stop()
 	observers.Go(func() { h.watchNodes(observing) })
 	observers.Go(func() { h.takeBackups(observing) })
 	for i, follower := range h.followers() {
 		observers.Go(func() { follower.Follow(observing, h.random(followerStream+uint64(i)), h.client, h.recorder) })
 	}
-	listening := h.startFeeds(ctx)
-	defer func() { h.feeds = listening.end(h.revision()) }()
+	feeds := h.startFeeds(ctx)
 	healed := h.runFaults(ctx)
-	h.end = h.recover(ctx, healed)
+	var err error
+	if h.end, err = h.recover(ctx, healed); err != nil { // a failure to converge is a result
+		h.end = Ending{Problem: err.Error(), Took: h.end.Took}
+	}
 	stop()
 	observers.Wait()
 	if h.end.Problem == "" {
-		h.catchUp(ctx)
+		catchingUp, cancel := context.WithTimeout(ctx, healTimeout)
+		defer cancel()
+		for _, follower := range h.followers() {
+			follower.CatchUp(catchingUp, h.client, h.recorder)
+		}
 		h.back = h.restore(ctx)
 	}
-}
-
-// revision returns the revision of the last dumps, or 0 if it is unknown.
-func (h *Harness) revision() uint64 {
+	final := h.end.revision()
 	if h.back != nil && len(h.back.Dumps) > 0 {
-		return h.back.Dumps[0].Revision
+		final = h.back.Dumps[0].Revision
 	}
-	return h.end.revision()
+	h.feeds = feeds.end(final)
 }
 
 // followers returns the workloads that run their own watchers.
@@ -167,15 +169,6 @@ func (h *Harness) followers() (followers []workload.Follower) {
 		}
 	}
 	return followers
-}
-
-// catchUp lets the watchers read their remaining events after the last change.
-func (h *Harness) catchUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, healTimeout)
-	defer cancel()
-	for _, follower := range h.followers() {
-		follower.CatchUp(ctx, h.client, h.recorder)
-	}
 }
 
 // bootstrap starts all nodes and waits until they are ready.
@@ -197,9 +190,20 @@ func (h *Harness) bootstrap(ctx context.Context) error {
 func (h *Harness) runFaults(ctx context.Context) (healed time.Time) {
 	working, stop := context.WithTimeout(ctx, h.config.Time)
 	defer stop()
+	schedule := nemesis.Schedule{
+		Faults:      h.faults,
+		Nodes:       h.cluster.IDs(),
+		Mirrors:     mirrorsOf(h.cluster),
+		Period:      h.config.Period,
+		Rests:       h.idle,
+		Interrupted: func() bool { return ctx.Err() != nil },
+		Random:      func(kind nemesis.Kind) *rand.Rand { return h.random(nemesisStream + uint64(kind[0])) },
+		FindLeader:  func(ctx context.Context) string { return h.client.Leader(ctx, h.cluster.IDs()) },
+		Record:      h.recorder.Fault,
+	}
 	var others sync.WaitGroup
 	others.Go(func() {
-		h.failure = h.schedule(ctx).Run(working)
+		h.failure = schedule.Run(working)
 		healed = time.Now()
 		if h.failure != nil {
 			stop()
@@ -211,31 +215,13 @@ func (h *Harness) runFaults(ctx context.Context) (healed time.Time) {
 	return healed
 }
 
-func (h *Harness) schedule(ctx context.Context) nemesis.Schedule {
-	return nemesis.Schedule{
-		Faults:      h.faults,
-		Nodes:       h.cluster.IDs(),
-		Mirrors:     mirrorsOf(h.cluster),
-		Period:      h.config.Period,
-		Rests:       h.idle,
-		Interrupted: func() bool { return ctx.Err() != nil },
-		Random:      func(kind nemesis.Kind) *rand.Rand { return h.random(nemesisStream + uint64(kind[0])) },
-		FindLeader: func(ctx context.Context) string {
-			return h.client.Leader(ctx, h.cluster.IDs())
-		},
-		Record: h.recorder.Fault,
-	}
-}
-
-// nemesisStream is the first random stream of the nemesis, which has one per kind of fault. Client
-// i uses stream i.
-const nemesisStream = 1 << 32
-
-// followerStream is the first random stream of the watchers.
-const followerStream = 1 << 33
-
-// restoreStream is the random stream that chooses the node for the restore.
-const restoreStream = 1 << 34
+// The random streams of a seed. Client i uses stream i.
+const (
+	nemesisStream  = 1 << 32 // the first of one per kind of fault
+	followerStream = 1 << 33 // the first of one per workload with watchers
+	restoreStream  = 1 << 34
+	generalStream  = 1 << 35
+)
 
 // random returns an independent random stream of the seed, so that one client's progress does not
 // affect another's choices.
@@ -266,4 +252,110 @@ func withMirrorFaults(chosen, all []nemesis.Nemesis) []nemesis.Nemesis {
 		}
 	}
 	return chosen
+}
+
+// Config holds all parameters of a run.
+type Config struct {
+	// Time is the maximum duration of the fault phase.
+	Time time.Duration `json:"time_ns"`
+	// Quiet is the idle period after each busy minute, in which no operation or fault starts. If it
+	// is 0, the run is never idle.
+	Quiet time.Duration `json:"quiet_ns,omitempty"`
+	// Calm is how long the clients continue after the faults, to test the guarantees of a healthy
+	// cluster. Some rules need more than checker.StaleMax.
+	Calm time.Duration `json:"calm_ns"`
+	// Seed determines all random choices.
+	Seed uint64 `json:"seed"`
+	// Clients is the number of clients. Client i uses node i modulo the number of nodes.
+	Clients int `json:"clients"`
+	// Writes, if not 0, ends the fault phase after this many writes were invoked.
+	Writes int64 `json:"writes"`
+	// Rate is the total number of operations per second.
+	Rate int `json:"rate"`
+	// General is the number of steps per second of the general workload, or 0 to disable it.
+	General int `json:"general,omitempty"`
+	// Workloads and Nemeses name the workloads and faults to choose from.
+	Workloads []string `json:"workloads"`
+	Nemeses   []string `json:"nemeses"`
+	// Period is the interval between faults.
+	Period time.Duration `json:"period_ns"`
+	// OlderRelease is set if some nodes run an older release, which serves local reads before it
+	// has caught up.
+	OlderRelease bool `json:"older_release,omitempty"`
+	// Command is the command line that repeats the run, for the report.
+	Command string `json:"command"`
+}
+
+// ClientOf returns the client that a process number belongs to, or false for one of the harness's
+// own operations.
+func (c Config) ClientOf(process int) (client int, ok bool) {
+	if process >= livenessProcess || c.Clients < 1 {
+		return 0, false
+	}
+	return process % c.Clients, true
+}
+
+// header returns the first line of output, with the parameters of the run.
+func (h *Harness) header() string {
+	c := h.config
+	until := c.Time.String()
+	if c.Writes > 0 {
+		until = fmt.Sprintf("%d writes in %v", c.Writes, c.Time)
+	}
+	nodes := fmt.Sprintf("%d nodes", len(h.cluster.IDs()))
+	if mirrors := len(mirrorsOf(h.cluster)); mirrors > 0 {
+		nodes += fmt.Sprintf(", %d mirrors", mirrors)
+	}
+	return fmt.Sprintf("seed %d: %s, %d clients, %s, workloads %s, faults %s", c.Seed, nodes, c.Clients, until,
+		strings.Join(c.Workloads, ","), strings.Join(c.Nemeses, ","))
+}
+
+// busyTime is the length of each busy period in a run with idle periods.
+const busyTime = time.Minute
+
+// idle reports whether the run is idle at the given time of the fault phase.
+func (c Config) idle(at time.Duration) bool {
+	return c.Quiet > 0 && at < c.Time && at%(busyTime+c.Quiet) >= busyTime
+}
+
+// busy returns the total length of the busy periods.
+func (c Config) busy() time.Duration {
+	if c.Quiet == 0 {
+		return c.Time
+	}
+	cycle := busyTime + c.Quiet
+	return c.Time/cycle*busyTime + min(c.Time%cycle, busyTime)
+}
+
+func (h *Harness) idle() bool { return h.config.idle(time.Since(h.began)) }
+
+// ErrTooLong is matched by the error for a fault that would take up most of the run.
+var ErrTooLong = errors.New("fault lasts too long for this run")
+
+// A fault may last for at most 1/maxFaultDivisor of the run.
+const maxFaultDivisor = 4
+
+// tooLong is a fault that is unavailable because the run is too short.
+type tooLong struct {
+	nemesis.Nemesis
+	least, run time.Duration
+}
+
+// Available returns ErrTooLong with the two durations.
+func (l tooLong) Available() error {
+	return fmt.Errorf("%w: it needs at least %v, and the run lasts %v", ErrTooLong, l.least, l.run)
+}
+
+// fit marks the faults that are too long for the run as unavailable, unless the configuration names
+// them.
+func (c Config) fit(faults []nemesis.Nemesis) []nemesis.Nemesis {
+	var fitting []nemesis.Nemesis
+	for _, fault := range faults {
+		least, _ := fault.Lasts(c.Period)
+		if least > c.Time/maxFaultDivisor && fault.Available() == nil && !slices.Contains(c.Nemeses, fault.Name()) {
+			fault = tooLong{fault, least, c.Time}
+		}
+		fitting = append(fitting, fault)
+	}
+	return fitting
 }

@@ -92,10 +92,7 @@ func (r Record) judge(shares []workload.Share) Verdict {
 // duringFaults returns the calls that were invoked before the cluster had recovered.
 func duringFaults(events []history.Event, calls []history.Call) []history.Call {
 	settled, ok := history.SettledAt(events)
-	if !ok {
-		return calls
-	}
-	return slices.DeleteFunc(slices.Clone(calls), func(call history.Call) bool { return call.Invoked > settled.Index })
+	return where(calls, func(call history.Call) bool { return !ok || call.Invoked <= settled.Index })
 }
 
 // findings runs the checkers. If the nodes did not converge, the checkers get no dumps.
@@ -109,14 +106,11 @@ func (r Record) findings(shares []workload.Share, calls []history.Call, foreign 
 	} else {
 		findings = append(findings, checker.Finding{Rule: "liveness", Text: r.End.Problem})
 	}
-	findings = append(findings, foreign.Revisions(calls, r.End.revision())...)
-	findings = append(findings, checker.Sessions(calls)...)
+	findings = slices.Concat(findings, foreign.Revisions(calls, r.End.revision()), checker.Sessions(calls))
 	if !r.Config.OlderRelease {
 		findings = append(findings, checker.Restarts(calls)...)
 	}
-	findings = append(findings, checker.Contract(calls)...)
-	findings = append(findings, checker.Digests(r.Events)...)
-	findings = append(findings, checker.Resources(r.Events)...)
+	findings = slices.Concat(findings, checker.Contract(calls), checker.Digests(r.Events), checker.Resources(r.Events))
 	if settled, ok := history.SettledAt(r.Events); ok {
 		findings = append(findings, checker.Staleness(calls, settled.Time)...)
 	}
@@ -170,13 +164,20 @@ func (c Config) maxGap() time.Duration {
 
 // of returns the calls of one workload.
 func of(name string, calls []history.Call) []history.Call {
-	var own []history.Call
+	return where(calls, func(call history.Call) bool { return call.Workload == name })
+}
+
+func where(calls []history.Call, wanted func(history.Call) bool) (found []history.Call) {
 	for _, call := range calls {
-		if call.Workload == name {
-			own = append(own, call)
+		if wanted(call) {
+			found = append(found, call)
 		}
 	}
-	return own
+	return found
+}
+
+func succeeded(calls []history.Call) int {
+	return len(where(calls, func(call history.Call) bool { return call.Kind == history.OK }))
 }
 
 // shownFindings limits the printed violations per rule. One cause often violates a rule on every
@@ -261,21 +262,17 @@ func (r Record) voidReasons(shares []workload.Share, total tally, calls []histor
 		void = append(void, fmt.Sprintf("none of %d backup requests succeeded during the faults", asked))
 	}
 	void = append(void, r.amount(calls)...)
-	void = append(void, served(calls)...)
+	reads := where(calls, func(call history.Call) bool { return call.Function == history.Get && call.Workload != livenessWorkload })
+	if served := succeeded(reads); served*readsPerServed < len(reads) {
+		void = append(void, fmt.Sprintf("only %d of %d reads were served during the faults, want at least one in %d", served, len(reads), readsPerServed))
+	}
 	return append(void, missingCodes(shares, calls)...)
 }
 
 // amount checks the number of writes during the faults.
 func (r Record) amount(calls []history.Call) []string {
-	var invoked, acknowledged int64
-	for _, call := range calls {
-		if call.Function.Writes() && call.Workload != livenessWorkload {
-			invoked++
-			if call.Kind == history.OK {
-				acknowledged++
-			}
-		}
-	}
+	writes := where(calls, func(call history.Call) bool { return call.Function.Writes() && call.Workload != livenessWorkload })
+	invoked, acknowledged := int64(len(writes)), int64(succeeded(writes))
 	least := int64(float64(r.Config.Rate)*r.Config.busy().Seconds()) / ratePerAcknowledged
 	if r.Config.Writes > 0 {
 		least = r.Config.Writes / 2
@@ -288,23 +285,6 @@ func (r Record) amount(calls []history.Call) []string {
 		void = append(void, fmt.Sprintf("only %d of %d writes were invoked before the time limit", invoked, r.Config.Writes))
 	}
 	return void
-}
-
-// served checks the share of successful reads during the faults.
-func served(calls []history.Call) []string {
-	asked, served := 0, 0
-	for _, call := range calls {
-		if call.Function == history.Get && call.Workload != livenessWorkload {
-			asked++
-			if call.Kind == history.OK {
-				served++
-			}
-		}
-	}
-	if served*readsPerServed < asked {
-		return []string{fmt.Sprintf("only %d of %d reads were served during the faults, want at least one in %d", served, asked, readsPerServed)}
-	}
-	return nil
 }
 
 // missingCodes reports the error codes that a workload exists to test but never received.

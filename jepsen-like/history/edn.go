@@ -90,35 +90,23 @@ func (r registers) line(event Event) string {
 		":type " + word(string(event.Kind)),
 	}
 	if event.Process < 0 {
-		fields = append(fields, outside(event)...)
+		process := ":nemesis" // Jepsen gives names to the processes that are not clients
+		if event.Process != Nemesis {
+			process = ":onlooker"
+		}
+		fields = append(fields, ":process "+process, ":f "+word(string(event.Function)), ":value "+pair(quote(event.Node), quote(event.Detail)))
 	} else {
 		f, value := r.operation(event)
 		fields = append(fields, fmt.Sprintf(":process %d", event.Process), ":f "+f, ":value "+value, ":node "+quote(event.Node))
-		fields = append(fields, problem(event)...)
+		switch {
+		case event.Kind == Invoke || event.Kind == OK:
+		case event.Code != "":
+			fields = append(fields, ":error "+word(event.Code))
+		default:
+			fields = append(fields, ":error "+quote(event.Detail))
+		}
 	}
 	return "{" + strings.Join(fields, ", ") + "}"
-}
-
-// outside returns the fields of an event that belongs to no client. Jepsen gives such processes
-// names.
-func outside(event Event) []string {
-	process := ":nemesis"
-	if event.Process != Nemesis {
-		process = ":onlooker"
-	}
-	value := fmt.Sprintf("[%s %s]", quote(event.Node), quote(event.Detail))
-	return []string{":process " + process, ":f " + word(string(event.Function)), ":value " + value}
-}
-
-// problem returns the :error field of a failed operation.
-func problem(event Event) []string {
-	switch {
-	case event.Kind == Invoke || event.Kind == OK:
-		return nil
-	case event.Code != "":
-		return []string{":error " + word(event.Code)}
-	}
-	return []string{":error " + quote(event.Detail)}
 }
 
 // operation returns Jepsen's function and value for an event. An operation without an equivalent
@@ -133,14 +121,17 @@ func (r registers) operation(event Event) (f, value string) {
 	}
 	switch event.Function {
 	case Get:
-		return readName(event), tuple(event, read(event))
+		if event.Linearizable {
+			return ":read", tuple(event, read(event))
+		}
+		return ":local-read", tuple(event, read(event))
 	case Insert:
-		return ":cas", tuple(event, swap(absent, number))
+		return ":cas", tuple(event, pair(absent, number))
 	case Remove:
 		return ":write", tuple(event, absent)
 	case Put, Update:
 		if old, known := r.values[version{event.Item, event.IfMatch}]; known {
-			return ":cas", tuple(event, swap(old, number))
+			return ":cas", tuple(event, pair(old, number))
 		}
 		return ":write", tuple(event, number)
 	}
@@ -179,14 +170,6 @@ func vector(list json.RawMessage) string {
 	return strings.ReplaceAll(string(list), ",", " ")
 }
 
-// readName distinguishes the reads that Knossos can check from those that may be stale.
-func readName(event Event) string {
-	if event.Linearizable {
-		return ":read"
-	}
-	return ":local-read"
-}
-
 // read returns the value of a read, or nil for an invocation or a failure.
 func read(event Event) string {
 	switch {
@@ -199,12 +182,9 @@ func read(event Event) string {
 }
 
 // tuple is the value of an operation on one of many independent items.
-func tuple(event Event, value string) string {
-	return fmt.Sprintf("[%s %s]", quote(event.Item), value)
-}
+func tuple(event Event, value string) string { return pair(quote(event.Item), value) }
 
-// swap is the value of a conditional write.
-func swap(old, fresh string) string { return fmt.Sprintf("[%s %s]", old, fresh) }
+func pair(a, b string) string { return "[" + a + " " + b + "]" }
 
 var keyword = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]*$`)
 

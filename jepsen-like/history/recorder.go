@@ -3,6 +3,7 @@ package history
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -52,53 +53,35 @@ func (r *Recorder) Complete(process int, request Request, kind Kind, answer Answ
 
 // Fault records an action of the nemesis on a node. detail is optional.
 func (r *Recorder) Fault(function Function, node, detail string) {
-	r.add(Event{
-		Kind:    Info,
-		Process: Nemesis,
-		Request: Request{Function: function, Node: node},
-		Answer:  Answer{Detail: detail},
-	})
+	r.add(Event{Kind: Info, Process: Nemesis, Request: Request{Function: function, Node: node}, Answer: Answer{Detail: detail}})
 }
 
 // Look records a status sample of a node.
 func (r *Recorder) Look(node string, sample Sample) {
-	r.add(Event{
-		Kind:    Info,
-		Process: Onlooker,
-		Request: Request{Function: Looked, Node: node},
-		Sample:  sample,
-	})
+	r.observe(Event{Request: Request{Function: Looked, Node: node}, Sample: sample})
 }
 
 // Settle records that the cluster has recovered from all faults.
-func (r *Recorder) Settle() {
-	r.add(Event{Kind: Info, Process: Onlooker, Request: Request{Function: Settled}})
-}
+func (r *Recorder) Settle() { r.observe(Event{Request: Request{Function: Settled}}) }
 
 // Open records that a stream is about to be opened on a node, resuming from the revision since.
 func (r *Recorder) Open(node, stream string, since uint64) {
-	r.add(Event{
-		Kind:    Info,
-		Process: Onlooker,
-		Request: Request{Function: Opened, Node: node, AtLeast: since},
-		Telling: Telling{Stream: stream},
-	})
+	r.observe(Event{Request: Request{Function: Opened, Node: node, AtLeast: since}, Telling: Telling{Stream: stream}})
 }
 
 // Tell records a watch event, or the result of the watch's final query.
 func (r *Recorder) Tell(function Function, node string, revision uint64, telling Telling) {
-	r.add(Event{
-		Kind:    Info,
-		Process: Onlooker,
-		Request: Request{Function: function, Node: node},
-		Answer:  Answer{Revision: revision},
-		Telling: telling,
-	})
+	r.observe(Event{Request: Request{Function: function, Node: node}, Answer: Answer{Revision: revision}, Telling: telling})
 }
 
 // Step records a step of an episode of the general workload.
 func (r *Recorder) Step(node, episode string, exchange json.RawMessage) {
-	r.add(Event{Kind: Info, Process: Onlooker, Request: Request{Function: Stepped, Node: node, Item: episode}, Exchange: exchange})
+	r.observe(Event{Request: Request{Function: Stepped, Node: node, Item: episode}, Exchange: exchange})
+}
+
+func (r *Recorder) observe(event Event) {
+	event.Kind, event.Process = Info, Onlooker
+	r.add(event)
 }
 
 func (r *Recorder) add(event Event) {
@@ -141,4 +124,53 @@ func (r *Recorder) Flush() error {
 		return fmt.Errorf("history file: %w", err)
 	}
 	return nil
+}
+
+// ErrInvalid is matched by the error of Validate.
+var ErrInvalid = errors.New("incomplete or corrupt history")
+
+// Validate returns an error if events that were read from a file cannot be checked: an event or an
+// invocation is missing, time goes back, or a transaction is malformed. A history may end at any
+// point.
+func Validate(events []Event) error {
+	waiting := map[int64]Request{}
+	var now time.Duration
+	for i, event := range events {
+		if event.Index != i {
+			return fmt.Errorf("%w: found event %d, want event %d", ErrInvalid, event.Index, i)
+		}
+		if event.Time < now {
+			return fmt.Errorf("%w: event %d is at %v, before its predecessor at %v", ErrInvalid, i, event.Time, now)
+		}
+		now = event.Time
+		if event.Process < 0 {
+			continue
+		}
+		asked, waits := waiting[event.Number]
+		switch {
+		case event.Kind == Invoke:
+			waiting[event.Number] = event.Request
+		case !waits:
+			return fmt.Errorf("%w: event %d completes operation %d, which is not in flight", ErrInvalid, i, event.Number)
+		default:
+			delete(waiting, event.Number)
+		}
+		if problem := malformed(event, asked); problem != "" {
+			return fmt.Errorf("%w: event %d %s", ErrInvalid, i, problem)
+		}
+	}
+	return nil
+}
+
+// malformed describes what is wrong with a transaction or its response, or returns "".
+func malformed(event Event, asked Request) string {
+	if event.Kind == OK && asked.Function == Transact && len(event.Results) != len(asked.Then) {
+		return fmt.Sprintf("has %d results for %d operations", len(event.Results), len(asked.Then))
+	}
+	for _, clause := range event.Then {
+		if clause.Function == Append && json.Unmarshal(clause.Value, new(int)) != nil {
+			return fmt.Sprintf("appends %q, want a number", clause.Value)
+		}
+	}
+	return ""
 }

@@ -246,21 +246,13 @@ func (q query) chooses(key string, child *node) (bool, error) {
 		}
 		has := any(key)
 		if field != "$key" {
-			has = child.field(field)
+			has = child.children[field].value()
 		}
 		if holds, err := compare(has, wanted); err != nil || !holds {
 			return false, err
 		}
 	}
 	return true, nil
-}
-
-// field returns the value of a child, or nil.
-func (n *node) field(key string) any {
-	if child := n.children[key]; child != nil {
-		return child.value()
-	}
-	return nil
 }
 
 // compare reports whether has equals wanted, or satisfies its operators.

@@ -2,9 +2,11 @@ package model
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -63,6 +65,15 @@ func parse(text json.RawMessage) (any, error) {
 	return v, nil
 }
 
+// optional decodes one side of a change, which is nil for a missing item.
+func optional(text json.RawMessage) (Value, error) {
+	if text == nil {
+		return Value{}, nil
+	}
+	v, err := parse(text)
+	return Value{v, true}, err
+}
+
 // nodeOf returns the node of a value that was created at revision.
 func nodeOf(v any, revision uint64) *node {
 	n := &node{leaf: v, created: revision, modified: revision}
@@ -84,12 +95,12 @@ func nodeOf(v any, revision uint64) *node {
 // value is the inverse of nodeOf.
 func (n *node) value() any {
 	switch {
+	case n == nil:
+		return nil
 	case n.array:
 		list := make([]any, len(n.children))
 		for i := range list {
-			if child := n.children[strconv.Itoa(i)]; child != nil {
-				list[i] = child.value()
-			}
+			list[i] = n.children[strconv.Itoa(i)].value()
 		}
 		return list
 	case n.children != nil:
@@ -197,11 +208,9 @@ func (t *Tree) Follow(changes []history.Change, revision uint64) error {
 		if err != nil {
 			return err
 		}
-		v := Value{Is: change.New != nil}
-		if v.Is {
-			if v.JSON, err = parse(change.New); err != nil {
-				return err
-			}
+		v, err := optional(change.New)
+		if err != nil {
+			return err
 		}
 		t.set(path, v, revision)
 	}
@@ -244,4 +253,93 @@ func keysOf(item string) []string {
 		return nil
 	}
 	return strings.Split(item, "/")
+}
+
+// Leaves maps each changed leaf to its new JSON, or to "" if it was deleted. Empty objects and
+// arrays are omitted.
+type Leaves map[string]string
+
+// Changed returns which leaves the effect changes.
+func (t *Tree) Changed(effect Effect) Leaves {
+	all := Leaves{}
+	for item, now := range effect {
+		was, _ := t.Get(item)
+		all.add(item, was, now)
+	}
+	return all
+}
+
+// Told returns the leaves that a feed's changes claim to change.
+func Told(changes []history.Change) (Leaves, error) {
+	all := Leaves{}
+	for _, change := range changes {
+		path, err := ParsePath(change.Path)
+		if err != nil {
+			return nil, err
+		}
+		was, err := optional(change.Old)
+		is, errIs := optional(change.New)
+		if err = cmp.Or(err, errIs); err != nil {
+			return nil, err
+		}
+		all.add(strings.Join(path, "/"), was, is)
+	}
+	return all, nil
+}
+
+// add adds the leaves in which two values of an item differ.
+func (l Leaves) add(item string, was, is Value) {
+	before, after := Leaves{}, Leaves{}
+	before.gather(item, was)
+	after.gather(item, is)
+	for leaf := range before {
+		if _, stays := after[leaf]; !stays {
+			l[leaf] = ""
+		}
+	}
+	for leaf, text := range after {
+		if before[leaf] != text {
+			l[leaf] = text
+		}
+	}
+}
+
+// gather adds the leaves of a value.
+func (l Leaves) gather(item string, v Value) {
+	if !v.Is {
+		return
+	}
+	switch value := v.JSON.(type) {
+	case map[string]any:
+		for key, child := range value {
+			l.gather(item+"/"+key, Value{child, true})
+		}
+	case []any:
+		for i, child := range value {
+			l.gather(item+"/"+strconv.Itoa(i), Value{child, true})
+		}
+	default:
+		l[item] = text(value)
+	}
+}
+
+func text(v any) string {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err.Error()
+	}
+	return string(text)
+}
+
+// String lists the leaves in order.
+func (l Leaves) String() string {
+	var list []string
+	for _, leaf := range slices.Sorted(maps.Keys(l)) {
+		if l[leaf] == "" {
+			list = append(list, leaf+" is gone")
+		} else {
+			list = append(list, leaf+" is "+l[leaf])
+		}
+	}
+	return strings.Join(list, ", ")
 }

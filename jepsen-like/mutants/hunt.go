@@ -4,16 +4,20 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"example.com/gstate/jepsen-like/overlay"
 	"example.com/gstate/jepsen-like/scratch"
+	"example.com/gstate/jepsen-like/simulate"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 // Hunt tests whether the harness detects mutants.
@@ -43,9 +47,13 @@ func (h Hunt) All(ctx context.Context, all []Patch, report func(Score)) (err err
 	}
 	defer func() { err = errors.Join(err, temp.Remove()) }()
 	dir := temp.Path()
-	baseline, err := h.buildBaseline(ctx, dir, all)
-	if err != nil {
-		return err
+	baseline := map[Mode]Program{} // the unmodified build of each mode
+	for _, patch := range all {
+		if patch.Mode != Test && baseline[patch.Mode] == nil {
+			if baseline[patch.Mode], err = h.build(ctx, dir, patch.Mode); err != nil {
+				return fmt.Errorf("unmodified build: %w", err)
+			}
+		}
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -74,22 +82,6 @@ func (h Hunt) All(ctx context.Context, all []Patch, report func(Score)) (err err
 	return context.Cause(ctx)
 }
 
-// buildBaseline builds the unmodified code for each mode that is needed.
-func (h Hunt) buildBaseline(ctx context.Context, dir string, all []Patch) (map[Mode]Program, error) {
-	baseline := map[Mode]Program{}
-	for _, patch := range all {
-		if patch.Mode == Test || baseline[patch.Mode] != nil {
-			continue
-		}
-		program, err := h.build(ctx, dir, patch.Mode)
-		if err != nil {
-			return nil, fmt.Errorf("unmodified build: %w", err)
-		}
-		baseline[patch.Mode] = program
-	}
-	return baseline, nil
-}
-
 // build builds a program in its own directory.
 func (h Hunt) build(ctx context.Context, dir string, mode Mode, changes ...overlay.Set) (Program, error) {
 	own, err := os.MkdirTemp(dir, string(mode)+"-")
@@ -103,11 +95,13 @@ func (h Hunt) build(ctx context.Context, dir string, mode Mode, changes ...overl
 func (h Hunt) one(ctx context.Context, dir string, patch Patch, baseline Program) (Score, error) {
 	score := Score{Patch: patch}
 	if patch.Test != "" {
-		fails, err := h.ownTestFails(ctx, dir, patch)
+		own, err := os.MkdirTemp(dir, "own-")
+		if err == nil {
+			score.OwnTestFails, err = h.OwnTest(ctx, own, patch)
+		}
 		if err != nil {
 			return score, err
 		}
-		score.OwnTestFails = fails
 	}
 	if patch.Mode == Test {
 		return score, nil
@@ -128,15 +122,6 @@ func (h Hunt) one(ctx context.Context, dir string, patch Patch, baseline Program
 	return score, err
 }
 
-// ownTestFails runs the library's test in its own directory.
-func (h Hunt) ownTestFails(ctx context.Context, dir string, patch Patch) (bool, error) {
-	own, err := os.MkdirTemp(dir, "own-")
-	if err != nil {
-		return false, err
-	}
-	return h.OwnTest(ctx, own, patch)
-}
-
 // seedOf returns the first seed of a try.
 func (h Hunt) seedOf(try int) uint64 { return h.First + uint64(try)*seedsOfTry }
 
@@ -148,7 +133,15 @@ func (h Hunt) try(ctx context.Context, program Program, patch Patch, seed uint64
 		if err != nil {
 			return try, err
 		}
-		try.add(run, seed, patch.Checker)
+		try.Runs++
+		try.Virtual += run.Virtual
+		for _, rule := range run.Rules {
+			if rule == patch.Checker {
+				try.Found = &Alarm{seed, run}
+			} else if !slices.Contains(try.Others, rule) {
+				try.Others = append(try.Others, rule)
+			}
+		}
 		try.Took = time.Since(began)
 	}
 	return try, nil
@@ -206,4 +199,58 @@ func (p Patch) OwnTestFails(ctx context.Context, dir string) (bool, error) {
 		return false, fmt.Errorf("running %s: %w", p.Test, err)
 	}
 	return err != nil, nil
+}
+
+// Simulated builds programs for simulated runs.
+type Simulated struct {
+	// Virtual is the duration of a run's fault phase. Limit is its timeout in real time, after
+	// which it counts as a livelock.
+	Virtual, Limit time.Duration
+}
+
+// Build compiles the simulation.
+func (s Simulated) Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, error) {
+	program, err := simulate.Build(ctx, dir, changes...)
+	program.Limit = s.Limit
+	return simulated{s.Virtual, program}, err
+}
+
+type simulated struct {
+	virtual time.Duration
+	program simulate.Program
+}
+
+// Run performs a simulated run.
+func (s simulated) Run(ctx context.Context, patch Patch, seed uint64) (Run, error) {
+	given, err := patch.simulated()
+	if err != nil {
+		return Run{}, err
+	}
+	given.Seed, given.Virtual = seed, max(given.Virtual, s.virtual) // a fault may need longer
+	attempt, err := s.program.Run(ctx, given)
+	if err != nil {
+		return Run{}, err
+	}
+	run := Run{Virtual: attempt.Virtual, Command: attempt.Run.Command()}
+	if attempt.Failed() {
+		run.Rules, run.Finding = attempt.Rules, strings.Join(attempt.Findings[:min(len(attempt.Findings), 1)], "")
+	}
+	return run, nil
+}
+
+// simulated returns the parameters that all runs of a patch share.
+func (p Patch) simulated() (swarm.Run, error) {
+	run := swarm.Run{Kind: p.Workload, Mirrors: swarm.NoMirrors}
+	if p.Faults != Any {
+		run.Nemeses = strings.Split(p.Faults, ",")
+	}
+	if workload, ok := strings.CutPrefix(p.Workload, swarm.Service+"/"); ok {
+		run.Kind, run.Workloads = swarm.Service, []string{workload}
+	}
+	flags := flag.NewFlagSet(p.File, flag.ContinueOnError)
+	run.Bind(flags)
+	if err := flags.Parse(p.Sizes); err != nil {
+		return swarm.Run{}, fmt.Errorf("%w: %s: %w", ErrPatch, p.File, err)
+	}
+	return run, nil
 }

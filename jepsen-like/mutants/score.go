@@ -92,19 +92,6 @@ func (s Score) Hits() int {
 	return hits
 }
 
-// add records a run.
-func (t *Try) add(run Run, seed uint64, expected string) {
-	t.Runs++
-	t.Virtual += run.Virtual
-	for _, rule := range run.Rules {
-		if rule == expected {
-			t.Found = &Alarm{seed, run}
-		} else if !slices.Contains(t.Others, rule) {
-			t.Others = append(t.Others, rule)
-		}
-	}
-}
-
 // Table writes one row per mutant.
 func Table(out io.Writer, scores []Score) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

@@ -186,29 +186,18 @@ func (c *chart) addPoints(config harness.Config, operations []operation, moments
 		p.Start = append(p.Start, o.start.Microseconds()-start.Microseconds())
 		p.Took = append(p.Took, o.took().Microseconds())
 		p.Place = append(p.Place, o.Invoked-place)
-		p.Lane = append(p.Lane, lane(config, o.Process))
-		p.What = append(p.What, p.kind(operationClass{o.Workload, o.Function, o.Node, o.Kind, o.Code}, kinds))
+		lane, isClient := config.ClientOf(o.Process)
+		if !isClient {
+			lane = config.Clients // the last lane is for the harness's own operations
+		}
+		class := operationClass{o.Workload, o.Function, o.Node, o.Kind, o.Code}
+		if _, known := kinds[class]; !known {
+			kinds[class] = len(p.Kinds)
+			p.Kinds = append(p.Kinds, class)
+		}
+		p.Lane, p.What = append(p.Lane, lane), append(p.What, kinds[class])
 		start, place = o.start, o.Invoked
 	}
-}
-
-// lane returns a process's index in Lanes. The last lane is for the harness's own operations.
-func lane(config harness.Config, process int) int {
-	client, ok := config.ClientOf(process)
-	if !ok {
-		return config.Clients
-	}
-	return client
-}
-
-func (p *points) kind(w operationClass, kinds map[operationClass]int) int {
-	at, known := kinds[w]
-	if !known {
-		at = len(p.Kinds)
-		kinds[w] = at
-		p.Kinds = append(p.Kinds, w)
-	}
-	return at
 }
 
 func bucketsOf(operations []operation, end time.Duration) buckets {
@@ -254,7 +243,10 @@ func statesOf(samples []harness.Sample, nodes []string) [][]state {
 		if i+1 < len(samples) {
 			end = samples[i+1].Time
 		}
-		newest := newestOf(sample)
+		var newest uint64
+		for _, status := range sample.Statuses {
+			newest = max(newest, status.Revision)
+		}
 		for n, node := range nodes {
 			now := state{Start: sample.Time.Microseconds(), End: end.Microseconds(), Role: silent}
 			if status, ok := sample.Statuses[node]; ok {
@@ -265,14 +257,6 @@ func statesOf(samples []harness.Sample, nodes []string) [][]state {
 		}
 	}
 	return states
-}
-
-func newestOf(sample harness.Sample) uint64 {
-	var newest uint64
-	for _, status := range sample.Statuses {
-		newest = max(newest, status.Revision)
-	}
-	return newest
 }
 
 // fewBehind is the lag in revisions that can result from samples not being simultaneous.

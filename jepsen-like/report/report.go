@@ -39,7 +39,11 @@ func Write(dir string, r harness.Record, v harness.Verdict) error {
 	if err := os.WriteFile(filepath.Join(dir, SummaryFile), append(summary, '\n'), 0o644); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
-	if err := writeEDN(filepath.Join(dir, EDNFile), r.Events); err != nil {
+	edn, err := os.Create(filepath.Join(dir, EDNFile))
+	if err == nil {
+		err = errors.Join(history.WriteEDN(edn, r.Events), edn.Close())
+	}
+	if err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
 	if err := writeDrawings(dir, p.Drawings); err != nil {
@@ -56,15 +60,6 @@ func Write(dir string, r harness.Record, v harness.Verdict) error {
 		return fmt.Errorf("report: %w", err)
 	}
 	return os.WriteFile(filepath.Join(dir, PageFile), html.Bytes(), 0o644)
-}
-
-func writeEDN(path string, events []history.Event) (err error) {
-	file, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	return history.WriteEDN(file, events)
 }
 
 // writeDrawings writes the checkers' own visualizations, and removes those of an earlier report.

@@ -1,9 +1,11 @@
 package simulate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -63,7 +65,11 @@ func (c Campaign) Run(ctx context.Context, program Program, out io.Writer) (Summ
 	began := time.Now()
 	var workers sync.WaitGroup
 	for range c.Processes {
-		workers.Go(func() { w.run(ctx) })
+		workers.Go(func() {
+			for seed, ok := w.take(nil); ok; {
+				seed, ok = w.take(w.seed(ctx, seed))
+			}
+		})
 	}
 	workers.Wait()
 	if w.mu.err == nil {
@@ -73,38 +79,16 @@ func (c Campaign) Run(ctx context.Context, program Program, out io.Writer) (Summ
 	return w.mu.summary, w.mu.err
 }
 
-// run runs seeds until none is left.
-func (w *work) run(ctx context.Context) {
-	for {
-		seed, ok := w.take()
-		if !ok {
-			return
-		}
-		if err := w.seed(ctx, seed); err != nil {
-			w.stop(err)
-			return
-		}
-	}
-}
-
-// take returns the next seed, or false if there is none or an error has occurred.
-func (w *work) take() (uint64, bool) {
+// take records the error of the caller's last run, and returns the next seed. It returns false if
+// there is none or any run had an error.
+func (w *work) take(err error) (uint64, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.mu.err != nil || w.mu.next > w.Last {
+	if w.mu.err = cmp.Or(w.mu.err, err); w.mu.err != nil || w.mu.next > w.Last {
 		return 0, false
 	}
 	w.mu.next++
 	return w.mu.next - 1, true
-}
-
-// stop records an error, which prevents further runs.
-func (w *work) stop(err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.mu.err == nil {
-		w.mu.err = err
-	}
 }
 
 // seed runs a seed once or twice.
@@ -202,4 +186,53 @@ func (w *work) shrink(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// Shrinker shrinks failed runs.
+type Shrinker struct {
+	// Again performs a run.
+	Again func(ctx context.Context, run swarm.Run) (Attempt, error)
+	// Tries is how often a smaller run must pass before it counts as passing. Deterministic runs
+	// need one try.
+	Tries int
+	// Most limits the total number of runs.
+	Most int
+}
+
+// Shrink repeatedly removes parts of a failed run while it fails in the same way, until nothing can
+// be removed or Most runs are spent. It returns the smallest failed run, even with an error, which
+// comes from ctx or from a run that could not be started.
+func (s Shrinker) Shrink(ctx context.Context, failed Attempt) (Attempt, error) {
+	for made := 0; ; {
+		next, err := s.smaller(ctx, failed, &made)
+		if err != nil || next == nil {
+			return failed, err
+		}
+		failed = *next
+	}
+}
+
+// smaller returns the first smaller run that fails, or nil.
+func (s Shrinker) smaller(ctx context.Context, failed Attempt, made *int) (*Attempt, error) {
+	for _, run := range failed.Run.Smaller() {
+		for range s.Tries {
+			if *made++; *made > s.Most {
+				return nil, nil
+			}
+			attempt, err := s.Again(ctx, run)
+			if err != nil {
+				return nil, err
+			}
+			if alike(failed.Result, attempt.Result) {
+				return &attempt, nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+// alike reports whether two runs failed with the same outcome and a common rule.
+func alike(a, b swarm.Result) bool {
+	return a.Outcome == b.Outcome && a.Failed() &&
+		slices.ContainsFunc(a.Rules, func(rule string) bool { return slices.Contains(b.Rules, rule) })
 }

@@ -2,8 +2,10 @@ package swarm
 
 import (
 	"cmp"
+	"encoding/json"
 	"flag"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -164,10 +166,8 @@ func (r Run) String() string {
 // names is a flag with comma-separated names.
 type names []string
 
-// String implements flag.Value.
 func (n *names) String() string { return strings.Join(*n, ",") }
 
-// Set implements flag.Value.
 func (n *names) Set(text string) error {
 	*n = strings.Split(text, ",")
 	return nil
@@ -178,71 +178,80 @@ const shortest = 2 * time.Second
 
 // Smaller returns the runs that are one shrinking step smaller than r, largest reduction first.
 // Repeated shrinking terminates.
-func (r Run) Smaller() []Run {
-	smaller := r.shorter()
-	for _, nemeses := range without(r.Nemeses) {
-		next := r
-		next.Nemeses = nemeses
-		if len(nemeses) == 0 {
-			next.Nemeses = []string{None}
-		}
-		smaller = append(smaller, next)
-	}
-	for _, workloads := range without(r.Workloads) {
-		if len(workloads) > 0 {
-			next := r
-			next.Workloads = workloads
+func (r Run) Smaller() (smaller []Run) {
+	add := func(possible bool, change func(*Run)) {
+		if next := r; possible {
+			change(&next)
 			smaller = append(smaller, next)
 		}
 	}
-	return append(smaller, r.fewer()...)
-}
-
-// shorter returns the run with half and with three quarters of its duration.
-func (r Run) shorter() []Run {
-	var shorter []Run
 	for _, virtual := range []time.Duration{r.Virtual / 2, r.Virtual * 3 / 4} {
-		if virtual >= shortest {
-			next := r
-			next.Virtual = virtual.Truncate(100 * time.Millisecond)
-			shorter = append(shorter, next)
-		}
+		add(virtual >= shortest, func(next *Run) { next.Virtual = virtual.Truncate(100 * time.Millisecond) })
 	}
-	return shorter
+	for i := range r.Nemeses {
+		rest := given(slices.Concat(r.Nemeses[:i], r.Nemeses[i+1:]), []string{None})
+		add(!slices.Equal(r.Nemeses, []string{None}), func(next *Run) { next.Nemeses = rest })
+	}
+	for i := range r.Workloads {
+		add(len(r.Workloads) > 1, func(next *Run) { next.Workloads = slices.Concat(r.Workloads[:i], r.Workloads[i+1:]) })
+	}
+	add(r.Mirrors > 0, func(next *Run) { next.Mirrors = NoMirrors })
+	add(r.Mirrors > 1, func(next *Run) { next.Mirrors = 1 })
+	add(r.Nodes > 3, func(next *Run) { next.Nodes = 3 })
+	clients := max(r.Clients/2, r.Nodes) // each node keeps a client
+	add(clients < r.Clients, func(next *Run) { next.Clients = clients })
+	return smaller
 }
 
-// fewer returns the run with fewer mirrors, with fewer nodes, and with fewer clients, keeping one
-// client per node.
-func (r Run) fewer() []Run {
-	var fewer []Run
-	for _, count := range []int{NoMirrors, 1} {
-		if r.Mirrors > max(count, 0) {
-			next := r
-			next.Mirrors = count
-			fewer = append(fewer, next)
-		}
-	}
-	if r.Nodes > 3 {
-		next := r
-		next.Nodes = 3
-		fewer = append(fewer, next)
-	}
-	if clients := max(r.Clients/2, r.Nodes); clients < r.Clients {
-		next := r
-		next.Clients = clients
-		fewer = append(fewer, next)
-	}
-	return fewer
+// Outcome is the result of a run in one word.
+type Outcome string
+
+// The outcomes. A run reports Begun when it starts. If it reports nothing else, its process died,
+// which is a Crash.
+const (
+	Pass      Outcome = "PASS"
+	Violation Outcome = "FAIL"
+	Void      Outcome = "VOID"
+	Crash     Outcome = "CRASH"
+	Begun     Outcome = "BEGUN"
+)
+
+// Result is the result of a run.
+type Result struct {
+	Run     Run
+	Outcome Outcome
+	// Rules lists each violated rule once, or the reasons why the run is void.
+	Rules []string
+	// Findings describe the violations.
+	Findings []string
+	// Virtual is the virtual time that the run covered.
+	Virtual time.Duration
+	// Records is the length of the run's trace, and Trace is its hash.
+	Records int
+	Trace   string
 }
 
-// without returns each list that omits one name.
-func without(list []string) [][]string {
-	if slices.Equal(list, []string{None}) {
-		return nil
+// Failed reports whether the run found a violation or crashed.
+func (r Result) Failed() bool { return r.Outcome == Violation || r.Outcome == Crash }
+
+// Write stores the result in a file.
+func (r Result) Write(path string) error {
+	text, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return fmt.Errorf("result of seed %d: %w", r.Run.Seed, err)
 	}
-	var left [][]string
-	for i := range list {
-		left = append(left, slices.Concat(list[:i], list[i+1:]))
+	return os.WriteFile(path, text, 0o644)
+}
+
+// Read returns the result that is stored in a file.
+func Read(path string) (Result, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return Result{}, err
 	}
-	return left
+	var r Result
+	if err := json.Unmarshal(text, &r); err != nil {
+		return Result{}, fmt.Errorf("result %s: %w", path, err)
+	}
+	return r, nil
 }

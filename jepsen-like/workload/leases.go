@@ -69,7 +69,6 @@ func NewLeases() *Leases {
 	return w
 }
 
-// Name returns "leases".
 func (w *Leases) Name() string { return "leases" }
 
 // Needs returns the code for an update of an expired item.
@@ -182,14 +181,10 @@ func (w *Leases) Run(ctx context.Context, client Client, request history.Request
 		x.missed++
 	}
 	if kind == history.Info || request.Function == history.Insert && !x.inserted || x.missed == maxMisses {
-		w.abandonLocked(x)
+		delete(w.mu.byItem, x.item)
+		w.mu.open = slices.DeleteFunc(w.mu.open, func(other *leased) bool { return other == x })
 	}
 	return kind, answer
-}
-
-func (w *Leases) abandonLocked(x *leased) {
-	delete(w.mu.byItem, x.item)
-	w.mu.open = slices.DeleteFunc(w.mu.open, func(other *leased) bool { return other == x })
 }
 
 // Check runs the item checker on the items that cannot expire.

@@ -64,7 +64,6 @@ func NewLocks() *Locks {
 	return w
 }
 
-// Name returns "locks".
 func (w *Locks) Name() string { return "locks" }
 
 // Needs returns the codes that a client without the lock gets: it is held, it changed hands, or it
@@ -148,24 +147,12 @@ func (w *Locks) Run(ctx context.Context, client Client, request history.Request)
 	}
 	switch {
 	case request.Function == history.Insert && kind == history.OK:
-		w.mu.byItem[request.Item].granted(answer.Revision)
-	case request.Function == history.Put && kind == history.Info:
-		w.mu.byItem[request.Held].countUnknown(request.Item)
+		g := w.mu.byItem[request.Item]
+		g.tokens = append(g.tokens[max(0, len(g.tokens)-formerHolders):], answer.Revision)
+	case request.Function == history.Put && kind == history.Info && request.Item == w.mu.byItem[request.Held].guarded():
+		w.mu.byItem[request.Held].unknown++
 	}
 	return kind, answer
-}
-
-func (g *guard) granted(token uint64) {
-	g.tokens = append(g.tokens, token)
-	if len(g.tokens) > 1+formerHolders {
-		g.tokens = g.tokens[1:]
-	}
-}
-
-func (g *guard) countUnknown(item string) {
-	if item == g.guarded() {
-		g.unknown++
-	}
 }
 
 // Check runs the item checker on the items that cannot expire.

@@ -71,7 +71,6 @@ func NewSixSteps(nodes []string) *SixSteps {
 	return w
 }
 
-// Name returns "six-steps".
 func (w *SixSteps) Name() string { return "six-steps" }
 
 // Needs returns the codes of steps 4 and 6.

@@ -52,7 +52,6 @@ func NewWatches(nodes []string) *Watches {
 	return &Watches{nodes: nodes, streams: newStreams()}
 }
 
-// Name returns "watches".
 func (w *Watches) Name() string { return "watches" }
 
 // Needs returns the codes for writes to an existing and to a missing item.
@@ -86,26 +85,19 @@ func (w *Watches) nameLocked(place int) string {
 // Run performs the write, and abandons an item with too many unknown outcomes.
 func (w *Watches) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
 	kind, answer := client.Do(ctx, request)
-	if kind == history.Info {
-		w.countUnknown(request.Item)
-	}
-	return kind, answer
-}
-
-func (w *Watches) countUnknown(item string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for place := range w.mu.items {
-		at := &w.mu.items[place]
-		if w.nameLocked(place) != item {
+		if kind != history.Info || w.nameLocked(place) != request.Item {
 			continue
 		}
+		at := &w.mu.items[place]
 		if at.unknown++; at.unknown == watchedUnknown {
-			w.mu.abandoned = append(w.mu.abandoned, item)
+			w.mu.abandoned = append(w.mu.abandoned, request.Item)
 			*at = watchedItem{generation: at.generation + 1}
 		}
-		return
 	}
+	return kind, answer
 }
 
 // Check runs the item checker.
@@ -291,32 +283,20 @@ func (w *Watches) CatchUp(ctx context.Context, nodes Nodes, record *history.Reco
 	var readers sync.WaitGroup
 	for i, s := range w.streams {
 		readers.Go(func() {
-			s.finish(ctx, w.nodes[i%len(w.nodes)], nodes, record)
-			s.ask(ctx, w.nodes[(i+1)%len(w.nodes)], nodes, record)
+			node, other := w.nodes[i%len(w.nodes)], w.nodes[(i+1)%len(w.nodes)]
+			for synced := false; !synced && ctx.Err() == nil; {
+				served := s.read(ctx, node, nodes, record, func(event client.Event) bool {
+					synced = s.recorded(event).Synced
+					return !synced
+				})
+				if !served {
+					wait.For(ctx, retryPause)
+				}
+			}
+			if event, err := nodes.Query(ctx, other, s.parameters); err == nil {
+				record.Tell(history.Asked, other, event.Revision, s.recorded(event))
+			}
 		})
 	}
 	readers.Wait()
-}
-
-// finish reads until the stream is synced.
-func (s *stream) finish(ctx context.Context, node string, nodes Nodes, record *history.Recorder) {
-	synced := false
-	for !synced && ctx.Err() == nil {
-		served := s.read(ctx, node, nodes, record, func(event client.Event) bool {
-			synced = s.recorded(event).Synced
-			return !synced
-		})
-		if !served {
-			wait.For(ctx, retryPause)
-		}
-	}
-}
-
-// ask records the result of a query.
-func (s *stream) ask(ctx context.Context, node string, nodes Nodes, record *history.Recorder) {
-	event, err := nodes.Query(ctx, node, s.parameters)
-	if err != nil {
-		return
-	}
-	record.Tell(history.Asked, node, event.Revision, s.recorded(event))
 }
