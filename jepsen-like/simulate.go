@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -80,6 +83,10 @@ func (s simulation) run(ctx context.Context, out io.Writer) (status int, err err
 	}
 	summary, err := campaign.Run(ctx, program, out)
 	fmt.Fprintln(out, summary)
+	reports, _ := fs.Glob(os.DirFS(s.Keep), "seed-*/*.html") // finds nothing without -keep
+	for _, report := range reports {
+		fmt.Fprintln(out, "report:", filepath.Join(s.Keep, report))
+	}
 	status = worst(summary)
 	if s.Twice && !campaign.Twice && status == exitPass {
 		fmt.Fprintln(out, "VOID: -twice needs the overlay, so each seed ran once and determinism was not checked")

@@ -88,7 +88,8 @@ func (s *itemSearch) check(item itemCalls) (Finding, bool) {
 	if s.holds(position{}) {
 		return Finding{}, false
 	}
-	finding := Finding{Rule: "items", Text: fmt.Sprintf("no order of the writes to %s explains its reads and rejections; the last call is the first that does not fit", item.item)}
+	finding := Finding{Rule: "items", Text: fmt.Sprintf(
+		"the history of %s is not linearizable: no order of its writes explains the response to the last call listed", item.item)}
 	for _, unknown := range s.unknown {
 		finding.Calls = append(finding.Calls, unknown.call)
 	}

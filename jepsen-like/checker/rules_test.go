@@ -162,5 +162,5 @@ func ExampleItems() {
 	for _, finding := range checker.Items(calls, nil) {
 		fmt.Println(finding.Text)
 	}
-	// Output: no order of the writes to users/anna explains its reads and rejections; the last call is the first that does not fit
+	// Output: the history of users/anna is not linearizable: no order of its writes explains the response to the last call listed
 }

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -276,7 +277,7 @@ func (w *witness) observeRefusal(revision uint64, call history.Call) {
 	reads := func(c history.Clause) bool { return c.Function == history.Get }
 	_, refusal, err := w.tree.Effect(call.Request)
 	if err == nil && !slices.ContainsFunc(call.Then, reads) && refusal.Code != call.Code {
-		w.report(revision, "wrong rejection: got code %s, want %q (empty: the write succeeds)", call.Code, refusal.Code, call)
+		w.report(revision, "wrong rejection: got %s, want %s", call.Code, cmp.Or(refusal.Code, "success"), call)
 	}
 }
 

@@ -103,12 +103,12 @@ func TestWitness(t *testing.T) {
 		{"a read of another change", reported(changeEvent(5, 1)), calls{inserted, seen(2, 2, 3, 5, 1, 4)}, nil, "newest change is at revision 4"},
 		{"a read that misses the item", reported(changeEvent(5, 1)), calls{inserted, missed(2, 2, 3, 5)}, nil, "wrong read: found is false"},
 		{"a correct rejection", reported(changeEvent(5, 1)), calls{inserted, refused(insert, 2, 2, 3, history.Exists, 5)}, nil, ""},
-		{"a wrong rejection", reported(changeEvent(5, 1)), calls{inserted, refused(remove, 2, 2, 3, history.NotFound, 5)}, nil, "wrong rejection: got code not_found"},
+		{"a wrong rejection", reported(changeEvent(5, 1)), calls{inserted, refused(remove, 2, 2, 3, history.NotFound, 5)}, nil, "wrong rejection: got not_found"},
 
 		{"a conflict with a change that is in no feed", []history.Feed{feed("a", resetEvent(6, `{"set":{"x":2}}`))},
 			calls{since(5, refused(put, 3, 2, 4, history.Conflict, 6))}, nil, ""},
 		{"a conflict with no change, in a tree that a feed began with", []history.Feed{feed("a", resetEvent(6, `{"set":{"x":2}}`))},
-			calls{since(6, refused(put, 3, 2, 4, history.Conflict, 6))}, nil, "wrong rejection: got code conflict"},
+			calls{since(6, refused(put, 3, 2, 4, history.Conflict, 6))}, nil, "wrong rejection: got conflict"},
 
 		{"two writes of one revision", reported(changeEvent(5, 1)), calls{inserted, acked(put, 2, 0, 3, 5)}, nil, "two writes were acknowledged with this revision"},
 		{"an outcome with the revision of another write", reported(changeEvent(5, 1)), calls{unknown(put, 1, 0), inserted, lookupOf(1, acked(put, 3, 4, 5, 5))}, nil,

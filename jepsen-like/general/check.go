@@ -240,7 +240,7 @@ func checkSuccess(w Write, want oracle.Outcome, known uint64) error {
 	case want.Code != "":
 		return fmt.Errorf("a write succeeded, want %s at %v", want.Code, want.Path)
 	case revision < known || want.Changed && revision == known:
-		return fmt.Errorf("a write has revision %d, but revision %d precedes it", revision, known)
+		return fmt.Errorf("a write got revision %d, want a later one: an earlier operation saw revision %d", revision, known)
 	case w.Route != ViaTransaction:
 		return nil
 	}
@@ -274,7 +274,7 @@ func checkRejection(w Write, want oracle.Outcome, floor uint64) error {
 	case want.Newest > 0 && got.revision() != want.Newest:
 		return fmt.Errorf("a condition failed because of revision %d, want %d", got.revision(), want.Newest)
 	case want.Newest == 0 && got.revision() < floor:
-		return fmt.Errorf("a write failed at revision %d, but revision %d precedes it", got.revision(), floor)
+		return fmt.Errorf("a write failed at revision %d, want a later one: an earlier operation saw revision %d", got.revision(), floor)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func TestCheckRejectsWrongHistories(t *testing.T) {
 	for _, test := range []struct{ name, right, wrong, want string }{
 		{"wrong sum", `"results":[3,null]`, `"results":[2,null]`, "results[0] is 2"},
 		{"wrong kind of number", `"results":[3,null]`, `"results":[3.0,null]`, "results[0] is 3.0"},
-		{"change without a revision", `"revision":3,"else"`, `"revision":1,"else"`, "revision 1 precedes it"},
+		{"change without a revision", `"revision":3,"else"`, `"revision":1,"else"`, "an earlier operation saw revision 1"},
 		{"unmodified ignores descendants", `412,"body":{"code":"conflict"`, `200,"body":{"code":""`, "want conflict"},
 		{"wrong error code", `412,"body":{"code":"conflict"`, `404,"body":{"code":"not_found"`, "want conflict"},
 		{"wrong error path", `"path":"general.e.d.a","revision":3`, `"path":"general.e.d","revision":3`, "failed at"},
