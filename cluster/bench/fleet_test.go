@@ -40,7 +40,7 @@ func TestEverySystemIsMeasured(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, want := range []string{"writes, 3 writers", "linearizable reads, 256 readers", "local reads, 1 reader", "1,000 watchers told, p50"} {
+			for _, want := range []string{"writes, 3 writers", "linearizable reads, 256 readers", "local reads, 1 reader", "1,000 watchers have the event, p50"} {
 				if !strings.Contains(out.String(), want) {
 					t.Errorf("%q was not measured:\n%s", want, out.String())
 				}

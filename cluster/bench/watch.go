@@ -92,7 +92,7 @@ func fanOut(ctx context.Context, f *fleet, _ Options) ([]Figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	return quantiles("1,000 watchers told", delays), nil
+	return quantiles("1,000 watchers have the event", delays), nil
 }
 
 // idleWatchers is the number of watchers per node, for 100,000 in total.

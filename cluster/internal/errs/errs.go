@@ -45,7 +45,7 @@ func IsEnvironment(err error) bool {
 }
 
 // Corrupt wraps an error from reading stored data in tree.ErrCorrupt, unless it is an environment
-// error. An operator who is told of corruption replaces the member, and would discard intact data.
+// error. An operator who reads of corruption replaces the member, and would discard intact data.
 func Corrupt(err error) error {
 	if IsEnvironment(err) {
 		return err

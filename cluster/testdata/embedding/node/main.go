@@ -1,4 +1,4 @@
-// Command node opens a node, and does nothing else: its arguments are a folder, the
+// Command node opens a node, and does nothing else: its arguments are a directory, the
 // number of its member, and the addresses of all.
 package main
 
