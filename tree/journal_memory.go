@@ -20,11 +20,39 @@ func (e *Edit) RedoMemory(w Write) int64 {
 
 // UndoMemory estimates the most heap that [Edit.Undo] of w adds to the draft. It builds nothing.
 func (e *Edit) UndoMemory(w EncodedWrite) int64 {
-	_, steps, _, records, _ := w.split()
+	p, steps, _, records, _ := w.split()
 	c := newUndoCursor(steps, records)
 	c.skipStep(0)
-	items, parents := c.steps.parents+c.old.items, c.steps.parents+c.old.parents
-	return EstimateMemory(items, len(records)) + int64(parents)*parentMemory + e.pagesMemory(c.steps.items)
+	// The first step is for the root, which is in no page.
+	owned := min(e.ownedLevels(p), c.steps.parents)
+	copied, paged := c.steps.parents-owned, max(c.steps.items-1-owned, 0)
+	items, parents := copied+c.old.items, copied+c.old.parents
+	return EstimateMemory(items, len(records)) + int64(parents)*parentMemory + e.pagesMemory(paged) + int64(owned)*slotMemory
+}
+
+// ownedLevels returns the number of leading parents on p, from the root, in which the draft can replace
+// the next item without copying the parent or a page. In a long run of writes that is soon all of them.
+func (e *Edit) ownedLevels(p Path) int {
+	r := e.root
+	for level, key := range p {
+		if r == nil || r.owner != e.owner || r.isLeaf() || r.children.root == nil {
+			return level
+		}
+		for page := r.children.root; ; {
+			if page.owner != e.owner {
+				return level
+			}
+			i, found := page.search(key)
+			if r = nil; found {
+				r = page.records[i]
+			}
+			if found || page.pages == nil {
+				break
+			}
+			page = page.pages[i]
+		}
+	}
+	return len(p)
 }
 
 // pagesMemory estimates the pages that the draft copies to change the given number of items.

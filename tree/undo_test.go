@@ -274,3 +274,34 @@ func TestEncodingALargeRemovalAllocatesOnce(t *testing.T) {
 		t.Errorf("%v allocations", allocations)
 	}
 }
+
+// A reader of the history measures its draft whenever the estimates have added a quarter, so estimates that
+// are far too high make it slow.
+func TestUndoMemoryIsCloseToTheGrowthOfALongRun(t *testing.T) {
+	const items = 20_000
+	at := func(i int) Path { return Path{"groups", indexKey(i % 20), indexKey(i / 20)} }
+	e := New().Edit()
+	for i := range items {
+		must(t, e.Set(at(i), IntValue(0)))
+	}
+	e = e.Tree().Edit()
+	e.KeepJournal()
+	for i := range items {
+		must(t, e.Set(at(i*7919%items), IntValue(1)))
+		e.Commit()
+	}
+	last := e.Tree()
+	draft, estimate := last.Edit(), int64(0)
+	for n, write := range slices.Backward(e.Journal()) {
+		encoded, _ := AppendWrite(nil, write, math.MaxInt)
+		estimate += draft.UndoMemory(encoded)
+		must(t, draft.Undo(encoded, write.Revision))
+		if n%1999 != 0 {
+			continue
+		}
+		root, _ := draft.Get(nil)
+		if grown := root.MemoryBeyond(last.Root()); estimate < grown*3/4 || n == 0 && estimate > 2*grown {
+			t.Fatalf("with %d writes left, the estimates add up to %d bytes, and the draft has grown by %d", n, estimate, grown)
+		}
+	}
+}
