@@ -191,13 +191,13 @@ func (b *batch) execute(command Command) Answer {
 	case KindApplyStaged:
 		return b.draft.applyStaged(command)
 	case KindStage:
-		b.state.Preparation = nil // the part may replace one that it has read
+		b.state.Preparation = b.state.Preparation.replaceWith(nil) // the part may replace one that it has read
 		return b.draft.stage(command.Part, b.state.Clock)
 	case KindPrepareRestore:
-		b.state.Preparation = b.draft.prepare(command)
+		b.state.Preparation = b.state.Preparation.replaceWith(b.draft.prepare(command))
 		return b.answer(Answer{})
 	case KindRestore, KindRestoreAt:
-		defer func() { b.state.Preparation = nil }()
+		defer func() { b.state.Preparation = b.state.Preparation.replaceWith(nil) }()
 		return b.draft.restore(command, b.state.Preparation, b.state.Clock)
 	}
 	return b.draft.apply(command.Transaction)

@@ -17,7 +17,7 @@ type Preparation struct {
 	parts Parts
 	point RestorePoint
 	done  chan struct{}
-	// discarded is set once mu holds nothing.
+	// discarded is set once the result will not be needed.
 	discarded atomic.Bool
 
 	// mu is held during Run, so that a restore waits for the result instead of repeating the work.
@@ -47,18 +47,15 @@ func (d *Draft) prepare(c Command) *Preparation {
 	return p
 }
 
-// Run does the work, which takes seconds and the memory of two copies of the backup. If ctx is done,
-// it stops decoding. Call it at most once.
+// Run does the work, which takes seconds and the memory of two copies of the backup. If ctx is done
+// or p becomes obsolete, it stops decoding. Call it at most once.
 func (p *Preparation) Run(ctx context.Context) {
 	defer close(p.done)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.discarded.Load() {
-		return
-	}
 	// The restore meets an error or a panic again, and reports it.
 	defer func() { _ = recover() }()
-	if backup, err := DecodeBackup(contextReader{ctx, p.mu.source}); err == nil {
+	if backup, err := DecodeBackup(preparationReader{ctx, p}); err == nil {
 		p.mu.result = preparedBackup{backup, p.mu.base.PrepareRestore(backup.Tree, p.point.Floor, p.point.Foreign)}
 	}
 }
@@ -66,8 +63,16 @@ func (p *Preparation) Run(ctx context.Context) {
 // Done returns a channel that is closed when [Preparation.Run] has returned.
 func (p *Preparation) Done() <-chan struct{} { return p.done }
 
-// Active reports whether p, which may be nil, has been neither used nor discarded.
+// Active reports whether p, which may be nil, can still be used.
 func (p *Preparation) Active() bool { return p != nil && !p.discarded.Load() }
+
+// replaceWith makes p, which may be nil, obsolete without waiting for Run, and returns next.
+func (p *Preparation) replaceWith(next *Preparation) *Preparation {
+	if p != nil {
+		p.discarded.Store(true)
+	}
+	return next
+}
 
 // Discard releases the memory of p. It waits for a [Preparation.Run] in progress.
 func (p *Preparation) Discard() { p.take() }
@@ -93,15 +98,15 @@ func (p *Preparation) backupFor(parts Parts, source io.Reader) (b preparedBackup
 	return b, err
 }
 
-// contextReader fails once its context is done.
-type contextReader struct {
-	ctx    context.Context
-	source io.Reader
+// preparationReader reads the backup of p for as long as that is useful.
+type preparationReader struct {
+	ctx context.Context
+	p   *Preparation
 }
 
-func (r contextReader) Read(p []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
+func (r preparationReader) Read(buffer []byte) (int, error) {
+	if r.ctx.Err() != nil || !r.p.Active() {
+		return 0, context.Canceled
 	}
-	return r.source.Read(p)
+	return r.p.mu.source.Read(buffer)
 }

@@ -56,9 +56,14 @@ func TestPreparationDoesNotChangeTheResult(t *testing.T) {
 				}}))
 				if c.replace {
 					submit(KindStage)(EncodePart(Part{Restore: 7, Bytes: backupOf(seed + 100)}))
+					if i == 1 {
+						if p.Run(t.Context()); p.mu.result.restore != nil {
+							t.Fatalf("seed %d: an obsolete preparation has done its work", seed)
+						}
+					}
 				}
 				submit(KindRestoreAt)(EncodeRestoreAt(parts, point, nil))
-				if m.State().Preparation != nil || p.Active() != c.replace {
+				if m.State().Preparation != nil || p.Active() {
 					t.Fatalf("%s, seed %d: the restore has not used up the preparation", name, seed)
 				}
 				if err := m.Dump(&snapshots[i]); err != nil {
