@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// preparedTTL is how long a node keeps a prepared restore whose final command does not come.
-	preparedTTL = 30 * time.Second
+	// preparedTTL is how long a node keeps a prepared restore whose final command does not come, beyond
+	// twice the time that preparing took. Meanwhile the node may have no memory for another restore.
+	preparedTTL = 4 * time.Second
 	// preparingInterval is how often a restore reports progress while it is being prepared.
 	preparingInterval = 250 * time.Millisecond
 )
@@ -59,8 +60,9 @@ func (n *Node) startPreparation(p *fsm.Preparation, base *tree.Tree) {
 		defer job.End()
 		defer p.Discard()
 		job.Keep(base)
+		began := time.Now()
 		p.Run(ctx)
-		ctx, cancel := context.WithTimeout(ctx, preparedTTL)
+		ctx, cancel := context.WithTimeout(ctx, preparedTTL+2*time.Since(began))
 		defer cancel()
 		_, _ = n.applied.Await(ctx, func(s fsm.State) bool { return s.Preparation != p })
 	})

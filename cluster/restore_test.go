@@ -124,7 +124,7 @@ func TestAbandonedRestoreReleasesItsPreparation(t *testing.T) {
 		}
 		abandon.Store(nil)
 		for _, want := range []bool{true, false} {
-			time.Sleep(20 * time.Second)
+			time.Sleep(3 * time.Second)
 			for id, n := range v.nodes {
 				if n.Preparation().Active() != want || n.Tree().Len() != 0 {
 					t.Errorf("%s: %d items, preparation active: %v, want %v", id, n.Tree().Len(), !want, want)
