@@ -173,7 +173,7 @@ func (m readOnlyMeta) get(bucket string, key []byte) (value []byte, err error) {
 // readOnlyFS is a types.VFS that changes no file.
 type readOnlyFS struct{ types.VFS }
 
-// Create stands in for a last segment that a crash left uncreated.
+// Create replaces a last segment that a crash left uncreated.
 func (readOnlyFS) Create(_, _ string, _ uint64) (types.WritableFile, error) {
 	return readOnlyFile{emptyFile{}}, nil
 }
