@@ -51,11 +51,11 @@ func (r *firstRestore) run(ctx context.Context) {
 // attempt returns nil without a restore if the cluster has data, or another member is restoring.
 func (r *firstRestore) attempt(ctx context.Context) error {
 	n := r.node
-	if _, err := n.reads.Read(ctx); err != nil {
-		return err
-	} else if !n.applied.Withheld() {
+	if _, err := n.reads.Read(ctx); !n.applied.Withheld() {
 		n.log.Info("ignoring the store to restore from, because the cluster has data")
 		return nil
+	} else if err != nil {
+		return err
 	}
 	staged := uint64(0)
 	for now := n.applied.State().Staged(); now != staged; now = n.applied.State().Staged() {

@@ -247,9 +247,9 @@ func TestIneffectiveBackupFlagsAreLogged(t *testing.T) {
 	node = start("--backup-identity", other.identity, "--backup-to", d.store, "--restore-from", d.store)
 	node.await(t, "is ready")
 	mustRun(t, "", "set", "x", "2", "--addr", d.addresses[0])
+	node.awaitLog(t, "because the cluster has data") // a background task logs it, possibly after the node is ready
 	d.destroy()
-	if log := node.stderr.String(); !strings.Contains(log, "because the cluster has data") ||
-		!strings.Contains(log, "--backup-identity matches no --backup-recipient") || strings.Contains(log, "no effect") {
+	if log := node.stderr.String(); !strings.Contains(log, "--backup-identity matches no --backup-recipient") || strings.Contains(log, "no effect") {
 		t.Errorf("the log is\n%s", log)
 	}
 }

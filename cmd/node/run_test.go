@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -31,9 +32,27 @@ type running struct {
 	// stdout is its standard output, which lines scans.
 	stdout io.Closer
 	lines  *bufio.Scanner
-	stderr *strings.Builder
+	stderr *sharedText
 	// input is its stdin.
 	input io.Closer
+}
+
+// sharedText is output that a test may read while the process writes it.
+type sharedText struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (s *sharedText) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.Write(p)
+}
+
+func (s *sharedText) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.String()
 }
 
 // startProgram starts this program as a child process, which is killed when the test ends.
@@ -51,7 +70,7 @@ func startProgramFor(t *testing.T, life time.Duration, args ...string) *running 
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &running{command: exec.CommandContext(ctx, program, args...), stderr: new(strings.Builder)}
+	r := &running{command: exec.CommandContext(ctx, program, args...), stderr: new(sharedText)}
 	r.command.Env = append(os.Environ(), asProgram+"=1")
 	r.command.Stderr = r.stderr
 	r.command.WaitDelay = time.Second // its descendants may keep stderr open
@@ -79,6 +98,16 @@ func (r *running) await(t *testing.T, pattern string) []string {
 	}
 	t.Fatalf("no line matched %q; stderr: %s", pattern, r.stderr)
 	return nil
+}
+
+// awaitLog waits until the process has written text to stderr.
+func (r *running) awaitLog(t *testing.T, text string) {
+	t.Helper()
+	for deadline := time.Now().Add(testTimeout); !strings.Contains(r.stderr.String(), text); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("the log lacks %q:\n%s", text, r.stderr)
+		}
+	}
 }
 
 // wait waits for the process and returns its exit status.
