@@ -43,8 +43,9 @@ func (n *memberPart) suspendWrites(ctx context.Context) {
 	release := n.proposer.Hold(ctx, 0)
 	defer release()
 	for n.checkDisk() != nil {
-		// The transfer fails if this node is not the leader, or no other voter can take over.
-		_ = n.reconfig.TryStepDown(ctx)
+		if _, own, _ := n.leaders.Current(); own.Term != 0 {
+			_ = n.reconfig.ForceStepDown(ctx, nil) // it fails if no other voter can take over
+		}
 		if !lifecycle.Sleep(ctx, diskCheckInterval) {
 			return
 		}

@@ -401,6 +401,36 @@ func TestLeaderWithHungDiskStepsDownOnANewerTerm(t *testing.T) {
 	})
 }
 
+// TestLeaderWithHungDiskYieldsOverSlowLinks uses round trips that fit in an election timeout once,
+// but not as often as a transfer needs them.
+func TestLeaderWithHungDiskYieldsOverSlowLinks(t *testing.T) {
+	for _, roundTrip := range []time.Duration{300 * time.Millisecond, 390 * time.Millisecond, 600 * time.Millisecond} {
+		t.Run(roundTrip.String(), func(t *testing.T) {
+			onDisks, disks := onFailingDisks()
+			inVirtualTime(t, 3, func(c *cluster.Config) {
+				onDisks(c)
+				c.HeartbeatTimeout, c.ElectionTimeout = time.Second, time.Second
+			}, func(t *testing.T, v *virtual) {
+				old := v.leader()
+				v.set(old, 1)
+				for id := range v.nodes {
+					v.net.Delay(old, id, roundTrip/2)
+					v.net.Delay(id, old, roundTrip/2)
+				}
+				hang := make(chan struct{})
+				defer close(hang)
+				disks[old].hang.Store(&hang)
+				// The write that makes the leader wait for its disk may time out. A later one must not.
+				other := v.nodes[v.otherThan(old)]
+				_, _ = other.Set(within(t, 10*time.Second), path("x"), 2)
+				if _, err := other.Set(within(t, 5*time.Second), path("x"), 3); err != nil {
+					t.Fatal(err)
+				}
+			})
+		})
+	}
+}
+
 // withReplacedLeader runs a test with a deposed leader whose disk hangs, and that knows neither its
 // successor nor the new member d.
 func withReplacedLeader(t *testing.T, test func(t *testing.T, old *cluster.Node)) {

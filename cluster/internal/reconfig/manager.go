@@ -183,7 +183,7 @@ func (m *Manager) changeAsLeader(ctx context.Context, c Change) (Result, error) 
 func (m *Manager) runChangeSteps(ctx context.Context, c Change) error {
 	switch c.Action {
 	case Transfer:
-		return m.transfer(ctx, c.Member)
+		return m.transfer(ctx, c.Member, m.ElectionTimeout)
 	case Readmit:
 		return m.writeReadmission(ctx, c)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
@@ -20,7 +21,8 @@ import (
 //  2. It stops accepting writes, and waits until that voter has the whole log.
 //  3. It tells the voter to start an election immediately.
 //
-// After an election timeout it accepts writes again, whatever the outcome.
+// After an election timeout it accepts writes again, whatever the outcome, unless its own disk
+// is the reason for the transfer (see ForceStepDown).
 // hashicorp/raft's own transfer is not used because it has no such bound: a second
 // transfer to a member that stores nothing blocks all writes until that member
 // recovers (hashicorp/raft#696).
@@ -38,7 +40,7 @@ func (m *Manager) StepDown() {
 }
 
 // transfer transfers leadership to the voter to, or to any other voter if to is empty.
-func (m *Manager) transfer(ctx context.Context, to string) error {
+func (m *Manager) transfer(ctx context.Context, to string, timeout time.Duration) error {
 	if to == m.Self {
 		return nil
 	}
@@ -49,7 +51,7 @@ func (m *Manager) transfer(ctx context.Context, to string) error {
 		}
 		voters = []string{to}
 	}
-	attempt, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
+	attempt, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	successor, err := m.successor(attempt, voters)
 	if err != nil {
@@ -68,13 +70,15 @@ func (m *Manager) transfer(ctx context.Context, to string) error {
 func (m *Manager) successor(ctx context.Context, voters []string) (string, error) {
 	ctx, cancel := m.Leaders.WhileLeader(ctx, m.Self)
 	defer cancel()
+	paced, stop := context.WithTimeout(ctx, m.ElectionTimeout)
+	defer stop()
 	goal := m.Raft.LastIndex()
 	others := slices.DeleteFunc(voters, func(voter string) bool { return voter == m.Self })
 	if voter, ok := m.Peers.First(ctx, others, func(ctx context.Context, voter string) error { return m.canStore(ctx, voter, goal) }); ok {
 		return voter, nil
 	}
-	<-ctx.Done() // so that a retry comes no sooner than after a timeout
-	return "", fmt.Errorf("no other voter is reachable and has stored entry %d: %w", goal, context.Cause(ctx))
+	<-paced.Done() // so that a retry comes no sooner than after an election timeout
+	return "", fmt.Errorf("no other voter is reachable and has stored entry %d: %w", goal, context.Cause(paced))
 }
 
 // Yield performs steps 2 and 3, and waits until another member leads.
@@ -102,16 +106,22 @@ func (m *Manager) TryStepDown(ctx context.Context) error {
 	return err
 }
 
+// forcedTimeouts is the timeout of a forced transfer's steps, in election timeouts. A transfer takes
+// several round trips, so one election timeout is too short on links that are just fast enough for
+// the leader to stay in office. It would then fail for as long as the disk does.
+const forcedTimeouts = 4
+
 // ForceStepDown is like TryStepDown, but does not wait for other changes, which may themselves be
 // waiting for this node's disk. The caller must be the leader.
 //
 // If slow is not empty, it yields only to a voter that reaches a quorum without those voters, because
 // an election that needs a slow disk may never end.
 func (m *Manager) ForceStepDown(ctx context.Context, slow []string) error {
+	timeout := forcedTimeouts * m.ElectionTimeout
 	if len(slow) == 0 {
-		return m.transfer(ctx, "")
+		return m.transfer(ctx, "", timeout)
 	}
-	asking, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
+	asking, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	request, _ := json.Marshal(slow) // strings always marshal
 	others := slices.DeleteFunc(m.Members.Voters(), func(voter string) bool { return slices.Contains(slow, voter) })
@@ -121,7 +131,7 @@ func (m *Manager) ForceStepDown(ctx context.Context, slow []string) error {
 	if !ok {
 		return fmt.Errorf("no voter reaches a quorum without %q, whose disks are slow", slow)
 	}
-	return m.transfer(ctx, successor)
+	return m.transfer(ctx, successor, timeout)
 }
 
 // ServeQuorum succeeds if this node reaches a quorum without the voters that the request lists.
