@@ -53,47 +53,61 @@ func (n *memberPart) suspendWrites(ctx context.Context) {
 	n.log.Info("member resumed accepting writes", "folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree)
 }
 
-// slowDiskTimeouts is for how many election timeouts a quorum may wait for the leader's disk.
+// slowDiskTimeouts is for how many election timeouts a commit may wait for slow disks.
 const slowDiskTimeouts = 3
 
-// yieldOnSlowDisk transfers leadership whenever only this node's disk delays a commit for too long,
-// until ctx is done. Raft would keep this leader, because heartbeats need no disk. If the other
-// disks are as slow, an election would only add to the delay.
+// yieldOnSlowDisk transfers leadership whenever slow disks delay a commit for too long and another
+// voter reaches a quorum without them, until ctx is done. The slow disk is this leader's own, or that of
+// a follower that it needs because it cannot reach the others. Raft would keep this leader, because
+// heartbeats need no disk. If all disks are as slow, an election would only add to the delay.
 func (n *memberPart) yieldOnSlowDisk(ctx context.Context) {
-	var awaited uint64
+	var awaited, last uint64
 	for waited := 0; ctx.Err() == nil; lifecycle.Sleep(ctx, n.cfg.ElectionTimeout) {
-		previous := awaited
-		var slow []string
-		if awaited, slow = n.entryAwaitingDisk(); awaited == 0 || awaited != previous {
+		if next := n.firstUncommitted(); next == 0 || next != awaited {
+			awaited, last, waited = next, n.raft.LastIndex(), 0
+			continue
+		}
+		slow, stored := n.slowVoters(last)
+		if len(slow) == 0 || stored == 0 {
 			waited = 0
 		} else if waited++; waited >= slowDiskTimeouts {
-			if err := n.reconfig.ForceStepDown(ctx, slow); err == nil {
-				n.log.Warn("transferred leadership because this member's disk is slow", "entry", awaited, "folder", n.cfg.Dir)
+			avoid := slow
+			if stored > len(n.members.Voters())/2 {
+				avoid = nil // the followers that have the entry are a quorum by themselves
+			}
+			if err := n.reconfig.ForceStepDown(ctx, avoid); err == nil {
+				n.log.Warn("transferred leadership because slow disks delay commits", "members", slow, "entry", awaited)
 			} else if waited == slowDiskTimeouts {
-				n.log.Warn("this member's disk is slow, but it failed to transfer leadership", "folder", n.cfg.Dir, "error", err)
+				n.log.Warn("slow disks delay commits, and no other voter could take over", "members", slow, "error", err)
 			}
 		}
 	}
 }
 
-// entryAwaitingDisk returns the first entry that this leader has not stored yet, if that is all that
-// its commit waits for. Otherwise it returns 0. If the voters that have stored it are no quorum by
-// themselves, slow lists this node and those that respond but lack the entry.
-func (n *memberPart) entryAwaitingDisk() (index uint64, slow []string) {
-	last, voters, stored := n.raft.LastIndex(), n.members.Voters(), 0
-	next := n.stores.DurableCommitIndex(last) + 1
-	for _, id := range voters {
-		if responded, index := n.raftTransport.Progress(id); id != n.cfg.ID && index >= next {
+// firstUncommitted returns the first entry that waits for this leader's disk or for a quorum. It
+// returns 0 if there is none, or this node is not the leader.
+func (n *memberPart) firstUncommitted() uint64 {
+	next := n.stores.DurableCommitIndex(n.raft.CommitIndex()) + 1
+	if _, own, _ := n.leaders.Current(); own.Term == 0 || next > n.raft.LastIndex() {
+		return 0
+	}
+	return next
+}
+
+// slowVoters returns the voters that respond but have not stored an entry, which may include this
+// leader, and the number of other voters that have stored it.
+func (n *memberPart) slowVoters(entry uint64) (slow []string, stored int) {
+	for _, id := range n.members.Voters() {
+		switch responded, index := n.raftTransport.Progress(id); {
+		case id == n.cfg.ID:
+			if n.stores.DurableCommitIndex(entry) < entry {
+				slow = append(slow, id)
+			}
+		case index >= entry:
 			stored++
-		} else if id == n.cfg.ID || time.Since(responded) < slowDiskTimeouts*n.cfg.ElectionTimeout/2 {
+		case time.Since(responded) < slowDiskTimeouts*n.cfg.ElectionTimeout/2:
 			slow = append(slow, id)
 		}
 	}
-	if _, own, _ := n.leaders.Current(); own.Term == 0 || next > last || stored < max(len(voters)/2, 1) {
-		return 0, nil
-	}
-	if stored > len(voters)/2 {
-		return next, nil
-	}
-	return next, slow
+	return slow, stored
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -429,6 +430,29 @@ func TestLeaderWithHungDiskYieldsOverSlowLinks(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestLeaderThatNeedsAHungFollowerYields cuts the leader off from two of four followers, and hangs the
+// disk of a third. The fourth still hears the leader, so it would reject any other candidate.
+func TestLeaderThatNeedsAHungFollowerYields(t *testing.T) {
+	tune, disks := onFailingDisks()
+	inVirtualTime(t, 5, tune, func(t *testing.T, v *virtual) {
+		old := v.leader()
+		v.set(old, 1)
+		followers := slices.DeleteFunc([]string{"a", "b", "c", "d", "e"}, func(id string) bool { return id == old })
+		hang := make(chan struct{})
+		defer close(hang)
+		disks[followers[0]].hang.Store(&hang)
+		for _, id := range followers[1:3] {
+			v.net.Cut(old, id)
+			v.net.Cut(id, old)
+		}
+		healthy := v.nodes[followers[3]]
+		_, _ = healthy.Set(within(t, 8*time.Second), path("x"), 2) // it may time out, but a later write must not
+		if _, err := healthy.Set(within(t, 5*time.Second), path("x"), 3); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // withReplacedLeader runs a test with a deposed leader whose disk hangs, and that knows neither its

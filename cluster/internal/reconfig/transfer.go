@@ -21,7 +21,7 @@ import (
 //  2. It stops accepting writes, and waits until that voter has the whole log.
 //  3. It tells the voter to start an election immediately.
 //
-// After an election timeout it accepts writes again, whatever the outcome, unless its own disk
+// After an election timeout it accepts writes again, whatever the outcome, unless a bad disk
 // is the reason for the transfer (see ForceStepDown).
 // hashicorp/raft's own transfer is not used because it has no such bound: a second
 // transfer to a member that stores nothing blocks all writes until that member
@@ -124,12 +124,12 @@ func (m *Manager) ForceStepDown(ctx context.Context, slow []string) error {
 	asking, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	request, _ := json.Marshal(slow) // strings always marshal
-	others := slices.DeleteFunc(m.Members.Voters(), func(voter string) bool { return slices.Contains(slow, voter) })
+	others := slices.DeleteFunc(m.Members.Voters(), func(voter string) bool { return voter == m.Self || slices.Contains(slow, voter) })
 	successor, ok := m.Peers.First(asking, others, func(ctx context.Context, voter string) error {
 		return m.Peers.CallNumbers(ctx, voter, peer.KindQuorum, request)
 	})
 	if !ok {
-		return fmt.Errorf("no voter reaches a quorum without %q, whose disks are slow", slow)
+		return fmt.Errorf("no other voter reaches a quorum without %q, whose disks are slow", slow)
 	}
 	return m.transfer(ctx, successor, timeout)
 }
