@@ -120,7 +120,7 @@ func newWorld(t *testing.T, run swarm.Run, b bug, tune func(*cluster.Config)) *w
 func (w *world) renew(id string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.mu.disks[id] = disk{raft.NewInmemStore(), raft.NewInmemSnapshotStore(), new(cluster.MemoryHistory)}
+	w.mu.disks[id] = disk{raft.NewInmemStore(), newMemorySnapshots(), new(cluster.MemoryHistory)}
 }
 
 func (w *world) disk(id string) disk {
