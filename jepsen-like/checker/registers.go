@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -22,7 +23,7 @@ func Linearizable(calls []history.Call) []Finding {
 	for _, item := range byItem(calls) {
 		switch porcupine.CheckOperationsTimeout(register, operationsOf(item.calls), searchTime) {
 		case porcupine.Illegal:
-			finding := Finding{Rule: "linearizable", Calls: item.calls,
+			finding := Finding{Rule: "linearizable", Calls: untilViolation(item.calls),
 				Text: fmt.Sprintf("the history of register %s is not linearizable", item.item)}
 			if len(findings) == 0 { // drawing is slow, and one is enough
 				finding.Drawing = Visualize(item.calls)
@@ -36,6 +37,27 @@ func Linearizable(calls []history.Call) []Finding {
 		}
 	}
 	return findings
+}
+
+// untilViolation cuts a history that is not linearizable at the first response that makes it so,
+// and puts that call last. Calls that were pending then count as indeterminate.
+func untilViolation(calls []history.Call) []history.Call {
+	responses := slices.DeleteFunc(ends(calls), func(e end) bool { return e.invoked })
+	until := func(last end) (past []history.Call) {
+		for _, call := range calls {
+			if call.Returned > last.index {
+				call.Kind, call.Answer, call.Returned = history.Info, history.Answer{}, history.Never
+			}
+			if call.Invoked < last.index && call.Invoked != last.call.Invoked && (call.Kind != history.Info || call.Function.Writes()) {
+				past = append(past, call)
+			}
+		}
+		return append(past, *last.call)
+	}
+	first := sort.Search(len(responses)-1, func(i int) bool {
+		return porcupine.CheckOperationsTimeout(register, operationsOf(until(responses[i])), searchTime) == porcupine.Illegal
+	})
+	return until(responses[first])
 }
 
 // Visualize returns Porcupine's HTML visualization of the calls on one item, with the longest
@@ -71,6 +93,7 @@ var register = porcupine.Model{
 // returns the next value.
 func try(holds int64, in registerInput, call history.Call) (bool, any) {
 	made := in.Function == history.Insert && holds == 0 ||
+		(in.Function == history.Update || in.Function == history.Remove) && holds != 0 ||
 		in.Function == history.Put && (in.IfMatch == 0 || in.expected == holds || in.expected == 0 && holds != 0)
 	switch {
 	case in.Function == history.Get:
@@ -79,6 +102,8 @@ func try(holds int64, in registerInput, call history.Call) (bool, any) {
 		return true, holds
 	case call.Kind == history.Fail:
 		return in.canReject(holds, call.Code), holds
+	case in.Function == history.Remove:
+		return made, int64(0)
 	}
 	return made, in.Number
 }
@@ -87,11 +112,11 @@ func try(holds int64, in registerInput, call history.Call) (bool, any) {
 func (in registerInput) canReject(holds int64, code string) bool {
 	switch code {
 	case history.NotFound:
-		return holds == 0
+		return holds == 0 && in.Function != history.Insert && (in.Function != history.Put || in.IfMatch != 0)
 	case history.Exists:
-		return holds != 0
+		return holds != 0 && in.Function == history.Insert
 	}
-	return holds != 0 && holds != in.expected
+	return holds != 0 && holds != in.expected && in.IfMatch != 0
 }
 
 // operationsOf converts calls to Porcupine operations. It omits failures that the state machine did

@@ -175,10 +175,33 @@ func TestLinearizable(t *testing.T) {
 		{"an unknown write that is read", calls{inserted, since(5, unknown(history.Put, 2, 2)), seen(3, 4, 5, 6, 2, 6)}, 0},
 		{"an unknown write that is not read", calls{inserted, since(5, unknown(history.Put, 2, 2)), seen(3, 4, 5, 6, 1, 5)}, 0},
 		{"an undecided failure", calls{inserted, refused(history.Put, 2, 2, 3, "no_leader", 0), seen(3, 4, 5, 6, 1, 5)}, 0},
+		{"an unknown write that is read and then gone", calls{unknown(history.Put, 1, 0), seen(2, 1, 2, 5, 1, 5), missed(3, 3, 4, 5)}, 1},
+		{"a conflict without a condition", calls{inserted, refused(history.Put, 2, 2, 3, history.Conflict, 5)}, 1},
+		{"an insert that finds nothing", calls{refused(history.Insert, 1, 0, 1, history.NotFound, 5)}, 1},
+		{"a read of an update", calls{inserted, acked(history.Update, 2, 2, 3, 6), seen(3, 4, 5, 6, 2, 6)}, 0},
+		{"an update of a missing item", calls{acked(history.Update, 2, 2, 3, 6)}, 1},
+		{"a read after a removal", calls{inserted, acked(history.Remove, 2, 2, 3, 6), missed(3, 4, 5, 6)}, 0},
+		{"nothing to remove", calls{refused(history.Remove, 2, 2, 3, history.NotFound, 6)}, 0},
+		{"a second removal", calls{inserted, acked(history.Remove, 2, 2, 3, 6), acked(history.Remove, 3, 4, 5, 7)}, 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			expect(t, checker.Linearizable(test.calls), "linearizable", test.want)
 		})
+	}
+}
+
+func TestLinearizableFindingEndsWithTheFirstBadCall(t *testing.T) {
+	var calls []history.Call
+	for i := range 40 {
+		calls = append(calls, acked(history.Put, int64(i+1), 10*i, 10*i+5, uint64(i+1)))
+		if i == 20 { // a stale read that outlasts the next write
+			calls = append(calls, seen(100, 207, 217, 3, 3, 3))
+		}
+	}
+	findings := checker.Linearizable(calls)
+	expect(t, findings, "linearizable", 1)
+	if shown := findings[0].Calls; len(shown) != 23 || shown[22].Number != 100 {
+		t.Errorf("the finding has %d calls, want 22 writes and then the read:\n%v", len(shown), findings[0])
 	}
 }
 
