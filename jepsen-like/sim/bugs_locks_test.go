@@ -11,7 +11,7 @@ import (
 func unguard(n node) node { return unguarded{n} }
 
 func seeNobody(n node) node {
-	return recipesOn{n, func(by recipe.Node) recipe.Node { return emptyTree{by} }}
+	return recipesOn{n, func(by recipe.Node) recipe.Node { return newestOnly{by} }}
 }
 
 func neverRefresh(n node) node {
@@ -31,10 +31,30 @@ type recipesOn struct {
 
 func (n recipesOn) Recipes() recipe.Node { return n.wrap(n.node.Recipes()) }
 
-// emptyTree returns an empty tree, so that a waiter sees nobody ahead in the queue.
-type emptyTree struct{ recipe.Node }
+// newestOnly hides all but the newest entry of each lock's queue, so that a waiter that has just
+// joined sees nobody ahead of it.
+type newestOnly struct{ recipe.Node }
 
-func (n emptyTree) Tree() *tree.Tree { return tree.New() }
+func (n newestOnly) Tree() *tree.Tree {
+	state := n.Node.Tree()
+	var hide cluster.Transaction
+	locks, _ := state.Get(tree.Path{"locks"})
+	for name, queue := range locks.Children() {
+		newest := uint64(0)
+		for _, entry := range queue.Children() {
+			newest = max(newest, entry.Created())
+		}
+		for key, entry := range queue.Children() {
+			if entry.Created() < newest {
+				hide.Then = append(hide.Then, cluster.Remove(tree.Path{"locks", name, key}))
+			}
+		}
+	}
+	if hidden, _, err := hide.Try(state); err == nil {
+		return hidden
+	}
+	return state
+}
 
 // recipeDropper is like dropper, for recipes.
 type recipeDropper struct{ recipe.Node }
