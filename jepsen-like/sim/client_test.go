@@ -167,3 +167,34 @@ func expected(err error) bool {
 	}
 	return false
 }
+
+// result is the outcome of a write.
+type result int
+
+const (
+	applied result = iota
+	conflict
+	missing
+	exists
+	unknownOutcome
+	// notApplied means that the write was not applied and never will be.
+	notApplied
+)
+
+var resultNames = []string{"ok", "conflict", "not found", "exists", "unknown", "not applied"}
+
+func resultOf(err error) result {
+	switch {
+	case err == nil:
+		return applied
+	case errors.Is(err, cluster.ErrOutcomeUnknown):
+		return unknownOutcome
+	case errors.Is(err, cluster.ErrConflict):
+		return conflict
+	case errors.Is(err, cluster.ErrNotFound):
+		return missing
+	case errors.Is(err, cluster.ErrExists):
+		return exists
+	}
+	return notApplied
+}

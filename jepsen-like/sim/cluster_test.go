@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -71,7 +72,7 @@ type disk struct {
 // snapshots.
 func shortRun(seed uint64) swarm.Run {
 	run := swarm.Run{
-		Seed: seed, Virtual: 7 * time.Second, Nodes: 3, Nemeses: allFaults(),
+		Seed: seed, Virtual: 7 * time.Second, Nodes: 3, Nemeses: basicFaults,
 		SnapshotEntries: 5, TrailingLogs: 1,
 	}
 	if seed%5 == 4 {
@@ -255,6 +256,30 @@ func (w *world) node(id string) *cluster.Node {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.mu.nodes[id]
+}
+
+// others returns the IDs of the members except one.
+func (w *world) others(id string) []string {
+	return slices.DeleteFunc(w.nodeIDs()[:len(w.peers)], func(other string) bool { return other == id })
+}
+
+// leader returns the leader according to the first node that knows one.
+func (w *world) leader() (id string, ok bool) {
+	for _, peer := range w.peers {
+		if node := w.node(peer.ID); node != nil {
+			if id, ok := node.Leader(); ok {
+				return id, true
+			}
+		}
+	}
+	return "", false
+}
+
+// restart stops a node and starts it again after a pause.
+func (w *world) restart(id string, pause time.Duration) {
+	w.stop(id)
+	time.Sleep(pause)
+	w.start(id)
 }
 
 // awaitLeader waits until all nodes are ready, and returns the leader.

@@ -7,10 +7,10 @@
 //	go test ./jepsen-like/sim -run Registers -seeds 1 -first 7 -log
 //	SLOW_TESTS=1 go test ./jepsen-like/sim -run Soak -soak 10h -v -timeout 1h
 //
-// A run is one testing/synctest bubble with nodes on transport/memnet. In a service run, package
-// harness drives the nodes through their HTTP handler (type fleet). The other kinds call the Go
-// API, and have their own workloads, checkers and nemesis (type world). Package raftcheck checks
-// Raft's invariants in every run except the soak test.
+// A run is one testing/synctest bubble with nodes on transport/memnet (type world), into which package
+// nemesis injects faults (type fleet). In a service run, package harness drives the nodes through their
+// HTTP handler. The other kinds call the Go API, and check here what no HTTP history shows: contexts
+// of recipes, a replay of the log, and exact expiry times. Package raftcheck checks Raft's invariants.
 //
 // Under plain go test, the seed decides the faults, operations, timeouts and latencies, but not
 // goroutine scheduling, so use -count to repeat a seed. Storage is then in memory, and all nodes

@@ -14,6 +14,8 @@ func ownFaults(f *fleet, l *links) []nemesis.Nemesis {
 	return []nemesis.Nemesis{&blackout{fleet: f}, &lostReplies{links: l}, &deception{fleet: f, links: l}}
 }
 
+const blackoutName = "blackout"
+
 // blackout kills all nodes at once and restarts them.
 type blackout struct {
 	fleet *fleet
@@ -21,7 +23,7 @@ type blackout struct {
 	ended int
 }
 
-func (b *blackout) Name() string       { return "blackout" }
+func (b *blackout) Name() string       { return blackoutName }
 func (b *blackout) Kind() nemesis.Kind { return nemesis.Node }
 func (b *blackout) Available() error   { return nil }
 

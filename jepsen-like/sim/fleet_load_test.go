@@ -13,6 +13,21 @@ import (
 	"example.com/gstate/jepsen-like/nemesis"
 )
 
+// basicFaults are the faults that every workload of the Go API tolerates. They leave the members,
+// disks and clocks as they are, on which the checkers' time bounds and the replay of the log rely.
+var basicFaults = []string{
+	nemesis.KillName, nemesis.RestartName, blackoutName,
+	nemesis.PartitionOneName, nemesis.PartitionHalvesName, nemesis.PartitionBridgeName, nemesis.PartitionOneWayName,
+	nemesis.LinkSlowName, nemesis.LostRepliesName, nemesis.DeceptionName,
+}
+
+// faultAliases maps names that -nemesis accepted in earlier releases to the closest fault.
+var faultAliases = map[string]string{
+	"crash": nemesis.KillName, "close": nemesis.RestartName, "isolate": nemesis.PartitionOneName,
+	"cut": nemesis.PartitionOneWayName, "hold": nemesis.PartitionOneWayName, "delay": nemesis.LinkSlowName,
+	"reset": nemesis.LostRepliesName, "lose-replies": nemesis.LostRepliesName, "deceive": nemesis.DeceptionName,
+}
+
 // recipeFaults returns those faults of service runs that the recipes tolerate. Their leases rely on
 // the rate of monotonic clocks.
 func recipeFaults(service []string) []string {
@@ -26,8 +41,14 @@ func (w *world) hasTrueClocks() bool {
 	return !slices.ContainsFunc(nemesis.OfClocks(nil), func(fault nemesis.Nemesis) bool { return slices.Contains(w.run.Nemeses, fault.Name()) })
 }
 
-// recipePeriod is the default interval between faults. It lets a cluster that stopped entirely restart.
-const recipePeriod = 2 * time.Second
+// faultPeriod returns the interval between faults. A recipe's default lets a cluster that stopped
+// entirely restart, and its leases expire.
+func (w *world) faultPeriod() time.Duration {
+	if _, ofRecipe := recipeKinds[w.run.Kind]; ofRecipe {
+		return cmp.Or(w.run.Period, 2*time.Second)
+	}
+	return cmp.Or(w.run.Period, time.Second)
+}
 
 // storeFor gives the nodes simulated disks, if that is possible and the run has one of the faults.
 func (f *fleet) storeFor(faults []nemesis.Nemesis) error {
@@ -37,9 +58,9 @@ func (f *fleet) storeFor(faults []nemesis.Nemesis) error {
 	return f.storeIn(*storeIn)
 }
 
-// throughFleet is like world.through, with the faults of service runs. Each operation of a client
-// uses the clocks of its node.
-func (s *simulation) throughFleet(f *fleet, load workload) (err error) {
+// runWorkload starts the nodes, runs a workload of the Go API under the run's faults, and stops them.
+// Violations become findings. An error means that the harness failed.
+func (f *fleet) runWorkload(load workload) (err error) {
 	defer func() { err = errors.Join(err, f.close()) }()
 	if err := f.storeFor(diskFaults(f)); err != nil {
 		return err
@@ -51,7 +72,7 @@ func (s *simulation) throughFleet(f *fleet, load workload) (err error) {
 	transport := f.transport()
 	defer transport.CloseIdleConnections()
 	all := serviceFaults(f, l, f.operator(transport))
-	faults, err := nemesis.Choose(all, s.possible(all))
+	faults, err := nemesis.Choose(all, f.possible(all))
 	if err != nil {
 		return err
 	}
@@ -71,11 +92,11 @@ func (s *simulation) throughFleet(f *fleet, load workload) (err error) {
 	return err
 }
 
-// schedule returns the nemesis of service runs, which logs to the trace.
+// schedule returns the nemesis of service runs, which logs its faults.
 func (f *fleet) schedule(faults []nemesis.Nemesis) nemesis.Schedule {
 	no := func() bool { return false }
 	return nemesis.Schedule{
-		Faults: faults, Nodes: f.IDs(), Mirrors: f.mirrors, Period: cmp.Or(f.run.Period, recipePeriod), Rests: no, Interrupted: no,
+		Faults: faults, Nodes: f.IDs(), Mirrors: f.mirrors, Period: f.faultPeriod(), Rests: no, Interrupted: no,
 		Random: func(kind nemesis.Kind) *rand.Rand {
 			return rand.New(rand.NewPCG(f.run.Seed, 1<<32+uint64(kind[0])<<8+uint64(kind[1])))
 		},
@@ -87,7 +108,9 @@ func (f *fleet) schedule(faults []nemesis.Nemesis) nemesis.Schedule {
 			return leader
 		},
 		Record: func(function history.Function, node, detail string) {
-			fmt.Fprintln(f.log, "at", f.clock(), function, node, detail)
+			if f.log != nil {
+				fmt.Fprintln(f.log, "at", f.clock(), function, node, detail)
+			}
 		},
 	}
 }

@@ -66,7 +66,12 @@ func newFleet(w *world) *fleet {
 	f.state.servers, f.state.paused = map[string]*http.Server{}, map[string]bool{}
 	f.state.starts, f.state.members = map[string]int{}, newMembership()
 	f.state.originals = map[string]files.Contents{}
-	w.tune = f.configurePeers
+	tune := w.tune
+	w.tune = func(cfg *cluster.Config) {
+		if f.configurePeers(cfg); tune != nil {
+			tune(cfg)
+		}
+	}
 	f.makeClocks()
 	f.killing = map[string]chan struct{}{}
 	for _, id := range f.everyone() {

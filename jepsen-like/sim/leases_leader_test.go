@@ -19,8 +19,8 @@ func TestLeaderChangeDelaysLeaseByOneSecond(t *testing.T) {
 	tier.Slow(t)
 	for name, change := range map[string]func(w *world, leader string){
 		"cut off": func(w *world, leader string) { w.net.Isolate(leader) },
-		"crash":   func(w *world, leader string) { w.crash(leader, "", time.Second) },
-		"close":   func(w *world, leader string) { w.restart(leader, "", time.Second) },
+		"crash":   func(w *world, leader string) { w.net.Crash(leader); w.restart(leader, time.Second) },
+		"close":   func(w *world, leader string) { w.restart(leader, time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

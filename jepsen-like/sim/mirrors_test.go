@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -44,65 +42,6 @@ func asMirror(cfg cluster.Config) cluster.Config {
 	}
 	cfg.Mirror, cfg.Peers, cfg.Advertise, cfg.JoinToken, cfg.Tune = true, nil, "", "", nil
 	return cfg
-}
-
-// mirrorFaults are drawn with equal chance. All but crash and close hit a link to a member.
-var mirrorFaults = []string{"crash", "crash", "close", "isolate", "cut", "cut", "hold", "reset", "reset", "delay", "lose-replies"}
-
-// disturbMirrors injects faults into each mirror until the returned function is called. That
-// function heals the network and waits until all mirrors run again.
-func (w *world) disturbMirrors() (end func()) {
-	disturbing, stop := context.WithCancel(context.Background())
-	opening, giveUp := context.WithCancel(context.Background())
-	var lanes sync.WaitGroup
-	for i, id := range w.mirrors {
-		random := rand.New(rand.NewPCG(w.run.Seed, uint64(50+i)))
-		lanes.Go(func() {
-			for pause(disturbing, time.Duration(200+random.IntN(1500))*time.Millisecond) && w.node(id) != nil {
-				w.hitMirror(disturbing, opening, id, random)
-			}
-		})
-	}
-	return func() {
-		stop()
-		defer giveUp()
-		defer time.AfterFunc(time.Minute, giveUp).Stop()
-		w.calm()
-		lanes.Wait()
-	}
-}
-
-// hitMirror injects one fault, and undoes it after a while or when ctx is done. A mirror cannot
-// open without a quorum, so that may wait until opening is done.
-func (w *world) hitMirror(ctx, opening context.Context, id string, random *rand.Rand) {
-	name, lasts := mirrorFaults[random.IntN(len(mirrorFaults))], time.Duration(50+random.IntN(1200))*time.Millisecond
-	if name == "crash" || name == "close" {
-		if name == "crash" {
-			w.net.Crash(id)
-		}
-		w.stop(id)
-		pause(ctx, lasts/2)
-		if _, err := w.open(opening, id); err != nil {
-			w.find("mirror %s failed to open: %v", id, err)
-		}
-		return
-	}
-	// A fault of any other link would hardly matter.
-	from, to := id, w.peers[random.IntN(len(w.peers))].ID
-	if followed := w.node(id).Status().Upstream; slices.Contains(w.others(id), followed) {
-		to = followed
-	}
-	if name != "isolate" && random.IntN(2) == 0 {
-		from, to = to, from
-	}
-	faults[name](w, from, to, lasts)
-	pause(ctx, lasts)
-	w.net.Release(from, to)
-	w.net.Delay(from, to, drawLatency(random))
-	for _, member := range w.others(id) {
-		w.net.Heal(id, member)
-		w.net.Heal(member, id)
-	}
 }
 
 // pause sleeps, and reports whether ctx is still active.

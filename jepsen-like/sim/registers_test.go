@@ -1,16 +1,16 @@
 package sim
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"math"
+	"slices"
 	"sync"
 	"testing"
 
-	"github.com/anishathalye/porcupine"
-
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/checker"
+	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -30,13 +30,14 @@ const (
 
 // registers is the workload of reads, writes and conditional writes of single values.
 type registers struct {
-	mu      sync.Mutex
-	slots   [registersInUse]register
-	history []porcupine.Operation
-	// names counts the registers so far, and last is the last value written. No value is written
-	// twice, so Unmodified and Equals are equivalent. A workload that repeats values needs another
-	// model.
-	names, last int
+	mu    sync.Mutex
+	slots [registersInUse]register
+	calls []history.Call
+	// names counts the registers so far.
+	names int
+	// last is the last value written. No value is written twice, so the history can record both
+	// Unmodified and Equals as a condition on the item's revision.
+	last int64
 }
 
 // register is a register in use, with its counts of operations, unknown outcomes and writes in
@@ -73,9 +74,8 @@ func (r *registers) step(c *client, n node) {
 	if !free {
 		return
 	}
-	in, op := r.draw(ctx, c, n, name, value)
-	output := r.write(ctx, c, n, in, op)
-	r.giveBack(slot, name, output == unknownOutcome)
+	request, op := r.draw(ctx, c, n, name, value)
+	r.giveBack(slot, name, r.write(ctx, c, n, request, op) == unknownOutcome)
 }
 
 func (r *registers) takeForRead(slot int) string {
@@ -87,7 +87,7 @@ func (r *registers) takeForRead(slot int) string {
 
 // takeForWrite returns the register and a new value for it. It returns false if the writes in
 // flight could exceed the limit of unknown outcomes.
-func (r *registers) takeForWrite(slot int) (name string, value int, free bool) {
+func (r *registers) takeForWrite(slot int) (name string, value int64, free bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := &r.slots[slot]
@@ -119,7 +119,7 @@ func (r *registers) giveBack(slot int, name string, unknown bool) {
 
 // read records a linearizable read, unless it fails.
 func (r *registers) read(ctx context.Context, c *client, n node, name string) bool {
-	call := c.now()
+	call := history.Call{Request: history.Request{Function: history.Get, Item: name, Linearizable: true}, Kind: history.OK, Invoked: int(c.now())}
 	state, err := n.Read(ctx)
 	if err != nil {
 		if !expected(err) {
@@ -127,91 +127,95 @@ func (r *registers) read(ctx context.Context, c *client, n node, name string) bo
 		}
 		return false
 	}
-	in := input{name: name, kind: reading}
-	r.add(c, call, c.now(), in, output{applied, valueIn(state, name)})
+	item, found := state.Get(registerPath(name))
+	if call.Revision = state.Revision(); found {
+		call.Found, call.Value, call.Modified = true, item.Value().Int(), item.Modified()
+	}
+	r.record(c, call)
 	return true
-}
-
-// valueIn returns the value of a register in a tree, or 0 if there is none.
-func valueIn(state *tree.Tree, name string) int {
-	item, _ := state.Get(registerPath(name))
-	return int(item.Value().Int())
 }
 
 // draw draws a write. Its condition comes from the local tree, which may be stale, or from a
 // linearizable read.
-func (r *registers) draw(ctx context.Context, c *client, n node, name string, value int) (input, cluster.Op) {
+func (r *registers) draw(ctx context.Context, c *client, n node, name string, value int64) (history.Request, cluster.Op) {
 	state, path := n.Tree(), registerPath(name)
 	if c.random.IntN(2) == 0 {
 		if newer, err := n.Read(ctx); err == nil {
 			state = newer
 		}
 	}
-	in := input{name, kind(1 + c.random.IntN(6)), value, valueIn(state, name)}
-	if in.old == 0 && in.kind >= unmodified {
-		in.kind = inserting
+	request := func(function history.Function, ifMatch uint64) history.Request {
+		return history.Request{Number: value, Function: function, Item: name, IfMatch: ifMatch}
 	}
-	switch in.kind {
-	case inserting:
-		return in, cluster.Insert(path, value)
-	case updating:
-		return in, cluster.Update(path, value)
-	case removing:
-		in.value = 0
-		return in, cluster.Remove(path)
-	case unmodified:
-		return in, cluster.Set(path, value).If(cluster.Unmodified(path, state.Revision()))
-	case equals:
-		return in, cluster.Set(path, value).If(cluster.Equals(path, in.old))
+	old, found := state.Get(path)
+	switch choice := c.random.IntN(6); {
+	case choice == 0:
+		return request(history.Put, 0), cluster.Set(path, value)
+	case choice == 1:
+		return request(history.Update, 0), cluster.Update(path, value)
+	case choice == 2:
+		return request(history.Remove, 0), cluster.Remove(path)
+	case choice == 3 && found:
+		return request(history.Put, old.Modified()), cluster.Set(path, value).If(cluster.Unmodified(path, state.Revision()))
+	case choice == 4 && found:
+		return request(history.Put, old.Modified()), cluster.Set(path, value).If(cluster.Equals(path, old.Value().Int()))
 	}
-	return in, cluster.Set(path, value)
+	return request(history.Insert, 0), cluster.Insert(path, value)
 }
+
+// rejectionCodes are the history's codes for the rejections that depend on a register's value.
+var rejectionCodes = map[result]string{conflict: history.Conflict, missing: history.NotFound, exists: history.Exists}
 
 // write performs a write and records it, unless a fault certainly prevented it. In that case its
 // value must never be read.
-func (r *registers) write(ctx context.Context, c *client, n node, in input, op cluster.Op) result {
-	call := c.now()
+func (r *registers) write(ctx context.Context, c *client, n node, request history.Request, op cluster.Op) result {
+	call := history.Call{Request: request, Invoked: int(c.now())}
 	made, err := n.Apply(ctx, op)
 	got := resultOf(err)
-	if now := n.Tree().Revision(); got == applied && now < made.Revision {
-		c.find("read-your-writes violated: a write returned revision %d on a node that is at revision %d", made.Revision, now)
-	}
 	switch got {
-	case unknownOutcome:
-		r.add(c, call, math.MaxInt64, in, output{result: unknownOutcome})
-		c.next()
 	case notApplied:
 		if !expected(err) {
 			c.find("a write failed unexpectedly: %v", err)
 		}
+		return got
+	case applied:
+		if now := n.Tree().Revision(); now < made.Revision {
+			c.find("read-your-writes violated: a write returned revision %d on a node that is at revision %d", made.Revision, now)
+		}
+		call.Kind, call.Revision = history.OK, made.Revision
+	case unknownOutcome:
+		call.Kind = history.Info
 	default:
-		r.add(c, call, c.now(), in, output{result: got})
+		call.Kind, call.Code = history.Fail, rejectionCodes[got]
 	}
+	r.record(c, call)
 	return got
 }
 
-func resultOf(err error) result {
-	switch {
-	case err == nil:
-		return applied
-	case errors.Is(err, cluster.ErrOutcomeUnknown):
-		return unknownOutcome
-	case errors.Is(err, cluster.ErrConflict):
-		return conflict
-	case errors.Is(err, cluster.ErrNotFound):
-		return missing
-	case errors.Is(err, cluster.ErrExists):
-		return exists
+// record adds a call that has just ended to the history.
+func (r *registers) record(c *client, call history.Call) {
+	call.Process, call.Returned = c.process, int(c.now())
+	if call.Kind == history.Info {
+		call.Returned = history.Never
+		c.next()
 	}
-	return notApplied
-}
-
-func (r *registers) add(c *client, call, end int64, in input, out output) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.history = append(r.history, porcupine.Operation{
-		ClientId: c.process, Input: in, Call: call, Output: out, Return: end,
-	})
+	r.calls = append(r.calls, call)
+}
+
+// check checks that each register is linearizable.
+func (r *registers) check() (findings []string, done int) {
+	slices.SortFunc(r.calls, func(a, b history.Call) int { return cmp.Compare(a.Invoked, b.Invoked) })
+	for _, finding := range slices.Concat(checker.Linearizable(r.calls), checker.LostUpdates(r.calls)) {
+		findings = append(findings, finding.String())
+	}
+	for _, call := range r.calls {
+		if call.Kind != history.Info {
+			done++
+		}
+	}
+	return findings, done
 }
 
 func (r *registers) readBack(c *client, n node) {

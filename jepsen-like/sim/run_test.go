@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/jepsen-like/overlay/seeded"
@@ -23,7 +21,7 @@ import (
 var (
 	seeds   = flag.Int("seeds", 0, "number of seeds for each workload; 0 uses the default of the test tier")
 	first   = flag.Uint64("first", 1, "the first of the seeds")
-	showLog = flag.Bool("log", false, "show the log of the nodes of a run that failed")
+	showLog = flag.Bool("log", false, "show the faults and the log of the nodes of a run that failed")
 )
 
 func seedCount() int { return cmp.Or(*seeds, tier.Pick(1, 3)) }
@@ -47,7 +45,10 @@ func runLoad(t *testing.T, run swarm.Run, load workload, b bug) (findings []stri
 	synctest.Test(t, func(t *testing.T) {
 		seedBubble(t, run)
 		w := newWorld(t, run, b, tuning(load))
-		findings = w.through(load)
+		if err := newFleet(w).runWorkload(load); err != nil {
+			t.Errorf("the harness failed: %v", err)
+		}
+		findings = w.findings()
 	})
 	checked, done := load.check()
 	return append(findings, checked...), done
@@ -60,35 +61,12 @@ func seedBubble(t *testing.T, run swarm.Run) {
 	}
 }
 
-// through starts the nodes, runs a workload, stops them, and returns the violations found on the
-// way.
-func (w *world) through(load workload) (findings []string) {
-	defer w.stopAll()
-	w.startAll()
-	w.play(load)
-	return w.findings()
-}
-
 // tuning returns the workload's adjustment of the node configuration, or nil.
 func tuning(load workload) func(*cluster.Config) {
 	if load, cares := load.(interface{ tune(*cluster.Config) }); cares {
 		return load.tune
 	}
 	return nil
-}
-
-// play runs the clients during the faults, and for one more second.
-func (w *world) play(load workload) {
-	stopClients := w.startClients(load)
-	restartMirrors := w.disturbMirrors()
-	w.breakAll(plan(w.run))
-	restartMirrors()
-	time.Sleep(time.Second)
-	stopClients()
-	if slices.ContainsFunc(w.mirrors, func(id string) bool { return w.node(id) == nil || w.node(id).Err() != nil }) {
-		return // the reason is already a finding
-	}
-	w.readBack(load)
 }
 
 // startClients runs the clients until the returned function is called, which waits for them.
@@ -145,7 +123,8 @@ var kinds = map[string]runKind{
 	"watches":   {func() workload { return newWatches() }, 300},
 }
 
-// recipeKinds are the kinds that the simulate command runs under the faults of service runs.
+// recipeKinds are the kinds that the simulate command runs under recipeFaults. The others have
+// basicFaults.
 var recipeKinds = map[string]runKind{
 	"semaphores": {func() workload { return newSemaphores() }, 12},
 	"rwlocks":    {func() workload { return newRWMutexes() }, 12},
@@ -177,12 +156,12 @@ func holds(t *testing.T, name string) {
 	}
 }
 
-// explain prints the seed, the violations and the faults.
+// explain prints the seed and the violations.
 func explain(t *testing.T, seed uint64, findings []string) {
 	test, _, _ := strings.Cut(t.Name(), "/")
 	t.Errorf("seed %d failed; to reproduce it:\n\tgo test ./jepsen-like/sim -run %s -first %d -seeds 1 -log", seed, test, seed)
 	for _, finding := range findings[:min(len(findings), 10)] {
 		t.Log(finding)
 	}
-	t.Logf("%d findings in all; the faults were %v", len(findings), plan(shortRun(seed)))
+	t.Logf("%d findings in all", len(findings))
 }

@@ -29,7 +29,7 @@ func TestSimulationFindsInjectedBugs(t *testing.T) {
 	tier.Slow(t)
 	for _, test := range []struct{ bug, kind, faults, rule string }{
 		{"stale-reads", swarm.Service, "kill,deception", "revisions"},
-		{"stale-reads", "registers", "crash,cut", "registers"},
+		{"stale-reads", "registers", "kill,partition-one-way", "registers"},
 		{"ignored-conflicts", swarm.Service, "pause,lost-replies", "lost-updates"},
 	} {
 		t.Run(test.bug+" in "+test.kind, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -40,6 +41,9 @@ var (
 
 // TestSimulate performs one run per seed, each with its own kind, size and faults.
 func TestSimulate(t *testing.T) {
+	for i, name := range given.Nemeses {
+		given.Nemeses[i] = cmp.Or(faultAliases[name], name)
+	}
 	if err := menu().Check(given); err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +101,7 @@ func menu() swarm.Menu {
 	}
 	for _, name := range names {
 		m.Kinds = append(m.Kinds, swarm.Service, name)
-		m.Faults[name] = allFaults()
+		m.Faults[name] = basicFaults
 		m.Longest[name] = longest
 	}
 	m.Longest["lists"] = longestLists
@@ -216,12 +220,8 @@ func (s *simulation) playKind(t *testing.T, k runKind) {
 	s.inBubble(t, func(t *testing.T) {
 		w := newWorld(t, s.run, plantedBugs[s.bug].inside, tuning(load))
 		w.log = s.trace
-		if _, ofRecipe := recipeKinds[s.run.Kind]; ofRecipe {
-			err = s.throughFleet(newFleet(w), load)
-			findings = w.findings()
-		} else {
-			findings = w.through(load)
-		}
+		err = newFleet(w).runWorkload(load)
+		findings = w.findings()
 		s.addRaftViolations(w)
 	})
 	if err != nil {
@@ -298,7 +298,7 @@ func (s *simulation) serve(ctx context.Context, f *fleet) (harness.Record, error
 	faults := serviceFaults(f, l, f.operator(transport))
 	config := harness.Config{
 		Time: s.run.Virtual, Quiet: s.run.Quiet, Calm: calm, Seed: s.run.Seed, Clients: s.run.Clients, Rate: s.run.Rate, Period: s.run.Period,
-		General: harness.DefaultGeneral, Workloads: s.run.Workloads, Nemeses: s.possible(faults), Command: s.run.Command(),
+		General: harness.DefaultGeneral, Workloads: s.run.Workloads, Nemeses: f.possible(faults), Command: s.run.Command(),
 	}
 	h, err := harness.New(config, f, faults, transport, s.trace, s.trace)
 	if err != nil {
@@ -312,8 +312,8 @@ func (s *simulation) serve(ctx context.Context, f *fleet) (harness.Record, error
 
 // possible returns the run's faults except the unavailable ones. A ring needs more than three
 // nodes, and disk faults need the overlay.
-func (s *simulation) possible(all []nemesis.Nemesis) []string {
-	return slices.DeleteFunc(s.run.Faults(), func(name string) bool {
+func (w *world) possible(all []nemesis.Nemesis) []string {
+	return slices.DeleteFunc(w.run.Faults(), func(name string) bool {
 		at := slices.IndexFunc(all, func(fault nemesis.Nemesis) bool { return fault.Name() == name })
 		return at >= 0 && all[at].Available() != nil
 	})

@@ -113,9 +113,7 @@ func (s *soak) minute() {
 // again calls before on a node, stops the node, and restarts it after a pause.
 func (s *soak) again(id string, pause time.Duration, before func(id string)) {
 	before(id)
-	s.stop(id)
-	time.Sleep(pause)
-	s.start(id)
+	s.restart(id, pause)
 	s.restarts++
 }
 

@@ -43,8 +43,8 @@ type Run struct {
 	Quiet time.Duration
 	// Heartbeat is the nodes' heartbeat timeout.
 	Heartbeat time.Duration
-	// Nodes and Clients are counts. Rate is the total number of operations per second, and Period
-	// is the interval between faults; both apply only to Service runs.
+	// Nodes and Clients are counts. Rate is the total number of operations per second of a
+	// Service run, and Period is the interval between faults.
 	Nodes, Clients, Rate int
 	Period               time.Duration
 	// Mirrors is the number of mirrors beside the nodes, or NoMirrors.
