@@ -244,6 +244,8 @@ func (w memoryWorkload) shapes() []func(path tree.Path) []Operation {
 // have yet to run, and for lifetimes, which count as unpacked.
 func TestEstimateFollowsTheHeap(t *testing.T) {
 	const noise = 128 << 10
+	// All members must reach the same estimate, so it assumes 64-bit pointers on every platform.
+	const excess = 2 * 64 / strconv.IntSize
 	kinds, target := len(memoryWorkload{}.shapes()), tier.Pick[int64](2<<20, 16<<20)
 	for seed := range kinds + tier.Pick(2, 30) {
 		w := memoryWorkload{rand.New(rand.NewPCG(uint64(seed), 3))}
@@ -261,7 +263,7 @@ func TestEstimateFollowsTheHeap(t *testing.T) {
 			heap := max(liveHeap()-base, 0)
 			t.Logf("seed %d, %s: heap %d, estimate %d, ratio %.2f", seed, stage, heap, s.Memory(), float64(heap)/float64(s.Memory()))
 			reserved := s.implied.onLeave + s.Lives.Root().UnpackedMemory() - s.Lives.Root().Memory()
-			if heap > s.Memory()*3/2+noise || s.Memory()-reserved > 2*heap+noise {
+			if heap > s.Memory()*3/2+noise || s.Memory()-reserved > excess*heap+noise {
 				t.Errorf("seed %d, %s: the heap has %d bytes, the estimate is %d", seed, stage, heap, s.Memory())
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -59,7 +60,8 @@ func TestThousandPagesShareOneSortedList(t *testing.T) {
 	}
 	heap := heapBytes() - before
 	t.Logf("heap %d, account %d", heap, h.used())
-	if limit := int64(users*200 + 1000*10<<10); heap > limit || h.used() < heap*9/10 || h.used() > heap*2 {
+	const excess = 2 * 64 / strconv.IntSize // the account assumes 64-bit pointers
+	if limit := int64(users*200 + 1000*10<<10); heap > limit || h.used() < heap*9/10 || h.used() > heap*excess {
 		t.Errorf("the pages take %d bytes, want at most %d; the account has %d", heap, limit, h.used())
 	}
 	h.Set(tree.Path{"users", fmt.Sprint("u", users-30), "name"}, 1)
