@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -48,6 +49,8 @@ func (p *heapProbe) Write(b []byte) (int, error) { return len(b), p.Err() }
 // random trees and queries.
 func TestMemoryEstimatesMatchTheHeap(t *testing.T) {
 	const noise = 48 << 10 // includes the buffer of WriteTo
+	// The estimates assume 64-bit pointers, so they exceed a 32-bit heap by up to twice as much.
+	const wider = 64 / strconv.IntSize
 	var estimated, measured [2]int64
 	for seed := range uint64(tier.Pick(2, 100)) {
 		w := resultGenerator{rand.New(rand.NewPCG(seed, 4)), seed%4 == 1}
@@ -77,7 +80,7 @@ func TestMemoryEstimatesMatchTheHeap(t *testing.T) {
 			check("ResultMemory", q.ResultMemory(now), held)
 			check("the structure", structure, held)
 			check("the value", value*5/4, built) // estimated from samples
-			if result.full == nil && structure > held*3/2+noise {
+			if result.full == nil && structure > wider*held*3/2+noise {
 				t.Errorf("seed %d, %s: the structure is estimated at %d bytes, and takes %d", seed, q.Text(), structure, held)
 			}
 			estimated, measured = [2]int64{estimated[0] + structure, estimated[1] + value}, [2]int64{measured[0] + held, measured[1] + built}
@@ -85,7 +88,7 @@ func TestMemoryEstimatesMatchTheHeap(t *testing.T) {
 		runtime.KeepAlive(now)
 	}
 	t.Logf("structures and values: estimated %d, measured %d", estimated, measured)
-	if total := measured[0] + measured[1]; total < 1<<20 || estimated[0]+estimated[1] > 2*total {
+	if total := measured[0] + measured[1]; total < 1<<20 || estimated[0]+estimated[1] > wider*2*total {
 		t.Errorf("structures and values: estimated %d, measured %d", estimated, measured)
 	}
 }
