@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -137,6 +138,8 @@ func (o *owners) write(ctx context.Context, c *client, n node, h *hold) bool {
 	switch {
 	case w.fenced() && !h.ended():
 		c.violate("an owner is told before it loses a resource", "%s is held by %v, but a write under it was rejected: %v; want it applied", h.resource, h, err)
+	case w.result == notApplied && errors.Is(err, context.Cause(ctx)):
+		// An owner's context ends with the reason, such as a lost lease, which the write then returns.
 	case w.result == exists, w.result == notApplied && !expected(err):
 		c.find("a fenced write failed unexpectedly: %v", err)
 	}
