@@ -254,6 +254,9 @@ var recipeClients = map[string]func(ctx context.Context, node *cluster.Node, at 
 		return errors.Join(own.Update(ctx, map[string]any{"state": "running", "port": 80}), own.Leave(ctx))
 	},
 	"partitions": func(ctx context.Context, node *cluster.Node, at tree.Path, i, n int) error {
+		// 200 partitions need two thirds of the smallest room. Below feature level 4, the lease records of
+		// earlier recipes take part of it until they expire, which takes four TTLs after a barrier.
+		time.Sleep(tier.Pick(0, 5*shortTTL))
 		shards, _ := recipe.NewPartitions(node, at, recipe.PartitionsConfig{Count: 2 * n, TTL: shortTTL, Grace: -1, Data: "10.0.0.1:80"})
 		running, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
