@@ -42,6 +42,11 @@ func (n *Node) ReadByVerifyLeader() (*tree.Tree, error) {
 	return state.Tree, err
 }
 
+// ConfirmLeadership returns a read index without waiting for the node's current round of reads.
+func (n *Node) ConfirmLeadership(ctx context.Context) (uint64, error) {
+	return n.member().reads.ConfirmLeadership(ctx)
+}
+
 // Watched returns the number of watched queries, how many of them are in the matcher, and whether
 // the hub retains a tree.
 func (n *Node) Watched() (queries, matched int, kept bool) {

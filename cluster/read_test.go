@@ -118,6 +118,12 @@ func TestLateAnswerConfirmsADeposedLeaderByVerifyLeaderButNotByRead(t *testing.T
 				t.Errorf("a read that began after revision %d was acknowledged: %v, %v", written, read, err)
 			}
 		})
+		// That read waits for the round of the node's staleness probe, so its own may start after the late responses.
+		reads.Go(func() {
+			if index, err := old.ConfirmLeadership(within(t, time.Minute)); err == nil {
+				t.Errorf("the deposed leader confirmed the read index %d", index)
+			}
+		})
 		time.Sleep(10 * time.Millisecond)
 		for _, other := range []string{"b", "c"} {
 			v.net.Release(other, "a")
