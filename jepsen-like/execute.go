@@ -41,7 +41,6 @@ func execute(ctx context.Context, config options, out io.Writer) (v harness.Verd
 			err = errors.Join(err, runDir.Remove())
 		}
 	}()
-	config.OlderRelease = config.Other != "" || config.OtherCommit != ""
 	if config.OtherCommit != "" {
 		if config.Other, err = nodes.BuildCommit(ctx, runDir.Path(), config.OtherCommit); err != nil {
 			return harness.Verdict{}, fmt.Errorf("%w: -other-commit: %w", errNotStarted, err)
@@ -64,6 +63,7 @@ func keptFiles(err error) string {
 
 // onProcesses performs a run with a node binary that is already built.
 func onProcesses(ctx context.Context, config options, program nodes.Program, dir string, out io.Writer) (v harness.Verdict, err error) {
+	config.OlderRelease = config.Other != ""
 	file, err := os.Create(filepath.Join(dir, harness.HistoryFile))
 	if err != nil {
 		return harness.Verdict{}, err
