@@ -21,6 +21,7 @@ import (
 	"example.com/gstate/cluster/internal/raftfsm"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
@@ -31,6 +32,7 @@ func (o *opener) assemble() {
 	keeper := &bootid.Keeper{Env: o.env(), Store: o.bootID, Raft: o.raft}
 	o.leaders = leadership.NewTracker(leadership.Options{
 		Self: cfg.ID, Raft: o.raft, Elected: o.elected, NewerTerms: o.raftTransport.NewerTerms(), Members: o.members, Prepare: keeper.Establish,
+		OnChange:    o.raftTransport.ObserveLeader,
 		LastContact: o.raftTransport.LastContact, ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: o.tasks, Log: o.log,
 	})
 	keeper.Leaders, o.notifier.Leaders, o.starter.Leaders = o.leaders, o.leaders, o.leaders // these precede the tracker
@@ -56,13 +58,17 @@ func (o *opener) assemble() {
 		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run, n.reads.Run, n.probeCommits,
 		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, keeper.StopIfForeign,
 		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
-		n.yieldOnSlowDisk, (&leadertask.Ticker{Env: n.env(), Propose: n.proposer.Propose}).Run, o.notifier.Run, n.starter.WatchEmpty,
+		n.runLeaderPolicy, (&leadertask.Ticker{Env: n.env(), Propose: n.proposer.Propose}).Run, o.notifier.Run, n.starter.WatchEmpty,
 		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },
 		func(ctx context.Context) { n.starter.Probe(ctx, n.raftTransport.InjectCommit) },
 		// The node catches up even if the user never calls WaitReady, which fails only if it stops.
 		func(ctx context.Context) { _ = n.WaitReady(ctx) },
 	} {
 		n.tasks.Go(run)
+	}
+	if o.known >= fsm.AnnounceLevel {
+		n.tasks.Go(n.starter.Announce)
+		n.tasks.GoOnRaft(n.starter.KeepInitialAddresses) // its store can block like a hung disk
 	}
 	n.backups.start()
 	if n.applied.Withheld() {
@@ -102,10 +108,9 @@ func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 func (n *Node) assembleOutbox(checkApply func() error) {
 	cfg := n.cfg
 	n.outbox = outbox.New(outbox.Options{
-		Author: author.Clean(cfg.ID), Level: n.applied.Level,
+		Author: author.Clean(cfg.ID), Level: n.applied.Level, Account: n.account,
 		Leaders: n.leaders, Router: n.router, LeaderWait: cfg.LeaderWait, CheckApply: checkApply, Trace: cfg.tracer(),
 		UnknownOutcome: func(id outbox.ID, cause error) error { return &UnknownOutcome{ID: WriteID(id), Err: cause} },
-		MaxBytes:       cfg.memoryShare(32, 2*fsm.MaxCommandBytes, outbox.QueuedBytes),
 	})
 	n.keepalive = &outbox.Keepalive{Env: n.env(), Session: n.outbox.Session, Router: n.router}
 }
@@ -125,7 +130,7 @@ func (o *opener) assembleHistory() {
 func (o *opener) assembleMembership() {
 	o.reconfig = reconfig.New(reconfig.Options{
 		Env: o.env(), Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Voting: o.voting, Identity: o.bootID,
-		ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err,
+		ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err, TimeWrite: storage.NewProber(o.stores, o.tasks.GoOnRaft).TimeWrite,
 		WantedVoters: func() int { return o.Settings().Voters }, Nonvoter: o.cfg.Nonvoter, ReplaceAfter: o.cfg.ReplaceAfter,
 	})
 	o.joins = &bootstrap.JoinService{Env: o.env(), Client: o.joiner, Identity: o.identity, Change: o.reconfig.Request, Read: o.reads.Read}
@@ -156,6 +161,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindMirrors:      only(o.mirrors.ServeReports),
 		peer.KindBackup:       only(o.backups.serve),
 		peer.KindQuorum:       only(o.reconfig.ServeQuorum),
+		peer.KindWriteTime:    only(o.reconfig.ServeWriteTime),
 		peer.KindTerm:         o.serveTerm,
 		peer.KindLevel:        o.levels.Serve,
 		peer.KindChange:       o.reconfig.Serve,
@@ -166,6 +172,9 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindHasLog:       o.starter.ServeHasLog,
 	} {
 		o.transport.Handle(kind, serve)
+	}
+	if o.known >= emptyStoreLevel {
+		o.transport.Handle(peer.KindEmptyStore, only(o.firstRestore.serve))
 	}
 	o.transport.HandleGuests(peer.KindJoin, o.joins.ServeJoin)
 }

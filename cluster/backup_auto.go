@@ -30,8 +30,9 @@ type BackupConfig struct {
 	// To, if not nil, receives a backup from the leader after the cluster's first write, and then at
 	// each interval in which the state has changed. A slow or failing store delays no write, and is
 	// reported in Status.Backup. A cluster adds to another cluster's backups only if it has the same
-	// name and was restored from one of them, or recovered from that cluster. Otherwise a later restore
-	// could load the data of a drill or an accidental bootstrap.
+	// name and was restored from one of them, or recovered from that cluster, even if further restores
+	// or recoveries have followed. Otherwise a later restore could load the data of a drill or an
+	// accidental bootstrap.
 	To *backup.Archive
 	// Every is that interval. The default is DefaultBackupEvery.
 	Every time.Duration
@@ -39,6 +40,8 @@ type BackupConfig struct {
 	// Until the newest good backup is restored, as by Node.Restore, or the store is found empty,
 	// the node is not ready, and reads and writes wait or fail with ErrNotReady. The node retries
 	// while the store cannot be reached or decrypted. Calling Node.Restore also ends the wait.
+	// The store counts as empty only if every member finds it so. The members must be able to write to
+	// an empty backup.Dir, because they test with a hidden file that they share it.
 	// Backups with another cluster name count only if the store has none with Config.Cluster.
 	RestoreFrom *backup.Archive
 }
@@ -210,11 +213,11 @@ func (t *backupTaker) backUpIfDue(ctx context.Context) (_ time.Duration, warning
 		return 0, "", fmt.Errorf("%w: the cluster has no identity until all members are upgraded", ErrLevel)
 	}
 	source := hashOf(identity)
-	entries, err := t.archive.List(ctx)
+	all, err := t.archive.List(ctx)
 	if err != nil {
 		return 0, "", err
 	}
-	entries = slices.DeleteFunc(entries, func(e backup.Entry) bool { return !e.Verified })
+	entries := slices.DeleteFunc(slices.Clone(all), func(e backup.Entry) bool { return !e.Verified })
 	var latest backup.Entry
 	if i := slices.IndexFunc(entries, func(e backup.Entry) bool { return e.Source == source }); i >= 0 {
 		latest = entries[i]
@@ -222,13 +225,14 @@ func (t *backupTaker) backUpIfDue(ctx context.Context) (_ time.Duration, warning
 			return e.Source != source && (e.Revision > latest.Revision || e.Time.After(latest.Time))
 		}
 		if i := slices.IndexFunc(entries, newer); i >= 0 {
-			warning = "another cluster writes newer backups into this store, such as " + t.archive.Locate(entries[i].Name)
+			warning = "another cluster writes newer backups into this store, such as " + t.archive.Locate(entries[i].Name) +
+				"; stop that cluster and delete its backups, because they can block a restore"
 			n.log.Warn(warning)
 		}
 		if age := time.Since(t.found(latest, latest.Time).Current); age < t.every {
 			return t.every - age, warning, nil
 		}
-	} else if err := t.checkDescent(entries); err != nil {
+	} else if err := t.checkDescent(ctx, source, all); err != nil {
 		return 0, "", err
 	}
 	began := time.Now()
@@ -256,18 +260,32 @@ func (t *backupTaker) backUpIfDue(ctx context.Context) (_ time.Duration, warning
 	return t.every - time.Since(began), warning, nil
 }
 
-// checkDescent returns an error unless this cluster may add its first backup to entries.
-func (t *backupTaker) checkDescent(entries []backup.Entry) error {
+// checkDescent returns an error unless this cluster may add its first backup to entries. A backup
+// without its checksum counts, because a restore loads it too.
+func (t *backupTaker) checkDescent(ctx context.Context, source uint64, entries []backup.Entry) error {
 	name, state := t.node.cfg.Cluster, t.node.applied.State()
-	if len(entries) == 0 || slices.ContainsFunc(entries, func(e backup.Entry) bool {
-		return e.Cluster == hashOf(name) && (state.RestoredFrom(name, uint64(e.Time.UnixMilli())) || state.RestoredFrom(recoveredFrom(e.Source), 0))
+	if slices.ContainsFunc(entries, func(e backup.Entry) bool {
+		return e.Source == source ||
+			e.Cluster == hashOf(name) && (state.RestoredFrom(name, uint64(e.Time.UnixMilli())) || state.RestoredFrom(recoveredFrom(e.Source), 0))
 	}) {
+		return nil
+	}
+	entries = slices.DeleteFunc(entries, func(e backup.Entry) bool { return e.Name == "" })
+	if len(entries) == 0 || !slices.ContainsFunc(entries, func(e backup.Entry) bool { return e.Verified }) && t.allDamaged(ctx) {
 		return nil
 	}
 	if i := slices.IndexFunc(entries, func(e backup.Entry) bool { return e.Cluster == hashOf(name) }); i >= 0 {
 		return fmt.Errorf("the store holds backups of another cluster, from which this one was not restored: back up to an empty store, or restore %s", t.archive.Locate(entries[i].Name))
 	}
 	return fmt.Errorf("the store holds backups of another cluster, whose name is not %q: back up to an empty store instead of that of %s", name, t.archive.Locate(entries[0].Name))
+}
+
+// allDamaged reports whether the store holds only truncated uploads, which no restore can load.
+func (t *backupTaker) allDamaged(ctx context.Context) bool {
+	ctx, job, done := t.node.account.Join(ctx)
+	defer done()
+	_, _, _, err := t.node.loadBackup(ctx, job, t.archive)
+	return errors.Is(err, backup.ErrDamaged)
 }
 
 // recoveredFrom returns the Backup.Cluster with which a recovery restores the state of the cluster

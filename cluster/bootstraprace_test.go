@@ -13,6 +13,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // storedLog describes the entries on a node's disk.
@@ -49,7 +50,7 @@ func (v *virtual) delayAll(d time.Duration) {
 // TestEmptyMajorityNeverJoinsTheSurvivor starts two empty members and c, which has data, at seeded
 // offsets. Some seeds also restart an empty member during the bootstrap.
 func TestEmptyMajorityNeverJoinsTheSurvivor(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(tier.Pick(16, 40)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
 				random := rand.New(rand.NewPCG(seed, 0))

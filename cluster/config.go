@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/memory"
+	"example.com/gstate/internal/shares"
 	"example.com/gstate/transport"
 )
 
@@ -36,7 +37,7 @@ const (
 	// is a batch, so this can be millions of writes.
 	DefaultSnapshotEntries = 16384
 	// DefaultSnapshotBytes limits the size of the log replayed at a restart.
-	DefaultSnapshotBytes = 64 << 20
+	DefaultSnapshotBytes = shares.MaxReplay
 	// DefaultSnapshotAge ensures that a rarely written log is eventually compacted.
 	DefaultSnapshotAge = time.Hour
 	// DefaultTrailingLogs is how many entries a member may lag and still catch up
@@ -65,6 +66,7 @@ type Config struct {
 	// node closes. Peers, Join, Discover, Advertise, Listen and Nonvoter must not be
 	// set, and JoinToken and Network are not used. The node cannot add members, but its
 	// Dir can later be opened without Dev, with the same ID as the only entry of Peers.
+	// If Backups.RestoreFrom fails, Open returns before the node is ready.
 	Dev bool
 	// Mirror makes the node a mirror: it has the whole state and the whole API, but is not a
 	// member. It follows one member at a time, through which it also writes. It stores
@@ -94,9 +96,9 @@ type Config struct {
 	// refused with ErrPeersMismatch. Peers may be empty if Join or Discover is set.
 	Peers []Peer
 	// NoBootstrap forbids this node to bootstrap a cluster, which a majority of Peers with
-	// empty data directories otherwise does. Set it on all members after the cluster's first
+	// empty data directories otherwise does if no other member reaches it. Set it on all members after the cluster's first
 	// start. A node without a log then waits, not ready, until the existing cluster readmits
-	// it. If it is the only entry of Peers, Open fails with ErrInvalid. Joining and Recover
+	// it. If it is the only entry of Peers and finds no cluster, Open fails with ErrInvalid. Joining and Recover
 	// are not affected.
 	NoBootstrap bool
 	// Join lists addresses of members of a running cluster; one reachable address is
@@ -135,8 +137,9 @@ type Config struct {
 	// Listen is the address on which the node accepts connections from other
 	// members. The default is Advertise.
 	Listen string
-	// Logger receives a line for each change of the node's state. Nil disables
-	// logging. Use [Slog] to adapt a *slog.Logger.
+	// Logger receives a line for each change of the node's state. Use [Slog] to adapt
+	// a *slog.Logger. Recipes and settings report their failures to it too. If it is nil,
+	// they report to slog.Default(), and the node logs nothing else.
 	Logger hclog.Logger
 
 	// Trace, if not nil, is called when a write submitted on this node completes.
@@ -277,8 +280,7 @@ func (c Config) withDefaults() Config {
 	}
 	c.MemoryBudget = min(c.MemoryBudget, memory.Unlimited)
 	if cmp.Or(c.SnapshotBytes, DefaultSnapshotBytes) == DefaultSnapshotBytes {
-		// At a restart, Raft reads all entries since the snapshot into memory.
-		c.SnapshotBytes = uint64(c.memoryShare(16, 4<<20, DefaultSnapshotBytes))
+		c.SnapshotBytes = uint64(c.shares().Replay)
 	}
 	c.SnapshotAge = cmp.Or(c.SnapshotAge, DefaultSnapshotAge)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, DefaultTrailingLogs)
@@ -293,7 +295,7 @@ func (c Config) withDefaults() Config {
 	c.Advertise = cmp.Or(c.Advertise, c.addresses()[c.ID])
 	c.Listen = cmp.Or(c.Listen, c.Advertise)
 	if c.Logger == nil {
-		c.Logger = hclog.NewNullLogger()
+		c.Logger = noLogger{hclog.NewNullLogger()}
 	}
 	return c
 }
@@ -400,8 +402,5 @@ func (c Config) addresses() map[string]string {
 	return byID
 }
 
-// memoryShare returns the budget divided by parts, within the given bounds. It sizes
-// the buffers that are too large for a small node.
-func (c Config) memoryShare(parts uint64, least, most int) int {
-	return int(min(max(c.MemoryBudget/parts, uint64(least)), uint64(most)))
-}
+// shares divides the memory budget.
+func (c Config) shares() shares.Shares { return shares.Divide(int64(c.MemoryBudget)) }

@@ -84,10 +84,10 @@ func Example_routingTable() {
 	// 10.0.0.1 10.0.0.3
 }
 
-// Web sessions: any instance serves any user and reads sessions from memory. A
-// session has a 30-minute lease, which is renewed only in its second half, so it
-// can expire after 15 idle minutes. A session just opened on another instance may
-// not have arrived yet, so a miss is retried with a linearizable read. Logging out
+// Web sessions: any instance serves any user. A session has a 30-minute lease, which
+// is renewed only in its second half, so it can expire after 15 idle minutes. Read is
+// linearizable, so it sees a login or a logout that another instance has just
+// handled, which Get could miss. Logging out
 // everywhere is a transaction, so it cannot miss a session opened concurrently.
 func Example_webSessions() {
 	type session struct {
@@ -113,19 +113,9 @@ func Example_webSessions() {
 		return token
 	}
 	use := func(node *cluster.Node, token string) (session, bool) {
-		ref := cluster.NewRef[session](node, at(token))
-		found, err := ref.Get()
+		found, err := cluster.NewRef[session](node, at(token)).Read(ctx)
 		if err != nil {
 			log.Fatal(err)
-		}
-		if !found.Exists {
-			latest, err := node.Read(ctx)
-			if err != nil {
-				log.Fatal(err)
-			}
-			if found, err = ref.GetFrom(latest); err != nil {
-				log.Fatal(err)
-			}
 		}
 		if left, _ := node.Lease(at(token)); found.Exists && left < idle/2 {
 			_, err := node.Apply(ctx, cluster.Expire(at(token), idle))

@@ -7,6 +7,8 @@ import (
 	"net"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/lifecycle"
 )
 
 // DefaultDevID is the default ID of a node in dev mode; see [Config].Dev.
@@ -65,6 +67,18 @@ func (o *opener) checkDevDir() error {
 		return fmt.Errorf("%w: %s belongs to a cluster with other members, but dev mode runs a single node", ErrWrongIdentity, o.cfg.Dir)
 	}
 	return nil
+}
+
+// awaitDev blocks until a dev node is ready or has failed to restore its backup. In the second case the
+// caller needs the node, to report the reason and to restore a backup by hand.
+func (n *Node) awaitDev(ctx context.Context) error {
+	waiting, cancel := lifecycle.Merge(ctx, n.firstRestore.failed)
+	defer cancel()
+	err := n.WaitReady(waiting)
+	if n.firstRestore.failed.Err() != nil && ctx.Err() == nil && n.Err() == nil {
+		return nil
+	}
+	return err
 }
 
 // noNetwork is a transport.Network that opens no socket.

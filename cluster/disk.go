@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/reconfig"
 )
 
 // diskCheckInterval is how often free disk space is checked, and lowDiskCheckInterval how often while
@@ -35,17 +36,13 @@ func (n *memberPart) checkDisk() error {
 	return err
 }
 
-// suspendWrites blocks proposals and tries to transfer leadership for as long as this
-// node cannot store entries.
+// suspendWrites blocks proposals for as long as this node cannot store entries.
 func (n *memberPart) suspendWrites(ctx context.Context) {
 	n.log.Error("member stopped accepting writes", "error", n.disk.Err(),
 		"folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree, "limit", n.disk.Floor())
 	release := n.proposer.Hold(ctx, 0)
 	defer release()
 	for n.checkDisk() != nil {
-		if _, own, _ := n.leaders.Current(); own.Term != 0 {
-			_ = n.reconfig.ForceStepDown(ctx, nil) // it fails if no other voter can take over
-		}
 		if !lifecycle.Sleep(ctx, diskCheckInterval) {
 			return
 		}
@@ -53,61 +50,86 @@ func (n *memberPart) suspendWrites(ctx context.Context) {
 	n.log.Info("member resumed accepting writes", "folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree)
 }
 
+// runLeaderPolicy hands over this node's leadership whenever that helps, until ctx is done.
+func (n *memberPart) runLeaderPolicy(ctx context.Context) {
+	n.reconfig.RunLeaderPolicy(ctx, (&diskObserver{memberPart: n}).concern)
+}
+
 // slowDiskTimeouts is for how many election timeouts a commit may wait for slow disks.
 const slowDiskTimeouts = 3
 
-// yieldOnSlowDisk transfers leadership whenever slow disks delay a commit for too long and another
-// voter reaches a quorum without them, until ctx is done. The slow disk is this leader's own, or that of
-// a follower that it needs because it cannot reach the others. Raft would keep this leader, because
-// heartbeats need no disk. If all disks are as slow, an election would only add to the delay.
-func (n *memberPart) yieldOnSlowDisk(ctx context.Context) {
-	var awaited, last uint64
-	for waited := 0; ctx.Err() == nil; lifecycle.Sleep(ctx, n.cfg.ElectionTimeout) {
-		if next := n.firstUncommitted(); next == 0 || next != awaited {
-			awaited, last, waited = next, n.raft.LastIndex(), 0
-			continue
+// diskObserver finds out whether disks keep a leader from committing. Raft would keep that leader,
+// because heartbeats need no disk. The disk is the leader's own, or that of a follower that the leader
+// needs because it cannot reach the others. Package reconfig decides whether another leader would do better.
+type diskObserver struct {
+	*memberPart
+	term uint64
+	// awaited is the first uncommitted entry, or 0. It has been that since the given time, when the log
+	// ended at last.
+	awaited, last uint64
+	since         time.Time
+	// previous is the end of the log at the previous call. lateAt has the last time at which each
+	// follower lacked that entry.
+	previous uint64
+	lateAt   map[string]time.Time
+}
+
+// concern returns the reason that this leader should hand over, or nil. It must be called at short intervals.
+func (d *diskObserver) concern() *reconfig.Concern {
+	d.observe()
+	timeout := slowDiskTimeouts * d.cfg.ElectionTimeout
+	concern := &reconfig.Concern{Reason: "slow disks delay commits"}
+	switch {
+	case d.disk.Err() != nil:
+		concern.Reason = "this member cannot store entries"
+	case d.stores.PendingWrite() >= timeout:
+		// Raft writes its own entries before it sends them, so they may not be in the log yet.
+		concern.Avoid = []string{d.cfg.ID}
+	case d.awaited != 0 && time.Since(d.since) >= timeout:
+		if concern.Avoid = d.lacking(d.last); len(concern.Avoid) == 0 {
+			return nil // voters are unreachable, which Raft handles
 		}
-		slow, stored := n.slowVoters(last)
-		if len(slow) == 0 || stored == 0 {
-			waited = 0
-		} else if waited++; waited >= slowDiskTimeouts {
-			avoid := slow
-			if stored > len(n.members.Voters())/2 {
-				avoid = nil // the followers that have the entry are a quorum by themselves
-			}
-			if err := n.reconfig.ForceStepDown(ctx, avoid); err == nil {
-				n.log.Warn("transferred leadership because slow disks delay commits", "members", slow, "entry", awaited)
-			} else if waited == slowDiskTimeouts {
-				n.log.Warn("slow disks delay commits, and no other voter could take over", "members", slow, "error", err)
-			}
+	default:
+		return nil
+	}
+	for _, id := range d.members.Voters() {
+		if d.lateAt[id].After(d.since.Add(-timeout)) {
+			concern.Suspects = append(concern.Suspects, id)
 		}
+	}
+	return concern
+}
+
+// observe records the progress of commits and of the followers.
+func (d *diskObserver) observe() {
+	if term := d.raft.CurrentTerm(); term != d.term {
+		*d = diskObserver{memberPart: d.memberPart, term: term, lateAt: make(map[string]time.Time)}
+	}
+	for _, id := range d.lacking(d.previous) {
+		if id != d.cfg.ID {
+			d.lateAt[id] = time.Now()
+		}
+	}
+	d.previous = d.raft.LastIndex()
+	next := d.stores.DurableCommitIndex(d.raft.CommitIndex()) + 1
+	if next > d.previous {
+		next = 0
+	}
+	if next == 0 || next != d.awaited {
+		d.awaited, d.last, d.since = next, d.previous, time.Now()
 	}
 }
 
-// firstUncommitted returns the first entry that waits for this leader's disk or for a quorum. It
-// returns 0 if there is none, or this node is not the leader.
-func (n *memberPart) firstUncommitted() uint64 {
-	next := n.stores.DurableCommitIndex(n.raft.CommitIndex()) + 1
-	if _, own, _ := n.leaders.Current(); own.Term == 0 || next > n.raft.LastIndex() {
-		return 0
-	}
-	return next
-}
-
-// slowVoters returns the voters that respond but have not stored an entry, which may include this
-// leader, and the number of other voters that have stored it.
-func (n *memberPart) slowVoters(entry uint64) (slow []string, stored int) {
-	for _, id := range n.members.Voters() {
-		switch responded, index := n.raftTransport.Progress(id); {
-		case id == n.cfg.ID:
-			if n.stores.DurableCommitIndex(entry) < entry {
-				slow = append(slow, id)
-			}
-		case index >= entry:
-			stored++
-		case time.Since(responded) < slowDiskTimeouts*n.cfg.ElectionTimeout/2:
-			slow = append(slow, id)
+// lacking returns the voters that respond but have not stored an entry, which may include this leader.
+func (d *diskObserver) lacking(entry uint64) (voters []string) {
+	for _, id := range d.members.Voters() {
+		responded, stored := d.raftTransport.Progress(id)
+		if id == d.cfg.ID {
+			responded, stored = time.Now(), d.stores.DurableCommitIndex(entry)
+		}
+		if stored < entry && time.Since(responded) < slowDiskTimeouts*d.cfg.ElectionTimeout/2 {
+			voters = append(voters, id)
 		}
 	}
-	return slow, stored
+	return voters
 }

@@ -59,8 +59,9 @@ var limits = map[string]limit{
 	}},
 }
 
-// atLimit runs test in a cluster that has reached the named limit. prepare runs before that.
+// atLimit runs test in a cluster that has reached the named limit, optionally "at level N". prepare runs before that.
 func atLimit(t *testing.T, name string, prepare, test func(c *fullCluster)) {
+	name, level, _ := strings.Cut(name, " at level ")
 	c := &fullCluster{budget: limits[name].budget, rejection: cluster.ErrQuota}
 	c.diskFree.Store(1 << 40)
 	tune := func(cfg *cluster.Config) {
@@ -70,10 +71,11 @@ func atLimit(t *testing.T, name string, prepare, test func(c *fullCluster)) {
 	}
 	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
 		c.t, c.virtual = t, v
-		if strings.HasSuffix(name, "level 2") {
+		if level != "" {
+			known := fsm.Level(must(strconv.Atoi(level)))
 			v.stopAll()
 			clear(v.disks)
-			v.releases = map[string]fsm.Level{"a": 2, "b": 2, "c": 2}
+			v.releases = map[string]fsm.Level{"a": known, "b": known, "c": known}
 			c.restart()
 		}
 		v.leadBy("a")
@@ -440,10 +442,10 @@ func TestQueueThatReachedALimitCanBeDrained(t *testing.T) {
 	}
 }
 
-// lockEntry returns the write of a lock, as the first release sent it.
+// lockEntry returns the write of a lock.
 func lockEntry(lock tree.Path) []cluster.Op {
 	entry := lock.Child(rand.Text())
-	return []cluster.Op{cluster.Insert(entry, strings.Repeat("x", 1000)), cluster.Expire(entry, time.Minute)}
+	return []cluster.Op{cluster.Insert(entry, strings.Repeat("x", 1000)), cluster.Expire(entry, time.Minute), cluster.Consume(recipe.LockAt(lock))}
 }
 
 func TestRoomForCoordinationIsBounded(t *testing.T) {

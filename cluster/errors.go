@@ -42,11 +42,10 @@ var (
 	// has, because a member runs an older release or is unreachable. The message
 	// names the member.
 	ErrLevel = errs.ErrLevel
-	// ErrBusy means that this node cannot accept writes: 65,536 writes or 64 MiB (less
-	// with a small Config.MemoryBudget) are already queued, its disk or those of too
-	// many voters are full (see Config.DiskFull), or its Raft log was deleted. It
-	// also means that the node has no memory for a request, a watch or an index. Retry
-	// later or on another node.
+	// ErrBusy means that this node cannot accept a write: it has no memory to queue one
+	// that stores more than 32 KiB, its disk or those of too many voters are full (see
+	// Config.DiskFull), or its Raft log was deleted. It also means that the node has no
+	// memory for a request, a watch or an index. Retry later or on another node.
 	ErrBusy = errs.ErrBusy
 	// ErrNoLeader means that no leader is known, because a quorum is unreachable or
 	// an election is in progress. Retry later.
@@ -112,7 +111,8 @@ var (
 	ErrAddressInUse = transport.ErrAddressInUse
 	// ErrWrongIdentity means that the data directory belongs to another member ID or
 	// another cluster. Node.Err returns it for a member or mirror whose state is from another
-	// bootstrap than the running cluster (see Node.Identity). Such a node keeps its data.
+	// bootstrap than the running cluster (see Node.Identity), and for a member of the newer of
+	// two clusters that have met. Such a node keeps its data.
 	ErrWrongIdentity = errs.ErrWrongIdentity
 	// ErrPeersMismatch means that Config.Peers describes a different cluster than
 	// the existing one, so that using it could create two clusters. Add members with

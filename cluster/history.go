@@ -29,8 +29,9 @@ const (
 type MemoryHistory struct{ files history.Memory }
 
 // TreeAt returns the tree as it was at exactly the given revision, with the metadata of its
-// items. Use [Node.ReadAt] to read at least a revision. A restore skips revisions: the one just before it
-// has the tree that it replaced, and the others count as compacted.
+// items. Use [Node.ReadAt] to read at least a revision. A restore or large revert skips revisions: the one just before it
+// has the tree that it replaced, and the others count as compacted. If the restore is the cluster's first
+// change, as after [Recover], they all count as compacted, and so does revision 0.
 //
 // With queries, the tree is complete only where they read it, and may lack all other
 // items. That is much cheaper, because writes to other paths are skipped:

@@ -109,8 +109,8 @@ func TestReconnectStormIsServedInTurn(t *testing.T) {
 	pages := func(i int) tree.Query {
 		return parseQuery(t, fmt.Sprintf(`{"_":"$value","offset":%d,"limit":20}`, i)).At(usersPath)
 	}
-	for _, where := range []string{"member", "mirror"} {
-		for _, s := range []storm{
+	for w, where := range []string{"member", "mirror"} {
+		for i, s := range []storm{
 			{"the same query", false, false, all, 8},
 			{"different revisions", false, true, all, 20},
 			{"different pages", false, true, pages, 0},
@@ -118,6 +118,9 @@ func TestReconnectStormIsServedInTurn(t *testing.T) {
 			{"every change", true, true, all, 0},
 		} {
 			t.Run(where+"/"+s.name, func(t *testing.T) {
+				if i%2 != w {
+					tier.Slow(t) // the fast tier runs each storm on one kind of node
+				}
 				if s.treesAllocated > 0 {
 					pauseCollector(t)
 				}

@@ -14,7 +14,9 @@ var allowed = map[string][]string{
 	"tree":                      {},
 	"fsm":                       {"tree", "github.com/hashicorp/raft"},
 	"transport":                 {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
-	"transport/certs":           {},
+	"internal/fsync":            {},
+	"internal/shares":           {"fsm", "tree"},
+	"transport/certs":           {"internal/fsync"},
 	"transport/memnet":          {},
 	"cluster/textfile":          {"tree"},
 	"cluster/textfile/yamljson": {"cluster/textfile", "go.yaml.in/yaml/v4"},
@@ -22,18 +24,18 @@ var allowed = map[string][]string{
 	"cluster/internal/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
 	"cluster/recipe":           {"cluster", "tree"},
 	"cluster/wal": {
-		"cluster", "cluster/internal/datadir", "cluster/internal/errs", "github.com/hashicorp/go-hclog",
+		"cluster", "cluster/internal/errs", "internal/fsync", "github.com/hashicorp/go-hclog",
 		"github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/fs", "github.com/hashicorp/raft-wal/metadb",
 		"github.com/hashicorp/raft-wal/segment", "github.com/hashicorp/raft-wal/types",
 		"go.etcd.io/bbolt", "go.etcd.io/bbolt/errors",
 	},
 	// Automatic backups. Only the first is a dependency of cluster.
-	"cluster/backup":         {},
-	"cluster/backup/agekeys": {"filippo.io/age"},
+	"cluster/backup":         {"cluster/internal/errs", "fsm", "internal/fsync", "tree"},
+	"cluster/backup/agekeys": {"cluster/backup", "cluster/textfile", "filippo.io/age"},
 	"cluster/backup/s3": {
-		"cluster/backup", "github.com/minio/minio-go/v7", "github.com/minio/minio-go/v7/pkg/credentials", "github.com/minio/minio-go/v7/pkg/s3utils",
+		"cluster/backup", "cluster/textfile", "github.com/minio/minio-go/v7", "github.com/minio/minio-go/v7/pkg/credentials", "github.com/minio/minio-go/v7/pkg/s3utils",
 	},
-	"cluster/internal/intake": {"cluster", "cluster/internal/account", "tree"},
+	"cluster/internal/intake": {"cluster", "cluster/internal/account", "internal/shares", "tree"},
 	"cluster/clustertest": {
 		"cluster", "tree", "transport/memnet",
 		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
@@ -44,6 +46,8 @@ var allowed = map[string][]string{
 	"jepsen-like/checker": {"github.com/anishathalye/porcupine"},
 	// The checker of Raft's invariants observes Raft's log and stores.
 	"jepsen-like/internal/raftcheck": {"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
+	// The service that uses the recipes at a limit.
+	"jepsen-like/overload/instance": {"cluster", "cluster/recipe", "tree"},
 	// Injected bugs are patch files.
 	"jepsen-like/mutants":      {"github.com/bluekeyes/go-gitdiff/gitdiff"},
 	"jepsen-like/disk":         {"golang.org/x/sys/unix"},
@@ -53,7 +57,7 @@ var allowed = map[string][]string{
 	// The HTTP API. Its client must import neither cluster nor Raft.
 	"cluster/internal/strictjson": {},
 	"cluster/web/api":             {"tree"},
-	"cluster/web":                 {"cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue"},
+	"cluster/web":                 {"cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
 	"cluster/internal/lockqueue":  {"cluster/web/api", "tree"},
 	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},
@@ -67,6 +71,7 @@ var allowed = map[string][]string{
 	"cmd/node/examples/jobs":       {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree", "github.com/robfig/cron/v3"},
 	"cmd/node/examples/local":      {"cluster"},
 	"cmd/node/examples/quickstart": {"cluster", "cluster/recipe", "tree"},
+	"cmd/node/examples/service":    {"cluster", "cluster/recipe", "cluster/service", "cluster/web", "tree"},
 	"cmd/node/examples/sessions":   {"cluster", "cmd/node/examples/local", "tree"},
 	"cmd/node/gstate":              {"cmd/node/internal/app"},
 	"cmd/node/internal/app": {
@@ -77,10 +82,13 @@ var allowed = map[string][]string{
 		"cluster", "cluster/web/api", "cluster/web/client", "cmd/node/internal/term", "transport/certs", "tree",
 		"github.com/spf13/cobra", "github.com/spf13/pflag",
 	},
+	"cmd/node/internal/clitest": {
+		"cluster", "cluster/web", "cmd/node/internal/app", "cmd/node/internal/cli", "transport/memnet", "tree", "github.com/hashicorp/go-hclog",
+	},
 	"cmd/node/internal/commands": {
 		"cluster", "cluster/wal", "cluster/web/api", "cluster/web/client", "cluster/web/policy", "cmd/node/internal/cli",
 		"cmd/node/internal/proc", "cmd/node/internal/term", "transport/certs", "tree",
-		"cluster/web", "fsm", "cmd/node/internal/importer", "github.com/aymanbagabas/go-udiff/lcs", "github.com/spf13/cobra", "github.com/spf13/cobra/doc",
+		"cluster/web", "fsm", "internal/fsync", "cmd/node/internal/importer", "github.com/aymanbagabas/go-udiff/lcs", "github.com/spf13/cobra", "github.com/spf13/cobra/doc",
 		"github.com/spf13/pflag",
 	},
 	"cmd/node/internal/demo": {
@@ -92,10 +100,18 @@ var allowed = map[string][]string{
 		"cluster/recipe", "cluster/web/client", "cmd/node/internal/cli", "cmd/node/internal/proc",
 		"cmd/node/internal/term", "tree", "github.com/spf13/cobra", "golang.org/x/sys/unix",
 	},
-	"cmd/node/internal/proc": {},
+	"cluster/service": {
+		"cluster", "cluster/backup", "cluster/web", "cluster/web/api", "cluster/web/page", "internal/heaplimit", "internal/nodeflags", "internal/startup",
+		"tree", "github.com/spf13/pflag",
+	},
+	"cluster/service/full":   {"cluster/backup", "cluster/backup/agekeys", "cluster/backup/s3", "cluster/service", "cluster/wal"},
+	"internal/heaplimit":     {},
+	"internal/nodeflags":     {"cluster", "cluster/backup", "cluster/web/api", "transport", "transport/certs", "github.com/hashicorp/go-hclog", "github.com/spf13/pflag"},
+	"internal/startup":       {"cluster/web/api"},
+	"cmd/node/internal/proc": {"internal/heaplimit"},
 	"cmd/node/internal/server": {
-		"cluster", "cluster/couch", "cluster/wal", "cluster/web", "cluster/web/api", "cluster/web/page",
-		"cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/proc", "cmd/node/internal/term", "transport", "transport/certs",
+		"cluster", "cluster/couch", "cluster/service", "cluster/web", "cluster/web/api", "internal/heaplimit", "internal/nodeflags", "internal/startup",
+		"cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/proc", "cmd/node/internal/term", "internal/shares", "transport",
 		"github.com/hashicorp/go-hclog", "github.com/spf13/cobra", "github.com/spf13/pflag",
 	},
 	"cmd/node/internal/term": {"github.com/mattn/go-runewidth", "golang.org/x/term"},
@@ -115,11 +131,11 @@ var harness = []string{
 	"checker", "client", "cycles", "disk", "fake", "fakehttp", "files", "general", "harness", "history",
 	"internal/raftcheck", "internal/rules", "internal/thread", "internal/wait", "model",
 	"mutants", "mutation", "nemesis", "network", "nodes", "oracle", "overlay", "overlay/disk", "overlay/seeded",
-	"overlay/skew", "overload", "release", "report", "scratch", "sim", "simulate", "swarm", "tier", "workload",
+	"overlay/skew", "overload", "overload/instance", "release", "report", "scratch", "sim", "simulate", "swarm", "tier", "workload",
 }
 
 // fixtures may be imported only by tests.
-var fixtures = []string{"cluster/clustertest", "cluster/internal/appliedtest", "cluster/internal/storagetest", "cluster/internal/peertest"}
+var fixtures = []string{"cluster/clustertest", "cluster/internal/appliedtest", "cluster/internal/storagetest", "cluster/internal/peertest", "cmd/node/internal/clitest"}
 
 // textReaders lists the packages that read what users write.
 var textReaders = []string{"cluster/internal/intake", "cluster/web", "cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/commands"}
@@ -134,13 +150,12 @@ func init() {
 	}
 	for name, imports := range map[string][]string{
 		"cluster":                    {"cluster/backup"},
-		"cmd/node/internal/cli":      {"cluster/backup", "cluster/backup/s3"},
-		"cmd/node/internal/commands": {"cluster/backup/agekeys"},
-		"cmd/node/internal/server":   {"cluster/backup", "cluster/backup/agekeys"},
+		"cmd/node/internal/cli":      {"cluster/service/full", "internal/nodeflags"},
+		"cmd/node/internal/commands": {"cluster/backup/agekeys", "internal/nodeflags"},
 	} {
 		allowed[name] = append(allowed[name], imports...)
 	}
-	below := []string{"tree", "fsm", "transport", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
+	below := []string{"tree", "fsm", "transport", "internal/fsync", "internal/shares", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
 	for _, component := range components {
 		name := "cluster/internal/" + component
 		allowed[name] = append(allowed[name], below...)

@@ -112,7 +112,7 @@ func Ephemeral(path tree.Path, ttl time.Duration) Op {
 // The operations are applied atomically in the revision that deletes the item,
 // after its dependents are deleted. If one fails, none is applied and no error is
 // reported. There may be at most 64, totaling 1 MiB. They cannot have conditions,
-// or include KeepWhile, Ephemeral, DeleteWhenEmpty or OnLeave.
+// or include KeepWhile, Ephemeral, DeleteWhenEmpty, Declare or OnLeave.
 func OnLeave(path tree.Path, ops ...Op) Op {
 	op := bareOp(fsm.OpOnLeave, path)
 	for _, later := range ops {
@@ -168,7 +168,7 @@ func (n *Node) Owners(path tree.Path) (ephemeral, dependent bool) {
 //	node.Apply(ctx, Insert(entry, value), Expire(entry, ttl), DeleteWhenEmpty(container))
 //
 // Up to 8 parents that the same write created are deleted with the object, if they
-// have no other children by then. [Persist] removes the mark, and backups omit it.
+// have no other children by then. [Persist] removes the mark, and backups have it only within a recipe.
 // The operation fails with [ErrNotFound] if the item does not exist, and with
 // [ErrWrongKind] if it is not an object.
 //

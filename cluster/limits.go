@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
 
@@ -130,7 +131,7 @@ func (n *Node) SetSettings(ctx context.Context, settings Settings) error {
 func (n *Node) Settings() Settings {
 	state := n.applied.State()
 	chosen, sessions := state.Chosen(), fsm.MaxSessions
-	if state.Level >= 3 {
+	if state.Level >= fsm.ManySessionsLevel {
 		sessions = fsm.MaxSessionsAtLevel3
 	}
 	return Settings{
@@ -146,15 +147,15 @@ func (n *Node) Settings() Settings {
 }
 
 // MinMemoryBudget is the smallest valid Config.MemoryBudget.
-const MinMemoryBudget = memory.MinBudget
+const MinMemoryBudget = shares.MinBudget
 
 // Memory compares the size of the state with the memory available for it. All
 // figures are in bytes.
 type Memory struct {
 	// Budget is this node's memory budget; see Config.MemoryBudget.
 	Budget int64
-	// State is the estimated heap size of the items and their lifetimes. It is the same
-	// on all nodes at the same point in the log.
+	// State is the estimated heap size of the items and their lifetimes. Outside an
+	// upgrade, it is the same on all nodes at the same point in the log.
 	State int64
 	// Limit is the size beyond which State may not grow: about a quarter of the
 	// smallest budget among this node and the voters.
@@ -162,6 +163,10 @@ type Memory struct {
 	// LimitedBy is the ID of the node with that budget. If it is a mirror, the cluster
 	// accepts more, and the mirror stops following at twice Limit.
 	LimitedBy string
+	// OlderRelease reports that LimitedBy has the least memory left because it, or one of
+	// its mirrors, runs an older release, or may run one while it is unreachable. State is
+	// then the size in that release, and Limit follows from that member's budget.
+	OlderRelease bool
 }
 
 // Share returns State as a fraction of Limit. From 1 on, writes that grow the state
@@ -169,11 +174,14 @@ type Memory struct {
 func (m Memory) Share() float64 { return float64(m.State) / float64(m.Limit) }
 
 // Memory returns the size of this node's state and its limit. It does not block.
-func (n *Node) Memory() Memory { return Memory(n.memory.OwnUsage()) }
+func (n *Node) Memory() Memory {
+	u := n.memory.OwnUsage()
+	return Memory{Budget: u.Budget, State: u.State, Limit: u.Limit, LimitedBy: u.LimitedBy, OlderRelease: u.OlderRelease}
+}
 
 // WorkMemory is the memory that a node's work holds beside the state, in estimated bytes.
 type WorkMemory struct {
-	// Used is the sum of the six kinds below. Beyond Limit, requests wait their turn, and
+	// Used is the sum of the kinds below. Beyond Limit, requests wait their turn, and
 	// new or growing watches fail with ErrBusy. Limit is about three eighths of the node's
 	// budget, and less if the state or the heap is too large; see Config.HeapLimit.
 	Used, Limit int64
@@ -185,6 +193,9 @@ type WorkMemory struct {
 	History, OldTrees int64
 	// Bodies covers HTTP request bodies, and Snapshots the snapshots and backups in transfer.
 	Bodies, Snapshots int64
+	// Writes covers the writes that are queued for the leader. Their first 8 to 64 MiB, depending on the
+	// budget, do not count against Limit. Keys covers the stored idempotency keys.
+	Writes, Keys int64
 	// Waiting is the number of requests that wait for memory.
 	Waiting int
 }
@@ -197,13 +208,14 @@ func (n *Node) WorkMemory() WorkMemory {
 		Watches: s.Used[account.Watches], Queries: s.Used[account.Queries],
 		History: s.Used[account.History], OldTrees: s.Used[account.OldTrees],
 		Bodies: s.Used[account.Bodies], Snapshots: s.Used[account.Snapshots],
+		Writes: s.Used[account.Writes], Keys: s.Used[account.Keys],
 	}
 }
 
 // runAccount monitors the memory account until ctx is done.
 func (n *Node) runAccount(ctx context.Context) {
 	n.account.Run(ctx, account.MonitorOptions{
-		StateLimit: memory.StateLimit(int64(n.cfg.MemoryBudget)), HeapLimit: int64(min(n.cfg.HeapLimit, memory.Unlimited)), Log: n.log,
+		StateLimit: n.cfg.shares().State, HeapLimit: int64(min(n.cfg.HeapLimit, memory.Unlimited)), Log: n.log,
 	})
 }
 

@@ -16,11 +16,12 @@ import (
 // TestDocumentationStatesTheLimitsOfTheCode compares each value in the table of docs/limits.md
 // with the constant that its row names.
 func TestDocumentationStatesTheLimitsOfTheCode(t *testing.T) {
-	units := map[string]int64{"": 1, "bytes": 1, "units": 1, "ms": 1, "MiB": 1 << 20, "GiB": 1 << 30, "s": int64(time.Second)}
+	units := map[string]int64{"": 1, "bytes": 1, "units": 1, "ms": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "s": int64(time.Second)}
 	heading := regexp.MustCompile(`^\| (Limit \||\*\*)`)
 	limit := regexp.MustCompile("^\\|[^|]+\\| ([\\d,]+) ?(\\w*)[^|]*\\|[^|]*\\| `(\\w+)\\.(\\w+)` \\|$")
 	source := sourceFiles(goFiles(t, "*.go"))
-	table, _, _ := strings.Cut(readText(t, "docs/limits.md"), "\n## ")
+	_, table, _ := strings.Cut(readText(t, "docs/limits.md"), "\n## Fixed limits\n")
+	table, _, _ = strings.Cut(table, "\n#")
 	rows := 0
 	for line := range strings.SplitSeq(table, "\n") {
 		if !strings.HasPrefix(line, "| ") || heading.MatchString(line) {
@@ -53,8 +54,8 @@ type sourceFiles []string
 
 // constant returns the value of the constant name in the library's or the program's package pkg.
 func (files sourceFiles) constant(t *testing.T, pkg, name string) constant.Value {
-	if pkg == "time" && name == "Second" {
-		return constant.MakeInt64(int64(time.Second))
+	if unit, known := map[string]time.Duration{"Second": time.Second, "Minute": time.Minute}[name]; known && pkg == "time" {
+		return constant.MakeInt64(int64(unit))
 	}
 	for _, file := range files {
 		if slashed.Base(slashed.Dir(file)) != pkg || strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "jepsen-like/") {

@@ -47,7 +47,14 @@ func (m Map[T]) WithTTL(ttl time.Duration) Map[T] {
 	return m
 }
 
-// Get returns the entry for key from this node's local state, without blocking. A
+// Read returns the entry for key by a linearizable read: it sees every write that was
+// acknowledged, on any node, before the call. It blocks and fails as [Ref.Read] does.
+func (m Map[T]) Read(ctx context.Context, key string) (Entry[T], error) {
+	return m.Ref(key).Read(ctx)
+}
+
+// Get returns the entry for key from this node's local state, which can be stale: it may lack a
+// write that another node has acknowledged, unlike [Map.Read]. Get does not block. A
 // missing entry has Exists set to false and is not an error. The error matches
 // [ErrWrongKind] if the entry cannot be decoded as a T.
 func (m Map[T]) Get(key string) (Entry[T], error) {

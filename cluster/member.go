@@ -62,7 +62,7 @@ func startMember(ctx context.Context, n *Node, known fsm.Level) error {
 	o.log.Info("member started", "id", cfg.ID, "cluster", o.identity.Initial().ClusterID, "address", o.transport.Addr())
 	if !cfg.Dev {
 		o.awaitSoleVoter(ctx)
-	} else if err := o.WaitReady(ctx); err != nil {
+	} else if err := o.awaitDev(ctx); err != nil {
 		return errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.Close())
 	}
 	return nil
@@ -123,7 +123,7 @@ func (n *memberPart) leave(ctx context.Context) error {
 func (o *opener) serveMirrors() {
 	n, cfg := o.memberPart, o.cfg
 	n.mirrors = mirror.NewServer(mirror.ServerOptions{
-		Env: n.env(), Feed: o.feed, Account: n.account, Logs: n.stores.Logs(), Freeze: n.applier.Freeze, SharedBytes: cfg.memoryShare(64, 1<<20, 64<<20),
+		Env: n.env(), Feed: o.feed, Account: n.account, Logs: n.stores.Logs(), Freeze: n.applier.Freeze, SharedBytes: int(cfg.shares().MirrorSnapshot),
 		Status: n.statusForMirrors, Heartbeat: cfg.HeartbeatTimeout, Router: n.router, Reads: n.reads, Caller: n.history.Relay(),
 	})
 	n.transport.ServeMirrors(transport.MirrorService{

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -73,7 +74,7 @@ func TestFullClusterRejectsOnlyGrowth(t *testing.T) {
 		must("overwrite", cluster.Set(path("n"), 2))
 		must("move", cluster.Remove(path("task")), cluster.Set(path("done"), text))
 		entry := path("lock", rand.Text())
-		must("lock", cluster.Insert(entry, true), cluster.Expire(entry, time.Hour))
+		must("lock", cluster.Insert(entry, true), cluster.Expire(entry, time.Hour), cluster.Consume(recipe.LockAt(entry[:1])))
 		must("renewal", cluster.Expire(path("held"), time.Hour))
 
 		v.stop("c") // the next leader still respects its budget

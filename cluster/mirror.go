@@ -144,6 +144,7 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.follower = mirror.NewFollower(mirror.FollowerOptions{
 		Env: n.env(), Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Identity: n.bootID,
 		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, SetHistory: n.history.SetReach, Freshness: n.reads.Freshness,
+		ReadOverdue: n.reads.Overdue,
 	})
 	n.router = &outbox.Forwarder{Env: n.env(), OnCommit: func(string, uint64, uint64) {}}
 	n.levels = leadertask.NewRaiser(n.env(), known)

@@ -55,9 +55,10 @@ type Node struct {
 	reads   *readindex.Reader
 	watches *watch.Registry
 	history *history.Reader
+	shared  *sharedValues
 
 	backups      *backupTaker
-	firstRestore firstRestore
+	firstRestore *firstRestore
 }
 
 // part is all that differs between a member (memberPart) and a mirror (mirrorPart).
@@ -95,18 +96,23 @@ type part interface {
 //
 //	node, err := cluster.Open(ctx, cluster.Config{Dev: true})
 //
+// If an attempt to restore from [BackupConfig].RestoreFrom fails, Open returns the dev node while it
+// is not ready. The node keeps trying, and [Node.Status] gives the reason.
+//
 // With [Config].Mirror, Open blocks until the mirror has loaded the state from a member
 // and is ready, or ctx is done. It fails with [ErrJoinDenied] if the members reject its
 // credentials, and with [ErrVersion] if the releases do not match.
 //
 // A node that is joining, or rejoining after [Rejoin], blocks until the cluster
-// admits it. ctx bounds that wait and binding the listen address, but not reading
+// admits it. So does the only initial member if it has lost its data directory. To tell
+// that from a first start, an only initial member with a join token and no log listens for
+// its cluster for up to 2.5 s. ctx bounds that wait and binding the listen address, but not reading
 // the data directory. Once Open has returned, ctx has no effect: stop the node with
 // [Node.Shutdown] or [Node.Close].
 //
-// An initial member that has lost its data directory can be opened with an empty
-// one, and takes part again once a quorum of the other voters responds. A voter
-// that joined later must be removed and join again. Never put back an old copy of a
+// A member that has lost its data directory can be opened with an empty one and its usual
+// Config, and takes part again once a quorum of the other voters responds. A voter that
+// joined must keep its address for that. Never put back an old copy of a
 // data directory: the member would vote as if it had not acknowledged newer writes.
 //
 // After an error nothing is left running. The error matches [ErrInvalid],
@@ -125,9 +131,9 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("opening member %q: %w", cfg.ID, context.Cause(ctx))
 	}
-	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), contention: make(contention, 1)}
+	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), contention: make(contention, 1), shared: newSharedValues()}
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
-	n.backups, n.firstRestore.node = newBackupTaker(n), n
+	n.backups, n.firstRestore = newBackupTaker(n), newFirstRestore(n)
 	start := startMember
 	if cfg.Mirror {
 		start = startMirror
@@ -142,12 +148,14 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 // The machine calls publish on the apply goroutine, which must call Node.publish.
 func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine {
 	machine := fsm.NewAt(known, publish)
-	machine.LimitChanges(int64(n.cfg.memoryShare(16, 8<<20, history.MaxChangeBytes)))
-	n.applied = applied.NewPublisher(machine.State(), n.cfg.memoryShare(32, 4<<20, applied.HistoryBytes))
+	shares := n.cfg.shares()
+	machine.LimitChanges(shares.AppliedChanges)
+	n.applied = applied.NewPublisher(machine.State(), int(shares.RecentChanges))
 	if n.cfg.Backups.RestoreFrom != nil && !n.cfg.Mirror {
 		n.applied.Withhold()
 	}
-	n.account = account.New(memory.WorkLimit(int64(n.cfg.MemoryBudget)), n.applied)
+	n.account = account.New(shares.Work, n.applied)
+	n.account.SetWriteBuffer(shares.Writes)
 	n.watches = watch.NewRegistry(n.applied, n.account)
 	return machine
 }
@@ -174,7 +182,7 @@ func (n *Node) publish(state fsm.State) {
 func (n *Node) newJoinClient() *bootstrap.JoinClient {
 	cfg := n.cfg
 	return &bootstrap.JoinClient{
-		Self: cfg.ID, Cluster: cfg.Cluster, Advertise: cfg.Advertise, JoinToken: cfg.JoinToken,
+		Self: cfg.ID, Cluster: cfg.Cluster, Advertise: cfg.Advertise, Listen: cfg.Listen, JoinToken: cfg.JoinToken,
 		Addresses: cfg.Join, Discover: cfg.Discover, Network: cfg.Network, Log: n.log,
 	}
 }

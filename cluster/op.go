@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"slices"
 
 	"example.com/gstate/fsm"
@@ -19,12 +18,18 @@ import (
 //   - [RemoveAt] removes an array element and closes the gap.
 //   - [Expire], [Persist], [Ephemeral], [KeepWhile], [OnLeave] and
 //     [DeleteWhenEmpty] control an item's lifetime.
+//   - [Once] drops operations that are a duplicate.
+//   - [Declare], [Consume] and [ConsumeSpare] declare the path of a recipe.
 //
 // Values are converted by [tree.ValueOf] when the Op is created. A conversion error
 // is returned by the write that uses the Op.
 type Op struct {
 	operation  fsm.Operation
 	conditions []Condition
+	// declaration is set if the operation is an fsm.OpDeclare.
+	declaration *declaration
+	// guards is the number of operations after this one that [Once] drops if the marker exists.
+	guards int
 	// err is the error from converting the value.
 	err error
 }
@@ -162,170 +167,3 @@ func RemoveAt(path tree.Path, index int) Op { return newOp(fsm.OpRemoveAt, path,
 // children are ordered by creation. Later operations in the same write can refer to
 // the new item as [Written].
 func Create(path tree.Path, value any) Op { return newOp(fsm.OpCreate, path, value) }
-
-// Condition is a precondition of a write, and the basis of compare-and-swap. Every
-// member evaluates it when the write is applied, at the same position in the Raft
-// log. See [Exists], [Missing], [Unmodified], [ItemUnmodified], [Equals], [Matches]
-// and [Held].
-type Condition struct {
-	condition fsm.Condition
-	// err is the error from converting the caller's value, if any.
-	err error
-	// failure is the error set by FailWith, if any.
-	failure error
-}
-
-// FailWith returns a copy of the condition whose failure also matches err, so that
-// the caller can tell it from a failed operation with the same error, such as
-// [ErrNotFound]. A write evaluates such conditions before all others. The conditions
-// of package recipe fail with recipe.ErrLost.
-//
-// err is not replicated, so an error from [Node.Outcome] does not match it.
-func (c Condition) FailWith(err error) Condition {
-	c.failure = err
-	return c
-}
-
-// Exists returns a condition that holds if an item exists at path. Otherwise the
-// write fails with [ErrNotFound].
-func Exists(path tree.Path) Condition {
-	return Condition{condition: fsm.Condition{Kind: fsm.CondExists, Path: slices.Clone(path)}}
-}
-
-// Missing returns a condition that holds if no item exists at path. Otherwise the
-// write fails with [ErrExists].
-func Missing(path tree.Path) Condition {
-	return Condition{condition: fsm.Condition{Kind: fsm.CondMissing, Path: slices.Clone(path)}}
-}
-
-// Unmodified returns a compare-and-swap condition on a revision. It holds if the
-// item at path exists and neither it nor any descendant has changed after revision
-// since. The write fails with [ErrNotFound] if the item is missing, and with
-// [ErrConflict] if it has changed or was deleted and recreated.
-//
-// For since, pass [tree.Tree.Revision] of the tree that was read,
-// [tree.Item.Newest] of the item, or [Entry].Revision. Do not pass
-// [tree.Item.Modified], which ignores changes to descendants. A revision that the
-// cluster has not reached also fails with ErrConflict.
-func Unmodified(path tree.Path, since uint64) Condition {
-	return Condition{condition: fsm.Condition{Kind: fsm.CondUnmodified, Path: slices.Clone(path), Revision: since}}
-}
-
-// Equals returns a compare-and-swap condition on a value. It holds if the whole
-// value at path equals value. The write fails with [ErrNotFound] if the item is
-// missing, and with [ErrConflict] if the value differs.
-//
-// From feature level 3 on, values are compared as by [tree.Item.Equivalent]: 10.0
-// equals 10, timestamps are compared by instant, and a struct field equals its own Go value.
-// To match a nil []byte or [tree.Path] field, pass nil.
-func Equals(path tree.Path, value any) Condition {
-	converted, err := tree.ValueOf(value)
-	return Condition{condition: fsm.Condition{Kind: fsm.CondEquals, Path: slices.Clone(path), Value: converted}, err: err}
-}
-
-// ItemUnmodified is like [Unmodified], but ignores changes inside the item's
-// children. For an object or array, it holds if no child was added or removed after
-// revision since. The write fails with [ErrNotFound] if the item is missing, and
-// with [ErrConflict] if it has changed.
-func ItemUnmodified(path tree.Path, since uint64) Condition {
-	return Condition{condition: fsm.Condition{Kind: fsm.CondItemUnmodified, Path: slices.Clone(path), Revision: since}}
-}
-
-// Held returns a fencing condition. It holds if the item at path was created at
-// revision token. The write fails with [ErrNotFound] if the item is missing, and
-// with [ErrConflict] if it was created at another revision.
-//
-// When an item is inserted as a lock, the revision of that write is a fencing
-// token: a write guarded by Held is rejected once the lock has been released or has
-// changed hands, however late the write arrives.
-func Held(path tree.Path, token uint64) Condition {
-	return Condition{condition: fsm.Condition{Kind: fsm.CondHeld, Path: slices.Clone(path), Revision: token}}
-}
-
-// Matches returns a condition that holds if query evaluates to exactly result.
-// Otherwise the write fails with [ErrConflict], also if elements were added to the
-// result after the caller read it.
-//
-// Every member evaluates the query when it applies the write. The conditions of one
-// write may visit at most [fsm.MaxQueryWork] items in total; beyond that the write
-// fails with [ErrTooLarge]. Below feature level 3, the members compare timestamps as
-// plain strings.
-func Matches(query tree.Query, result any) Condition {
-	converted, err := tree.ValueOf(result)
-	return Condition{condition: fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(converted, true)}, err: err}
-}
-
-// expandPuts rewrites the puts of a command with older operations while the cluster does
-// not support fsm.OpPut, so that Put works during an upgrade. It leaves an invalid command
-// unchanged, so that the error describes what the caller wrote.
-func (n *Node) expandPuts(ctx context.Context, command fsm.Transaction) fsm.Transaction {
-	if !hasPut(command.Operations) && !hasPut(command.Else) {
-		return command
-	}
-	level := n.applied.State().Level
-	if len(command.Operations)+len(command.Else) > 1 {
-		// Expansion could take the write past a limit, so a new cluster gets time to raise its level.
-		level = n.levels.Initialized(ctx)
-	}
-	if level >= putLevel || command.Validate() != nil {
-		return command
-	}
-	command.Operations, command.Else = withoutPuts(command.Operations), withoutPuts(command.Else)
-	return command
-}
-
-// putLevel is the feature level that fsm.OpPut requires.
-const putLevel fsm.Level = 3
-
-func hasPut(operations []fsm.Operation) bool {
-	return slices.ContainsFunc(operations, func(o fsm.Operation) bool { return o.Kind == fsm.OpPut || hasPut(o.Leave) })
-}
-
-// expandsToTwo reports whether o is a put that a single set cannot express. A set overwrites
-// with every value but an object.
-func expandsToTwo(o fsm.Operation) bool { return o.Kind == fsm.OpPut && o.Value.Kind() == tree.Object }
-
-// withoutPuts returns equivalent operations of feature level 0.
-func withoutPuts(operations []fsm.Operation) (expanded []fsm.Operation) {
-	for _, o := range operations {
-		switch {
-		case expandsToTwo(o):
-			// Replace needs an existing item. Setting an empty object creates one if it is
-			// missing, and leaves an existing object unchanged.
-			expanded = append(expanded, fsm.Operation{Kind: fsm.OpSet, Path: o.Path, Value: tree.ObjectValue(nil)})
-			o.Kind = fsm.OpReplace
-		case o.Kind == fsm.OpPut:
-			o.Kind = fsm.OpSet
-		}
-		o.Leave = withoutPuts(o.Leave)
-		expanded = append(expanded, o)
-	}
-	return expanded
-}
-
-// collapsePuts converts the positions in the response to an expanded command to those of the
-// original command.
-func collapsePuts(answer fsm.Answer, expanded, original fsm.Transaction) fsm.Answer {
-	sent, operations := expanded.Operations, original.Operations
-	if answer.Else {
-		sent, operations = expanded.Else, original.Else
-	}
-	if len(sent) == len(operations) {
-		return answer
-	}
-	// The results of a rejected command describe a limit, and have no positions.
-	positional := answer.Code == fsm.CodeOK
-	answer.Results = slices.Clone(answer.Results)
-	for i, o := range operations {
-		if !expandsToTwo(o) {
-			continue
-		}
-		if int(answer.At) > len(original.Conditions)+i+1 {
-			answer.At--
-		}
-		if positional && i < len(answer.Results) {
-			answer.Results = slices.Delete(answer.Results, i, i+1)
-		}
-	}
-	return answer
-}

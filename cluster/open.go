@@ -27,6 +27,7 @@ import (
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/shares"
 	"example.com/gstate/transport"
 )
 
@@ -87,17 +88,16 @@ func (o *opener) open(ctx context.Context) error {
 	if o.voting, err = membership.NewEligibility(o.stores, admission != nil || identity.Rejoins, len(identity.Members)); err != nil {
 		return err
 	}
-	if o.cfg.NoBootstrap && !o.cfg.joins() && len(identity.Members) == 1 && !identity.Rejoins {
-		if tookPart, err := o.stores.TookPart(); !tookPart { // the only initial member has no peer to wait for
-			return cmp.Or(err, fmt.Errorf("%w: %w", ErrInvalid, bootstrap.ErrForbidden))
-		}
-	}
 	if err := o.openTransport(ctx, o.cfg.Dir != "" && engine.Logs == nil); err != nil {
 		return err
 	}
-	if identity.Rejoins {
+	rejoins := identity.Rejoins
+	if !rejoins && !o.cfg.joins() && len(identity.Members) == 1 {
+		rejoins, err = o.lostSoleMembersLog(ctx)
+	}
+	if err == nil && rejoins {
 		admission, err = o.rejoin(ctx)
-	} else {
+	} else if err == nil {
 		err = o.starter.CheckPeers(ctx)
 	}
 	if err == nil {
@@ -110,6 +110,29 @@ func (o *opener) open(ctx context.Context) error {
 		o.assemble()
 	}
 	return err
+}
+
+// lostSoleMembersLog reports whether the only initial member has no log although its cluster exists.
+// That member has no peer to ask, so it listens for the members that have joined it.
+func (o *opener) lostSoleMembersLog(ctx context.Context) (bool, error) {
+	if tookPart, err := o.stores.TookPart(); tookPart || err != nil {
+		return false, err
+	}
+	exists, err := false, error(nil)
+	if last, _ := o.stores.LastStored(); last == 0 && !o.cfg.Dev {
+		exists, err = o.starter.FindsCluster(ctx)
+	}
+	switch {
+	case err != nil:
+		return false, err
+	case !exists && o.cfg.NoBootstrap:
+		return false, fmt.Errorf("%w: %w", ErrInvalid, bootstrap.ErrForbidden)
+	case !exists:
+		return false, nil
+	}
+	o.log.Warn("this member has no Raft log, but the cluster exists; waiting for a quorum of the other voters to readmit it")
+	o.voting.ExpectAdmission()
+	return true, o.survivingGoexit(func() error { return o.identity.Update(func(i *datadir.Identity) { i.Rejoins = true }) })
 }
 
 // tunedEngine returns Raft's configuration and stores as Config.Tune leaves them.
@@ -135,7 +158,7 @@ func (o *opener) openStorage(engine *Engine) (identity datadir.Identity, err err
 	identity = o.cfg.identity()
 	if dir != "" {
 		identity, err = datadir.Claim(dir, backend.Path(""), identity)
-		err = cmp.Or(err, datadir.CheckNotDiverged(dir))
+		err = cmp.Or(err, datadir.CheckNotDiverged(dir), datadir.CheckNotSuperseded(dir))
 	} else if !engine.hasAllStores() {
 		err = fmt.Errorf("%w configuration: Dir is empty, and Tune did not supply all three stores", ErrInvalid)
 	}
@@ -149,15 +172,18 @@ func (o *opener) openStorage(engine *Engine) (identity datadir.Identity, err err
 	o.disk = datadir.NewSpace(space)
 	o.stores, err = storage.Open(storage.Options{
 		Dir: dir, Backend: backend, Logs: engine.Logs, Stable: engine.Stable, Snapshots: engine.Snapshots,
-		Identity: identity, CachedEntries: o.cfg.memoryShare(8*fsm.MaxCommandBytes, 8, cachedEntries),
+		Identity: identity, CachedEntries: shares.Entries(o.cfg.shares().LogCache),
 		IsLeader: o.raftState.IsLeader, OnFailure: o.tasks.Fail, CheckSpace: o.disk.CheckSnapshot,
 		Log: o.log, RaftLogger: o.raftLogger,
 	})
 	switch {
-	case err != nil || !o.cfg.joins():
+	case err != nil || !o.cfg.joins() && dir != "":
 		return identity, err
 	case dir == "":
-		return datadir.LoadIdentity(o.stores.Stable(), identity)
+		stored, err := datadir.LoadIdentity(o.stores.Stable(), identity)
+		if o.cfg.joins() || stored.Rejoins {
+			return stored, err
+		}
 	case identity.Bootstrapped && engine.Logs == nil && o.stores.OnlyBootstrapped():
 		// The node was started with a peer list, but never took part in that cluster. Its
 		// directory counts as empty, so that it can join instead.
@@ -180,10 +206,9 @@ func (o *opener) openHistory(engine *Engine) {
 		opt.Files, opt.Shortage = history.Dir(filepath.Join(cfg.Dir, datadir.HistoryDir)), o.disk.Shortage
 	} else {
 		opt.Files = cmp.Or(engine.History, new(MemoryHistory)).files.Mount()
-		opt.Bytes = min(opt.Bytes, int64(cfg.MemoryBudget/(16*history.HoldFactor)))
+		opt.Bytes = min(opt.Bytes, cfg.shares().History/history.HoldFactor)
 	}
-	// A reader holds a whole change in memory. A quarter of the budget allows for the removal of the whole state.
-	opt.ChangeBytes = int(min(history.HoldFactor*opt.Bytes, int64(cfg.memoryShare(4, 4<<20, history.MaxChangeBytes))))
+	opt.ChangeBytes = int(min(history.HoldFactor*opt.Bytes, cfg.shares().Change))
 	if cfg.NoHistory {
 		history.RemoveAll(opt)
 	} else {
@@ -191,43 +216,39 @@ func (o *opener) openHistory(engine *Engine) {
 	}
 }
 
-// cachedEntries is how many recent entries are cached in memory for replication. An entry is at
-// most a few MiB, and usually a few KiB.
-const cachedEntries = 128
-
-// identityLevel is the highest feature level of the first release that has identities. They do not
-// depend on the level of the cluster.
-const identityLevel fsm.Level = 4
-
 // openTransport listens, and serves the RPCs that other nodes need while this one starts.
 func (o *opener) openTransport(ctx context.Context, ownsLog bool) (err error) {
 	cfg := o.cfg
 	var identity transport.Identity
-	if o.known >= identityLevel {
+	if o.known >= fsm.IdentityLevel {
 		if o.bootID, err = bootid.Open(o.stores, func() { o.transport.CloseConflicting() }); err != nil {
 			return err
 		}
 		identity = o.bootID
 	}
+	o.peers = &peer.Client{Self: cfg.ID, Network: cfg.Network, Timeout: cfg.ElectionTimeout, Tasks: o.tasks}
+	o.starter = bootstrap.New(bootstrap.Options{
+		Env: o.env(), Advertise: cfg.Advertise, PeerList: cfg.addresses(), Joins: cfg.joins(), AcceptsJoins: cfg.JoinToken != "", OwnsLog: ownsLog,
+		Identity: o.identity, Raft: o.raftState, Stores: o.stores, Voting: o.voting, BootID: o.bootID, NoBootstrap: cfg.NoBootstrap, CheckDisk: o.disk.Err,
+	})
 	o.transport, err = transport.Open(ctx, transport.Config{
 		Network: cfg.Network, Listen: cfg.Listen, Cluster: o.identity.Initial().ClusterID, Identity: identity, ID: cfg.ID,
 		// Non-members may connect, and are authorized per RPC.
-		Known: func(string) bool { return true }, Heeded: o.members.Authorized,
+		Known: func(id string) bool { o.starter.Connected(id); return true }, Heeded: o.members.Authorized,
 		Resolve: o.members.Address, Alternatives: o.members.Addresses, Logger: o.log.Named("transport"),
 	})
 	if err != nil {
 		return err
 	}
-	o.peers = &peer.Client{Caller: o.transport, Self: cfg.ID, Network: cfg.Network, Timeout: cfg.ElectionTimeout, Tasks: o.tasks}
-	o.starter = bootstrap.New(bootstrap.Options{
-		Env: o.env(), Advertise: cfg.Advertise, PeerList: cfg.addresses(), Joins: cfg.joins(), OwnsLog: ownsLog,
-		Identity: o.identity, Raft: o.raftState, Stores: o.stores, Voting: o.voting, BootID: o.bootID, NoBootstrap: cfg.NoBootstrap,
-	})
+	o.peers.Caller = o.transport
 	if identity != nil {
 		o.transport.Handle(peer.KindIdentity, o.bootID.Serve)
 	}
 	o.transport.HandleGuests(peer.KindInstance, o.starter.ServeInstance)
 	o.transport.HandleGuests(peer.KindOrigin, o.starter.ServeOrigin)
+	if o.known >= fsm.AnnounceLevel {
+		o.transport.HandleGuests(peer.KindAnnounce, o.starter.ServeAnnouncement)
+	}
 	return nil
 }
 
@@ -244,17 +265,14 @@ func (o *opener) survivingGoexit(f func() error) error {
 	return o.Err()
 }
 
-// pipelineLevel is the feature level from which all members accept replication streams.
-const pipelineLevel fsm.Level = 3
-
 // startRaft bootstraps the cluster if this member has no log yet, and starts Raft. All initial
 // members bootstrap from the same list, so their first log entries are identical.
 func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 	o.raftTransport = raftnet.New(raftnet.Options{
-		Stream: o.transport.StreamLayer(), Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting,
-		MayPipeline:  func() bool { return o.applied.State().Level >= pipelineLevel },
+		Self: o.cfg.ID, Stream: o.transport.StreamLayer(), Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting,
+		MayPipeline:  func() bool { return o.applied.State().Level >= fsm.PipelineLevel },
 		DialPipeline: o.transport.DialReplication, Identity: o.bootID, Peers: o.peers, Tasks: o.tasks,
-		CheckDisk: o.disk.Err, WarnAfter: o.cfg.HeartbeatTimeout, Log: o.log, RaftLogger: o.raftLogger,
+		CheckDisk: o.disk.Err, HeartbeatTimeout: o.cfg.HeartbeatTimeout, ElectionTimeout: o.cfg.ElectionTimeout, Log: o.log, RaftLogger: o.raftLogger,
 	})
 	o.transport.HandleReplication(o.raftTransport.ServePipeline)
 	identity := o.identity.Initial()
@@ -311,7 +329,7 @@ func (o *opener) raftConfig(notify chan<- bool) *raft.Config {
 	cfg.LeaderLeaseTimeout = cfg.HeartbeatTimeout / 2
 	// An idle leader resends its commit index this often, in case a commit notification was lost.
 	cfg.CommitTimeout = min(cfg.HeartbeatTimeout, DefaultHeartbeatTimeout) / 4
-	cfg.MaxAppendEntries = o.cfg.memoryShare(32*fsm.MaxCommandBytes, 2, maxAppendEntries)
+	cfg.MaxAppendEntries = shares.Entries(o.cfg.shares().Append)
 	cfg.TrailingLogs = o.cfg.TrailingLogs
 	// The snapshotter triggers snapshots instead of Raft.
 	cfg.SnapshotThreshold = math.MaxUint64
@@ -321,7 +339,3 @@ func (o *opener) raftConfig(notify chan<- bool) *raft.Config {
 	cfg.NoLegacyTelemetry = true
 	return cfg
 }
-
-// maxAppendEntries is the most entries in one AppendEntries RPC. Each entry is a batch of commands,
-// so Raft's default of 64 is too high.
-const maxAppendEntries = 16

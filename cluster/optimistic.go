@@ -47,7 +47,7 @@ func (n *Node) Transact(ctx context.Context, run func(tx *Tx) error) (Result, er
 // attempt calls run once on base. If its reads turn out to be stale,
 // attempt returns a newer tree, and the caller must retry.
 func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) error) (Result, *tree.Tree, error) {
-	tx := newTx(base, func() fsm.Level { return n.levels.Initialized(ctx) })
+	tx := newTx(base, n.applied.State, func() fsm.Level { return n.levels.Initialized(ctx) })
 	failure := run(tx)
 	if failure == nil && tx.err != nil { // an invalid read
 		failure = &Error{Operation: "transaction", Err: tx.err}
@@ -65,16 +65,8 @@ func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) er
 // submitTransaction submits the transaction's operations, conditional on its reads. After a
 // conflict it returns a newer tree to retry on.
 func (n *Node) submitTransaction(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
-	original := n.skipCleanup(ctx, fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops})
-	command := n.expandPuts(ctx, original)
-	body, err := fsm.EncodeBody(command)
-	if err == nil {
-		err = n.admit(ctx, command)
-	}
-	var answer fsm.Answer
-	if err == nil {
-		answer, err = n.submit(ctx, fsm.KindApply, body)
-	}
+	command := fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops}
+	answer, err := n.send(ctx, command, tx.declared)
 	if err != nil {
 		return Result{}, nil, &Error{Operation: "transaction", Err: err}
 	}
@@ -86,7 +78,7 @@ func (n *Node) submitTransaction(ctx context.Context, tx *Tx) (Result, *tree.Tre
 	if now := n.Tree(); answer.Code != fsm.CodeOK && !overLimit && answer.At > 0 && now.Revision() != tx.Revision() {
 		return Result{}, now, nil
 	}
-	result, err := resultOf(collapsePuts(answer, command, original), original)
+	result, err := resultOf(answer, command)
 	return result, nil, err
 }
 
@@ -146,7 +138,11 @@ type Tx struct {
 	draft *fsm.Draft
 	// level returns the cluster's feature level, the same one on every call.
 	level func() fsm.Level
+	// state returns the node's current state, which unlike base has the declarations.
+	state func() fsm.State
 	ops   []fsm.Operation
+	// declared has the declarations among ops.
+	declared []*declaration
 	// written is the path in the view that the last operation wrote.
 	written tree.Path
 	reads   map[readKey]fsm.Condition
@@ -164,8 +160,8 @@ type readKey struct {
 	where string
 }
 
-func newTx(base *tree.Tree, level func() fsm.Level) *Tx {
-	return &Tx{base: base, level: sync.OnceValue(level), draft: fsm.NewView(base), reads: make(map[readKey]fsm.Condition)}
+func newTx(base *tree.Tree, state func() fsm.State, level func() fsm.Level) *Tx {
+	return &Tx{base: base, state: state, level: sync.OnceValue(level), draft: fsm.NewView(base), reads: make(map[readKey]fsm.Condition)}
 }
 
 // Revision returns the revision of the tree on which this attempt started.
@@ -234,8 +230,11 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 // The effects of [KeepWhile] and [OnLeave] follow all operations of the
 // transaction, and are not visible in the view.
 func (tx *Tx) Do(ops ...Op) error {
-	for i, op := range ops {
-		if err := tx.do(op); err != nil {
+	for i := range ops {
+		if isOnce(ops[i]) {
+			ops = append(ops[:i:i], tx.resolveOnce(ops[i:])...)
+		}
+		if err := tx.do(ops[i]); err != nil {
 			return cmp.Or(tx.checkFirst(Transaction{Then: ops[i+1:]}.conditions()), err)
 		}
 	}
@@ -286,8 +285,22 @@ func (tx *Tx) do(op Op) error {
 		}
 		return err
 	}
+	if op.declaration != nil {
+		return tx.declare(op)
+	}
 	tx.ops = append(tx.ops, op.operation)
 	tx.note(resolved.operation, result)
+	return nil
+}
+
+// declare adds a declaration, unless its path has another use.
+func (tx *Tx) declare(op Op) error {
+	d, state := op.declaration, tx.state()
+	if _, err := d.resolve(&state); err != nil && !d.Optional {
+		tx.readBase(d.Path, fsm.CondUnmodified)
+		return d.refused(&state, err)
+	}
+	tx.ops, tx.declared = append(tx.ops, op.operation), append(tx.declared, d)
 	return nil
 }
 

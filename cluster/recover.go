@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
@@ -146,10 +148,25 @@ func (r *Recovery) probeVoters(ctx context.Context, cfg Config) error {
 			r.Silent = append(r.Silent, member.ID)
 		}
 	}
+	// This member's configuration may be outdated, so a quorum may consist of voters that it does not know.
+	for _, id := range r.Answered {
+		if r.knowsLeader(ctx, cfg, id, members.Addresses(id)) && running <= voters/2 {
+			return fmt.Errorf("%w: member %s has a leader; start this member normally", ErrMajorityLives, id)
+		}
+	}
 	if running > voters/2 {
-		return fmt.Errorf("%w: %s of %d voters responded; start this member normally, or stop those members first if they have lost their data", ErrMajorityLives, strings.Join(r.Answered, ", "), voters)
+		return fmt.Errorf("%w: this member and %s are a quorum of the %d voters; start this member normally, or stop those members first if they have lost their data", ErrMajorityLives, strings.Join(r.Answered, ", "), voters)
 	}
 	return ctx.Err()
+}
+
+// knowsLeader reports whether the member id, at one of its addresses, knows a leader.
+func (r *Recovery) knowsLeader(ctx context.Context, cfg Config, id string, addresses []string) bool {
+	return slices.ContainsFunc(addresses, func(address string) bool {
+		ctx, cancel := context.WithTimeout(ctx, cfg.ElectionTimeout)
+		defer cancel()
+		return bootstrap.HasLeader(ctx, cfg.Network, cfg.ID, id, address, r.Folder.ClusterID)
+	})
 }
 
 // voterAddresses returns a view that resolves the voters' addresses. It fails if a voter has none.
@@ -167,14 +184,14 @@ func (r *Recovery) voterAddresses(cfg Config) (*membership.View, error) {
 // buildCluster bootstraps a single-member cluster in dir, and restores the old cluster's state into it.
 func (r *Recovery) buildCluster(ctx context.Context, cfg Config, dir string) error {
 	cfg.Dir, cfg.Peers, cfg.Join, cfg.Discover = dir, []Peer{{ID: cfg.ID, Address: cfg.Advertise}}, nil, nil
-	cfg.NoBootstrap, cfg.Backups = false, BackupConfig{}
+	cfg.NoBootstrap, cfg.JoinToken, cfg.Backups = false, "", BackupConfig{}
 	node, err := Open(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer node.Close()
 	state := r.Folder.state
-	_, err = node.Restore(ctx, Backup{Cluster: recoveredFrom(hashOf(r.Folder.Identity)), Tree: state.Tree, lifetimes: state.Lasting()}, nil)
+	_, err = node.Restore(ctx, Backup{Cluster: state.Descendant(recoveredFrom(hashOf(r.Folder.Identity))), Tree: state.Tree, lifetimes: state.Lasting()}, nil)
 	if chosen := state.Chosen(); err == nil && chosen != (Settings{}) {
 		err = node.SetSettings(ctx, chosen)
 	}
@@ -202,9 +219,10 @@ func (r *Recovery) buildCluster(ctx context.Context, cfg Config, dir string) err
 // Rejoin can be retried.
 func Rejoin(dir string) error { return datadir.SetAsideDiverged(dir) }
 
-// rejoin has this member readmitted after Rejoin, so that it starts like a newly joined one.
+// rejoin has this member readmitted before its Raft starts, so that it starts like a newly joined one.
 func (n *memberPart) rejoin(ctx context.Context) (*reconfig.Result, error) {
-	readmitted, err := n.starter.AwaitReadmission(ctx, n.formerMembers())
+	n.learnFormerMembers()
+	readmitted, err := n.starter.AwaitReadmission(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -212,18 +230,20 @@ func (n *memberPart) rejoin(ctx context.Context) (*reconfig.Result, error) {
 	return &readmitted, nil
 }
 
-// formerMembers returns the IDs of the other members in Config.Peers and in the log that Rejoin
-// moved away, and records their addresses.
-func (n *memberPart) formerMembers() []string {
+// learnFormerMembers records the addresses of the other members in Config.Peers and in the log that
+// Rejoin moved away, if there is one.
+func (n *memberPart) learnFormerMembers() {
 	known := n.cfg.addresses()
-	previous, err := Inspect(filepath.Join(n.cfg.Dir, datadir.PreviousDivergenceDir), n.cfg.Storage, nil)
-	if err != nil {
-		n.log.Warn("cannot read the previous membership; using only the configured peers", "error", err)
-	}
-	for _, member := range previous.Members {
-		known[member.ID] = cmp.Or(member.Address, known[member.ID])
+	dir := filepath.Join(n.cfg.Dir, datadir.PreviousDivergenceDir)
+	if _, err := os.Stat(dir); n.cfg.Dir != "" && !errors.Is(err, fs.ErrNotExist) {
+		previous, err := Inspect(dir, n.cfg.Storage, nil)
+		if err != nil {
+			n.log.Warn("cannot read the previous membership; using only the configured peers", "error", err)
+		}
+		for _, member := range previous.Members {
+			known[member.ID] = cmp.Or(member.Address, known[member.ID])
+		}
 	}
 	delete(known, n.cfg.ID)
 	n.members.LearnAddresses(known)
-	return slices.Sorted(maps.Keys(known))
 }

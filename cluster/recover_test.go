@@ -2,10 +2,12 @@ package cluster_test
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -82,6 +84,13 @@ func TestRecoverFromOneOfThreeMembers(t *testing.T) {
 		}
 		if left, ok := node.Lease(path("leased")); !ok || left > time.Hour {
 			t.Errorf("the lease has %v left", left)
+		}
+		stays, _ := now.Get(path("stays"))
+		expectSkipped(t, node, 0, stays.Created())
+		expectSkipped(t, node, last, stays.Created())
+		expectSkipped(t, node, stays.Created()-1, stays.Created())
+		if oldest := node.Status().Remembered; oldest != stays.Created() {
+			t.Errorf("the oldest revision is %d, want %d", oldest, stays.Created())
 		}
 		if _, err := node.Set(ctx, path("new"), 1); err != nil {
 			t.Fatal(err)
@@ -166,6 +175,33 @@ func TestInterruptedRecoveryIsRepeated(t *testing.T) {
 		}
 		if _, err := cluster.Recover(ctx, v.configOf("a"), false); !errors.Is(err, cluster.ErrInvalid) {
 			t.Errorf("once more, of a member that is a cluster by itself: %v", err)
+		}
+	})
+}
+
+// Members that were waiting for readmission wait in vain once the survivor has been recovered.
+func TestWipedMembersAreToldToJoinTheRecoveredCluster(t *testing.T) {
+	tune, dir := onDisk(t)
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		v.set("a", 1)
+		v.stopAll()
+		mustSucceed(t, os.RemoveAll(dir("b")), os.RemoveAll(dir("c")))
+		v.start("a")
+		v.start("b")
+		v.start("c")
+		time.Sleep(5 * time.Second)
+		v.stopAll()
+		_, err := cluster.Recover(within(t, time.Hour), v.configOf("a"), false)
+		mustSucceed(t, err)
+		wiped := []*cluster.Node{v.start("b"), v.start("c")}
+		v.peers = v.peers[:1]
+		v.start("a")
+		time.Sleep(10 * time.Second)
+		for _, node := range wiped {
+			why := fmt.Sprint(node.Status().NotReady)
+			if !strings.Contains(why, `["a"] now belong to another cluster`) || !strings.Contains(why, `step 5 of "Recovering from quorum loss"`) {
+				t.Errorf("%s is not ready because: %s", node.Status().ID, why)
+			}
 		}
 	})
 }

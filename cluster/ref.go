@@ -90,7 +90,23 @@ func (r Ref[T]) storeIn(tx *Tx, write Op) error {
 	return tx.Do(append([]Op{write}, r.lease...)...)
 }
 
-// Get returns the value from this node's local state, without blocking. A missing
+// Read returns the value by a linearizable read, on a member or a mirror: it sees
+// every write that was acknowledged, on any node, before the call. Use it for what
+// another instance may have just written or deleted, such as a login session. A missing
+// item has Exists set to false and is not an error.
+//
+// Read needs a quorum, and blocks and fails as [Node.Read] does. The error matches
+// [ErrWrongKind] if the value cannot be decoded as a T.
+func (r Ref[T]) Read(ctx context.Context) (Entry[T], error) {
+	t, err := r.node.Read(ctx)
+	if err != nil {
+		return Entry[T]{}, err
+	}
+	return r.GetFrom(t)
+}
+
+// Get returns the value from this node's local state, which can be stale: it may lack a
+// write that another node has acknowledged, unlike [Ref.Read]. Get does not block. A missing
 // item has Exists set to false and is not an error. The error matches
 // [ErrWrongKind] if the value cannot be decoded as a T, and [ErrNotReady] if the
 // node has not caught up since it started; see [Node.ReadLocal].
@@ -102,9 +118,8 @@ func (r Ref[T]) Get() (Entry[T], error) {
 	return r.GetFrom(t)
 }
 
-// GetFrom is like [Ref.Get], but reads from t. Pass a tree from [Node.Read] for a
-// linearizable read, or the same tree to several handles to read them at one
-// revision.
+// GetFrom is like [Ref.Get], but reads from t. Pass the same tree, such as one from
+// [Node.Read], to several handles to read them at one revision.
 func (r Ref[T]) GetFrom(t *tree.Tree) (Entry[T], error) {
 	item, _ := t.Get(r.path)
 	key := ""

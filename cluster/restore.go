@@ -41,6 +41,9 @@ const (
 // remained when it was taken. Its other ephemeral items expire immediately, because
 // their owners may no longer be running.
 //
+// The restore keeps the declarations of recipes, and does not lower an item of [ClassSequence]. A backup
+// that has declarations needs feature level 5.
+//
 // Below feature level 3, that is until every member is upgraded, the new revision is
 // only higher than those of the cluster and the backup, and current leased and
 // ephemeral items are replaced like all others.
@@ -65,7 +68,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
-	if err := n.levels.Await(ctx, fsm.KindRestore.Level()); err != nil {
+	if err := n.levels.Await(ctx, fsm.Backup{Lives: b.lifetimes}.Level()); err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
 	if err := n.checkFits(b); err != nil {
@@ -91,7 +94,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	}
 	kind, body, err := n.restoreCommand(origin, parts, command.Conditions)
 	if err == nil && kind == fsm.KindRestoreAt {
-		err = n.prepareRestore(ctx, body, func() { report(total) })
+		err = n.prepare(ctx, fsm.KindPrepareRestore, body, func() { report(total) })
 	}
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
@@ -110,13 +113,16 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 // checkFits returns an error if the state after restoring b would exceed the memory limit. The leased
 // items that a restore keeps have a headroom of their own, so that locks do not prevent it.
 func (n *Node) checkFits(b Backup) error {
-	m, limit, backup := n.memory.Usage(), n.memory.RestoreLimit(), fsm.Backup{Tree: b.Tree, Lives: b.lifetimes}
-	needs := n.applied.State().RestoredMemory(backup, limit+m.Headroom())
-	if needs <= limit || needs <= limit+m.Headroom() && backup.Memory() <= limit {
-		return nil
+	state, backup := n.applied.State(), fsm.Backup{Tree: b.Tree, Lives: b.lifetimes}
+	for _, m := range n.memory.Bounds(state) {
+		limit := n.memory.RestoreLimitOf(m)
+		needs := m.Model.Restored(state, backup, limit+m.Headroom())
+		if needs > limit && (needs > limit+m.Headroom() || m.Model.Backup(backup) > limit) {
+			return fmt.Errorf("the backup and the leased items that a restore keeps need at least %d bytes of memory, too much for member %s: %w",
+				needs, m.LimitedBy, m.Full(needs))
+		}
 	}
-	return fmt.Errorf("the backup and the leased items that a restore keeps need at least %d bytes of memory, too much for member %s: %w",
-		needs, m.LimitedBy, &QuotaError{What: fsm.QuotaMemory, Would: uint64(needs), Limit: uint64(m.Limit)})
+	return nil
 }
 
 // backupOrigin says where and when a backup was taken.

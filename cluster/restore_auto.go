@@ -18,33 +18,64 @@ import (
 // firstRestore implements BackupConfig.RestoreFrom. The node's publisher withholds a state at
 // revision 0, and every member tries to restore on condition that the revision is still 0. That needs
 // no coordinator and no stored progress: a restore is atomic, so after any crash the cluster either has
-// the data or is still new, and one member that can read the store is enough.
+// the data or is still new, and one member that can read the store is enough. Starting without data
+// needs all members; see confirmEmpty.
 type firstRestore struct {
 	node *Node
 	// failure is the error of the last attempt.
 	failure atomic.Pointer[error]
+	// retry ends the pause between attempts, and inspecting is a semaphore. Both have capacity 1.
+	retry, inspecting chan struct{}
+	// failed is done once an attempt has failed.
+	failed     context.Context
+	markFailed context.CancelFunc
+}
+
+func newFirstRestore(n *Node) *firstRestore {
+	r := &firstRestore{node: n, retry: make(chan struct{}, 1), inspecting: make(chan struct{}, 1)}
+	r.failed, r.markFailed = context.WithCancel(context.Background())
+	return r
+}
+
+// firstStartHelp follows the reason that a new cluster is not ready.
+const firstStartHelp = "to start without the store, restore a backup by hand, or restart all members without --restore-from (Backups.RestoreFrom)"
+
+// archive returns the backups to restore from.
+func (r *firstRestore) archive() *backup.Archive {
+	archive := *r.node.cfg.Backups.RestoreFrom
+	archive.Prefer = hashOf(r.node.cfg.Cluster)
+	return &archive
 }
 
 // stagingPause is how long another member's upload must be idle before this one supersedes it.
 const stagingPause = 3 * time.Second
 
-// run returns when the cluster has data, the store was found empty, or ctx is done.
+// run returns when the cluster has data, all members have found the store empty, or ctx is done.
 func (r *firstRestore) run(ctx context.Context) {
 	n := r.node
 	for pause := time.Second; ; pause = min(2*pause, 30*time.Second) {
 		err := r.attempt(ctx)
 		if errors.Is(err, backup.ErrEmpty) {
-			n.log.Info("starting without data, because the store holds no backups")
-			n.applied.Release()
+			if err = r.confirmEmpty(ctx); err == nil && n.applied.Withheld() {
+				n.log.Info("starting without data, because the store holds no backups")
+				n.applied.Release()
+				r.announceStart(ctx)
+			}
 		}
 		if ctx.Err() != nil || !n.applied.Withheld() {
 			return
 		}
 		if err != nil {
+			err = fmt.Errorf("%w; %s", err, firstStartHelp)
 			r.failure.Store(&err)
+			r.markFailed()
 			n.log.Error("the new cluster cannot restore its backup, and stays unready", "error", err, "retry_in", pause)
 		}
-		lifecycle.Sleep(ctx, pause)
+		select {
+		case <-time.After(pause):
+		case <-r.retry:
+		case <-ctx.Done():
+		}
 	}
 }
 
@@ -57,6 +88,7 @@ func (r *firstRestore) attempt(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+	archive := r.archive()
 	staged := uint64(0)
 	for now := n.applied.State().Staged(); now != staged; now = n.applied.State().Staged() {
 		staged = now
@@ -67,16 +99,7 @@ func (r *firstRestore) attempt(ctx context.Context) error {
 	}
 	ctx, job, done := n.account.Join(ctx)
 	defer done()
-	var b Backup
-	archive := *n.cfg.Backups.RestoreFrom
-	archive.Prefer = hashOf(n.cfg.Cluster)
-	name, skipped, err := archive.Load(ctx, func(content io.Reader, size int64) (err error) {
-		needs := min(n.memory.ReadLimit(), size*account.RestoreGrowth)
-		if err = job.Reserve(ctx, account.Snapshots, needs-job.Held(account.Snapshots)); err == nil {
-			b, err = n.ReadBackup(content)
-		}
-		return err
-	})
+	b, name, skipped, err := n.loadBackup(ctx, job, archive)
 	if err != nil {
 		return err
 	}
@@ -98,6 +121,18 @@ func (r *firstRestore) attempt(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return nil
+}
+
+// loadBackup is like archive.Load, and reserves the memory for the backup in job.
+func (n *Node) loadBackup(ctx context.Context, job *account.Job, archive *backup.Archive) (b Backup, name string, skipped []error, err error) {
+	name, skipped, err = archive.Load(ctx, func(content io.Reader, size int64) (err error) {
+		needs := min(n.memory.ReadLimit(), size*account.RestoreGrowth)
+		if err = job.Reserve(ctx, account.Snapshots, needs-job.Held(account.Snapshots)); err == nil {
+			b, err = n.ReadBackup(content)
+		}
+		return err
+	})
+	return b, name, skipped, err
 }
 
 // err returns why the node withholds its state.
@@ -135,7 +170,7 @@ func (r *firstRestore) admitWrite(ctx context.Context) error {
 // checkProposal makes a leader reject the writes of nodes that have no RestoreFrom themselves.
 func (r *firstRestore) checkProposal(commands [][]byte) error {
 	for i := 0; r.node.applied.Withheld() && i < len(commands); i++ {
-		if command, _ := fsm.DecodeCommand(commands[i]); command.Kind == fsm.KindApply {
+		if command, _ := fsm.DecodeCommand(commands[i]); command.Kind == fsm.KindApply || command.Kind == fsm.KindApplyStaged || command.Kind == fsm.KindRevert {
 			return propose.NotProposed(r.err())
 		}
 	}

@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	// preparedTTL is how long a node keeps a prepared restore whose final command does not come, beyond
+	// preparedTTL is how long a node keeps a prepared restore or revert whose final command does not come, beyond
 	// twice the time that preparing took. Meanwhile the node may have no memory for another restore.
 	preparedTTL = 4 * time.Second
 	// preparingInterval is how often a restore reports progress while it is being prepared.
 	preparingInterval = 250 * time.Millisecond
 )
 
-// prepareRestore makes all nodes build the restored tree in the background, and waits until this node has.
-// body is that of the restore command. It fails only if ctx is done: without a preparation, the restore
-// merely stalls other writes for longer.
-func (n *Node) prepareRestore(ctx context.Context, body []byte, progress func()) error {
-	if n.applied.Level() < fsm.KindPrepareRestore.Level() {
+// prepare makes all nodes build the items of a restore or revert in the background, and waits until this node
+// has. body is that of the command that kind announces. It fails only if ctx is done: without a preparation,
+// that command merely stalls other writes for longer.
+func (n *Node) prepare(ctx context.Context, kind fsm.Kind, body []byte, progress func()) error {
+	if n.applied.Level() < kind.Level() {
 		return nil
 	}
 	ctx, cancel := n.tasks.Bind(ctx)
 	defer cancel()
-	_, err := n.outbox.Submit(ctx, fsm.KindPrepareRestore, body)
+	_, err := n.outbox.Submit(ctx, kind, body)
 	if p := n.applied.State().Preparation; err == nil && p != nil {
 		awaitPreparation(ctx, p.Done(), progress)
 	}

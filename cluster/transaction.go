@@ -51,18 +51,35 @@ func (r Result) Value(place int) tree.Value {
 // Try is a dry run: it applies the transaction to the given tree, without a
 // cluster, and returns the resulting tree and the result. The input tree is not
 // modified. A tree carries no leases, dependencies or [OnLeave] operations, so
-// existing ones have no effect. The errors are those of [Node.Decide] that depend
+// existing ones have no effect, and [Declare] never fails. The errors are those of [Node.Decide] that depend
 // on the input or the tree.
 func (t Transaction) Try(on *tree.Tree) (*tree.Tree, Result, error) {
-	command, err := t.command()
+	return t.try(on, map[oncePosition]bool{})
+}
+
+// try is like Try, given what earlier attempts have shown about the markers of Once.
+func (t Transaction) try(on *tree.Tree, known map[oncePosition]bool) (*tree.Tree, Result, error) {
+	command, err := t.predictOnce(on, known).command()
 	if err == nil {
 		err = command.Validate()
 	}
 	if err != nil {
 		return on, Result{}, writeError(command.Operations, err)
 	}
+	for _, branch := range [...][]fsm.Operation{command.Operations, command.Else} {
+		for i, o := range branch {
+			if declare, ok := o.Declare(); ok {
+				declare.Optional = true
+				branch[i] = declare.Operation()
+			}
+		}
+	}
 	draft := fsm.NewDraft(on)
-	result, err := t.result(draft.Apply(command), command)
+	answer := draft.Apply(command)
+	if t.mispredicted(answer, command, known) {
+		return t.try(on, known)
+	}
+	result, err := t.result(answer, command)
 	return draft.Tree(), result, err
 }
 
@@ -86,6 +103,18 @@ func (t Transaction) conditions() []Condition {
 		return rest
 	}
 	return append(first, rest...)
+}
+
+// declarations returns the declarations of the operations, in order.
+func (t Transaction) declarations() (declared []*declaration) {
+	for _, branch := range [...][]Op{t.Then, t.Else} {
+		for _, op := range branch {
+			if op.declaration != nil {
+				declared = append(declared, op.declaration)
+			}
+		}
+	}
+	return declared
 }
 
 // result is like resultOf for the transaction's command, and adds the error of [Condition.FailWith].

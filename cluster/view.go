@@ -70,8 +70,8 @@ func newView[S any](node *Node, query tree.Query, reduce func(S, Event) S, onlyC
 	return v
 }
 
-// Get brings the view up to date with this node's local tree, and returns the state
-// and the tree's revision. The state includes every write that has returned on this
+// Get brings the view up to date with this node's local tree, which can be stale, and returns
+// the state and the tree's revision. The state includes every write that has returned on this
 // node. Get does not contact other members: it waits only for concurrent calls, and
 // processes only the changes since the last one. After [View.Close] it
 // returns the last state.

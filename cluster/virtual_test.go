@@ -40,6 +40,10 @@ type disk struct {
 	snapshots raft.SnapshotStore
 }
 
+func newDisk() *disk {
+	return &disk{logs: raft.NewInmemStore(), snapshots: raft.NewInmemSnapshotStore()}
+}
+
 // inVirtualTime runs a test on a cluster of n open nodes "a", "b" and so on. The synctest bubble
 // fails the test if a goroutine leaks.
 func inVirtualTime(t *testing.T, n int, tune func(*cluster.Config), test func(t *testing.T, v *virtual)) {
@@ -92,7 +96,7 @@ func (v *virtual) open(id string) (*cluster.Node, error) { return v.openWithin(i
 // openWithin is like open, with a timeout for a node that may have to wait for others.
 func (v *virtual) openWithin(id string, d time.Duration) (*cluster.Node, error) {
 	if v.disks[id] == nil {
-		v.disks[id] = &disk{logs: raft.NewInmemStore(), snapshots: raft.NewInmemSnapshotStore()}
+		v.disks[id] = newDisk()
 	}
 	cfg := cluster.Config{
 		ID:      id,

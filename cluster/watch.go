@@ -93,6 +93,8 @@ type WatchOption func(*watchOptions)
 
 // watchOptions holds the settings made by WatchOption values.
 type watchOptions struct {
+	// share is set by Share.
+	share              func(*sharedValues)
 	every, endWhenSlow bool
 	onlyChanges        bool
 	requireLeader      bool
@@ -181,6 +183,9 @@ func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOpti
 		w := &watchLoop{node: n, query: query, yield: yield}
 		for _, option := range options {
 			option(&w.options)
+		}
+		if w.options.share != nil {
+			w.options.share(n.shared)
 		}
 		run := w.run
 		if w.options.requireLeader {

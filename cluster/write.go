@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
 
@@ -135,28 +136,21 @@ func (n *Node) Apply(ctx context.Context, ops ...Op) (Result, error) {
 // Decide blocks until the write is applied on this node or ctx is done. See
 // [Node.Apply] for the errors.
 func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, error) {
-	command, err := transaction.command()
-	if err != nil {
-		return Result{}, writeError(command.Operations, err)
+	known := map[oncePosition]bool{}
+	for attempt := 1; ; attempt++ { // repeats only if a prediction for Once was wrong
+		command, err := transaction.predictOnce(n.Tree(), known).command()
+		if err != nil {
+			return Result{}, writeError(command.Operations, err)
+		}
+		answer, err := n.send(ctx, command, transaction.declarations())
+		if err != nil {
+			return Result{}, writeError(command.Operations, err)
+		}
+		if attempt == maxOnceAttempts || !transaction.mispredicted(answer, command, known) {
+			return transaction.result(answer, command)
+		}
 	}
-	command = n.skipCleanup(ctx, command)
-	command, original := n.expandPuts(ctx, command), command
-	body, err := fsm.EncodeBody(command)
-	if err != nil {
-		return Result{}, writeError(original.Operations, err)
-	}
-	if err := n.admit(ctx, command); err != nil {
-		return Result{}, writeError(original.Operations, err)
-	}
-	answer, err := n.submit(ctx, fsm.KindApply, body)
-	if err != nil {
-		return Result{}, writeError(original.Operations, err)
-	}
-	return transaction.result(collapsePuts(answer, command, original), original)
 }
-
-// keyShare is the memory limit divided by the memory that idempotency keys may take.
-const keyShare = 8
 
 // submit sends a command, with the idempotency key of the request that ctx belongs to, if any.
 func (n *Node) submit(ctx context.Context, kind fsm.Kind, body []byte) (_ fsm.Answer, err error) {
@@ -164,23 +158,37 @@ func (n *Node) submit(ctx context.Context, kind fsm.Kind, body []byte) (_ fsm.An
 	if request == nil {
 		return n.outbox.Submit(ctx, kind, body)
 	}
-	// Waiting for an upgrade, as other writes do, would leave a client no time to write without a key.
-	if n.applied.State().Level < fsm.KeyLevel {
-		if _, err := n.Read(ctx); err != nil {
-			return fsm.Answer{}, cmp.Or(errors.Unwrap(err), err)
-		}
-		if level := n.levels.Initialized(ctx); level < fsm.KeyLevel {
-			return fsm.Answer{}, fmt.Errorf("%w: Idempotency-Key needs feature level %d, and the cluster is at level %d; upgrade all nodes or omit the key", ErrLevel, fsm.KeyLevel, level)
-		}
+	if err := n.checkKey(ctx, request); err != nil {
+		return fsm.Answer{}, err
 	}
 	key := request.Next()
-	key.Capacity = uint64(n.memory.Usage().Limit / keyShare)
+	key.Capacity = uint64(shares.KeyLimit(n.memory.UpgradedUsage().Limit))
 	if body, err = fsm.AppendKey(body, key); err != nil {
 		return fsm.Answer{}, err
 	}
 	answer, err := n.outbox.Submit(ctx, kind, body)
 	request.Learn(answer)
 	return answer, err
+}
+
+// checkKey fails if the cluster cannot store keys, or may have lost the key of a repeated request.
+func (n *Node) checkKey(ctx context.Context, request *idempotency.Request) error {
+	if request.Since == nil && n.applied.State().Level >= fsm.KeyLevel {
+		return nil
+	}
+	if _, err := n.Read(ctx); err != nil {
+		return cmp.Or(errors.Unwrap(err), err)
+	}
+	// Waiting for an upgrade, as other writes do, would leave a client no time to write without a key.
+	if level := n.levels.Initialized(ctx); level < fsm.KeyLevel {
+		return fmt.Errorf("%w: Idempotency-Key needs feature level %d, and the cluster is at level %d; upgrade all nodes or omit the key", ErrLevel, fsm.KeyLevel, level)
+	}
+	// The state machine repeats this check, but only in part below feature level 5, not for a lookup,
+	// and not for a write that the leader rejects at the memory limit.
+	if request.MayBeLost(n.applied.State()) {
+		return &UnknownOutcome{Err: fmt.Errorf("the cluster does not know this Idempotency-Key, and may have discarded it or been replaced or restored since revision %d; read the state to see whether the write was applied", *request.Since)}
+	}
+	return nil
 }
 
 // admit checks that this node may send a command, and waits for the feature level that it needs.
@@ -216,8 +224,11 @@ func busyIfDiskFull(err error) error {
 // writeError returns the error for a write that got no response from the state
 // machine.
 func writeError(operations []fsm.Operation, cause error) error {
+	if refused, ok := cause.(*Error); ok && refused.Operation == fsm.OpDeclare.String() {
+		return refused
+	}
 	failed := &Error{Operation: "apply", Err: cause}
-	if len(operations) == 1 {
+	if len(operations) == 1 || len(operations) == 2 && operations[1].Kind == fsm.OpDeclare {
 		failed.Operation, failed.Path = operations[0].Kind.String(), operations[0].Path
 	}
 	return failed
@@ -250,7 +261,8 @@ func ParseWriteID(text string) (WriteID, error) {
 // UnknownOutcome is the error of a write that may or may not have been applied. It
 // matches [ErrOutcomeUnknown] and its cause.
 type UnknownOutcome struct {
-	// ID identifies the write for Node.Outcome.
+	// ID identifies the write for Node.Outcome. It is zero for a repeated HTTP request whose
+	// idempotency key is lost, and Outcome cannot resolve that.
 	ID WriteID
 	// Err is the cause, such as context.DeadlineExceeded or ErrClosed.
 	Err error

@@ -15,10 +15,13 @@ import (
 // state. docs/formats.md specifies the layout.
 //
 // A restore copies the backup into the log unchanged (see restore.go), so a new
-// backup version also needs a new version of KindRestore.
+// backup version also needs a new feature level.
 const (
 	backupMagic   = "gs-backup\n"
 	backupVersion = 1
+	// declaredBackupVersion has the same layout, and operations that need DeclareLevel. A backup without
+	// them keeps the first version, which every release can read.
+	declaredBackupVersion = 2
 )
 
 // Backup is a portable copy of the state: the items, their lifetimes and the
@@ -30,7 +33,7 @@ type Backup struct {
 	Taken uint64
 	// Tree holds the items with their metadata and revision. It must not be nil.
 	Tree *tree.Tree
-	// Lives holds the operations that recreate item lifetimes and quotas after the tree
+	// Lives holds the operations that recreate item lifetimes, declarations and quotas after the tree
 	// is restored. See [State.Lasting].
 	Lives []Operation
 }
@@ -41,7 +44,11 @@ func (b Backup) Encode(w io.Writer) error {
 	about := binary.AppendUvarint(nil, b.Taken)
 	about = binary.AppendUvarint(about, uint64(len(b.Cluster)))
 	about = append(about, b.Cluster...)
-	head := binary.BigEndian.AppendUint16([]byte(backupMagic), backupVersion)
+	version := uint16(backupVersion)
+	if b.Level() >= DeclareLevel {
+		version = declaredBackupVersion
+	}
+	head := binary.BigEndian.AppendUint16([]byte(backupMagic), version)
 	if _, err := w.Write(appendChecksummed(head, about)); err != nil {
 		return err
 	}
@@ -71,7 +78,8 @@ func DecodeBackupWithin(source io.Reader, limit int64) (Backup, error) {
 }
 
 func readBackup(source io.Reader, limit int64) (b Backup, err error) {
-	if err := readBackupHead(source); err != nil {
+	version, err := readBackupHead(source)
+	if err != nil {
 		return b, err
 	}
 	about, err := readChecksummed(source, limit)
@@ -90,7 +98,10 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if b.Lives, err = readLifetimes(source, limit-b.Tree.Root().Memory()); err != nil {
 		return b, fmt.Errorf("item lifetimes: %w", err)
 	}
-	if limit < math.MaxInt64 && restoredMemory(b, nil, noSettings, limit) > limit {
+	if (version == declaredBackupVersion) != (b.Level() >= DeclareLevel) {
+		return b, fmt.Errorf("%w: the operations are not those of backup version %d", tree.ErrCorrupt, version)
+	}
+	if limit < math.MaxInt64 && restoredMemory(ownModel, b, nil, noSettings, limit) > limit {
 		return b, tree.ErrMemory
 	}
 	if err := expectEnd(source); err != nil {
@@ -99,18 +110,18 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	return b, nil
 }
 
-func readBackupHead(source io.Reader) error {
+func readBackupHead(source io.Reader) (version uint16, err error) {
 	var head [len(backupMagic) + 2]byte
 	if _, err := io.ReadFull(source, head[:]); err != nil {
-		return shortRead(err)
+		return 0, shortRead(err)
 	}
 	if string(head[:len(backupMagic)]) != backupMagic {
-		return fmt.Errorf("%w: not a gstate backup (wrong magic bytes)", tree.ErrCorrupt)
+		return 0, fmt.Errorf("%w: not a gstate backup (wrong magic bytes)", tree.ErrCorrupt)
 	}
-	if version := binary.BigEndian.Uint16(head[len(backupMagic):]); version != backupVersion {
-		return fmt.Errorf("%w: backup version %d is not supported by this release", tree.ErrVersion, version)
+	if version = binary.BigEndian.Uint16(head[len(backupMagic):]); version != backupVersion && version != declaredBackupVersion {
+		return 0, fmt.Errorf("%w: backup version %d is not supported by this release", tree.ErrVersion, version)
 	}
-	return nil
+	return version, nil
 }
 
 // readLifetimes reads a backup's operations and rejects any that State.Lasting cannot
@@ -145,9 +156,14 @@ func readLifetimes(source io.Reader, limit int64) ([]Operation, error) {
 func leastMemory(section []byte) (memory int64) {
 	e := estimator{decoder: decoder{rest: section}}
 	for n := e.uvarint(); n > 0 && len(e.rest) > 0; n-- {
-		memory += 2 * tree.EstimateMemory(1, 64) // the two entries that link an item to an owner
 		kind := OperationKind(e.byte())
 		e.skipPath()
+		if kind == OpDeclare {
+			e.skipValue()
+			memory += tree.EstimateMemory(1, 0)
+			continue
+		}
+		memory += 2 * tree.EstimateMemory(1, 64) // the two entries that link an item to an owner
 		switch {
 		case kind.CarriesValue():
 			items, _, _ := e.skipValue()

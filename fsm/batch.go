@@ -162,15 +162,18 @@ func (b *batch) decode(data []byte) (Command, error) {
 func (b *batch) openSession(index uint64) Answer {
 	ownsItems := func(session uint64) bool { return len(b.draft.lifetimes.leasesOf(session, 1)) > 0 }
 	capacity := MaxSessions
-	if b.state.Level >= 3 {
+	if b.state.Level >= ManySessionsLevel {
 		capacity = MaxSessionsAtLevel3
 	}
 	switch limit, open := b.draft.limits().Sessions, len(b.sessions.sessions); {
 	case limit > 0 && limit <= MaxSessions:
 		b.sessions.trim(limit-1, ownsItems)
-	case b.state.Level >= 3 && open >= cmp.Or(limit, capacity):
+	case b.state.Level >= ManySessionsLevel && open >= cmp.Or(limit, capacity):
 		// Trimming sorts the table, so a large one makes room for many sessions at once.
 		b.sessions.trim(cmp.Or(limit, capacity)*15/16, ownsItems)
+	}
+	if b.state.Level >= timedSessionLevel {
+		b.sessions.skipTo(uint64(max(b.draft.proposed, 0)))
 	}
 	return b.answer(Answer{Detail: b.sessions.open(index, capacity)})
 }
@@ -193,9 +196,12 @@ func (b *batch) execute(command Command) Answer {
 	case KindStage:
 		b.state.Preparation = b.state.Preparation.replaceWith(nil) // the part may replace one that it has read
 		return b.draft.stage(command.Part, b.state.Clock)
-	case KindPrepareRestore:
+	case KindPrepareRestore, KindPrepareRevert:
 		b.state.Preparation = b.state.Preparation.replaceWith(b.draft.prepare(command))
 		return b.answer(Answer{})
+	case KindRevert:
+		defer func() { b.state.Preparation = b.state.Preparation.replaceWith(nil) }()
+		return b.draft.revert(command, b.state.Preparation)
 	case KindRestore, KindRestoreAt:
 		defer func() { b.state.Preparation = b.state.Preparation.replaceWith(nil) }()
 		return b.draft.restore(command, b.state.Preparation, b.state.Clock)

@@ -56,6 +56,11 @@ const (
 	// KindPrepareRestore announces a [KindRestoreAt] with the same body. It changes nothing, but
 	// offers each replica a [Preparation]. It requires feature level 4.
 	KindPrepareRestore Kind = 13
+	// KindRevert is like [KindApplyStaged] for operations on one item, which a [Preparation] can apply in
+	// advance; see [Revert]. Its change is [Change].Opaque, and may skip revisions. It requires feature level 5.
+	KindRevert Kind = 14
+	// KindPrepareRevert is to a [KindRevert] what [KindPrepareRestore] is to a restore. It requires feature level 5.
+	KindPrepareRevert Kind = 15
 )
 
 // commandKinds is indexed by Kind. Index 0 is unused.
@@ -81,6 +86,8 @@ var commandKinds = [...]struct {
 
 	KindApplyStaged:    {name: "apply-staged", level: 4},
 	KindPrepareRestore: {name: "prepare-restore", level: 4},
+	KindRevert:         {name: "revert", level: RevertLevel},
+	KindPrepareRevert:  {name: "prepare-revert", level: RevertLevel},
 }
 
 func (k Kind) known() bool { return k > 0 && int(k) < len(commandKinds) }
@@ -158,6 +165,8 @@ type Command struct {
 	// Memory is the most that a KindApplyStaged adds to [State.Memory]. That kind also uses Parts
 	// and the conditions.
 	Memory uint64
+	// Path is the item that a KindRevert changes. That kind also uses Parts, Point.Floor, Memory and the conditions.
+	Path tree.Path
 	// Agreed is the quorum's previous checkpoint in a KindCheckpoint.
 	Agreed Checkpoint
 }
@@ -199,14 +208,14 @@ func (c Command) Validate() error {
 		return nil
 	case KindStage:
 		return c.Part.validate()
-	case KindRestore, KindRestoreAt, KindApplyStaged, KindPrepareRestore:
+	case KindRestore, KindRestoreAt, KindApplyStaged, KindPrepareRestore, KindRevert, KindPrepareRevert:
 		if c.Point.Floor > MaxRestoreFloor {
 			return fmt.Errorf("%w: restore revision %d exceeds the limit of %d", tree.ErrTooLarge, c.Point.Floor, uint64(MaxRestoreFloor))
 		}
 		if len(c.Operations) > 0 || c.HasElse {
 			return fmt.Errorf("%w: a %v command must not have operations", tree.ErrInvalid, c.Kind)
 		}
-		return c.Transaction.Validate()
+		return cmp.Or(c.Path.Validate(), c.Transaction.Validate())
 	case KindApply:
 		return c.Transaction.Validate()
 	}

@@ -179,6 +179,9 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 	case KindRestore:
 		command.Parts = Parts{Restore: d.uvarint(), Count: d.uvarint()}
 		command.Transaction, command.Key = c.transaction(), d.key()
+	case KindRevert, KindPrepareRevert:
+		command.Point.Floor, command.Path = d.uvarint(), d.path()
+		fallthrough
 	case KindApplyStaged:
 		command.Memory, command.Parts = d.uvarint(), Parts{Restore: d.uvarint(), Count: d.uvarint()}
 		command.Transaction, command.Key = c.transaction(), d.key()

@@ -6,141 +6,19 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A limit stops producers, never consumers. A consumer has to write before it can remove
-// anything: it claims a task, or takes a lock. This file is the one rule that recognizes such
-// writes. Quotas (quota_room.go) and the leader's limits on memory and disk space each give them a
-// bounded room beyond the limit. A write that adds nothing needs no room.
+// A limit stops producers, never consumers. A consumer has to write before it can remove anything: it
+// claims a task, or takes a lock. A recipe marks such a write with the Need of its declaration, and this
+// file is the one rule that turns the mark into a share of the room beyond a limit. Quotas
+// (quota_room.go) and the leader's limits on memory and disk space apply it. A write that adds nothing
+// needs no room.
 //
-// The rule looks at the shape of a write instead of a marker. Instances and `gstate lock` binaries
-// of earlier releases send no marker, and they must keep their locks during an upgrade, when a new
-// kind of operation cannot even be logged. A marker would also have to be public, because package
-// recipe uses only the public API, and every producer that wants to get past a limit would set it.
-// The shapes are the layouts that the recipes have had in every release. They are narrow, so that
-// a TTL, a fencing condition or an increment does not make a write coordination.
+// Any program can set the mark, so the protection is the bound on the room. The shares keep one use of the
+// room from starving a more urgent one:
 //
-// Quotas apply the rule from roomLevel on, so changing it needs a new feature level.
-
-const (
-	// maxEntryItems and maxEntryBytes bound the value of an entry, such as a member's data.
-	maxEntryItems, maxEntryBytes = 256, 16 << 10
-	// minTokenLength is the length of a result of crypto/rand.Text, which a later Go may increase.
-	minTokenLength, maxTokenLength = 26, 64
-)
-
-// coordination reports whether t is a write of a recipe, other than Queue.Put and Counter.Add, or
-// only sets a quota. If t adds entries, container is the path of their parent.
-//
-// Such a write has a step that recipeStep recognizes. Besides, it may only remove items, set
-// lifetimes, and write one integer: a task's deliveries or a semaphore's limit.
-func (t Transaction) coordination() (container tree.Path, ok bool) {
-	if t.HasElse {
-		return nil, false
-	}
-	integers := 0
-	for i, o := range t.Operations {
-		switch step, entry := t.recipeStep(i); {
-		case entry:
-			parent := o.Path[:len(o.Path)-1]
-			if container != nil && !container.Equal(parent) {
-				return nil, false
-			}
-			container, ok = parent, true
-		case step:
-			ok = true
-		case o.Kind == OpRemove, o.Kind == OpDelete, o.Kind == OpExpire, o.Kind == OpKeepWhile, o.Kind == OpDeleteWhenEmpty:
-		case o.Kind.grows() && o.Value.Kind() == tree.Int && integers == 0:
-			integers++
-		default:
-			return nil, false
-		}
-	}
-	return container, ok
-}
-
-// recipeStep reports whether operation i is characteristic of a recipe, and whether it adds an entry.
-func (t Transaction) recipeStep(i int) (step, entry bool) {
-	o, next := t.Operations[i], Operation{}
-	if i+1 < len(t.Operations) {
-		next = t.Operations[i+1]
-	}
-	requires := func(kind ConditionKind, match func(Condition) bool) bool {
-		return slices.ContainsFunc(t.Conditions, func(c Condition) bool { return c.Kind == kind && match(c) })
-	}
-	switch key := keyAbove(o.Path, 0); {
-	case o.Kind == OpInsert && next.Kind == OpExpire:
-		owner, _ := o.Value.Get("owner")
-		last := t.Operations[len(t.Operations)-1]
-		plain := o.Value.Bool() && last.Kind == OpDeleteWhenEmpty && len(last.Path) == len(o.Path)-1 && o.Path.HasPrefix(last.Path)
-		entry = (next.OfWritten() || next.Path.Equal(o.Path)) && isEntry(o.Path, owner, plain) && fitsEntry(o.Value)
-		return entry, entry
-	case o.Kind == OpInsert && next.Kind == OpRemove: // a task becomes a dead letter
-		step = keyAbove(next.Path, 0) == key && keyAbove(next.Path, 1) == "tasks" &&
-			requires(CondEquals, func(c Condition) bool { return c.Path.Equal(next.Path.Child("deliveries")) })
-	case o.Kind == OpInsert && next.Kind == OpKeepWhile: // an instance claims a partition
-		entry = next.Path.Equal(o.Path) && isClaim(o.Path, o.Value, next.Keeper)
-		return entry, entry
-	case (o.Kind == OpPut || o.Kind == OpSet || o.Kind == OpReplace) && key == "status": // a schedule records a firing
-		running := func(c Condition) bool { return c.Path.Equal(o.Path[:len(o.Path)-1].Child("running")) }
-		step = (requires(CondHeld, running) || requires(CondMissing, running)) && fitsEntry(o.Value)
-	case o.Kind == OpReplace && key == "data": // a member refreshes its entry
-		step = requires(CondEquals, func(c Condition) bool { return keyAbove(c.Path, 0) == "owner" && isToken(c.Value.Str()) }) && fitsEntry(o.Value)
-	case o.Kind == OpSet && key == "cursor" && o.Value.Kind() == tree.Int: // a reaction's active instance stores its progress
-		step = requires(CondHeld, func(c Condition) bool { return keyAbove(c.Path, 1) == "line" && isToken(keyAbove(c.Path, 0)) })
-	case o.Kind == OpAdd && len(t.Operations) == 1: // an ID generator reserves a block
-		step = requires(CondMissing, func(c Condition) bool { return len(c.Path) == 1 && isToken(c.Path[0]) })
-	case o.Kind == OpHoldHistory, o.Kind == OpQuota: // a consumer registers its cursor, or an operator stops a producer
-		step = len(t.Operations) == 1
-	}
-	return step, false
-}
-
-// isEntry reports whether a leased item at path, with the given field "owner", is an entry of a recipe: a
-// place in the wait queue of a lock or barrier, a member's registration, or the claim of a task. plain
-// reports that its value is true and its parent is deleted when empty. That is the lock which the manual
-// describes for HTTP clients, whose keys have no fixed form.
-func isEntry(path tree.Path, owner tree.Value, plain bool) bool {
-	key := keyAbove(path, 0)
-	return len(path) > 1 && (plain || isToken(key) || isToken(owner.Str()) || keyAbove(path, 1) == "taken" && isCreatedKey(key))
-}
-
-// isClaim reports whether the item at path, with the given value and keeper, is the claim of a partition:
-// owners.N = NAME, kept while its sibling instances.NAME exists.
-func isClaim(path tree.Path, value tree.Value, keeper tree.Path) bool {
-	return len(path) > 2 && keyAbove(path, 1) == "owners" && value.Kind() == tree.String &&
-		keeper.Equal(path[:len(path)-2].Child("instances").Child(value.Str()))
-}
-
-func fitsEntry(v tree.Value) bool {
-	size := v.Size()
-	return size.Items <= maxEntryItems && size.Bytes+size.LinkBytes <= maxEntryBytes
-}
-
-// keyAbove returns the key that is the given number of levels above the end of path, or "".
-func keyAbove(path tree.Path, levels int) string {
-	if levels >= len(path) {
-		return ""
-	}
-	return path[len(path)-1-levels]
-}
-
-// isToken reports whether text can be a result of crypto/rand.Text.
-func isToken(text string) bool {
-	if len(text) < minTokenLength || len(text) > maxTokenLength {
-		return false
-	}
-	for _, c := range []byte(text) {
-		if (c < 'A' || c > 'Z') && (c < '2' || c > '7') {
-			return false
-		}
-	}
-	return true
-}
-
-// isCreatedKey reports whether key has the length and the separator of a key that OpCreate generates.
-func isCreatedKey(key string) bool {
-	const revisionDigits, counterDigits = 16, 4
-	return len(key) == revisionDigits+1+counterDigits && key[revisionDigits] == '-'
-}
+//	a write that                                              may fill
+//	inserts a leased or dependent entry, which goes away      the room, and half of it for one container
+//	adds anything else that the recipe needs                  three quarters of the room
+//	adds what the recipe can do without                       a quarter of the room
 
 // Coordination describes a write by which a recipe coordinates or consumes, such as taking a lock
 // or claiming a task. Every limit leaves some room for such writes.
@@ -149,20 +27,70 @@ type Coordination struct {
 	Container tree.Path
 	// Memory is the approximate size in bytes of the entries that Container already has.
 	Memory int64
+	// Quarters is how many quarters of the room may be in use after the write, from 1 to 4.
+	Quarters int
 }
 
-// Coordination reports whether t coordinates or consumes, in time proportional to the size of t.
+// coordinationOf applies the rule to operations, of whose declarations those in declared have passed.
+// It does not set Memory.
+func coordinationOf(operations []Operation, declared []Declare) (c Coordination, ok bool) {
+	// A consumer registers its cursor, or an operator stops a producer.
+	if len(operations) == 1 && (operations[0].Kind == OpHoldHistory || operations[0].Kind == OpQuota) {
+		return Coordination{Quarters: 4}, true
+	}
+	i := slices.IndexFunc(declared, func(d Declare) bool { return d.Need != NeedNone })
+	if i < 0 {
+		return Coordination{}, false
+	}
+	if declared[i].Need == NeedSpare {
+		return Coordination{Quarters: 1}, true
+	}
+	for n := 1; n < len(operations); n++ {
+		o, next := operations[n-1], operations[n]
+		temporary := (next.Kind == OpExpire || next.Kind == OpKeepWhile) && (next.OfWritten() || next.Path.Equal(o.Path))
+		if o.Kind == OpInsert && temporary && len(o.Path) > len(declared[i].Path) && o.Path.HasPrefix(declared[i].Path) {
+			return Coordination{Container: o.Path[:len(o.Path)-1], Quarters: 4}, true
+		}
+	}
+	return Coordination{Quarters: 3}, true
+}
+
+// Coordination reports whether t coordinates or consumes, in time proportional to the size of t. From
+// [DeclareLevel] on, that requires an [OpDeclare] with a [Need]. Below that level, the shape of t decides.
 func (s State) Coordination(t Transaction) (c Coordination, ok bool) {
-	if c.Container, ok = t.coordination(); c.Container != nil {
+	if s.Level < DeclareLevel {
+		c, ok = t.coordinationByShape()
+	} else if !t.HasElse {
+		var declared []Declare
+		for _, o := range t.Operations {
+			if declare, _ := o.Declare(); declare.Need != NeedNone && s.CheckDeclare(declare) == nil {
+				declared = append(declared, declare)
+				break
+			}
+		}
+		c, ok = coordinationOf(t.Operations, declared)
+	}
+	if c.Container != nil {
 		container, _ := s.Tree.Get(c.Container)
 		c.Memory = container.Memory() + int64(container.Len())*entryLeaseMemory(c.Container)
 	}
 	return c, ok
 }
 
+// coordination is State.Coordination for the write whose declarations d has just admitted.
+func (d *Draft) coordination(t Transaction) (c Coordination, ok bool) {
+	switch level := levelIn(d.settings); {
+	case level < roomLevel || t.HasElse:
+		return Coordination{}, false
+	case level < DeclareLevel:
+		return t.coordinationByShape()
+	}
+	return coordinationOf(t.Operations, d.declaring)
+}
+
 // CoordinationMemory returns the approximate part of [State.Memory] that the leased entries of
-// recipes take. It omits the containers whose [Coordination].Memory exceeds perContainer, which hold
-// data that only looks like entries. It takes time proportional to the number of lifetimes.
+// recipes take. It omits the containers whose [Coordination].Memory exceeds perContainer, which have not
+// grown through the room. It takes time proportional to the number of lifetimes.
 func (s State) CoordinationMemory(perContainer int64) (memory int64) {
 	records, _ := s.Lives.Get(atRecords)
 	for _, item := range records.Children() {
@@ -176,34 +104,28 @@ func (s State) CoordinationMemory(perContainer int64) (memory int64) {
 		if container.Memory()+int64(container.Len())*lease > perContainer {
 			continue
 		}
-		entry, exists := container.Child(keyAbove(record.path, 0))
-		if !exists || entry.Created() != record.created {
-			continue
+		entry, exists := container.Child(record.path[len(parent)])
+		if exists && entry.Created() == record.created && s.isRecipeEntry(record.path, entry) {
+			// The entries share the cost of the container, which has a record too.
+			memory += entry.Memory() + lease + lease/int64(container.Len())
 		}
-		owner, _ := entry.Child("owner")
-		if !isEntry(record.path, leafValue(owner), leafValue(entry).Bool() && s.deletedWhenEmpty(parent)) {
-			continue
-		}
-		// The entries share the cost of the container, which has a record too.
-		memory += entry.Memory() + lease + lease/int64(container.Len())
 	}
 	return memory
 }
 
-// leafValue returns the value of a leaf, and null for any other item.
-func leafValue(item tree.Item) tree.Value {
-	if !item.IsLeaf() {
-		return tree.Value{}
+// isRecipeEntry reports whether the temporary item at path belongs to a recipe.
+func (s State) isRecipeEntry(path tree.Path, item tree.Item) bool {
+	if s.Level < DeclareLevel {
+		return s.hasEntryShape(path, item)
 	}
-	return item.Value()
+	_, declared := s.Declared(path)
+	return declared
 }
 
-func (s State) deletedWhenEmpty(path tree.Path) bool {
-	mark, _ := s.Lives.Get(tree.Path{indexRecords, itemKey(path), fieldEmpty})
-	return emptyMark(mark.Value().Int()) == markedObject
-}
+// entryKeyBytes is the length of the random key of a typical entry.
+const entryKeyBytes = 26
 
 // entryLeaseMemory returns the size of the record and the lease of one entry in container.
 func entryLeaseMemory(container tree.Path) int64 {
-	return recordMemory(encodedPathBytes(container)+minTokenLength) + leaseMemory
+	return recordMemory(encodedPathBytes(container)+entryKeyBytes) + leaseMemory
 }

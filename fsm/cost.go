@@ -17,9 +17,6 @@ const MaxCost = 128 << 20
 // collecting stale records. A phase pauses after the step that exhausts it.
 const maxCleanup = MaxCost / 8
 
-// costLevel is the feature level from which the budgets apply.
-const costLevel Level = 3
-
 // Unit costs of a command's work. One unit is about one allocated byte or a few nanoseconds. The
 // costs determine which commands are rejected and where a cascade pauses, so changing one requires
 // a new feature level.

@@ -106,6 +106,8 @@ func (a *adversary) operations(kind OperationKind) []Operation {
 			o.Path, o.Value = a.base.Child(strconv.Itoa(i%MaxQuotas)), Quota{Items: uint64(1 + i)}.Value()
 		case OpSettings:
 			o.Path, o.Value = nil, Settings{Watches: 1 + i}.Value()
+		case OpDeclare:
+			o = Declare{Declaration: Declaration{Path: o.Path, Kind: "k" + strconv.Itoa(i%MaxKinds)}, Optional: true}.Operation()
 		case OpCompactHistory:
 			o.Path, o.Value = nil, tree.IntValue(1)
 		}

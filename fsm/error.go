@@ -107,6 +107,9 @@ func (o Operation) explainCause(cause error) error {
 		return cause
 	}
 	switch {
+	case o.Kind == OpDeclare:
+		declare, _ := o.Declare()
+		return fmt.Errorf("%w: the path cannot be used for a recipe of kind %q", cause, declare.Kind)
 	case o.Kind == OpKeepWhile:
 		return fmt.Errorf("%w: the item or its owner %v", cause, truncated(o.Keeper.String()))
 	case (o.Kind == OpInsert || o.Kind == OpCreate) && errors.Is(cause, ErrWrongKind):

@@ -6,9 +6,9 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Growth is an upper estimate, in bytes, of the memory that a command adds to the
-// state. It ignores what the command frees, and the copies of changed items that
-// older trees retain.
+// Growth is an upper bound, in bytes, of what a command adds to [State.Memory] in any state. It is
+// the sum of Values, Lifetimes and Unpacking, and ignores what the command frees. It has the same
+// prices as [MemoryDelta].Gross, but needs neither a state nor a decoded command.
 type Growth struct {
 	// Values covers the items that the command writes, the on-leave operations that it
 	// registers and the backup part that it stages. It is 0 for a command that only
@@ -23,6 +23,8 @@ type Growth struct {
 	// Shifts reports that the command may move array elements to lower indexes. That adds
 	// nothing, but it changes what a concurrent write overwrites. See [MemoryDelta].
 	Shifts bool
+	// Consumes reports that the command has an [OpDeclare] with a [Need].
+	Consumes bool
 }
 
 // CommandGrowth estimates the growth of the state by a command that
@@ -32,8 +34,6 @@ type Growth struct {
 func CommandGrowth(command []byte) Growth { return estimateCommand(command).growth }
 
 // BodyGrowth is like [CommandGrowth] for a body returned by [EncodeBody].
-//
-// Deprecated: Use [CommandGrowth].
 func BodyGrowth(body []byte) Growth { return estimateBody(body).growth }
 
 // estimate is what the encoding of a command reveals without decoding it.
@@ -58,8 +58,14 @@ func estimateCommand(command []byte) estimate {
 		e.uvarint()
 		e.uvarint()
 		return estimateBody(e.rest)
+	case KindRevert, KindPrepareRevert:
+		e.uvarint()
+		e.skipPath()
+		fallthrough
 	case KindApplyStaged:
-		addGrowth(&e.growth.Values, int64(min(e.uvarint(), math.MaxInt32)))
+		if memory := e.uvarint(); kind != KindPrepareRevert {
+			addGrowth(&e.growth.Values, int64(min(memory, math.MaxInt32)))
+		}
 		e.uvarint()
 		e.uvarint()
 		e.cost = estimateBody(e.rest).cost
@@ -75,9 +81,9 @@ func estimateBody(body []byte) estimate {
 	for n := e.count(); n > 0; n-- {
 		e.condition()
 	}
-	e.operations(false)
+	e.operations()
 	if e.flag() {
-		e.operations(false)
+		e.operations()
 	}
 	return e.estimate
 }
@@ -88,7 +94,7 @@ func onLeaveCost(encoded []byte) int64 {
 		return 0
 	}
 	e := estimator{decoder: decoder{rest: encoded}}
-	e.operations(true)
+	e.onLeave()
 	return e.cost + int64(len(encoded))*byteCost
 }
 
@@ -101,6 +107,10 @@ func onLeaveMemory(encoded []byte) int64 {
 	e := estimator{decoder: decoder{rest: encoded}}
 	return e.onLeaveMemory()
 }
+
+// maxDecodedExcess is the most by which the bytes of an item exceed its encoding: the size of a number
+// or a link, and its index.
+const maxDecodedExcess = 32
 
 // The sizes of a decoded Operation, and of a value or path key in it.
 const decodedOperationBytes, decodedItemBytes = 128, 24
@@ -121,8 +131,7 @@ func (e *estimator) onLeaveMemory() (memory int64) {
 			valueItems, parents, _ = e.skipValue()
 			items += valueItems
 		}
-		// An item may exceed its encoding by the size of a number or a link, and by its index.
-		size, extra := before-len(e.rest), 32
+		size, extra := before-len(e.rest), maxDecodedExcess
 		if kind == OpUnion {
 			extra += maxIndexBytes
 		}
@@ -148,14 +157,17 @@ type estimator struct {
 // count reads the length of a list of conditions or operations.
 func (e *estimator) count() int { return int(min(e.uvarint(), MaxOperations, uint64(len(e.rest)))) }
 
-// skipPath skips a path and returns its number of keys.
-func (e *estimator) skipPath() int64 {
-	keys := int64(min(e.uvarint(), tree.MaxDepth))
-	for range keys {
-		e.bytes(e.uvarint())
+// path skips a path and returns its size.
+func (e *estimator) path() pathSize {
+	size := pathSize{keys: int64(min(e.uvarint(), tree.MaxDepth))}
+	for range size.keys {
+		size.bytes += len(e.bytes(e.uvarint()))
 	}
-	return keys
+	return size
 }
+
+// skipPath skips a path and returns its number of keys.
+func (e *estimator) skipPath() int64 { return e.path().keys }
 
 // skipValue skips a value and returns its number of items, the arrays and objects among them, and their cost.
 func (e *estimator) skipValue() (items, parents, cost int64) {
@@ -179,57 +191,75 @@ func (e *estimator) condition() {
 	}
 }
 
-// operations scans a list of operations. onLeave is true for on-leave operations, which have
-// no owner path or nested operations.
-func (e *estimator) operations(onLeave bool) {
-	written := 0 // the encoded size of the last path, to which an empty path may refer
+// operation scans the kind, path and value of an operation, and adds their cost. It also returns the
+// number of arrays and objects in the value.
+func (e *estimator) operation() (kind OperationKind, size operationSize, parents int) {
+	kind, size.path = OperationKind(e.byte()), e.path()
+	e.cost += operationCost + (size.path.keys+1)*(itemCost+parentCost) // every key may become an item
+	if kind.CarriesValue() {
+		value := e.rest
+		items, inner, cost := e.skipValue()
+		size.value = items*tree.EstimateMemory(1, maxDecodedExcess) + tree.EstimateMemory(0, len(value)-len(e.rest))
+		e.growth.Consumes = e.growth.Consumes || kind == OpDeclare && encodedNeed(value) != NeedNone
+		size.elements, parents, e.cost = items-1, int(inner), e.cost+cost
+	}
+	e.growth.Shifts = e.growth.Shifts || kind == OpDifference || kind == OpRemoveAt
+	return kind, size, parents
+}
+
+// encodedNeed returns the Need in the encoded value of an OpDeclare; see [Declare.Operation].
+func encodedNeed(value []byte) Need {
+	d := decoder{rest: value}
+	d.byte()    // the tag of a byte string
+	d.uvarint() // its length
+	d.byte()    // the class
+	return Need(d.byte())
+}
+
+// operations scans the operations of one branch, and adds their prices to the growth.
+func (e *estimator) operations() {
+	var written pathSize // the path to which an empty one may refer
 	for n := e.count(); n > 0; n-- {
-		before := len(e.rest)
-		kind := OperationKind(e.byte())
-		keys := e.skipPath()
-		if keys > 0 {
-			written = before - len(e.rest)
-		} else {
-			before += written
-		}
-		items, built := keys+1, (keys+1)*(itemCost+parentCost) // every key may become an item
-		unpacking := maxUnpacking(kind, 0)
-		if kind.CarriesValue() {
-			valueItems, parents, cost := e.skipValue()
-			items, built, unpacking = items+valueItems, built+cost, maxUnpacking(kind, int(parents))
-		}
-		e.cost += operationCost + built
-		if kind == OpKeepWhile && !onLeave {
-			keys = e.skipPath()
-			e.cost += keys * lookupCost
-		}
-		encoded := int64(before-len(e.rest)) * 5 / 4 // allocations are rounded up
-		// An on-leave operation is stored even if it builds nothing.
-		if onLeave {
-			addGrowth(&e.growth.Lifetimes, decodedOperationBytes+items*decodedItemBytes+encoded)
-		}
+		kind, size, parents := e.operation()
 		switch {
-		case kind == OpKeepWhile || kind == OpOnLeave:
-			if keys == 0 {
-				keys = tree.MaxDepth // the path is that of the previous operation
-			}
-			addGrowth(&e.growth.Lifetimes, 2*recordCost+(keys+1)*indexCost+encoded)
-		case kind == OpQuota:
-			addGrowth(&e.growth.Lifetimes, recordCost+keys*indexCost+2*encoded)
-		case kind == OpDifference || kind == OpRemoveAt:
-			e.growth.Shifts = true
-		case kind == OpExpire || kind == OpEphemeral || kind == OpHoldHistory:
-			addGrowth(&e.growth.Lifetimes, 2*recordCost+encoded)
-		case kind == OpDeleteWhenEmpty:
-			addGrowth(&e.growth.Lifetimes, (1+maxMarkedParents)*(recordCost+encoded))
-		case kind.grows():
-			addGrowth(&e.growth.Values, built+items*itemCost/4+encoded)
-			addGrowth(&e.growth.Unpacking, unpacking)
+		case size.path.keys == 0 && kind.known() && operationKinds[kind].lifetime:
+			size.path = written
+		case kind == OpCreate:
+			written = size.path.generatedChild()
+		case kind != OpDeclare:
+			written = size.path
 		}
-		if kind == OpOnLeave && !onLeave {
-			e.operations(true)
+		stores := kind.grows() && kind != OpDifference
+		if stores {
+			addGrowth(&e.growth.Unpacking, maxUnpacking(kind, parents))
+		}
+		switch kind {
+		case OpKeepWhile:
+			size.owner = e.path()
+			e.cost += size.owner.keys * lookupCost
+		case OpOnLeave:
+			var encoded []byte
+			if encoded, stores = e.onLeave(); len(encoded) > 1 { // an empty list takes one byte
+				size.onLeave = registeredMemory(encoded)
+			}
+		}
+		if stores {
+			addGrowth(&e.growth.Values, price(kind, size))
+		} else {
+			addGrowth(&e.growth.Lifetimes, price(kind, size))
 		}
 	}
+}
+
+// onLeave scans a list of on-leave operations, which have no owner path or nested operations. It returns
+// their encoding, and whether any of them stores a value.
+func (e *estimator) onLeave() (encoded []byte, stores bool) {
+	encoded = e.rest
+	for n := e.count(); n > 0; n-- {
+		kind, _, _ := e.operation()
+		stores = stores || kind.grows() && kind != OpDifference
+	}
+	return encoded[:len(encoded)-len(e.rest)], stores
 }
 
 // addGrowth adds bytes to a field of a Growth. It saturates, because int may have 32 bits.

@@ -46,8 +46,10 @@ func cursorPath(registered tree.Item) tree.Path {
 func (s State) Compacted() uint64 { return compactedIn(s.Settings) }
 
 // Restored returns the revision of the last restore from feature level 4 on, or 0.
-func (s State) Restored() uint64 {
-	restored, _ := s.Settings.Get(tree.Path{settingRestored})
+func (s State) Restored() uint64 { return restoredIn(s.Settings) }
+
+func restoredIn(settings *tree.Tree) uint64 {
+	restored, _ := settings.Get(tree.Path{settingRestored})
 	return uint64(restored.Value().Int())
 }
 

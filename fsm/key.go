@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"strconv"
 
 	"example.com/gstate/tree"
@@ -15,15 +16,13 @@ import (
 // command with that key gets this Answer in place of being applied.
 //
 // The keys are a branch of the lifetime index, so snapshots and checkpoints cover them and a restore
-// keeps them. They are not part of State.Memory, because a removal must never need room.
+// keeps them. They are not part of State.Memory, because a removal must never need room. A backup has
+// no keys, so a cluster knows none of those that its predecessor stored; see State.KeyMayBeLost.
 //
 //	keys.of.CALLER.ids.ID    Key.Request and the encoded Answer
 //	keys.of.CALLER.order.N   the ID, where N is the revision of the index that stored it
 //	keys.forgotten           the highest revision of a command whose key is not known
 //	keys.aged                {"last", "due"}: the keys up to N = last expire at the time due
-
-// KeyLevel is the feature level from which a command may have a [Key].
-const KeyLevel Level = 4
 
 const (
 	// MaxKeyBytes is the most memory that the stored keys take, whatever [Key].Capacity says.
@@ -49,8 +48,9 @@ type Key struct {
 	ID, Request [16]byte
 	// Earliest protects a retry from a key that is no longer stored. It is the lowest revision
 	// that an earlier attempt can have created. If the key of a command with such a revision
-	// was discarded, an unknown key gets [CodeAnswered]. A first attempt has the highest
-	// number. With 0 the command is only a lookup, and an unknown key gets [CodeNotFound].
+	// was discarded, an unknown key gets [CodeAnswered]. From feature level 5 that applies
+	// whenever [State.KeyMayBeLost]. A first attempt has the highest number. With 0 the
+	// command is only a lookup, and an unknown key gets [CodeNotFound].
 	Earliest uint64
 	// Capacity is the memory that all keys may take, in bytes.
 	Capacity uint64
@@ -108,6 +108,25 @@ func (s State) HasKey(key Key) bool {
 	return stored
 }
 
+// KeyMayBeLost reports whether key is not stored although an earlier attempt may have been applied with
+// it. That attempt's key may have been discarded, or the attempt may have reached another cluster: one
+// whose state was restored here since, or one that had a higher revision than this cluster has.
+// The result is false for a first attempt and for a lookup.
+func (s State) KeyMayBeLost(key Key) bool {
+	if key.Earliest == 0 || s.HasKey(key) {
+		return false
+	}
+	forgotten, _ := s.Lives.Get(atForgotten)
+	return key.Earliest <= uint64(forgotten.Value().Int()) || key.mayBeForeign(s.Restored(), s.Tree.Revision())
+}
+
+// mayBeForeign reports whether an earlier attempt may have reached another cluster, given this cluster's
+// current revision and that of its last restore. Every restore counts, because nothing proves that a
+// backup is the cluster's own.
+func (k Key) mayBeForeign(restored, revision uint64) bool {
+	return k.Earliest != math.MaxUint64 && (k.Earliest <= restored || k.Earliest > revision+1)
+}
+
 // KeyMemory returns the approximate heap size of the stored keys in bytes.
 func (s State) KeyMemory() int64 {
 	all, _ := s.Lives.Get(atKeys)
@@ -119,7 +138,8 @@ func (b *batch) executeOnce(command Command) Answer {
 	key, index := *command.Key, b.draft.lifetimes
 	defer index.edit.Commit()
 	stored, found := index.edit.Get(key.path())
-	if forgotten, _ := index.edit.Get(atForgotten); !found && uint64(forgotten.Value().Int()) < key.Earliest {
+	foreign := b.state.Level >= foreignKeyLevel && key.mayBeForeign(restoredIn(b.draft.settings), b.draft.edit.Revision())
+	if forgotten, _ := index.edit.Get(atForgotten); !found && !foreign && uint64(forgotten.Value().Int()) < key.Earliest {
 		command.Key = nil
 		answer := b.execute(command)
 		if key.Note != (Note{}) && answer.Code == CodeOK && len(answer.Results) < MaxOperations {

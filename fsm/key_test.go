@@ -220,3 +220,34 @@ func TestManyEphemeralTTLsShareBoundedLeases(t *testing.T) {
 		t.Errorf("%d items outlive the session", r.State().Tree.Len())
 	}
 }
+
+func TestRetryFromAnotherClusterIsNotApplied(t *testing.T) {
+	for _, level := range []Level{KeyLevel, foreignKeyLevel} {
+		r := newReplica(t, level)
+		r.write(testKey(0, 0), increment)
+		submit := func(kind Kind) func([]byte, error) {
+			return func(body []byte, err error) {
+				sequence := r.State().Index
+				if got := r.run(AppendCommand(nil, kind, Header{r.session, sequence, sequence}, body)); err != nil || got.Code != CodeOK {
+					t.Fatalf("%v: %v, %+v", kind, err, got)
+				}
+			}
+		}
+		submit(KindStage)(EncodePart(Part{Restore: 7, Bytes: encodeBackup(t, Backup{Tree: r.State().Tree})}))
+		submit(KindRestoreAt)(EncodeRestoreAt(Parts{Restore: 7, Count: 1}, RestorePoint{Floor: 1000, Foreign: true}, nil))
+		r.reopen()
+		for _, c := range []struct {
+			id       int
+			earliest uint64
+			lost     bool
+		}{{1, 1001, false}, {2, 1, true}, {3, 1000, true}, {4, 2000, true}, {5, math.MaxUint64, false}, {0, 1, false}} {
+			key, want := testKey(0, c.id), CodeOK
+			if key.Earliest = c.earliest; c.lost && level >= foreignKeyLevel {
+				want = CodeAnswered
+			}
+			if lost, got := r.State().KeyMayBeLost(*key), r.write(key, increment); lost != c.lost || got.Code != want {
+				t.Errorf("level %d, %+v: KeyMayBeLost is %t, and the result %+v", level, c, lost, got)
+			}
+		}
+	}
+}

@@ -41,7 +41,85 @@ type Level uint64
 //	        KindPrepareRestore;
 //	        coordination may exceed a quota by a bounded room;
 //	        a restore preserves the claims of partitions
-const KnownLevel Level = 4
+//	5       a retry with an unknown Key is not applied if it may come from another cluster;
+//	        session IDs are derived from the entry's time;
+//	        a restore keeps the origins of earlier restores;
+//	        KindRevert and KindPrepareRevert;
+//	        OpDeclare, which replaces the recognition of recipes by their shapes
+const KnownLevel Level = 5
+
+// The constants below name the level from which each rule applies. The levels of commands,
+// operations and conditions are in commandKinds, operationKinds and conditionKinds.
+
+// Rules of feature levels 1 and 2.
+const (
+	// sharedQueryWorkLevel is the feature level from which all conditions of a command share one
+	// MaxQueryWork budget. Below it, each condition has its own.
+	sharedQueryWorkLevel Level = 1
+	// queryItemSizeLevel is the feature level from which an item counts against MaxQueryWork in
+	// proportion to its size.
+	queryItemSizeLevel Level = 2
+)
+
+// Rules of feature level 3.
+const (
+	// costLevel is the feature level from which MaxCost bounds each command, and maxCleanup each
+	// phase of a cascade.
+	costLevel Level = 3
+	// queryStepsLevel is the feature level from which the small steps of a query count against
+	// MaxQueryWork.
+	queryStepsLevel Level = 3
+	// unsignedLevel is the feature level from which OpAdd, OpMin and OpMax accept an unsigned
+	// integer above the int64 range.
+	unsignedLevel Level = 3
+	// PutLevel is the feature level that [OpPut] requires.
+	PutLevel Level = 3
+	// ManySessionsLevel is the feature level from which a cluster keeps up to
+	// [MaxSessionsAtLevel3] sessions instead of [MaxSessions].
+	ManySessionsLevel Level = 3
+	// PipelineLevel is the feature level from which all members accept replication streams.
+	PipelineLevel Level = 3
+)
+
+// Rules of feature level 4.
+const (
+	// KeyLevel is the feature level from which a command may have a [Key].
+	KeyLevel Level = 4
+	// StampLevel is the feature level from which changes have a [Stamp].
+	StampLevel Level = 4
+	// IdentityLevel is the highest feature level of the first release whose nodes check the
+	// cluster's identity. It describes a release: the check does not depend on the cluster's level.
+	IdentityLevel Level = 4
+	// roomLevel is the feature level from which quotas leave room for coordination.
+	roomLevel Level = 4
+	// claimLevel is the feature level from which a restore preserves the claims of partitions.
+	claimLevel Level = 4
+	// leasePerTTLLevel is the feature level from which a session has one lease for each TTL of
+	// its ephemeral items.
+	leasePerTTLLevel Level = 4
+	// removalLevel is the feature level from which a removal frees the lifetime records of the
+	// removed items.
+	removalLevel Level = 4
+)
+
+// Rules of feature level 5.
+const (
+	// AnnounceLevel is the highest feature level of the first release whose members look for
+	// members that have lost their disks. Like IdentityLevel, it describes a release.
+	AnnounceLevel Level = 5
+	// ancestorsLevel is the feature level from which a restore keeps the origins of earlier restores.
+	ancestorsLevel Level = 5
+	// foreignKeyLevel is the feature level from which a retry with an unknown key is not applied if
+	// an earlier attempt may have reached another cluster.
+	foreignKeyLevel Level = 5
+	// timedSessionLevel is the feature level from which a session's ID is higher than the time of the
+	// entry that opens it.
+	timedSessionLevel Level = 5
+	// RevertLevel is the feature level from which a large revert is prepared in the background.
+	RevertLevel Level = 5
+	// DeclareLevel is the feature level from which recipes declare their paths with [OpDeclare].
+	DeclareLevel Level = 5
+)
 
 // LevelError is the reason a replica stops when its release is too old for the
 // cluster's feature level. It wraps [tree.ErrVersion].
@@ -95,10 +173,10 @@ func levelOf(operations []Operation) Level {
 			needed = max(needed, operationKinds[operation.Kind].level, levelOf(operation.Leave))
 		}
 		if operation.settings().Sessions > MaxSessions {
-			needed = max(needed, 3)
+			needed = max(needed, ManySessionsLevel)
 		}
 		if kind := operation.Kind; (kind == OpAdd || kind == OpMin || kind == OpMax) && operation.Value.Kind() == tree.String {
-			needed = max(needed, 3) // an unsigned integer above the int64 range
+			needed = max(needed, unsignedLevel) // an unsigned integer above the int64 range
 		}
 	}
 	return needed

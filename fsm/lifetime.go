@@ -37,6 +37,7 @@ import (
 //	ended.N           {"key", "created", "keeps", "leave", "reason"}: the queue
 //	                  of pending cascades. From level 3 on it also holds
 //	                  {"scan", "from"} and {"key", "keepers"}: deferred scans and detaches
+//	declared          the paths of recipes; see declaration_index.go
 //	last              the last N used
 //	sweep             the record count that triggers the next garbage collection
 //	sweep-from        the KEY at which an unfinished collection continues

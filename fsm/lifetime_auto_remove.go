@@ -20,6 +20,7 @@ func (d *Draft) autoRemove(path tree.Path, reason Reason) {
 	d.noteRemovedBy(Operation{Kind: OpRemove, Path: path})
 	d.lifetimes.must(d.edit.Remove(path))
 	d.expelled = append(d.expelled, Expelled{Path: path, Revision: d.edit.Revision() + 1, Reason: reason})
+	d.dropDeclarations(Operation{Kind: OpRemove, Path: path})
 	d.endRemovedBeneath(path)
 	d.endRemovedNew(path)
 	d.noteEmptied(path[:len(path)-1])

@@ -114,6 +114,15 @@ func (d *Draft) deleteIfMarked(path tree.Path, least emptyMark) bool {
 	}
 	d.cost.charge(operationCost)
 	d.lifetimes.end(record, ReasonKeeper)
+	d.noteFinished(path, item)
 	d.lifetimes.must(d.edit.Remove(path))
+	d.dropDeclarations(Operation{Kind: OpRemove, Path: path})
 	return true
+}
+
+// DeletedWhenEmpty reports whether the item at path has the mark of [OpDeleteWhenEmpty].
+func (s State) DeletedWhenEmpty(path tree.Path) bool {
+	item, _ := s.Lives.Get(tree.Path{indexRecords, itemKey(path)})
+	record := decodeLifetime(item)
+	return record.empty == markedObject && s.alive(record)
 }

@@ -19,12 +19,9 @@ import (
 // From leasePerTTLLevel on, a session has one record and lease for each TTL among its items, and
 // a refresh renews them all. Below that level it has one, with the TTL of its latest OpEphemeral.
 
-const (
-	leasePerTTLLevel Level = 4
-	// maxExactTTLs bounds the cost of a refresh. A session with that many leases rounds further TTLs
-	// up to roundedTTLBits significant bits, which adds at most an eighth to a TTL.
-	maxExactTTLs, roundedTTLBits = 64, 4
-)
+// maxExactTTLs bounds the cost of a refresh. A session with that many leases rounds further TTLs
+// up to roundedTTLBits significant bits, which adds at most an eighth to a TTL.
+const maxExactTTLs, roundedTTLBits = 64, 4
 
 // sessionPrefix starts the key of a session's lifetime record. Item keys are
 // hexadecimal, so they cannot collide with it.

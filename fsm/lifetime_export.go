@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -9,10 +10,10 @@ import (
 
 // allowedInBackup reports whether State.Lasting returns operations of this kind.
 func (k OperationKind) allowedInBackup() bool {
-	return k == OpExpire || k == OpKeepWhile || k == OpOnLeave || k == OpDelete || k == OpQuota
+	return k == OpExpire || k == OpKeepWhile || k == OpOnLeave || k == OpDelete || k == OpQuota || k == OpDeclare || k == OpDeleteWhenEmpty
 }
 
-// Lasting returns the operations that recreate the state's item lifetimes and
+// Lasting returns the operations that recreate the state's item lifetimes, declarations and
 // quotas on another tree with the same items. Each lease gets its remaining time.
 //
 // Ephemeral items, and items whose owner is already gone, get a delete operation
@@ -33,7 +34,7 @@ func (s State) Lasting() []Operation {
 			deletes = append(deletes, Operation{Kind: OpDelete, Path: held.path})
 		}
 	}
-	lifetimeOps = append(lifetimeOps, deletes...)
+	lifetimeOps = slices.Concat(lifetimeOps, s.exportDeclarations(func(Declaration) bool { return true }), deletes)
 	for _, quota := range s.Quotas() {
 		lifetimeOps = append(lifetimeOps, Operation{Kind: OpQuota, Path: quota.Path, Value: quota.Value()})
 	}

@@ -13,9 +13,6 @@ import (
 // records when it finishes. If there are too many such items, the change starts a sweep over all
 // records, which ticks continue.
 
-// removalLevel is the feature level from which a removal frees the records of the removed items.
-const removalLevel Level = 4
-
 // fewRemoved is the size up to which a removed subtree is looked up even if a sweep has fewer records
 // to visit, because a sweep also writes to the index.
 const fewRemoved = 64

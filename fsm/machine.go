@@ -45,8 +45,8 @@ type State struct {
 	// Undo replaces Changes if one of them is [Change].Opaque. Their revisions may have gaps. It is set only
 	// in the state that is passed to the callback of [New], because it retains all that a restore replaced.
 	Undo []Change
-	// Preparation is not nil from a [KindPrepareRestore] until its restore or the next [KindStage]. Snapshots
-	// do not include it.
+	// Preparation is not nil from a [KindPrepareRestore] or [KindPrepareRevert] until the command that it
+	// announces or the next [KindStage]. Snapshots do not include it.
 	Preparation *Preparation
 	// Index and Term identify the last command or configuration entry applied. Raft
 	// does not pass its no-op entries to the state machine. Both are 0 before the first

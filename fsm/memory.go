@@ -1,22 +1,16 @@
 package fsm
 
-import (
-	"math"
-	"slices"
+import "example.com/gstate/tree"
 
-	"example.com/gstate/tree"
-)
-
-// The estimates in this file and in memory_delta.go let a leader reject a command before proposing
-// it. They play no part in applying commands, so they can change without a new feature level.
+// The estimates in this file measure a state, and those in price.go what a command adds. They let
+// a leader reject a command before proposing it. They play no part in applying commands, but other
+// releases rely on those in this file; see MemoryModel.
 
 // Memory returns the approximate heap size in bytes of the items, their lifetimes, the quotas and the
 // cursors, by [tree.Item.Memory]. On-leave operations count with what they will build, so the
 // result does not grow when they run, or when a lease starts. Memory excludes sessions, keys and staged
 // backup parts (see [State.Staged]), takes constant time, and is the same on every replica.
-func (s State) Memory() int64 {
-	return s.Tree.Root().Memory() + indexMemory(s.Lives.Root()) + rulesMemory(s.Settings) + s.implied.onLeave + s.implied.quotas
-}
+func (s State) Memory() int64 { return ownModel.State(s) }
 
 // impliedMemory is the part of State.Memory that the sizes of the trees do not show. It is derived
 // from their content, so snapshots and checkpoints do not include it.
@@ -42,34 +36,8 @@ func (s State) measureImplied() (m impliedMemory) {
 	return m
 }
 
-// The most bytes of a generated key and of an array index.
-const createdKeyBytes, maxIndexBytes = 22, 19
-
-// Upper bounds of the memory of entries in the lifetime index.
-var (
-	// keyedEntryMemory is for an entry whose key is a record key, and fieldMemory for any other.
-	keyedEntryMemory, fieldMemory = tree.EstimateMemory(1, 80), tree.EstimateMemory(1, 24)
-	// dueFieldMemory is exact, for the field that a record gets when its lease starts.
-	dueFieldMemory = tree.EstimateMemory(1, len(fieldDue)+8)
-	// scheduleMemory is for a lease's entry in "due", with a list of its own.
-	scheduleMemory = keyedEntryMemory + fieldMemory
-	// leaseMemory is all that a lease adds to a record.
-	leaseMemory = 2*fieldMemory + scheduleMemory
-)
-
-// recordMemory returns the memory of an empty lifetime record whose encoded path has the given size.
-func recordMemory(pathBytes int) int64 {
-	return keyedEntryMemory + 2*fieldMemory + tree.EstimateMemory(0, pathBytes)
-}
-
-// encodedPathBytes returns an upper bound of the size of path, as tree.AppendPath encodes it.
-func encodedPathBytes(path tree.Path) int {
-	bytes := 1
-	for _, key := range path {
-		bytes += 2 + len(key)
-	}
-	return bytes
-}
+// dueFieldMemory is the exact memory of the field that a record gets when its lease starts.
+var dueFieldMemory = tree.EstimateMemory(1, len(fieldDue)+8)
 
 // indexMemory returns the memory of the lifetime index, given its root. A lease counts the same
 // before and after it starts, and whether or not it shares its expiry time or is packed.
@@ -98,11 +66,8 @@ func rulesMemory(settings *tree.Tree) int64 {
 	return quotas.UnpackedMemory() + cursors.UnpackedMemory()
 }
 
-// parsedQuotaMemory returns the memory of a quota in the trie of quotaNode, which has a map for each
-// key of the path.
-func parsedQuotaMemory(path tree.Path) int64 {
-	return tree.EstimateMemory(2*len(path), encodedPathBytes(path))
-}
+// parsedQuotaMemory returns the memory of a quota beside its entry in the settings.
+func parsedQuotaMemory(path tree.Path) int64 { return sizeOfPath(path).parsedQuota() }
 
 // garbageSample is the number of records that State.Garbage examines. Their keys are hashes, so the
 // first ones are a random sample.
@@ -130,30 +95,23 @@ func (s State) Garbage() int64 {
 
 // Memory estimates what [State.Memory] will be after b is restored into an empty cluster. It builds
 // the backup's lifetimes, so it takes time and memory in proportion to them.
-func (b Backup) Memory() int64 { return restoredMemory(b, nil, noSettings, math.MaxInt64) }
+func (b Backup) Memory() int64 { return ownModel.Backup(b) }
 
 // RestoredMemory is like [Backup.Memory], but includes what a restore keeps of s: its quotas and
 // cursors and, from feature level 3 on, its leased and ephemeral items. It may stop early with any
 // result above limit.
-func (s State) RestoredMemory(b Backup, limit int64) int64 {
-	var held []portableLifetime
-	if s.Level >= KindRestoreAt.Level() {
-		b.Lives = slices.Clone(b.Lives)
-		b, held = s.preserveInto(b)
-	}
-	return restoredMemory(b, held, s.Settings, limit)
-}
+func (s State) RestoredMemory(b Backup, limit int64) int64 { return ownModel.Restored(s, b, limit) }
 
 // restoredMemory builds the lifetimes of a restored state and returns its memory, or any result above
 // limit. It neither removes ephemeral items nor runs on-leave operations, which can only free memory.
-func restoredMemory(b Backup, held []portableLifetime, settings *tree.Tree, limit int64) int64 {
+func restoredMemory(m MemoryModel, b Backup, held []portableLifetime, settings *tree.Tree, limit int64) int64 {
 	s := State{Tree: b.Tree, Lives: tree.New(), Settings: settings, Level: KnownLevel}
 	s.implied = s.measureImplied()
 	d := s.draft()
 	d.reapplyLifetimes(held)
 	memory := func() int64 {
 		index, _ := d.lifetimes.edit.Get(nil)
-		return b.Tree.Root().Memory() + indexMemory(index) + rulesMemory(d.settings) + d.implied.onLeave + d.implied.quotas
+		return m.item(b.Tree.Root()) + indexMemory(index) + rulesMemory(d.settings) + d.implied.onLeave + d.implied.quotas
 	}
 	for _, o := range b.Lives {
 		if o.Kind == OpDelete {
@@ -168,10 +126,10 @@ func restoredMemory(b Backup, held []portableLifetime, settings *tree.Tree, limi
 
 // DiskFull returns the result for a command that the leader rejected because too few voters have
 // disk space.
-func DiskFull() Answer { return (&QuotaError{What: QuotaDisk}).answer(nil, 0, false) }
+func DiskFull() Answer { return (&QuotaError{What: QuotaDisk}).Rejection() }
 
 // MemoryFull returns the result for a command that the leader rejected because the resulting state
 // would exceed the memory limit. Both sizes are in bytes.
 func MemoryFull(would, limit int64) Answer {
-	return (&QuotaError{What: QuotaMemory, Would: uint64(would), Limit: uint64(limit)}).answer(nil, 0, false)
+	return (&QuotaError{What: QuotaMemory, Would: uint64(would), Limit: uint64(limit)}).Rejection()
 }

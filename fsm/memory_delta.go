@@ -38,18 +38,9 @@ type MemoryDelta struct {
 
 // MemoryDelta estimates the effect of t on s without applying it, in time proportional to
 // the size of t. It assumes the worse of the two branches.
-func (s State) MemoryDelta(t Transaction) MemoryDelta {
-	g := s.branchGrowth(t.Operations)
-	if len(t.Else) > 0 {
-		e := s.branchGrowth(t.Else)
-		written := max(g.Gross-g.Unpacking, e.Gross-e.Unpacking)
-		g.Gross, g.Net, g.Alone = max(g.Gross, e.Gross), max(g.Net, e.Net), max(g.Alone, e.Alone)
-		g.Unpacking, g.Freed, g.Leases = g.Gross-written, min(g.Freed, e.Freed), g.Leases || e.Leases
-	}
-	return g
-}
+func (s State) MemoryDelta(t Transaction) MemoryDelta { return ownModel.Delta(s, t) }
 
-func (s State) branchGrowth(operations []Operation) MemoryDelta {
+func (s State) branchGrowth(model MemoryModel, operations []Operation) MemoryDelta {
 	first := growthPass{state: s, root: s.Tree.Root()}
 	first.writes = slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind.grows() })
 	gross, net := first.add(operations)
@@ -62,7 +53,7 @@ func (s State) branchGrowth(operations []Operation) MemoryDelta {
 		g.Freed += item.UnpackedMemory()
 	}
 	if net > 0 && (g.Freed > 0 || first.creditsAlone) {
-		g.Alone = min(net, max(first.alone(operations, freed), 0)) // a branch that fails frees nothing
+		g.Alone = min(net, max(first.alone(model, operations, freed), 0)) // a branch that fails frees nothing
 	}
 	return g
 }
@@ -108,7 +99,7 @@ type growthPass struct {
 
 // alone returns MemoryDelta.Alone. It repeats the pass on a tree without the freed items, so that no
 // item is credited both as freed and as overwritten.
-func (p *growthPass) alone(operations []Operation, freed []tree.Path) int64 {
+func (p *growthPass) alone(model MemoryModel, operations []Operation, freed []tree.Path) int64 {
 	edit := p.state.Tree.Edit()
 	// A shifted array is hidden without credit: its paths no longer tell what will be overwritten.
 	for _, path := range p.shifted {
@@ -117,16 +108,16 @@ func (p *growthPass) alone(operations []Operation, freed []tree.Path) int64 {
 	credit := int64(0)
 	for _, path := range freed {
 		item, _ := edit.Get(path)
-		if parent, _ := p.state.Tree.Get(path[:len(path)-1]); packing(parent) > 0 {
+		if parent, _ := p.state.Tree.Get(path[:len(path)-1]); model.packs() && packing(parent) > 0 {
 			credit += tree.EstimateMemory(0, item.Bytes())
 		} else {
 			// Packing that the deletion of a shifted array has brought about only lowers this.
-			credit += item.Memory()
+			credit += model.item(item)
 		}
 		_ = edit.Delete(path)
 	}
 	second := growthPass{state: p.state, exclusive: true, writes: p.writes, shifts: len(p.shifted) > 0}
-	second.packs = len(outermost(p.stored)) == len(p.stored) && !second.shifts
+	second.packs = model.packs() && len(outermost(p.stored)) == len(p.stored) && !second.shifts
 	second.root, _ = edit.Get(nil)
 	_, net := second.add(operations)
 	return net - credit
@@ -137,30 +128,32 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 	var written tree.Path
 	generated := false // written ends in a key that the branch generates
 	for _, o := range operations {
-		if o.OfWritten() {
+		switch {
+		case o.OfWritten():
 			o.Path = written
-		} else if written, generated = o.Path, o.Kind == OpCreate; generated {
-			written = o.valuePath()
+		case o.Kind == OpCreate:
+			written, generated = o.valuePath(), true
+		case o.Kind != OpDeclare:
+			written, generated = o.Path, false
 		}
-		var g, n int64
+		full := price(o.Kind, sizeOf(o))
+		gross += full
 		switch {
 		case o.Kind == OpRemove || o.Kind == OpDelete:
 			p.freed = append(p.freed, o.Path)
 		case o.Kind == OpRemoveAt || o.Kind == OpDifference:
 			p.shifted = append(p.shifted, o.Path)
 		case o.Kind.grows():
-			g, n = p.write(o)
 			most := maxUnpacking(o.Kind, o.Value.Size().Parents)
-			gross, net = gross+g+most, net+min(n, g)+p.unpacking(o)
+			gross, net = gross+most, net+min(p.write(o), full)+p.unpacking(o)
 			p.stored, p.maxUnpacking = append(p.stored, o.Path), p.maxUnpacking+most
-			continue
-		default:
-			if g, n = p.rule(o); generated {
-				n = g
+		case full > 0:
+			if p.leases = p.leases || operationKinds[o.Kind].lifetime; generated && o.Kind != OpDeclare {
+				net += full
+			} else {
+				net += min(p.missing(o, full), full)
 			}
-			p.leases = p.leases || g > 0 && operationKinds[o.Kind].lifetime
 		}
-		gross, net = gross+g, net+min(n, g)
 	}
 	return gross, net
 }
@@ -173,43 +166,37 @@ func (p *growthPass) size(key string, v tree.Value) int64 {
 	return v.UnpackedMemoryAt(key)
 }
 
-// write returns the gross and net growth of an operation that stores its value.
-func (p *growthPass) write(o Operation) (gross, net int64) {
+// write returns the net growth of an operation that stores its value.
+func (p *growthPass) write(o Operation) (net int64) {
 	path := o.valuePath()
 	item, key := p.root, ""
 	for i := range path {
-		if i > 0 {
-			parent := tree.EstimateMemory(1, len(key))
-			if gross += parent; !item.Exists() {
-				net += parent
-			}
+		if i > 0 && !item.Exists() {
+			net += tree.EstimateMemory(1, len(key))
 		}
 		key = path[i]
 		item = p.child(item, key)
 	}
-	value := o.Value.UnpackedMemoryAt(key)
 	switch o.Kind {
 	case OpAppend, OpCreate:
-		return gross + value, net + p.size(key, o.Value)
+		return net + p.size(key, o.Value)
 	case OpInsert:
-		return gross + value, net + p.replaceGrowth(item, key, o.Value)
+		return net + p.replaceGrowth(item, key, o.Value)
 	case OpUnion:
-		// The new elements may get longer keys than they have in the operand.
-		value += tree.EstimateMemory(0, maxIndexBytes*o.Value.Len())
-		return gross + value, net + value
+		return net + o.Value.UnpackedMemoryAt(key) + tree.EstimateMemory(0, maxIndexBytes*o.Value.Len())
 	case OpAdd, OpMin, OpMax:
 		if !item.IsLeaf() {
-			net += value
+			net += o.Value.UnpackedMemoryAt(key)
 		}
-		return gross + value, net
+		return net
 	case OpReplace, OpPut:
 		p.freed = append(p.freed, path)
-		return gross + value, net + p.replaceGrowth(item, key, o.Value)
+		return net + p.replaceGrowth(item, key, o.Value)
 	}
 	if len(path) == 0 && o.Value.Kind() == tree.Array { // an array is merged into the root
-		return value, value
+		return o.Value.UnpackedMemoryAt(key)
 	}
-	return gross + value, net + p.merge(slices.Clip(path), item, key, o.Value)
+	return net + p.merge(slices.Clip(path), item, key, o.Value)
 }
 
 // child returns the child of parent that a write may be credited with, or the zero Item.
@@ -264,23 +251,23 @@ func (p *growthPass) replaceGrowth(item tree.Item, key string, v tree.Value) (ne
 	return net
 }
 
-// ruleGrowth adds up the parts of a lifetime, a quota or a cursor.
-type ruleGrowth struct{ gross, net int64 }
+// missingParts is the memory of those parts of a lifetime, a quota or a cursor that the state lacks.
+type missingParts int64
 
-// part adds a part with the given memory, which takes no more if it is already present.
-func (g *ruleGrowth) part(memory int64, present bool) {
-	if g.gross += memory; !present {
-		g.net += memory
+func (m *missingParts) add(memory int64, present bool) {
+	if !present {
+		*m += missingParts(memory)
 	}
 }
 
 // record adds the lifetime record of the item at path, and returns the present one. If cascade is
 // true, it also adds the record's entries in the "beneath" index.
-func (g *ruleGrowth) record(s State, path tree.Path, cascade bool) tree.Item {
+func (m *missingParts) record(s State, path tree.Path, cascade bool) tree.Item {
 	record, exists := s.Lives.Get(tree.Path{indexRecords, itemKey(path)})
-	g.part(recordMemory(encodedPathBytes(path)), exists)
+	size := sizeOfPath(path)
+	m.add(size.record(), exists)
 	if cascade {
-		g.part(2*int64(len(path)+1)*keyedEntryMemory, has(record, fieldDependents) || has(record, fieldOnLeave))
+		m.add(size.cascade(), has(record, fieldDependents) || has(record, fieldOnLeave))
 	}
 	return record
 }
@@ -290,65 +277,59 @@ func has(item tree.Item, key string) bool {
 	return ok
 }
 
-// rule returns the gross and net growth of an operation on lifetimes or settings. Renewing or repeating
-// an existing rule adds nothing.
-func (p *growthPass) rule(o Operation) (gross, net int64) {
-	var g ruleGrowth
-	s, link := p.state, fieldMemory+keyedEntryMemory
+// missing returns the net growth of an operation on lifetimes or settings: the part of its price that the
+// state lacks. Renewing or repeating an existing rule adds nothing.
+func (p *growthPass) missing(o Operation, price int64) int64 {
+	var m missingParts
+	s := p.state
 	switch o.Kind {
 	case OpExpire:
-		g.part(leaseMemory, has(g.record(s, o.Path, false), fieldTTL))
+		record := m.record(s, o.Path, false)
+		m.add(leaseMemory, has(record, fieldTTL))
 	case OpEphemeral:
-		owners, _ := g.record(s, o.Path, false).Child(fieldOwners)
-		// Session keys sort after all item keys. The session may need a record and a lease too.
-		g.part(2*link+keyedEntryMemory+fieldMemory+leaseMemory, owners.Position(sessionPrefix) < owners.Len())
+		owners, _ := m.record(s, o.Path, false).Child(fieldOwners)
+		m.add(sessionOwnerMemory, owners.Position(sessionPrefix) < owners.Len()) // session keys sort after all item keys
 	case OpKeepWhile:
-		owners, _ := g.record(s, o.Path, false).Child(fieldOwners)
-		dependents, _ := g.record(s, o.Keeper, true).Child(fieldDependents)
-		g.part(2*link, has(owners, itemKey(o.Keeper)) && has(dependents, itemKey(o.Path)))
+		owners, _ := m.record(s, o.Path, false).Child(fieldOwners)
+		dependents, _ := m.record(s, o.Keeper, true).Child(fieldDependents)
+		m.add(ownerMemory, has(owners, itemKey(o.Keeper)) && has(dependents, itemKey(o.Path)))
 	case OpDeleteWhenEmpty:
-		g.part(fieldMemory, has(g.record(s, o.Path, false), fieldEmpty))
-		for n := len(o.Path) - 1; n > 0 && n >= len(o.Path)-maxMarkedParents; n-- {
-			before := g.net
-			g.part(fieldMemory, has(g.record(s, o.Path[:n], false), fieldEmpty))
+		for n := len(o.Path); n > 0 && n >= len(o.Path)-maxMarkedParents; n-- {
 			// A parent is marked only if the same change creates it, possibly after removing it.
-			if _, exists := s.Tree.Get(o.Path[:n]); exists && len(p.freed)+len(p.shifted) == 0 {
-				g.net = before
+			if _, exists := s.Tree.Get(o.Path[:n]); n == len(o.Path) || !exists || len(p.freed)+len(p.shifted) > 0 {
+				record := m.record(s, o.Path[:n], false)
+				m.add(fieldMemory, has(record, fieldEmpty))
 			}
 		}
 	case OpOnLeave:
-		if len(o.Leave) > 0 {
-			p.onLeave(&g, o)
-		}
+		record, added := m.record(s, o.Path, true), sizeOf(o).onLeave
+		m.add(added-min(added, p.replacedOnLeave(record)), false)
 	case OpQuota:
-		if o.Value.Len() > 0 {
-			quota, exists := s.Settings.Get(tree.Path{settingQuotas, itemKey(o.Path)})
-			limits, _ := quota.Child(quotaLimits)
-			g.part(recordMemory(encodedPathBytes(o.Path))+parsedQuotaMemory(o.Path), exists)
-			g.part(int64(o.Value.Len())*fieldMemory, limits.Len() >= o.Value.Len())
-		}
+		quota, exists := s.Settings.Get(tree.Path{settingQuotas, itemKey(o.Path)})
+		limits, _ := quota.Child(quotaLimits)
+		m.add(sizeOfPath(o.Path).quota(), exists)
+		m.add(int64(o.Value.Len())*fieldMemory, limits.Len() >= o.Value.Len())
 	case OpHoldHistory:
 		_, exists := s.Settings.Get(tree.Path{settingCursors, itemKey(o.Path)})
-		g.part(keyedEntryMemory+tree.EstimateMemory(0, encodedPathBytes(o.Path)), exists)
+		m.add(price, exists)
+	case OpDeclare:
+		declare, _ := o.Declare()
+		m.add(price, s.declarations().has(declare.Declaration))
+	default:
+		return price
 	}
-	return g.gross, g.net
+	return int64(m)
 }
 
-// onLeave adds the growth of registering on-leave operations. Those that they replace are credited
-// only if the item is certain to be the same: had it been removed and written again, they would
-// have run as well.
-func (p *growthPass) onLeave(g *ruleGrowth, o Operation) {
-	memory := func(encoded []byte) int64 {
-		return fieldMemory + tree.EstimateMemory(0, len(encoded)) + onLeaveMemory(encoded)
-	}
-	record := g.record(p.state, o.Path, true)
+// replacedOnLeave returns the credit for the on-leave operations in a record. They are credited only if
+// the item is certain to be the same: had it been removed and written again, they would have run as well.
+func (p *growthPass) replacedOnLeave(record tree.Item) int64 {
 	replaced, exists := record.Child(fieldOnLeave)
-	added := memory(appendOperations(nil, o.Leave))
-	g.part(added, false)
 	if !exists || p.writes || !p.state.alive(decodeLifetime(record)) {
-		return
+		return 0
 	}
-	if p.creditsAlone = true; p.exclusive {
-		g.net -= min(added, memory(replaced.Value().Bytes()))
+	if p.creditsAlone = true; !p.exclusive {
+		return 0
 	}
+	return registeredMemory(replaced.Value().Bytes())
 }

@@ -89,21 +89,23 @@ func uncharged(s State) int64 {
 }
 
 // Transactions are estimated in groups against one state, as those in flight are, and then applied in
-// another order between ticks. Sizes are rounded, which the comparisons allow for.
+// another order between ticks. Sizes are rounded, which the comparisons allow for. The seeds take turns
+// among the models of the releases.
 func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
 	const rounding = 32
 	succeeded := map[OperationKind]bool{}
 	for seed := range uint64(tier.Pick(6, 200)) {
 		w, d := memoryWorkload{rand.New(rand.NewPCG(seed, 1))}, newDriver(t, 3+Level(seed%2))
+		model := []MemoryModel{ownModel, 3, 4}[seed/2%3]
 		apply := func(command []byte) (Answer, int64) {
 			before := d.State()
 			d.index++
 			answer := applied(t, d.Machine, commandLog(d.index, command))[0]
-			return answer, d.State().Memory() - before.Memory() - (uncharged(d.State()) - uncharged(before))
+			return answer, model.State(d.State()) - model.State(before) - (uncharged(d.State()) - uncharged(before))
 		}
 		for round := range 400 {
 			group := series(1+w.IntN(3), func(int) Transaction { return w.transaction() })
-			deltas := series(len(group), func(i int) MemoryDelta { return d.State().MemoryDelta(group[i]) })
+			deltas := series(len(group), func(i int) MemoryDelta { return model.Delta(d.State(), group[i]) })
 			net, total := int64(0), int64(0)
 			for n, i := range w.Perm(len(group)) {
 				g, command := deltas[i], d.encode(group[i])
@@ -111,7 +113,7 @@ func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
 				net, total = net+g.Net+rounding, total+grown
 				bound := CommandGrowth(command)
 				if g.Alone > g.Net || g.Net > g.Gross || grown > g.Gross+rounding || total > net || n == 0 && grown > g.Alone+rounding ||
-					grown > 2*int64(bound.Values+bound.Lifetimes)+int64(bound.Unpacking)+rounding {
+					grown > int64(bound.Values+bound.Lifetimes+bound.Unpacking) || g.Gross-g.Unpacking > int64(bound.Values+bound.Lifetimes) {
 					t.Fatalf("seed %d, round %d: transaction %d added %d bytes, and the group %d; estimated %+v, %+v and %d for the group\n%.3000v",
 						seed, round, n, grown, total, g, bound, net, strings.ReplaceAll(fmt.Sprint(group[i]), strings.Repeat("k", 700), "K"))
 				}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math"
 	"runtime"
 	"slices"
@@ -240,5 +241,38 @@ func TestStoredResultsAreNoLargerThanTheirCommands(t *testing.T) {
 		if retry, _ := d.send(command(7)); len(retry.Results) != MaxOperations || retry.Results[MaxOperations-1].Int() != 7 || retry.Revision != 7 {
 			t.Errorf("a retry got %d results at revision %d", len(retry.Results), retry.Revision)
 		}
+	}
+}
+
+// docs/limits.md sizes a node for a million such sessions.
+func TestMemoryOfALoginSessionIsAsDocumented(t *testing.T) {
+	const sessions = 1000
+	for want, lease := range map[int64][]Operation{340: nil, 2000: {day()}} {
+		d := newDriver(t, KnownLevel)
+		var operations []Operation
+		for i := range sessions {
+			user := tree.ObjectValue(map[string]tree.Value{"user": text(12)})
+			operations = append(append(operations, write(OpInsert, user, "sessions", fmt.Sprintf("%064d", i))), lease...)
+		}
+		d.must(operations...)
+		if got := d.State().Memory() / sessions; got < want*98/100 || got > want*102/100 {
+			t.Errorf("a session takes %d bytes, want about %d", got, want)
+		}
+	}
+}
+
+// An empty path refers to the item that was written before it, also if a declaration stands between them.
+func TestLeaseAfterADeclarationIsPricedForItsItem(t *testing.T) {
+	d := newDriver(t, KnownLevel)
+	declare := Declare{Declaration: Declaration{Path: tree.Path{"lock"}, Kind: "mutex", Class: ClassLive}}.Operation()
+	d.must(declare, write(OpInsert, tree.ObjectValue(map[string]tree.Value{"a": {}}), "lock"), day())
+	key := string(bytes.Repeat([]byte{'k'}, tree.MaxKeyBytes))
+	entry := write(OpInsert, tree.Value{}, "lock", key, key, key, key, key, key)
+	transaction := Transaction{Operations: []Operation{entry, declare, day()}}
+	body, _ := EncodeBody(transaction)
+	before, delta, bound := d.State().Memory(), d.State().MemoryDelta(transaction), BodyGrowth(body)
+	d.must(transaction.Operations...)
+	if grown := d.State().Memory() - before; grown > delta.Net || grown > int64(bound.Values+bound.Lifetimes+bound.Unpacking) {
+		t.Errorf("the write added %d bytes; estimated %+v and %+v", grown, delta, bound)
 	}
 }

@@ -91,6 +91,10 @@ const (
 	// OpCompactHistory discards the history before the revision Value, which must not be in
 	// the future; see [State.Compacted]. Path must be empty. It requires feature level 3.
 	OpCompactHistory OperationKind = 25
+	// OpDeclare declares that Path belongs to a recipe; [Declare.Operation] encodes Value. Whatever its
+	// position in the write, it is checked before the first operation, by [State.CheckDeclare], and takes
+	// effect after the last, if the item exists then. It requires feature level 5.
+	OpDeclare OperationKind = 26
 )
 
 // operationKinds is indexed by OperationKind. Index 0 is unused.
@@ -132,6 +136,8 @@ var operationKinds = [...]struct {
 	OpRemoveAt:        {name: "remove-at", value: true, level: 3},
 	OpHoldHistory:     {name: "hold-history", level: 3},
 	OpCompactHistory:  {name: "compact-history", value: true, root: true, level: 3},
+
+	OpDeclare: {name: "declare", value: true, level: DeclareLevel},
 }
 
 func (k OperationKind) known() bool { return k > 0 && int(k) < len(operationKinds) }
@@ -149,12 +155,12 @@ func (k OperationKind) CarriesValue() bool { return k.known() && operationKinds[
 
 // allowedOnLeave reports whether this kind is allowed as an on-leave operation.
 func (k OperationKind) allowedOnLeave() bool {
-	return k.known() && k != OpKeepWhile && k != OpEphemeral && k != OpOnLeave && k != OpDeleteWhenEmpty && !k.changesSettings()
+	return k.known() && k != OpKeepWhile && k != OpEphemeral && k != OpOnLeave && k != OpDeleteWhenEmpty && k != OpDeclare && !k.changesSettings()
 }
 
 // grows reports whether operations of this kind can make the tree larger.
 func (k OperationKind) grows() bool {
-	return k.known() && !operationKinds[k].lifetime && k != OpRemove && k != OpDelete && k != OpRemoveAt && !k.changesSettings()
+	return k.known() && !operationKinds[k].lifetime && k != OpRemove && k != OpDelete && k != OpRemoveAt && k != OpDeclare && !k.changesSettings()
 }
 
 // changesSettings reports whether operations of this kind change the settings instead of the tree.
@@ -188,7 +194,7 @@ type Operation struct {
 	// Keeper is the path of the owner for OpKeepWhile.
 	Keeper tree.Path
 	// Leave holds the operations that OpOnLeave registers. They must not include
-	// OpKeepWhile, OpEphemeral, OpOnLeave, OpDeleteWhenEmpty, or those that change quotas,
+	// OpKeepWhile, OpEphemeral, OpOnLeave, OpDeleteWhenEmpty, OpDeclare, or those that change quotas,
 	// settings or the history.
 	Leave []Operation
 }
@@ -218,6 +224,8 @@ func (o Operation) Validate() error {
 		return o.validateOwner()
 	case OpOnLeave:
 		return o.validateOnLeave()
+	case OpDeclare:
+		return o.validateDeclare()
 	case OpExpire, OpEphemeral:
 		return validLease(o.Value)
 	case OpRemoveAt:

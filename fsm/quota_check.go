@@ -130,6 +130,9 @@ func (d *Draft) overQuota(operations []Operation, before tree.Mark, excused excu
 		}
 		previous, _ := before.Get(quota.Path)
 		over := quota.violated(UsageOf(item), UsageOf(previous))
+		if over == nil && excused != nil && d.addsSpare() {
+			over = quota.violated(UsageOf(item), Usage{})
+		}
 		if over != nil && (excused == nil || !excused(quota, UsageOf(previous), UsageOf(item))) {
 			return over
 		}

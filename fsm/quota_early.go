@@ -20,7 +20,7 @@ func (d *Draft) certainlyOverQuota(operations []Operation) *QuotaError {
 	if d.cost.spent < earlyCost || slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpQuota }) {
 		return nil
 	}
-	writes := slices.DeleteFunc(slices.Clone(operations), func(o Operation) bool { return operationKinds[o.Kind].lifetime })
+	writes := slices.DeleteFunc(slices.Clone(operations), func(o Operation) bool { return operationKinds[o.Kind].lifetime || o.Kind == OpDeclare })
 	if len(writes) == 0 {
 		return nil
 	}

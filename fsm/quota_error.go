@@ -16,6 +16,11 @@ type QuotaError struct {
 	// allowed. For a large value that was rejected before it was built, Would is a
 	// lower bound.
 	Would, Limit uint64
+	// Member is the ID of the member that sets the limit for [QuotaMemory], or empty if that is not known.
+	// OlderRelease reports that Would is the size in an older release, which that member or one of its
+	// mirrors runs, or may run if the member is unreachable.
+	Member       string
+	OlderRelease bool
 }
 
 // QuotaMemory is [QuotaError].What if the whole state would exceed the memory that the
@@ -31,7 +36,7 @@ func (e *QuotaError) Error() string {
 		return "the disk is full on too many voters; only removals and coordination are accepted until space is freed"
 	}
 	if e.What == QuotaMemory {
-		return fmt.Sprintf("%v: the state would exceed its memory limit of %d bytes, which the smallest member's memory budget sets; remove data or give the members more memory", ErrQuota, e.Limit)
+		return fmt.Sprintf("%v: the state would exceed its memory limit of %d bytes%s", ErrQuota, e.Limit, e.memoryAdvice())
 	}
 	path := "the root"
 	if len(e.Path) > 0 {
@@ -39,6 +44,20 @@ func (e *QuotaError) Error() string {
 	}
 	return fmt.Sprintf("%v: %s would have %d %s, but its quota allows %d; remove data or raise the quota", ErrQuota, path, e.Would, e.What, e.Limit)
 }
+
+// memoryAdvice says where a memory limit comes from, and how to get below it.
+func (e *QuotaError) memoryAdvice() string {
+	switch {
+	case e.OlderRelease:
+		return fmt.Sprintf(" on member %s, counted as an older release stores it; remove data, or upgrade and start that member and its mirrors", truncated(e.Member))
+	case e.Member != "":
+		return fmt.Sprintf(", which the memory budget of member %s sets; remove data or give the members more memory", truncated(e.Member))
+	}
+	return ", which the smallest member's memory budget sets; remove data or give the members more memory"
+}
+
+// Rejection returns the result for a command that the leader rejects with e instead of proposing it.
+func (e *QuotaError) Rejection() Answer { return e.answer(nil, 0, false) }
 
 // Unwrap returns [ErrQuota].
 func (e *QuotaError) Unwrap() error { return ErrQuota }
@@ -55,12 +74,16 @@ func (e *QuotaError) answer(operations []Operation, first int, otherwise bool) A
 
 // value encodes e for Answer.Results.
 func (e *QuotaError) value() tree.Value {
-	return tree.ObjectValue(map[string]tree.Value{
+	fields := map[string]tree.Value{
 		"path":  tree.BytesValue(tree.AppendPath(nil, e.Path)),
 		"what":  tree.StringValue(e.What),
 		"would": tree.IntValue(int64(e.Would)),
 		"limit": tree.IntValue(int64(e.Limit)),
-	})
+	}
+	if e.Member != "" { // only in a leader's rejection, which is not replicated
+		fields["member"], fields["older"] = tree.StringValue(e.Member), tree.BoolValue(e.OlderRelease)
+	}
+	return tree.ObjectValue(fields)
 }
 
 // quotaError is the inverse of QuotaError.value.
@@ -76,5 +99,8 @@ func quotaError(results []tree.Value) error {
 	if err != nil {
 		return ErrQuota
 	}
-	return &QuotaError{Path: path, What: get("what").Str(), Would: uint64(get("would").Int()), Limit: uint64(get("limit").Int())}
+	return &QuotaError{
+		Path: path, What: get("what").Str(), Would: uint64(get("would").Int()), Limit: uint64(get("limit").Int()),
+		Member: get("member").Str(), OlderRelease: get("older").Bool(),
+	}
 }

@@ -8,11 +8,8 @@ import "example.com/gstate/tree"
 // needs the room, since the usage alone does not say how much of the room is taken. The base then
 // follows the usage down to the limit.
 
-// roomLevel is the feature level from which quotas leave room for coordination.
-const roomLevel Level = 4
-
 // quotaRoom is the room in each measure of a quota, besides a sixteenth of its limit. One container
-// may have half of it, which is enough for the largest barrier.
+// or one write may have half of it, which is enough for the largest barrier.
 var quotaRoom = Usage{Items: 2048, Bytes: 512 << 10, Children: 2048}
 
 // excuse decides whether a write may raise the usage from previous to now, which violates quota.
@@ -20,13 +17,13 @@ type excuse func(quota PathQuota, previous, now Usage) bool
 
 // coordinationExcuse returns the excuse of t, or nil if t gets no room. It must be called before t is applied.
 func (d *Draft) coordinationExcuse(t Transaction) excuse {
-	path, ok := t.coordination()
-	if !ok || levelIn(d.settings) < roomLevel {
+	c, ok := d.coordination(t)
+	if !ok {
 		return nil
 	}
 	var entries Usage
-	if path != nil {
-		container, _ := d.edit.Get(path)
+	if c.Container != nil {
+		container, _ := d.edit.Get(c.Container)
 		entries = UsageOf(container)
 	}
 	return func(quota PathQuota, previous, now Usage) bool {
@@ -41,7 +38,9 @@ func (d *Draft) coordinationExcuse(t Transaction) excuse {
 			if least := max(limit, was); !recorded || least+room/16 < base[i] {
 				updated[i] = least
 			}
-			if usage := now.fields()[i]; usage > max(limit, was) && (usage > updated[i]+room || entries.fields()[i] >= room/2) {
+			usage := now.fields()[i]
+			crowded := entries.fields()[i] >= room/2 || d.level >= DeclareLevel && usage > max(limit, was)+room/2
+			if (usage > max(limit, was) || d.addsSpare()) && (usage > updated[i]+room*uint64(c.Quarters)/4 || crowded) {
 				return false
 			}
 		}
@@ -50,6 +49,13 @@ func (d *Draft) coordinationExcuse(t Transaction) excuse {
 		}
 		return true
 	}
+}
+
+// addsSpare reports whether the current write has NeedSpare. Such a write is checked even if it frees as much as
+// it adds, or the room of each claim that it releases would turn into permanent items.
+func (d *Draft) addsSpare() bool {
+	c, _ := coordinationOf(nil, d.declaring)
+	return c.Quarters == 1
 }
 
 // onLeaveExcuse is the excuse of on-leave operations. It raises a recorded base, so that they do

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"hash/fnv"
 	"io"
 	"math"
 	"slices"
@@ -208,7 +207,7 @@ func (d *Draft) restore(c Command, p *Preparation, now uint64) Answer {
 		return rejection
 	}
 	backup, err := p.backupFor(c.Parts, source)
-	if err != nil {
+	if err != nil || backup.Level() > levelIn(d.settings) { // a member of an earlier release cannot decode it
 		return d.answerWith(CodeInvalid)
 	}
 	d.replaceState(backup, c, now)
@@ -239,10 +238,13 @@ func join(staged tree.Item, parts Parts) (io.Reader, bool) {
 func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 	var held []portableLifetime
 	if c.Kind == KindRestoreAt {
-		b.Backup, held = State{Tree: d.edit.Tree(), Lives: d.lifetimes.edit.Tree(), Clock: now, Level: levelIn(d.settings)}.preserveInto(b.Backup)
+		current := State{Tree: d.edit.Tree(), Lives: d.lifetimes.edit.Tree(), Clock: now, Level: levelIn(d.settings)}
+		saved := b.Declarations() // before those of the current state are added
+		b.Backup, held = current.preserveInto(b.Backup)
+		b.Tree = current.continueSequences(b.Tree, saved, c.Point)
 	}
 	records, _ := d.lifetimes.edit.Mark().Get(atRecords)
-	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded} {
+	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded, indexDeclared} {
 		d.lifetimes.remove(tree.Path{branch})
 	}
 	d.implied.onLeave = 0
@@ -256,7 +258,7 @@ func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 		d.noteChange(d.edit.Revision(), d.removedTemporary(), nil, true)
 		d.removed.reset()
 		d.writeSetting(tree.Path{settingRestored}, tree.IntValue(int64(d.edit.Revision())))
-		d.writeSetting(tree.Path{settingOrigin}, originOf(b.Cluster, b.Taken))
+		d.recordOrigin(b.Backup)
 	}
 	d.restored, d.created, d.reasons = true, 0, 0
 	d.forgetQuotaBases(tree.Path{settingQuotaBases})
@@ -273,17 +275,4 @@ func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 		d.dropMissingCursors()
 	}
 	d.finishChange()
-}
-
-// RestoredFrom reports whether the last restore, from feature level 4 on, was of a [Backup] with
-// the given Cluster and Taken.
-func (s State) RestoredFrom(cluster string, taken uint64) bool {
-	origin, _ := s.Settings.Get(tree.Path{settingOrigin})
-	return origin.Value().Equal(originOf(cluster, taken))
-}
-
-func originOf(cluster string, taken uint64) tree.Value {
-	h := fnv.New64a()
-	h.Write(append(binary.AppendUvarint(nil, taken), cluster...))
-	return tree.IntValue(int64(h.Sum64()))
 }

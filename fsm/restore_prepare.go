@@ -3,20 +3,22 @@ package fsm
 import (
 	"context"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"example.com/gstate/tree"
 )
 
-// Preparation is the work of a restore that can be done while other commands are applied: decoding
-// the backup and building the new tree. [KindPrepareRestore] offers it in [State].Preparation. It is
-// only a cache: the restore has the same result whether or not [Preparation.Run] was called.
+// Preparation is the work of a restore or revert that can be done while other commands are applied: decoding
+// the staged parts and building the new items. [KindPrepareRestore] and [KindPrepareRevert] offer it in
+// [State].Preparation. It is only a cache: the command has the same result whether or not [Preparation.Run] was called.
 // Its methods are safe for concurrent use.
 type Preparation struct {
-	parts Parts
-	point RestorePoint
-	done  chan struct{}
+	// announced is the command that has offered the preparation. revert is set if that is a KindPrepareRevert.
+	announced Command
+	revert    revertInputs
+	done      chan struct{}
 	// discarded is set once the result will not be needed.
 	discarded atomic.Bool
 
@@ -25,8 +27,14 @@ type Preparation struct {
 		sync.Mutex
 		base   *tree.Tree
 		source io.Reader
-		result preparedBackup
+		result prepared
 	}
+}
+
+// prepared is the result of a Preparation: either a backup or a revert, or neither if it has failed.
+type prepared struct {
+	preparedBackup
+	revert *builtRevert
 }
 
 // preparedBackup is a decoded backup. restore is nil if the backup was not prepared.
@@ -35,28 +43,34 @@ type preparedBackup struct {
 	restore *tree.PreparedRestore
 }
 
-// prepare returns the preparation for c, or nil if the restore would be rejected now.
+// prepare returns the preparation for c, or nil if the announced command would be rejected now.
 func (d *Draft) prepare(c Command) *Preparation {
 	staged, _ := d.lifetimes.edit.Tree().Get(atStaged)
 	source, complete := join(staged, c.Parts)
 	if !complete || !d.Hold(c.Conditions) {
 		return nil
 	}
-	p := &Preparation{parts: c.Parts, point: c.Point, done: make(chan struct{})}
+	p := &Preparation{announced: Command{Kind: c.Kind, Parts: c.Parts, Point: c.Point, Path: c.Path}, done: make(chan struct{})}
+	if c.Kind == KindPrepareRevert {
+		p.revert = d.revertInputs(c)
+	}
 	p.mu.base, p.mu.source = d.edit.Tree(), source
 	return p
 }
 
-// Run does the work, which takes seconds and the memory of two copies of the backup. If ctx is done
-// or p becomes obsolete, it stops decoding. Call it at most once.
+// Run does the work, which takes seconds and the memory of two copies of a backup, or of one copy of
+// what a revert changes. If ctx is done or p becomes obsolete, it stops decoding. Call it at most once.
 func (p *Preparation) Run(ctx context.Context) {
 	defer close(p.done)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// The restore meets an error or a panic again, and reports it.
+	// The announced command meets an error or a panic again, and reports it.
 	defer func() { _ = recover() }()
-	if backup, err := DecodeBackup(preparationReader{ctx, p}); err == nil {
-		p.mu.result = preparedBackup{backup, p.mu.base.PrepareRestore(backup.Tree, p.point.Floor, p.point.Foreign)}
+	c, source := p.announced, preparationReader{ctx, p}
+	if c.Kind == KindPrepareRevert {
+		p.mu.result.revert, _ = buildRevert(p.mu.base, c.Path, p.revert, source)
+	} else if backup, err := DecodeBackup(source); err == nil {
+		p.mu.result.preparedBackup = preparedBackup{backup, p.mu.base.PrepareRestore(backup.Tree, c.Point.Floor, c.Point.Foreign)}
 	}
 }
 
@@ -78,19 +92,19 @@ func (p *Preparation) replaceWith(next *Preparation) *Preparation {
 func (p *Preparation) Discard() { p.take() }
 
 // take is like Discard, and returns the result.
-func (p *Preparation) take() preparedBackup {
+func (p *Preparation) take() prepared {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	result := p.mu.result
-	p.mu.base, p.mu.source, p.mu.result = nil, nil, preparedBackup{}
+	p.mu.base, p.mu.source, p.mu.result = nil, nil, prepared{}
 	p.discarded.Store(true)
 	return result
 }
 
 // backupFor returns the backup in source, from p if that has decoded it. p may be nil.
 func (p *Preparation) backupFor(parts Parts, source io.Reader) (b preparedBackup, err error) {
-	if p != nil && p.parts == parts {
-		b = p.take()
+	if p != nil && p.announced.Parts == parts {
+		b = p.take().preparedBackup
 	}
 	if b.restore == nil {
 		b.Backup, err = DecodeBackup(source)
@@ -98,7 +112,21 @@ func (p *Preparation) backupFor(parts Parts, source io.Reader) (b preparedBackup
 	return b, err
 }
 
-// preparationReader reads the backup of p for as long as that is useful.
+// revertFor returns the revert c if p has built it from the same inputs, and otherwise nil. p may be nil.
+func (p *Preparation) revertFor(c Command, in revertInputs) *builtRevert {
+	if p == nil {
+		return nil
+	}
+	if p.announced.Parts == c.Parts && slices.Equal(p.announced.Path, c.Path) && p.revert == in {
+		return p.take().revert
+	}
+	// The caller is about to build the revert, and needs the memory of p for that.
+	p.replaceWith(nil)
+	p.Discard()
+	return nil
+}
+
+// preparationReader reads the parts of p for as long as that is useful.
 type preparationReader struct {
 	ctx context.Context
 	p   *Preparation

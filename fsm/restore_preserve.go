@@ -19,11 +19,8 @@ import (
 //
 // The last row lets a restore undo a lease that was put on data by mistake.
 //
-// From claimLevel on, the claims of partitions are preserved too. They have no lease of their own,
-// but their holders rely on that of their keeper.
-
-// claimLevel is the feature level from which a restore preserves the claims of partitions.
-const claimLevel Level = 4
+// A claim within a recipe, such as that of a partition, is preserved too. It has no lease of its own,
+// but its holder relies on that of its keeper.
 
 // pathSet is a set of paths.
 type pathSet map[string]bool
@@ -75,17 +72,26 @@ func (s State) preserveInto(b Backup) (Backup, []portableLifetime) {
 		held = append(held, h)
 		carried.add(h.path)
 	}
-	b.Tree = edit.Tree()
 	b.Lives = slices.DeleteFunc(b.Lives, func(o Operation) bool {
 		return o.Kind != OpQuota && (carried.has(o.Path) || copied.covers(o.Path))
 	})
+	b.Lives = append(b.Lives, s.carriedDeclarations(b.Tree)...)
+	b.Tree = edit.Tree()
 	return b, held
 }
 
-// preservesClaim reports whether h is the lifetime of a partition's claim that a restore preserves.
+// preservesClaim reports whether h is the lifetime of a claim that a restore preserves: an item of a live
+// recipe whose only rule is its owner.
 func (s State) preservesClaim(h portableLifetime) bool {
-	item, _ := s.Tree.Get(h.path)
-	return s.Level >= claimLevel && len(h.rules) == 1 && isClaim(h.path, leafValue(item), h.rules[0].Keeper)
+	if s.Level < claimLevel || len(h.rules) != 1 {
+		return false
+	}
+	if s.Level < DeclareLevel {
+		item, _ := s.Tree.Get(h.path)
+		return isClaim(h.path, leafValue(item), h.rules[0].Keeper)
+	}
+	declaration, _ := s.Declared(h.path)
+	return declaration.Class == ClassLive && h.rules[0].Kind == OpKeepWhile
 }
 
 // exportLifetimes returns the lifetimes of all items, ancestors before their descendants.

@@ -110,6 +110,10 @@ func (t *sessionTable) open(index uint64, capacity int) uint64 {
 	return t.last
 }
 
+// skipTo makes all further IDs higher than the given time in microseconds. A cluster that replaces
+// a lost one repeats its log indexes, and must not resolve the lost cluster's writes with its own results.
+func (t *sessionTable) skipTo(micros uint64) { t.last = max(t.last, micros) }
+
 // tick sets the clock and expires the sessions that were idle for SessionTTL.
 func (t *sessionTable) tick(now uint64) {
 	t.now = now

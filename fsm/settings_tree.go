@@ -16,13 +16,15 @@ import (
 //	cursors.KEY the path of a cursor, keyed by its hash
 //	compacted   the revision before which the history is discarded
 //	restored    the revision of the last restore, from level 4
+//	origin      a hash that identifies the backup of that restore
+//	ancestors   the origins of earlier restores, from level 5
 //
 // The tree is empty at level 0, whose snapshots omit it.
 const (
 	settingLevel, settingQuotas, settingConfigured = "level", "quotas", "chosen"
 	settingCursors, settingCompacted               = "cursors", "compacted"
 	settingQuotaBases, settingRestored             = "bases", "restored"
-	settingOrigin                                  = "origin"
+	settingOrigin, settingAncestors                = "origin", "ancestors"
 	quotaPath, quotaLimits                         = "path", "limits"
 )
 
@@ -73,6 +75,9 @@ func (b *batch) raise(level Level) {
 			// Nodes of earlier releases have applied writes and ignored their keys.
 			b.draft.lifetimes.forgetKeysUpTo(b.draft.edit.Revision())
 			b.draft.lifetimes.edit.Commit()
+		}
+		if b.state.Level < DeclareLevel && level >= DeclareLevel {
+			b.draft.forgetQuotaBases(tree.Path{settingQuotaBases}) // level 4 lets failed tasks fill the room for good
 		}
 		b.state.Level = level
 		b.draft.setLevel(level)

@@ -8,9 +8,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// StampLevel is the feature level from which changes have a [Stamp].
-const StampLevel Level = 4
-
 // MaxAuthorBytes is the maximum length of an author.
 const MaxAuthorBytes = 128
 
@@ -133,22 +130,4 @@ func (d *Draft) newlyLeased() (paths []tree.Path) {
 		}
 	}
 	return paths
-}
-
-// KeepTemporary returns t with the temporary items (see [Change].Temporary) that s has at or below path,
-// where t has neither an item nor a leaf above it. shared lists the temporary items at, below or above
-// path where t has an item already.
-func (s State) KeepTemporary(t *tree.Tree, path tree.Path) (_ *tree.Tree, shared []tree.Path) {
-	records, _ := s.Lives.Get(atRecords)
-	edit := t.Edit()
-	for _, item := range temporaryIn(records) {
-		switch _, exists := t.Get(item.path); {
-		case !s.alive(item):
-		case exists && (item.path.HasPrefix(path) || path.HasPrefix(item.path)):
-			shared = append(shared, item.path)
-		case item.path.HasPrefix(path):
-			s.copyItem(edit, item.path)
-		}
-	}
-	return edit.Tree(), shared
 }

@@ -27,9 +27,12 @@ func (c Command) String() string {
 		text += fmt.Sprintf(" to level %d", c.Raise)
 	case KindStage:
 		text += fmt.Sprintf(": part %d of restore %d, %d bytes", c.Part.Number, c.Part.Restore, len(c.Part.Bytes))
-	case KindRestore, KindRestoreAt, KindApplyStaged, KindPrepareRestore:
+	case KindRestore, KindRestoreAt, KindApplyStaged, KindPrepareRestore, KindRevert, KindPrepareRevert:
 		text += fmt.Sprintf(": %d parts of restore %d", c.Parts.Count, c.Parts.Restore)
-		if c.Kind == KindRestoreAt {
+		if len(c.Path) > 0 {
+			text += fmt.Sprintf(", for %v", c.Path)
+		}
+		if c.Kind == KindRestoreAt || c.Kind == KindRevert {
 			text += fmt.Sprintf(", at revision %d or later", c.Point.Floor)
 		}
 		if len(c.Conditions) > 0 {

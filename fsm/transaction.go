@@ -23,6 +23,8 @@ type Draft struct {
 	newRecords []lifetime
 	// emptied lists the objects that the current change has left without children.
 	emptied []tree.Path
+	// declaring lists the declarations of the current write that have passed their check.
+	declaring []Declare
 	// removed tracks the items that the current change has removed.
 	removed removedItems
 	// implied is the part of State.Memory that the sizes of the trees do not show.
@@ -44,9 +46,9 @@ type Draft struct {
 	// time is State.Time, and proposed is the time of the current entry.
 	time, proposed int64
 	// author is that of the current command. automatic reports that the command only expires items, and
-	// staged that it is a KindApplyStaged.
-	author            string
-	automatic, staged bool
+	// staged that it is a KindApplyStaged. grafted reports that the journal lacks a part of the current change.
+	author                     string
+	automatic, staged, grafted bool
 	// settings is the settings tree, and rules is its parsed form.
 	settings *tree.Tree
 	rules    rules
@@ -119,7 +121,7 @@ func (d *Draft) Eval(q tree.Query) (tree.Value, bool) { return d.edit.Eval(q) }
 
 // EvalWithin is like [Draft.Eval], with a work limit as in [tree.Query.EvalWithin].
 func (d *Draft) EvalWithin(q tree.Query, work int) (tree.Value, bool, error) {
-	if d.queryLevel >= 3 {
+	if d.queryLevel >= queryStepsLevel {
 		return d.edit.EvalBounded(q, &work)
 	}
 	// The earlier rules do not bound the time, so the query has to pass the current ones first.
@@ -155,6 +157,7 @@ func (d *Draft) Apply(t Transaction) Answer {
 func (d *Draft) apply(t Transaction) Answer {
 	answer := d.evalAndApply(t)
 	answer.Revision = d.edit.Revision()
+	d.declaring = d.declaring[:0]
 	d.removed.reset() // a rejected command must not affect the next one in the same draft
 	return answer
 }
@@ -191,6 +194,9 @@ func (d *Draft) operateAll(t Transaction, operations []Operation, answer Answer)
 	first := len(t.Conditions) // the offset of the operations in Answer.At
 	d.created, d.written = 0, nil
 	d.reasons = Reasons(0).With(reasonOf(len(operations)))
+	if i, err := d.admitDeclarations(operations); err != nil {
+		return Answer{Code: codeOf(err), At: uint32(first + i + 1), Else: answer.Else, Results: limitValue(err)}
+	}
 	backlog := d.hasBacklog()
 	limited := d.nearQuota(operations)
 	var excused excuse
@@ -210,6 +216,9 @@ func (d *Draft) operateAll(t Transaction, operations []Operation, answer Answer)
 	}
 	var run setRun
 	for i := range operations {
+		if operations[i].Kind == OpDeclare {
+			continue
+		}
 		d.noteLeased(operations[i])
 		result, err := d.operateWithinLimits(operations, i, &run)
 		if err != nil {
@@ -224,6 +233,7 @@ func (d *Draft) operateAll(t Transaction, operations []Operation, answer Answer)
 			return over.answer(operations, first, answer.Else)
 		}
 	}
+	d.recordDeclarations()
 	if !backlog && !d.view {
 		d.cascade()
 	}
@@ -255,7 +265,7 @@ func (d *Draft) finishChange() {
 	}
 	d.newRecords = nil
 	if revision, changed := d.edit.Commit(); changed {
-		d.noteChange(revision, temporary, leased, d.whole != nil && d.journalOverflowed())
+		d.noteChange(revision, temporary, leased, d.whole != nil && (d.grafted || d.journalOverflowed()))
 	}
 	d.lifetimes.edit.Commit()
 }
@@ -282,14 +292,14 @@ func (d *Draft) evalCondition(c Condition) (code Code, detail uint64) {
 // evalResultCondition evaluates a CondResult. The item at the query's path need not exist.
 func (d *Draft) evalResultCondition(c Condition, item tree.Item) (code Code, detail uint64) {
 	level, eval := max(levelIn(d.settings), d.queryLevel), d.edit.EvalBounded
-	if level < 1 {
+	if level < sharedQueryWorkLevel {
 		d.work = MaxQueryWork
 	}
-	if level < 3 {
+	if level < queryStepsLevel {
 		//lint:ignore SA1019 an earlier feature level requires it
 		eval = d.edit.EvalWithin
 	}
-	if level < 2 {
+	if level < queryItemSizeLevel {
 		//lint:ignore SA1019 an earlier feature level requires it
 		eval = d.edit.EvalWithinItems
 	}
@@ -360,6 +370,7 @@ func (d *Draft) operate(o Operation) (result tree.Value, err error) {
 		d.written = o.Path.Child(result.Str())
 	}
 	if length < 0 || d.arrayLength(o) < length {
+		d.dropDeclarations(o)
 		d.endRemoved(o)
 	}
 	d.noteEmptiedBy(o)
@@ -413,6 +424,9 @@ func (d *Draft) dispatch(o Operation) (result tree.Value, err error) {
 		err = d.setOnLeave(o)
 	case OpDeleteWhenEmpty:
 		err = d.deleteWhenEmpty(o)
+	case OpDeclare: // of a backup; a write has admitDeclarations
+		declare, _ := o.Declare()
+		d.declare(declare.Declaration)
 	case OpQuota:
 		err = d.setQuota(o)
 	case OpSettings:

@@ -64,7 +64,7 @@ const runUsage = `Usage:
   jepsen-like coverage [flags]   measure the library's coverage under the simulation
   jepsen-like overload [flags]   send expensive requests to nodes with a memory limit
 
-Exit status: 0 pass, 1 violation, 2 void (inconclusive), 3 harness error.
+Exit status: 0 pass, 1 violation, 2 inconclusive, 3 harness error.
 The manual is docs/harness.md.
 `
 
@@ -123,7 +123,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.StringVar(&c.Dir, "dir", c.Dir, "parent `directory` of the run directory (default: the temporary directory)")
 	flags.BoolVar(&c.Keep, "keep", c.Keep, "keep the run directory even if the run passes")
 	flags.StringVar(&c.Other, "other", c.Other, "start the nodes from this `binary` of an older release, for -nemesis upgrade")
-	flags.StringVar(&c.OtherCommit, "other-commit", c.OtherCommit, "like -other, but build the binary from this `commit`; the first release is 98feba3")
+	flags.StringVar(&c.OtherCommit, "other-commit", c.OtherCommit, "like -other, but build the binary from this `commit`; .ci/releases lists the releases")
 	loads := flags.String("workload", strings.Join(c.Workloads, ","), "comma-separated workloads, or all")
 	names := flags.String("nemesis", strings.Join(c.Nemeses, ","), "comma-separated faults, or all; repeat a name to make it more frequent")
 	if err := flags.Parse(args); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"example.com/gstate/jepsen-like/mutants"
 	"example.com/gstate/jepsen-like/nodes"
 	"example.com/gstate/jepsen-like/overlay"
+	"example.com/gstate/jepsen-like/overload"
 )
 
 // hunt holds the flags of the mutants command. parseHunt describes each field.
@@ -217,8 +219,12 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 	if patch.Faults != mutants.Any {
 		config.Nemeses = strings.Split(patch.Faults, ",")
 	}
+	config.OtherCommit = patch.Other
 	if config.Other, err = p.others.build(ctx, p.dir, patch.Other); err != nil {
 		return run, err
+	}
+	if patch.Workload == overloadWorkload {
+		return p.runOverload(ctx, dir, config)
 	}
 	verdict, err := onProcesses(ctx, config, p.program, dir, io.Discard)
 	if err != nil {
@@ -240,6 +246,26 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 		return run, os.Rename(dir, kept)
 	}
 	return run, nil
+}
+
+// overloadWorkload is the workload of a mutant that overload must detect during an upgrade.
+const overloadWorkload = "overload"
+
+// runOverload performs such a run. An overfilled member violates the rule "memory".
+func (p realProgram) runOverload(ctx context.Context, dir string, config options) (run mutants.Run, err error) {
+	result, err := overloadUpgrade(ctx, dir, p.program, config.Other, leastBudget)
+	run.Command = fmt.Sprintf("go run ./jepsen-like overload -memory %d -other-commit %s", leastBudget/1_000_000, config.OtherCommit)
+	for _, violation := range result.Violations {
+		rule := overloadWorkload
+		if strings.Contains(violation, overload.Overfilled) {
+			rule = "memory"
+		}
+		if !slices.Contains(run.Rules, rule) {
+			run.Rules = append(run.Rules, rule)
+		}
+		run.Finding = cmp.Or(run.Finding, violation)
+	}
+	return run, err
 }
 
 // broken returns each violated rule once, and the first finding.

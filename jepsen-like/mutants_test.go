@@ -20,7 +20,7 @@ func TestRealMutantsNameKnownWorkloadsAndFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var workloads, faults []string
+	workloads, faults := []string{overloadWorkload}, []string(nil)
 	for _, share := range workload.All([]string{"a", "b", "c"}) {
 		workloads = append(workloads, share.Workload.Name())
 	}

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/jepsen-like/scratch"
 )
 
-// runOverload loads three real members and a mirror that have a memory limit.
+// runOverload loads three real members and a mirror that have a memory limit, or upgrades a full cluster.
 func runOverload(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := newFlags("jepsen-like overload", stderr)
 	memory := flags.Int64("memory", 300, "the memory limit (RLIMIT_DATA) of each node in `MB`; 0 is none")
@@ -22,12 +22,38 @@ func runOverload(ctx context.Context, args []string, stdout, stderr io.Writer) i
 	maxWait := flags.Duration("max-wait", time.Second, "how long a small write may wait beside them")
 	maxResume := flags.Duration("max-resume", 2*time.Second, "how long a drained cluster may take to accept a write")
 	seed := flags.Uint64("seed", 1, "the seed that draws the requests")
+	other := flags.String("other-commit", "", "instead, fill the cluster at each stage of an upgrade from this `commit`, with -memory as the budget")
+	recipes := flags.Bool("recipes", false, "with -other-commit, keep the cluster full and use every recipe on old and new instances; needs 86f8da97 or later")
 	if err := flags.Parse(args); err != nil {
 		return flagStatus(err)
 	}
-	result, err := overloadNodes(ctx, *memory*1e6, *seed, *duration, stdout)
+	if *other != "" && *memory*1e6 < leastBudget {
+		return fail(stderr, fmt.Errorf("-other-commit needs a -memory of at least %d", leastBudget/1_000_000))
+	}
+	if *recipes && *other == "" {
+		return fail(stderr, errors.New("-recipes needs -other-commit"))
+	}
+	result, err := overloadNodes(ctx, stdout, func(dir string, program nodes.Program) (overload.Result, error) {
+		if *other == "" {
+			config := nodes.Config{Program: program, Dir: dir, Count: 3, Mirrors: 1, Couch: true, Memory: *memory * 1e6, Defaults: true}
+			return onNodes(config, func(c *nodes.Cluster) (overload.Result, error) {
+				return overload.Run(ctx, c, *seed, *duration)
+			})
+		}
+		former, err := nodes.BuildCommit(ctx, dir, *other)
+		if err != nil {
+			return overload.Result{}, fmt.Errorf("-other-commit: %w", err)
+		}
+		if *recipes {
+			return overloadRecipes(ctx, nodes.Config{Program: program, Former: former, Dir: dir, Count: 3, Budget: *memory * 1e6, Defaults: true}, *other)
+		}
+		return overloadUpgrade(ctx, dir, program, former, *memory*1e6)
+	})
 	if err != nil {
 		return fail(stderr, err)
+	}
+	for _, stage := range result.Stages {
+		fmt.Fprintln(stdout, stage)
 	}
 	for _, name := range slices.Sorted(maps.Keys(result.Statuses)) {
 		fmt.Fprintf(stdout, "%s: responses by status %v\n", name, result.Statuses[name])
@@ -36,6 +62,7 @@ func runOverload(ctx context.Context, args []string, stdout, stderr io.Writer) i
 	for _, name := range slices.Sorted(maps.Keys(result.Limits)) {
 		fmt.Fprintf(stdout, "cycles at the limit (%s): %d\n", name, result.Limits[name])
 	}
+	fmt.Fprintf(stdout, "tasks failed, requeued and acknowledged at a limit: %d\n", result.Tasks)
 	for _, id := range slices.Sorted(maps.Keys(result.PeakRSS)) {
 		fmt.Fprintf(stdout, "node %s: peak RSS %d MB\n", id, result.PeakRSS[id]/1e6)
 	}
@@ -57,8 +84,8 @@ func runOverload(ctx context.Context, args []string, stdout, stderr io.Writer) i
 	return exitPass
 }
 
-// overloadNodes keeps the nodes' logs and data only if one of them has failed.
-func overloadNodes(ctx context.Context, memory int64, seed uint64, duration time.Duration, out io.Writer) (result overload.Result, err error) {
+// overloadNodes builds the node binary and calls run. It keeps the nodes' logs and data only after a violation.
+func overloadNodes(ctx context.Context, out io.Writer, run func(dir string, program nodes.Program) (overload.Result, error)) (result overload.Result, err error) {
 	dir, err := scratch.Make("", "jepsen-like-overload-")
 	if err != nil {
 		return result, err
@@ -75,10 +102,36 @@ func overloadNodes(ctx context.Context, memory int64, seed uint64, duration time
 	if err != nil {
 		return result, err
 	}
-	cluster, err := nodes.New(nodes.Config{Program: program, Dir: dir.Path(), Count: 3, Mirrors: 1, Couch: true, Memory: memory, Defaults: true})
+	return run(dir.Path(), program)
+}
+
+// leastBudget is the smallest budget with which the older releases accept the requests of an upgrade run.
+const leastBudget = 48_000_000
+
+// overloadUpgrade fills three members at each stage of an upgrade from the binary former.
+func overloadUpgrade(ctx context.Context, dir string, program nodes.Program, former string, budget int64) (overload.Result, error) {
+	config := nodes.Config{Program: program, Former: former, Dir: dir, Count: 3, Budget: budget, Defaults: true}
+	return onNodes(config, func(c *nodes.Cluster) (overload.Result, error) { return overload.RunUpgrade(ctx, c) })
+}
+
+// overloadRecipes uses every recipe at each stage of the upgrade of a full cluster from commit.
+func overloadRecipes(ctx context.Context, config nodes.Config, commit string) (_ overload.Result, err error) {
+	binaries := overload.Binaries{FormerNode: config.Former}
+	if binaries.Instance, err = nodes.BuildClient(ctx, config.Dir, overload.InstanceDir, ""); err != nil {
+		return overload.Result{}, err
+	}
+	if binaries.FormerInstance, err = nodes.BuildClient(ctx, config.Dir, overload.InstanceDir, commit); err != nil {
+		return overload.Result{}, fmt.Errorf("-recipes: %w", err)
+	}
+	return onNodes(config, func(c *nodes.Cluster) (overload.Result, error) { return overload.RunRecipeUpgrade(ctx, c, binaries) })
+}
+
+// onNodes calls run with a new cluster, and stops the cluster afterwards.
+func onNodes(config nodes.Config, run func(*nodes.Cluster) (overload.Result, error)) (result overload.Result, err error) {
+	cluster, err := nodes.New(config)
 	if err != nil {
 		return result, err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
-	return overload.Run(ctx, cluster, seed, duration)
+	return run(cluster)
 }

@@ -89,7 +89,7 @@ func (s simulation) run(ctx context.Context, out io.Writer) (status int, err err
 	}
 	status = worst(summary)
 	if s.Twice && !campaign.Twice && status == exitPass {
-		fmt.Fprintln(out, "VOID: -twice needs the overlay, so each seed ran once and determinism was not checked")
+		fmt.Fprintln(out, "INCONCLUSIVE: -twice needs the overlay, so each seed ran once and determinism was not checked")
 		status = exitVoid
 	}
 	return status, err

@@ -42,7 +42,7 @@ const (
 
 // errorClasses lists the error classes. A change of class is logged; a repeat is not.
 var errorClasses = []error{
-	ErrWrongCluster, ErrWrongNode, ErrUnknownPeer, ErrVersion, ErrBusy,
+	ErrWrongCluster, ErrWrongIdentity, ErrWrongNode, ErrUnknownPeer, ErrVersion, ErrBusy,
 	ErrNoAddress, ErrMalformed, ErrConnLost,
 }
 

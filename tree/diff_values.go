@@ -10,15 +10,22 @@ import (
 // one for each added or removed subtree and each changed leaf, in path order. It builds
 // neither values nor a list, so its memory does not grow with the differences.
 func DiffValues(old, new Item, p Path) iter.Seq[Change] {
-	return func(yield func(Change) bool) { diffValues(old.record(), new.record(), slices.Clone(p), yield) }
+	return func(yield func(Change) bool) { diffValues(old.record(), new.record(), slices.Clone(p), false, yield) }
 }
 
-func diffValues(a, b *record, at Path, yield func(Change) bool) bool {
+// DiffWrites is like [DiffValues], but writing the differences one by one turns old into new. To that end,
+// it reports an array with gaps as a whole if new has an object there. Both have the kind [Object], but the
+// former becomes an array again when its gaps close.
+func DiffWrites(old, new Item, p Path) iter.Seq[Change] {
+	return func(yield func(Change) bool) { diffValues(old.record(), new.record(), slices.Clone(p), true, yield) }
+}
+
+func diffValues(a, b *record, at Path, writes bool, yield func(Change) bool) bool {
 	switch {
 	case a == b, a != nil && b != nil && a.isLeaf() && b.isLeaf() && a.value.Equal(b.value):
 		return true
-	case a == nil || b == nil || a.isLeaf() || a.kind() != b.kind():
+	case a == nil || b == nil || a.isLeaf() || a.kind() != b.kind(), writes && a.children.array && !b.children.array:
 		return yield(Change{Path: slices.Clone(at), Old: Item{rec: a}, New: Item{rec: b}})
 	}
-	return pairs(a, b, func(x, y *record) bool { return diffValues(x, y, append(at, keyOf(x, y)), yield) })
+	return pairs(a, b, func(x, y *record) bool { return diffValues(x, y, append(at, keyOf(x, y)), writes, yield) })
 }

@@ -121,6 +121,17 @@ func (w EncodedWrite) Replaces(p Path) bool {
 	return err == nil && cursor.err() == nil && len(steps) > 0 && (steps[0] == undoRemove || steps[0] == undoRestore)
 }
 
+// IsFirst reports whether w, a write of the change with the given revision, was applied to a tree that
+// had never been modified. w must not be narrowed.
+func (w EncodedWrite) IsFirst(revision uint64) bool {
+	_, steps, _, _, err := w.split()
+	s := scanner{src: steps}
+	s.byte()
+	s.bytes(0, "key of the root")
+	modifiedAge, newestAge := s.uvarint(), s.uvarint()
+	return err == nil && s.err == nil && modifiedAge == revision && newestAge == revision
+}
+
 // kind returns Array or Object if the next value is one, and otherwise Null.
 func (s *skipper) kind() Kind {
 	switch peek := s.scanner; peek.byte() {

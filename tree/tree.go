@@ -21,7 +21,7 @@ func newTree(root *record, revision uint64) *Tree {
 }
 
 // Revision returns the revision of the change that produced t. Each change increments the revision
-// by 1, but [Edit.Restore] and [Edit.RestoreAt] can skip numbers.
+// by 1, but [Edit.Restore], [Edit.RestoreAt] and [Edit.Graft] can skip numbers.
 func (t *Tree) Revision() uint64 { return t.revision }
 
 // Len returns the number of items at all levels, not counting the root.

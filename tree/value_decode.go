@@ -21,6 +21,8 @@ import (
 //   - An Object whose keys are all indexes, which is what remains of an array after
 //     the removal of an element, decodes into a slice without gaps. In a Go array
 //     the elements keep their positions.
+//   - A string such as "30m" decodes into a time.Duration, in the syntax of time.ParseDuration.
+//     A number counts nanoseconds, and is the form that ValueOf produces.
 //   - A destination of type Value receives the value itself.
 //   - If dst is a *any, it receives the result of [Value.Any]. In nested values of
 //     type any, numbers become json.Number, so they lose no digits, and Bytes and
@@ -115,6 +117,9 @@ func (s source) decode(p *typePlan, v reflect.Value, depth int) error {
 	default:
 		if s.value.setScalar(kind, v) {
 			return nil
+		}
+		if kind == String && p.duration {
+			return decodeDuration(s.value.Str(), v)
 		}
 	}
 	if kind != Null {
@@ -377,7 +382,10 @@ func decodeMapKey(name string, p *typePlan, key reflect.Value, unmarshals bool) 
 		return source{value: new(StringValue(name))}.decode(p, key, 0)
 	case p.kind == reflect.String:
 		key.SetString(name)
-	case !parseInteger(key, name):
+	case parseInteger(key, name):
+	case p.duration:
+		return decodeDuration(name, key)
+	default:
 		return &mismatchError{json.UnmarshalTypeError{Value: "key", Type: p.typ}}
 	}
 	return nil
@@ -453,6 +461,8 @@ func (s source) decodeField(f *fieldPlan, v reflect.Value, depth int) error {
 	case ok && json.Unmarshal([]byte(text), v.Addr().Interface()) == nil:
 		return nil
 	case p.marshal == byJSONMethod || p.marshal == byTextMethod: // these are written without quoting
+		return s.decode(f.plan, v, depth)
+	case ok && p.duration:
 		return s.decode(f.plan, v, depth)
 	}
 	return fmt.Errorf(`field has the "string" option: %w`, s.mismatch(p))

@@ -14,6 +14,7 @@ type typePlan struct {
 	kind               reflect.Kind
 	marshal, unmarshal conversion
 	byPointer          bool // the marshal method has a pointer receiver
+	duration           bool // the type is time.Duration
 
 	key, elem *typePlan      // of a map; elem also of a pointer, slice or array
 	values    reflect.Type   // of a map: a slice of its elements
@@ -61,7 +62,7 @@ func (b planner) plan(t reflect.Type) *typePlan {
 	if p := b[t]; p != nil {
 		return p
 	}
-	p := &typePlan{typ: t, kind: t.Kind()}
+	p := &typePlan{typ: t, kind: t.Kind(), duration: t.PkgPath() == "time" && t.Name() == "Duration"}
 	b[t] = p
 	switch t {
 	case reflect.TypeFor[Value]():

@@ -12,6 +12,10 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
 )
 
 // Defaults for the zero fields of [Archive].
@@ -25,10 +29,13 @@ const (
 const stallTimeout = 2 * time.Minute
 
 var (
-	// ErrEmpty reports that a store was reached and holds nothing.
+	// ErrEmpty reports that a store was reached, and holds nothing but hidden files and the directories
+	// of an empty volume, such as lost+found. A [Browser] also has no backups just above or below it.
 	ErrEmpty = errors.New("the store holds no backups")
 	// ErrDamaged reports that a stored backup is not what was uploaded.
 	ErrDamaged = errors.New("the stored backup is damaged or truncated")
+	// ErrNoKey is matched by the error of a [Cipher] that lacks the private key of a backup.
+	ErrNoKey = errors.New("the backup is encrypted, and there is no key for it")
 
 	errStalled = fmt.Errorf("the store made no progress for %v", stallTimeout)
 )
@@ -37,7 +44,8 @@ var (
 type Cipher interface {
 	// Encrypt returns a writer that encrypts to w. Closing it must not close w.
 	Encrypt(w io.Writer) (io.WriteCloser, error)
-	// Decrypt returns the plaintext of r, which may be unencrypted.
+	// Decrypt returns the plaintext of r, which may be unencrypted. If it lacks the key, the error
+	// must match ErrNoKey, so that the backup is not taken for a damaged one.
 	Decrypt(r io.Reader) (io.Reader, error)
 	// Recipients returns the public keys, or "" to leave new backups unencrypted.
 	Recipients() string
@@ -195,28 +203,20 @@ func (a *Archive) compare(ctx context.Context, e Entry, stored *transfer) error 
 // Load calls decode with the plaintext of the newest backup and its stored size, and returns the
 // backup's name. If decode fails and the backup is damaged, Load tries the one before, and lists the
 // reason in skipped. Any other failure, such as a missing key or an unreachable store, ends it, because
-// an older backup would lose data needlessly. The error matches [ErrEmpty] only if the store is empty.
+// an older backup would lose data needlessly. Load also fails if two clusters have written to the store side by
+// side, so that the newest backup by revision is not the newest by time. The error matches [ErrEmpty] only if the store is empty.
 func (a *Archive) Load(ctx context.Context, decode func(r io.Reader, size int64) error) (name string, skipped []error, err error) {
-	objects, err := a.list(ctx)
+	entries, err := a.candidates(ctx)
 	if err != nil {
 		return "", nil, err
-	}
-	entries := slices.DeleteFunc(entriesOf(objects), func(e Entry) bool { return e.Name == "" })
-	if slices.ContainsFunc(entries, func(e Entry) bool { return e.Cluster == a.Prefer }) {
-		entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.Cluster != a.Prefer })
-	}
-	if a.Name != "" {
-		i := slices.IndexFunc(objects, func(o Object) bool { return o.Name == a.Name })
-		if i < 0 {
-			return "", nil, fmt.Errorf("the store has no backup %s", a.Name)
-		}
-		entries = []Entry{{Object: objects[i]}}
 	}
 	for _, e := range entries {
 		var failed error
 		stored, err := a.get(ctx, e.Name, func(r io.Reader) {
 			if a.Cipher != nil {
 				r, failed = a.Cipher.Decrypt(r)
+			} else if strings.HasSuffix(e.Name, ".age") && a.Name == "" {
+				failed = ErrNoKey
 			}
 			if failed == nil {
 				failed = decode(r, e.Size)
@@ -225,7 +225,7 @@ func (a *Archive) Load(ctx context.Context, decode func(r io.Reader, size int64)
 		if err != nil || failed == nil {
 			return e.Name, skipped, err
 		}
-		if err = a.compare(ctx, e, stored); err == nil || a.Name != "" {
+		if err = a.compare(ctx, e, stored); err == nil || a.Name != "" || !e.Verified && blamesReader(failed) {
 			err = fmt.Errorf("%s: %w", e.Name, failed)
 		}
 		if !errors.Is(err, ErrDamaged) {
@@ -233,13 +233,40 @@ func (a *Archive) Load(ctx context.Context, decode func(r io.Reader, size int64)
 		}
 		skipped = append(skipped, fmt.Errorf("%w (%v)", err, failed))
 	}
-	if len(skipped) > 0 {
-		return "", skipped, fmt.Errorf("none of the %d backups is readable: %w", len(skipped), skipped[0])
+	return "", skipped, fmt.Errorf("none of the %d backups is readable: %w", len(skipped), skipped[0])
+}
+
+// blamesReader reports whether a failure to decode a backup lies with the reader. Without a checksum,
+// nothing else tells such a backup from a truncated upload.
+func blamesReader(err error) bool {
+	return errors.Is(err, ErrNoKey) || errors.Is(err, tree.ErrVersion) || errors.Is(err, fsm.ErrQuota) || errors.Is(err, errs.ErrBusy)
+}
+
+// candidates returns the backups that Load tries, in order. It returns at least one, or an error.
+func (a *Archive) candidates(ctx context.Context) ([]Entry, error) {
+	objects, err := a.list(ctx)
+	if err != nil {
+		return nil, err
 	}
-	if i := slices.IndexFunc(objects, func(o Object) bool { return !strings.HasPrefix(o.Name, ".") }); i >= 0 {
-		return "", nil, fmt.Errorf("the store holds %q but no automatic backup: name a backup file, or use an empty store", objects[i].Name)
+	if a.Name != "" {
+		i := slices.IndexFunc(objects, func(o Object) bool { return o.Name == a.Name })
+		if i < 0 {
+			return nil, fmt.Errorf("the store has no backup %s", a.Name)
+		}
+		return []Entry{{Object: objects[i]}}, nil
 	}
-	return "", nil, ErrEmpty
+	entries := slices.DeleteFunc(entriesOf(objects), func(e Entry) bool { return e.Name == "" })
+	if len(entries) == 0 {
+		return nil, a.whyNoBackup(ctx, objects)
+	}
+	if slices.ContainsFunc(entries, func(e Entry) bool { return e.Cluster == a.Prefer }) {
+		entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.Cluster != a.Prefer })
+	}
+	if rival, found := rivalOf(entries, time.Now()); found {
+		return nil, fmt.Errorf("two clusters have written to the store: %s has the highest revision, but another cluster took %s later; "+
+			"name the backup to restore, or delete the backups of the unwanted cluster", a.Locate(entries[0].Name), a.Locate(rival.Name))
+	}
+	return entries, nil
 }
 
 // Prune deletes the backups of latest's source that the retention no longer needs, and the remnants

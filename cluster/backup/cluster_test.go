@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -53,6 +54,7 @@ func wantRevisions(t *testing.T, store *faultyStore, want ...uint64) {
 }
 
 func TestOneNodeBacksUpWhatHasChangedAndAnotherTakesOver(t *testing.T) {
+	t.Parallel()
 	store := newStore(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		c.Advance(2 * time.Minute)
@@ -89,8 +91,9 @@ func TestOneNodeBacksUpWhatHasChangedAndAnotherTakesOver(t *testing.T) {
 }
 
 func TestFailingStoreIsReportedAndDelaysNoWrite(t *testing.T) {
-	for f, want := range map[fault]string{unreachable: "refused", hangs: "no progress", truncatesUploads: "truncated"} {
-		store := newStore(t)
+	t.Parallel()
+	for _, f := range tier.Pick([]fault{hangs}, []fault{unreachable, hangs, truncatesUploads}) {
+		store, want := newStore(t), map[fault]string{unreachable: "refused", hangs: "no progress", truncatesUploads: "truncated"}[f]
 		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 			leader, follower := c.Node(c.Leader()), c.Node(c.Followers()[0])
 			set(t, leader, x, 0)
@@ -182,6 +185,7 @@ func wantRestored(t *testing.T, nodes []*cluster.Node, value any, lost uint64) {
 }
 
 func TestNewClusterRestoresBeforeItServes(t *testing.T) {
+	t.Parallel()
 	public, both := newKeys(t)
 	for _, reason := range []string{"refused", "no age identity"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -226,6 +230,7 @@ func TestNewClusterRestoresBeforeItServes(t *testing.T) {
 }
 
 func TestLeaderRejectsWritesOfAMemberThatDoesNotRestore(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore(t)
 		archive := &backup.Archive{Store: store}
@@ -251,11 +256,12 @@ func writeSeconds(node *cluster.Node) float64 {
 }
 
 func TestRestoreSurvivesTheCrashOfAnyMember(t *testing.T) {
+	t.Parallel()
 	large := map[string]any{}
 	for i := range 8 {
 		large[fmt.Sprint(i)] = strings.Repeat("x", 100<<10)
 	}
-	for victim := range 3 {
+	for victim := range tier.Pick(1, 3) {
 		synctest.Test(t, func(t *testing.T) {
 			store := newStore(t)
 			archive := &backup.Archive{Store: store}
@@ -291,6 +297,7 @@ func TestRestoreSurvivesTheCrashOfAnyMember(t *testing.T) {
 }
 
 func TestRestoreFromLeavesAClusterWithDataAlone(t *testing.T) {
+	t.Parallel()
 	store := newStore(t)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		set(t, c.Node("a"), x, 1)
@@ -315,6 +322,7 @@ func TestRestoreFromLeavesAClusterWithDataAlone(t *testing.T) {
 }
 
 func TestAccidentalClusterDisplacesNoBackup(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore(t)
 		archive := &backup.Archive{Store: store, Recent: 1, Daily: -1}

@@ -58,14 +58,14 @@ func entriesOf(objects []Object) []Entry {
 		}
 		if _, seen := places[m[1]]; !seen {
 			var e Entry
-			var errs [6]error
-			e.Time, errs[0] = time.Parse(timeLayout, m[2])
-			e.Revision, errs[1] = strconv.ParseUint(m[3], 10, 64)
-			e.Items, errs[2] = strconv.Atoi(m[4])
-			e.Cluster, errs[3] = strconv.ParseUint(m[5], 16, 64)
-			e.Source, errs[4] = strconv.ParseUint(m[6], 16, 64)
-			e.Settings, errs[5] = strconv.ParseUint(m[7], 16, 64)
-			if cmp.Or(errs[:]...) != nil {
+			var failures [6]error
+			e.Time, failures[0] = time.Parse(timeLayout, m[2])
+			e.Revision, failures[1] = strconv.ParseUint(m[3], 10, 64)
+			e.Items, failures[2] = strconv.Atoi(m[4])
+			e.Cluster, failures[3] = strconv.ParseUint(m[5], 16, 64)
+			e.Source, failures[4] = strconv.ParseUint(m[6], 16, 64)
+			e.Settings, failures[5] = strconv.ParseUint(m[7], 16, 64)
+			if cmp.Or(failures[:]...) != nil {
 				continue
 			}
 			places[m[1]], entries = len(entries), append(entries, e)
@@ -80,6 +80,27 @@ func entriesOf(objects []Object) []Entry {
 	}
 	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Or(cmp.Compare(b.Revision, a.Revision), b.Time.Compare(a.Time)) })
 	return entries
+}
+
+// rivalOf returns a backup that another cluster of the same name took after the cluster of entries[0] took its
+// last. The two clusters then ran side by side, as when a member that had lost its disk restored a backup by
+// accident, and a higher revision does not mean newer data.
+//
+// A later time can also come from a wrong clock. A backup is therefore no rival if it is dated after now, or if
+// it precedes the restore that began the cluster of entries[0], which raised the revision to the time in microseconds.
+func rivalOf(entries []Entry, now time.Time) (rival Entry, found bool) {
+	first, last := entries[0], time.UnixMicro(int64(entries[0].Revision))
+	for _, e := range entries {
+		if e.Source == first.Source && e.Time.After(last) {
+			last = e.Time
+		}
+	}
+	for _, e := range entries {
+		if e.Cluster == first.Cluster && e.Verified && e.Time.After(last) && !e.Time.After(now) {
+			return e, true
+		}
+	}
+	return Entry{}, false
 }
 
 // expired returns the entries that the retention no longer needs after latest was verified: of those

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -28,9 +29,10 @@ func postdate(t *testing.T, store *faultyStore) {
 }
 
 func TestBackupFromTheFutureHidesNeitherALaterOneNorAFailure(t *testing.T) {
+	t.Parallel()
 	store := newStore(t)
 	archive := &backup.Archive{Store: store}
-	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+	clustertest.Run(t, tier.Pick(1, 3), func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node(c.Leader())
 		must(node.Apply(t.Context(), cluster.Set(x, 1), cluster.Expire(x, time.Hour)))
 		c.Advance(time.Second)
@@ -67,6 +69,7 @@ func (s deniedStore) Delete(ctx context.Context, name string) error {
 }
 
 func TestUndeletableBackupDoesNotStopTheRetention(t *testing.T) {
+	t.Parallel()
 	store := newStore(t)
 	archive := &backup.Archive{Store: deniedStore{store}, Recent: 1, Daily: -1}
 	var latest backup.Entry
@@ -90,6 +93,7 @@ func (s badSector) Get(ctx context.Context, name string) (io.ReadCloser, error) 
 }
 
 func TestUnreadableBackupOfAnIdleClusterIsReplaced(t *testing.T) {
+	t.Parallel()
 	store := newStore(t)
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		set(t, c.Node("a"), x, 1)
@@ -101,6 +105,7 @@ func TestUnreadableBackupOfAnIdleClusterIsReplaced(t *testing.T) {
 }
 
 func TestRestoredClusterDoesNotClaimThatItWasEmptyBefore(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		archive := &backup.Archive{Store: newStore(t)}
 		config := cluster.BackupConfig{To: archive, RestoreFrom: archive}
@@ -121,6 +126,7 @@ func TestRestoredClusterDoesNotClaimThatItWasEmptyBefore(t *testing.T) {
 }
 
 func TestMirrorServesNothingBeforeTheRestore(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore(t)
 		archive := &backup.Archive{Store: store}
@@ -146,13 +152,14 @@ func TestMirrorServesNothingBeforeTheRestore(t *testing.T) {
 }
 
 func TestFullClusterIsBackedUpAndRestored(t *testing.T) {
+	t.Parallel()
 	store := newStore(t)
 	archive := &backup.Archive{Store: store}
 	tune := func(cfg *cluster.Config) {
 		cfg.MemoryBudget, cfg.Backups = 16<<20, cluster.BackupConfig{To: archive, RestoreFrom: archive, Every: time.Minute}
 	}
 	var want *tree.Tree
-	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+	clustertest.Run(t, tier.Pick(1, 3), func(t *testing.T, c *clustertest.Cluster) {
 		for i, size := 0, 64<<10; size > 0; i++ {
 			if _, err := c.Node("a").Put(t.Context(), x.Child(fmt.Sprint(i)), strings.Repeat("x", size)); errors.Is(err, cluster.ErrQuota) {
 				size /= 4
@@ -163,7 +170,7 @@ func TestFullClusterIsBackedUpAndRestored(t *testing.T) {
 		c.Advance(2 * time.Minute)
 		want = c.Converged()
 	}, tune)
-	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+	clustertest.Run(t, tier.Pick(1, 3), func(t *testing.T, c *clustertest.Cluster) {
 		c.Advance(time.Minute)
 		got := c.Converged()
 		if !got.Root().Value().Equal(want.Root().Value()) || revisions(t, store)[0] != got.Revision() || got.Revision() <= want.Revision() {

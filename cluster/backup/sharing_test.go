@@ -20,6 +20,7 @@ func wantProblem(t *testing.T, node *cluster.Node, want string) {
 }
 
 func TestClusterWithAnotherNameNeitherWritesNorIsRestored(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store, second := newStore(t), newStore(t)
 		archive := &backup.Archive{Store: store}
@@ -45,6 +46,7 @@ func TestClusterWithAnotherNameNeitherWritesNorIsRestored(t *testing.T) {
 }
 
 func TestStatusReportsAnotherWriter(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		archive := &backup.Archive{Store: newStore(t)}
 		config := cluster.BackupConfig{To: archive, RestoreFrom: archive, Every: time.Second}
@@ -67,6 +69,7 @@ func TestStatusReportsAnotherWriter(t *testing.T) {
 }
 
 func TestMissingDirectoryIsReportedAndNotCreated(t *testing.T) {
+	t.Parallel()
 	store := newStore(t)
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node(c.Leader())

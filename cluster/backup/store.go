@@ -16,7 +16,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
+	"syscall"
+
+	"example.com/gstate/internal/fsync"
 )
 
 // Store is a flat set of named objects. Its methods must be safe for concurrent use, and return when
@@ -24,7 +26,7 @@ import (
 //
 // A store that buffers much of an upload should also have the method BufferBytes() int64. The node
 // reserves that much memory during Put. With the method Locate(name string) string, errors give an
-// object's full path or URL.
+// object's full path or URL. A store that is part of a hierarchy should implement [Browser].
 type Store interface {
 	// Put reads content to its end and stores it durably. It fails if reading fails.
 	Put(ctx context.Context, name string, content io.Reader) error
@@ -56,21 +58,31 @@ func (d Dir) Put(_ context.Context, name string, content io.Reader) error {
 	path := d.Locate(name)
 	file, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
-		return err
+		return explainWrite(d, err)
 	}
 	defer os.Remove(file.Name())
 	_, err = io.Copy(file, content)
 	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(file.Name(), path); err != nil || runtime.GOOS == "windows" {
-		return err // Windows cannot sync a directory
-	}
-	dir, err := os.Open(string(d))
-	if err != nil {
+	if err := os.Rename(file.Name(), path); err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return fsync.Dir(string(d))
+}
+
+// explainWrite adds the remedy to a failure to create a file in d.
+func explainWrite(d Dir, err error) error {
+	if absolute, failed := filepath.Abs(string(d)); failed == nil {
+		d = Dir(absolute)
+	}
+	switch {
+	case errors.Is(err, syscall.EROFS):
+		return fmt.Errorf("%w: mount the volume for writing; under systemd, add ReadWritePaths=%s to the unit", err, d)
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w: mount the volume, and let the node's user write to %s", err, d)
+	}
+	return err
 }
 
 // Get implements [Store].
@@ -87,6 +99,8 @@ func (d Dir) List(context.Context) ([]Object, error) {
 	var objects []Object
 	for _, file := range files {
 		switch info, err := os.Stat(d.Locate(file.Name())); {
+		case errors.Is(err, fs.ErrNotExist) && file.Type() == fs.ModeSymlink:
+			objects = append(objects, Object{Name: file.Name()}) // its target may be on a missing volume
 		case errors.Is(err, fs.ErrNotExist): // just deleted
 		case err != nil:
 			return nil, err
@@ -95,6 +109,26 @@ func (d Dir) List(context.Context) ([]Object, error) {
 		}
 	}
 	return objects, err
+}
+
+// Browse implements [Browser].
+func (d Dir) Browse(_ context.Context, dir string) ([]string, error) {
+	store, err := filepath.Abs(string(d))
+	if err != nil {
+		return nil, err
+	}
+	path := filepath.Join(store, dir)
+	if filepath.Base(dir) == ".." && path == filepath.Join(store, filepath.Dir(dir)) {
+		return nil, fs.ErrNotExist // the parent of the root is the root
+	}
+	files, err := os.ReadDir(path)
+	names := make([]string, len(files))
+	for i, file := range files {
+		if names[i] = file.Name(); file.IsDir() {
+			names[i] += "/"
+		}
+	}
+	return names, err
 }
 
 // Delete implements [Store].

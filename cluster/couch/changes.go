@@ -8,7 +8,6 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,62 +17,36 @@ import (
 	"example.com/gstate/tree"
 )
 
-// position is a sequence ID of the changes feed. Each document appears in the feed once, at the position
-// of its latest change.
-type position struct {
-	// revision is a tree revision. id orders the documents changed in the same revision.
-	revision uint64
-	id       string
-}
-
-// afterAllIDs sorts after every document ID, because IDs are valid UTF-8.
-const afterAllIDs = "\xff"
-
-// String returns the wire form: "17-items.5", or "17" for the end of revision 17.
-func (p position) String() string {
-	if p.id == afterAllIDs {
-		return strconv.FormatUint(p.revision, 10)
-	}
-	return strconv.FormatUint(p.revision, 10) + "-" + p.id
-}
-
-// parsePosition is the inverse of position.String.
-func parsePosition(text string) (position, error) {
-	number, id, within := strings.Cut(text, "-")
-	revision, err := strconv.ParseUint(number, 10, 64)
-	if err != nil {
-		return position{}, badRequest("Malformed sequence supplied in 'since' parameter: %.60q", text)
-	}
-	if !within {
-		id = afterAllIDs
-	}
-	return position{revision, id}, nil
-}
-
-func (p position) compare(other position) int {
-	return cmp.Or(cmp.Compare(p.revision, other.revision), strings.Compare(p.id, other.id))
-}
-
-// position returns the position of the document's latest change.
-func (d document) position() position { return position{d.changed, d.id} }
-
 // changes serves _changes as a normal, longpoll or continuous feed.
 func (h *handler) changes(c *call) error {
 	options, err := c.parseFeedOptions()
 	if err != nil {
 		return err
 	}
-	t, err := h.node.ReadAt(c.ctx, options.since.revision) // the client must never see an older state
+	t, err := h.node.ReadAt(c.ctx, 0)
 	if err != nil {
 		return err
+	}
+	// The protocol's reset, for a sequence from a cluster that this one has replaced, is to rewind the feed.
+	sequences, since := h.sequencer(), options.since.position
+	if sequences.isForeign(options.since) {
+		since = feedStart
+	}
+	if t.Revision() < since.revision { // the client must never see an older state
+		if t, err = h.node.Read(c.ctx); err != nil {
+			return err
+		}
+	}
+	if t.Revision() < since.revision { // this cluster has not issued the sequence
+		since = feedStart
 	}
 	x := h.indexes.get(c.db, t, c.memory.Account())
 	t = x.tree
 	if options.now {
-		options.since = c.db.last(t)
+		since = c.db.last(t)
 	}
-	f := &feed{handler: h, call: c, options: options, current: t, at: options.since, out: bufio.NewWriterSize(c, chunkBytes)}
-	first := f.changedSince(x, options.since)
+	f := &feed{handler: h, call: c, options: options, sequences: sequences, current: t, at: since, out: bufio.NewWriterSize(c, chunkBytes)}
+	first := f.changedSince(x, since)
 	if options.feed == "normal" || options.feed == "longpoll" && first.len > 0 {
 		return f.list(first)
 	}
@@ -82,7 +55,7 @@ func (h *handler) changes(c *call) error {
 
 type feedOptions struct {
 	feed        string
-	since       position
+	since       sequence
 	now         bool // since=now: start at the database's current position
 	limit       int
 	descending  bool
@@ -116,7 +89,7 @@ func (c *call) parseFeedOptions() (a feedOptions, err error) {
 		}
 	}
 	if a.now = since == "now"; !a.now {
-		if a.since, err = parsePosition(since); err != nil {
+		if a.since, err = parseSequence(since); err != nil {
 			return a, err
 		}
 	}
@@ -188,7 +161,7 @@ type change struct {
 
 func (f *feed) line(found document) ([]byte, error) {
 	row := change{
-		Seq: found.position().String(), ID: found.id, Deleted: found.deleted(),
+		Seq: f.sequences.format(found.position()), ID: found.id, Deleted: found.deleted(),
 		Changes: []listed{{Rev: found.history.revision()}},
 	}
 	if f.options.allLeaves && len(found.closed.ids) > 0 {
@@ -207,6 +180,8 @@ type feed struct {
 	handler *handler
 	call    *call
 	options feedOptions
+	// sequences formats the feed's positions.
+	sequences sequencer
 	// current is the tree whose changes are being sent. The client has those up to at.
 	current *tree.Tree
 	at      position
@@ -289,7 +264,7 @@ func (f *feed) send(changed listing) error {
 
 // finish writes the end of the response, however the feed ended, so that the client can resume.
 func (f *feed) finish() {
-	end, _ := marshal(map[string]any{"last_seq": f.at.String(), "pending": f.pending}) // cannot fail
+	end, _ := marshal(map[string]any{"last_seq": f.sequences.format(f.at), "pending": f.pending}) // cannot fail
 	if f.options.feed != "continuous" {
 		end = append([]byte("],\n"), end[1:]...)
 	}
@@ -365,6 +340,9 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 	t, err := f.handler.node.ReadAt(ctx, revision)
 	if err != nil {
 		return err
+	}
+	if f.sequences.issued == "" { // a feed may outlast an upgrade
+		f.sequences = f.handler.sequencer()
 	}
 	changed, gone := f.changedIn(t)
 	for _, made := range f.handler.write(ctx, f.call.db, gone) {

@@ -71,14 +71,18 @@ func (c *client) send(request string) *http.Response {
 
 var revision = regexp.MustCompile(`([0-9]+)-([0-9a-f]{32})`)
 
-// note records the revisions in a response, and replaces their hashes with #.
+// origin matches the part of a sequence that identifies its cluster.
+var origin = regexp.MustCompile(`-_[0-9a-f]{8}\b`)
+
+// note records the revisions in a response, and replaces their hashes with #. It also removes the
+// origin of sequences, which leaves them as earlier releases issued them.
 func (c *client) note(text string) string {
 	for _, found := range revision.FindAllString(text, -1) {
 		if n := len(c.revisions); n == 0 || c.revisions[n-1] != found {
 			c.revisions = append(c.revisions, found)
 		}
 	}
-	return revision.ReplaceAllString(text, "$1-#")
+	return revision.ReplaceAllString(origin.ReplaceAllString(text, ""), "$1-#")
 }
 
 // call sends a request and returns the status and body of the response.

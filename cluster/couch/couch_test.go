@@ -135,8 +135,8 @@ func TestEndpoints(t *testing.T) {
 			200 {"results":[],"last_seq":"2","pending":0}
 			GET a/db/_changes?since=x
 			400 {"error":"bad_request",...
-			GET a/db/_changes?since=99
-			504 {"error":"timeout",...
+			GET a/db/_changes?since=99&descending=true&limit=1
+			200 {"results":[{"seq":"2-a","id":"a","changes":[{"rev":"2-#"}],"deleted":true}],"last_seq":"2-a","pending":2}
 			GET a/db/_changes?feed=eventsource
 			400 {"error":"bad_request",...
 			GET a/db/_changes?feed=continuous&heartbeat=10

@@ -122,15 +122,15 @@ func FuzzHistory(f *testing.F) {
 
 // FuzzPosition parses arbitrary sequence IDs.
 func FuzzPosition(f *testing.F) {
-	for _, seed := range []string{"0", "17", "17-items.5", "17-", "x", "-1", "18446744073709551616"} {
+	for _, seed := range []string{"0", "17", "17-items.5", "17-", "17-_5e1f03ab", "17-_5e1f03ab-a-b", "x", "-1", "18446744073709551616"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		parsed, err := parsePosition(text)
+		parsed, err := parseSequence(text)
 		if err != nil {
 			return
 		}
-		if again, err := parsePosition(parsed.String()); err != nil || again != parsed {
+		if again, err := parseSequence(parsed.String()); err != nil || again != parsed {
 			t.Errorf("%q became %+v and then %+v, %v", text, parsed, again, err)
 		}
 	})

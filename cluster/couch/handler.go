@@ -261,8 +261,8 @@ func (h *handler) info(c *call) error {
 	}
 	x := h.indexes.get(c.db, t, c.memory.Account())
 	return c.respond(http.StatusOK, map[string]any{
-		"db_name": c.db.name, "doc_count": x.byID.len(), "doc_del_count": x.byChange.len() - x.byID.len(), "update_seq": c.db.last(x.tree).String(),
-		"instance_start_time": "0", "compact_running": false, "purge_seq": 0,
+		"db_name": c.db.name, "doc_count": x.byID.len(), "doc_del_count": x.byChange.len() - x.byID.len(),
+		"update_seq": h.sequencer().format(c.db.last(x.tree)), "instance_start_time": "0", "compact_running": false, "purge_seq": 0,
 	})
 }
 

@@ -24,8 +24,9 @@ const releaseMarkerTTLs = 4
 // up, or whose lease expires, before the group is complete is not counted. A
 // Barrier is safe for concurrent use.
 type Barrier struct {
-	node Node
-	path tree.Path
+	node   Node
+	recipe cluster.Recipe
+	path   tree.Path
 	// Each party that arrives adds an entry under waiting. The nth party's write moves all entries to
 	// released, and each party then deletes its own.
 	waiting, released tree.Path
@@ -51,6 +52,7 @@ func NewBarrier(node Node, path tree.Path, n int, ttl time.Duration) (*Barrier, 
 	path = slices.Clone(path)
 	return &Barrier{
 		node: node, path: path, n: n, ttl: ttl,
+		recipe:  declaration(path, KindBarrier, cluster.ClassLive, layout{"waiting": hasRandomKey, "met": hasRandomKey}.accepts),
 		waiting: path.Child("waiting"), released: path.Child("met"),
 	}, nil
 }
@@ -79,7 +81,7 @@ func (b *Barrier) arrive(ctx context.Context, key string) (met bool, err error) 
 		}
 		return b.enter(tx, key)
 	}
-	entry, err := acquireLeaseWith(ctx, b.node, b.waiting.Child(key), b.ttl, transact(b.node, run))
+	entry, err := acquireLeaseWith(ctx, b.node, b.recipe, b.waiting.Child(key), b.ttl, transact(b.node, run))
 	if err != nil {
 		return false, err
 	}
@@ -90,6 +92,9 @@ func (b *Barrier) arrive(ctx context.Context, key string) (met bool, err error) 
 // enter adds a waiting party, or opens the barrier if the party is the nth. It replaces any earlier entry
 // with the same key.
 func (b *Barrier) enter(tx *cluster.Tx, key string) error {
+	if err := tx.Do(cluster.Consume(b.recipe)); err != nil {
+		return err
+	}
 	keys := slices.DeleteFunc(tx.Keys(b.waiting), func(other string) bool { return other == key })
 	if len(keys)+1 < b.n {
 		own := b.waiting.Child(key)
@@ -120,7 +125,7 @@ func (b *Barrier) await(ctx context.Context, entry *lease, key string) (met bool
 		return true, nil
 	}
 	if ctx.Err() != nil {
-		go withdraw(b.node, entry.path, b.ttl, entry.token)
+		withdraw(b.node, entry.path, b.ttl, entry.token)
 		return false, context.Cause(ctx)
 	}
 	return false, err

@@ -14,8 +14,9 @@ import (
 // Counter is an int64 that any instance can add to atomically. Each successful Add
 // is applied exactly once. A Counter is safe for concurrent use.
 type Counter struct {
-	node Node
-	path tree.Path
+	node   Node
+	recipe cluster.Recipe
+	path   tree.Path
 }
 
 // NewCounter returns the counter stored at path. A missing item counts as zero.
@@ -25,7 +26,12 @@ func NewCounter(node Node, path tree.Path) (*Counter, error) {
 	if err := validate(node, path); err != nil {
 		return nil, wrap("new counter", path, err)
 	}
-	return &Counter{node: node, path: slices.Clone(path)}, nil
+	return &Counter{node: node, recipe: declaration(path, KindCounter, cluster.ClassData, acceptsNumber), path: slices.Clone(path)}, nil
+}
+
+// acceptsNumber implements cluster.Recipe.Accepts for the items to which cluster.Add applies.
+func acceptsNumber(e cluster.Existing) bool {
+	return e.Item.IsLeaf() && (e.Item.Kind() == tree.Null || e.Item.Value().IsNumber())
 }
 
 // Add adds delta, which may be negative, and returns the new value. It blocks until
@@ -35,7 +41,7 @@ func NewCounter(node Node, path tree.Path) (*Counter, error) {
 // After [cluster.ErrOutcomeUnknown], calling Add again could add twice. Pass the
 // write ID in the error to [cluster.Node.Outcome] instead.
 func (c *Counter) Add(ctx context.Context, delta int64) (int64, error) {
-	result, err := c.node.Apply(ctx, cluster.Add(c.path, delta))
+	result, err := c.node.Apply(ctx, cluster.Add(c.path, delta), cluster.Declare(c.recipe))
 	return result.Value(0).Int(), wrap("counter", c.path, err)
 }
 
@@ -60,10 +66,14 @@ func (c *Counter) Get(ctx context.Context) (int64, error) {
 // have higher numbers. The numbers from one IDs value increase; those from
 // different values interleave. The unused part of a block is lost when the process
 // exits. An IDs is safe for concurrent use.
+//
+// Neither a revert nor a restore makes it repeat a number. After a restore, the numbers may
+// continue above the Unix time in microseconds. Deleting its path starts it again at 1.
 type IDs struct {
-	node Node
-	path tree.Path
-	size int64
+	node   Node
+	recipe cluster.Recipe
+	path   tree.Path
+	size   int64
 	// left holds the current block. Receiving from it locks the block.
 	left chan block
 }
@@ -85,6 +95,7 @@ func NewIDs(node Node, path tree.Path, size int) (*IDs, error) {
 		return nil, wrap("new ids", path, err)
 	}
 	s := &IDs{node: node, path: slices.Clone(path), size: int64(size), left: make(chan block, 1)}
+	s.recipe = declaration(path, KindIDs, cluster.ClassSequence, acceptsNumber)
 	s.left <- block{next: 1, last: 0}
 	return s, nil
 }
@@ -101,9 +112,9 @@ func (s *IDs) Next(ctx context.Context) (int64, error) {
 	}
 	defer func() { s.left <- b }()
 	if b.next > b.last {
-		// The condition always holds. It tells this write from an ordinary increment, which a full
-		// cluster rejects; see fsm.Coordination.
-		result, err := s.node.Apply(ctx, cluster.Add(s.path, s.size).If(cluster.Missing(tree.Path{rand.Text()})))
+		// The condition always holds. A full cluster below feature level 5 needs it to tell this write
+		// from an ordinary increment.
+		result, err := s.node.Apply(ctx, cluster.Add(s.path, s.size).If(cluster.Missing(tree.Path{rand.Text()})), cluster.Consume(s.recipe))
 		if err != nil {
 			return 0, wrap("next id", s.path, err)
 		}

@@ -5,8 +5,10 @@
 //   - [Election]: leader election among the instances of a service.
 //   - [Barrier]: a rendezvous of n parties.
 //   - [Counter] and [IDs]: an atomic counter and a unique ID generator.
+//   - [Jobs]: typed background jobs, with workers that retry, time out and stop gracefully.
 //   - [Queue]: a work queue with at-least-once delivery, delayed tasks, backoff and dead letters.
 //   - [Partitions]: a balanced division of work among the live instances.
+//   - [Supervisor]: one running function for each entry of a map, on one of the instances.
 //   - [Schedule]: a periodic job, each firing of which runs on one instance.
 //   - [Members]: a service registry.
 //   - [Reaction]: a change handler that runs on one instance at a time.
@@ -26,7 +28,8 @@
 //	_, err = node.Set(held.Context(), tree.Path{"report"}, text, held.Condition())
 //
 // Each recipe stores ordinary items below the path that you give it. Store nothing
-// else there. A lock, election, barrier, queue, registry or set of partitions that is not in use leaves
+// else there. The recipe declares that path to the cluster (see [cluster.Declare]), and its calls fail with
+// [cluster.ErrWrongKind] if the path holds other data or another kind of recipe. A lock, election, barrier, queue, registry or set of partitions that is not in use leaves
 // no items behind. All recipes are safe for concurrent use.
 //
 // Locks are leases: if the holder crashes or loses contact with the quorum, the

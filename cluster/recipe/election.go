@@ -36,7 +36,7 @@ type Leadership struct{ *Held }
 // NewElection does not contact the cluster. It returns an error if node is nil,
 // path is empty or invalid, or ttl is below [MinTTL].
 func NewElection(node Node, path tree.Path, ttl time.Duration) (*Election, error) {
-	l, err := newWaitQueue(node, path, ttl, "campaign")
+	l, err := newWaitQueue(node, LockAt(path), ttl, "campaign")
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +16,9 @@ import (
 type lease struct {
 	*Term
 	node Node
-	path tree.Path
+	// recipe describes the recipe that the item belongs to.
+	recipe cluster.Recipe
+	path   tree.Path
 	// token is the revision that created the item.
 	token uint64
 	// refreshDone is closed when no goroutine refreshes the lease any longer.
@@ -31,13 +33,13 @@ type pendingRelease struct {
 	kind string
 }
 
-// acquireLease atomically inserts a leased item and applies more. It does not start refreshing the lease; see
+// acquireLease atomically inserts a leased item, applies more and declares r. It does not start refreshing the lease; see
 // startRefresh. On error, any item that it created is deleted or expires within ttl.
 func acquireLease(
-	ctx context.Context, node Node, path tree.Path, value any, ttl time.Duration, more ...cluster.Op,
+	ctx context.Context, node Node, r cluster.Recipe, path tree.Path, value any, ttl time.Duration, more ...cluster.Op,
 ) (*lease, error) {
-	return acquireLeaseWith(ctx, node, path, ttl, func(ctx context.Context) (cluster.Result, error) {
-		return node.Apply(ctx, append(leased(path, value, ttl), more...)...)
+	return acquireLeaseWith(ctx, node, r, path, ttl, func(ctx context.Context) (cluster.Result, error) {
+		return node.Apply(ctx, slices.Concat(leased(path, value, ttl), more, []cluster.Op{cluster.Consume(r)})...)
 	})
 }
 
@@ -64,21 +66,27 @@ func transact(node Node, run func(tx *cluster.Tx) error) write {
 	return func(ctx context.Context) (cluster.Result, error) { return node.Transact(ctx, run) }
 }
 
-// acquireLeaseWith is like acquireLease, but uses a custom write, which must include the operations from leased.
-func acquireLeaseWith(ctx context.Context, node Node, path tree.Path, ttl time.Duration, write write) (*lease, error) {
+// acquireLeaseWith is like acquireLease, but uses a custom write, which must include the operations from leased
+// and declare r.
+func acquireLeaseWith(ctx context.Context, node Node, r cluster.Recipe, path tree.Path, ttl time.Duration, write write) (*lease, error) {
 	sent := time.Now()
 	result, err := write(ctx)
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
-		go withdrawUnknown(node, path, ttl, unknown.ID)
+		withdrawUnknown(node, path, ttl, unknown.ID)
 	}
 	if err != nil {
 		return nil, err
 	}
+	return newLease(ctx, node, r, path, ttl, sent, result.Revision), nil
+}
+
+// newLease returns the lease of the item that revision token has created, by a write that was sent at the given time.
+func newLease(ctx context.Context, node Node, r cluster.Recipe, path tree.Path, ttl time.Duration, sent time.Time, token uint64) *lease {
 	// The lease must outlive the caller's context and its deadline.
 	term := NewTerm(context.WithoutCancel(ctx), ttl, sent, func() error {
 		return fmt.Errorf("%w: not refreshed before its deadline", ErrLost)
 	})
-	return &lease{Term: term, node: node, path: path, token: result.Revision, refreshDone: make(chan struct{})}, nil
+	return &lease{Term: term, node: node, recipe: r, path: path, token: token, refreshDone: make(chan struct{})}
 }
 
 // resume returns a new lease for the item of l, which has ended locally. It returns ErrLost if the item is
@@ -87,9 +95,8 @@ func (l *lease) resume(ctx context.Context) (*lease, error) {
 	if done, err := l.resolve(ctx, ""); done {
 		return nil, lost(err)
 	}
-	return acquireLeaseWith(ctx, l.node, l.path, l.ttl, func(ctx context.Context) (cluster.Result, error) {
-		_, err := l.node.Apply(ctx, cluster.Expire(l.path, l.ttl).If(l.held()))
-		return cluster.Result{Revision: l.token}, err
+	return acquireLeaseWith(ctx, l.node, l.recipe, l.path, l.ttl, func(ctx context.Context) (cluster.Result, error) {
+		return cluster.Result{Revision: l.token}, l.renew(ctx)
 	})
 }
 
@@ -128,12 +135,21 @@ func (l *lease) pause(d time.Duration) bool {
 // extend refreshes the lease once.
 func (l *lease) extend(ctx context.Context) error {
 	sent := time.Now()
-	_, err := l.node.Apply(ctx, cluster.Expire(l.path, l.ttl).If(l.held()))
+	err := l.renew(ctx)
 	if err == nil {
 		l.Renew(sent)
 	}
 	return err
 }
+
+// renew restarts the item's TTL. It also declares a recipe that has been running since before an upgrade.
+func (l *lease) renew(ctx context.Context) error {
+	_, err := l.node.Apply(ctx, cluster.Expire(l.path, l.ttl).If(l.held()), cluster.Declare(optional(l.recipe)))
+	return err
+}
+
+// consume returns the operation that gets a write of the holder the room beyond a limit.
+func (l *lease) consume() cluster.Op { return cluster.Consume(optional(l.recipe)) }
 
 // held returns the condition that the item exists and belongs to this lease.
 func (l *lease) held() cluster.Condition { return fence(l.path, l.token) }
@@ -180,10 +196,16 @@ func (l *lease) stopRefresh() {
 // releaseGrace is how long a release may take after its context is done.
 const releaseGrace = 5 * time.Second
 
+// boundedRelease marks a context whose owner already lets it outlive a stop, so that a release ends with it.
+type boundedRelease struct{ context.Context }
+
 // releaseContext returns the context for the write that releases something. Callers release on their way
 // out, often because ctx was cancelled, and others wait for the release. The result therefore outlives
 // the cancellation of ctx by grace. It keeps a deadline that has not passed yet.
 func releaseContext(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	if bounded, ok := ctx.(boundedRelease); ok {
+		return bounded.Context, func() {}
+	}
 	detached, stopDeadline := context.WithoutCancel(ctx), context.CancelFunc(func() {})
 	if deadline, ok := ctx.Deadline(); ok && time.Now().Before(deadline) {
 		detached, stopDeadline = context.WithDeadline(detached, deadline)
@@ -213,7 +235,8 @@ func (l *lease) release(ctx context.Context, kind string, ops ...cluster.Op) err
 	if done, err := l.resolve(ctx, kind); done {
 		return err
 	}
-	_, err := l.node.Apply(ctx, append(ops, cluster.Remove(l.path).If(l.held()))...)
+	// The removal comes first, so that ops may end with cluster.DeleteWhenEmpty.
+	_, err := l.node.Apply(ctx, append([]cluster.Op{cluster.Remove(l.path).If(l.held())}, ops...)...)
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
 		l.pending.Store(&pendingRelease{unknown.ID, kind})
 	}
@@ -246,122 +269,4 @@ func (l *lease) resolve(ctx context.Context, kind string) (done bool, err error)
 	}
 	l.pending.Store(nil)
 	return false, nil
-}
-
-// abandon ends the lease locally and deletes its item in the background.
-func (l *lease) abandon() {
-	l.stopRefresh()
-	go withdraw(l.node, l.path, l.ttl, l.token)
-}
-
-// withdraw makes a best-effort attempt to delete a leased item.
-func withdraw(node Node, path tree.Path, ttl time.Duration, token uint64) {
-	cleanUp(node, ttl, cluster.Remove(path).If(cluster.Held(path, token)))
-}
-
-// cleanUp applies a deletion. It gives up when the item's lease would have expired anyway, or when the node is closed.
-func cleanUp(node Node, ttl time.Duration, deletion cluster.Op) {
-	ctx, cancel := context.WithTimeout(context.Background(), ttl)
-	defer cancel()
-	_, _ = node.Apply(ctx, deletion)
-}
-
-// withdrawUnknown is like withdraw, for an item whose creation has an unknown outcome.
-func withdrawUnknown(node Node, path tree.Path, ttl time.Duration, id cluster.WriteID) {
-	ctx, cancel := context.WithTimeout(context.Background(), ttl)
-	defer cancel()
-	if result, err := node.Outcome(ctx, id); err == nil {
-		withdraw(node, path, ttl, result.Revision)
-	}
-}
-
-const (
-	// RefreshesPerTTL is how many times per TTL a lease is refreshed. The lease
-	// survives one refresh that is lost or delayed by a Raft election.
-	RefreshesPerTTL = 3
-	// RetriesPerTTL sets the retry interval: a failed refresh is retried after TTL
-	// / RetriesPerTTL.
-	RetriesPerTTL = 20
-	// marginDivisor sets the safety margin, TTL / marginDivisor, that a holder does not rely on. It covers
-	// clock drift and the time a program needs to notice that its context is cancelled.
-	marginDivisor = 5
-)
-
-// Term tracks a lease's deadline on the holder's monotonic clock. It is unrelated
-// to Raft terms. The cluster counts the TTL from when it applies a refresh. A Term
-// counts only [Reliable](ttl), from before that refresh was sent, so it expires
-// before the lease does.
-//
-// The locks in this package manage their own Term. Use one directly if you refresh
-// a lease by other means, such as the HTTP API. A Term never contacts the cluster.
-// It is safe for concurrent use.
-type Term struct {
-	ttl    time.Duration
-	late   func() error
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-
-	mu struct {
-		sync.Mutex
-		// until is the local deadline, at which timer fires.
-		until time.Time
-		timer *time.Timer
-	}
-}
-
-// NewTerm returns a Term for a lease of duration ttl. sent is the time just before
-// the write that granted the lease was sent. If the deadline passes, the Term's
-// context, which is derived from ctx, is canceled with the result of late as its
-// cause. late must not be nil or call the Term's methods, and may be called more
-// than once. Call [Term.End] to release the Term's timer.
-func NewTerm(ctx context.Context, ttl time.Duration, sent time.Time, late func() error) *Term {
-	t := &Term{ttl: ttl, late: late}
-	t.ctx, t.cancel = context.WithCancelCause(ctx)
-	t.mu.timer = time.AfterFunc(ttl, t.Check)
-	t.Renew(sent)
-	return t
-}
-
-// Reliable returns the part of a lease's ttl that its holder may rely on: four
-// fifths. The rest is a margin for clock drift and for the holder to stop its work.
-func Reliable(ttl time.Duration) time.Duration { return ttl - ttl/marginDivisor }
-
-// Context returns a context that is canceled when the deadline passes, [Term.End]
-// is called, or the context passed to [NewTerm] is done.
-func (t *Term) Context() context.Context { return t.ctx }
-
-// Renew sets the deadline to sent + [Reliable](ttl). Call it after a successful
-// refresh, with the time just before that refresh was sent. It does not revive a
-// Term whose context is already canceled.
-func (t *Term) Renew(sent time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.mu.until = sent.Add(Reliable(t.ttl))
-	t.mu.timer.Reset(time.Until(t.mu.until))
-}
-
-// Check cancels the Term's context if the deadline has passed. A timer normally
-// does this, but can fire late after the process was paused, so call Check before
-// acting on the lease.
-func (t *Term) Check() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !time.Now().Before(t.mu.until) {
-		t.cancel(t.late())
-	}
-}
-
-// Left returns the time until the deadline, which is negative once the deadline has
-// passed. [Term.End] does not affect it.
-func (t *Term) Left() time.Duration {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return time.Until(t.mu.until)
-}
-
-// End cancels the Term's context with cause and stops its timer. If the context is
-// already canceled, it keeps its first cause.
-func (t *Term) End(cause error) {
-	t.cancel(cause)
-	t.mu.timer.Stop()
 }

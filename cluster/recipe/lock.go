@@ -23,7 +23,7 @@ type Mutex struct{ queue waitQueue }
 // NewMutex does not contact the cluster. It returns an error if node is nil, path
 // is empty or invalid, or ttl is below [MinTTL].
 func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
-	l, err := newWaitQueue(node, path, ttl, "lock")
+	l, err := newWaitQueue(node, lockAt(path, false), ttl, "lock")
 	if err != nil {
 		return nil, err
 	}
@@ -37,9 +37,12 @@ func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
 // ctx bounds only the wait. Once acquired, the lock is held until [Held.Unlock] or
 // until its lease is lost; do the protected work under [Held.Context].
 //
+// Lock returns [cluster.ErrWrongKind] if the path holds other data or another recipe.
+//
 // On any error, such as that of ctx, [cluster.ErrClosed] or
-// [cluster.ErrOutcomeUnknown], the caller does not hold the lock. Its queue entry
-// is removed in the background or expires.
+// [cluster.ErrOutcomeUnknown], the caller does not hold the lock. Lock waits up to 1 s
+// to remove its queue entry, so the node can be shut down at once. If the cluster does
+// not respond in that time, the entry is removed in the background or expires.
 func (m *Mutex) Lock(ctx context.Context) (*Held, error) {
 	return m.queue.enter(ctx, true, m.queue.first)
 }
@@ -52,12 +55,15 @@ func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
 	l := m.queue
 	path := l.path.Child(rand.Text())
 	run := func(tx *cluster.Tx) error {
+		if err := tx.Do(cluster.Consume(l.recipe)); err != nil {
+			return err
+		}
 		if len(tx.Keys(l.path)) > 0 {
 			return ErrLocked
 		}
 		return tx.Do(append(leased(path, true, l.ttl), l.cleanup...)...)
 	}
-	taken, err := acquireLeaseWith(ctx, l.node, path, l.ttl, transact(l.node, run))
+	taken, err := acquireLeaseWith(ctx, l.node, l.recipe, path, l.ttl, transact(l.node, run))
 	if err != nil {
 		return nil, wrap("try lock", l.path, err)
 	}
@@ -139,7 +145,7 @@ const (
 // NewRWMutex does not contact the cluster. It returns an error if node is nil, path
 // is empty or invalid, or ttl is below [MinTTL].
 func NewRWMutex(node Node, path tree.Path, ttl time.Duration) (*RWMutex, error) {
-	l, err := newWaitQueue(node, path, ttl, "lock")
+	l, err := newWaitQueue(node, lockAt(path, false), ttl, "lock")
 	if err != nil {
 		return nil, err
 	}
@@ -191,13 +197,22 @@ func NewSemaphore(node Node, path tree.Path, n int, ttl time.Duration) (*Semapho
 	if n < 1 {
 		return nil, fmt.Errorf("new semaphore %v: %w: %d permits, must be at least 1", path, cluster.ErrInvalid, n)
 	}
-	l, err := newWaitQueue(node, path, ttl, "acquire")
+	l, err := newWaitQueue(node, declaration(path, KindSemaphore, cluster.ClassLive, acceptsSemaphore), ttl, "acquire")
 	if err != nil {
 		return nil, err
 	}
 	l.path = path.Child("line")
 	l.cleanup = deleteWhenEmpty(l.path, path)
 	return &Semaphore{queue: l, limit: path.Child("limit"), n: n}, nil
+}
+
+// acceptsSemaphore implements cluster.Recipe.Accepts. A reaction also has the child "line", but it
+// has "cursor" where a semaphore has "limit".
+func acceptsSemaphore(e cluster.Existing) bool {
+	_, limited := e.Item.Child("limit")
+	line, _ := e.Item.Child("line")
+	_, reaction := e.Item.Child("cursor")
+	return layout{"line": hasRandomKey}.accepts(e) && (e.Declared || !reaction && (limited || line.Len() == 0))
 }
 
 // Acquire blocks until it gets a permit or ctx is done. Release the permit with

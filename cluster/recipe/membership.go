@@ -56,7 +56,7 @@ func (m *Members) Join(ctx context.Context, name string, data any) (*Membership,
 		_, err = m.node.Apply(ctx, ops...)
 	}
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
-		go withdrawUnknown(m.node, path, m.ttl, unknown.ID)
+		withdrawUnknown(m.node, path, m.ttl, unknown.ID)
 	}
 	if err != nil {
 		return nil, wrap("join", path, err)
@@ -70,7 +70,7 @@ func (m *Members) Join(ctx context.Context, name string, data any) (*Membership,
 // entry returns the operations that create the entry.
 func (s *Membership) entry(data tree.Value) []cluster.Op {
 	ops := leased(s.path, map[string]any{"owner": s.owner, "data": data}, s.registry.ttl)
-	return append(ops, cluster.DeleteWhenEmpty(s.registry.path))
+	return append(ops, cluster.DeleteWhenEmpty(s.registry.path), cluster.Consume(s.registry.recipe))
 }
 
 // own returns the condition that the entry exists and belongs to this registration.
@@ -112,7 +112,7 @@ func (s *Membership) write(ctx context.Context, data *tree.Value) error {
 		last = *data
 	}
 	_, err := s.registry.node.Apply(ctx, cluster.Replace(s.path.Child("data"), last),
-		cluster.Expire(s.path, s.registry.ttl).If(s.own()))
+		cluster.Expire(s.path, s.registry.ttl).If(s.own()), cluster.Consume(optional(s.registry.recipe)))
 	if errors.Is(err, cluster.ErrNotFound) {
 		_, err = s.registry.node.Apply(ctx, s.entry(last)...)
 	}
@@ -160,9 +160,10 @@ func (s *Membership) Leave(ctx context.Context) error {
 // [Members.Join], and its entry expires about one TTL after its last refresh. The
 // registry is unrelated to the Raft membership. It is safe for concurrent use.
 type Members struct {
-	node Node
-	path tree.Path
-	ttl  time.Duration
+	recipe cluster.Recipe
+	node   Node
+	path   tree.Path
+	ttl    time.Duration
 }
 
 // Member is one entry of a [Members] registry.
@@ -184,7 +185,16 @@ func NewMembers(node Node, path tree.Path, ttl time.Duration) (*Members, error) 
 	if err != nil {
 		return nil, wrap("new members", path, err)
 	}
-	return &Members{node: node, path: slices.Clone(path), ttl: ttl}, nil
+	return &Members{node: node, recipe: declaration(path, KindMembers, cluster.ClassLive, acceptsMembers), path: slices.Clone(path), ttl: ttl}, nil
+}
+
+// acceptsMembers implements cluster.Recipe.Accepts.
+func acceptsMembers(e cluster.Existing) bool {
+	registration := func(entry tree.Item) bool {
+		owner, _ := entry.Child("owner")
+		return isRandomKey(owner.Value().Str()) && withField("data")(entry)
+	}
+	return e.Item.Kind() == tree.Object && (e.Declared || e.Item.Len() == 0 || anyOfFirst(e.Item, registration))
 }
 
 // List returns the registered instances, sorted by name. It performs a linearizable

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"log/slog"
 	"slices"
 	"strconv"
 	"time"
@@ -23,12 +22,15 @@ const (
 	MaxPartitions = 16384
 	// DefaultGrace is the default for [PartitionsConfig.Grace].
 	DefaultGrace = 10 * time.Second
+
+	// conflictReportInterval is how often an instance reports that it waits for instances with another Count.
+	conflictReportInterval = time.Minute
 )
 
 // PartitionsConfig configures [Partitions]. A zero field other than Count takes its default.
 type PartitionsConfig struct {
-	// Count is the number of partitions, from 1 to [MaxPartitions]. All instances that
-	// run at the same time must use the same.
+	// Count is the number of partitions, from 1 to [MaxPartitions]. An instance waits in
+	// [Partitions.Run] while instances with another Count are running.
 	Count int
 	// TTL is each instance's lease, and so roughly the time until a crash is noticed. It
 	// must be at least [MinTTL]. The default is [DefaultTTL].
@@ -36,13 +38,17 @@ type PartitionsConfig struct {
 	// Grace is how long the instances wait, after one has joined or left, before they
 	// rebalance. An instance that joins meanwhile takes unowned partitions at once, so a
 	// rolling deploy that replaces each instance within Grace moves each partition once.
-	// The default is [DefaultGrace], and a negative value means no wait.
+	// If the replacement has joined first, the partitions of an instance that leaves wait
+	// for at most 1 s. An instance must run for Grace before it gets partitions that have an
+	// owner. The default is [DefaultGrace], and a negative value means no wait.
 	Grace time.Duration
 	// Data is published with the instance's name, for example its address. See
 	// [Partitions.Data].
 	Data any
 	// Failed is called, possibly concurrently, when a partition's function fails, panics
-	// or hangs, or a limit rejects the claim of a partition. The default logs to [log/slog].
+	// or hangs, or a limit rejects the claim of a partition. While [Partitions.Run] waits for
+	// instances with another Count, Failed is called once a minute with partition 0 and an
+	// error that matches [cluster.ErrConflict]. The default logs to [cluster.Node.Logger].
 	Failed func(partition int, err error)
 }
 
@@ -51,8 +57,9 @@ type PartitionsConfig struct {
 // most one, and a change of instances moves as few partitions as possible. It is safe for
 // concurrent use.
 type Partitions struct {
-	node Node
-	path tree.Path
+	node   Node
+	recipe cluster.Recipe
+	path   tree.Path
 	// Each instance has a leased entry under instances. Each owned partition has a claim under
 	// owners, which holds the instance's name and is deleted with its entry.
 	instances, owners tree.Path
@@ -85,6 +92,49 @@ type Assignment struct {
 	Instances []Member
 }
 
+// Count returns the number of partitions.
+func (a Assignment) Count() int { return len(a.Owners) }
+
+// Unowned returns the partitions that have no owner, in ascending order.
+func (a Assignment) Unowned() []int {
+	var unowned []int
+	for p, owner := range a.Owners {
+		if owner == "" {
+			unowned = append(unowned, p)
+		}
+	}
+	return unowned
+}
+
+// AssignmentAt returns the assignment of the [Partitions] at path in t, with the Count of the
+// instances that are running. It needs no configuration, does not block, and takes time
+// proportional to that Count. ok is false if no instance is running or path holds other data.
+func AssignmentAt(t *tree.Tree, path tree.Path) (a Assignment, ok bool) {
+	s := &Partitions{instances: path.Child("instances"), owners: path.Child("owners")}
+	if s.countIn(t) == 0 {
+		return Assignment{}, false
+	}
+	return s.assignmentIn(t), true
+}
+
+// assignmentIn reads the assignment from t.
+func (s *Partitions) assignmentIn(t *tree.Tree) Assignment {
+	instances, _ := t.Get(s.instances)
+	claims, _ := t.Get(s.owners)
+	a := Assignment{Owners: make([]string, s.countIn(t)), Instances: membersOf(instances.Value())}
+	for key, claim := range claims.Children() {
+		if p, ok := partitionAt(key, len(a.Owners)); ok {
+			a.Owners[p] = claim.Value().Str()
+		}
+	}
+	return a
+}
+
+func (a Assignment) equal(b Assignment) bool {
+	return slices.Equal(a.Owners, b.Owners) &&
+		slices.EqualFunc(a.Instances, b.Instances, func(a, b Member) bool { return a.Name == b.Name && a.Data.Equal(b.Data) })
+}
+
 // NewPartitions returns the partitions stored at path, which must not be used for anything
 // else. It does not contact the cluster. It returns an error if node is nil, path is empty
 // or invalid, or a field of cfg is out of range.
@@ -100,9 +150,11 @@ func NewPartitions(node Node, path tree.Path, cfg PartitionsConfig) (*Partitions
 	}
 	path, cfg.Grace = slices.Clone(path), max(cmp.Or(cfg.Grace, DefaultGrace), 0)
 	if cfg.Failed == nil {
-		cfg.Failed = func(p int, err error) { slog.Error("partition failed", "path", path, "partition", p, "error", err) }
+		cfg.Failed = func(p int, err error) { logFailure(node, "partition failed", path, err, "partition", p) }
 	}
-	return &Partitions{node: node, path: path, instances: path.Child("instances"), owners: path.Child("owners"), cfg: cfg}, nil
+	stored := layout{"instances": withField("count"), "owners": func(claim tree.Item) bool { return claim.Kind() == tree.String }}
+	r := declaration(path, KindPartitions, cluster.ClassLive, stored.accepts)
+	return &Partitions{node: node, recipe: r, path: path, instances: path.Child("instances"), owners: path.Child("owners"), cfg: cfg}, nil
 }
 
 // Index returns the partition of key: the first 8 bytes of its SHA-256 hash, as a big-endian
@@ -136,15 +188,14 @@ func (s *Partitions) Data(name string) (data tree.Value, ok bool) {
 // stops, it yields an error and ends.
 func (s *Partitions) Watch(ctx context.Context) iter.Seq2[Assignment, error] {
 	return func(yield func(Assignment, error) bool) {
+		var last Assignment
 		for {
 			now := s.node.Tree()
-			instances, _ := now.Get(s.instances)
-			a := Assignment{Instances: membersOf(instances.Value())}
-			for _, claim := range s.ownershipIn(now, s.countIn(now)).claims {
-				a.Owners = append(a.Owners, claim.Value().Str())
-			}
-			if !yield(a, nil) {
-				return
+			if a := s.assignmentIn(now); !a.equal(last) {
+				last = Assignment{slices.Clone(a.Owners), slices.Clone(a.Instances)} // the caller may modify a
+				if !yield(a, nil) {
+					return
+				}
 			}
 			if err := awaitChange(ctx, s.node, s.path, now, time.Time{}); err != nil {
 				yield(Assignment{}, wrap("watch", s.path, err))
@@ -174,13 +225,14 @@ func (s *Partitions) countIn(t *tree.Tree) int {
 // ignores the cancellation, the partition stays with this instance, and
 // [PartitionsConfig.Failed] is called after one TTL. Other partitions still move.
 //
-// While another instance has the same name, Run waits for it to leave or expire. After the lease
+// While another instance has the same name, or instances use another Count, Run waits for them to
+// leave or expire. It reports another Count to [PartitionsConfig.Failed]. After the lease
 // is lost, Run joins again once all calls of work have returned. If the cluster has not expired
 // the lease yet, as after a loss of quorum, the instance keeps its partitions, with new tokens.
 //
 // Run always returns an error, after all calls of work have returned: the cause of ctx,
-// [cluster.ErrClosed], [cluster.ErrConflict] if running instances use another Count, or a failure
-// such as [cluster.ErrWrongKind] when the path holds other data.
+// [cluster.ErrClosed], or a failure such as
+// [cluster.ErrWrongKind] when the path holds other data.
 func (s *Partitions) Run(ctx context.Context, name string, work func(ctx context.Context, p Partition) error) error {
 	if name == "" || work == nil {
 		return wrap("run", s.path, fmt.Errorf("%w: the name is empty or the function is nil", cluster.ErrInvalid))
@@ -207,34 +259,47 @@ func (s *Partitions) Run(ctx context.Context, name string, work func(ctx context
 // the instance's last lease still exists, join resumes that lease instead. last may be nil.
 func (s *Partitions) join(ctx context.Context, name string, last *lease) (*lease, error) {
 	path := s.instances.Child(name)
+	var reported time.Time
 	for {
 		now, err := s.node.Read(ctx)
 		if err != nil {
 			return nil, err
 		}
+		if err := checkPath(ctx, s.node, s.recipe, now); err != nil {
+			return nil, err
+		}
 		instances, _ := now.Get(s.instances)
-		if entry, taken := instances.Child(name); taken {
-			if last != nil && entry.Created() == last.token {
-				return last.resume(ctx)
+		entry, taken := instances.Child(name)
+		if taken && last != nil && entry.Created() == last.token {
+			return last.resume(ctx)
+		}
+		same, other := unchanged(now, s.instances), childAt(instances, 0)
+		conflict := other.Exists() && countOf(other) != s.cfg.Count
+		if conflict && time.Since(reported) >= conflictReportInterval {
+			reported = time.Now()
+			s.cfg.Failed(0, fmt.Errorf("%w: instance %q has Count %d, and waits until %q and all others with Count %d have stopped",
+				cluster.ErrConflict, name, s.cfg.Count, other.Key(), countOf(other)))
+		}
+		if conflict || taken {
+			awaited, until := path, time.Time{}
+			if conflict {
+				awaited, until = s.instances.Child(other.Key()), reported.Add(conflictReportInterval)
 			}
-			if err := awaitChange(ctx, s.node, path, now, time.Time{}); err != nil {
+			if err := awaitChange(ctx, s.node, awaited, now, until); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		same := unchanged(now, s.instances)
-		if other := childAt(instances, 0); other.Exists() {
-			if count := countOf(other); count != s.cfg.Count {
-				return nil, fmt.Errorf("%w: Count is %d, but instance %q runs with %d; stop all instances to change it",
-					cluster.ErrConflict, s.cfg.Count, other.Key(), count)
-			}
+		if other.Exists() {
 			same = cluster.Equals(s.instances.Child(other.Key()).Child("count"), s.cfg.Count)
 		}
-		value := map[string]any{"owner": rand.Text(), "count": s.cfg.Count, "data": s.cfg.Data}
-		entry, err := acquireLease(ctx, s.node, path, value, s.cfg.TTL,
+		state := newOwnership(s, s.cfg.Count)
+		state.update(now)
+		value := map[string]any{"owner": rand.Text(), "count": s.cfg.Count, "data": s.cfg.Data, "joined": arrivalIn(state, s.cfg.Grace).String()}
+		joined, err := acquireLease(ctx, s.node, s.recipe, path, value, s.cfg.TTL,
 			cluster.DeleteWhenEmpty(s.instances).If(same), cluster.DeleteWhenEmpty(s.path))
 		if !rejected(err) {
-			return entry, err
+			return joined, err
 		}
 	}
 }

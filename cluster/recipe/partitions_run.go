@@ -1,12 +1,12 @@
 package recipe
 
 import (
-	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -14,47 +14,53 @@ import (
 	"example.com/gstate/tree"
 )
 
-const (
-	// claimsPerWrite keeps a write small enough for the room that a full cluster leaves.
-	claimsPerWrite = 128
-	// maxGraces bounds, in grace periods, how long instances that keep joining and leaving can
-	// postpone a rebalance.
-	maxGraces = 3
-)
+// claimsPerWrite keeps a write small enough for the room that a full cluster leaves.
+const claimsPerWrite = 128
 
-// partitionsRun is one period during which an instance has its lease. After each change of the tree it
-// computes the balanced assignment, and does its own part: it stops and releases the partitions that
-// belong elsewhere, and claims its own once they are free. A claim is an insertion, so an instance
-// whose tree is stale can cause a needless move, but never a second owner.
+// partitionsRun is one period during which an instance has its lease. It follows the changes of the tree,
+// and does its own part of the plan that balances the partitions: it stops and releases the partitions that
+// belong elsewhere, and claims its own once they are free. handoff decides when. A claim is an insertion, so
+// an instance whose tree is stale can cause a needless move, but never a second owner.
 type partitionsRun struct {
 	*Partitions
 	entry *lease
 	name  string
 	work  func(ctx context.Context, p Partition) error
 
+	state   *ownership
+	handoff *handoff
+	// plan has the next owner of each partition that has to move. The next three fields are this instance's
+	// part of it, so that a step does not examine the whole plan.
+	plan map[int]string
+	// surplus has the partitions whose workers are yet to be stopped, by their next owner.
+	surplus map[string][]int
+	// wanted has the partitions that this instance is yet to get, and claimable those of them that are free.
+	wanted, claimable map[int]bool
+	// unchecked has the partitions whose claim may not match their worker.
+	unchecked map[int]bool
+
 	workers map[int]*worker
 	running sync.WaitGroup
+	// finished receives the partition of each worker that has been stopped and whose function has returned.
+	// A partition has at most one worker, so a send never blocks.
+	finished chan int
 	// wake signals that the tree has changed or a worker has finished.
 	wake chan struct{}
-
-	// seen identifies the set of instances, which last changed at changed. unbalanced is since when
-	// this instance has had something to do, or zero.
-	seen                uint64
-	changed, unbalanced time.Time
 }
 
 // worker runs the function for one owned partition.
 type worker struct {
 	token uint64
 	stop  context.CancelCauseFunc
-	// done is closed when the worker has been stopped and the function has returned.
-	done chan struct{}
 }
 
 func newPartitionsRun(s *Partitions, entry *lease, work func(context.Context, Partition) error) *partitionsRun {
+	state := newOwnership(s, s.cfg.Count)
 	return &partitionsRun{
 		Partitions: s, entry: entry, name: entry.path[len(entry.path)-1], work: work,
-		workers: make(map[int]*worker), wake: make(chan struct{}, 1),
+		state: state, handoff: &handoff{state: state, grace: s.cfg.Grace, ttl: s.cfg.TTL},
+		unchecked: make(map[int]bool), workers: make(map[int]*worker),
+		finished: make(chan int, s.cfg.Count), wake: make(chan struct{}, 1),
 	}
 }
 
@@ -77,7 +83,7 @@ func (r *partitionsRun) run(ctx context.Context) error {
 	r.reclaim(ctx)
 	for ctx.Err() == nil {
 		var timeout <-chan time.Time
-		switch pause, err := r.step(ctx); {
+		switch next, err := r.step(ctx); {
 		case errors.Is(err, ErrLost):
 			r.entry.lose(err)
 		case rejected(err):
@@ -88,8 +94,8 @@ func (r *partitionsRun) run(ctx context.Context) error {
 			timeout = time.After(r.cfg.TTL / RetriesPerTTL)
 		case err != nil && ctx.Err() == nil:
 			return err
-		case pause > 0:
-			timeout = time.After(pause)
+		case !next.IsZero():
+			timeout = time.After(time.Until(next))
 		}
 		select {
 		case <-r.wake:
@@ -100,9 +106,9 @@ func (r *partitionsRun) run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// drain waits for the stopped workers. Meanwhile the instance keeps its lease, so a function that hangs
-// would idle all of its partitions. After each TTL, drain therefore releases those whose workers have
-// finished, and marks the instance as leaving, so that the others claim them.
+// drain waits for the stopped workers. Meanwhile the instance keeps its lease, so a function that is slow to
+// return would idle all of its partitions. After each handoffTimeout, drain therefore releases those whose workers
+// have finished, and marks the instance as leaving, so that the others claim them.
 func (r *partitionsRun) drain() {
 	ctx, drained := context.WithCancel(r.entry.ctx)
 	var releasing sync.WaitGroup
@@ -110,22 +116,20 @@ func (r *partitionsRun) drain() {
 	defer drained()
 	releasing.Go(func() {
 		leaving := cluster.Set(r.entry.path.Child("leaving"), true).If(r.entry.held())
-		for wait(ctx, r.cfg.TTL); ctx.Err() == nil; {
-			o := r.ownershipIn(r.node.Tree(), r.cfg.Count)
-			if releases := r.reap(o); len(releases) == 0 && !slices.ContainsFunc(o.instances, r.isSelf) {
-				wait(ctx, r.cfg.TTL)
-			} else if _, err := r.node.Apply(ctx, append(releases, leaving)...); err != nil {
-				wait(ctx, r.cfg.TTL)
+		for wait(ctx, handoffTimeout); ctx.Err() == nil; {
+			r.observe()
+			if releases := r.reap(); len(releases) == 0 && !r.listed() {
+				wait(ctx, handoffTimeout)
+			} else if _, err := r.node.Apply(ctx, append(releases, leaving, r.entry.consume())...); err != nil {
+				wait(ctx, handoffTimeout)
 			}
 		}
 	})
 	r.running.Wait()
 }
 
-// isSelf reports whether entry is this instance's.
-func (r *partitionsRun) isSelf(entry tree.Item) bool {
-	return entry.Key() == r.name && entry.Created() == r.entry.token
-}
+// listed reports whether this instance's entry exists and is not marked as leaving.
+func (r *partitionsRun) listed() bool { return r.state.byName[r.name].created == r.entry.token }
 
 func (r *partitionsRun) signal() {
 	select {
@@ -134,108 +138,143 @@ func (r *partitionsRun) signal() {
 	}
 }
 
-// step does what the local tree calls for. If the grace period delays something, it returns for how long.
-func (r *partitionsRun) step(ctx context.Context) (pause time.Duration, err error) {
-	now := r.node.Tree()
-	o := r.ownershipIn(now, r.cfg.Count)
-	self := slices.IndexFunc(o.instances, r.isSelf)
-	if self < 0 {
-		return 0, errDeleted
+// observe processes the changes of the local tree since its last call.
+func (r *partitionsRun) observe() {
+	changes := r.state.update(r.node.Tree())
+	replan := changes.regrouped || !follows(r.plan, changes.claims)
+	r.handoff.observe(changes, replan)
+	for _, c := range changes.claims {
+		p := c.partition
+		if c.to == r.name || r.workers[p] != nil {
+			r.unchecked[p] = true
+		}
+		if c.to == r.name {
+			delete(r.wanted, p)
+		}
+		if delete(r.claimable, p); c.to == unclaimedOwner && r.wanted[p] {
+			r.claimable[p] = true
+		}
 	}
-	if releases := r.reap(o); len(releases) > 0 {
+	if !replan {
+		return
+	}
+	r.plan = r.state.plan()
+	r.surplus, r.wanted, r.claimable = make(map[string][]int), make(map[int]bool), make(map[int]bool)
+	for p, target := range r.plan {
+		switch owner := r.state.claims[p].owner; {
+		case owner == r.name:
+			r.surplus[target] = append(r.surplus[target], p)
+		case target == r.name && owner == unclaimedOwner:
+			r.wanted[p], r.claimable[p] = true, true
+		case target == r.name:
+			r.wanted[p] = true
+		}
+	}
+}
+
+// step does what the local tree calls for. It returns when to step again if nothing changes, or zero.
+func (r *partitionsRun) step(ctx context.Context) (next time.Time, err error) {
+	if r.observe(); !r.listed() {
+		return next, errDeleted
+	}
+	if releases := r.reap(); len(releases) > 0 {
 		r.signal()
 		_, err := r.node.Apply(ctx, releases...)
 		if errors.Is(err, ErrLost) {
 			err = nil // one claim is gone already; the next step finds out why
 		}
-		return 0, err
+		return next, err
 	}
-	var surplus, wanted []int
-	for p, target := range balance(o.owners, len(o.instances)) {
-		if owned := o.owners[p] == self; owned && target != self {
-			surplus = append(surplus, p)
-		} else if !owned && target == self {
-			wanted = append(wanted, p)
+	h := r.handoff
+	h.begin(len(r.surplus)+len(r.wanted) > 0)
+	for receiver, partitions := range r.surplus {
+		if !h.mayGive(receiver) {
+			continue
 		}
-	}
-	if pause = r.grace(now, len(surplus)+len(wanted) > 0); pause <= 0 {
-		for _, p := range surplus {
-			r.workers[p].stop(nil)
+		for _, p := range partitions {
+			if w := r.workers[p]; w != nil {
+				w.stop(nil)
+			}
 		}
+		delete(r.surplus, receiver)
 	}
-	// An instance with clearly fewer partitions than another is new. It does not wait, because it
-	// may be the replacement for which the others leave partitions unowned.
-	if counts := countOwned(o.owners, len(o.instances)); pause > 0 && counts[self] >= max(slices.Max(counts)-1, 1) {
-		return pause, nil
+	free := h.abandoned(r.name, r.plan)
+	takeover := len(free) > 0
+	if !takeover && len(r.claimable) > 0 && h.mayClaim(r.name) {
+		free = slices.Sorted(maps.Keys(r.claimable))
 	}
-	free := slices.DeleteFunc(wanted, func(p int) bool { return o.claims[p].Exists() || r.workers[p] != nil })
+	free = slices.DeleteFunc(free, func(p int) bool { return r.workers[p] != nil })
 	for batch := range slices.Chunk(free, claimsPerWrite) {
 		if err := r.acquire(ctx, batch); err != nil {
-			return 0, err
+			return next, err
 		}
 	}
-	return pause, nil
+	if takeover && len(free) > 0 {
+		h.tookOver()
+	}
+	if len(r.wanted) > len(r.claimable) && h.mayRequest() {
+		if err = r.request(ctx); err == nil {
+			h.requested()
+		}
+	}
+	return h.next, err
+}
+
+// request asks the owners for this instance's share. If a limit rejects the request, as a full disk does below
+// feature level 5, the instance deletes its arrival. The owners then expect no request from it.
+func (r *partitionsRun) request(ctx context.Context) error {
+	_, err := r.node.Apply(ctx, cluster.Set(r.entry.path.Child("owner"), rand.Text()).If(r.entry.held()), r.entry.consume())
+	if errors.Is(err, cluster.ErrQuota) {
+		_, err = r.node.Apply(ctx, cluster.Delete(r.entry.path.Child("joined")).If(r.entry.held()))
+	}
+	return err
 }
 
 // reap stops the workers whose claims are gone, and forgets those that have finished. It returns
 // operations that release this instance's claims without a worker. Besides the finished ones, those are
 // claims whose write had an unknown outcome, or that a restore has brought back.
-func (r *partitionsRun) reap(o ownership) (releases []cluster.Op) {
-	for p, w := range r.workers {
-		select {
-		case <-w.done:
-			delete(r.workers, p)
-		default:
-			if o.claims[p].Value().Str() != r.name || o.claims[p].Created() != w.token {
-				w.stop(fmt.Errorf("%w: the partition's claim was deleted", ErrLost))
-			}
-		}
+func (r *partitionsRun) reap() (releases []cluster.Op) {
+	for len(r.finished) > 0 {
+		p := <-r.finished
+		delete(r.workers, p)
+		r.unchecked[p] = true
 	}
-	for p, claim := range o.claims {
-		if claim.Value().Str() == r.name && r.workers[p] == nil && len(releases) < claimsPerWrite {
-			releases = append(releases, r.release(p, claim))
+	for p := range r.unchecked {
+		claim, w := r.state.claims[p], r.workers[p]
+		if w == nil && claim.owner == r.name {
+			if releases = append(releases, r.release(p)); len(releases) == claimsPerWrite {
+				break
+			}
+			continue // p stays unchecked until the tree shows the release
 		}
+		if w != nil && (claim.owner != r.name || claim.created != w.token) {
+			w.stop(fmt.Errorf("%w: the partition's claim was deleted", ErrLost))
+		}
+		delete(r.unchecked, p)
+	}
+	if len(r.unchecked) == 0 {
+		r.unchecked = make(map[int]bool) // iterating over a map takes time proportional to its largest size
 	}
 	return releases
-}
-
-// grace returns what is left of the grace period, or 0 if the instance has nothing to do.
-func (r *partitionsRun) grace(now *tree.Tree, unbalanced bool) time.Duration {
-	if instances, _ := now.Get(r.instances); instances.Modified() != r.seen {
-		r.seen, r.changed = instances.Modified(), time.Now()
-	}
-	if !unbalanced {
-		r.unbalanced = time.Time{}
-		return 0
-	}
-	if r.unbalanced.IsZero() {
-		r.unbalanced = time.Now()
-	}
-	return min(r.cfg.Grace-time.Since(r.changed), (r.cfg.Grace-time.Since(r.unbalanced)/maxGraces)*maxGraces)
 }
 
 // reclaim replaces the claims of a resumed lease, so that its partitions stay here and get new tokens. If
 // that fails, step releases them.
 func (r *partitionsRun) reclaim(ctx context.Context) {
-	var own []int
-	claims := r.ownershipIn(r.node.Tree(), r.cfg.Count).claims
-	for p, claim := range claims {
-		if claim.Value().Str() == r.name && claim.Created() > r.entry.token {
-			own = append(own, p)
-		}
-	}
+	r.observe()
+	own := slices.DeleteFunc(slices.Clone(r.state.owned[r.name]), func(p int) bool { return r.state.claims[p].created <= r.entry.token })
 	for batch := range slices.Chunk(own, claimsPerWrite) {
 		var releases []cluster.Op
 		for _, p := range batch {
-			releases = append(releases, r.release(p, claims[p]))
+			releases = append(releases, r.release(p))
 		}
 		_ = r.acquire(ctx, batch, releases...)
 	}
 }
 
-// release returns the operation that deletes the given claim of partition p.
-func (r *partitionsRun) release(p int, claim tree.Item) cluster.Op {
-	return cluster.Remove(r.claim(p)).If(fence(r.claim(p), claim.Created()))
+// release returns the operation that deletes the last observed claim of partition p.
+func (r *partitionsRun) release(p int) cluster.Op {
+	return cluster.Remove(r.claim(p)).If(fence(r.claim(p), r.state.claims[p].created))
 }
 
 // acquire atomically applies ops and claims free partitions. Then it starts their workers.
@@ -244,7 +283,7 @@ func (r *partitionsRun) acquire(ctx context.Context, partitions []int, ops ...cl
 		ops = append(ops, cluster.Insert(r.claim(p), r.name), cluster.KeepWhile(r.claim(p), r.entry.path))
 	}
 	ops[0] = ops[0].If(r.entry.held())
-	result, err := r.node.Apply(ctx, append(ops, cluster.DeleteWhenEmpty(r.owners))...)
+	result, err := r.node.Apply(ctx, append(ops, cluster.DeleteWhenEmpty(r.owners), r.entry.consume())...)
 	if errors.Is(err, cluster.ErrQuota) {
 		r.cfg.Failed(partitions[0], err)
 	}
@@ -253,11 +292,11 @@ func (r *partitionsRun) acquire(ctx context.Context, partitions []int, ops ...cl
 	}
 	for _, p := range partitions {
 		ctx, stop := context.WithCancelCause(ctx)
-		w := &worker{token: result.Revision, stop: stop, done: make(chan struct{})}
-		r.workers[p] = w
+		w := &worker{token: result.Revision, stop: stop}
+		r.workers[p], r.unchecked[p] = w, true
 		r.running.Go(func() {
 			defer r.signal()
-			defer close(w.done)
+			defer func() { r.finished <- p }()
 			defer stop(nil) // if the function calls runtime.Goexit
 			r.own(heldContext{ctx, r.entry}, Partition{p, r.claim(p), w.token})
 		})
@@ -284,102 +323,4 @@ func (r *partitionsRun) own(ctx context.Context, p Partition) {
 	}
 	_ = retry(ctx, work, func(err error) { r.cfg.Failed(p.index, err) })
 	<-ctx.Done()
-}
-
-// nobody stands for no instance in a list of owners.
-const nobody = -1
-
-// balance returns the owner that each partition should have. owners has the current ones. Instances
-// are numbered from 0 to n-1, newest first, and n is at least 1.
-//
-// The result has three properties:
-//
-//  1. The instances' counts differ by at most one.
-//  2. No other such assignment takes fewer partitions from their owners.
-//  3. It stays the same while the instances carry it out, in any order. Each instance can therefore
-//     compute it from its own copy of the tree, and no coordinator is needed.
-func balance(owners []int, n int) []int {
-	counts, share, extra := countOwned(owners, n), len(owners)/n, len(owners)%n
-	// The remainder goes first to instances that can keep a partition for it, and then to the
-	// newest, which replace those that have left.
-	room := slices.Repeat([]int{share}, n)
-	for _, above := range []bool{true, false} {
-		for i := 0; i < n && extra > 0; i++ {
-			if counts[i] > share == above {
-				room[i]++
-				extra--
-			}
-		}
-	}
-	target := make([]int, len(owners))
-	var moving []int
-	for p, owner := range owners {
-		if owner != nobody && room[owner] > 0 {
-			target[p] = owner
-			room[owner]--
-		} else {
-			moving = append(moving, p)
-		}
-	}
-	for i := range room {
-		for _, p := range moving[:room[i]] {
-			target[p] = i
-		}
-		moving = moving[room[i]:]
-	}
-	return target
-}
-
-// countOwned returns the number of partitions of each of n instances.
-func countOwned(owners []int, n int) []int {
-	counts := make([]int, n)
-	for _, owner := range owners {
-		if owner != nobody {
-			counts[owner]++
-		}
-	}
-	return counts
-}
-
-// ownership is the state of a Partitions recipe in one tree.
-type ownership struct {
-	// instances has the entries of the instances, newest first.
-	instances []tree.Item
-	// claims has the item that records the owner of each partition, or the zero Item. owners has
-	// that owner's position in instances. It is nobody for a claim whose deletion is pending, or whose owner is leaving.
-	claims []tree.Item
-	owners []int
-}
-
-// ownershipIn reads the claims, and the instances that use the given count and are not leaving. Only a restore
-// can bring back an instance with another count.
-func (s *Partitions) ownershipIn(t *tree.Tree, count int) ownership {
-	o := ownership{claims: make([]tree.Item, count), owners: slices.Repeat([]int{nobody}, count)}
-	instances, _ := t.Get(s.instances)
-	for _, entry := range instances.Children() {
-		if _, leaving := entry.Child("leaving"); !leaving && countOf(entry) == count {
-			o.instances = append(o.instances, entry)
-		}
-	}
-	slices.SortStableFunc(o.instances, func(a, b tree.Item) int { return cmp.Compare(b.Created(), a.Created()) })
-	positions := make(map[string]int, len(o.instances))
-	for i, entry := range o.instances {
-		positions[entry.Key()] = i
-	}
-	claims, _ := t.Get(s.owners)
-	for key, claim := range claims.Children() {
-		if p, err := strconv.Atoi(key); err == nil && p >= 0 && p < count {
-			o.claims[p] = claim
-			if owner, ok := positions[claim.Value().Str()]; ok {
-				o.owners[p] = owner
-			}
-		}
-	}
-	return o
-}
-
-// countOf returns the count that an instance has registered with.
-func countOf(entry tree.Item) int {
-	count, _ := entry.Child("count")
-	return int(min(max(count.Value().Int(), 0), MaxPartitions))
 }

@@ -46,13 +46,15 @@ type fleet struct {
 	periods   map[int]*period
 	starts    int
 	lastStart time.Time
+	// longestGap is the longest time between the return of a partition's function and the next call.
+	longestGap time.Duration
 }
 
 type period struct {
 	recipe.Partition
 	ctx      context.Context
 	name     string
-	returned bool
+	returned time.Time
 }
 
 func newFleet(t *testing.T, count int) *fleet {
@@ -71,8 +73,11 @@ func (f *fleet) start(node recipe.Node, name string) (stop func() error) {
 			own := &period{Partition: p, ctx: ctx, name: name}
 			f.mu.Lock()
 			if last := f.periods[p.Index()]; last != nil {
-				if !last.returned && !errors.Is(context.Cause(last.ctx), recipe.ErrLost) || last.Token() >= p.Token() {
+				if last.returned.IsZero() && !errors.Is(context.Cause(last.ctx), recipe.ErrLost) || last.Token() >= p.Token() {
 					f.t.Errorf("%s starts partition %d with token %d after %+v", name, p.Index(), p.Token(), last)
+				}
+				if !last.returned.IsZero() {
+					f.longestGap = max(f.longestGap, time.Since(last.returned))
 				}
 			}
 			f.periods[p.Index()], f.lastStart = own, time.Now()
@@ -82,7 +87,7 @@ func (f *fleet) start(node recipe.Node, name string) (stop func() error) {
 			time.Sleep(f.linger)
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			own.returned = true
+			own.returned = time.Now()
 			return ctx.Err()
 		})
 	})
@@ -276,11 +281,12 @@ func TestPartitionFunctionFailsPanicsOrHangs(t *testing.T) {
 func TestInstancesMustAgreeOnCountAndDifferInName(t *testing.T) {
 	onBoth(t, 1, func(t *testing.T, c *testCluster) {
 		f, other, node := newFleet(t, 4), newFleet(t, 8), c.Node("a")
+		other.cfg.Failed = func(int, error) {}
 		stop := f.start(node, "a")
 		c.Advance(time.Second)
 		stopTwin, stopOther := f.start(node, "a"), other.start(node, "b")
 		c.Advance(settle)
-		if err := stopOther(); !errors.Is(err, cluster.ErrConflict) {
+		if err := stopOther(); !errors.Is(err, context.Canceled) || len(other.current()) > 0 {
 			t.Errorf("with another count: %v", err)
 		}
 		f.want("with a twin", 1, 4)

@@ -172,7 +172,11 @@ func BenchmarkTake(b *testing.B) {
 	for _, kind := range []string{"delayed", "claimed"} {
 		for _, ahead := range []int{1000, 100_000} {
 			b.Run(fmt.Sprint(kind, "/", ahead), func(b *testing.B) {
-				node, ctx := exampleNode(), b.Context()
+				ctx := b.Context()
+				node, err := cluster.Open(ctx, cluster.Config{Dev: true})
+				if err != nil {
+					b.Fatal(err)
+				}
 				defer node.Close()
 				var ops []cluster.Op
 				for i := range ahead {
@@ -210,7 +214,8 @@ func TestLargestTaskDoesNotBlockItsQueue(t *testing.T) {
 		short, dead int
 	}{{false, 1, 0}, {false, 256, 1}, {true, 1, 1}} {
 		onBoth(t, 1, func(t *testing.T, c *testCluster) {
-			ctx, queue := within(t, time.Hour), queueOn(t, c.Node("a"), recipe.QueueConfig{Deliveries: 2})
+			dead := tree.Path{strings.Repeat("d", 100)} // the move is larger than the Put
+			ctx, queue := within(t, time.Hour), queueOn(t, c.Node("a"), recipe.QueueConfig{Deliveries: 2, DeadLetters: dead})
 			text := strings.Repeat("x", tree.MaxValueBytes)
 			var when time.Time
 			if row.delayed {

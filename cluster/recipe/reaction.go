@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"log/slog"
 	"slices"
 	"strconv"
 	"time"
@@ -20,7 +19,7 @@ type ReactionConfig struct {
 	// after a crash. It must be at least [MinTTL]. The default is [DefaultTTL].
 	TTL time.Duration
 	// Failed is called before each retry with the handler's error, or with an error
-	// that holds its panic and stack trace. The default logs to [log/slog].
+	// that holds its panic and stack trace. The default logs to [cluster.Node.Logger].
 	Failed func(change Change, err error)
 }
 
@@ -54,16 +53,25 @@ func NewReaction(node Node, path tree.Path, query tree.Query, cfg ReactionConfig
 	if err != nil {
 		return nil, wrap("new reaction", path, err)
 	}
+	election.queue.recipe = declaration(path, KindReaction, cluster.ClassProgress, acceptsReaction)
 	r := &Reaction{
 		node: node, path: slices.Clone(path), query: query, election: election,
 		cursor: path.Child("cursor"), failed: cfg.Failed,
 	}
 	if r.failed == nil {
 		r.failed = func(c Change, err error) {
-			slog.Error("reaction failed", "path", r.path, "revision", c.Revision, "error", err)
+			logFailure(node, "reaction failed", r.path, err, "revision", c.Revision)
 		}
 	}
 	return r, nil
+}
+
+// acceptsReaction implements cluster.Recipe.Accepts. A semaphore also has the child "line", but it
+// has "limit" where a reaction has "cursor".
+func acceptsReaction(e cluster.Existing) bool {
+	cursor, _ := e.Item.Child("cursor")
+	_, semaphore := e.Item.Child("limit")
+	return cursor.Kind() == tree.Int || layout{"line": hasRandomKey}.accepts(e) && (e.Declared || !semaphore)
 }
 
 // reads reports whether query reads path or anything below it.
@@ -331,9 +339,9 @@ func (s *reactionRun) process(ctx context.Context, event cluster.Event) error {
 // store writes the cursor, unless another instance has taken over.
 func (s *reactionRun) store(ctx context.Context) error {
 	move := s.move().If(s.leadership.Condition())
-	_, err := s.node.Apply(ctx, move)
+	_, err := s.node.Apply(ctx, move, s.leadership.lease.consume())
 	for shouldRetry(ctx, s.leadership.lease.ttl, &err) {
-		_, err = s.node.Apply(ctx, move)
+		_, err = s.node.Apply(ctx, move, s.leadership.lease.consume())
 	}
 	if rejected(err) {
 		s.leadership.lease.lose(err)
@@ -363,7 +371,7 @@ func (s *reactionRun) move() cluster.Op { return cluster.Set(s.cursor, s.done) }
 func (s *reactionRun) leave(ctx context.Context) {
 	var ops []cluster.Op
 	if s.done > s.stored {
-		ops = append(ops, s.move())
+		ops = append(ops, s.move(), s.leadership.lease.consume())
 	}
 	s.leadership.lease.leave(ctx, "resign", ops...)
 }

@@ -18,8 +18,10 @@ import (
 // unique, so a deleted entry never reappears.
 type waitQueue struct {
 	node Node
-	path tree.Path
-	ttl  time.Duration
+	// recipe describes the recipe, whose path is path or its parent.
+	recipe cluster.Recipe
+	path   tree.Path
+	ttl    time.Duration
 	// operation names the operation in errors.
 	operation string
 	// cleanup is appended to each write that adds an entry, so that the cluster deletes the recipe's
@@ -38,9 +40,10 @@ type queueEntry struct {
 // also returns the query to watch.
 type admitFunc func(before []queueEntry) (watch tree.Query, wait bool)
 
-func newWaitQueue(node Node, path tree.Path, ttl time.Duration, op string) (waitQueue, error) {
+func newWaitQueue(node Node, r cluster.Recipe, ttl time.Duration, op string) (waitQueue, error) {
+	path := r.Path
 	ttl, err := validateLeased(node, path, ttl)
-	l := waitQueue{node: node, path: slices.Clone(path), ttl: ttl, operation: op, cleanup: deleteWhenEmpty(path)}
+	l := waitQueue{node: node, recipe: r, path: path, ttl: ttl, operation: op, cleanup: deleteWhenEmpty(path)}
 	return l, wrap("new "+op, path, err)
 }
 
@@ -57,7 +60,7 @@ func wrap(op string, path tree.Path, err error) error {
 func (l waitQueue) enter(ctx context.Context, value any, admit admitFunc, more ...cluster.Op) (*Held, error) {
 	more = slices.Concat(more, l.cleanup)
 	for {
-		joined, err := acquireLease(ctx, l.node, l.path.Child(rand.Text()), value, l.ttl, more...)
+		joined, err := acquireLease(ctx, l.node, l.recipe, l.path.Child(rand.Text()), value, l.ttl, more...)
 		if shouldRetry(ctx, l.ttl, &err) {
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/internal/fsync"
 )
 
 // raft-wal reads the last segment up to the first invalid frame, and treats the rest as a write torn by a
@@ -73,7 +73,7 @@ func rewrite(path string, content []byte) error {
 	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return err
 	}
-	return datadir.SyncDir(filepath.Dir(path))
+	return fsync.Dir(filepath.Dir(path))
 }
 
 // corruptionOffset returns the offset of the first corrupt write if a valid write follows it, and otherwise 0.

@@ -12,7 +12,8 @@ import (
 )
 
 // Right is a permission level on a subtree. The levels are ordered: [Write]
-// includes [Read], and [Admin] includes both. [Metrics] is outside that order.
+// includes [Read], and [Admin] includes both. [Metrics] is outside that order,
+// and [Declare] ranks between Write and Admin although its number is higher.
 type Right uint8
 
 const (
@@ -27,10 +28,14 @@ const (
 	// Metrics, when granted on the root, permits reading all metrics and nothing
 	// else. [Read] on the root permits that too.
 	Metrics
+	// Declare permits the operations "declare" and "consume" of a transaction, with which
+	// a caller builds its own recipes and uses the room beyond quotas and the memory
+	// limit. It includes [Write], and [Admin] includes it.
+	Declare
 )
 
-// String returns the name used in policy files: "read", "write", "admin" or
-// "metrics".
+// String returns the name used in policy files: "read", "write", "declare",
+// "admin" or "metrics".
 func (r Right) String() string {
 	switch r {
 	case Read:
@@ -39,6 +44,8 @@ func (r Right) String() string {
 		return "write"
 	case Metrics:
 		return "metrics"
+	case Declare:
+		return "declare"
 	}
 	return "admin"
 }
@@ -52,8 +59,16 @@ type Rights func(right Right, path tree.Path) bool
 // Redact returns err without the figures that the caller may not see. An error that
 // matches [cluster.ErrQuota] states the size of a subtree or of the whole state; unless
 // the caller may read that subtree, Redact replaces it with one that states no size.
-// All other errors, and nil, are returned unchanged.
+// The rejection of a recipe's path may describe an ancestor of that path, so it loses its
+// details unless the caller may read all of them. All other errors, and nil, are returned unchanged.
 func (r Rights) Redact(err error) error {
+	if failed, ok := errors.AsType[*cluster.Error](err); ok && failed.Operation == "declare" && errors.Is(err, cluster.ErrWrongKind) {
+		if r(Read, failed.Path[:min(len(failed.Path), 1)]) {
+			return err
+		}
+		redacted := fmt.Errorf("%w: the path holds other data or another recipe, or lies within one of those; choose another path", cluster.ErrWrongKind)
+		return &cluster.Error{Operation: failed.Operation, Path: failed.Path, Revision: failed.Revision, Err: redacted}
+	}
 	if !errors.Is(err, cluster.ErrQuota) || errors.Is(err, cluster.ErrOutcomeUnknown) {
 		return err
 	}

@@ -32,14 +32,32 @@ type trustedOriginKey struct{}
 // [Config.Authorize], comes from a page of one of [Config.CORSOrigins].
 func FromTrustedOrigin(r *http.Request) bool { return r.Context().Value(trustedOriginKey{}) != nil }
 
-// allowOrigin lets a page of a trusted origin read the response to r, and returns r marked as trusted.
-func (h *handler) allowOrigin(header http.Header, r *http.Request) *http.Request {
-	if len(h.cfg.CORSOrigins) == 0 {
+// AllowOrigins returns a handler that adds the CORS headers for the given origins to every response of
+// next, and responds to their preflight requests. [Handler] does that for its own responses. Wrap
+// whatever can reject a request before it gets there, such as a rate limiter, because a browser
+// hides a response without these headers from the page. Pass the same list as in [Config.CORSOrigins].
+func AllowOrigins(next http.Handler, origins []string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if marked := allowOrigin(origins, w.Header(), r); !isPreflight(r) || preflight(w, marked) != nil {
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+func isPreflight(r *http.Request) bool {
+	return r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != ""
+}
+
+// allowOrigin lets a page of one of the origins read the response to r, and returns r marked as trusted.
+func allowOrigin(origins []string, header http.Header, r *http.Request) *http.Request {
+	if len(origins) == 0 {
 		return r
 	}
-	header.Add("Vary", "Origin")
+	if !slices.Contains(header.Values("Vary"), "Origin") {
+		header.Add("Vary", "Origin")
+	}
 	origin := r.Header.Get("Origin")
-	if !slices.Contains(h.cfg.CORSOrigins, origin) || CheckOrigin(origin) != nil {
+	if !slices.Contains(origins, origin) || CheckOrigin(origin) != nil {
 		return r
 	}
 	header.Set("Access-Control-Allow-Origin", origin)

@@ -163,10 +163,39 @@ func TestAWatchWhoseLinksBlowUpReportsWhyItEnds(t *testing.T) {
 		if !slices.Equal(names, []string{"message", "error"}) {
 			t.Fatalf("the stream had %q", names)
 		}
-		if got := decode[problem](t, last.data); got.Code != "too_large" || got.Path != "m" || last.lastID != "4" {
+		if got := decode[problem](t, last.data); got.Code != "too_large" || got.Path != "m" || !strings.HasPrefix(last.lastID, "4-") {
 			t.Errorf("%+v with id %s", got, last.lastID)
 		}
 		exchange{request: "GET " + source.target, header: from(4), status: 413, code: "too_large", says: "exceeds the work limit of 1048576 items"}.
 			check(t, web.Handler(node, web.Config{}))
+	})
+}
+
+func TestAnEventSourceGetsAResetFromARecreatedCluster(t *testing.T) {
+	const target = "/v1/watch?path=users.anna.age&every=true"
+	first := func(t *testing.T, node web.Node, target, lastID string) (got message) {
+		source := &eventSource{client: serve(t, &http.Server{Handler: web.Handler(node, web.Config{})}), target: target, lastID: lastID}
+		source.receive(t, func(m message) bool { got = m; return false })
+		return got
+	}
+	var id string
+	onReal(t, func(t *testing.T, node web.Node) {
+		w := watch(t, serve(t, &http.Server{Handler: web.Handler(node, web.Config{})}), target, http.Header{"Accept": {"text/event-stream"}})
+		if event := w.frame(); !strings.HasPrefix(event, "id: 3\n") {
+			t.Errorf("the event is %q", event)
+		}
+		id = strings.TrimSpace(strings.TrimPrefix(w.frame(), "id: "))
+		w.response.Body.Close()
+		if got := first(t, node, target, id); got.name != "synced" {
+			t.Errorf("the same cluster sends %+v", got)
+		}
+	})
+	onReal(t, func(t *testing.T, node web.Node) { // it has reached the same revision
+		// An id of an earlier release has no identity, and is recognized only if it is ahead.
+		for _, got := range []message{first(t, node, target, id), first(t, node, target+"&since="+id, ""), first(t, node, target, "1000")} {
+			if !strings.Contains(got.data, `"result":41`) || !strings.Contains(got.data, `"reset":true`) {
+				t.Errorf("after %s the new cluster sends %+v", id, got)
+			}
+		}
 	})
 }

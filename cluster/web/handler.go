@@ -25,10 +25,10 @@ import (
 // use.
 //
 // The handler also uses the methods Identity, Lease, Owners, Mirrors, BeginRequest, TreeAt, History,
-// CompactHistory, RevisionAt, PlanRevert and HistoryLimit if the value has them.
+// CompactHistory, RevisionAt, PlanRevert, HistoryLimit, Declarations, Declared and CheckRecipe if the value has them.
 // Without Identity, watches do not notice a new
 // cluster. Without Lease and Owners, responses have no lifetimes, and without
-// Mirrors, no mirrors. Without BeginRequest, requests share 256 MiB instead of the node's
+// Mirrors, no mirrors. Without the last three, no recipes are listed. Without BeginRequest, requests share 256 MiB instead of the node's
 // memory account. Without the others, requests for the past get status 400.
 type Node interface {
 	// Decide commits a transaction: its Then branch if all conditions hold,
@@ -80,7 +80,7 @@ type Node interface {
 	Err() error
 }
 
-// The optional methods of a Node, in addition to historyKeeper and undoer.
+// The optional methods of a Node, in addition to historyKeeper, undoer and recipeReporter.
 type (
 	identityReporter interface{ Identity() string }
 	memoryReporter   interface{ Memory() cluster.Memory }
@@ -107,6 +107,7 @@ var _ interface {
 	leaseReporter
 	ownerReporter
 	mirrorReporter
+	recipeReporter
 	backupReader
 	historyKeeper
 	undoer
@@ -243,8 +244,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // serve handles a request. If it returns an error, no response has been sent.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
-	r = h.allowOrigin(w.Header(), r)
-	if r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != "" {
+	r = allowOrigin(h.cfg.CORSOrigins, w.Header(), r)
+	if isPreflight(r) {
 		return preflight(w, r)
 	}
 	resource, path, err := locate(r.URL.EscapedPath())

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
+	"slices"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -130,8 +131,11 @@ func (h *handler) history(ctx context.Context, c *call) error {
 		page.ItemBytes, page.MaxChangeBytes = item.EncodedBytes(), node.HistoryLimit()
 	}
 	page.Oldest = h.node.Status().Remembered
-	if n := len(page.Changes); n > 0 { // the changes may come from another member
-		page.Oldest = min(page.Oldest, page.Changes[n-1].Revision-1)
+	// The changes may come from another member. A cluster that began with a restore has no revision before that.
+	if n := len(page.Changes); n > 0 {
+		if last := page.Changes[n-1]; last.Revision != page.Oldest || !slices.Contains(last.Reasons, "restore") {
+			page.Oldest = min(page.Oldest, last.Revision-1)
+		}
 	}
 	return respond(c.w, http.StatusOK, page)
 }

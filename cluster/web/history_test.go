@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/policy"
@@ -80,6 +81,26 @@ func withoutStamps(handler http.Handler) http.Handler {
 		w.Header().Del("Content-Length")
 		w.WriteHeader(response.Code)
 		w.Write(fields.ReplaceAll(response.Body.Bytes(), nil))
+	})
+}
+
+func TestHistoryOfARestoredClusterBeginsWithTheRestore(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, edit := c.Node("a"), tree.New().Edit()
+		if err := edit.Set(tree.Path{"a"}, tree.IntValue(1)); err != nil {
+			t.Fatal(err)
+		}
+		edit.Commit()
+		first, err := node.Restore(t.Context(), cluster.Backup{Tree: edit.Tree()}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		handler := web.Handler(node, web.Config{})
+		for _, request := range []string{"GET /v1/history?path=a", "GET /v1/state/a?rev=0"} {
+			if body := readAll(t, exchange{request: request}.perform(t, handler).Body); !strings.Contains(body, fmt.Sprintf(`"oldest":%d`, first)) {
+				t.Errorf("%s after a restore at revision %d: %s", request, first, body)
+			}
+		}
 	})
 }
 

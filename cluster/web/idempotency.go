@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net/http"
 
 	"example.com/gstate/cluster"
@@ -29,10 +28,7 @@ func (c *call) attachKey() error {
 	case key == "" || len(key) > maxKeyBytes:
 		return invalid("header %s has %d bytes, expected 1 to %d", api.KeyHeader, len(key), maxKeyBytes)
 	}
-	request := &idempotency.Request{Caller: callerOf(c.r), Key: key, Content: sha256.New(), Earliest: math.MaxUint64}
-	if c.retrySince != nil {
-		request.Earliest = min(*c.retrySince, math.MaxUint64-1) + 1
-	}
+	request := &idempotency.Request{Caller: callerOf(c.r), Key: key, Content: sha256.New(), Since: c.retrySince}
 	query := c.r.URL.Query()
 	for _, name := range []string{"timeout", "progress", api.RetryParameter} { // a retry may change these
 		query.Del(name)

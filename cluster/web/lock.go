@@ -8,16 +8,18 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/cluster/internal/lockqueue"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
 // The lock routes keep no state in the node, so each request of a client may go to another one.
-// Their writes have the shapes of recipe.Mutex, for which every limit leaves room.
+// Their writes are those of recipe.Mutex, for which every limit leaves room.
 
 // acquireLock waits for a lock. A request that names the lock gets an entry that lasts only if it
 // acquires the lock. One that names an entry keeps its place for the next request.
@@ -39,31 +41,95 @@ func (h *handler) acquireLock(ctx context.Context, c *call) error {
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), wait+c.timeout)
 	defer cancel()
-	token, err := waiter.Acquire(ctx, lockStore{h, c}, wait)
-	if err == nil {
-		return respond(c.w, http.StatusOK, api.Lock{Entry: waiter.Entry.String(), Token: token})
+	if waiter.Token != 0 { // there is no insert, which would examine the path
+		if err := h.confirmRecipe(ctx, c, h.lockRecipe(waiter.Lock(), waiter.Value)); err != nil {
+			return err
+		}
 	}
-	if body.has("path") && !errors.Is(err, cluster.ErrNoLeader) {
-		h.leaveQueue(ctx, c, waiter, errors.Is(err, api.CodeLocked))
+	var token uint64
+	switch {
+	case !body.has("path"):
+		token, err = waiter.Acquire(ctx, lockStore{h, c}, wait)
+	case idempotency.FromContext(ctx) != nil:
+		token, err = h.acquireWithKey(ctx, c, waiter, wait)
+	default:
+		if token, err = waiter.Acquire(ctx, lockStore{h, c}, wait); err != nil && !errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrWrongKind) {
+			_ = h.leaveQueue(ctx, c, waiter) // otherwise the entry expires
+		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return respond(c.w, http.StatusOK, api.Lock{Entry: waiter.Entry.String(), Token: token})
 }
 
-// leaveQueue tries to remove the entry of a request that has failed. Otherwise the entry expires.
-func (h *handler) leaveQueue(ctx context.Context, c *call, w lockqueue.Waiter, waitEnded bool) {
-	leave, keyed := cluster.Delete(w.Entry), idempotency.FromContext(ctx) != nil
+// markLevel is the feature level from which cluster.DeleteWhenEmpty marks a lock.
+const markLevel = 3
+
+// lockRecipe describes the lock that an entry with the given value joins. Unmarked leased records count as
+// an election, rather than as sessions, only for a candidate that is a record, or if locks cannot have a mark.
+func (h *handler) lockRecipe(lock tree.Path, value tree.Value) cluster.Recipe {
+	strict, lenient := recipe.MutexAt(lock), recipe.LockAt(lock)
+	lenientAccepts := lenient.Accepts
+	lenient.Accepts = func(e cluster.Existing) bool {
+		return strict.Accepts(e) || lenientAccepts(e) && (!isLeaf(value) || h.node.Status().Level < markLevel)
+	}
+	return lenient
+}
+
+// keyedWaitTTL is the longest lease of a keyed request's entry while it waits. The entry outlives a broken
+// connection, so that a repetition keeps its place, but must not hold the lock for a client that has gone away.
+const keyedWaitTTL = 5 * time.Second
+
+// acquireWithKey waits for a lock on behalf of a request that may be repeated. A repetition has the same
+// entry, and may be about to acquire the lock, so the entry is removed only while it is behind another.
+// If its turn comes before that, the request acquires the lock although its wait has ended.
+func (h *handler) acquireWithKey(ctx context.Context, c *call, w lockqueue.Waiter, wait time.Duration) (uint64, error) {
+	if w.TTL > keyedWaitTTL {
+		w.WaitTTL = keyedWaitTTL
+	}
+	store := lockStore{h, c}
+	token, rejection := w.Acquire(ctx, store, wait)
+	locked, ok := errors.AsType[*api.Problem](rejection)
+	if !ok || locked.Code != api.CodeLocked {
+		return token, rejection
+	}
+	for w.Token = locked.Revision; ; {
+		entries, err := store.List(ctx, w.Lock(), 0)
+		if err != nil {
+			return 0, err
+		}
+		slices.SortFunc(entries, lockqueue.Compare)
+		switch place := slices.IndexFunc(entries, func(e lockqueue.Entry) bool { return w.Lock().Child(e.Key).Equal(w.Entry) }); {
+		case place < 0:
+			return 0, rejection
+		case place == 0:
+			_, err = store.Refresh(ctx, w)
+			return w.Token, err
+		default:
+			if err = h.leaveQueue(ctx, c, w, entryHeld(w, entries[place-1])); !isMoved(err) {
+				return 0, cmp.Or(err, rejection)
+			}
+		}
+	}
+}
+
+// entryHeld returns the condition that another entry of w's lock still exists.
+func entryHeld(w lockqueue.Waiter, e lockqueue.Entry) cluster.Condition {
+	return cluster.Held(w.Lock().Child(e.Key), e.Created)
+}
+
+// isMoved reports whether a write failed because an entry that it names is gone.
+func isMoved(err error) bool {
+	return errors.Is(err, cluster.ErrNotFound) || errors.Is(err, cluster.ErrConflict)
+}
+
+// leaveQueue removes the entry of a request that has failed, even if its client has disconnected.
+func (h *handler) leaveQueue(ctx context.Context, c *call, w lockqueue.Waiter, conditions ...cluster.Condition) error {
 	ctx, cancel := context.WithTimeout(idempotency.NewContext(context.WithoutCancel(ctx), nil), min(c.timeout, w.TTL))
 	defer cancel()
-	if keyed {
-		// A repetition of the request has the same entry. It may follow a broken connection, or be about
-		// to acquire the lock, so the entry goes only after the wait, and only while it is behind another.
-		entries, _ := lockStore{h, c}.List(ctx, w.Lock(), 0)
-		if slices.SortFunc(entries, lockqueue.Compare); !waitEnded || len(entries) == 0 || w.Lock().Child(entries[0].Key).Equal(w.Entry) {
-			return
-		}
-		leave = leave.If(cluster.Held(w.Lock().Child(entries[0].Key), entries[0].Created))
-	}
-	_, _ = h.commit(ctx, c, cluster.Transaction{Then: []cluster.Op{leave}})
+	_, err := h.commit(ctx, c, cluster.Transaction{Then: []cluster.Op{cluster.Delete(w.Entry).If(conditions...)}})
+	return err
 }
 
 func (h *handler) refreshLock(ctx context.Context, c *call) error {
@@ -136,6 +202,9 @@ func (h *handler) lockHolder(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	if err := h.checkRecipe(c, h.lockRecipe(lock, tree.BoolValue(true))); err != nil {
+		return err
+	}
 	entries := lockEntries(t, lock)
 	if len(entries) == 0 {
 		return &cluster.Error{Operation: "get the holder of", Path: lock, Revision: t.Revision(), Err: cluster.ErrNotFound}
@@ -166,9 +235,10 @@ type lockStore struct {
 }
 
 func (s lockStore) Insert(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
-	join := []cluster.Op{cluster.Insert(w.Entry, w.Value), cluster.Expire(w.Entry, w.TTL), cluster.DeleteWhenEmpty(w.Lock())}
+	join := []cluster.Op{cluster.Insert(w.Entry, w.Value), cluster.Expire(w.Entry, cmp.Or(w.WaitTTL, w.TTL)), cluster.DeleteWhenEmpty(w.Lock()),
+		cluster.Consume(s.h.lockRecipe(w.Lock(), w.Value))}
 	result, err := s.h.commit(ctx, s.c, cluster.Transaction{Then: join})
-	if err == nil && idempotency.FromContext(ctx) != nil {
+	if err == nil && idempotency.FromContext(ctx) != nil && w.WaitTTL == 0 {
 		return s.Refresh(ctx, w) // the result may be that of an earlier request, whose lease is partly over
 	}
 	return result.Revision, err
@@ -177,10 +247,16 @@ func (s lockStore) Insert(ctx context.Context, w lockqueue.Waiter) (uint64, erro
 // Refresh uses no idempotency key, with which a repeated request would not restart the lease.
 func (s lockStore) Refresh(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
 	refresh := cluster.Expire(w.Entry, w.TTL)
+	if w.Behind != nil {
+		refresh = cluster.Expire(w.Entry, w.WaitTTL).If(entryHeld(w, *w.Behind))
+	}
 	if w.Token != 0 {
 		refresh = refresh.If(cluster.Held(w.Entry, w.Token))
 	}
 	result, err := s.h.commit(idempotency.NewContext(ctx, nil), s.c, cluster.Transaction{Then: []cluster.Op{refresh}})
+	if w.Behind != nil && isMoved(err) {
+		err = lockqueue.ErrMoved
+	}
 	return result.Revision, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/lockqueue"
 	"example.com/gstate/cluster/recipe"
@@ -149,5 +150,77 @@ func TestRepeatedAcquisitionRestartsTheLease(t *testing.T) {
 		}
 		c.Advance(8 * time.Second)
 		expect(t, 409, ask(t, c.Node("c"), acquire))
+	})
+}
+
+func TestRejectedKeyedTryLockHoldsNothing(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		leader, slow := c.Node(c.Leader()), c.Followers()[0]
+		c.Lag(slow, 4*time.Millisecond)
+		for _, ttl := range []string{"3s", "10m"} {
+			acquire, statuses := `POST /v1/lock/acquire {"path": "l", "ttl": "`+ttl+`", "wait": "0s"}`, map[string]bool{}
+			for delay := time.Duration(0); delay < 60*time.Millisecond; delay += 2 * time.Millisecond {
+				holder := acquired(t, ask(t, leader, acquire))
+				var response string
+				var trying sync.WaitGroup
+				trying.Go(func() { response = ask(t, c.Node(slow), acquire, keyHeader, fmt.Sprint(ttl, delay)) })
+				time.Sleep(delay)
+				expect(t, 200, ask(t, leader, `POST /v1/lock/release {`+holder+`}`))
+				trying.Wait()
+				if statuses[response[:3]] = true; response[:3] == "200" {
+					expect(t, 200, ask(t, leader, `POST /v1/lock/release {`+acquired(t, response)+`}`))
+				}
+				if left := ask(t, leader, "GET /v1/lock?path=l&read=linearizable"); left[:3] != "404" {
+					t.Fatalf("with a release after %v, the response is %s, and the holder is %s", delay, response, left)
+				}
+			}
+			if len(statuses) != 2 || !statuses["200"] || !statuses["409"] {
+				t.Errorf("the statuses are %v, want 200 and 409", statuses)
+			}
+		}
+	})
+}
+
+// disconnectAfter sends a keyed request for a lock, and breaks the connection after d.
+func disconnectAfter(t *testing.T, node *cluster.Node, body string, d time.Duration) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer time.AfterFunc(d, cancel).Stop()
+	request := httptest.NewRequestWithContext(ctx, "POST", "/v1/lock/acquire", strings.NewReader(body))
+	request.Header.Set(keyHeader, "k")
+	web.Handler(node, web.Config{}).ServeHTTP(httptest.NewRecorder(), request)
+}
+
+func TestKeyedWaiterThatDisconnected(t *testing.T) {
+	const body = `{"path": "l", "ttl": "10m", "wait": "30s"}`
+	const acquire, try = "POST /v1/lock/acquire " + body, `POST /v1/lock/acquire {"path": "l", "ttl": "10m", "wait": "0s"}`
+	t.Run("does not get the lock", func(t *testing.T) {
+		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+			holder := acquired(t, ask(t, c.Node("a"), try))
+			disconnectAfter(t, c.Node("b"), body, 2*time.Second)
+			c.Advance(8 * time.Second)
+			expect(t, 200, ask(t, c.Node("a"), `POST /v1/lock/release {`+holder+`}`))
+			expect(t, 200, ask(t, c.Node("c"), try))
+		})
+	})
+	t.Run("keeps its place by a prompt repetition", func(t *testing.T) {
+		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+			holder := acquired(t, ask(t, c.Node("a"), try))
+			disconnectAfter(t, c.Node("b"), body, 3*time.Second)
+			var later, repeated string
+			var waiters sync.WaitGroup
+			waiters.Go(func() { later = ask(t, c.Node("a"), acquire) })
+			c.Advance(3 * time.Second)
+			waiters.Go(func() { repeated = ask(t, c.Node("c"), acquire, keyHeader, "k") })
+			c.Advance(20 * time.Second)
+			expect(t, 200, ask(t, c.Node("a"), `POST /v1/lock/release {`+holder+`}`))
+			waiters.Wait()
+			expect(t, 409, later)
+			// The holder has its whole TTL, also after another repetition.
+			if again := ask(t, c.Node("b"), acquire, keyHeader, "k"); acquired(t, again) != acquired(t, repeated) {
+				t.Errorf("%s, but first %s", again, repeated)
+			}
+			c.Advance(time.Minute)
+			expect(t, 409, ask(t, c.Node("a"), try))
+		})
 	})
 }

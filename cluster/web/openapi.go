@@ -193,7 +193,7 @@ func namedSchemas() schemas {
 	for _, response := range []any{
 		api.Item{}, api.WriteResult{}, api.TransactionResult{}, api.QueryResult{}, api.Listing{}, api.Status{}, api.Members{},
 		api.Survey{}, api.Quotas{}, api.Settings{}, api.Problem{}, api.Event{}, api.Mark{}, api.RestoreProgress{},
-		api.History{}, api.Compaction{}, api.Revert{}, api.Mirrors{}, api.Lock{},
+		api.History{}, api.Compaction{}, api.Revert{}, api.Mirrors{}, api.Lock{}, api.Recipes{},
 	} {
 		all.of(reflect.TypeOf(response))
 	}
@@ -271,6 +271,7 @@ func (s schemas) addStruct(t reflect.Type) {
 var clauseFields = schemas{
 	"matches": ref("Query"), "result": ref("Value"), "value": ref("Value"), "values": arrayOf(ref("Value")),
 	"index": integerSchema, "since": integerSchema, "token": integerSchema, "ttl": durationSchema, "make": arrayOf(ref("OnLeaveOperation")),
+	"kind": stringSchema, "class": {Type: "string", Enum: classNames}, "adopt": booleanSchema,
 }
 
 // clauseSchema returns a schema with one alternative for each kind of clause.
@@ -278,12 +279,12 @@ func clauseSchema[T any](known forms[T]) *schema {
 	var clause schema
 	for _, kind := range slices.Sorted(maps.Keys(known)) {
 		form, alternative := known[kind], requestObject(schemas{})
-		for _, name := range []string{kind, form.required, form.optional} {
+		for _, name := range append([]string{kind, form.required}, form.optional...) {
 			if name == "" {
 				continue
 			}
 			alternative.Properties[name] = cmp.Or(clauseFields[name], ref("Path"))
-			if name != form.optional {
+			if !slices.Contains(form.optional, name) {
 				alternative.Required = append(alternative.Required, name)
 			}
 		}

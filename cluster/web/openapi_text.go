@@ -56,6 +56,7 @@ var operationDocs = map[string]operationDoc{
 	},
 	"POST /v1/transaction": {
 		id: "transact", summary: "Check conditions and apply operations atomically",
+		note:    "The operations declare and consume need the permission declare on their path.",
 		request: jsonNamed("Transaction"), response: jsonNamed("TransactionResult"),
 	},
 	"POST /v1/outcome": {
@@ -92,6 +93,7 @@ var operationDocs = map[string]operationDoc{
 	"GET /v1/children": {id: "listChildren", summary: "List one page of an item's children", response: jsonNamed("Listing")},
 	"GET /v1/search":   {id: "search", summary: "Find the items whose key or value contains a text", response: jsonNamed("SearchResult")},
 	"GET /v1/history":  {id: "listHistory", summary: "List one page of an item's changes, newest first", response: jsonNamed("History")},
+	"GET /v1/recipes":  {id: "listRecipes", summary: "List one page of the paths that recipes have declared", response: jsonNamed("Recipes")},
 	"GET /v1/status":   {id: "getStatus", summary: "Read this node's status", response: jsonNamed("Status")},
 	"GET /v1/survey":   {id: "surveyMembers", summary: "Poll every member for its health", response: jsonNamed("Survey")},
 	"GET /v1/mirrors":  {id: "listMirrors", summary: "Poll every member for its mirrors and their lag", response: jsonNamed("Mirrors")},
@@ -157,7 +159,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"If-Match":         {stringSchema, "Proceed only if nothing at or below the path has changed after this revision, or after one in a list of entity tags. For an item, * requires that it exists."},
 		"If-None-Match":    {stringSchema, "With *, write only if the item does not exist. A read returns 304 if the item's ETag is in this list."},
 		api.IdentityHeader: {stringSchema, "The identity under which the revision to resume after was seen. If it has changed, the watch starts over with a reset."},
-		"Last-Event-ID":    {stringSchema, "Resume after this revision. It takes precedence over since."},
+		"Last-Event-ID":    {stringSchema, "Resume after this revision or event id. It takes precedence over since."},
 		api.KeyHeader:      {stringSchema, "A unique text of up to 255 bytes. A repetition of the request with the same key gets the first response."},
 	},
 	"query": {
@@ -178,6 +180,8 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"delete-empty-parent": {booleanSchema, "Delete the item's parent once it has no children."},
 		"path":                {stringSchema, "A dotted path, such as users.anna. The empty path is the root."},
 		"from":                {stringSchema, "Start at this key, whether or not it exists."},
+		"kind":                {stringSchema, "List only the recipes of this kind."},
+		"after":               {stringSchema, "List only the recipes after this one. Pass the previous page's next."},
 		"offset":              {integerSchema, "Skip this many children."},
 		"limit":               {integerSchema, "The page size, up to 1000. The default is 100."},
 		"depth":               {integerSchema, "List this many levels of descendants."},
@@ -195,7 +199,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"progress":            {durationSchema, "Report progress at this interval: in events for an idle watch, and in events or 102 responses for a restore."},
 		"empty":               {booleanSchema, "Restore only into an empty tree."},
 		"list":                {booleanSchema, "Also list each mirror."},
-		api.RetryParameter:    {integerSchema, "A revision from before the first request with this Idempotency-Key. If the key may have been discarded since, the error is outcome_unknown."},
+		api.RetryParameter:    {integerSchema, "A revision from before the first request with this Idempotency-Key. If the key may have been discarded since, or lost in a restore or recovery, the error is outcome_unknown."},
 		"dry-run":             {booleanSchema, "Verify the backup, or list the differences of a revert, and change nothing."},
 	},
 }

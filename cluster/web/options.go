@@ -16,6 +16,8 @@ import (
 )
 
 type options struct {
+	// sinceIdentity is the cluster's identity in the parameter since, if that is an event's id.
+	sinceIdentity string
 	// timeout is how long the request may wait, never 0.
 	timeout time.Duration
 	// revision is the minimum revision of the tree to read, or with exact its precise revision.
@@ -47,6 +49,9 @@ type options struct {
 	from                 *string
 	offset, limit, depth int
 	text                 string
+	// kind and after select the recipes of a listing.
+	kind  string
+	after cluster.Declaration
 	// held is the if-held condition, or nil.
 	held *cluster.Condition
 	// query and path select what to watch. nil means absent, which differs from empty.
@@ -122,7 +127,7 @@ func (o *options) set(name, text string) (err error) {
 	case "before":
 		o.before, err = parseRevision(label, text)
 	case "since":
-		o.since, err = pointerTo(parseRevision(label, text))
+		o.since, o.sinceIdentity, err = parseEventID(label, text)
 	case "if-unmodified":
 		o.unmodified, err = pointerTo(parseRevision(label, text))
 	case api.RetryParameter:
@@ -147,6 +152,10 @@ func (o *options) set(name, text string) (err error) {
 		o.depth, err = parseInt(name, text, tree.MaxDepth)
 	case "from":
 		o.from = new(text)
+	case "kind":
+		o.kind = text
+	case "after":
+		o.after, err = parseRecipeCursor(text)
 	case "text":
 		o.text = text
 	case "query":

@@ -37,8 +37,8 @@ func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {
 func clauseNames[T any](label string, all forms[T]) (names []string) {
 	for kind, form := range all {
 		names = append(names, strings.TrimSpace(label+" "+kind+" "+form.required))
-		if form.optional != "" {
-			names = append(names, label+" "+kind+" ["+form.optional+"]")
+		for _, optional := range form.optional {
+			names = append(names, label+" "+kind+" ["+optional+"]")
 		}
 	}
 	return names

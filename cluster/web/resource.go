@@ -111,6 +111,7 @@ var resources = map[string]resource{
 	"/v1/children": {http.MethodGet: {serve: (*handler).children, who: callers, takes: append([]string{"path", "from", "offset", "limit", "depth"}, treeRead...)}},
 	"/v1/search":   {http.MethodGet: {serve: (*handler).search, who: callers, takes: append([]string{"path", "text", "limit"}, treeRead...)}},
 	"/v1/history":  {http.MethodGet: {serve: (*handler).history, who: callers, takes: append([]string{"path", "before", "limit"}, consistency...)}},
+	"/v1/recipes":  {http.MethodGet: {serve: (*handler).recipes, who: callers, takes: append([]string{"path", "kind", "after", "limit"}, consistency...)}},
 	"/v1/survey":   readOnly(readers, (*handler).survey),
 	"/v1/mirrors":  {http.MethodGet: {serve: (*handler).mirrors, who: readers, takes: []string{"list"}}},
 	"/v1/backup":   {http.MethodGet: {serve: (*handler).backup, takes: consistency}},

@@ -35,8 +35,11 @@ func (h *handler) revert(ctx context.Context, c *call) error {
 	result, err := h.planAndRevert(ctx, c, node)
 	if lookup != nil && err != nil && !errors.Is(err, cluster.ErrOutcomeUnknown) {
 		// A repetition can fail before it reaches its key, for example after a compaction.
-		if revision, found := h.lookUpRevert(ctx, lookup); found {
+		switch revision, lookupErr := h.lookUpRevert(ctx, lookup); {
+		case lookupErr == nil:
 			result, request, err = plannedRevert{Revert: api.Revert{Revision: revision}}, lookup, nil
+		case c.retrySince != nil && isInconclusive(lookupErr):
+			err = lookupErr // the rejection would deny that an earlier attempt was applied
 		}
 	}
 	if err != nil {
@@ -44,7 +47,9 @@ func (h *handler) revert(ctx context.Context, c *call) error {
 	}
 	// A repetition has made a plan of its own, which was not applied.
 	if lookup != nil && request.Note != result.note {
+		planned := result.Revert
 		result.Revert = h.pastRevert(ctx, path, result.Revision, request.Note)
+		result.Kept, result.KeptOmitted = planned.Kept, planned.KeptOmitted // the first attempt has not changed those
 	}
 	return respond(c.w, http.StatusOK, result.Revert)
 }
@@ -71,6 +76,7 @@ func (h *handler) planAndRevert(ctx context.Context, c *call, node undoer) (resu
 	differences, _ := itemChangeOf(path, cluster.ItemChange{Old: plan.Old, New: plan.New})
 	result.Revert = api.Revert{Revision: plan.Revision, Target: c.revision, Changes: differences.Changes, Omitted: differences.Omitted, Skipped: plan.Skipped}
 	result.Summaries, result.Persisted, result.Leased = differences.Summaries, plan.Persisted, plan.Leased
+	result.Kept, result.KeptOmitted = keptRecipes(plan.Kept)
 	result.Missing = !plan.Old.Exists() && !plan.New.Exists() && plan.Skipped == 0
 	if request := idempotency.FromContext(ctx); request != nil {
 		result.note = idempotency.Note{int64(plan.Revision) + 1, int64(c.revision), int64(len(result.Changes) + result.Omitted),
@@ -96,13 +102,19 @@ func (h *handler) planAndRevert(ctx context.Context, c *call, node undoer) (resu
 }
 
 // lookUpRevert returns the revision of the revert that was made with lookup's key, and sets lookup.Note.
-func (h *handler) lookUpRevert(ctx context.Context, lookup *idempotency.Request) (revision uint64, found bool) {
+func (h *handler) lookUpRevert(ctx context.Context, lookup *idempotency.Request) (revision uint64, _ error) {
 	ctx, lookup.Note[0] = idempotency.NewContext(ctx, lookup), -1 // asks for the stored note
 	result, err := h.node.Decide(ctx, cluster.Transaction{})
 	if errors.Is(err, cluster.ErrTooLarge) { // the revert's second write was in parts
 		result, err = h.node.Decide(ctx, cluster.Transaction{})
 	}
-	return result.Revision, err == nil
+	return result.Revision, err
+}
+
+// isInconclusive reports whether the error of a lookup leaves open whether its key was used.
+func isInconclusive(err error) bool {
+	status := StatusOf(err)
+	return status == http.StatusGatewayTimeout || status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests
 }
 
 // pastRevert describes the revert that returned revision. If the history cannot supply its differences,

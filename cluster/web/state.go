@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/textfile"
@@ -65,7 +66,11 @@ func (h *handler) set(ctx context.Context, c *call) error {
 
 // insert creates an item from the body. The path must not exist.
 func (h *handler) insert(ctx context.Context, c *call) error {
-	return h.store(ctx, c, http.StatusCreated, cluster.Insert)
+	value, err := c.readValue(ctx)
+	if err != nil {
+		return err
+	}
+	return h.write(ctx, c, http.StatusCreated, cluster.Insert(c.path, value), c.declareInsertedLock(value)...)
 }
 
 // update merges the body into the item at the path, which must exist. The body's media type selects
@@ -103,13 +108,13 @@ func (c *call) readValue(ctx context.Context) (tree.Value, error) {
 	return value, nil
 }
 
-// write commits operation with the request's conditions and lifetime parameters.
-func (h *handler) write(ctx context.Context, c *call, status int, operation cluster.Op) error {
+// write commits operation with the request's conditions and lifetime parameters, followed by more.
+func (h *handler) write(ctx context.Context, c *call, status int, operation cluster.Op, more ...cluster.Op) error {
 	conditions, lifetimes, err := h.writeOptions(ctx, c)
 	if err != nil {
 		return err
 	}
-	transaction := cluster.Transaction{If: conditions, Then: append([]cluster.Op{operation}, lifetimes...)}
+	transaction := cluster.Transaction{If: conditions, Then: slices.Concat([]cluster.Op{operation}, lifetimes, more)}
 	result, err := h.commit(ctx, c, transaction)
 	if err != nil {
 		return err

@@ -32,6 +32,9 @@ func (h *handler) transact(ctx context.Context, c *call) error {
 	if err != nil {
 		return fmt.Errorf("body: %w", err)
 	}
+	if err := c.requireDeclare(transaction); err != nil {
+		return err
+	}
 	result, err := h.commit(ctx, c, transaction)
 	if err != nil {
 		return err
@@ -133,8 +136,9 @@ func (h *handler) outcome(ctx context.Context, c *call) error {
 
 // form describes the fields of one kind of clause and how to parse it.
 type form[T any] struct {
-	// required and optional name the required and the optional argument field. Either can be empty.
-	required, optional string
+	// required and optional name the required argument field and the optional ones. Either can be empty.
+	required string
+	optional []string
 	// read converts a clause of this kind to a condition or an operation.
 	read func(clause fields, kind string) (T, error)
 }
@@ -150,7 +154,7 @@ var conditionForms = forms[cluster.Condition]{
 	"item-unmodified": argumentForm("since", fields.revision, cluster.ItemUnmodified),
 	"equals":          valueForm(cluster.Equals),
 	"held":            argumentForm("token", fields.revision, cluster.Held),
-	"matches":         {required: "result", optional: "path", read: readMatches},
+	"matches":         {required: "result", optional: []string{"path"}, read: readMatches},
 }
 
 // operationForms has a form for each constructor of a cluster.Op.
@@ -158,6 +162,7 @@ var operationForms = func() forms[cluster.Op] {
 	all := maps.Clone(onLeaveForms)
 	all["on-leave"] = argumentForm("make", fields.onLeaveOps, func(path tree.Path, ops []cluster.Op) cluster.Op { return cluster.OnLeave(path, ops...) })
 	all["delete-when-empty"] = pathForm(cluster.DeleteWhenEmpty)
+	all["declare"], all["consume"] = declareForm(cluster.Declare), declareForm(cluster.Consume)
 	return all
 }()
 
@@ -242,7 +247,7 @@ func readMatches(clause fields, kind string) (cluster.Condition, error) {
 func (f forms[T]) names() []string {
 	names := slices.Sorted(maps.Keys(f))
 	for _, kind := range names {
-		for _, name := range []string{f[kind].required, f[kind].optional} {
+		for _, name := range append([]string{f[kind].required}, f[kind].optional...) {
 			if name != "" && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
@@ -262,7 +267,7 @@ func (f forms[T]) read(clause fields) (made T, err error) {
 	}
 	kind, known := kinds[0], f[kinds[0]]
 	for _, name := range names {
-		if name != kind && name != known.required && name != known.optional {
+		if name != kind && name != known.required && !slices.Contains(known.optional, name) {
 			return made, invalid("%s does not accept the field %q", kind, name)
 		}
 	}

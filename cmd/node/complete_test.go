@@ -11,15 +11,16 @@ import (
 
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 )
 
 // completed returns the completions offered to a shell, and whether the shell may append a space.
 func completed(t *testing.T, args ...string) (offered []string, space bool) {
 	t.Helper()
-	got := runProgram(t.Context(), "", append([]string{"__complete"}, args...)...)
-	lines := strings.Split(strings.TrimSpace(got.stdout), "\n")
+	got := clitest.Run(t.Context(), "", append([]string{"__complete"}, args...)...)
+	lines := strings.Split(strings.TrimSpace(got.Stdout), "\n")
 	var directive cobra.ShellCompDirective
-	if _, err := fmt.Sscanf(lines[len(lines)-1], ":%d", &directive); err != nil || got.code != cli.ExitOK {
+	if _, err := fmt.Sscanf(lines[len(lines)-1], ":%d", &directive); err != nil || got.Code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
 	if directive&cobra.ShellCompDirectiveNoFileComp == 0 {
@@ -30,7 +31,7 @@ func completed(t *testing.T, args ...string) (offered []string, space bool) {
 
 func TestPathsAreCompletedLevelByLevel(t *testing.T) {
 	many := strings.Repeat("0,", cli.MaxOffered) + "0"
-	url := serveStaticTree(t, `{"users": {"anna": {"age": 41, "ab": 1}, "a.b": {"c": 1}, "bert": {}}, "user": 7, "key \"x": 1, "many": [`+many+`], "list": [`+strings.Repeat("0,", 20)+`0]}`)
+	url := clitest.ServeStaticTree(t, `{"users": {"anna": {"age": 41, "ab": 1}, "a.b": {"c": 1}, "bert": {}}, "user": 7, "key \"x": 1, "many": [`+many+`], "list": [`+strings.Repeat("0,", 20)+`0]}`)
 	for _, test := range []struct {
 		typed, offered string
 		space          bool
@@ -62,7 +63,7 @@ func TestPathsAreCompletedLevelByLevel(t *testing.T) {
 
 // Every command must complete its path and member ID arguments.
 func TestAllPathArgumentsAreCompleted(t *testing.T) {
-	url := serveStaticTree(t, `{"users": 1}`)
+	url := clitest.ServeStaticTree(t, `{"users": 1}`)
 	for _, cmd := range cli.AllCommands(app.NewRootCommand("node")) {
 		argument, _, _ := strings.Cut(strings.TrimPrefix(strings.Replace(cmd.Use, "[flags] ", "", 1), cmd.Name()+" "), " ")
 		want := map[string]string{"PATH": "users", "[PATH]": "users", "ID": "a\tleader at h1:7001\nb\tnonvoter at h2:7001"}[argument]
@@ -82,16 +83,16 @@ func TestAllPathArgumentsAreCompleted(t *testing.T) {
 
 // Completion must offer nothing, and return quickly, if the nodes fail.
 func TestCompletionIgnoresNodeFailures(t *testing.T) {
-	silent := script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	lost := script(t, func(w http.ResponseWriter, r *http.Request) {
+	silent := clitest.Script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	lost := clitest.Script(t, func(w http.ResponseWriter, r *http.Request) {
 		if timeout, err := time.ParseDuration(r.URL.Query().Get("timeout")); err != nil || timeout > cli.CompletionTimeout {
 			t.Errorf("a node may take %v", timeout)
 		}
-		hangUp(w, r)
+		clitest.HangUp(w, r)
 	})
 	for name, args := range map[string]string{
-		"nobody is there": "--addr " + closedPortURL(t), "a node is silent": "--timeout 100ms --addr " + silent.url,
-		"the answer is lost": "--addr " + lost.url, "the address is none": "--addr ftp://x", "a node refuses": "--addr " + rejectWith(t, 401, "unauthenticated", "who?").url,
+		"nobody is there": "--addr " + clitest.ClosedPortURL(t), "a node is silent": "--timeout 100ms --addr " + silent.URL,
+		"the answer is lost": "--addr " + lost.URL, "the address is none": "--addr ftp://x", "a node refuses": "--addr " + clitest.RejectWith(t, 401, "unauthenticated", "who?").URL,
 	} {
 		for _, command := range []string{"get", "members promote"} {
 			if offered, _ := completed(t, append(strings.Fields(command+" "+args), "u")...); len(offered) > 0 {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
 )
 
@@ -25,12 +26,12 @@ func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 		t.Fatal(err)
 	}
 	secret := filepath.Join(t.TempDir(), "token")
-	sum := runProgram(t.Context(), "", "token", secret)
+	sum := clitest.Run(t.Context(), "", "token", secret)
 	token, err := cli.ReadToken(secret)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules := file(t, "policy.json", `{"app": {"token": "`+strings.TrimSpace(sum.stdout)+`", "may": {"gstate.items": "write"}}}`)
+	rules := clitest.File(t, "policy.json", `{"app": {"token": "`+strings.TrimSpace(sum.Stdout)+`", "may": {"gstate.items": "write"}}}`)
 	node := startProgram(t, append(single(t, t.TempDir()), "--couch", addresses[1], "--policy", rules)...)
 	node.await(t, readyLine)
 	for _, test := range []struct {
@@ -42,7 +43,7 @@ func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 		{"x:wrong@", "items.2", http.StatusUnauthorized},
 		{"", "items.3", http.StatusUnauthorized},
 	} {
-		request, err := http.NewRequestWithContext(testContext(t), http.MethodPut, "http://"+test.user+addresses[1]+"/gstate/"+test.path, strings.NewReader(`{"v":1}`))
+		request, err := http.NewRequestWithContext(clitest.Context(t), http.MethodPut, "http://"+test.user+addresses[1]+"/gstate/"+test.path, strings.NewReader(`{"v":1}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,8 +64,8 @@ func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 }
 
 func TestCouchPortRequiresTLSOffLoopback(t *testing.T) {
-	got := runProgram(t.Context(), "", append(single(t, t.TempDir()), "--couch", "0.0.0.0:0")...)
-	got.check(t, cli.ExitError, "", "HTTP without TLS is allowed only on loopback addresses; create certificates")
+	got := clitest.Run(t.Context(), "", append(single(t, t.TempDir()), "--couch", "0.0.0.0:0")...)
+	got.Check(t, cli.ExitError, "", "HTTP without TLS is allowed only on loopback addresses; create certificates")
 }
 
 const (
@@ -126,8 +127,8 @@ func startFleet(t *testing.T, couch string) *fleet {
 // killLeader kills and restarts the leader, unless it is the node that serves the CouchDB API.
 func (f *fleet) killLeader(t *testing.T) (killed bool) {
 	t.Helper()
-	got := runProgram(t.Context(), "", "status", "--json", "--addr", f.urls[2])
-	found := regexp.MustCompile(`"leader": ?"([ab])"`).FindStringSubmatch(got.stdout)
+	got := clitest.Run(t.Context(), "", "status", "--json", "--addr", f.urls[2])
+	found := regexp.MustCompile(`"leader": ?"([ab])"`).FindStringSubmatch(got.Stdout)
 	if found == nil {
 		return false
 	}
@@ -168,13 +169,13 @@ func TestSampleOfTheOriginalRunsUnchanged(t *testing.T) {
 		}
 		received = keys
 	}
-	got := runProgram(t.Context(), "", "query", `gstate.items[] $key`, "--addr", f.urls[0])
+	got := clitest.Run(t.Context(), "", "query", `gstate.items[] $key`, "--addr", f.urls[0])
 	for _, key := range received {
-		if !strings.Contains(got.stdout, strings.Trim(key, "'")) {
+		if !strings.Contains(got.Stdout, strings.Trim(key, "'")) {
 			t.Errorf("%s was reported, and is not there", key)
 		}
 	}
-	if stored := len(regexp.MustCompile(`[0-9]{13}`).FindAllString(got.stdout, -1)); stored < 25 || stored-len(received) > 1 {
+	if stored := len(regexp.MustCompile(`[0-9]{13}`).FindAllString(got.Stdout, -1)); stored < 25 || stored-len(received) > 1 {
 		t.Errorf("%d items are stored, and the watcher saw %d", stored, len(received))
 	}
 	t.Logf("%d inserts arrived once each", len(received))
@@ -192,7 +193,7 @@ func TestPouchDBReplicatesBothWays(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := startFleet(t, addresses[0])
-	runProgram(t.Context(), "", "set", "notes.by-go", `{"v": "from a service"}`, "--addr", f.urls[0]).check(t, cli.ExitOK, "revision 1\n", "")
+	clitest.Run(t.Context(), "", "set", "notes.by-go", `{"v": "from a service"}`, "--addr", f.urls[0]).Check(t, cli.ExitOK, "revision 1\n", "")
 	out, err := javascript(t.Context(), dir, program, "http://"+addresses[0]+"/notes").Output()
 	t.Logf("%s", out)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 )
 
 func TestDemoPassesWithRealProcesses(t *testing.T) {
@@ -29,9 +30,9 @@ func TestDemoPassesWithRealProcesses(t *testing.T) {
 	if err := demo.Run(); demo.ProcessState == nil {
 		t.Fatal(err)
 	}
-	got := result{demo.ProcessState.ExitCode(), stdout.String(), stderr.String()}
-	if got.code != cli.ExitOK || got.stderr != "" {
-		t.Fatalf("exit status %d, stderr %q, stdout:\n%s", got.code, got.stderr, got.stdout)
+	got := clitest.Result{Code: demo.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
+	if got.Code != cli.ExitOK || got.Stderr != "" {
+		t.Fatalf("exit status %d, stderr %q, stdout:\n%s", got.Code, got.Stderr, got.Stdout)
 	}
 	for _, part := range []string{
 		"[ ok ] the cluster was ready after ",
@@ -48,8 +49,8 @@ func TestDemoPassesWithRealProcesses(t *testing.T) {
 		"All checks passed: no acknowledged write was lost, no rejected write was applied, and the nodes agree. " +
 			"To keep the cluster running and try it yourself: node demo --keep",
 	} {
-		if !strings.Contains(collapseSpaces(got.stdout), part) {
-			t.Errorf("nothing was said of %q in:\n%s", part, got.stdout)
+		if !strings.Contains(collapseSpaces(got.Stdout), part) {
+			t.Errorf("nothing was said of %q in:\n%s", part, got.Stdout)
 		}
 	}
 	for _, name := range []string{"a", "a.log", "b", "b.log", "c", "c.log"} {
@@ -57,8 +58,8 @@ func TestDemoPassesWithRealProcesses(t *testing.T) {
 			t.Errorf("the demo's directory lacks %s: %v", name, err)
 		}
 	}
-	again := runProgram(t.Context(), "", "demo", "--data", dir)
-	again.check(t, cli.ExitError, "", dir+" is not empty; set --data to a new or empty directory")
+	again := clitest.Run(t.Context(), "", "demo", "--data", dir)
+	again.Check(t, cli.ExitError, "", dir+" is not empty; set --data to a new or empty directory")
 }
 
 // startDemo starts the demo as a process with TMPDIR set to dir, and waits for its cluster to
@@ -81,7 +82,7 @@ func startDemo(t *testing.T, dir string) (demo *running, streams []io.Reader) {
 // openStream opens a watch on the root of a node's tree.
 func openStream(t *testing.T, url string) io.Reader {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
 	t.Cleanup(cancel)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/v1/watch?path=", nil)
 	if err != nil {
@@ -148,9 +149,9 @@ func TestDemoThatNobodyReadsLeavesNothingBehind(t *testing.T) {
 func TestDemoThatFailsNamesItsLogs(t *testing.T) {
 	t.Setenv(asProgram, "broken") // inherited by the nodes
 	dir := filepath.Join(t.TempDir(), "demo")
-	got := runProgram(t.Context(), "", "demo", "--data", dir)
-	if got.code != cli.ExitError || !strings.Contains(got.stderr, "node a: the process exited; see the logs in "+dir) {
-		t.Errorf("exit status %d, stderr %q", got.code, got.stderr)
+	got := clitest.Run(t.Context(), "", "demo", "--data", dir)
+	if got.Code != cli.ExitError || !strings.Contains(got.Stderr, "node a: the process exited; see the logs in "+dir) {
+		t.Errorf("exit status %d, stderr %q", got.Code, got.Stderr)
 	}
 	log, err := os.ReadFile(filepath.Join(dir, "a.log"))
 	if err != nil || !strings.Contains(string(log), "broken on purpose") {

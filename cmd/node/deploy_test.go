@@ -139,3 +139,15 @@ func TestComposeBuildsTheImage(t *testing.T) {
 		t.Errorf("compose.yaml would pull %q", images)
 	}
 }
+
+func TestDeployedNodesCanReachTheirBackupStore(t *testing.T) {
+	files := deployed(t)
+	// This is the first file in which Go looks for root certificates on Linux.
+	_, image, _ := strings.Cut(files["Dockerfile"], "FROM scratch")
+	if len(matched(`(?m)^COPY .* (/etc/ssl/certs/ca-certificates.crt)$`, image)) != 1 {
+		t.Error("the image has no root certificates")
+	}
+	if !strings.Contains(files["gstate.service"], "ReadWritePaths=") {
+		t.Error("the unit does not say how to make a backup directory writable")
+	}
+}

@@ -13,33 +13,34 @@ import (
 
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 )
 
 // startDev runs a node in dev mode, and returns a function that runs a client command against it.
-func startDev(t *testing.T, flags ...string) func(args ...string) result {
+func startDev(t *testing.T, flags ...string) func(args ...string) clitest.Result {
 	t.Helper()
 	node := startProgram(t, append([]string{"run", "--dev", "--http", ":0"}, flags...)...)
 	t.Cleanup(func() { node.wait() })
 	port := node.await(t, `^member dev is ready: http://127\.0\.0\.1(:\d+) `)[0]
-	return func(args ...string) result {
-		return runProgram(t.Context(), "", append(args, "--addr", " "+port+", ")...)
+	return func(args ...string) clitest.Result {
+		return clitest.Run(t.Context(), "", append(args, "--addr", " "+port+", ")...)
 	}
 }
 
 func TestInputAsPeopleTypeIt(t *testing.T) {
 	t.Setenv("GSTATE_SNAPSHOT_AGE", "1d")
 	run := startDev(t, "--memory-budget", "1.5GB", "--disk-low", "64MiB", "--history-bytes", "1GiB")
-	run("set", "a.b", "1", "--ttl", "1d12h").check(t, cli.ExitOK, "revision 1\n", "")
-	run("set", "a.b", "1", "--ttl", "30").check(t, cli.ExitUsage, "", "needs a unit: write 30s for seconds")
-	run("settings", "--value-bytes", "0KB").check(t, cli.ExitUsage, "", "want 1 or more")
-	run("quotas", "a", "--bytes", "64MB").check(t, cli.ExitOK, "revision 1\n", "")
-	run("settings", "--value-bytes", "512KiB").check(t, cli.ExitOK, "revision 1\n", "")
+	run("set", "a.b", "1", "--ttl", "1d12h").Check(t, cli.ExitOK, "revision 1\n", "")
+	run("set", "a.b", "1", "--ttl", "30").Check(t, cli.ExitUsage, "", "needs a unit: write 30s for seconds")
+	run("settings", "--value-bytes", "0KB").Check(t, cli.ExitUsage, "", "want 1 or more")
+	run("quotas", "a", "--bytes", "64MB").Check(t, cli.ExitOK, "revision 1\n", "")
+	run("settings", "--value-bytes", "512KiB").Check(t, cli.ExitOK, "revision 1\n", "")
 	for want, args := range map[string][]string{
 		"64000000": {"quotas", "--json"},
 		"524288":   {"settings", "--json"},
 		"dev":      {"status"},
 	} {
-		if got := run(args...); got.code != cli.ExitOK || !strings.Contains(got.stdout, want) {
+		if got := run(args...); got.Code != cli.ExitOK || !strings.Contains(got.Stdout, want) {
 			t.Errorf("%v: %+v, want %s", args, got, want)
 		}
 	}
@@ -47,18 +48,18 @@ func TestInputAsPeopleTypeIt(t *testing.T) {
 
 func TestCommandNamesOfOtherTools(t *testing.T) {
 	run := startDev(t)
-	run("set", "a", `{"x":1,"y":2,"z.z":3}`).check(t, cli.ExitOK, "revision 1\n", "")
-	run("ls").check(t, cli.ExitOK, "a\n", "")
-	run("ls", "a").check(t, cli.ExitOK, "a.x\na.y\na.\"z.z\"\n", "")
-	run("ls", "a.x").check(t, cli.ExitOK, "a.x\n", "")
-	run("rm", "a.x").check(t, cli.ExitOK, "revision 2\n", "")
-	run("delete", "a.y").check(t, cli.ExitOK, "revision 3\n", "")
-	run("ls", "a.y").check(t, cli.ExitNotFound, "", "not found")
-	if got := run("txn", `{"then":[{"delete":"a"}]}`); got.code != cli.ExitOK {
+	run("set", "a", `{"x":1,"y":2,"z.z":3}`).Check(t, cli.ExitOK, "revision 1\n", "")
+	run("ls").Check(t, cli.ExitOK, "a\n", "")
+	run("ls", "a").Check(t, cli.ExitOK, "a.x\na.y\na.\"z.z\"\n", "")
+	run("ls", "a.x").Check(t, cli.ExitOK, "a.x\n", "")
+	run("rm", "a.x").Check(t, cli.ExitOK, "revision 2\n", "")
+	run("delete", "a.y").Check(t, cli.ExitOK, "revision 3\n", "")
+	run("ls", "a.y").Check(t, cli.ExitNotFound, "", "not found")
+	if got := run("txn", `{"then":[{"delete":"a"}]}`); got.Code != cli.ExitOK {
 		t.Errorf("txn: %+v", got)
 	}
-	run("ls").check(t, cli.ExitOK, "", "")
-	run("members", "list").check(t, cli.ExitOK, run("members").stdout, "")
+	run("ls").Check(t, cli.ExitOK, "", "")
+	run("members", "list").Check(t, cli.ExitOK, run("members").Stdout, "")
 }
 
 func TestListPrintsEveryPage(t *testing.T) {
@@ -67,9 +68,9 @@ func TestListPrintsEveryPage(t *testing.T) {
 		for i := range count {
 			elements, fields = append(elements, "0"), append(fields, fmt.Sprintf(`"%d":0`, i))
 		}
-		url := serveStaticTree(t, `{"array":[`+strings.Join(elements, ",")+`],"object":{`+strings.Join(fields, ",")+`}}`)
+		url := clitest.ServeStaticTree(t, `{"array":[`+strings.Join(elements, ",")+`],"object":{`+strings.Join(fields, ",")+`}}`)
 		for _, path := range []string{"array", "object"} {
-			lines := strings.Fields(runProgram(t.Context(), "", "ls", path, "--addr", url).stdout)
+			lines := strings.Fields(clitest.Run(t.Context(), "", "ls", path, "--addr", url).Stdout)
 			if distinct := slices.Compact(slices.Sorted(slices.Values(lines))); len(lines) != count || len(distinct) != count {
 				t.Errorf("%s: %d lines, %d distinct, want %d", path, len(lines), len(distinct), count)
 			}
@@ -79,12 +80,12 @@ func TestListPrintsEveryPage(t *testing.T) {
 
 func TestSlashesStayPartOfAKeyAndAreExplained(t *testing.T) {
 	run := startDev(t)
-	run("set", "/app/config/db", "1").check(t, cli.ExitOK, "revision 1\n", "separate keys with dots: app.config.db")
-	run("get", `"/app/config/db"`).check(t, cli.ExitOK, "1\n", "")
-	run("ls", "/app/config").check(t, cli.ExitNotFound, "", "separate keys with dots: app.config")
-	run("ls", "/").check(t, cli.ExitNotFound, "", `write the root as the empty path ""`)
+	run("set", "/app/config/db", "1").Check(t, cli.ExitOK, "revision 1\n", "separate keys with dots: app.config.db")
+	run("get", `"/app/config/db"`).Check(t, cli.ExitOK, "1\n", "")
+	run("ls", "/app/config").Check(t, cli.ExitNotFound, "", "separate keys with dots: app.config")
+	run("ls", "/").Check(t, cli.ExitNotFound, "", `write the root as the empty path ""`)
 	for _, args := range [][]string{{"set", `"/a/b"`, "1"}, {"set", "routes./a/b", "1"}, {"set", "/a/b", "2", "--json"}} {
-		if got := run(args...); got.code != cli.ExitOK || got.stderr != "" {
+		if got := run(args...); got.Code != cli.ExitOK || got.Stderr != "" {
 			t.Errorf("%v: %+v", args, got)
 		}
 	}
@@ -105,9 +106,9 @@ func TestTopQuitsOnAKeyAndRestoresTheTerminal(t *testing.T) {
 			_, _ = io.WriteString(ours, keys)
 			_, _ = io.Copy(io.Discard, ours)
 		}()
-		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
 		defer cancel()
-		code := app.Run(ctx, []string{"node", "top", "--addr", respondWith(t, 200, `{}`).url}, theirs, theirs, io.Discard)
+		code := app.Run(ctx, []string{"node", "top", "--addr", clitest.RespondWith(t, 200, `{}`).URL}, theirs, theirs, io.Discard)
 		if after, _ := term.GetState(int(theirs.Fd())); code != cli.ExitOK || ctx.Err() != nil || *after != *before {
 			t.Errorf("%q: exit status %d, context error %v, terminal %v, was %v", keys, code, ctx.Err(), after, before)
 		}
@@ -115,12 +116,12 @@ func TestTopQuitsOnAKeyAndRestoresTheTerminal(t *testing.T) {
 }
 
 func TestRemainingTTLIsShown(t *testing.T) {
-	listing := respondWith(t, 200, `{"revision":1,"exists":true,"item":{"key":"a","kind":"int","value":1,"ttl":129604.2}}`)
-	runProgram(t.Context(), "", "tree", "a", "--addr", listing.url).check(t, cli.ExitOK, "a [ttl 1d12h5s]: 1\n", "")
+	listing := clitest.RespondWith(t, 200, `{"revision":1,"exists":true,"item":{"key":"a","kind":"int","value":1,"ttl":129604.2}}`)
+	clitest.Run(t.Context(), "", "tree", "a", "--addr", listing.URL).Check(t, cli.ExitOK, "a [ttl 1d12h5s]: 1\n", "")
 
 	run := startDev(t)
-	run("set", "a", "1", "--ttl", "1d").check(t, cli.ExitOK, "revision 1\n", "")
-	if got := run("get", "a", "--json"); !strings.Contains(got.stdout, `"ttl":86`) {
+	run("set", "a", "1", "--ttl", "1d").Check(t, cli.ExitOK, "revision 1\n", "")
+	if got := run("get", "a", "--json"); !strings.Contains(got.Stdout, `"ttl":86`) {
 		t.Errorf("get: %+v", got)
 	}
 }

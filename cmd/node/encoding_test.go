@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/tree"
 )
 
@@ -39,20 +40,20 @@ func TestEveryReaderAcceptsWindowsEncodings(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			const value = `"größe 😀"`
-			mustRun(t, "", "import", settingsFile(t, save(`{"import":`+value+`}`)))
-			mustRun(t, save(value), "set", "set", "-")
-			mustRun(t, "", "transaction", settingsFile(t, save(`{"then":[{"set":"transaction","value":`+value+`}]}`)))
+			clitest.MustRun(t, "", "import", clitest.File(t, "settings.json", save(`{"import":`+value+`}`)))
+			clitest.MustRun(t, save(value), "set", "set", "-")
+			clitest.MustRun(t, "", "transaction", clitest.File(t, "settings.json", save(`{"then":[{"set":"transaction","value":`+value+`}]}`)))
 			putBody(node, save(value))
 			for _, key := range []string{"import", "set", "transaction", "http"} {
 				if item, ok := node.Tree().Get(tree.Path{key}); !ok || item.Value().String() != value {
 					t.Errorf("%s did not store %s", key, value)
 				}
 			}
-			runProgram(t.Context(), "", "run", "--config", settingsFile(t, save(`{"id":"a"}`))).check(t, cli.ExitUsage, "", "--data is required")
+			clitest.Run(t.Context(), "", "run", "--config", clitest.File(t, "settings.json", save(`{"id":"a"}`))).Check(t, cli.ExitUsage, "", "--data is required")
 			if _, err := policy.Parse([]byte(save(`{"ops":{"certificate":"ops"}}`))); err != nil {
 				t.Errorf("policy: %v", err)
 			}
-			if token, err := cli.ReadToken(settingsFile(t, save("secret"))); token != "secret" {
+			if token, err := cli.ReadToken(clitest.File(t, "settings.json", save("secret"))); token != "secret" {
 				t.Errorf("token %q, %v", token, err)
 			}
 		})

@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 )
 
 func TestJSONErrorsNameLineAndColumn(t *testing.T) {
 	const broken = "{\n  \"größe\": oops\n}"
-	file := settingsFile(t, broken)
+	file := clitest.File(t, "settings.json", broken)
 	for _, args := range [][]string{
 		{"set", "a", "-"},
 		{"import", file},
@@ -16,16 +17,16 @@ func TestJSONErrorsNameLineAndColumn(t *testing.T) {
 		{"run", "--config", file},
 	} {
 		t.Run(args[0], func(t *testing.T) {
-			runProgram(t.Context(), broken, args...).check(t, cli.ExitUsage, "", ": line 2, column 12: ")
+			clitest.Run(t.Context(), broken, args...).Check(t, cli.ExitUsage, "", ": line 2, column 12: ")
 		})
 	}
 }
 
 func TestMalformedAddressNamesItsLine(t *testing.T) {
 	for _, address := range []string{"localhost", "http://localhost", "http://localhost:8001", "70000"} {
-		file := settingsFile(t, "{\"dev\": true,\n\"http\": \""+address+"\"}")
-		got := runProgram(t.Context(), "", "run", "--config", file)
-		got.check(t, cli.ExitError, "", `settings.json: line 2: "http": `)
-		got.check(t, cli.ExitError, "", "want host:port or a port")
+		file := clitest.File(t, "settings.json", "{\"dev\": true,\n\"http\": \""+address+"\"}")
+		got := clitest.Run(t.Context(), "", "run", "--config", file)
+		got.Check(t, cli.ExitError, "", `settings.json: line 2: "http": `)
+		got.Check(t, cli.ExitError, "", "want host:port or a port")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 )
 
 // TestCommandOfAKilledHolderEndsWithIt sends SIGKILL to lock. The next waiter acquires the lock
@@ -26,7 +27,7 @@ func TestCommandOfAKilledHolderEndsWithIt(t *testing.T) {
 	holding.command.Process.Kill()
 	awaitEnd(t, lives)
 	holding.wait()
-	runLock(testContext(t), node.url, "--", "echo", "mine").check(t, cli.ExitOK, "mine\n", "")
+	runLock(clitest.Context(t), node.url, "--", "echo", "mine").Check(t, cli.ExitOK, "mine\n", "")
 	node.checkFree(t)
 }
 
@@ -84,7 +85,7 @@ func TestCommandUsesTheTerminalOfItsLock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := exec.CommandContext(testContext(t), program, "lock", lockText, "--addr", node.url, "--", "sh", "-c",
+	command := exec.CommandContext(clitest.Context(t), program, "lock", lockText, "--addr", node.url, "--", "sh", "-c",
 		`trap 'n=$((n+1)); echo interrupted' INT; trap 'exit $((n+10))' TERM; echo running; read x; echo "read $x"; while :; do sleep 0.05; done`)
 	command.Stdin, command.Stdout, command.Stderr = screen.program, screen.program, screen.program
 	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}

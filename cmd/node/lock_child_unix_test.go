@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/lock"
 )
 
@@ -35,7 +36,7 @@ func openPipe(t *testing.T, path string) *bufio.Reader {
 	t.Helper()
 	// Opening a FIFO blocks until it has a writer. If the command never starts, this
 	// timer plays the writer, so that the test fails instead of hanging.
-	unblock := time.AfterFunc(testTimeout, func() {
+	unblock := time.AfterFunc(clitest.Timeout, func() {
 		if writer, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil {
 			writer.Close()
 		}
@@ -46,7 +47,7 @@ func openPipe(t *testing.T, path string) *bufio.Reader {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { file.Close() })
-	if err := file.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
+	if err := file.SetReadDeadline(time.Now().Add(clitest.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	return bufio.NewReader(file)
@@ -78,7 +79,7 @@ func TestCommandIsGoneBeforeAnotherCanHaveTheLock(t *testing.T) {
 	var cut atomic.Bool
 	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
 		if cut.Load() {
-			hang(r)
+			clitest.Hang(r)
 			return
 		}
 		node.handler.ServeHTTP(w, r)
@@ -237,7 +238,7 @@ func TestPausedHolderEndsItsCommand(t *testing.T) {
 	lives := openPipe(t, pipe)
 	awaitLine(t, lives)
 	holding.command.Process.Signal(syscall.SIGSTOP)
-	runLock(testContext(t), node.url, "--", "echo", "mine").check(t, cli.ExitOK, "mine\n", "")
+	runLock(clitest.Context(t), node.url, "--", "echo", "mine").Check(t, cli.ExitOK, "mine\n", "")
 	holding.command.Process.Signal(syscall.SIGCONT)
 	awaitEnd(t, lives)
 	if code := holding.wait(); code != lock.ExitLockLost || !strings.Contains(holding.stderr.String(), "was lost while COMMAND ran") {

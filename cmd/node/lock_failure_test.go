@@ -13,6 +13,7 @@ import (
 
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/lock"
 )
 
@@ -22,11 +23,11 @@ func isInsert(r *http.Request) bool {
 }
 
 func isRemoval(r *http.Request) bool {
-	return strings.Contains(bodyOf(r), `"remove"`) || r.URL.Path == "/v1/lock/release"
+	return strings.Contains(clitest.BodyOf(r), `"remove"`) || r.URL.Path == "/v1/lock/release"
 }
 
 func isRefresh(r *http.Request) bool {
-	return strings.Contains(bodyOf(r), `"expire"`) || r.URL.Path == "/v1/lock/refresh"
+	return strings.Contains(clitest.BodyOf(r), `"expire"`) || r.URL.Path == "/v1/lock/refresh"
 }
 
 // refuse responds with an API error code.
@@ -35,18 +36,12 @@ func refuse(w http.ResponseWriter, status int, code string) {
 	io.WriteString(w, `{"code":"`+code+`","detail":"`+code+` on purpose","write":"2048-17"}`)
 }
 
-// hang blocks until the client disconnects, which a server notices only after reading the body.
-func hang(r *http.Request) {
-	bodyOf(r)
-	<-r.Context().Done()
-}
-
 // arrives waits for a notification from a test server.
 func arrives(t *testing.T, arrived <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-arrived:
-	case <-testContext(t).Done():
+	case <-clitest.Context(t).Done():
 		t.Fatal("a call did not come")
 	}
 }
@@ -55,7 +50,7 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 	t.Parallel()
 	type spoil func(n *lockNode, w http.ResponseWriter, r *http.Request)
 	lost := func(n *lockNode, w http.ResponseWriter, r *http.Request) { n.dropResponse(w, r) }
-	unmade := func(_ *lockNode, w http.ResponseWriter, r *http.Request) { hangUp(w, r) }
+	unmade := func(_ *lockNode, w http.ResponseWriter, r *http.Request) { clitest.HangUp(w, r) }
 	unknown := func(_ *lockNode, w http.ResponseWriter, r *http.Request) { refuse(w, 504, "outcome_unknown") }
 	made := func(n *lockNode, w http.ResponseWriter, r *http.Request) {
 		n.handler.ServeHTTP(httptest.NewRecorder(), r)
@@ -85,9 +80,9 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 					}
 					node.handler.ServeHTTP(w, r)
 				})
-				got := runLock(testContext(t), server.URL, "--", "sh", "-c", `echo "$GSTATE_LOCK_TOKEN"`)
-				if got.code != cli.ExitOK || got.stderr != "" || strings.Count(got.stdout, "\n") != 1 {
-					t.Errorf("status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
+				got := runLock(clitest.Context(t), server.URL, "--", "sh", "-c", `echo "$GSTATE_LOCK_TOKEN"`)
+				if got.Code != cli.ExitOK || got.Stderr != "" || strings.Count(got.Stdout, "\n") != 1 {
+					t.Errorf("status %d, stdout %q, stderr %q", got.Code, got.Stdout, got.Stderr)
 				}
 				if spoilt.Load() == 0 {
 					t.Error("nothing was spoilt")
@@ -106,10 +101,10 @@ func TestSlowReleaseIsNotALostLock(t *testing.T) {
 			removal := isRemoval(r)
 			node.handler.ServeHTTP(w, r)
 			if removal {
-				hang(r)
+				clitest.Hang(r)
 			}
 		})
-		runLock(testContext(t), first.URL+","+node.url, "--", "echo", "mine").check(t, cli.ExitOK, "mine\n", "")
+		runLock(clitest.Context(t), first.URL+","+node.url, "--", "echo", "mine").Check(t, cli.ExitOK, "mine\n", "")
 		node.checkFree(t)
 	})
 }
@@ -126,12 +121,12 @@ func TestInsertThatNobodyAnswersLeavesNothing(t *testing.T) {
 		// Every retry finds that the entry exists, and the response to the list request is lost too.
 		lists := node.front(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodGet {
-				hangUp(w, r)
+				clitest.HangUp(w, r)
 				return
 			}
 			server.Config.Handler.ServeHTTP(w, r)
 		})
-		runLock(testContext(t), lists.URL, "--timeout", "500ms", "--", "echo", "never").check(t, cli.ExitUnavailable, "", "lock locks.report: ")
+		runLock(clitest.Context(t), lists.URL, "--timeout", "500ms", "--", "echo", "never").Check(t, cli.ExitUnavailable, "", "lock locks.report: ")
 		node.checkFree(t)
 	})
 }
@@ -143,12 +138,12 @@ func TestInterruptedInsertLeavesNothing(t *testing.T) {
 			node.handler.ServeHTTP(w, r)
 			if isInsert(r) {
 				close(made)
-				hang(r)
+				clitest.Hang(r)
 			}
 		})
-		ctx, cancel := contextEndingAfter(t, made)
+		ctx, cancel := clitest.ContextEndingAfter(t, made)
 		defer cancel()
-		runLock(ctx, server.URL, "--", "echo", "never").check(t, cli.ExitError, "", "interrupted while waiting")
+		runLock(ctx, server.URL, "--", "echo", "never").Check(t, cli.ExitError, "", "interrupted while waiting")
 		node.checkFree(t)
 	})
 }
@@ -160,7 +155,7 @@ func TestInterruptedWaitingLeavesNothing(t *testing.T) {
 		waiting := goLock(ctx, node.url, "--", "echo", "never")
 		node.awaitQueueLength(t, 2)
 		cancel()
-		(<-waiting).check(t, cli.ExitError, "", "lock locks.report: interrupted while waiting: context canceled")
+		(<-waiting).Check(t, cli.ExitError, "", "lock locks.report: interrupted while waiting: context canceled")
 		if node.queueLength() != 1 {
 			t.Errorf("%d stand in line, want the holder alone", node.queueLength())
 		}
@@ -172,10 +167,10 @@ func TestWaiterRejoinsAfterLosingItsEntry(t *testing.T) {
 	t.Parallel()
 	withEachRelease(t, func(t *testing.T, node *lockNode) {
 		held := node.mutex(t)
-		waiting := goLock(testContext(t), node.url, "--ttl", "3s", "--", "echo", "mine")
+		waiting := goLock(clitest.Context(t), node.url, "--ttl", "3s", "--", "echo", "mine")
 		node.awaitQueueLength(t, 2)
 		former := node.last()
-		if _, err := node.Remove(testContext(t), former); err != nil {
+		if _, err := node.Remove(clitest.Context(t), former); err != nil {
 			t.Fatal(err)
 		}
 		node.awaitQueueLength(t, 2)
@@ -183,7 +178,7 @@ func TestWaiterRejoinsAfterLosingItsEntry(t *testing.T) {
 			t.Error("the place is the same")
 		}
 		unlock(t, held)
-		(<-waiting).check(t, cli.ExitOK, "mine\n", "lost the queue entry, rejoining at the end of the queue: its queue entry is gone")
+		(<-waiting).Check(t, cli.ExitOK, "mine\n", "lost the queue entry, rejoining at the end of the queue: its queue entry is gone")
 		node.checkFree(t)
 	})
 }
@@ -195,7 +190,7 @@ func TestRemovedLockEndsItsCommand(t *testing.T) {
 	holding := startProgram(t, "lock", lockText, "--ttl", "3s", "--addr", node.url, "--",
 		"sh", "-c", `trap 'echo terminated; exit 0' TERM; echo running; while :; do sleep 0.05; done`)
 	holding.await(t, "running")
-	if _, err := node.Remove(testContext(t), node.last()); err != nil {
+	if _, err := node.Remove(clitest.Context(t), node.last()); err != nil {
 		t.Fatal(err)
 	}
 	holding.await(t, "terminated")
@@ -209,7 +204,7 @@ func TestReleaseDetectsRemovedEntry(t *testing.T) {
 	node := openLockNode(t)
 	holding := startProgram(t, "lock", lockText, "--addr", node.url, "--", "sh", "-c", "echo running; read x; exit 0")
 	holding.await(t, "running")
-	if _, err := node.Remove(testContext(t), node.last()); err != nil {
+	if _, err := node.Remove(clitest.Context(t), node.last()); err != nil {
 		t.Fatal(err)
 	}
 	io.WriteString(holding.input.(io.Writer), "\n")
@@ -250,12 +245,12 @@ func TestLockTriesUnresponsiveNodeOnce(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
 	held := node.mutex(t)
-	silent := script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	waiting := goLock(testContext(t), silent.url+","+node.url, "--", "echo", "mine")
+	silent := clitest.Script(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	waiting := goLock(clitest.Context(t), silent.URL+","+node.url, "--", "echo", "mine")
 	node.awaitQueueLength(t, 2)
 	unlock(t, held)
-	(<-waiting).check(t, cli.ExitOK, "mine\n", "")
-	if asked := silent.only(t); asked.method != http.MethodPost {
+	(<-waiting).Check(t, cli.ExitOK, "mine\n", "")
+	if asked := silent.Only(t); asked.Method != http.MethodPost {
 		t.Errorf("the silent node was asked %+v", asked)
 	}
 }
@@ -273,12 +268,12 @@ func TestWaiterFailsOver(t *testing.T) {
 		}
 	}
 	first, second := node.front(t, watching(watched)), node.front(t, watching(again))
-	waiting := goLock(testContext(t), first.URL+","+second.URL, "--", "echo", "mine")
+	waiting := goLock(clitest.Context(t), first.URL+","+second.URL, "--", "echo", "mine")
 	arrives(t, watched)
 	first.shutdown()
 	arrives(t, again)
 	unlock(t, held)
-	(<-waiting).check(t, cli.ExitOK, "mine\n", "")
+	(<-waiting).Check(t, cli.ExitOK, "mine\n", "")
 	node.checkFree(t)
 }
 
@@ -293,20 +288,20 @@ func TestWaiterSurvivesPartitionedWatch(t *testing.T) {
 		switch {
 		case r.URL.Path == "/v1/watch":
 			cut.Store(true)
-			io.WriteString(w, event(1, "true"))
+			io.WriteString(w, clitest.Event(1, "true"))
 			http.NewResponseController(w).Flush()
 			watched <- struct{}{}
-			hang(r)
+			clitest.Hang(r)
 		case cut.Load():
 			refuse(w, 503, "no_leader")
 		default:
 			node.handler.ServeHTTP(w, r)
 		}
 	})
-	waiting := goLock(testContext(t), first.URL+","+node.url, "--ttl", "3s", "--", "echo", "mine")
+	waiting := goLock(clitest.Context(t), first.URL+","+node.url, "--ttl", "3s", "--", "echo", "mine")
 	arrives(t, watched)
 	unlock(t, held)
-	(<-waiting).check(t, cli.ExitOK, "mine\n", "")
+	(<-waiting).Check(t, cli.ExitOK, "mine\n", "")
 }
 
 // On a lagging node, a tree older than the waiter's own entry could show an empty queue.
@@ -320,7 +315,7 @@ func TestWaiterReadsAtLeastItsOwnRevision(t *testing.T) {
 		}
 		node.handler.ServeHTTP(w, r)
 	})
-	runLock(testContext(t), server.URL, "--wait", "1s", "--", "echo", "never").check(t, lock.ExitNotAcquired, "", "not acquired")
+	runLock(clitest.Context(t), server.URL, "--wait", "1s", "--", "echo", "never").Check(t, lock.ExitNotAcquired, "", "not acquired")
 	for _, what := range []string{"list", "second list", "watch"} {
 		if revision, err := strconv.ParseUint(<-asked, 10, 64); err != nil || revision <= held.Token() {
 			t.Errorf("a %s from revision %d on was asked for, the holder has token %d", what, revision, held.Token())
@@ -331,10 +326,10 @@ func TestWaiterReadsAtLeastItsOwnRevision(t *testing.T) {
 
 func TestLockWithALeafInItsPlace(t *testing.T) {
 	withEachRelease(t, func(t *testing.T, node *lockNode) {
-		if _, err := node.Insert(testContext(t), lockPath, 5); err != nil {
+		if _, err := node.Insert(clitest.Context(t), lockPath, 5); err != nil {
 			t.Fatal(err)
 		}
-		runLock(testContext(t), node.url, "--", "echo", "mine").check(t, cli.ExitWrongKind, "", "lock locks.report: ")
+		runLock(clitest.Context(t), node.url, "--", "echo", "mine").Check(t, cli.ExitWrongKind, "", "lock locks.report: ")
 		if leaf, _ := node.Tree().Get(lockPath); leaf.Value().Int() != 5 {
 			t.Errorf("the leaf has become %v", leaf.Value())
 		}

@@ -9,11 +9,12 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/tree"
 )
 
 func TestLockWorksInAClusterFullOfItemsWithATTL(t *testing.T) {
-	node, ctx := openLockNode(t, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget }), testContext(t)
+	node, ctx := openLockNode(t, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget }), clitest.Context(t)
 	written := 0
 	for _, size := range []int{200_000, 10_000, 1} {
 		var err error
@@ -28,5 +29,5 @@ func TestLockWorksInAClusterFullOfItemsWithATTL(t *testing.T) {
 	if err := node.SetQuota(ctx, nil, cluster.Quota{Items: 1}); err != nil {
 		t.Fatal(err)
 	}
-	runLock(ctx, node.url, "--", "echo", "mine").check(t, cli.ExitOK, "mine\n", "")
+	runLock(ctx, node.url, "--", "echo", "mine").Check(t, cli.ExitOK, "mine\n", "")
 }

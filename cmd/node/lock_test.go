@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/lock"
 	"example.com/gstate/tree"
 )
@@ -43,10 +44,10 @@ func TestLockEndsWithTheStatusOfItsCommand(t *testing.T) {
 		{"a file that is no program", []string{plain}, 126, "", "COMMAND cannot be run: "},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			got := runLock(testContext(t), node.url, append([]string{"--"}, test.command...)...)
-			got.check(t, test.code, test.stdout, test.stderr)
-			if test.stderr == "" && got.stderr != "" {
-				t.Errorf("stderr %q", got.stderr)
+			got := runLock(clitest.Context(t), node.url, append([]string{"--"}, test.command...)...)
+			got.Check(t, test.code, test.stdout, test.stderr)
+			if test.stderr == "" && got.Stderr != "" {
+				t.Errorf("stderr %q", got.Stderr)
 			}
 			node.checkFree(t)
 		})
@@ -55,15 +56,15 @@ func TestLockEndsWithTheStatusOfItsCommand(t *testing.T) {
 
 func TestLockLeavesFlagsBehindTheDashesToTheCommand(t *testing.T) {
 	node := openLockNode(t)
-	got := runLock(testContext(t), node.url, "--ttl", "5s", "--", "sh", "-c", `printf '%s,' "$@"`, "sh", "--ttl", "1h", "--", "-h")
-	got.check(t, cli.ExitOK, "--ttl,1h,--,-h,", "")
+	got := runLock(clitest.Context(t), node.url, "--ttl", "5s", "--", "sh", "-c", `printf '%s,' "$@"`, "sh", "--ttl", "1h", "--", "-h")
+	got.Check(t, cli.ExitOK, "--ttl,1h,--,-h,", "")
 }
 
 func TestLockGivesItsInputAndOutputsToTheCommand(t *testing.T) {
 	node := openLockNode(t)
-	got := runProgram(testContext(t), "typed", "lock", lockText, "--addr", node.url, "--", "sh", "-c", "cat; echo complaint >&2")
-	if got.code != cli.ExitOK || got.stdout != "typed" || got.stderr != "complaint\n" {
-		t.Errorf("status %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
+	got := clitest.Run(clitest.Context(t), "typed", "lock", lockText, "--addr", node.url, "--", "sh", "-c", "cat; echo complaint >&2")
+	if got.Code != cli.ExitOK || got.Stdout != "typed" || got.Stderr != "complaint\n" {
+		t.Errorf("status %d, stdout %q, stderr %q", got.Code, got.Stdout, got.Stderr)
 	}
 }
 
@@ -71,8 +72,8 @@ func TestLockGivesItsInputAndOutputsToTheCommand(t *testing.T) {
 func TestCommandWritesUnderItsLock(t *testing.T) {
 	node := openLockNode(t)
 	file := filepath.Join(t.TempDir(), "environment")
-	runLock(testContext(t), node.url, "--", "sh", "-c",
-		`printf '%s:%s' "$GSTATE_LOCK_PATH" "$GSTATE_LOCK_TOKEN" >'`+file+`'`).check(t, cli.ExitOK, "", "")
+	runLock(clitest.Context(t), node.url, "--", "sh", "-c",
+		`printf '%s:%s' "$GSTATE_LOCK_PATH" "$GSTATE_LOCK_TOKEN" >'`+file+`'`).Check(t, cli.ExitOK, "", "")
 	former, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -89,10 +90,10 @@ func TestCommandWritesUnderItsLock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := runLock(testContext(t), node.url, "--", "sh", "-c", program+` set report 1 --addr `+node.url+
+	got := runLock(clitest.Context(t), node.url, "--", "sh", "-c", program+` set report 1 --addr `+node.url+
 		` --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN" && `+program+` set report 2 --addr `+node.url+` --if-held `+string(former))
-	if value, _ := node.Tree().Get(tree.Path{"report"}); got.code != cli.ExitNotFound || value.Value().Int() != 1 {
-		t.Errorf("status %d, report %v, stderr %q", got.code, value.Value(), got.stderr)
+	if value, _ := node.Tree().Get(tree.Path{"report"}); got.Code != cli.ExitNotFound || value.Value().Int() != 1 {
+		t.Errorf("status %d, report %v, stderr %q", got.Code, value.Value(), got.Stderr)
 	}
 }
 
@@ -107,7 +108,7 @@ func TestLockExcludesMutexesAndOtherLocks(t *testing.T) {
 	for range 2 {
 		working.Go(func() {
 			for range rounds {
-				runLock(testContext(t), node.url, "--", "sh", "-c", `n=$(cat '`+file+`'); echo $((n+1)) >'`+file+`'`).check(t, cli.ExitOK, "", "")
+				runLock(clitest.Context(t), node.url, "--", "sh", "-c", `n=$(cat '`+file+`'); echo $((n+1)) >'`+file+`'`).Check(t, cli.ExitOK, "", "")
 			}
 		})
 		working.Go(func() {
@@ -133,9 +134,9 @@ func TestLockIsFIFO(t *testing.T) {
 	node := openLockNode(t)
 	file := filepath.Join(t.TempDir(), "order")
 	first := node.mutex(t)
-	var waiting []<-chan result
+	var waiting []<-chan clitest.Result
 	for n := range 3 {
-		waiting = append(waiting, goLock(testContext(t), node.url, "--", "sh", "-c", fmt.Sprintf("echo %d $GSTATE_LOCK_TOKEN >>'%s'", n, file)))
+		waiting = append(waiting, goLock(clitest.Context(t), node.url, "--", "sh", "-c", fmt.Sprintf("echo %d $GSTATE_LOCK_TOKEN >>'%s'", n, file)))
 		node.awaitQueueLength(t, n+2)
 	}
 	last := make(chan uint64)
@@ -163,7 +164,7 @@ func TestLockIsFIFO(t *testing.T) {
 		}
 	}
 	for _, ended := range waiting {
-		(<-ended).check(t, cli.ExitOK, "", "")
+		(<-ended).Check(t, cli.ExitOK, "", "")
 	}
 }
 
@@ -172,13 +173,13 @@ func TestLockWaitTimeout(t *testing.T) {
 		t.Run(wait, func(t *testing.T) {
 			node := openLockNode(t)
 			held := node.mutex(t)
-			runLock(testContext(t), node.url, "--wait", wait, "--", "echo", "never").
-				check(t, lock.ExitNotAcquired, "", "node: lock locks.report: not acquired within --wait: held by "+held.Path()[2]+"; try again")
+			runLock(clitest.Context(t), node.url, "--wait", wait, "--", "echo", "never").
+				Check(t, lock.ExitNotAcquired, "", "node: lock locks.report: not acquired within --wait: held by "+held.Path()[2]+"; try again")
 			if node.queueLength() != 1 {
 				t.Errorf("%d stand in line, want the holder alone", node.queueLength())
 			}
 			unlock(t, held)
-			runLock(testContext(t), node.url, "--wait", wait, "--", "echo", "now").check(t, cli.ExitOK, "now\n", "")
+			runLock(clitest.Context(t), node.url, "--wait", wait, "--", "echo", "now").Check(t, cli.ExitOK, "now\n", "")
 		})
 	}
 }
@@ -191,8 +192,8 @@ func TestLockWaitTimeoutNamesHolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runLock(testContext(t), node.url, "--wait", "0", "--", "true").
-		check(t, lock.ExitNotAcquired, "", fmt.Sprintf("held by %s, process %d: sh;", host, running.command.Process.Pid))
+	runLock(clitest.Context(t), node.url, "--wait", "0", "--", "true").
+		Check(t, lock.ExitNotAcquired, "", fmt.Sprintf("held by %s, process %d: sh;", host, running.command.Process.Pid))
 	running.input.Close()
 	if code := running.wait(); code != 1 { // read fails at EOF
 		t.Errorf("status %d, stderr %s", code, running.stderr)
@@ -214,14 +215,14 @@ func TestLockWithNonsenseIsAUsageError(t *testing.T) {
 		{"a timeout that is too long", "a --timeout 1h -- true", "--timeout 1h0m0s: want 1ms to 1m0s"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			runProgram(t.Context(), "", append([]string{"lock"}, strings.Fields(test.args)...)...).check(t, cli.ExitUsage, "", test.stderr)
+			clitest.Run(t.Context(), "", append([]string{"lock"}, strings.Fields(test.args)...)...).Check(t, cli.ExitUsage, "", test.stderr)
 		})
 	}
 	t.Run("the root itself", func(t *testing.T) {
-		runProgram(t.Context(), "", "lock", "", "--", "true").check(t, cli.ExitUsage, "", "PATH: the root of the tree cannot be a lock")
+		clitest.Run(t.Context(), "", "lock", "", "--", "true").Check(t, cli.ExitUsage, "", "PATH: the root of the tree cannot be a lock")
 	})
 }
 
 func TestLockWithoutACluster(t *testing.T) {
-	runLock(testContext(t), closedPortURL(t), "--", "echo", "never").check(t, cli.ExitUnavailable, "", "lock locks.report: http://")
+	runLock(clitest.Context(t), clitest.ClosedPortURL(t), "--", "echo", "never").Check(t, cli.ExitUnavailable, "", "lock locks.report: http://")
 }

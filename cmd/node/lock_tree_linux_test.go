@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/lock"
 )
 
@@ -56,7 +57,7 @@ func TestWholeProcessTreeStops(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			node, pipe := openLockNode(t), makePipe(t)
-			command := exec.CommandContext(testContext(t), "/proc/self/exe", "lock", lockText, "--ttl", test.ttl, "--addr", node.url, "--", "sh", "-c", workersScript, "sh", pipe)
+			command := exec.CommandContext(clitest.Context(t), "/proc/self/exe", "lock", lockText, "--ttl", test.ttl, "--addr", node.url, "--", "sh", "-c", workersScript, "sh", pipe)
 			command.Env = append(os.Environ(), asProgram+"=1")
 			command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: test.terminal}
 			if test.terminal {
@@ -92,7 +93,7 @@ func TestCommandInheritsDescriptorsAndArguments(t *testing.T) {
 	}
 	defer file.Close()
 	const argument = "not UTF-8: \xff"
-	command := exec.CommandContext(testContext(t), "/proc/self/exe", "lock", lockText, "--addr", node.url, "--", "sh", "-c", `printf %s "$0" >&3`, argument)
+	command := exec.CommandContext(clitest.Context(t), "/proc/self/exe", "lock", lockText, "--addr", node.url, "--", "sh", "-c", `printf %s "$0" >&3`, argument)
 	command.Env, command.ExtraFiles = append(os.Environ(), asProgram+"=1"), []*os.File{file}
 	if output, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)

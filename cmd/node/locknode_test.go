@@ -1,22 +1,16 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/cluster/web"
-	"example.com/gstate/transport/memnet"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/tree"
 )
 
@@ -51,24 +45,8 @@ func withEachRelease(t *testing.T, test func(t *testing.T, node *lockNode)) {
 // openLockNode opens a node that is closed at the end of the test.
 func openLockNode(t *testing.T, changes ...func(*cluster.Config)) *lockNode {
 	t.Helper()
-	cfg := cluster.Config{
-		ID: "a", Dir: t.TempDir(), Network: memnet.New().Host("a"),
-		Peers:            []cluster.Peer{{ID: "a", Address: "a:7000"}},
-		HeartbeatTimeout: 100 * time.Millisecond, ElectionTimeout: 100 * time.Millisecond,
-		Logger: hclog.New(&hclog.LoggerOptions{Output: t.Output(), Level: hclog.Error}),
-	}
-	for _, change := range changes {
-		change(&cfg)
-	}
-	node, err := cluster.Open(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { node.Close() })
-	if err := node.WaitReady(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
-	n := &lockNode{Node: node, handler: web.Handler(node, web.Config{})}
+	node := clitest.OpenNode(t, changes...)
+	n := &lockNode{Node: node.Node, handler: node.Handler}
 	n.url = n.front(t, func(w http.ResponseWriter, r *http.Request) { n.handler.ServeHTTP(w, r) }).URL
 	return n
 }
@@ -85,7 +63,7 @@ func (n *lockNode) front(t *testing.T, serve http.HandlerFunc) *front {
 	f := &front{}
 	f.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if f.gone.Load() {
-			hangUp(w, r)
+			clitest.HangUp(w, r)
 			return
 		}
 		if n.earlier.Load() {
@@ -95,7 +73,7 @@ func (n *lockNode) front(t *testing.T, serve http.HandlerFunc) *front {
 				return
 			}
 		}
-		if !rejectsProbe(w, bodyOf(r)) {
+		if !clitest.RejectsProbe(w, clitest.BodyOf(r)) {
 			serve(w, r)
 		}
 	}))
@@ -114,22 +92,7 @@ func (f *front) shutdown() {
 // dropResponse executes a request, and then drops the connection without responding.
 func (n *lockNode) dropResponse(w http.ResponseWriter, r *http.Request) {
 	n.handler.ServeHTTP(httptest.NewRecorder(), r)
-	hangUp(w, r)
-}
-
-// bodyOf returns the body of r and leaves it readable.
-func bodyOf(r *http.Request) string {
-	body, _ := io.ReadAll(r.Body)
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	return string(body)
-}
-
-// testContext returns a context with the standard test timeout.
-func testContext(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	t.Cleanup(cancel)
-	return ctx
+	clitest.HangUp(w, r)
 }
 
 // queueLength returns the length of the queue.
@@ -141,7 +104,7 @@ func (n *lockNode) queueLength() int {
 // awaitQueueLength waits until the queue has want entries.
 func (n *lockNode) awaitQueueLength(t *testing.T, want int) {
 	t.Helper()
-	for _, err := range n.Watch(testContext(t), tree.Subtree(lockPath)) {
+	for _, err := range n.Watch(clitest.Context(t), tree.Subtree(lockPath)) {
 		if err != nil {
 			t.Fatalf("%d stand in line, want %d: %v", n.queueLength(), want, err)
 		}
@@ -170,7 +133,7 @@ func (n *lockNode) mutex(t *testing.T) *recipe.Held {
 	if err != nil {
 		t.Fatal(err)
 	}
-	held, err := mutex.Lock(testContext(t))
+	held, err := mutex.Lock(clitest.Context(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,19 +142,19 @@ func (n *lockNode) mutex(t *testing.T) *recipe.Held {
 
 func unlock(t *testing.T, held *recipe.Held) {
 	t.Helper()
-	if err := held.Unlock(testContext(t)); err != nil {
+	if err := held.Unlock(clitest.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // runLock runs the lock command in this process.
-func runLock(ctx context.Context, addresses string, args ...string) result {
-	return runProgram(ctx, "", append([]string{"lock", lockText, "--addr", addresses}, args...)...)
+func runLock(ctx context.Context, addresses string, args ...string) clitest.Result {
+	return clitest.Run(ctx, "", append([]string{"lock", lockText, "--addr", addresses}, args...)...)
 }
 
 // goLock runs the lock command in a goroutine.
-func goLock(ctx context.Context, addresses string, args ...string) <-chan result {
-	ended := make(chan result, 1)
+func goLock(ctx context.Context, addresses string, args ...string) <-chan clitest.Result {
+	ended := make(chan clitest.Result, 1)
 	go func() { ended <- runLock(ctx, addresses, args...) }()
 	return ended
 }

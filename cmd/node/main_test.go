@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -12,6 +10,7 @@ import (
 
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/term"
 )
 
@@ -28,47 +27,13 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "this program is broken on purpose")
 		os.Exit(cli.ExitError)
 	}
-	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, cli.EnvironmentPrefix) {
-			os.Unsetenv(name)
-		}
-	}
+	clitest.ClearEnvironment()
 	// The parallel tests mostly wait for leases and grace periods, so more of
 	// them can run at once than there are CPUs. -parallel overrides this default.
 	if err := flag.Set("test.parallel", "20"); err != nil {
 		panic(err)
 	}
 	os.Exit(m.Run())
-}
-
-// result is the exit status and output of one run of the program.
-type result struct {
-	code           int
-	stdout, stderr string
-}
-
-// runProgram runs the program within the test process.
-func runProgram(ctx context.Context, stdin string, args ...string) result {
-	var stdout, stderr bytes.Buffer
-	code := app.Run(ctx, append([]string{"node"}, args...), strings.NewReader(stdin), &stdout, &stderr)
-	return result{code, stdout.String(), stderr.String()}
-}
-
-// check verifies the exit status, all of stdout, and a substring of stderr.
-func (r result) check(t *testing.T, code int, stdout, stderrPart string) {
-	t.Helper()
-	if r.code != code {
-		t.Errorf("exit status %d, want %d; stderr: %s", r.code, code, r.stderr)
-	}
-	if r.stdout != stdout {
-		t.Errorf("stdout:\n%s\nwant:\n%s", r.stdout, stdout)
-	}
-	if !strings.Contains(r.stderr, stderrPart) {
-		t.Errorf("stderr %q does not have %q", r.stderr, stderrPart)
-	}
-	if lines := strings.Count(r.stderr, "\n"); lines > 1 {
-		t.Errorf("stderr has %d lines, want one:\n%s", lines, r.stderr)
-	}
 }
 
 func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
@@ -104,7 +69,7 @@ func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			runProgram(t.Context(), "", strings.Fields(test.args)...).check(t, cli.ExitUsage, "", test.stderr)
+			clitest.Run(t.Context(), "", strings.Fields(test.args)...).Check(t, cli.ExitUsage, "", test.stderr)
 		})
 	}
 }
@@ -112,11 +77,11 @@ func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
 func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 	for _, command := range app.NewRootCommand("node").Commands() {
 		t.Run(command.Name(), func(t *testing.T) {
-			got := runProgram(t.Context(), "", command.Name(), "--help")
-			if got.code != cli.ExitOK || !strings.Contains(got.stdout, "Examples:\n  ") {
-				t.Errorf("status %d, help:\n%s", got.code, got.stdout)
+			got := clitest.Run(t.Context(), "", command.Name(), "--help")
+			if got.Code != cli.ExitOK || !strings.Contains(got.Stdout, "Examples:\n  ") {
+				t.Errorf("status %d, help:\n%s", got.Code, got.Stdout)
 			}
-			for line := range strings.Lines(got.stdout) {
+			for line := range strings.Lines(got.Stdout) {
 				if strings.Contains(line, " node ") {
 					line += "  " // allow for the longer name gstate
 				}
@@ -127,8 +92,8 @@ func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 		})
 	}
 	t.Run("no command at all", func(t *testing.T) {
-		if got := runProgram(t.Context(), ""); got.code != cli.ExitOK || !strings.Contains(got.stdout, "node [command]") {
-			t.Errorf("status %d, stdout:\n%s", got.code, got.stdout)
+		if got := clitest.Run(t.Context(), ""); got.Code != cli.ExitOK || !strings.Contains(got.Stdout, "node [command]") {
+			t.Errorf("status %d, stdout:\n%s", got.Code, got.Stdout)
 		}
 	})
 }
@@ -140,9 +105,9 @@ func TestShellCompletionKnowsCommandsAndReadLevels(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			got := runProgram(t.Context(), "", strings.Split(test.args, " ")...)
-			if got.code != cli.ExitOK || !strings.HasPrefix(got.stdout, test.want) {
-				t.Errorf("status %d, completions %q, want %q first", got.code, got.stdout, test.want)
+			got := clitest.Run(t.Context(), "", strings.Split(test.args, " ")...)
+			if got.Code != cli.ExitOK || !strings.HasPrefix(got.Stdout, test.want) {
+				t.Errorf("status %d, completions %q, want %q first", got.Code, got.Stdout, test.want)
 			}
 		})
 	}

@@ -17,7 +17,7 @@ import (
 // Each page must list the command's flags, and contain no text that roff would take for a request.
 func TestEachCommandHasAManualPage(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "man1")
-	if got := runAs(t, "gstate", "man", dir); got.code != cli.ExitOK || got.stdout+got.stderr != "" {
+	if got := runAs(t, "gstate", "man", dir); got.Code != cli.ExitOK || got.Stdout+got.Stderr != "" {
 		t.Fatalf("%+v", got)
 	}
 	requests := strings.Fields(".TH .SH .PP .EX .EE .nh")

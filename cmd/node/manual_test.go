@@ -20,6 +20,7 @@ const (
 	mirrorsPage    = "../../docs/mirrors.md"
 	limitsPage     = "../../docs/limits.md"
 	cliPage        = "../../docs/cli.md"
+	servicePage    = "../../docs/service.md"
 )
 
 var (
@@ -46,7 +47,7 @@ func shownCommands(page string) (calls [][]string) {
 // TestGuideHasCommandsThatTheProgramTakes parses the flags and arguments of
 // every command that the manual shows.
 func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
-	for _, page := range []string{operationsPage, runbooksPage, mirrorsPage, limitsPage, cliPage} {
+	for _, page := range []string{operationsPage, runbooksPage, mirrorsPage, limitsPage, cliPage, servicePage} {
 		calls := shownCommands(textOf(t, page))
 		if len(calls) == 0 {
 			t.Errorf("%s: found no commands", page)

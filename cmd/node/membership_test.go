@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
@@ -67,6 +68,35 @@ func TestMembershipChangesWithRealProcesses(t *testing.T) {
 	}
 	if table := y.members(); strings.Count(table, "\n") != 4 {
 		t.Errorf("the members are\n%s", table)
+	}
+}
+
+// TestTwoLostDisksOfFiveDoNotSplitTheCluster wipes a majority of the initial members, which is a
+// minority of the voters, while a member that joined later leads and holds a lock.
+func TestTwoLostDisksOfFiveDoNotSplitTheCluster(t *testing.T) {
+	t.Setenv("GSTATE_JOIN_TOKEN", "secret")
+	y := startChangingCluster(t, "a", "b", "c")
+	y.run("settings", "--voters", "5")
+	for _, id := range []string{"d", "e", "f"} {
+		y.join(id)
+	}
+	y.members("transfer", "d")
+	y.members("remove", "c")
+	y.run("set", "locks.job", `"d"`)
+	for _, id := range []string{"a", "b"} {
+		y.kill(id)
+		y.dirs[id] = t.TempDir()
+	}
+	y.launch("a")
+	y.launch("b")
+	for _, id := range []string{"a", "b"} {
+		y.running[id].await(t, "is ready")
+		if got := clitest.Run(t.Context(), "", "insert", "locks.job", "1", "--addr", y.http[id]); got.Code != cli.ExitExists {
+			t.Errorf("%s grants what d holds: %+v", id, got)
+		}
+		if log := y.running[id].stderr.String(); strings.Contains(strings.ToLower(log), "recover") {
+			t.Errorf("%s advises a recovery beside a working quorum:\n%s", id, log)
+		}
 	}
 }
 
@@ -188,7 +218,7 @@ func (y *changingCluster) members(arguments ...string) string {
 // run runs a command against any node that responds.
 func (y *changingCluster) run(arguments ...string) string {
 	y.t.Helper()
-	return mustRun(y.t, "", append(arguments, "--addr", strings.Join(y.all(), ","), "--timeout", "20s")...)
+	return clitest.MustRun(y.t, "", append(arguments, "--addr", strings.Join(y.all(), ","), "--timeout", "20s")...)
 }
 
 // all returns the HTTP addresses of all nodes, including stopped ones.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/transport/certs"
 )
 
@@ -17,7 +18,7 @@ func TestMirrorProcessServesTheCommands(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	path := func(name string) string { return filepath.Join(dir, name) }
-	mustRun(t, "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--mirror", "web", "--client", "ops")
+	clitest.MustRun(t, "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--mirror", "web", "--client", "ops")
 	memberArgs := single(t, t.TempDir())
 	mirrorArgs := []string{"run", "--mirror", "--id", "m", "--http", "127.0.0.1:0",
 		"--join", strings.TrimPrefix(memberArgs[slices.Index(memberArgs, "--peers")+1], "a=")}
@@ -29,8 +30,8 @@ func TestMirrorProcessServesTheCommands(t *testing.T) {
 	expect := func(url, command string, code int, pattern string) {
 		t.Helper()
 		args := slices.Insert(strings.Fields(command), 1, "--addr", url, "--certs", path("client-ops"))
-		got := runProgram(t.Context(), "", args...)
-		if got.code != code || !regexp.MustCompile(pattern).MatchString(got.stdout+got.stderr) {
+		got := clitest.Run(t.Context(), "", args...)
+		if got.Code != code || !regexp.MustCompile(pattern).MatchString(got.Stdout+got.Stderr) {
 			t.Errorf("%s: %+v, want exit status %d and %s", command, got, code, pattern)
 		}
 	}
@@ -43,14 +44,14 @@ func TestMirrorProcessServesTheCommands(t *testing.T) {
 	expect(mirrorURL, "members remove a", cli.ExitUsage, "a mirror cannot change the membership")
 
 	for _, url := range []string{memberURL, mirrorURL} {
-		runProgram(t.Context(), "", "get", "n", "--addr", url, "--certs", path("mirror-web")).check(t, cli.ExitForbidden, "", "a client certificate is required")
+		clitest.Run(t.Context(), "", "get", "n", "--addr", url, "--certs", path("mirror-web")).Check(t, cli.ExitForbidden, "", "a client certificate is required")
 	}
-	start := func(args []string, more ...string) result {
-		return runProgram(t.Context(), "", slices.Concat(args, more)...)
+	start := func(args []string, more ...string) clitest.Result {
+		return clitest.Run(t.Context(), "", slices.Concat(args, more)...)
 	}
-	start(mirrorArgs, "--certs", path("client-ops")).check(t, cli.ExitError, "", "not for a mirror; set --certs to a mirror directory")
-	start(single(t, t.TempDir()), "--certs", path("mirror-web")).check(t, cli.ExitError, "", "not for a member")
-	start(mirrorArgs, "--certs", path("mirror-web"), "--cluster", "other", "--log-level", "off").check(t, cli.ExitError, "", "use the same --cluster as the members")
+	start(mirrorArgs, "--certs", path("client-ops")).Check(t, cli.ExitError, "", "not for a mirror; set --certs to a mirror directory")
+	start(single(t, t.TempDir()), "--certs", path("mirror-web")).Check(t, cli.ExitError, "", "not for a member")
+	start(mirrorArgs, "--certs", path("mirror-web"), "--cluster", "other", "--log-level", "off").Check(t, cli.ExitError, "", "use the same --cluster as the members")
 
 	_ = member.command.Process.Kill()
 	member.wait()
@@ -63,7 +64,7 @@ func TestMirrorProcessServesTheCommands(t *testing.T) {
 
 func TestMirrorCertificateIsNotValidForTheHostsOfMembers(t *testing.T) {
 	dir := t.TempDir()
-	mustRun(t, "", "certs", "--out", dir, "--mirror", "web", "--host", "members.test", "--mirror-host", "mirrors.test")
+	clitest.MustRun(t, "", "certs", "--out", dir, "--mirror", "web", "--host", "members.test", "--mirror-host", "mirrors.test")
 	certDir, err := certs.OpenFolder(filepath.Join(dir, "mirror-web"), func(error) {})
 	if err != nil {
 		t.Fatal(err)
@@ -72,5 +73,5 @@ func TestMirrorCertificateIsNotValidForTheHostsOfMembers(t *testing.T) {
 	if names := certs.Names(leaf); !slices.Equal(names, []certs.Name{certs.Mirror("web")}) || !slices.Equal(leaf.DNSNames, []string{"mirrors.test", "localhost"}) {
 		t.Errorf("names %v, hosts %q", names, leaf.DNSNames)
 	}
-	runProgram(t.Context(), "", "certs", "--out", dir, "--client", "ops", "--mirror-host", "h").check(t, cli.ExitUsage, "", "--mirror-host needs --mirror")
+	clitest.Run(t.Context(), "", "certs", "--out", dir, "--client", "ops", "--mirror-host", "h").Check(t, cli.ExitUsage, "", "--mirror-host needs --mirror")
 }

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 )
 
 func TestOutputGoesThroughPipesAndDescriptors(t *testing.T) {
@@ -22,7 +23,7 @@ func TestOutputGoesThroughPipesAndDescriptors(t *testing.T) {
 			content, _ := os.ReadFile(fifo)
 			read <- content
 		}()
-		mustRun(t, "", args...)
+		clitest.MustRun(t, "", args...)
 		if info, err := os.Stat(fifo); err != nil || info.Mode().IsRegular() {
 			t.Fatalf("%s replaced the FIFO", args[0])
 		}
@@ -32,7 +33,7 @@ func TestOutputGoesThroughPipesAndDescriptors(t *testing.T) {
 	}
 
 	// Standard output gets the data and no summary.
-	mustRun(t, mustRun(t, "", "backup", "/dev/stdout", "--addr", node.url), "verify", "-")
+	clitest.MustRun(t, clitest.MustRun(t, "", "backup", "/dev/stdout", "--addr", node.url), "verify", "-")
 }
 
 func TestImportAsksOnATerminal(t *testing.T) {
@@ -41,7 +42,7 @@ func TestImportAsksOnATerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	importing := func(screen *terminal, flags ...string) int {
-		return app.Run(testContext(t), append([]string{"node", "import", file, "--addr", node.url}, flags...), screen.program, io.Discard, screen.program)
+		return app.Run(clitest.Context(t), append([]string{"node", "import", file, "--addr", node.url}, flags...), screen.program, io.Discard, screen.program)
 	}
 	if code := importing(openTerminal(t)); code != cli.ExitOK {
 		t.Errorf("into an empty cluster: status %d", code)
@@ -50,7 +51,7 @@ func TestImportAsksOnATerminal(t *testing.T) {
 		typed, flag string
 		code, items int
 	}{{"\n", "--yes=false", cli.ExitError, 2}, {"y\n", "--yes=false", cli.ExitOK, 1}, {"", "--yes", cli.ExitOK, 1}} {
-		mustRun(t, "", "set", "precious", "1", "--addr", node.url)
+		clitest.MustRun(t, "", "set", "precious", "1", "--addr", node.url)
 		screen := openTerminal(t)
 		screen.WriteString(c.typed)
 		if code := importing(screen, c.flag); code != c.code || node.Tree().Len() != c.items {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 )
 
 // owners returns the owner of everything in dir.
@@ -51,7 +52,7 @@ func TestRootLeavesAnotherUsersDataAlone(t *testing.T) {
 			must(os.Chown(path, 54321, 54321))
 		}
 		before := owners(t, filepath.Dir(dir))
-		runProgram(testContext(t), "", args...).check(t, cli.ExitError, "", "sudo -u '#54321'")
+		clitest.Run(clitest.Context(t), "", args...).Check(t, cli.ExitError, "", "sudo -u '#54321'")
 		if after := owners(t, filepath.Dir(dir)); !maps.Equal(before, after) {
 			t.Errorf("%v changed the files from %v to %v", args, before, after)
 		}

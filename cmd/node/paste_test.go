@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -37,15 +38,15 @@ func TestPrintedPathsAndRevisionsCanBePastedBack(t *testing.T) {
 	// printed returns the first group of pattern in a command's output.
 	printed := func(pattern string, args ...string) string {
 		t.Helper()
-		r := runProgram(t.Context(), "", args...)
-		match := regexp.MustCompile(pattern).FindStringSubmatch(r.stdout + r.stderr)
+		r := clitest.Run(t.Context(), "", args...)
+		match := regexp.MustCompile(pattern).FindStringSubmatch(r.Stdout + r.Stderr)
 		if match == nil {
-			t.Fatalf("%q prints %q and %q, want %s", args, r.stdout, r.stderr, pattern)
+			t.Fatalf("%q prints %q and %q, want %s", args, r.Stdout, r.Stderr, pattern)
 		}
 		return match[1]
 	}
 	before, after := filepath.Join(dir, "before"), filepath.Join(dir, "after")
-	mustRun(t, "", "backup", before)
+	clitest.MustRun(t, "", "backup", before)
 	for seed := range tier.Pick(8, 100) {
 		path := awkwardPath(rand.New(rand.NewPCG(uint64(seed), 0)))
 		if seed == 0 {
@@ -58,8 +59,8 @@ func TestPrintedPathsAndRevisionsCanBePastedBack(t *testing.T) {
 		top := printed(`(.*)\n`, "ls", printed(`^(\S+) \(`, "tree"))
 		listed := printed(`(.*)\n`, "ls", top)
 		revision := printed(`revision (\S+)\n`, "put", listed, "4711")
-		mustRun(t, "", "backup", after)
-		mustRun(t, "", "quotas", listed, "--items", "9")
+		clitest.MustRun(t, "", "backup", after)
+		clitest.MustRun(t, "", "quotas", listed, "--items", "9")
 		for command, text := range map[string]string{
 			"ls":      listed,
 			"tree":    printed(`(.*): 4711`, "tree", listed),
@@ -74,7 +75,7 @@ func TestPrintedPathsAndRevisionsCanBePastedBack(t *testing.T) {
 		}
 		printed(`^(4711)`, "query", "1", "--path", missing, "--at-revision", printed(`revision (\d+)`, "history", listed))
 		printed(`^(revision)`, "put", "dependent", "1", "--while", missing)
-		mustRun(t, "", "quotas", listed, "--none")
+		clitest.MustRun(t, "", "quotas", listed, "--none")
 		printed(`^(revision)`, "remove", top, "--if-unmodified", revision)
 	}
 }

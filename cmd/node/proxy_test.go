@@ -25,6 +25,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/tree"
 )
@@ -148,12 +149,12 @@ func TestCommandsAndFeedsWorkBehindNginx(t *testing.T) {
 
 			// nginx holds back 102 responses, which goes unnoticed unless a restore outlasts the timeout.
 			slow := startNginx(t, serveForTest(t, web.Handler(slowRestorer{p.node.Node}, web.Config{})), settings)
-			if got := runProgram(testContext(t), `{"a":1}`, "import", "-", "--timeout=2s", "--addr", slow); got.code != cli.ExitOK {
+			if got := clitest.Run(clitest.Context(t), `{"a":1}`, "import", "-", "--timeout=2s", "--addr", slow); got.Code != cli.ExitOK {
 				t.Errorf("a slow import: %+v", got)
 			}
 
 			large := `"` + strings.Repeat("x", 600_000) + `"`
-			if got := p.run(`{"a":`+large+`,"b":`+large+`}`, "import", "-"); got.code == cli.ExitOK || !strings.Contains(got.stderr, "client_max_body_size") {
+			if got := p.run(`{"a":`+large+`,"b":`+large+`}`, "import", "-"); got.Code == cli.ExitOK || !strings.Contains(got.Stderr, "client_max_body_size") {
 				t.Errorf("an import beyond nginx's limit: %+v", got)
 			}
 		})
@@ -186,7 +187,7 @@ func startNginx(t *testing.T, upstream, settings string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := file(t, "nginx.conf", fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
+	config := clitest.File(t, "nginx.conf", fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
 		http {
 			access_log off;
 			client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;
@@ -202,7 +203,7 @@ func startNginx(t *testing.T, upstream, settings string) string {
 		_ = nginx.Wait()
 	})
 	// nginx does not report that it listens.
-	for ctx := testContext(t); ; time.Sleep(10 * time.Millisecond) {
+	for ctx := clitest.Context(t); ; time.Sleep(10 * time.Millisecond) {
 		conn, err := net.Dial("tcp", addresses[0])
 		if err == nil {
 			conn.Close()
@@ -231,8 +232,8 @@ func (p proxied) arguments(args []string) []string {
 	return slices.Insert(slices.Clone(args), 1, "--addr="+p.api)
 }
 
-func (p proxied) run(stdin string, args ...string) result {
-	return runProgram(testContext(p.t), stdin, p.arguments(args)...)
+func (p proxied) run(stdin string, args ...string) clitest.Result {
+	return clitest.Run(clitest.Context(p.t), stdin, p.arguments(args)...)
 }
 
 func (p proxied) apply(op cluster.Op) {
@@ -245,7 +246,7 @@ func (p proxied) apply(op cluster.Op) {
 // send sends a request with pairs of header names and values, and checks its status.
 func (p proxied) send(method, url, body string, status int, header ...string) *http.Response {
 	p.t.Helper()
-	request, err := http.NewRequestWithContext(testContext(p.t), method, url, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(clitest.Context(p.t), method, url, strings.NewReader(body))
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -317,7 +318,7 @@ func (p proxied) checkCommands() {
 	} {
 		args := strings.Fields(test.args)
 		tried[args[0]] = true
-		if got := p.run("", args...); got.code != test.code || !strings.Contains(got.stdout+got.stderr, test.says) {
+		if got := p.run("", args...); got.Code != test.code || !strings.Contains(got.Stdout+got.Stderr, test.says) {
 			p.t.Errorf("%s: got %+v, want status %d and %q", test.args, got, test.code, test.says)
 		}
 	}
@@ -331,12 +332,12 @@ func (p proxied) checkCommands() {
 
 // checkEdit runs edit in its own process, because the editor is set in the environment.
 func (p proxied) checkEdit() {
-	edit := exec.CommandContext(testContext(p.t), os.Args[0], p.arguments([]string{"edit", "users.anna.age"})...)
+	edit := exec.CommandContext(clitest.Context(p.t), os.Args[0], p.arguments([]string{"edit", "users.anna.age"})...)
 	edit.Env = append(os.Environ(), asProgram+"=1", "VISUAL=echo 43 >")
 	if output, err := edit.CombinedOutput(); err != nil {
 		p.t.Errorf("edit: %v: %s", err, output)
 	}
-	p.run("", "get", "users.anna.age").check(p.t, cli.ExitOK, "43\n", "")
+	p.run("", "get", "users.anna.age").Check(p.t, cli.ExitOK, "43\n", "")
 }
 
 // checkCouchFeed checks that a change reaches a feed. Unless flushes is set, the response starts
@@ -372,7 +373,7 @@ func (p proxied) checkStreams() {
 	}
 
 	p.apply(cluster.Put(tree.Path{"n"}, "before"))
-	ctx, cancel := context.WithCancel(testContext(p.t))
+	ctx, cancel := context.WithCancel(clitest.Context(p.t))
 	output, stdout := io.Pipe()
 	done := make(chan struct{})
 	go func() {
@@ -393,19 +394,19 @@ func (p proxied) checkStreams() {
 
 // checkWaitingLock checks that a lock is acquired after its holder releases it.
 func (p proxied) checkWaitingLock() {
-	p.apply(cluster.Create(lockPath, "holder"))
-	holder, done := p.node.last(), make(chan result, 1)
+	p.node.mutex(p.t)
+	holder, done := p.node.last(), make(chan clitest.Result, 1)
 	go func() { done <- p.run("", "lock", lockText, "--ttl=3s", "--", os.Args[0], "-test.run=^$") }()
 	p.node.awaitQueueLength(p.t, 2)
 	p.apply(cluster.Remove(holder))
-	if got := <-done; got.code != cli.ExitOK {
+	if got := <-done; got.Code != cli.ExitOK {
 		p.t.Errorf("a lock that waits: %+v", got)
 	}
 }
 
 func (p proxied) checkStreamsNameTheWrapper() {
 	const cause = "statusWriter, which has no Flush or Unwrap method"
-	p.run("", "watch", "n").check(p.t, cli.ExitError, "", cause)
+	p.run("", "watch", "n").Check(p.t, cli.ExitError, "", cause)
 	if body, _ := io.ReadAll(p.send("GET", p.database+"/_changes?feed=continuous", "", 500).Body); !strings.Contains(string(body), cause) {
 		p.t.Errorf("continuous feed: %s", body)
 	}

@@ -9,7 +9,9 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/wal"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/nodeflags"
 )
 
 func TestRecoverReportsWhatItWouldDoAndDoesIt(t *testing.T) {
@@ -35,17 +37,20 @@ func recoverFrom(t *testing.T, storage string) {
 		t.Fatal(err)
 	}
 	node.Close()
-	if text := mustRun(t, "", "inspect", dir); !strings.Contains(text, `member "a"`) {
+	if text := clitest.MustRun(t, "", "inspect", dir); !strings.Contains(text, `member "a"`) {
 		t.Errorf("inspect says\n%s", text)
 	}
-	settings := []string{"--storage", storage, "--id", "a", "--data", dir, "--peers", (*cli.PeerList)(&peers).String()}
-	planned := mustRun(t, "", append([]string{"recover", "--dry-run"}, settings...)...)
+	settings := []string{"--storage", storage, "--id", "a", "--data", dir, "--peers", (*nodeflags.PeerList)(&peers).String()}
+	planned := clitest.MustRun(t, "", append([]string{"recover", "--dry-run"}, settings...)...)
 	if !strings.Contains(planned, "unreachable: b, c;") || !strings.Contains(planned, "nothing was changed") {
 		t.Errorf("it would do this:\n%s", planned)
 	}
-	done := mustRun(t, "", append([]string{"recover"}, settings...)...)
+	done := clitest.MustRun(t, "", append([]string{"recover"}, settings...)...)
+	if warning := "never received a write, so the new cluster is empty"; !strings.Contains(planned, warning) || !strings.Contains(done, warning) {
+		t.Errorf("no warning about revision 0:\n%s%s", planned, done)
+	}
 	if _, err := os.Stat(dir + ".former"); err != nil || !strings.Contains(done, "created a one-node cluster") {
 		t.Errorf("%v, and it has done this:\n%s", err, done)
 	}
-	runProgram(t.Context(), "", append([]string{"recover"}, settings...)...).check(t, cli.ExitError, "", "this member bootstrapped cluster")
+	clitest.Run(t.Context(), "", append([]string{"recover"}, settings...)...).Check(t, cli.ExitError, "", "this member bootstrapped cluster")
 }

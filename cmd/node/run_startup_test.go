@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
 )
 
@@ -24,14 +25,14 @@ func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
 	}
 	node := startProgram(t, "run", "--id", "d", "--data", t.TempDir(), "--join-token", "secret",
 		"--join", mute.Addr().String(), "--advertise", addresses[0], "--http", addresses[1])
-	_ = mute.(*net.TCPListener).SetDeadline(time.Now().Add(testTimeout))
+	_ = mute.(*net.TCPListener).SetDeadline(time.Now().Add(clitest.Timeout))
 	joining, err := mute.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer joining.Close()
 
-	client := http.Client{Timeout: testTimeout}
+	client := http.Client{Timeout: clitest.Timeout}
 	for target, want := range map[string]int{"/healthz": http.StatusOK, "/readyz": http.StatusServiceUnavailable} {
 		response, err := client.Get("http://" + addresses[1] + target)
 		if err != nil {
@@ -41,7 +42,7 @@ func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
 			t.Errorf("%s: status %d, want %d", target, response.StatusCode, want)
 		}
 	}
-	runProgram(t.Context(), "", "get", "x", "--addr", addresses[1], "--timeout", "50ms").check(t, cli.ExitUnavailable, "", "")
+	clitest.Run(t.Context(), "", "get", "x", "--addr", addresses[1], "--timeout", "50ms").Check(t, cli.ExitUnavailable, "", "")
 	if err := node.command.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}

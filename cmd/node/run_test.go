@@ -19,12 +19,10 @@ import (
 
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/server"
 )
-
-// testTimeout is the timeout for waiting on a real process.
-const testTimeout = 20 * time.Second
 
 // running is a child process that runs this program.
 type running struct {
@@ -58,7 +56,7 @@ func (s *sharedText) String() string {
 // startProgram starts this program as a child process, which is killed when the test ends.
 func startProgram(t *testing.T, args ...string) *running {
 	t.Helper()
-	return startProgramFor(t, testTimeout, args...)
+	return startProgramFor(t, clitest.Timeout, args...)
 }
 
 // startProgramFor is like startProgram, but kills the process after the given duration.
@@ -103,7 +101,7 @@ func (r *running) await(t *testing.T, pattern string) []string {
 // awaitLog waits until the process has written text to stderr.
 func (r *running) awaitLog(t *testing.T, text string) {
 	t.Helper()
-	for deadline := time.Now().Add(testTimeout); !strings.Contains(r.stderr.String(), text); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(clitest.Timeout); !strings.Contains(r.stderr.String(), text); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the log lacks %q:\n%s", text, r.stderr)
 		}
@@ -133,7 +131,7 @@ func TestGracefulShutdownOnSIGTERM(t *testing.T) {
 	dir := t.TempDir()
 	node := startProgram(t, single(t, dir)...)
 	url := node.await(t, readyLine)[0]
-	runProgram(t.Context(), "", "insert", "users.anna", `{"age":41}`, "--addr", url).check(t, cli.ExitOK, "revision 1\n", "")
+	clitest.Run(t.Context(), "", "insert", "users.anna", `{"age":41}`, "--addr", url).Check(t, cli.ExitOK, "revision 1\n", "")
 
 	stream := openStream(t, url)
 	begin := time.Now()
@@ -184,7 +182,7 @@ func TestLoneMemberOfThreeNamesThoseItWaitsFor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
 	defer cancel()
 	logs := &awaitedText{text: "no leader yet: waiting for a quorum of a, b, c\n", then: cancel}
 	code := app.Run(ctx, []string{"node", "run", "--id", "b", "--data", t.TempDir(), "--http", "127.0.0.1:0",
@@ -231,10 +229,10 @@ func TestMemberThatCannotStartGivesAHint(t *testing.T) {
 	node := startProgram(t, single(t, dir)...)
 	node.await(t, readyLine)
 	foreign := filepath.Join(t.TempDir(), "a")
-	if code := runOnce(t, append(single(t, foreign), "--cluster", "shop")); code.code != cli.ExitOK {
-		t.Fatalf("exit status %d, stderr: %s", code.code, code.stderr)
+	if code := runOnce(t, append(single(t, foreign), "--cluster", "shop")); code.Code != cli.ExitOK {
+		t.Fatalf("exit status %d, stderr: %s", code.Code, code.Stderr)
 	}
-	file := settingsFile(t, "{}")
+	file := clitest.File(t, "settings.json", "{}")
 	tests := []struct {
 		name, stderr string
 		args         []string
@@ -248,7 +246,7 @@ func TestMemberThatCannotStartGivesAHint(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			runProgram(t.Context(), "", append(test.args, "--log-level", "off")...).check(t, cli.ExitError, "", test.stderr)
+			clitest.Run(t.Context(), "", append(test.args, "--log-level", "off")...).Check(t, cli.ExitError, "", test.stderr)
 		})
 	}
 }
@@ -256,8 +254,8 @@ func TestMemberThatCannotStartGivesAHint(t *testing.T) {
 func TestLongerPeerListGetsCompleteAdviceOnce(t *testing.T) {
 	t.Parallel()
 	args := single(t, t.TempDir())
-	if r := runOnce(t, args); r.code != cli.ExitOK {
-		t.Fatalf("exit status %d, stderr: %s", r.code, r.stderr)
+	if r := runOnce(t, args); r.Code != cli.ExitOK {
+		t.Fatalf("exit status %d, stderr: %s", r.Code, r.Stderr)
 	}
 	others, err := proc.FreeAddresses(2)
 	if err != nil {
@@ -276,9 +274,9 @@ func TestLongerPeerListGetsCompleteAdviceOnce(t *testing.T) {
 }
 
 // runOnce runs a node in this process until it is ready, and stops it.
-func runOnce(t *testing.T, args []string) result {
+func runOnce(t *testing.T, args []string) clitest.Result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
 	defer cancel()
 	reader, writer := io.Pipe()
 	go func() {
@@ -289,5 +287,5 @@ func runOnce(t *testing.T, args []string) result {
 	var stderr strings.Builder
 	code := app.Run(ctx, slices.Concat([]string{"node"}, args, []string{"--log-level", "off"}), strings.NewReader(""), writer, &stderr)
 	writer.Close()
-	return result{code: code, stderr: stderr.String()}
+	return clitest.Result{Code: code, Stderr: stderr.String()}
 }

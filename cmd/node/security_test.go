@@ -8,29 +8,20 @@ import (
 
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
 )
-
-// file writes a temporary file and returns its path.
-func file(t *testing.T, name, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
 
 // TestTLSAndPolicyAuthorizeClients runs a real node with TLS and a policy, and calls it as an
 // authorized, a forbidden and an unknown client.
 func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
 	dir := t.TempDir()
-	made := runProgram(t.Context(), "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--client", "ops", "--days", "10")
-	if made.code != cli.ExitOK || strings.Count(made.stdout, ": created") != 2 {
+	made := clitest.Run(t.Context(), "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--client", "ops", "--days", "10")
+	if made.Code != cli.ExitOK || strings.Count(made.Stdout, ": created") != 2 {
 		t.Fatalf("%+v", made)
 	}
 	secret := filepath.Join(dir, "billing.token")
-	sum := runProgram(t.Context(), "", "token", secret)
-	rules := file(t, "policy.json", `{"ops": {"certificate": "ops", "may": {"": "admin"}}, "billing": {"token": "`+strings.TrimSpace(sum.stdout)+`", "may": {"invoices": "write"}}}`)
+	sum := clitest.Run(t.Context(), "", "token", secret)
+	rules := clitest.File(t, "policy.json", `{"ops": {"certificate": "ops", "may": {"": "admin"}}, "billing": {"token": "`+strings.TrimSpace(sum.Stdout)+`", "may": {"invoices": "write"}}}`)
 	t.Setenv("GSTATE_JOIN_TOKEN", "open-sesame")
 	node := startProgram(t, append(single(t, t.TempDir()), "--certs", filepath.Join(dir, "member-a"), "--policy", rules, "--log-level", "trace")...)
 	url := node.await(t, `ready: (https://\S+) `)[0]
@@ -40,15 +31,17 @@ func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	billing := []string{"--addr", url, "--certs", filepath.Dir(file(t, "ca.crt", string(authority))), "--token-file", secret}
-	call := func(as []string, args ...string) result { return runProgram(t.Context(), "", append(args, as...)...) }
-	call(ops, "set", "users.anna", "1").check(t, cli.ExitOK, "revision 1\n", "")
-	call(billing, "set", "invoices.7", "1").check(t, cli.ExitOK, "revision 2\n", "")
-	call(billing, "get", "users.anna").check(t, cli.ExitForbidden, "", `read permission on "users.anna"`)
-	runProgram(t.Context(), "", "get", "users", "--addr", url).check(t, cli.ExitUnavailable, "", "unknown authority; set --certs to a client directory")
-	runProgram(t.Context(), "", "get", "users", "--addr", strings.TrimPrefix(url, "https://")).check(t, cli.ExitError, "", "used HTTP; set --certs")
+	billing := []string{"--addr", url, "--certs", filepath.Dir(clitest.File(t, "ca.crt", string(authority))), "--token-file", secret}
+	call := func(as []string, args ...string) clitest.Result {
+		return clitest.Run(t.Context(), "", append(args, as...)...)
+	}
+	call(ops, "set", "users.anna", "1").Check(t, cli.ExitOK, "revision 1\n", "")
+	call(billing, "set", "invoices.7", "1").Check(t, cli.ExitOK, "revision 2\n", "")
+	call(billing, "get", "users.anna").Check(t, cli.ExitForbidden, "", `read permission on "users.anna"`)
+	clitest.Run(t.Context(), "", "get", "users", "--addr", url).Check(t, cli.ExitUnavailable, "", "unknown authority; set --certs to a client directory")
+	clitest.Run(t.Context(), "", "get", "users", "--addr", strings.TrimPrefix(url, "https://")).Check(t, cli.ExitError, "", "used HTTP; set --certs")
 	t.Setenv("GSTATE_TOKEN", "wrong")
-	call(ops, "get", "invoices").check(t, cli.ExitForbidden, "", "; authenticate with --certs")
+	call(ops, "get", "invoices").Check(t, cli.ExitForbidden, "", "; authenticate with --certs")
 
 	_ = node.command.Process.Signal(os.Interrupt)
 	if code := node.wait(); code != cli.ExitOK {
@@ -84,24 +77,24 @@ func TestInsecureNodeIsLoopbackOnly(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			got := runProgram(t.Context(), "", append(single(t, t.TempDir()), strings.Fields(test.flags)...)...)
-			if got.code == cli.ExitOK || !strings.Contains(got.stderr, test.stderr) {
-				t.Errorf("status %d, stderr %s", got.code, got.stderr)
+			got := clitest.Run(t.Context(), "", append(single(t, t.TempDir()), strings.Fields(test.flags)...)...)
+			if got.Code == cli.ExitOK || !strings.Contains(got.Stderr, test.stderr) {
+				t.Errorf("status %d, stderr %s", got.Code, got.Stderr)
 			}
 		})
 	}
 }
 
 func TestSecretsAreNeverOverwritten(t *testing.T) {
-	path := file(t, "token", "old\n")
-	runProgram(t.Context(), "", "token", path).check(t, cli.ExitError, "", "file exists; choose another file name")
+	path := clitest.File(t, "token", "old\n")
+	clitest.Run(t.Context(), "", "token", path).Check(t, cli.ExitError, "", "file exists; choose another file name")
 	if token, err := cli.ReadToken(path); token != "old" || err != nil {
 		t.Errorf("%q, %v", token, err)
 	}
 	dir := t.TempDir()
 	for want, run := range []string{"first", "second"} {
-		got := runProgram(t.Context(), "", "certs", "--out", dir, "--client", "ops")
-		if strings.Contains(got.stdout, "left unchanged") != (want == 1) {
+		got := clitest.Run(t.Context(), "", "certs", "--out", dir, "--client", "ops")
+		if strings.Contains(got.Stdout, "left unchanged") != (want == 1) {
 			t.Errorf("the %s run: %+v", run, got)
 		}
 	}
@@ -109,11 +102,11 @@ func TestSecretsAreNeverOverwritten(t *testing.T) {
 
 func TestTokenFileIsReadWithCare(t *testing.T) {
 	for _, text := range []string{"", " \n", "two tokens", "two\nlines"} {
-		path := file(t, "token", text)
-		got := runProgram(t.Context(), "", "get", "a", "--token-file", path)
-		got.check(t, cli.ExitUsage, "", "want a file with one token")
-		if text != "" && strings.Contains(got.stderr, "two") {
-			t.Errorf("the error has what is in the file: %s", got.stderr)
+		path := clitest.File(t, "token", text)
+		got := clitest.Run(t.Context(), "", "get", "a", "--token-file", path)
+		got.Check(t, cli.ExitUsage, "", "want a file with one token")
+		if text != "" && strings.Contains(got.Stderr, "two") {
+			t.Errorf("the error has what is in the file: %s", got.Stderr)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/rules"
 )
 
 // maxCalls limits the calls that a finding prints. The cause of a violation is seldom further back.
@@ -47,7 +48,7 @@ func (f Finding) Place() int {
 // String returns the rule and the text, followed by the last calls, one per line.
 func (f Finding) String() string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "%s: %s", f.Rule, f.Text)
+	fmt.Fprintf(&text, "%s: %s", rules.Label(f.Rule), f.Text)
 	shown := f.Calls[max(0, len(f.Calls)-maxCalls):]
 	if hidden := len(f.Calls) - len(shown); hidden > 0 {
 		fmt.Fprintf(&text, "\n    (%d earlier calls)", hidden)

@@ -254,9 +254,13 @@ func (w *witness) observeRead(revision uint64, call history.Call) {
 // produced. A restore drops the backup's ephemeral items and keeps the existing leased and
 // ephemeral items.
 func (w *witness) observeBackup(revision uint64, call history.Call) {
+	backup := fmt.Sprintf("the backup that call %d took from node %s", call.Number, call.Node)
+	if call.Function == history.Restore {
+		backup = fmt.Sprintf("the backup that call %d restored through node %s", call.Number, call.Node)
+	}
 	root, err := valueIn(call.Whole)
 	if err != nil {
-		w.report(revision, "a backup contains invalid JSON: %v", err, call)
+		w.report(revision, "%s contains invalid JSON: %v", backup, err, call)
 		return
 	}
 	differs := w.tree.Changed(model.Effect{"": {JSON: root, Is: true}})
@@ -267,8 +271,23 @@ func (w *witness) observeBackup(revision uint64, call history.Call) {
 		return call.Function == history.Restore && (foreign || w.mayExpire(item))
 	})
 	if len(differs) > 0 {
-		w.report(revision, "a backup differs from the tree at this revision; in the backup, %.300v", differs, call)
+		w.report(revision, "%s differs from the tree at this revision; in the backup, %s", backup, firstLeaves(differs), call)
 	}
+}
+
+// listedLeaves limits the leaves that a finding lists.
+const listedLeaves = 5
+
+// firstLeaves describes the first few leaves, and counts the others.
+func firstLeaves(all model.Leaves) string {
+	if len(all) <= listedLeaves {
+		return all.String()
+	}
+	first := model.Leaves{}
+	for _, leaf := range sortedKeys(all)[:listedLeaves] {
+		first[leaf] = all[leaf]
+	}
+	return fmt.Sprintf("%v, and %d more leaves differ", first, len(all)-listedLeaves)
 }
 
 // observeRefusal checks a rejection. It skips transactions that read, because their conditions

@@ -44,6 +44,10 @@ func (c *Client) Do(ctx context.Context, request history.Request) (history.Kind,
 	if request.IfMatch > 0 {
 		m.Header.Set("If-Match", strconv.FormatUint(request.IfMatch, 10))
 	}
+	if request.Keyed {
+		// Under the canonical spelling, an http.Transport would repeat the write by itself.
+		m.Header["idempotency-key"] = []string{fmt.Sprint("write-", request.Number)}
+	}
 	status, body, err := c.Send(ctx, request.Node, m)
 	if Unsent(err) {
 		return history.Fail, history.Answer{Detail: err.Error()}
@@ -76,6 +80,9 @@ func options(request history.Request) url.Values {
 	}
 	if request.AtLeast > 0 {
 		query.Set("revision", strconv.FormatUint(request.AtLeast, 10))
+	}
+	if request.RetrySince != nil {
+		query.Set("retry-since", strconv.FormatUint(*request.RetrySince, 10))
 	}
 	if request.TTL > 0 {
 		query.Set("ttl", request.TTL.String())

@@ -51,6 +51,8 @@ func (c *Cluster) serve(request *http.Request, id string) (int, any, error) {
 	item, isState := strings.CutPrefix(request.URL.Path, "/v1/state/")
 	linearizable := request.URL.Query().Get("read") == "linearizable"
 	switch {
+	case request.URL.Query().Has("retry-since"): // as a release without idempotency keys responds
+		return invalid(errors.New("unknown parameter retry-since"))
 	case linearizable && !c.ledLocked():
 		return reject("no_leader", 0)
 	case request.URL.Path == "/v1/status":

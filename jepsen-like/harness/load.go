@@ -148,7 +148,7 @@ var historyFaults = []string{
 	nemesis.Every,
 	nemesis.BitFlipsName, nemesis.TornTailName, nemesis.LostFileName, nemesis.ReadErrorsName,
 	nemesis.DeadDiskName, nemesis.FullDiskName, nemesis.FailedFlushesName,
-	nemesis.ReplacementName, nemesis.GrowthName,
+	nemesis.ReplacementName, nemesis.GrowthName, nemesis.DiskLossName,
 	nemesis.ClockForwardName, nemesis.ClockBackName, nemesis.ClockStrobeName, nemesis.ClockDriftName, nemesis.ClockLeapName,
 }
 

@@ -54,9 +54,13 @@ func (r Record) summarize(out io.Writer) {
 		return
 	}
 	fmt.Fprintf(out, "recovery: all nodes ready at one revision %v after the last fault\n", end.Took.Round(time.Millisecond))
+	when := ""
+	if r.Back != nil {
+		when = " before the final restore"
+	}
 	for _, status := range end.Statuses {
-		fmt.Fprintf(out, "node %s: %s, revision %d, digest %s, newest snapshot at entry %d\n",
-			status.ID, status.Role, status.Revision, status.Digest, status.SnapshotIndex)
+		fmt.Fprintf(out, "node %s%s: %s, revision %d, digest %s, newest snapshot at entry %d\n",
+			status.ID, when, status.Role, status.Revision, status.Digest, status.SnapshotIndex)
 	}
 	if settled, ok := history.SettledAt(events); ok {
 		fmt.Fprintf(out, "staleness: local reads after the faults lagged by at most %v\n",

@@ -207,7 +207,8 @@ func TestRunEndsAtWriteLimit(t *testing.T) {
 func TestRunWithoutFaultsIsVoid(t *testing.T) {
 	tier.Slow(t)
 	got := fakeRun{change: func(c *Config) { c.Period = time.Hour }}.run(t)
-	if got.err != nil || got.verdict.Outcome() != Void || !strings.Contains(got.printed, "void: no fault was injected") {
+	if got.err != nil || got.verdict.Outcome() != Void || !strings.Contains(got.printed, "inconclusive: no fault was injected") ||
+		!strings.HasSuffix(got.printed, "\nINCONCLUSIVE: the run tested too little\n") {
 		t.Errorf("verdict %v, error %v\n%s", got.verdict, got.err, got.printed)
 	}
 }

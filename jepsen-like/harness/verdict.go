@@ -198,17 +198,17 @@ func (v Verdict) printVerdict(out io.Writer) {
 	for _, finding := range v.Violations {
 		count[finding.Rule]++
 		if guarantee := rules.Guarantee(finding.Rule); count[finding.Rule] == 1 && guarantee != "" {
-			fmt.Fprintf(out, "violated guarantee (%s): %s\n", finding.Rule, guarantee)
+			fmt.Fprintf(out, "violated guarantee (%s): %s\n", rules.Label(finding.Rule), guarantee)
 		}
 		if count[finding.Rule] <= shownFindings {
 			fmt.Fprintln(out, finding)
 		}
 	}
 	for _, rule := range slices.Sorted(maps.Keys(count)) {
-		fmt.Fprintf(out, "%s: %d violations\n", rule, count[rule])
+		fmt.Fprintf(out, "%s: %d violations\n", rules.Label(rule), count[rule])
 	}
 	for _, reason := range v.Void {
-		fmt.Fprintln(out, "void:", reason)
+		fmt.Fprintln(out, "inconclusive:", reason)
 	}
 	switch v.Outcome() {
 	case Broken:
@@ -217,7 +217,7 @@ func (v Verdict) printVerdict(out io.Writer) {
 	case Violation:
 		fmt.Fprintln(out, "FAIL: the cluster violated a guarantee")
 	case Void:
-		fmt.Fprintln(out, "VOID: inconclusive, because the run tested too little")
+		fmt.Fprintln(out, "INCONCLUSIVE: the run tested too little")
 	default:
 		fmt.Fprintln(out, "PASS")
 	}

@@ -117,6 +117,11 @@ type Request struct {
 	// If and Then are the conditions and the operations of a transaction.
 	If   []Clause `json:"if,omitempty"`
 	Then []Clause `json:"then,omitempty"`
+	// Keyed is set if the write carries its number as an idempotency key.
+	Keyed bool `json:"keyed,omitempty"`
+	// RetrySince is set only in the repetitions of a keyed write, which are part of one call. It is a
+	// revision from before the first attempt.
+	RetrySince *uint64 `json:"-"`
 	// Write is the ID of the write that an Outcome looks up, and Of is its number.
 	Write string `json:"write_id,omitempty"`
 	Of    int64  `json:"of,omitempty"`

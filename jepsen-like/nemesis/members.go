@@ -22,6 +22,10 @@ const (
 	MoveAllName     = "move-all"
 )
 
+// DiskLossName names the fault of simulated runs in which a minority of the voters restarts with
+// empty disks.
+const DiskLossName = "disk-loss"
+
 // Members is a cluster whose membership can change. Lead, Promote, Demote and Remove are
 // idempotent, and may still take effect after an error, for example if there was no quorum.
 type Members interface {

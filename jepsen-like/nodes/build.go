@@ -17,7 +17,10 @@ import (
 	"example.com/gstate/jepsen-like/overlay"
 )
 
-const nodePackage = "example.com/gstate/cmd/node"
+const (
+	module      = "example.com/gstate"
+	nodePackage = module + "/cmd/node"
+)
 
 // Program is a compiled node binary.
 type Program struct {
@@ -50,24 +53,58 @@ func Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, er
 // directory must be inside a git repository that has the commit. It blocks until git and the go
 // command exit or ctx is done.
 func BuildCommit(ctx context.Context, dir, commit string) (path string, err error) {
+	path = filepath.Join(dir, "other-node")
+	return path, inCommit(ctx, dir, commit, func(_, sources string) error {
+		_, err := output(ctx, "go", "build", "-C", sources, "-o", path, nodePackage)
+		return err
+	})
+}
+
+// BuildClient compiles a main package of the working tree into dir, and returns the binary's path. source
+// is the package's directory, from the repository's root. If commit is not empty, the package is compiled
+// against the library at that commit. BuildClient blocks like [BuildCommit].
+func BuildClient(ctx context.Context, dir, source, commit string) (path string, err error) {
+	if commit == "" {
+		path = filepath.Join(dir, filepath.Base(source))
+		_, err = output(ctx, "go", "build", "-o", path, module+"/"+source)
+		return path, err
+	}
+	path = filepath.Join(dir, "other-"+filepath.Base(source))
+	return path, inCommit(ctx, dir, commit, func(root, sources string) error {
+		target := filepath.Join(sources, source)
+		if err := errors.Join(os.RemoveAll(target), os.CopyFS(target, os.DirFS(filepath.Join(root, source)))); err != nil {
+			return err
+		}
+		_, err := output(ctx, "go", "build", "-C", target, "-o", path, ".")
+		return err
+	})
+}
+
+// inCommit unpacks a commit below dir, and calls use with the roots of the working tree and of that copy.
+func inCommit(ctx context.Context, dir, commit string, use func(root, sources string) error) error {
 	sources, packed := filepath.Join(dir, "other"), filepath.Join(dir, "other.zip")
 	root, err := output(ctx, "git", "rev-parse", "--show-toplevel")
 	if err != nil {
-		return "", fmt.Errorf("the sources are not in a git repository: %w", err)
+		return fmt.Errorf("the sources are not in a git repository: %w", err)
 	}
 	if _, err := output(ctx, "git", "-C", root, "archive", "--format=zip", "--output", packed, commit); err != nil {
-		return "", fmt.Errorf("the git repository has no commit %q: %w", commit, err)
+		return fmt.Errorf("the git repository has no commit %q: %w", commit, err)
 	}
 	files, err := zip.OpenReader(packed)
 	if err != nil {
-		return "", err
+		return err
 	}
 	if err := errors.Join(os.CopyFS(sources, files), files.Close()); err != nil {
-		return "", err
+		return err
 	}
-	path = filepath.Join(dir, "other-node")
-	_, err = output(ctx, "go", "build", "-C", sources, "-o", path, nodePackage)
-	return path, errors.Join(err, os.RemoveAll(sources), os.Remove(packed))
+	return errors.Join(use(root, sources), os.RemoveAll(sources), os.Remove(packed))
+}
+
+// Includes reports whether commit is ancestor or descends from it. It returns false if the git
+// repository of the working directory lacks either of them.
+func Includes(ctx context.Context, commit, ancestor string) bool {
+	_, err := output(ctx, "git", "merge-base", "--is-ancestor", ancestor, commit)
+	return err == nil
 }
 
 // output returns a command's output. The error includes its error output.

@@ -36,6 +36,8 @@ type Config struct {
 	// Memory limits the data segment (RLIMIT_DATA) of each node, in bytes. It needs a
 	// POSIX shell. Zero means no limit.
 	Memory int64
+	// Budget, if not zero, is the memory budget of each node, in bytes. The first release ignores it.
+	Budget int64
 	// Defaults leaves the election timeouts and snapshot thresholds at their defaults.
 	// Otherwise they are lowered, so that a short run sees many of both.
 	Defaults bool
@@ -93,6 +95,9 @@ func (c *Cluster) environment(n *node) []string {
 	common := []string{
 		// In namespaces the nodes do not use loopback addresses.
 		"GSTATE_INSECURE_PLAINTEXT=true", "GSTATE_INSECURE_ANONYMOUS=true",
+	}
+	if c.config.Budget > 0 {
+		common = append(common, fmt.Sprint("GSTATE_MEMORY_BUDGET=", c.config.Budget))
 	}
 	if n.couch != "" {
 		common = append(common, "GSTATE_COUCH="+n.couch)

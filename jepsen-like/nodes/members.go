@@ -133,6 +133,16 @@ func (c *Cluster) mirrorArguments(n *node) []string {
 	return arguments
 }
 
+// MirrorEnvironment returns the variables GSTATE_JOIN and GSTATE_MIRROR_TOKEN, with which a process that the
+// caller starts can join as a mirror. It needs network.Plain.
+func (c *Cluster) MirrorEnvironment() []string {
+	var addresses []string
+	for _, id := range c.IDs() {
+		c.read(id, func(n *node) { addresses = append(addresses, c.addressLocked(n)) })
+	}
+	return []string{"GSTATE_JOIN=" + strings.Join(addresses, ","), "GSTATE_MIRROR_TOKEN=" + mirrorToken}
+}
+
 // memberAddressesLocked returns the addresses at which a mirror now reaches the members.
 func (c *Cluster) memberAddressesLocked(mirror *node) (addresses []string) {
 	for _, member := range c.nodes[:c.config.Count] {

@@ -2,7 +2,6 @@ package overload
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -23,7 +22,14 @@ type limit struct {
 
 const (
 	newItem = `{"create":"full.items","value":1}`
-	newTask = `{"create":"full.tasks","value":{"value":{"to":"anna","cc":[1,2,3,4,5,6]},"deliveries":0}}`
+	// taskValue has the layout of a task of a recipe.Queue.
+	taskValue = `{"value":{"to":"anna","cc":[1,2,3,4,5,6]},"deliveries":0}`
+	newTask   = `{"create":"full.tasks","value":` + taskValue + `}`
+
+	// queuePath is the queue that is drained at each limit. The reasons of its queuedTasks take more
+	// than the room beyond a quota.
+	queuePath   = "full.queue"
+	queuedTasks = 800
 )
 
 // limits share the item "full" with a queue and a lock, so that a quota covers both.
@@ -31,9 +37,9 @@ var limits = []limit{
 	{"memory, with plain items", "", `{"create":"full.items","value":[1,2,3,4,5,6,7,8,9]}`},
 	{"memory, with TTL items", "", newItem + `,{"expire":"","ttl":"24h"}`},
 	{"memory, with keep-while items", "", newItem + `,{"keep-while":"","keeper":"small"}`},
-	{"memory, with tasks", "", newTask},
-	{"quota of items", `,"items":100`, newTask},
-	{"quota of bytes", `,"bytes":20000`, newItem + `,{"expire":"","ttl":"24h"}`},
+	{"memory, with records", "", newTask},
+	{"quota of items", `,"items":3000`, `{"create":"` + queuePath + `.tasks","value":` + taskValue + `}`},
+	{"quota of bytes", `,"bytes":200000`, newItem + `,{"expire":"","ttl":"24h"}`},
 }
 
 // runCycles runs the readers and the small writes for the given time. Beside them, it
@@ -68,8 +74,9 @@ func (r *run) startClients(ctx context.Context, clients *sync.WaitGroup, random 
 func (r *run) runCycle(ctx, loading context.Context, random *rand.Rand, l limit) bool {
 	node := pick(random, r.ids...)
 	r.retry(loading, "setup", request{node: node, method: "PUT", target: "/v1/quotas", body: `{"path":"full"` + l.quota + `}`})
-	var tasks struct{ Results []string }
-	_ = json.Unmarshal(r.retry(loading, "setup", transaction(repeat(3, newTask)).to(node)).body, &tasks) // an error has no results
+	if !r.putTasks(loading, r.instance, queuePath, queuedTasks) {
+		return false
+	}
 	for _, req := range dataset(random) {
 		r.retry(loading, "setup", req.to(node))
 	}
@@ -88,7 +95,8 @@ func (r *run) runCycle(ctx, loading context.Context, random *rand.Rand, l limit)
 	}
 	if r.fill(loading, node, repeat(1000, l.item), repeat(30, l.item), l.item, newItem) {
 		r.result.Limits[l.name]++
-		r.coordinate(ctx, node, l, tasks.Results)
+		r.coordinate(ctx, node, l, nil)
+		r.drainQueue(ctx, queuePath, queuedTasks, l)
 	}
 	return loading.Err() == nil && r.drain(ctx, node, l)
 }
@@ -123,13 +131,14 @@ func (r *run) restore(ctx context.Context, from, to string) {
 	}
 }
 
-// coordinate sends the writes of `gstate lock` and of a recipe.Queue's worker.
+// coordinate takes a lock with hand-written requests. It also consumes the given tasks with the writes of
+// an older release's recipe.Queue, which get room only below feature level 5.
 func (r *run) coordinate(ctx context.Context, node string, l limit, tasks []string) {
 	step := func(name string, req request) (token int64, ok bool) {
 		got := r.retry(ctx, "locks and tasks at a limit", req.to(node))
 		// After a retry, a conflict can come from the first attempt or from an expired lease.
 		if !got.ok() && !got.retryable() && (!got.retried || got.status == http.StatusInsufficientStorage) {
-			r.violate("locks and consumers work at a limit", "%s at the limit (%s) got %v; want success", name, l.name, got)
+			r.violate(consumersWork, "%s at the limit (%s) got %v; want success", name, l.name, got)
 		}
 		return got.revision(), got.ok()
 	}

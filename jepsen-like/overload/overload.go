@@ -1,8 +1,11 @@
 // Package overload checks that no client can kill a node that has a memory limit, and
 // that a full cluster can be drained. Many clients, some of them slow, draw expensive
 // valid requests at random. Meanwhile the run repeatedly fills the cluster to a limit,
-// uses a lock and a queue there, and drains the cluster. At the end, all nodes are
+// uses a lock and empties a queue there, and drains the cluster. At the end, all nodes are
 // killed and must restart with the last acknowledged small write.
+//
+// RunUpgrade instead fills and drains a cluster at each stage of a rolling upgrade, and
+// RunRecipeUpgrade uses every recipe while a full cluster is upgraded.
 package overload
 
 import (
@@ -39,6 +42,8 @@ type Result struct {
 	During      string
 	// Limits counts how often the run reached each limit.
 	Limits map[string]int
+	// Tasks counts the tasks that were failed, requeued and acknowledged at a limit.
+	Tasks int
 	// LongestResume is the longest time from the removal of all data to the next
 	// accepted write, and ResumeDuring names the loads that were running at its end.
 	LongestResume time.Duration
@@ -46,6 +51,8 @@ type Result struct {
 	// PeakRSS is each node's largest resident set in bytes, sampled every 100 ms.
 	// It is 0 on systems other than Linux.
 	PeakRSS map[string]int64
+	// Stages describes how much each stage of an upgrade has accepted.
+	Stages []string
 	// Violations describes the broken guarantees. The caller judges the two durations.
 	Violations []string
 }
@@ -65,6 +72,8 @@ type run struct {
 	transport http.RoundTripper
 	loads     []load
 	seed      uint64
+	// instance is the service in InstanceDir.
+	instance program
 	// ids lists the members and mirrors.
 	ids []string
 	// revision is the revision of the last acknowledged small write.
@@ -86,18 +95,33 @@ type run struct {
 
 // Run starts the members and mirrors of cluster, loads them for the given time or until
 // one dies, then kills and restarts them. It blocks until that is done. An error means
-// that the run could not be made; what the nodes did wrong is in the result.
+// that the run could not be made; what the nodes did wrong is in the result. Run first
+// builds the program in [InstanceDir], which uses the queue.
 func Run(ctx context.Context, cluster *nodes.Cluster, seed uint64, duration time.Duration) (Result, error) {
+	dir, err := os.MkdirTemp("", "overload-instance-")
+	if err != nil {
+		return Result{}, err
+	}
+	defer os.RemoveAll(dir)
+	instance, err := nodes.BuildClient(ctx, dir, InstanceDir, "")
+	if err != nil {
+		return Result{}, err
+	}
 	transport := &http.Transport{MaxIdleConnsPerHost: 32}
 	defer transport.CloseIdleConnections()
-	r := &run{cluster: cluster, transport: transport, loads: newLoads(), seed: seed}
+	r := &run{cluster: cluster, transport: transport, loads: newLoads(), seed: seed, instance: programAt(instance, cluster)}
 	return r.execute(ctx, duration)
 }
 
-func (r *run) execute(ctx context.Context, duration time.Duration) (_ Result, err error) {
+// reset prepares a run for its first phase.
+func (r *run) reset() {
 	r.ids = slices.Sorted(maps.Keys(r.cluster.Addresses()))
 	r.running, r.rejected = map[*string]time.Time{}, map[string]request{}
 	r.result = Result{Statuses: map[string]map[int]int{}, Limits: map[string]int{}, PeakRSS: map[string]int64{}}
+}
+
+func (r *run) execute(ctx context.Context, duration time.Duration) (_ Result, err error) {
+	r.reset()
 	if r.monitor(ctx, func(ctx context.Context) { err = r.start(ctx) }); err != nil {
 		return r.result, err
 	}

@@ -2,6 +2,8 @@ package overload
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -91,10 +93,6 @@ func (f *fakeCluster) serve(request string) (status int, body string) {
 		return max(failIf("fails", 500), failIf("is a teapot", 418), failIf("stays busy", 429)), ""
 	case has("/full/lock"):
 		return failIf("rejects locks", 507), ""
-	case has(`"equals"`):
-		return failIf("rejects claims", 507), ""
-	case has(`"remove":"full.tasks`):
-		return failIf("rejects acknowledgements", 507), ""
 	case has("DELETE") && (f.used == 0 || !has("/full")):
 		return 404, ""
 	case has("DELETE"):
@@ -110,10 +108,23 @@ func (f *fakeCluster) serve(request string) (status int, body string) {
 	return 200, ""
 }
 
+// instance stands for the service that puts and drains the tasks.
+func (f *fakeCluster) instance(_ context.Context, args ...string) (string, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.bug == "rejects "+args[0]:
+		return "", errors.New("quota exceeded")
+	case f.bug == "loses a task":
+		return fmt.Sprint(queuedTasks - 1), nil
+	}
+	return fmt.Sprint(queuedTasks), nil
+}
+
 func runFake(t *testing.T, bug string, duration time.Duration) (result Result) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster, expensive := &fakeCluster{bug: bug}, anyOf(2, post("/expensive", "1"))
-		r := &run{cluster: cluster, transport: cluster, seed: 1,
+		r := &run{cluster: cluster, transport: cluster, seed: 1, instance: cluster.instance,
 			loads: []load{{name: "reader", run: expensive}, {name: "writer", writes: true, run: expensive}}}
 		var err error
 		if result, err = r.execute(t.Context(), duration); err != nil {
@@ -128,7 +139,7 @@ func TestACorrectClusterPassesAtEveryLimit(t *testing.T) {
 	if len(result.Violations) > 0 || result.LongestResume > 0 {
 		t.Errorf("violations %q, writes resumed after %v", result.Violations, result.LongestResume)
 	}
-	if len(result.Limits) != len(limits) || result.Statuses["restores"][200] == 0 || result.SmallWrites[200] == 0 || result.PeakRSS["a"] != 7 {
+	if len(result.Limits) != len(limits) || result.Tasks < len(limits)*queuedTasks || result.Statuses["restores"][200] == 0 || result.SmallWrites[200] == 0 || result.PeakRSS["a"] != 7 {
 		t.Errorf("got %+v, want every limit, a restore, small writes and the peak RSS", result)
 	}
 }
@@ -143,8 +154,9 @@ func TestEachBugIsReportedAsItsGuarantee(t *testing.T) {
 		"is a teapot":                  "on node a got status 418",
 		"stays busy":                   "a client that retries is served",
 		"rejects locks":                "taking a lock at the limit",
-		"rejects claims":               "claiming a task at the limit",
-		"rejects acknowledgements":     "acknowledging a task at the limit",
+		"rejects put":                  "adding 800 tasks to full.queue: quota exceeded",
+		"rejects drain":                "draining a queue at the limit",
+		"loses a task":                 "delivered 799 tasks; want at least 800",
 		"rejects removals":             `removing "full" got status 507`,
 		"stays full":                   "after all data was removed, a write got status 507",
 	} {

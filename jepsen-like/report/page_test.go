@@ -185,6 +185,7 @@ func TestVoidReasonsCollapseOnlyAfterViolation(t *testing.T) {
 	if html := written(t, t.TempDir(), new(historyBuilder).record(), void); strings.Contains(html, "<summary>Besides") {
 		t.Error("the reasons of a void run are collapsed")
 	}
+	inOrder(t, written(t, t.TempDir(), new(historyBuilder).record(), void), "<title>INCONCLUSIVE: seed", `"badge">INCONCLUSIVE<`)
 	void.Violations = []checker.Finding{{Rule: "items", Text: "something"}}
 	inOrder(t, written(t, t.TempDir(), new(historyBuilder).record(), void),
 		"First violation", "<details><summary>The run also tested too little</summary>", "no fault was injected", "</details>", "What went wrong")

@@ -188,6 +188,7 @@ var (
 
 	pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 		"guarantee": rules.Guarantee,
+		"label":     rules.Label,
 		"seconds":   seconds,
 		"length":    length,
 		"plural":    plural,

@@ -167,8 +167,8 @@ func (w *world) start(id string) {
 	}
 }
 
-// open starts a node on its disk.
-func (w *world) open(ctx context.Context, id string) (*cluster.Node, error) {
+// config returns the configuration with which a node starts.
+func (w *world) config(id string) cluster.Config {
 	cfg := cluster.Config{
 		ID: id, Peers: w.peers, Network: w.net.Host(id),
 		HeartbeatTimeout: w.run.Heartbeat, ElectionTimeout: w.run.Heartbeat,
@@ -195,7 +195,12 @@ func (w *world) open(ctx context.Context, id string) (*cluster.Node, error) {
 	if w.log != nil {
 		cfg.Logger = w.logger(id)
 	}
-	node, err := cluster.Open(ctx, cfg)
+	return cfg
+}
+
+// open starts a node on its disk.
+func (w *world) open(ctx context.Context, id string) (*cluster.Node, error) {
+	node, err := cluster.Open(ctx, w.config(id))
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"time"
 
@@ -58,20 +59,35 @@ func (f *fleet) storeFor(faults []nemesis.Nemesis) error {
 	return f.storeIn(*storeIn)
 }
 
+// equipped is a workload that sets up the nodes' storage itself, and has faults of its own.
+type equipped interface {
+	// equip is called before any node starts. transport is that of the HTTP clients.
+	equip(f *fleet, transport http.RoundTripper) ([]nemesis.Nemesis, error)
+}
+
+// equipFor prepares the fleet for a workload, and returns the workload's own faults.
+func (f *fleet) equipFor(load workload, transport http.RoundTripper) ([]nemesis.Nemesis, error) {
+	if load, ok := load.(equipped); ok {
+		return load.equip(f, transport)
+	}
+	return nil, f.storeFor(diskFaults(f))
+}
+
 // runWorkload starts the nodes, runs a workload of the Go API under the run's faults, and stops them.
 // Violations become findings. An error means that the harness failed.
 func (f *fleet) runWorkload(load workload) (err error) {
 	defer func() { err = errors.Join(err, f.close()) }()
-	if err := f.storeFor(diskFaults(f)); err != nil {
+	transport := f.transport()
+	defer transport.CloseIdleConnections()
+	own, err := f.equipFor(load, transport)
+	if err != nil {
 		return err
 	}
 	l, err := newLinks(f)
 	if err != nil {
 		return err
 	}
-	transport := f.transport()
-	defer transport.CloseIdleConnections()
-	all := serviceFaults(f, l, f.operator(transport))
+	all := append(serviceFaults(f, l, f.operator(transport)), own...)
 	faults, err := nemesis.Choose(all, f.possible(all))
 	if err != nil {
 		return err

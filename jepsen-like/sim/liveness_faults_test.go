@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,12 +21,14 @@ const (
 	recreateName        = "recreate"
 	upstreamRestartName = "upstream-restart"
 	crawlingDiskName    = "crawling-disk"
+	unequalDisksName    = "unequal-disks"
 )
 
 // livenessFaults returns the names of the faults of a liveness run. The balancer is listed three
-// times, so that about half of the seeds have it.
+// times, so that about half of the seeds have it, and the faults that matter most together twice.
 func livenessFaults() []string {
-	names := []string{balancerName, balancerName, balancerName, recreateName, upstreamRestartName}
+	names := []string{balancerName, balancerName, balancerName, recreateName, upstreamRestartName,
+		regrowthName, regrowthName, nemesis.DiskLossName, nemesis.DiskLossName}
 	f := &fleet{world: &world{mirrors: []string{"m1"}}}
 	for _, fault := range lastingFaults(f, new(wires).between([]string{"a", "b", "c", "d", "e"}, nil).ZonedLinks) {
 		if fault.Kind() != nemesis.Network || fault.Available() == nil {
@@ -44,7 +47,9 @@ func lastingFaults(f *fleet, links *nemesis.ZonedLinks) []nemesis.Nemesis {
 }
 
 func lastingDiskFaults(f *fleet) []nemesis.Nemesis {
-	return []nemesis.Nemesis{nemesis.NewSlowDisk(f), crawlingDisk{nemesis.NewSlowDisk(f), f}, nemesis.NewHungDisk(f), nemesis.NewFullDisk(f)}
+	return []nemesis.Nemesis{
+		nemesis.NewSlowDisk(f), crawlingDisk{nemesis.NewSlowDisk(f), f}, unequalDisks{nemesis.NewSlowDisk(f)}, nemesis.NewHungDisk(f), nemesis.NewFullDisk(f),
+	}
 }
 
 // crawlingDisk delays each fsync by 2 to 15 s. That is too slow to serve, but below the timeout
@@ -60,6 +65,35 @@ func (d crawlingDisk) Start(target nemesis.Target) (string, error) {
 	delay := time.Duration(2+target.Random.IntN(14)) * time.Second
 	// A write that needs several syncs can exceed the timeout, so the node may stop.
 	return fmt.Sprint(delay), errors.Join(d.fleet.Dismiss(target.Node), d.fleet.SetDisk(target.Node, nemesis.Disk{Delay: delay}))
+}
+
+// unequalDisks names the fault of liveness.slowAllDisks. It needs the same disks as the fault that it embeds.
+type unequalDisks struct{ *nemesis.SlowDisk }
+
+func (unequalDisks) Name() string { return unequalDisksName }
+
+// slowAllDisks gives each voter another delay per fsync, and changes the delays up to two times. Those outside the core
+// are long enough for a leader to look for a successor. Most in the core are too long for an election with
+// the default heartbeat timeout, but all are short enough to serve within the probes' bounds.
+func (l *liveness) slowAllDisks() error {
+	for changes := l.random.IntN(3); ; changes-- {
+		var delays []string
+		for _, id := range l.IDs() {
+			least := 800 * time.Millisecond
+			if l.links.inCore(id) {
+				least = 10 * time.Millisecond << l.random.IntN(6)
+			}
+			delay := least + least*time.Duration(l.random.IntN(100))/100
+			if err := l.SetDisk(id, nemesis.Disk{Delay: delay}); err != nil {
+				return err
+			}
+			delays = append(delays, fmt.Sprintf("%s=%v", id, delay))
+		}
+		if l.record("%s %s", unequalDisksName, strings.Join(delays, " ")); changes == 0 {
+			return nil
+		}
+		time.Sleep(time.Duration(l.random.IntN(2000)) * time.Millisecond)
+	}
 }
 
 // inject chooses the core, and starts some of the run's faults outside it. It starts few, because
@@ -82,6 +116,11 @@ func (l *liveness) inject() (started []nemesis.Nemesis, err error) {
 		return !l.has(fault.Name()) || fault.Available() != nil
 	})
 	l.random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	// Any other fault may cost the leader, and Raft cannot be expected to elect one on such disks.
+	if len(all) > 0 && all[0].Name() == unequalDisksName {
+		return nil, l.slowAllDisks()
+	}
+	all = slices.DeleteFunc(all, func(fault nemesis.Nemesis) bool { return fault.Name() == unequalDisksName })
 	for i, fault := range all[:min(len(all), 1+l.random.IntN(len(outside)+1))] {
 		target := nemesis.Target{Node: outside[i%len(outside)], Random: rand.New(rand.NewPCG(l.random.Uint64(), 0))}
 		switch fault.Name() {

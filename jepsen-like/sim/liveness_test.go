@@ -37,6 +37,15 @@ func TestNodesServeOrAreNotReadyWhileFaultsLast(t *testing.T) {
 	}
 }
 
+func TestMinoritiesLoseTheirDisksAfterTheMembersHaveChanged(t *testing.T) {
+	for i := range uint64(seedCount()) {
+		run := swarm.Run{Seed: *first + i, Kind: livenessKind, Virtual: time.Second, Nodes: 5, Nemeses: []string{regrowthName, nemesis.DiskLossName}}
+		if got := playWith(t, "", run); got.Outcome != swarm.Pass {
+			t.Errorf("%s\n%s\nto reproduce it:\n\t%s", got.Outcome, strings.Join(got.Findings, "\n"), run.Command())
+		}
+	}
+}
+
 func TestLivenessFindsInjectedBugs(t *testing.T) {
 	tier.Slow(t)
 	for bug, guarantee := range map[string]string{
@@ -105,7 +114,10 @@ func (l *liveness) play(ctx context.Context) error {
 	defer probes.Wait()
 	defer stop()
 	var survivors []string
-	if l.has(recreateName) {
+	if err := l.splitOff(ctx); err != nil {
+		return err
+	}
+	if l.has(recreateName) && !l.has(regrowthName) {
 		var err error
 		if survivors, err = l.recreate(ctx); err != nil {
 			return err
@@ -114,7 +126,7 @@ func (l *liveness) play(ctx context.Context) error {
 	for i, id := range l.nodeIDs() {
 		newProbe(l, id, i).start(probing, &probes)
 	}
-	if err := errors.Join(l.returnSurvivors(ctx, survivors), l.restartUpstream(ctx)); err != nil {
+	if err := errors.Join(l.returnSurvivors(ctx, survivors), l.restartUpstream(ctx), l.loseDisks(ctx)); err != nil {
 		return err
 	}
 	lasting, err := l.inject()
@@ -148,7 +160,10 @@ func (l *liveness) prepare(ctx context.Context) (err error) {
 			}
 		}
 	}
-	if err := l.each(l.nodeIDs(), l.Start); err != nil {
+	if l.has(regrowthName) {
+		err = l.regrow(ctx)
+	}
+	if err := errors.Join(err, l.each(l.nodeIDs(), l.Start)); err != nil {
 		return err
 	}
 	l.awaitAllReady()
@@ -169,7 +184,7 @@ func (l *liveness) record(format string, args ...any) {
 func (l *liveness) heal(lasting []nemesis.Nemesis) error {
 	outside := l.links.outside()
 	// The disks come first, because healing a kill would wait forever for a node on a hung disk.
-	problems := []error{l.each(outside, func(id string) error { return l.SetDisk(id, nemesis.Disk{}) })}
+	problems := []error{l.each(l.IDs(), func(id string) error { return l.SetDisk(id, nemesis.Disk{}) })}
 	for _, fault := range lasting {
 		problems = append(problems, fault.Heal())
 	}

@@ -24,10 +24,10 @@ const joinToken = "simulated"
 
 // memberFaults returns the faults that change membership, addresses and leadership.
 func memberFaults(f *fleet, operator *outside.Operator) []nemesis.Nemesis {
-	return nemesis.OfMembers(struct {
+	return append(nemesis.OfMembers(struct {
 		*fleet
 		*outside.Operator
-	}{f, operator})
+	}{f, operator}), &diskLoss{fleet: f})
 }
 
 // operator returns the client that changes the membership over HTTP.
@@ -43,10 +43,32 @@ type membership struct {
 	joins, dismissed map[string]bool
 	// joining holds the nodes whose start is waiting for the cluster.
 	joining map[string]*joining
+	// initial holds the initial members, unless they are the nodes of IDs.
+	initial []string
 }
 
 func newMembership() membership {
-	return membership{map[string]int{}, map[string]bool{}, map[string]bool{}, map[string]*joining{}}
+	return membership{moves: map[string]int{}, joins: map[string]bool{}, dismissed: map[string]bool{}, joining: map[string]*joining{}}
+}
+
+// setInitial chooses the initial members before the first start. All other nodes start by joining them.
+func (f *fleet) setInitial(ids []string) {
+	f.state.Lock()
+	defer f.state.Unlock()
+	f.state.members.initial = ids
+	for _, id := range f.IDs() {
+		f.state.members.joins[id] = !slices.Contains(ids, id)
+	}
+}
+
+// initial returns the initial members.
+func (f *fleet) initial() []string {
+	f.state.Lock()
+	defer f.state.Unlock()
+	if f.state.members.initial == nil {
+		return f.IDs()
+	}
+	return f.state.members.initial
 }
 
 // Spares returns the IDs of the nodes that are not members until Join.
@@ -128,10 +150,11 @@ func (f *fleet) configurePeers(cfg *cluster.Config) {
 		cfg.Discover = f.discover
 		return
 	}
+	initial := f.initial()
 	f.state.Lock()
 	defer f.state.Unlock()
 	cfg.JoinToken, cfg.Advertise, cfg.Peers = joinToken, f.addressLocked(cfg.ID), nil
-	for _, id := range f.IDs() {
+	for _, id := range initial {
 		if !f.state.members.joins[cfg.ID] {
 			cfg.Peers = append(cfg.Peers, cluster.Peer{ID: id, Address: f.addressLocked(id)})
 		} else if id != cfg.ID {

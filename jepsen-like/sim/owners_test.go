@@ -74,11 +74,17 @@ func fit(holds ...*hold) bool {
 	return len(holds) < 2 || !slices.ContainsFunc(holds, func(h *hold) bool { return h.shares < len(holds) })
 }
 
-// grant records a hold, and checks it against the earlier ones.
+// grant records a hold that a recipe on n has returned, and checks it against the earlier ones.
 func (o *owners) grant(c *client, n node, h *hold) *hold {
+	h.revision = n.Tree().Revision()
+	return o.add(c, h)
+}
+
+// add records a hold, and checks it against the earlier ones.
+func (o *owners) add(c *client, h *hold) *hold {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	h.by, h.at, h.revision = c.process, c.clock(), n.Tree().Revision()
+	h.by, h.at = c.process, c.clock()
 	if h.ended() {
 		return h // the resource may have passed on before the owner could start
 	}

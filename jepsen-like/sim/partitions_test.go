@@ -16,36 +16,49 @@ import (
 const (
 	partitionCount = 7
 	partitionGrace = 400 * time.Millisecond
+	// otherPartitionCount is the count of the instances that start in every second countPeriod.
+	otherPartitionCount = 5
+	countPeriod         = 8 * lockTTL
+	// unownedMax is how long a deploy without faults may leave a partition without an owner.
+	unownedMax = 3 * time.Second
 )
 
+// partitionsConfig is the usual configuration.
+var partitionsConfig = recipe.PartitionsConfig{Count: partitionCount, TTL: lockTTL, Grace: partitionGrace}
+
 // partitions is the workload of recipe.Partitions. Each client runs one instance after another
-// under the same name. The owners' functions sometimes fail or panic.
+// under the same name. The owners' functions sometimes fail or panic, and deploys change the count.
 type partitions struct {
 	owners
 	// watched is the last assignment that Watch has yielded.
 	watched atomic.Pointer[recipe.Assignment]
+	// counts has the count of the instance that was granted each *hold.
+	counts sync.Map
 }
 
 func partitionName(index int) string { return fmt.Sprint("partition ", index) }
 
 func instanceName(process int) string { return fmt.Sprint("client-", process) }
 
-func newPartitions(c *client, by recipe.Node) (*recipe.Partitions, error) {
-	return recipe.NewPartitions(by, tree.Path{"partitions"}, recipe.PartitionsConfig{
-		Count: partitionCount, TTL: lockTTL, Grace: partitionGrace, Data: c.process, Failed: func(int, error) {},
-	})
+func newPartitions(c *client, by recipe.Node, cfg recipe.PartitionsConfig) (*recipe.Partitions, error) {
+	cfg.Data, cfg.Failed = c.process, func(int, error) {}
+	return recipe.NewPartitions(by, tree.Path{"partitions"}, cfg)
 }
 
 func (p *partitions) step(c *client, n node) {
-	c.live(n, p.serve(n))
+	cfg := partitionsConfig
+	if c.clock()/countPeriod%2 == 1 {
+		cfg.Count = otherPartitionCount
+	}
+	c.live(n, p.serve(n, cfg))
 	p.tryFormer(c, n, partitionName(c.random.IntN(partitionCount)))
 	time.Sleep(c.upTo(lockTTL))
 }
 
 // serve returns an instance that owns whatever it is given.
-func (p *partitions) serve(n node) runner {
+func (p *partitions) serve(n node, cfg recipe.PartitionsConfig) runner {
 	return func(ctx context.Context, c *client, by recipe.Node) error {
-		shards, err := newPartitions(c, by)
+		shards, err := newPartitions(c, by, cfg)
 		if err != nil {
 			return err
 		}
@@ -54,6 +67,7 @@ func (p *partitions) serve(n node) runner {
 			period := [2]uint64{uint64(part.Index()), part.Token()}
 			h, retried := periods.LoadOrStore(period, &hold{resource: partitionName(part.Index()), token: part.Token(), condition: part.Condition(), ctx: ctx})
 			if !retried {
+				p.checkCount(c, h.(*hold), cfg.Count)
 				p.grant(c, n, h.(*hold))
 				switch c.random.IntN(10) {
 				case 0:
@@ -68,8 +82,20 @@ func (p *partitions) serve(n node) runner {
 	}
 }
 
+// checkCount requires that no owner with another count is active when h is granted. The same key would belong
+// to both.
+func (p *partitions) checkCount(c *client, h *hold, count int) {
+	p.counts.Store(h, count)
+	for i := range partitionCount {
+		other := p.current(partitionName(i))
+		if theirs, ok := p.counts.Load(other); ok && theirs != count && !h.ended() {
+			c.violate("a key has at most one owner", "%s of %d was granted while %v has %s of %d; want it to wait", h.resource, count, other, other.resource, theirs)
+		}
+	}
+}
+
 func (p *partitions) watch(ctx context.Context, c *client, by recipe.Node) error {
-	shards, err := newPartitions(c, by)
+	shards, err := newPartitions(c, by, partitionsConfig)
 	if err != nil {
 		return err
 	}
@@ -104,7 +130,7 @@ func (p *partitions) readBack(c *client, n node) {
 	running := map[int]*instance{}
 	join := func() int {
 		c.process++
-		running[c.process] = c.launch(n, p.serve(n))
+		running[c.process] = c.launch(n, p.serve(n, partitionsConfig))
 		return c.process
 	}
 	// leave returns the number of partitions that must move.
@@ -137,9 +163,86 @@ func (p *partitions) readBack(c *client, n node) {
 	settle("a stall", func() int { return leave(c.process, (*instance).close) })
 	settle("a shutdown", func() int { return leave(c.process-1, (*instance).stop) })
 	leave(c.process-2, (*instance).stop)
+	p.deploy(c, n)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	p.readEnd(ctx, c, n)
+}
+
+// deploy runs a surge deploy, a join that fails and a deploy that changes the count. Its grace period and its
+// TTL exceed unownedMax, so that waiting for either is a violation.
+func (p *partitions) deploy(c *client, n node) {
+	cfg := recipe.PartitionsConfig{Count: partitionCount, TTL: 2 * unownedMax, Grace: unownedMax + time.Second}
+	start := func(instances int) (started []*instance) {
+		for range instances {
+			c.process++
+			started = append(started, c.launch(n, p.serve(n, cfg)))
+		}
+		return started
+	}
+	stop := func(instances []*instance) {
+		for _, i := range instances {
+			i.stop()
+		}
+	}
+	old := start(2)
+	time.Sleep(cfg.Grace + time.Second)
+
+	var surge []*instance
+	p.checkOwned(c, "a surge deploy", partitionCount, func() {
+		surge = start(2 + c.random.IntN(2))
+		time.Sleep(c.upTo(cfg.Grace + 2*time.Second))
+		stop(old)
+		time.Sleep(cfg.Grace + 2*time.Second)
+	})
+
+	before := p.grants()
+	p.checkOwned(c, "a join that fails", partitionCount, func() {
+		dying := start(1)
+		defer stop(dying)
+		time.Sleep(time.Second)
+		dying[0].close()
+		time.Sleep(cfg.Grace + time.Second)
+	})
+	if moved := p.grants() - before; moved > 0 {
+		c.violate("an owner gives partitions only to a live instance", "%d moved after a join that fails; want 0", moved)
+	}
+
+	cfg.Count = otherPartitionCount
+	defer stop(start(2))
+	p.checkOwned(c, "a deploy that changes the count", otherPartitionCount, func() {
+		time.Sleep(time.Second)
+		var stopping sync.WaitGroup
+		for _, i := range surge {
+			stopping.Go(i.stop)
+		}
+		stopping.Wait()
+		time.Sleep(unownedMax + time.Second)
+	})
+}
+
+// checkOwned requires that none of the first count partitions lacks an owner for longer than unownedMax while
+// change runs.
+func (p *partitions) checkOwned(c *client, event string, count int, change func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var sampling sync.WaitGroup
+	defer sampling.Wait()
+	defer cancel()
+	sampler := c.fork()
+	sampling.Go(func() {
+		owned := slices.Repeat([]time.Time{time.Now()}, count)
+		for ; ctx.Err() == nil; pause(ctx, 50*time.Millisecond) {
+			for i := range owned {
+				if p.current(partitionName(i)) != nil {
+					owned[i] = time.Now()
+				} else if time.Since(owned[i]) > unownedMax {
+					sampler.violate("a deploy leaves no partition without an owner for long", "partition %d has had none for over %v during %s", i, unownedMax, event)
+					return
+				}
+			}
+		}
+	})
+	change()
 }
 
 // checkSettled requires that the instances come to own all partitions in equal parts, and that
@@ -161,7 +264,7 @@ func (p *partitions) checkSettled(c *client, n node, event string, instances []i
 		c.violate("all partitions have owners, whose counts differ by at most one", "%v after %s, the owners are %v; want equal parts for %v", most, event, working, instances)
 		return
 	}
-	shards, err := newPartitions(c, n.Recipes())
+	shards, err := newPartitions(c, n.Recipes(), partitionsConfig)
 	watched := p.watched.Load()
 	if err != nil || watched == nil || len(watched.Owners) != partitionCount || len(watched.Instances) != len(instances) {
 		c.violate("Watch yields the assignment", "after %s it has yielded %v (error: %v); want the owners %v", event, watched, err, working)

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -14,7 +15,7 @@ import (
 
 const (
 	firingInterval = 400 * time.Millisecond
-	// scheduleAge is how long the clients use one pair of schedules. A clock that jumps ahead
+	// scheduleAge is how long the clients use one set of schedules. A clock that jumps ahead
 	// leaves a schedule idle for hours.
 	scheduleAge = 8 * time.Second
 
@@ -23,7 +24,8 @@ const (
 )
 
 // schedules is the workload of recipe.Schedule, with the rules RunLatest and RunAll. Every fifth
-// time fails or panics, and the others commit an increment of their own mark.
+// time fails or panics, and the others commit an increment of their own mark. Instances stop
+// gracefully or stall at any moment. In half of the schedules, each instance has one of three timetables.
 type schedules struct {
 	owners
 	firings struct {
@@ -38,9 +40,13 @@ type schedules struct {
 type scheduleID struct {
 	generation int
 	missed     recipe.Missed
+	// deploys is set if the instances have different timetables.
+	deploys bool
 }
 
-func (id scheduleID) String() string { return fmt.Sprintf("schedule-%d-%d", id.generation, id.missed) }
+func (id scheduleID) String() string {
+	return fmt.Sprintf("schedule-%d-%d-%t", id.generation, id.missed, id.deploys)
+}
 
 // firing is one attempt. committed is set if its Commit has succeeded.
 type firing struct {
@@ -66,7 +72,7 @@ func newSchedules() *schedules {
 }
 
 func (s *schedules) step(c *client, n node) {
-	id := scheduleID{int(c.clock() / scheduleAge), []recipe.Missed{recipe.RunLatest, recipe.RunAll}[c.random.IntN(2)]}
+	id := scheduleID{int(c.clock() / scheduleAge), []recipe.Missed{recipe.RunLatest, recipe.RunAll}[c.random.IntN(2)], c.random.IntN(2) == 0}
 	s.firings.Lock()
 	s.firings.generation = max(s.firings.generation, id.generation)
 	s.firings.Unlock()
@@ -77,13 +83,18 @@ func (s *schedules) step(c *client, n node) {
 func newSchedule(by recipe.Node, id scheduleID, when recipe.Timetable) (*recipe.Schedule, error) {
 	return recipe.NewSchedule(by, tree.Path{"schedules", id.String()}, recipe.ScheduleConfig{
 		When: when, Missed: id.missed, TTL: lockTTL, Failed: func(time.Time, error) {},
+		Attempts: math.MaxInt32, // every time must commit, however many faults it meets; checkAttempts tests the limit
 	})
 }
 
 // serve returns an instance of a schedule. A few of its firings outlast a lease.
 func (s *schedules) serve(n node, id scheduleID) runner {
 	return func(ctx context.Context, c *client, by recipe.Node) error {
-		schedule, err := newSchedule(by, id, recipe.Every(firingInterval))
+		interval := firingInterval
+		if id.deploys {
+			interval *= time.Duration(1 + c.random.IntN(3))
+		}
+		schedule, err := newSchedule(by, id, recipe.Every(interval))
 		if err != nil {
 			return err
 		}
@@ -125,7 +136,7 @@ func (s *schedules) start(c *client, id scheduleID, f recipe.Firing) *firing {
 	switch last := earlier[len(earlier)-1]; {
 	case next.at.Before(last.at), next.at.Equal(last.at) && (last.committed || next.attempt <= last.attempt):
 		c.violate(firesInOrder, "%v started %v after %v (committed: %v); want a later one", id, next, last, last.committed)
-	case id.missed == recipe.RunAll && next.at.Sub(last.at) > firingInterval:
+	case id.missed == recipe.RunAll && !id.deploys && next.at.Sub(last.at) > firingInterval:
 		c.violate(firesInOrder, "%v started %v after %v; want no gap under RunAll", id, next, last)
 	}
 	return next
@@ -138,7 +149,7 @@ func (s *schedules) readBack(c *client, n node) {
 		generation++
 	}
 	for _, missed := range []recipe.Missed{recipe.RunLatest, recipe.RunAll} {
-		id, now := scheduleID{generation, missed}, time.Now()
+		id, now := scheduleID{generation: generation, missed: missed}, time.Now()
 		i := c.launch(n, s.serve(n, id))
 		if !eventually(5*lockTTL, func() bool {
 			s.firings.Lock()
@@ -153,8 +164,11 @@ func (s *schedules) readBack(c *client, n node) {
 		var rules sync.WaitGroup
 		for missed, want := range [][]int{recipe.RunLatest: {0, 1, 3, 4}, recipe.RunAll: {0, 1, 2, 3, 4}, recipe.RunNone: {0, 1, 4}} {
 			own := c.fork()
-			rules.Go(func() { checkOutage(own, n, scheduleID{-1, recipe.Missed(missed)}, want) })
+			rules.Go(func() { checkOutage(own, n, scheduleID{generation: -1, missed: recipe.Missed(missed)}, want) })
+			rules.Go(func() { checkDeploy(own, n, scheduleID{-1, recipe.Missed(missed), true}) })
 		}
+		own := c.fork()
+		rules.Go(func() { checkAttempts(own, n) })
 		rules.Wait()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

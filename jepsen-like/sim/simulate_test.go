@@ -56,15 +56,31 @@ func TestSimulate(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", run.Seed), func(t *testing.T) {
 			t.Parallel()
 			store(t, swarm.Result{Run: run, Outcome: swarm.Begun})
-			s := simulation{run: run, bug: *planted}
-			s.trace = newTrace(openTrace(t))
-			result := s.play(t)
+			result := playUntilConclusive(t, run)
+			run = result.Run
 			store(t, result)
 			t.Logf("%v: %v, %v of virtual time, %d records, trace %s", run, result.Outcome, result.Virtual, result.Records, result.Trace)
 			if result.Outcome != swarm.Pass {
 				t.Errorf("seed %d: %s\n%s\nto reproduce it:\n\t%s", run.Seed, result.Outcome, strings.Join(result.Findings, "\n"), run.Command())
 			}
 		})
+	}
+}
+
+// extensions is how often go test doubles the length of an inconclusive run.
+const extensions = 3
+
+// playUntilConclusive performs a run. Under go test the runtime is not seeded, so a short run can by chance miss
+// a case that its workloads must meet. It is then repeated for twice as long. Package simulate gets the first result.
+func playUntilConclusive(t *testing.T, run swarm.Run) swarm.Result {
+	for extended := 0; ; extended++ {
+		s := simulation{run: run, bug: *planted, trace: newTrace(openTrace(t))}
+		result := s.play(t)
+		if result.Outcome != swarm.Void || *resultTo != "" || extended == extensions {
+			return result
+		}
+		t.Logf("inconclusive after %v: %s", run.Virtual, strings.Join(result.Findings, "; "))
+		run.Virtual *= 2
 	}
 }
 
@@ -126,6 +142,7 @@ func menu() swarm.Menu {
 	for name := range recipeKinds {
 		m.Faults[name] = recipeFaults(m.Faults[swarm.Service])
 	}
+	addDisasters(&m)
 	return m
 }
 
@@ -167,6 +184,8 @@ func (s *simulation) play(t *testing.T) swarm.Result {
 		s.playService(t)
 	case livenessKind:
 		s.playLiveness(t)
+	case disastersKind:
+		s.playKind(t, disasterRuns)
 	default:
 		s.playKind(t, kinds[s.run.Kind])
 	}
@@ -229,10 +248,24 @@ func (s *simulation) playKind(t *testing.T, k runKind) {
 	}
 	checked, done := load.check()
 	fmt.Fprintln(s.trace, findings, checked, done)
-	s.add(s.run.Kind, append(findings, checked...)...)
+	s.add(s.run.Kind, distinctFirst(append(findings, checked...))...)
 	if enough := k.enough * int(s.run.Virtual/time.Second) / int(shortRun(0).Virtual/time.Second); done < enough {
 		s.void(fmt.Sprintf("only %d operations were checked, want at least %d", done, enough))
 	}
+}
+
+// distinctFirst moves the first finding of each guarantee to the front, because only a few findings are printed.
+func distinctFirst(findings []string) []string {
+	var firsts, others []string
+	seen := map[string]bool{}
+	for _, finding := range findings {
+		if guarantee, _, _ := strings.Cut(finding, ":"); seen[guarantee] {
+			others = append(others, finding)
+		} else {
+			firsts, seen[guarantee] = append(firsts, finding), true
+		}
+	}
+	return append(firsts, others...)
 }
 
 // playService performs a run with the HTTP clients of package harness.

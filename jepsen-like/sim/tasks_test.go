@@ -25,9 +25,10 @@ const (
 )
 
 // tasks is the workload of recipe.Queue. Clients put tasks, half of them delayed, and take them.
-// They acknowledge, fail, extend or abandon what they take.
+// They acknowledge, fail, extend or abandon what they take. Some steps run recipe.Jobs instead.
 type tasks struct {
 	owners
+	jobs jobs
 	puts struct {
 		sync.Mutex
 		all []*task
@@ -61,6 +62,10 @@ func queueOn(c *client, n node) *recipe.Queue {
 }
 
 func (q *tasks) step(c *client, n node) {
+	if c.random.IntN(8) == 0 {
+		q.jobs.step(c, n, &q.owners)
+		return
+	}
 	ctx, cancel := c.timeout()
 	defer cancel()
 	var err error
@@ -164,6 +169,9 @@ func (q *tasks) readBack(c *client, n node) {
 	} else if err := q.follow(ctx, c, n); err != nil {
 		c.violate(tasksFinish, "a task on %s did not complete: %v; want no error without faults", c.home, err)
 	}
+	if c.isLast() {
+		q.jobs.readBack(ctx, c, n, &q.owners)
+	}
 	q.readEnd(ctx, c, n)
 }
 
@@ -263,5 +271,5 @@ func (q *tasks) check() (findings []string, done int) {
 			findings = append(findings, violation(tasksFinish, "task %d was put %d times and acknowledged %d times; want both once", t.number, puts, acks))
 		}
 	}
-	return findings, done
+	return append(findings, q.jobs.check(q.end)...), done
 }

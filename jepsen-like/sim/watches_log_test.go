@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
@@ -72,7 +73,10 @@ func (e entries) replay() (moments []moment, err error) {
 	return moments, nil
 }
 
-// single splits an entry into entries of one command each.
+// An entry whose version byte is stampedEntry has its time at entryTimeOffset; see docs/formats.md.
+const stampedEntry, entryTimeOffset = 2, 5
+
+// single splits an entry into entries of one command each. They keep its time, from which session IDs are derived.
 func single(log *raft.Log) (logs []*raft.Log) {
 	commands, err := fsm.DecodeEntry(log.Data)
 	if log.Type != raft.LogCommand || err != nil {
@@ -80,7 +84,10 @@ func single(log *raft.Log) (logs []*raft.Log) {
 	}
 	for _, command := range commands {
 		one := *log
-		one.Data = fsm.EncodeEntry([][]byte{command})
+		if one.Data = fsm.EncodeEntry([][]byte{command}); log.Data[0] == stampedEntry {
+			micros, _ := binary.Uvarint(log.Data[entryTimeOffset:])
+			one.Data = fsm.EncodeEntryAt(int64(micros), [][]byte{command})
+		}
 		logs = append(logs, &one)
 	}
 	return logs

@@ -38,7 +38,7 @@ type Summary struct {
 // String formats the summary in one line.
 func (s Summary) String() string {
 	speed := s.Virtual.Minutes() / max(s.Took.Seconds(), 1e-3)
-	return fmt.Sprintf("%d seeds passed, %d failed, %d void, %d did not repeat: %v of virtual time in %v, %.1f virtual minutes per second",
+	return fmt.Sprintf("%d seeds passed, %d failed, %d inconclusive, %d did not repeat: %v of virtual time in %v, %.1f virtual minutes per second",
 		s.Passed, s.Failed, s.Void, s.Differing, s.Virtual.Round(time.Second), s.Took.Round(time.Second), speed)
 }
 
@@ -116,7 +116,15 @@ func compare(one, other Attempt) string {
 	if one.Trace == other.Trace && one.Outcome == other.Outcome {
 		return ""
 	}
-	return fmt.Sprintf("second run differs: %s, %d records, trace %s", other.Outcome, other.Records, other.Trace)
+	return fmt.Sprintf("second run differs: %s, %d records, trace %s", label(other.Outcome), other.Records, other.Trace)
+}
+
+// label returns the word that is printed for an outcome.
+func label(outcome swarm.Outcome) string {
+	if outcome == swarm.Void {
+		return "INCONCLUSIVE"
+	}
+	return string(outcome)
 }
 
 // add counts a run and prints its line.
@@ -135,7 +143,7 @@ func (w *work) add(a Attempt, differs string) {
 	}
 	s.Virtual += a.Virtual
 	fmt.Fprintf(w.out, "seed %d: %s, %v: %v in %v, trace %s\n",
-		a.Run.Seed, a.Outcome, a.Run, a.Virtual.Round(time.Second), a.Took.Round(time.Second/10), a.Trace)
+		a.Run.Seed, label(a.Outcome), a.Run, a.Virtual.Round(time.Second), a.Took.Round(time.Second/10), a.Trace)
 	if a.Outcome != swarm.Pass {
 		printFindings(w.out, a)
 	}
@@ -157,7 +165,7 @@ func printFindings(out io.Writer, a Attempt) {
 			// A kind that calls the Go API reports all its findings under its own name.
 			fmt.Fprintf(out, "    the kind %s checks that the cluster recovers, and this guarantee: %s\n", rule, guarantee)
 		default:
-			fmt.Fprintf(out, "    violated guarantee (%s): %s\n", rule, guarantee)
+			fmt.Fprintf(out, "    violated guarantee (%s): %s\n", rules.Label(rule), guarantee)
 		}
 	}
 	for _, finding := range a.Findings[:min(len(a.Findings), shownFindings)] {

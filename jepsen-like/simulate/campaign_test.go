@@ -22,7 +22,7 @@ func TestCampaignCountsRuns(t *testing.T) {
 		says     []string
 	}{
 		{"pass", false, Summary{Passed: 4}, []string{"seed 5: PASS", "seed 8: PASS"}},
-		{"void", false, Summary{Void: 4}, []string{"seed 6: VOID"}},
+		{"void", false, Summary{Void: 4}, []string{"seed 6: INCONCLUSIVE"}},
 		{"fail", false, Summary{Failed: 4}, []string{"seed 7: FAIL", "violated guarantee (items): Each write", "go run ./jepsen-like simulate -seeds "}},
 		{"panic", false, Summary{Failed: 4}, []string{"seed 7: CRASH", "livelock: 17 records"}},
 		{"pass", true, Summary{Passed: 4}, []string{"seed 5: PASS"}},

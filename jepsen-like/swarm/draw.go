@@ -20,8 +20,10 @@ type Menu struct {
 	// OnFiles are the faults that need the storage Files, and OfAll those that stop all nodes at
 	// once.
 	OnFiles, OfAll []string
-	// Named are the faults that no seed chooses. They run only if a flag names them.
+	// Named are the faults and kinds that no seed chooses. They run only if a flag names them.
 	Named []string
+	// Always lists the faults that every seed of a kind has, beside those that it chooses.
+	Always map[string][]string
 	// Longest limits the duration of some kinds.
 	Longest map[string]time.Duration
 }
@@ -54,7 +56,7 @@ func Draw(seed uint64, kind string, menu Menu) Run {
 	random := rand.New(rand.NewPCG(seed, 4))
 	run := Run{
 		Seed:            seed,
-		Kind:            pick(random, menu.Kinds),
+		Kind:            pick(random, menu.withoutNamed(menu.Kinds)),
 		Nodes:           pick(random, nodes),
 		Rate:            pick(random, rates),
 		Period:          pick(random, periods),
@@ -67,7 +69,12 @@ func Draw(seed uint64, kind string, menu Menu) Run {
 	run.Clients = run.Nodes * pick(random, clientsOfNode)
 	run.Workloads = some(random, menu.Workloads, 1, len(menu.Workloads))
 	run.Nemeses = some(random, menu.Faults[run.Kind], leastFaults, mostFaults)
-	run.Nemeses = slices.DeleteFunc(run.Nemeses, func(name string) bool { return slices.Contains(menu.Named, name) })
+	run.Nemeses = menu.withoutNamed(run.Nemeses)
+	for _, name := range menu.Always[run.Kind] {
+		if !slices.Contains(run.Nemeses, name) {
+			run.Nemeses = append(run.Nemeses, name)
+		}
+	}
 	run.Disks = pick(random, disks)
 	run = run.withMirrors(pick(random, mirrors))
 	if run.hasAny(menu.OnFiles) {
@@ -80,6 +87,11 @@ func Draw(seed uint64, kind string, menu Menu) Run {
 		run.Workloads, run.Rate, run.Period, run.Disks = nil, 0, 0, ""
 	}
 	return run
+}
+
+// withoutNamed returns the names that a seed may choose.
+func (m Menu) withoutNamed(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(m.Named, name) })
 }
 
 const (

@@ -136,15 +136,19 @@ const (
 	// although it is applied.
 	shortTimeoutEvery = 5
 	shortTimeout      = time.Millisecond
+	// One increment in keyedEvery has an idempotency key.
+	keyedEvery = 3
 	// countsInTen is how many of ten operations are reads.
 	countsInTen = 2
 	// maxLookups limits the queued outcome lookups. Further outcomes stay unknown.
 	maxLookups = 100
 )
 
-// Counters increments a few counters and looks up unknown outcomes. Create one with NewCounters.
+// Counters increments a few counters. It repeats the increments that have an idempotency key, and looks
+// up the unknown outcomes of the others. Create one with NewCounters.
 type Counters struct {
-	mu struct {
+	repeater repeater
+	mu       struct {
 		sync.Mutex
 		// open are the queued lookups of indeterminate increments.
 		open []history.Request
@@ -179,13 +183,14 @@ func (w *Counters) Next(random *rand.Rand, node string) history.Request {
 	if random.IntN(shortTimeoutEvery) == 0 {
 		request.Timeout = shortTimeout
 	}
+	request.Keyed = random.IntN(keyedEvery) == 0
 	return request
 }
 
 // Run performs the operation. It retries a failed lookup, unless the cluster no longer knows the
 // write.
 func (w *Counters) Run(ctx context.Context, client Client, request history.Request) (history.Kind, history.Answer) {
-	kind, answer := client.Do(ctx, request)
+	kind, answer := w.repeater.do(ctx, client, request)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {

@@ -7,8 +7,9 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"runtime"
 	"time"
+
+	"example.com/gstate/internal/fsync"
 )
 
 // caDir is the subdirectory of a Store that holds the CA.
@@ -111,13 +112,13 @@ func createDir(at string, contents map[string][]byte) error {
 			return err
 		}
 	}
-	if err := syncDirectory(tmp); err != nil {
+	if err := fsync.Dir(tmp); err != nil {
 		return err
 	}
 	if err := os.Rename(tmp, at); err != nil {
 		return err
 	}
-	return syncDirectory(filepath.Dir(at))
+	return fsync.Dir(filepath.Dir(at))
 }
 
 // writeSynced creates a file with mode 0600 and fsyncs it. Otherwise a power failure could leave an
@@ -129,16 +130,4 @@ func writeSynced(name string, content []byte) error {
 	}
 	_, err = file.Write(content)
 	return errors.Join(err, file.Sync(), file.Close())
-}
-
-// syncDirectory fsyncs a directory. It does nothing on Windows, which does not support that.
-func syncDirectory(name string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	dir, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -9,7 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"net/http"
 	"net/url"
+	"path"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -24,6 +27,8 @@ const (
 	partBytes = 5 << 20
 	// smallBytes is the size below which an object is sent in one request.
 	smallBytes = 128 << 10
+	// browseLimit is the most names that Browse returns.
+	browseLimit = 5000
 )
 
 // Store implements [backup.Store] with the objects directly below one prefix of a bucket.
@@ -41,7 +46,29 @@ func New(client *minio.Client, bucket, prefix string) *Store {
 }
 
 // Locate returns the URL of an object, without the parameters of [Open].
-func (s *Store) Locate(name string) string { return "s3://" + s.bucket + "/" + s.prefix + name }
+func (s *Store) Locate(name string) string {
+	if prefix, ok := s.resolve(name); ok && strings.HasPrefix(name, "..") {
+		return "s3://" + s.bucket + "/" + prefix
+	}
+	return "s3://" + s.bucket + "/" + s.prefix + name
+}
+
+// resolve returns the prefix of a directory of Browse. ok is false above the root of the bucket.
+func (s *Store) resolve(dir string) (prefix string, ok bool) {
+	prefix = s.prefix
+	for part := range strings.SplitSeq(strings.TrimSuffix(dir, "/"), "/") {
+		switch {
+		case part == ".":
+		case part != "..":
+			prefix += part + "/"
+		case prefix == "":
+			return "", false
+		default:
+			prefix, _ = path.Split(strings.TrimSuffix(prefix, "/"))
+		}
+	}
+	return prefix, true
+}
 
 // Open returns the store at a URL of the form s3://bucket/prefix, without contacting it. getenv is
 // normally os.Getenv. The URL may have these parameters:
@@ -51,7 +78,8 @@ func (s *Store) Locate(name string) string { return "s3://" + s.bucket + "/" + s
 //	credentials  "role" to use the IAM role of the pod, task or instance
 //
 // Without a role, the credentials are AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
-// AWS_SESSION_TOKEN. Errors never quote the URL, which may hold a secret by mistake.
+// AWS_SESSION_TOKEN. AWS_CA_BUNDLE names a file with the CAs to trust instead of the system's.
+// Errors never quote the URL, which may hold a secret by mistake.
 func Open(location string, getenv func(string) string) (*Store, error) {
 	u, err := url.Parse(location)
 	if err != nil || u.Scheme != "s3" || u.User != nil || u.Fragment != "" || strings.Contains(u.Host, ":") || s3utils.CheckValidBucketName(u.Host) != nil {
@@ -66,6 +94,9 @@ func Open(location string, getenv func(string) string) (*Store, error) {
 	if err != nil {
 		return nil, errors.New("an S3 URL may have only the parameters endpoint, region and credentials=role")
 	}
+	if query.Has("endpoint") && query.Get("endpoint") == "" {
+		return nil, errors.New("the endpoint in the S3 URL is empty: omit the parameter to use AWS_ENDPOINT_URL or Amazon's")
+	}
 	server, err := url.Parse(cmp.Or(query.Get("endpoint"), getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
 	if err != nil || server.Scheme != "http" && server.Scheme != "https" || server.User != nil || strings.Trim(server.Path, "/") != "" {
 		return nil, errors.New("the S3 endpoint must be https://host[:port] or http://host[:port]")
@@ -77,8 +108,13 @@ func Open(location string, getenv func(string) string) (*Store, error) {
 	} else if id == "" || secret == "" {
 		return nil, errors.New("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add ?credentials=role to the URL")
 	}
+	transport, err := newTransport(server.Scheme == "https", getenv("AWS_CA_BUNDLE"))
+	if err != nil {
+		return nil, err
+	}
 	client, err := minio.New(server.Host, &minio.Options{
-		Creds: keys, Secure: server.Scheme == "https", Region: cmp.Or(query.Get("region"), getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION")),
+		Transport: transport,
+		Creds:     keys, Secure: server.Scheme == "https", Region: cmp.Or(query.Get("region"), getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION")),
 		MaxRetries: 3, // the node retries too, and reports the reason meanwhile
 	})
 	if err != nil {
@@ -100,20 +136,20 @@ func (s *Store) Put(ctx context.Context, name string, content io.Reader) error {
 	}
 	// Every compatible server knows Content-MD5, and a bucket with object lock requires a checksum.
 	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, content, size, minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: true})
-	return err
+	return explain(err)
 }
 
 // Get implements [backup.Store].
 func (s *Store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	body, _, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
-	return body, err
+	return body, explain(err)
 }
 
 // List implements [backup.Store].
 func (s *Store) List(ctx context.Context) (objects []backup.Object, _ error) {
 	for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix}) {
 		if object.Err != nil {
-			return nil, object.Err
+			return nil, explain(object.Err)
 		}
 		if name := strings.TrimPrefix(object.Key, s.prefix); name != "" && !strings.Contains(name, "/") {
 			objects = append(objects, backup.Object{Name: name, Size: object.Size})
@@ -122,7 +158,38 @@ func (s *Store) List(ctx context.Context) (objects []backup.Object, _ error) {
 	return objects, ctx.Err() // the iterator may end early without an error
 }
 
+// Browse implements [backup.Browser]. It fails for the store itself if its prefix is the name of an object.
+func (s *Store) Browse(ctx context.Context, dir string) (names []string, _ error) {
+	prefix, ok := s.resolve(dir)
+	if !ok {
+		return nil, fs.ErrNotExist
+	}
+	if dir == "." && prefix != "" {
+		key := strings.TrimSuffix(prefix, "/")
+		// Some tools represent a directory by an empty object, and a policy may allow only the prefix.
+		switch info, err := s.client.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{}); {
+		case err == nil && info.Size > 0:
+			return nil, fmt.Errorf("s3://%s/%s is an object, not a prefix: the name of a single backup must end in .gstate or .age", s.bucket, key)
+		case err != nil && minio.ToErrorResponse(err).StatusCode/100 != 4:
+			return nil, explain(err)
+		}
+	}
+	for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: prefix}) {
+		if minio.ToErrorResponse(object.Err).StatusCode == http.StatusForbidden {
+			return nil, fmt.Errorf("%w: %w", fs.ErrPermission, object.Err)
+		} else if object.Err != nil {
+			return nil, explain(object.Err)
+		}
+		if name := strings.TrimPrefix(object.Key, prefix); name != "" {
+			if names = append(names, name); len(names) == browseLimit {
+				break
+			}
+		}
+	}
+	return names, ctx.Err()
+}
+
 // Delete implements [backup.Store].
 func (s *Store) Delete(ctx context.Context, name string) error {
-	return s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
+	return explain(s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
 }

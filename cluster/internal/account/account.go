@@ -13,8 +13,8 @@
 // overdrawn job, half-served jobs could wait for each other forever, and a job
 // larger than the capacity could never run.
 //
-// Recorded work, and old trees that readers keep alive, can also push the total above the
-// capacity. [Account.Run] then sheds jobs that their clients can resume or repeat.
+// Recorded work, small queued writes, idempotency keys and the old trees that readers keep alive can
+// also push the total above the capacity. [Account.Run] then sheds jobs that their clients can resume or repeat.
 package account
 
 import (
@@ -49,11 +49,15 @@ const (
 	Bodies
 	// Snapshots are snapshots and backups in transfer.
 	Snapshots
+	// Writes are the writes that are queued for the leader; see [Account.AdmitWrite].
+	Writes
+	// Keys are the stored idempotency keys, which [Account.Run] measures.
+	Keys
 
 	kinds
 )
 
-var kindNames = [kinds]string{"watches", "queries", "history", "old_trees", "bodies", "snapshots"}
+var kindNames = [kinds]string{"watches", "queries", "history", "old_trees", "bodies", "snapshots", "writes", "keys"}
 
 // String returns the name of the kind in metrics.
 func (k Kind) String() string { return kindNames[k] }
@@ -76,6 +80,7 @@ const SmallJob = 32 << 10
 // Account tracks the memory of a node's jobs. A nil Account has no limit.
 type Account struct {
 	fullCapacity int64
+	writeBuffer  int64
 	states       *applied.Publisher
 	// begun counts the jobs, and so orders them.
 	begun atomic.Uint64
@@ -84,7 +89,7 @@ type Account struct {
 
 	mu struct {
 		sync.Mutex
-		// capacity is fullCapacity, less what an oversized state, idempotency keys or the real heap take from it.
+		// capacity is fullCapacity, less what an oversized state or the real heap takes from it.
 		capacity int64
 		used     Usage
 		// jobs lists the jobs that hold memory, keep a tree or can be shed.
@@ -97,6 +102,7 @@ type Account struct {
 		releasedAt time.Time
 		// restoring reports that a restore is imminent. It needs the memory that an overdraft would take.
 		restoring bool
+		turns     turns
 		// rejected and shed count jobs.
 		rejected, shed uint64
 	}
@@ -137,7 +143,7 @@ func (a *Account) Stats() Stats {
 }
 
 // watchShare is the most that watches may retain. The rest is always left to requests.
-func (a *Account) watchShare() int64 { return a.mu.capacity / 3 * 2 }
+func (a *Account) watchShare() int64 { return (a.mu.capacity - a.mu.used[Keys]) / 3 * 2 }
 
 // bodyShare is what request bodies may hold without waiting, so that ordinary writes do not queue
 // behind a storm of expensive reads.
@@ -179,7 +185,7 @@ func (a *Account) admit(j *Job, bytes int64) bool {
 	switch {
 	case a.mu.overdrawn == j || j.ended:
 		return true
-	case a.mu.used.Total()+bytes <= a.mu.capacity:
+	case a.load()+bytes <= a.mu.capacity:
 		return true
 	case a.mu.overdrawn == nil && !a.mu.restoring && a.waitingIsFutile(j):
 		a.mu.overdrawn = j
@@ -192,7 +198,7 @@ func (a *Account) admit(j *Job, bytes int64) bool {
 // are running hold little, or no large job has finished for a while. An overdraft on top of a full
 // account would otherwise be the rule under load, and not the exception.
 func (a *Account) waitingIsFutile(j *Job) bool {
-	running := a.mu.used.Total() - a.mu.used[Watches] - a.mu.used[OldTrees] - j.reserved()
+	running := a.mu.used[Queries] + a.mu.used[History] + a.mu.used[Bodies] + a.mu.used[Snapshots] - j.reserved()
 	for _, w := range a.mu.queue {
 		if w.job != j {
 			running -= w.job.reserved()
@@ -222,6 +228,9 @@ func (a *Account) add(j *Job, kind Kind, bytes int64) {
 	a.mu.used[kind] += bytes
 	if bytes < 0 {
 		a.noteRelease(kind, -bytes)
+		if kind != Watches && j.reserved() <= SmallJob {
+			a.noteFinished(j, j.reserved()-bytes)
+		}
 		a.released()
 	} else if j.reserved() > SmallJob {
 		j.reservedAt = time.Now()
@@ -234,9 +243,16 @@ func (a *Account) noteRelease(kind Kind, bytes int64) {
 	}
 }
 
+// noteFinished records that j has given up the bytes that it had reserved.
+func (a *Account) noteFinished(j *Job, bytes int64) {
+	if bytes > SmallJob && j.shedAt.IsZero() {
+		a.mu.turns.noteFinished(j.reservedAt)
+	}
+}
+
 // released passes freed memory to the waiting reservations.
 func (a *Account) released() {
-	if j := a.mu.overdrawn; j != nil && (j.reserved() <= SmallJob || a.mu.used.Total() <= a.mu.capacity) {
+	if j := a.mu.overdrawn; j != nil && (j.reserved() <= SmallJob || a.load() <= a.mu.capacity) {
 		a.mu.overdrawn = nil
 	}
 	a.serveQueue()
@@ -258,7 +274,7 @@ func (j *Job) TryReserve(kind Kind, bytes int64) bool {
 	a := j.account
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.mu.queue) > 0 || a.mu.used.Total()+bytes > a.mu.capacity {
+	if len(a.mu.queue) > 0 || a.load()+bytes > a.mu.capacity {
 		return false
 	}
 	a.add(j, kind, bytes)

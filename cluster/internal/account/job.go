@@ -199,6 +199,7 @@ func (j *Job) End() {
 	if j.ended {
 		return
 	}
+	a.noteFinished(j, j.reserved())
 	for kind, bytes := range j.held {
 		a.mu.used[kind] -= bytes
 		a.noteRelease(Kind(kind), bytes)

@@ -23,7 +23,7 @@ const (
 	// checkInterval is the least time between two checks.
 	checkInterval = 50 * time.Millisecond
 	// A job has had its turn if it has reserved nothing for maxTurn, while another has waited for maxWait.
-	// Only a slow client makes a job last that long.
+	// Only a slow client makes a job last that long. See turns for when a turn is longer.
 	maxTurn, maxWait = 5 * time.Second, 2 * time.Second
 	// shedTime is how long a job that was shed is given to end, before others are shed in its place.
 	shedTime = time.Second
@@ -79,14 +79,16 @@ func (m *monitor) check(state fsm.State) (again bool) {
 	restoring := m.expectRestore(state)
 	kept := m.keptTrees()
 	costs, measuring := m.oldTrees.measure(slices.Collect(maps.Keys(kept)), state.Tree)
-	capacity := m.fullCapacity - max(state.Memory()-m.StateLimit, 0) - state.KeyMemory()
+	capacity := m.fullCapacity - max(state.Memory()-m.StateLimit, 0)
 	if m.HeapLimit > 0 {
-		capacity = min(capacity, m.HeapLimit-m.heap.unaccounted(m.Stats()))
+		stats := m.Stats()
+		capacity = min(capacity, m.HeapLimit-m.heap.unaccounted(stats)-min(stats.Used[Writes], m.writeBuffer))
 	}
 
 	m.mu.Lock()
+	m.mu.used[Keys] = state.KeyMemory()
 	// Some work must always be possible, or a node could not even be backed up or drained.
-	m.mu.capacity = max(capacity, m.fullCapacity/8)
+	m.mu.capacity = max(capacity, m.fullCapacity/8+m.mu.used[Keys])
 	m.mu.restoring, m.mu.used[OldTrees] = restoring, 0
 	for t, cost := range costs {
 		m.mu.used[OldTrees] += cost
@@ -147,8 +149,11 @@ type candidate struct {
 // returns their number. treeCosts has the cost of each old tree for one of the jobs that keep it.
 func (a *Account) shedJobs(treeCosts map[*tree.Tree]int64) (shed int) {
 	// The margin spares jobs a brief overlap, such as that of a watch's evaluation and its result.
-	excess := a.mu.used.Total() - a.mu.capacity - a.mu.capacity/8
+	excess := a.load() - a.mu.capacity - a.mu.capacity/8
 	starving := slices.ContainsFunc(a.mu.queue, func(w *waiter) bool { return time.Since(w.since) >= maxWait })
+	if starving {
+		a.mu.turns.noteStarving()
+	}
 	if excess <= 0 && !starving {
 		return 0
 	}
@@ -163,19 +168,24 @@ func (a *Account) shedJobs(treeCosts map[*tree.Tree]int64) (shed int) {
 		shed, excess = shed+1, excess-c.bytes
 	}
 	var candidates []candidate
+	var overdue []*Job
 	for e := a.mu.jobs.Front(); e != nil; e = e.Next() {
 		j := e.Value.(*Job)
 		c := candidate{j, j.held.Total() + treeCosts[j.kept.Load()]}
 		switch {
 		case time.Since(j.shedAt) < shedTime:
 			excess -= c.bytes
-		case j.shed != nil && starving && !waiting[j] && j.reserved() > SmallJob && time.Since(j.reservedAt) >= maxTurn:
+		case j.shed != nil && starving && !waiting[j] && j.reserved() > SmallJob && time.Since(j.reservedAt) >= a.mu.turns.length():
+			overdue = append(overdue, j)
 			end(c)
 		case j == a.mu.overdrawn && !a.mu.restoring:
 			excess -= j.reserved()
 		case j.shed != nil && c.bytes > SmallJob:
 			candidates = append(candidates, c)
 		}
+	}
+	for _, j := range overdue {
+		a.mu.turns.noteShed(j.reservedAt)
 	}
 	// Watches go last, because all subscribers of one would come back at once.
 	slices.SortStableFunc(candidates, func(x, y candidate) int {

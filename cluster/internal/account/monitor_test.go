@@ -3,10 +3,13 @@ package account
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -107,6 +110,24 @@ func TestOversizedStateReducesTheCapacity(t *testing.T) {
 	})
 }
 
+// A small mirror of a large cluster may store more keys than its whole capacity.
+func TestKeysAreChargedAndLeaveRoomForWork(t *testing.T) {
+	const capacity = 64 << 10
+	monitored(t, capacity, mib, func(t *testing.T, a *Account, log *appliedtest.Log) {
+		log.Entry(fsm.EncodeRaise(fsm.KnownLevel))
+		for _, keys := range []int{10, 300} {
+			for i := range keys {
+				storeKey(t, log, i)
+			}
+			time.Sleep(time.Second + checkInterval/2)
+			s, stored := a.Stats(), log.Applied.State().KeyMemory()
+			if stored == 0 || s.Used[Keys] != stored || s.Capacity-stored != max(capacity-stored, capacity/8) {
+				t.Errorf("%d keys take %d bytes, and the account has %+v", keys, stored, s)
+			}
+		}
+	})
+}
+
 func TestHeapBeyondTheEstimatesShedsWork(t *testing.T) {
 	log := appliedtest.NewLog(t)
 	a, live, collections := New(80*mib, log.Applied), int64(0), uint64(0)
@@ -193,4 +214,52 @@ func TestJobOverdrawsIfTheOthersNeverEnd(t *testing.T) {
 			t.Errorf("the job waited %v", time.Since(began))
 		}
 	})
+}
+
+// Each client needs longer than one turn, and there is always another that waits.
+func TestSheddingLetsEquallySlowJobsFinish(t *testing.T) {
+	for _, needs := range []time.Duration{8 * time.Second, 30 * time.Second} {
+		monitored(t, mib, mib, func(t *testing.T, a *Account, _ *appliedtest.Log) {
+			ctx, cancel := context.WithTimeout(t.Context(), 30*needs)
+			defer cancel()
+			var finished atomic.Int64
+			var clients sync.WaitGroup
+			for range 3 {
+				clients.Go(func() {
+					for ; ctx.Err() == nil; time.Sleep(time.Second) {
+						j := a.Begin()
+						if shed := sheddable(j); j.Reserve(ctx, Queries, 2*mib) == nil {
+							select {
+							case <-time.After(needs):
+								finished.Add(1)
+							case <-shed.Done():
+							}
+						}
+						j.End()
+					}
+				})
+			}
+			if clients.Wait(); finished.Load() < 25 {
+				t.Errorf("%d jobs of %v finished in the time of 30", finished.Load(), needs)
+			}
+
+			time.Sleep(2 * time.Minute)
+			sheddable(mustReserve(t, a.Begin(), 2*mib))
+			began := time.Now()
+			if mustReserve(t, a.Begin(), mib); time.Since(began) > maxTurn+time.Second {
+				t.Errorf("later, a job waited %v for a client that had stalled", time.Since(began))
+			}
+		})
+	}
+}
+
+// storeKey applies a command with the idempotency key of the given number.
+func storeKey(t *testing.T, log *appliedtest.Log, number int) {
+	t.Helper()
+	key := fsm.Key{ID: [16]byte{byte(number), byte(number >> 8)}, Earliest: math.MaxUint64, Capacity: fsm.MaxKeyBytes}
+	command, err := fsm.AppendKey(log.Command(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"a"}}), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	log.Entry(command)
 }

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
 
@@ -15,7 +16,7 @@ import (
 // write or remove much more than its own size.
 const (
 	historyChanges = 8192
-	HistoryBytes   = 32 << 20
+	HistoryBytes   = shares.MaxRecentChanges
 	// changeBytes estimates how much of the previous tree any change retains: the path to the
 	// changed item.
 	changeBytes = 1 << 10

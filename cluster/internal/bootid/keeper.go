@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -38,9 +40,23 @@ func (k *Keeper) Establish() error {
 	case last != nil && last.step == proposes:
 		return k.confirm(last.identity)
 	case k.Applied.State().Index <= storage.BootstrapIndex:
-		return k.create("")
+		return k.create("-" + strconv.FormatInt(time.Now().UnixMilli(), timeBase))
 	}
 	return nil
+}
+
+// timeBase is the base of the Unix time in milliseconds with which an identity ends.
+const timeBase = 36
+
+// Created returns when the cluster with an identity was bootstrapped, by its first leader's clock.
+// It returns the zero time if a release before feature level 5 bootstrapped it.
+func Created(identity string) time.Time {
+	_, suffix, _ := strings.Cut(identity, "-")
+	millis, err := strconv.ParseInt(suffix, timeBase, 64)
+	if err != nil || strings.HasSuffix(identity, upgradedSuffix) {
+		return time.Time{}
+	}
+	return time.UnixMilli(millis)
 }
 
 func (k *Keeper) create(suffix string) error {
@@ -120,7 +136,7 @@ func (k *Keeper) StopIfForeign(ctx context.Context) {
 		}
 		if len(foreign) > 0 && len(voters)-len(foreign) <= len(voters)/2 {
 			k.Tasks.Fail(fmt.Errorf("%w: this member's data is from the bootstrap %q, but voters %q have bootstrapped another cluster; "+
-				"the data is intact: to keep it, stop those voters and recover from this member, and to discard it, empty the data directory",
+				`the data is intact, and the other cluster does not have it: see "Two clusters" in docs/runbooks.md`,
 				errs.ErrWrongIdentity, k.Store.Claim(), foreign))
 		}
 	}

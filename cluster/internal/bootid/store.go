@@ -192,4 +192,8 @@ func (s *Store) AddFounders(ids []string) error {
 }
 
 // TrustAll ends the restriction in a cluster that an earlier release has bootstrapped without an identity.
-func (s *Store) TrustAll() { s.unrestricted.Store(true) }
+func (s *Store) TrustAll() {
+	if s != nil {
+		s.unrestricted.Store(true)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,6 +19,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
@@ -26,11 +28,11 @@ import (
 // JoinClient sends join requests. It needs no open transport, because the response determines the
 // cluster ID with which the transport is opened. The fields are those of cluster.Config.
 type JoinClient struct {
-	Self, Cluster, Advertise, JoinToken string
-	Addresses                           []string
-	Discover                            func(ctx context.Context) ([]string, error)
-	Network                             transport.Network
-	Log                                 hclog.Logger
+	Self, Cluster, Advertise, Listen, JoinToken string
+	Addresses                                   []string
+	Discover                                    func(ctx context.Context) ([]string, error)
+	Network                                     transport.Network
+	Log                                         hclog.Logger
 }
 
 // JoinRequest is a join request.
@@ -49,7 +51,7 @@ type JoinResponse struct {
 	// InitialMembers are the initial members' IDs, from which the cluster ID is derived.
 	InitialMembers []string `json:"founders,omitempty"`
 	// Members maps member IDs to addresses, which the new member needs until it has
-	// the log.
+	// the log. It includes the initial members that were removed; see Starter.Announce.
 	Members map[string]string `json:"members,omitempty"`
 }
 
@@ -59,8 +61,11 @@ const retryInterval = time.Second
 // Join adds this node, whose data directory is empty, to a running cluster. It tries all addresses
 // until a request is accepted or permanently rejected, or ctx is done.
 func (c *JoinClient) Join(ctx context.Context) (JoinResponse, error) {
+	listener := &joinListener{client: c}
+	defer listener.close()
 	for first := true; ; first = false {
 		addresses, err := c.FindAddresses(ctx)
+		addresses = listener.addTo(addresses)
 		for _, address := range addresses {
 			var admitted JoinResponse
 			if admitted, err = c.requestJoin(ctx, address, false); err == nil {
@@ -73,7 +78,7 @@ func (c *JoinClient) Join(ctx context.Context) (JoinResponse, error) {
 		if first {
 			c.Log.Warn("failed to join the cluster; retrying", "addresses", addresses, "error", err)
 		}
-		if !lifecycle.Sleep(ctx, retryInterval) {
+		if listener.listen(ctx); !lifecycle.Sleep(ctx, retryInterval) {
 			return JoinResponse{}, fmt.Errorf("joining through %q: %w: %w", addresses, context.Cause(ctx), err)
 		}
 	}
@@ -202,6 +207,15 @@ func (s *JoinService) ServeJoin(ctx context.Context, from string, body []byte) (
 		return json.Marshal(s.accepted(reconfig.Result{}))
 	}
 	result, err := s.Change(ctx, reconfig.Change{Action: reconfig.Add, Member: request.ID, Address: request.Address, Empty: true})
+	if errors.Is(err, tree.ErrExists) {
+		// This member may itself have just been readmitted, and not know the voters yet.
+		if _, err := s.Read(ctx); err != nil {
+			return nil, err
+		}
+		if s.hasLostItsDisk(ctx, request) {
+			result, err = s.Change(ctx, reconfig.Change{Action: reconfig.Readmit, Member: request.ID, Address: request.Address})
+		}
+	}
 	if result.Rejection != "" {
 		return json.Marshal(JoinResponse{Result: result})
 	}
@@ -211,14 +225,27 @@ func (s *JoinService) ServeJoin(ctx context.Context, from string, body []byte) (
 	return json.Marshal(s.accepted(result))
 }
 
+// hasLostItsDisk reports whether a join request comes from the address of the voter that it names, and
+// no running member responds there. A node at another address may have been given that ID by mistake.
+func (s *JoinService) hasLostItsDisk(ctx context.Context, request JoinRequest) bool {
+	configuration, _, _ := s.Members.Committed()
+	if !slices.Contains(storage.Voters(configuration), request.ID) || !slices.Contains(s.Members.Addresses(request.ID), request.Address) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.ElectionTimeout)
+	defer cancel()
+	for _, address := range s.Members.Addresses(request.ID) {
+		if instance, _ := s.Peers.Ask(ctx, address, peer.KindInstance, []byte(request.ID)); len(instance) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // accepted returns the response to an accepted request, with the known addresses of all members.
 func (s *JoinService) accepted(result reconfig.Result) JoinResponse {
-	found := make(map[string]string)
-	for _, server := range s.Members.Latest().Servers {
-		found[string(server.ID)], _ = s.Members.Address(string(server.ID))
-	}
-	found[s.Self] = s.Client.Advertise
-	return JoinResponse{Result: result, InitialMembers: s.Identity.Initial().Members, Members: found}
+	initial := s.Identity.Initial().Members
+	return JoinResponse{Result: result, InitialMembers: initial, Members: knownAddresses(s.Members, initial, s.Self, s.Client.Advertise)}
 }
 
 // checkJoinRequest validates a join request. It compares the tokens in constant

@@ -60,6 +60,7 @@ func TestJoinRetriesUnlessRejected(t *testing.T) {
 			n.Members.LearnAddresses(map[string]string{"b": "b:1", "c": "c:1"})
 			var changes atomic.Int32
 			s.Client.JoinToken = c.clusterToken
+			s.Read = func(context.Context) (fsm.State, error) { return fsm.State{}, nil }
 			s.Change = func(_ context.Context, change reconfig.Change) (reconfig.Result, error) {
 				if change != (reconfig.Change{Action: reconfig.Add, Member: "d", Address: "d:1", Empty: true}) {
 					t.Errorf("%s: requested %+v", c.name, change)

@@ -1,172 +1,169 @@
 package bootstrap
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"example.com/gstate/cluster/internal/datadir"
-	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
-	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
-	"example.com/gstate/tree"
 )
 
-// A member without a log cannot tell whether it is starting for the first time or
-// has lost its disk. If a quorum of the initial members has no log either, nothing
-// was ever acknowledged. Until the member has confirmed that, it neither votes nor
-// accepts entries. If it finds a member with a log, it must first be readmitted;
-// see AwaitReadmission. docs/architecture.md describes the failures that this prevents.
+// A member without a log cannot tell whether it is starting for the first time or has lost its
+// disk. Until it knows, it neither votes nor accepts entries. It asks the other initial members,
+// and it listens for the members that have joined since, whose addresses it does not know (see
+// announce.go). If any of them has a log, it must be readmitted (see readmission.go). Otherwise it
+// bootstraps together with a majority of the initial members.
 
-// probe holds what a member without a log has learned from its peers.
-type probe struct {
-	initialMembers int
-	// peerFound signals contact with another member without a log. Its capacity is 1.
-	peerFound chan struct{}
-	mu        struct {
-		sync.Mutex
-		// empty holds the members that have no log either.
-		empty map[string]bool
-		// logExists is set once any member reports a log. It is never cleared, because
-		// that member may be down by the time the rest could bootstrap without it.
-		logExists bool
-		// foreign holds the peers that have the log of another cluster; see CheckPeers. A
-		// peer stays in it while it is unreachable.
-		foreign map[string]bool
+// InjectCommit passes Raft an empty AppendEntries request; see raftnet.Transport.InjectCommit.
+type InjectCommit func(ctx context.Context, leader string, index, term uint64)
+
+// Probe runs until this member has taken part in a bootstrap or has been readmitted, or ctx is done.
+// It stops the node if it cannot record its decision.
+func (s *Starter) Probe(ctx context.Context, inject InjectCommit) {
+	var err error
+	if s.Voting.Probing() {
+		err = s.decide(ctx)
+	}
+	if err == nil && !s.Voting.Probing() {
+		err = s.awaitIdentity(ctx, inject)
+	}
+	if err == nil && ctx.Err() == nil && s.Voting.Probing() {
+		err = s.readmitAfterLogLoss(ctx, inject)
+	}
+	if err != nil && ctx.Err() == nil {
+		s.Tasks.Fail(err)
 	}
 }
 
-// recordPeer records whether another member has a log.
-func (p *probe) recordPeer(id string, hasLog bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.mu.foreign, id)
-	if hasLog {
-		p.mu.logExists = true
-	} else if !p.mu.empty[id] {
-		p.mu.empty[id] = true
-		lifecycle.Wake(p.peerFound)
+// decide returns when the cluster is known to exist, or when this member has agreed to bootstrap and
+// may therefore vote. Each round waits for all members, up to the election timeout, so that a member
+// with a log is seen before a quorum without one is acted on.
+func (s *Starter) decide(ctx context.Context) error {
+	if err := s.loadExists(); err != nil {
+		return err
 	}
-}
-
-// status reports whether any member has a log, and whether a quorum of the initial members has none.
-func (p *probe) status() (bootstrapped, quorumEmpty bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.mu.logExists, len(p.mu.empty)+1 > p.initialMembers/2
-}
-
-// recordForeignPeer records whether a peer with another cluster ID has a log.
-func (p *probe) recordForeignPeer(id string, hasLog bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if delete(p.mu.foreign, id); hasLog {
-		p.mu.foreign[id] = true
-	}
-}
-
-// mismatch returns why this member must not bootstrap, or nil.
-func (p *probe) mismatch() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.mu.foreign) == 0 || p.mu.logExists {
-		return nil
-	}
-	return fmt.Errorf("%w: peers %q already belong to a cluster with other initial members; %s",
-		errs.ErrPeersMismatch, slices.Sorted(maps.Keys(p.mu.foreign)), growthAdvice)
-}
-
-// Probe asks the other members whether they have a log, until this member
-// may participate. Each round waits for all of them, up to the election timeout, so
-// that a member with a log is seen before a quorum without one is acted on.
-func (s *Starter) Probe(ctx context.Context, injectCommit func(ctx context.Context, leader string, index, term uint64)) {
-	if !s.Voting.Probing() {
-		s.awaitIdentity(ctx)
-		return
-	}
-	for blocked := false; ctx.Err() == nil; {
+	for blocked := false; ctx.Err() == nil; s.probe.pause(ctx, retryInterval) {
 		_, _ = peer.All(ctx, s.Peers, s.Members.Others(s.Self), s.askHasLog)
-		bootstrapped, quorumEmpty := s.probe.status()
-		mismatch := s.probe.mismatch()
-		if blocked != (mismatch != nil) {
+		if mismatch := s.probe.mismatch(); blocked != (mismatch != nil) {
 			blocked = !blocked
 			if err := s.recordPeersMismatch(mismatch); err != nil {
-				s.Tasks.Fail(err)
-				return
+				return err
 			}
 		}
+		agrees := s.probe.state().quorumEmpty && !blocked && !s.NoBootstrap && s.finishListening(ctx)
 		switch {
-		case bootstrapped:
-			s.readmitAfterLogLoss(ctx, injectCommit)
-			return
-		case quorumEmpty && !blocked && !s.NoBootstrap:
-			if err := s.BootID.AddFounders(s.seenEmpty()); err != nil {
-				s.Tasks.Fail(err)
-				return
+		case s.probe.state().exists:
+			return nil
+		case agrees:
+			err := s.BootID.AddFounders(s.probe.seenEmpty(s.Self))
+			if err == nil {
+				s.Voting.Admit()
 			}
-			s.Voting.Admit()
-			s.awaitIdentity(ctx)
-			return
+			return err
 		}
-		s.probe.pause(ctx)
 	}
+	return nil
 }
 
-// pause waits until the next round is due.
-func (p *probe) pause(ctx context.Context) {
-	select {
-	case <-p.peerFound: // retry now, or the others bootstrap without this member
-	case <-time.After(retryInterval):
-	case <-ctx.Done():
+// listenTime is how long a member without a log listens for an existing cluster before it
+// bootstraps. An announcement takes at most one and a half intervals and a handshake to arrive. With
+// the first election, a longer time would exceed the default of Config.LeaderWait.
+func (s *Starter) listenTime() time.Duration { return s.announceInterval() * 5 / 2 }
+
+// listenLeft returns how much longer this member must listen. It need not listen at all if every
+// initial member is empty and no other node can have joined.
+func (s *Starter) listenLeft() time.Duration {
+	if found := s.probe.state(); found.exists || found.allEmpty && !s.AcceptsJoins {
+		return 0
 	}
+	return s.listenTime() - time.Since(s.started)
 }
 
-// seenEmpty returns this member and those that it has seen without a log.
-func (s *Starter) seenEmpty() []string {
-	s.probe.mu.Lock()
-	defer s.probe.mu.Unlock()
-	return slices.AppendSeq([]string{s.Self}, maps.Keys(s.probe.mu.empty))
+// finishListening waits for the end of the listening time, and reports whether that has come. If
+// there is time for another round of questions first, it returns false at once.
+func (s *Starter) finishListening(ctx context.Context) bool {
+	for left := s.listenLeft(); left > 0; left = s.listenLeft() {
+		if left > retryInterval+s.ElectionTimeout || ctx.Err() != nil {
+			return false
+		}
+		s.probe.pause(ctx, left)
+	}
+	return true
+}
+
+// FindsCluster listens for an existing cluster on behalf of a sole initial member without a log, and
+// reports whether there is one. It must be called before Raft starts, because that member is a
+// quorum of its bootstrap configuration and would elect itself. It leaves the caller half of the
+// time until ctx's deadline.
+func (s *Starter) FindsCluster(ctx context.Context) (bool, error) {
+	end := time.Now().Add(s.listenLeft())
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline)/2 < time.Until(end) {
+		end = time.Now().Add(time.Until(deadline) / 2)
+	}
+	for time.Until(end) > 0 && !s.probe.state().exists {
+		if s.probe.pause(ctx, time.Until(end)); ctx.Err() != nil {
+			return false, context.Cause(ctx)
+		}
+	}
+	return s.probe.state().exists, nil
 }
 
 // awaitIdentity runs while this member is restricted to the founders; see bootid.Store.Founders. It adds
 // members that start late, and asks the founders for the identity, because the leader may not be one.
-func (s *Starter) awaitIdentity(ctx context.Context) {
-	for s.probe.pause(ctx); ctx.Err() == nil && s.BootID.Founders() != nil; s.probe.pause(ctx) {
-		err := s.BootID.AddFounders(s.seenEmpty())
+// If the cluster turns out to exist already, it puts the member back into the probing phase.
+func (s *Starter) awaitIdentity(ctx context.Context, inject InjectCommit) error {
+	for s.probe.pause(ctx, retryInterval); ctx.Err() == nil && s.BootID.Founders() != nil; s.probe.pause(ctx, retryInterval) {
+		if err := s.BootID.AddFounders(s.probe.seenEmpty(s.Self)); err != nil {
+			return err
+		}
 		reports, _ := peer.All(ctx, s.Peers, s.Members.Others(s.Self), s.askProgress)
+		if withdrawn, err := s.withdraw(ctx, inject); withdrawn || err != nil {
+			return err
+		}
 		for _, report := range reports {
-			err = cmp.Or(err, s.BootID.Adopt(string(report.identity)))
+			if err := s.BootID.Adopt(report.identity); err != nil {
+				return err
+			}
 		}
 		if slices.ContainsFunc(reports, func(r progress) bool { return r.ready }) {
 			s.BootID.TrustAll() // a ready founder without an identity follows an earlier release
 		}
-		if err != nil {
-			s.Tasks.Fail(err)
-			return
-		}
 	}
+	return nil
+}
+
+// withdraw takes back this member's agreement to bootstrap if a changed cluster has appeared since,
+// and reports whether it did. The members that it counted as empty may have been readmitted to that
+// cluster, and would then never complete the bootstrap. A member that has voted or stored an entry
+// cannot withdraw, because the others may depend on that.
+func (s *Starter) withdraw(ctx context.Context, inject InjectCommit) (bool, error) {
+	if tookPart, err := s.Stores.TookPart(); tookPart || err != nil || !s.probe.state().changed {
+		return false, err
+	}
+	s.Voting.Suspend()
+	inject(ctx, "", 0, 0) // waits until Raft has handled the RPCs that were let through
+	tookPart, err := s.Stores.TookPart()
+	if tookPart {
+		s.Voting.Admit()
+	}
+	return !tookPart, err
 }
 
 // progress is how far a founder has got with the bootstrap.
 type progress struct {
 	ready    bool
-	identity []byte
+	identity string
 }
 
 // askProgress returns the progress of a founder. It asks any other member whether it has a log.
 func (s *Starter) askProgress(ctx context.Context, id string) (p progress) {
+	empty := s.Raft.LastIndex() <= storage.BootstrapIndex
 	if !slices.Contains(s.BootID.Founders(), id) {
-		if s.Raft.LastIndex() <= storage.BootstrapIndex { // the request implies an empty log
+		if empty { // the request implies an empty log
 			_ = s.askHasLog(ctx, id)
 		}
 		return p
@@ -176,7 +173,14 @@ func (s *Starter) askProgress(ctx context.Context, id string) (p progress) {
 		_, err = peer.ConsumeNumbers(report, &role, &term, &ready)
 		p.ready = err == nil && ready == 1
 	}
-	p.identity, _ = s.Peers.Call(ctx, id, peer.KindIdentity, nil) // earlier releases reject this RPC
+	identity, _ := s.Peers.Call(ctx, id, peer.KindIdentity, nil) // earlier releases reject this RPC
+	if p.identity = string(identity); p == (progress{}) {
+		return p
+	}
+	// A founder that was readmitted may belong to an earlier bootstrap than this member's entries.
+	if found, err := s.learnFrom(ctx, id); err != nil || found.Admitted && !empty {
+		return progress{}
+	}
 	return p
 }
 
@@ -208,132 +212,34 @@ func (s *Starter) askHasLog(ctx context.Context, id string) error {
 // ServeHasLog reports whether this member knows the cluster to be bootstrapped. The request implies
 // that the sender has no log.
 func (s *Starter) ServeHasLog(_ context.Context, from string, _ []byte) ([]byte, error) {
-	bootstrapped := s.Raft.LastIndex() > storage.BootstrapIndex
-	if s.probe.recordPeer(from, false); s.Voting.Probing() {
-		bootstrapped, _ = s.probe.status()
+	s.probe.recordPeer(from, false)
+	found := s.probe.state()
+	exists := found.changed || s.Raft.LastIndex() > storage.BootstrapIndex
+	if s.Voting.Probing() {
+		exists = found.exists
 	}
-	return peer.EncodeNumbers(peer.Flag(bootstrapped)), nil
+	return peer.EncodeNumbers(peer.Flag(exists)), nil
 }
 
-// readmitAfterLogLoss readmits a member without a log to an existing cluster.
-func (s *Starter) readmitAfterLogLoss(ctx context.Context, injectCommit func(ctx context.Context, leader string, index, term uint64)) {
-	s.Log.Warn("this member has no Raft log, but the cluster exists; waiting for a quorum of the other voters to readmit it")
-	readmitted, err := s.AwaitReadmission(ctx, s.Members.Others(s.Self))
-	if err == nil {
-		err = s.BootID.Adopt(readmitted.Identity)
-	}
-	if err == nil {
-		err = s.Voting.RecordAdmission(readmitted.Leader, readmitted.Term, readmitted.Index)
-	}
-	if err != nil {
-		if ctx.Err() == nil {
-			s.Tasks.Fail(err)
-		}
-		return
-	}
-	// Raft is already running, so it learns the new term from an injected leader heartbeat.
-	injectCommit(ctx, readmitted.Leader, 0, readmitted.Term)
-	if ctx.Err() != nil {
-		return
-	}
-	s.Voting.Admit()
-	s.Log.Info("readmitted to the cluster; catching up from the leader", "leader", readmitted.Leader)
-}
-
-// WatchEmpty finds the voters that lack the cluster's log while there is no leader, until ctx is done.
-func (s *Starter) WatchEmpty(ctx context.Context) {
-	for lifecycle.Sleep(ctx, s.ElectionTimeout) {
-		var empty []string
-		if !s.Leaders.HasLeader() {
-			empty = s.findEmpty(ctx)
-		}
-		if last := s.empty.Swap(&empty); len(empty) > 0 && (last == nil || !slices.Equal(*last, empty)) {
-			s.Log.Warn("no leader", "error", s.EmptyVoters())
-		}
+// Connected notes that the node id has opened a connection with this cluster's ID. A node that is
+// not an initial member can have got that ID only by joining, so the cluster exists. Unlike an
+// announcement, this also reveals a cluster that runs an earlier release. It does not block.
+func (s *Starter) Connected(id string) {
+	if !slices.Contains(s.initial, id) {
+		s.probe.recordChanged()
 	}
 }
 
-// findEmpty returns the sorted voters without a log, or nil if the cluster is not known to exist.
-func (s *Starter) findEmpty(ctx context.Context) (empty []string) {
-	if s.Voting.Probing() || s.BootID.Founders() != nil {
-		if exists, _ := s.probe.status(); !exists {
-			return nil
-		}
-		empty = s.seenEmpty()
+// keyExists is the stable store key that is set once a member without a log has found its cluster.
+// Otherwise a restart during a partition would let it bootstrap after all.
+var keyExists = []byte("ClusterExists")
+
+func (s *Starter) loadExists() error {
+	stored, err := s.Stores.Stable().Get(keyExists)
+	if len(stored) > 0 {
+		s.probe.recordExists()
 	}
-	voters := s.Members.Voters()
-	failures, _ := peer.All(ctx, s.Peers, voters, func(ctx context.Context, id string) (err error) {
-		if id != s.Self {
-			_, err = s.Peers.Call(ctx, id, peer.KindTerm, nil)
-		}
-		return err
-	})
-	for i, err := range failures {
-		if err != nil && strings.Contains(err.Error(), membership.ErrNoLog.Error()) { // only the text crosses the network
-			empty = append(empty, voters[i])
-		}
-	}
-	slices.Sort(empty)
-	return slices.Compact(empty)
+	return err
 }
 
-// EmptyVoters returns an error that names the voters which WatchEmpty has found, or nil.
-func (s *Starter) EmptyVoters() error {
-	empty := s.empty.Load()
-	if empty == nil || len(*empty) == 0 {
-		return nil
-	}
-	return fmt.Errorf("voters %q have no Raft log, and cannot vote until a quorum of %d readmits them; start any voter that is down, "+
-		`and if too few have a log, use gstate recover: see "Recovering from quorum loss" in docs/runbooks.md`, *empty, len(s.Members.Voters())/2+1)
-}
-
-// A member that has lost its log has forgotten its acknowledgments and its votes.
-// It may participate again once a quorum that excludes it has committed a new
-// entry, provided it votes only for candidates that have that entry. Every later
-// leader then has everything that the member forgot. So the member asks the leader
-// to write such an entry.
-
-// AwaitReadmission waits until a leader has committed a readmission entry for this member,
-// which does not participate in the meantime. It retries until ctx is done or
-// another process with the same ID is found.
-func (s *Starter) AwaitReadmission(ctx context.Context, others []string) (reconfig.Result, error) {
-	change := reconfig.Change{Action: reconfig.Readmit, Member: s.Self, Address: s.Advertise, Instance: s.instance}
-	for first := true; ; first = false {
-		var problems []string
-		responses, _ := peer.All(ctx, s.Peers, others, func(ctx context.Context, id string) (r readmissionResponse) {
-			if r.Result, r.err = reconfig.Send(ctx, s.Peers, id, change); r.err == nil {
-				r.err = r.Err()
-			}
-			if r.err != nil {
-				r.err = fmt.Errorf("%s: %w", id, r.err)
-			}
-			return r
-		})
-		for _, response := range responses { // empty if the node is closing
-			if response.err == nil || errors.Is(response.err, tree.ErrExists) {
-				return response.Result, response.err
-			}
-			problems = append(problems, response.err.Error())
-		}
-		if first {
-			s.Log.Warn("readmission needs a quorum of the other voters; retrying", "answers", problems)
-		}
-		if !lifecycle.Sleep(ctx, retryInterval) {
-			return reconfig.Result{}, fmt.Errorf("waiting for readmission: %w; responses: %q", context.Cause(ctx), problems)
-		}
-	}
-}
-
-// readmissionResponse is one member's response to a readmission request. Only the leader's can succeed.
-type readmissionResponse struct {
-	reconfig.Result
-	err error
-}
-
-// ServeInstance returns this node's instance token, if the node has the requested ID.
-func (s *Starter) ServeInstance(_ context.Context, _ string, id []byte) ([]byte, error) {
-	if string(id) != s.Self {
-		return nil, nil
-	}
-	return []byte(s.instance), nil
-}
+func (s *Starter) storeExists() error { return s.Stores.Stable().Set(keyExists, []byte{1}) }

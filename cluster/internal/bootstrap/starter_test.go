@@ -53,7 +53,7 @@ func newStarter(t *testing.T, network *memnet.Network, self, listed string, log 
 	}
 	s := bootstrap.New(bootstrap.Options{
 		Env: n.Env, Advertise: self + ":1", PeerList: peerList, Identity: datadir.NewIdentityStore(identity, "", stores.Stable()), Raft: new(raftstate.Ref),
-		Stores: stores, Voting: voting,
+		Stores: stores, Voting: voting, CheckDisk: func() error { return nil },
 	})
 	server, err := transport.Open(t.Context(), transport.Config{
 		Network: n.Peers.Network, Listen: s.Advertise, Cluster: identity.ClusterID, ID: self, Resolve: n.Members.Address,

@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strconv"
 
+	"example.com/gstate/internal/fsync"
 	"example.com/gstate/tree"
 )
 
@@ -54,20 +55,7 @@ func ReplaceFile(from, path string) error {
 	if err := os.Rename(from, path); err != nil {
 		return err
 	}
-	return SyncDir(filepath.Dir(path))
-}
-
-// SyncDir fsyncs a directory, which makes changes to its entries durable. It does nothing on
-// Windows, where flushing needs write access and Go opens directories only for reading.
-func SyncDir(dir string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	file, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(file.Sync(), file.Close())
+	return fsync.Dir(filepath.Dir(path))
 }
 
 // RemoveFile removes a file, and succeeds if it does not exist.

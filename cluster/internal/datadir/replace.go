@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/fsync"
 	"example.com/gstate/tree"
 )
 
@@ -135,9 +136,9 @@ func Swap(dir string) (string, error) {
 		return "", fmt.Errorf("%w; remove the cause and run the recovery again", err)
 	}
 	if beside := formerBeside(dir); os.Rename(former, beside) == nil {
-		return beside, errors.Join(SyncDir(filepath.Dir(beside)), SyncDir(dir))
+		return beside, errors.Join(fsync.Dir(filepath.Dir(beside)), fsync.Dir(dir))
 	}
-	return former, SyncDir(dir)
+	return former, fsync.Dir(dir)
 }
 
 // moveContents durably moves the entries of one directory to another, except those
@@ -156,7 +157,7 @@ func moveContents(from, to string, keep ...string) error {
 			return err
 		}
 	}
-	return errors.Join(SyncDir(to), SyncDir(from))
+	return errors.Join(fsync.Dir(to), fsync.Dir(from))
 }
 
 // A member that diverges from the quorum dumps its state into the data directory,

@@ -11,4 +11,6 @@
 // Changes are collected in memory and written as immutable segment files. The files are synced
 // only before a snapshot completes. After a restart the node replays the Raft log from that
 // snapshot, which records the later changes again.
+//
+// DESIGN.md gives the reasons, and the limits for large changes.
 package history

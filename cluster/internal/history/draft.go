@@ -49,7 +49,9 @@ func (s *Session) Rewind(ctx context.Context, revision uint64, scope Scope, need
 	var err error
 	switch {
 	case !known:
-		err = d.undoTo(ctx, revision)
+		if err = s.checkNotSkipped(ctx, revision); err == nil {
+			err = d.undoTo(ctx, revision)
+		}
 	case len(recent) == 0:
 		d.Adopt(state.Tree)
 	default:

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/internal/fsync"
 	"example.com/gstate/tree"
 )
 
@@ -94,7 +95,7 @@ func (d Dir) Sync(names []string) error {
 			return err
 		}
 	}
-	return errors.Join(datadir.SyncDir(string(d)), datadir.SyncDir(filepath.Dir(string(d))))
+	return errors.Join(fsync.Dir(string(d)), fsync.Dir(filepath.Dir(string(d))))
 }
 
 // Remove implements Files.

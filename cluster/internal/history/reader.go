@@ -23,6 +23,9 @@ type CompactedError struct {
 
 // Error returns a message with both revisions.
 func (e *CompactedError) Error() string {
+	if e.Revision >= e.Oldest { // a time before the first change of a cluster that began with a restore
+		return fmt.Sprintf("%v: the history does not reach back that far", errs.ErrCompacted)
+	}
 	return fmt.Sprintf("%v: revision %d is gone; the oldest retained revision is %d", errs.ErrCompacted, e.Revision, e.Oldest)
 }
 
@@ -76,6 +79,8 @@ type Reach struct {
 	// member stores. Limit is 0 if the member stores none.
 	Cut   uint64 `json:"cut,omitempty"`
 	Limit int64  `json:"limit,omitempty"`
+	// FirstRestore is the revision of the restore with which the cluster began, if the member has stored that.
+	FirstRestore uint64 `json:"first_restore,omitempty"`
 }
 
 // Reach returns what this node knows of the stored history. It does not block.
@@ -84,7 +89,7 @@ func (r *Reader) Reach() Reach {
 	if r.Store == nil {
 		return remote
 	}
-	reach := Reach{Cut: r.Store.queue.cut.Load(), Oldest: r.Store.oldest(), Limit: r.Store.limit()}
+	reach := Reach{Cut: r.Store.queue.cut.Load(), Oldest: r.Store.oldest(), Limit: r.Store.limit(), FirstRestore: r.Store.Stats().FirstRestore}
 	if remote.Cut == reach.Cut { // otherwise the others have probably dropped their history since the survey
 		reach.Oldest = min(reach.Oldest, remote.Oldest)
 	}
@@ -104,7 +109,7 @@ func (r *Reader) Oldest() uint64 { return r.oldestWith(r.Reach().Oldest) }
 
 // oldestWith is like Oldest, given the oldest stored revision.
 func (r *Reader) oldestWith(stored uint64) uint64 {
-	return max(min(r.Applied.OldestRevision(), stored), r.floor())
+	return max(min(r.Applied.OldestRevision(), stored), r.floor(), r.Reach().FirstRestore)
 }
 
 // floor returns the revision before which the node serves nothing. The recent changes in memory may reach

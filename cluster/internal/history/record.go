@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/shares"
 )
 
 const (
@@ -18,7 +19,7 @@ const (
 	// whole segments.
 	segmentsPerLimit = 16
 	// MaxChangeBytes is the highest Options.ChangeBytes, and maxSegmentBytes follows from it.
-	MaxChangeBytes  = 256 << 20
+	MaxChangeBytes  = shares.MaxChange
 	maxSegmentBytes = MaxChangeBytes + 64<<20
 	// wakeBytes is the memory of queued changes at which Run records them. At queueBytes the apply
 	// goroutine does that itself, because it has outrun Run and a gap would lose all older history.

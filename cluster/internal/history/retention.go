@@ -21,15 +21,26 @@ func (s *Store) trim() {
 		s.seal()
 	}
 	for shortage := s.opt.Shortage(); len(s.mu.files) > 0; {
-		oldest := s.mu.files[0]
+		// The file of the revisions before a first restore goes together with the restore. Otherwise
+		// the last of those revisions would be reported as the oldest, although it is never served.
+		count := 1
+		if s.firstRestore() > 0 {
+			count = 2
+		}
+		if len(s.mu.files) < count {
+			break
+		}
+		oldest := s.mu.files[count-1]
 		forced := shortage > 0 || s.mu.bytes > HoldFactor*s.opt.Bytes
 		expired := !behind && (s.mu.bytes > s.opt.Bytes || oldest.age() > s.opt.Age)
 		if !forced && (!expired || oldest.last > slowest(cursors, s.mu.floor)) {
 			break
 		}
-		shortage -= oldest.space()
 		s.mu.floor = oldest.last
-		s.remove(0)
+		for range count {
+			shortage -= s.mu.files[0].space()
+			s.remove(0)
+		}
 	}
 	if !behind {
 		s.reportOverruns(cursors, state.Compacted())

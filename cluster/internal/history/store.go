@@ -78,6 +78,8 @@ type Store struct {
 type Stats struct {
 	// Oldest and Newest are the revisions between which the store has every change.
 	Oldest, Newest uint64
+	// FirstRestore is the revision of the restore with which the cluster began, or 0 if the store has none.
+	FirstRestore uint64
 	// Floor is the revision up to which changes are known to be gone.
 	Floor uint64
 	// Bytes is the size of the files.
@@ -126,7 +128,7 @@ func (s *Store) unlock() {
 		oldest = s.mu.files[i].after
 	}
 	s.stats.Store(&Stats{
-		Oldest: oldest, Newest: s.mu.open.last, Floor: s.mu.floor, Bytes: s.mu.bytes,
+		Oldest: oldest, Newest: s.mu.open.last, FirstRestore: s.firstRestore(), Floor: s.mu.floor, Bytes: s.mu.bytes,
 		Held: float64(s.mu.held) / float64(HoldFactor*s.opt.Bytes), Damaged: s.mu.damaged, Overruns: s.mu.overruns,
 	})
 	s.mu.Unlock()

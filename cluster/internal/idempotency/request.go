@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"hash"
+	"math"
 
 	"example.com/gstate/fsm"
 )
@@ -27,11 +28,13 @@ type Request struct {
 	Caller, Key string
 	// Content is a hash of the request. It must be complete before the first write.
 	Content hash.Hash
-	// Earliest is fsm.Key.Earliest.
-	Earliest uint64
+	// Since is a revision from before the first attempt, or nil unless the client has marked the
+	// request as a repetition.
+	Since *uint64
 	// Note is fsm.Key.Note, for writes that have no results of their own. See Learn.
 	Note   fsm.Note
 	writes int
+	lookup bool
 }
 
 type contextKey struct{}
@@ -49,7 +52,7 @@ func FromContext(ctx context.Context) *Request {
 
 // Lookup returns a request whose first write only asks for the stored result of r's next write.
 func (r Request) Lookup() *Request {
-	r.Earliest = 0
+	r.lookup = true
 	return &r
 }
 
@@ -59,10 +62,24 @@ func (r *Request) ID() [16]byte {
 	return [16]byte(sum[:])
 }
 
+// key returns the key of the next write, as if it were no lookup.
+func (r *Request) key() fsm.Key {
+	key := fsm.Key{Caller: sha256.Sum256([]byte(r.Caller))[0], ID: r.ID(), Request: [16]byte(r.Content.Sum(nil)), Earliest: math.MaxUint64, Note: r.Note}
+	if r.Since != nil {
+		key.Earliest = min(*r.Since, math.MaxUint64-2) + 1 // the highest number marks a first attempt
+	}
+	return key
+}
+
+// MayBeLost reports whether an earlier attempt may have made the next write although state lacks its key.
+func (r *Request) MayBeLost(state fsm.State) bool { return state.KeyMayBeLost(r.key()) }
+
 // Next returns the key of the next write, without a capacity.
 func (r *Request) Next() fsm.Key {
-	key := fsm.Key{Caller: sha256.Sum256([]byte(r.Caller))[0], ID: r.ID(), Request: [16]byte(r.Content.Sum(nil)), Earliest: r.Earliest, Note: r.Note}
-	r.writes++
+	key := r.key()
+	if r.writes++; r.lookup {
+		key.Earliest = 0
+	}
 	return key
 }
 

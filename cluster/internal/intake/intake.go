@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/textfile"
+	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
 
@@ -40,7 +41,7 @@ type Gate struct {
 func NewGate(node any) *Gate {
 	return &Gate{node, account.New(fallbackCapacity, nil), sync.OnceValue(func() int64 {
 		if node, ok := node.(interface{ Memory() cluster.Memory }); ok {
-			return node.Memory().Budget / 4 / tree.EstimateMemory(1, 0)
+			return shares.Divide(node.Memory().Budget).BodyValues
 		}
 		return math.MaxInt64
 	})}

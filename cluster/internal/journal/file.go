@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/internal/fsync"
 )
 
 // fillBytes is the size of the writes that fill a new file.
@@ -64,7 +65,7 @@ func fillFile(path string, size, flag int) (*file, error) {
 		err = handle.Sync()
 	}
 	if err == nil {
-		err = datadir.SyncDir(filepath.Dir(path))
+		err = fsync.Dir(filepath.Dir(path))
 	}
 	if err != nil {
 		return nil, errors.Join(err, handle.Close())

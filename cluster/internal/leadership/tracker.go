@@ -41,6 +41,8 @@ type Options struct {
 	// Prepare, if not nil, is called after a new leader's barrier. The leadership is established
 	// once it has succeeded.
 	Prepare func() error
+	// OnChange, if not nil, is called with each new leader, and with "" when the leader is lost. It must not block.
+	OnChange func(leader string)
 	// Obstacle, if not nil, returns a reason of the node's own that it follows no leader, or nil.
 	Obstacle func() error
 	// LastContact returns the time of a member's last response to Raft.
@@ -158,6 +160,9 @@ func (t *Tracker) SetLeader(id string) bool {
 	}
 	t.mu.leader, t.mu.since = id, time.Now()
 	t.resetLeaderContext()
+	if t.opt.OnChange != nil {
+		t.opt.OnChange(id)
+	}
 	if id != "" {
 		t.leaders.Add(1)
 		t.opt.Log.Info("new leader", "leader", id)

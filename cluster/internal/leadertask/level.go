@@ -57,7 +57,7 @@ func (r *Raiser) Run(ctx context.Context) {
 			wait, err := levelPollInterval, r.raiseLevel(ctx)
 			if tried(); err != nil {
 				if !warned {
-					r.Log.Warn("feature level not raised, so the members can still return to the previous release", "level", uint64(r.Applied.State().Level), "reason", err)
+					r.Log.Warn("feature level not raised, so the members can still return to the previous release", "feature_level", uint64(r.Applied.State().Level), "reason", err)
 				}
 				warned, wait = true, heldPollInterval
 			}
@@ -100,7 +100,7 @@ func (r *Raiser) raiseLevel(ctx context.Context) error {
 			return err
 		}
 		if _, err := r.Propose(ctx, [][]byte{fsm.EncodeRaise(level)}); err == nil {
-			r.Log.Info("feature level raised", "level", uint64(level))
+			r.Log.Info("feature level raised", "feature_level", uint64(level))
 		}
 		break
 	}

@@ -29,11 +29,15 @@ type Entry struct {
 // Compare orders entries by their turn.
 func Compare(a, b Entry) int { return cmp.Compare(a.Created, b.Created) }
 
+// ErrMoved is the error of a refresh that was not applied, because the queue has changed.
+var ErrMoved = errors.New("the entry ahead is gone")
+
 // Store is the access to the cluster. Its writes return their revision.
 type Store interface {
 	// Insert creates the waiter's leased entry, and marks the lock to be deleted with its last entry.
 	Insert(ctx context.Context, w Waiter) (uint64, error)
-	// Refresh restarts the lease of the waiter's entry, which must have its Token unless that is 0.
+	// Refresh restarts the lease of the waiter's entry, which must have its Token unless that is 0. If
+	// the waiter's Behind is set, the lease is WaitTTL, and the error is ErrMoved if that entry is gone.
 	Refresh(ctx context.Context, w Waiter) (uint64, error)
 	// List returns the children of lock at revision or later, in any order.
 	List(ctx context.Context, lock tree.Path, revision uint64) ([]Entry, error)
@@ -50,6 +54,12 @@ type Waiter struct {
 	Token uint64
 	TTL   time.Duration
 	Value tree.Value
+	// WaitTTL, if not 0, replaces TTL until the waiter holds the lock, so that the entry of a client
+	// that has gone away expires soon.
+	WaitTTL time.Duration
+	// Behind is the entry ahead, during a refresh with WaitTTL. While that entry exists, no duplicate of
+	// the request can hold the lock, so the refresh cannot shorten a holder's lease.
+	Behind *Entry
 }
 
 // Lock returns the path of the lock.
@@ -60,6 +70,9 @@ func (w Waiter) Lock() tree.Path { return w.Entry[:len(w.Entry)-1] }
 // entry and its token. The entry stays in the queue after any error.
 func (w Waiter) Acquire(ctx context.Context, s Store, wait time.Duration) (token uint64, err error) {
 	deadline, refreshed := time.Now().Add(wait), time.Now()
+	if w.WaitTTL != 0 {
+		refreshed = time.Time{} // the entry may be that of an earlier request
+	}
 	var revision uint64
 	if w.Token == 0 {
 		revision, err = s.Insert(ctx, w)
@@ -79,7 +92,7 @@ func (w Waiter) Acquire(ctx context.Context, s Store, wait time.Duration) (token
 		}
 		w.Token = entries[ahead].Created
 		switch {
-		case ahead == 0 && waited: // the holder starts with a whole TTL
+		case ahead == 0 && (waited || w.WaitTTL != 0): // the holder starts with a whole TTL
 			_, err = s.Refresh(ctx, w)
 			return w.Token, err
 		case ahead == 0:
@@ -88,18 +101,30 @@ func (w Waiter) Acquire(ctx context.Context, s Store, wait time.Duration) (token
 			return 0, w.locked(entries[:ahead])
 		}
 		// Each waiter watches only its predecessor, so a release wakes one of them.
-		due := refreshed.Add(w.TTL / RefreshesPerTTL)
+		due := refreshed.Add(cmp.Or(w.WaitTTL, w.TTL) / RefreshesPerTTL)
 		watching, cancel := context.WithTimeout(ctx, min(time.Until(due), time.Until(deadline)))
 		gone, failure := s.AwaitDeletion(watching, w.Lock().Child(entries[ahead-1].Key), revision)
 		if revision = max(revision, gone); watching.Err() == nil || ctx.Err() != nil {
 			err = failure
 		} else if due.Before(deadline) {
-			refreshed = time.Now()
-			revision, err = s.Refresh(ctx, w)
+			sent := time.Now()
+			if revision, err = w.keepPlace(ctx, s, entries[ahead-1]); errors.Is(err, ErrMoved) {
+				err = nil
+			} else {
+				refreshed = sent
+			}
 		}
 		cancel()
 	}
 	return 0, err
+}
+
+// keepPlace refreshes the entry of a waiter that is behind another entry.
+func (w Waiter) keepPlace(ctx context.Context, s Store, ahead Entry) (uint64, error) {
+	if w.WaitTTL != 0 {
+		w.Behind = &ahead
+	}
+	return s.Refresh(ctx, w)
 }
 
 // locked returns the error for a wait that has ended behind the given entries.

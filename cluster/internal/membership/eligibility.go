@@ -60,6 +60,12 @@ func (e *Eligibility) MayVote() bool { return e.phase.Load() == eligible }
 // Admit ends the probing phase.
 func (e *Eligibility) Admit() { e.phase.Store(eligible) }
 
+// Suspend returns to the probing phase. It is for a member that has neither voted nor stored an entry.
+func (e *Eligibility) Suspend() { e.phase.Store(probing) }
+
+// ExpectAdmission records that a leader will admit this member before its Raft starts.
+func (e *Eligibility) ExpectAdmission() { e.phase.Store(catchingUp) }
+
 // CaughtUp reports that this node has caught up with the leader. If it was waiting for that, it
 // may vote once persist has recorded that it must not start without its log again.
 func (e *Eligibility) CaughtUp(persist func() error) error {
@@ -107,6 +113,9 @@ func (e *Eligibility) RecordAdmission(leader string, term, index uint64) error {
 		stable.SetUint64(storage.KeyVoteTerm, term),
 	)
 }
+
+// WasAdmitted reports whether a leader has admitted or readmitted this member.
+func (e *Eligibility) WasAdmitted() bool { return e.precedesAdmission(0, 0) }
 
 // precedesAdmission reports whether a log that ends at the given entry lacks the entry that admitted
 // this member. Such a log might have an outdated set of voters, and so an outdated quorum.

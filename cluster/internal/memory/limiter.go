@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/leadership"
@@ -172,10 +171,9 @@ func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (decision 
 }
 
 // growthBound returns an upper bound of a command's fsm.MemoryDelta without decoding it.
-// The factor covers the differences between the two estimates.
 func growthBound(command []byte) int64 {
 	growth := fsm.CommandGrowth(command)
-	bound := 2*(int64(growth.Values)+int64(growth.Lifetimes)) + int64(growth.Unpacking)
+	bound := int64(growth.Values) + int64(growth.Lifetimes) + int64(growth.Unpacking)
 	if growth.Shifts {
 		bound++ // the command must not overtake one that was admitted alone
 	}
@@ -188,6 +186,8 @@ type memoryDemand struct {
 	header fsm.Header
 	// part is the backup part that the command stages, or nil.
 	part *fsm.Part
+	// transaction is nil unless the command is one.
+	transaction *fsm.Transaction
 	// coordination is nil unless the command coordinates.
 	coordination *fsm.Coordination
 	// produces reports that the command stores something, and does not remove more than that.
@@ -206,11 +206,11 @@ func demandOf(encoded []byte, state fsm.State) memoryDemand {
 	case command.Kind == fsm.KindStage:
 		part, size := command.Part, int64(len(command.Part.Bytes))
 		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, part: &part, produces: true}
-	case command.Kind == fsm.KindApplyStaged:
+	case command.Kind == fsm.KindApplyStaged, command.Kind == fsm.KindRevert:
 		size := int64(fsm.CommandGrowth(encoded).Values)
 		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, produces: true}
 	default:
-		d := memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
+		d := memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header, transaction: &command.Transaction}
 		d.produces = d.Gross-d.Unpacking >= d.Freed && (d.Net > 0 || fsm.CommandGrowth(encoded).Values > 0)
 		if coordination, ok := state.Coordination(command.Transaction); ok {
 			d.coordination = &coordination
@@ -240,19 +240,28 @@ func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFl
 		pending := inFlight + decision.reserved
 		coordinates := d.coordination != nil && d.coordination.Memory < u.Room()/2
 		fits := func(needs int64) bool {
-			// The pending commands may all add to the same container.
-			return needs <= 0 || used+pending+needs <= limit ||
-				coordinates && d.coordination.Memory+pending < u.Room()/2 && l.room.take(state, u, pending, needs)
+			return needs <= 0 || used+pending+needs <= limit || coordinates && l.room.take(*d.coordination, state, u, pending, needs)
+		}
+		var full *fsm.QuotaError
+		overflows := func() bool {
+			if len(u.bounds) > 1 && d.transaction != nil {
+				_, full = Overflow(u.bounds, state, *d.transaction) // unlike Net, Alone differs between releases
+			} else if d.Alone > 0 && used+d.Alone > limit {
+				full = u.Full(used + d.Alone)
+			}
+			return full != nil
 		}
 		switch {
 		case diskFull && d.produces && !coordinates:
 			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.DiskFull()})
+		case coordinates && d.coordination.Quarters == 1 && !fits(1): // what it frees must not pay for what it adds
+			decision.rejected = append(decision.rejected, rejection{i, d.header, u.Full(used + pending + 1).Rejection()})
 		case fits(d.Net):
 			decision.reserved += max(d.Gross, 1) // even a command that adds nothing is in flight
 		case coordinates && pending > 0:
 			return decision // the pending commands may leave room
-		case d.Alone > 0 && used+d.Alone > limit && !(coordinates && fits(d.Alone)):
-			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.MemoryFull(used+d.Alone, u.Limit)})
+		case overflows() && !(coordinates && fits(d.Alone)):
+			decision.rejected = append(decision.rejected, rejection{i, d.header, full.Rejection()})
 		case i > 0 || pending > 0:
 			return decision
 		default:
@@ -277,69 +286,4 @@ func (l *Limiter) reserve(bytes int64) {
 	if l.inFlight += bytes; bytes < 0 {
 		l.released.Fire()
 	}
-}
-
-// minRoom lets a few hundred clients coordinate under the smallest budget.
-const minRoom = 1 << 20
-
-// Room is the memory that coordination (fsm.Coordination) may use beyond Limit. One container may have
-// half of it, so that neither a busy lock nor data that looks like one keeps other locks out.
-func (u Usage) Room() int64 { return max(max(u.Limit, u.State)/16, min(minRoom, u.Limit/2)) }
-
-// room tracks how much of Usage.Room is taken while the state is above Limit + Room, as it can be
-// after an upgrade or after a budget was lowered. The size of the state then says nothing about the
-// room, so the leader measures what coordination itself uses. Leased entries are measured in the state,
-// so the next leader finds the same figure. Only permanent items, such as a first cursor, are
-// forgotten with the leader.
-type room struct {
-	// term and limit are those under which the other fields were measured.
-	term  uint64
-	limit int64
-	// leased is the size of the entries at the last measurement, and rest the size of everything else.
-	leased, rest int64
-	// permanent is the growth of rest that coordination has caused, less what was removed since.
-	permanent int64
-	// admitted is the most that coordination can have added since the last measurement.
-	admitted int64
-	// index is the log index of the last measurement, or 0. next is the earliest time for another.
-	index uint64
-	next  time.Time
-}
-
-// follow forgets the measurements if the state may have grown for other reasons than coordination.
-func (r *room) follow(state fsm.State, u Usage) {
-	if u.State <= u.Limit || r.term != state.Term || r.limit != u.Limit {
-		*r = room{term: state.Term, limit: u.Limit}
-	}
-}
-
-// take reports whether coordination may add needs bytes beyond Limit, and if so counts them. pending is
-// the most that the admitted commands which state does not include yet can add.
-func (r *room) take(state fsm.State, u Usage, pending, needs int64) bool {
-	if u.State+pending+needs <= u.Limit+u.Room() {
-		return true
-	}
-	fits := func() bool { return r.index > 0 && r.leased+r.permanent+r.admitted+needs <= u.Room() }
-	if !fits() {
-		r.measure(state, u, pending)
-	}
-	if !fits() {
-		return false
-	}
-	r.admitted += needs
-	return true
-}
-
-// measure brings the figures up to date with state. A measurement visits every lifetime, so it is skipped
-// unless it can reveal much, or takes at most a tenth of the time.
-func (r *room) measure(state fsm.State, u Usage, pending int64) {
-	began := time.Now()
-	if r.index == state.Index && r.admitted <= pending || r.admitted < u.Room()/4 && began.Before(r.next) {
-		return
-	}
-	leased := state.CoordinationMemory(u.Room() / 2)
-	rest := state.Memory() - leased
-	r.permanent = max(0, r.permanent+min(r.admitted, rest-r.rest))
-	r.leased, r.rest, r.admitted, r.index = leased, rest, min(r.admitted, pending), state.Index
-	r.next = began.Add(10 * time.Since(began))
 }

@@ -33,6 +33,9 @@ func cgroupMemoryLimit(root fs.FS) uint64 {
 			continue
 		}
 		for _, dir := range cgroupDirectories(string(mounts), fsType, fields[2]) {
+			if fsType == "cgroup" {
+				limit = min(limit, hierarchicalLimit(root, dir))
+			}
 			for _, file := range files {
 				text, _ := fs.ReadFile(root, path.Join(".", dir, file))
 				if bytes, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil { // else "max"
@@ -42,6 +45,20 @@ func cgroupMemoryLimit(root fs.FS) uint64 {
 		}
 	}
 	return limit
+}
+
+// hierarchicalLimit returns the limit that a version 1 cgroup reports for itself and all its ancestors,
+// including those that a container cannot see.
+func hierarchicalLimit(root fs.FS, dir string) uint64 {
+	stat, _ := fs.ReadFile(root, path.Join(".", dir, "memory.stat"))
+	for line := range strings.Lines(string(stat)) {
+		if text, ok := strings.CutPrefix(line, "hierarchical_memory_limit "); ok {
+			if bytes, err := strconv.ParseUint(strings.TrimSpace(text), 10, 64); err == nil {
+				return bytes
+			}
+		}
+	}
+	return math.MaxUint64
 }
 
 // cgroupDirectories returns the directories of a cgroup and its visible ancestors. In a

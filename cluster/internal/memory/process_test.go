@@ -22,6 +22,8 @@ func TestCgroupMemoryLimit(t *testing.T) {
 			map[string]string{"memory/memory.limit_in_bytes": "9223372036854771712\n", "memory/a/b/memory.limit_in_bytes": "400\n", "memory/x/memory.limit_in_bytes": "1\n"}, 400},
 		"version 1 in a container": {"4:memory:/docker/1/job\n", "1 0 0:1 /docker/1 /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n",
 			map[string]string{"memory/memory.limit_in_bytes": "600\n", "memory/job/memory.limit_in_bytes": "550\n"}, 550},
+		"version 1 with a hidden parent": {"4:memory:/pod/1\n", "1 0 0:1 /pod/1 /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n",
+			map[string]string{"memory/memory.limit_in_bytes": "9223372036854771712\n", "memory/memory.stat": "cache 1\nhierarchical_memsw_limit 900\nhierarchical_memory_limit 700\n"}, 700},
 	} {
 		root := fstest.MapFS{"proc/self/cgroup": {Data: []byte(c.groups)}, "proc/self/mountinfo": {Data: []byte(c.mounts)}}
 		for file, text := range c.files {

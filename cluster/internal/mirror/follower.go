@@ -31,6 +31,8 @@ type FollowerOptions struct {
 	Known     fsm.Level
 	// Freshness gets the results of the probes.
 	Freshness *readindex.Freshness
+	// ReadOverdue, if not nil, reports whether a linearizable read has been waiting for too long.
+	ReadOverdue func() bool
 	// SetHistory, if not nil, is called with the history in the member's status.
 	SetHistory func(history.Reach)
 	// Identity is set from the first member that has one, and limits the members that may follow.
@@ -95,7 +97,7 @@ func (f *Follower) State() State {
 	if s.Problem = s.problem(); !s.Connected {
 		s.Problem = cmp.Or(f.mu.outgrown, errNoUpstream) // without the addresses, because a readiness probe shows it to anyone
 	}
-	if _, lagging := f.Freshness.Age(); lagging && s.Problem == nil {
+	if _, lagging := f.Freshness.Age(); s.Problem == nil && (lagging || f.ReadOverdue != nil && f.ReadOverdue()) {
 		s.Problem = errLagging
 	}
 	return s

@@ -48,7 +48,7 @@ const startHint = "if the members are running, check that the address is a peer 
 // done, unless the members that respond reject the mirror.
 func (f *Follower) Start(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
-		up, err := f.seek(ctx, nil, false)
+		up, err := f.seek(ctx, nil, attempt > 0) // a lagging member is better than none
 		if up != nil {
 			f.follow(up)
 			f.Tasks.Go(f.probe)
@@ -88,8 +88,8 @@ func (f *Follower) run(ctx context.Context, current *upstream) {
 		if ctx.Err() != nil {
 			return
 		}
-		// A lagging member is better than none.
-		next, err := f.seek(ctx, current, attempt > 0 && current.ended())
+		// A lagging member is better than none, or than one that has no leader.
+		next, err := f.seek(ctx, current, attempt > 0 && !f.Leaders.HasLeader())
 		switch {
 		case next != nil:
 			current.leave()

@@ -1,16 +1,10 @@
 package mirror
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"net"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,8 +18,6 @@ import (
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/fsm"
-	"example.com/gstate/transport"
-	"example.com/gstate/tree"
 )
 
 // ServerOptions configures a Server.
@@ -264,150 +256,4 @@ func (s *Server) readLog(n *news) bool {
 		}
 	}
 	return true
-}
-
-// A mirror sends the RPCs of a member, but all of them to its own member. It prefixes each body with the
-// ID of the member that it is meant for. Relay lists the few that it may send.
-
-// relayBytes limits the writes that a member relays at once. A mirror retries a rejected batch.
-const relayBytes = 64 << 20
-
-// lastReadIndex, as the body of peer.KindReadIndex, asks for the member's last index instead of a new one.
-const lastReadIndex = 1
-
-func addressed(id string, body []byte) []byte {
-	return append(append(append(make([]byte, 0, 1+len(id)+len(body)), byte(len(id))), id...), body...)
-}
-
-// Relay serves a request of a mirror.
-func (s *Server) Relay(ctx context.Context, _ string, kind transport.Kind, request []byte) ([]byte, error) {
-	if len(request) == 0 || len(request) <= int(request[0]) {
-		return nil, fmt.Errorf("%w: a mirror's request lacks the member's ID", tree.ErrCorrupt)
-	}
-	id, body := string(request[1:1+int(request[0])]), request[1+int(request[0]):]
-	if !s.Members.Has(id) {
-		return nil, fmt.Errorf("%q is not a member", id)
-	}
-	switch kind {
-	case peer.KindForward:
-		defer s.relayed.Add(-int64(len(body)))
-		if s.relayed.Add(int64(len(body))) > relayBytes {
-			return nil, errors.New("the member is busy with the writes of other mirrors")
-		}
-		return s.Router.Relay(ctx, id, body, checkCommand)
-	case peer.KindReadIndex:
-		if len(body) == 1 && body[0] == lastReadIndex {
-			return s.Reads.RelayLast()
-		}
-		return s.Reads.Relay(ctx)
-	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindMirrors:
-		return s.Caller.Call(ctx, id, kind, body)
-	}
-	return nil, fmt.Errorf("a mirror may not send requests of kind %d", kind)
-}
-
-// ErrMembership rejects what only a member may do.
-var ErrMembership = fmt.Errorf("%w: a mirror cannot change the membership; send the request to a member", tree.ErrInvalid)
-
-// checkCommand rejects a command that sets the number of voters. Few commands contain the setting's
-// name, so the others are not decoded.
-func checkCommand(encoded []byte) error {
-	if !bytes.Contains(encoded, []byte("voters")) {
-		return nil
-	}
-	if command, err := fsm.DecodeCommand(encoded); err == nil && command.SetsVoters() {
-		return ErrMembership
-	}
-	return nil
-}
-
-// Report is cluster.MirrorReport.
-type Report struct {
-	ID         string        `json:"id"`
-	Member     string        `json:"member"`
-	Address    string        `json:"address"`
-	Version    string        `json:"version"`
-	KnownLevel fsm.Level     `json:"known_level"`
-	Revision   uint64        `json:"revision"`
-	Behind     uint64        `json:"behind"`
-	Delay      time.Duration `json:"delay_ns"`
-}
-
-// maxVersionBytes bounds the text that a mirror can put into a report.
-const maxVersionBytes = 256
-
-// registry lists the mirrors that are connected.
-type registry struct {
-	mu      sync.Mutex
-	mirrors map[*subscriber]struct{}
-}
-
-// subscriber is one mirror. The registry's mutex guards it.
-type subscriber struct {
-	report Report
-	// heard is the time of the last acknowledgement or completed snapshot.
-	heard time.Time
-}
-
-func (r *registry) add(report Report) *subscriber {
-	report.ID = strings.ToValidUTF8(report.ID, "?")
-	report.Version = strings.ToValidUTF8(report.Version[:min(len(report.Version), maxVersionBytes)], "?")
-	s := &subscriber{report, time.Now()}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mirrors[s] = struct{}{}
-	return s
-}
-
-func (r *registry) remove(s *subscriber) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.mirrors, s)
-}
-
-func (r *registry) count() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.mirrors)
-}
-
-// update records a sign of life from a mirror, and changes its report.
-func (r *registry) update(s *subscriber, change func(*Report)) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	change(&s.report)
-	s.heard = time.Now()
-}
-
-func (r *registry) silence(s *subscriber) time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return time.Since(s.heard)
-}
-
-// Reports returns the connected mirrors, sorted by ID.
-func (s *Server) Reports() (reports []Report) {
-	s.registry.mu.Lock()
-	defer s.registry.mu.Unlock()
-	for mirror := range s.registry.mirrors {
-		report := mirror.report
-		report.Delay = max(report.Delay, time.Since(mirror.heard)-s.Heartbeat) // an overdue acknowledgement
-		reports = append(reports, report)
-	}
-	slices.SortFunc(reports, func(a, b Report) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Address, b.Address)) })
-	return reports
-}
-
-// ServeReports responds to peer.KindMirrors.
-func (s *Server) ServeReports(context.Context, string, []byte) ([]byte, error) {
-	return json.Marshal(s.Reports())
-}
-
-// KnownLevel returns the highest feature level that all connected mirrors support.
-func (s *Server) KnownLevel() fsm.Level {
-	level := fsm.Level(math.MaxUint64)
-	for _, report := range s.Reports() {
-		level = min(level, report.KnownLevel)
-	}
-	return level
 }

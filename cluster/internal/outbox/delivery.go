@@ -18,6 +18,8 @@ import (
 type sessionState struct {
 	// session is the number of the open session, 0 when there is none.
 	session uint64
+	// opened is the result of the command that opened the session.
+	opened propose.Result
 	// sequence is the last sequence number assigned in the session.
 	// Invariant: sequence - floor(session) < fsm.MaxWindow, so every pending result is retained.
 	sequence uint64
@@ -140,7 +142,7 @@ func (o *Outbox) nextBatch(ctx context.Context) *batch {
 	}
 	waiting, cancel := context.WithDeadlineCause(ctx, deadline, errs.ErrNoLeader)
 	defer cancel()
-	if err := o.openSession(waiting); err != nil {
+	if err := o.openSession(ctx, waiting); err != nil {
 		if ctx.Err() == nil {
 			o.rejectOverdue()
 		}
@@ -209,35 +211,33 @@ func (o *Outbox) retire(b *batch) {
 	s.retired.Fire()
 }
 
-// openSession waits for a leader, and opens a session if there is none. A retry
+// openSession waits for a leader until waiting is done, and opens a session if there is none. A retry
 // after a lost response leaves an unused session behind, which is eventually
 // evicted.
-func (o *Outbox) openSession(ctx context.Context) error {
+func (o *Outbox) openSession(ctx, waiting context.Context) error {
 	o.mu.Lock()
-	open := o.mu.session.session != 0
+	open, opened := o.mu.session.session != 0, o.mu.session.opened
 	o.mu.Unlock()
-	if open {
-		_, err := o.opt.Leaders.Await(ctx)
-		return err
+	_, err := o.opt.Leaders.Await(waiting)
+	if err == nil && !open {
+		if opened, err = o.commit(ctx, waiting, fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)); err == nil {
+			o.mu.Lock()
+			o.mu.session.session, o.mu.session.sequence, o.mu.session.opened = opened.Answers[0].Detail, 0, opened
+			o.markUsed()
+			o.mu.Unlock()
+		}
 	}
-	result, err := o.commit(ctx, fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil))
 	if err == nil && o.opt.Level != nil && o.opt.Level() < fsm.StampLevel {
 		// A node that has just started does not know the level yet, and its first writes would have no author.
-		err = o.opt.Router.AwaitApplied(ctx, result)
+		err = o.opt.Router.AwaitApplied(waiting, opened)
 	}
-	if err != nil {
-		return err
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.mu.session.session, o.mu.session.sequence = result.Answers[0].Detail, 0
-	o.markUsed()
-	return nil
+	return err
 }
 
-// commit retries a command that is safe to repeat until it has a result or ctx is done.
-func (o *Outbox) commit(ctx context.Context, command []byte) (result propose.Result, err error) {
-	err = o.opt.Leaders.Retry(ctx, func(leader string) bool {
+// commit retries a command that is safe to repeat until it has a result or waiting is done. Only ctx
+// aborts an attempt. Otherwise a deadline would abort every attempt while commits are slow.
+func (o *Outbox) commit(ctx, waiting context.Context, command []byte) (result propose.Result, err error) {
+	err = o.opt.Leaders.Retry(waiting, func(leader string) bool {
 		var failure error
 		result, failure = o.opt.Router.Route(ctx, leader, [][]byte{command})
 		return failure == nil && len(result.Answers) == 1
@@ -396,7 +396,7 @@ func (o *Outbox) Outcome(ctx context.Context, id ID) (fsm.Answer, error) {
 			return fsm.Answer{}, context.Cause(ctx)
 		}
 	}
-	result, err := o.commit(ctx, propose.Resolve(id.Session, id.Sequence))
+	result, err := o.commit(ctx, ctx, propose.Resolve(id.Session, id.Sequence))
 	if err != nil {
 		return fsm.Answer{}, err
 	}

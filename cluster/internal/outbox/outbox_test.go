@@ -18,6 +18,13 @@ import (
 	"example.com/gstate/tree"
 )
 
+const (
+	retryInterval = time.Millisecond
+	// betweenRetries is a timeout that expires while no attempt is in flight. At a multiple of
+	// retryInterval, the deadline and an attempt would run in random order.
+	betweenRetries = 100*retryInterval + retryInterval/2
+)
+
 // scripted is a router whose responses the test controls.
 type scripted struct {
 	// attempt is called for each attempt, except those that open a session.
@@ -56,7 +63,7 @@ func (s *scripted) AwaitApplied(context.Context, propose.Result) error { return 
 func (s *scripted) ExplainWait(cause error) error                      { return cause }
 
 func (s *scripted) Retry(ctx context.Context, try func(string) bool) error {
-	for ; ; lifecycle.Sleep(ctx, time.Millisecond) {
+	for ; ; lifecycle.Sleep(ctx, retryInterval) {
 		if leader, err := s.Await(ctx); err != nil || try(leader) {
 			return err
 		}
@@ -65,7 +72,7 @@ func (s *scripted) Retry(ctx context.Context, try func(string) bool) error {
 
 func newOutbox(s *scripted) *Outbox {
 	return New(Options{
-		Leaders: s, Router: s, LeaderWait: time.Second, MaxBytes: QueuedBytes, CheckApply: func() error { return nil },
+		Leaders: s, Router: s, LeaderWait: time.Second, Account: newAccount(), CheckApply: func() error { return nil },
 		UnknownOutcome: func(id ID, cause error) error { return &unknownOutcome{id, cause} },
 	})
 }
@@ -169,7 +176,7 @@ func TestContextThatEnds(t *testing.T) {
 				return propose.Result{}, c.later
 			}}
 			withOutbox(t, router, func(t *testing.T, o *Outbox) {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), betweenRetries)
 				defer cancel()
 				_, err := o.Submit(ctx, fsm.KindApply, setBody(t))
 				if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errs.ErrOutcomeUnknown) != c.unknown {
@@ -186,6 +193,27 @@ func TestContextThatEnds(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestContextThatEndsDuringAnAttempt checks that the outcome is unknown while an attempt is in flight,
+// and that Outcome reports the write as canceled once that attempt is known not to have arrived.
+func TestContextThatEndsDuringAnAttempt(t *testing.T) {
+	router := &scripted{attempt: func(int, []fsm.Command) (propose.Result, error) {
+		time.Sleep(2 * time.Second)
+		return propose.Result{}, propose.NotProposed(errors.New("connection lost"))
+	}}
+	withOutbox(t, router, func(t *testing.T, o *Outbox) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := o.Submit(ctx, fsm.KindApply, setBody(t))
+		unknown, ok := errors.AsType[*unknownOutcome](err)
+		if !ok {
+			t.Fatalf("the outcome should be unknown: %v", err)
+		}
+		if answer, err := o.Outcome(t.Context(), unknown.ID); err != nil || answer.Code != fsm.CodeGivenUp {
+			t.Errorf("its outcome is %+v, %v", answer, err)
+		}
+	})
 }
 
 // TestAbandonedWriteIsResolved checks that an abandoned write cannot be applied much
@@ -205,7 +233,7 @@ func TestAbandonedWriteIsResolved(t *testing.T) {
 		return propose.Result{Answers: []fsm.Answer{{Code: fsm.CodeGivenUp}}}, nil
 	}}
 	withOutbox(t, router, func(t *testing.T, o *Outbox) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), betweenRetries)
 		defer cancel()
 		_, err := o.Submit(ctx, fsm.KindApply, setBody(t))
 		unknown, ok := errors.AsType[*unknownOutcome](err)
@@ -331,22 +359,6 @@ func TestWindowOfTheStateMachineIsNotExceeded(t *testing.T) {
 		synctest.Wait()
 		if n := returned.Load(); n != writes {
 			t.Errorf("%d of %d writes were answered", n, writes)
-		}
-	})
-}
-
-func TestFullQueueRejectsImmediately(t *testing.T) {
-	router := &scripted{attempt: func(_ int, commands []fsm.Command) (propose.Result, error) { return accepted(commands) }}
-	synctest.Test(t, func(t *testing.T) {
-		o := newOutbox(router) // run is not started
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		for range QueuedBytes / (1 << 20) {
-			go o.Submit(ctx, fsm.KindApply, make([]byte, 1<<20))
-		}
-		synctest.Wait()
-		if _, err := o.Submit(ctx, fsm.KindApply, []byte{0}); !errors.Is(err, errs.ErrBusy) {
-			t.Errorf("a write beyond the queue: %v, want ErrBusy", err)
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/histogram"
@@ -32,10 +33,6 @@ const (
 	// may exceed bytesInFlight.
 	batchesInFlight = propose.SlotsInFlight
 	bytesInFlight   = 5 << 20
-	// queuedWrites and QueuedBytes limit this node's write queue. Beyond them a
-	// write fails with ErrBusy.
-	queuedWrites = 1 << 16
-	QueuedBytes  = 64 << 20
 	// maxIndeterminateWrites is how many writes with an unknown outcome the node retains for
 	// Outcome. An older one is resolved through the leader, as another node would
 	// do.
@@ -45,7 +42,7 @@ const (
 // Outbox carries this node's writes to the leader. It numbers them in a replicated
 // session, sends them in batches, and retries a batch with the same sequence
 // numbers until it gets a response. The state machine applies each number once.
-// This file has the queue; delivery.go sends the batches.
+// This file has the callers' side, lanes.go orders the queued writes, and delivery.go sends the batches.
 type Outbox struct {
 	opt Options
 	// queued wakes Run. Its capacity is 1.
@@ -61,10 +58,8 @@ type Outbox struct {
 
 	mu struct {
 		sync.Mutex
-		// queue holds the writes that await a sequence number, in the order of sending.
-		queue []*write
-		// Invariant: bytes is the sum of len(w.body) over queue. Only putBack takes it beyond MaxBytes.
-		bytes int
+		// queue holds the writes that await a sequence number.
+		queue lanes
 		// callers is how many writes have not returned yet.
 		callers int
 		// idle fires when callers drops to 0.
@@ -90,8 +85,8 @@ type Options struct {
 	Level  func() fsm.Level
 	// LeaderWait is how long an unsent write may wait for a leader.
 	LeaderWait time.Duration
-	// MaxBytes limits the queue. It is QueuedBytes, or less on a node with little memory.
-	MaxBytes int
+	// Account is charged with the queued writes.
+	Account *account.Account
 	// CheckApply returns the reason that this node could not apply its own writes, such as a full
 	// disk, or nil. The outbox rejects writes for that reason.
 	CheckApply func() error
@@ -122,6 +117,9 @@ type write struct {
 	body   []byte
 	author string
 	since  time.Time
+	// lane and rejectable are the results of classify.
+	lane       lane
+	rejectable bool
 	// id is set when the write is numbered, and again if it is renumbered in a new
 	// session.
 	id ID
@@ -146,6 +144,7 @@ const (
 // New returns an outbox that sends nothing until Run is called.
 func New(opt Options) *Outbox {
 	o := &Outbox{opt: opt, queued: make(chan struct{}, 1), used: make(chan struct{})}
+	o.mu.queue.account = opt.Account
 	o.markUsed = sync.OnceFunc(func() { close(o.used) })
 	return o
 }
@@ -154,6 +153,7 @@ func New(opt Options) *Outbox {
 // ErrOutcomeUnknown if the command may have been applied.
 func (o *Outbox) Submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
 	w := &write{kind: kind, body: body, author: cmp.Or(author.Of(ctx), o.opt.Author), since: time.Now(), done: make(chan struct{})}
+	w.lane, w.rejectable = classify(kind, body)
 	if err := o.enqueue(w); err != nil {
 		o.report(ctx, Trace{Queued: w.since, Err: err})
 		return fsm.Answer{}, err
@@ -187,6 +187,7 @@ func (o *Outbox) await(ctx context.Context, w *write, trace *Trace) (fsm.Answer,
 	case <-ctx.Done():
 	}
 	if w.state.Swap(writeAbandoned) == writeWaiting {
+		o.noteAbandoned()
 		return fsm.Answer{}, o.opt.Leaders.ExplainWait(context.Cause(ctx))
 	}
 	o.retainIndeterminate(w)
@@ -203,14 +204,18 @@ func (o *Outbox) enqueue(w *write) error {
 	if err := o.opt.CheckApply(); err != nil {
 		return fmt.Errorf("%w: %w", errs.ErrBusy, err)
 	}
-	if len(o.mu.queue) >= queuedWrites || o.mu.bytes+len(w.body) > o.opt.MaxBytes {
-		return fmt.Errorf("%w: write queue is full: %d writes and %d bytes are queued, the limits are %d and %d; retry later", errs.ErrBusy, len(o.mu.queue), o.mu.bytes, queuedWrites, o.opt.MaxBytes)
+	if err := o.mu.queue.push(w); err != nil {
+		return err
 	}
-	o.mu.queue = append(o.mu.queue, w)
-	o.mu.bytes += len(w.body)
 	o.mu.callers++
 	lifecycle.Wake(o.queued)
 	return nil
+}
+
+func (o *Outbox) noteAbandoned() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.mu.queue.noteAbandoned()
 }
 
 func (o *Outbox) leave() {
@@ -235,7 +240,7 @@ func (o *Outbox) Used() <-chan struct{} { return o.used }
 func (o *Outbox) Waiting() (writes, bytes int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return len(o.mu.queue), o.mu.bytes
+	return o.mu.queue.len(), o.mu.queue.bytes
 }
 
 // take removes up to one batch of the oldest writes from the queue, dropping
@@ -243,21 +248,7 @@ func (o *Outbox) Waiting() (writes, bytes int) {
 func (o *Outbox) take() []*write {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	var taken []*write
-	bytes, seen := 0, 0
-	for _, w := range o.mu.queue {
-		if len(taken) == batchCommands || bytes+len(w.body) > batchBytes && bytes > 0 {
-			break
-		}
-		seen++
-		o.mu.bytes -= len(w.body)
-		if w.state.Load() != writeAbandoned {
-			taken = append(taken, w)
-			bytes += len(w.body)
-		}
-	}
-	o.mu.queue = slices.Delete(o.mu.queue, 0, seen)
-	return taken
+	return o.mu.queue.take()
 }
 
 // putBack returns writes to the head of the queue to be renumbered. Writes
@@ -267,13 +258,12 @@ func (o *Outbox) putBack(writes []*write) {
 	defer o.mu.Unlock()
 	writes = slices.DeleteFunc(writes, func(w *write) bool {
 		if w.state.CompareAndSwap(writeSent, writeWaiting) {
-			o.mu.bytes += len(w.body)
 			return false
 		}
 		w.finish(fsm.Answer{Code: fsm.CodeGivenUp}, nil)
 		return true
 	})
-	o.mu.queue = slices.Insert(o.mu.queue, 0, writes...)
+	o.mu.queue.putBack(writes)
 	lifecycle.Wake(o.queued)
 }
 
@@ -295,24 +285,13 @@ func (o *Outbox) Drain(ctx context.Context) {
 func (o *Outbox) oldest() (since time.Time, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.mu.queue) == 0 {
-		return time.Time{}, false
-	}
-	return o.mu.queue[0].since, true
+	return o.mu.queue.oldest()
 }
 
 // reject fails the queued writes for which match is true. None of them has been sent.
 func (o *Outbox) reject(match func(*write) bool, err error) {
 	o.mu.Lock()
-	var rejected []*write
-	o.mu.queue = slices.DeleteFunc(o.mu.queue, func(w *write) bool {
-		if !match(w) {
-			return false
-		}
-		rejected = append(rejected, w)
-		o.mu.bytes -= len(w.body)
-		return true
-	})
+	rejected := o.mu.queue.remove(match)
 	o.mu.Unlock()
 	for _, w := range rejected {
 		w.finish(fsm.Answer{}, err)

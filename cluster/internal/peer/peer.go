@@ -164,7 +164,11 @@ func Reachable(ctx context.Context, t Caller, id string) bool {
 //	KindDiskFull      empty (its disk is full)   empty
 //	KindIdentity      empty                      the receiver's identity (package bootid), or empty
 //	KindBackup        empty                      the last automatic backup, as JSON
-//	KindQuorum        voters' IDs, as JSON       empty if the receiver reaches a quorum without them, else an error
+//	KindQuorum        voters' IDs, as JSON       empty if the receiver would win an election without them, else an error
+//	KindWriteTime     empty                      the duration of a write to the stable store, in microseconds
+//	KindEmptyStore    probe file's number or 0,  0 no store, 1 the store is empty and holds the probe, or 2 the
+//	                  whether the sender started receiver has started without data; else an error with the objection
+//	KindAnnounce *    the sender's cluster, JSON as for KindOrigin
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -193,6 +197,9 @@ const (
 	KindIdentity     transport.Kind = 36
 	KindBackup       transport.Kind = 40
 	KindQuorum       transport.Kind = 41
+	KindWriteTime    transport.Kind = 45
+	KindEmptyStore   transport.Kind = 46
+	KindAnnounce     transport.Kind = 50
 )
 
 // EncodeNumbers encodes the numbers as consecutive uvarints.

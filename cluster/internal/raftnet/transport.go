@@ -24,6 +24,7 @@ import (
 
 // Options configures a Transport.
 type Options struct {
+	Self    string
 	Stream  raft.StreamLayer
 	Raft    *raftstate.Ref
 	Stores  *storage.Stores
@@ -37,10 +38,10 @@ type Options struct {
 	DialPipeline func(ctx context.Context, id string) (net.Conn, error)
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
-	// WarnAfter is how long a member may be unreachable before that is logged.
-	WarnAfter       time.Duration
-	Tasks           *lifecycle.Group
-	Log, RaftLogger hclog.Logger
+	// A member that is unreachable for HeartbeatTimeout is logged.
+	HeartbeatTimeout, ElectionTimeout time.Duration
+	Tasks                             *lifecycle.Group
+	Log, RaftLogger                   hclog.Logger
 }
 
 // Transport runs raft.NetworkTransport over the node's port, with four additions. The node can
@@ -50,9 +51,10 @@ type Options struct {
 // Members are addressed by ID; package transport resolves the current address on each dial.
 type Transport struct {
 	*raft.NetworkTransport
-	opt      Options
-	requests chan raft.RPC
-	peers    *peerTracker
+	opt        Options
+	requests   chan raft.RPC
+	peers      *peerTracker
+	abstention *abstention
 	// pipelines are this node's as a leader. pipelined carries the requests from another leader's.
 	pipelines pipelines
 	pipelined chan raft.RPC
@@ -83,7 +85,8 @@ func New(opt Options) *Transport {
 		}),
 		opt:        opt,
 		requests:   make(chan raft.RPC),
-		peers:      &peerTracker{log: opt.Log, warnAfter: opt.WarnAfter},
+		peers:      &peerTracker{log: opt.Log, warnAfter: opt.HeartbeatTimeout},
+		abstention: &abstention{self: opt.Self, heartbeatTimeout: opt.HeartbeatTimeout, electionTimeout: opt.ElectionTimeout},
 		pipelines:  pipelines{open: make(map[raft.ServerID]*pipeline.Sender), dialing: make(map[raft.ServerID]chan net.Conn)},
 		pipelined:  make(chan raft.RPC),
 		heartbeats: make(chan raft.RPC, 1),

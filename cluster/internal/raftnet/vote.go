@@ -35,8 +35,12 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	return err
 }
 
+// RequestPreVote begins every campaign, except that of a leadership transfer.
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if err := cmp.Or(t.mayCampaign(), t.checkReceiver(id)); err != nil {
+		return err
+	}
+	if err := t.checkAbstention(); err != nil {
 		return err
 	}
 	err := t.NetworkTransport.RequestPreVote(id, target, args, resp)

@@ -96,3 +96,23 @@ func TestReadNeedsAQuorumInTheLeadersTerm(t *testing.T) {
 		})
 	}
 }
+
+func TestReadIsOverdueWhileItsRequestHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader, n := newReader(t, "x", "abc", false)
+		n.Script[peer.KindReadIndex] = func(context.Context, string, []byte) ([]byte, error) {
+			time.Sleep(reader.Freshness.Limit + 2*time.Second)
+			return peer.EncodeNumbers(0), nil
+		}
+		time.Sleep(time.Minute) // idle time does not count
+		n.Tasks.Go(func(ctx context.Context) { _, _ = reader.Read(ctx) })
+		for _, step := range []struct {
+			after time.Duration
+			want  bool
+		}{{reader.Freshness.Limit - time.Second, false}, {2 * time.Second, true}, {2 * time.Second, false}} {
+			if time.Sleep(step.after); reader.Overdue() != step.want {
+				t.Errorf("after another %v, Overdue is %t", step.after, !step.want)
+			}
+		}
+	})
+}

@@ -85,6 +85,14 @@ func (r *Reader) Recent(staleness time.Duration) (state fsm.State, ok bool) {
 	return state, state.Index >= proof.index && r.Tasks.Context().Err() == nil
 }
 
+// Overdue reports whether the request for a read index that is in progress began more than Freshness.Limit ago.
+// A mirror's probes do not show that, because they do not wait for its readers' requests. It does not block.
+func (r *Reader) Overdue() bool {
+	r.rounds.mu.Lock()
+	defer r.rounds.mu.Unlock()
+	return r.rounds.mu.asking && time.Since(r.rounds.mu.began) > r.Freshness.Limit
+}
+
 // askReadIndex retries until it has a read index or ctx is done.
 func (r *Reader) askReadIndex(ctx context.Context) (index uint64, err error) {
 	err = r.Leaders.Retry(ctx, func(leader string) bool {
@@ -204,8 +212,9 @@ type rounds struct {
 		sync.Mutex
 		// next is the round that has not started yet, or nil if no reader waits.
 		next *round
-		// asking reports that a round is in progress.
+		// asking reports that a round is in progress, and began is when that round began.
 		asking bool
+		began  time.Time
 	}
 }
 
@@ -246,8 +255,10 @@ func (r *rounds) await(ctx context.Context) (uint64, error) {
 func (r *rounds) join() *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.mu.asking = r.mu.asking || r.start(r.run); !r.mu.asking {
-		return nil
+	if !r.mu.asking {
+		if r.mu.asking, r.mu.began = r.start(r.run), time.Now(); !r.mu.asking {
+			return nil
+		}
 	}
 	if r.mu.next == nil {
 		r.mu.next = &round{done: make(chan struct{})}
@@ -259,8 +270,7 @@ func (r *rounds) join() *round {
 // run runs rounds while there are readers. It lets all readers of a round run
 // before it starts the next, so that they can share that one too.
 func (r *rounds) run(ctx context.Context) {
-	for current := r.take(); current != nil; current = r.take() {
-		began := time.Now()
+	for current, began := r.take(); current != nil; current, began = r.take() {
 		current.index, current.err = r.ask(ctx)
 		if current.err == nil {
 			r.confirmed.Store(&confirmation{at: began, index: current.index})
@@ -270,11 +280,11 @@ func (r *rounds) run(ctx context.Context) {
 	}
 }
 
-// take starts the next round, or returns nil if no reader is waiting.
-func (r *rounds) take() *round {
+// take starts the next round and returns it with the current time, or returns nil if no reader is waiting.
+func (r *rounds) take() (*round, time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next := r.mu.next
-	r.mu.next, r.mu.asking = nil, next != nil
-	return next
+	r.mu.next, r.mu.asking, r.mu.began = nil, next != nil, time.Now()
+	return next, r.mu.began
 }

@@ -1,7 +1,9 @@
 package reconfig
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -40,6 +42,8 @@ type health struct {
 	// eligibleSince is since when the member has continuously been a reachable, caught-up
 	// non-voter that is willing to vote, or zero.
 	eligibleSince time.Time
+	// passedOver is when the member was last found unfit to vote, or zero.
+	passedOver time.Time
 }
 
 // RunAutopilot polls the members and adjusts the voters while this node is the leader.
@@ -55,13 +59,44 @@ func (m *Manager) RunAutopilot(ctx context.Context) {
 
 // adjustVoters makes at most one promotion or demotion.
 func (m *Manager) adjustVoters(ctx context.Context, members []health) {
-	next, ok := nextVoterChange(members, m.WantedVoters(), time.Now(), m.ReplaceAfter)
+	wanted, now := m.WantedVoters(), time.Now()
+	next, ok := nextVoterChange(members, wanted, now, m.ReplaceAfter)
 	if !ok {
 		return
 	}
-	if _, err := m.changeAsLeader(ctx, next); err != nil {
+	var spare *health
+	var err error
+	if voters := m.Members.Voters(); next.Action == Promote || len(voters) <= wanted {
+		ready := eligible(members, now, m.ReplaceAfter)
+		if len(ready) == 0 {
+			return // the voters have changed since the poll
+		}
+		spare = ready[0]
+		err = m.checkSpare(ctx, spare.id, voters, next)
+	}
+	if err == nil {
+		_, err = m.changeAsLeader(ctx, next)
+	}
+	if err != nil {
+		if spare != nil {
+			spare.passedOver = now
+		}
 		m.Log.Warn("failed to change the voters; retrying", "change", next.Action, "member", next.Member, "error", err)
 	}
+}
+
+// checkSpare returns an error if next, which promotes spare or makes room for it, could leave the cluster
+// worse off. A dead voter may return, so it keeps its vote unless spare can take it now. And a cluster
+// whose quorum is fast enough to elect a leader must not come to depend on a slow disk.
+func (m *Manager) checkSpare(ctx context.Context, spare string, voters []string, next Change) error {
+	after := append(slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return id == next.Member }), spare)
+	if err := m.Peers.Quorum(ctx, after, m.votesInTime); err != nil && m.Peers.Quorum(ctx, voters, m.votesInTime) == nil {
+		return fmt.Errorf("with %q as a voter, no quorum could elect a leader: %w", spare, err)
+	}
+	if next.Action == Demote {
+		return m.awaitCaughtUp(ctx, spare)
+	}
+	return nil
 }
 
 // pollHealth polls all members' progress concurrently, and returns previous updated with the results. It
@@ -115,25 +150,32 @@ func (h health) afterPoll(now memberProgress, err error, goal uint64, at time.Ti
 // need a larger quorum.
 func nextVoterChange(members []health, wanted int, now time.Time, replaceAfter time.Duration) (Change, bool) {
 	var voters int
-	var ready []string
 	var dead string
 	for _, h := range members {
-		switch {
-		case h.voter:
+		if h.voter {
 			voters++
 			if !h.self && now.Sub(h.lastResponse) > replaceAfter && now.Sub(h.firstPolled) > replaceAfter {
 				dead = h.id
 			}
-		case !h.eligibleSince.IsZero() && now.Sub(h.eligibleSince) >= min(promotionDelay, replaceAfter):
-			ready = append(ready, h.id)
 		}
 	}
-	slices.Sort(ready)
-	switch {
+	switch ready := eligible(members, now, replaceAfter); {
 	case dead != "" && (len(ready) > 0 || voters > wanted):
 		return Change{Action: Demote, Member: dead}, true
 	case voters < wanted && (len(ready) > 1 || len(ready) == 1 && voters%2 == 0):
-		return Change{Action: Promote, Member: ready[0]}, true
+		return Change{Action: Promote, Member: ready[0].id}, true
 	}
 	return Change{}, false
+}
+
+// eligible returns the non-voters that may be promoted, in order. A member that was passed over goes
+// to the back, so that it does not block the others.
+func eligible(members []health, now time.Time, replaceAfter time.Duration) (ready []*health) {
+	for i, h := range members {
+		if !h.voter && !h.eligibleSince.IsZero() && now.Sub(h.eligibleSince) >= min(promotionDelay, replaceAfter) {
+			ready = append(ready, &members[i])
+		}
+	}
+	slices.SortFunc(ready, func(a, b *health) int { return cmp.Or(a.passedOver.Compare(b.passedOver), cmp.Compare(a.id, b.id)) })
+	return ready
 }

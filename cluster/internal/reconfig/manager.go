@@ -58,6 +58,8 @@ type Options struct {
 	ConfirmLeadership func(ctx context.Context) (readIndex uint64, err error)
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
+	// TimeWrite is storage.Prober.TimeWrite.
+	TimeWrite func(ctx context.Context, limit time.Duration) (time.Duration, error)
 	// WantedVoters returns the number of voters that the autopilot maintains.
 	WantedVoters func() int
 	Nonvoter     bool
@@ -183,7 +185,7 @@ func (m *Manager) changeAsLeader(ctx context.Context, c Change) (Result, error) 
 func (m *Manager) runChangeSteps(ctx context.Context, c Change) error {
 	switch c.Action {
 	case Transfer:
-		return m.transfer(ctx, c.Member, m.ElectionTimeout)
+		return m.transfer(ctx, c)
 	case Readmit:
 		return m.writeReadmission(ctx, c)
 	}
@@ -325,6 +327,8 @@ type Change struct {
 	// Since is the index of a configuration that was committed before the request
 	// was sent. 0 means that the request never becomes outdated.
 	Since uint64 `json:"since,omitempty"`
+	// stopping reports, for Transfer, that this node is about to stop. It is never sent.
+	stopping bool
 }
 
 // changeAction names the desired state. See package bootstrap for the purpose of Readmit.

@@ -119,7 +119,7 @@ func (m *Manager) canLose(ctx context.Context, configuration raft.Configuration,
 	if id != m.Self {
 		return nil
 	}
-	if err := m.transfer(ctx, "", m.ElectionTimeout); err != nil {
+	if err := m.transfer(ctx, Change{Action: Transfer}); err != nil {
 		return err
 	}
 	return leadership.ErrNotLeading

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -34,6 +33,7 @@ type logStore struct {
 	sticky *stickyError
 	// writes records the latency of StoreLogs, including the fsync.
 	writes histogram.Histogram
+	timer  writeTimer
 	// deleting and deleted count the DeleteRange calls that have started and finished.
 	deleting, deleted atomic.Uint64
 
@@ -42,9 +42,6 @@ type logStore struct {
 		lastIndex uint64
 		stored    lifecycle.Signal // fires when lastIndex changes
 		sizes     logSizeIndex
-		// began is the start of the write in progress, or zero. The last one ended at ended.
-		began, ended time.Time
-		took         time.Duration
 	}
 }
 
@@ -73,34 +70,13 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	for i, entry := range logs {
 		stored[i] = logfile.ChecksummedEntry(entry)
 	}
-	began := time.Now()
-	s.mu.Lock()
-	s.mu.began = began
-	s.mu.Unlock()
+	s.timer.begin()
 	err := s.sticky.guard(func() error { return s.LogStore.StoreLogs(stored) })
-	s.mu.Lock()
-	s.mu.began, s.mu.ended, s.mu.took = time.Time{}, time.Now(), time.Since(began)
-	s.writes.ObserveDuration(s.mu.took, 1)
-	s.mu.Unlock()
+	s.writes.ObserveDuration(s.timer.end(), 1)
 	if err == nil && len(logs) > 0 {
 		s.append(logs)
 	}
 	return err
-}
-
-// WriteDelay returns how long the log's write in progress or its last write has taken. The last one counts
-// only for as long again, so that one stall does not mark an idle node as slow for good.
-func (s *Stores) WriteDelay() (delay time.Duration) {
-	mu := &s.stored.mu
-	mu.Lock()
-	defer mu.Unlock()
-	if time.Since(mu.ended) < mu.took {
-		delay = mu.took
-	}
-	if !mu.began.IsZero() {
-		delay = max(delay, time.Since(mu.began))
-	}
-	return delay
 }
 
 // append records that logs were stored.

@@ -21,6 +21,7 @@ import (
 	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/logfile"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/fsync"
 	"example.com/gstate/tree"
 )
 
@@ -118,7 +119,7 @@ func removeUnfinished(dir string) error {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, datadir.SnapshotsDir, entry.Name())))
 		}
 	}
-	if err = errors.Join(err, datadir.SyncDir(filepath.Join(dir, datadir.SnapshotsDir))); err != nil {
+	if err = errors.Join(err, fsync.Dir(filepath.Join(dir, datadir.SnapshotsDir))); err != nil {
 		return fmt.Errorf("snapshots: %w", err)
 	}
 	return nil

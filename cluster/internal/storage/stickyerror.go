@@ -41,13 +41,18 @@ func (s *stickyError) state() (failed <-chan struct{}, err error) {
 // guard runs one storage write under diskTimeout and records its failure. After a failure it
 // returns the sticky error without running the write.
 func (s *stickyError) guard(change func() error) error {
+	defer s.watchdog(diskTimeout).Stop()
+	return s.run(change)
+}
+
+// run is like guard, but has no timeout.
+func (s *stickyError) run(change func() error) error {
 	_, err := s.state()
 	if err != nil {
 		return err
 	}
 	s.writes.Add(1)
 	defer s.writes.Add(-1)
-	defer s.watchdog(diskTimeout).Stop()
 	if err = change(); err != nil {
 		err = s.fail(err)
 	}

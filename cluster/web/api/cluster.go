@@ -74,11 +74,14 @@ type Memory struct {
 	Limit int64 `json:"limit"`
 	// LimitedBy is the ID of the member whose budget sets Limit.
 	LimitedBy string `json:"limited_by"`
+	// OlderRelease reports that State is the size in an older release, which that member or one
+	// of its mirrors runs, or may run if the member is unreachable.
+	OlderRelease bool `json:"older_release,omitempty"`
 }
 
 // WorkMemory is the memory that a node's work holds beside the state, in bytes.
 type WorkMemory struct {
-	// Used is the sum of the six kinds below. Work waits or gets [CodeBusy] beyond Limit.
+	// Used is the sum of the kinds below. Work waits or gets [CodeBusy] beyond Limit.
 	Used  int64 `json:"used"`
 	Limit int64 `json:"limit"`
 	// Watches covers watches, views and indexes. Queries covers results that are being computed or sent.
@@ -90,6 +93,9 @@ type WorkMemory struct {
 	// Bodies covers request bodies, and Snapshots the snapshots and backups in transfer.
 	Bodies    int64 `json:"bodies"`
 	Snapshots int64 `json:"snapshots"`
+	// Writes covers the writes that are queued for the leader, and Keys the stored idempotency keys.
+	Writes int64 `json:"writes"`
+	Keys   int64 `json:"keys"`
 	// Waiting is the number of requests that wait for memory.
 	Waiting int `json:"waiting"`
 }

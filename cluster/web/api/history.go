@@ -77,6 +77,10 @@ type Revert struct {
 	// their paths existed at Target.
 	Persisted int `json:"persisted,omitempty"`
 	Leased    int `json:"leased,omitempty"`
+	// Kept lists up to 100 of the recipes that have changed since Target and that the revert leaves alone.
+	// KeptOmitted counts the others.
+	Kept        []KeptRecipe `json:"kept,omitempty"`
+	KeptOmitted int          `json:"kept_omitted,omitempty"`
 	// Missing reports that the item exists at neither revision.
 	Missing bool `json:"missing,omitempty"`
 }

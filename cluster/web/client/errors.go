@@ -2,10 +2,12 @@ package client
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"example.com/gstate/cluster/web/api"
@@ -117,10 +119,24 @@ type lostError struct {
 }
 
 func (e *lostError) Error() string {
-	if e.write {
-		return fmt.Sprintf("outcome unknown, the response was lost: %s: %v", e.base, e.err)
+	cause := e.err.Error()
+	if errors.Is(e.err, context.DeadlineExceeded) {
+		cause = "timed out waiting for the response"
 	}
-	return e.base + ": " + e.err.Error()
+	if e.write {
+		return fmt.Sprintf("outcome unknown, the response was lost: %s: %s", e.base, cause)
+	}
+	return e.base + ": " + cause
+}
+
+// TimedOut reports whether a request was sent to a node, and the timeout passed before the response
+// arrived. It is false if the node itself reported the timeout, which is [ErrTimeout].
+func TimedOut(err error) bool {
+	if all, ok := errors.AsType[*unreachableError](err); ok {
+		return slices.ContainsFunc(*all, TimedOut)
+	}
+	lost, ok := errors.AsType[*lostError](err)
+	return ok && errors.Is(lost.err, context.DeadlineExceeded)
 }
 
 func (e *lostError) Unwrap() error { return e.err }
@@ -133,7 +149,11 @@ func (e *lostError) Is(target error) bool {
 type unreachableError []error
 
 func (e unreachableError) Error() string {
-	return "no node could be reached: " + strings.ReplaceAll(errors.Join(e...).Error(), "\n", "; ")
+	summary := "no node could be reached: "
+	if TimedOut(&e) {
+		summary = "no node responded in time: "
+	}
+	return summary + strings.ReplaceAll(errors.Join(e...).Error(), "\n", "; ")
 }
 
 func (e unreachableError) Unwrap() []error { return e }

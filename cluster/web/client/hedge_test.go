@@ -95,3 +95,22 @@ func TestCallsHaveTheWholeTimeoutHoweverManyAddressesThereAre(t *testing.T) {
 		})
 	}
 }
+
+func TestTimeoutIsNotReportedAsAnUnreachableNode(t *testing.T) {
+	never, refusing := slowNode{after: time.Hour}, slowNode{}
+	for want, nodes := range map[string][]slowNode{
+		"http://a: timed out waiting for the response":     {never},
+		"no node responded in time: http://a: timed out":   {never, never},
+		"no node responded in time: http://a: connection ": {refusing, never},
+		"no node could be reached: http://a: connection ":  {refusing, refusing},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, _ := slowClient(time.Second, nodes...)
+			c.untraced = true
+			_, err := c.Revert(t.Context(), nil, ExactRevision(1), DryRun())
+			if err == nil || !strings.HasPrefix(err.Error(), want) || TimedOut(err) != slices.Contains(nodes, never) || errors.Is(err, ErrOutcomeUnknown) {
+				t.Errorf("got %v, want %s", err, want)
+			}
+		})
+	}
+}

@@ -18,8 +18,9 @@
 //
 // A caller is identified by the hash of its bearer token ([NewToken], [SumOf]), by
 // the name in its client certificate ([certs.Client]), or by either if both are
-// given. "may" maps paths, in the syntax of [tree.ParsePath], to "read", "write" or
-// "admin"; "" is the root. A grant covers the item and its descendants. There are
+// given. "may" maps paths, in the syntax of [tree.ParsePath], to "read", "write",
+// "declare" or "admin", each of which includes those before it; "" is the root.
+// A grant covers the item and its descendants. There are
 // no deny rules, and anything not granted is denied.
 //
 // See "Access control" in docs/http-api.md for the permission that each request

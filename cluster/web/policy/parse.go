@@ -19,7 +19,7 @@ import (
 const sumPrefix = "sha256:"
 
 // rights lists the permissions that a policy can grant.
-var rights = []web.Right{web.Read, web.Write, web.Admin, web.Metrics}
+var rights = []web.Right{web.Read, web.Write, web.Declare, web.Admin, web.Metrics}
 
 // Parse parses a policy in the format shown in the package documentation: JSON if it
 // begins with a brace, and YAML otherwise. content is UTF-8 or UTF-16, with or without
@@ -128,7 +128,7 @@ func (r reader) grant(path string) (made grant, err error) {
 	}
 	at := slices.IndexFunc(rights, func(right web.Right) bool { return right.String() == text })
 	if at < 0 {
-		return made, fmt.Errorf("unknown permission %.20q, expected read, write, admin or metrics", text)
+		return made, fmt.Errorf("unknown permission %.20q, expected read, write, declare, admin or metrics", text)
 	}
 	if made.right = rights[at]; made.right == web.Metrics && path != "" {
 		return made, errors.New(`the permission "metrics" can be granted only on the root, ""`)

@@ -100,10 +100,14 @@ func (p *Policy) byToken(sum Sum) (*caller, error) {
 	return found, nil
 }
 
+// levels has the permissions that include those before them.
+var levels = []web.Right{web.Read, web.Write, web.Declare, web.Admin}
+
 // may implements web.Rights. There are no deny rules: a grant covers the whole subtree.
 func (c *caller) may(right web.Right, path tree.Path) bool {
 	return slices.ContainsFunc(c.grants, func(g grant) bool {
-		included := g.right == right || g.right > right && g.right != web.Metrics
+		asked := slices.Index(levels, right)
+		included := g.right == right || asked >= 0 && slices.Index(levels, g.right) > asked
 		return included && path.HasPrefix(g.path)
 	})
 }

@@ -124,7 +124,7 @@ func TestParseRejectsWithTheLine(t *testing.T) {
 		{"{\n\"a\": {\n\"certificate\": \"x\"", `line 3, column 19: "a": unexpected EOF`},
 		{"{\n\"a\": {\"certificate\": \"x\"}\n}\n1", "line 4, column 1: unexpected data after the policy object"},
 		{"{\n\"a\": {\"may\": {\"\": \"read\"}}}", `line 2: "a": expected "token", "certificate" or both`},
-		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u\": \"read\",\n\"v\": \"raed\"}}}", `line 3: "a": "may": "v": unknown permission "raed", expected read, write, admin or metrics`},
+		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u\": \"read\",\n\"v\": \"raed\"}}}", `line 3: "a": "may": "v": unknown permission "raed", expected read, write, declare, admin or metrics`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u..v\": \"read\"}}}", `line 2: "a": "may": "u..v": path byte 2`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"mya\": {}}}", `line 2: "a": "mya": unknown field, expected "token", "certificate" or "may"`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"certificate\": \"y\"}}", `line 2: "a": "certificate" appears twice`},

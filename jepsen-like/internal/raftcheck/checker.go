@@ -51,6 +51,9 @@ func (v Violation) String() string {
 // Checker checks the nodes of one cluster. The zero value is ready to use, and is safe for
 // concurrent use. Its memory grows with the number of entries.
 type Checker struct {
+	// KeepData makes the checker keep the entries themselves, for Log. Set it before the first Observe.
+	KeepData bool
+
 	// mu guards the fields below, and those of each process.
 	mu sync.Mutex
 	// processes holds the newest process of each node.
@@ -62,6 +65,8 @@ type Checker struct {
 	committed     map[uint64]committedEntry
 	lastCommitted uint64
 	violations    []Violation
+	// data holds the stored entries if KeepData is set.
+	data map[position]*raft.Log
 }
 
 type position struct{ index, term uint64 }
@@ -117,6 +122,7 @@ func (c *Checker) start(node string, poll func() progress) *process {
 	defer c.mu.Unlock()
 	if c.leaders == nil {
 		c.leaders, c.stored, c.committed = map[uint64]string{}, map[position]storedEntry{}, map[uint64]committedEntry{}
+		c.data = map[position]*raft.Log{}
 	}
 	c.refreshAll()
 	p := &process{checker: c, node: node, poll: poll, seen: progress{snapshot: poll().snapshot}, log: map[uint64]entry{}}
@@ -140,6 +146,27 @@ func (c *Checker) Observed() (elections, commits int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.leaders), len(c.committed)
+}
+
+// Log returns a node's log from index 1, including the entries that its snapshot covers and those
+// that are not committed. For a name that is no node's, it returns the committed entries. It needs
+// KeepData, and ends before the first entry that the checker has not seen.
+func (c *Checker) Log(node string) (logs []*raft.Log) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.refreshAll()
+	at := slices.IndexFunc(c.processes, func(p *process) bool { return p.node == node })
+	for index := uint64(1); ; index++ {
+		term := c.committed[index].term
+		if at >= 0 && index > c.processes[at].seen.snapshot {
+			term = c.processes[at].log[index].term
+		}
+		log := c.data[position{index, term}]
+		if log == nil {
+			return logs
+		}
+		logs = append(logs, log)
+	}
 }
 
 func (c *Checker) report(rule Rule, format string, args ...any) {
@@ -232,6 +259,11 @@ func (p *process) stored(logs []*raft.Log) {
 			}
 			p.log[log.Index] = e.entry
 			at := position{log.Index, log.Term}
+			if c.KeepData && c.data[at] == nil {
+				kept := *log
+				kept.Data = slices.Clone(log.Data)
+				c.data[at] = &kept
+			}
 			switch first, known := c.stored[at]; {
 			case known && first.entry != e.entry:
 				c.report(LogMatching, "node %s stored %v at index %d; expected %v, which node %s stored",

@@ -4,6 +4,14 @@ package rules
 // Guarantee returns what must hold for the named rule, or "" if the rule is unknown.
 func Guarantee(rule string) string { return guarantees[rule] }
 
+// Label returns a rule's name in text for people. JSON and the mutants' headers use the rule itself.
+func Label(rule string) string {
+	if rule == "witness" {
+		return "replay"
+	}
+	return rule
+}
+
 var guarantees = map[string]string{
 	"agreement":    "All nodes end with the same tree.",
 	"availability": "Write outages are bounded.",
@@ -46,12 +54,16 @@ var guarantees = map[string]string{
 	"history":   "Reads of earlier revisions and resumed watches match a replay of the Raft log.",
 	"registers": "The history of each register is linearizable.",
 
+	// The kind of simulated run that loses the cluster.
+	"disasters": "Across recoveries and restores, revisions and fencing tokens increase, the state is one that a cluster had, " +
+		"a keyed write is applied at most once, and a revert returns to a real past without breaking a lock.",
+
 	// Kinds of simulated runs that use package recipe.
 	"elections":  "An election has one leader, which its observers see and whose successors fence it.",
 	"ids":        "IDs are unique, and those of one generator increase.",
 	"partitions": "Each partition has one owner, and the instances own equal parts after as few moves as possible.",
 	"schedules":  "Each scheduled time fires in order, never early, and commits its writes exactly once.",
-	"tasks":      "A task is never early, has one worker, and is delivered until it is acknowledged once.",
+	"tasks":      "A task is never early, has one worker, and is delivered until it is acknowledged once. A graceful stop uses no delivery.",
 	"reactions":  "One instance at a time handles every change, in order and at least once.",
 	"rwlocks":    "A read-write lock has one writer or only readers, in the order of their arrival.",
 	"semaphores": "A semaphore grants all its permits and no more, and fences former holders.",

@@ -68,12 +68,13 @@ export class History {
     const path = pathText(this.#path);
     const send = (more) => post('v1/history/revert?' + new URLSearchParams({ path, rev, timeout: '1m', ...more }));
     try {
-      const { revision, changes, omitted = 0, skipped, persisted = 0, leased } = await send({ 'dry-run': true });
+      const { revision, changes, omitted = 0, skipped, persisted = 0, leased, kept = [], kept_omitted: more = 0 } = await send({ 'dry-run': true });
       const lines = changes.slice(0, shownDifferences).map((change) =>
         `${shownPath(parsePath(change.path))}: ${'old' in change ? cut(change.old) : 'missing'} → ${'new' in change ? cut(change.new) : 'removed'}`);
       const total = changes.length + omitted + persisted;
       const note = [['Not brought back', skipped], ['Permanent again', persisted], ['Still temporary', leased]]
-        .map(([label, n]) => n ? ` ${label}: ${count(n, 'leased or ephemeral item')}.` : '').join('');
+        .map(([label, n]) => n ? ` ${label}: ${count(n, 'leased or ephemeral item')}.` : '').join('') +
+        (kept.length ? ` Left alone: ${count(kept.length + more, 'recipe')}. Revert a recipe's own path to take it back.` : '');
       if (!total) return write(this.outcome, 'There is nothing to revert.' + note);
       if (!confirm([`Revert ${path ? shownPath(parsePath(path)) : 'the whole tree'} to revision ${rev}? This makes ${count(total, 'change')}.${note}`, ...lines].join('\n'))) return;
       write(this.outcome, `Reverted at revision ${(await send({ 'if-unmodified': revision })).revision}.`);

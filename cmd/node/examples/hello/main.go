@@ -11,25 +11,27 @@ import (
 )
 
 func main() {
-	ctx := context.Background()
-	node, err := cluster.Open(ctx, cluster.Config{Dev: true}) // one node in memory
-	if err != nil {
+	if err := run(context.Background()); err != nil {
 		log.Fatal(err)
+	}
+	log.Print("the session has expired")
+}
+
+func run(ctx context.Context) error {
+	node, err := cluster.Open(ctx, cluster.Config{Dev: true}) // one node, in memory
+	if err != nil {
+		return err
 	}
 	defer node.Close()
-
 	session := cluster.NewRef[string](node, tree.Path{"sessions", "s1"})
 	if _, err := session.WithTTL(2*time.Second).Put(ctx, "anna"); err != nil {
-		log.Fatal(err)
+		return err
 	}
 	for event, err := range session.Watch(ctx) { // the current value, then each change
-		if err != nil {
-			log.Fatal(err)
-		}
-		if !event.Exists {
-			log.Print("the session has expired")
-			return
+		if err != nil || !event.Exists { // the session expires after 2 s
+			return err
 		}
 		log.Print("logged in: ", event.Value)
 	}
+	return nil
 }

@@ -18,9 +18,11 @@ func TestReadmeShowsThisProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, program, _ := strings.Cut(string(source), "package main\n")
-	if !strings.Contains(string(readme), "```go\npackage main\n"+program+"```\n") {
-		t.Error("the program in the README differs from main.go")
+	_, shown, _ := strings.Cut(string(readme), "```go\n")
+	shown, _, _ = strings.Cut(shown, "```\n")
+	unindented := strings.ReplaceAll(string(source), "\n\t", "\n")
+	if !strings.Contains(unindented, "func run(ctx context.Context) error {\n"+shown+"return nil\n}\n") {
+		t.Error("the first Go code in the README differs from the function run in main.go")
 	}
 }
 

@@ -33,7 +33,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// ttl is how long a dead instance keeps its work. A report must not take longer than this.
+// ttl is how long a dead instance keeps its work.
 const ttl = 5 * time.Second
 
 var reportsPath = tree.Path{"reports"}
@@ -45,7 +45,7 @@ func main() {
 	})
 }
 
-// order is the value of a task.
+// order is the value of a job.
 type order struct {
 	Customer string    `json:"customer"`
 	Time     time.Time `json:"time"`
@@ -78,43 +78,44 @@ func (s *scheduler) run(ctx context.Context) {
 	all.Wait()
 }
 
-// queue returns the queue of a partition.
-func (s *scheduler) queue(partition int) *recipe.Queue {
-	cfg := recipe.QueueConfig{TTL: ttl, Backoff: time.Second}
-	return must(recipe.NewQueue(s.node, tree.Path{"queues", strconv.Itoa(partition)}, cfg))
+// orders returns the jobs of a partition.
+func (s *scheduler) orders(partition int) *recipe.Jobs[order] {
+	return must(recipe.NewJobs[order](s.node, tree.Path{"queues", strconv.Itoa(partition)}, recipe.QueueConfig{TTL: ttl}))
 }
 
-// order queues a report that is due in two seconds. A repeated firing queues the same order again.
+// order queues a report that is due in two seconds. The put is part of the firing's commit, so it
+// happens once even if the firing is repeated.
 func (s *scheduler) order(ctx context.Context, f recipe.Firing) error {
 	o := order{fmt.Sprint("customer-", f.Time().Unix()%20), f.Time().UTC()}
-	_, err := s.queue(s.shards.Index(o.Customer)).PutAt(ctx, o.Time.Add(2*time.Second), o)
-	return err
+	put, err := s.orders(s.shards.Index(o.Customer)).PutOps(o, recipe.PutOptions{At: o.Time.Add(2 * time.Second)})
+	if err != nil {
+		return err
+	}
+	return f.Commit(ctx, put...)
 }
 
-// work makes the reports of one partition, one at a time, until the partition moves.
+// work makes the reports of one partition, one at a time, until the partition moves or the instance
+// stops. A report is cheap to repeat, so it gets no time to finish then.
 func (s *scheduler) work(ctx context.Context, p recipe.Partition) error {
-	for queue := s.queue(p.Index()); ; {
-		task, err := queue.Take(ctx)
-		if err != nil {
-			return err
+	return s.orders(p.Index()).WorkWith(ctx, 1, recipe.WorkOptions{Grace: -1}, func(ctx context.Context, job *recipe.Job[order]) error {
+		if err := simulate(ctx); err != nil {
+			return err // the job returns after a backoff
 		}
-		var o order
-		if err = errors.Join(task.Decode(&o), simulate()); err != nil {
-			err = task.Fail(ctx, err) // the task returns after the backoff
-		} else {
-			// One write stores the report and removes the task. An order that was queued twice has one key.
-			report := fmt.Sprintf("%s, made by %s", o.Customer, s.id)
-			err = task.Ack(ctx, cluster.Put(reportsPath.Child(o.Time.Format(time.RFC3339)), report).If(p.Condition()))
-		}
-		if err != nil {
-			return err
-		}
-	}
+		// One write stores the report and removes the job.
+		report := fmt.Sprintf("%s, made by %s", job.Value.Customer, s.id)
+		job.OnAck(cluster.Put(reportsPath.Child(job.Value.Time.Format(time.RFC3339)), report).If(p.Condition()))
+		return nil
+	})
 }
 
 // simulate stands for work that takes time and sometimes fails.
-func simulate() error {
-	if time.Sleep(rand.N(time.Second)); rand.N(10) == 0 {
+func simulate(ctx context.Context) error {
+	select {
+	case <-time.After(rand.N(time.Second)):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if rand.N(10) == 0 {
 		return errors.New("the printer is jammed")
 	}
 	return nil

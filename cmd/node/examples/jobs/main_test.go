@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/tree"
 )
 
 // start runs a scheduler on each node until the test ends.
@@ -46,6 +47,26 @@ func TestEveryOrderIsServedAlthoughAnInstanceDies(t *testing.T) {
 		}
 		if !strings.Contains(reports, "made by c") || strings.Count(reports, "\n") < 120 {
 			t.Errorf("listed are\n%s", reports)
+		}
+	})
+}
+
+func TestInstanceStopsAtOnceAndReturnsItsJobs(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		s := newScheduler("a", c.Node("a"))
+		for i := range 5 {
+			lasts := 4*time.Second + time.Duration(i)*130*time.Millisecond
+			ctx, cancel := context.WithTimeout(t.Context(), lasts)
+			began := time.Now()
+			s.run(ctx)
+			cancel()
+			queues, _ := s.node.Tree().Get(tree.Path{"queues"})
+			if late := time.Since(began) - lasts; late > 100*time.Millisecond || strings.Contains(queues.Value().String(), `"taken"`) {
+				t.Errorf("the stop took %v, and left %v", late, queues.Value())
+			}
+		}
+		if list(s) == "" {
+			t.Error("no report was made")
 		}
 	})
 }

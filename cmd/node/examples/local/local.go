@@ -66,28 +66,40 @@ func Main(name string, service func(id string, node *cluster.Node) Service) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	var instances sync.WaitGroup
+	var instances, services sync.WaitGroup
+	services.Add(len(ids))
 	for _, id := range ids {
 		instances.Go(func() {
-			if err := run(ctx, name, id, service); err != nil {
+			node, err := run(ctx, name, id, service)
+			if err != nil {
 				log.Fatalf("%s: %v", id, err)
 			}
+			// A service needs a quorum to return its locks and jobs, so no node closes before all have stopped.
+			services.Done()
+			services.Wait()
+			node.Close() // transfers leadership
 		})
+	}
+	if len(os.Args) == 1 {
+		// The whole cluster stops, so the last leader would wait in vain for a successor. Every
+		// acknowledged write is already on disk.
+		services.Wait()
+		time.AfterFunc(100*time.Millisecond, func() { os.Exit(0) })
 	}
 	instances.Wait()
 }
 
-// run runs one instance. In production, each would be a separate process.
-func run(ctx context.Context, name, id string, service func(id string, node *cluster.Node) Service) error {
+// run runs one instance until ctx is canceled, and returns its open node. In production, each instance
+// would be a separate process.
+func run(ctx context.Context, name, id string, service func(id string, node *cluster.Node) Service) (*cluster.Node, error) {
 	cfg, address, err := configure(name, id)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	node, err := cluster.Open(ctx, cfg)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer node.Close() // transfers leadership
 
 	s := service(id, node)
 	ctx, stop := context.WithCancel(ctx)
@@ -97,7 +109,7 @@ func run(ctx context.Context, name, id string, service func(id string, node *clu
 	if s.Work != nil {
 		work.Go(func() { s.Work(ctx) })
 	}
-	return serve(ctx, id, &http.Server{Addr: address, Handler: s.Handler, ReadHeaderTimeout: 10 * time.Second})
+	return node, serve(ctx, id, &http.Server{Addr: address, Handler: s.Handler, ReadHeaderTimeout: 10 * time.Second})
 }
 
 // serve handles requests until ctx is canceled, then waits for those in flight.

@@ -68,15 +68,13 @@ func TestSessionEndsWhenItIsNotUsed(t *testing.T) {
 	})
 }
 
-// TestLogoutHoldsAgainstAnInstanceThatHasNotHeard of it, and still shows the page: its
-// renewal does not bring the session back.
-func TestLogoutHoldsAgainstAnInstanceThatHasNotHeard(t *testing.T) {
+func TestLaggingInstanceSeesLoginAndLogout(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		leader, late := c.Leader(), c.Followers()[0]
 		anna := &browser{t: t}
-		anna.send(c, leader, "POST", "/login?user=anna")
-		c.Advance(idle * 3 / 4)
 		c.Lag(late, 300*time.Millisecond)
+		anna.send(c, leader, "POST", "/login?user=anna")
+		anna.wantPage(c, late, http.StatusOK)
 		there := *anna // another tab, with the cookie still
 		anna.send(c, leader, "POST", "/logout")
 		there.wantPage(c, late, http.StatusUnauthorized)

@@ -15,6 +15,9 @@ import (
 // errNoSession means that the token is unknown or its session has expired.
 var errNoSession = errors.New("no session")
 
+// quorumWait is how long a lookup waits for the other instances.
+const quorumWait = 3 * time.Second
+
 // session is the shared state of one login.
 type session struct {
 	User string `json:"user"`
@@ -47,10 +50,16 @@ func (s store) find(ctx context.Context, token string) (session, error) {
 	if token == "" {
 		return session{}, errNoSession
 	}
+	ctx, cancel := context.WithTimeout(ctx, quorumWait)
+	defer cancel()
 	ref := s.at(token)
-	found, err := ref.Get() // local read
-	if err == nil && !found.Exists || errors.Is(err, cluster.ErrNotReady) {
-		found, err = s.ask(ctx, ref)
+	// Get could miss a login or a logout that another instance handled a moment ago.
+	found, err := ref.Read(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		// Without a quorum, known users stay logged in, at the risk of missing a logout.
+		if local, _ := ref.Get(); local.Exists {
+			return local.Value, nil
+		}
 	}
 	if err != nil {
 		return session{}, err
@@ -59,16 +68,6 @@ func (s store) find(ctx context.Context, token string) (session, error) {
 		return session{}, errNoSession
 	}
 	return found.Value, nil
-}
-
-// ask repeats the lookup with a linearizable read, which sees a session that
-// another instance created a moment ago.
-func (s store) ask(ctx context.Context, ref cluster.Ref[session]) (cluster.Entry[session], error) {
-	now, err := s.node.Read(ctx)
-	if err != nil {
-		return cluster.Entry[session]{}, err
-	}
-	return ref.GetFrom(now)
 }
 
 // renew resets the session's TTL once half of it has passed, so most requests

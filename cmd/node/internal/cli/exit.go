@@ -97,7 +97,7 @@ var Outcomes = map[api.Code]Outcome{
 	api.CodeExists:          {ExitExists, "use 'node update' to change it, or 'node set' to create or change it"},
 	api.CodeConflict:        {ExitConflict, "read it again with 'node get --json' and retry with its \"modified\" revision"},
 	api.CodeLocked:          {ExitConflict, "try again later"},
-	api.CodeMajority:        {ExitConflict, "check which members are reachable with 'node members', and restore another voter first"},
+	api.CodeMajority:        {ExitConflict, "check which members are reachable with 'node members', and start or add another voter first"},
 	api.CodeWrongKind:       {ExitWrongKind, "check the item with 'node get': the operation needs a different type"},
 	api.CodeGivenUp:         {ExitNotApplied, "it is safe to retry the write"},
 	api.CodeCompacted:       {ExitCompacted, "choose a later revision"},
@@ -159,6 +159,9 @@ func slashHint(path string) string {
 // precedence over its cause, and a node's response over failures to reach other nodes.
 func OutcomeOf(err error) Outcome {
 	if errors.Is(err, client.ErrOutcomeUnknown) {
+		if p, ok := errors.AsType[*api.Problem](err); ok && p.Write == (cluster.WriteID{}).String() {
+			return Outcome{ExitUnknown, "the ID 0-0 means that the cluster has no record of the write: read the item before you retry"}
+		}
 		return Outcomes[api.CodeOutcomeUnknown]
 	}
 	if p, ok := errors.AsType[*api.Problem](err); ok {
@@ -180,6 +183,8 @@ func OutcomeOf(err error) Outcome {
 		return Outcome{ExitUnavailable, certsHint}
 	case errors.Is(err, context.Canceled): // the user interrupted, so no hint is needed
 		return Outcome{Code: ExitError}
+	case client.TimedOut(err):
+		return Outcomes[api.CodeTimeout]
 	case errors.Is(err, client.ErrNotSent), errors.Is(err, client.ErrResponseLost):
 		return Outcome{ExitUnavailable, "is a node running at that address? start one with 'node run', or set --addr"}
 	}

@@ -12,15 +12,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/internal/nodeflags"
 	"example.com/gstate/transport/certs"
 	"example.com/gstate/tree"
 )
@@ -59,10 +58,16 @@ func (c *ClientFlags) RegisterConnection(cmd *cobra.Command) {
 		"timeout for the request across all addresses; at most 1m (GSTATE_TIMEOUT)")
 }
 
+// DefaultToMaxTimeout makes the longest timeout the default of a command whose request can take long. The flags
+// must be registered already.
+func (c *ClientFlags) DefaultToMaxTimeout(cmd *cobra.Command) {
+	c.timeout, cmd.Flags().Lookup("timeout").DefValue = api.MaxTimeout, api.MaxTimeout.String()
+}
+
 // Client returns a client configured by the flags and the environment. The caller must close it.
 // The error is a usage error, and never contains the token.
 func (c *ClientFlags) Client(cmd *cobra.Command) (nodes *client.Client, err error) {
-	if err := FillFlags(cmd, []string{"addr", "certs", "token-file", "timeout"}, FromEnvironment()); err != nil {
+	if err := FillFlags(cmd, []string{"addr", "certs", "token-file", "timeout"}, nodeflags.FromEnvironment()); err != nil {
 		return nil, err
 	}
 	if c.timeout < time.Millisecond || c.timeout > api.MaxTimeout {
@@ -180,47 +185,4 @@ func ReadToken(path string) (string, error) {
 
 // DefaultAddress is the default HTTP address of a node. It is a loopback address, because by
 // default every client has full access.
-const DefaultAddress = "127.0.0.1:8001"
-
-// PeerList is a pflag.Value for a list of members: a=host:port,b=host:port.
-type PeerList []cluster.Peer
-
-func (l *PeerList) String() string {
-	pairs := make([]string, len(*l))
-	for i, peer := range *l {
-		pairs[i] = peer.ID + "=" + peer.Address
-	}
-	return strings.Join(pairs, ",")
-}
-
-// Set replaces the list. It rejects malformed entries and duplicate IDs.
-func (l *PeerList) Set(text string) error {
-	*l = nil
-	for _, pair := range peerEntries(text) {
-		id, address, ok := strings.Cut(pair, "=")
-		id, address = strings.TrimSpace(id), strings.TrimSpace(address)
-		if !ok || id == "" || address == "" {
-			return fmt.Errorf("%q: want id=host:port", pair)
-		}
-		if slices.ContainsFunc(*l, func(known cluster.Peer) bool { return known.ID == id }) {
-			return errors.New("member " + id + " is listed twice")
-		}
-		*l = append(*l, cluster.Peer{ID: id, Address: address})
-	}
-	return nil
-}
-
-// peerEntries splits a list at commas, and at the spaces between two entries. A single entry is not
-// split, because an ID may contain spaces.
-func peerEntries(text string) (entries []string) {
-	for entry := range strings.SplitSeq(listText(text, false), ",") {
-		if strings.Count(entry, "=") > 1 {
-			entries = append(entries, strings.Fields(entry)...)
-		} else {
-			entries = append(entries, entry)
-		}
-	}
-	return entries
-}
-
-func (l *PeerList) Type() string { return "id=address,..." }
+const DefaultAddress = nodeflags.DefaultHTTPAddress

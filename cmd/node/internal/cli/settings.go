@@ -19,74 +19,19 @@ import (
 
 	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/cluster/textfile/yamljson"
+	"example.com/gstate/internal/nodeflags"
 )
 
 // EnvironmentPrefix begins the name of every environment variable that this
 // program reads.
-const EnvironmentPrefix = "GSTATE_"
+const EnvironmentPrefix = nodeflags.EnvironmentPrefix
 
-// Source supplies values for flags that are not on the command line.
-type Source struct {
-	// label describes a flag's origin for errors, as in "environment variable GSTATE_ID".
-	label func(flag string) string
-	// lookup returns a flag's value in command-line syntax, and whether it is set.
-	lookup func(flag *pflag.Flag) (string, bool, error)
-	// Empty has the label of each entry without a value, which may be a mistake: in YAML, a value
-	// that begins with # is a comment, and ~ and null are no strings.
-	Empty []string
-}
-
-// FillFlags sets each named flag that is not on the command line from the first source that has it.
-// Values are parsed like command-line values, and an error names the source.
-func FillFlags(cmd *cobra.Command, names []string, sources ...Source) error {
-	for _, name := range names {
-		for _, from := range sources {
-			// A malformed entry is an error even if another source overrides it.
-			text, ok, err := from.lookup(cmd.Flags().Lookup(name))
-			if ok && err == nil && !cmd.Flags().Changed(name) {
-				err = cmd.Flags().Set(name, text)
-				_ = cmd.Flags().SetAnnotation(name, originKey, []string{from.label(name)}) // the flag exists
-			}
-			if err != nil {
-				return Usagef(cmd, "%s: %w", from.label(name), err)
-			}
-		}
+// FillFlags is nodeflags.Fill for the flags of cmd. Its error is a usage error.
+func FillFlags(cmd *cobra.Command, names []string, sources ...nodeflags.Source) error {
+	if err := nodeflags.Fill(cmd.Flags(), names, sources...); err != nil {
+		return Usagef(cmd, "%w", err)
 	}
 	return nil
-}
-
-// originKey is the flag annotation in which FillFlags records a value's source.
-const originKey = "gstate_origin"
-
-// Origin describes where the named flag got its value, for an error: the flag itself, an
-// environment variable, or a line of the config file.
-func Origin(cmd *cobra.Command, name string) string {
-	if origin := cmd.Flags().Lookup(name).Annotations[originKey]; origin != nil {
-		return origin[0]
-	}
-	return "--" + name
-}
-
-// IsFromEnvironment reports whether the named flag got its value from an environment variable.
-func IsFromEnvironment(cmd *cobra.Command, name string) bool {
-	return Origin(cmd, name) == FromEnvironment().label(name)
-}
-
-// environmentName returns a flag's variable name, such as GSTATE_SNAPSHOT_AGE for --snapshot-age.
-func environmentName(flag string) string {
-	return EnvironmentPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
-}
-
-// FromEnvironment returns the source for environment variables. An empty variable counts as unset,
-// because that is how service managers and Compose files unset one.
-func FromEnvironment() Source {
-	return Source{
-		label: func(flag string) string { return "environment variable " + environmentName(flag) },
-		lookup: func(flag *pflag.Flag) (string, bool, error) {
-			text := os.Getenv(environmentName(flag.Name))
-			return text, text != "", nil
-		},
-	}
 }
 
 // WithoutPath unwraps an *os.PathError, for messages that already name the path.
@@ -108,7 +53,7 @@ type setting struct {
 
 // FromFile returns the source for a config file, a JSON object or YAML mapping keyed by flag
 // names. It rejects keys that are not in names. A null or an empty list counts as unset.
-func FromFile(path string, names []string) (Source, error) {
+func FromFile(path string, names []string) (nodeflags.Source, error) {
 	text, err := ReadTextFile(path, maxConfigBytes)
 	if located, ok := errors.AsType[*textfile.Error](err); ok {
 		err = located // without the path
@@ -118,22 +63,27 @@ func FromFile(path string, names []string) (Source, error) {
 		settings, err = parseSettings(path, text)
 	}
 	if err != nil {
-		return Source{}, fmt.Errorf("config file %s: %w", path, WithoutPath(err))
+		return nodeflags.Source{}, fmt.Errorf("config file %s: %w", path, WithoutPath(err))
 	}
-	source := Source{label: func(flag string) string {
+	source := nodeflags.Source{Label: func(flag string) string {
 		return fmt.Sprintf("config file %s: line %d: %q", path, settings[flag].line, flag)
 	}}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		if value := settings[key].value; value == nil || value == "" {
-			source.Empty = append(source.Empty, source.label(key))
+			source.Empty = append(source.Empty, source.Label(key))
 		}
 		if !slices.Contains(names, key) {
-			return Source{}, fmt.Errorf("config file %s: line %d: unknown setting %q: want one of %s", path, settings[key].line, key, strings.Join(names, ", "))
+			return nodeflags.Source{}, fmt.Errorf("config file %s: line %d: unknown setting %q: want one of %s", path, settings[key].line, key, strings.Join(names, ", "))
 		}
 	}
-	source.lookup = func(flag *pflag.Flag) (string, bool, error) {
+	source.IsEmpty = func(flag string) bool {
+		entry, mentioned := settings[flag]
+		list, isList := entry.value.([]any)
+		return mentioned && (entry.value == nil || isList && len(list) == 0 || entry.value == "" && nodeflags.IsProtective(flag))
+	}
+	source.Lookup = func(flag *pflag.Flag) (string, bool, error) {
 		value := settings[flag.Name].value
-		if list, isList := value.([]any); value == nil || isList && len(list) == 0 {
+		if value == nil || source.IsEmpty(flag.Name) {
 			return "", false, nil
 		}
 		text, err := settingText(flag, value)
@@ -211,7 +161,7 @@ var ambiguousInteger = regexp.MustCompile(`^\s*(0[0-9_]+|[1-9][0-9]{0,2}\.000)\s
 // settingText converts a value to the command-line syntax of flag.
 func settingText(flag *pflag.Flag, value any) (string, error) {
 	kind := flag.Value.Type()
-	_, isPeers := flag.Value.(*PeerList)
+	_, isPeers := flag.Value.(*nodeflags.PeerList)
 	text, isScalar := scalarText(value)
 	switch {
 	case isScalar && kind == "bool":

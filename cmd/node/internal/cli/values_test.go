@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"example.com/gstate/internal/nodeflags"
 )
 
 func TestFlagsAcceptTypedForms(t *testing.T) {
@@ -40,7 +42,7 @@ func TestFlagsAcceptTypedForms(t *testing.T) {
 		flags.StringSlice("addr", nil, "")
 		flags.StringSlice("client", nil, "`names`")
 		flags.String("http", "", "`address`")
-		flags.Var(new(PeerList), "peers", "")
+		flags.Var(new(nodeflags.PeerList), "peers", "")
 		AcceptTypedForms(flags)
 		if help := flags.FlagUsages(); strings.Contains(help, "default") {
 			t.Fatalf("the help shows an empty default:\n%s", help)

@@ -1,16 +1,11 @@
 package commands
 
 import (
-	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +14,7 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/tree"
+	"example.com/gstate/internal/nodeflags"
 )
 
 // backupFlags holds the flags of the commands that download the whole state.
@@ -93,44 +88,6 @@ func backupSummary(b cluster.Backup) string {
 	return fmt.Sprintf("revision %d, %s, digest %v", b.Tree.Revision(), term.Count(b.Tree.Len(), "item"), b.Tree.Digest())
 }
 
-func newVerifyCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "verify FILE|-",
-		Short: "Check a backup's integrity and print a summary",
-		Long: `verify reads a whole backup, as restore would, and prints its revision, item
-count and digest. It exits with status 1 if the backup is corrupt or
-truncated.` + storeHelp,
-		Example:           "  node verify monday.gstate",
-		Args:              cli.Arguments("FILE"),
-		ValidArgsFunction: cli.CompleteFile,
-	}
-	asJSON := cmd.Flags().Bool(cli.JSONFlag, false, "print the summary as JSON")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		b, err := readBackup(cmd, args[0])
-		if err != nil {
-			return err
-		}
-		if !*asJSON {
-			text := fmt.Sprintf("%s\ntaken %s from cluster %q\n", backupSummary(b.Backup), b.Time.UTC().Format(time.RFC3339), b.Cluster)
-			if b.file != "" {
-				text += "file " + term.EscapeUnprintable(b.file) + "\n"
-			}
-			_, err := io.WriteString(cmd.OutOrStdout(), text)
-			return err
-		}
-		return json.NewEncoder(cmd.OutOrStdout()).Encode(struct {
-			Revision uint64    `json:"revision"`
-			Items    int       `json:"items"`
-			Digest   string    `json:"digest"`
-			Time     time.Time `json:"time"`
-			Cluster  string    `json:"cluster"`
-			File     string    `json:"file,omitempty"`
-			Skipped  []string  `json:"skipped,omitempty"`
-		}{b.Tree.Revision(), b.Tree.Len(), b.Tree.Digest().String(), b.Time.UTC(), b.Cluster, b.file, b.skipped})
-	}
-	return cmd
-}
-
 // identityFlag names the file with the private keys of encrypted backups.
 const identityFlag = "backup-identity"
 
@@ -156,7 +113,7 @@ type foundBackup struct {
 // readBackup reads, decrypts and verifies a backup: a file, the newest good one in a store, or
 // standard input if name is "-".
 func readBackup(cmd *cobra.Command, name string) (b foundBackup, _ error) {
-	if err := cli.FillFlags(cmd, []string{identityFlag}, cli.FromEnvironment()); err != nil {
+	if err := cli.FillFlags(cmd, []string{identityFlag}, nodeflags.FromEnvironment()); err != nil {
 		return b, err
 	}
 	keys, err := agekeys.Load(nil, cmd.Flag(identityFlag).Value.String())
@@ -177,7 +134,7 @@ func readBackup(cmd *cobra.Command, name string) (b foundBackup, _ error) {
 }
 
 func readFromStore(cmd *cobra.Command, location string, keys *agekeys.Keys) (b foundBackup, _ error) {
-	archive, err := cli.OpenArchive(location, keys)
+	archive, err := cli.Extensions().OpenArchive(location, keys)
 	if err != nil {
 		return b, cli.Usagef(cmd, "%w", err)
 	}
@@ -210,203 +167,4 @@ func readBackupFile(name string, source io.Reader, keys *agekeys.Keys) (b cluste
 		return b, fmt.Errorf("%s: %w", name, err)
 	}
 	return b, nil
-}
-
-func newDiffCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "diff OLD NEW",
-		Short: "List the items that differ between two backups",
-		Long: `diff lists the items that were added (+), removed (-) or changed (~) between
-two backups. It exits with status 0 whether or not they differ.` + storeHelp,
-		Example:           "  node diff monday.gstate tuesday.gstate",
-		Args:              cli.Arguments("OLD", "NEW"),
-		ValidArgsFunction: cli.CompleteFile,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			old, err := readBackup(cmd, args[0])
-			if err != nil {
-				return err
-			}
-			new, err := readBackup(cmd, args[1])
-			if err != nil {
-				return err
-			}
-			out := bufio.NewWriter(cmd.OutOrStdout())
-			for change := range tree.Diff(old.Tree, new.Tree) {
-				if line := differenceText(change); line != "" {
-					fmt.Fprintln(out, line)
-				}
-			}
-			return out.Flush()
-		},
-	}
-}
-
-// differenceText formats a change for diff, or returns "" if only metadata changed. Objects and
-// arrays are shown without their children, which get separate lines.
-func differenceText(change tree.Change) string {
-	old, new := shallowText(change.Old), shallowText(change.New)
-	path := term.Path(change.Path.String())
-	switch {
-	case !change.Old.Exists():
-		return fmt.Sprintf("+ %s: %s", path, new)
-	case !change.New.Exists():
-		return fmt.Sprintf("- %s: %s", path, old)
-	case old != new:
-		return fmt.Sprintf("~ %s: %s -> %s", path, old, new)
-	}
-	return ""
-}
-
-// shallowText formats the value of an item without its children.
-func shallowText(i tree.Item) string {
-	if i.IsLeaf() {
-		return term.EscapeUnprintable(i.Value().String())
-	}
-	if i.Kind() == tree.Array {
-		return "[]"
-	}
-	return "{}"
-}
-
-func newExportCommand() *cobra.Command {
-	var flags backupFlags
-	cmd := &cobra.Command{
-		Use:   "export FILE|-",
-		Short: "Save the state as JSON",
-		Long: `export saves the state as JSON for other programs, without revisions and
-quotas. Integers, floats, byte strings and links keep their types, so import
-restores equal values. An array with removed elements is saved without gaps.
-
-JSON has no lifetimes, so an import would make temporary items permanent, and
-a held lock would never be released. export therefore leaves out leased,
-ephemeral and keep-while items, and reports them on standard error. Use backup
-to save them with their lifetimes.`,
-		Example: `  node export - | jq .users
-  node export monday.json --from monday.gstate`,
-		Args:              cli.Arguments("FILE"),
-		ValidArgsFunction: cli.CompleteFile,
-	}
-	from := cmd.Flags().String("from", "", "read the state from this backup `file` instead of a node")
-	all := cmd.Flags().Bool("include-temporary", false, "also export leased, ephemeral and keep-while items, as permanent ones")
-	gaps := cmd.Flags().Bool("keep-gaps", false, "export an array with removed elements as an object, with its indexes as keys")
-	flags.register(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		var exported foundBackup
-		if *from != "" {
-			exported, err = readBackup(cmd, *from)
-		} else {
-			exported.Backup, err = download(cmd, &flags.ClientFlags, flags.local, io.Discard)
-		}
-		if err != nil {
-			return err
-		}
-		return export(cmd, args[0], exported.Backup, *all, *gaps)
-	}
-	return cmd
-}
-
-// export writes the items of b to the named output, the temporary ones only if all is set.
-func export(cmd *cobra.Command, name string, b cluster.Backup, all, keepGaps bool) error {
-	items, temporary := b.Tree, b.Temporary()
-	note := "included %s; an import makes them permanent\n"
-	if !all {
-		edit := items.Edit()
-		for _, item := range temporary {
-			if err := edit.Delete(item.Path); err != nil {
-				return err
-			}
-		}
-		items = edit.Tree()
-		note = "left out %s; use backup to keep their lifetimes, or --include-temporary to export them as permanent\n"
-	}
-	edit := items.Edit()
-	if !keepGaps {
-		closed, err := closeGaps(edit, items, items.Root(), nil)
-		if err != nil {
-			return err
-		}
-		if closed > 0 {
-			fmt.Fprintf(cmd.ErrOrStderr(), "renumbered %s with gaps, and any links to their elements\n", term.Count(closed, "array"))
-		}
-	}
-	if err := writeFile(cmd.Context(), name, 0o600, cmd.OutOrStdout(), edit.Tree().Root().WriteJSON); err != nil {
-		return err
-	}
-	if len(temporary) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), note, temporaryText(temporary))
-	}
-	if isStdout(name) {
-		return nil
-	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "revision %d, %s, digest %v\n", b.Tree.Revision(), term.Count(items.Len(), "item"), items.Digest())
-	return err
-}
-
-// temporaryText counts temporary items by kind, and names the first few.
-func temporaryText(items []cluster.TemporaryItem) string {
-	var leased, ephemeral, dependent int
-	paths := make([]tree.Path, len(items))
-	for i, item := range items {
-		switch paths[i] = item.Path; {
-		case item.Leased:
-			leased++
-		case item.Ephemeral:
-			ephemeral++
-		default:
-			dependent++
-		}
-	}
-	slices.SortFunc(paths, func(a, b tree.Path) int { return slices.CompareFunc(a, b, tree.CompareKeys) })
-	var names []string
-	for _, path := range paths[:min(len(paths), 3)] {
-		names = append(names, term.Path(path.String()))
-	}
-	if len(paths) > len(names) {
-		names = append(names, "...")
-	}
-	return fmt.Sprintf("%d leased, %d ephemeral and %s (%s)", leased, ephemeral, term.Count(dependent, "keep-while item"), strings.Join(names, ", "))
-}
-
-// hasGaps reports whether item is an array from which an inner element was removed.
-func hasGaps(item tree.Item) bool {
-	_, isArray := item.NextIndex()
-	return isArray && item.Kind() != tree.Array
-}
-
-// closeGaps renumbers the arrays with gaps at and below item, which is at path in t, and the links
-// into such arrays. It writes to edit, and returns the number of arrays. JSON could express a gap
-// only as an object, which the array operations would reject after an import.
-func closeGaps(edit *tree.Edit, t *tree.Tree, item tree.Item, path tree.Path) (closed int, err error) {
-	if item.Kind() == tree.Link {
-		return 0, edit.Replace(path, tree.LinkValue(renumbered(t, item.Value().Link())))
-	}
-	for key, child := range item.Children() {
-		n, failed := closeGaps(edit, t, child, append(path, key))
-		closed, err = closed+n, errors.Join(err, failed)
-	}
-	if err != nil || !hasGaps(item) {
-		return closed, err
-	}
-	var elements []tree.Value
-	array, _ := edit.Get(path)
-	for _, element := range array.Children() {
-		elements = append(elements, element.Value())
-	}
-	return closed + 1, edit.Replace(path, tree.ArrayValue(elements...))
-}
-
-// renumbered returns where a link's target is once the gaps in t are closed. A link into a gap
-// must not come to name the next element, so it gets a key that no element has.
-func renumbered(t *tree.Tree, target tree.Path) tree.Path {
-	target, parent := slices.Clone(target), t.Root()
-	for i, key := range target {
-		child, exists := parent.Child(key)
-		if hasGaps(parent) {
-			if target[i] = strconv.Itoa(parent.Position(key)); !exists {
-				target[i] = "removed"
-			}
-		}
-		parent = child
-	}
-	return target
 }

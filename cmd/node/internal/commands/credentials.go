@@ -15,6 +15,8 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/internal/fsync"
+	"example.com/gstate/internal/nodeflags"
 	"example.com/gstate/transport/certs"
 )
 
@@ -63,7 +65,7 @@ reloads them.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&s.out, "out", "certs", "output `directory`")
-	flags.Var((*cli.PeerList)(&s.peers), "peers", "members to create certificates for, in the format of run --peers")
+	flags.Var((*nodeflags.PeerList)(&s.peers), "peers", "members to create certificates for, in the format of run --peers")
 	flags.StringSliceVar(&s.clients, "client", nil, "`names` of clients to create certificates for")
 	flags.StringSliceVar(&s.hosts, "host", nil, "additional `hosts` at which clients reach the members over HTTPS")
 	flags.StringSliceVar(&s.mirrors, "mirror", nil, "`names` of groups of mirrors to create certificates for")
@@ -144,7 +146,8 @@ secret. Put it in the policy file that 'node run' reads with --policy:
                 "may": {"invoices": "write", "users": "read"}}
   }
 
-The permissions are read, write and admin; each includes the ones before it.
+The permissions are read, write, declare and admin; each includes the ones
+before it. Only clients that build their own recipes need declare.
 A permission covers the item at a path and all its descendants. Everything
 else is denied. Nodes reload the policy file when it changes.
 
@@ -188,5 +191,5 @@ func writeSecret(path, text string) error {
 		return errors.Join(err, os.Remove(path))
 	}
 	dir, _ := filepath.Split(path)
-	return syncDirectory(dir + ".")
+	return fsync.Dir(dir + ".")
 }

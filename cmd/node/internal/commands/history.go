@@ -133,9 +133,14 @@ func newRevertCommand() *cobra.Command {
 to N-1. Leased and ephemeral items, such as locks, are neither brought back
 nor removed. An item that a later write gave a TTL becomes permanent again.
 
+Recipes below PATH, such as queues and schedules, are left alone and listed.
+Revert a recipe's own path to take it back. IDs never go backwards.
+
 On a terminal, revert shows the differences and asks first, unless --yes is
-given. It exits with status 5 if the item changes in the meantime, and with
-status 3 if it exists at neither revision.`,
+given. It exits with status 5 if the item changes in the meantime, with status
+3 if it exists at neither revision, with status 8 if a leased or ephemeral item
+is in the way of past data, and with status 11 if the revision is no longer in
+the history, or precedes the recovery or restore that began this cluster.`,
 		Example: `  node revert users.anna --rev 17
   node revert users --at 10m --dry-run`,
 		Args:              flags.WithPath(cli.Arguments("PATH")),
@@ -144,7 +149,7 @@ status 3 if it exists at neither revision.`,
 	registerRev(cmd, "revert to the item as it was at")
 	dry := cmd.Flags().Bool("dry-run", false, "show the differences and change nothing")
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation on a terminal")
-	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
+	flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
 		options := revOption(cmd)
 		if len(options) == 0 {
 			return "", cli.Usagef(cmd, "--rev or --at is required; '%s history PATH' lists both", cmd.Root().Name())
@@ -161,7 +166,7 @@ status 3 if it exists at neither revision.`,
 			if err != nil {
 				return "", err
 			}
-			text := differencesText(plan.Changes, plan.Summaries, plan.Omitted, plan.Revision, plan.Target) + leasesText(plan)
+			text := differencesText(plan.Changes, plan.Summaries, plan.Omitted, plan.Revision, plan.Target) + exceptionsText(plan)
 			if *dry || len(plan.Changes)+plan.Omitted+plan.Persisted == 0 {
 				return fmt.Sprintf("%snothing was changed; the cluster is at revision %d", text, plan.Revision), nil
 			}
@@ -171,8 +176,10 @@ status 3 if it exists at neither revision.`,
 			options = []client.Option{client.ExactRevision(plan.Target), client.IfUnmodified(plan.Revision)}
 		}
 		done, err := revert(options...)
-		return fmt.Sprintf("%srevision %d, %s", leasesText(done), done.Revision, term.Count(len(done.Changes)+done.Omitted, "difference")), err
+		return fmt.Sprintf("%srevision %d, %s", exceptionsText(done), done.Revision, term.Count(len(done.Changes)+done.Omitted, "difference")), err
 	})
+	flags.DefaultToMaxTimeout(cmd)
+	return cmd
 }
 
 // explainRevert replaces the hints for a failed condition, which the user of revert has not written. A node's
@@ -184,13 +191,19 @@ func explainRevert(err error, json bool) error {
 	return err
 }
 
-// leasesText says what a revert does with temporary items.
-func leasesText(r api.Revert) (text string) {
+// exceptionsText says what a revert does with temporary items and recipes.
+func exceptionsText(r api.Revert) (text string) {
 	labels := []string{"not brought back", "permanent again", "still temporary"}
 	for i, items := range []int{r.Skipped, r.Persisted, r.Leased} {
 		if items > 0 {
 			text += labels[i] + ": " + term.Count(items, "leased or ephemeral item") + "\n"
 		}
+	}
+	for _, kept := range r.Kept {
+		text += fmt.Sprintf("left alone: %s (%s): %s\n", term.Path(kept.Path), kept.Kind, kept.Reason)
+	}
+	if r.KeptOmitted > 0 {
+		text += "left alone: " + term.Count(r.KeptOmitted, "more recipe") + "\n"
 	}
 	return text
 }

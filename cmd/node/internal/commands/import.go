@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cmd/node/internal/importer"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/nodeflags"
 	"example.com/gstate/tree"
 )
 
@@ -34,6 +35,10 @@ are split at slashes, and their values become strings.
 With --prefix, import replaces only the item at that path, in one ordinary
 write of at most 4 MiB. --if-empty and --if-unmodified then apply to that item.
 
+import never changes a lock or another recipe that describes running
+processes, and never lowers the number of an ID generator. It reports what it
+has left alone on standard error.
+
 Without --prefix, import replaces the cluster's state. Every imported item is
 permanent. To merge into the existing state, use set.` + restoreHelp,
 		Example: `  node import monday.json --if-empty
@@ -44,7 +49,7 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 	}
 	prefixText := cmd.Flags().String("prefix", "", "replace only the item at this `path`, and keep all others")
 	cli.CompleteFlag(cmd, "prefix", flags.CompletePathFlag)
-	cmd.Flags().Var(cli.Choice(&options.Format, "name", importer.JSON, importer.YAML, importer.Etcd, importer.Consul), "format", "json, yaml, etcd or consul (default: YAML by the file's extension, the others by content)")
+	cmd.Flags().Var(nodeflags.Choice(&options.Format, "name", importer.JSON, importer.YAML, importer.Etcd, importer.Consul), "format", "json, yaml, etcd or consul (default: YAML by the file's extension, the others by content)")
 	cmd.Flags().StringVar(&options.ValueKey, "value-key", "", "store the value of an etcd or Consul key that also has children in a child with this `name`")
 	cmd.Flags().BoolVar(&options.SkipInvalid, "skip-invalid", false, "leave out and list etcd or Consul keys that cannot be stored, instead of failing")
 	flags.register(cmd)
@@ -78,7 +83,14 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 		if len(prefix) > 0 {
 			return flags.replaceItem(cmd, prefix, imported)
 		}
-		return flags.replace(cmd, cluster.Backup{Time: time.Now(), Tree: imported})
+		b, kept, err := flags.keepAllRecipes(cmd, cluster.Backup{Time: time.Now(), Tree: imported})
+		if err != nil {
+			return err
+		}
+		if err = flags.replace(cmd, b); err == nil {
+			reportKept(cmd, kept)
+		}
+		return err
 	}
 	return cmd
 }
@@ -101,39 +113,78 @@ func (r *restoreFlags) replaceItem(cmd *cobra.Command, prefix tree.Path, importe
 		return err
 	}
 	defer nodes.Close()
-	current, err := nodes.List(cmd.Context(), prefix, 1)
-	if err != nil {
-		return err
-	}
-	revisions, err := r.itemConditions(cmd, nodes, prefix, current)
+	write, err := r.planItem(cmd, nodes, prefix, imported)
 	if err != nil {
 		return err
 	}
 	item, _ := imported.Get(prefix)
-	write := itemWrite{path: prefix, value: item.Value(), exists: current.Exists, unmodified: revisions}
-	if err := write.checkLimits(cmd.Context(), nodes); err != nil {
-		return err
-	}
 	if warnOfLostHistory(cmd, &r.ClientFlags, prefix, item.Bytes(), false); r.dry || r.asks(cmd) {
-		p, err := previewItem(cmd.Context(), nodes, prefix, imported)
+		p, err := previewItem(cmd.Context(), nodes, prefix, write.tree)
 		if err != nil {
 			return err
 		}
 		if r.dry {
-			return r.printPreview(cmd, p, current.Revision)
+			reportKept(cmd, write.kept)
+			return r.printPreview(cmd, p, write.revision)
 		}
 		if err := p.ask(cmd, prefix.String()); err != nil {
 			return err
 		}
 	}
-	var response []byte
-	result, err := nodes.Transact(cmd.Context(), write.transaction(), client.RawResponse(&response))
-	if errors.Is(err, client.ErrTooLarge) {
-		return write.tooLarge(err)
-	} else if err != nil {
-		return err
+	return r.commitItem(cmd, nodes, write, imported)
+}
+
+// planItem returns the write that imports the item at prefix into the cluster's current state.
+func (r *restoreFlags) planItem(cmd *cobra.Command, nodes *client.Client, prefix tree.Path, imported *tree.Tree) (itemWrite, error) {
+	current, err := nodes.List(cmd.Context(), prefix, 1, client.Linearizable())
+	if err != nil {
+		return itemWrite{}, err
 	}
-	return r.PrintResponse(cmd, response, fmt.Sprintf("revision %d, %s", result.Revision, term.Count(imported.Len()-len(prefix)+1, "item")))
+	w := itemWrite{path: prefix, exists: current.Exists, revision: current.Revision}
+	if w.unmodified, err = r.itemConditions(cmd, nodes, prefix, current); err != nil {
+		return w, err
+	}
+	if w.guarded = w.exists && len(w.unmodified) == 0; w.guarded {
+		w.unmodified = []uint64{current.Revision}
+	}
+	if w.tree, w.kept, w.hasRecipes, err = keepRecipesBelow(cmd.Context(), nodes, prefix, imported); err != nil {
+		return w, err
+	}
+	item, _ := w.tree.Get(prefix)
+	w.value = item.Value()
+	return w, w.checkLimits(cmd.Context(), nodes)
+}
+
+// maxImportAttempts bounds how often an import plans its write again because the item has changed.
+const maxImportAttempts = 16
+
+// commitItem sends the write, and plans it again if the item has changed, since a recipe may be the cause.
+func (r *restoreFlags) commitItem(cmd *cobra.Command, nodes *client.Client, write itemWrite, imported *tree.Tree) error {
+	sawRecipes := false
+	for attempt := 1; ; attempt++ {
+		sawRecipes = sawRecipes || write.hasRecipes
+		if write.guarded && attempt == maxImportAttempts && !sawRecipes {
+			write.unmodified = nil // data that changes all the time must not prevent the import
+		}
+		var response []byte
+		result, err := nodes.Transact(cmd.Context(), write.transaction(), client.RawResponse(&response))
+		changed := write.guarded && (errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrNotFound))
+		switch {
+		case err == nil:
+			reportKept(cmd, write.kept)
+			return r.PrintResponse(cmd, response, fmt.Sprintf("revision %d, %s", result.Revision, term.Count(write.tree.Len()-len(write.path)+1, "item")))
+		case errors.Is(err, client.ErrTooLarge):
+			return write.tooLarge(err)
+		case !changed || errors.Is(err, client.ErrOutcomeUnknown):
+			return err
+		case attempt == maxImportAttempts:
+			return &cli.HintedError{Err: fmt.Errorf("%s has recipes that the import must keep, and has changed during each of %d attempts", write.path, attempt),
+				Hint: "nothing was changed: import the parts beside the recipes under their own prefixes", Code: cli.ExitConflict}
+		}
+		if write, err = r.planItem(cmd, nodes, write.path, imported); err != nil {
+			return err
+		}
+	}
 }
 
 // itemConditions checks that the write may proceed on current, the item at prefix, and returns
@@ -177,21 +228,26 @@ func checkAncestors(ctx context.Context, nodes *client.Client, prefix tree.Path)
 
 // previewItem compares the cluster's item at prefix with the one in imported.
 func previewItem(ctx context.Context, nodes *client.Client, prefix tree.Path, imported *tree.Tree) (preview, error) {
-	item, err := nodes.Get(ctx, prefix)
+	current, err := readItem(ctx, nodes, prefix)
 	if errors.Is(err, client.ErrNotFound) {
 		return preview{added: imported.Len() - len(prefix) + 1}, nil
 	} else if err != nil {
 		return preview{}, err
 	}
+	return previewOf(cluster.Backup{Tree: current}, cluster.Backup{Tree: imported}), nil
+}
+
+// readItem returns a tree that has only the cluster's item at path.
+func readItem(ctx context.Context, nodes *client.Client, path tree.Path, options ...client.Option) (*tree.Tree, error) {
+	item, err := nodes.Get(ctx, path, options...)
+	if err != nil {
+		return nil, err
+	}
 	value, err := tree.ParseJSON(item.Value)
 	if err != nil {
-		return preview{}, err
+		return nil, err
 	}
-	current, err := treeWith(prefix, value)
-	if err != nil {
-		return preview{}, err
-	}
-	return previewOf(cluster.Backup{Tree: current}, cluster.Backup{Tree: imported}), nil
+	return treeWith(path, value)
 }
 
 // itemWrite is the single write of 'import --prefix'.
@@ -202,6 +258,13 @@ type itemWrite struct {
 	exists bool
 	// unmodified holds the revisions of the write's conditions.
 	unmodified []uint64
+	// guarded reports that the only condition is not the user's, but protects recipes. hasRecipes
+	// reports that there are any, and kept lists those that value has as they are in the cluster.
+	guarded, hasRecipes bool
+	kept                []protectedRecipe
+	// tree has value at path, and revision is the cluster's revision when the write was planned.
+	tree     *tree.Tree
+	revision uint64
 }
 
 func (w itemWrite) transaction() client.Transaction {

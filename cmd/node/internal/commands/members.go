@@ -79,11 +79,23 @@ func newMemberCommand(name, short string, change func(*client.Client, context.Co
 	}
 	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
 		members, err := change(nodes, ctx, args[0], raw)
-		if errors.Is(err, client.ErrNotFound) && !flags.JSON {
-			err = &cli.HintedError{Err: err, Hint: "list the members with 'node members'", Code: cli.ExitNotFound}
-		}
-		return memberTable(members, err)
+		return memberTable(members, explainChange(err, flags.JSON))
 	})
+}
+
+// explainChange replaces the general hints that would mislead after a failed membership change. A
+// node's response stays unchanged if it is to be printed as JSON.
+func explainChange(err error, asJSON bool) error {
+	switch {
+	case err == nil || asJSON:
+		return err
+	case errors.Is(err, client.ErrNotFound):
+		return &cli.HintedError{Err: err, Hint: "list the members with 'node members'", Code: cli.ExitNotFound}
+	case cli.OutcomeOf(err) == cli.Outcomes[api.CodeTimeout], errors.Is(err, api.CodeNoLeader):
+		return &cli.HintedError{Err: err, Code: cli.ExitUnavailable, Hint: "if 'node status' shows a leader, try again or increase --timeout; " +
+			"otherwise start the voters that are down, because every change needs a quorum; if it is lost for good, see 'node recover --help'"}
+	}
+	return err
 }
 
 func newAddMemberCommand() *cobra.Command {
@@ -96,7 +108,8 @@ func newAddMemberCommand() *cobra.Command {
 		Args: cli.Arguments("ID", "ADDRESS"),
 	}
 	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
-		return memberTable(nodes.AddMember(ctx, args[0], args[1], raw))
+		members, err := nodes.AddMember(ctx, args[0], args[1], raw)
+		return memberTable(members, explainChange(err, flags.JSON))
 	})
 }
 

@@ -8,11 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 
 	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/internal/fsync"
 )
 
 // maxLinks is how many symbolic links an output name may pass through, as on Linux.
@@ -138,19 +138,7 @@ func replaceFile(name string, mode fs.FileMode, write func(io.Writer) error) err
 	if err != nil {
 		return err
 	}
-	return syncDirectory(filepath.Dir(name))
-}
-
-// syncDirectory flushes the names in a directory, which Windows does not support.
-func syncDirectory(name string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	dir, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return fsync.Dir(filepath.Dir(name))
 }
 
 // readFile returns all of a file, or of stdin for the name -.

@@ -121,8 +121,16 @@ type preview struct {
 func previewOf(current, next cluster.Backup) preview {
 	var p preview
 	held, above := map[string]bool{}, map[string]bool{}
+	live := map[string]bool{}
+	for _, d := range current.Declarations() {
+		live[d.Path.String()] = d.Class == cluster.ClassLive
+	}
 	for _, item := range current.Temporary() {
-		if (item.Leased || item.Ephemeral) && isVacant(next.Tree, item.Path) {
+		preserved := item.Leased || item.Ephemeral
+		for n := range item.Path { // a claim within a live recipe stays with its owner
+			preserved = preserved || live[item.Path[:n].String()]
+		}
+		if preserved && isVacant(next.Tree, item.Path) {
 			p.held++
 			held[item.Path.String()] = true
 			for n := range item.Path {

@@ -247,6 +247,7 @@ func workText(s api.Status) string {
 	}{
 		{"watches", w.Watches}, {"queries", w.Queries}, {"history", w.History},
 		{"old trees", w.OldTrees}, {"request bodies", w.Bodies}, {"snapshots", w.Snapshots},
+		{"queued writes", w.Writes}, {"idempotency keys", w.Keys},
 	} {
 		if kind.bytes > 0 {
 			parts = append(parts, kind.name+" "+term.ByteSize(kind.bytes))

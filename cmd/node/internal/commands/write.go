@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -158,9 +159,10 @@ input. Put -- before a negative number.
 	writeHelp = `If the change is too large for the history, so that it cannot be reverted,
 the command warns first, and asks on a terminal.
 
-With several addresses, the next one is tried only if the write certainly did
-not arrive. If the response is lost, the write is not retried and the exit
-status is 7.`
+If the response is lost, the write is repeated with an idempotency key at any
+of the addresses, so it is applied at most once. A cluster below feature level 4
+has no such keys, and there the write is not repeated. If the outcome remains
+unknown, the exit status is 7.`
 )
 
 // checkHeld validates --if-held. An empty value is a usage error, so that a script with unset
@@ -214,7 +216,8 @@ A PATH is a string, or an array of keys: ["users", "anna@example.com"].
              {"remove-at": PATH, "index": N};
              {"expire": PATH, "ttl": "30s"}, ephemeral; {"persist": PATH};
              {"keep-while": PATH, "keeper": PATH}; {"delete-when-empty": PATH};
-             {"on-leave": PATH, "make": [OPERATION, ...]}
+             {"on-leave": PATH, "make": [OPERATION, ...]};
+             {"declare": PATH, "kind": KIND, "class": CLASS}, consume
 
 ` + writeHelp,
 		Example: `  # transfer 30 to Bert if Anna's account is unchanged since revision 17
@@ -303,6 +306,12 @@ record of the write.`,
 		if err != nil {
 			return "", cli.Usagef(cmd, "ID: %w", err)
 		}
-		return transactionText(nodes.Outcome(ctx, id.String(), raw))
+		text, err := transactionText(nodes.Outcome(ctx, id.String(), raw))
+		// The usual hint would recommend this very command.
+		if errors.Is(err, client.ErrOutcomeUnknown) && id != (cluster.WriteID{}) && !flags.JSON {
+			err = &cli.HintedError{Err: err, Code: cli.ExitUnknown,
+				Hint: "if the cluster has no leader, ask again later; otherwise it has no record of the write: read the item before you retry"}
+		}
+		return text, err
 	})
 }

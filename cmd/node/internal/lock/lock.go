@@ -46,8 +46,8 @@ func NewCommand() *cobra.Command {
 		Short: "Run a command while holding a lock",
 		Long: `lock acquires the lock at PATH, runs COMMAND, and releases the lock when
 COMMAND exits. Waiters acquire the lock in order of arrival. It is the same
-lock as a recipe.Mutex at that path. Store nothing else below PATH: every
-child counts as a queue entry.
+lock as a recipe.Mutex at that path. PATH must be used for nothing else: if
+it holds other data or another recipe, lock exits with status 8.
 
 COMMAND gets GSTATE_LOCK_PATH and the fencing token GSTATE_LOCK_TOKEN in its
 environment. A write with --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN" is
@@ -154,6 +154,9 @@ func (l *lockFlags) run(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("lock %s: interrupted while waiting: %w", path, context.Cause(ctx))
 	case errors.Is(err, client.ErrLocked):
 		return &cli.HintedError{Err: fmt.Errorf("lock %s: not acquired within --wait: %w", path, err), Hint: "try again, or increase --wait", Code: ExitNotAcquired}
+	case errors.Is(err, client.ErrWrongKind):
+		return &cli.HintedError{Err: fmt.Errorf("lock %s: %w", path, err),
+			Hint: "a lock needs a path of its own, such as locks.NAME; nothing was changed", Code: cli.ExitWrongKind}
 	case err != nil:
 		return fmt.Errorf("lock %s: %w", path, err)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"example.com/gstate/internal/heaplimit"
 )
 
 func TestThreadStacksShrinkOnlyUnderADataLimit(t *testing.T) {
@@ -23,7 +25,7 @@ func TestThreadStacksShrinkOnlyUnderADataLimit(t *testing.T) {
 	if runtime.NumCgoCall() == 0 {
 		limited = "stack 4 <nil>"
 	}
-	if DataLimit() < 1<<63 {
+	if heaplimit.DataLimit() < 1<<63 {
 		t.Skip("this process has a data limit already")
 	}
 	// The limit is in KiB, and leaves room for the race detector's mappings.

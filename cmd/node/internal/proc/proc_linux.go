@@ -6,16 +6,9 @@ import (
 	"os/exec"
 	"runtime"
 	"syscall"
-)
 
-// DataLimit returns the process's RLIMIT_DATA in bytes, or the largest uint64 if it has none.
-func DataLimit() uint64 {
-	var limit syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_DATA, &limit) != nil {
-		return math.MaxUint64
-	}
-	return limit.Cur
-}
+	"example.com/gstate/internal/heaplimit"
+)
 
 // threadStackBytes is enough for the C library's resolver, the only C code that runs here.
 const threadStackBytes = 1 << 20
@@ -28,7 +21,7 @@ const threadStackBytes = 1 << 20
 // the limit only when a program starts.
 func ShrinkThreadStacks() {
 	var stack syscall.Rlimit
-	if DataLimit() >= math.MaxInt64 || runtime.NumCgoCall() == 0 || syscall.Getrlimit(syscall.RLIMIT_STACK, &stack) != nil || stack.Cur <= threadStackBytes {
+	if heaplimit.DataLimit() >= math.MaxInt64 || runtime.NumCgoCall() == 0 || syscall.Getrlimit(syscall.RLIMIT_STACK, &stack) != nil || stack.Cur <= threadStackBytes {
 		return
 	}
 	program, err := os.Executable()

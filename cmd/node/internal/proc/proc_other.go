@@ -3,12 +3,8 @@
 package proc
 
 import (
-	"math"
 	"os/exec"
 )
-
-// DataLimit returns the largest uint64, because RLIMIT_DATA limits the Go heap only on Linux.
-func DataLimit() uint64 { return math.MaxUint64 }
 
 // ShrinkThreadStacks does nothing, because only Linux counts thread stacks against RLIMIT_DATA.
 func ShrinkThreadStacks() {}

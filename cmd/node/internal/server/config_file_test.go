@@ -23,7 +23,7 @@ func parseConfigFile(t *testing.T, name, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintln(c.node.ID, c.node.Peers, c.node.Join, c.node.SnapshotBytes, c.logJSON), nil
+	return fmt.Sprintln(c.Config.ID, c.Config.Peers, c.Config.Join, c.Config.SnapshotBytes, c.logJSON), nil
 }
 
 func TestConfigFileAcceptsNaturalForms(t *testing.T) {

@@ -45,8 +45,8 @@ func TestFlagGoesBeforeEnvironmentBeforeFileBeforeDefault(t *testing.T) {
 				t.Setenv("GSTATE_CONFIG", configFile(t, test.file))
 			}
 			got, err := parseRunConfig(t, strings.Fields(base+" "+test.flag)...)
-			if err != nil || got.node.SnapshotAge != test.want {
-				t.Errorf("snapshot age %v, error %v, want %v", got.node.SnapshotAge, err, test.want)
+			if err != nil || got.Config.SnapshotAge != test.want {
+				t.Errorf("snapshot age %v, error %v, want %v", got.Config.SnapshotAge, err, test.want)
 			}
 		})
 	}
@@ -66,7 +66,7 @@ func TestSettingsFileHasEverySetting(t *testing.T) {
 	want := `{"ID":"b","Cluster":"shop","Peers":[{"ID":"a","Address":"h1:7001"},{"ID":"b","Address":"h2:7002"}],` +
 		`"Dir":"dir","Listen":"0.0.0.0:7002","Heartbeat":2000000000,"Election":3000000000,"Entries":5,"Bytes":6,` +
 		`"Age":7000000000,"Trailing":8,"HTTP":"0.0.0.0:8002","Level":"warn","JSON":true}`
-	node := got.node
+	node := got.Config
 	text, err := json.Marshal(struct {
 		ID, Cluster         string
 		Peers               any
@@ -90,7 +90,7 @@ func TestHistorySettingsComeFromEverySource(t *testing.T) {
 	check := func(source string, age time.Duration, bytes uint64, none bool, args ...string) {
 		t.Helper()
 		got, err := parseRunConfig(t, append(args, "--dev")...)
-		if node := got.node; err != nil || node.HistoryAge != age || node.HistoryBytes != bytes || node.NoHistory != none {
+		if node := got.Config; err != nil || node.HistoryAge != age || node.HistoryBytes != bytes || node.NoHistory != none {
 			t.Errorf("%s: age %v, %d bytes, no history: %t, error %v", source, node.HistoryAge, node.HistoryBytes, node.NoHistory, err)
 		}
 	}
@@ -106,7 +106,7 @@ func TestHistorySettingsComeFromEverySource(t *testing.T) {
 func TestSettingsFileOfTheHelpWorksAsShown(t *testing.T) {
 	t.Setenv("GSTATE_ID", "c")
 	got, err := parseRunConfig(t, "--config", configFile(t, settingsExample))
-	if err != nil || got.node.ID != "c" || got.node.Dir != "./data" || len(got.node.Peers) != 3 || got.http != "127.0.0.1:8003" {
+	if err != nil || got.Config.ID != "c" || got.Config.Dir != "./data" || len(got.Config.Peers) != 3 || got.http != "127.0.0.1:8003" {
 		t.Errorf("settings %+v, error %v", got, err)
 	}
 	help := NewRunCommand().Long + NewRunCommand().Example
@@ -117,8 +117,8 @@ func TestSettingsFileOfTheHelpWorksAsShown(t *testing.T) {
 
 func TestMemberWaitsForALeaderAsLongAsARequestMay(t *testing.T) {
 	got, err := parseRunConfig(t, "--data=d", "--id=a", "--peers=a=127.0.0.1:7001")
-	if err != nil || got.node.LeaderWait != api.MaxTimeout {
-		t.Errorf("a write waits %v for a leader, error %v, want %v", got.node.LeaderWait, err, api.MaxTimeout)
+	if err != nil || got.Config.LeaderWait != api.MaxTimeout {
+		t.Errorf("a write waits %v for a leader, error %v, want %v", got.Config.LeaderWait, err, api.MaxTimeout)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestLogTimesHaveOneWidth(t *testing.T) {
 func TestNodeThatIsNotInPeersJoinsThroughThem(t *testing.T) {
 	for id, want := range map[string]string{"a": "", "c": "a:1,b:1"} {
 		config, err := parseRunConfig(t, "--data=d", "--peers=a=a:1,b=b:1", "--join-token=t", "--id="+id, "--advertise="+id+":1")
-		if got := strings.Join(config.node.Join, ","); err != nil || got != want {
+		if got := strings.Join(config.Config.Join, ","); err != nil || got != want {
 			t.Errorf("%s joins %q, want %q: %v", id, got, want, err)
 		}
 	}
@@ -208,7 +208,7 @@ func TestMemberThatJoinsNeedsNoPeers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if node := got.node; len(node.Join) != 2 || node.Advertise != "h4:7001" || node.JoinToken != "secret" || !node.Nonvoter || node.ReplaceAfter.Minutes() != 1 {
+	if node := got.Config; len(node.Join) != 2 || node.Advertise != "h4:7001" || node.JoinToken != "secret" || !node.Nonvoter || node.ReplaceAfter.Minutes() != 1 {
 		t.Errorf("settings %+v", node)
 	}
 }
@@ -229,8 +229,8 @@ func TestMirrorNeedsOnlyAnAddressAndCredentials(t *testing.T) {
 	check := func(token string, args ...string) {
 		t.Helper()
 		got, err := parseRunConfig(t, args...)
-		if err != nil || !got.node.Mirror || got.node.MirrorToken != token {
-			t.Errorf("%q: mirror: %t, token %q, error %v", args, got.node.Mirror, got.node.MirrorToken, err)
+		if err != nil || !got.Config.Mirror || got.Config.MirrorToken != token {
+			t.Errorf("%q: mirror: %t, token %q, error %v", args, got.Config.Mirror, got.Config.MirrorToken, err)
 		}
 	}
 	check("flag", "--mirror", "--join=h:1", "--mirror-token=flag")

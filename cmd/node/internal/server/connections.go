@@ -16,13 +16,6 @@ import (
 	"example.com/gstate/cluster/web"
 )
 
-// The range of an HTTP server's connection limit. The default limit of watches fits at the lower end.
-// The upper end is below common limits of open files.
-const (
-	minConnections = 1536
-	maxConnections = 4096
-)
-
 // connectionLimiter bounds the connections of an HTTP server, in such a way that no
 // client can make a health probe fail.
 //

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"example.com/gstate/internal/shares"
 	"example.com/gstate/transport/memnet"
 )
 
@@ -112,7 +113,7 @@ func sendRaw(t *testing.T, handler http.HandlerFunc, head string) (answer []byte
 		if failed != nil {
 			t.Fatal(failed)
 		}
-		server := newServer(handler, securityConfig{}, maxConnections, hclog.NewNullLogger())
+		server := serverFor(handler, securityConfig{}, shares.MaxConnections, hclog.NewNullLogger())
 		go server.Serve(listener)
 		defer time.Sleep(time.Second) // a server lingers on connections that it has closed
 		defer server.Close()
@@ -173,4 +174,16 @@ func TestHTTP2RequestsCountLikeConnections(t *testing.T) {
 			t.Errorf("%d of 20 requests were rejected, want 8", rejected.Load())
 		}
 	})
+}
+
+func TestPageOfAnAllowedOriginCanReadThatTheServerIsBusy(t *testing.T) {
+	const origin = "https://app.example.com"
+	server := serverFor(http.NotFoundHandler(), securityConfig{origins: []string{origin}}, 0, hclog.NewNullLogger())
+	for method, status := range map[string]int{"GET": http.StatusTooManyRequests, "OPTIONS": http.StatusNoContent} {
+		request, response := httptest.NewRequestWithContext(server.ConnContext(t.Context(), new(net.TCPConn)), method, "/v1/state", nil), httptest.NewRecorder()
+		request.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {"PUT"}}
+		if server.Handler.ServeHTTP(response, request); response.Code != status || response.Header().Get("Access-Control-Allow-Origin") != origin {
+			t.Errorf("%s: status %d, header %v", method, response.Code, response.Header())
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"example.com/gstate/internal/shares"
 	"example.com/gstate/transport/memnet"
 )
 
@@ -22,7 +23,7 @@ func TestLongHeadersTakeTurnsAndShortOnesDoNot(t *testing.T) {
 			t.Fatal(err)
 		}
 		discard := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) })
-		server := newServer(discard, securityConfig{}, maxConnections, hclog.NewNullLogger())
+		server := serverFor(discard, securityConfig{}, shares.MaxConnections, hclog.NewNullLogger())
 		go server.Serve(limitHeaders(listener))
 		defer server.Close()
 		send := func(text string) *bufio.Reader {

@@ -43,13 +43,10 @@ cluster reject each other's connections.`,
 		if err := config.fill(cmd, settings); err != nil {
 			return err
 		}
-		logger := config.logger(io.Discard)
-		security, err := config.security.load(logger, config.role())
-		if err != nil {
+		if _, err := config.loadSecurity(config.logger(io.Discard)); err != nil {
 			return err
 		}
-		config.node.Logger, config.node.Network = logger, security.network
-		recovery, err := cluster.Recover(cmd.Context(), config.node, *dry)
+		recovery, err := cluster.Recover(cmd.Context(), config.Config, *dry)
 		if err != nil {
 			return err
 		}
@@ -63,6 +60,9 @@ cluster reject each other's connections.`,
 func recoveryText(r cluster.Recovery) string {
 	f := r.Folder
 	text := fmt.Sprintf("member %s has %s at revision %d, as of log entry %d\n", f.ID, term.Count(f.Tree.Len(), "item"), f.Tree.Revision(), f.Applied)
+	if f.Tree.Revision() == 0 {
+		text += "warning: this member never received a write, so the new cluster is empty; if the cluster had data, use another survivor or restore a backup\n"
+	}
 	if len(r.Answered) > 0 {
 		text += fmt.Sprintf("reachable, but not a quorum: %s; stop them\n", strings.Join(r.Answered, ", "))
 	}

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -19,7 +18,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/couch"
+	"example.com/gstate/cluster/service"
+	"example.com/gstate/cluster/web"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/term"
@@ -58,76 +58,18 @@ const (
 func NewRunCommand() *cobra.Command {
 	var config runConfig
 	cmd := &cobra.Command{
-		Use:   "run",
-		Short: "Run a node",
-		Long: `run starts a node and serves the tree over HTTP. On SIGTERM, SIGINT or SIGHUP
-it transfers leadership and exits with status 0. To bootstrap a cluster,
-start every node with the same --peers, in any order. Use the same command
-for every restart. Changing --peers does not change a cluster: add nodes
-with --join. A node that is not in --peers joins through them, if it has the
-join token and its own --advertise address.
-
-With --dev, run needs no other flag. It starts a single node without a peer
-port, whose data is lost at exit unless --data is set.
-
-With --mirror, run needs only --join and credentials. A mirror has the whole
-tree in memory and serves the whole API, but is not a member: it has no vote,
-data directory or peer port, and can be killed at any time.
-
-run prints one line when the node knows a leader and has caught up. Every
-flag can also be set by an environment variable (--snapshot-age is
-GSTATE_SNAPSHOT_AGE) or in a config file (--config). Flags override the
-environment, which overrides the file.
-
-Without --certs, the node uses no TLS, accepts only loopback addresses, and
-gives every local client full access. With --certs, all ports use TLS: nodes
-authenticate each other, and clients need a certificate or a token listed in
---policy.
-
-A config file is JSON or YAML, and its keys are flag names. This is the
-cluster.json used in the examples:
-
-` + settingsExample,
-		Example: `  # a single node for development
-  node run --dev
-
-  # a one-node cluster
-  node run --id solo --data ./solo --peers solo=127.0.0.1:7000
-
-  # nodes a and b of a three-node cluster on one machine
-  node run --id a --data ./a --http 127.0.0.1:8001 \
-    --peers a=127.0.0.1:7001,b=127.0.0.1:7002,c=127.0.0.1:7003
-  node run --id b --data ./b --http 127.0.0.1:8002 \
-    --peers a=127.0.0.1:7001,b=127.0.0.1:7002,c=127.0.0.1:7003
-
-  # node c, with the config file above
-  GSTATE_ID=c node run --config cluster.json
-
-  # a fourth node; all nodes need the same GSTATE_JOIN_TOKEN
-  node run --id d --data ./d --http 127.0.0.1:8004 \
-    --join 127.0.0.1:7001 --advertise 127.0.0.1:7004
-
-  # a mirror; it and the members need the same GSTATE_MIRROR_TOKEN
-  node run --mirror --join 127.0.0.1:7001 --http 127.0.0.1:8005`,
-		Args: cli.Arguments(),
+		Use:     "run",
+		Short:   "Run a node",
+		Long:    runHelp,
+		Example: runExample,
+		Args:    cli.Arguments(),
 	}
 	settings := config.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := config.fill(cmd, settings); err != nil {
 			return err
 		}
-		config.limitMemory()
-		ctx, cancel := context.WithCancel(cmd.Context())
-		defer cancel()
-		if config.untilInputEnds {
-			config.partition = newPartitionNetwork(nil)
-			// The read cannot be canceled, so this goroutine runs until EOF or process exit.
-			go func() {
-				defer cancel()
-				config.partition.readCommands(cmd.InOrStdin())
-			}()
-		}
-		return serve(ctx, &config, cmd.OutOrStdout(), cmd.ErrOrStderr())
+		return runNode(cmd, &config)
 	}
 	if err := cmd.Flags().MarkHidden("until-input-ends"); err != nil {
 		panic(err) // register has just added it
@@ -135,52 +77,81 @@ cluster.json used in the examples:
 	return cmd
 }
 
+// runNode serves the configured node until the command is canceled or, with --until-input-ends, until
+// its input ends.
+func runNode(cmd *cobra.Command, config *runConfig) error {
+	config.limitMemory()
+	ctx, cancel := context.WithCancel(cmd.Context())
+	defer cancel()
+	if config.untilInputEnds {
+		config.partition = newPartitionNetwork(nil)
+		// The read cannot be canceled, so this goroutine runs until EOF or process exit.
+		go func() {
+			defer cancel()
+			config.partition.readCommands(cmd.InOrStdin())
+		}()
+	}
+	return serve(ctx, config, cmd.OutOrStdout(), cmd.ErrOrStderr())
+}
+
 // serve runs a node until ctx is done, which is not an error, or until the node fails. It binds the
 // HTTP addresses first, so that a bad address causes no election, and serves them while the node
-// opens; see startupHandler.
+// opens.
 func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	logger := config.logger(logs)
-	security, err := config.security.load(logger, config.role())
+	security, err := config.loadSecurity(logger)
 	if err != nil {
 		return err
 	}
-	ports, err := config.listen()
+	listeners, err := config.listen()
 	if err != nil {
 		return explainStart(err, config)
 	}
-	defer closePorts(ports)
-	config.node.Logger, config.node.Network = logger, security.network
-	if config.partition != nil && security.network == nil {
-		config.node.Network = config.partition
+	defer closeAll(listeners)
+	if config.partition != nil && config.Config.Network == nil {
+		config.Config.Network = config.partition
 	}
-	if config.node.Dev && config.node.Dir == "" {
-		logger.Warn("dev mode: all data is in memory and is lost at exit; set --data to keep it")
-	}
-	api, couchAPI := newStartupHandler(false, config.node.Mirror), newStartupHandler(true, config.node.Mirror)
-	ports[0].server = newServer(api, security, config.connectionLimit(), logger.Named("http"))
-	if config.couch != "" {
-		ports[1].server = newServer(couchAPI, security, config.connectionLimit(), logger.Named("couch"))
-	}
-	m := &nodeServer{url: "http://" + ports[0].Addr().String(), ports: ports, logger: logger}
+	m := &nodeServer{url: "http://" + listeners[0].Addr().String(), logger: logger}
 	if security.https != nil {
-		m.url = "https://" + ports[0].Addr().String()
+		m.url = "https://" + listeners[0].Addr().String()
 	}
-	return m.serve(ctx, out, func(ctx context.Context) (*cluster.Node, error) {
-		node, err := cluster.Open(ctx, config.node)
-		if err != nil {
-			return nil, explainStart(err, config)
-		}
-		api.open(config.page.handler(node, security.authorize, config.origins...))
-		couchAPI.open(couch.Handler(node, couch.Config{Authorize: couchAuthorizer(security.authorize)}))
-		return node, nil
-	})
+	forPages := security
+	forPages.origins = config.origins // the CouchDB port has no CORS
+	server, middleware := newServer(forPages, config.connectionLimit(), logger.Named("http"))
+	var couchAPI *couchPort
+	if config.couch != "" {
+		couchAPI = serveCouch(listeners[1], security, config, logger.Named("couch"))
+		server.RegisterOnShutdown(couchAPI.shutdown)
+		defer couchAPI.shutdown()
+	}
+	err = service.Run(ctx, config.Config, service.Options{
+		Server: server, Listener: listeners[0], Middleware: middleware, DrainDelay: -1, ShutdownTimeout: ShutdownTimeout,
+		Opened: func(s *service.Service) error {
+			m.start(s, out)
+			if couchAPI != nil {
+				couchAPI.open(s)
+			}
+			return s.MountAdmin("/", config.admin(security.authorize))
+		},
+	}, nil)
+	if m.node == nil && err != nil {
+		return explainStart(err, config)
+	}
+	return err
 }
 
-// newServer returns an HTTP server for a node. It has no write timeout, because watches are
-// unbounded. Handlers set their own deadlines.
-func newServer(handler http.Handler, security securityConfig, connections int, logger hclog.Logger) *http.Server {
+// admin returns the options of the HTTP API. A nil authorize gives every client full access.
+func (c *runConfig) admin(authorize func(*http.Request) (web.Rights, error)) service.Admin {
+	if authorize == nil {
+		authorize = func(*http.Request) (web.Rights, error) { return service.FullAccess, nil }
+	}
+	return service.Admin{Authorize: authorize, Page: c.page, CORSOrigins: c.origins}
+}
+
+// newServer returns an HTTP server for a node, and the middleware that must wrap its handler before it
+// serves. It has no write timeout, because watches are unbounded. Handlers set their own deadlines.
+func newServer(security securityConfig, connections int, logger hclog.Logger) (*http.Server, func(http.Handler) http.Handler) {
 	server := &http.Server{
-		Handler:           handler,
 		TLSConfig:         security.https,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       bodyTimeout,
@@ -188,81 +159,36 @@ func newServer(handler http.Handler, security securityConfig, connections int, l
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          serverLog(logger),
 	}
-	limitConnections(server, connections)
-	return server
+	return server, func(handler http.Handler) http.Handler {
+		server.Handler = handler
+		limitConnections(server, connections)
+		// This comes outermost, so that a page can also read the rejections of the limiter and of a starting node.
+		return web.AllowOrigins(server.Handler, security.origins)
+	}
 }
 
-// nodeServer is a running node with its HTTP servers.
+// nodeServer tells the user how the start of a node proceeds.
 type nodeServer struct {
 	// node is nil until it has opened.
-	node  *cluster.Node
-	ports []*port
-	// url is the URL of the first port.
+	node *cluster.Node
+	// url is the URL of the HTTP API.
 	url    string
 	logger hclog.Logger
 }
 
-// serve runs until ctx is done or the node or a server stops, and then shuts everything down. It
-// returns the cause of an unrequested stop.
-func (m *nodeServer) serve(ctx context.Context, out io.Writer, open opener) error {
-	working, stop := context.WithCancelCause(ctx)
-	var work sync.WaitGroup
-	for _, port := range m.ports {
-		work.Go(func() {
-			if err := port.accept(); !errors.Is(err, http.ErrServerClosed) {
-				stop(fmt.Errorf("HTTP server at %s: %w", port.Addr(), err))
-			}
+// start begins to report on the node of s.
+func (m *nodeServer) start(s *service.Service, out io.Writer) {
+	m.node = s.Node
+	s.Go(func(ctx context.Context) error {
+		m.announce(ctx, out)
+		return nil
+	})
+	if m.node.Status().Role != cluster.RoleMirror { // a mirror opens only once it knows a leader
+		s.Go(func(ctx context.Context) error {
+			m.remind(ctx)
+			return nil
 		})
 	}
-	var failed error
-	if m.node, failed = openUntil(working, open); m.node != nil {
-		work.Go(func() { m.announce(working, out) })
-		if m.node.Status().Role != cluster.RoleMirror { // a mirror opens only once it knows a leader
-			work.Go(func() { m.remind(working) })
-		}
-		select {
-		case <-working.Done():
-		case <-m.node.Done():
-			failed = fmt.Errorf("node stopped unexpectedly: %w", m.node.Err())
-		}
-	}
-	if failed == nil && ctx.Err() == nil {
-		failed = context.Cause(working)
-	}
-	stop(nil)
-	failed = errors.Join(failed, m.shutdown())
-	work.Wait()
-	return failed
-}
-
-// opener opens a node and connects it to the HTTP servers.
-type opener func(context.Context) (*cluster.Node, error)
-
-// openUntil returns the opened node, or no node and no error if ctx ends the start.
-// Reading the data directory cannot be interrupted. If that outlasts ctx by
-// ShutdownTimeout, it is left to end with the process, which is as safe as a crash.
-func openUntil(ctx context.Context, open opener) (*cluster.Node, error) {
-	var node *cluster.Node
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		node, err = open(ctx)
-		done <- err
-	}()
-	var err error
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		select {
-		case err = <-done:
-		case <-time.After(ShutdownTimeout):
-			return nil, nil
-		}
-	}
-	if ctx.Err() != nil && (errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err())) {
-		return nil, nil
-	}
-	return node, err
 }
 
 // announce waits until the node is ready, and prints the line that users and scripts wait for.
@@ -301,31 +227,6 @@ func remindUntil(ctx context.Context, known func() bool, remind func()) {
 	}
 }
 
-// shutdown stops accepting connections, transfers leadership, and drains streams and requests. It
-// aborts whatever remains after ShutdownTimeout.
-func (m *nodeServer) shutdown() error {
-	ctx, cancel := context.WithTimeout(context.Background(), ShutdownTimeout)
-	defer cancel()
-	var draining sync.WaitGroup
-	for _, port := range m.ports {
-		draining.Go(func() {
-			if port.server.Shutdown(ctx) != nil {
-				_ = port.server.Close()
-			}
-		})
-	}
-	var err error
-	if m.node != nil {
-		// Stopping the node ends the streams that the servers are waiting for.
-		err = m.node.Shutdown(ctx)
-	}
-	draining.Wait()
-	if err != nil {
-		return fmt.Errorf("graceful shutdown: %w", err)
-	}
-	return nil
-}
-
 const secureHint = "create certificates with 'node certs' and set --certs, or allow unencrypted traffic with --insecure-plaintext"
 
 const httpAddressHint = "choose another --http or --couch address"
@@ -337,7 +238,7 @@ const wsaAddressInUse syscall.Errno = 10048
 // EADDRINUSE, which on its own refers to an HTTP address.
 func explainStart(err error, config *runConfig) error {
 	denied, version := "use the same --cluster and GSTATE_JOIN_TOKEN as the existing members", "run the newer release that wrote this data directory"
-	if config.node.Mirror {
+	if config.Config.Mirror {
 		denied = "use the same --cluster as the members, and their GSTATE_MIRROR_TOKEN or a mirror certificate from their CA"
 		version = "run the same release as the members"
 	}
@@ -357,7 +258,7 @@ func explainStart(err error, config *runConfig) error {
 		{cluster.ErrWrongIdentity, "use the --id and --cluster that created the data directory, or choose another --data"},
 		{cluster.ErrVersion, version},
 		{cluster.ErrCorrupt, "leave the node stopped and preserve its data directory; the cluster continues while the other nodes have a quorum"},
-		{fs.ErrPermission, "give this user write permission on --data " + config.node.Dir + " and all files in it"},
+		{fs.ErrPermission, "give this user write permission on --data " + config.Config.Dir + " and all files in it"},
 	} {
 		if errors.Is(err, known.err) {
 			return &cli.HintedError{Err: err, Hint: known.hint}
@@ -366,14 +267,8 @@ func explainStart(err error, config *runConfig) error {
 	return err
 }
 
-// port is one of a node's HTTP listeners, with its server.
-type port struct {
-	net.Listener
-	server *http.Server
-}
-
 // listen binds --http and then, if set, --couch.
-func (c *runConfig) listen() (ports []*port, err error) {
+func (c *runConfig) listen() (listeners []net.Listener, err error) {
 	addresses := []string{c.http}
 	if c.couch != "" {
 		addresses = append(addresses, c.couch)
@@ -381,27 +276,19 @@ func (c *runConfig) listen() (ports []*port, err error) {
 	for _, address := range addresses {
 		listener, err := net.Listen("tcp", address)
 		if err == nil {
-			ports = append(ports, &port{Listener: listener})
-			err = c.security.checkListener(listener)
+			listeners = append(listeners, limitHeaders(listener))
+			err = c.checkListener(listener)
 		}
 		if err != nil {
-			closePorts(ports)
+			closeAll(listeners)
 			return nil, err
 		}
 	}
-	return ports, nil
+	return listeners, nil
 }
 
-func closePorts(ports []*port) {
-	for _, p := range ports {
-		p.Close()
+func closeAll(listeners []net.Listener) {
+	for _, listener := range listeners {
+		listener.Close()
 	}
-}
-
-// accept serves connections until the server is shut down.
-func (p *port) accept() error {
-	if p.server.TLSConfig != nil {
-		return p.server.ServeTLS(limitHeaders(p), "", "") // TLSConfig has the certificate
-	}
-	return p.server.Serve(limitHeaders(p))
 }

@@ -11,7 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/gstate/cluster"
+	"github.com/hashicorp/go-hclog"
+
+	"example.com/gstate/internal/startup"
 )
 
 func TestNoLeaderWarningBacksOff(t *testing.T) {
@@ -44,40 +46,30 @@ func TestNoLeaderWarningBacksOff(t *testing.T) {
 	}
 }
 
-func TestRequestsWaitBrieflyForTheNodeToOpen(t *testing.T) {
+func TestCouchRequestsWaitBrieflyForTheNodeToOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for couch, want := range map[bool]string{false: `"code":"not_ready"`, true: `"error":"service_unavailable"`} {
-			handler := newStartupHandler(couch, false)
-			get := func() *httptest.ResponseRecorder {
-				response := httptest.NewRecorder()
-				handler.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/x", nil))
-				return response
-			}
-			if got := get(); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), want) {
-				t.Errorf("before the node opens: %d %s", got.Code, got.Body)
-			}
-			time.AfterFunc(startupWait/2, func() {
-				handler.open(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "served") }))
-			})
-			if got := get(); got.Body.String() != "served" {
-				t.Errorf("while the node opens: %d %s", got.Code, got.Body)
-			}
+		port := &couchPort{opened: make(chan struct{})}
+		get := func() *httptest.ResponseRecorder {
+			response := httptest.NewRecorder()
+			port.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/x", nil))
+			return response
+		}
+		if got := get(); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), `"error":"service_unavailable"`) {
+			t.Errorf("before the node opens: %d %s", got.Code, got.Body)
+		}
+		time.AfterFunc(startup.Wait/2, func() {
+			port.api = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "served") })
+			close(port.opened)
+		})
+		if got := get(); got.Body.String() != "served" {
+			t.Errorf("while the node opens: %d %s", got.Code, got.Body)
 		}
 	})
 }
 
-func TestSignalEndsAStartThatCannotBeInterrupted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		reading := make(chan struct{})
-		defer close(reading)
-		node, err := openUntil(ctx, func(context.Context) (*cluster.Node, error) {
-			<-reading
-			return nil, io.ErrUnexpectedEOF
-		})
-		if node != nil || err != nil {
-			t.Errorf("openUntil = %v, %v; want neither", node, err)
-		}
-	})
+// serverFor returns the server that serve builds around handler.
+func serverFor(handler http.Handler, security securityConfig, connections int, logger hclog.Logger) *http.Server {
+	server, middleware := newServer(security, connections, logger)
+	server.Handler = middleware(handler)
+	return server
 }

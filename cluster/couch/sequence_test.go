@@ -1,0 +1,95 @@
+package couch_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/couch"
+)
+
+// feedPage has the fields of a database's information and of a page of its changes.
+type feedPage struct {
+	Results []struct{ Seq, ID string }
+	Last    string `json:"last_seq"`
+	Update  string `json:"update_seq"`
+}
+
+func (p feedPage) ids() (ids string) {
+	for _, row := range p.Results {
+		ids += row.ID
+	}
+	return ids
+}
+
+func getPage(t *testing.T, node couch.Node, target string) (page feedPage) {
+	t.Helper()
+	response := httptest.NewRecorder()
+	couch.Handler(node, couch.Config{}).ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, target, nil))
+	if err := json.Unmarshal(response.Body.Bytes(), &page); err != nil || response.Code != http.StatusOK {
+		t.Fatalf("GET %s: %d %s", target, response.Code, response.Body)
+	}
+	return page
+}
+
+// putDocuments writes one document for each letter, each in a revision of its own.
+func putDocuments(t *testing.T, c *clustertest.Cluster, ids string) {
+	client := serve(t, c, couch.Config{})
+	for _, id := range ids {
+		client.play(fmt.Sprintf("PUT a/db/%c {}\n201 ...", id))
+	}
+}
+
+func TestFeedStartsOverInARecreatedCluster(t *testing.T) {
+	var sequences []string
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		putDocuments(t, c, "ab")
+		page, mirror := getPage(t, c.Node("a"), "/db/_changes"), c.Node(c.AddMirror())
+		sequences = []string{page.Results[0].Seq, page.Results[1].Seq, page.Last, getPage(t, c.Node("a"), "/db").Update}
+		for i, want := range []string{"b", "", "", ""} {
+			if got := getPage(t, mirror, "/db/_changes?since="+url.QueryEscape(sequences[i])).ids(); got != want {
+				t.Errorf("since %s in the same cluster: got %q, want %q", sequences[i], got, want)
+			}
+		}
+	})
+	for _, ids := range []string{"x", "xy", "xyz"} { // the new cluster is behind, level or ahead
+		clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+			putDocuments(t, c, ids)
+			for _, since := range sequences {
+				for _, feed := range []string{"normal", "longpoll"} {
+					if got := getPage(t, c.Node("a"), "/db/_changes?feed="+feed+"&since="+url.QueryEscape(since)).ids(); got != ids {
+						t.Errorf("%s feed since %s: got %q, want %q", feed, since, got, ids)
+					}
+				}
+			}
+		})
+	}
+}
+
+// upgrading is a node of a cluster that still has members of an earlier release.
+type upgrading struct{ *cluster.Node }
+
+func (n upgrading) Status() cluster.Status {
+	status := n.Node.Status()
+	status.Level = 4
+	return status
+}
+
+func TestSequencesKeepTheirEarlierFormDuringAnUpgrade(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		putDocuments(t, c, "ab")
+		page := getPage(t, upgrading{c.Node("a")}, "/db/_changes")
+		if page.Results[0].Seq != "1-a" || page.Last != "2" {
+			t.Errorf("got %+v, want the sequences 1-a, 2-b and 2", page)
+		}
+		if page = getPage(t, c.Node("a"), "/db/_changes?since=1-a"); page.ids() != "b" || !strings.HasPrefix(page.Last, "2-_") {
+			t.Errorf("after the upgrade: got %+v, want b and a sequence with an origin", page)
+		}
+	})
+}

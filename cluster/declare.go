@@ -1,0 +1,214 @@
+package cluster
+
+import (
+	"iter"
+	"slices"
+
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// Declaration records that a path belongs to a recipe, such as a lock or a queue. It has the Path, the
+// recipe's Kind, and the Class that selects what a revert and a restore do with the recipe's items.
+type Declaration = fsm.Declaration
+
+// Class says what the items of a recipe mean, and so how [Node.Revert] and [Node.Restore] treat them.
+type Class = fsm.Class
+
+// Values of [Class].
+const (
+	// ClassData items are reverted and restored like any others.
+	ClassData = fsm.ClassData
+	// ClassLive items describe running processes. A revert leaves them alone, and a restore keeps those
+	// that are leased or owned by a leased item.
+	ClassLive = fsm.ClassLive
+	// ClassProgress items record what work is done. The revert of an ancestor leaves them alone, and a
+	// restore replaces them.
+	ClassProgress = fsm.ClassProgress
+	// ClassSequence is one integer that neither a revert nor a restore lowers.
+	ClassSequence = fsm.ClassSequence
+)
+
+// Recipe describes a recipe to [Declare] and [Consume]. Package recipe has the usual recipes; only
+// programs that build their own need this type.
+type Recipe struct {
+	// Path is where the recipe stores its items.
+	Path tree.Path
+	// Kind names the recipe, with 1 to 64 lowercase letters, digits, dots and hyphens. A cluster has at most
+	// 64 kinds at one time.
+	Kind string
+	// Class selects what a revert and a restore do with the items.
+	Class Class
+	// Accepts reports whether an existing item at Path is in the recipe's layout, for example because an
+	// earlier release has stored it. It is called on the writing node before each write, and must be quick.
+	// If it is nil, the recipe accepts only an item that is already declared with its kind, or any
+	// item where nothing can be recorded; see [Declare].
+	Accepts func(Existing) bool
+	// Optional lets the write succeed if the path has another use. The write then declares nothing and gets no
+	// room. Set it for writes that must not fail for that reason, such as the renewal of a lease.
+	Optional bool
+}
+
+// Existing is the item that a [Recipe] finds at its path.
+type Existing struct {
+	// Item is the item in the node's local tree.
+	Item tree.Item
+	// Declared reports that the item is already declared with the recipe's kind.
+	Declared bool
+
+	path  tree.Path
+	state *fsm.State
+}
+
+// Leased reports whether the item's child with the given key has a lease or is ephemeral.
+func (e Existing) Leased(key string) bool {
+	if e.state == nil {
+		return false
+	}
+	if _, leased := e.state.Lease(e.path.Child(key)); leased {
+		return true
+	}
+	ephemeral, _ := e.state.Owners(e.path.Child(key))
+	return ephemeral
+}
+
+// DeletedWhenEmpty reports whether the item has the mark of [DeleteWhenEmpty].
+func (e Existing) DeletedWhenEmpty() bool { return e.state != nil && e.state.DeletedWhenEmpty(e.path) }
+
+// Declare returns an operation that declares the path of r. Add it, in any position, to the write that
+// creates the recipe's first item. The declaration ends when the item at the path is deleted, so declare the
+// path in every write that might create it. Other writes below a declared path stay allowed.
+//
+// The write fails with [ErrWrongKind], and the error names the present use, if the path holds data that
+// [Recipe].Accepts rejects, is declared with another kind, or lies above or below another declared path.
+//
+// Nothing is recorded below feature level 5, or for a path with more than 62 keys. The writing node
+// still refuses a path whose data [Recipe].Accepts rejects.
+func Declare(r Recipe) Op { return declareOp(r, fsm.NeedNone) }
+
+// Consume is like [Declare], and marks the whole write as one that coordinates or consumes, such as
+// taking a lock or claiming a task. A limit stops producers, never consumers, so the write gets a
+// bounded room beyond quotas and the limits on memory and disk space. All recipes share that room.
+//
+// A write that inserts an item below the path, and in its next operation gives it a lease or an owner, may
+// fill the room. Any other may fill three quarters of it, because what it adds does not go away by itself.
+func Consume(r Recipe) Op { return declareOp(r, fsm.NeedRoom) }
+
+// ConsumeSpare is like [Consume] for a write that adds what the recipe can do without, such as the
+// reason of a failure. It may fill only a quarter of the room. After [ErrQuota], repeat the write
+// without the addition.
+func ConsumeSpare(r Recipe) Op { return declareOp(r, fsm.NeedSpare) }
+
+// declaration is the part of an Op that the writing node needs to complete an fsm.OpDeclare.
+type declaration struct {
+	fsm.Declare
+	accepts func(Existing) bool
+}
+
+func declareOp(r Recipe, need fsm.Need) Op {
+	path := slices.Clone(r.Path)
+	d := &declaration{fsm.Declare{Declaration: Declaration{Path: path, Kind: r.Kind, Class: r.Class}, Optional: r.Optional, Need: need}, r.Accepts}
+	// The operation must be valid until Node.send replaces it, or drops it because the path is too deep.
+	valid := d.Declare
+	valid.Path = path[:min(len(path), fsm.MaxDeclaredDepth)]
+	return Op{operation: valid.Operation(), declaration: d}
+}
+
+// resolve returns the declaration to send in the given state, or the error that the path has another use.
+func (d *declaration) resolve(state *fsm.State) (fsm.Declare, error) {
+	declare := d.Declare
+	item, exists := state.Tree.Get(d.Path)
+	if !exists {
+		return declare, state.CheckDeclare(declare)
+	}
+	declare.Adopt = item.Created()
+	if err := state.CheckDeclare(declare); err != nil {
+		return d.Declare, err
+	}
+	existing := Existing{Item: item, path: d.Path, state: state}
+	if _, existing.Declared = state.Declared(d.Path); existing.Declared {
+		if declare.Adopt = 0; d.Optional {
+			return declare, nil
+		}
+	}
+	accepted := existing.Declared || !d.recordedAt(state.Level)
+	if d.accepts != nil {
+		accepted = d.accepts(existing)
+	}
+	if !accepted {
+		return d.Declare, d.Occupied(item)
+	}
+	return declare, nil
+}
+
+// recordedAt reports whether a cluster at the given feature level can record d.
+func (d *declaration) recordedAt(level fsm.Level) bool {
+	return level >= fsm.DeclareLevel && len(d.Path) <= fsm.MaxDeclaredDepth
+}
+
+// DeclarationFilter selects declarations by Kind and by the Prefix of their paths. After continues a listing
+// behind an earlier result. The zero value selects all.
+type DeclarationFilter = fsm.DeclarationFilter
+
+// Declarations yields the declared paths that filter selects, ordered by kind and then by path. It reads
+// the node's local state at the time of the call, and does not block; call [Node.Read] first for a
+// linearizable result. It takes time proportional to what it yields. Below feature level 5 it yields nothing.
+func (n *Node) Declarations(filter DeclarationFilter) iter.Seq[Declaration] {
+	return n.applied.State().Declarations(filter)
+}
+
+// Declared returns the declaration at or above path in the node's local state, and reports whether there
+// is one. It does not block.
+func (n *Node) Declared(path tree.Path) (Declaration, bool) { return n.applied.State().Declared(path) }
+
+// Declarations returns the declared paths in the backup, ordered by kind and then by path. A backup that
+// was taken below feature level 5 has none.
+func (b Backup) Declarations() []Declaration { return fsm.Backup{Lives: b.lifetimes}.Declarations() }
+
+// WithDeclarationsOf returns a copy of b that also has the declarations of the given class in other, and the
+// [DeleteWhenEmpty] marks within them, wherever b has an item at the declared path. Use it after copying
+// the items of recipes from other to b, so that they are still recipes once b is restored.
+func (b Backup) WithDeclarationsOf(other Backup, class Class) Backup {
+	copied := map[string]bool{}
+	for _, d := range other.Declarations() {
+		if _, exists := b.Tree.Get(d.Path); exists && d.Class == class {
+			copied[d.Path.String()] = true
+		}
+	}
+	b.lifetimes = slices.Clone(b.lifetimes)
+	for _, o := range other.lifetimes {
+		if o.Kind != fsm.OpDeclare && o.Kind != fsm.OpDeleteWhenEmpty {
+			continue
+		}
+		for n := range o.Path {
+			if copied[o.Path[:n+1].String()] {
+				b.lifetimes = append(b.lifetimes, o)
+			}
+		}
+	}
+	return b
+}
+
+// CheckRecipe returns the error with which [Declare] would fail in the node's local state, or nil if the path
+// of r is free or belongs to that recipe. It changes nothing and does not block.
+func (n *Node) CheckRecipe(r Recipe) error {
+	d, state := Declare(r).declaration, n.applied.State()
+	if _, err := d.resolve(&state); err != nil {
+		return d.refused(&state, err)
+	}
+	return nil
+}
+
+// Declarations returns what the operations of both branches declare. Like [Transaction.Access], it is for
+// services that authorize their own clients.
+func (t Transaction) Declarations() (declared []Declaration) {
+	for _, d := range t.declarations() {
+		declared = append(declared, d.Declaration)
+	}
+	return declared
+}
+
+// refused returns the error of a write whose declaration failed in the given state.
+func (d *declaration) refused(state *fsm.State, cause error) error {
+	return &Error{Operation: fsm.OpDeclare.String(), Path: d.Path, Revision: state.Tree.Revision(), Err: cause}
+}

@@ -1,0 +1,105 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"example.com/gstate/fsm"
+)
+
+// Report is cluster.MirrorReport.
+type Report struct {
+	ID         string        `json:"id"`
+	Member     string        `json:"member"`
+	Address    string        `json:"address"`
+	Version    string        `json:"version"`
+	KnownLevel fsm.Level     `json:"known_level"`
+	Revision   uint64        `json:"revision"`
+	Behind     uint64        `json:"behind"`
+	Delay      time.Duration `json:"delay_ns"`
+}
+
+// maxVersionBytes bounds the text that a mirror can put into a report.
+const maxVersionBytes = 256
+
+// registry lists the mirrors that are connected.
+type registry struct {
+	mu      sync.Mutex
+	mirrors map[*subscriber]struct{}
+}
+
+// subscriber is one mirror. The registry's mutex guards it.
+type subscriber struct {
+	report Report
+	// heard is the time of the last acknowledgement or completed snapshot.
+	heard time.Time
+}
+
+func (r *registry) add(report Report) *subscriber {
+	report.ID = strings.ToValidUTF8(report.ID, "?")
+	report.Version = strings.ToValidUTF8(report.Version[:min(len(report.Version), maxVersionBytes)], "?")
+	s := &subscriber{report, time.Now()}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mirrors[s] = struct{}{}
+	return s
+}
+
+func (r *registry) remove(s *subscriber) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.mirrors, s)
+}
+
+func (r *registry) count() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.mirrors)
+}
+
+// update records a sign of life from a mirror, and changes its report.
+func (r *registry) update(s *subscriber, change func(*Report)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change(&s.report)
+	s.heard = time.Now()
+}
+
+func (r *registry) silence(s *subscriber) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(s.heard)
+}
+
+// Reports returns the connected mirrors, sorted by ID.
+func (s *Server) Reports() (reports []Report) {
+	s.registry.mu.Lock()
+	defer s.registry.mu.Unlock()
+	for mirror := range s.registry.mirrors {
+		report := mirror.report
+		report.Delay = max(report.Delay, time.Since(mirror.heard)-s.Heartbeat) // an overdue acknowledgement
+		reports = append(reports, report)
+	}
+	slices.SortFunc(reports, func(a, b Report) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Address, b.Address)) })
+	return reports
+}
+
+// ServeReports responds to peer.KindMirrors.
+func (s *Server) ServeReports(context.Context, string, []byte) ([]byte, error) {
+	return json.Marshal(s.Reports())
+}
+
+// KnownLevel returns the highest feature level that all connected mirrors support.
+func (s *Server) KnownLevel() fsm.Level {
+	level := fsm.Level(math.MaxUint64)
+	for _, report := range s.Reports() {
+		level = min(level, report.KnownLevel)
+	}
+	return level
+}

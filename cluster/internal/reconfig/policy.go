@@ -1,0 +1,119 @@
+package reconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/transport"
+)
+
+// One loop decides whether a running leader hands over its leadership. It does so only if the answer to
+// three questions is yes, and otherwise leaves the cluster as it is:
+//
+//  1. Is there a Concern about this leader?
+//  2. Did this node's last hand-over help, or is it long ago? See handovers.
+//  3. Is there a better leader: a voter that has the log, and would win an election now with a quorum that
+//     the Concern does not affect? See election.go.
+
+// Concern is a reason that this node should not lead.
+type Concern struct {
+	// Reason is for the log.
+	Reason string
+	// Avoid lists the voters that must be neither the successor nor part of its quorum.
+	Avoid []string
+	// Suspects are avoided too, if their release cannot take part in the rehearsal of an election.
+	Suspects []string
+}
+
+// policyChecks is how often per election timeout the leader looks for a Concern.
+const policyChecks = 4
+
+// forcedTimeouts is the timeout of each step of a hand-over, in election timeouts. A step takes
+// several round trips, so one election timeout is too short on links that are just fast enough for
+// the leader to stay in office. It would then fail for as long as the Concern lasts.
+const forcedTimeouts = 4
+
+// RunLeaderPolicy hands over the leadership whenever that helps, until ctx is done. While Raft names
+// this node as the leader, it calls find several times per election timeout; nil means that all is well. The
+// leadership need not be established, because that too may be waiting for a disk.
+func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
+	past, warned := handovers{least: leastPauseTimeouts * m.ElectionTimeout}, time.Time{}
+	for lifecycle.Sleep(ctx, m.ElectionTimeout/policyChecks) {
+		if leader, _, changed := m.Leaders.Current(); leader != m.Self {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		concern := find()
+		if concern == nil || !past.allow(time.Now()) {
+			continue
+		}
+		err := m.handOver(ctx, concern)
+		if leader, _, _ := m.Leaders.Current(); leader != m.Self {
+			past.record(time.Now())
+		}
+		if err == nil {
+			m.Log.Warn("transferred leadership", "reason", concern.Reason, "members", concern.Avoid)
+		} else if ctx.Err() == nil && time.Since(warned) >= time.Minute {
+			warned = time.Now()
+			m.Log.Warn("found no better leader", "reason", concern.Reason, "members", concern.Avoid, "error", err)
+		}
+	}
+}
+
+// handOver transfers leadership to a better leader. It does not wait for membership changes, which may
+// themselves be waiting for a disk. A failure takes at least an election timeout.
+func (m *Manager) handOver(ctx context.Context, concern *Concern) error {
+	avoid := slices.Concat(concern.Avoid, m.withoutRehearsal(ctx, concern.Suspects))
+	voters := m.Members.Voters()
+	rest := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return slices.Contains(avoid, voter) })
+	if len(rest) <= len(voters)/2 {
+		lifecycle.Sleep(ctx, m.ElectionTimeout)
+		return fmt.Errorf("every quorum needs one of %q", avoid)
+	}
+	return m.transferAmong(ctx, rest, forcedTimeouts*m.ElectionTimeout, func(ctx context.Context, voter string) error {
+		return m.canWin(ctx, voter, avoid)
+	})
+}
+
+// withoutRehearsal returns those members whose release cannot time a write.
+func (m *Manager) withoutRehearsal(ctx context.Context, members []string) []string {
+	older, _ := peer.All(ctx, m.Peers, members, func(ctx context.Context, id string) string {
+		if _, err := m.askWriteTime(ctx, id); errors.Is(err, transport.ErrNoHandler) {
+			return id
+		}
+		return ""
+	})
+	return slices.DeleteFunc(older, func(id string) bool { return id == "" })
+}
+
+// The pause after a hand-over doubles from leastPauseTimeouts to mostPauseTimeouts election timeouts.
+const leastPauseTimeouts, mostPauseTimeouts = 15, 240
+
+// handovers spaces a node's hand-overs. If the node leads again and has a Concern again soon after one,
+// that hand-over did not help: the trouble follows the leadership, as when the leader's work is what
+// slows its disk. Each election then only adds to the delay, so the pause doubles.
+type handovers struct {
+	least, pause time.Duration
+	last         time.Time
+}
+
+// allow reports whether the pause after the last hand-over has ended.
+func (h *handovers) allow(now time.Time) bool { return now.Sub(h.last) >= h.pause }
+
+// record starts the pause after a hand-over.
+func (h *handovers) record(now time.Time) {
+	if helped := now.Sub(h.last) >= 2*h.pause; helped {
+		h.pause = h.least
+	} else {
+		h.pause = min(2*h.pause, h.least*mostPauseTimeouts/leastPauseTimeouts)
+	}
+	h.last = now
+}

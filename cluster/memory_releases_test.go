@@ -1,0 +1,246 @@
+package cluster_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// unpackedRelease is the level of a release that stores a flatRecord in almost four times the memory.
+const unpackedRelease fsm.Level = 3
+
+var flatRecord = map[string]any{"id": 1, "name": "Anna", "email": "anna@example.com", "age": 30, "city": "Oslo", "plan": "pro", "admin": false, "score": 0.5}
+
+// inMixedCluster runs test once a and b are upgraded from level and a leads. Budgets are in MiB, and 16 by default.
+func inMixedCluster(t *testing.T, level fsm.Level, budgets map[string]uint64, test func(t *testing.T, v *virtual)) {
+	tune := func(cfg *cluster.Config) {
+		cfg.MemoryBudget, cfg.MirrorToken = max(budgets[cfg.ID]<<20, cluster.MinMemoryBudget), mirrorToken
+	}
+	inVirtualTime(t, 0, tune, func(t *testing.T, v *virtual) {
+		v.startAt(level)
+		v.upgrade("a")
+		v.upgrade("b")
+		v.leadBy("a")
+		v.mustBeAt(uint64(level))
+		test(t, v)
+	})
+}
+
+// fillWithRecords writes from eight clients at once until not even one record fits, and returns that rejection.
+func (v *virtual) fillWithRecords(through string) (full *cluster.QuotaError) {
+	v.t.Helper()
+	fill := func(batch int) *cluster.QuotaError {
+		ops := make([]cluster.Op, batch)
+		for i := range ops {
+			ops[i] = cluster.Create(path("records"), flatRecord)
+		}
+		for range 1000 {
+			if _, err := v.nodes[through].Apply(within(v.t, time.Minute), ops...); err != nil {
+				mustBeFull(v.t, err)
+				full, _ := errors.AsType[*cluster.QuotaError](err)
+				return full
+			}
+		}
+		return nil
+	}
+	var clients sync.WaitGroup
+	for range 8 {
+		clients.Go(func() { fill(50) })
+	}
+	clients.Wait()
+	if full = fill(1); full == nil {
+		v.t.Fatal("no write was rejected for lack of memory")
+	}
+	time.Sleep(time.Second)
+	return full
+}
+
+// mustBeFilled checks that the state nearly reaches limit MiB, packed or not, and that a rejection and
+// node a both name a member for the same reason.
+func (v *virtual) mustBeFilled(full *cluster.QuotaError, limit int64, member string, older bool) {
+	v.t.Helper()
+	root := v.nodes["a"].Tree().Root()
+	size := root.Memory()
+	if older {
+		size = root.UnpackedMemory()
+	}
+	if size > limit<<20 || size < limit<<20-8<<10 {
+		v.t.Errorf("the state takes %d bytes, want almost %d", size, limit<<20)
+	}
+	if full.Member != member || full.OlderRelease != older || !strings.Contains(full.Error(), "member "+member) {
+		v.t.Errorf("the rejection is %#v: %v; want member %s", *full, full, member)
+	}
+	if m := v.nodes["a"].Memory(); m.LimitedBy != member || m.OlderRelease != older || m.State != size || m.Limit != limit<<20 {
+		v.t.Errorf("a reports %+v, want %d of %d MiB on %s", m, size, limit, member)
+	}
+}
+
+func TestUpgradedLeaderDoesNotOverfillAnOlderMember(t *testing.T) {
+	for _, c := range []struct {
+		level   fsm.Level
+		budgets map[string]uint64
+		limit   int64
+		member  string
+		older   bool
+	}{
+		{unpackedRelease, nil, 2, "c", true},
+		{2, nil, 2, "c", true},
+		{unpackedRelease, map[string]uint64{"a": 64, "b": 64}, 2, "c", true},
+		{unpackedRelease, map[string]uint64{"c": 32}, 4, "c", true},
+		{unpackedRelease, map[string]uint64{"a": 64, "c": 128}, 2, "b", false},
+	} {
+		t.Run(fmt.Sprint(c.level, c.budgets), func(t *testing.T) {
+			inMixedCluster(t, c.level, c.budgets, func(t *testing.T, v *virtual) {
+				v.mustBeFilled(v.fillWithRecords("b"), c.limit, c.member, c.older)
+			})
+		})
+	}
+}
+
+func TestOlderMemberLimitsTheStateWhileItIsDown(t *testing.T) {
+	inMixedCluster(t, unpackedRelease, nil, func(t *testing.T, v *virtual) {
+		v.stop("c")
+		v.mustBeFilled(v.fillWithRecords("a"), 2, "c", true)
+		v.stopAll() // afterwards, only the feature level tells of c's release
+		v.start("a")
+		v.start("b")
+		v.mustBeAt(uint64(unpackedRelease))
+		v.mustBeFilled(v.fillWithRecords("a"), 2, "c", true)
+	})
+}
+
+func TestUpgradedMemberThatIsDownDoesNotCountAsOlder(t *testing.T) {
+	inMixedCluster(t, unpackedRelease, map[string]uint64{"a": 64, "c": 128}, func(t *testing.T, v *virtual) {
+		v.stop("b")
+		time.Sleep(time.Minute)
+		v.mustBeFilled(v.fillWithRecords("a"), 2, "b", false)
+	})
+}
+
+func TestMixedClusterAtItsLimitWorksAndGrowsAfterTheUpgrade(t *testing.T) {
+	inMixedCluster(t, unpackedRelease, nil, func(t *testing.T, v *virtual) {
+		b, ctx := v.nodes["b"], within(t, time.Hour)
+		for _, key := range []string{"1", "2", "3"} {
+			v.mustApply("b", cluster.Set(path("kept", key), flatRecord))
+		}
+		v.mustApply("b", cluster.Set(path("text"), strings.Repeat("x", 4000)))
+		v.fillWithRecords("b")
+		mutex, err := recipe.NewMutex(b, path("lock"), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		lock, err := mutex.Lock(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		v.mustApply("b", cluster.Put(path("kept", "1"), flatRecord))
+		v.mustApply("b", cluster.Remove(path("kept", "2")), cluster.Set(path("kept", "4"), flatRecord))
+		// The first exchange shrinks the state only where records are packed, and the second only where they are not.
+		_, err = b.Apply(ctx, cluster.Remove(path("text")), cluster.Set(path("five"), []any{flatRecord, flatRecord, flatRecord, flatRecord, flatRecord}))
+		mustBeFull(t, err)
+		v.mustApply("b", cluster.Remove(path("kept", "3")), cluster.Set(path("short"), strings.Repeat("x", 1400)))
+		if err := lock.Unlock(ctx); err != nil {
+			t.Fatal(err)
+		}
+		v.mustApply("b", cluster.Remove(path("records")))
+		v.fillWithRecords("b")
+
+		before := b.Tree().Len()
+		v.upgrade("c")
+		time.Sleep(2 * time.Second)
+		if full := v.fillWithRecords("b"); full.OlderRelease || b.Tree().Len() < 3*before {
+			t.Errorf("the tree grew from %d to %d items, and then: %v", before, b.Tree().Len(), full)
+		}
+	})
+}
+
+func TestRestoreDoesNotOverfillAnOlderMember(t *testing.T) {
+	backups := map[bool]cluster.Backup{}
+	inMixedCluster(t, unpackedRelease, nil, func(t *testing.T, v *virtual) {
+		for _, fits := range []bool{true, false} {
+			v.fillWithRecords("a")
+			var file bytes.Buffer
+			_, err := v.nodes["a"].Backup(within(t, time.Minute), &file)
+			if err == nil {
+				backups[fits], err = cluster.ReadBackup(&file)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			v.upgrade("c")
+			time.Sleep(2 * time.Second)
+		}
+	})
+	inMixedCluster(t, unpackedRelease, nil, func(t *testing.T, v *virtual) {
+		for fits, backup := range backups {
+			_, err := v.nodes["b"].Restore(within(t, time.Minute), backup, nil)
+			if full, _ := errors.AsType[*cluster.QuotaError](err); fits && err != nil || !fits && (full == nil || full.Member != "c") {
+				t.Errorf("restoring %d items: %v", backup.Tree.Len(), err)
+			}
+		}
+	})
+}
+
+func TestOlderMirrorLimitsTheStateWhileItIsConnected(t *testing.T) {
+	inMixedCluster(t, unpackedRelease, nil, func(t *testing.T, v *virtual) {
+		v.stop("c") // the mirror must follow a member that stays up
+		mirror, err := cluster.OpenRelease(within(t, time.Minute), cluster.Config{
+			ID: "m", Mirror: true, Join: []string{"b:7000"}, MirrorToken: mirrorToken, Network: v.net.Host("m"),
+		}, unpackedRelease)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer mirror.Close()
+		if err := mirror.WaitReady(within(t, time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		delete(v.releases, "c")
+		v.start("c")
+		v.mustBeAt(uint64(unpackedRelease))
+		followed := v.nodes["a"].Mirrors(within(t, time.Minute))[0].Member
+		v.mustBeFilled(v.fillWithRecords("a"), 2, followed, true)
+		mirror.Close()
+		v.mustBeAt(uint64(fsm.KnownLevel))
+		if full := v.fillWithRecords("a"); full.OlderRelease {
+			t.Error(full)
+		}
+	})
+}
+
+// A leader below level 4 overlooks the targets of links. The members of this test all count them, so it
+// checks the limit that the upgraded ones make that leader adopt.
+func TestUpgradedMemberLowersTheLimitOfAnOlderLeader(t *testing.T) {
+	const limit = 12 << 20
+	inMixedCluster(t, unpackedRelease, map[string]uint64{"a": 64, "b": 64, "c": 64}, func(t *testing.T, v *virtual) {
+		if err := v.nodes["a"].TransferLeadership(within(t, time.Minute), "c"); err != nil {
+			t.Fatal(err)
+		}
+		limitAfter := func(ops ...cluster.Op) int64 {
+			v.mustApply("c", ops...)
+			time.Sleep(10 * time.Second)
+			return v.nodes["c"].Memory().Limit
+		}
+		if got := limitAfter(cluster.Set(path("record"), flatRecord)); got != limit {
+			t.Errorf("with a record, the limit is %d", got)
+		}
+		links := make([]any, 1000)
+		for i := range links {
+			links[i] = tree.LinkValue(path(strings.Repeat("k", 900)))
+		}
+		if got := limitAfter(cluster.Set(path("links"), links)); got > limit-900_000 || got < limit-1_100_000 {
+			t.Errorf("with 900 kB of link targets, the limit is %d less", limit-got)
+		}
+		if got := limitAfter(cluster.Remove(path("links"))); got != limit {
+			t.Errorf("without the links, the limit is %d", got)
+		}
+	})
+}

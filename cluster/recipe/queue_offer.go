@@ -1,0 +1,264 @@
+package recipe
+
+import (
+	"iter"
+	"sort"
+	"strconv"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+// offer is an item that Take has to deliver or to move to the dead letters. Other programs can write
+// below a queue, so it may be anything.
+type offer struct {
+	item tree.Item
+	// bucket is the key of the child of Queue.delayed that has the task, or "" for a task under Queue.tasks.
+	bucket string
+	// stray reports that item is itself a child of Queue.delayed, which has no tasks.
+	stray bool
+}
+
+func (o offer) key() string { return o.item.Key() }
+
+// due returns when a delayed task became due. A bucket whose key is not a time is due now.
+func (o offer) due() time.Time {
+	if due, ok := dueTime(o.bucket); ok {
+		return time.UnixMilli(due)
+	}
+	return time.Now()
+}
+
+// dueTime parses the key of a bucket. The keys for which ok is true sort first, in order of time.
+func dueTime(key string) (unixMilli int64, ok bool) {
+	unixMilli, err := strconv.ParseInt(key, 10, 64)
+	return unixMilli, err == nil && key[0] >= '0' && (key[0] != '0' || len(key) == 1)
+}
+
+func (q *Queue) parentOf(o offer) tree.Path {
+	switch {
+	case o.stray:
+		return q.delayed
+	case o.bucket != "":
+		return q.delayed.Child(o.bucket).Child("tasks")
+	}
+	return q.tasks
+}
+
+// current returns the offer as it is in t. ok is false if its task has left or is claimed.
+func (q *Queue) current(t *tree.Tree, o offer) (_ offer, ok bool) {
+	_, claimed := t.Get(q.taken.Child(o.key()))
+	o.item, ok = t.Get(q.parentOf(o).Child(o.key()))
+	return o, ok && !claimed
+}
+
+// unchanged returns the condition that the task in parent is as offered. Every claim changes it.
+func (o offer) unchanged(parent tree.Path) cluster.Condition {
+	return cluster.Unmodified(parent.Child(o.key()), o.item.Newest())
+}
+
+// move returns the operations that store value at to, and remove the task from parent.
+func (o offer) move(parent, to tree.Path, value any) []cluster.Op {
+	from := parent.Child(o.key())
+	remove := cluster.Remove(from).If(o.unchanged(parent))
+	if deliveries, _ := o.item.Child("deliveries"); deliveries.Kind() == tree.Int {
+		remove = remove.If(cluster.Equals(from.Child("deliveries"), deliveries.Value())) // it gets room below feature level 5
+	}
+	return []cluster.Op{cluster.Insert(to, value), remove}
+}
+
+// defect returns why the item cannot be delivered, or "". A task without a number of deliveries has had none.
+func (o offer) defect() string {
+	deliveries, counted := o.item.Child("deliveries")
+	_, hasValue := o.item.Child("value")
+	switch {
+	case o.stray:
+		return `malformed task: a child of "delayed" must have an object "tasks"`
+	case o.item.Kind() != tree.Object || !hasValue && !counted:
+		return `malformed task: it must be an object with the field "value"`
+	case counted && deliveries.Kind() != tree.Null && (deliveries.Kind() != tree.Int || deliveries.Value().Int() < 0):
+		return `malformed task: "deliveries" must be an integer of at least 0`
+	}
+	return ""
+}
+
+// doomed reports whether a task is malformed or has used up its deliveries.
+func (q *Queue) doomed(o offer) bool {
+	deliveries, _ := o.item.Child("deliveries")
+	return o.defect() != "" || deliveries.Value().Int() >= q.deliveries
+}
+
+// fieldsOf returns the children of a task.
+func fieldsOf(task tree.Item) map[string]any {
+	fields := make(map[string]any, task.Len()+1)
+	for key, field := range task.Children() {
+		fields[key] = field.Value()
+	}
+	return fields
+}
+
+// available returns up to limit tasks of t that can be claimed now and that accept accepts. If
+// there are fewer, next is when the first delayed task is due, or zero.
+//
+// Ready tasks are in key order, and delayed ones in order of time. The two lists are merged by key,
+// which is the order of the Puts, so that neither can starve the other.
+func (q *Queue) available(t *tree.Tree, limit int, accept func(offer) bool) (offers []offer, next time.Time) {
+	tasks, _ := t.Get(q.tasks)
+	taken, _ := t.Get(q.taken)
+	var ready []offer
+	for task := range unclaimedTasks(tasks, taken) {
+		if accept(offer{item: task}) {
+			if ready = append(ready, offer{item: task}); len(ready) == limit {
+				break
+			}
+		}
+	}
+	delayed, _ := t.Get(q.delayed)
+	buckets, next := dueBuckets(delayed)
+	for bucket := range buckets {
+		for o := range offersIn(bucket) {
+			for len(ready) > 0 && ready[0].key() < o.key() {
+				offers, ready = append(offers, ready[0]), ready[1:]
+			}
+			// A restore can put a task back here while its claim is preserved.
+			_, claimed := taken.Child(o.key())
+			if _, occupied := tasks.Child(o.key()); !claimed && !occupied && accept(o) {
+				offers = append(offers, o)
+			}
+			if len(offers) >= limit {
+				return offers[:limit], next
+			}
+		}
+	}
+	offers = append(offers, ready...)
+	return offers[:min(limit, len(offers))], next
+}
+
+// dueBuckets returns the children of Queue.delayed that are due, and when the next one is, or zero.
+func dueBuckets(delayed tree.Item) (buckets iter.Seq[tree.Item], next time.Time) {
+	if delayed.Len() == 0 {
+		return func(func(tree.Item) bool) {}, next
+	}
+	now := time.Now().UnixMilli()
+	later := delayed.Position(strconv.FormatInt(now+1, 10))
+	timed := later + sort.Search(delayed.Len()-later, func(i int) bool {
+		_, ok := dueTime(childAt(delayed, later+i).Key())
+		return !ok
+	})
+	if later < timed {
+		next = offer{bucket: childAt(delayed, later).Key()}.due()
+	}
+	return func(yield func(tree.Item) bool) {
+		for _, span := range [...][2]int{{timed, delayed.Len()}, {0, later}} {
+			i := span[0]
+			for _, bucket := range delayed.ChildrenFrom(i) {
+				if i++; i > span[1] {
+					break
+				}
+				if !yield(bucket) {
+					return
+				}
+			}
+		}
+	}, next
+}
+
+// offersIn yields the tasks of a bucket. If it has none but is not empty, it yields the bucket itself.
+func offersIn(bucket tree.Item) iter.Seq[offer] {
+	return func(yield func(offer) bool) {
+		tasks, _ := bucket.Child("tasks")
+		if tasks.Len() == 0 && !emptyBucket(bucket) {
+			yield(offer{item: bucket, bucket: bucket.Key(), stray: true})
+			return
+		}
+		for _, task := range tasks.Children() {
+			if !yield(offer{item: task, bucket: bucket.Key()}) {
+				return
+			}
+		}
+	}
+}
+
+// unclaimedTasks yields the children of tasks that are not in taken, in order.
+func unclaimedTasks(tasks, taken tree.Item) iter.Seq[tree.Item] {
+	return func(yield func(tree.Item) bool) {
+		for from := 0; from < tasks.Len(); {
+			// A search skips a long run of claimed tasks. From its end on, reading in order is faster.
+			start, claimed := tasks.Len(), 0
+			rest, claims := keysOf(tasks).from(from), keysOf(taken).from(taken.Position(childAt(tasks, from).Key()))
+			for i := range unclaimed(rest, claims) {
+				start = from + i
+				break
+			}
+			from = start
+			for key, task := range tasks.ChildrenFrom(start) {
+				if claimed++; claimed > shortRun {
+					break
+				}
+				from++
+				if _, ok := taken.Child(key); !ok {
+					if claimed = 0; !yield(task) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// shortRun is the number of claims up to which unclaimed compares every key.
+const shortRun = 64
+
+// sortedKeys is a list of n keys in key order.
+type sortedKeys struct {
+	n  int
+	at func(position int) string
+}
+
+func keysOf(item tree.Item) sortedKeys {
+	return sortedKeys{item.Len(), func(position int) string { return childAt(item, position).Key() }}
+}
+
+// from returns the keys from a position on.
+func (k sortedKeys) from(start int) sortedKeys {
+	return sortedKeys{k.n - start, func(position int) string { return k.at(start + position) }}
+}
+
+// unclaimed yields the positions of the tasks that are not in taken, in order.
+//
+// Every claim has a task, so if the two have the same key n positions further on, all n tasks
+// are claimed, and a binary search skips them. A claim outlives its task only after a restore or a
+// removal by hand. Among many claims, it can then hide one task until it ends.
+func unclaimed(tasks, taken sortedKeys) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i, j := 0, 0; i < tasks.n; {
+			order := -1
+			if j < taken.n {
+				order = tree.CompareKeys(tasks.at(i), taken.at(j))
+			}
+			switch n := min(tasks.n-i, taken.n-j); {
+			case order < 0:
+				if !yield(i) {
+					return
+				}
+				i++
+			case order > 0:
+				j++
+			case n <= shortRun:
+				i, j = i+1, j+1
+			default:
+				run := sort.Search(n, func(k int) bool { return tasks.at(i+k) != taken.at(j+k) })
+				i, j = i+run, j+run
+			}
+		}
+	}
+}
+
+// childAt returns the child at a position in key order, or the zero Item, in logarithmic time.
+func childAt(item tree.Item, position int) tree.Item {
+	for _, child := range item.ChildrenFrom(position) {
+		return child
+	}
+	return tree.Item{}
+}

@@ -1,0 +1,292 @@
+package recipe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/bits"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+// Task is one delivery of a queued task, returned by [Queue.Take]. Its lease is not
+// refreshed in the background: a worker that needs longer than the queue's TTL must
+// call [Task.Extend].
+type Task struct {
+	queue      *Queue
+	key        string
+	value      tree.Value
+	deliveries int64
+	reason     string
+	// unique is the task's unique key, or "".
+	unique string
+	lease  *lease
+}
+
+// taskOf converts an item to an unclaimed Task.
+func taskOf(q *Queue, item tree.Item) *Task {
+	value, _ := item.Child("value")
+	deliveries, _ := item.Child("deliveries")
+	reason, _ := item.Child("reason")
+	unique, _ := item.Child("unique")
+	if unique.Exists() && q.unique.Child(unique.Value().Str()).Validate() != nil {
+		unique = tree.Item{}
+	}
+	return &Task{
+		queue: q, key: item.Key(), value: value.Value(), deliveries: deliveries.Value().Int(),
+		reason: reason.Value().Str(), unique: unique.Value().Str(),
+	}
+}
+
+// Key returns the key that [Queue.Put] returned for this task. It is the same for
+// every delivery, so it can serve as an idempotency key.
+func (t *Task) Key() string { return t.key }
+
+// Value returns the value that was passed to [Queue.Put].
+func (t *Task) Value() tree.Value { return t.value }
+
+// Decode stores the task's value in what dst points to, as [tree.Value.Decode] does. It
+// returns [cluster.ErrWrongKind] if the value does not fit.
+func (t *Task) Decode(dst any) error { return wrap("decode", t.queue.path, decode(t.value, dst)) }
+
+// Reason returns the last reason that [Task.Fail] recorded for an earlier delivery, or "".
+func (t *Task) Reason() string { return t.reason }
+
+// Deliveries returns how many times the task has been delivered, including this
+// time.
+func (t *Task) Deliveries() int { return int(t.deliveries) }
+
+// Token returns this delivery's fencing token, which is greater than that of every
+// earlier delivery of the task.
+func (t *Task) Token() uint64 { return t.lease.token }
+
+// Condition returns a write condition that is true while this worker owns the task.
+// Afterwards, a write with the condition fails with [ErrLost]; see [Held.Condition].
+func (t *Task) Condition() cluster.Condition { return t.lease.held() }
+
+// Context returns a context that is canceled before another worker can take the
+// task: by [Task.Ack], [Task.Nack] or [Task.Fail], or with the cause [ErrLost] once four fifths
+// of the TTL have passed since the task was taken or last extended.
+func (t *Task) Context() context.Context { return heldContext{t.lease.ctx, t.lease} }
+
+// Extend restarts the task's TTL. It blocks until the write is committed or ctx is
+// done. It returns [ErrLost] if the task's context is already canceled or the
+// worker no longer owns the task. After any other error it is safe to call Extend
+// again.
+func (t *Task) Extend(ctx context.Context) error {
+	if t.Context().Err() != nil {
+		return wrap("extend", t.queue.path, lost(context.Cause(t.lease.ctx)))
+	}
+	err := t.lease.extend(ctx)
+	if err == nil && t.removed() {
+		t.lease.leave(ctx, "drop")
+		err = errTaskRemoved
+	}
+	if rejected(err) {
+		t.lease.lose(err)
+	}
+	return wrap("extend", t.queue.path, err)
+}
+
+// errTaskRemoved is the error for a claim that has outlived its task, as after a restore.
+var errTaskRemoved = fmt.Errorf("%w: the task is no longer in the queue", ErrLost)
+
+// removed reports whether the local tree lacks the task. That tree is current after a write.
+func (t *Task) removed() bool {
+	_, exists := t.queue.node.Tree().Get(t.queue.tasks.Child(t.key))
+	return !exists
+}
+
+// Ack cancels the task's context and deletes the task, so that it is never
+// delivered again. Any ops are committed atomically with the deletion, so their
+// effect on the tree happens exactly once. They find the task's unique key free. Ack waits as [Held.Unlock] does, so ctx
+// may be canceled or be the task's own.
+//
+// It returns [ErrLost], and applies nothing, if the worker no longer owns the task.
+// After any other error, including [cluster.ErrOutcomeUnknown], it is safe to call
+// Ack again with the same ops.
+func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
+	all := append(t.remove(t.queue.tasks), ops...)
+	all = append(all, cluster.Declare(optional(t.queue.recipe))) // so that a revert knows who emptied the queue
+	return t.finish(ctx, "ack", all)
+}
+
+// Nack cancels the task's context and makes the task available again after
+// [QueueConfig.Backoff]. The delivery still counts toward [QueueConfig.Deliveries], and
+// after the last one the task becomes a dead letter. Nack waits as [Task.Ack] does. It
+// returns [ErrLost] if the worker no longer owns the task. After any other error it is
+// safe to call Nack again.
+func (t *Task) Nack(ctx context.Context) error { return t.Fail(ctx, nil) }
+
+// Fail is like [Task.Nack], and records the first 1,024 bytes of the text of reason, unless
+// that is nil, for [Task.Reason] and [DeadLetter.Reason]. If the value exceeds 3 MiB, Fail
+// only makes the task available again.
+//
+// Far beyond a quota or the memory limit, Fail does not record the reason, and may lengthen the wait by
+// up to a quarter, so that failed tasks take no more space than waiting ones.
+func (t *Task) Fail(ctx context.Context, reason error) error {
+	if errors.Is(reason, context.Canceled) && errors.Is(context.Cause(t.lease.ctx), ErrLost) {
+		reason = fmt.Errorf("the task was not finished or extended within its TTL of %v: %w", t.lease.ttl, reason)
+	}
+	q, last := t.queue, cmp.Or(reasonOf(reason), t.reason)
+	switch {
+	case !movable(t.value): // a later move, with the reason or from the delayed tasks, might not fit
+	case t.deliveries >= q.deliveries:
+		return t.finish(ctx, "nack", append(t.burials(last), nil)...)
+	case q.backoff > 0:
+		return t.finish(ctx, "nack", append(t.delays(q.pauseAfter(t.deliveries), t.deliveries, last), nil)...)
+	case last != t.reason:
+		return t.finish(ctx, "nack", []cluster.Op{cluster.Update(q.tasks.Child(t.key), map[string]any{"reason": last}), t.spare()}, nil)
+	}
+	return t.finish(ctx, "nack", nil)
+}
+
+// Release cancels the task's context and makes the task available again at once, in its old position. The
+// delivery does not count toward [QueueConfig.Deliveries]. Use it for a task that the worker gives back because it
+// is stopping. Release waits and fails as [Task.Nack] does.
+func (t *Task) Release(ctx context.Context) error {
+	return t.finish(ctx, "release", t.setDeliveries(t.deliveries-1), nil)
+}
+
+// Postpone is like [Task.Release], but no worker takes the task before delay has passed. Far beyond a quota or
+// the memory limit, the wait may be longer by a quarter.
+//
+// If the task cannot be delayed, because its value exceeds 3 MiB or no room is left, Postpone returns
+// [cluster.ErrTooLarge] or the error of the limit, and the worker still has to finish the task.
+func (t *Task) Postpone(ctx context.Context, delay time.Duration) error {
+	switch {
+	case delay <= 0:
+		return t.Release(ctx)
+	case !movable(t.value):
+		return wrap("postpone", t.queue.path, fmt.Errorf("%w: a delayed task may take %d bytes", cluster.ErrTooLarge, maxMovedBytes))
+	}
+	return t.finish(ctx, "postpone", t.delays(delay, t.deliveries-1, t.reason)...)
+}
+
+// GiveUp is like [Task.Fail], but makes the task a dead letter however many deliveries it has left. If there
+// is no room for the dead letter, the task loses its deliveries, and [Queue.Take] moves it later.
+func (t *Task) GiveUp(ctx context.Context, reason error) error {
+	var choices [][]cluster.Op
+	if movable(t.value) {
+		choices = t.burials(cmp.Or(reasonOf(reason), t.reason))
+	}
+	return t.finish(ctx, "give up", append(choices, t.setDeliveries(max(t.deliveries, t.queue.deliveries)), nil)...)
+}
+
+// finish ends the claim together with the first of the choices that the cluster accepts.
+func (t *Task) finish(ctx context.Context, kind string, choices ...[]cluster.Op) (err error) {
+	for _, ops := range choices {
+		err = t.lease.release(ctx, kind, ops...)
+		if !rejected(err) && !atLimit(err) || errors.Is(err, ErrLost) {
+			break
+		}
+	}
+	if err == nil {
+		t.queue.tidy(ctx, t.queue.path)
+	} else if rejected(err) && !errors.Is(err, ErrLost) && t.removed() {
+		t.lease.leave(ctx, "drop")
+		err = fmt.Errorf("%w: %w", errTaskRemoved, err)
+	}
+	return wrap(kind, t.queue.path, err)
+}
+
+// atLimit reports whether a write was rejected by a limit that a smaller write may pass.
+func atLimit(err error) bool {
+	return errors.Is(err, cluster.ErrQuota) || errors.Is(err, cluster.ErrTooLarge) || errors.Is(err, cluster.ErrBusy)
+}
+
+func (t *Task) spare() cluster.Op { return cluster.ConsumeSpare(optional(t.queue.recipe)) }
+
+func (t *Task) setDeliveries(n int64) []cluster.Op {
+	return []cluster.Op{cluster.Replace(t.queue.tasks.Child(t.key).Child("deliveries"), n), t.lease.consume()}
+}
+
+// stored returns the item of the task with the given fields.
+func (t *Task) stored(deliveries int64, reason string) map[string]any {
+	stored := map[string]any{"value": t.value, "deliveries": deliveries}
+	if reason != "" {
+		stored["reason"] = reason
+	}
+	return stored
+}
+
+// burials returns the ways to make a claimed task a dead letter: with the reason, and in less space without it.
+func (t *Task) burials(reason string) [][]cluster.Op {
+	bury := func(reason string, mark cluster.Op) []cluster.Op {
+		q := t.queue
+		ops := move(t.key, t.deliveries, q.tasks, q.dead, q.letter(t.stored(t.deliveries, reason)))
+		return append(append(ops, t.freeUnique()...), cluster.DeleteWhenEmpty(q.dead), mark)
+	}
+	if !t.queue.dead.Equal(t.queue.path.Child("dead")) {
+		// Such a letter names its queue. Take moves it later, when no released claim hides that growth.
+		return [][]cluster.Op{bury(reason, t.spare())}
+	}
+	return [][]cluster.Op{bury(reason, t.spare()), bury(t.reason, t.lease.consume())}
+}
+
+// freeUnique returns the operations that free the task's unique key, if it has one. A task that a revert has brought
+// back has no on-leave operation for that.
+func (t *Task) freeUnique() []cluster.Op {
+	if t.unique == "" {
+		return nil
+	}
+	return []cluster.Op{cluster.Delete(t.queue.unique.Child(t.unique))}
+}
+
+// delays returns the ways to delay a claimed task: exactly and with the reason, and in less space by sharing
+// its due time with other tasks.
+func (t *Task) delays(pause time.Duration, deliveries int64, reason string) [][]cluster.Op {
+	q, due := t.queue, time.Now().Add(pause)
+	exact, coarse := t.stored(deliveries, reason), t.stored(deliveries, t.reason)
+	if t.unique != "" {
+		exact["unique"], coarse["unique"] = t.unique, t.unique
+	}
+	// The steps are powers of two, so that pauses of different lengths share times too.
+	step := time.Millisecond << max(bits.Len64(uint64(pause/4/time.Millisecond))-1, 0)
+	shared := q.delayedUntil(due.Add(step - 1).Truncate(step))
+	choices := [][]cluster.Op{
+		append(t.carry(q.tasks, q.delayedUntil(due), exact), t.spare()),
+		append(t.carry(q.tasks, shared, coarse), t.lease.consume()),
+	}
+	if t.unique != "" { // below feature level 5, only the plain move gets room at a limit
+		choices = append(choices, append(move(t.key, t.deliveries, q.tasks, shared, t.stored(deliveries, t.reason)), t.lease.consume()))
+	}
+	return choices
+}
+
+// carry is like move for a task that stays pending, and so keeps its unique key.
+func (t *Task) carry(from, to tree.Path, value any) []cluster.Op {
+	return t.keepUnique(from, to, move(t.key, t.deliveries, from, to, value))
+}
+
+// keepUnique extends the operations that move the task, so that they do not free its unique key.
+func (t *Task) keepUnique(from, to tree.Path, ops []cluster.Op) []cluster.Op {
+	if t.unique == "" {
+		return ops
+	}
+	return slices.Concat([]cluster.Op{cluster.OnLeave(from.Child(t.key))}, ops, []cluster.Op{t.queue.holdUnique(to.Child(t.key), t.unique)})
+}
+
+// remove returns the operations that delete the task from parent. They free its unique key at once, because
+// on-leave operations run after the write, which may use the key again.
+func (t *Task) remove(parent tree.Path) []cluster.Op {
+	path := parent.Child(t.key)
+	if t.unique == "" {
+		return []cluster.Op{cluster.Remove(path)}
+	}
+	return append([]cluster.Op{cluster.OnLeave(path), cluster.Remove(path)}, t.freeUnique()...)
+}
+
+// pauseAfter returns how long a task waits after the given delivery has failed.
+func (q *Queue) pauseAfter(delivery int64) time.Duration {
+	pause := q.maxBackoff
+	if doublings := max(delivery-1, 0); q.backoff <= pause>>doublings {
+		pause = q.backoff << doublings
+	}
+	return pause - time.Duration(float64(pause)*q.jitter*rand.Float64())
+}

@@ -1,0 +1,80 @@
+package recipe
+
+import (
+	"context"
+	"slices"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+// tidy deletes the empty containers that the local tree shows in the queue, and those among more.
+//
+// The cluster deletes most containers with their last child, and tidy then sends nothing. A container lacks
+// that mark if it comes from a restore, a revert or another program, or if the mark would have taken room at a limit.
+// A failure is ignored, because the caller's own write has succeeded and the next call tries again.
+func (q *Queue) tidy(ctx context.Context, more ...tree.Path) {
+	const rounds = 4 // a deletion can empty a parent, or race with another one
+	for range rounds {
+		ops := q.tidying(q.node.Tree(), more)
+		if len(ops) == 0 {
+			return
+		}
+		writing, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
+		_, err := q.node.Apply(writing, ops...)
+		if cancel(); err != nil && !rejected(err) {
+			return
+		}
+		more = append(more, q.path)
+	}
+}
+
+// tidying returns the write that deletes the empty containers in t, or nil.
+func (q *Queue) tidying(t *tree.Tree, more []tree.Path) (ops []cluster.Op) {
+	var empty []tree.Path
+	note := func(path tree.Path) {
+		item, _ := t.Get(path)
+		isBucket := len(path) == len(q.delayed)+1 && path.HasPrefix(q.delayed)
+		if (emptyObject(item) || isBucket && emptyBucket(item)) && !slices.ContainsFunc(empty, path.Equal) {
+			empty = append(empty, path)
+		}
+	}
+	for _, path := range [...]tree.Path{q.tasks, q.taken, q.delayed, q.unique, q.path.Child("dead")} {
+		note(path)
+	}
+	for _, path := range more {
+		note(path)
+	}
+	delayed, _ := t.Get(q.delayed)
+	for key, bucket := range delayed.Children() {
+		if !emptyBucket(bucket) || len(empty) >= maxBatchTasks {
+			break
+		}
+		note(q.delayed.Child(key))
+	}
+	tasks, _ := t.Get(q.tasks)
+	if times, _ := t.Get(q.times); times.Kind() == tree.Bytes && tasks.Len() == 0 {
+		empty = append(empty, q.times)
+	}
+	queue, _ := t.Get(q.path)
+	left := queue.Len()
+	for _, path := range empty {
+		ops = append(ops, cluster.Remove(path).If(unchanged(t, path)))
+		if len(path) == len(q.path)+1 && path.HasPrefix(q.path) {
+			left--
+		}
+	}
+	if left == 0 && queue.Len() > 0 {
+		// With the declaration, a revert knows that the queue has finished its work.
+		ops = append(ops, cluster.DeleteWhenEmpty(q.path), cluster.Declare(optional(q.recipe)))
+	}
+	return ops
+}
+
+func emptyObject(item tree.Item) bool { return item.Kind() == tree.Object && item.Len() == 0 }
+
+// emptyBucket reports whether a child of Queue.delayed has nothing but an empty container.
+func emptyBucket(bucket tree.Item) bool {
+	tasks, _ := bucket.Child("tasks")
+	return emptyObject(bucket) || bucket.Len() == 1 && emptyObject(tasks)
+}

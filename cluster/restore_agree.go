@@ -1,0 +1,186 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster/backup"
+	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/fsm"
+	"example.com/gstate/transport"
+)
+
+// One member cannot tell an empty store from the mount point of a volume that is not mounted. A member
+// that finds the store empty therefore writes a probe file into it, and starts without data only if
+// every other member finds the store empty too and sees that file. Each member does this for itself, so
+// the result does not depend on which member leads. The first to succeed notifies the others, which
+// then adopt its result.
+
+const (
+	// emptyStoreLevel identifies the first release that serves peer.KindEmptyStore.
+	emptyStoreLevel fsm.Level = 5
+	// confirmTimeout bounds one round of requests, in which each member lists its store.
+	confirmTimeout = 30 * time.Second
+)
+
+// storeView is the response to peer.KindEmptyStore of a member that does not object to an empty start.
+type storeView uint64
+
+const (
+	// viewNone means that the member has no store that it could compare.
+	viewNone storeView = 0
+	// viewEmpty means that the member finds the store empty, and sees the probe if the request names one.
+	viewEmpty storeView = 1
+	// viewStarted means that the members have agreed before, and the cluster may be accepting writes.
+	viewStarted storeView = 2
+)
+
+// errUnconfirmed introduces the reason that a member which finds the store empty does not start.
+var errUnconfirmed = errors.New("this member finds the store empty, which every member must confirm")
+
+// confirmEmpty returns nil if the cluster may start without data. The caller has found the store empty.
+func (r *firstRestore) confirmEmpty(ctx context.Context) error {
+	others := r.otherMembers()
+	if len(others) == 0 {
+		return nil
+	}
+	r.failure.CompareAndSwap(nil, &errUnconfirmed)
+	archive := r.archive()
+	probe, unwritten := archive.PutProbe(ctx)
+	defer archive.DeleteProbe(ctx, probe)
+
+	type response struct {
+		view storeView
+		err  error
+	}
+	peers := *r.node.peers
+	peers.Timeout = confirmTimeout
+	round, cancel := context.WithCancel(ctx)
+	defer cancel()
+	responses, err := peer.All(round, &peers, others, func(ctx context.Context, member Member) response {
+		view, err := r.askView(ctx, member, probe)
+		if view == viewStarted {
+			cancel() // a member that is down must not delay the result
+		}
+		return response{view, err}
+	})
+	var unshared error
+	for _, response := range responses {
+		if response.view == viewStarted {
+			return nil
+		}
+		// The reason lists every objection, because any one of them may name the backups.
+		if err != nil && response.err != nil {
+			err = fmt.Errorf("%w; %w", err, response.err)
+		}
+		if err = cmp.Or(err, response.err); response.view == viewEmpty && unwritten != nil {
+			unshared = fmt.Errorf("it cannot test whether they share the directory: %w", unwritten)
+		}
+	}
+	if err = cmp.Or(err, unshared); err != nil {
+		return fmt.Errorf("%w, but %w", errUnconfirmed, err)
+	}
+	return nil
+}
+
+// otherMembers returns the voters and non-voters except this one.
+func (r *firstRestore) otherMembers() []Member {
+	return slices.DeleteFunc(r.node.Members(), func(m Member) bool { return m.Self })
+}
+
+// askView returns a member's view of the store, or its objection to an empty start.
+func (r *firstRestore) askView(ctx context.Context, member Member, probe uint64) (storeView, error) {
+	var view uint64
+	err := r.node.peers.CallNumbers(ctx, member.ID, peer.KindEmptyStore, peer.EncodeNumbers(probe, peer.Flag(false)), &view)
+	if objection, ok := errors.AsType[*transport.RemoteError](err); ok {
+		return viewNone, fmt.Errorf("member %s does not: %w", member.ID, objection)
+	}
+	if errors.Is(err, transport.ErrNoHandler) {
+		// A member of an older release is ready without data only if it has found its store empty or has
+		// none. Accepting that lets a cluster that was never written to be upgraded one member at a time.
+		if report := r.node.askReport(ctx, member); report.Ready && report.Revision == 0 {
+			return viewNone, nil
+		}
+		return viewNone, fmt.Errorf("member %s is starting, or runs an older release and is not ready", member.ID)
+	}
+	if err != nil {
+		return viewNone, fmt.Errorf("member %s does not respond; start it, or check its store: %w", member.ID, err)
+	}
+	return storeView(view), nil
+}
+
+// announceStart makes the other members ask again now. One that misses the request does so after its pause.
+func (r *firstRestore) announceStart(ctx context.Context) {
+	_, _ = peer.All(ctx, r.node.peers, r.otherMembers(), func(ctx context.Context, member Member) error {
+		_, err := r.node.peers.Call(ctx, member.ID, peer.KindEmptyStore, peer.EncodeNumbers(0, peer.Flag(true)))
+		return err
+	})
+}
+
+// serve responds to peer.KindEmptyStore.
+func (r *firstRestore) serve(ctx context.Context, _ string, request []byte) ([]byte, error) {
+	var probe, started uint64
+	if err := peer.DecodeNumbers(request, &probe, &started); err != nil {
+		return nil, err
+	}
+	n := r.node
+	withheld := n.applied.Withheld() // before the revision, which a restore may raise at any time
+	view := viewNone
+	switch {
+	case n.applied.Tree().Revision() > 0:
+		return nil, errors.New("it has data")
+	case n.cfg.Backups.RestoreFrom == nil:
+	case !withheld:
+		view = viewStarted
+	case started != 0:
+		select {
+		case r.retry <- struct{}{}:
+		default:
+		}
+	default:
+		if err := r.inspect(ctx, probe); err != nil {
+			return nil, err
+		}
+		view = viewEmpty
+	}
+	return peer.EncodeNumbers(uint64(view)), nil
+}
+
+// inspect returns nil if the store is empty and holds the probe. A hung mount ignores ctx, and a handler
+// must not, so the store is read on another goroutine, of which at most one runs at a time.
+func (r *firstRestore) inspect(ctx context.Context, probe uint64) error {
+	select {
+	case r.inspecting <- struct{}{}:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	result := make(chan error, 1)
+	if !r.node.tasks.GoOnRaft(func(running context.Context) {
+		defer func() { <-r.inspecting }()
+		ctx, cancel := lifecycle.Merge(ctx, running)
+		defer cancel()
+		archive := r.archive()
+		switch newest, err := archive.Newest(ctx); {
+		case err == nil:
+			result <- fmt.Errorf("it sees the backup %s", archive.Locate(newest.Name))
+		case errors.Is(err, backup.ErrEmpty):
+			result <- archive.FindProbe(ctx, probe)
+		default:
+			result <- err
+		}
+	}) {
+		<-r.inspecting
+		return ErrClosed
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"iter"
+
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// operations returns an iterator over the operations that turn Old into New. It holds one at a time.
+func (p *RevertPlan) operations() iter.Seq[fsm.Operation] {
+	return func(yield func(fsm.Operation) bool) {
+		for change := range tree.DiffWrites(p.Old, p.New, p.path) {
+			var more bool
+			switch {
+			case !change.New.Exists():
+				more = yield(fsm.Operation{Kind: fsm.OpDelete, Path: change.Path})
+			case !change.Old.Exists(): // unlike a put, an insert does not overwrite a leaf above the item
+				more = p.yieldPieces(yield, fsm.OpInsert, change.Path, change.New)
+			default:
+				more = p.yieldPieces(yield, fsm.OpPut, change.Path, change.New)
+			}
+			if !more {
+				return
+			}
+		}
+		for _, at := range p.persist {
+			if !yield(fsm.Operation{Kind: fsm.OpPersist, Path: at}) {
+				return
+			}
+		}
+	}
+}
+
+// pieceBytes is the size above which an item is written in several operations, so that no member has to
+// hold its whole encoding beside its value.
+const pieceBytes = 256 << 10
+
+// yieldPieces yields the operations that write item to path, and returns false if yield has. The first
+// operation has the given kind.
+func (p *RevertPlan) yieldPieces(yield func(fsm.Operation) bool, kind fsm.OperationKind, path tree.Path, item tree.Item) bool {
+	if item.IsLeaf() || item.Memory() <= pieceBytes {
+		return yield(fsm.Operation{Kind: kind, Path: path, Value: item.Value()})
+	}
+	if !yield(fsm.Operation{Kind: kind, Path: path, Value: p.skeleton(path, item)}) {
+		return false
+	}
+	piece, bytes, left := make(map[string]tree.Value), int64(0), item.Len()
+	for key, child := range item.Children() {
+		if left--; child.Memory() <= pieceBytes {
+			piece[key], bytes = child.Value(), bytes+child.Memory()
+		} else if !p.yieldPieces(yield, fsm.OpPut, path.Child(key), child) {
+			return false
+		}
+		if bytes > pieceBytes || left == 0 {
+			if !yield(fsm.Operation{Kind: fsm.OpSet, Path: path, Value: tree.ObjectValue(piece)}) {
+				return false
+			}
+			piece, bytes = make(map[string]tree.Value), 0
+		}
+	}
+	return true
+}
+
+// workingMemory estimates the memory that the operations take when they are applied in one step, from
+// listing them to journaling them. It stops early with any result above limit.
+func (p *RevertPlan) workingMemory(limit int64) (bytes int64) {
+	// operationBytes is the memory of an operation, and valueBytes that of one item of its value.
+	const operationBytes, valueBytes = 768, 96
+	for change := range tree.DiffWrites(p.Old, p.New, p.path) {
+		if bytes += operationBytes + int64(change.New.Count())*valueBytes + int64(change.New.Bytes()); bytes > limit {
+			break
+		}
+	}
+	return bytes
+}

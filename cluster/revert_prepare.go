@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"io"
+
+	"example.com/gstate/fsm"
+)
+
+const (
+	// preparations is how often a revert is prepared before it is applied regardless.
+	preparations = 3
+	// A revert leaves to other writers marginFactor times the revisions that they have taken since it began,
+	// and minMargin more. Preparing takes about as long as staging.
+	marginFactor, minMargin = 8, 64
+)
+
+// submitPrepared stages the revert, has all nodes build the new item in the background, and then applies it.
+func (p *RevertPlan) submitPrepared(ctx context.Context, growth uint64, conditions []fsm.Condition) (fsm.Answer, error) {
+	n := p.node
+	began := n.applied.Tree().Revision()
+	parts, err := n.stage(ctx, func(w io.Writer) error { return fsm.WriteRevert(w, p.path, p.operations()) }, func(int64) {})
+	if err != nil {
+		return fsm.Answer{}, err
+	}
+	// The items are built for one revision, which other writers must not reach first. Without other writers
+	// that is the next one, so that the revert skips none.
+	var body []byte
+	for range preparations {
+		revision, margin := n.applied.Tree().Revision(), uint64(0)
+		if revision > began {
+			margin = marginFactor*(revision-began) + minMargin
+		}
+		floor := min(revision+margin+1, fsm.MaxRestoreFloor)
+		if body, err = fsm.EncodeRevert(fsm.Revert{Path: p.path, Parts: parts, Floor: floor, Memory: growth}, conditions); err == nil {
+			err = n.prepare(ctx, fsm.KindPrepareRevert, body, func() {})
+		}
+		if err != nil {
+			return fsm.Answer{}, err
+		}
+		// Some of the margin must remain for the writes in flight.
+		if state := n.applied.State(); state.Tree.Revision() <= revision+margin/4*3 || state.Preparation == nil {
+			break
+		}
+	}
+	if err := p.checkNewLeases(ctx); err != nil {
+		return fsm.Answer{}, err
+	}
+	answer, err := n.submit(ctx, fsm.KindRevert, body)
+	return answer, cmp.Or(err, stagingError(answer))
+}

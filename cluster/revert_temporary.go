@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"example.com/gstate/tree"
+)
+
+// checkNewLeases fails if the plan removes an item that has become temporary since. A lease does not change
+// the item's revision, so no condition of the write detects that.
+func (p *RevertPlan) checkNewLeases(ctx context.Context) error {
+	if _, err := p.node.Read(ctx); err != nil {
+		return err
+	}
+	state := p.node.applied.State()
+	if item, _ := state.Tree.Get(p.path); item.Newest() > p.Revision {
+		return nil // the write's condition fails, with the revision in its error
+	}
+	for _, at := range state.Temporary(p.path) {
+		if _, stays := p.target.Get(at); !stays {
+			return fmt.Errorf("%w: %v has become leased or ephemeral since the revert was planned", ErrConflict, at)
+		}
+	}
+	return nil
+}
+
+// keepsWithin reports whether the plan keeps a temporary item at or below path.
+func (p *RevertPlan) keepsWithin(path tree.Path) bool {
+	i, _ := slices.BinarySearchFunc(p.kept, path, slices.Compare)
+	return i < len(p.kept) && p.kept[i].HasPrefix(path)
+}
+
+// skeleton returns the least of item, the target at path, that can be written first without removing a
+// temporary item. Writing the item again afterwards would not bring back its lease and token.
+func (p *RevertPlan) skeleton(path tree.Path, item tree.Item) tree.Value {
+	if item.IsLeaf() {
+		return item.Value()
+	}
+	var elements []tree.Value
+	members, index, keeps := make(map[string]tree.Value), 0, p.keepsWithin(path)
+	for key, child := range item.Children() {
+		if !keeps {
+			break
+		}
+		if at := path.Child(key); p.keepsWithin(at) {
+			members[key] = p.skeleton(at, child)
+			elements = append(append(elements, make([]tree.Value, index-len(elements))...), members[key])
+		}
+		index++
+	}
+	if item.Kind() == tree.Array {
+		return tree.ArrayValue(elements...)
+	}
+	return tree.ObjectValue(members)
+}

@@ -1,0 +1,115 @@
+package service_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/service"
+	"example.com/gstate/cluster/service/full"
+)
+
+// configFrom calls ConfigFromEnv with only the given GSTATE_* variables, which omit that prefix.
+func configFrom(t *testing.T, variables string, extensions ...service.Extensions) (cluster.Config, error) {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "GSTATE_") {
+			t.Setenv(name, "") // restores it later
+			os.Unsetenv(name)
+		}
+	}
+	for variable := range strings.FieldsSeq(variables) {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv("GSTATE_"+name, value)
+	}
+	return service.ConfigFromEnv(extensions...)
+}
+
+const member = "ID=a DATA=/data PEERS=a=:7001,b=:7002 "
+
+func TestConfigFromEnv(t *testing.T) {
+	for variables, want := range map[string]func(cluster.Config) bool{
+		"DEV=true": func(c cluster.Config) bool { return c.Dev && c.Logger != nil && c.HeapLimit > 0 },
+		member + "MEMORY_BUDGET=512MiB INSECURE_PLAINTEXT=true": func(c cluster.Config) bool {
+			return fmt.Sprint(c.Peers) == "[{a 127.0.0.1:7001} {b 127.0.0.1:7002}]" && c.MemoryBudget == 512<<20 && c.Network != nil
+		},
+		member + "ID=d ADVERTISE=:7004 JOIN_TOKEN=x":                          func(c cluster.Config) bool { return len(c.Join) == 2 && c.Peers == nil },
+		"ID=d DATA=/data ADVERTISE=d:7000 JOIN_TOKEN=x DISCOVER=members:7000": func(c cluster.Config) bool { return c.Discover != nil },
+		"MIRROR=true DISCOVER=members:7000 MIRROR_TOKEN=x DATA=/data LISTEN=:7000": func(c cluster.Config) bool {
+			return c.Mirror && c.Dir == "" && c.Listen == "" // the image sets both for members
+		},
+		member + "BACKUP_TO=/backups BACKUP_EVERY=1d RESTORE_FROM=/backups": func(c cluster.Config) bool {
+			return c.Backups.To != nil && c.Backups.RestoreFrom != nil && c.Backups.Every.Hours() == 24
+		},
+	} {
+		if cfg, err := configFrom(t, variables); err != nil || !want(cfg) {
+			t.Errorf("%s: %+v, %v", variables, cfg, err)
+		}
+	}
+	for name, value := range map[string]string{"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_ENDPOINT_URL_S3": "http://127.0.0.1:1"} {
+		t.Setenv(name, value)
+	}
+	if cfg, err := configFrom(t, member+"STORAGE=wal BACKUP_TO=s3://bucket/prefix", full.Extensions()); err != nil || cfg.Storage == nil || cfg.Backups.To == nil {
+		t.Errorf("with all extensions: %+v, %v", cfg, err)
+	}
+}
+
+func TestBadConfigurationNamesItsVariable(t *testing.T) {
+	for variables, want := range map[string]string{
+		"":                                      "GSTATE_ID is required",
+		"ID=a":                                  "GSTATE_DATA is required",
+		"DEV=maybe":                             "GSTATE_DEV",
+		"DEV=true PEERS=a=:1":                   "GSTATE_PEERS conflicts with GSTATE_DEV",
+		"MIRROR=true JOIN=:7001":                "GSTATE_MIRROR_TOKEN",
+		member + "ID=c":                         "GSTATE_ID c is not listed in GSTATE_PEERS",
+		member + "PEERS=a=host":                 "GSTATE_PEERS",
+		member + "HEARTBEAT=1us":                "GSTATE_HEARTBEAT is 1µs",
+		member + "MEMORY_BUDGET=lots":           "GSTATE_MEMORY_BUDGET",
+		member + "MEMORY_BUDGET=1MB":            "GSTATE_MEMORY_BUDGET is 1000000",
+		member + "LISTEN=http://a":              "GSTATE_LISTEN",
+		member + "DISCOVER=members":             "GSTATE_DISCOVER",
+		member + "CERTS=":                       "GSTATE_CERTS has no value",
+		member + "CERTS=/no/such/directory":     "GSTATE_CERTS",
+		member + "STORAGE=wal":                  "GSTATE_STORAGE wal",
+		member + "BACKUP_TO=s3://bucket/prefix": "GSTATE_BACKUP_TO: backups in S3 need modules",
+		member + "BACKUP_RECIPIENT=age1":        "GSTATE_BACKUP_RECIPIENT",
+	} {
+		if _, err := configFrom(t, variables); !errors.Is(err, cluster.ErrInvalid) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "--") {
+			t.Errorf("%s: %v, want %s", variables, err, want)
+		}
+	}
+}
+
+func TestVariablesWithoutEffectAreLogged(t *testing.T) {
+	var log bytes.Buffer
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+	_, err := configFrom(t, member+"POLICY=policy.json BACKUP_EVERY=1h")
+	for _, want := range []string{"GSTATE_POLICY has no effect", "GSTATE_BACKUP_EVERY has no effect without GSTATE_BACKUP_TO"} {
+		if err != nil || !strings.Contains(log.String(), want) {
+			t.Errorf("%v; the log lacks %q:\n%s", err, want, &log)
+		}
+	}
+}
+
+func TestServiceAddsOnlyOneSmallModule(t *testing.T) {
+	modules := func(pkg string) []string {
+		output, err := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", pkg).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Fields(string(output))
+	}
+	base := modules("example.com/gstate/cluster")
+	for _, module := range modules(".") {
+		if module != "github.com/spf13/pflag" && !slices.Contains(base, module) {
+			t.Fatalf("package service depends on %s", module)
+		}
+	}
+}

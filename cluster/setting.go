@@ -1,0 +1,204 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"sync/atomic"
+	"time"
+
+	"example.com/gstate/tree"
+)
+
+const (
+	// settingLookback bounds the time for which a Setting searches the history for a good value.
+	settingLookback = time.Second
+	// settingLookbackValues bounds the number of earlier values that the search examines.
+	settingLookbackValues = 16
+)
+
+// Setting is a typed configuration value with a default, which operators can change while
+// the service runs. A bad value never reaches the service: the Setting keeps the last good one,
+// logs the error once to [Node.Logger], and returns it from [Setting.Err]. A Setting has no
+// goroutine and needs no closing. Create it once and share it; it is safe for concurrent use.
+//
+// While the item does not exist, the value is the default. If T is a struct or a pointer to one, a
+// field that the item lacks has the default's value, also in nested structs. A stored map or slice
+// replaces the default's. Fields that encoding/json ignores are zero while the item exists.
+//
+// A value is bad if it cannot be decoded as described for [Ref], or if T or *T has a method
+//
+//	Validate() error
+//
+// that returns an error or panics. The default itself is not validated.
+//
+// The last good value is looked up in the node's history, so an instance that starts while a bad
+// value is stored gets the same value as the others. If the history does not have it among the last 16
+// values, the Setting keeps the value that it last returned, which at first is the default.
+type Setting[T any] struct {
+	ref      Ref[T]
+	fallback T
+	state    atomic.Pointer[settingState[T]]
+	// updating holds a token while a call replaces state. It is not a mutex, because the holder can wait
+	// for a timer, and testing/synctest does not advance time while a goroutine waits for a mutex.
+	updating chan struct{}
+}
+
+// settingState is the immutable result of evaluating one item.
+type settingState[T any] struct {
+	// item is the evaluated item, which the tree had at revision.
+	item     tree.Item
+	revision uint64
+	value    T
+	err      error
+}
+
+// NewSetting returns the setting stored at path, with the given default. It does not block, and
+// writes nothing.
+func NewSetting[T any](node *Node, path tree.Path, fallback T) *Setting[T] {
+	s := &Setting[T]{ref: NewRef[T](node, path), fallback: fallback, updating: make(chan struct{}, 1)}
+	s.state.Store(&settingState[T]{value: fallback})
+	return s
+}
+
+// Get returns the last good value in this node's local state, which can be stale: it may lack a
+// write that another node has acknowledged. Until the node has caught up since it started, Get
+// returns the default. Callers share the value, and must not modify its maps, slices or pointers.
+//
+// Get decodes the item only after a change, and otherwise takes no lock and does not allocate. It
+// blocks only when it first meets a bad value, for at most 1 s, while it searches the history.
+func (s *Setting[T]) Get() T { return s.current().value }
+
+// Err returns why [Setting.Get] does not return the stored value, or nil if it does or none is
+// stored. The error matches [ErrWrongKind] if the value cannot be decoded, [ErrInvalid] and the
+// error of Validate if that rejects it, and [ErrNotReady] as for [Node.ReadLocal]. Err blocks as Get does.
+func (s *Setting[T]) Err() error { return s.current().err }
+
+// Ref returns a handle for the stored value. Its methods neither apply the default nor call Validate.
+func (s *Setting[T]) Ref() Ref[T] { return s.ref }
+
+// current returns the state for the local tree.
+func (s *Setting[T]) current() *settingState[T] {
+	t, err := s.ref.node.ReadLocal()
+	if err != nil {
+		return &settingState[T]{value: s.fallback, err: err}
+	}
+	item, _ := t.Get(s.ref.path)
+	if state := s.state.Load(); state.item == item { // items are immutable
+		return state
+	}
+	state, report := s.update()
+	if report { // after update, because the log handler may read this setting
+		s.ref.node.Logger().Error("setting has a bad value; keeping the last good one",
+			"path", s.ref.path.String(), "revision", state.item.Newest(), "error", state.err)
+	}
+	return state
+}
+
+// update evaluates the current item. report is true if the item has a bad value that the last one did not have.
+func (s *Setting[T]) update() (state *settingState[T], report bool) {
+	s.updating <- struct{}{}
+	defer func() { <-s.updating }()
+	last, t := s.state.Load(), s.ref.node.Tree()
+	item, _ := t.Get(s.ref.path)
+	if item == last.item {
+		return last, false
+	}
+	state = &settingState[T]{item: item, revision: t.Revision()}
+	var err error
+	if state.value, err = s.evaluate(item); err != nil {
+		state.value, state.err = s.lastGood(item, last), s.ref.failed("read setting", t.Revision(), err)
+		report = last.err == nil || !item.Value().Equal(last.item.Value())
+	}
+	s.state.Store(state)
+	return state, report
+}
+
+// lastGood returns the newest good value before the bad item. No call may have seen that value, if it
+// was stored after last was evaluated.
+func (s *Setting[T]) lastGood(bad tree.Item, last *settingState[T]) T {
+	ctx, cancel := context.WithTimeout(context.Background(), settingLookback)
+	defer cancel()
+	for range settingLookbackValues {
+		if bad.Newest() <= last.revision+1 {
+			break
+		}
+		before, err := s.ref.node.TreeAt(ctx, bad.Newest()-1, tree.Subtree(s.ref.path))
+		if err != nil {
+			break
+		}
+		bad, _ = before.Get(s.ref.path)
+		if value, err := s.evaluate(bad); err == nil {
+			return value
+		}
+	}
+	return last.value
+}
+
+// evaluate decodes and validates item, which may be missing.
+func (s *Setting[T]) evaluate(item tree.Item) (value T, err error) {
+	if !item.Exists() {
+		return s.fallback, nil
+	}
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("%w: panic: %v", ErrInvalid, cause)
+		}
+	}()
+	if value, err = decode[T](item); err != nil {
+		return value, err
+	}
+	if reflect.Indirect(reflect.ValueOf(value)).Kind() == reflect.Struct && item.Kind() == tree.Object {
+		if value, err = s.withDefaults(item, value); err != nil {
+			return value, err
+		}
+	}
+	type validator interface{ Validate() error }
+	v, ok := any(&value).(validator)
+	if !ok {
+		v, ok = any(value).(validator)
+	}
+	if ok {
+		if err := v.Validate(); err != nil {
+			return value, fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+	}
+	return value, nil
+}
+
+// withDefaults decodes item over a deep copy of the default. stored is item decoded on its own.
+func (s *Setting[T]) withDefaults(item tree.Item, stored T) (merged T, err error) {
+	defaults, err := tree.ValueOf(s.fallback)
+	if err == nil {
+		err = defaults.Decode(&merged)
+	}
+	if err == nil {
+		err = item.Decode(&merged)
+	}
+	if err != nil {
+		return merged, fmt.Errorf("%w: cannot combine the value with the default: %w", ErrInvalid, err)
+	}
+	replaceCollections(reflect.ValueOf(&merged).Elem(), reflect.ValueOf(&stored).Elem())
+	return merged, nil
+}
+
+// replaceCollections copies the maps and slices that stored has into merged. Decoding merges them with
+// the default's, so an operator could not remove a default entry.
+func replaceCollections(merged, stored reflect.Value) {
+	switch merged.Kind() {
+	case reflect.Map, reflect.Slice:
+		if !stored.IsNil() && merged.CanSet() {
+			merged.Set(stored)
+		}
+	case reflect.Pointer:
+		if !stored.IsNil() && !merged.IsNil() {
+			replaceCollections(merged.Elem(), stored.Elem())
+		}
+	case reflect.Struct:
+		for i := range merged.NumField() {
+			if field := merged.Type().Field(i); field.IsExported() || field.Anonymous {
+				replaceCollections(merged.Field(i), stored.Field(i))
+			}
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package cluster_test
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"log/slog"
+	"reflect"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+)
+
+// storeSetting overwrites the item "setting" with a JSON value, as an operator would.
+func storeSetting(t *testing.T, node *cluster.Node, text string) {
+	t.Helper()
+	if _, err := node.Put(t.Context(), path("setting"), json.RawMessage(text)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func expectSetting[T any](t *testing.T, s *cluster.Setting[T], want T, wantErr error) {
+	t.Helper()
+	if got, err := s.Get(), s.Err(); !reflect.DeepEqual(got, want) || !errors.Is(err, wantErr) {
+		t.Errorf("got %+v, %v, want %+v, %v", got, err, want, wantErr)
+	}
+}
+
+func TestSettingKeepsItsLastGoodValue(t *testing.T) {
+	var log logged
+	tune := func(cfg *cluster.Config) { cfg.Logger = cluster.Slog(slog.New(slog.NewJSONHandler(&log, nil))) }
+	inVirtualTime(t, 1, tune, func(t *testing.T, v *virtual) {
+		node := v.node(v.leader())
+		idle := cluster.NewSetting(node, path("setting"), time.Hour)
+		expectReports := func(want int) {
+			t.Helper()
+			lines := slices.DeleteFunc(log.take(), func(line string) bool { return line != "ERROR setting has a bad value; keeping the last good one" })
+			if len(lines) != want {
+				t.Errorf("%d reports, want %d", len(lines), want)
+			}
+		}
+		expectSetting(t, idle, time.Hour, nil)
+		storeSetting(t, node, `"30m"`)
+		expectSetting(t, idle, 30*time.Minute, nil)
+		for _, bad := range []string{`"soon"`, `null`, `{"a":1}`} {
+			for range 2 {
+				storeSetting(t, node, bad)
+				var readers sync.WaitGroup
+				for range 4 {
+					readers.Go(func() { expectSetting(t, idle, 30*time.Minute, cluster.ErrWrongKind) })
+				}
+				readers.Wait()
+			}
+			expectReports(1)
+		}
+
+		storeSetting(t, node, `"5m"`) // no call sees this value
+		storeSetting(t, node, `"5 minutes"`)
+		storeSetting(t, node, `"five minutes"`)
+		expectSetting(t, idle, 5*time.Minute, cluster.ErrWrongKind)
+		expectSetting(t, cluster.NewSetting(node, path("setting"), time.Hour), 5*time.Minute, cluster.ErrWrongKind)
+		expectReports(2)
+
+		for i := range 20 { // too many for the search of the history
+			storeSetting(t, node, `"`+string(rune('a'+i))+`"`)
+		}
+		expectSetting(t, idle, 5*time.Minute, cluster.ErrWrongKind)
+		expectSetting(t, cluster.NewSetting(node, path("setting"), time.Hour), time.Hour, cluster.ErrWrongKind)
+
+		if _, err := idle.Ref().Delete(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		expectSetting(t, idle, time.Hour, nil)
+	})
+}
+
+func TestSettingAfterARestartAndARestore(t *testing.T) {
+	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
+		leader, id := v.node(v.leader()), v.follower()
+		storeSetting(t, leader, `1`)
+		backup, err := leader.Backup(t.Context(), io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		storeSetting(t, leader, `2`)
+		storeSetting(t, leader, `"three"`)
+		v.stop(id)
+		v.net.Isolate(id)
+		s := cluster.NewSetting(v.start(id), path("setting"), 7)
+		expectSetting(t, s, 7, cluster.ErrNotReady)
+		v.net.HealAll()
+		v.converged()
+		if _, err := v.node(id).Read(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		expectSetting(t, s, 2, cluster.ErrWrongKind)
+		if _, err := v.node(id).Restore(t.Context(), backup, nil); err != nil {
+			t.Fatal(err)
+		}
+		expectSetting(t, s, 1, nil)
+	})
+}
+
+type poolSetting struct {
+	Size    int
+	Enabled bool
+	Retry   *retrySetting
+	Weights map[string]int
+	Steps   []retrySetting
+}
+
+type retrySetting struct {
+	Count int
+	Delay time.Duration
+}
+
+var errNoSize = errors.New("size must be positive")
+
+func (p *poolSetting) Validate() error {
+	if p.Size <= 0 {
+		return errNoSize
+	}
+	return nil
+}
+
+func TestSettingFillsInAndValidatesAStruct(t *testing.T) {
+	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
+		node := v.node(v.leader())
+		defaults := func() poolSetting {
+			return poolSetting{4, true, &retrySetting{3, time.Second}, map[string]int{"a": 1}, []retrySetting{{1, 1}, {2, 2}}}
+		}
+		s, pointer := cluster.NewSetting(node, path("setting"), defaults()), cluster.NewSetting(node, path("setting"), new(defaults()))
+		storeSetting(t, node, `{"Enabled":false,"Retry":{"Delay":"2s"},"Weights":{"b":2},"Steps":[{"Count":5}],"Newer":1}`)
+		want := poolSetting{4, false, &retrySetting{3, 2 * time.Second}, map[string]int{"b": 2}, []retrySetting{{5, 0}}}
+		expectSetting(t, s, want, nil)
+		expectSetting(t, pointer, &want, nil)
+		storeSetting(t, node, `{"Size":0,"Retry":{"Count":9}}`)
+		expectSetting(t, s, want, errNoSize)
+		expectSetting(t, pointer, &want, cluster.ErrInvalid)
+		storeSetting(t, node, `null`) // Validate panics on a nil pointer
+		expectSetting(t, pointer, &want, cluster.ErrInvalid)
+		storeSetting(t, node, `{"Size":4}`)
+		expectSetting(t, s, defaults(), nil)
+		awaitIdle()
+		if n := testing.AllocsPerRun(100, func() { s.Get() }); n != 0 {
+			t.Errorf("Get makes %v allocations", n)
+		}
+	})
+}

@@ -1,0 +1,68 @@
+package commands
+
+import (
+	"bufio"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+func newDiffCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "diff OLD NEW",
+		Short: "List the items that differ between two backups",
+		Long: `diff lists the items that were added (+), removed (-) or changed (~) between
+two backups. It exits with status 0 whether or not they differ.` + storeHelp,
+		Example:           "  node diff monday.gstate tuesday.gstate",
+		Args:              cli.Arguments("OLD", "NEW"),
+		ValidArgsFunction: cli.CompleteFile,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			old, err := readBackup(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			new, err := readBackup(cmd, args[1])
+			if err != nil {
+				return err
+			}
+			out := bufio.NewWriter(cmd.OutOrStdout())
+			for change := range tree.Diff(old.Tree, new.Tree) {
+				if line := differenceText(change); line != "" {
+					fmt.Fprintln(out, line)
+				}
+			}
+			return out.Flush()
+		},
+	}
+}
+
+// differenceText formats a change for diff, or returns "" if only metadata changed. Objects and
+// arrays are shown without their children, which get separate lines.
+func differenceText(change tree.Change) string {
+	old, new := shallowText(change.Old), shallowText(change.New)
+	path := term.Path(change.Path.String())
+	switch {
+	case !change.Old.Exists():
+		return fmt.Sprintf("+ %s: %s", path, new)
+	case !change.New.Exists():
+		return fmt.Sprintf("- %s: %s", path, old)
+	case old != new:
+		return fmt.Sprintf("~ %s: %s -> %s", path, old, new)
+	}
+	return ""
+}
+
+// shallowText formats the value of an item without its children.
+func shallowText(i tree.Item) string {
+	if i.IsLeaf() {
+		return term.EscapeUnprintable(i.Value().String())
+	}
+	if i.Kind() == tree.Array {
+		return "[]"
+	}
+	return "{}"
+}

@@ -1,0 +1,193 @@
+package commands
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+func newExportCommand() *cobra.Command {
+	var flags backupFlags
+	cmd := &cobra.Command{
+		Use:   "export FILE|-",
+		Short: "Save the state as JSON",
+		Long: `export saves the state as JSON for other programs, without revisions and
+quotas. Integers, floats, byte strings and links keep their types, so import
+restores equal values. An array with removed elements is saved without gaps.
+
+JSON has no lifetimes, so an import would make temporary items permanent, and
+a held lock would never be released. export therefore leaves out leased,
+ephemeral and keep-while items, and reports them on standard error. Use backup
+to save them with their lifetimes.
+
+export also leaves out the recipes that describe running processes: locks,
+elections, semaphores, barriers, members and partitions. It saves queues,
+schedules, reactions, counters and IDs as data.`,
+		Example: `  node export - | jq .users
+  node export monday.json --from monday.gstate`,
+		Args:              cli.Arguments("FILE"),
+		ValidArgsFunction: cli.CompleteFile,
+	}
+	from := cmd.Flags().String("from", "", "read the state from this backup `file` instead of a node")
+	all := cmd.Flags().Bool("include-temporary", false, "also export leased, ephemeral and keep-while items, as permanent ones, and recipes such as locks")
+	gaps := cmd.Flags().Bool("keep-gaps", false, "export an array with removed elements as an object, with its indexes as keys")
+	flags.register(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		var exported foundBackup
+		if *from != "" {
+			exported, err = readBackup(cmd, *from)
+		} else {
+			exported.Backup, err = download(cmd, &flags.ClientFlags, flags.local, io.Discard)
+		}
+		if err != nil {
+			return err
+		}
+		return export(cmd, args[0], exported.Backup, *all, *gaps)
+	}
+	return cmd
+}
+
+// outsideRecipes returns the items that belong to no recipe. The others are claims and indexes, whose omission
+// loses no data.
+func outsideRecipes(items []cluster.TemporaryItem, recipes []cluster.Declaration) []cluster.TemporaryItem {
+	declared := make(map[string]bool, len(recipes))
+	for _, d := range recipes {
+		declared[d.Path.String()] = true
+	}
+	return slices.DeleteFunc(items, func(item cluster.TemporaryItem) bool {
+		for n := 1; n < len(item.Path); n++ {
+			if declared[item.Path[:n].String()] {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// export writes the items of b to the named output, the temporary ones and live recipes only if all is set.
+func export(cmd *cobra.Command, name string, b cluster.Backup, all, keepGaps bool) error {
+	items, temporary := b.Tree, b.Temporary()
+	note := "included %s; an import makes them permanent\n"
+	var live []string
+	if !all {
+		edit := items.Edit()
+		for _, d := range b.Declarations() {
+			if d.Class != cluster.ClassLive {
+				continue
+			} else if err := edit.Delete(d.Path); err != nil {
+				return err
+			}
+			live = append(live, recipeName(d.Path, d.Kind))
+		}
+		temporary = slices.DeleteFunc(temporary, func(item cluster.TemporaryItem) bool {
+			_, remains := edit.Get(item.Path)
+			return !remains
+		})
+		for _, item := range temporary {
+			if err := edit.Delete(item.Path); err != nil {
+				return err
+			}
+		}
+		items, temporary = edit.Tree(), outsideRecipes(temporary, b.Declarations())
+		note = "left out %s; use backup to keep their lifetimes, or --include-temporary to export them as permanent\n"
+	}
+	edit := items.Edit()
+	if !keepGaps {
+		closed, err := closeGaps(edit, items, items.Root(), nil)
+		if err != nil {
+			return err
+		}
+		if closed > 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "renumbered %s with gaps, and any links to their elements\n", term.Count(closed, "array"))
+		}
+	}
+	if err := writeFile(cmd.Context(), name, 0o600, cmd.OutOrStdout(), edit.Tree().Root().WriteJSON); err != nil {
+		return err
+	}
+	if len(temporary) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), note, temporaryText(temporary))
+	}
+	if len(live) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "left out %s of running processes: %s\n", term.Count(len(live), "recipe"), firstNames(live))
+	}
+	if isStdout(name) {
+		return nil
+	}
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "revision %d, %s, digest %v\n", b.Tree.Revision(), term.Count(items.Len(), "item"), items.Digest())
+	return err
+}
+
+// temporaryText counts temporary items by kind, and names the first few.
+func temporaryText(items []cluster.TemporaryItem) string {
+	var leased, ephemeral, dependent int
+	paths := make([]tree.Path, len(items))
+	for i, item := range items {
+		switch paths[i] = item.Path; {
+		case item.Leased:
+			leased++
+		case item.Ephemeral:
+			ephemeral++
+		default:
+			dependent++
+		}
+	}
+	slices.SortFunc(paths, func(a, b tree.Path) int { return slices.CompareFunc(a, b, tree.CompareKeys) })
+	var names []string
+	for _, path := range paths {
+		names = append(names, term.Path(path.String()))
+	}
+	return fmt.Sprintf("%d leased, %d ephemeral and %s (%s)", leased, ephemeral, term.Count(dependent, "keep-while item"), firstNames(names))
+}
+
+// hasGaps reports whether item is an array from which an inner element was removed.
+func hasGaps(item tree.Item) bool {
+	_, isArray := item.NextIndex()
+	return isArray && item.Kind() != tree.Array
+}
+
+// closeGaps renumbers the arrays with gaps at and below item, which is at path in t, and the links
+// into such arrays. It writes to edit, and returns the number of arrays. JSON could express a gap
+// only as an object, which the array operations would reject after an import.
+func closeGaps(edit *tree.Edit, t *tree.Tree, item tree.Item, path tree.Path) (closed int, err error) {
+	if item.Kind() == tree.Link {
+		return 0, edit.Replace(path, tree.LinkValue(renumbered(t, item.Value().Link())))
+	}
+	for key, child := range item.Children() {
+		n, failed := closeGaps(edit, t, child, append(path, key))
+		closed, err = closed+n, errors.Join(err, failed)
+	}
+	if err != nil || !hasGaps(item) {
+		return closed, err
+	}
+	var elements []tree.Value
+	array, _ := edit.Get(path)
+	for _, element := range array.Children() {
+		elements = append(elements, element.Value())
+	}
+	return closed + 1, edit.Replace(path, tree.ArrayValue(elements...))
+}
+
+// renumbered returns where a link's target is once the gaps in t are closed. A link into a gap
+// must not come to name the next element, so it gets a key that no element has.
+func renumbered(t *tree.Tree, target tree.Path) tree.Path {
+	target, parent := slices.Clone(target), t.Root()
+	for i, key := range target {
+		child, exists := parent.Child(key)
+		if hasGaps(parent) {
+			if target[i] = strconv.Itoa(parent.Position(key)); !exists {
+				target[i] = "removed"
+			}
+		}
+		parent = child
+	}
+	return target
+}

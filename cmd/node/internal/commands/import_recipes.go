@@ -1,0 +1,176 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+// An import replaces data. It must not change a live recipe, whose holders rely on their entries, or lower
+// a sequence, whose numbers would repeat. This file puts their current items into the imported tree.
+
+// protectedRecipe is a recipe that an import must respect. It is live unless it is a sequence.
+type protectedRecipe struct {
+	path     tree.Path
+	kind     string
+	sequence bool
+}
+
+// protectedRecipes lists the live recipes and sequences at or below path. It fails if path is within one.
+func protectedRecipes(ctx context.Context, nodes *client.Client, path tree.Path) (found []protectedRecipe, _ error) {
+	protected := func(r api.Recipe) bool { return r.Class == api.ClassLive || r.Class == api.ClassSequence }
+	for filter := (client.RecipeFilter{Path: path}); ; {
+		page, err := nodes.Recipes(ctx, filter, api.MaxListed, client.Linearizable())
+		if err != nil {
+			return nil, err
+		} else if page.Within != nil && protected(*page.Within) {
+			return nil, &cli.HintedError{Err: fmt.Errorf("%s is within the recipe at %s (%s), which an import must not change", path, page.Within.Path, page.Within.Kind),
+				Hint: "choose another --prefix", Code: cli.ExitWrongKind}
+		}
+		for _, r := range page.Recipes {
+			at, err := tree.ParsePath(r.Path)
+			if err != nil {
+				return nil, err
+			} else if protected(r) {
+				found = append(found, protectedRecipe{at, r.Kind, r.Class == api.ClassSequence})
+			}
+		}
+		if filter.After = page.Next; page.Next == "" {
+			return found, nil
+		}
+	}
+}
+
+// keepRecipes returns imported with the recipes as they are in current, except for the sequences that
+// imported raises. It also returns the recipes that it has kept.
+func keepRecipes(imported, current *tree.Tree, recipes []protectedRecipe) (_ *tree.Tree, kept []protectedRecipe, _ error) {
+	edit := imported.Edit()
+	for _, r := range recipes {
+		for n := range r.path {
+			if above, ok := imported.Get(r.path[:n]); ok && above.Kind() != tree.Object {
+				return nil, nil, &cli.HintedError{Err: fmt.Errorf("the imported %s is not an object, so it would remove the recipe at %s (%s)", r.path[:n], r.path, r.kind),
+					Hint: "leave it out of the file, or remove the recipe first; nothing was changed", Code: cli.ExitWrongKind}
+			}
+		}
+		next, _ := imported.Get(r.path)
+		now, exists := current.Get(r.path)
+		if r.sequence && next.Kind() == tree.Int && next.Value().Int() >= now.Value().Int() {
+			continue
+		}
+		err := edit.Delete(r.path)
+		if exists && err == nil {
+			err = edit.Set(r.path, now.Value())
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		kept = append(kept, r)
+	}
+	return edit.Tree(), kept, nil
+}
+
+// keepRecipesBelow is keepRecipes for an import at prefix. It also reports whether there are any recipes.
+func keepRecipesBelow(ctx context.Context, nodes *client.Client, prefix tree.Path, imported *tree.Tree) (_ *tree.Tree, kept []protectedRecipe, found bool, _ error) {
+	recipes, err := protectedRecipes(ctx, nodes, prefix)
+	if err != nil || len(recipes) == 0 {
+		return imported, nil, false, err
+	}
+	current, err := readItem(ctx, nodes, prefix, client.Linearizable())
+	if errors.Is(err, client.ErrNotFound) {
+		return imported, nil, true, nil
+	} else if err != nil {
+		return nil, nil, true, err
+	}
+	merged, kept, err := keepRecipes(imported, current, recipes)
+	return merged, kept, true, err
+}
+
+// keepAllRecipes is keepRecipes for an import that replaces the state. The restore itself preserves temporary
+// items and raises sequences, atomically, so b gets only the permanent items.
+func (r *restoreFlags) keepAllRecipes(cmd *cobra.Command, b cluster.Backup) (_ cluster.Backup, kept []protectedRecipe, _ error) {
+	nodes, err := r.Client(cmd)
+	if err != nil {
+		return b, nil, err
+	}
+	defer nodes.Close()
+	recipes, err := protectedRecipes(cmd.Context(), nodes, nil)
+	if err != nil || len(recipes) == 0 {
+		return b, nil, err
+	}
+	current, err := download(cmd, &r.ClientFlags, false, io.Discard)
+	if err != nil {
+		return b, nil, err
+	}
+	permanent := current.Tree.Edit()
+	for _, item := range current.Temporary() {
+		err = errors.Join(err, permanent.Delete(item.Path))
+	}
+	for _, recipe := range recipes {
+		if item, _ := permanent.Get(recipe.path); !hasLeaves(item) {
+			err = errors.Join(err, permanent.Delete(recipe.path))
+		}
+	}
+	if err != nil {
+		return b, nil, err
+	}
+	if b.Tree, kept, err = keepRecipes(b.Tree, permanent.Tree(), recipes); err != nil {
+		return b, nil, err
+	}
+	return b.WithDeclarationsOf(current, cluster.ClassLive), kept, nil
+}
+
+func hasLeaves(item tree.Item) bool {
+	for _, child := range item.Children() {
+		if hasLeaves(child) {
+			return true
+		}
+	}
+	return item.IsLeaf()
+}
+
+// reportKept tells the user which recipes the import leaves alone.
+func reportKept(cmd *cobra.Command, kept []protectedRecipe) {
+	var live, sequences []string
+	for _, r := range kept {
+		if name := recipeName(r.path, r.kind); r.sequence {
+			sequences = append(sequences, name)
+		} else {
+			live = append(live, name)
+		}
+	}
+	var parts []string
+	if len(live) > 0 {
+		parts = append(parts, term.Count(len(live), "recipe")+" of running processes: "+firstNames(live))
+	}
+	if len(sequences) > 0 {
+		parts = append(parts, term.Count(len(sequences), "sequence")+" that must not decrease: "+firstNames(sequences))
+	}
+	if len(parts) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "left alone", strings.Join(parts, "; "))
+	}
+}
+
+func recipeName(path tree.Path, kind string) string {
+	return term.Path(path.String()) + " (" + kind + ")"
+}
+
+// firstNames lists the first few names.
+func firstNames(names []string) string {
+	const shown = 3
+	if len(names) > shown {
+		names = append(slices.Clip(names[:shown]), "...")
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,38 @@
+package commands_test
+
+import (
+	"net/http"
+	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
+)
+
+func TestQuotasShowUsage(t *testing.T) {
+	node := clitest.RespondWith(t, http.StatusOK, `{"quotas":[`+
+		`{"path":"","quota":{"items":0,"bytes":100,"children":0},"usage":{"items":3,"bytes":50,"children":1},"share":0.5},`+
+		`{"path":"users","quota":{"items":2,"bytes":0,"children":0},"usage":{"items":2,"bytes":45,"children":2},"share":1}]}`)
+	clitest.Run(t.Context(), "", "quotas", "--addr", node.URL).Check(t, cli.ExitOK, ""+
+		"PATH   ITEMS  BYTES   CHILDREN  USED\n"+
+		".      3      50/100  1         50%\n"+
+		"users  2/2    45      2         100%\n", "")
+}
+
+func TestQuotaIsSetAndTakenAway(t *testing.T) {
+	for _, test := range []struct {
+		arguments []string
+		body      string
+	}{
+		{[]string{"users", "--items", "7", "--children", "3"}, `{"children":3,"items":7,"path":"users"}`},
+		{[]string{"", "--none"}, `{"path":""}`},
+	} {
+		node := clitest.RespondWith(t, http.StatusOK, `{"revision":18}`)
+		clitest.Run(t.Context(), "", append([]string{"quotas", "--addr", node.URL}, test.arguments...)...).Check(t, cli.ExitOK, "revision 18\n", "")
+		if got := node.Only(t); got.Method != http.MethodPut || got.Path != "/v1/quotas" || got.Body != test.body {
+			t.Errorf("the request is %+v", got)
+		}
+	}
+	for _, arguments := range [][]string{{"users"}, {"--items", "7"}, {"users", "--none", "--items", "7"}, {"users", "more"}} {
+		clitest.Run(t.Context(), "", append([]string{"quotas"}, arguments...)...).Check(t, cli.ExitUsage, "", "PATH")
+	}
+}

@@ -1,0 +1,220 @@
+package commands_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/tree"
+)
+
+// appNode is a node that has a held lock, a held semaphore, IDs up to 10, a queue with a task and the
+// number n, all below "app".
+type appNode struct {
+	*clitest.Node
+	t *testing.T
+	// before is the revision at which only n existed.
+	before uint64
+}
+
+func openAppNode(t *testing.T) appNode {
+	n := appNode{Node: clitest.OpenNode(t), t: t}
+	t.Setenv("GSTATE_ADDR", n.URL)
+	clitest.MustRun(t, "", "set", "app.n", "1")
+	n.before = n.Tree().Revision()
+	n.hold("lock")
+	semaphore, _ := recipe.NewSemaphore(n.Node.Node, tree.Path{"app", "permits"}, 2, 0)
+	permit, err := semaphore.Acquire(t.Context())
+	n.succeeds(nil, err)
+	t.Cleanup(func() { _ = permit.Unlock(t.Context()) })
+	n.reserveIDs()
+	queue, _ := recipe.NewQueue(n.Node.Node, tree.Path{"app", "jobs"}, recipe.QueueConfig{})
+	n.succeeds(queue.Put(t.Context(), "task"))
+	return n
+}
+
+func (n appNode) succeeds(_ any, err error) {
+	if err != nil {
+		n.t.Error(err)
+	}
+}
+
+func (n appNode) reserveIDs() {
+	ids, _ := recipe.NewIDs(n.Node.Node, tree.Path{"app", "ids"}, 10)
+	n.succeeds(ids.Next(n.t.Context()))
+}
+
+func (n appNode) hold(name string) {
+	mutex, _ := recipe.NewMutex(n.Node.Node, tree.Path{"app", name}, 0)
+	held, err := mutex.Lock(n.t.Context())
+	n.succeeds(nil, err)
+	n.t.Cleanup(func() { _ = held.Unlock(n.t.Context()) })
+}
+
+func (n appNode) value(name string) string {
+	item, exists := n.Tree().Get(tree.Path{"app", name})
+	if !exists {
+		return "missing"
+	}
+	return item.Value().String()
+}
+
+// live describes the lock and the semaphore, with their tokens, leases and declarations.
+func (n appNode) live() (text string) {
+	for _, path := range []tree.Path{{"app", "lock"}, {"app", "permits", "line"}} {
+		d, _ := n.Declared(path)
+		text += d.Kind + n.value(path[1])
+		entries, _ := n.Tree().Get(path)
+		for key, entry := range entries.Children() {
+			_, leased := n.Lease(path.Child(key))
+			text += fmt.Sprint(entry.Created(), leased)
+		}
+	}
+	return text
+}
+
+// onTransaction calls change before the node serves each transaction.
+func (n appNode) onTransaction(change func()) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/transaction" {
+			change()
+		}
+		n.Handler.ServeHTTP(w, r)
+	}))
+	n.t.Cleanup(server.Close)
+	n.t.Setenv("GSTATE_ADDR", server.URL)
+}
+
+func TestExportLeavesOutLiveRecipes(t *testing.T) {
+	openAppNode(t)
+	for flag, want := range map[string]struct{ keys, note string }{
+		"--include-temporary=false": {"ids jobs n", "left out 2 recipes of running processes: app.lock (lock), app.permits (semaphore)"},
+		"--include-temporary":       {"ids jobs lock n permits", "included 2 leased"},
+	} {
+		r := clitest.Run(t.Context(), "", "export", "-", flag)
+		r.Check(t, cli.ExitOK, r.Stdout, want.note)
+		exported, _ := tree.ParseJSON([]byte(r.Stdout))
+		edit := tree.New().Edit()
+		_ = edit.Set(nil, exported)
+		app, _ := edit.Get(tree.Path{"app"})
+		var keys []string
+		for key := range app.Children() {
+			keys = append(keys, key)
+		}
+		if strings.Join(keys, " ") != want.keys || strings.Count(r.Stderr, "\n") != 1 {
+			t.Errorf("%s exports %s, and says %s", flag, r.Stdout, r.Stderr)
+		}
+	}
+}
+
+func TestImportKeepsLiveRecipesAndSequences(t *testing.T) {
+	for _, flags := range [][]string{nil, {"--prefix", "app"}} {
+		t.Run(fmt.Sprint(flags), func(t *testing.T) {
+			n := openAppNode(t)
+			live := n.live()
+			run := func(app string, more ...string) clitest.Result {
+				if flags == nil {
+					app = `{"app": ` + app + `}`
+				}
+				return clitest.Run(t.Context(), app, slices.Concat([]string{"import", "-"}, flags, more)...)
+			}
+			for _, c := range []struct{ app, ids string }{
+				{`{"n": 2}`, "10"},
+				{`{"n": 2, "ids": 3, "lock": ` + n.value("lock") + `, "permits": {"limit": 9}}`, "10"},
+				{`{"n": 2, "ids": "text", "lock": 1, "permits": null}`, "10"},
+				{`{"n": 2, "ids": 50, "lock": {"other": true}}`, "50"},
+			} {
+				for _, mode := range []string{"--dry-run", "--yes"} {
+					r := run(c.app, mode)
+					r.Check(t, cli.ExitOK, r.Stdout, "left alone 2 recipes of running processes: app.lock (lock), app.permits (semaphore)")
+					if strings.Contains(r.Stderr, "must not decrease: app.ids (ids)") != (c.ids == "10") || strings.Contains(r.Stdout, "app.lock") || strings.Contains(r.Stdout, "app.permits") {
+						t.Errorf("%s %s: %s%s", c.app, mode, r.Stdout, r.Stderr)
+					}
+				}
+				if d, _ := n.Declared(tree.Path{"app", "ids"}); n.live() != live || n.value("ids") != c.ids || d.Kind != recipe.KindIDs || n.value("n") != "2" || n.value("jobs") != "missing" {
+					t.Errorf("after %s the state is %v with %s, want %s", c.app, n.Tree().Root().Value(), n.live(), live)
+				}
+			}
+			run("7").Check(t, cli.ExitWrongKind, "", "the imported app is not an object")
+			clitest.Run(t.Context(), "9", "import", "-", "--prefix", "app.permits.limit").Check(t, cli.ExitWrongKind, "", "within the recipe at app.permits")
+			r := clitest.Run(t.Context(), "1", "import", "-", "--prefix", "app.ids")
+			if r.Check(t, cli.ExitOK, r.Stdout, "must not decrease"); n.live() != live || n.value("ids") != "50" {
+				t.Errorf("the state is %v", n.Tree().Root().Value())
+			}
+		})
+	}
+}
+
+func TestImportKeepsThePermanentItemsOfALiveRecipe(t *testing.T) {
+	n := appNode{Node: clitest.OpenNode(t), t: t}
+	own := tree.Path{"app", "own"}
+	n.succeeds(n.Apply(t.Context(), cluster.Set(own.Child("size"), 4), cluster.DeleteWhenEmpty(own), cluster.Declare(cluster.Recipe{Path: own, Kind: "own", Class: cluster.ClassLive})))
+	r := clitest.Run(t.Context(), `{"app": {"own": {"size": 5}}}`, "import", "-", "--addr", n.URL)
+	r.Check(t, cli.ExitOK, r.Stdout, "app.own (own)")
+	if d, _ := n.Declared(own); d.Kind != "own" || n.value("own") != `{"size":4}` {
+		t.Errorf("the recipe is %s, declared as %+v", n.value("own"), d)
+	}
+	if n.succeeds(n.Apply(t.Context(), cluster.Remove(own.Child("size")))); n.value("own") != "missing" {
+		t.Error("the recipe has outlived its last item")
+	}
+}
+
+func TestImportUnderAPrefixNoticesConcurrentRecipes(t *testing.T) {
+	n, first := openAppNode(t), true
+	n.onTransaction(func() {
+		if first {
+			first = false
+			n.hold("late")
+			n.reserveIDs()
+		}
+	})
+	r := clitest.Run(t.Context(), `{"ids": 15}`, "import", "-", "--prefix", "app")
+	if r.Check(t, cli.ExitOK, r.Stdout, "app.late (lock)"); n.value("late") == "missing" || n.value("ids") != "20" || n.value("n") != "missing" {
+		t.Errorf("the state is %v", n.Tree().Root().Value())
+	}
+
+	n.onTransaction(n.reserveIDs)
+	clitest.Run(t.Context(), `{}`, "import", "-", "--prefix", "app").Check(t, cli.ExitConflict, "", "has changed during each of 16 attempts")
+
+	hot := func() { n.succeeds(n.Apply(t.Context(), cluster.Add(tree.Path{"app", "hot", "n"}, 1))) }
+	hot()
+	n.onTransaction(hot)
+	if clitest.MustRun(t, `{"a": 1}`, "import", "-", "--prefix", "app.hot"); n.value("hot") != `{"a":1}` {
+		t.Errorf("the data is %s", n.value("hot"))
+	}
+}
+
+func TestRevertListsTheRecipesThatItLeavesAlone(t *testing.T) {
+	n := openAppNode(t)
+	for _, mode := range []string{"--dry-run", "--yes"} {
+		output := clitest.MustRun(t, "", "revert", "app", "--rev", fmt.Sprint(n.before), mode)
+		for _, want := range []string{"left alone: app.jobs (queue): it records finished work; reverting its own path takes it back\n", "left alone: app.ids (ids)", "left alone: app.lock (lock)"} {
+			if !strings.Contains(output, want) {
+				t.Errorf("%s lacks %q:\n%s", mode, want, output)
+			}
+		}
+	}
+	if clitest.MustRun(t, "", "revert", "app.jobs", "--rev", fmt.Sprint(n.before)); n.value("jobs") != "missing" {
+		t.Errorf("the queue is %s", n.value("jobs"))
+	}
+}
+
+func TestLockRefusesAPathWithAnotherUse(t *testing.T) {
+	n := openAppNode(t)
+	clitest.MustRun(t, "", "set", "", `{"user": {"name": "anna"}, "none": null}`)
+	clitest.MustRun(t, "", "insert", "sessions.ABCDEFGHIJKLMNOPQRSTUVWXYZ", `{"user": "anna"}`, "--ttl", "1h")
+	before := n.Tree().Root().Value()
+	for _, path := range []string{"user", "none", "app.n", "sessions", "app.jobs"} {
+		clitest.Run(clitest.Context(t), "", "lock", path, "--", "echo", "mine").Check(t, cli.ExitWrongKind, "", "a lock needs a path of its own")
+	}
+	if after := n.Tree().Root().Value(); !after.Equal(before) {
+		t.Errorf("%v became %v", before, after)
+	}
+}

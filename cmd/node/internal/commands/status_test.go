@@ -1,0 +1,181 @@
+package commands_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
+	"example.com/gstate/cmd/node/internal/term"
+)
+
+// statusOf starts a fake node with the given status and the members a, b and c.
+func statusOf(t *testing.T, status string) *clitest.Scripted {
+	t.Helper()
+	return statusAmong(t, status, `[{"id":"a","address":"h1:7001","voter":true,"leader":true,"self":true},`+
+		`{"id":"b","address":"h2:7001"},{"id":"c","address":"h3:7001"}]`)
+}
+
+// statusAmong starts a fake node with the given status and members.
+func statusAmong(t *testing.T, status, members string) *clitest.Scripted {
+	t.Helper()
+	return clitest.Script(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/members" {
+			io.WriteString(w, `{"members":`+members+`}`)
+			return
+		}
+		io.WriteString(w, status)
+	})
+}
+
+const (
+	statusA = `{"id":"a","role":"leader","leader":"a","term":3,"ready":true,` +
+		`"revision":17,"digest":"0123456789abcdef","items":4,"error":""}`
+	statusB = `{"id":"b","role":"stopped","leader":"","term":3,"ready":false,` +
+		`"revision":9,"digest":"fedcba9876543210","items":2,"error":"disk is full"}`
+)
+
+func TestStatusShowsEachMembersReport(t *testing.T) {
+	a, b := statusOf(t, statusA), statusOf(t, statusB)
+	got := clitest.Run(t.Context(), "", "status", "--addr", a.URL+","+b.URL)
+	if got.Code != cli.ExitOK || got.Stderr != "" {
+		t.Errorf("exit status %d, stderr %q", got.Code, got.Stderr)
+	}
+	want := []string{
+		"MEMBER ROLE LEADER TERM READY REVISION DIGEST ITEMS ADDRESS",
+		"a leader a 3 yes 17 0123456 4 " + host(a.URL),
+		"b stopped - 3 no 9 fedcba9 2 " + host(b.URL),
+		"no status from c: list all nodes in --addr to see them",
+		"b has stopped: disk is full",
+	}
+	if rows := clitest.Fields(got.Stdout); !equalLines(rows, want) {
+		t.Errorf("table:\n%s", got.Stdout)
+	}
+}
+
+func TestStatusReportsWhyANodeIsNotReady(t *testing.T) {
+	node := statusOf(t, `{"id":"a","role":"candidate","not_ready":"no leader for 3s"}`)
+	const want = "a is not ready: no leader for 3s\nuntil a restarted node has caught up, it shows an older state than it has on disk\n"
+	if got := clitest.MustRun(t, "", "status", "--addr", node.URL); !strings.HasSuffix(got, want) {
+		t.Errorf("status prints:\n%s", got)
+	}
+}
+
+func TestStatusOfAMissingMemberIsAnErrorAfterTheTable(t *testing.T) {
+	a, missing := statusOf(t, statusA), clitest.ClosedPortURL(t)
+	got := clitest.Run(t.Context(), "", "status", "--addr", a.URL+","+missing)
+	want := "node: 1 of 2 nodes did not respond: " + missing + ": dial tcp"
+	if got.Code != cli.ExitUnavailable || !strings.HasPrefix(got.Stderr, want) {
+		t.Errorf("exit status %d, stderr %q", got.Code, got.Stderr)
+	}
+	if rows := clitest.Fields(got.Stdout); len(rows) != 4 || rows[2] != "? unknown "+host(missing) {
+		t.Errorf("table:\n%s", got.Stdout)
+	}
+}
+
+func TestStatusShowsEachMemberOnceWhenOthersAreUnreachable(t *testing.T) {
+	a, first, second := statusOf(t, statusA), clitest.ClosedPortURL(t), clitest.ClosedPortURL(t)
+	got := clitest.Run(t.Context(), "", "status", "--addr", a.URL+","+first+","+second)
+	want := []string{
+		"MEMBER ROLE LEADER TERM READY REVISION DIGEST ITEMS ADDRESS",
+		"a leader a 3 yes 17 0123456 4 " + host(a.URL),
+		"? unknown " + host(first),
+		"? unknown " + host(second),
+		"no status from b, c",
+	}
+	if rows := clitest.Fields(got.Stdout); got.Code != cli.ExitUnavailable || !equalLines(rows, want) {
+		t.Errorf("exit status %d, table:\n%s", got.Code, got.Stdout)
+	}
+	for line := range strings.Lines(got.Stdout) {
+		if len(line) > term.DefaultWidth+1 {
+			t.Errorf("line is too long for a terminal: %s", line)
+		}
+	}
+}
+
+func TestStatusWarnsOfNodesThatContradictEachOther(t *testing.T) {
+	const members = `[{"id":"a"},{"id":"b"}]`
+	answer := func(id, cluster, leader string, term, revision int, digest string) string {
+		return fmt.Sprintf(`{"id":%q,"cluster":%q,"leader":%q,"term":%d,"revision":%d,"digest":%q}`,
+			id, cluster, leader, term, revision, digest)
+	}
+	first := answer("a", "shop", "a", 3, 17, "0123")
+	tests := []struct {
+		name, second, members string
+		want                  string // empty if the two nodes agree
+	}{
+		{"who are equal", answer("b", "shop", "a", 3, 17, "0123"), members, ""},
+		{"who are at different terms and revisions", answer("b", "shop", "b", 4, 18, "4567"), members, ""},
+		{"of whom one knows no leader", answer("b", "shop", "", 3, 17, "0123"), members, ""},
+		{"who name their members in another order", answer("b", "shop", "a", 3, 17, "0123"), `[{"id":"b"},{"id":"a"}]`, ""},
+		{"in the leader", answer("b", "shop", "b", 3, 16, "4567"), members,
+			"a reports the leader of term 3 as a, but b reports b; check that --addr"},
+		{"in the digest", answer("b", "shop", "a", 3, 17, "4567"), members,
+			"a reports the digest of revision 17 as 0123, but b reports 4567"},
+		{"in the name of the cluster", answer("b", "depot", "a", 3, 17, "0123"), members,
+			"a reports cluster name shop, but b reports depot"},
+		{"in the members", answer("b", "shop", "a", 3, 17, "0123"), `[{"id":"b"},{"id":"c"}]`,
+			"a reports members [a, b], but b reports [b, c]"},
+		{"in two things", answer("b", "depot", "b", 3, 16, "4567"), members,
+			"a reports cluster name shop, but b reports depot; a reports the leader of term 3 as a, but b reports b"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			a, b := statusAmong(t, first, members), statusAmong(t, test.second, test.members)
+			got := clitest.Run(t.Context(), "", "status", "--addr", a.URL+","+b.URL)
+			if test.want == "" && (got.Code != cli.ExitOK || got.Stderr != "") {
+				t.Errorf("exit status %d, stderr %q", got.Code, got.Stderr)
+			}
+			if test.want != "" && (got.Code != cli.ExitError ||
+				!strings.HasPrefix(got.Stderr, "node: the nodes disagree: "+test.want)) {
+				t.Errorf("exit status %d, stderr %q, want %q", got.Code, got.Stderr, test.want)
+			}
+		})
+	}
+}
+
+func TestNodeAskedInTheMidstOfAnElectionIsAskedAgain(t *testing.T) {
+	a := statusOf(t, statusA)
+	var asked atomic.Int64
+	b := clitest.Script(t, func(w http.ResponseWriter, r *http.Request) {
+		leader := "b"
+		if r.URL.Path == "/v1/status" && asked.Add(1) > 1 {
+			leader = "a"
+		}
+		fmt.Fprintf(w, `{"id":"b","leader":%q,"term":3}`, leader)
+	})
+	got := clitest.Run(t.Context(), "", "status", "--addr", a.URL+","+b.URL)
+	if got.Code != cli.ExitOK || got.Stderr != "" || strings.Contains(got.Stdout, " b ") {
+		t.Errorf("exit status %d, stderr %q, stdout:\n%s", got.Code, got.Stderr, got.Stdout)
+	}
+}
+
+func TestDisagreementOutranksUnreachableNode(t *testing.T) {
+	a, b := statusOf(t, statusA), statusOf(t, strings.Replace(statusA, `"leader":"a"`, `"leader":"b"`, 1))
+	missing := clitest.ClosedPortURL(t)
+	got := clitest.Run(t.Context(), "", "status", "--addr", a.URL+","+b.URL+","+missing)
+	want := "a reports the leader of term 3 as a, but a reports b; 1 of 3 nodes did not respond: " + missing
+	if got.Code != cli.ExitError || !strings.Contains(got.Stderr, want) {
+		t.Errorf("exit status %d, stderr %q", got.Code, got.Stderr)
+	}
+}
+
+func TestStatusAsJSONHasEveryAnswer(t *testing.T) {
+	a, missing := statusOf(t, statusA), clitest.ClosedPortURL(t)
+	got := clitest.Run(t.Context(), "", "status", "--json", "--addr", a.URL+","+missing)
+	first := `{"nodes":[{"url":"` + a.URL + `","status":` + statusA + `,"members":` +
+		`[{"id":"a","address":"h1:7001","voter":true,"leader":true,"self":true},`
+	second := `,{"url":"` + missing + `","error":"`
+	if got.Code != cli.ExitUnavailable || !strings.HasPrefix(got.Stdout, first) || !strings.Contains(got.Stdout, second) {
+		t.Errorf("exit status %d, stdout %s", got.Code, got.Stdout)
+	}
+}
+
+// host formats a URL as the status table does.
+func host(url string) string { return strings.TrimPrefix(url, "http://") }
+
+func equalLines(a, b []string) bool { return strings.Join(a, "\n") == strings.Join(b, "\n") }

@@ -1,0 +1,226 @@
+package fsm
+
+import (
+	"iter"
+	"slices"
+
+	"example.com/gstate/tree"
+)
+
+// The lifetime index has one trie of declared paths for each kind:
+//
+//	declared.KIND.KEY1...KEYn   the Class of the path KEY1...KEYn
+//
+// Declared paths do not nest, so each is a leaf, and no trie has an empty object. A listing therefore
+// visits only what it returns, and removing a subtree removes one item from each trie.
+const indexDeclared = "declared"
+
+var atDeclared = tree.Path{indexDeclared}
+
+// declarations is the item at atDeclared, or the zero Item.
+type declarations struct{ tree.Item }
+
+func (s State) declarations() declarations {
+	if s.Lives == nil {
+		return declarations{}
+	}
+	index, _ := s.Lives.Get(atDeclared)
+	return declarations{index}
+}
+
+func (d *Draft) declarations() declarations {
+	index, _ := d.lifetimes.edit.Get(atDeclared)
+	return declarations{index}
+}
+
+// descend follows path in a trie. It returns the node at path, or else the leaf above path, and the
+// number of keys that it has followed. The node does not exist if there is neither.
+func descend(node tree.Item, path tree.Path) (_ tree.Item, depth int) {
+	for ; depth < len(path) && node.Exists() && !node.IsLeaf(); depth++ {
+		node, _ = node.Child(path[depth])
+	}
+	return node, depth
+}
+
+func classOf(leaf tree.Item) Class { return Class(leaf.Value().Int()) }
+
+// has reports whether the path of d is declared with its kind.
+func (x declarations) has(d Declaration) bool {
+	trie, _ := x.Child(d.Kind)
+	node, depth := descend(trie, d.Path)
+	return node.IsLeaf() && depth == len(d.Path)
+}
+
+// covering returns the declaration at or above path.
+func (x declarations) covering(path tree.Path) (Declaration, bool) {
+	for kind, trie := range x.Children() {
+		if node, depth := descend(trie, path); node.IsLeaf() {
+			return Declaration{path[:depth:depth], kind, classOf(node)}, true
+		}
+	}
+	return Declaration{}, false
+}
+
+// overlapping returns a declaration at, above or below path.
+func (x declarations) overlapping(path tree.Path) (Declaration, bool) {
+	for kind, trie := range x.Children() {
+		if node, depth := descend(trie, path); node.Exists() {
+			for found := range leaves(kind, node, path[:depth:depth], nil) {
+				return found, true
+			}
+		}
+	}
+	return Declaration{}, false
+}
+
+// leaves yields the declarations in the subtree of a trie at path. If after is not empty, it starts
+// behind that path, which is relative to node.
+func leaves(kind string, node tree.Item, path, after tree.Path) iter.Seq[Declaration] {
+	var walk func(node tree.Item, path, after tree.Path, yield func(Declaration) bool) bool
+	walk = func(node tree.Item, path, after tree.Path, yield func(Declaration) bool) bool {
+		if node.IsLeaf() {
+			return yield(Declaration{slices.Clone(path), kind, classOf(node)})
+		}
+		position := 0
+		if len(after) > 0 {
+			position = node.Position(after[0])
+		}
+		for key, child := range node.ChildrenFrom(position) {
+			var rest tree.Path
+			if len(after) > 0 && key == after[0] {
+				if rest = after[1:]; child.IsLeaf() {
+					continue
+				}
+			}
+			if !walk(child, append(path, key), rest, yield) {
+				return false
+			}
+		}
+		return true
+	}
+	return func(yield func(Declaration) bool) { walk(node, slices.Clip(path), after, yield) }
+}
+
+// DeclarationFilter selects declarations. The zero value selects all.
+type DeclarationFilter struct {
+	// Kind, if not empty, is the only kind selected.
+	Kind string
+	// Prefix selects the paths at or below it.
+	Prefix tree.Path
+	// After, if its Kind is not empty, selects what follows it in a listing. To get the next page, pass the
+	// last declaration of the previous one. That declaration need not exist any longer.
+	After Declaration
+}
+
+// Declarations yields the selected declarations, ordered by kind and then by path, in time proportional
+// to their number.
+func (s State) Declarations(filter DeclarationFilter) iter.Seq[Declaration] {
+	return func(yield func(Declaration) bool) {
+		for kind, trie := range s.declarations().Children() {
+			node, depth := descend(trie, filter.Prefix)
+			after, selected := filter.resume(kind, node.IsLeaf())
+			if !selected || depth < len(filter.Prefix) {
+				continue
+			}
+			for found := range leaves(kind, node, filter.Prefix, after) {
+				if !yield(found) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// resume reports whether f selects any path of the given kind, and returns the path, relative to Prefix,
+// behind which those start. leaf reports that Prefix itself is declared.
+func (f DeclarationFilter) resume(kind string, leaf bool) (after tree.Path, selected bool) {
+	switch {
+	case f.Kind != "" && f.Kind != kind:
+		return nil, false
+	case f.After.Kind != kind:
+		return nil, f.After.Kind == "" || tree.CompareKeys(f.After.Kind, kind) < 0
+	case f.After.Path.HasPrefix(f.Prefix):
+		return f.After.Path[len(f.Prefix):], !leaf
+	}
+	return nil, slices.CompareFunc(f.After.Path, f.Prefix, tree.CompareKeys) < 0
+}
+
+// Declared returns the declaration at or above path, and reports whether there is one.
+func (s State) Declared(path tree.Path) (Declaration, bool) { return s.declarations().covering(path) }
+
+func declaredAt(kind string, path tree.Path) tree.Path {
+	return append(append(make(tree.Path, 0, len(path)+3), indexDeclared, kind), path...)
+}
+
+// declare records a declaration, unless its item is missing or another declaration is in the way.
+func (d *Draft) declare(declaration Declaration) {
+	index := d.declarations()
+	if index.has(declaration) {
+		return
+	}
+	_, exists := d.edit.Get(declaration.Path)
+	_, known := index.Child(declaration.Kind)
+	if _, taken := index.overlapping(declaration.Path); exists && !taken && (known || index.Len() < MaxKinds) {
+		d.cost.charge(recordCost + pathCost(declaration.Path))
+		d.lifetimes.set(declaredAt(declaration.Kind, declaration.Path), tree.IntValue(int64(declaration.Class)))
+	}
+}
+
+// dropDeclarations removes the declarations of the items that o has just removed.
+func (d *Draft) dropDeclarations(o Operation) {
+	merges := o.Kind == OpSet || o.Kind == OpUpdate
+	switch o.Kind {
+	case OpSet, OpUpdate, OpReplace, OpPut, OpRemove, OpDelete, OpUnion, OpDifference, OpRemoveAt:
+	default:
+		return
+	}
+	var stale []tree.Path
+	for kind, trie := range d.declarations().Children() {
+		if node, depth := descend(trie, o.Path); node.Exists() && depth == len(o.Path) {
+			item, _ := d.edit.Get(o.Path)
+			stale = d.findStale(stale, declaredAt(kind, o.Path), node, item, o.Value, merges)
+		}
+	}
+	for _, at := range stale {
+		d.cost.charge(recordCost + pathCost(at))
+		for ; len(at) > 1; at = at[:len(at)-1] {
+			if parent, _ := d.lifetimes.edit.Get(at[:len(at)-1]); parent.Len() > 1 {
+				break
+			}
+		}
+		d.lifetimes.remove(at)
+	}
+}
+
+// findStale appends the locations of the topmost nodes at or below node, which is at the location at, whose
+// items are missing. item is that of node. If merged is true, value was merged into item, which can remove
+// something only below the keys of value.
+func (d *Draft) findStale(stale []tree.Path, at tree.Path, node, item tree.Item, value tree.Value, merged bool) []tree.Path {
+	d.cost.charge(lookupCost)
+	switch {
+	case !item.Exists(), !node.IsLeaf() && item.Len() == 0:
+		return append(stale, slices.Clone(at))
+	case merged && value.Kind() == tree.Object:
+		for key, member := range value.Members() {
+			if below, declared := node.Child(key); declared {
+				child, _ := item.Child(key)
+				stale = d.findStale(stale, append(at, key), below, child, member, true)
+			}
+		}
+	default:
+		for key, below := range node.Children() {
+			child, _ := item.Child(key)
+			stale = d.findStale(stale, append(at, key), below, child, tree.Value{}, false)
+		}
+	}
+	return stale
+}
+
+// noteFinished lists item as temporary if it holds the progress of a recipe that the current write has
+// declared, and is about to be deleted because it is empty. A revert then does not bring back the work
+// that the recipe has finished, although the declaration is gone.
+func (d *Draft) noteFinished(path tree.Path, item tree.Item) {
+	if slices.ContainsFunc(d.declaring, func(declare Declare) bool { return declare.Class == ClassProgress && declare.Path.Equal(path) }) {
+		d.removed.temporary = append(d.removed.temporary, lifetime{path: path, created: item.Created()})
+	}
+}

@@ -1,0 +1,85 @@
+package fsm
+
+import (
+	"math"
+	"slices"
+
+	"example.com/gstate/tree"
+)
+
+// MemoryModel estimates memory as one release stores the state. Its value is the [KnownLevel] of that
+// release. The same state takes different amounts of memory in different releases, so during an upgrade
+// the leader must admit a command under the model of each member.
+//
+//	level    items
+//	0 to 3   Every item has its own record; see [tree.Item.UnpackedMemory].
+//	4        Small objects and arrays of leaves are packed.
+//
+// A release knows the models of all earlier ones, and they never change. A release that changes an
+// estimate must therefore have a new KnownLevel, and keep the former estimate for the former level.
+// A level above KnownLevel has the model of this release.
+type MemoryModel Level
+
+// ownModel is the model of this release.
+const ownModel = MemoryModel(KnownLevel)
+
+// packs reports whether the release packs small objects and arrays.
+func (m MemoryModel) packs() bool { return m >= 4 }
+
+// item returns the memory of an item and its descendants in constant time.
+func (m MemoryModel) item(item tree.Item) int64 {
+	if m.packs() {
+		return item.Memory()
+	}
+	return item.UnpackedMemory()
+}
+
+// State is like [State.Memory], for a member of the release.
+func (m MemoryModel) State(s State) int64 {
+	return m.item(s.Tree.Root()) + indexMemory(s.Lives.Root()) + rulesMemory(s.Settings) + s.implied.onLeave + s.implied.quotas
+}
+
+// Counted returns the size that a leader of the release compares with its memory limit, in constant
+// time. It equals [MemoryModel.State] from level 4 on. Earlier releases overlook the targets of links,
+// quotas, cursors, and what on-leave operations will write.
+func (m MemoryModel) Counted(s State) int64 {
+	if m.packs() {
+		return m.State(s)
+	}
+	memory := func(item tree.Item) int64 {
+		if !item.Exists() {
+			return 0
+		}
+		return tree.EstimateMemory(item.Count()+1, item.Bytes())
+	}
+	staged, _ := s.Lives.Get(atStaged)
+	return memory(s.Tree.Root()) + memory(s.Lives.Root()) - memory(staged)
+}
+
+// Delta is like [State.MemoryDelta], for a member of the release. Only Alone depends on the model:
+// Gross and Net hold under all of them.
+func (m MemoryModel) Delta(s State, t Transaction) MemoryDelta {
+	g := s.branchGrowth(m, t.Operations)
+	if len(t.Else) > 0 {
+		e := s.branchGrowth(m, t.Else)
+		written := max(g.Gross-g.Unpacking, e.Gross-e.Unpacking)
+		g.Gross, g.Net, g.Alone = max(g.Gross, e.Gross), max(g.Net, e.Net), max(g.Alone, e.Alone)
+		g.Unpacking, g.Freed, g.Leases = g.Gross-written, min(g.Freed, e.Freed), g.Leases || e.Leases
+	}
+	return g
+}
+
+// Backup is like [Backup.Memory], for a member of the release.
+func (m MemoryModel) Backup(b Backup) int64 {
+	return restoredMemory(m, b, nil, noSettings, math.MaxInt64)
+}
+
+// Restored is like [State.RestoredMemory], for a member of the release.
+func (m MemoryModel) Restored(s State, b Backup, limit int64) int64 {
+	var held []portableLifetime
+	if s.Level >= KindRestoreAt.Level() {
+		b.Lives = slices.Clone(b.Lives)
+		b, held = s.preserveInto(b)
+	}
+	return restoredMemory(m, b, held, s.Settings, limit)
+}

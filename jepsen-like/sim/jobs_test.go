@@ -1,0 +1,195 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/tree"
+)
+
+const (
+	// chainLength is the number of jobs in a chain.
+	chainLength = 2
+	// jobMax is the longest time that a job takes. It exceeds the shortest TTL.
+	jobMax = lockTTL * 3 / 2
+
+	jobsOnce  = "every job of a chain takes effect exactly once"
+	stopsFree = "a graceful stop returns its jobs, and uses no delivery"
+)
+
+// jobs is the part of the tasks workload that runs recipe.Jobs. Clients put chains of jobs, each of which puts
+// the next with its acknowledgement. They also run one instance of Work after another, each with a new configuration.
+type jobs struct {
+	mu sync.Mutex
+	// put has an element for each chain, which is set once its put has succeeded.
+	put []bool
+}
+
+// link is the value of a job.
+type link struct {
+	Chain, Step int
+	Takes       time.Duration
+}
+
+// mark returns the path of the counter that the job's acknowledgement increments. Step 0 is the put.
+func (l link) mark() tree.Path { return tree.Path{"chains", fmt.Sprint(l.Chain), fmt.Sprint(l.Step)} }
+
+// jobQueue is a queue of chains.
+type jobQueue struct {
+	name       string
+	deliveries int
+}
+
+var (
+	// faultyJobs runs under the faults, and has more deliveries than those can use up.
+	faultyJobs = jobQueue{"jobs", 1000}
+	// deployedJobs runs without faults, and has no delivery to spare.
+	deployedJobs = jobQueue{"deployed", 1}
+)
+
+func (q jobQueue) path() tree.Path { return tree.Path{q.name} }
+
+// on returns the queue with a random configuration.
+func (q jobQueue) on(c *client, by recipe.Node) *recipe.Jobs[link] {
+	cfg := recipe.QueueConfig{TTL: lockTTL + c.upTo(lockTTL/4), Deliveries: q.deliveries, MaxBackoff: 1 + c.upTo(taskBackoff)}
+	queue, err := recipe.NewJobs[link](by, q.path(), cfg)
+	if err != nil {
+		panic(err) // the arguments are always valid
+	}
+	return queue
+}
+
+func (j *jobs) step(c *client, n node, o *owners) {
+	for range 2 {
+		ctx, cancel := c.timeout()
+		if err := j.start(ctx, c, n, faultyJobs, c.upTo(jobMax)>>c.random.IntN(4)); err != nil && !expected(err) {
+			c.find("the put of a job failed unexpectedly: %v", err)
+		}
+		cancel()
+	}
+	c.live(n, work(n, o, faultyJobs, 1+c.random.IntN(4)))
+}
+
+// start puts the first job of a new chain.
+func (j *jobs) start(ctx context.Context, c *client, n node, q jobQueue, takes time.Duration) error {
+	j.mu.Lock()
+	chain := len(j.put)
+	j.put = append(j.put, false)
+	j.mu.Unlock()
+	_, err := q.on(c, n.Recipes()).Put(ctx, link{chain, 1, takes}, cluster.Add(link{Chain: chain}.mark(), 1))
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.put[chain] = err == nil
+	return err
+}
+
+// work returns an instance that calls Work with a random configuration.
+func work(n node, o *owners, q jobQueue, workers int) runner {
+	return func(ctx context.Context, c *client, by recipe.Node) error {
+		queue := q.on(c, by)
+		options := recipe.WorkOptions{Grace: c.upTo(lockTTL) - lockTTL/2, Failed: func(string, error) {}}
+		return queue.WorkWith(ctx, workers, options, func(ctx context.Context, job *recipe.Job[link]) error {
+			l := job.Value
+			o.try(c, n, o.grant(c, n, &hold{resource: fmt.Sprint("job ", l.Chain, ".", l.Step), token: job.Token(), condition: job.Condition(), ctx: ctx}))
+			if pause(ctx, l.Takes); ctx.Err() != nil {
+				return ctx.Err()
+			}
+			job.OnAck(cluster.Add(l.mark(), 1))
+			if l.Step < chainLength {
+				next, err := queue.PutOps(link{l.Chain, l.Step + 1, l.Takes / 4}, recipe.PutOptions{Unique: fmt.Sprint(l.Chain)})
+				if err != nil {
+					return err
+				}
+				job.OnAck(next...)
+			}
+			// A wrong clock could delay a retry by hours.
+			if q != faultyJobs || c.recovered || !c.hasTrueClocks() {
+				return nil
+			}
+			switch c.random.IntN(10) {
+			case 0:
+				return errInjected
+			case 1:
+				panic(errInjected)
+			case 2:
+				return recipe.Postpone(c.upTo(taskBackoff))
+			}
+			return nil
+		})
+	}
+}
+
+// readBack finishes the chains of the faulty phase, and then runs others through a series of deploys.
+func (j *jobs) readBack(ctx context.Context, c *client, n node, o *owners) {
+	finishJobs(ctx, c, n, o, faultyJobs)
+	for i := range 8 {
+		if err := j.start(ctx, c, n, deployedJobs, jobMax>>i); err != nil {
+			c.violate(jobsOnce, "the put of a job failed: %v; want no error without faults", err)
+		}
+	}
+	ids := c.nodeIDs()
+	deploy := func() *instance {
+		n := c.bug(correct{c.node(ids[c.random.IntN(len(ids))])})
+		return c.launch(n, work(n, o, deployedJobs, 1+c.random.IntN(4)))
+	}
+	running := deploy()
+	for i := range 8 {
+		old := running
+		time.Sleep(c.upTo(lockTTL >> i)) // some stops meet a claim that is in flight
+		if i%2 == 0 {
+			running = deploy()
+			old.stop()
+		} else {
+			old.stop()
+			running = deploy()
+		}
+	}
+	running.stop()
+	if state, err := n.Read(ctx); err == nil {
+		if claims, _ := state.Get(deployedJobs.path().Child("taken")); claims.Len() > 0 {
+			c.violate(stopsFree, "%v are claimed after all instances have stopped; want none", claims.Value())
+		}
+	}
+	finishJobs(ctx, c, n, o, deployedJobs)
+}
+
+// finishJobs runs an instance until the queue is empty, and requires that it leaves nothing behind.
+func finishJobs(ctx context.Context, c *client, n node, o *owners, q jobQueue) {
+	const most = 30 * time.Second
+	defer c.launch(n, work(n, o, q, 64)).stop()
+	if _, err := n.Read(ctx); err != nil {
+		return // readEnd reports it
+	}
+	var left tree.Item
+	eventually(most, func() bool {
+		left, _ = n.Tree().Get(q.path())
+		_, dead := left.Child("dead")
+		return left.Len() == 0 || dead && left.Len() == 1
+	})
+	if letters, dead := left.Child("dead"); dead {
+		c.violate(stopsFree, "the queue %s has the dead letters %v; want none", q.name, letters.Value())
+	} else if left.Len() > 0 {
+		c.violate(jobsOnce, "after %v without faults, the queue %s holds %v; want nothing", most, q.name, left.Value())
+	}
+}
+
+// check requires that each chain that was put has had each of its effects once.
+func (j *jobs) check(end *tree.Tree) (findings []string) {
+	for chain, put := range j.put {
+		var counts, want [chainLength + 1]int64
+		for step := range counts {
+			count, _ := end.Get(link{Chain: chain, Step: step}.mark())
+			if counts[step] = count.Value().Int(); put || counts[0] > 0 {
+				want[step] = 1
+			}
+		}
+		if counts != want {
+			findings = append(findings, violation(jobsOnce, "the put and the jobs of chain %d took effect %v times; want %v", chain, counts, want))
+		}
+	}
+	return findings
+}
