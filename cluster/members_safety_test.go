@@ -105,6 +105,33 @@ func TestLeaderThatIsElectedAgainDuringItsOldTransferServes(t *testing.T) {
 	})
 }
 
+// TestTransferBlocksNoWriteOfALaterTerm re-elects a leader during its transfer, without another leader
+// in between.
+func TestTransferBlocksNoWriteOfALaterTerm(t *testing.T) {
+	onlyACampaigns := func(cfg *cluster.Config) {
+		if cfg.ID != "a" {
+			cfg.HeartbeatTimeout, cfg.ElectionTimeout = time.Minute, time.Minute
+		}
+	}
+	inVirtualTime(t, 3, onlyACampaigns, func(t *testing.T, v *virtual) {
+		v.set(v.leader(), 0)
+		if err := v.nodes["a"].TransferLeadership(within(t, time.Hour), "a"); err != nil {
+			t.Fatal(err)
+		}
+		v.settle()
+		v.net.Isolate("a")
+		v.nodes["a"].BeginTransfer("b")
+		time.Sleep(2 * time.Second)
+		v.stop("b") // so that the request to campaign never arrives
+		v.net.HealAll()
+		time.Sleep(20 * time.Second)
+		if leader, _ := v.nodes["c"].Leader(); leader != "a" {
+			t.Fatalf("%q leads, and a should", leader)
+		}
+		v.set("c", 1)
+	})
+}
+
 // TestMembersOmitsUncommittedChanges partitions the leader while it has an uncommitted
 // membership change.
 func TestMembersOmitsUncommittedChanges(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -110,7 +111,7 @@ func (m *Manager) Yield(ctx context.Context, successor string) error {
 	leading, cancel := m.Leaders.WhileLeader(ctx, m.Self)
 	defer cancel()
 	// The wait is bounded because the pending writes may be blocked on this node's own disk.
-	release := m.Proposer.Hold(leading, m.ElectionTimeout/4)
+	release := sync.OnceFunc(m.Proposer.Hold(leading, m.ElectionTimeout/4))
 	defer release()
 	if err := m.Followers.AwaitStored(leading, successor, m.Raft.LastIndex()); err != nil {
 		return fmt.Errorf("%q has not stored the last entries: %w", successor, err)
@@ -120,6 +121,9 @@ func (m *Manager) Yield(ctx context.Context, successor string) error {
 			m.Log.Debug("leadership transfer target did not respond", "member", successor, "error", err)
 		}
 	})
+	// This node may be elected again before it sees another leader, and must then accept writes.
+	<-leading.Done()
+	release()
 	return m.Leaders.AwaitOther(ctx)
 }
 
