@@ -24,7 +24,8 @@ const (
 //
 // While the item does not exist, the value is the default. If T is a struct or a pointer to one, a
 // field that the item lacks has the default's value, also in nested structs. A stored map or slice
-// replaces the default's. Fields that encoding/json ignores are zero while the item exists.
+// replaces the default's. Fields that encoding/json ignores are zero while the item exists. A stored
+// field that T lacks is ignored, so that two versions of a service can share the item.
 //
 // A value is bad if it cannot be decoded as described for [Ref], or if T or *T has a method
 //

@@ -32,7 +32,8 @@ const (
 // Admin configures the admin API, which is the HTTP API of gstate run, and the web UI.
 type Admin struct {
 	// Authorize authenticates a request and returns the caller's permissions, as [web.Config].Authorize
-	// does. It is required. To refuse a caller, return an error that wraps [web.ErrUnauthenticated]. Package
+	// does. It is required, and must not block. To refuse a caller, return an error that wraps
+	// [web.ErrUnauthenticated]. Nil rights also refuse it. The caller sees the text of any error. Package
 	// cluster/web/policy has functions for client certificates and policy files.
 	Authorize func(*http.Request) (web.Rights, error)
 	// Page is the mode of the web UI. The default is [PageRead].
@@ -47,7 +48,7 @@ func FullAccess(web.Right, tree.Path) bool { return true }
 // Handler returns the handler that [Service.MountAdmin] mounts, without a prefix. If Authorize is nil, it gives
 // every caller full access.
 func (a Admin) Handler(node web.Node) http.Handler {
-	mode, authorize := cmp.Or(a.Page, PageRead), a.Authorize
+	mode, authorize := cmp.Or(a.Page, PageRead), a.rights
 	if mode == PageRead {
 		authorize = page.ReadOnly(authorize)
 	}
@@ -56,6 +57,18 @@ func (a Admin) Handler(node web.Node) http.Handler {
 		return api
 	}
 	return page.Handler(api, page.Config{Edit: mode == PageWrite})
+}
+
+// rights calls Authorize, and refuses a caller that gets neither rights nor an error.
+func (a Admin) rights(r *http.Request) (web.Rights, error) {
+	if a.Authorize == nil {
+		return FullAccess, nil
+	}
+	rights, err := a.Authorize(r)
+	if rights == nil && err == nil {
+		err = web.ErrUnauthenticated
+	}
+	return rights, err
 }
 
 // mount is an admin API below a prefix, which has no trailing slash.
@@ -68,7 +81,8 @@ type mount struct {
 // against it with an address that includes the prefix, and the node's metrics are at prefix/metrics.
 //
 // To reach the admin API also while the cluster has no quorum at the start, mount it in [Options].Opened.
-// Its watches do not delay a shutdown.
+// A shutdown drains its requests, but does not wait for its watches. With the prefix "/", it replaces all of the
+// service's routes, and a shutdown waits only for the writes that the node has accepted.
 //
 // The error matches [cluster.ErrInvalid] if prefix is not a clean absolute URL path or is already mounted,
 // or if a field of admin is invalid.
@@ -81,6 +95,11 @@ func (s *Service) MountAdmin(prefix string, admin Admin) error {
 		return fmt.Errorf("%w: Admin.Authorize is nil, which would give every caller full access", cluster.ErrInvalid)
 	case !slices.Contains([]PageMode{"", PageRead, PageWrite, PageOff}, admin.Page):
 		return fmt.Errorf("%w: Admin.Page is %q, want read, write or off", cluster.ErrInvalid, admin.Page)
+	}
+	for _, origin := range admin.CORSOrigins {
+		if err := web.CheckOrigin(origin); err != nil {
+			return fmt.Errorf("%w: Admin.CORSOrigins: %w", cluster.ErrInvalid, err)
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,10 +123,14 @@ func (s *Service) serveAdmin(w http.ResponseWriter, r *http.Request) bool {
 		case m.prefix != "" && (!below || rest[0] != '/'):
 			continue
 		case rest == "/v1/watch":
+			defer s.requests.exempt()()
 			ctx, done := s.requests.bind(r.Context(), w)
 			defer done()
 			m.handler.ServeHTTP(w, r.WithContext(ctx))
-		default: // a node that shuts down finishes its writes, and fails what still waits
+		case m.prefix == "": // the node finishes its writes and fails what still waits, so that clients move on at once
+			defer s.requests.exempt()()
+			m.handler.ServeHTTP(w, r)
+		default:
 			m.handler.ServeHTTP(w, r)
 		}
 		return true

@@ -27,9 +27,6 @@ type Extensions struct {
 	LoadKeys func(recipients []string, identityFile string) (backup.Cipher, error)
 }
 
-// serverOnly lists the flags of gstate run that configure its own HTTP API. A service decides those in code.
-var serverOnly = []string{"config", "policy", "insecure-anonymous", "page", "cors-origin", "couch"}
-
 // ConfigFromEnv returns the configuration of a node from the GSTATE_* environment variables of gstate run,
 // which docs/cli.md lists. It does not block or contact other nodes.
 //
@@ -39,8 +36,8 @@ var serverOnly = []string{"config", "policy", "insecure-anonymous", "page", "cor
 // they change. Backups in S3, encrypted backups and GSTATE_STORAGE=wal need the matching extension.
 //
 // The node logs to [slog.Default], whose handler decides the level and the format. ConfigFromEnv logs a
-// warning there for each variable that has no effect, such as GSTATE_POLICY. HeapLimit follows from the memory
-// that the process may use.
+// warning there for each variable that has no effect, such as GSTATE_POLICY or a misspelled one. HeapLimit follows
+// from the memory that the process may use.
 //
 // The error matches [cluster.ErrInvalid], and names the variable that is wrong or missing.
 func ConfigFromEnv(extensions ...Extensions) (cluster.Config, error) {
@@ -62,13 +59,35 @@ func ConfigFromEnv(extensions ...Extensions) (cluster.Config, error) {
 		return cluster.Config{}, &variableError{fmt.Errorf("--certs: %w", err), flags}
 	}
 	node.Warn(func(text string) { logger.Warn(inVariables(text, flags)) })
-	for _, flag := range serverOnly {
-		if name := nodeflags.EnvironmentName(flag); os.Getenv(name) != "" {
-			logger.Warn("environment variable " + name + " has no effect: it applies only to gstate run")
+	for _, variable := range os.Environ() {
+		name, value, _ := strings.Cut(variable, "=")
+		if reason := whyIgnored(name, flags); reason != "" && value != "" {
+			logger.Warn("environment variable " + name + " has no effect: " + reason)
 		}
 	}
 	node.Config.HeapLimit = heaplimit.Live(max(cluster.ProcessMemoryLimit(), cluster.MinMemoryBudget))
 	return node.Config, nil
+}
+
+// serviceLink matches the variables that Kubernetes sets for each Service, such as gstate-http.
+var serviceLink = regexp.MustCompile(`_(SERVICE_HOST|PORT(_.+)?)$`)
+
+// whyIgnored returns why an environment variable has no effect, or "" if it has one or is not meant for the service.
+func whyIgnored(variable string, flags *pflag.FlagSet) string {
+	name, ours := strings.CutPrefix(variable, nodeflags.EnvironmentPrefix)
+	flag := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
+	if !ours || serviceLink.MatchString(variable) || flags.Lookup(flag) != nil && nodeflags.EnvironmentName(flag) == variable {
+		return ""
+	}
+	switch name {
+	case "HTTP", "ADDR", "TOKEN", "TOKEN_FILE", "TIMEOUT", "LOCK_PATH", "LOCK_TOKEN": // for Run and for the CLI
+		return ""
+	case "CONFIG", "POLICY", "INSECURE_ANONYMOUS", "PAGE", "CORS_ORIGIN", "COUCH":
+		return "it applies only to gstate run"
+	case "LOG_LEVEL", "LOG_JSON":
+		return "the handler of slog.Default decides the level and the format"
+	}
+	return "gstate has no such variable; check its spelling"
 }
 
 // merge returns the last of each extension.
@@ -102,8 +121,23 @@ var irregularFields = map[string]string{"HeartbeatTimeout": "heartbeat", "Electi
 
 var wordStart = regexp.MustCompile(`\B[A-Z]`)
 
+// flagPhrases rewords the phrases that suit only a command line.
+var flagPhrases = []struct {
+	pattern     *regexp.Regexp
+	replacement string
+}{
+	{regexp.MustCompile(`invalid argument (".*") for "--[a-z-]+" flag`), "invalid value $1"},
+	{regexp.MustCompile(`strconv\.ParseBool: .*`), "want true or false"},
+	{regexp.MustCompile(`strconv\.Parse(Int|Uint): .*: invalid syntax`), "want a whole number"},
+	{regexp.MustCompile(`(such as --[a-z-]+) `), "$1="},
+	{regexp.MustCompile(` from the command line, the environment or the config file`), ""},
+}
+
 // inVariables replaces the flags and fields that text mentions by their environment variables.
 func inVariables(text string, flags *pflag.FlagSet) string {
+	for _, phrase := range flagPhrases {
+		text = phrase.pattern.ReplaceAllString(text, phrase.replacement)
+	}
 	return mention.ReplaceAllStringFunc(text, func(found string) string {
 		if strings.HasSuffix(found, `"`) {
 			return nodeflags.EnvironmentName("peers") + ": " + found

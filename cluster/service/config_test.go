@@ -62,9 +62,9 @@ func TestConfigFromEnv(t *testing.T) {
 
 func TestBadConfigurationNamesItsVariable(t *testing.T) {
 	for variables, want := range map[string]string{
-		"":                                      "GSTATE_ID is required",
+		"":                                      "GSTATE_ID is required: give this node a name, such as GSTATE_ID=a",
 		"ID=a":                                  "GSTATE_DATA is required",
-		"DEV=maybe":                             "GSTATE_DEV",
+		"DEV=maybe":                             `GSTATE_DEV: invalid value "maybe": want true or false`,
 		"DEV=true PEERS=a=:1":                   "GSTATE_PEERS conflicts with GSTATE_DEV",
 		"MIRROR=true JOIN=:7001":                "GSTATE_MIRROR_TOKEN",
 		member + "ID=c":                         "GSTATE_ID c is not listed in GSTATE_PEERS",
@@ -90,8 +90,12 @@ func TestVariablesWithoutEffectAreLogged(t *testing.T) {
 	var log bytes.Buffer
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
-	_, err := configFrom(t, member+"POLICY=policy.json BACKUP_EVERY=1h")
-	for _, want := range []string{"GSTATE_POLICY has no effect", "GSTATE_BACKUP_EVERY has no effect without GSTATE_BACKUP_TO"} {
+	_, err := configFrom(t, member+"POLICY=policy.json BACKUP_EVERY=1h LOG_LEVEL=debug CERT=secret "+
+		"HTTP=8000 TOKEN=secret ADDR=a PAGE= PORT=x HTTP_PORT_8000_TCP_ADDR=x MIRROR_SERVICE_HOST=x HTTP_SERVICE_PORT_HTTP=x")
+	if strings.Count(log.String(), "\n") != 4 || strings.Contains(log.String(), "secret") {
+		t.Errorf("want 4 warnings without values:\n%s", &log)
+	}
+	for _, want := range []string{"GSTATE_POLICY has no effect", "GSTATE_LOG_LEVEL has no effect", "GSTATE_CERT has no effect", "GSTATE_BACKUP_EVERY has no effect without GSTATE_BACKUP_TO"} {
 		if err != nil || !strings.Contains(log.String(), want) {
 			t.Errorf("%v; the log lacks %q:\n%s", err, want, &log)
 		}

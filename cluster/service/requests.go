@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/web/api"
 )
 
-// requests tracks the requests of a service's own routes. http.Server.Shutdown cannot drain them by itself: it
+// requests tracks the requests of a service. http.Server.Shutdown cannot drain them by itself: it
 // would wait for streams, which never finish, and canceling all requests would fail the ordinary ones.
 type requests struct {
 	// ending is canceled when the streams, and the requests that have not drained, are to end.
@@ -21,7 +21,8 @@ type requests struct {
 	end    context.CancelFunc
 
 	mu sync.Mutex
-	// active counts the requests in progress that are not streams.
+	// active counts the requests in progress, less the exempt ones. It is negative if an exempt
+	// request bypassed count or outlives it, as it can behind http.TimeoutHandler.
 	active int
 	// idle, if not nil, is closed when active reaches 0.
 	idle chan struct{}
@@ -58,19 +59,40 @@ func (r *requests) bind(ctx context.Context, w http.ResponseWriter) (_ context.C
 	}
 }
 
+// count makes drain wait for the requests of handler. It wraps the middleware too, which may use the node
+// or pass a request on much later.
+func (r *requests) count(handler http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		r.add(1)
+		defer r.add(-1)
+		handler.ServeHTTP(w, request)
+	})
+}
+
+// exempt makes drain ignore the caller's request. The handler must call undo before it returns.
+func (r *requests) exempt() (undo func()) {
+	r.add(-1)
+	return func() { r.add(1) }
+}
+
+// serve serves one of the service's own routes, and exempts the request if its response becomes a stream.
 func (r *requests) serve(handler http.Handler, w http.ResponseWriter, request *http.Request) {
 	ctx, done := r.bind(request.Context(), w)
 	defer done()
-	r.add(1)
-	tracked := &trackedResponse{w, sync.OnceFunc(func() { r.add(-1) })}
-	defer tracked.untrack()
+	var stream sync.Once
+	undo := func() {}
+	defer func() {
+		stream.Do(func() {}) // a flush after the handler has returned must not exempt anything
+		undo()
+	}()
+	tracked := &trackedResponse{w, func() { stream.Do(func() { undo = r.exempt() }) }}
 	handler.ServeHTTP(tracked, request.WithContext(ctx))
 }
 
 func (r *requests) add(n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.active += n; r.active == 0 && r.idle != nil {
+	if r.active += n; r.active <= 0 && r.idle != nil {
 		close(r.idle)
 		r.idle = nil
 	}

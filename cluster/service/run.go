@@ -24,8 +24,9 @@ import (
 const (
 	// DefaultDrainDelay lets a load balancer that probes every second notice that the service is not ready.
 	DefaultDrainDelay = 2 * time.Second
-	// DefaultShutdownTimeout, with DefaultDrainDelay, fits in the 30 s after which Kubernetes kills a pod.
-	DefaultShutdownTimeout = 25 * time.Second
+	// DefaultShutdownTimeout, with DefaultDrainDelay and the preStop sleep of 10 s in the shipped manifests, fits
+	// in the 30 s after which Kubernetes kills a pod.
+	DefaultShutdownTimeout = 17 * time.Second
 )
 
 // headerTimeout closes the connections of the default server that send no request.
@@ -34,7 +35,8 @@ const headerTimeout = 5 * time.Second
 // Options configures [Run]. The zero value is valid.
 type Options struct {
 	// Server serves the service's requests. Run replaces its Handler, which then serves only the requests that match no
-	// pattern of [Service].Mux. It serves HTTPS if it has a TLSConfig, which must have the certificate.
+	// pattern of [Service].Mux. It serves HTTPS if it has a TLSConfig, which must have the certificate. Without an
+	// ErrorLog, it logs to the node's logger.
 	//
 	// If Server is nil or has no Addr, and Listener is nil, Run listens on the address in the environment variable
 	// GSTATE_HTTP or else on 127.0.0.1:8001, and with the node's certificate if it has one. An address without a host
@@ -96,6 +98,7 @@ func Run(ctx context.Context, cfg cluster.Config, options Options, setup func(*S
 	if options.Middleware != nil {
 		server.Handler = options.Middleware(s)
 	}
+	server.Handler = s.requests.count(server.Handler)
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	serving.Go(func() {
@@ -117,8 +120,9 @@ func (o Options) withDefaults(cfg cluster.Config) (_ Options, err error) {
 		o.DrainDelay = DefaultDrainDelay
 	}
 	if o.Server == nil {
-		o.Server = &http.Server{ReadHeaderTimeout: headerTimeout, ErrorLog: cfg.Logger.Named("http").StandardLogger(nil)}
+		o.Server = &http.Server{ReadHeaderTimeout: headerTimeout}
 	}
+	o.Server.ErrorLog = cmp.Or(o.Server.ErrorLog, startup.ServerLog(cfg.Logger.Named("http")))
 	switch variable := nodeflags.EnvironmentName("http"); {
 	case o.Listener != nil:
 	case o.Server.Addr != "":
@@ -189,7 +193,8 @@ func (s *Service) run(ctx context.Context, cfg cluster.Config, options Options, 
 // shutdown stops the service in the order that Run describes, and returns the failures of its workers and its server.
 func (s *Service) shutdown(cfg cluster.Config, options Options) error {
 	s.stopping.Store(true)
-	if isClosed(s.ready) && !isClosed(s.Node.Done()) {
+	if options.DrainDelay > 0 && isClosed(s.ready) && !isClosed(s.Node.Done()) {
+		cfg.Logger.Info("shutting down after the drain delay", "drain_delay", options.DrainDelay)
 		time.Sleep(options.DrainDelay)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), options.ShutdownTimeout)

@@ -1,6 +1,7 @@
 package service_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -42,7 +45,7 @@ func run(t *testing.T, cfg cluster.Config, options service.Options, setup func(*
 	}
 	r := &running{t: t, client: &http.Client{Transport: &http.Transport{DialContext: dial}}, done: make(chan error, 1)}
 	t.Cleanup(r.client.CloseIdleConnections)
-	options.Listener, cfg.Logger = listener, hclog.NewNullLogger()
+	options.Listener, cfg.Logger = listener, cmp.Or(cfg.Logger, hclog.NewNullLogger())
 	if !cfg.Dev {
 		cfg.Network = network.Host("app")
 	}
@@ -241,10 +244,98 @@ func TestAdminIsBehindTheServicesAuthentication(t *testing.T) {
 				t.Errorf("%s has status %d, want %d", path, response.Code, want)
 			}
 		}
-		for prefix, admin := range map[string]service.Admin{"/admin/": nobody, "admin": nobody, "": nobody, "/a//b": nobody, "/a b": nobody, "/open": {}} {
+		for prefix, admin := range map[string]service.Admin{"/admin/": nobody, "admin": nobody, "": nobody, "/a//b": nobody, "/a b": nobody, "/open": {},
+			"/cors": {Authorize: nobody.Authorize, CORSOrigins: []string{"app.example"}}} {
 			if err := s.MountAdmin(prefix, admin); !errors.Is(err, cluster.ErrInvalid) {
 				t.Errorf("%q: %v", prefix, err)
 			}
 		}
 	})
+}
+
+func TestShutdownWaitsForRequestsInMiddleware(t *testing.T) {
+	for _, path := range []string{"/read", "/admin/v1/state/"} {
+		synctest.Test(t, func(t *testing.T) {
+			slow := func(next http.Handler) http.Handler {
+				return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					time.Sleep(3 * time.Second)
+					next.ServeHTTP(w, r)
+				})
+			}
+			r := run(t, cluster.Config{Dev: true}, service.Options{Middleware: slow}, func(s *service.Service) error {
+				s.Mux.HandleFunc("/read", func(w http.ResponseWriter, r *http.Request) {
+					if _, err := s.Node.Read(r.Context()); err != nil {
+						http.Error(w, err.Error(), http.StatusServiceUnavailable)
+					}
+				})
+				return s.MountAdmin("/admin", anybody)
+			})
+			time.AfterFunc(time.Second, r.stop)
+			r.expect(path, "200 ")
+			<-r.done
+		})
+	}
+}
+
+func TestShutdownWaitsForAnAdminUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := run(t, cluster.Config{Dev: true}, service.Options{}, func(s *service.Service) error { return s.MountAdmin("/admin", anybody) })
+		defer func() { <-r.done }()
+		body, upload := io.Pipe()
+		time.AfterFunc(time.Second, r.stop)
+		time.AfterFunc(3*time.Second, func() { io.WriteString(upload, "1"); upload.Close() })
+		request, _ := http.NewRequest("PUT", "http://app/admin/v1/state/a", body)
+		response, err := r.client.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if response.Body.Close(); response.StatusCode != http.StatusOK {
+			t.Error(response.Status)
+		}
+	})
+}
+
+func TestPanicAndShutdownAreLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		cfg := cluster.Config{Dev: true, Logger: hclog.New(&hclog.LoggerOptions{Output: &log})}
+		r := run(t, cfg, service.Options{DrainDelay: time.Second}, func(s *service.Service) error {
+			s.Mux.HandleFunc("/", func(http.ResponseWriter, *http.Request) { panic("bug") })
+			return nil
+		})
+		r.get("/")
+		r.stop()
+		<-r.done
+		for _, want := range []string{"[WARN]  http: http: panic", "shutting down"} {
+			if !strings.Contains(log.String(), want) {
+				t.Errorf("the log lacks %q:\n%s", want, &log)
+			}
+		}
+	})
+}
+
+func TestNilRightsPermitNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		admin := service.Admin{Authorize: func(*http.Request) (web.Rights, error) { return nil, nil }}
+		r := run(t, cluster.Config{Dev: true}, service.Options{}, func(s *service.Service) error { return s.MountAdmin("/admin", admin) })
+		r.expect("/admin/v1/state/", "401 ")
+		r.expect("/admin/metrics", "401 ")
+		r.stop()
+		<-r.done
+	})
+}
+
+func TestDefaultShutdownFitsInTheShippedManifests(t *testing.T) {
+	for _, name := range []string{"kubernetes.yaml", "kubernetes-mirrors.yaml"} {
+		manifest, err := os.ReadFile("../../cmd/node/deploy/" + name)
+		found := regexp.MustCompile(`(?s)terminationGracePeriodSeconds: (\d+).*sleep: { seconds: (\d+)`).FindStringSubmatch(string(manifest))
+		if found == nil {
+			t.Fatalf("%s has no grace period or no preStop sleep: %v", name, err)
+		}
+		grace, _ := time.ParseDuration(found[1] + "s")
+		preStop, _ := time.ParseDuration(found[2] + "s")
+		if needed := preStop + service.DefaultDrainDelay + service.DefaultShutdownTimeout; needed >= grace {
+			t.Errorf("%s allows %v for a stop of up to %v", name, grace, needed)
+		}
+	}
 }

@@ -61,7 +61,8 @@ spec:
     metadata:
       labels: { app: gstate-mirror }
     spec:
-      # Covers the preStop delay and a graceful shutdown, which takes at most 8 s.
+      # Covers the preStop delay and a graceful shutdown, which takes at most 8 s,
+      # or 19 s with the defaults of package cluster/service.
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
       securityContext:

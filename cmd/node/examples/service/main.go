@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 
 	"example.com/gstate/cluster/service"
 )
@@ -39,7 +38,5 @@ func run() error {
 	return service.Run(ctx, cfg, service.Options{
 		// Mounted this early, the admin API also works while there is no quorum.
 		Opened: func(s *service.Service) error { return s.MountAdmin("/admin", operators(token)) },
-		// With the preStop hook of 10 s and the drain delay of 2 s, this fits in a pod's grace period of 30 s.
-		ShutdownTimeout: 17 * time.Second,
 	}, setup)
 }

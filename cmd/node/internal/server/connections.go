@@ -4,14 +4,10 @@ import (
 	"context"
 	"crypto/tls"
 	"io"
-	"log"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster/web"
 )
@@ -162,22 +158,6 @@ func (l *connectionLimiter) displaceLocked() (longest net.Conn) {
 	delete(l.mu.waiting, longest)
 	delete(l.mu.open, longest)
 	return longest
-}
-
-func serverLog(logger hclog.Logger) *log.Logger { return log.New(serverLogWriter{logger}, "", 0) }
-
-// serverLogWriter logs failed TLS handshakes at debug level, because anybody can cause
-// any number of them, and all other lines as warnings.
-type serverLogWriter struct{ hclog.Logger }
-
-// Write implements io.Writer for a log.Logger, which calls it once for each line.
-func (l serverLogWriter) Write(line []byte) (int, error) {
-	text, level := strings.TrimSpace(string(line)), hclog.Warn
-	if strings.HasPrefix(text, "http: TLS handshake error") {
-		level = hclog.Debug
-	}
-	l.Log(level, text)
-	return len(line), nil
 }
 
 // net/http parses a header before any handler can reserve memory for it, and a header of short fields

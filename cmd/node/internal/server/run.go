@@ -23,6 +23,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/startup"
 	"example.com/gstate/transport"
 )
 
@@ -157,7 +158,7 @@ func newServer(security securityConfig, connections int, logger hclog.Logger) (*
 		ReadTimeout:       bodyTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ErrorLog:          serverLog(logger),
+		ErrorLog:          startup.ServerLog(logger),
 	}
 	return server, func(handler http.Handler) http.Handler {
 		server.Handler = handler

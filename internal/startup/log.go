@@ -1,0 +1,25 @@
+package startup
+
+import (
+	"log"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// ServerLog returns an ErrorLog for an http.Server that writes to logger.
+func ServerLog(logger hclog.Logger) *log.Logger { return log.New(serverLogWriter{logger}, "", 0) }
+
+// serverLogWriter logs failed TLS handshakes at debug level, because anybody can cause
+// any number of them, and all other lines as warnings.
+type serverLogWriter struct{ hclog.Logger }
+
+// Write implements io.Writer for a log.Logger, which calls it once for each line.
+func (l serverLogWriter) Write(line []byte) (int, error) {
+	text, level := strings.TrimSpace(string(line)), hclog.Warn
+	if strings.HasPrefix(text, "http: TLS handshake error") {
+		level = hclog.Debug
+	}
+	l.Log(level, text)
+	return len(line), nil
+}
