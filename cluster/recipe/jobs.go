@@ -110,7 +110,10 @@ func (j *Job[T]) Stopping() <-chan struct{} { return j.stopping }
 
 // OnAck adds operations to the write that acknowledges the job if the function returns nil. They take effect
 // exactly once, however often the job is delivered. If the cluster rejects them, for example because of a
-// condition or a quota, the delivery fails with that error.
+// condition, the delivery fails with that error.
+//
+// A rejection by a quota or by the limit on memory or disk space uses no delivery. It is reported to
+// [WorkOptions.Failed], and the job runs again after a backoff of at least 1 s, until there is room.
 //
 // The operations are discarded if the function fails, or calls OnAck after it has returned.
 func (j *Job[T]) OnAck(ops ...cluster.Op) {
@@ -135,8 +138,8 @@ func (g giveUp) Error() string {
 }
 
 // Postpone returns an error with which the function of [Jobs.Work] has its job delivered again after delay.
-// That is no failure, and uses no delivery. The error can be wrapped. If the job cannot be delayed (see
-// [Task.Postpone]), the delivery fails instead.
+// That is no failure, and uses no delivery. The error can be wrapped. If the job is too large to be delayed (see
+// [Task.Postpone]), the delivery fails instead. If a limit leaves no room to delay it, it waits at most one TTL.
 func Postpone(delay time.Duration) error { return postponement(delay) }
 
 type postponement time.Duration

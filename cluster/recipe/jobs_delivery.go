@@ -119,13 +119,19 @@ func (p *pool) settle(task *Task, result jobResult) {
 		return // the job was canceled
 	}
 	if delay, postponed := errors.AsType[postponement](err); err == nil || postponed {
-		err = p.write(task, func(ctx context.Context) error {
+		err = p.write(task, p.untilFull(task, func(ctx context.Context) error {
 			if postponed {
 				return task.Postpone(ctx, time.Duration(delay))
 			}
 			return task.Ack(ctx, result.ops...)
-		})
+		}))
 		if err == nil || errors.Is(err, cluster.ErrOutcomeUnknown) {
+			return
+		}
+		if errors.Is(err, errNoRoom) { // a full cluster is not the job's fault
+			pause := max(time.Duration(delay), p.limited.reject(task))
+			_ = p.write(task, func(ctx context.Context) error { return task.awaitRoom(ctx, pause, err) })
+			p.options.Failed(task.key, err)
 			return
 		}
 		result.late, loss = false, nil // the rejection of that write is the failure
@@ -161,7 +167,7 @@ func (p *pool) settle(task *Task, result jobResult) {
 func (p *pool) write(task *Task, finish func(context.Context) error) error {
 	for l := task.lease; ; {
 		err := finish(boundedRelease{p.writing})
-		if !transient(err) || deleted(l.node, l.path, l.token) {
+		if !transient(err) || errors.Is(err, errNoRoom) || deleted(l.node, l.path, l.token) {
 			return err
 		}
 		if wait(p.writing, minRetryDelay); p.writing.Err() != nil {

@@ -41,7 +41,8 @@ type WorkOptions struct {
 //
 // The result of run decides what happens to the job:
 //
-//   - nil acknowledges the job, together with the operations of [Job.OnAck].
+//   - nil acknowledges the job, together with the operations of [Job.OnAck]. If a limit leaves no room for
+//     those, the job runs again after a backoff, without using a delivery.
 //   - An error, a panic or [runtime.Goexit] fails the delivery. The job is delivered again after a backoff,
 //     and becomes a dead letter after its last delivery.
 //   - An error from [GiveUp] makes the job a dead letter, as does a value that does not decode into T.
@@ -107,6 +108,7 @@ type pool struct {
 	taking, running, writing context.Context
 	// reported is when an error of Take was last reported, in Unix nanoseconds.
 	reported atomic.Int64
+	limited  limitedJobs
 }
 
 // run runs n workers until ctx is done or Take fails permanently, and returns the cause.
