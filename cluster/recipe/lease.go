@@ -225,20 +225,39 @@ func releaseContext(ctx context.Context, grace time.Duration) (context.Context, 
 // release calls stopRefresh, then atomically deletes the item and applies ops. It returns ErrLost if the item is no
 // longer held. After an error it may be called again with the same kind.
 func (l *lease) release(ctx context.Context, kind string, ops ...cluster.Op) error {
-	grace, live := releaseGrace, ctx.Err() == nil
-	l.stopRefresh()
-	if live && ctx.Err() != nil { // ctx is the lease's own, so the caller has set no limit but the lease
-		grace = max(grace, l.Left())
-	}
-	ctx, cancel := releaseContext(ctx, grace)
+	ctx, cancel := beginRelease(ctx, l)
 	defer cancel()
 	if done, err := l.resolve(ctx, kind); done {
 		return err
 	}
-	// The removal comes first, so that ops may end with cluster.DeleteWhenEmpty.
-	_, err := l.node.Apply(ctx, append([]cluster.Op{cluster.Remove(l.path).If(l.held())}, ops...)...)
+	return applyRelease(ctx, kind, ops, l)
+}
+
+// beginRelease ends the leases locally, and returns the context for the write that releases them.
+func beginRelease(ctx context.Context, leases ...*lease) (context.Context, context.CancelFunc) {
+	grace := releaseGrace
+	for _, l := range leases {
+		live := ctx.Err() == nil
+		l.stopRefresh()
+		if live && ctx.Err() != nil { // ctx is the lease's own, so the caller has set no limit but the lease
+			grace = max(grace, l.Left())
+		}
+	}
+	return releaseContext(ctx, grace)
+}
+
+// applyRelease atomically deletes the items of leases of one node, and applies ops.
+func applyRelease(ctx context.Context, kind string, ops []cluster.Op, leases ...*lease) error {
+	// The removals come first, so that ops may end with cluster.DeleteWhenEmpty.
+	removals := make([]cluster.Op, len(leases), len(leases)+len(ops))
+	for i, l := range leases {
+		removals[i] = cluster.Remove(l.path).If(l.held())
+	}
+	_, err := leases[0].node.Apply(ctx, append(removals, ops...)...)
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
-		l.pending.Store(&pendingRelease{unknown.ID, kind})
+		for _, l := range leases {
+			l.pending.Store(&pendingRelease{unknown.ID, kind})
+		}
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package recipe
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -50,7 +51,7 @@ type QueueConfig struct {
 //
 // Tasks are offered in the order in which they were put, and a returned task keeps
 // its position. A node that loses a race for a task picks among the first 16
-// available for each of its waiting workers, so workers on different nodes can take
+// available for each of its workers, so workers on different nodes can take
 // tasks slightly out of order. A Queue is safe for concurrent use.
 type Queue struct {
 	node   Node
@@ -69,6 +70,7 @@ type Queue struct {
 	paused, times tree.Path
 	// claimer returns the claimer of the node for this queue.
 	claimer                  func() *claimer
+	acker                    *acker
 	jitter                   float64
 	ttl, backoff, maxBackoff time.Duration
 	deliveries               int64
@@ -131,6 +133,7 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 	}
 	q.recipe = declaration(path, KindQueue, cluster.ClassProgress, acceptsQueue)
 	q.claimer = sync.OnceValue(q.findClaimer)
+	q.acker = &acker{open: map[context.Context]*ackGroup{}}
 	if len(cfg.DeadLetters) > 0 {
 		q.dead = slices.Clone(cfg.DeadLetters)
 	}

@@ -34,7 +34,7 @@ type dispatcher struct {
 func (d *dispatcher) run() {
 	for {
 		d.mu.Lock()
-		if len(d.waiting) == 0 {
+		if gather(&d.mu, &d.waiting); len(d.waiting) == 0 {
 			d.dispatching = false
 			d.dispatch()
 			d.mu.Unlock()
@@ -113,10 +113,7 @@ func (d *dispatcher) choose(q *Queue, now *tree.Tree) (offers []offer, next time
 	accept := func(o offer) bool {
 		return !d.claiming[o.key()] && d.skipped[o.key()] == nil && (d.deadFull == nil || !q.doomed(o))
 	}
-	if offers = d.lanes.choose(q, now, limit, len(d.waiting)+len(d.claiming), accept); len(offers) > 0 {
-		return offers, time.Time{}
-	}
-	return q.available(now, limit, accept)
+	return d.lanes.choose(q, now, limit, len(d.waiting)+len(d.claiming), accept)
 }
 
 // bury moves a task to the dead letters. Its error is for all waiting calls.
@@ -250,7 +247,7 @@ func (q *Queue) claimOps(offers []offer, tasks []*Task, keepUnique bool) []clust
 	ops, containers := make([]cluster.Op, 0, 3*len(offers)+2), []tree.Path{q.taken}
 	for i, o := range offers {
 		task, from := tasks[i], q.parentOf(o)
-		ops = append(ops, leased(q.taken.Child(task.key), true, q.ttl)...)
+		ops = append(ops, cluster.Insert(q.taken.Child(task.key), true), cluster.Expire(cluster.Written, q.ttl))
 		if o.bucket != "" {
 			stored := fieldsOf(o.item)
 			stored[fieldDue] = o.due().UnixMilli()

@@ -1,72 +1,67 @@
 package recipe
 
 import (
-	"hash/crc32"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"example.com/gstate/tree"
 )
 
 // lanes keeps competing nodes from claiming the same tasks. A claim fails as a whole if one of its tasks is
-// taken, and all nodes would choose the first tasks. A node that has lost a race therefore divides the first
-// tasks into lanes, by the hash of their keys, and for some time claims from one lane that it picks at random.
+// taken, and all nodes would choose the first tasks.
+//
+// The available tasks are therefore divided into lanes by position, each as wide as a claim. A node that loses a race
+// moves to a random lane, and stays there while it wins, so the nodes soon have different lanes without knowing of each
+// other. A node returns to the first lane when no other serves it.
 type lanes struct {
-	// rounds is how many more lanes the node picks before it returns to the first tasks. It also returns at the
-	// time until.
-	rounds int
-	until  time.Time
-	// lane has the unused keys of the current lane. Their items may be outdated.
-	lane []offer
+	// lane is the number of lanes that the node passes over.
+	lane int
+	// width is the most calls that have had no task at one time since the node left the first lane.
+	width int
+	// first is the key of the first available task, which the node has passed over in passes claims, from the time since.
+	first  string
+	passes int
+	since  time.Time
 }
 
 const (
-	// spread is the largest number of lanes, and so how many tasks a node chooses from for each worker.
+	// spread is the number of lanes, and so how many tasks a node chooses from for each worker.
 	spread = 16
-	// laneRounds and laneTime bound the use of lanes after a lost race.
-	laneRounds, laneTime = 64, time.Second
+	// maxPasses and maxPassTime bound how long a node passes over the same first task.
+	maxPasses, maxPassTime = 8, time.Second
 )
 
-func (l *lanes) collided() { *l = lanes{rounds: laneRounds, until: time.Now().Add(laneTime)} }
-
-// choose returns up to limit tasks of one lane, or none if the node should take the first tasks. demand is the number
-// of the node's calls that have no task.
-func (l *lanes) choose(q *Queue, t *tree.Tree, limit, demand int, accept func(offer) bool) (offers []offer) {
-	if !time.Now().Before(l.until) {
-		*l = lanes{}
+func (l *lanes) collided() {
+	if l.lane == 0 {
+		*l = lanes{since: time.Now()}
 	}
-	if offers = l.next(q, t, limit, accept); len(offers) > 0 || l.rounds == 0 {
-		return offers
-	}
-	l.rounds--
-	demand = min(demand, maxBatchTasks)
-	first, _ := q.available(t, spread*demand, accept)
-	if len(first) == 0 {
-		l.rounds = 0
-		return nil
-	}
-	count := uint32(1) // a power of two, so that the lanes of nodes that see different numbers of tasks overlap least
-	for count < spread && int(2*count)*demand <= len(first) {
-		count *= 2
-	}
-	lane := hashKey(first[rand.IntN(len(first))].key()) % count
-	l.lane = slices.Clone(slices.DeleteFunc(first, func(o offer) bool { return hashKey(o.key())%count != lane }))
-	return l.next(q, t, limit, accept)
+	l.lane = 1 + rand.IntN(spread-1)
 }
 
-// next removes up to limit tasks from the current lane that are still available, and returns them.
-func (l *lanes) next(q *Queue, t *tree.Tree, limit int, accept func(offer) bool) (offers []offer) {
-	for ; len(l.lane) > 0 && len(offers) < limit; l.lane = l.lane[1:] {
-		if o, ok := q.current(t, l.lane[0]); ok && accept(o) {
-			offers = append(offers, o)
+// choose is like Queue.available for the node's lane. demand is the number of the node's calls that have no task.
+func (l *lanes) choose(q *Queue, t *tree.Tree, limit, demand int, accept func(offer) bool) (offers []offer, next time.Time) {
+	if l.lane > 0 {
+		first, _ := q.available(t, 0, 1, accept)
+		l.pass(first)
+		l.width = max(l.width, min(demand, maxBatchTasks))
+	}
+	for skip := l.lane * l.width; ; skip /= 2 { // a short queue has narrower lanes
+		if offers, next = q.available(t, skip, limit, accept); len(offers) == limit || skip == 0 {
+			return offers, next
 		}
 	}
-	if len(l.lane) == 0 {
-		l.lane = nil // the array keeps finished tasks in memory
-	}
-	return offers
 }
 
-// hashKey returns the same hash on every node.
-func hashKey(key string) uint32 { return crc32.ChecksumIEEE([]byte(key)) }
+// pass counts a claim that would pass over the first available task, if there is one, or returns to the first lane.
+func (l *lanes) pass(first []offer) {
+	switch {
+	case len(first) == 0, time.Since(l.since) >= maxPassTime:
+		l.lane = 0
+	case first[0].key() != l.first:
+		l.first, l.passes, l.since = first[0].key(), 1, time.Now()
+	case l.passes == maxPasses:
+		l.lane = 0
+	default:
+		l.passes++
+	}
+}

@@ -88,7 +88,7 @@ func (q *Queue) oldestAge(t *tree.Tree, now time.Time) (age time.Duration) {
 	}
 	tasks, _ := t.Get(q.tasks)
 	taken, _ := t.Get(q.taken)
-	for task := range unclaimedTasks(tasks, taken) {
+	for task := range unclaimedTasks(tasks, taken, 0) {
 		include(offer{item: task})
 		const maxExamined = 4096
 		if _, moved := task.Child(fieldDue); !moved || examined == maxExamined {

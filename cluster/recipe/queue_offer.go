@@ -102,12 +102,12 @@ func fieldsOf(task tree.Item) map[string]any {
 // there are fewer, next is when the first delayed task is due, or zero.
 //
 // Ready tasks are in key order, and delayed ones in order of time. The two lists are merged by key,
-// which is the order of the Puts, so that neither can starve the other.
-func (q *Queue) available(t *tree.Tree, limit int, accept func(offer) bool) (offers []offer, next time.Time) {
+// which is the order of the Puts, so that neither can starve the other. The first skip tasks of each are left out.
+func (q *Queue) available(t *tree.Tree, skip, limit int, accept func(offer) bool) (offers []offer, next time.Time) {
 	tasks, _ := t.Get(q.tasks)
 	taken, _ := t.Get(q.taken)
 	var ready []offer
-	for task := range unclaimedTasks(tasks, taken) {
+	for task := range unclaimedTasks(tasks, taken, skip) {
 		if accept(offer{item: task}) {
 			if ready = append(ready, offer{item: task}); len(ready) == limit {
 				break
@@ -118,6 +118,9 @@ func (q *Queue) available(t *tree.Tree, limit int, accept func(offer) bool) (off
 	buckets, next := dueBuckets(delayed)
 	for bucket := range buckets {
 		for o := range offersIn(bucket) {
+			if skip--; skip >= 0 {
+				continue
+			}
 			for len(ready) > 0 && ready[0].key() < o.key() {
 				offers, ready = append(offers, ready[0]), ready[1:]
 			}
@@ -180,10 +183,16 @@ func offersIn(bucket tree.Item) iter.Seq[offer] {
 	}
 }
 
-// unclaimedTasks yields the children of tasks that are not in taken, in order.
-func unclaimedTasks(tasks, taken tree.Item) iter.Seq[tree.Item] {
+// unclaimedTasks yields the children of tasks that are not in taken, in order, except for the first skip.
+func unclaimedTasks(tasks, taken tree.Item, skip int) iter.Seq[tree.Item] {
 	return func(yield func(tree.Item) bool) {
-		for from := 0; from < tasks.Len(); {
+		from := skip
+		if skip > 0 {
+			from += sort.Search(min(taken.Len(), tasks.Len()-skip), func(claimed int) bool {
+				return taken.Position(childAt(tasks, skip+claimed).Key()) <= claimed
+			})
+		}
+		for from < tasks.Len() {
 			// A search skips a long run of claimed tasks. From its end on, reading in order is faster.
 			start, claimed := tasks.Len(), 0
 			rest, claims := keysOf(tasks).from(from), keysOf(taken).from(taken.Position(childAt(tasks, from).Key()))

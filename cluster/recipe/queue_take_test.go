@@ -261,7 +261,7 @@ func TestCompetingNodesRarelyCollide(t *testing.T) {
 			claims := writes.Load() - done.Load()
 			t.Logf("%d workers: %d tasks, %d claims, %d rejected, %v per task and worker", workers, done.Load(), claims, rejected.Load(),
 				time.Since(began)*time.Duration(workers)/time.Duration(done.Load()))
-			if done.Load() < int64(tasks) || rejected.Load() > claims*45/100 {
+			if done.Load() < int64(tasks) || rejected.Load() > claims/4 {
 				t.Error("too few tasks, or too many rejected claims")
 			}
 		})

@@ -110,10 +110,16 @@ func (t *Task) removed() bool {
 // It returns [ErrLost], and applies nothing, if the worker no longer owns the task.
 // After any other error, including [cluster.ErrOutcomeUnknown], it is safe to call
 // Ack again with the same ops.
+//
+// Concurrent calls without ops can share one write, if they have the same ctx and Queue. Each still has its own result.
 func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
-	all := append(t.remove(t.queue.tasks), ops...)
-	all = append(all, cluster.Declare(optional(t.queue.recipe))) // so that a revert knows who emptied the queue
-	return t.finish(ctx, "ack", all)
+	q := t.queue
+	if len(ops) == 0 {
+		if err := q.acker.ack(ctx, t); !errors.Is(err, errAckAlone) {
+			return wrap("ack", q.path, err)
+		}
+	}
+	return t.finish(ctx, "ack", slices.Concat(t.remove(q.tasks), ops, []cluster.Op{q.finished()}))
 }
 
 // Nack cancels the task's context and makes the task available again after
