@@ -271,7 +271,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	h.reportIdentity(w)
-	if c.options, err = parseOptions(r.URL.RawQuery, endpoint.takes); err != nil {
+	if c.options, err = parseOptions(r.URL.RawQuery, endpoint); err != nil {
 		return err
 	}
 	c.memory, c.r = h.gate.Begin(w, r)

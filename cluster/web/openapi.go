@@ -121,7 +121,7 @@ func describeOperation(method, path string, e endpoint) openAPIOperation {
 	}
 	add := func(in string, names ...string) {
 		for _, name := range names {
-			p := parameterDocs[in][name]
+			p := cmp.Or(e.own[name], parameterDocs[in][name])
 			required := in == "path" || name == "path" && (path == itemRoute || path == api.LockRoot)
 			operation.Parameters = append(operation.Parameters, openAPIParameter{Name: name, In: in, Description: p.text, Required: required, Schema: p.schema})
 		}
@@ -129,7 +129,7 @@ func describeOperation(method, path string, e endpoint) openAPIOperation {
 	if _, name, ok := strings.Cut(path, "{"); ok {
 		add("path", strings.TrimSuffix(name, "}"))
 	}
-	add("query", slices.Concat(e.takes, []string{"timeout"})...)
+	add("query", e.parameters()...)
 	add("header", doc.headers...)
 	if e.writes(method) {
 		add("query", api.RetryParameter)

@@ -175,20 +175,24 @@ func (o *options) set(name, text string) (err error) {
 
 func pointerTo[T any](v T, err error) (*T, error) { return &v, err }
 
-// parseOptions parses the URL parameters. It rejects any but timeout that are not in takes, because
+// parseOptions parses the URL parameters. It rejects any but timeout that e does not accept, because
 // ignoring a misspelled one would silently weaken a read or widen a write.
-func parseOptions(rawQuery string, takes []string) (options, error) {
+func parseOptions(rawQuery string, e endpoint) (options, error) {
 	parsed := options{timeout: DefaultTimeout, limit: defaultListed}
 	values, err := url.ParseQuery(rawQuery)
 	if err != nil {
 		return parsed, invalid("URL parameters: %v", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if name != "timeout" && !slices.Contains(takes, name) {
-			return parsed, invalid("unknown parameter %.40q, expected one of %q", name, append(takes[:len(takes):len(takes)], "timeout"))
+		_, own := e.own[name]
+		if !own && name != "timeout" && !slices.Contains(e.takes, name) {
+			return parsed, invalid("unknown parameter %.40q, expected one of %q", name, e.parameters())
 		}
 		if n := len(values[name]); n > 1 {
 			return parsed, invalid("parameter %s is given %d times", name, n)
+		}
+		if own {
+			continue
 		}
 		if err := parsed.set(name, values[name][0]); err != nil {
 			return parsed, err

@@ -28,12 +28,19 @@ type endpoint struct {
 	serve func(h *handler, ctx context.Context, c *call) error
 	// takes lists the accepted URL parameters, in addition to timeout.
 	takes []string
+	// own describes further URL parameters that only this endpoint has. serve parses them.
+	own map[string]parameterDoc
 	// who is the class of callers allowed. The default is administrators.
 	who audience
 	// tagged reports that a GET has an entity tag, and that serve evaluates the conditional headers.
 	tagged bool
 	// keyless reports that a POST is safe to repeat by nature, and ignores an idempotency key.
 	keyless bool
+}
+
+// parameters returns the names of all URL parameters that the endpoint accepts.
+func (e endpoint) parameters() []string {
+	return slices.Concat(e.takes, slices.Sorted(maps.Keys(e.own)), []string{"timeout"})
 }
 
 // writes reports whether a request with method is a write, which can have an idempotency key.

@@ -20,6 +20,13 @@ type Recipe struct {
 	Kind string `json:"kind"`
 	// Class is [ClassData], [ClassLive], [ClassProgress] or [ClassSequence].
 	Class string `json:"class"`
+	// State summarizes the recipe for a person, such as "held, 2 waiting". It is set only if the request asks
+	// for the state. So is the one of the following fields that fits the kind.
+	State      string           `json:"state,omitempty"`
+	Lock       *LockState       `json:"lock,omitempty"`
+	Queue      *QueueState      `json:"queue,omitempty"`
+	Schedule   *ScheduleState   `json:"schedule,omitempty"`
+	Partitions *PartitionsState `json:"partitions,omitempty"`
 }
 
 // Recipes is the response to GET /v1/recipes.

@@ -1,0 +1,21 @@
+package api
+
+// Sizes is the response to GET /v1/sizes: the memory of an item and of its largest children.
+type Sizes struct {
+	// Revision is the revision of the tree that was measured.
+	Revision uint64 `json:"revision"`
+	Subtree
+}
+
+// Subtree is the size of an item with its descendants.
+type Subtree struct {
+	// Path is the item's dotted path, and Key is its last key.
+	Path string `json:"path"`
+	Key  string `json:"key"`
+	// Memory is the estimated memory in bytes, and Items is the number of items.
+	Memory int64 `json:"memory"`
+	Items  int64 `json:"items"`
+	// Children has the largest children, largest first. Omitted counts the others.
+	Children []Subtree `json:"children,omitempty"`
+	Omitted  int       `json:"omitted,omitempty"`
+}
