@@ -49,6 +49,8 @@ type RecipeFilter struct {
 	Kind string
 	// After is [api.Recipes].Next of the previous page, or empty for the first page.
 	After string
+	// State asks for the state of each recipe. The call then fails with [ErrLevel] below feature level 5.
+	State bool
 }
 
 // Recipes returns one page of at most limit declared paths, ordered by kind and then by path. limit is at
@@ -59,6 +61,10 @@ func (c *Client) Recipes(ctx context.Context, filter RecipeFilter, limit int, op
 	r.set("limit", strconv.Itoa(min(limit, api.MaxListed)))
 	r.set("kind", filter.Kind)
 	r.set("after", filter.After)
+	if filter.State {
+		r.set("state", "true")
+		return callRecipe[api.Recipes](ctx, c, r, nil)
+	}
 	page, err := decode[api.Recipes](ctx, c, r, nil)
 	if isUnknownRoute(err) {
 		return api.Recipes{}, nil
