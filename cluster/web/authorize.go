@@ -133,6 +133,9 @@ func (h *handler) authorize(c *call, who audience) error {
 	if err != nil {
 		return err
 	}
+	if rights == nil {
+		return ErrUnauthenticated
+	}
 	c.rights = rights
 	if right, whole := requiredRights[who]; whole {
 		return c.require(right, nil)

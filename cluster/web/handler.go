@@ -143,8 +143,9 @@ const (
 type Config struct {
 	// Authorize authenticates a request and returns the caller's permissions. It
 	// returns an error that wraps [ErrUnauthenticated] if the credentials are
-	// missing or invalid; the error's text is sent to the client. If Authorize is
-	// nil, every caller has full access. It may name the caller with [SetAuthor].
+	// missing or invalid; the error's text is sent to the client. Nil rights without an
+	// error also get status 401. If Authorize is nil,
+	// every caller has full access. It may name the caller with [SetAuthor].
 	//
 	// Authorize is called for every request except /healthz, /readyz and
 	// /v1/openapi.json, and again before each event of a watch. It must be safe for
@@ -263,7 +264,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if writes && r.Header.Get(api.KeyHeader) != "" {
 		endpoint.takes = append(slices.Clip(endpoint.takes), api.RetryParameter)
 	}
-	if h.cfg.Authorize != nil && r.Method != http.MethodGet {
+	if h.cfg.Authorize != nil {
 		r = r.WithContext(author.Open(r.Context()))
 	}
 	c := &call{w: w, r: r, path: path, head: r.Method == http.MethodHead}

@@ -17,9 +17,9 @@ import (
 
 // Entries of the items that populate writes.
 const (
-	usersEntry = `{"key":"users","kind":"object","length":2,"items":5,"created":1,"modified":2,"version":2}`
-	annaEntry  = `{"key":"anna","kind":"object","length":1,"items":1,"created":1,"modified":1,"version":1}`
-	bertEntry  = `{"key":"bert","kind":"object","length":2,"items":2,"created":2,"modified":2,"version":1}`
+	usersEntry = `{"key":"users","kind":"object","length":2,"items":5,"memory":753,"created":1,"modified":2,"version":2}`
+	annaEntry  = `{"key":"anna","kind":"object","length":1,"items":1,"memory":268,"created":1,"modified":1,"version":1}`
+	bertEntry  = `{"key":"bert","kind":"object","length":2,"items":2,"memory":286,"created":2,"modified":2,"version":1}`
 )
 
 // lists are requests to /v1/children and /v1/search.
@@ -36,13 +36,13 @@ var lists = []exchange{
 		want: `{"revision":3,"exists":true,"item":` + usersEntry + `,"offset":2,"children":[]}`},
 	{name: "leaves with their values", request: "GET /v1/children?path=users.bert&revision=3", status: 200,
 		want: `{"revision":3,"exists":true,"item":` + bertEntry + `,"offset":0,"children":[` +
-			`{"key":"age","kind":"float","length":0,"items":0,"value":7.0,"created":2,"modified":2,"version":1},` +
-			`{"key":"key","kind":"bytes","length":2,"items":0,"value":{"_":"$bytes","base64":"AP8="},"created":2,"modified":2,"version":1}]}`},
+			`{"key":"age","kind":"float","length":0,"items":0,"memory":24,"value":7.0,"created":2,"modified":2,"version":1},` +
+			`{"key":"key","kind":"bytes","length":2,"items":0,"memory":17,"value":{"_":"$bytes","base64":"AP8="},"created":2,"modified":2,"version":1}]}`},
 	{name: "the root", request: "GET /v1/children?limit=0", status: 200,
-		want: `{"revision":3,"exists":true,"item":{"key":"","kind":"object","length":3,"items":9,"created":0,"modified":3,"version":3},"offset":0,"children":[]}`},
+		want: `{"revision":3,"exists":true,"item":{"key":"","kind":"object","length":3,"items":9,"memory":1418,"created":0,"modified":3,"version":3},"offset":0,"children":[]}`},
 	{name: "what is beneath the children", request: "GET /v1/children?path=users&depth=64&limit=1", status: 200,
 		want: `{"revision":3,"exists":true,"item":` + usersEntry + `,"offset":0,"children":[` + strings.TrimSuffix(annaEntry, "}") + `,"children":[` +
-			`{"key":"age","kind":"int","length":0,"items":0,"value":41,"created":1,"modified":1,"version":1}]}]}`},
+			`{"key":"age","kind":"int","length":0,"items":0,"memory":24,"value":41,"created":1,"modified":1,"version":1}]}]}`},
 	{name: "no more than the children", request: "GET /v1/children?path=users&depth=1&limit=1", status: 200,
 		want: `{"revision":3,"exists":true,"item":` + usersEntry + `,"offset":0,"children":[` + annaEntry + `]}`},
 	{name: "nothing", request: "GET /v1/children?path=users.carl", status: 200, want: `{"revision":3,"exists":false,"offset":0,"children":[]}`},
@@ -52,9 +52,9 @@ var lists = []exchange{
 	{name: "a key in another case", request: "GET /v1/search?text=ANN", status: 200,
 		want: `{"revision":3,"found":[{"path":"users.anna",` + annaEntry[1:] + `],"complete":true}`},
 	{name: "a value", request: "GET /v1/search?text=41&path=users", status: 200, want: `{"revision":3,"found":[{"path":"users.anna.age",` +
-		`"key":"age","kind":"int","length":0,"items":0,"value":41,"created":1,"modified":1,"version":1}],"complete":true}`},
+		`"key":"age","kind":"int","length":0,"items":0,"memory":24,"value":41,"created":1,"modified":1,"version":1}],"complete":true}`},
 	{name: "more than were asked for", request: "GET /v1/search?text=n&limit=1", status: 200,
-		want: `{"revision":3,"found":[{"path":"none","key":"none","kind":"null","length":0,"items":0,"value":null,"created":3,"modified":3,"version":1}],"complete":false}`},
+		want: `{"revision":3,"found":[{"path":"none","key":"none","kind":"null","length":0,"items":0,"memory":205,"value":null,"created":3,"modified":3,"version":1}],"complete":false}`},
 	{name: "a text where nothing is", request: "GET /v1/search?text=a&path=users.carl", status: 200, want: `{"revision":3,"found":[],"complete":true}`},
 	{name: "no text", request: "GET /v1/search?path=users", status: 400, code: "invalid", says: "parameter text is missing"},
 }
@@ -71,9 +71,9 @@ func TestListsHaveNoLongValues(t *testing.T) {
 	node := newFakeNode()
 	apply(t, node, cluster.Set(nil, map[string]any{"text": strings.Repeat("x", 257), "bytes": make([]byte, 257)}))
 	exchange{request: "GET /v1/children", status: 200,
-		want: `{"revision":1,"exists":true,"item":{"key":"","kind":"object","length":2,"items":2,"created":0,"modified":1,"version":2},"offset":0,"children":[` +
-			`{"key":"bytes","kind":"bytes","length":257,"items":0,"created":1,"modified":1,"version":1},` +
-			`{"key":"text","kind":"string","length":257,"items":0,"created":1,"modified":1,"version":1}]}`}.check(t, web.Handler(node, web.Config{}))
+		want: `{"revision":1,"exists":true,"item":{"key":"","kind":"object","length":2,"items":2,"memory":1164,"created":0,"modified":1,"version":2},"offset":0,"children":[` +
+			`{"key":"bytes","kind":"bytes","length":257,"items":0,"memory":486,"created":1,"modified":1,"version":1},` +
+			`{"key":"text","kind":"string","length":257,"items":0,"memory":485,"created":1,"modified":1,"version":1}]}`}.check(t, web.Handler(node, web.Config{}))
 }
 
 // TestListsOfSeveralLevelsHaveALimit checks that a listing is filled breadth-first up to the limit.
@@ -108,7 +108,7 @@ func TestASearchLooksAtNoMoreThanAQuery(t *testing.T) {
 
 func TestSurveyReportsAllMembers(t *testing.T) {
 	exchange{request: "GET /v1/survey", status: 200, want: `{"members":[` +
-		`{"id":"a","address":"host:7001","voter":true,"leader":true,"self":true,"round_trip":0.0015,"role":"leader","term":2,"ready":true,"revision":3,"items":9,"disk_low":true,"writes":4,"write_time":0.25,"version":"v1.2.0","known_level":3},` +
+		`{"id":"a","address":"host:7001","voter":true,"leader":true,"self":true,"round_trip":0.0015,"role":"leader","term":2,"ready":true,"revision":3,"items":9,"memory":1418,"disk_low":true,"writes":4,"write_time":0.25,"version":"v1.2.0","known_level":3},` +
 		`{"id":"b","address":"","voter":false,"leader":false,"self":false,"error":"member b does not answer","round_trip":0,"role":"","term":0,"ready":false,"revision":0,"items":0,"disk_low":false,"writes":0,"write_time":0}]}`,
 	}.check(t, web.Handler(populated(t), web.Config{}))
 }

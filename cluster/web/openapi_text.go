@@ -91,6 +91,7 @@ var operationDocs = map[string]operationDoc{
 		request: jsonOf(requestObject(schemas{"entry": ref("Path"), "token": integerSchema}, "entry", "token")),
 	},
 	"GET /v1/children": {id: "listChildren", summary: "List one page of an item's children", response: jsonNamed("Listing")},
+	"GET /v1/sizes":    {id: "getSizes", summary: "Measure the memory of an item and of its largest descendants", response: jsonNamed("Sizes")},
 	"GET /v1/search":   {id: "search", summary: "Find the items whose key or value contains a text", response: jsonNamed("SearchResult")},
 	"GET /v1/history":  {id: "listHistory", summary: "List one page of an item's changes, newest first", response: jsonNamed("History")},
 	"GET /v1/recipes":  {id: "listRecipes", summary: "List one page of the paths that recipes have declared", response: jsonNamed("Recipes")},

@@ -116,6 +116,7 @@ var resources = map[string]resource{
 	"/v1/query":    {http.MethodPost: {serve: (*handler).query, who: callers, takes: treeRead, keyless: true}},
 	"/v1/watch":    {http.MethodGet: {serve: (*handler).watch, who: callers, takes: watchParameters}},
 	"/v1/children": {http.MethodGet: {serve: (*handler).children, who: callers, takes: append([]string{"path", "from", "offset", "limit", "depth"}, treeRead...)}},
+	"/v1/sizes":    {http.MethodGet: {serve: (*handler).sizes, who: callers, takes: append([]string{"path", "depth", "limit"}, treeRead...)}},
 	"/v1/search":   {http.MethodGet: {serve: (*handler).search, who: callers, takes: append([]string{"path", "text", "limit"}, treeRead...)}},
 	"/v1/history":  {http.MethodGet: {serve: (*handler).history, who: callers, takes: append([]string{"path", "before", "limit"}, consistency...)}},
 	"/v1/recipes":  {http.MethodGet: {serve: (*handler).recipes, who: callers, takes: append([]string{"path", "kind", "after", "limit"}, consistency...)}},

@@ -12,10 +12,11 @@ type Subtree struct {
 	// Path is the item's dotted path, and Key is its last key.
 	Path string `json:"path"`
 	Key  string `json:"key"`
-	// Memory is the estimated memory in bytes, and Items is the number of items.
+	// Memory is the estimated memory in bytes, and Items is the number of descendants.
 	Memory int64 `json:"memory"`
 	Items  int64 `json:"items"`
-	// Children has the largest children, largest first. Omitted counts the others.
+	// Children has the largest children, largest first. Omitted counts the others. Both are
+	// empty at the greatest depth requested.
 	Children []Subtree `json:"children,omitempty"`
 	Omitted  int       `json:"omitted,omitempty"`
 }

@@ -102,6 +102,8 @@ type Entry struct {
 	Length int `json:"length"`
 	// Items is the number of descendants.
 	Items int `json:"items"`
+	// Memory is the estimated memory of the item and its descendants, in bytes. Earlier releases omit it.
+	Memory int64 `json:"memory,omitempty"`
 	// Value is set for leaves of at most 256 bytes.
 	Value json.RawMessage `json:"value,omitempty"`
 	// Created is the revision that created the item. Modified and Version are as in [Item].

@@ -135,7 +135,7 @@ func ReadOnly(authorize func(*http.Request) (web.Rights, error)) func(*http.Requ
 		rights := web.Rights(func(web.Right, tree.Path) bool { return true })
 		if authorize != nil {
 			var err error
-			if rights, err = authorize(r); err != nil {
+			if rights, err = authorize(r); err != nil || rights == nil {
 				return nil, err
 			}
 		}

@@ -103,7 +103,7 @@ var Outcomes = map[api.Code]Outcome{
 	api.CodeCompacted:       {ExitCompacted, "choose a later revision"},
 	api.CodeInvalid:         {ExitUsage, ""},
 	api.CodeTooLarge:        {ExitUsage, "split the value across several paths, or narrow the query"},
-	api.CodeUnauthenticated: {ExitForbidden, "authenticate with --certs or --token-file"},
+	api.CodeUnauthenticated: {ExitForbidden, "authenticate with --certs, --token-file or GSTATE_TOKEN"},
 	api.CodeForbidden:       {ExitForbidden, "grant the permission in the nodes' policy file: see 'node token --help'"},
 	api.CodeQuota:           {ExitUnavailable, "see the usage and the limits with 'node quotas'"},
 	api.CodeLevel:           {ExitUnavailable, "upgrade that member: 'node status --json' shows the feature level that each node supports"},
