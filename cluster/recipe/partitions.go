@@ -3,7 +3,6 @@ package recipe
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -295,7 +294,7 @@ func (s *Partitions) join(ctx context.Context, name string, last *lease) (*lease
 		}
 		state := newOwnership(s, s.cfg.Count)
 		state.update(now)
-		value := map[string]any{"owner": rand.Text(), "count": s.cfg.Count, "data": s.cfg.Data, "joined": arrivalIn(state, s.cfg.Grace).String()}
+		value := map[string]any{"owner": arrivalIn(state, s.cfg.Grace).encode(), "count": s.cfg.Count, "data": s.cfg.Data}
 		joined, err := acquireLease(ctx, s.node, s.recipe, path, value, s.cfg.TTL,
 			cluster.DeleteWhenEmpty(s.instances).If(same), cluster.DeleteWhenEmpty(s.path))
 		if !rejected(err) {

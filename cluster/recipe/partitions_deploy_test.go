@@ -341,3 +341,18 @@ func TestAssignmentAtNeedsNoConfiguration(t *testing.T) {
 		}
 	})
 }
+
+// The room beyond a quota is fixed, so a larger entry would let fewer instances join.
+func TestInstanceTakesNoMoreRoomThanInEarlierReleases(t *testing.T) {
+	onBoth(t, 1, func(t *testing.T, c *testCluster) {
+		node := c.Node("a")
+		go starters["partitions"].run(t.Context(), node, tree.Path{"new"})
+		must(node.Set(t.Context(), tree.Path{"old", "a"}, map[string]any{"owner": rand.Text(), "count": 2, "data": nil}))(t)
+		c.Advance(time.Second)
+		entry, _ := node.Tree().Get(tree.Path{"new", "instances", "a"})
+		old, _ := node.Tree().Get(tree.Path{"old", "a"})
+		if entry.Count() != old.Count() || entry.Bytes() > old.Bytes() {
+			t.Errorf("the entry is %v, and was %v", entry.Value(), old.Value())
+		}
+	})
+}

@@ -1,11 +1,8 @@
 package recipe
 
 import (
-	"fmt"
 	"slices"
 	"time"
-
-	"example.com/gstate/tree"
 )
 
 const (
@@ -177,52 +174,4 @@ func (h *handoff) tookOver() {
 	h.takeovers++
 	h.regrouped, h.unbalanced = time.Now(), time.Time{}
 	clear(h.requests)
-}
-
-// arrival is what an instance found when it joined. It tells a surge deploy, which starts the new instances
-// first, from a deploy that stops the old ones first. The entry stores it as one string, because the room beyond
-// a quota is counted in items.
-type arrival struct {
-	// at is the time of the join, by the instance's clock.
-	at time.Time
-	// fleet is the number of instances among which the partitions were divided, or 0. As long as that many are
-	// running, no replacement is missing.
-	fleet int
-	// window is how long fleet is valid.
-	window time.Duration
-}
-
-// arrivalIn returns the arrival of an instance that joins now.
-func arrivalIn(o *ownership, grace time.Duration) arrival {
-	a := arrival{at: time.Now(), window: grace}
-	if owners, owned, _ := o.shares(); owned > 0 {
-		// Partitions without an owner count as instances that have left.
-		a.fleet = (owners*len(o.claims) + owned/2) / owned
-	}
-	// A surge deploy may start the next instance while the partitions of the last old one are still on their way.
-	for _, i := range o.instances {
-		if known := i.arrival; known.fleet > 0 && a.fleet > len(o.instances) && len(o.instances) >= known.fleet && a.at.Sub(known.at) < known.window {
-			a.fleet = len(o.instances)
-		}
-	}
-	// Instances that start within one grace period belong to one deploy, and do not replace each other later.
-	if slices.ContainsFunc(o.instances, func(i instance) bool { return a.at.Sub(i.arrival.at) > grace }) {
-		a.window = max(grace, surgeWindow)
-	}
-	return a
-}
-
-func (a arrival) String() string {
-	return fmt.Sprint(a.at.UnixMilli(), a.fleet, a.window.Milliseconds())
-}
-
-// arrivalOf returns the arrival that an entry records, or zero.
-func arrivalOf(entry tree.Item) arrival {
-	field, _ := entry.Child("joined")
-	var at, window int64
-	var fleet int
-	if _, err := fmt.Sscan(field.Value().Str(), &at, &fleet, &window); err != nil {
-		return arrival{}
-	}
-	return arrival{time.UnixMilli(at), fleet, time.Duration(window) * time.Millisecond}
 }

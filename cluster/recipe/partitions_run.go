@@ -2,7 +2,6 @@ package recipe
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -223,9 +222,15 @@ func (r *partitionsRun) step(ctx context.Context) (next time.Time, err error) {
 // request asks the owners for this instance's share. If a limit rejects the request, as a full disk does below
 // feature level 5, the instance deletes its arrival. The owners then expect no request from it.
 func (r *partitionsRun) request(ctx context.Context) error {
-	_, err := r.node.Apply(ctx, cluster.Set(r.entry.path.Child("owner"), rand.Text()).If(r.entry.held()), r.entry.consume())
+	entry, _ := r.node.Tree().Get(r.entry.path)
+	a, owner := arrivalOf(entry), r.entry.path.Child("owner")
+	if a.at.IsZero() {
+		return nil
+	}
+	a.requests++
+	_, err := r.node.Apply(ctx, cluster.Set(owner, a.encode()).If(r.entry.held()), r.entry.consume())
 	if errors.Is(err, cluster.ErrQuota) {
-		_, err = r.node.Apply(ctx, cluster.Delete(r.entry.path.Child("joined")).If(r.entry.held()))
+		_, err = r.node.Apply(ctx, cluster.Delete(owner).If(r.entry.held()))
 	}
 	return err
 }

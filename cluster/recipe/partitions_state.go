@@ -106,9 +106,9 @@ func (o *ownership) readInstances() (changes ownershipChanges) {
 		if old.created == i.created {
 			stayed++
 		}
-		if _, recorded := entry.Child("joined"); recorded && old.created == i.created {
+		if old.created == i.created && old.request == i.request {
 			i.arrival = old.arrival
-		} else if recorded {
+		} else {
 			i.arrival = arrivalOf(entry)
 		}
 		if i.request > max(old.request, i.created) && before != nil {
