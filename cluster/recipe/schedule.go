@@ -57,7 +57,8 @@ const onTime = 5 * time.Second
 
 // Schedule calls a function at scheduled times, each on one of the instances that call
 // [Schedule.Run]. Scheduled times fire in order, and firings do not overlap. Between firings, a
-// schedule holds no lease and causes no writes. It is safe for concurrent use.
+// schedule holds no lease and causes no writes, unless its instances have different timetables.
+// It is safe for concurrent use.
 type Schedule struct {
 	node   Node
 	recipe cluster.Recipe

@@ -110,3 +110,27 @@ func TestRestartAfterADeployCatchesUp(t *testing.T) {
 		})
 	}
 }
+
+func TestNextFollowsTheRunningInstances(t *testing.T) {
+	for name, test := range map[string]struct {
+		instances []deployment
+		want      time.Time
+	}{
+		"later":                 {[]deployment{{timesAt{100}, 0, 8}, {timesAt{200}, 5, 30}}, secondOfTest(200)},
+		"later, after a firing": {[]deployment{{timesAt{7, 100}, 0, 8}, {timesAt{200}, 5, 30}}, secondOfTest(200)},
+		"no more times":         {[]deployment{{timesAt{100}, 0, 8}, {timesAt{}, 5, 30}}, time.Time{}},
+		"the old one has ended": {[]deployment{{timesAt{7}, 0, 8}, {timesAt{200}, 5, 9}}, secondOfTest(200)},
+		"canary withdrawn":      {[]deployment{{timesAt{200}, 0, 30}, {timesAt{100}, 5, 8}}, secondOfTest(200)},
+		"side by side":          {[]deployment{{timesAt{100}, 0, 30}, {timesAt{200}, 5, 30}, {timesAt{200}, 7, 30}}, secondOfTest(100)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBoth(t, 1, func(t *testing.T, c *testCluster) {
+				writes := runDeployments(t, c, recipe.ScheduleConfig{}, new(recorder).fired, test.instances)
+				status := must(scheduleOn(t, c.Node("a"), recipe.ScheduleConfig{When: fine}).Status())(t)
+				if !status.Next.Equal(test.want) || writes > 20 {
+					t.Errorf("Next is %v after %d writes, want %v", status.Next, writes, test.want)
+				}
+			})
+		})
+	}
+}

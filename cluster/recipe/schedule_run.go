@@ -23,8 +23,10 @@ type scheduleRun struct {
 	started time.Time
 	// announced reports that the stored Next has been this instance's own at least once.
 	announced bool
-	// lowered and raised are the values of Since at which this instance last moved Next in that direction.
-	lowered, raised time.Time
+	// raised is the value of Since at which this instance last moved Next to a later time.
+	raised time.Time
+	// recheck is when to replace a stored Next that is earlier than this instance's own, or zero if they agree.
+	recheck time.Time
 	// reportedAt is when report last called Failed, and reportedFor is the time that it passed.
 	reportedAt, reportedFor time.Time
 }
@@ -66,9 +68,14 @@ func (r *scheduleRun) step(ctx context.Context) error {
 		return r.correct(ctx, state, stored, record)
 	}
 	r.announced = true
+	if record.Next.Equal(stored.Next) {
+		r.recheck = time.Time{}
+	} else if r.recheck.IsZero() {
+		r.recheck = now.Add(r.cfg.TTL)
+	}
 	// The wait is never unbounded, because a timetable that has failed may recover.
 	until := now.Add(clockCheck)
-	for _, t := range []time.Time{record.Next, stored.Next.Add(onTime)} {
+	for _, t := range []time.Time{record.Next, stored.Next.Add(onTime), r.recheck} {
 		if t.After(now) && t.Before(until) {
 			until = t
 		}
@@ -118,16 +125,15 @@ func (r *scheduleRun) applyMissed(record *scheduleRecord, times *guardedTimetabl
 
 // corrects reports whether to replace the stored Next with this instance's own. During a deploy the instances
 // disagree. The one that has just started wins, then an earlier time, and a time that no instance has claimed
-// loses. Until Since changes, an instance moves Next at most once in each direction, so the writes end even if
-// the clocks disagree too.
+// loses, once for each value of Since because the clocks may disagree too. Nothing records that the instance
+// with the earlier time has stopped, so the others replace that time once per TTL. If the instance is still
+// running, it stores its time again.
 func (r *scheduleRun) corrects(stored scheduleRecord, next, now time.Time) bool {
 	switch {
 	case next.Equal(stored.Next):
 		return false
-	case !r.announced:
+	case !r.announced, stored.Next.IsZero(), reached(next, stored.Next), reached(r.recheck, now):
 		return true
-	case reached(next, stored.Next):
-		return !r.lowered.Equal(stored.Since)
 	}
 	return reached(stored.Next, now.Add(-onTime)) && !r.raised.Equal(stored.Since)
 }
@@ -137,14 +143,10 @@ func (r *scheduleRun) correct(ctx context.Context, state *tree.Tree, stored, rec
 	if _, err := r.node.Apply(ctx, r.replace(state, record), cluster.Consume(r.recipe)); err != nil {
 		return err
 	}
-	switch {
-	case !r.announced:
-		r.announced = true
-	case reached(record.Next, stored.Next):
-		r.lowered = stored.Since
-	default:
+	if r.announced && reached(stored.Next, time.Now()) && !reached(record.Next, stored.Next) {
 		r.raised = stored.Since
 	}
+	r.announced, r.recheck = true, time.Time{}
 	return nil
 }
 

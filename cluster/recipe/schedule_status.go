@@ -26,6 +26,7 @@ type ScheduleStatus struct {
 	// or when its timetable began to apply.
 	Since time.Time `json:"since"`
 	// Next is the next time, or that of the unfinished firing. It is zero if there are no more.
+	// After a deploy, it follows the new timetable within one TTL of the last old instance's stop.
 	Next time.Time `json:"next,omitzero"`
 	// Attempts is how often the firing at Next has been started.
 	Attempts int `json:"attempts,omitzero"`

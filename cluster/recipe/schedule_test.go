@@ -200,8 +200,8 @@ func TestScheduleFollowsAChangedTimetable(t *testing.T) {
 			t.Errorf("the status is %+v", status)
 		}
 		c.Advance(3 * time.Minute)
-		if r.want(t, "01:00"); writes.Load() != 4 {
-			t.Errorf("%d writes, want one for each start and two for the firing", writes.Load())
+		if r.want(t, "01:00"); writes.Load() > 6+2*int64(3*time.Minute/ttl) {
+			t.Errorf("%d writes, want at most two for each start, for the firing and for each TTL", writes.Load())
 		}
 	})
 }
