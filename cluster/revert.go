@@ -25,7 +25,8 @@ import (
 // permanent again. Items come back without their owners and on-leave operations, which have no history.
 //
 // A revert leaves the recipes below path alone, so that it repeats no finished task or firing; see [Class].
-// To take a queue, a schedule or a reaction back to the past, revert its own path. An ID generator that still exists never goes back.
+// To take a queue, a schedule or a reaction back to the past, revert its own path. A removed recipe comes back
+// with its declaration. An ID generator gets the highest number that it has had since the earlier revision.
 //
 // A large revert is prepared in the background, as a [Node.Restore] is. Like a restore, it resets the watches
 // that report every change, and it skips revisions if there are other writers.
@@ -60,6 +61,8 @@ type RevertPlan struct {
 	// persist lists the Persisted items, and target is a tree that has New.
 	persist []tree.Path
 	target  *tree.Tree
+	// declare lists the recipes that come back.
+	declare []Declaration
 	// kept and obstacle are Temporary and Obstacle of the fsm.RevertTarget.
 	kept     []tree.Path
 	obstacle error
@@ -87,7 +90,8 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 	}
 	ctx, session := n.history.Begin(ctx)
 	defer session.End()
-	temporary, permanent, err := pastLifetimes(ctx, session, path, revision, plan.Revision)
+	recipes := &lostRecipes{state: &state, path: path, revision: revision, byPath: make(map[string]lostRecipe)}
+	temporary, permanent, err := pastLifetimes(ctx, session, recipes.note, path, revision, plan.Revision)
 	if err != nil {
 		return failed(err)
 	}
@@ -96,10 +100,15 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 		return failed(err)
 	}
 	past := draft.Extract(revision).Edit()
+	recipes.raiseSequences(past)
+	var skipped []tree.Path
 	for _, at := range slices.SortedFunc(maps.Values(temporary), slices.Compare) { // parents first
 		if past.Remove(at) == nil {
-			plan.Skipped++
+			skipped = append(skipped, at)
 		}
+	}
+	for _, at := range skipped {
+		recipes.removeRemains(past, at)
 	}
 	plan.Old, _ = state.Tree.Get(path)
 	persists := func(at tree.Path) bool {
@@ -114,28 +123,29 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 	}
 	plan.New, _ = target.Tree.Get(path)
 	plan.target, plan.kept, plan.obstacle = target.Tree, target.Temporary, target.Obstacle
-	plan.Kept = target.Kept
+	plan.Skipped, plan.Kept, plan.declare = len(skipped), target.Kept, recipes.returning(target.Tree)
 	plan.Persisted, plan.Leased = len(plan.persist), len(target.Shared)-len(plan.persist)
 	return plan, nil
 }
 
 // pastLifetimes returns what the changes up to last tell about the items at or below path at the revision after:
 // which temporary ones they have removed, and which permanent ones they have made temporary. Both maps have
-// the text of a path as their key. The earliest change decides.
-func pastLifetimes(ctx context.Context, session *history.Session, path tree.Path, after, last uint64) (removed map[string]tree.Path, permanent map[string]bool, err error) {
+// the text of a path as their key. The earliest change decides. It passes the changes that list recipes to note, newest first.
+func pastLifetimes(ctx context.Context, session *history.Session, note func(history.Step), path tree.Path, after, last uint64) (removed map[string]tree.Path, permanent map[string]bool, err error) {
 	if err := session.CheckFloor(after); err != nil {
 		return nil, nil, err
 	}
 	removed, permanent = make(map[string]tree.Path), make(map[string]bool)
 	// Rebuilding the tree of each change takes seconds after a large mistake, and most changes have nothing to
 	// report. If the search fails, the walk below finds the same error and names the right revision.
-	reports := func(c fsm.Change) bool { return len(c.Leased)+len(c.Temporary) > 0 || c.Time == 0 }
+	reports := func(c fsm.Change) bool { return len(c.Leased)+len(c.Temporary)+len(c.Recipes) > 0 || c.Time == 0 }
 	if found, err := session.Any(ctx, after, last, history.Scope{path}, reports); !found && err == nil {
 		return removed, permanent, nil
 	}
 	existed := func(item tree.Item) bool { return item.Exists() && item.Created() <= after }
 	var unknown error
 	err = session.Backward(ctx, after, last, history.Scope{path}, func(step history.Step) bool {
+		note(step)
 		for _, at := range step.Leased {
 			permanent[at.String()] = true
 			delete(removed, at.String())

@@ -24,6 +24,11 @@ func (p *RevertPlan) operations() iter.Seq[fsm.Operation] {
 				return
 			}
 		}
+		for _, d := range p.declare {
+			if !yield(fsm.Declare{Declaration: d, Optional: true}.Operation()) {
+				return
+			}
+		}
 		for _, at := range p.persist {
 			if !yield(fsm.Operation{Kind: fsm.OpPersist, Path: at}) {
 				return
@@ -67,6 +72,7 @@ func (p *RevertPlan) yieldPieces(yield func(fsm.Operation) bool, kind fsm.Operat
 func (p *RevertPlan) workingMemory(limit int64) (bytes int64) {
 	// operationBytes is the memory of an operation, and valueBytes that of one item of its value.
 	const operationBytes, valueBytes = 768, 96
+	bytes = int64(len(p.declare)) * operationBytes
 	for change := range tree.DiffWrites(p.Old, p.New, p.path) {
 		if bytes += operationBytes + int64(change.New.Count())*valueBytes + int64(change.New.Bytes()); bytes > limit {
 			break

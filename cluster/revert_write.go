@@ -88,8 +88,9 @@ func (p *RevertPlan) submit(ctx context.Context, command *fsm.Transaction) (fsm.
 		return fsm.Answer{}, err
 	}
 	// The leader's estimate for an ordinary write can be too high, so a revert that it would reject is staged,
-	// with its exact growth.
-	if _, over := memory.Overflow(p.node.memory.Bounds(state), state, *command); over == nil || full != nil {
+	// with its exact growth. So is one that declares a path which is not free before the write.
+	occupied := slices.ContainsFunc(p.declare, func(d Declaration) bool { return state.CheckDeclare(fsm.Declare{Declaration: d}) != nil })
+	if _, over := memory.Overflow(p.node.memory.Bounds(state), state, *command); over == nil && !occupied || full != nil {
 		if answer, fits, err := p.node.submitIfSmall(ctx, *command); fits || err != nil {
 			return answer, err
 		}
@@ -130,7 +131,7 @@ func (n *Node) submitStaged(ctx context.Context, command fsm.Transaction, growth
 func (p *RevertPlan) checkGrowth(state fsm.State) (uint64, error) {
 	growth := int64(0)
 	for _, b := range p.node.memory.Bounds(state) {
-		after := b.Model.Reverted(state, p.target, p.path, p.persist)
+		after := b.Model.Reverted(state, p.target, p.path, p.persist, p.declare)
 		if after > max(b.State, b.Limit) {
 			return 0, b.Full(after)
 		}

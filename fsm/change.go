@@ -26,6 +26,9 @@ type Change struct {
 	// Leased lists the permanent items that the change has both modified and given a lease or an owner.
 	// It omits items that the change has created, as it does the entry of a lock.
 	Leased []tree.Path
+	// Recipes lists the recipes whose items the change has removed, and the sequences that it has overwritten.
+	// A restore lists all recipes that existed before it.
+	Recipes []Declaration
 	// Opaque reports a restore, or a change that was too large for the journal. Its write can be
 	// undone, but not redone; see [tree.Edit.JournalDiff].
 	Opaque bool
@@ -35,7 +38,7 @@ type Change struct {
 // Bytes estimates the memory retained by keeping c together with a tree from before
 // it.
 func (c Change) Bytes() int {
-	bytes := (len(c.Expelled) + len(c.Temporary) + len(c.Leased)) * expelledBytes
+	bytes := (len(c.Expelled) + len(c.Temporary) + len(c.Leased) + len(c.Recipes)) * expelledBytes
 	for _, write := range c.Writes {
 		bytes += write.Bytes()
 	}
@@ -118,6 +121,7 @@ type changeEnd struct {
 	reasons           Reasons
 	writes, expelled  int
 	temporary, leased []tree.Path
+	recipes           []Declaration
 	opaque            bool
 	stamp             Stamp
 }
@@ -150,7 +154,7 @@ func (d *Draft) keepJournal(limit int64) {
 func (d *Draft) journalOverflowed() bool { return d.edit.JournalBytes() > d.journalLimit }
 
 // noteChange records the change that was just committed.
-func (d *Draft) noteChange(revision uint64, temporary, leased []tree.Path, opaque bool) {
+func (d *Draft) noteChange(revision uint64, temporary, leased []tree.Path, recipes []Declaration, opaque bool) {
 	if opaque {
 		d.edit.JournalDiff(*d.whole)
 		*d.whole, d.opaque = d.edit.Mark(), true
@@ -158,7 +162,7 @@ func (d *Draft) noteChange(revision uint64, temporary, leased []tree.Path, opaqu
 	if stamp := d.nextStamp(); d.journalOverflowed() {
 		d.changes, d.expelled = nil, nil
 	} else {
-		d.changes = append(d.changes, changeEnd{revision, d.reasons, len(d.edit.Journal()), len(d.expelled), temporary, leased, opaque, stamp})
+		d.changes = append(d.changes, changeEnd{revision, d.reasons, len(d.edit.Journal()), len(d.expelled), temporary, leased, recipes, opaque, stamp})
 	}
 }
 
@@ -180,7 +184,7 @@ func (d *Draft) listChanges() []Change {
 	changes := make([]Change, 0, len(d.changes))
 	journal, writes, expelled := d.edit.Journal(), 0, 0
 	for _, end := range d.changes {
-		changes = append(changes, Change{end.revision, end.reasons, journal[writes:end.writes], d.expelled[expelled:end.expelled], end.temporary, end.leased, end.opaque, end.stamp})
+		changes = append(changes, Change{end.revision, end.reasons, journal[writes:end.writes], d.expelled[expelled:end.expelled], end.temporary, end.leased, end.recipes, end.opaque, end.stamp})
 		writes, expelled = end.writes, end.expelled
 	}
 	return changes

@@ -186,7 +186,7 @@ func (d *Draft) admitDeclarations(operations []Operation) (failed int, err error
 			return i, err
 		}
 		switch err := index.check(root, declare); {
-		case err == nil:
+		case err == nil, d.staged: // a revert replaces whatever is in the way
 			d.declaring = append(d.declaring, declare)
 		case !declare.Optional:
 			return i, err

@@ -101,6 +101,9 @@ func leaves(kind string, node tree.Item, path, after tree.Path) iter.Seq[Declara
 	return func(yield func(Declaration) bool) { walk(node, slices.Clip(path), after, yield) }
 }
 
+// all yields every declaration.
+func (x declarations) all() iter.Seq[Declaration] { return x.selected(DeclarationFilter{}) }
+
 // DeclarationFilter selects declarations. The zero value selects all.
 type DeclarationFilter struct {
 	// Kind, if not empty, is the only kind selected.
@@ -115,8 +118,12 @@ type DeclarationFilter struct {
 // Declarations yields the selected declarations, ordered by kind and then by path, in time proportional
 // to their number.
 func (s State) Declarations(filter DeclarationFilter) iter.Seq[Declaration] {
+	return s.declarations().selected(filter)
+}
+
+func (x declarations) selected(filter DeclarationFilter) iter.Seq[Declaration] {
 	return func(yield func(Declaration) bool) {
-		for kind, trie := range s.declarations().Children() {
+		for kind, trie := range x.Children() {
 			node, depth := descend(trie, filter.Prefix)
 			after, selected := filter.resume(kind, node.IsLeaf())
 			if !selected || depth < len(filter.Prefix) {
@@ -183,6 +190,7 @@ func (d *Draft) dropDeclarations(o Operation) {
 	}
 	for _, at := range stale {
 		d.cost.charge(recordCost + pathCost(at))
+		d.noteLost(at)
 		for ; len(at) > 1; at = at[:len(at)-1] {
 			if parent, _ := d.lifetimes.edit.Get(at[:len(at)-1]); parent.Len() > 1 {
 				break
@@ -200,6 +208,8 @@ func (d *Draft) findStale(stale []tree.Path, at tree.Path, node, item tree.Item,
 	switch {
 	case !item.Exists(), !node.IsLeaf() && item.Len() == 0:
 		return append(stale, slices.Clone(at))
+	case node.IsLeaf() && classOf(node) == ClassSequence:
+		d.noteLost(at)
 	case merged && value.Kind() == tree.Object:
 		for key, member := range value.Members() {
 			if below, declared := node.Child(key); declared {
@@ -214,6 +224,36 @@ func (d *Draft) findStale(stale []tree.Path, at tree.Path, node, item tree.Item,
 		}
 	}
 	return stale
+}
+
+// noteLost tracks the declarations at or below the location at for [Change].Recipes.
+func (d *Draft) noteLost(at tree.Path) {
+	if d.journalLimit == 0 {
+		return
+	}
+	kind, path := at[1], slices.Clone(at[2:])
+	node, _ := d.lifetimes.edit.Get(at)
+	for node.Len() == 1 {
+		for key, child := range node.Children() {
+			node, path = child, append(path, key)
+		}
+	}
+	if node.IsLeaf() {
+		d.removed.recipes = append(d.removed.recipes, Declaration{path, kind, classOf(node)})
+		return
+	}
+	// The write has not paid for listing a subtree, and may still fail.
+	node, _ = d.lifetimes.edit.Mark().Get(declaredAt(kind, path))
+	d.removed.manyRecipes = append(d.removed.manyRecipes, leaves(kind, node, path, nil))
+}
+
+// lostRecipes returns [Change].Recipes for the current change.
+func (d *Draft) lostRecipes() []Declaration {
+	recipes := d.removed.recipes
+	for _, many := range d.removed.manyRecipes {
+		recipes = slices.AppendSeq(recipes, many)
+	}
+	return recipes
 }
 
 // noteFinished lists item as temporary if it holds the progress of a recipe that the current write has

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"iter"
 	"slices"
 	"strconv"
 
@@ -37,6 +38,9 @@ type removedItems struct {
 	// OpPersist, after which a temporary item only looks permanent.
 	leased   []lifetime
 	persists bool
+	// recipes and manyRecipes together make Change.Recipes.
+	recipes     []Declaration
+	manyRecipes []iter.Seq[Declaration]
 	// path and encoded are buffers, so that a lookup does not copy a path, which may have 64 KiB.
 	path    tree.Path
 	encoded []byte

@@ -244,6 +244,7 @@ func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 		b.Tree = current.continueSequences(b.Tree, saved, c.Point)
 	}
 	records, _ := d.lifetimes.edit.Mark().Get(atRecords)
+	declared, _ := d.lifetimes.edit.Mark().Get(atDeclared)
 	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded, indexDeclared} {
 		d.lifetimes.remove(tree.Path{branch})
 	}
@@ -255,7 +256,7 @@ func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 	}
 	if d.whole != nil {
 		d.reasons, d.removed.records = Reasons(0).With(ReasonRestore), records
-		d.noteChange(d.edit.Revision(), d.removedTemporary(), nil, true)
+		d.noteChange(d.edit.Revision(), d.removedTemporary(), nil, slices.Collect(declarations{declared}.all()), true)
 		d.removed.reset()
 		d.writeSetting(tree.Path{settingRestored}, tree.IntValue(int64(d.edit.Revision())))
 		d.recordOrigin(b.Backup)

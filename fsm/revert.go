@@ -45,8 +45,8 @@ func EncodeRevert(r Revert, conditions []Condition) ([]byte, error) {
 const revertSectionBytes = 64 << 10
 
 // WriteRevert writes valid operations to w, as the content of the parts of a [KindRevert] command for
-// path. They must be at or below path, and of the kinds [OpSet], [OpPut], [OpInsert], [OpDelete] and
-// [OpPersist]. The encoding of each must not exceed [MaxCommandBytes] by more than a half. WriteRevert
+// path. They must be at or below path, and of the kinds [OpSet], [OpPut], [OpInsert], [OpDelete], [OpPersist]
+// and [OpDeclare]. The encoding of each must not exceed [MaxCommandBytes] by more than a half. WriteRevert
 // fails only if w fails.
 func WriteRevert(w io.Writer, path tree.Path, operations iter.Seq[Operation]) error {
 	var section []byte
@@ -104,7 +104,7 @@ func readRevert(source io.Reader, path tree.Path, apply func(Operation) error) e
 	}
 }
 
-var revertKinds = []OperationKind{OpSet, OpPut, OpInsert, OpDelete, OpPersist}
+var revertKinds = []OperationKind{OpSet, OpPut, OpInsert, OpDelete, OpPersist, OpDeclare}
 
 // revertInputs is all that the work of a revert depends on, beside its path and its parts.
 type revertInputs struct {
@@ -123,16 +123,18 @@ func (d *Draft) revertInputs(c Command) revertInputs {
 type builtRevert struct {
 	// tree has the new item. It is nil if no operation changes the item.
 	tree *tree.Tree
-	// emptied is as in Draft, and persist lists the paths of the OpPersist operations.
-	emptied, persist []tree.Path
+	// emptied is as in Draft.
+	emptied []tree.Path
+	// lifetimes lists the OpPersist and OpDeclare operations.
+	lifetimes []Operation
 }
 
 // buildRevert applies the operations in source to the item that base has at path.
 func buildRevert(base *tree.Tree, path tree.Path, in revertInputs, source io.Reader) (*builtRevert, error) {
 	d, built := NewDraft(base.Extract(in.revision-1, path)), new(builtRevert)
 	err := readRevert(source, path, func(o Operation) error {
-		if o.Kind == OpPersist {
-			built.persist = append(built.persist, o.Path)
+		if o.Kind == OpPersist || o.Kind == OpDeclare {
+			built.lifetimes = append(built.lifetimes, o)
 			return nil
 		}
 		if err := in.limits.check(o, Settings{}); err != nil {
@@ -206,8 +208,8 @@ func (d *Draft) graft(put Operation, built *builtRevert) error {
 		d.endRemoved(put)
 		d.emptied = append(d.emptied, built.emptied...)
 	}
-	for _, path := range built.persist {
-		if _, err := d.operate(Operation{Kind: OpPersist, Path: path}); err != nil {
+	for _, o := range built.lifetimes {
+		if _, err := d.operate(o); err != nil {
 			return err
 		}
 	}
@@ -215,12 +217,16 @@ func (d *Draft) graft(put Operation, built *builtRevert) error {
 }
 
 // Reverted returns what [MemoryModel.State] of s will be when the item at path has the value that it has in
-// t, and the items in persist have become permanent. It takes time proportional to the length of persist.
-func (m MemoryModel) Reverted(s State, t *tree.Tree, path tree.Path, persist []tree.Path) int64 {
+// t, the items in persist have become permanent, and the recipes in declare are declared. It takes time
+// proportional to the length of those lists.
+func (m MemoryModel) Reverted(s State, t *tree.Tree, path tree.Path, persist []tree.Path, declare []Declaration) int64 {
 	d := s.draft()
 	for _, at := range persist {
 		_ = d.persist(Operation{Kind: OpPersist, Path: at}) // the revert reports a missing item
 	}
 	d.edit.Graft(path, t)
+	for _, declaration := range declare {
+		d.declare(declaration)
+	}
 	return m.State(s.with(d))
 }

@@ -247,7 +247,9 @@ func (d *Draft) savepoint() (undo func(), present tree.Mark) {
 	mark, held := d.edit.Mark(), d.lifetimes.edit.Mark()
 	newRecords, expelled := len(d.newRecords), len(d.expelled)
 	settings, emptied, implied := d.settings, len(d.emptied), d.implied
+	recipes, manyRecipes := len(d.removed.recipes), len(d.removed.manyRecipes)
 	return func() {
+		d.removed.recipes, d.removed.manyRecipes = d.removed.recipes[:recipes], d.removed.manyRecipes[:manyRecipes]
 		d.edit.Rollback(mark)
 		d.lifetimes.edit.Rollback(held)
 		d.newRecords, d.expelled = d.newRecords[:newRecords], d.expelled[:expelled]
@@ -258,14 +260,14 @@ func (d *Draft) savepoint() (undo func(), present tree.Mark) {
 // finishChange finishes the current change, which gets the next revision if it modified the tree.
 func (d *Draft) finishChange() {
 	d.deleteEmptied()
-	temporary, leased := d.removedTemporary(), d.newlyLeased()
+	temporary, leased, recipes := d.removedTemporary(), d.newlyLeased(), d.lostRecipes()
 	d.collectRemoved()
 	if d.lifetimes.sweepDue() {
 		d.sweep()
 	}
 	d.newRecords = nil
 	if revision, changed := d.edit.Commit(); changed {
-		d.noteChange(revision, temporary, leased, d.whole != nil && (d.grafted || d.journalOverflowed()))
+		d.noteChange(revision, temporary, leased, recipes, d.whole != nil && (d.grafted || d.journalOverflowed()))
 	}
 	d.lifetimes.edit.Commit()
 }

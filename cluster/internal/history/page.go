@@ -215,11 +215,11 @@ func (s Scope) narrow(head []byte, writes []tree.EncodedWrite, expelled []byte, 
 	}
 	data[len(head)+countBytes-1] &^= 0x80
 	for len(expelled) > 0 {
-		path, rest, err := tree.ConsumePath(expelled[1:])
+		removed, rest, err := consumeRemoval(expelled)
 		if err != nil {
 			return nil, err
 		}
-		if s.overlaps(path) {
+		if s.overlaps(removed.Path) {
 			data = append(data, expelled[:len(expelled)-len(rest)]...)
 		}
 		expelled = rest

@@ -176,8 +176,8 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 const (
 	// stampedBit, which is no reason, says that a length byte and a stamp follow the reasons of a change.
 	stampedBit = 1
-	// These marks replace the reason of an automatic removal for a path of fsm.Change.Temporary or Leased.
-	temporaryMark, leasedMark = 0, 255
+	// These marks replace the reason of an automatic removal for a path of fsm.Change.Temporary, Leased or Recipes.
+	temporaryMark, leasedMark, recipeMark = 0, 255, 254
 )
 
 // appendHead appends all that precedes the writes of a change.
@@ -202,7 +202,30 @@ func appendRemovals(dst []byte, change fsm.Change) []byte {
 	for _, path := range change.Leased {
 		dst = tree.AppendPath(append(dst, leasedMark), path)
 	}
+	for _, d := range change.Recipes {
+		dst = tree.AppendPath(append(dst, recipeMark), d.Path)
+		dst = append(append(dst, byte(d.Class), byte(len(d.Kind))), d.Kind...)
+	}
 	return dst
+}
+
+// removal is one element that appendRemovals has encoded. Only one with recipeMark has a kind and a class.
+type removal struct {
+	mark byte
+	fsm.Declaration
+}
+
+// consumeRemoval decodes the first removal in data, which must not be empty.
+func consumeRemoval(data []byte) (r removal, rest []byte, err error) {
+	r.mark = data[0]
+	if r.Path, rest, err = tree.ConsumePath(data[1:]); err != nil || r.mark != recipeMark {
+		return r, rest, err
+	}
+	if len(rest) < 2 || len(rest) < 2+int(rest[1]) {
+		return r, nil, fmt.Errorf("%w: truncated recipe in the history", tree.ErrCorrupt)
+	}
+	r.Class, r.Kind = fsm.Class(rest[0]), string(rest[2:][:rest[1]])
+	return r, rest[2+len(r.Kind):], nil
 }
 
 // setLength fills in the length of the field that starts at the given offset and ends with data.
@@ -291,13 +314,16 @@ func (c storedChange) describe() (change fsm.Change, writes []tree.EncodedWrite,
 		change, err = c.summary()
 	}
 	for len(expelled) > 0 && err == nil {
-		gone := fsm.Expelled{Revision: c.revision, Reason: fsm.Reason(expelled[0])}
-		if gone.Path, expelled, err = tree.ConsumePath(expelled[1:]); gone.Reason == temporaryMark {
-			change.Temporary = append(change.Temporary, gone.Path)
-		} else if gone.Reason == leasedMark {
-			change.Leased = append(change.Leased, gone.Path)
-		} else {
-			change.Expelled = append(change.Expelled, gone)
+		var r removal
+		switch r, expelled, err = consumeRemoval(expelled); r.mark {
+		case temporaryMark:
+			change.Temporary = append(change.Temporary, r.Path)
+		case leasedMark:
+			change.Leased = append(change.Leased, r.Path)
+		case recipeMark:
+			change.Recipes = append(change.Recipes, r.Declaration)
+		default:
+			change.Expelled = append(change.Expelled, fsm.Expelled{Path: r.Path, Revision: c.revision, Reason: fsm.Reason(r.mark)})
 		}
 	}
 	return change, writes, err
