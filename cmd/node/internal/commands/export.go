@@ -31,15 +31,18 @@ to save them with their lifetimes.
 
 export also leaves out the recipes that describe running processes: locks,
 elections, semaphores, barriers, members and partitions. It saves queues,
-schedules, reactions, counters and IDs as data.`,
+schedules, reactions, counters and IDs, and lists their paths under the
+top-level key "$recipes", from which import declares them again.`,
 		Example: `  node export - | jq .users
   node export monday.json --from monday.gstate`,
 		Args:              cli.Arguments("FILE"),
 		ValidArgsFunction: cli.CompleteFile,
 	}
 	from := cmd.Flags().String("from", "", "read the state from this backup `file` instead of a node")
-	all := cmd.Flags().Bool("include-temporary", false, "also export leased, ephemeral and keep-while items, as permanent ones, and recipes such as locks")
-	gaps := cmd.Flags().Bool("keep-gaps", false, "export an array with removed elements as an object, with its indexes as keys")
+	var options exportOptions
+	cmd.Flags().BoolVar(&options.itemsOnly, "items-only", false, "leave out the list of recipes")
+	cmd.Flags().BoolVar(&options.temporary, "include-temporary", false, "also export leased, ephemeral and keep-while items, as permanent ones, and recipes such as locks")
+	cmd.Flags().BoolVar(&options.keepGaps, "keep-gaps", false, "export an array with removed elements as an object, with its indexes as keys")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		var exported foundBackup
@@ -51,7 +54,7 @@ schedules, reactions, counters and IDs as data.`,
 		if err != nil {
 			return err
 		}
-		return export(cmd, args[0], exported.Backup, *all, *gaps)
+		return export(cmd, args[0], exported.Backup, options)
 	}
 	return cmd
 }
@@ -73,12 +76,15 @@ func outsideRecipes(items []cluster.TemporaryItem, recipes []cluster.Declaration
 	})
 }
 
-// export writes the items of b to the named output, the temporary ones and live recipes only if all is set.
-func export(cmd *cobra.Command, name string, b cluster.Backup, all, keepGaps bool) error {
+// exportOptions has the flags that select what export writes.
+type exportOptions struct{ temporary, keepGaps, itemsOnly bool }
+
+// export writes the items of b to the named output.
+func export(cmd *cobra.Command, name string, b cluster.Backup, options exportOptions) error {
 	items, temporary := b.Tree, b.Temporary()
 	note := "included %s; an import makes them permanent\n"
 	var live []string
-	if !all {
+	if !options.temporary {
 		edit := items.Edit()
 		for _, d := range b.Declarations() {
 			if d.Class != cluster.ClassLive {
@@ -101,13 +107,18 @@ func export(cmd *cobra.Command, name string, b cluster.Backup, all, keepGaps boo
 		note = "left out %s; use backup to keep their lifetimes, or --include-temporary to export them as permanent\n"
 	}
 	edit := items.Edit()
-	if !keepGaps {
+	if !options.keepGaps {
 		closed, err := closeGaps(edit, items, items.Root(), nil)
 		if err != nil {
 			return err
 		}
 		if closed > 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "renumbered %s with gaps, and any links to their elements\n", term.Count(closed, "array"))
+		}
+	}
+	if !options.itemsOnly {
+		if err := addRecipeList(cmd, edit, items, b.Declarations(), options.keepGaps); err != nil {
+			return err
 		}
 	}
 	if err := writeFile(cmd.Context(), name, 0o600, cmd.OutOrStdout(), edit.Tree().Root().WriteJSON); err != nil {

@@ -37,7 +37,8 @@ write of at most 4 MiB. --if-empty and --if-unmodified then apply to that item.
 
 import never changes a lock or another recipe that describes running
 processes, and never lowers the number of an ID generator. It reports what it
-has left alone on standard error.
+has left alone on standard error. It declares the queues and other recipes
+that an export lists under "$recipes".
 
 Without --prefix, import replaces the cluster's state. Every imported item is
 permanent. To merge into the existing state, use set.` + restoreHelp,
@@ -71,6 +72,10 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 		if err == nil {
 			imported, err = treeWith(prefix, value)
 		}
+		var declared []cluster.Declaration
+		if err == nil {
+			imported, declared, err = cutRecipeList(imported, prefix)
+		}
 		if err != nil {
 			if _, notBackup := cluster.ReadBackup(bytes.NewReader(data)); notBackup == nil {
 				return &cli.HintedError{Err: fmt.Errorf("%s is a backup, not JSON", args[0]), Hint: "use 'node restore'", Code: cli.ExitUsage}
@@ -81,18 +86,36 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 			fmt.Fprintln(cmd.ErrOrStderr(), note)
 		}
 		if len(prefix) > 0 {
-			return flags.replaceItem(cmd, prefix, imported)
+			err = flags.replaceItem(cmd, prefix, imported)
+		} else {
+			declared, err = flags.replaceAll(cmd, imported, declared)
 		}
-		b, kept, err := flags.keepAllRecipes(cmd, cluster.Backup{Time: time.Now(), Tree: imported})
 		if err != nil {
 			return err
 		}
-		if err = flags.replace(cmd, b); err == nil {
-			reportKept(cmd, kept)
-		}
-		return err
+		return flags.declareImported(cmd, declared)
 	}
 	return cmd
+}
+
+// replaceAll replaces the state with imported, whose file lists the given recipes. It returns the recipes to declare.
+func (r *restoreFlags) replaceAll(cmd *cobra.Command, imported *tree.Tree, listed []cluster.Declaration) ([]cluster.Declaration, error) {
+	current, err := r.stateWithRecipes(cmd)
+	if err != nil {
+		return nil, err
+	}
+	b, kept, err := keepAllRecipes(cluster.Backup{Time: time.Now(), Tree: imported}, current)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.replace(cmd, b); err != nil {
+		return nil, err
+	}
+	reportKept(cmd, kept)
+	if len(listed) > 0 {
+		return listed, nil
+	}
+	return replacedRecipes(imported, current), nil
 }
 
 func treeWith(path tree.Path, value tree.Value) (*tree.Tree, error) {

@@ -97,21 +97,36 @@ func keepRecipesBelow(ctx context.Context, nodes *client.Client, prefix tree.Pat
 	return merged, kept, true, err
 }
 
-// keepAllRecipes is keepRecipes for an import that replaces the state. The restore itself preserves temporary
-// items and raises sequences, atomically, so b gets only the permanent items.
-func (r *restoreFlags) keepAllRecipes(cmd *cobra.Command, b cluster.Backup) (_ cluster.Backup, kept []protectedRecipe, _ error) {
+// stateWithRecipes downloads the cluster's state if that has any recipe, and otherwise returns an empty one.
+func (r *restoreFlags) stateWithRecipes(cmd *cobra.Command) (cluster.Backup, error) {
 	nodes, err := r.Client(cmd)
 	if err != nil {
-		return b, nil, err
+		return cluster.Backup{}, err
 	}
 	defer nodes.Close()
-	recipes, err := protectedRecipes(cmd.Context(), nodes, nil)
-	if err != nil || len(recipes) == 0 {
-		return b, nil, err
+	if page, err := nodes.Recipes(cmd.Context(), client.RecipeFilter{}, 1, client.Linearizable()); err != nil || len(page.Recipes) == 0 {
+		return cluster.Backup{Tree: tree.New()}, err
 	}
-	current, err := download(cmd, &r.ClientFlags, false, io.Discard)
-	if err != nil {
-		return b, nil, err
+	return download(cmd, &r.ClientFlags, false, io.Discard)
+}
+
+// replacedRecipes returns the durable recipes of current for which imported has an item of the same type.
+func replacedRecipes(imported *tree.Tree, current cluster.Backup) []cluster.Declaration {
+	return slices.DeleteFunc(current.Declarations(), func(d cluster.Declaration) bool {
+		now, _ := current.Tree.Get(d.Path)
+		next, exists := imported.Get(d.Path)
+		return d.Class == cluster.ClassLive || !exists || next.Kind() != now.Kind()
+	})
+}
+
+// keepAllRecipes is keepRecipes for an import that replaces the state. The restore itself preserves temporary
+// items and raises sequences, atomically, so b gets only the permanent items.
+func keepAllRecipes(b, current cluster.Backup) (_ cluster.Backup, kept []protectedRecipe, err error) {
+	var recipes []protectedRecipe
+	for _, d := range current.Declarations() {
+		if d.Class == cluster.ClassLive || d.Class == cluster.ClassSequence {
+			recipes = append(recipes, protectedRecipe{d.Path, d.Kind, d.Class == cluster.ClassSequence})
+		}
 	}
 	permanent := current.Tree.Edit()
 	for _, item := range current.Temporary() {

@@ -218,3 +218,58 @@ func TestLockRefusesAPathWithAnotherUse(t *testing.T) {
 		t.Errorf("%v became %v", before, after)
 	}
 }
+
+// durable lists the declared recipes that are not live.
+func (n appNode) durable() (text string) {
+	for d := range n.Declarations(cluster.DeclarationFilter{}) {
+		if d.Class != cluster.ClassLive {
+			text += fmt.Sprintf("%v %s %v;", d.Path, d.Kind, d.Class)
+		}
+	}
+	return text
+}
+
+func TestImportDeclaresTheExportedRecipes(t *testing.T) {
+	source := openAppNode(t)
+	want, exported := source.durable(), clitest.Run(t.Context(), "", "export", "-").Stdout
+	n := appNode{Node: clitest.OpenNode(t), t: t}
+	if clitest.MustRun(t, exported, "import", "-", "--addr", n.URL, "--dry-run"); n.durable() != "" {
+		t.Errorf("a dry run has declared %q", n.durable())
+	}
+	if clitest.MustRun(t, exported, "import", "-", "--addr", n.URL); n.durable() != want || n.Tree().Root().Len() != 1 || n.value("ids") != "10" {
+		t.Errorf("%q are declared in %v, want %q", n.durable(), n.Tree().Root().Value(), want)
+	}
+	clitest.MustRun(t, "", "remove", "app", "--addr", n.URL)
+	if clitest.MustRun(t, exported, "import", "-", "--addr", n.URL, "--prefix", "copy"); n.durable() != strings.ReplaceAll(want, "app.", "copy.app.") {
+		t.Errorf("%q are declared under a prefix", n.durable())
+	}
+
+	plain := clitest.Run(t.Context(), "", "export", "-", "--items-only").Stdout
+	if r := clitest.Run(t.Context(), plain, "import", "-"); r.Stdout == "" || source.durable() != want || strings.Contains(plain, "$recipes") {
+		t.Errorf("%q are still declared after the import of %s: %s", source.durable(), plain, r.Stderr)
+	}
+}
+
+func TestImportChecksTheListOfRecipes(t *testing.T) {
+	n := appNode{Node: clitest.OpenNode(t), t: t}
+	t.Setenv("GSTATE_ADDR", n.URL)
+	n.reserveIDs()
+	run := func(list string) clitest.Result {
+		return clitest.Run(t.Context(), `{"ids": 20, "q": {"paused": 1}, "$recipes": {"gstate": 1, "declared": `+list+`}}`, "import", "-", "--prefix", "app")
+	}
+	for list, want := range map[string]string{
+		`7`: "$recipes",
+		`[{"path": "q", "kind": "Q", "class": "data"}]`: "lowercase",
+		`[{"path": "q", "kind": "q", "class": "live"}]`: `class "live"`,
+		`[{"kind": "q", "class": "data"}]`:              "path",
+	} {
+		run(list).Check(t, cli.ExitUsage, "", want)
+	}
+	r := run(`[{"path": "ids", "kind": "counter", "class": "data"}, {"path": "gone", "kind": "queue", "class": "progress"}, {"path": "q", "kind": "queue", "class": "progress"}]`)
+	if r.Check(t, cli.ExitOK, r.Stdout, "could not declare 1 recipe (app.ids (counter))"); n.durable() != "app.ids ids sequence;app.q queue progress;" {
+		t.Errorf("%q are declared", n.durable())
+	}
+	if clitest.MustRun(t, `{"$recipes": ["soup"]}`, "import", "-", "--prefix", "app.book"); n.value("book") != `{"$recipes":["soup"]}` {
+		t.Errorf("the data is %s", n.value("book"))
+	}
+}
