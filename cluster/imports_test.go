@@ -123,7 +123,7 @@ var components = []string{
 	"errs", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
-	"propose", "peertest", "memory", "leadertask", "outbox", "reconfig", "bootstrap", "failover", "mirror",
+	"propose", "peertest", "memory", "leadertask", "outbox", "reconfig", "bootstrap", "failover", "mirror", "queuerate",
 }
 
 // harness lists the packages below jepsen-like. They may import each other.
@@ -151,7 +151,7 @@ func init() {
 	for name, imports := range map[string][]string{
 		"cluster":                    {"cluster/backup"},
 		"cmd/node/internal/cli":      {"cluster/service/full", "internal/nodeflags"},
-		"cmd/node/internal/commands": {"cluster/backup/agekeys", "internal/nodeflags"},
+		"cmd/node/internal/commands": {"cluster/backup/agekeys", "cluster/recipe", "internal/nodeflags"},
 	} {
 		allowed[name] = append(allowed[name], imports...)
 	}

@@ -20,6 +20,7 @@ import (
 	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/queuerate"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/watch"
@@ -56,6 +57,8 @@ type Node struct {
 	watches *watch.Registry
 	history *history.Reader
 	shared  *sharedValues
+
+	queueRates queuerate.Meter
 
 	backups      *backupTaker
 	firstRestore *firstRestore
@@ -170,7 +173,9 @@ func (n *Node) env() component.Env {
 
 // publish makes a state visible to readers.
 func (n *Node) publish(state fsm.State) {
-	offered := state.Preparation != nil && state.Preparation != n.applied.State().Preparation
+	before := n.applied.State()
+	n.queueRates.Observe(&before, &state)
+	offered := state.Preparation != nil && state.Preparation != before.Preparation
 	if n.applied.Publish(state); offered {
 		n.startPreparation(state.Preparation, state.Tree)
 	}

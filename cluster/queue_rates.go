@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster/internal/queuerate"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// QueueRates is the recent throughput of a queue of package recipe on all nodes together, in tasks per second.
+type QueueRates struct {
+	// Put counts new tasks, Done those that were acknowledged, canceled or purged, and Dead those that
+	// became dead letters. A retry is not a new task.
+	Put, Done, Dead float64
+	// Window is the time that the rates cover. It is 55 to 60 s, or less after the node has loaded a snapshot or a backup.
+	Window time.Duration
+}
+
+// QueueRates returns the rates of the queue at path, which may be empty. It does not block: each member and mirror
+// counts the changes that it applies. Changes have the time of the leader's clock, so the rates are too low on a
+// node that lags, or whose clock is seconds ahead.
+//
+// ok is false below feature level 5, while the window is shorter than 1 s, and for a queue beyond the 2,500 or so
+// that a node measures within one minute.
+func (n *Node) QueueRates(path tree.Path) (rates QueueRates, ok bool) {
+	if n.applied.Level() < fsm.DeclareLevel {
+		return QueueRates{}, false
+	}
+	measured, ok := n.queueRates.Rates(path)
+	return QueueRates(measured), ok
+}
+
+// RecentDeclarations is like [Node.Declarations], but also yields the empty queues that this node has seen in use within
+// the last hour. An empty queue stores nothing, so one whose workers keep up is undeclared most of the time.
+func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration] {
+	state := n.applied.State()
+	var empty []Declaration
+	if filter.Kind == "" || filter.Kind == queuerate.Kind {
+		for _, path := range n.queueRates.Active() {
+			d := Declaration{Path: path, Kind: queuerate.Kind, Class: ClassProgress}
+			if !path.HasPrefix(filter.Prefix) || filter.After.Kind != "" && compareDeclarations(d, filter.After) <= 0 {
+				continue
+			}
+			if _, exists := state.Tree.Get(path); !exists && state.CheckDeclare(fsm.Declare{Declaration: d}) == nil {
+				d.Path = slices.Clone(path)
+				empty = append(empty, d)
+			}
+		}
+		slices.SortFunc(empty, compareDeclarations)
+	}
+	return func(yield func(Declaration) bool) {
+		rest := empty
+		for d := range state.Declarations(filter) {
+			for ; len(rest) > 0 && compareDeclarations(rest[0], d) < 0; rest = rest[1:] {
+				if !yield(rest[0]) {
+					return
+				}
+			}
+			if !yield(d) {
+				return
+			}
+		}
+		slices.Values(rest)(yield)
+	}
+}
+
+// compareDeclarations is the order of a listing.
+func compareDeclarations(a, b Declaration) int {
+	if a.Kind != b.Kind {
+		return tree.CompareKeys(a.Kind, b.Kind)
+	}
+	return slices.CompareFunc(a.Path, b.Path, tree.CompareKeys)
+}
