@@ -31,8 +31,8 @@ to save them with their lifetimes.
 
 export also leaves out the recipes that describe running processes: locks,
 elections, semaphores, barriers, members and partitions. It saves queues,
-schedules, reactions, counters and IDs, and lists their paths under the
-top-level key "$recipes", from which import declares them again.`,
+schedules, reactions, counters and IDs. With --list-recipes, it lists their
+paths under the top-level key "$recipes", from which import declares them.`,
 		Example: `  node export - | jq .users
   node export monday.json --from monday.gstate`,
 		Args:              cli.Arguments("FILE"),
@@ -40,7 +40,7 @@ top-level key "$recipes", from which import declares them again.`,
 	}
 	from := cmd.Flags().String("from", "", "read the state from this backup `file` instead of a node")
 	var options exportOptions
-	cmd.Flags().BoolVar(&options.itemsOnly, "items-only", false, "leave out the list of recipes")
+	cmd.Flags().BoolVar(&options.listRecipes, "list-recipes", false, "add a list of the recipes, so that an import into another cluster declares them")
 	cmd.Flags().BoolVar(&options.temporary, "include-temporary", false, "also export leased, ephemeral and keep-while items, as permanent ones, and recipes such as locks")
 	cmd.Flags().BoolVar(&options.keepGaps, "keep-gaps", false, "export an array with removed elements as an object, with its indexes as keys")
 	flags.register(cmd)
@@ -77,7 +77,7 @@ func outsideRecipes(items []cluster.TemporaryItem, recipes []cluster.Declaration
 }
 
 // exportOptions has the flags that select what export writes.
-type exportOptions struct{ temporary, keepGaps, itemsOnly bool }
+type exportOptions struct{ temporary, keepGaps, listRecipes bool }
 
 // export writes the items of b to the named output.
 func export(cmd *cobra.Command, name string, b cluster.Backup, options exportOptions) error {
@@ -116,7 +116,7 @@ func export(cmd *cobra.Command, name string, b cluster.Backup, options exportOpt
 			fmt.Fprintf(cmd.ErrOrStderr(), "renumbered %s with gaps, and any links to their elements\n", term.Count(closed, "array"))
 		}
 	}
-	if !options.itemsOnly {
+	if options.listRecipes {
 		if err := addRecipeList(cmd, edit, items, b.Declarations(), options.keepGaps); err != nil {
 			return err
 		}

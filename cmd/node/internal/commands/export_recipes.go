@@ -15,7 +15,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Items do not say whether they are a recipe, so an export lists its recipes, and an import declares them.
+// Items do not say whether they are a recipe, so an export can list its recipes, and an import declares them.
+// The list is not the default, because scripts and earlier releases take every key of an export for an item.
 
 const (
 	// recipesKey is the top-level key of a recipeList. An export without recipes does not have it.

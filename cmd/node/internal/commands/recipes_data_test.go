@@ -231,7 +231,7 @@ func (n appNode) durable() (text string) {
 
 func TestImportDeclaresTheExportedRecipes(t *testing.T) {
 	source := openAppNode(t)
-	want, exported := source.durable(), clitest.Run(t.Context(), "", "export", "-").Stdout
+	want, exported := source.durable(), clitest.Run(t.Context(), "", "export", "-", "--list-recipes").Stdout
 	n := appNode{Node: clitest.OpenNode(t), t: t}
 	if clitest.MustRun(t, exported, "import", "-", "--addr", n.URL, "--dry-run"); n.durable() != "" {
 		t.Errorf("a dry run has declared %q", n.durable())
@@ -244,7 +244,7 @@ func TestImportDeclaresTheExportedRecipes(t *testing.T) {
 		t.Errorf("%q are declared under a prefix", n.durable())
 	}
 
-	plain := clitest.Run(t.Context(), "", "export", "-", "--items-only").Stdout
+	plain := clitest.Run(t.Context(), "", "export", "-").Stdout
 	if r := clitest.Run(t.Context(), plain, "import", "-"); r.Stdout == "" || source.durable() != want || strings.Contains(plain, "$recipes") {
 		t.Errorf("%q are still declared after the import of %s: %s", source.durable(), plain, r.Stderr)
 	}
