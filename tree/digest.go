@@ -35,7 +35,7 @@ func (s *digestSum) subtract(other digestSum) {
 }
 
 // hasPartialSum reports whether p still has the keys of the published page that it was
-// copied from, plus any from insertLeaf. Its sum and size are then valid except for the pending entries, so
+// copied from, apart from insertLeaf and removeLeaf. Its sum and size are then valid except for the pending entries, so
 // the other records and pages need not be read again.
 func (p *page) hasPartialSum() bool { return p.prefixes != nil }
 

@@ -141,6 +141,24 @@ func (i Item) ChildrenFrom(position int) iter.Seq2[string, Item] {
 	}
 }
 
+// ChildrenFromKey is like [Item.Children], but skips the children whose keys sort before key, in
+// logarithmic time. The key itself need not exist.
+func (i Item) ChildrenFromKey(key string) iter.Seq2[string, Item] {
+	return func(yield func(string, Item) bool) { i.walkFromKey(key, yield) }
+}
+
+func (i Item) walkFromKey(from string, yield func(string, Item) bool) {
+	if i.Len() > 0 && !i.rec.isPacked() {
+		i.rec.children.root.walkFromKey(from, func(child *record) bool { return yield(child.key, Item{rec: child}) })
+		return
+	}
+	for key, child := range i.Children() {
+		if CompareKeys(key, from) >= 0 && !yield(key, child) {
+			return
+		}
+	}
+}
+
 // Position returns the number of children whose keys sort before key. The key
 // itself need not exist.
 func (i Item) Position(key string) int {

@@ -25,14 +25,18 @@ func (w writer) write(old *record, key string, p Path, v Value) (*record, bool) 
 	if len(p) == 0 && !w.splicing {
 		return w.apply(old, key, v)
 	}
-	if len(p) == 1 && !w.splicing && old.hasPacked(p[0], v) {
-		return old, false
-	}
 	saved := w.save(old, key, false)
 	if len(p) == 0 {
 		r, changed := w.splice(old, key, v)
 		saved.end(changed)
 		return r, changed
+	}
+	if len(p) == 1 && !w.splicing && old.isPacked() {
+		if r, changed, ok := w.overwritePacked(old, []member{{p[0], v}}); ok {
+			*w.created++
+			saved.end(changed)
+			return r, changed
+		}
 	}
 	child := old.child(p[0])
 	before := child.totals() // read first: write may modify the child in place
@@ -81,6 +85,11 @@ func (w writer) leaf(old *record, v Value) (*record, bool) {
 
 // merge writes the children of v into old, an array or object.
 func (w writer) merge(old *record, v Value) (r *record, changed bool) {
+	if old.isPacked() && v.Kind() == Object {
+		if r, changed, ok := w.overwritePacked(old, v.members()); ok {
+			return r, changed
+		}
+	}
 	r = old
 	for key, value := range v.children() {
 		if r.hasPacked(key, value) {
@@ -100,6 +109,11 @@ func (w writer) merge(old *record, v Value) (r *record, changed bool) {
 // replace makes the children of old, an array or object, equal to those of v. It updates the array
 // flag only if the keys or the kind differ, so that writing an equal value is a no-op.
 func (w writer) replace(old *record, v Value) (*record, bool) {
+	if old.isPacked() && !old.children.array && v.Kind() == Object && v.Len() == old.children.length {
+		if r, changed, ok := w.overwritePacked(old, v.members()); ok {
+			return r, changed
+		}
+	}
 	if old.children.length > 2*v.Len()+maxRecords {
 		r, _ := w.merge(w.keepOnly(old, v), v)
 		return r, true

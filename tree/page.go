@@ -147,6 +147,20 @@ func (p *page) walkFrom(n int, yield func(*record) bool) bool {
 	return p.pages == nil || p.pages[len(p.records)].walkFrom(n, yield)
 }
 
+// walkFromKey is like walk, but skips the records that sort before key.
+func (p *page) walkFromKey(key string, yield func(*record) bool) bool {
+	i, found := p.search(key)
+	if !found && p.pages != nil && !p.pages[i].walkFromKey(key, yield) {
+		return false
+	}
+	for ; i < len(p.records); i++ {
+		if !yield(p.records[i]) || p.pages != nil && !p.pages[i+1].walk(yield) {
+			return false
+		}
+	}
+	return true
+}
+
 // put adds r or replaces the record with the same key. The returned page may exceed maxRecords by
 // one, in which case the caller must split it.
 func (p *page) put(o *owner, r *record) (self *page, added bool) {
@@ -177,12 +191,31 @@ func (p *page) insertLeaf(i int, r *record) {
 		p.prefixes = nil
 		return
 	}
+	p.ownPrefixes().insert(i, len(p.records), r.key)
+	before := p.pending & (1<<i - 1)
+	p.pending = (p.pending-before)<<1 | 1<<i | before
+}
+
+// removeLeaf removes record i from a leaf page. Like insertLeaf, it keeps the search index and the partial
+// sum if it can.
+func (p *page) removeLeaf(i int) {
+	p.subtractEntry(i)
+	p.records = slices.Delete(p.records, i, i+1)
+	outermost := i == 0 || i == len(p.records)
+	if p.prefixes == nil || len(p.records) < minRecords || outermost && len(commonPrefix(p.records)) != int(p.prefixes.length) {
+		p.prefixes = nil
+		return
+	}
+	p.ownPrefixes().remove(i, len(p.records))
+	p.pending = p.pending>>(i+1)<<i | p.pending&(1<<i-1)
+}
+
+// ownPrefixes returns the search index, which it first copies if another page has it too.
+func (p *page) ownPrefixes() *prefixIndex {
 	if !p.ownsPrefixes {
 		p.prefixes, p.ownsPrefixes = new(*p.prefixes), true
 	}
-	p.prefixes.insert(i, len(p.records), r.key)
-	before := p.pending & (1<<i - 1)
-	p.pending = (p.pending-before)<<1 | 1<<i | before
+	return p.prefixes
 }
 
 // split moves the upper half of pages[i], which o must own, to a new right sibling, and the median
@@ -208,7 +241,7 @@ func (p *page) remove(o *owner, key string) *page {
 	i, found := p.search(key)
 	switch {
 	case found && p.pages == nil:
-		p.records, p.prefixes = slices.Delete(p.records, i, i+1), nil
+		p.removeLeaf(i)
 	case found:
 		// Records can be deleted only from leaf pages, so replace this one with its predecessor.
 		p.records[i], p.prefixes = p.pages[i].last(), nil

@@ -30,15 +30,22 @@ const prefixBytes = 7
 // newPrefixIndex builds the search index for a page's records.
 func newPrefixIndex(records []*record) *prefixIndex {
 	h := new(prefixIndex)
-	if first := records[0].key; !isIndex(first) {
-		h.length = uint8(copy(h.common[:], first[:commonPrefixLen(first, records[len(records)-1].key)]))
-	}
+	h.length = uint8(copy(h.common[:], commonPrefix(records)))
 	for i := range uint(maxRecords + 1) {
 		if *h.at(i) = math.MaxUint64; i < uint(len(records)) {
 			*h.at(i) = h.number(records[i].key)
 		}
 	}
 	return h
+}
+
+// commonPrefix returns prefixIndex.common for a page's records.
+func commonPrefix(records []*record) string {
+	first := records[0].key
+	if isIndex(first) {
+		return ""
+	}
+	return first[:min(commonPrefixLen(first, records[len(records)-1].key), len(prefixIndex{}.common))]
 }
 
 // covers reports whether key can be added without changing the common prefix.
@@ -52,6 +59,13 @@ func (h *prefixIndex) insert(i, n int, key string) {
 		*h.at(at) = *h.at(at - 1)
 	}
 	*h.at(uint(i)) = h.number(key)
+}
+
+// remove deletes the key at position i, which leaves n keys.
+func (h *prefixIndex) remove(i, n int) {
+	for at := uint(i); at <= uint(n); at++ {
+		*h.at(at) = *h.at(at + 1)
+	}
 }
 
 // at returns a pointer to the number of record i.

@@ -177,3 +177,28 @@ func TestNewPagesAtAllSizes(t *testing.T) {
 		}
 	}
 }
+
+func TestChildrenFromKeyStartsAtItsPosition(t *testing.T) {
+	for _, n := range []int{0, 5, 40, 5000} {
+		e := New().Edit()
+		for i := range n {
+			must(t, e.Set(Path{indexKey(2 * i)}, Value{}))
+		}
+		root := e.Tree().Root()
+		for from := range 2*n + 1 {
+			next := (from + 1) / 2
+			end := min(next+40, n)
+			for key := range root.ChildrenFromKey(indexKey(from)) {
+				if key != indexKey(2*next) {
+					t.Fatalf("%d children, from %d: got the key %s, want %d", n, from, key, 2*next)
+				}
+				if next++; next == end {
+					break
+				}
+			}
+			if next != end {
+				t.Fatalf("%d children, from %d: stopped at child %d", n, from, next)
+			}
+		}
+	}
+}

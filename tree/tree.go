@@ -16,7 +16,7 @@ func New() *Tree { return newTree(newRoot(), 0) }
 
 // newTree computes the digests and publishes root, which must not be modified afterwards.
 func newTree(root *record, revision uint64) *Tree {
-	var d digester
+	d := digester{buf: make([]byte, 0, 128)}
 	return &Tree{root: root, revision: revision, digest: d.tree(root, revision)}
 }
 
