@@ -101,7 +101,7 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if (version == declaredBackupVersion) != (b.Level() >= DeclareLevel) {
 		return b, fmt.Errorf("%w: the operations are not those of backup version %d", tree.ErrCorrupt, version)
 	}
-	if limit < math.MaxInt64 && restoredMemory(ownModel, b, nil, noSettings, limit) > limit {
+	if limit < math.MaxInt64 && restoredMemory(ownModel, KnownLevel, b, nil, noSettings, limit) > limit {
 		return b, tree.ErrMemory
 	}
 	if err := expectEnd(source); err != nil {
@@ -158,8 +158,9 @@ func leastMemory(section []byte) (memory int64) {
 	for n := e.uvarint(); n > 0 && len(e.rest) > 0; n-- {
 		kind := OperationKind(e.byte())
 		e.skipPath()
-		if kind == OpDeclare {
-			e.skipValue()
+		if kind == OpDeclare || kind == OpExpire {
+			items, _, _ := e.skipValue()
+			memory += max(items-1, 0) * decodedItemBytes // a valid one has a leaf
 			memory += tree.EstimateMemory(1, 0)
 			continue
 		}

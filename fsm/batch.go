@@ -124,7 +124,10 @@ func (b *batch) command(data []byte, index uint64) Answer {
 		b.sessions.tick(b.state.Clock)
 		return b.answer(Answer{})
 	case KindRaise:
-		b.raise(command.Raise)
+		before := b.state.Level
+		if b.raise(command.Raise); before < orderedLevel && b.state.Level >= orderedLevel {
+			b.draft.lifetimes.beginConversion()
+		}
 		return b.answer(Answer{})
 	case KindCheckpoint:
 		b.checkpoint(index, command.Agreed)

@@ -132,6 +132,17 @@ func (d *Draft) reserve(commands int) {
 	d.changes = slices.Grow(d.changes, commands)
 }
 
+// countWrites returns how many journal entries to preallocate for the operations. The limit keeps operations
+// that change nothing from retaining much memory.
+func countWrites(operations []Operation) (n int) {
+	for i := range operations {
+		if !operationKinds[operations[i].Kind].lifetime {
+			n++
+		}
+	}
+	return min(n, 256)
+}
+
 // The journal retains the values of all changes until the state is published, so a large batch is
 // published early, between entries. The commands of one entry can still write far more than their
 // encoded size, so the draft drops the journal at its limit. Watches then diff the trees, as

@@ -161,7 +161,7 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 		return Command{}, fmt.Errorf("%w: command has %d bytes, the limit is %d; split it into several writes", tree.ErrTooLarge, len(data), MaxCommandBytes)
 	}
 	command := Command{Kind: Kind(data[0])}
-	c.decoder = decoder{rest: data[1:]}
+	c.decoder = decoder{rest: data[1:], last: c.last}
 	d := &c.decoder
 	command.Header = d.header()
 	switch command.Kind {

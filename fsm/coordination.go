@@ -72,7 +72,7 @@ func (s State) Coordination(t Transaction) (c Coordination, ok bool) {
 	}
 	if c.Container != nil {
 		container, _ := s.Tree.Get(c.Container)
-		c.Memory = container.Memory() + int64(container.Len())*entryLeaseMemory(c.Container)
+		c.Memory = container.Memory() + int64(container.Len())*s.entryLeaseMemory(c.Container)
 	}
 	return c, ok
 }
@@ -100,14 +100,14 @@ func (s State) CoordinationMemory(perContainer int64) (memory int64) {
 		}
 		parent := record.path[:len(record.path)-1]
 		container, _ := s.Tree.Get(parent)
-		lease := entryLeaseMemory(parent)
+		lease := s.entryLeaseMemory(parent)
 		if container.Memory()+int64(container.Len())*lease > perContainer {
 			continue
 		}
 		entry, exists := container.Child(record.path[len(parent)])
 		if exists && entry.Created() == record.created && s.isRecipeEntry(record.path, entry) {
 			// The entries share the cost of the container, which has a record too.
-			memory += entry.Memory() + lease + lease/int64(container.Len())
+			memory += entry.Memory() + lease + (sizeOfPath(parent).record()+leaseMemory)/int64(container.Len())
 		}
 	}
 	return memory
@@ -126,6 +126,8 @@ func (s State) isRecipeEntry(path tree.Path, item tree.Item) bool {
 const entryKeyBytes = 26
 
 // entryLeaseMemory returns the size of the record and the lease of one entry in container.
-func entryLeaseMemory(container tree.Path) int64 {
-	return recordMemory(encodedPathBytes(container)+entryKeyBytes) + leaseMemory
+func (s State) entryLeaseMemory(container tree.Path) int64 {
+	entry := sizeOfPath(container)
+	entry.bytes += entryKeyBytes
+	return entry.leased(s.Level)
 }

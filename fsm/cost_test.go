@@ -19,11 +19,11 @@ import (
 // driver sends commands of one session to a machine.
 type driver struct {
 	*Machine
-	t                        *testing.T
+	t                        testing.TB
 	index, session, sequence uint64
 }
 
-func newDriver(t *testing.T, level Level) *driver {
+func newDriver(t testing.TB, level Level) *driver {
 	d := &driver{Machine: New(nil), t: t, index: 2}
 	applied(t, d.Machine, commandLog(1, EncodeRaise(level)))
 	d.session = opened(t, d.Machine, 2)
@@ -157,7 +157,7 @@ func TestSweepPausesAndFinishes(t *testing.T) {
 	// Long paths make a few records exhaust the budget.
 	base := slices.Repeat(tree.Path{strings.Repeat("b", tree.MaxKeyBytes)}, 8)
 	const n = minSweepRecords - 1
-	d := newDriver(t, KnownLevel)
+	d := newDriver(t, orderedLevel-1)
 	d.must(write(OpSet, nulls(n), base...))
 	for part := range slices.Chunk(series(n, func(i int) Operation { return write(OpExpire, tree.IntValue(1000), base.Child(strconv.Itoa(i))...) }), 256) {
 		d.must(part...)

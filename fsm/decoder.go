@@ -14,6 +14,8 @@ import (
 type decoder struct {
 	rest []byte
 	err  error
+	// last is the last result of shortPath.
+	last tree.Path
 }
 
 // Errors for malformed input.
@@ -101,7 +103,32 @@ func (d *decoder) header() Header {
 	return Header{Session: d.uvarint(), Sequence: d.uvarint(), Floor: d.uvarint()}
 }
 
+// shortPath reads a valid path whose keys have less than 128 bytes, and otherwise returns nil. It shares equal
+// keys with the last path, because consecutive operations mostly differ in one key.
+func (d *decoder) shortPath() tree.Path {
+	if len(d.rest) == 0 || d.rest[0] == 0 || d.rest[0] > tree.MaxDepth {
+		return nil
+	}
+	path, rest := make(tree.Path, d.rest[0]), d.rest[1:]
+	for i := range path {
+		if len(rest) == 0 || rest[0] >= 0x80 || int(rest[0]) >= len(rest) {
+			return nil
+		}
+		key := rest[1 : 1+rest[0]]
+		if rest = rest[1+len(key):]; i < len(d.last) && d.last[i] == string(key) {
+			path[i] = d.last[i]
+		} else if path[i] = string(key); path[i:i+1].Validate() != nil {
+			return nil
+		}
+	}
+	d.rest, d.last = rest, path
+	return path
+}
+
 func (d *decoder) path() tree.Path {
+	if path := d.shortPath(); path != nil {
+		return path
+	}
 	path, rest, err := tree.ConsumePath(d.rest)
 	if err != nil {
 		d.fail(err)

@@ -45,6 +45,8 @@ type Level uint64
 //	        session IDs are derived from the entry's time;
 //	        a restore keeps the origins of earlier restores;
 //	        KindRevert and KindPrepareRevert;
+//	        lifetime records are ordered by path, and only ticks continue a sweep;
+//	        MaxCost does not stop a short write whose later operations cannot fail;
 //	        OpDeclare, which replaces the recognition of recipes by their shapes
 const KnownLevel Level = 5
 
@@ -115,6 +117,10 @@ const (
 	// timedSessionLevel is the feature level from which a session's ID is higher than the time of the
 	// entry that opens it.
 	timedSessionLevel Level = 5
+	// orderedLevel is the feature level from which the keys of lifetime records are ordered by path.
+	orderedLevel Level = 5
+	// infallibleLevel is the feature level from which Draft.onlyFirstCanFail exempts operations from MaxCost.
+	infallibleLevel Level = 5
 	// RevertLevel is the feature level from which a large revert is prepared in the background.
 	RevertLevel Level = 5
 	// DeclareLevel is the feature level from which recipes declare their paths with [OpDeclare].

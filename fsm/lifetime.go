@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"example.com/gstate/tree"
@@ -18,9 +19,9 @@ import (
 // lifetimeIndex holds the lifetimes of items. It is a tree, so that snapshots and
 // transaction rollbacks take constant time:
 //
-//	of.KEY            a record:
+//	of.KEY            a record, which may be compact; see lifetime_record.go
 //	                    path     the item's path, by tree.AppendPath; absent for
-//	                             a session
+//	                             a session, and if KEY contains the path
 //	                    created  the item's creation revision; for a session, a
 //	                             number unique among its records
 //	                    ttl, due the lease in milliseconds, and its expiry time
@@ -39,15 +40,23 @@ import (
 //	                  {"scan", "from"} and {"key", "keepers"}: deferred scans and detaches
 //	declared          the paths of recipes; see declaration_index.go
 //	last              the last N used
-//	sweep             the record count that triggers the next garbage collection
+//	sweeps, swept     unfinished collections of stale records; see lifetime_sweep.go
+//
+// Below orderedLevel, there is at most one collection, which covers all records:
+//
+//	sweep             the record count that triggers the next collection
 //	sweep-from        the KEY at which an unfinished collection continues
 //	sweep-again       null: another collection must follow the unfinished one
 //
-// KEY is the hash of a path, which may be too long for a key, or "s" and a session
-// ID, which from level 4 on is followed by "-" and a TTL.
+// lifetime_key.go describes KEY. The lists in "beneath" always have hashed keys.
 type lifetimeIndex struct {
 	edit *tree.Edit
 	cost *meter
+	// ordered is false below orderedLevel.
+	ordered bool
+	// scratch takes a copy of each path that is written, so that the original can stay on the stack. The edit
+	// keeps no journal, and so does not retain it.
+	scratch *[4]string
 }
 
 // The top-level keys of the lifetime index, and the fields of a record.
@@ -65,6 +74,8 @@ const (
 // them.
 var atRecords, atBeneath, atEnded = tree.Path{indexRecords}, tree.Path{indexBeneath}, tree.Path{indexEnded}
 
+var atNew, atNext = tree.Path{indexNew}, tree.Path{indexNext}
+
 var atSweepFrom, atSweepAgain = tree.Path{indexSweepFrom}, tree.Path{indexSweepAgain}
 
 // minSweepRecords is the number of records from which a sweep runs whenever the count
@@ -72,34 +83,25 @@ var atSweepFrom, atSweepAgain = tree.Path{indexSweepFrom}, tree.Path{indexSweepA
 // removalLevel, that is how most stale records are collected.
 const minSweepRecords = 1024
 
-// lifetime is a decoded lifetime record.
-type lifetime struct {
-	key     string
-	path    tree.Path
-	created uint64
-	// ttl is 0 if there is no lease. The field due is valid only once the lease has started.
-	ttl, due uint64
-	started  bool
-	// hasOwners reports that the item has owners. The second flag reports that it has
-	// dependents or on-leave operations.
-	hasOwners, hasCascade bool
-	// empty is the mark of OpDeleteWhenEmpty.
-	empty emptyMark
+// itemKey returns the hashed key for the item at path.
+func itemKey(path tree.Path) string {
+	return encodedItemKey(tree.AppendPath(slices.Grow(make([]byte, 0, 128), sizeOfPath(path).encoded()), path))
 }
-
-// itemKey returns the record key for the item at path.
-func itemKey(path tree.Path) string { return encodedItemKey(tree.AppendPath(nil, path)) }
 
 // encodedItemKey is itemKey for a path that tree.AppendPath has encoded.
 func encodedItemKey(path []byte) string {
 	sum := sha256.Sum256(path)
-	return hex.EncodeToString(sum[:])
+	return string(hex.AppendEncode(make([]byte, 0, 2*sha256.Size), sum[:]))
 }
 
 // sessionKey returns the record key for a session.
 func sessionKey(session uint64) string { return sessionPrefix + strconv.FormatUint(session, 10) }
 
-func (l lifetime) isSession() bool { return l.path == nil }
+// records returns the item that has all records.
+func (l lifetimeIndex) records() tree.Item {
+	all, _ := l.edit.Get(atRecords)
+	return all
+}
 
 // get returns the record with the given key and reports whether it exists.
 func (l lifetimeIndex) get(key string) (lifetime, bool) {
@@ -110,58 +112,35 @@ func (l lifetimeIndex) get(key string) (lifetime, bool) {
 	return decodeLifetime(item), true
 }
 
-// decodeLifetime decodes a lifetime record.
-func decodeLifetime(item tree.Item) lifetime {
-	number := func(name string) uint64 {
-		member, _ := item.Child(name)
-		return uint64(member.Value().Int())
+// current returns the record of the item at path with the given creation revision, and reports whether it
+// is stored yet. It first ends any stale record of an earlier item there.
+func (l lifetimeIndex) current(path tree.Path, created uint64) (record lifetime, stored bool) {
+	if record, stored = l.at(path); stored && record.created != created {
+		l.end(record, ReasonKeeper)
+		record, stored = l.at(path)
 	}
-	has := func(name string) bool {
-		_, ok := item.Child(name)
-		return ok
-	}
-	read := lifetime{
-		key: item.Key(), created: number(fieldCreated),
-		ttl: number(fieldTTL), due: number(fieldDue), started: has(fieldDue),
-		hasOwners: has(fieldOwners), hasCascade: has(fieldDependents) || has(fieldOnLeave),
-		empty: emptyMark(number(fieldEmpty)),
-	}
-	if encoded, ok := item.Child(fieldPath); ok {
-		read.path, _, _ = tree.ConsumePath(encoded.Value().Bytes()) // written by tree.AppendPath
-	}
-	return read
+	record.created = created
+	return record, stored
 }
 
-// ofItem returns the record of the item at path with the given creation revision,
-// creating the record if necessary. It first ends any stale record of an earlier
-// item there.
-func (l lifetimeIndex) ofItem(path tree.Path, created uint64) lifetime {
-	l.endStale(path, created)
-	key := itemKey(path)
-	if existing, ok := l.get(key); ok {
-		return existing
+// expand stores a result of current as an object, so that it can get any field.
+func (l lifetimeIndex) expand(record lifetime, stored bool) lifetime {
+	if !stored || record.compact {
+		record.compact = false
+		l.store(record)
 	}
-	l.set(tree.Path{indexRecords, key}, tree.ObjectValue(map[string]tree.Value{
-		fieldPath:    tree.BytesValue(tree.AppendPath(nil, path)),
-		fieldCreated: tree.IntValue(int64(created)),
-	}))
-	made, _ := l.get(key)
-	return made
-}
-
-// endStale ends the record at path if it belongs to an item with a different
-// creation revision.
-func (l lifetimeIndex) endStale(path tree.Path, created uint64) {
-	if old, ok := l.get(itemKey(path)); ok && old.created != created {
-		l.end(old, ReasonKeeper)
-	}
+	return record
 }
 
 // end deletes a record and queues its cascade, if any, for Draft.cascade.
 func (l lifetimeIndex) end(ended lifetime, reason Reason) {
 	l.cost.charge(recordCost + pathCost(ended.path))
-	l.endLease(ended)
-	l.detach(ended)
+	if ended.compact {
+		l.unschedule(ended)
+	} else {
+		l.endLease(ended)
+		l.detach(ended)
+	}
 	if ended.hasCascade {
 		l.queueCascade(ended, reason)
 	}
@@ -169,10 +148,15 @@ func (l lifetimeIndex) end(ended lifetime, reason Reason) {
 }
 
 // prune deletes a record that has no lease, owners, dependents, on-leave
-// operations or mark.
+// operations or mark, and compacts one that has only a lease.
 func (l lifetimeIndex) prune(key string) {
-	if left, ok := l.get(key); ok && left.ttl == 0 && !left.hasOwners && !left.hasCascade && left.empty == unmarked {
+	switch left, ok := l.get(key); {
+	case !ok:
+	case left.ttl == 0 && !left.linked() && left.empty == unmarked:
 		l.remove(tree.Path{indexRecords, key})
+	case left.compactable():
+		left.compact = true
+		l.store(left)
 	}
 }
 
@@ -205,16 +189,19 @@ func (l lifetimeIndex) sweep(alive func(lifetime) bool) {
 }
 
 // set writes a value to the lifetime index.
-func (l lifetimeIndex) set(path tree.Path, value tree.Value) { l.must(l.edit.Set(path, value)) }
+func (l lifetimeIndex) set(path tree.Path, value tree.Value) {
+	l.must(l.edit.Set(append(l.scratch[:0], path...), value))
+}
 
 // remove deletes a path from the lifetime index, if it exists.
-func (l lifetimeIndex) remove(path tree.Path) { l.must(l.edit.Delete(path)) }
+func (l lifetimeIndex) remove(path tree.Path) { l.must(l.edit.Delete(append(l.scratch[:0], path...))) }
 
 // removeFrom deletes key from a list, and deletes the list if it becomes empty.
 func (l lifetimeIndex) removeFrom(list tree.Path, key string) {
-	l.remove(list.Child(key))
-	if item, ok := l.edit.Get(list); ok && item.Len() == 0 {
+	if item, _ := l.edit.Get(list); item.Len() == 0 || item.Len() == 1 && has(item, key) {
 		l.remove(list)
+	} else {
+		l.remove(append(append(l.scratch[:0], list...), key))
 	}
 }
 
@@ -253,14 +240,19 @@ func (d *Draft) itemAt(kind OperationKind, path tree.Path) (tree.Item, error) {
 	return item, nil
 }
 
-// lifetimeOf returns the lifetime record of the item at path, creating the record if necessary.
+// lifetimeOf returns the lifetime record of the item at path, creating or expanding the record if necessary.
 func (d *Draft) lifetimeOf(path tree.Path, item tree.Item) lifetime {
+	return d.lifetimes.expand(d.openLifetime(path, item))
+}
+
+// openLifetime is lifetimeIndex.current for an operation that is about to write the record.
+func (d *Draft) openLifetime(path tree.Path, item tree.Item) (record lifetime, stored bool) {
 	d.cost.charge(recordCost + 4*pathCost(path))
-	of := d.lifetimes.ofItem(path, item.Created())
+	record, stored = d.lifetimes.current(path, item.Created())
 	if item.Created() > d.edit.Revision() {
-		d.newRecords = append(d.newRecords, of)
+		d.newRecords = append(d.newRecords, record)
 	}
-	return of
+	return record, stored
 }
 
 // lifetimeAt returns the lifetime record of the item at path, creating the record if necessary. It

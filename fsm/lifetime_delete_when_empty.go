@@ -53,11 +53,15 @@ func (d *Draft) deleteWhenEmpty(o Operation) error {
 // mark raises the mark of the item at path, and reports whether it was lower.
 func (d *Draft) mark(path tree.Path, item tree.Item, mark emptyMark) bool {
 	d.cost.charge(recordCost + 4*pathCost(path))
-	record := d.lifetimes.ofItem(path, item.Created())
+	record, stored := d.lifetimes.current(path, item.Created())
 	if record.empty >= mark {
 		return false
 	}
-	d.lifetimes.set(tree.Path{indexRecords, record.key, fieldEmpty}, tree.IntValue(int64(mark)))
+	if record.empty = mark; stored && !record.compact {
+		d.lifetimes.set(tree.Path{indexRecords, record.key, fieldEmpty}, tree.IntValue(int64(mark)))
+	} else {
+		d.lifetimes.expand(record, stored)
+	}
 	return true
 }
 
@@ -107,7 +111,7 @@ func (d *Draft) deleteIfMarked(path tree.Path, least emptyMark) bool {
 		return false
 	}
 	d.cost.charge(checkCost + pathCost(path))
-	record, ok := d.lifetimes.get(itemKey(path))
+	record, ok := d.lifetimes.at(path)
 	parent, _ := d.edit.Get(path[:len(path)-1])
 	if !ok || record.created != item.Created() || record.empty < least || parent.Kind() != tree.Object {
 		return false
@@ -122,7 +126,6 @@ func (d *Draft) deleteIfMarked(path tree.Path, least emptyMark) bool {
 
 // DeletedWhenEmpty reports whether the item at path has the mark of [OpDeleteWhenEmpty].
 func (s State) DeletedWhenEmpty(path tree.Path) bool {
-	item, _ := s.Lives.Get(tree.Path{indexRecords, itemKey(path)})
-	record := decodeLifetime(item)
+	record := decodeLifetime(s.recordAt(path))
 	return record.empty == markedObject && s.alive(record)
 }

@@ -23,8 +23,7 @@ import (
 // up to roundedTTLBits significant bits, which adds at most an eighth to a TTL.
 const maxExactTTLs, roundedTTLBits = 64, 4
 
-// sessionPrefix starts the key of a session's lifetime record. Item keys are
-// hexadecimal, so they cannot collide with it.
+// sessionPrefix starts the key of a session's lifetime record. See lifetime_key.go.
 const sessionPrefix = "s"
 
 // makeEphemeral makes the command's session an owner of the item, replacing any

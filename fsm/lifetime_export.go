@@ -23,6 +23,7 @@ func (k OperationKind) allowedInBackup() bool {
 func (s State) Lasting() []Operation {
 	var lifetimeOps, deletes []Operation
 	all, _ := s.Lives.Get(atRecords)
+	lifetimeOps = slices.Grow(lifetimeOps, all.Len())
 	for _, item := range all.Children() {
 		held := decodeLifetime(item)
 		if held.isSession() || !s.alive(held) {

@@ -29,26 +29,36 @@ const maxExpiriesPerTick = 1024
 
 // grantLease gives a record a new lease, replacing any existing one.
 func (l lifetimeIndex) grantLease(to lifetime, ttl uint64) {
-	l.endLease(to)
-	l.set(tree.Path{indexRecords, to.key, fieldTTL}, tree.IntValue(int64(ttl)))
+	if l.ordered {
+		l.unschedule(to)
+		to.ttl, to.due = ttl, 0
+		l.storeLease(to)
+	} else {
+		l.endLease(to)
+		l.set(tree.Path{indexRecords, to.key, fieldTTL}, tree.IntValue(int64(ttl)))
+	}
 	l.set(tree.Path{indexNew, to.key}, tree.NullValue())
 }
 
-// endLease removes a record's lease, if it has one.
+// endLease removes a record's lease, if it has one. The caller must delete a compact record.
 func (l lifetimeIndex) endLease(of lifetime) {
-	held, _ := l.get(of.key)
-	if held.ttl == 0 {
-		return
+	record, _ := l.records().Child(of.key)
+	if held := decodeFields(record); held.ttl > 0 {
+		l.remove(tree.Path{indexRecords, of.key, fieldTTL})
+		l.remove(tree.Path{indexRecords, of.key, fieldDue})
+		l.unschedule(held)
 	}
-	at := tree.Path{indexRecords, held.key}
-	l.remove(at.Child(fieldTTL))
-	if held.started {
-		l.remove(at.Child(fieldDue))
+}
+
+// unschedule removes a record's lease, if it has one, from its list.
+func (l lifetimeIndex) unschedule(held lifetime) {
+	if held.started() {
 		l.removeFrom(dueAt(held.due), held.key)
-		return
+	} else if _, ticked := l.edit.Get(tree.Path{indexNext, held.key}); ticked {
+		l.remove(tree.Path{indexNext, held.key})
+	} else if held.ttl > 0 {
+		l.remove(tree.Path{indexNew, held.key})
 	}
-	l.remove(tree.Path{indexNew, held.key})
-	l.remove(tree.Path{indexNext, held.key})
 }
 
 // dueAt returns the location of the list of leases that expire at the given time.
@@ -58,6 +68,37 @@ func dueAt(due uint64) tree.Path { return tree.Path{indexDue, strconv.FormatUint
 // start at the next. The expiry time gets 1 ms extra because the clock is truncated to whole
 // milliseconds. Leases beyond the cleanup budget wait for a later tick, which only lengthens them.
 func (l lifetimeIndex) startLeases(now uint64) {
+	if !l.ordered {
+		l.startHashedLeases(now)
+		return
+	}
+	waiting, _ := l.edit.Get(atNext) // the loop does not modify this list
+	started, ttl, list := 0, uint64(0), ""
+	for key := range waiting.Children() {
+		if l.cost.paused() {
+			for _, key := range l.first(atNext, started) {
+				l.remove(tree.Path{indexNext, key})
+			}
+			return
+		}
+		l.cost.charge(recordCost + int64(len(key))*byteCost)
+		record, _ := l.records().Child(key)
+		granted := decodeFields(record)
+		granted.due = now + 1 + granted.ttl
+		l.storeLease(granted)
+		if started++; granted.ttl != ttl {
+			ttl, list = granted.ttl, strconv.FormatUint(granted.due, 10)
+		}
+		l.set(tree.Path{indexDue, list, granted.key}, tree.NullValue())
+	}
+	l.remove(atNext)
+	if granted, _ := l.edit.Get(atNew); granted.Len() > 0 {
+		l.must(l.edit.Move(atNew, atNext))
+	}
+}
+
+// startHashedLeases is startLeases below orderedLevel.
+func (l lifetimeIndex) startHashedLeases(now uint64) {
 	limit := math.MaxInt
 	if l.cost.enforced {
 		limit = maxCleanup / recordCost
@@ -137,7 +178,7 @@ func dueLists(all tree.Item) iter.Seq2[uint64, tree.Item] {
 // expired, or if follow-up work is queued. If nothing depends on the clock, ok is
 // false.
 func (s State) NextTick() (wait uint64, ok bool) {
-	for _, list := range []string{indexNew, indexNext, indexEnded} {
+	for _, list := range []string{indexNew, indexNext, indexEnded, indexSweeps} {
 		if waiting, _ := s.Lives.Get(tree.Path{list}); waiting.Len() > 0 {
 			return 0, true
 		}
@@ -163,11 +204,11 @@ func (s State) LeaseRuns() bool {
 // ok is false.
 func (s State) Lease(path tree.Path) (left uint64, ok bool) {
 	item, exists := s.Tree.Get(path)
-	held, found := s.Lives.Get(tree.Path{indexRecords, itemKey(path)})
-	if !exists || !found || item.Created() != decodeLifetime(held).created {
+	held := decodeFields(s.recordAt(path))
+	if !exists || item.Created() != held.created {
 		return 0, false
 	}
-	return decodeLifetime(held).remaining(s.Clock)
+	return held.remaining(s.Clock)
 }
 
 // SessionLease returns the remaining time of a session's shortest lease, in milliseconds on
@@ -199,7 +240,7 @@ func (s State) session(session uint64) (shortest lifetime) {
 
 // remaining returns the remaining time of the lease and reports whether there is a lease.
 func (l lifetime) remaining(now uint64) (left uint64, ok bool) {
-	if !l.started {
+	if !l.started() {
 		return l.ttl, l.ttl > 0
 	}
 	return min(l.ttl, l.due-min(l.due, now)), true
@@ -227,6 +268,7 @@ func (d *Draft) tick(now uint64) {
 			d.lifetimes.end(first, ReasonKeeper)
 		}
 	}
+	d.continueSweeps()
 	d.cost.phase()
 	d.cascade()
 	d.finishChange()
@@ -247,11 +289,16 @@ func (d *Draft) expire(over lifetime) {
 
 // setLease applies OpExpire.
 func (d *Draft) setLease(o Operation) error {
-	holder, err := d.lifetimeAt(o.Kind, o.Path)
-	if err == nil {
-		d.lifetimes.grantLease(holder, uint64(o.Value.Int()))
+	item, err := d.itemAt(o.Kind, o.Path)
+	if err != nil {
+		return err
 	}
-	return err
+	holder, stored := d.openLifetime(o.Path, item)
+	if holder.compact = holder.compactable(); !holder.compact {
+		d.lifetimes.expand(holder, stored)
+	}
+	d.lifetimes.grantLease(holder, uint64(o.Value.Int()))
+	return nil
 }
 
 // persist applies OpPersist.

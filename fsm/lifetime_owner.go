@@ -24,14 +24,18 @@ func (d *Draft) keepWhile(o Operation) error {
 	}
 	// A removed item may have left a stale record at either path, and ending it can
 	// delete the other path's record. End both before using either.
-	d.lifetimes.endStale(o.Path, dependent.Created())
-	d.lifetimes.endStale(o.Keeper, owner.Created())
+	d.lifetimes.current(o.Path, dependent.Created())
+	d.lifetimes.current(o.Keeper, owner.Created())
 	d.lifetimes.addOwner(d.lifetimeOf(o.Path, dependent), d.lifetimeOf(o.Keeper, owner))
 	return nil
 }
 
 // addOwner records that the first item depends on the second, its owner.
 func (l lifetimeIndex) addOwner(dependent, owner lifetime) {
+	if dependent.hasOwners && orderedRange.contains(owner.key) {
+		// The new owner replaces an earlier item at its path, whose record may have been hashed.
+		l.remove(tree.Path{indexRecords, dependent.key, fieldOwners, itemKey(owner.path)})
+	}
 	l.set(tree.Path{indexRecords, dependent.key, fieldOwners, owner.key}, tree.IntValue(int64(owner.created)))
 	l.set(tree.Path{indexRecords, owner.key, fieldDependents, dependent.key}, tree.IntValue(int64(dependent.created)))
 	if !owner.hasCascade {
@@ -180,6 +184,9 @@ func (d *Draft) endRemovedByMerge(path tree.Path, value tree.Value) {
 // endRemovedBeneath ends the lifetime of every indexed item at or below path that no
 // longer exists, as far as the cleanup budget allows.
 func (d *Draft) endRemovedBeneath(path tree.Path) {
+	if indexed, _ := d.lifetimes.edit.Get(atBeneath); indexed.Len() == 0 {
+		return
+	}
 	if d.cost.enforced {
 		defer d.cost.restoreMode(d.cost.enterCleanup())
 		d.scanOrQueue(beneath(path))
@@ -195,8 +202,8 @@ func (d *Draft) endRemovedBeneath(path tree.Path) {
 // Owners reports whether the item at path belongs to a session, as after OpEphemeral, and
 // whether it belongs to another item, as after OpKeepWhile.
 func (s State) Owners(path tree.Path) (session, item bool) {
-	held, found := s.Lives.Get(tree.Path{indexRecords, itemKey(path)})
-	if !found || !s.alive(decodeLifetime(held)) {
+	held := s.recordAt(path)
+	if !held.Exists() || !s.alive(decodeLifetime(held)) {
 		return false, false
 	}
 	owners, _ := held.Child(fieldOwners)

@@ -9,10 +9,9 @@ import (
 )
 
 // Removing an item must also free its lifetime record, or a full cluster would stay full after its
-// data is gone. Records are keyed by the hash of their path, so those of a subtree cannot be listed.
-// Instead, each operation looks up the items that it is about to remove, and the change ends their
-// records when it finishes. If there are too many such items, the change starts a sweep over all
-// records, which ticks continue.
+// data is gone. Each operation looks up the items that it is about to remove, and the change ends their
+// records when it finishes. If there are too many such items, the change starts a sweep, which ticks
+// continue. That sweep covers the removed subtree, or all records below orderedLevel.
 
 // fewRemoved is the size up to which a removed subtree is looked up even if a sweep has fewer records
 // to visit, because a sweep also writes to the index.
@@ -28,7 +27,11 @@ type removedItems struct {
 	// cost is what the lookups have cost. They have a budget of their own, so that they never
 	// delay a cascade.
 	cost int64
-	// untracked reports that keys is incomplete.
+	// subtrees lists the removed items whose descendants are not in keys.
+	subtrees []removedSubtree
+	// widened reports that one of them stands for several removals, because the budget was spent.
+	widened bool
+	// untracked reports that keys and subtrees are incomplete.
 	untracked bool
 	// temporary lists the temporary items among keys. If that is incomplete, records has all lifetime records
 	// from before the removal.
@@ -47,19 +50,21 @@ type removedItems struct {
 }
 
 func (r *removedItems) reset() {
-	*r = removedItems{tracked: r.tracked, path: r.path, encoded: r.encoded}
+	*r = removedItems{tracked: r.tracked, keys: r.keys[:0], temporary: r.temporary[:0], path: r.path, encoded: r.encoded}
 }
 
-// extensible returns a copy of path with capacity for any descendant. It is valid until the next call.
+// extensible returns a copy of path with capacity for most descendants. It is valid until the next call.
 func (r *removedItems) extensible(path tree.Path) tree.Path {
-	r.path = append(slices.Grow(r.path[:0], tree.MaxDepth), path...)
+	r.path = append(slices.Grow(r.path[:0], len(path)+4), path...)
 	return r.path
 }
 
-// spend charges for one lookup, and reports whether the tracking continues.
-func (r *removedItems) spend(cost int64) bool {
+// spendOnLookup charges for one lookup, and reports whether the tracking continues. From orderedLevel on it
+// always does, because noteSubtree takes over.
+func (d *Draft) spendOnLookup(cost int64) bool {
+	r := &d.removed
 	r.cost += cost
-	r.untracked = r.untracked || r.cost > maxCleanup
+	r.untracked = r.untracked || r.cost > maxCleanup && !d.lifetimes.ordered
 	return !r.untracked
 }
 
@@ -119,8 +124,11 @@ func (d *Draft) noteMerged(path tree.Path, item tree.Item, v tree.Value) {
 // noteReplaced tracks the descendants of item that replacing its content with v removes. If from is
 // not 0, both are arrays, and v replaces the elements from that index on.
 func (d *Draft) noteReplaced(path tree.Path, item tree.Item, from int, v tree.Value) {
+	if from == 0 && len(path) > 0 && item.Count() > fewRemoved && v.Len() < item.Len()/2 && d.noteSubtree(path, item) {
+		return
+	}
 	for key, child := range item.ChildrenFrom(from) {
-		if !d.removed.spend(lookupCost) {
+		if !d.spendOnLookup(lookupCost) {
 			return
 		}
 		name := key
@@ -138,22 +146,36 @@ func (d *Draft) noteReplaced(path tree.Path, item tree.Item, from int, v tree.Va
 
 // noteRemoved tracks item and its descendants.
 func (d *Draft) noteRemoved(path tree.Path, item tree.Item) {
-	records, _ := d.lifetimes.edit.Get(atRecords)
+	if d.noteSubtree(path, item) {
+		return
+	}
+	records := d.lifetimes.records()
 	cursors, _ := d.settings.Get(tree.Path{settingCursors})
 	if item.Count() > max(records.Len()+cursors.Len(), fewRemoved) {
 		d.removed.untracked = true
 	}
-	if !d.removed.spend(checkCost + pathCost(path)) {
+	if !d.spendOnLookup(checkCost + pathCost(path)) {
 		return
 	}
-	d.removed.encoded = tree.AppendPath(d.removed.encoded[:0], path)
-	key := encodedItemKey(d.removed.encoded)
-	record, hasRecord := records.Child(key)
-	if isTemporary(records, record) {
-		d.removed.temporary = append(d.removed.temporary, decodeLifetime(record))
+	var key, hashed string
+	var record tree.Item
+	if !d.lifetimes.ordered || d.manyCursors() {
+		d.removed.encoded = tree.AppendPath(d.removed.encoded[:0], path)
+		hashed = encodedItemKey(d.removed.encoded)
 	}
-	if _, isCursor := cursors.Child(key); hasRecord || isCursor {
+	if key = hashed; d.lifetimes.ordered {
+		key, record = findRecord(records, path, true)
+	} else {
+		record, _ = records.Child(key)
+	}
+	if isTemporary(records, record) && decodeFields(record).created == item.Created() {
+		d.removed.temporary = append(d.removed.temporary, lifetime{path: slices.Clone(path), created: item.Created()})
+	}
+	if record.Exists() {
 		d.removed.keys = append(d.removed.keys, key)
+	}
+	if has(cursors, hashed) && (!record.Exists() || key != hashed) {
+		d.removed.keys = append(d.removed.keys, hashed)
 	}
 	for name, child := range item.Children() {
 		if d.noteRemoved(append(path, name), child); d.removed.untracked {
@@ -165,17 +187,16 @@ func (d *Draft) noteRemoved(path tree.Path, item tree.Item) {
 // collectRemoved ends the records of the items that the current change has removed, and leaves to a
 // sweep what exceeds one cleanup budget.
 func (d *Draft) collectRemoved() {
-	if len(d.removed.keys) > 0 {
+	keys, ordered := d.removed.keys, d.lifetimes.ordered
+	if len(keys) > 0 || len(d.removed.subtrees) > 0 {
 		d.cost.phase()
 	}
 	manyCursors := d.removed.tracked && d.manyCursors()
-	for _, key := range d.removed.keys {
-		if d.removed.untracked = d.removed.untracked || d.cost.paused(); d.removed.untracked {
-			break
-		}
-		// A record with a cascade is ended in the order of the queue, by a scan.
+	for ; len(keys) > 0 && !d.removed.untracked && !d.cost.paused(); keys = keys[1:] {
+		// Below orderedLevel, a record with a cascade is left to the scan that is queued for it.
+		key := keys[0]
 		record, ok := d.lifetimes.get(key)
-		if d.cost.charge(checkCost + pathCost(record.path)); ok && !record.hasCascade && !d.alive(record) {
+		if d.cost.charge(checkCost + pathCost(record.path)); ok && (ordered || !record.hasCascade) && !d.alive(record) {
 			d.lifetimes.end(record, ReasonKeeper)
 		}
 		at := tree.Path{settingCursors, key}
@@ -185,13 +206,15 @@ func (d *Draft) collectRemoved() {
 			}
 		}
 	}
-	if d.removed.untracked {
+	if ordered {
+		d.sweepRemoved(keys)
+	} else if d.removed.untracked || len(keys) > 0 {
 		d.requestSweep()
 	}
 	d.removed.reset()
 }
 
-// requestSweep starts a sweep, and drops the cursors of removed items if there are many. An
+// requestSweep starts a sweep below orderedLevel, and drops the cursors of removed items if there are many. An
 // unfinished sweep is not restarted, because it might then never reach the last records.
 func (d *Draft) requestSweep() {
 	if d.manyCursors() {

@@ -67,7 +67,7 @@ func (d *Draft) resumeScan(at tree.Path, queued tree.Item) {
 	}
 }
 
-// sweep collects the records of removed items, continuing an unfinished pass.
+// sweep collects the records of removed items below orderedLevel, continuing an unfinished pass.
 func (d *Draft) sweep() {
 	if !d.cost.enforced {
 		d.lifetimes.sweep(d.alive)

@@ -39,16 +39,29 @@ func (s State) measureImplied() (m impliedMemory) {
 // dueFieldMemory is the exact memory of the field that a record gets when its lease starts.
 var dueFieldMemory = tree.EstimateMemory(1, len(fieldDue)+8)
 
+// orderedScheduleMemory is for a lease's entry in a list from orderedLevel on. A lease with a list of its own takes
+// twice as much, which the estimate of its record covers.
+const orderedScheduleMemory = 128
+
+// listedLeaseMemory returns the memory of a lease beside its record, before and after it starts.
+func listedLeaseMemory(level Level) (waiting, running int64) {
+	if level >= orderedLevel {
+		return orderedScheduleMemory, orderedScheduleMemory
+	}
+	return dueFieldMemory + scheduleMemory, scheduleMemory
+}
+
 // indexMemory returns the memory of the lifetime index, given its root. A lease counts the same
 // before and after it starts, and whether or not it shares its expiry time or is packed.
-func indexMemory(root tree.Item) (memory int64) {
+func indexMemory(root tree.Item, level Level) (memory int64) {
+	waiting, running := listedLeaseMemory(level)
 	for name, list := range root.Children() {
 		switch name {
-		case indexStaged, indexKeys:
+		case indexStaged, indexKeys, indexSweeps, indexSwept:
 		case indexNew, indexNext:
-			memory += int64(list.Len()) * (dueFieldMemory + scheduleMemory)
+			memory += int64(list.Len()) * waiting
 		case indexDue:
-			memory += int64(list.Count()-list.Len()) * scheduleMemory
+			memory += int64(list.Count()-list.Len()) * running
 		default:
 			memory += list.UnpackedMemory()
 		}
@@ -69,25 +82,26 @@ func rulesMemory(settings *tree.Tree) int64 {
 // parsedQuotaMemory returns the memory of a quota beside its entry in the settings.
 func parsedQuotaMemory(path tree.Path) int64 { return sizeOfPath(path).parsedQuota() }
 
-// garbageSample is the number of records that State.Garbage examines. Their keys are hashes, so the
-// first ones are a random sample.
+// garbageSample is the number of records that State.Garbage examines, at even intervals.
 const garbageSample = 8192
 
 // Garbage estimates the part of [State.Memory] that belongs to the lifetimes of removed items. From
 // feature level 4 on it is freed within a few ticks. It takes a bounded time.
 func (s State) Garbage() int64 {
 	all, _ := s.Lives.Get(atRecords)
-	sampled, stale := int64(0), int64(0)
-	for _, item := range all.Children() {
+	sampled, stale := int64(min(all.Len(), garbageSample)), int64(0)
+	_, listed := listedLeaseMemory(s.Level)
+	for i := range sampled {
+		var item tree.Item
+		for _, item = range all.ChildrenFrom(int(i * int64(all.Len()) / sampled)) {
+			break
+		}
 		if record := decodeLifetime(item); !record.isSession() && !s.alive(record) {
 			owners, _ := item.Child(fieldOwners)
 			stale += item.UnpackedMemory() + int64(owners.Len())*tree.EstimateMemory(1, len(record.key)) // in their lists
 			if record.ttl > 0 {
-				stale += scheduleMemory
+				stale += listed
 			}
-		}
-		if sampled++; sampled == garbageSample {
-			break
 		}
 	}
 	return stale * int64(all.Len()) / max(sampled, 1)
@@ -102,16 +116,16 @@ func (b Backup) Memory() int64 { return ownModel.Backup(b) }
 // result above limit.
 func (s State) RestoredMemory(b Backup, limit int64) int64 { return ownModel.Restored(s, b, limit) }
 
-// restoredMemory builds the lifetimes of a restored state and returns its memory, or any result above
+// restoredMemory builds the lifetimes of a restored state at a level and returns its memory, or any result above
 // limit. It neither removes ephemeral items nor runs on-leave operations, which can only free memory.
-func restoredMemory(m MemoryModel, b Backup, held []portableLifetime, settings *tree.Tree, limit int64) int64 {
-	s := State{Tree: b.Tree, Lives: tree.New(), Settings: settings, Level: KnownLevel}
+func restoredMemory(m MemoryModel, level Level, b Backup, held []portableLifetime, settings *tree.Tree, limit int64) int64 {
+	s := State{Tree: b.Tree, Lives: tree.New(), Settings: settings, Level: min(max(level, removalLevel), KnownLevel)}
 	s.implied = s.measureImplied()
 	d := s.draft()
 	d.reapplyLifetimes(held)
 	memory := func() int64 {
 		index, _ := d.lifetimes.edit.Get(nil)
-		return m.item(b.Tree.Root()) + indexMemory(index) + rulesMemory(d.settings) + d.implied.onLeave + d.implied.quotas
+		return m.item(b.Tree.Root()) + indexMemory(index, s.Level) + rulesMemory(d.settings) + d.implied.onLeave + d.implied.quotas
 	}
 	for _, o := range b.Lives {
 		if o.Kind == OpDelete {

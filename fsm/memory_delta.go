@@ -263,9 +263,9 @@ func (m *missingParts) add(memory int64, present bool) {
 // record adds the lifetime record of the item at path, and returns the present one. If cascade is
 // true, it also adds the record's entries in the "beneath" index.
 func (m *missingParts) record(s State, path tree.Path, cascade bool) tree.Item {
-	record, exists := s.Lives.Get(tree.Path{indexRecords, itemKey(path)})
+	record := s.recordAt(path)
 	size := sizeOfPath(path)
-	m.add(size.record(), exists)
+	m.add(size.record(), record.Len() > 0) // expanding a compact record adds no more than a new one
 	if cascade {
 		m.add(size.cascade(), has(record, fieldDependents) || has(record, fieldOnLeave))
 	}
@@ -284,15 +284,19 @@ func (p *growthPass) missing(o Operation, price int64) int64 {
 	s := p.state
 	switch o.Kind {
 	case OpExpire:
-		record := m.record(s, o.Path, false)
-		m.add(leaseMemory, has(record, fieldTTL))
+		if record := s.recordAt(o.Path); record.Exists() {
+			m.add(leaseMemory, hasLease(record))
+		} else {
+			m.add(sizeOfPath(o.Path).leased(s.Level), false)
+		}
 	case OpEphemeral:
 		owners, _ := m.record(s, o.Path, false).Child(fieldOwners)
-		m.add(sessionOwnerMemory, owners.Position(sessionPrefix) < owners.Len()) // session keys sort after all item keys
+		m.add(sessionOwnerMemory+sizeOfPath(o.Path).longKey(), owners.Position(sessionPrefix) < owners.Len()) // session keys sort after all item keys
 	case OpKeepWhile:
-		owners, _ := m.record(s, o.Path, false).Child(fieldOwners)
-		dependents, _ := m.record(s, o.Keeper, true).Child(fieldDependents)
-		m.add(ownerMemory, has(owners, itemKey(o.Keeper)) && has(dependents, itemKey(o.Path)))
+		dependent, owner := m.record(s, o.Path, false), m.record(s, o.Keeper, true)
+		owners, _ := dependent.Child(fieldOwners)
+		dependents, _ := owner.Child(fieldDependents)
+		m.add(sizeOfPath(o.Path).link(sizeOfPath(o.Keeper)), has(owners, owner.Key()) && has(dependents, dependent.Key()))
 	case OpDeleteWhenEmpty:
 		for n := len(o.Path); n > 0 && n >= len(o.Path)-maxMarkedParents; n-- {
 			// A parent is marked only if the same change creates it, possibly after removing it.

@@ -15,6 +15,8 @@ import (
 //	0 to 3   Every item has its own record; see [tree.Item.UnpackedMemory].
 //	4        Small objects and arrays of leaves are packed.
 //
+// The memory of lifetimes depends on the feature level of the state instead, which determines their layout.
+//
 // A release knows the models of all earlier ones, and they never change. A release that changes an
 // estimate must therefore have a new KnownLevel, and keep the former estimate for the former level.
 // A level above KnownLevel has the model of this release.
@@ -36,7 +38,7 @@ func (m MemoryModel) item(item tree.Item) int64 {
 
 // State is like [State.Memory], for a member of the release.
 func (m MemoryModel) State(s State) int64 {
-	return m.item(s.Tree.Root()) + indexMemory(s.Lives.Root()) + rulesMemory(s.Settings) + s.implied.onLeave + s.implied.quotas
+	return m.item(s.Tree.Root()) + indexMemory(s.Lives.Root(), s.Level) + rulesMemory(s.Settings) + s.implied.onLeave + s.implied.quotas
 }
 
 // Counted returns the size that a leader of the release compares with its memory limit, in constant
@@ -71,7 +73,7 @@ func (m MemoryModel) Delta(s State, t Transaction) MemoryDelta {
 
 // Backup is like [Backup.Memory], for a member of the release.
 func (m MemoryModel) Backup(b Backup) int64 {
-	return restoredMemory(m, b, nil, noSettings, math.MaxInt64)
+	return restoredMemory(m, Level(m), b, nil, noSettings, math.MaxInt64)
 }
 
 // Restored is like [State.RestoredMemory], for a member of the release.
@@ -81,5 +83,5 @@ func (m MemoryModel) Restored(s State, b Backup, limit int64) int64 {
 		b.Lives = slices.Clone(b.Lives)
 		b, held = s.preserveInto(b)
 	}
-	return restoredMemory(m, b, held, s.Settings, limit)
+	return restoredMemory(m, s.Level, b, held, s.Settings, limit)
 }

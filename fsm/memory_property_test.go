@@ -85,7 +85,13 @@ func (w memoryWorkload) transaction() Transaction {
 
 // uncharged returns the memory that admission ignores: the top-level keys of the internal trees.
 func uncharged(s State) int64 {
-	return int64(s.Lives.Root().Len()+s.Settings.Root().Len()) * fieldMemory
+	keys := s.Settings.Root().Len()
+	for name := range s.Lives.Root().Children() {
+		if !slices.Contains([]string{indexNew, indexNext, indexSweeps, indexSwept}, name) { // these come and go, and never count
+			keys++
+		}
+	}
+	return int64(keys) * fieldMemory
 }
 
 // Transactions are estimated in groups against one state, as those in flight are, and then applied in
@@ -95,8 +101,8 @@ func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
 	const rounding = 32
 	succeeded := map[OperationKind]bool{}
 	for seed := range uint64(tier.Pick(6, 200)) {
-		w, d := memoryWorkload{rand.New(rand.NewPCG(seed, 1))}, newDriver(t, 3+Level(seed%2))
-		model := []MemoryModel{ownModel, 3, 4}[seed/2%3]
+		w, d := memoryWorkload{rand.New(rand.NewPCG(seed, 1))}, newDriver(t, 3+Level(seed%3))
+		model := []MemoryModel{ownModel, 3, 4}[(seed+seed/3+1)%3]
 		apply := func(command []byte) (Answer, int64) {
 			before := d.State()
 			d.index++
@@ -148,8 +154,8 @@ func checkCopies(t *testing.T, d *driver) {
 	s := d.State()
 	replica := &driver{Machine: restored(t, persist(t, d.Machine)), t: t, index: d.index, session: d.session, sequence: d.sequence}
 	backup := Backup{Tree: s.Tree, Lives: s.Lasting()}
-	if replica.State().Memory() != s.Memory() || backup.Memory() > s.Memory()+fieldMemory {
-		t.Fatalf("the state has %d bytes, its snapshot %d and its backup %d", s.Memory(), replica.State().Memory(), backup.Memory())
+	if replica.State().Memory() != s.Memory() || MemoryModel(max(s.Level, 4)).Backup(backup) > s.Memory()+fieldMemory {
+		t.Fatalf("the state has %d bytes, its snapshot %d and its backup %d", s.Memory(), replica.State().Memory(), MemoryModel(max(s.Level, 4)).Backup(backup))
 	}
 	for _, b := range []Backup{backup, {Tree: tree.New()}} {
 		var encoded strings.Builder

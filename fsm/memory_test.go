@@ -247,7 +247,7 @@ func TestStoredResultsAreNoLargerThanTheirCommands(t *testing.T) {
 // docs/limits.md sizes a node for a million such sessions.
 func TestMemoryOfALoginSessionIsAsDocumented(t *testing.T) {
 	const sessions = 1000
-	for want, lease := range map[int64][]Operation{340: nil, 2000: {day()}} {
+	for want, lease := range map[int64][]Operation{340: nil, 770: {day()}} {
 		d := newDriver(t, KnownLevel)
 		var operations []Operation
 		for i := range sessions {

@@ -22,9 +22,9 @@ func price(kind OperationKind, size operationSize) int64 {
 	case OpExpire:
 		return path.record() + leaseMemory
 	case OpEphemeral:
-		return path.record() + sessionOwnerMemory
+		return path.record() + path.longKey() + sessionOwnerMemory
 	case OpKeepWhile:
-		return path.record() + size.owner.record() + size.owner.cascade() + ownerMemory
+		return path.record() + size.owner.record() + size.owner.cascade() + path.link(size.owner)
 	case OpDeleteWhenEmpty:
 		return (1 + min(max(path.keys-1, 0), maxMarkedParents)) * (path.record() + fieldMemory)
 	case OpOnLeave:
@@ -121,10 +121,30 @@ func (p pathSize) encoded() int { return 1 + 2*int(p.keys) + p.bytes }
 func (p pathSize) items() int64 { return tree.EstimateMemory(max(int(p.keys)-1, 0), p.bytes+1) }
 
 // record returns the memory of an empty lifetime record for the path.
-func (p pathSize) record() int64 { return recordMemory(p.encoded()) }
+func (p pathSize) record() int64 { return recordMemory(p.encoded()) + p.longKey() }
+
+// longKey returns what an entry with the ordered key of the path takes beyond keyedEntryMemory.
+func (p pathSize) longKey() int64 {
+	bytes := p.encoded()
+	if bytes > maxPlainKey {
+		bytes = maxRecordKey
+	}
+	return max(tree.EstimateMemory(1, bytes+9)-keyedEntryMemory, 0) // with a number, and a byte for rounding
+}
+
+// link returns the memory of the entries that link the item at the path and its owner.
+func (p pathSize) link(owner pathSize) int64 { return ownerMemory + p.longKey() + owner.longKey() }
+
+// leased returns the memory of a record that has only a lease, at the given feature level.
+func (p pathSize) leased(level Level) int64 {
+	if level >= orderedLevel && p.encoded() <= maxPlainKey {
+		return tree.EstimateMemory(1, p.encoded()+compactBytes) + orderedScheduleMemory
+	}
+	return p.record() + leaseMemory
+}
 
 // cascade returns the memory of the path's entries in the "beneath" index.
-func (p pathSize) cascade() int64 { return 2 * (p.keys + 1) * keyedEntryMemory }
+func (p pathSize) cascade() int64 { return (p.keys + 1) * (2*keyedEntryMemory + p.longKey()) }
 
 // quota returns the memory of a quota on the path, without its limits.
 func (p pathSize) quota() int64 { return p.record() + p.parsedQuota() }
@@ -139,6 +159,3 @@ func (p pathSize) cursor() int64 { return keyedEntryMemory + tree.EstimateMemory
 func recordMemory(pathBytes int) int64 {
 	return keyedEntryMemory + 2*fieldMemory + tree.EstimateMemory(0, pathBytes)
 }
-
-// encodedPathBytes is pathSize.encoded for a decoded path.
-func encodedPathBytes(path tree.Path) int { return sizeOfPath(path).encoded() }

@@ -245,7 +245,7 @@ func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 	}
 	records, _ := d.lifetimes.edit.Mark().Get(atRecords)
 	declared, _ := d.lifetimes.edit.Mark().Get(atDeclared)
-	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded, indexDeclared} {
+	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded, indexDeclared, indexSweeps} {
 		d.lifetimes.remove(tree.Path{branch})
 	}
 	d.implied.onLeave = 0

@@ -61,7 +61,7 @@ func (s State) preserveInto(b Backup) (Backup, []portableLifetime) {
 			continue
 		case inBackup && saved.Created() == h.created:
 			if h.remaining > 0 {
-				h.remaining = max(h.remaining, leases[h.key])
+				h.remaining = max(h.remaining, leases[itemKey(h.path)])
 			}
 		default:
 			if !s.copyItem(edit, h.path) {

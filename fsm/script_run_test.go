@@ -218,7 +218,7 @@ func (r *scriptRun) describeLeases() string {
 			continue
 		}
 		left, ok := state.Lease(held.path)
-		lines = append(lines, fmt.Sprintf("\n%v: %d of %d left, held: %v, begun: %v", held.path, left, held.ttl, ok, held.started))
+		lines = append(lines, fmt.Sprintf("\n%v: %d of %d left, held: %v, begun: %v", held.path, left, held.ttl, ok, held.started()))
 	}
 	for name, session := range r.sessions {
 		if left, ok := state.SessionLease(session); ok {

@@ -67,12 +67,14 @@ const ownersExamined = 8
 
 // isTemporary reports whether record, one of the lifetime records, is that of a temporary item.
 func isTemporary(records, record tree.Item) bool {
-	_, leased := record.Child(fieldTTL)
+	if record.IsLeaf() {
+		return true // compact
+	}
+	leased := hasLease(record)
 	owners, _ := record.Child(fieldOwners)
 	for key := range owners.ChildrenFrom(owners.Len() - ownersExamined) {
 		owner, _ := records.Child(key)
-		_, ownerLeased := owner.Child(fieldTTL)
-		leased = leased || ownerLeased || strings.HasPrefix(key, sessionPrefix)
+		leased = leased || hasLease(owner) || strings.HasPrefix(key, sessionPrefix)
 	}
 	return leased && !strings.HasPrefix(record.Key(), sessionPrefix)
 }
@@ -98,6 +100,9 @@ func (d *Draft) removedTemporary() (paths []tree.Path) {
 			paths = append(paths, item.path)
 		}
 	}
+	for _, subtree := range d.removed.subtrees {
+		paths = d.appendTemporary(paths, subtree)
+	}
 	if len(paths) > 0 || d.reasons.Has(ReasonLease) || d.reasons.Has(ReasonSession) {
 		for i := len(d.expelled) - 1; i >= 0 && d.expelled[i].Revision > d.edit.Revision(); i-- {
 			paths = append(paths, d.expelled[i].Path)
@@ -116,7 +121,7 @@ func (d *Draft) noteLeased(o Operation) {
 		o.Path = d.written
 	}
 	if item, exists := d.edit.Get(o.Path); exists && item.Created() <= d.edit.Revision() {
-		if record, ok := d.lifetimes.get(itemKey(o.Path)); !ok || !d.alive(record) || record.ttl == 0 && !record.hasOwners {
+		if record, ok := d.lifetimes.at(o.Path); !ok || record.created != item.Created() || record.ttl == 0 && !record.hasOwners {
 			d.removed.leased = append(d.removed.leased, lifetime{path: o.Path, created: item.Created()})
 		}
 	}

@@ -87,7 +87,7 @@ var noSettings = tree.New()
 
 func newDraft(t, held *tree.Tree) *Draft {
 	d := &Draft{edit: t.Edit(), settings: noSettings}
-	d.lifetimes = lifetimeIndex{held.Edit(), &d.cost}
+	d.lifetimes = lifetimeIndex{edit: held.Edit(), cost: &d.cost, scratch: new([4]string)}
 	return d
 }
 
@@ -102,7 +102,7 @@ func (s State) draft() *Draft {
 // setLevel selects the rules of a feature level.
 func (d *Draft) setLevel(level Level) {
 	d.cost.enforced, d.removed.tracked = level >= costLevel, level >= removalLevel
-	d.level = level
+	d.level, d.lifetimes.ordered = level, level >= orderedLevel
 }
 
 // with returns s with the content of d, which remains usable.
@@ -209,10 +209,12 @@ func (d *Draft) operateAll(t Transaction, operations []Operation, answer Answer)
 		}
 	}
 	undo, before := func() {}, tree.Mark{}
-	if len(operations) > 1 || limited {
-		// A single operation is atomic by itself. Skipping the savepoint lets the draft
-		// keep updating its records in place.
+	infallible := d.onlyFirstCanFail(operations)
+	if len(operations) > 1 && !infallible || limited {
 		undo, before = d.savepoint()
+	}
+	if len(operations) > maxInfallible {
+		d.edit.GrowJournal(countWrites(operations))
 	}
 	var run setRun
 	for i := range operations {
@@ -220,7 +222,13 @@ func (d *Draft) operateAll(t Transaction, operations []Operation, answer Answer)
 			continue
 		}
 		d.noteLeased(operations[i])
-		result, err := d.operateWithinLimits(operations, i, &run)
+		var result tree.Value
+		var err error
+		if infallible && i > 0 {
+			result, err = d.operate(operations[i])
+		} else {
+			result, err = d.operateWithinLimits(operations, i, &run)
+		}
 		if err != nil {
 			undo()
 			return Answer{Code: codeOf(err), At: uint32(first + i + 1), Else: answer.Else, Results: limitValue(err)}
@@ -241,31 +249,15 @@ func (d *Draft) operateAll(t Transaction, operations []Operation, answer Answer)
 	return answer
 }
 
-// savepoint sets a savepoint. It returns a function that rolls back to it, and the
-// tree's mark.
-func (d *Draft) savepoint() (undo func(), present tree.Mark) {
-	mark, held := d.edit.Mark(), d.lifetimes.edit.Mark()
-	newRecords, expelled := len(d.newRecords), len(d.expelled)
-	settings, emptied, implied := d.settings, len(d.emptied), d.implied
-	recipes, manyRecipes := len(d.removed.recipes), len(d.removed.manyRecipes)
-	return func() {
-		d.removed.recipes, d.removed.manyRecipes = d.removed.recipes[:recipes], d.removed.manyRecipes[:manyRecipes]
-		d.edit.Rollback(mark)
-		d.lifetimes.edit.Rollback(held)
-		d.newRecords, d.expelled = d.newRecords[:newRecords], d.expelled[:expelled]
-		d.settings, d.emptied, d.implied = settings, d.emptied[:emptied], implied
-	}, mark
-}
-
 // finishChange finishes the current change, which gets the next revision if it modified the tree.
 func (d *Draft) finishChange() {
 	d.deleteEmptied()
 	temporary, leased, recipes := d.removedTemporary(), d.newlyLeased(), d.lostRecipes()
 	d.collectRemoved()
-	if d.lifetimes.sweepDue() {
+	if !d.lifetimes.ordered && d.lifetimes.sweepDue() {
 		d.sweep()
 	}
-	d.newRecords = nil
+	d.newRecords = d.newRecords[:0]
 	if revision, changed := d.edit.Commit(); changed {
 		d.noteChange(revision, temporary, leased, recipes, d.whole != nil && (d.grafted || d.journalOverflowed()))
 	}
@@ -363,8 +355,10 @@ func (d *Draft) operate(o Operation) (result tree.Value, err error) {
 			return tree.Value{}, fmt.Errorf("%w: %v cannot be applied to the root", tree.ErrInvalid, o.Kind)
 		}
 	}
-	length := d.arrayLength(o)
-	d.noteRemovedBy(o)
+	length, removes := d.arrayLength(o), d.mayRemove(o)
+	if removes {
+		d.noteRemovedBy(o)
+	}
 	if result, err = d.dispatch(o); err != nil {
 		return tree.Value{}, err
 	}
@@ -373,10 +367,31 @@ func (d *Draft) operate(o Operation) (result tree.Value, err error) {
 	}
 	if length < 0 || d.arrayLength(o) < length {
 		d.dropDeclarations(o)
-		d.endRemoved(o)
+		if removes {
+			d.endRemoved(o)
+		}
 	}
 	d.noteEmptiedBy(o)
 	return result, nil
+}
+
+// mayRemove reports whether o needs a search for the lifetimes of removed items. Below orderedLevel it always
+// does, because the search counts in the cost of the command.
+func (d *Draft) mayRemove(o Operation) bool {
+	if !d.lifetimes.ordered {
+		return true
+	}
+	switch o.Kind {
+	case OpSet, OpUpdate, OpReplace, OpPut:
+		if d.lifetimes.records().Len() == 0 {
+			return true // the search costs less than the lookup
+		}
+		item, _ := d.edit.Get(o.Path)
+		return item.Len() > 0
+	case OpRemove, OpDelete, OpUnion, OpDifference, OpRemoveAt:
+		return true
+	}
+	return false
 }
 
 // arrayLength returns the length of the array of a union or difference, which removes

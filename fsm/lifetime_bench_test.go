@@ -1,0 +1,126 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/tree"
+)
+
+// entry returns the next log entry, with one command for each list of operations.
+func (d *driver) entry(writes ...[]Operation) *raft.Log {
+	d.index++
+	return commandLog(d.index, series(len(writes), func(i int) []byte { return d.encode(Transaction{Operations: writes[i]}) })...)
+}
+
+func (d *driver) tickEntry(elapsed uint64) *raft.Log {
+	d.index++
+	return commandLog(d.index, EncodeTick(elapsed))
+}
+
+func scatteredKey(i int) string { return fmt.Sprintf("key-%08x", uint32(i)*2654435761) }
+
+// BenchmarkLifetimes applies the writes of sessions, queues and locks in entries of 32, with a tick after
+// about 1,000. An iteration is one item, task or lock.
+func BenchmarkLifetimes(b *testing.B) {
+	const batch = 32
+	puts := func(keys int, more ...Operation) func(*driver, int) []*raft.Log {
+		return func(d *driver, first int) []*raft.Log {
+			return []*raft.Log{d.entry(series(batch, func(i int) []Operation {
+				value := tree.StringValue(fmt.Sprintf("%0128d", first+i))
+				return append([]Operation{write(OpPut, value, "sessions", scatteredKey((first+i)%keys))}, more...)
+			})...)}
+		}
+	}
+	queue := func(d *driver, first int) []*raft.Log {
+		at := tree.Path{"queues", "mail"}
+		declare := Declare{Declaration: Declaration{at, "queue", ClassProgress}}.Operation()
+		task := tree.ObjectValue(map[string]tree.Value{"value": word(first), "deliveries": tree.IntValue(0)})
+		put, claim, acks := []Operation{declare, write(OpSet, task, at.Child("tasks", "last")...)}, []Operation{declare}, [][]Operation{}
+		for i := range batch {
+			key := createdKey(uint64(first+i), 0)
+			stored, taken := at.Child("tasks", key), at.Child("taken", key)
+			put = append(put, write(OpInsert, task, stored...))
+			claim = append(claim, write(OpInsert, tree.BoolValue(true), taken...), day(taken...), write(OpSet, tree.IntValue(1), stored.Child("deliveries")...))
+			acks = append(acks, []Operation{{Kind: OpRemove, Path: taken}, {Kind: OpRemove, Path: stored}, declare})
+		}
+		return []*raft.Log{d.entry(put), d.entry(append(claim, Operation{Kind: OpDeleteWhenEmpty, Path: at.Child("taken")})), d.entry(acks...)}
+	}
+	lock := func(d *driver, first int) (logs []*raft.Log) {
+		at := tree.Path{"locks", "report"}
+		declare := Declare{Declaration: Declaration{at, "mutex", ClassLive}}.Operation()
+		for i := range batch {
+			entry := at.Child(scatteredKey(first + i))
+			logs = append(logs, d.entry([]Operation{write(OpInsert, word(i), entry...), day(entry...), {Kind: OpDeleteWhenEmpty, Path: at}, declare}),
+				d.entry([]Operation{{Kind: OpRemove, Path: entry}}))
+		}
+		return logs
+	}
+	records := func(d *driver, first int) []*raft.Log {
+		return []*raft.Log{d.entry(series(batch, func(i int) []Operation {
+			fields := map[string]tree.Value{}
+			for n := range 8 {
+				fields[fmt.Sprint("field", n)] = word(first + n)
+			}
+			return []Operation{write(OpPut, tree.ObjectValue(fields), "users", scatteredKey((first+i)%10_000))}
+		})...)}
+	}
+	for _, c := range []struct {
+		name string
+		next func(d *driver, first int) []*raft.Log
+	}{
+		{"overwrite", puts(10_000)}, {"overwrite with TTL", puts(10_000, day())},
+		{"create", puts(1 << 30)}, {"create with TTL", puts(1<<30, day())},
+		{"record", records}, {"task", queue}, {"lock", lock},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			d := newDriver(b, KnownLevel)
+			var logs []*raft.Log
+			for first := 0; first < b.N; first += batch {
+				if logs = append(logs, c.next(d, first)...); first%1024 == 0 {
+					logs = append(logs, d.tickEntry(50))
+				}
+			}
+			b.ReportAllocs()
+			b.ResetTimer()
+			for _, log := range logs {
+				if answer := d.Apply(log).(Applied).Answers[0]; answer.Code != CodeOK {
+					b.Fatal(answer.Code.Err())
+				}
+			}
+		})
+	}
+}
+
+// BenchmarkRecreateLeasedItems removes 100,000 leased items with one write and creates them again. It reports
+// the longest entry of each kind, which is how long another write can wait.
+func BenchmarkRecreateLeasedItems(b *testing.B) {
+	d, longest := newDriver(b, KnownLevel), map[string]time.Duration{}
+	apply := func(kind string, log *raft.Log) {
+		start := time.Now()
+		d.Apply(log)
+		longest[kind] = max(longest[kind], time.Since(start))
+	}
+	create := func() {
+		for first := 0; first < 100_000; first += 100 {
+			apply("create", d.entry(series(100, func(i int) []Operation {
+				return []Operation{write(OpPut, text(128), "sessions", scatteredKey(first+i)), day()}
+			})...))
+			if first%2000 == 0 {
+				apply("tick", d.tickEntry(50))
+			}
+		}
+	}
+	create()
+	clear(longest)
+	for b.Loop() {
+		apply("remove", d.entry([]Operation{deletion("sessions")}))
+		create()
+	}
+	for kind, took := range longest {
+		b.ReportMetric(took.Seconds()*1000, "ms/"+kind)
+	}
+}

@@ -1,0 +1,142 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/tree"
+)
+
+// lifetimeWorkload draws commands that create, renew and end lifetimes. Their results do not depend on the
+// order of the steps of a cascade.
+type lifetimeWorkload struct {
+	*rand.Rand
+	// group is the number of leased items that some commands create at once.
+	group int
+}
+
+func (w lifetimeWorkload) path() tree.Path {
+	keys := []string{"a", "ab", "", "1", strings.Repeat("é", 125)}
+	return series(1+w.IntN(3), func(int) string { return keys[w.IntN(len(keys))] })
+}
+
+func (w lifetimeWorkload) rule() Operation {
+	ttl := tree.IntValue(10 + 40*w.Int64N(4))
+	return []Operation{
+		write(OpExpire, ttl), write(OpExpire, ttl), write(OpExpire, ttl, w.path()...), write(OpEphemeral, ttl), {Kind: OpPersist},
+		{Kind: OpKeepWhile, Keeper: w.path()[:1]}, onLeave(nil, write(OpAdd, tree.IntValue(1), "left")), onLeave(nil),
+	}[w.IntN(8)]
+}
+
+func (w lifetimeWorkload) command(d *driver) []byte {
+	path, fields := w.path(), map[string]tree.Value{"a": word(w.IntN(3)), "ab": word(w.IntN(3)), "1": text(250 * w.IntN(3))}
+	store := write([]OperationKind{OpSet, OpPut, OpInsert, OpUpdate}[w.IntN(4)], []tree.Value{word(w.IntN(3)), tree.ObjectValue(fields), nulls(3)}[w.IntN(3)], path...)
+	operations := []Operation{store, w.rule(), w.rule()}[:1+w.IntN(3)]
+	switch w.IntN(20) {
+	case 0, 1, 2:
+		return EncodeTick(w.Uint64N(20))
+	case 3:
+		return AppendCommand(nil, []Kind{KindRefresh, KindRefresh, KindLeave}[w.IntN(3)], Header{Session: d.session}, nil)
+	case 4, 5:
+		operations = []Operation{deletion(path...), {Kind: OpRemove, Path: w.path()}}[:1+w.IntN(2)]
+	case 6:
+		operations = append([]Operation{deletion(path...)}, operations...)
+	case 7:
+		operations = []Operation{write(OpRemoveAt, tree.IntValue(0), path...)}
+	case 8:
+		operations = []Operation{write(OpSet, tree.ObjectValue(fields), "marked", path[0]), {Kind: OpDeleteWhenEmpty}, day()}[:2+w.IntN(2)]
+	case 9:
+		operations = []Operation{write(OpPut, tree.ObjectValue(nil), "marked", path[0])}
+	case 10:
+		operations = nil
+		for i := range w.group {
+			operations = append(operations, write(OpSet, word(i), path.Child(strconv.Itoa(i))...), write(OpExpire, tree.IntValue(50+int64(i%2))))
+		}
+	}
+	return d.encode(Transaction{Operations: operations})
+}
+
+// step applies one command in an entry of its own.
+func (d *driver) step(command []byte) Answer {
+	d.index++
+	return applied(d.t, d.Machine, commandLog(d.index, command))[0]
+}
+
+// The hashes are what release 86f8da97 computes. Never change them: its members apply the same log.
+func TestLifetimesOfReleasedLevelsAreUnchanged(t *testing.T) {
+	for _, c := range []struct {
+		level           Level
+		commands, group int
+		want            string
+	}{
+		{2, 300, 70, "fbe29d014a467d4c"}, {3, 300, 70, "92afa70dd1bd0c62"}, {4, 600, 70, "6edc6b33b6dbf17a"},
+		{3, 20_000, 70, "9852e76d29f5a9c6"}, {4, 20_000, 70, "3f8d8c3b79d8440d"}, {4, 2000, 2000, "3485904f2915ac26"},
+	}[:tier.Pick(3, 6)] {
+		w, d, sum := lifetimeWorkload{rand.New(rand.NewPCG(uint64(c.level), 5)), c.group}, newDriver(t, c.level), sha256.New()
+		for range c.commands {
+			answer, s := d.step(w.command(d)), d.State()
+			fmt.Fprintln(sum, int(answer.Code), answer.At, s.Tree.Digest(), s.Lives.Digest(), s.Memory())
+		}
+		if got := fmt.Sprintf("%.8x", sum.Sum(nil)); got != c.want {
+			t.Errorf("%d commands at level %d: got %s, want %s", c.commands, c.level, got, c.want)
+		}
+	}
+}
+
+// observable describes what users can see of the state and its lifetimes.
+func observable(s State) []string {
+	lines := []string{s.Tree.Digest().String()}
+	for _, o := range s.Lasting() {
+		left, _ := s.Lease(o.Path)
+		session, item := s.Owners(o.Path)
+		lines = append(lines, fmt.Sprint(string(appendOperations(nil, []Operation{o})), left, session, item, s.DeletedWhenEmpty(o.Path)))
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// unreverted returns the outermost paths that a revert of the last command would not bring back.
+func unreverted(s State) (paths []tree.Path) {
+	for _, change := range s.Changes {
+		paths = append(paths, change.Temporary...)
+	}
+	return outermost(paths)
+}
+
+// One machine stays at level 4. The other is raised at some point, and has a replica that applies
+// batches and restarts from snapshots.
+func TestOrderedRecordsBehaveLikeHashedOnes(t *testing.T) {
+	for seed := range uint64(tier.Pick(3, 60)) {
+		w := lifetimeWorkload{rand.New(rand.NewPCG(seed, 6)), fewRemoved + 2}
+		hashed, ordered, replica := newDriver(t, 4), newDriver(t, 4), newDriver(t, 4)
+		var batch [][]byte
+		for i := range 200 {
+			if i == int(seed%3)*60 {
+				ordered.step(EncodeRaise(orderedLevel))
+				batch = append(batch, EncodeRaise(orderedLevel))
+			}
+			command := w.command(hashed)
+			want, got := hashed.step(command), ordered.step(command)
+			a, b := hashed.State(), ordered.State()
+			if got.Code != want.Code || got.At != want.At || a.Tree.Digest() != b.Tree.Digest() || !slices.EqualFunc(unreverted(a), unreverted(b), tree.Path.Equal) {
+				t.Fatalf("seed %d, command %d: got %+v and removed %v, want %+v and %v", seed, i, got, unreverted(b), want, unreverted(a))
+			}
+			if batch = append(batch, command); i%20 < 19 {
+				continue
+			}
+			if !slices.Equal(observable(a), observable(b)) || b.Garbage() > 0 {
+				t.Fatalf("seed %d, command %d: got %q and %d bytes of garbage, want %q", seed, i, observable(b), b.Garbage(), observable(a))
+			}
+			applied(t, replica.Machine, commandLog(ordered.index, batch...))
+			if replica.Machine, batch = restored(t, persist(t, replica.Machine)), nil; replica.State().Lives.Digest() != b.Lives.Digest() {
+				t.Fatalf("seed %d, command %d: the replica differs", seed, i)
+			}
+		}
+	}
+}

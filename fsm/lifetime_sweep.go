@@ -1,0 +1,112 @@
+package fsm
+
+import "example.com/gstate/tree"
+
+// From orderedLevel on, a sweep covers one keyRange, and only ticks continue it, so that no write pays for
+// another's removal. The lifetime index has the unfinished sweeps:
+//
+//	sweeps.RANGE.from    the key at which the sweep continues, or "" for the first
+//	sweeps.RANGE.again   null: another sweep of the range must follow
+//	swept                the RANGE that had the last turn
+const indexSweeps, indexSwept, sweepFrom, sweepAgain = "sweeps", "swept", "from", "again"
+
+var atSweeps, atSwept = tree.Path{indexSweeps}, tree.Path{indexSwept}
+
+// maxImmediateSweep is the size of the largest range that a write sweeps itself.
+const maxImmediateSweep = 4096
+
+// sweepOrQueue sweeps r now if it is small, and leaves to ticks what exceeds the cleanup budget.
+func (d *Draft) sweepOrQueue(r keyRange) {
+	if n := r.count(d.lifetimes.records()); n > maxImmediateSweep || n > 0 && (d.cost.paused() || d.sweepRange(r, "") != "") {
+		d.lifetimes.queueSweep(r)
+	}
+}
+
+// queueSweep has ticks sweep r. An unfinished sweep is not restarted, because it might then never reach the
+// last records.
+func (l lifetimeIndex) queueSweep(r keyRange) {
+	at := atSweeps.Child(string(r), sweepFrom)
+	if from, _ := l.edit.Get(at); from.Value().Str() != "" {
+		l.set(atSweeps.Child(string(r), sweepAgain), tree.NullValue())
+	} else {
+		l.set(at, tree.StringValue(""))
+	}
+}
+
+// continueSweeps spends one cleanup budget on the queued sweeps. They take turns, so that a range that is
+// queued again and again does not starve the others.
+func (d *Draft) continueSweeps() {
+	for d.cost.phase(); !d.cost.paused(); d.cost.charge(recordCost) {
+		sweep, ok := d.lifetimes.nextSweep()
+		if !ok {
+			d.lifetimes.remove(atSwept)
+			return
+		}
+		from, _ := sweep.Child(sweepFrom)
+		name, again := sweep.Key(), has(sweep, sweepAgain)
+		d.lifetimes.set(atSwept, tree.StringValue(name))
+		if next := d.sweepRange(keyRange(name), from.Value().Str()); next != "" {
+			d.lifetimes.set(atSweeps.Child(name, sweepFrom), tree.StringValue(next))
+		} else if d.lifetimes.removeFrom(atSweeps, name); again {
+			d.lifetimes.queueSweep(keyRange(name))
+		}
+	}
+}
+
+// nextSweep returns the sweep whose turn it is, and reports whether there is one.
+func (l lifetimeIndex) nextSweep() (tree.Item, bool) {
+	sweeps, _ := l.edit.Get(atSweeps)
+	last, _ := l.edit.Get(atSwept)
+	for _, sweep := range sweeps.ChildrenFromKey(last.Value().Str() + "\x00") {
+		return sweep, true
+	}
+	return firstChild(sweeps)
+}
+
+// sweepRange ends the records in r whose items no longer exist, and converts hashed ones, starting at the
+// given key. It returns the key at which to continue if the budget runs out, and otherwise "".
+func (d *Draft) sweepRange(r keyRange, from string) (next string) {
+	records, _ := d.lifetimes.edit.Mark().Get(atRecords)
+	for key := range r.from(records, from) {
+		if d.cost.paused() {
+			return key
+		}
+		record, ok := d.lifetimes.get(key) // ending one record can change another
+		switch d.cost.charge(checkCost + pathCost(record.path)); {
+		case !ok:
+		case !d.alive(record):
+			d.lifetimes.end(record, ReasonKeeper)
+		case r == hashedRange && !record.linked():
+			d.lifetimes.convert(record)
+		}
+	}
+	return ""
+}
+
+// convert gives a hashed record that is not linked its ordered key. Its lease continues unchanged.
+func (l lifetimeIndex) convert(record lifetime) {
+	list := atNew
+	if _, ticked := l.edit.Get(tree.Path{indexNext, record.key}); ticked {
+		list = atNext
+	} else if record.started() {
+		list = dueAt(record.due)
+	}
+	l.end(record, ReasonKeeper)
+	l.cost.charge(2*recordCost + pathCost(record.path))
+	record.key = orderedKey(record.path)
+	record.compact = record.ttl > 0 && record.compactable()
+	if l.store(record); record.ttl > 0 {
+		l.set(list.Child(record.key), tree.NullValue())
+	}
+}
+
+// beginConversion replaces the sweep of the levels below orderedLevel with one that converts their records.
+func (l lifetimeIndex) beginConversion() {
+	for _, name := range []string{indexSweep, indexSweepFrom, indexSweepAgain} {
+		l.remove(tree.Path{name})
+	}
+	if hasHashed(l.records()) {
+		l.queueSweep(hashedRange)
+	}
+	l.edit.Commit()
+}

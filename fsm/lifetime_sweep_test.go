@@ -1,0 +1,152 @@
+package fsm
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/tree"
+)
+
+// fill creates n children of parent with a value of 128 bytes and the given rules.
+func (d *driver) fill(parent tree.Path, n int, rules ...Operation) {
+	d.must(slices.Concat(series(n, func(i int) []Operation {
+		return append([]Operation{write(OpPut, text(128), parent.Child(scatteredKey(i))...)}, rules...)
+	})...)...)
+}
+
+func (d *driver) records() tree.Item {
+	all, _ := d.State().Lives.Get(atRecords)
+	return all
+}
+
+func TestRemovalDoesNotVisitUnrelatedLeases(t *testing.T) {
+	d := newDriver(t, KnownLevel)
+	d.fill(tree.Path{"sessions"}, 1000, day())
+	for _, removal := range []Operation{deletion("session"), write(OpPut, tree.ObjectValue(nil), "session"), write(OpSet, word(0), "session")} {
+		d.must(write(OpSet, nulls(2000), "session"), day("session", "7"))
+		_, allocated := d.try(removal)
+		if removed := unreverted(d.State()); allocated > 32<<10 || d.records().Len() != 1000 || len(removed) != 1 {
+			t.Errorf("%v allocated %d bytes, left %d records and lists %v as temporary", removal.Kind, allocated, d.records().Len(), removed)
+		}
+	}
+}
+
+func TestOnlyTicksContinueASweep(t *testing.T) {
+	n, parent := tier.Pick(maxImmediateSweep+1, 30_000), tree.Path{"sessions"}
+	d := newDriver(t, KnownLevel)
+	d.fill(parent, n, day())
+	d.must(deletion(parent...))
+	if listed := len(unreverted(d.State())); listed != n {
+		t.Fatalf("%d of %d items are listed as temporary", listed, n)
+	}
+	// The stale records must not make new items at their paths temporary.
+	d.fill(parent, 100)
+	d.fill(parent, 3, day())
+	d.must(deletion(parent...))
+	if listed := len(unreverted(d.State())); listed != 3 || d.records().Len() != n {
+		t.Fatalf("%d items are listed as temporary, and %d records are left; want 3 and %d", listed, d.records().Len(), n)
+	}
+	d.send(EncodeTick(1))
+	d.fill(parent, 100, day())
+	d.must(deletion(parent...)) // a long sweep has already passed some of these
+	d.fill(parent, 10, day())
+	d.Machine = restored(t, persist(t, d.Machine))
+	if d.drain(); d.records().Len() != 10 || d.State().Garbage() > 0 {
+		t.Errorf("%d records are left, want 10", d.records().Len())
+	}
+}
+
+// Long paths make a few removals exhaust the budgets of the lookups and of the cleanup.
+func TestRemovalsBeyondTheBudgetLeaveNoRecords(t *testing.T) {
+	tier.Slow(t)
+	base := longPath("a", 0)
+	for _, parents := range []int{1, 3} {
+		d := newDriver(t, KnownLevel)
+		d.fill(base, 1, day())
+		emptied := map[string]tree.Value{}
+		for i := range parents {
+			emptied[strconv.Itoa(i)] = nulls(300)
+			for n := range 300 {
+				d.step(d.encode(Transaction{Operations: []Operation{write(OpSet, word(n), base.Child(strconv.Itoa(i), scatteredKey(n))...), day()}}))
+			}
+		}
+		d.must(write(OpSet, tree.ObjectValue(emptied), base...))
+		listed := len(unreverted(d.State()))
+		if d.drain(); listed != 300*parents || d.records().Len() != 1 {
+			t.Errorf("%d parents: %d items are listed as temporary, and %d records are left", parents, listed, d.records().Len())
+		}
+	}
+}
+
+func TestRaiseConvertsLeases(t *testing.T) {
+	d, n := newDriver(t, orderedLevel-1), tier.Pick(100, 10_000)
+	for _, parent := range []string{"running", "next", "new"} {
+		d.send(EncodeTick(5))
+		d.fill(tree.Path{parent}, n, write(OpExpire, tree.IntValue(1000)))
+	}
+	before := d.State().Memory()
+	d.send(EncodeRaise(orderedLevel))
+	if d.drain(); hasHashed(d.records()) || d.records().Len() != 3*n || d.State().Memory() > before/2 {
+		t.Errorf("%d records and %d of %d bytes are left", d.records().Len(), d.State().Memory(), before)
+	}
+	d.send(EncodeTick(1001))
+	if d.drain(); d.State().Tree.Len() != 3 {
+		t.Errorf("%d items are left after the expiry", d.State().Tree.Len())
+	}
+}
+
+func TestNewOwnerReplacesAHashedOne(t *testing.T) {
+	d := newDriver(t, orderedLevel-1)
+	create, keep := write(OpSet, word(0), "owner"), Operation{Kind: OpKeepWhile, Path: tree.Path{"kept"}, Keeper: tree.Path{"owner"}}
+	d.must(create, write(OpSet, word(0), "kept"), keep)
+	d.send(EncodeRaise(orderedLevel))
+	if d.must(deletion("owner"), create, keep); !d.item("kept").Exists() {
+		t.Fatal("the item was removed with its former owner")
+	}
+	if d.must(deletion("owner")); d.item("kept").Exists() || d.records().Len() > 0 {
+		t.Errorf("the item or one of %d records has outlived the owner", d.records().Len())
+	}
+}
+
+func TestLeasedItemCountsAboutItsHeap(t *testing.T) {
+	if strconv.IntSize < 64 {
+		t.Skip("the estimate assumes 64-bit pointers")
+	}
+	const n = 3000
+	for name, ttls := range map[string]int{"one expiry time": 1, "distinct expiry times": n} {
+		base, d := liveHeap(), newDriver(t, KnownLevel)
+		d.fill(tree.Path{"sessions"}, n)
+		d.must(series(n, func(i int) Operation {
+			return write(OpExpire, tree.IntValue(int64(1000+i%ttls)), "sessions", scatteredKey(i))
+		})...)
+		d.drain()
+		heap := (liveHeap() - base) / n
+		counted := d.State().Memory() / n
+		if t.Logf("%s: %d bytes counted, %d on the heap", name, counted, heap); counted > heap*3/2 || heap > counted*5/4 {
+			t.Fail()
+		}
+	}
+}
+
+func TestOrderedKeysGroupSubtrees(t *testing.T) {
+	names := []string{"", "a", "\x01a", "ab", strings.Repeat("é", 64), strings.Repeat("k", maxPlainKey-3), strings.Repeat("€", 300)}
+	var paths []tree.Path
+	for _, first := range names {
+		paths = append(append(paths, tree.Path{first}), series(len(names), func(i int) tree.Path { return tree.Path{first, names[i]} })...)
+	}
+	for _, a := range paths {
+		key := orderedKey(a)
+		r, exact := rangeOf(a)
+		if (tree.Path{key}).Validate() != nil || len(key) > maxRecordKey || isPlainKey(key) != exact || exact && !appendKeyPath(nil, key).Equal(a) {
+			t.Errorf("%q has the key %q", a, key)
+		}
+		for _, b := range paths {
+			if in := r.contains(orderedKey(b)); in != b.HasPrefix(a) && (exact || !in) || (key == orderedKey(b)) != a.Equal(b) {
+				t.Errorf("%q has the key %q, and %q has %q", a, key, b, orderedKey(b))
+			}
+		}
+	}
+}
