@@ -68,6 +68,7 @@ func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
 		return nil, wrap("try lock", l.path, err)
 	}
 	taken.startRefresh()
+	taken.endWhenBroken()
 	return &Held{taken}, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -95,7 +96,7 @@ func acceptsQueue(e cluster.Existing) bool {
 		return true
 	}
 	for key, child := range e.Item.Children() {
-		if kind, own := queueIndexKinds[key]; !own || child.Kind() != kind {
+		if kind, own := queueIndexKinds[key]; (!own || child.Kind() != kind) && !strings.HasPrefix(key, pointerPrefix) {
 			return false
 		}
 	}

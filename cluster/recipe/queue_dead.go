@@ -81,6 +81,9 @@ func (q *Queue) burial(o offer, t *tree.Tree) []cluster.Op {
 		ops = ops[1:]
 	}
 	ops = append(ops, taskOf(q, o.item).freeUnique()...)
+	if o.item.Bytes() <= maxPointedBytes {
+		ops = append(ops, q.pointToLetters()...)
+	}
 	if o.bucket != "" && !o.stray {
 		ops = append(ops, deleteWhenEmpty(from, from[:len(from)-1], q.delayed)...)
 	}

@@ -49,7 +49,15 @@ func (q *Queue) Stats(ctx context.Context) (QueueStats, error) {
 	if err != nil {
 		return QueueStats{}, wrap("stats", q.path, err)
 	}
-	var stats QueueStats
+	stats := q.pendingStats(t, time.Now())
+	for range q.letters(t, "") {
+		stats.Dead++
+	}
+	return stats, nil
+}
+
+// pendingStats describes the queue in t, except for its dead letters.
+func (q *Queue) pendingStats(t *tree.Tree, now time.Time) (stats QueueStats) {
 	tasks, _ := t.Get(q.tasks)
 	taken, _ := t.Get(q.taken)
 	delayed, _ := t.Get(q.delayed)
@@ -60,7 +68,6 @@ func (q *Queue) Stats(ctx context.Context) (QueueStats, error) {
 		}
 	}
 	stats.Waiting = tasks.Len() - stats.Running
-	now := time.Now()
 	for key, bucket := range delayed.Children() {
 		tasks, _ := bucket.Child("tasks")
 		if due, ok := dueTime(key); ok && due > now.UnixMilli() {
@@ -69,11 +76,8 @@ func (q *Queue) Stats(ctx context.Context) (QueueStats, error) {
 			stats.Waiting += tasks.Len()
 		}
 	}
-	for range q.letters(t, "") {
-		stats.Dead++
-	}
 	stats.OldestAge = q.oldestAge(t, now)
-	return stats, nil
+	return stats
 }
 
 // oldestAge returns how long the oldest available task of t has waited.

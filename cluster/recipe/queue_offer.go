@@ -143,12 +143,7 @@ func dueBuckets(delayed tree.Item) (buckets iter.Seq[tree.Item], next time.Time)
 	if delayed.Len() == 0 {
 		return func(func(tree.Item) bool) {}, next
 	}
-	now := time.Now().UnixMilli()
-	later := delayed.Position(strconv.FormatInt(now+1, 10))
-	timed := later + sort.Search(delayed.Len()-later, func(i int) bool {
-		_, ok := dueTime(childAt(delayed, later+i).Key())
-		return !ok
-	})
+	later, timed := futureBuckets(delayed, time.Now())
 	if later < timed {
 		next = offer{bucket: childAt(delayed, later).Key()}.due()
 	}

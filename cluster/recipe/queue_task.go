@@ -226,7 +226,7 @@ func (t *Task) burials(reason string) [][]cluster.Op {
 	bury := func(reason string, mark cluster.Op) []cluster.Op {
 		q := t.queue
 		ops := move(t.key, t.deliveries, q.tasks, q.dead, q.letter(t.stored(t.deliveries, reason)))
-		return append(append(ops, t.freeUnique()...), cluster.DeleteWhenEmpty(q.dead), mark)
+		return append(slices.Concat(ops, t.freeUnique(), q.pointToLetters()), cluster.DeleteWhenEmpty(q.dead), mark)
 	}
 	if !t.queue.dead.Equal(t.queue.path.Child("dead")) {
 		// Such a letter names its queue. Take moves it later, when no released claim hides that growth.

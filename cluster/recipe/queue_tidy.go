@@ -57,7 +57,8 @@ func (q *Queue) tidying(t *tree.Tree, more []tree.Path) (ops []cluster.Op) {
 		empty = append(empty, q.times)
 	}
 	queue, _ := t.Get(q.path)
-	left := queue.Len()
+	ops = q.dropPointers(t, more)
+	left := queue.Len() - len(ops)
 	for _, path := range empty {
 		ops = append(ops, cluster.Remove(path).If(unchanged(t, path)))
 		if len(path) == len(q.path)+1 && path.HasPrefix(q.path) {

@@ -70,6 +70,7 @@ func (l waitQueue) enter(ctx context.Context, value any, admit admitFunc, more .
 		joined.startRefresh()
 		held := &Held{joined}
 		if err = l.await(ctx, held, admit); err == nil {
+			joined.endWhenBroken()
 			return held, nil
 		}
 		joined.abandon()

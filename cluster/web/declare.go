@@ -91,6 +91,14 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 		return err
 	}
 	page := api.Recipes{Revision: t.Revision(), Recipes: []api.Recipe{}}
+	var states statePage
+	if text := cmp.Or(c.r.URL.Query().Get("state"), "false"); text == "true" {
+		if states.in, err = h.inspector(ctx, c); err != nil {
+			return err
+		}
+	} else if text != "false" {
+		return invalid("state %.40q is neither true nor false", text)
+	}
 	node, ok := h.node.(recipeReporter)
 	if !ok {
 		return respond(c.w, http.StatusOK, page)
@@ -100,12 +108,18 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 	}
 	size := 0
 	for d := range node.Declarations(cluster.DeclarationFilter{Kind: c.kind, Prefix: path, After: c.after}) {
-		if n := len(page.Recipes); n == c.limit || size > maxRecipeListBytes {
+		if n := len(page.Recipes); n == c.limit || size > maxRecipeListBytes || states.full() {
 			page.Next = page.Recipes[n-1].Kind + ":" + page.Recipes[n-1].Path
 			break
 		}
 		listed := recipeOf(d)
 		page.Recipes, size = append(page.Recipes, listed), size+len(listed.Path)
+		if states.in != nil {
+			states.add(d, listedEntries)
+		}
+	}
+	if err := states.fill(ctx, c, page.Recipes); err != nil {
+		return err
 	}
 	return respond(c.w, http.StatusOK, page)
 }

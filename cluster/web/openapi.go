@@ -122,7 +122,7 @@ func describeOperation(method, path string, e endpoint) openAPIOperation {
 	add := func(in string, names ...string) {
 		for _, name := range names {
 			p := cmp.Or(e.own[name], parameterDocs[in][name])
-			required := in == "path" || name == "path" && (path == itemRoute || path == api.LockRoot)
+			required := in == "path" || name == "path" && slices.Contains([]string{itemRoute, api.LockRoot, "/v1/recipe", "/v1/queue/tasks"}, path)
 			operation.Parameters = append(operation.Parameters, openAPIParameter{Name: name, In: in, Description: p.text, Required: required, Schema: p.schema})
 		}
 	}
@@ -194,6 +194,7 @@ func namedSchemas() schemas {
 		api.Item{}, api.WriteResult{}, api.TransactionResult{}, api.QueryResult{}, api.Listing{}, api.Sizes{}, api.Status{}, api.Members{},
 		api.Survey{}, api.Quotas{}, api.Settings{}, api.Problem{}, api.Event{}, api.Mark{}, api.RestoreProgress{},
 		api.History{}, api.Compaction{}, api.Revert{}, api.Mirrors{}, api.Lock{}, api.Recipes{},
+		api.Tasks{}, api.Intervention{}, api.TaskPut{}, api.TaskTaken{},
 	} {
 		all.of(reflect.TypeOf(response))
 	}

@@ -94,7 +94,6 @@ var operationDocs = map[string]operationDoc{
 	"GET /v1/sizes":    {id: "getSizes", summary: "Measure the memory of an item and of its largest descendants", response: jsonNamed("Sizes")},
 	"GET /v1/search":   {id: "search", summary: "Find the items whose key or value contains a text", response: jsonNamed("SearchResult")},
 	"GET /v1/history":  {id: "listHistory", summary: "List one page of an item's changes, newest first", response: jsonNamed("History")},
-	"GET /v1/recipes":  {id: "listRecipes", summary: "List one page of the paths that recipes have declared", response: jsonNamed("Recipes")},
 	"GET /v1/status":   {id: "getStatus", summary: "Read this node's status", response: jsonNamed("Status")},
 	"GET /v1/survey":   {id: "surveyMembers", summary: "Poll every member for its health", response: jsonNamed("Survey")},
 	"GET /v1/mirrors":  {id: "listMirrors", summary: "Poll every member for its mirrors and their lag", response: jsonNamed("Mirrors")},

@@ -107,7 +107,7 @@ var oneMember = resource{
 	http.MethodDelete: {serve: (*handler).removeMember},
 }
 
-// resources holds the resources that have a fixed URL path.
+// resources holds the resources that have a fixed URL path, including those of recipeRoutes.
 var resources = map[string]resource{
 	"/v1/transaction": {http.MethodPost: {serve: (*handler).transact, who: callers}},
 	// This needs Write on the root: a write ID does not identify its caller, and the request may abandon
@@ -119,7 +119,6 @@ var resources = map[string]resource{
 	"/v1/sizes":    {http.MethodGet: {serve: (*handler).sizes, who: callers, takes: append([]string{"path", "depth", "limit"}, treeRead...)}},
 	"/v1/search":   {http.MethodGet: {serve: (*handler).search, who: callers, takes: append([]string{"path", "text", "limit"}, treeRead...)}},
 	"/v1/history":  {http.MethodGet: {serve: (*handler).history, who: callers, takes: append([]string{"path", "before", "limit"}, consistency...)}},
-	"/v1/recipes":  {http.MethodGet: {serve: (*handler).recipes, who: callers, takes: append([]string{"path", "kind", "after", "limit"}, consistency...)}},
 	"/v1/survey":   readOnly(readers, (*handler).survey),
 	"/v1/mirrors":  {http.MethodGet: {serve: (*handler).mirrors, who: readers, takes: []string{"list"}}},
 	"/v1/backup":   {http.MethodGet: {serve: (*handler).backup, takes: consistency}},

@@ -1,0 +1,131 @@
+package recipe
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+// TaskState is the state of a task, as [QueueStats] counts it.
+type TaskState string
+
+// Values of [TaskState].
+const (
+	TaskRunning TaskState = "running"
+	TaskWaiting TaskState = "waiting"
+	TaskDelayed TaskState = "delayed"
+	TaskDead    TaskState = "dead"
+)
+
+// TaskInfo describes a task or a dead letter.
+type TaskInfo struct {
+	Key   string
+	State TaskState
+	// Value is the item with the task's value, or the task itself if it has no such field.
+	Value tree.Item
+	// Deliveries is how many times the task has been delivered.
+	Deliveries int
+	// Reason says why the last delivery failed, or what is wrong with a malformed task.
+	Reason string
+	// Due is when a delayed task becomes available.
+	Due time.Time
+}
+
+// queueAt returns the queue at path with the default configuration. An idle queue stores nothing, and one from before
+// feature level 5 is undeclared until its next write, so neither needs a declaration.
+func queueAt(node OperatorNode, path tree.Path) (*Queue, error) {
+	switch d, err := findRecipe(node, path); {
+	case err == nil && d.Kind != KindQueue:
+		return nil, otherKind(d, KindQueue)
+	case err != nil && !errors.Is(err, cluster.ErrNotFound) && !isUndeclaredQueue(node, path):
+		return nil, err
+	}
+	return NewQueue(node, path, QueueConfig{})
+}
+
+// isUndeclaredQueue reports whether path has a task that Queue.Put has stored, and lies within no recipe.
+func isUndeclaredQueue(node OperatorNode, path tree.Path) bool {
+	item, _ := node.Tree().Get(path)
+	delayed, _ := item.Child("delayed")
+	has := func(parent tree.Item, key string) bool {
+		tasks, _ := parent.Child(key)
+		return anyOfFirst(tasks, func(task tree.Item) bool {
+			return putRevision(task.Key()) > 0 && withField("value")(task) && withField("deliveries")(task)
+		})
+	}
+	_, within := node.Declared(path)
+	return !within && (has(item, "tasks") || has(item, "dead") || has(childAt(delayed, 0), "tasks"))
+}
+
+func (in *Inspector) queueStats(q *Queue) QueueStats {
+	stats := q.pendingStats(in.tree, in.now)
+	delayed, _ := in.tree.Get(q.delayed)
+	in.visited += stats.Running + delayed.Len()
+	stores, _ := q.letterStores(in.tree, in.access)
+	for _, s := range stores {
+		stats.Dead += in.countLetters(s)
+	}
+	return stats
+}
+
+func (s QueueStats) summary() string {
+	return summarize(onlyIf(s.Paused, "paused"),
+		unlessZero(s.Waiting, "waiting"), unlessZero(s.Running, "running"), unlessZero(s.Delayed, "delayed"), unlessZero(s.Dead, "dead"))
+}
+
+// maxPassedOver is how many items one page of tasks may visit without listing them.
+const maxPassedOver = 1 << 14
+
+// maxPageBytes ends a page of large tasks early.
+const maxPageBytes = 256 << 10
+
+// Tasks returns one page of at most limit tasks of the queue at path. If state is empty, the running, waiting, delayed
+// and dead tasks follow each other. after is "" for the first page, and otherwise the previous page's next, which is ""
+// on the last page. Another page may follow a short or empty one.
+//
+// Tasks does not block, and its time does not depend on the size of the queue. The error is [cluster.ErrWrongKind] if
+// path holds something else, or [cluster.ErrInvalid] for a bad argument.
+func (in *Inspector) Tasks(path tree.Path, state TaskState, after string, limit int) (tasks []TaskInfo, next string, err error) {
+	q, err := queueAt(in.node, path)
+	from, badCursor := parseTaskCursor(after)
+	if limit <= 0 {
+		err = fmt.Errorf("%w: limit is %d, must be positive", cluster.ErrInvalid, limit)
+	} else if !slices.Contains([]TaskState{"", TaskRunning, TaskWaiting, TaskDelayed, TaskDead}, state) {
+		err = fmt.Errorf("%w: state is %.40q, must be waiting, running, delayed or dead", cluster.ErrInvalid, state)
+	}
+	if err = cmp.Or(badCursor, err); err != nil {
+		return nil, "", wrap("list tasks", path, err)
+	}
+	stores, _ := q.letterStores(in.tree, in.access)
+	passed, bytes := 0, int64(0)
+	for task := range (taskScan{q, in.tree, in.now, state, stores}).from(from) {
+		switch {
+		case passed == maxPassedOver, task.state != "" && (len(tasks) == limit || bytes > maxPageBytes):
+			return tasks, task.cursor.String(), nil
+		case task.state == "":
+			passed++
+		default:
+			tasks = append(tasks, task.info())
+			bytes += min(task.item.EncodedBytes(), maxPageBytes/32)
+		}
+	}
+	return tasks, "", nil
+}
+
+func (s storedTask) info() TaskInfo {
+	value, _ := s.item.Child("value")
+	deliveries, _ := s.item.Child("deliveries")
+	reason, _ := s.item.Child("reason")
+	info := TaskInfo{
+		Key: s.key(), State: s.state, Value: cmp.Or(value, s.item), Deliveries: int(deliveries.Value().Int()), Reason: cmp.Or(s.defect(), reason.Value().Str()),
+	}
+	if s.state == TaskDelayed {
+		info.Due = s.due()
+	}
+	return info
+}

@@ -1,0 +1,136 @@
+package recipe
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+// A queue whose dead letters are at another path points there with a child "dead-at-HASH", whose value is that path as
+// text. The pointer lets an operator find the letters, and keeps the queue declared while it has no tasks. There is one
+// for each path, because the configuration may change.
+const pointerPrefix = "dead-at-"
+
+// maxPointers is the most pointers of a queue that are followed.
+const maxPointers = 8
+
+// maxPointedBytes is the size of the largest task whose move has space for a pointer in a write of 4 MiB.
+const maxPointedBytes = 4<<20 - 16<<10
+
+func (q *Queue) pointerTo(dead tree.Path) tree.Path {
+	return q.path.Child(fmt.Sprintf("%s%.6x", pointerPrefix, sha256.Sum256([]byte(dead.String()))))
+}
+
+// pointToLetters returns the operations that must follow the insertion of a dead letter. An undeclared queue gets no
+// pointer: below feature level 5, the write would lose the shape for which a full cluster has room.
+func (q *Queue) pointToLetters() []cluster.Op {
+	node, ok := q.node.(interface {
+		Declared(tree.Path) (cluster.Declaration, bool)
+	})
+	if !ok || q.dead.Equal(q.path.Child("dead")) {
+		return nil
+	}
+	if _, declared := node.Declared(q.path); !declared {
+		return nil
+	}
+	pointer := q.pointerTo(q.dead)
+	return []cluster.Op{cluster.Put(pointer, q.dead.String()), cluster.KeepWhile(pointer, q.dead)}
+}
+
+// dropPointers returns the operations that remove the pointers to those of paths that have no letter of the queue in t.
+func (q *Queue) dropPointers(t *tree.Tree, paths []tree.Path) (ops []cluster.Op) {
+	if !slices.ContainsFunc(paths, func(path tree.Path) bool { return !path.Equal(q.path) }) {
+		return nil // the usual case, after each task
+	}
+	stores, _ := q.letterStores(t, nil)
+	for _, s := range stores[1:] {
+		if slices.ContainsFunc(paths, s.path.Equal) && !s.hasLetters(t) {
+			ops = append(ops, cluster.Remove(q.path.Child(s.name)).If(unchanged(t, s.path)))
+		}
+	}
+	return ops
+}
+
+// letterStore is a path that has dead letters of a queue.
+type letterStore struct {
+	// name is the key of the pointer, or "" for the default path. queue is the queue's path as text.
+	name, queue string
+	path        tree.Path
+}
+
+// letterStores returns the default path and the targets of the pointers, in the order of their names. It omits those that
+// access rejects, and then also returns an error.
+func (q *Queue) letterStores(t *tree.Tree, access Access) (stores []letterStore, denied error) {
+	stores = []letterStore{{queue: q.path.String(), path: q.path.Child("dead")}}
+	item, _ := t.Get(q.path)
+	examined := 0
+	for key, pointer := range item.ChildrenFrom(item.Position(pointerPrefix)) {
+		if examined++; examined > maxPointers || !strings.HasPrefix(key, pointerPrefix) {
+			break
+		}
+		path, err := tree.ParsePath(pointer.Value().Str())
+		if err != nil || len(path) == 0 || slices.ContainsFunc(stores, func(s letterStore) bool { return s.path.Equal(path) }) {
+			continue
+		}
+		if access != nil {
+			if err := access(path); err != nil {
+				denied = err
+				continue
+			}
+		}
+		stores = append(stores, letterStore{key, stores[0].queue, path})
+	}
+	return stores, denied
+}
+
+// owns reports whether a child of the store belongs to the queue. Outside the default path it must name the queue.
+// Otherwise, whoever can write a pointer could make an operator purge unrelated data.
+func (s letterStore) owns(letter tree.Item) bool {
+	name := queueNamedBy(letter)
+	return name == s.queue || name == "" && s.name == ""
+}
+
+func (s letterStore) hasLetters(t *tree.Tree) bool {
+	letters, _ := t.Get(s.path)
+	for _, letter := range letters.Children() {
+		if s.owns(letter) {
+			return true
+		}
+	}
+	return false
+}
+
+func queueNamedBy(letter tree.Item) string {
+	name, _ := letter.Child(fieldQueue)
+	return name.Value().Str()
+}
+
+// countLetters returns the number of letters that s owns.
+func (in *Inspector) countLetters(s letterStore) int {
+	letters, _ := in.tree.Get(s.path)
+	if letters.Len() == 0 {
+		return 0
+	}
+	counts, known := in.letters[s.path.String()]
+	if !known {
+		counts = map[string]int{}
+		unnamed := 0
+		for _, letter := range letters.Children() {
+			if name := queueNamedBy(letter); name != "" {
+				counts[name]++
+			} else {
+				unnamed++
+			}
+		}
+		counts[""], in.letters[s.path.String()] = unnamed, counts
+		in.visited += letters.Len()
+	}
+	if s.name == "" {
+		return counts[s.queue] + counts[""]
+	}
+	return counts[s.queue]
+}

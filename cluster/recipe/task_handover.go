@@ -1,0 +1,40 @@
+package recipe
+
+import (
+	"context"
+	"time"
+
+	"example.com/gstate/tree"
+)
+
+// Detach cancels the task's context without ending the delivery, which lasts until its TTL passes. Use it after
+// handing [Task.Key] and [Task.Token] to a worker in another process; see [Queue.Attach].
+func (t *Task) Detach() { t.lease.stopRefresh() }
+
+// Attach returns the delivery with the given key and token, which may have been taken on another node, so that the caller
+// can extend or finish it. If the delivery has ended, those calls return [ErrLost]. The task's context says nothing about
+// the lease until [Task.Extend] has succeeded. Finish the task, or call [Task.Detach].
+//
+// Unless the local tree shows the delivery, Attach blocks for a linearizable read. It returns [cluster.ErrWrongKind] if the
+// queue's path has another use.
+func (q *Queue) Attach(ctx context.Context, key string, token uint64) (*Task, error) {
+	claim, t := q.taken.Child(key), q.node.Tree()
+	err := claim.Validate()
+	if item, _ := t.Get(claim); err == nil && item.Created() != token {
+		t, err = q.node.Read(ctx)
+	}
+	if err == nil {
+		err = checkPath(ctx, q.node, q.recipe, t)
+	}
+	if err != nil {
+		return nil, wrap("attach", q.path, err)
+	}
+	item, _ := t.Get(q.tasks.Child(key))
+	task := taskOf(q, item)
+	task.key, task.lease = key, newLease(ctx, q.node, q.recipe, claim, q.ttl, time.Now(), token)
+	task.lease.skipRefresh()
+	return task, nil
+}
+
+// Path returns the path of this delivery's claim in the tree, as [Held.Path] does for a lock. The caller must not modify it.
+func (t *Task) Path() tree.Path { return t.lease.path }

@@ -1,0 +1,204 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/author"
+	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
+)
+
+// The queue routes keep no state in the node, so each request of a worker may go to another one. The cluster does
+// not store the configuration of a queue, so each request has the part that it needs.
+
+// queueFields names the fields of that configuration, except for "ttl". All requests of a worker accept all of them.
+var queueFields = []string{"max_deliveries", "dead_letters", "backoff", "max_backoff"}
+
+// openQueue returns the queue that a body describes, or the first error in the body.
+func (h *handler) openQueue(c *call, b *recipeBody) (*recipe.Queue, error) {
+	cfg := recipe.QueueConfig{
+		TTL: b.duration("ttl"), Deliveries: b.count("max_deliveries"), DeadLetters: b.itemPath("dead_letters"),
+		Backoff: b.duration("backoff"), MaxBackoff: b.duration("max_backoff"),
+	}
+	b.expect(cfg.MaxBackoff >= cfg.Backoff, "max_backoff", "at least backoff")
+	node, ok := h.node.(recipe.Node)
+	if !ok {
+		return nil, invalid("this handler's node lacks the methods of recipe.Node")
+	}
+	err := cmp.Or(b.err, c.require(Read, b.recipe))
+	if err == nil && cfg.DeadLetters != nil {
+		err = c.require(Write, cfg.DeadLetters)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return recipe.NewQueue(node, b.recipe, cfg)
+}
+
+// queueRevision returns the local revision. Call it only after openQueue has succeeded.
+func (h *handler) queueRevision() uint64 { return h.node.(recipe.Node).Tree().Revision() }
+
+func (h *handler) putTask(ctx context.Context, c *call) error {
+	b, err := c.readRecipeBody(ctx, []string{"value"}, "delay", "at", "unique")
+	if err != nil {
+		return err
+	}
+	at, err := time.Parse(time.RFC3339, b.text("at"))
+	b.expect(err == nil, "at", `a time such as "2030-01-31T08:00:00Z"`)
+	value, options := b.parsed("value"), recipe.PutOptions{At: at, Delay: b.duration("delay"), Unique: b.text("unique")}
+	q, err := h.openQueue(c, b)
+	if err != nil {
+		return err
+	}
+	// Queue.PutWith may try a second write at a limit, which a repetition with the same key would not find.
+	ops, err := q.PutOps(value, options)
+	if err != nil {
+		return err
+	}
+	result, err := h.node.Decide(ctx, cluster.Transaction{Then: ops})
+	if err != nil {
+		return c.rights.Redact(err)
+	}
+	put := api.TaskPut{Revision: result.Revision}
+	for _, value := range result.Values() {
+		put.Key = cmp.Or(put.Key, value.Str())
+	}
+	return respond(c.w, http.StatusOK, put)
+}
+
+// takeTask waits for a task. It ignores an idempotency key: the task of a lost response is delivered again after its TTL.
+func (h *handler) takeTask(ctx context.Context, c *call) error {
+	b, err := c.readRecipeBody(ctx, nil, append([]string{"ttl", "wait"}, queueFields...)...)
+	if err != nil {
+		return err
+	}
+	wait := c.timeout
+	if b.has("wait") {
+		wait = b.duration("wait")
+		b.expect(wait <= MaxTimeout, "wait", `a duration from "0s" to "1m"`)
+	}
+	q, err := h.openQueue(c, b)
+	if err != nil {
+		return err
+	}
+	c.memory.ReleaseBody()
+	c.memory.Stream()
+	// The node claims for many workers in one write, which must have nothing of this request but its author.
+	taking, cancel := context.WithTimeout(context.Background(), wait+c.timeout)
+	defer cancel()
+	defer context.AfterFunc(c.r.Context(), cancel)()
+	if name := author.Of(ctx); name != "" {
+		taking = author.With(taking, name)
+	}
+	task, err := q.Poll(taking, wait)
+	if err != nil {
+		return c.rights.Redact(err)
+	} else if task == nil {
+		return respond(c.w, http.StatusOK, api.TaskTaken{Revision: h.queueRevision()})
+	}
+	defer task.Detach()
+	if err = h.deliver(c, b.recipe, task); err != nil {
+		_ = task.Release(taking) // otherwise the claim expires
+	}
+	return err
+}
+
+// deliver sends a task, unless the caller has disconnected or lost its permission while it waited.
+func (h *handler) deliver(c *call, queue tree.Path, task *recipe.Task) error {
+	if err := cmp.Or(context.Cause(c.r.Context()), h.authorize(c, callers), c.require(Write, queue)); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.r.Context(), c.timeout)
+	defer cancel()
+	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
+		j.text(`{"revision":`).number(task.Token()).text(`,"task":{"key":`).quoted(task.Key()).text(`,"token":`).number(task.Token())
+		j.text(`,"entry":`).quoted(task.Path().String()).text(`,"value":`).value(task.Value()).text(`,"deliveries":`).number(uint64(task.Deliveries()))
+		if task.Reason() != "" {
+			j.text(`,"reason":`).quoted(task.Reason())
+		}
+		j.text("}}")
+	})
+}
+
+// readDelivery reads a body that names a delivery.
+func (c *call) readDelivery(ctx context.Context, optional ...string) (*recipeBody, error) {
+	return c.readRecipeBody(ctx, []string{"key", "token"}, slices.Concat([]string{"ttl"}, queueFields, optional)...)
+}
+
+// changeDelivery applies change to the delivery that a body names.
+func (h *handler) changeDelivery(ctx context.Context, c *call, b *recipeBody, change func(*recipe.Task) error) error {
+	key, token := b.text("key"), b.token()
+	q, err := h.openQueue(c, b)
+	if err != nil {
+		return err
+	}
+	task, err := q.Attach(ctx, key, token)
+	if err == nil {
+		defer task.Detach()
+		err = change(task)
+	}
+	if errors.Is(err, recipe.ErrLost) {
+		return fmt.Errorf("%w: token %d does not own task %q: the delivery has expired, was finished or was canceled", cluster.ErrNotFound, token, key)
+	} else if err != nil {
+		return c.rights.Redact(err)
+	}
+	return respond(c.w, http.StatusOK, api.WriteResult{Revision: h.queueRevision()})
+}
+
+// extendTask uses no idempotency key, with which a repeated request would not restart the lease.
+func (h *handler) extendTask(ctx context.Context, c *call) error {
+	b, err := c.readRecipeBody(ctx, []string{"key", "token", "ttl"}, queueFields...)
+	if err != nil {
+		return err
+	}
+	return h.changeDelivery(ctx, c, b, func(task *recipe.Task) error { return task.Extend(idempotency.NewContext(ctx, nil)) })
+}
+
+func (h *handler) ackTask(ctx context.Context, c *call) error {
+	b, err := c.readDelivery(ctx, "then")
+	if err != nil {
+		return err
+	}
+	var effects cluster.Transaction
+	if b.has("then") {
+		b.note(readClauses(newBodyReader(b.fields["then"]), "operation", operationForms, nil, &effects.Then))
+	}
+	reads, writes := effects.Access()
+	if err := cmp.Or(b.err, c.require(Write, writes...), c.require(Read, reads...), c.requireDeclare(effects)); err != nil {
+		return err
+	}
+	return h.changeDelivery(ctx, c, b, func(task *recipe.Task) error { return task.Ack(ctx, effects.Then...) })
+}
+
+func (h *handler) failTask(ctx context.Context, c *call) error {
+	b, err := c.readDelivery(ctx, "reason", "give_up", "postpone")
+	if err != nil {
+		return err
+	}
+	var reason error
+	if text := b.text("reason"); text != "" {
+		reason = errors.New(text)
+	}
+	giveUp, delay := b.flag("give_up"), b.duration("postpone")
+	if b.has("postpone") && (giveUp || reason != nil) {
+		b.note(invalid(`"postpone" conflicts with "give_up" and "reason"`))
+	}
+	return h.changeDelivery(ctx, c, b, func(task *recipe.Task) error {
+		switch {
+		case giveUp:
+			return task.GiveUp(ctx, reason)
+		case b.has("postpone"):
+			return task.Postpone(ctx, delay)
+		}
+		return task.Fail(ctx, reason)
+	})
+}

@@ -1,0 +1,145 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
+)
+
+// An intervention needs Write on the recipe's path, with which the caller could make the same change item by item.
+
+// action is an intervention whose writes depend on the state. It returns how many holders or tasks it has changed.
+type action func(ctx context.Context, o recipe.Operator) (affected int, err error)
+
+func (h *handler) breakLock(ctx context.Context, c *call) error {
+	b, err := c.readRecipeBody(ctx, nil, "token")
+	if err != nil {
+		return err
+	}
+	token := b.token()
+	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) { return o.BreakLock(ctx, b.recipe, token) })
+}
+
+func (h *handler) retryTasks(ctx context.Context, c *call) error {
+	b, err := c.readRecipeBody(ctx, nil, "key", "all")
+	if err != nil {
+		return err
+	}
+	key, all := b.text("key"), b.flag("all")
+	if all == b.has("key") {
+		b.note(invalid(`expected either "key", or "all": true`))
+	}
+	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) {
+		if all {
+			return o.RetryDeadLetters(ctx, b.recipe)
+		}
+		return 1, o.RetryTask(ctx, b.recipe, key)
+	})
+}
+
+func (h *handler) cancelTask(ctx context.Context, c *call) error {
+	b, err := c.readRecipeBody(ctx, []string{"key"})
+	if err != nil {
+		return err
+	}
+	key := b.text("key")
+	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) { return 1, o.CancelTask(ctx, b.recipe, key) })
+}
+
+func (h *handler) purgeQueue(ctx context.Context, c *call) error {
+	b, err := c.readRecipeBody(ctx, []string{"state"})
+	if err != nil {
+		return err
+	}
+	state := recipe.TaskState(b.text("state"))
+	return h.intervene(ctx, c, b, func(ctx context.Context, o recipe.Operator) (int, error) { return o.PurgeQueue(ctx, b.recipe, state) })
+}
+
+// control returns the endpoint of an intervention that always makes the same write, which can carry the idempotency key.
+func control(do func(recipe.Operator, context.Context, tree.Path) error) func(*handler, context.Context, *call) error {
+	return func(h *handler, ctx context.Context, c *call) error {
+		b, err := c.readRecipeBody(ctx, nil)
+		if err != nil {
+			return err
+		}
+		node, err := h.operatorNode(ctx)
+		if err == nil {
+			err = do(recipe.NewOperator(node, c.access(Write)), ctx, b.recipe)
+		}
+		if err != nil {
+			return c.rights.Redact(err)
+		}
+		return respond(c.w, http.StatusOK, api.Intervention{Revision: node.Tree().Revision()})
+	}
+}
+
+func (h *handler) intervene(ctx context.Context, c *call, b *recipeBody, do action) error {
+	if err := cmp.Or(b.err, c.require(Read, b.recipe)); err != nil {
+		return err
+	}
+	node, err := h.operatorNode(ctx)
+	if err != nil {
+		return err
+	}
+	var affected int
+	if o := recipe.NewOperator(node, c.access(Write)); idempotency.FromContext(ctx) == nil {
+		affected, err = do(ctx, o)
+	} else {
+		affected, err = h.interveneOnce(ctx, o, b.recipe, do)
+	}
+	if err != nil {
+		return c.rights.Redact(err)
+	}
+	return respond(c.w, http.StatusOK, api.Intervention{Revision: node.Tree().Revision(), Affected: affected})
+}
+
+// interveneOnce runs an action for a request with an idempotency key. A repetition would make other writes, so the action's
+// own have no key. Two empty writes around them store notes under it:
+//
+//  1. The cutoff of the first attempt. A repetition finishes that attempt's work, and spares later holders and tasks.
+//  2. The result, which a repetition returns without doing anything.
+func (h *handler) interveneOnce(ctx context.Context, o recipe.Operator, path tree.Path, do action) (affected int, err error) {
+	const notFound = -1
+	request, attempt := idempotency.FromContext(ctx), rand.Int64()|1 // a note must not be zero
+	// agree returns the number that the first attempt to get here has proposed, and whether that is this attempt.
+	agree := func(r *idempotency.Request, proposed int64) (number int64, own bool, err error) {
+		r.Note = idempotency.Note{attempt, proposed}
+		_, err = h.node.Decide(idempotency.NewContext(ctx, r), cluster.Transaction{})
+		return r.Note[1], r.Note[0] == attempt, err
+	}
+	cutoff, err := o.Cutoff(ctx, path)
+	if err != nil {
+		return 0, err
+	}
+	agreed, first, err := agree(request, int64(cutoff))
+	if err != nil {
+		return 0, err
+	}
+	if request.Since = nil; !first { // the first note shows that the cluster has not lost the key
+		switch result, _, err := agree(request.Lookup(), 0); {
+		case err == nil && result == notFound:
+			return 0, fmt.Errorf("%w: the first request with this %s found no such holder or task", cluster.ErrNotFound, api.KeyHeader)
+		case !errors.Is(err, cluster.ErrNotFound):
+			return int(result), err
+		}
+	}
+	affected, err = do(idempotency.NewContext(ctx, nil), o.UpTo(uint64(agreed)))
+	switch missing := errors.Is(err, cluster.ErrNotFound); {
+	case missing && !first: // the interrupted attempt may have done the work
+		return 0, nil
+	case missing:
+		_, _, _ = agree(request, notFound)
+	case err == nil:
+		_, _, _ = agree(request, int64(affected))
+	}
+	return affected, err
+}
