@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/audit"
 	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/bootstrap"
@@ -61,6 +62,7 @@ func (o *opener) assemble() {
 		n.runLeaderPolicy, (&leadertask.Ticker{Env: n.env(), Propose: n.proposer.Propose}).Run, o.notifier.Run, n.starter.WatchEmpty,
 		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },
 		func(ctx context.Context) { n.starter.Probe(ctx, n.raftTransport.InjectCommit) },
+		func(ctx context.Context) { n.audit.Log(ctx, n.audited, n.opened) },
 		// The node catches up even if the user never calls WaitReady, which fails only if it stops.
 		func(ctx context.Context) { _ = n.WaitReady(ctx) },
 	} {
@@ -112,6 +114,7 @@ func (n *Node) assembleOutbox(checkApply func() error) {
 		Leaders: n.leaders, Router: n.router, LeaderWait: cfg.LeaderWait, CheckApply: checkApply, Trace: cfg.tracer(),
 		UnknownOutcome: func(id outbox.ID, cause error) error { return &UnknownOutcome{ID: WriteID(id), Err: cause} },
 	})
+	n.audit = audit.NewRecorder(n.env(), n.router, cfg.ID)
 	n.keepalive = &outbox.Keepalive{Env: n.env(), Session: n.outbox.Session, Router: n.router}
 }
 
@@ -129,7 +132,7 @@ func (o *opener) assembleHistory() {
 
 func (o *opener) assembleMembership() {
 	o.reconfig = reconfig.New(reconfig.Options{
-		Env: o.env(), Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Voting: o.voting, Identity: o.bootID,
+		Env: o.env(), Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Voting: o.voting, Identity: o.bootID, Record: o.audit.Record,
 		ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err, TimeWrite: storage.NewProber(o.stores, o.tasks.GoOnRaft).TimeWrite,
 		WantedVoters: func() int { return o.Settings().Voters }, Nonvoter: o.cfg.Nonvoter, ReplaceAfter: o.cfg.ReplaceAfter,
 	})

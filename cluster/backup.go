@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/audit"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -32,8 +33,9 @@ type Backup struct {
 
 // Backup streams a consistent copy of this node's current state to w, in chunks of
 // about 64 KiB, and returns the backup that it wrote. Concurrent writes do not
-// affect it. It does not contact other members, so it works without a quorum; call
-// [Node.Read] first to include every acknowledged write.
+// affect it. It works without a quorum; call [Node.Read] first to include every
+// acknowledged write. A complete backup is added to the audit trail (see [Node.Audit]),
+// for which Backup waits at most the election timeout.
 //
 // On a node that has not caught up since it started (see [Node.ReadLocal]), Backup
 // waits up to [Config].LeaderWait. It then fails with [ErrNotReady] and writes
@@ -47,6 +49,9 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (written Backup, _ error
 		_, err := b.WriteTo(contextWriter{ctx, w})
 		return err
 	})
+	if err == nil {
+		n.audit.Record(ctx, audit.NewAction(fsm.ActionBackup, written.auditArguments()))
+	}
 	return written, err
 }
 

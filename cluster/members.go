@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/reconfig"
 )
@@ -149,6 +151,7 @@ func (n *Node) Leave(ctx context.Context) error {
 }
 
 func (n *Node) requestChange(ctx context.Context, operation string, c reconfig.Change) error {
+	c.Author = cmp.Or(author.Of(ctx), n.cfg.ID)
 	if err := n.part.changeMember(ctx, c); err != nil {
 		return &Error{Operation: operation, Err: err}
 	}

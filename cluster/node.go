@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/audit"
 	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/bootstrap"
 	"example.com/gstate/cluster/internal/component"
@@ -62,6 +63,10 @@ type Node struct {
 
 	backups      *backupTaker
 	firstRestore *firstRestore
+
+	audit *audit.Recorder
+	// audited signals that the audit trail may have new records. It has capacity 1.
+	audited chan struct{}
 }
 
 // part is all that differs between a member (memberPart) and a mirror (mirrorPart).
@@ -136,6 +141,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), contention: make(contention, 1), shared: newSharedValues()}
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
+	n.audited = make(chan struct{}, 1)
 	n.backups, n.firstRestore = newBackupTaker(n), newFirstRestore(n)
 	start := startMember
 	if cfg.Mirror {
@@ -176,8 +182,15 @@ func (n *Node) publish(state fsm.State) {
 	before := n.applied.State()
 	n.queueRates.Observe(&before, &state)
 	offered := state.Preparation != nil && state.Preparation != before.Preparation
+	audited := state.Settings != before.Settings && state.LastAudited() != before.LastAudited()
 	if n.applied.Publish(state); offered {
 		n.startPreparation(state.Preparation, state.Tree)
+	}
+	if audited {
+		select {
+		case n.audited <- struct{}{}:
+		default:
+		}
 	}
 	if state.Err != nil {
 		n.tasks.Fail(state.Err)

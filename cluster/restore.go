@@ -78,6 +78,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
+	ctx = withAction(ctx, ownAction, fsm.ActionRestore, b.auditArguments())
 	// b must not be used after it is staged, so that its memory is free while the restore is applied.
 	origin := backupOrigin{b.Cluster, b.Time, b.Tree.Revision()}
 	report := func(arrived int64) {

@@ -58,6 +58,8 @@ type RevertPlan struct {
 
 	node *Node
 	path tree.Path
+	// past is the revision to which the item returns.
+	past uint64
 	// persist lists the Persisted items, and target is a tree that has New.
 	persist []tree.Path
 	target  *tree.Tree
@@ -84,7 +86,7 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 		return failed(err)
 	}
 	state := n.applied.State()
-	plan := &RevertPlan{Revision: state.Tree.Revision(), node: n, path: path}
+	plan := &RevertPlan{Revision: state.Tree.Revision(), node: n, path: path, past: revision}
 	if revision > plan.Revision {
 		return failed(fmt.Errorf("%w: revision %d is in the future", ErrInvalid, revision))
 	}

@@ -50,6 +50,7 @@ func (p *RevertPlan) Apply(ctx context.Context, conditions ...Condition) (uint64
 	command, err := Transaction{If: append([]Condition{unchanged}, conditions...)}.command()
 	var answer fsm.Answer
 	if err = cmp.Or(err, p.obstacle); err == nil {
+		ctx = withAction(ctx, ownAction, "history.revert", map[string]string{"path": p.path.String(), "revision": fmt.Sprint(p.past)})
 		answer, err = p.submit(ctx, &command)
 	}
 	if err == nil && answer.Code == fsm.CodeWrongKind {

@@ -61,15 +61,15 @@ func (n *Node) sendOnce(ctx context.Context, command fsm.Transaction) (fsm.Answe
 		return fsm.Answer{}, err
 	}
 	answer, err := n.submit(ctx, fsm.KindApply, body)
+	if err == nil {
+		n.logImplied(ctx, answer, command)
+	}
 	return collapsePuts(answer, command, original), err
 }
 
 // failedOperation returns the operation that a rejection names, or the zero Operation.
 func failedOperation(answer fsm.Answer, command fsm.Transaction) fsm.Operation {
-	operations := command.Operations
-	if answer.Else {
-		operations = command.Else
-	}
+	operations := appliedOperations(answer, command)
 	if at := int(answer.At) - 1 - len(command.Conditions); at >= 0 && at < len(operations) {
 		return operations[at]
 	}

@@ -156,7 +156,7 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 func (n *Node) submit(ctx context.Context, kind fsm.Kind, body []byte) (_ fsm.Answer, err error) {
 	request := idempotency.FromContext(ctx)
 	if request == nil {
-		return n.outbox.Submit(ctx, kind, body)
+		return n.submitAudited(ctx, kind, body)
 	}
 	if err := n.checkKey(ctx, request); err != nil {
 		return fsm.Answer{}, err
@@ -166,7 +166,7 @@ func (n *Node) submit(ctx context.Context, kind fsm.Kind, body []byte) (_ fsm.An
 	if body, err = fsm.AppendKey(body, key); err != nil {
 		return fsm.Answer{}, err
 	}
-	answer, err := n.outbox.Submit(ctx, kind, body)
+	answer, err := n.submitAudited(ctx, kind, body)
 	request.Learn(answer)
 	return answer, err
 }

@@ -19,6 +19,8 @@ type batch struct {
 	draft    *Draft
 	sessions *sessionTable
 	decoder  commandDecoder
+	// term is that of the current entry.
+	term uint64
 }
 
 // run applies entries until the journal is large or a restore invalidates it,
@@ -52,6 +54,9 @@ func (b *batch) entry(log *raft.Log) Applied {
 		}
 		applied.Answers = answers
 	}
+	if b.state.Err == nil && log.Type == raft.LogConfiguration {
+		b.draft.auditConfiguration(log)
+	}
 	if applied.Err = b.state.Err; applied.Err == nil {
 		b.state.Index, b.state.Term = log.Index, log.Term
 		b.state.Bytes += uint64(len(log.Data))
@@ -74,6 +79,7 @@ func (b *batch) commands(log *raft.Log) ([]Answer, error) {
 		}
 	}
 	b.draft.reserve(len(encoded))
+	b.term = log.Term
 	b.draft.proposed, b.draft.time = entry.time, cmp.Or(b.draft.time, entry.time)
 	answers := make([]Answer, len(encoded))
 	for i, data := range encoded {
@@ -132,6 +138,12 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	case KindCheckpoint:
 		b.checkpoint(index, command.Agreed)
 		return b.answer(Answer{})
+	case KindAudit:
+		b.draft.audit(b.draft.recordOf(command.Actions[0]))
+		return b.answer(Answer{})
+	case KindAnnounce:
+		b.draft.announce(command.Actions[0], b.term)
+		return b.answer(Answer{})
 	case KindRefresh:
 		return b.refresh(command.Header.Session, index)
 	case KindLeave:
@@ -145,7 +157,7 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	if claimed.answered {
 		return claimed.result()
 	}
-	b.draft.session, b.draft.size = command.Header.Session, len(data)
+	b.draft.session, b.draft.size = command.Header.Session, len(data)-command.actionBytes()
 	answer := b.execute(command)
 	*claimed = slotOf(answer)
 	return answer
@@ -189,6 +201,13 @@ func (b *batch) execute(command Command) Answer {
 	if command.Key != nil {
 		return b.executeOnce(command)
 	}
+	answer := b.write(command)
+	b.draft.auditWrite(&command, &answer)
+	return answer
+}
+
+// write is execute for a command whose cost and key have been checked.
+func (b *batch) write(command Command) Answer {
 	if b.state.Level >= StampLevel && (command.Parts.Count > 0 || b.draft.size >= largeCommandBytes && command.Kind != KindStage) {
 		b.draft.whole = new(b.draft.edit.Mark())
 		defer func() { b.draft.whole = nil }()

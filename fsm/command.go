@@ -61,6 +61,11 @@ const (
 	KindRevert Kind = 14
 	// KindPrepareRevert is to a [KindRevert] what [KindPrepareRestore] is to a restore. It requires feature level 5.
 	KindPrepareRevert Kind = 15
+	// KindAudit adds an [Action] to the audit trail. It requires feature level 5.
+	KindAudit Kind = 16
+	// KindAnnounce announces a membership change, which is added to the audit trail if the next
+	// configuration entry makes it. Only the leader proposes it. It requires feature level 5.
+	KindAnnounce Kind = 17
 )
 
 // commandKinds is indexed by Kind. Index 0 is unused.
@@ -88,6 +93,8 @@ var commandKinds = [...]struct {
 	KindPrepareRestore: {name: "prepare-restore", level: 4},
 	KindRevert:         {name: "revert", level: RevertLevel},
 	KindPrepareRevert:  {name: "prepare-revert", level: RevertLevel},
+	KindAudit:          {name: "audit", level: AuditLevel},
+	KindAnnounce:       {name: "announce", level: AuditLevel, leader: true},
 }
 
 func (k Kind) known() bool { return k > 0 && int(k) < len(commandKinds) }
@@ -151,6 +158,8 @@ type Command struct {
 	Transaction
 	// Key is the idempotency key of a command with a Transaction, or nil.
 	Key *Key
+	// Actions are those that a write carries for the audit trail, or the body of a KindAudit or KindAnnounce.
+	Actions []Action
 	// Elapsed is the duration of a KindTick in milliseconds.
 	Elapsed uint64
 	// Raise is the target feature level of a KindRaise.
@@ -193,7 +202,7 @@ func (c Command) Validate() error {
 	switch c.Kind {
 	case KindOpenSession, KindResolve:
 		return nil
-	case KindTick, KindRaise, KindCheckpoint:
+	case KindTick, KindRaise, KindCheckpoint, KindAudit, KindAnnounce:
 		if c.Header != (Header{}) {
 			return fmt.Errorf("%w: a %v command must not belong to a session", tree.ErrInvalid, c.Kind)
 		}

@@ -188,6 +188,7 @@ func (c *commandDecoder) decode(data []byte) (Command, error) {
 	case KindCheckpoint:
 		command.Agreed = decodeCheckpoint(d)
 	}
+	command.Actions = d.actions(command.Kind)
 	if err := d.end(); err != nil {
 		return Command{}, fmt.Errorf("command: %w", err)
 	}

@@ -137,6 +137,8 @@ func encodeCommand(t testing.TB, command Command) []byte {
 		return EncodeRaise(command.Raise)
 	case KindCheckpoint:
 		return EncodeCheckpoint(command.Agreed)
+	case KindAudit, KindAnnounce:
+		return EncodeAction(command.Kind, "", command.Actions[0])
 	}
 	body, err := EncodeBody(command.Transaction)
 	switch command.Kind {
@@ -147,6 +149,10 @@ func encodeCommand(t testing.TB, command Command) []byte {
 	case KindRestoreAt:
 		body, err = EncodeRestoreAt(command.Parts, command.Point, command.Conditions)
 	}
+	if err == nil && command.Key != nil {
+		body, err = AppendKey(body, *command.Key)
+	}
+	body, _ = AppendActions(body, command.Actions...)
 	if err != nil {
 		t.Fatal(err)
 	}

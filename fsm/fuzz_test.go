@@ -19,6 +19,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	f.Add(applyCommand(Header{1, 1, 1}, nil, nil))
 	f.Add(EncodeTick(250))
 	f.Add(EncodeRaise(1))
+	f.Add(EncodeAction(KindAudit, "", NewAction(1, "lock.break", map[string]string{"path": "a", "token": "7"})))
 	f.Add(encodeCommand(f, quotaCommand()))
 	f.Add(EncodeCheckpoint(Checkpoint{Index: 1}))
 	f.Add(encodeCommand(f, everyLifetimeOperation()))

@@ -47,6 +47,7 @@ type Level uint64
 //	        KindRevert and KindPrepareRevert;
 //	        lifetime records are ordered by path, and only ticks continue a sweep;
 //	        MaxCost does not stop a short write whose later operations cannot fail;
+//	        the audit trail, with KindAudit and KindAnnounce;
 //	        OpDeclare, which replaces the recognition of recipes by their shapes
 const KnownLevel Level = 5
 
@@ -123,6 +124,8 @@ const (
 	infallibleLevel Level = 5
 	// RevertLevel is the feature level from which a large revert is prepared in the background.
 	RevertLevel Level = 5
+	// AuditLevel is the feature level from which a cluster keeps an audit trail.
+	AuditLevel Level = 5
 	// DeclareLevel is the feature level from which recipes declare their paths with [OpDeclare].
 	DeclareLevel Level = 5
 )
@@ -154,6 +157,9 @@ func checkLevel(level, known Level) error {
 // Level returns the lowest feature level at which c may be written.
 func (c Command) Level() Level {
 	needed := max(c.Kind.Level(), c.Transaction.Level())
+	if c.Actions != nil {
+		needed = max(needed, AuditLevel)
+	}
 	if c.Key != nil {
 		return max(needed, KeyLevel)
 	}

@@ -18,6 +18,7 @@ import (
 //	restored    the revision of the last restore, from level 4
 //	origin      a hash that identifies the backup of that restore
 //	ancestors   the origins of earlier restores, from level 5
+//	audit       the audit trail, from level 5; see audit_trail.go
 //
 // The tree is empty at level 0, whose snapshots omit it.
 const (

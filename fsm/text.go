@@ -39,6 +39,9 @@ func (c Command) String() string {
 			text += "; " + c.Transaction.String()
 		}
 	}
+	for _, a := range c.Actions {
+		text += fmt.Sprintf("; action %q %q", a.Name, a.Arguments)
+	}
 	return text
 }
 

@@ -75,6 +75,7 @@ func (m *Manager) adjustVoters(ctx context.Context, members []health) {
 		err = m.checkSpare(ctx, spare.id, voters, next)
 	}
 	if err == nil {
+		next.Author = autopilotAuthor
 		_, err = m.changeAsLeader(ctx, next)
 	}
 	if err != nil {

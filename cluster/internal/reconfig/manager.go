@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/errs"
@@ -19,6 +20,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -60,6 +62,8 @@ type Options struct {
 	CheckDisk func() error
 	// TimeWrite is storage.Prober.TimeWrite.
 	TimeWrite func(ctx context.Context, limit time.Duration) (time.Duration, error)
+	// Record is audit.Recorder.Record.
+	Record func(context.Context, fsm.Action)
 	// WantedVoters returns the number of voters that the autopilot maintains.
 	WantedVoters func() int
 	Nonvoter     bool
@@ -88,10 +92,14 @@ func (m *Manager) Request(ctx context.Context, c Change) (Result, error) {
 		if err != nil {
 			return Result{}, errors.Join(err, last)
 		}
-		if first = cmp.Or(first, leader); leader != first && c == (Change{Action: Transfer}) {
+		if first = cmp.Or(first, leader); leader != first && c.Action == Transfer && c.Member == "" {
+			m.recordTransfer(ctx, c.Author, first, leader, "")
 			return Result{Leader: leader}, nil // a transfer without a target accepts any new leader
 		}
 		result, err := m.changeAt(ctx, leader, c)
+		if err == nil && result.Err() == nil && c.Action == Transfer {
+			m.recordTransfer(ctx, c.Author, first, cmp.Or(result.Successor, c.Member), "")
+		}
 		if err == nil {
 			return result, result.Err()
 		}
@@ -177,7 +185,11 @@ func (m *Manager) changeAsLeader(ctx context.Context, c Change) (Result, error) 
 		return Rejected(err), nil
 	}
 	_, index, _ := m.Members.Committed()
-	return Result{Leader: m.Self, Term: own.Term, Identity: m.Identity.Get(), Index: index}, err
+	result := Result{Leader: m.Self, Term: own.Term, Identity: m.Identity.Get(), Index: index}
+	if c.Action == Transfer {
+		result.Successor, _, _ = m.Leaders.Current()
+	}
+	return result, err
 }
 
 // runChangeSteps applies the steps of a change. Each is based on the configuration
@@ -189,11 +201,15 @@ func (m *Manager) runChangeSteps(ctx context.Context, c Change) error {
 	case Readmit:
 		return m.writeReadmission(ctx, c)
 	}
+	action, announced := c.auditAction(), true
 	for stepped := false; ; stepped = true {
 		configuration, index, _ := m.Members.Committed()
 		next, err := m.nextStep(ctx, configuration, c)
 		if ReasonOf(err) != "" {
 			return cmp.Or(m.confirmMembers(ctx, index), err)
+		}
+		if err == nil && next == nil && !announced {
+			m.Record(author.With(ctx, c.author()), action)
 		}
 		if err != nil || next == nil && stepped {
 			return err
@@ -201,10 +217,11 @@ func (m *Manager) runChangeSteps(ctx context.Context, c Change) error {
 		if next == nil {
 			return m.confirmMembers(ctx, index)
 		}
+		announced = m.announce(ctx, c, action)
 		if err := m.commitStep(ctx, index, next); err != nil {
 			return err
 		}
-		m.Log.Info("membership changed", "change", c.Action, "member", c.Member, "address", c.Address)
+		m.Log.Info("membership changed", "change", c.Action, "member", c.Member, "address", c.Address, "author", c.author())
 	}
 }
 
@@ -327,6 +344,8 @@ type Change struct {
 	// Since is the index of a configuration that was committed before the request
 	// was sent. 0 means that the request never becomes outdated.
 	Since uint64 `json:"since,omitempty"`
+	// Author is the caller, for the audit trail. It is empty for a node's request about itself.
+	Author string `json:"author,omitempty"`
 	// stopping reports, for Transfer, that this node is about to stop. It is never sent.
 	stopping bool
 }
@@ -355,6 +374,8 @@ type Result struct {
 	// Leader and Term identify the leader that made the change.
 	Leader string `json:"leader,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
+	// Successor is the leader after a Transfer.
+	Successor string `json:"successor,omitempty"`
 	// Identity is that of the leader's cluster (package bootid), if it has one.
 	Identity string `json:"identity,omitempty"`
 	// Index is the index of the committed configuration with the change.

@@ -61,6 +61,8 @@ func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
 		}
 		if err == nil {
 			m.Log.Warn("transferred leadership", "reason", concern.Reason, "members", concern.Avoid)
+			successor, _, _ := m.Leaders.Current()
+			m.recordTransfer(ctx, autopilotAuthor, m.Self, successor, concern.Reason)
 		} else if ctx.Err() == nil && time.Since(warned) >= time.Minute {
 			warned = time.Now()
 			m.Log.Warn("found no better leader", "reason", concern.Reason, "members", concern.Avoid, "error", err)

@@ -1,0 +1,137 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"example.com/gstate/cluster/internal/audit"
+	"example.com/gstate/fsm"
+)
+
+// AuditRecord is one administrative action in the audit trail; see [Node.Audit].
+type AuditRecord struct {
+	// Sequence numbers the records from 1. A missing number is that of a discarded record.
+	Sequence uint64
+	// Time is the leader's clock when it proposed the record, in UTC. It never decreases.
+	Time time.Time
+	// Author is the caller (see [WithAuthor]), or else the node that was called. For an action of the
+	// cluster itself it starts with "gstate:".
+	Author string
+	// Action says what was done, such as "member.remove", and Arguments has the details.
+	Action    string
+	Arguments map[string]string
+	// Revision is the tree's revision when the record was added, which includes the action's own write.
+	Revision uint64
+}
+
+// Audit returns an iterator over the audit trail, newest first. It starts below the sequence number
+// before, or with the newest record if before is 0. The trail records membership changes, leadership
+// transfers, changes of settings and quotas, compactions, backups, restores, reverts and writes under [WithAudit].
+// It is replicated, and keeps up to twice [fsm.MaxAuditRecords] records.
+//
+// Audit reads this node's state and does not block, so it works without a quorum; call [Node.Read] first to
+// include every acknowledged action. It fails as [Node.ReadLocal] does, and with [ErrLevel] below feature level 5.
+func (n *Node) Audit(before uint64) (iter.Seq[AuditRecord], error) {
+	if _, err := n.ReadLocal(); err != nil {
+		return nil, err
+	}
+	state := n.applied.State()
+	if state.Level < fsm.AuditLevel {
+		return nil, &Error{Operation: "audit", Err: fmt.Errorf("%w: the audit trail needs feature level %d, and the cluster is at level %d; upgrade all nodes", ErrLevel, fsm.AuditLevel, state.Level)}
+	}
+	records := state.AuditTrail(0, before-1)
+	return func(yield func(AuditRecord) bool) {
+		for r := range records {
+			if !yield(AuditRecord{r.Sequence, time.UnixMicro(r.Time).UTC(), r.Author, r.Action.Name, r.Action.Arguments, r.Revision}) {
+				return
+			}
+		}
+	}, nil
+}
+
+// WithAudit returns a context whose first successful write also adds a record to the audit trail, atomically,
+// with the write's time and author; see [Node.Audit]. Further writes, also concurrent or repeated ones, add none.
+// Neither does a transaction that takes a branch without operations. If calls are nested, the innermost one counts.
+//
+// The record never makes a write fail. Names are cut to 40 bytes, and the arguments to 16 and about 1 KiB. Every
+// member logs them, so they must hold no secrets. Below feature level 5, the writing node only logs the action.
+func WithAudit(ctx context.Context, action string, arguments map[string]string) context.Context {
+	return withAction(ctx, callerAction, action, arguments)
+}
+
+// actionKey is the context key of a pendingAction.
+type actionKey uint8
+
+// A restore or revert has its own key, so that a caller's action does not replace it.
+const ownAction, callerAction actionKey = 0, 1
+
+// pendingAction is an action that each write carries until one is known to have succeeded.
+type pendingAction struct {
+	fsm.Action
+	done atomic.Bool
+}
+
+func withAction(ctx context.Context, key actionKey, name string, arguments map[string]string) context.Context {
+	return context.WithValue(ctx, key, &pendingAction{Action: audit.NewAction(name, arguments)})
+}
+
+// submitAudited sends a command with the pending actions of ctx.
+func (n *Node) submitAudited(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
+	var pending []*pendingAction
+	var actions []fsm.Action
+	for _, key := range [...]actionKey{ownAction, callerAction} {
+		if p, ok := ctx.Value(key).(*pendingAction); ok && !p.done.Load() {
+			pending, actions = append(pending, p), append(actions, p.Action)
+		}
+	}
+	if pending == nil {
+		return n.outbox.Submit(ctx, kind, body)
+	}
+	carried := false
+	if n.applied.Level() >= fsm.AuditLevel && kind != fsm.KindRestore {
+		body, carried = fsm.AppendActions(body, actions...)
+	}
+	answer, err := n.outbox.Submit(ctx, kind, body)
+	if err != nil || answer.Code != fsm.CodeOK {
+		return answer, err
+	}
+	if kind == fsm.KindApply {
+		command, _ := fsm.DecodeCommand(fsm.AppendCommand(nil, kind, fsm.Header{}, body)) // it was applied
+		if len(appliedOperations(answer, command.Transaction)) == 0 {
+			return answer, nil
+		}
+	}
+	for _, p := range pending {
+		if !p.done.Swap(true) && !carried {
+			n.audit.Record(ctx, p.Action)
+		}
+	}
+	return answer, nil
+}
+
+// logImplied logs the actions that a write implies, if the cluster has no audit trail yet.
+func (n *Node) logImplied(ctx context.Context, answer fsm.Answer, command fsm.Transaction) {
+	if n.applied.Level() < fsm.AuditLevel && answer.Code == fsm.CodeOK {
+		for _, a := range fsm.ImpliedActions(appliedOperations(answer, command)) {
+			n.audit.Record(ctx, a)
+		}
+	}
+}
+
+// appliedOperations returns the branch that a command has taken.
+func appliedOperations(answer fsm.Answer, command fsm.Transaction) []fsm.Operation {
+	if answer.Else {
+		return command.Else
+	}
+	return command.Operations
+}
+
+// auditArguments identifies b in the audit trail.
+func (b Backup) auditArguments() map[string]string {
+	name, _, _ := strings.Cut(b.Cluster, "\x00") // Recover appends its origins
+	return map[string]string{"cluster": name, "revision": fmt.Sprint(b.Tree.Revision()), "taken": b.Time.UTC().Format(time.RFC3339)}
+}
