@@ -1,6 +1,7 @@
 // Package page serves gstate's web UI. The UI shows the members with their address,
 // version, role, health and lag, a live tree browser, the history of an item, live
-// queries, a watch list and charts. A banner reports problems such as a lost quorum.
+// queries, a watch list, charts, and the state of locks, queues and other recipes.
+// A banner reports problems such as a lost quorum.
 //
 // [Handler] serves the UI at / and passes other requests to the HTTP API:
 //

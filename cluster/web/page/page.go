@@ -22,7 +22,8 @@ var files embed.FS
 // Config selects the UI's optional features. The zero value shows one node and has
 // no editing controls.
 type Config struct {
-	// Edit shows controls for editing items. It grants no permission:
+	// Edit shows controls for editing items and for intervening in recipes, such as
+	// breaking a lock or purging a queue. It grants no permission:
 	// web.Config.Authorize decides whether a write is accepted.
 	Edit bool
 	// Nodes lists the nodes that the user can switch between. If it is empty, the

@@ -176,3 +176,29 @@ func TestABrowserOnlyReads(t *testing.T) {
 		}
 	})
 }
+
+func TestABrowserCannotInterveneInRecipes(t *testing.T) {
+	const claim = `,"key":"k","token":1`
+	fields := map[string]string{
+		"lock/break": "", "schedule/pause": "", "schedule/resume": "", "schedule/run": "", "queue/pause": "", "queue/resume": "",
+		"queue/retry": `,"all":true`, "queue/cancel": `,"key":"k"`, "queue/purge": `,"state":"dead"`, "queue/put": `,"value":1`,
+		"queue/take": "", "queue/extend": claim + `,"ttl":"1m"`, "queue/ack": claim, "queue/fail": claim,
+	}
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		api := web.Handler(c.Node(c.Leader()), web.Config{Authorize: page.ReadOnly(policy.Local)})
+		for route, more := range fields {
+			for _, browser := range []bool{true, false} {
+				body := strings.NewReader(`{"path":["` + route + `"]` + more + "}")
+				request := httptest.NewRequestWithContext(t.Context(), "POST", "http://127.0.0.1/v1/"+route+"?timeout=1s", body)
+				if browser {
+					request.Header.Set("Sec-Fetch-Site", "same-origin")
+				}
+				recorder := httptest.NewRecorder()
+				api.ServeHTTP(recorder, request)
+				if refused := recorder.Code == http.StatusForbidden; refused != browser {
+					t.Errorf("%s, from a browser %t: status %d: %s", route, browser, recorder.Code, recorder.Body)
+				}
+			}
+		}
+	})
+}

@@ -6,6 +6,6 @@
 //
 // The tests cover live updates across a leader failure, keys and values that look
 // like markup, keyboard navigation of a million items, the token prompt, the health
-// banner, the path in the URL and the charts. They are skipped if Chromium is not
-// installed.
+// banner, the path in the URL, the charts, and the recipes with their actions. They
+// are skipped if Chromium is not installed.
 package browser

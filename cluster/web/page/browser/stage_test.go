@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -205,12 +206,14 @@ func (c *complaints) listen(tab context.Context) {
 	}()
 }
 
-// check reports each collected message as a test failure.
-func (c *complaints) check(t *testing.T) {
+// check reports each collected message as a test failure, unless it contains an expected text.
+func (c *complaints) check(t *testing.T, expected ...string) {
 	t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, text := range c.messages {
-		t.Errorf("the browser's console says: %s", text)
+		if !slices.ContainsFunc(expected, func(part string) bool { return strings.Contains(text, part) }) {
+			t.Errorf("the browser's console says: %s", text)
+		}
 	}
 }

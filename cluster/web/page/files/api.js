@@ -42,7 +42,7 @@ const address = (path, parameters) => {
 
 async function ask(url, options = {}) {
   // The timeout starts again with each attempt, because the user may take long to enter a token.
-  const signal = AbortSignal.any([conversation.signal, options.signal, options.timeout && AbortSignal.timeout(options.timeout)].filter(Boolean));
+  const signal = AbortSignal.any([!options.detached && conversation.signal, options.signal, options.timeout && AbortSignal.timeout(options.timeout)].filter(Boolean));
   const headers = { ...options.headers, ...(token && { Authorization: 'Bearer ' + token }) };
   const response = await fetch(url, { ...options, signal, headers, cache: 'no-store', credentials: 'same-origin' });
   if (response.ok) return response;
@@ -59,9 +59,9 @@ const patience = 5000;
 export const get = async (path, parameters = {}, signal) =>
   parse(await (await ask(address(path, parameters), signal ? { signal } : { timeout: patience })).text());
 
-/** post sends a body, which is JSON already. */
-export const post = async (path, body) =>
-  parse(await (await ask(address(path, {}), { method: 'POST', body, headers: { 'Content-Type': 'application/json' } })).text());
+/** post sends a body, which is JSON already. A request with the option detached continues after hangUp. */
+export const post = async (path, body, options) =>
+  parse(await (await ask(address(path, {}), { ...options, method: 'POST', body, headers: { 'Content-Type': 'application/json' } })).text());
 
 let asking;
 

@@ -28,6 +28,18 @@ export function write(element, text) {
   return true;
 }
 
+/** arrange makes elements the children of parent. A moved element loses the focus and the text selection, so the others move around it. */
+export function arrange(parent, elements) {
+  const wanted = new Set(elements);
+  for (const child of [...parent.children]) if (!wanted.has(child)) child.remove();
+  const fixed = [document.activeElement, getSelection().anchorNode].map((node) => elements.find((element) => element.contains(node))).find(Boolean);
+  let next = parent.firstElementChild;
+  for (const element of elements) {
+    if (element === next || element === fixed) next = element.nextElementSibling;
+    else parent.insertBefore(element, next);
+  }
+}
+
 /** flash marks what has just changed, for a moment. */
 export const flash = (element) => element.animate({ backgroundColor: ['var(--flash)', 'transparent'] }, 1400);
 

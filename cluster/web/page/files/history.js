@@ -2,7 +2,7 @@
 import { Problem, get, post } from './api.js';
 import { count, h, set, write } from './dom.js';
 import { steady } from './live.js';
-import { brief, parsePath, pathText, shownPath, visible } from './text.js';
+import { excerpt, parsePath, pathText, shownPath, visible } from './text.js';
 
 const pageSize = 50;
 const shownDifferences = 5;
@@ -70,7 +70,7 @@ export class History {
     try {
       const { revision, changes, omitted = 0, skipped, persisted = 0, leased, kept = [], kept_omitted: more = 0 } = await send({ 'dry-run': true });
       const lines = changes.slice(0, shownDifferences).map((change) =>
-        `${shownPath(parsePath(change.path))}: ${'old' in change ? cut(change.old) : 'missing'} → ${'new' in change ? cut(change.new) : 'removed'}`);
+        `${shownPath(parsePath(change.path))}: ${'old' in change ? excerpt(change.old) : 'missing'} → ${'new' in change ? excerpt(change.new) : 'removed'}`);
       const total = changes.length + omitted + persisted;
       const note = [['Not brought back', skipped], ['Permanent again', persisted], ['Still temporary', leased]]
         .map(([label, n]) => n ? ` ${label}: ${count(n, 'leased or ephemeral item')}.` : '').join('') +
@@ -87,15 +87,10 @@ export class History {
 function entry({ revision, reasons, time, author, changes, omitted = 0 }, revert) {
   const parts = changes.slice(0, shownDifferences).map((change) => h('div', {},
     h('span', { class: 'key' }, shownPath(parsePath(change.path))), ' ',
-    'old' in change && h('del', {}, cut(change.old)), ' ', 'new' in change ? h('ins', {}, cut(change.new)) : h('em', {}, 'removed')));
+    'old' in change && h('del', {}, excerpt(change.old)), ' ', 'new' in change ? h('ins', {}, excerpt(change.new)) : h('em', {}, 'removed')));
   const more = changes.length - parts.length + omitted;
   return h('li', {}, h('b', {}, `revision ${revision}`), ` ${reasons.join(', ')}`,
     time && h('div', { class: 'note' }, h('time', { datetime: time, title: time }, new Date(time).toLocaleString()), ` by ${visible(author ?? '')}`), ...parts,
     more > 0 && h('div', {}, `${count(more, 'difference')} not shown`),
     revert && h('button', { type: 'button', onclick: revert }, 'Revert to before this'));
 }
-
-const cut = (value) => {
-  const text = brief(value);
-  return text.length > 120 ? text.slice(0, 119) + '…' : text;
-};

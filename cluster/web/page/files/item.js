@@ -1,6 +1,6 @@
 // One item: its value, its metadata, and what has become of it so far.
 import { Problem, get, post } from './api.js';
-import { count, format, h, set, showLines, write } from './dom.js';
+import { bytes, count, format, h, set, showLines, write } from './dom.js';
 import { editor } from './edit.js';
 import { History } from './history.js';
 import { steady } from './live.js';
@@ -8,7 +8,7 @@ import { pathText, pretty, shownKey, shownPath } from './text.js';
 import { showTTL } from './ttl.js';
 
 // More than this is shown when it is asked for.
-const shown = 2000;
+const [shown, shownMemory] = [2000, 4 << 20];
 
 /** Item is the view of the item that was chosen. */
 export class Item {
@@ -70,9 +70,9 @@ export class Item {
       write(this.value, '');
       return;
     }
-    write(this.facts, [item.kind, item.items ? count(item.items, 'descendant') : '', `created at revision ${item.created}`,
+    write(this.facts, [item.kind, item.items ? count(item.items, 'descendant') : '', item.memory && `${bytes(item.memory)} of memory`, `created at revision ${item.created}`,
       `modified at ${item.modified}`, `version ${format(item.version)}`].filter(Boolean).join(' · '));
-    const large = item.items > shown && !this.#whole;
+    const large = (item.items > shown || (item.items > 0 && item.memory > shownMemory)) && !this.#whole;
     set(this.all, 'hidden', !large);
     write(this.all, `Show all ${format(item.items)} items`);
     const value = large ? 'This item is large. Expand it in the tree to browse it.' : pretty((await post('v1/query', `{"path":${JSON.stringify(path)}}`)).result);

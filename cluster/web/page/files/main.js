@@ -8,12 +8,14 @@ import { showFaults } from './faults.js';
 import { followHealth } from './health.js';
 import { Item } from './item.js';
 import { follow, onChange, rootAt } from './live.js';
-import { pathInURL, pushPath } from './location.js';
+import { inURL, pathInURL, pushPath, pushURL } from './location.js';
 import { showMembers } from './members.js';
 import { showMirrors } from './mirrors.js';
 import { query } from './query.js';
+import { Recipes } from './recipes.js';
 import { search } from './search.js';
-import { visible } from './text.js';
+import { choices, markChoice } from './table.js';
+import { parsePath, visible } from './text.js';
 import { Tree } from './tree.js';
 import { hasTTL } from './ttl.js';
 import { watchList } from './watched.js';
@@ -41,19 +43,61 @@ function show(path) {
 /** go selects an item and records it in the browser's history. */
 function go(path) {
   pushPath(path);
+  showView();
   return show(path);
 }
 
 const item = new Item(element('item'), { go, watch: watchList(go), edit: config.edit });
 search(go);
 query();
-onChange(() => { tree.refresh(); item.refresh(); });
+element('rank').addEventListener('click', ({ target }) => {
+  tree.rank(!tree.ranked);
+  set(target, 'aria-pressed', String(tree.ranked));
+});
 
-addEventListener('popstate', () => show(pathInURL()));
+const recipes = new Recipes({ edit: config.edit, browse: go, narrowed: (path) => confined && path.length && show(path) });
+const inRecipes = () => inURL('view') === 'recipes';
+const views = choices('View', [['', 'Overview'], ['recipes', 'Recipes']], (view) => {
+  pushURL({ view });
+  showView();
+  refreshOverview();
+});
+element('where').before(views);
+
+/** showView shows the view that the URL selects. */
+function showView() {
+  markChoice(views, inRecipes() ? 'recipes' : '');
+  set(element('overview'), 'hidden', inRecipes());
+  set(element('recipes-view'), 'hidden', !inRecipes());
+  if (inRecipes()) recipes.show();
+  else recipes.hide();
+}
+
+function refreshOverview() {
+  if (!inRecipes()) for (const view of [tree, item]) view.refresh();
+}
+
+/** showURL shows all that the URL selects. A user who may read only a subtree starts at any path that the URL names. */
+function showURL() {
+  const path = pathInURL();
+  show(confined && !path.length ? parsePath(inURL('below') || inURL('recipe')) ?? [] : path);
+  showView();
+}
+
+onChange(refreshOverview);
+addEventListener('popstate', () => {
+  showURL();
+  refreshOverview();
+});
+document.addEventListener('keydown', (event) => {
+  if (event.key !== '/' || event.target.closest('input, textarea')) return;
+  event.preventDefault();
+  element(inRecipes() ? 'below' : 'search').querySelector('input').focus();
+});
 // Following this link would replace the path in the URL.
 document.querySelector('.skip').addEventListener('click', (event) => {
   event.preventDefault();
-  element('state').focus();
+  element(inRecipes() ? 'recipes' : 'state').focus();
 });
 
 /** streamChanged receives the state of the change stream: true, or an error. */
@@ -69,8 +113,7 @@ function streamChanged(state) {
   report('stream', [{ kind: 'bad', code: state.code, label: 'no permission to read the whole tree: enter a path that you can read' }]);
   if (confined) return;
   confined = true;
-  const path = pathInURL();
-  if (path.length) show(path);
+  if (['path', 'below', 'recipe'].some(inURL)) showURL();
 }
 
 // What was asked for in vain can be asked for again; that there was no answer, the header says.
@@ -78,12 +121,12 @@ addEventListener('unhandledrejection', (event) => {
   if (event.reason instanceof Problem || ['AbortError', 'TimeoutError'].includes(event.reason?.name)) event.preventDefault();
 });
 
-show(pathInURL());
+showURL();
 follow(streamChanged);
 followHealth(({ findings, status, members, mirrors, down }) => {
   report('health', findings);
   if (down) nextNode();
-  else for (const view of [tree, item]) if (hasTTL(view.element)) view.refresh();
+  else if (!inRecipes()) for (const view of [tree, item]) if (hasTTL(view.element)) view.refresh();
   if (config.faults) showFaults().catch(() => {}); // the banner reports a demo that has exited
   if (!status) return;
   showMembers(members);

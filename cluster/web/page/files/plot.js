@@ -4,6 +4,9 @@ import { h, set, write } from './dom.js';
 const [width, height, seconds] = [240, 64, 120];
 const tick = new Intl.NumberFormat('en', { notation: 'compact' });
 
+/** plotted is the number of milliseconds that a plot covers. */
+export const plotted = seconds * 1000;
+
 /** Plot draws a line for each name, and says in words what the greatest is now. */
 export class Plot {
   #points = [];
@@ -29,8 +32,13 @@ export class Plot {
 
   /** add takes one value for each name; undefined leaves a gap. */
   add(at, values) {
-    this.#points.push({ at, values });
-    while (this.#points[0].at < at - seconds * 1000) this.#points.shift();
+    this.show([...this.#points.filter((point) => point.at >= at - plotted), { at, values }]);
+  }
+
+  /** show replaces all points. Each is {at, values}, and the last is the present. */
+  show(points) {
+    this.#points = points;
+    const { at, values } = points.at(-1);
     const known = Object.values(values).filter((value) => value !== undefined);
     const text = known.length ? this.words(round(Math.max(...known))) : '–';
     write(this.now, text);
@@ -39,29 +47,37 @@ export class Plot {
   }
 
   #draw(now) {
-    const all = this.#points.flatMap((point) => Object.values(point.values)).filter((value) => value !== undefined);
-    const most = ceiling(Math.max(2, ...all));
+    const most = scale(this.#points);
     [most, most / 2, 0].forEach((value, i) => write(this.ticks[i], tick.format(value)));
     for (const name of new Set(this.#points.flatMap((point) => Object.keys(point.values)))) {
       if (!this.#lines.has(name)) {
         this.#lines.set(name, h('path', { class: `line ${name}`, 'vector-effect': 'non-scaling-stroke' }));
         this.svg.append(this.#lines.get(name));
       }
-      let pen = 'M';
-      const steps = this.#points.map(({ at, values }) => {
-        if (values[name] === undefined) {
-          pen = 'M';
-          return '';
-        }
-        const x = width * (1 - (now - at) / (seconds * 1000));
-        const y = height * (1 - values[name] / most);
-        const step = `${pen}${x.toFixed(1)} ${y.toFixed(1)}${pen === 'M' ? 'h0' : ''}`; // a lone value is a dot
-        pen = 'L';
-        return step;
-      });
-      set(this.#lines.get(name), 'd', steps.join(''));
+      set(this.#lines.get(name), 'd', trace(this.#points, name, now, most));
     }
   }
+}
+
+/** sparkline draws the line "line0" of points into parent, without axes. */
+export function sparkline(parent, title, points) {
+  const svg = parent.firstChild ?? parent.appendChild(h('svg', { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: 'none', role: 'img' },
+    h('path', { class: 'line line0', 'vector-effect': 'non-scaling-stroke' })));
+  const most = scale(points);
+  set(svg, 'aria-label', `${title}, on a scale from 0 to ${tick.format(most)}`);
+  set(svg.firstChild, 'd', trace(points, 'line0', points.at(-1).at, most));
+}
+
+/** scale returns the top of the vertical axis. */
+const scale = (points) => ceiling(Math.max(2, ...points.flatMap((point) => Object.values(point.values)).filter((value) => value !== undefined)));
+
+/** trace returns the SVG path data of one line. */
+function trace(points, name, now, most) {
+  return points.map(({ at, values }, i) => {
+    if (values[name] === undefined) return '';
+    const position = `${(width * (1 - (now - at) / plotted)).toFixed(1)} ${(height * (1 - values[name] / most)).toFixed(1)}`;
+    return points[i - 1]?.values[name] === undefined ? `M${position}h0` : `L${position}`; // a lone value is a dot
+  }).join('');
 }
 
 const round = (value) => (value < 10 ? Math.round(value * 10) / 10 : Math.round(value));

@@ -33,11 +33,6 @@ export function search(go) {
     leave();
     go(chosen.path);
   });
-  document.addEventListener('keydown', (event) => {
-    if (event.key !== '/' || event.target.closest('input, textarea')) return;
-    event.preventDefault();
-    field.focus();
-  });
 }
 
 /** stands tells whether there is an item that the user may read. */

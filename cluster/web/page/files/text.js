@@ -24,6 +24,17 @@ export const pretty = (value) => visible(JSON.stringify(value, null, 2), '\n');
 /** brief is a value on one line. */
 export const brief = (value) => visible(JSON.stringify(value));
 
+/** shorten cuts a text to 120 characters. */
+export const shorten = (text) => (text.length > 120 ? text.slice(0, 119).replace(/\p{Cs}$/u, '') + '…' : text);
+
+/** excerpt is the beginning of a value on one line. */
+export const excerpt = (value) => shorten(brief(value));
+
+const times = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'medium' });
+
+/** localTime formats an RFC 3339 time, if there is one, in the browser's time zone. */
+export const localTime = (text) => text && times.format(new Date(text));
+
 // As tree.ParsePath has it: what is ambiguous stands in quotes.
 const bare = /^[^\u0000- \u007f."\\*?[\]{}(),]+$/;
 
@@ -41,6 +52,12 @@ export function shownKey(key) {
 
 /** shownPath is a path as the CLI accepts it when pasted. */
 export const shownPath = (path) => path.map(shownKey).join('.') || '.';
+
+/** shownPathText is like shownPath for a dotted path, which may be malformed. */
+export function shownPathText(text) {
+  const path = parsePath(text);
+  return path ? shownPath(path) : visible(text);
+}
 
 /** parsePath is the inverse of pathText, and undefined for what is no path. */
 export function parsePath(text) {

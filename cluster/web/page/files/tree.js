@@ -1,8 +1,9 @@
 // The live tree. Of each open item a window of children is in the page, which
 // moves on as one looks: an item with a million of them opens as fast as any.
-import { get } from './api.js';
-import { count, flash, format, h, set, write } from './dom.js';
+import { get, pause } from './api.js';
+import { arrange, bytes, count, flash, format, h, set, write } from './dom.js';
 import { steady } from './live.js';
+import { restAfter } from './poll.js';
 import { brief, pathText, shownKey } from './text.js';
 import { hasTTL, showTTL } from './ttl.js';
 
@@ -26,7 +27,9 @@ class Branch {
   async refresh(from) {
     const anchor = from ?? (this.offset > 0 ? this.list.querySelector('[data-key]')?.dataset.key : undefined);
     const at = anchor === undefined ? { offset: this.offset } : { from: anchor };
-    const answer = await get('v1/children', { path: pathText(this.path), limit: this.count, ...at });
+    const { ranked } = this.tree;
+    const answer = await (ranked ? largest(this.path, this.count) : get('v1/children', { path: pathText(this.path), limit: this.count, ...at }));
+    if (ranked !== this.tree.ranked) return;
     const changed = this.#show(answer);
     await Promise.all(changed.map((row) => row.branch?.refresh()));
   }
@@ -37,15 +40,17 @@ class Branch {
     const keys = new Set(children.map((child) => child.key));
     for (const [key, row] of this.rows) if (!keys.has(key)) this.#drop(key, row);
     const changed = [];
-    let before = this.earlier;
-    children.forEach((child, i) => {
+    const { ranked } = this.tree;
+    const elements = children.map((child, i) => {
       const row = this.rows.get(child.key) ?? this.#row(child);
-      if (row.update(child, offset + i + 1, this.total) || (row.branch && hasTTL(row.branch.list))) changed.push(row);
-      if (before.nextSibling !== row.element) before.after(row.element);
-      before = row.element;
+      const modified = row.update(child, offset + i + 1, item);
+      if (modified || ranked || ranked !== this.ranked || (row.branch && hasTTL(row.branch.list))) changed.push(row);
+      return row.element;
     });
+    this.ranked = ranked;
+    arrange(this.list, [this.earlier, ...elements, this.later]);
     this.#tellMore(this.earlier, offset, 'before');
-    this.#tellMore(this.later, this.total - offset - children.length, 'more');
+    this.#tellMore(this.later, this.total - offset - children.length, ranked ? 'smaller' : 'more');
     return changed;
   }
 
@@ -80,16 +85,26 @@ class Branch {
   /** move lets the window grow to one side, and at its greatest size go there. What is in sight stays where it is. */
   async move(by) {
     if (this.moving) return;
+    if (this.tree.ranked) return this.#grow();
     this.moving = true;
     const grown = Math.min(this.count + page, most);
     const offset = by < 0 ? Math.max(0, this.offset + by) : this.offset + this.count + page - grown;
     const answer = await get('v1/children', { path: pathText(this.path), offset, limit: grown }).finally(() => { this.moving = false; });
+    if (this.tree.ranked) return;
     const rows = this.list.querySelectorAll(':scope > [data-key]');
     const anchor = rows[by < 0 ? 0 : rows.length - 1];
     const before = anchor?.getBoundingClientRect().top;
     this.count = grown;
     this.#show(answer);
     if (anchor) this.tree.element.scrollTop += anchor.getBoundingClientRect().top - before;
+  }
+
+  /** grow lists more of the largest children. A ranking has no offsets, so its window cannot slide. */
+  async #grow() {
+    if (this.count === most) return;
+    this.count += page;
+    this.moving = true;
+    await this.refresh().finally(() => { this.moving = false; });
   }
 
   /** around brings a child into the window, with some before it. */
@@ -100,6 +115,15 @@ class Branch {
   }
 }
 
+/** largest lists the largest children of an item in the form of /v1/children. Their entries have no kind, value or revision. */
+async function largest(path, limit) {
+  const { memory, children = [], omitted = 0 } = await get('v1/sizes', { path: pathText(path), limit }).catch((error) => {
+    if (error.code !== 'not_found') throw error;
+    return {};
+  });
+  return { item: { memory, length: children.length + omitted }, offset: 0, children };
+}
+
 /** Row is one item with what is open beneath it. */
 class Row {
   constructor(tree, path) {
@@ -107,26 +131,29 @@ class Row {
     this.name = h('span', { class: 'key' });
     this.value = h('span', { class: 'value' });
     this.ttl = h('span', { class: 'ttl' });
+    this.memory = h('span', { class: 'memory', title: 'Estimated memory, including descendants' });
     const toggle = (event) => { event.stopPropagation(); this.toggle(); };
-    this.line = h('div', { class: 'row' }, h('span', { class: 'toggle', 'aria-hidden': 'true', onclick: toggle }), this.name, this.value, this.ttl);
+    this.line = h('div', { class: 'row' }, h('span', { class: 'toggle', 'aria-hidden': 'true', onclick: toggle }), this.name, this.value, this.ttl, this.memory);
     this.element = h('li', { role: 'treeitem', tabindex: '-1', 'data-key': path.at(-1), 'aria-level': path.length }, this.line);
     this.element.row = this;
     write(this.name, shownKey(path.at(-1)));
   }
 
   /** update shows what the item is now, and returns whether anything in it has changed. */
-  update(entry, place, total) {
+  update(entry, place, parent) {
     const known = this.modified;
     this.modified = entry.modified;
     this.entry = entry;
     set(this.element, 'aria-posinset', place);
-    set(this.element, 'aria-setsize', total);
-    const opens = entry.length > 0 && (entry.kind === 'object' || entry.kind === 'array');
+    set(this.element, 'aria-setsize', parent.length);
+    const opens = entry.items > 0;
     set(this.element, 'aria-expanded', opens || this.branch ? String(!!this.branch) : undefined);
     set(this.value, 'data-kind', entry.kind);
-    write(this.value, summary(entry));
+    write(this.value, entry.kind ? summary(entry) : opens ? count(entry.items, 'descendant') : '');
+    write(this.memory, entry.memory ? bytes(entry.memory) : '');
+    this.memory.style.setProperty('--share', `${Math.round(100 * entry.memory / parent.memory)}%`);
     showTTL(this.ttl, entry);
-    if (known === undefined || known === entry.modified) return false;
+    if (known === undefined || entry.modified === undefined || known === entry.modified) return false;
     flash(this.value);
     return true;
   }
@@ -156,6 +183,8 @@ export function summary(entry) {
 
 /** Tree is the whole view. select is called with the path of the item that the user chooses. */
 export class Tree {
+  ranked = false;
+
   constructor(element, select) {
     Object.assign(this, { element, select });
     this.sight = new IntersectionObserver((seen) => seen.forEach(({ target, isIntersecting }) => isIntersecting && target.load()),
@@ -163,11 +192,21 @@ export class Tree {
     this.base([]);
     this.refresh = steady(async () => {
       await this.revealing; // a refresh would move the windows back
+      const began = performance.now();
       await this.root.refresh();
       this.#reachable();
+      if (this.ranked) await pause(restAfter(began)); // a ranking makes the node visit every child
     });
     element.addEventListener('click', ({ target }) => this.#choose(target.closest('li')));
     element.addEventListener('keydown', (event) => this.#key(event));
+  }
+
+  /** rank lists children largest first, or in the order of their keys. */
+  async rank(ranked) {
+    this.ranked = ranked;
+    set(this.element, 'data-ranked', ranked);
+    await this.root.refresh();
+    this.#reachable();
   }
 
   /** base lets the tree begin with the children of an item. */

@@ -1,0 +1,45 @@
+package browser
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+func TestTreeListsTheLargestChildrenFirst(t *testing.T) {
+	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})
+	store := func(value any, path ...string) { must(node.Apply(t.Context(), cluster.Set(tree.Path(path), value))) }
+	users := map[string]string{"zoe": strings.Repeat("x", 9000)}
+	for n := range 150 {
+		users[fmt.Sprintf("u%03d", n)] = "small"
+	}
+	store(users, "accounts")
+	store(1, "config")
+	store(strings.Repeat("x", 100_000), "uploads", hostile)
+	const order = `[...document.querySelectorAll('#tree > [data-key]')].map((row) => row.dataset.key).join()`
+
+	v := openWindow(t, browser, serveWritable(t, node))
+	v.see(`[data-key="uploads"] .memory`, "KiB")
+	v.click(`[data-key="accounts"] .toggle`)
+	v.click("#rank")
+	v.await(order + ` === 'uploads,accounts,config' && document.querySelector('[data-key="accounts"] [data-key]')?.dataset.key === 'zoe'`)
+	v.see("#tree .more", "51 smaller")
+	v.click(`[data-key="uploads"] .toggle`)
+	v.see("#tree .key", hostileShown)
+	picture(t, v, "largest")
+
+	v.click(`[data-key="config"] .row`) // scrolls to the end, which lists the rest
+	v.awaitCount(`[data-key="accounts"] [data-key]`, len(users))
+	v.fill("#search input", "config\n")
+	v.await(`document.activeElement.dataset.key === 'config'`)
+	store(strings.Repeat("x", 200_000), "config")
+	v.await(order + ` === 'config,uploads,accounts' && document.activeElement.matches('[data-key="config"][aria-selected]')`)
+
+	v.click("#rank")
+	v.await(order + ` === 'accounts,config,uploads'`)
+	v.see(`[data-key="u000"] .value`, "small")
+	v.said.check(t)
+}

@@ -1,0 +1,77 @@
+// Actions on a recipe, with their confirmation and their outcome.
+import { Problem, post } from './api.js';
+import { h, set, write } from './dom.js';
+import { visible } from './text.js';
+
+const dialog = document.getElementById('confirm');
+
+/** confirmed asks the user. Unlike window.confirm, it lets the page keep updating. */
+function confirmed({ question, effect, verb }) {
+  write(dialog.querySelector('h2'), visible(question));
+  write(dialog.querySelector('p'), visible(effect));
+  write(dialog.querySelector('[value="yes"]'), verb);
+  dialog.returnValue = '';
+  dialog.showModal();
+  return new Promise((resolve) => dialog.addEventListener('close', () => resolve(dialog.returnValue === 'yes'), { once: true }));
+}
+
+/**
+ * Actions sends the interventions on one recipe, one at a time, and calls changed after each. An action has a label, a route,
+ * and done(affected), which describes its success. It may have fields for the body, a confirm with the texts of the dialog,
+ * and disabled.
+ */
+export class Actions {
+  #busy = false;
+
+  constructor(path, changed) {
+    Object.assign(this, { path, changed });
+    this.outcome = h('p', { class: 'outcome', role: 'status', tabindex: '-1' });
+  }
+
+  /** offer shows a button for each action that is not false. A button keeps its element, and so the focus, while its position has an action. */
+  offer(parent, actions) {
+    actions.forEach((action, i) => {
+      const button = parent.children[i] ?? parent.appendChild(h('button', { type: 'button' }));
+      set(button, 'hidden', !action);
+      if (!action) return;
+      write(button, action.label);
+      set(button, 'aria-disabled', String(!!action.disabled));
+      // The second click of a double click would undo a pause, or reach the row that has moved up.
+      button.onclick = ({ detail: clicks }) => clicks > 1 || action.disabled || this.#run(action);
+    });
+  }
+
+  /** column returns a table column with the actions on each record. */
+  column(actionsOf) {
+    return { name: 'Actions', style: 'buttons', draw: (cell, record) => this.offer(cell, actionsOf(record)) };
+  }
+
+  // The action is the one that the user clicked, whatever the table shows by the time of the confirmation.
+  async #run({ route, fields, confirm, done }) {
+    if (this.#busy) return;
+    const agreed = !confirm || await confirmed(confirm);
+    if (!this.outcome.parentElement?.contains(document.activeElement)) this.outcome.focus({ preventScroll: true }); // the button is gone
+    if (!agreed) return;
+    this.#busy = true;
+    this.#say('faint', 'Working…');
+    try {
+      const { affected } = await post(`v1/${route}?timeout=1m`, JSON.stringify({ path: this.path, ...fields }), { detached: true, timeout: 65_000 });
+      this.#say('good', done(affected));
+    } catch (error) {
+      this.#say('bad', error instanceof Problem && error.code ? error.message : 'The node did not respond. Check whether the action took effect before you repeat it.');
+      this.outcome.scrollIntoView({ block: 'nearest' });
+    }
+    this.#busy = false;
+    this.changed();
+  }
+
+  #say(tone, text) {
+    set(this.outcome, 'data-tone', tone);
+    write(this.outcome, visible(text));
+  }
+}
+
+/** pauseAction returns the action that pauses or resumes a queue or a schedule. */
+export const pauseAction = (kind, paused) => (paused
+  ? { label: 'Resume', route: `${kind}/resume`, done: () => `Resumed the ${kind}.` }
+  : { label: 'Pause', route: `${kind}/pause`, done: () => `Paused the ${kind}. Work in progress continues.` });

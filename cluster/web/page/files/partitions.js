@@ -1,0 +1,35 @@
+// Partitions and their owners. See kinds.js for the fields.
+import { Table, countColumn } from './table.js';
+
+/** ranges formats ascending numbers, such as "0–3, 7". */
+const ranges = (numbers) => numbers.map((n, i) => {
+  if (numbers[i - 1] !== n - 1) return i ? `, ${n}` : n;
+  return numbers[i + 1] === n + 1 ? '' : `–${n}`;
+}).join('');
+
+function detail() {
+  const tone = (owner) => owner.instance === undefined && 'bad';
+  const table = new Table('Owners', (owner) => owner.instance, [
+    { name: 'Instance', style: 'long', text: (owner) => owner.instance ?? 'no owner', tone },
+    { name: 'Partitions', style: 'long', text: (owner) => ranges(owner.partitions), tone },
+    countColumn('Count', (owner) => owner.partitions.length),
+  ]);
+  return {
+    elements: [table.element],
+    show: ({ partitions: { owners = [], unowned_partitions: unowned } }) =>
+      table.show(unowned ? [{ partitions: unowned }, ...owners] : owners, 'No instance is running.'),
+  };
+}
+
+export const partitions = {
+  label: 'Partitions',
+  none: 'There are no partitions',
+  unused: { state: 'no instances', partitions: { count: 0, unowned: 0, instances: 0 } },
+  tone: ({ partitions: { unowned, instances } }) => (unowned > 0 || !instances) && 'bad',
+  columns: [
+    countColumn('Instances', (recipe) => recipe.partitions.instances),
+    countColumn('Partitions', (recipe) => recipe.partitions.count),
+    countColumn('Unowned', (recipe) => recipe.partitions.unowned, 'bad'),
+  ],
+  detail,
+};
