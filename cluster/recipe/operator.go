@@ -55,7 +55,7 @@ func audited(ctx context.Context, action string, path tree.Path, arguments ...st
 	for pair := range slices.Chunk(arguments, 2) {
 		all[pair[0]] = pair[1]
 	}
-	return ctx
+	return cluster.WithAudit(ctx, action, all)
 }
 
 // find returns the declaration of path, which must have one of the kinds.

@@ -17,7 +17,7 @@ import (
 
 // Lock is an acquired lock. The cluster releases it no earlier than TTL after the last refresh was
 // sent. Call [Client.Refresh] three times per TTL, and stop the protected work well before the TTL
-// ends if that fails. Fence writes with [IfHeld] or [Held], given Entry and Token.
+// ends if that fails; [Client.Hold] does both. Fence writes with [IfHeld] or [Held], given Entry and Token.
 type Lock struct {
 	// Entry is the holder's item in the lock's queue, and Token the revision that created it.
 	Entry tree.Path
