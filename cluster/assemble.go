@@ -56,7 +56,7 @@ func (o *opener) assemble() {
 		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, DiskFull: n.disk.Full, Log: n.log,
 	}).Run)
 	for _, run := range []func(context.Context){
-		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run, n.reads.Run, n.probeCommits,
+		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run, n.reads.Run, n.probeCommits, n.load.Run,
 		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, keeper.StopIfForeign,
 		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
 		n.runLeaderPolicy, (&leadertask.Ticker{Env: n.env(), Propose: n.proposer.Propose}).Run, o.notifier.Run, n.starter.WatchEmpty,
@@ -162,6 +162,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindDiskFull:     only(o.diskQuorum.Serve),
 		peer.KindHistory:      only(o.history.Serve),
 		peer.KindMirrors:      only(o.mirrors.ServeReports),
+		peer.KindLoad:         only(o.serveLoad),
 		peer.KindBackup:       only(o.backups.serve),
 		peer.KindQuorum:       only(o.reconfig.ServeQuorum),
 		peer.KindWriteTime:    only(o.reconfig.ServeWriteTime),

@@ -35,7 +35,7 @@ var allowed = map[string][]string{
 	"cluster/backup/s3": {
 		"cluster/backup", "cluster/textfile", "github.com/minio/minio-go/v7", "github.com/minio/minio-go/v7/pkg/credentials", "github.com/minio/minio-go/v7/pkg/s3utils",
 	},
-	"cluster/internal/intake": {"cluster", "cluster/internal/account", "internal/shares", "tree"},
+	"cluster/internal/intake": {"cluster/internal/ratelimit", "cluster", "cluster/internal/account", "internal/shares", "tree"},
 	"cluster/clustertest": {
 		"cluster", "tree", "transport/memnet",
 		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
@@ -57,12 +57,12 @@ var allowed = map[string][]string{
 	// The HTTP API. Its client must import neither cluster nor Raft.
 	"cluster/internal/strictjson": {},
 	"cluster/web/api":             {"tree"},
-	"cluster/web":                 {"cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
+	"cluster/web":                 {"cluster/internal/memory", "cluster/internal/sizes", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
 	"cluster/internal/lockqueue":  {"cluster/web/api", "tree"},
 	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},
-	"cluster/web/policy":          {"cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
-	"cluster/couch":               {"cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
+	"cluster/web/policy":          {"cluster/internal/ratelimit", "cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
+	"cluster/couch":               {"cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
 
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
 	"cmd/node":                     {"cmd/node/internal/app"},
@@ -122,7 +122,7 @@ var allowed = map[string][]string{
 var components = []string{
 	"errs", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
-	"peer", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
+	"peer", "ratelimit", "load", "sizes", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "memory", "leadertask", "outbox", "reconfig", "bootstrap", "failover", "mirror", "queuerate",
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/gstate/cluster/internal/load"
 	"example.com/gstate/tree"
 )
 
@@ -58,6 +59,7 @@ func (m Map[T]) Read(ctx context.Context, key string) (Entry[T], error) {
 // missing entry has Exists set to false and is not an error. The error matches
 // [ErrWrongKind] if the entry cannot be decoded as a T.
 func (m Map[T]) Get(key string) (Entry[T], error) {
+	m.node.load.Record(context.Background(), load.Reads, m.path, key)
 	t, err := m.node.ReadLocal()
 	if err != nil {
 		return Entry[T]{}, err
@@ -131,6 +133,7 @@ func (m Map[T]) Delete(ctx context.Context, key string, conditions ...Condition)
 // cannot be decoded as a T. It does not block. The error matches [ErrWrongKind] if
 // the item is not an object, and [ErrNotReady] as for [Node.ReadLocal].
 func (m Map[T]) Len() (int, error) {
+	m.node.RecordRead(context.Background(), m.path)
 	t, err := m.node.ReadLocal()
 	if err != nil {
 		return 0, err
@@ -145,6 +148,7 @@ func (m Map[T]) Len() (int, error) {
 // continues. A node that has not caught up since it started yields only
 // [ErrNotReady]; see [Node.ReadLocal].
 func (m Map[T]) All() iter.Seq2[Entry[T], error] {
+	m.node.RecordRead(context.Background(), m.path)
 	t, err := m.node.ReadLocal()
 	if err != nil {
 		return func(yield func(Entry[T], error) bool) { yield(Entry[T]{}, err) }

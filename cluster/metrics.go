@@ -25,7 +25,7 @@ func (n *Node) Metrics() []Metric {
 	status, part := n.Status(), n.part.stats()
 	return slices.Concat(n.writeMetrics(part), n.clusterMetrics(status), n.stateMetrics(part), n.memoryMetrics(),
 		diskMetrics(status, part), n.historyMetrics(part.history), n.backups.metrics(status.Backup), mirrorMetrics(status, part),
-		n.networkMetrics(part.network), runtimeMetrics())
+		n.networkMetrics(part.network), n.refusalMetrics(), runtimeMetrics())
 }
 
 // partStats has the figures that come from a node's part. Those that it lacks are zero or nil.

@@ -144,7 +144,7 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.follower = mirror.NewFollower(mirror.FollowerOptions{
 		Env: n.env(), Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Identity: n.bootID,
 		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, SetHistory: n.history.SetReach, Freshness: n.reads.Freshness,
-		ReadOverdue: n.reads.Overdue,
+		ReadOverdue: n.reads.Overdue, Load: n.load,
 	})
 	n.router = &outbox.Forwarder{Env: n.env(), OnCommit: func(string, uint64, uint64) {}}
 	n.levels = leadertask.NewRaiser(n.env(), known)
@@ -160,6 +160,7 @@ func (n *mirrorPart) Call(ctx context.Context, id string, kind transport.Kind, b
 // run starts the mirror's background tasks.
 func (n *mirrorPart) run() {
 	n.tasks.Go(n.watches.Run)
+	n.tasks.Go(n.load.Run)
 	n.tasks.Go(n.runAccount)
 	n.tasks.Go(n.memory.Run)
 	n.tasks.Go(func(ctx context.Context) {

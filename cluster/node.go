@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/leadertask"
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/load"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/cluster/internal/outbox"
@@ -60,6 +61,10 @@ type Node struct {
 	shared  *sharedValues
 
 	queueRates queuerate.Meter
+
+	// The use of the node by path and caller.
+	load     *load.Meter
+	refusals [len(refusalStatuses)]load.Refusals
 
 	backups      *backupTaker
 	firstRestore *firstRestore
@@ -143,6 +148,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
 	n.audited = make(chan struct{}, 1)
 	n.backups, n.firstRestore = newBackupTaker(n), newFirstRestore(n)
+	n.load = load.NewMeter(cfg.ID)
 	start := startMember
 	if cfg.Mirror {
 		start = startMirror

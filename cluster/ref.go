@@ -98,6 +98,7 @@ func (r Ref[T]) storeIn(tx *Tx, write Op) error {
 // Read needs a quorum, and blocks and fails as [Node.Read] does. The error matches
 // [ErrWrongKind] if the value cannot be decoded as a T.
 func (r Ref[T]) Read(ctx context.Context) (Entry[T], error) {
+	r.node.RecordRead(ctx, r.path)
 	t, err := r.node.Read(ctx)
 	if err != nil {
 		return Entry[T]{}, err
@@ -111,6 +112,7 @@ func (r Ref[T]) Read(ctx context.Context) (Entry[T], error) {
 // [ErrWrongKind] if the value cannot be decoded as a T, and [ErrNotReady] if the
 // node has not caught up since it started; see [Node.ReadLocal].
 func (r Ref[T]) Get() (Entry[T], error) {
+	r.node.RecordRead(context.Background(), r.path)
 	t, err := r.node.ReadLocal()
 	if err != nil {
 		return Entry[T]{}, err

@@ -20,6 +20,7 @@ const maxDeclareAttempts = 16
 //
 // The error is an *Error if a declaration has failed. Any other is the cause for which there is no response.
 func (n *Node) send(ctx context.Context, command fsm.Transaction, declared []*declaration) (fsm.Answer, error) {
+	n.recordWrite(ctx, &command)
 	if len(declared) == 0 {
 		return n.sendOnce(ctx, command)
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster/internal/load"
 	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/tree"
 )
@@ -16,6 +17,7 @@ type View[S any] struct {
 	node       *Node
 	reduce     func(S, Event) S
 	subscriber *watch.Subscriber
+	metered    *load.Watch
 	// onlyChanges omits Event.Value.
 	onlyChanges bool
 	// open is done when the view is closed, which ends a Get that waits for the node.
@@ -66,6 +68,7 @@ func NewChangeView[S any](node *Node, query tree.Query, reduce func(state S, e E
 func newView[S any](node *Node, query tree.Query, reduce func(S, Event) S, onlyChanges bool) *View[S] {
 	v := &View[S]{node: node, reduce: reduce, onlyChanges: onlyChanges}
 	v.open, v.close = context.WithCancel(context.Background())
+	v.metered = node.load.Open(v.open, query.Path())
 	v.subscriber, _ = node.watches.Subscribe(v.open, query, watch.Options{Role: watch.View, Values: !onlyChanges}) // a view is never refused
 	return v
 }
@@ -95,6 +98,7 @@ func (v *View[S]) Get() (state S, revision uint64) {
 	}
 	switch {
 	case v.mu.result == nil || !result.Load().Equal(v.mu.result.Load()):
+		v.node.load.RecordEvent(v.metered)
 		v.mu.state = v.reduce(v.mu.state, v.event(result.Load(), current.Revision()))
 		if len(v.mu.unreported.Expelled) > 0 {
 			v.node.watches.Reported(v.subscriber)
@@ -123,6 +127,7 @@ func (v *View[S]) event(result *tree.Result, revision uint64) Event {
 // Close stops maintaining the view and releases its resources. It is idempotent.
 func (v *View[S]) Close() {
 	v.close()
+	v.node.load.Close(v.metered)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.subscriber != nil {
@@ -167,6 +172,7 @@ const indexTimeout = 10 * time.Second
 // does not contact other members. Like [Node.Tree], it sees an earlier revision
 // until a node that has just started has caught up.
 func (n *Node) Eval(query tree.Query) (v tree.Value, exists bool) {
+	n.RecordRead(context.Background(), query.Path())
 	t, indexes := n.watches.Indexed()
 	if t == nil {
 		t = n.Tree()

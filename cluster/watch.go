@@ -180,7 +180,14 @@ func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 // others.
 func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		w := &watchLoop{node: n, query: query, yield: yield}
+		metered := n.load.Open(ctx, query.Path())
+		defer n.load.Close(metered)
+		w := &watchLoop{node: n, query: query, yield: func(e Event, err error) bool {
+			if !e.Progress {
+				n.load.RecordEvent(metered)
+			}
+			return yield(e, err)
+		}}
 		for _, option := range options {
 			option(&w.options)
 		}

@@ -10,12 +10,14 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/intake"
+	"example.com/gstate/cluster/internal/ratelimit"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -103,7 +105,7 @@ var crossOrigin = http.NewCrossOriginProtection()
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "must-revalidate")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	memory, r := h.gate.Begin(w, r.WithContext(author.Open(r.Context())))
+	memory, r := h.gate.Begin(w, r.WithContext(ratelimit.Open(author.Open(r.Context()))))
 	defer memory.End()
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		memory.Repeatable()
@@ -113,11 +115,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &call{w: w, r: r, ctx: ctx, query: r.URL.Query(), memory: memory}
 	if err := h.serve(c); err != nil {
 		failure := couchErrorOf(err)
+		h.gate.RecordFailure(r, "(CouchDB API)", failure.status, err)
 		switch failure.status {
 		case http.StatusUnauthorized:
 			w.Header().Set("WWW-Authenticate", `Basic realm="gstate"`)
 		case http.StatusTooManyRequests:
-			w.Header().Set("Retry-After", "1")
+			w.Header().Set("Retry-After", strconv.Itoa(max(ratelimit.RetryAfter(err), 1)))
 		}
 		_ = c.respond(failure.status, failure) // encoding two strings cannot fail
 	}
@@ -155,6 +158,9 @@ func (h *handler) serve(c *call) error {
 	if err := h.authorize(c); err != nil {
 		return err
 	}
+	if err := ratelimit.Of(c.ctx).Admit(); err != nil {
+		return err
+	}
 	return c.rights.Redact(serve(h, c))
 }
 
@@ -162,6 +168,9 @@ func (h *handler) authorize(c *call) (err error) {
 	c.rights = func(web.Right, tree.Path) bool { return true }
 	if h.cfg.Authorize != nil {
 		c.rights, err = h.cfg.Authorize(c.r)
+	}
+	if c.rights == nil && err == nil {
+		return web.ErrUnauthenticated
 	}
 	return err
 }
@@ -182,6 +191,7 @@ func reading(serve func(*handler, *call) error) func(*handler, *call) error {
 		if err := c.require(web.Read, c.db.path); err != nil {
 			return err
 		}
+		h.gate.RecordRead(c.r, c.db.path)
 		return serve(h, c)
 	}
 }

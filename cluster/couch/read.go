@@ -19,6 +19,7 @@ func (h *handler) get(c *call) error {
 	if err := c.require(web.Read, c.db.at(c.id)); err != nil {
 		return err
 	}
+	h.gate.RecordRead(c.r, c.db.at(c.id))
 	found, err := h.find(c, c.id, c.flag("revs"))
 	if err != nil {
 		return err

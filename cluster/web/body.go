@@ -23,8 +23,16 @@ import (
 const MaxBodyBytes = 6 << 20
 
 // readBody returns the whole request body as UTF-8. It reads only until ctx's deadline, so that a stalled
-// client cannot hold the connection forever.
+// client cannot hold the connection forever. Later calls return the same result.
 func (c *call) readBody(ctx context.Context) ([]byte, error) {
+	if !c.bodyRead {
+		c.body, c.bodyErr = c.receiveBody(ctx)
+		c.bodyRead = true
+	}
+	return c.body, c.bodyErr
+}
+
+func (c *call) receiveBody(ctx context.Context) ([]byte, error) {
 	if err := checkContentType(c.r); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/intake"
+	"example.com/gstate/cluster/internal/ratelimit"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -30,6 +31,7 @@ import (
 // cluster. Without Lease and Owners, responses have no lifetimes, and without
 // Mirrors, no mirrors. Without the last three, no recipes are listed. Without BeginRequest, requests share 256 MiB instead of the node's
 // memory account. Without the others, requests for the past get status 400.
+// Load, RecordRead and RecordRefusal are optional too: without them there is no /v1/load, and nothing is counted.
 type Node interface {
 	// Decide commits a transaction: its Then branch if all conditions hold,
 	// otherwise its Else branch, if it has one.
@@ -224,11 +226,17 @@ type call struct {
 	options
 	// head reports that the response's body is discarded, so a stream need not start.
 	head bool
-	// path is the item's path for /v1/state/, or the member ID as a single key for /v1/members/.
+	// route is the URL path without an item's path or a member's ID.
+	route string
+	// path is the item's path for /v1/state/ or a query, or the member ID as a single key for /v1/members/.
 	path   tree.Path
 	rights Rights
 	// memory is what the request holds of the node's memory.
 	memory *intake.Request
+	// body and bodyErr are the result of readBody, if bodyRead is set.
+	body     []byte
+	bodyErr  error
+	bodyRead bool
 }
 
 // ServeHTTP implements http.Handler.
@@ -244,12 +252,16 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // serve handles a request. If it returns an error, no response has been sent.
-func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
+func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	r = allowOrigin(h.cfg.CORSOrigins, w.Header(), r)
 	if isPreflight(r) {
-		return preflight(w, r)
+		if err = preflight(w, r); err != nil {
+			h.gate.RecordFailure(r, "(preflight)", StatusOf(err), err)
+		}
+		return err
 	}
-	resource, path, err := locate(r.URL.EscapedPath())
+	escaped := r.URL.EscapedPath()
+	resource, path, err := locate(escaped)
 	if err != nil {
 		return err
 	}
@@ -257,6 +269,11 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if h.cfg.Authorize != nil {
+		r = r.WithContext(ratelimit.Open(author.Open(r.Context())))
+	}
+	c := &call{w: w, r: r, route: routeOf(escaped), path: path, head: r.Method == http.MethodHead}
+	defer func() { h.record(c, err) }()
 	writes := endpoint.writes(r.Method)
 	if err := checkOrigin(r, writes); err != nil {
 		return err
@@ -264,10 +281,6 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if writes && r.Header.Get(api.KeyHeader) != "" {
 		endpoint.takes = append(slices.Clip(endpoint.takes), api.RetryParameter)
 	}
-	if h.cfg.Authorize != nil {
-		r = r.WithContext(author.Open(r.Context()))
-	}
-	c := &call{w: w, r: r, path: path, head: r.Method == http.MethodHead}
 	if err := h.authorize(c, endpoint.who); err != nil {
 		return err
 	}
@@ -290,6 +303,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	late := fmt.Errorf("request timed out after %v: %w", c.timeout, context.DeadlineExceeded)
 	ctx, cancel := context.WithTimeoutCause(c.r.Context(), c.timeout, late)
 	defer cancel()
+	if err := h.limitRate(ctx, c); err != nil {
+		return err
+	}
 	if (c.head || r.Method == http.MethodGet) && !endpoint.tagged {
 		return h.serveUntagged(ctx, c, endpoint)
 	}

@@ -108,7 +108,7 @@ func TestASearchLooksAtNoMoreThanAQuery(t *testing.T) {
 
 func TestSurveyReportsAllMembers(t *testing.T) {
 	exchange{request: "GET /v1/survey", status: 200, want: `{"members":[` +
-		`{"id":"a","address":"host:7001","voter":true,"leader":true,"self":true,"round_trip":0.0015,"role":"leader","term":2,"ready":true,"revision":3,"items":9,"memory":1418,"disk_low":true,"writes":4,"write_time":0.25,"version":"v1.2.0","known_level":3},` +
+		`{"id":"a","address":"host:7001","voter":true,"leader":true,"self":true,"round_trip":0.0015,"role":"leader","term":2,"ready":true,"revision":3,"items":9,"disk_low":true,"writes":4,"write_time":0.25,"version":"v1.2.0","known_level":3},` +
 		`{"id":"b","address":"","voter":false,"leader":false,"self":false,"error":"member b does not answer","round_trip":0,"role":"","term":0,"ready":false,"revision":0,"items":0,"disk_low":false,"writes":0,"write_time":0}]}`,
 	}.check(t, web.Handler(populated(t), web.Config{}))
 }

@@ -191,7 +191,7 @@ func namedSchemas() schemas {
 		"Transaction":      requestObject(schemas{"if": arrayOf(ref("Condition")), "then": arrayOf(ref("Operation")), "else": arrayOf(ref("Operation"))}),
 	}
 	for _, response := range []any{
-		api.Item{}, api.WriteResult{}, api.TransactionResult{}, api.QueryResult{}, api.Listing{}, api.Sizes{}, api.Status{}, api.Members{},
+		api.Item{}, api.WriteResult{}, api.TransactionResult{}, api.QueryResult{}, api.Listing{}, api.Sizes{}, api.Load{}, api.Status{}, api.Members{},
 		api.Survey{}, api.Quotas{}, api.Settings{}, api.Problem{}, api.Event{}, api.Mark{}, api.RestoreProgress{},
 		api.History{}, api.Compaction{}, api.Revert{}, api.Mirrors{}, api.Lock{}, api.Recipes{},
 		api.Tasks{}, api.Intervention{}, api.TaskPut{}, api.TaskTaken{},

@@ -182,6 +182,7 @@ func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 		d.send(200, "GET", "/v1/lock?path=lock", "")
 		d.send(200, "POST", "/v1/transaction", `{"then": [{"declare": "own", "kind": "k", "class": "live", "adopt": true}, {"set": "own.a", "value": 1}]}`)
 		d.send(400, "POST", "/v1/transaction", `{"then": [{"consume": "own", "kind": "k", "class": "other"}]}`)
+		d.send(200, "GET", "/v1/load", "")
 		d.send(200, "GET", "/v1/sizes?depth=2&limit=1", "")
 		d.sendRecipeRequests()
 		d.send(200, "GET", "/v1/recipes?limit=1", "")

@@ -96,6 +96,7 @@ var operationDocs = map[string]operationDoc{
 	"GET /v1/history":  {id: "listHistory", summary: "List one page of an item's changes, newest first", response: jsonNamed("History")},
 	"GET /v1/status":   {id: "getStatus", summary: "Read this node's status", response: jsonNamed("Status")},
 	"GET /v1/survey":   {id: "surveyMembers", summary: "Poll every member for its health", response: jsonNamed("Survey")},
+	"GET /v1/load":     {id: "getLoad", summary: "Poll all members and mirrors for the busiest paths and callers", response: jsonNamed("Load")},
 	"GET /v1/mirrors":  {id: "listMirrors", summary: "Poll every member for its mirrors and their lag", response: jsonNamed("Mirrors")},
 	"GET /v1/members":  {id: "listMembers", summary: "List the members", response: jsonNamed("Members")},
 	"POST /v1/members": {

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/internal/ratelimit"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -95,6 +97,7 @@ func problemOf(err error) api.Problem {
 	if gone, ok := errors.AsType[*cluster.CompactedError](err); ok {
 		body.Oldest = gone.Oldest
 	}
+	body.RetryAfter = ratelimit.RetryAfter(err)
 	return body
 }
 
@@ -108,7 +111,7 @@ func RejectBusy(w http.ResponseWriter, reason string) {
 func writeProblem(w http.ResponseWriter, err error) {
 	body := problemOf(err)
 	if body.Status == http.StatusTooManyRequests {
-		w.Header().Set("Retry-After", "1") // a healthy cluster drains its queue in less than a second
+		w.Header().Set("Retry-After", strconv.Itoa(max(body.RetryAfter, 1))) // a healthy cluster drains its queue in less than a second
 	}
 	if body.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="gstate"`)

@@ -28,6 +28,7 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	c.path = query.Path()
 	t, err := h.readFor(ctx, c, query)
 	if err != nil {
 		return err

@@ -120,6 +120,7 @@ var resources = map[string]resource{
 	"/v1/search":   {http.MethodGet: {serve: (*handler).search, who: callers, takes: append([]string{"path", "text", "limit"}, treeRead...)}},
 	"/v1/history":  {http.MethodGet: {serve: (*handler).history, who: callers, takes: append([]string{"path", "before", "limit"}, consistency...)}},
 	"/v1/survey":   readOnly(readers, (*handler).survey),
+	"/v1/load":     readOnly(readers, (*handler).load),
 	"/v1/mirrors":  {http.MethodGet: {serve: (*handler).mirrors, who: readers, takes: []string{"list"}}},
 	"/v1/backup":   {http.MethodGet: {serve: (*handler).backup, takes: consistency}},
 	"/v1/restore":  {http.MethodPost: {serve: (*handler).restore, takes: []string{"empty", "progress", "dry-run"}}},

@@ -57,6 +57,7 @@ func (h *handler) status(_ context.Context, c *call) error {
 	}
 	if node, ok := h.node.(memoryReporter); ok {
 		body.Memory = api.Memory(node.Memory())
+		body.MemoryWarning = h.memoryWarning(body.Memory)
 	}
 	if node, ok := h.node.(workReporter); ok {
 		body.WorkMemory = api.WorkMemory(node.WorkMemory())

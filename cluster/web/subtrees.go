@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/cluster/internal/sizes"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -76,4 +77,17 @@ func (r *ranked) write(j *jsonWriter) {
 
 func subtreeOf(s sizes.Subtree) api.Subtree {
 	return api.Subtree{Path: s.Path.String(), Key: s.Item.Key(), Memory: s.Memory, Items: int64(s.Item.Count())}
+}
+
+// memoryWarning returns the largest subtrees if the state is close to its limit, and otherwise nil.
+func (h *handler) memoryWarning(usage api.Memory) *api.MemoryWarning {
+	node, ok := h.node.(interface{ Tree() *tree.Tree })
+	if !ok || usage.Limit <= 0 || cluster.Memory(usage).Share() < memory.WarningShare {
+		return nil
+	}
+	warning := &api.MemoryWarning{Largest: []api.Subtree{}}
+	for _, s := range sizes.Summary(node.Tree()) {
+		warning.Largest = append(warning.Largest, subtreeOf(s))
+	}
+	return warning
 }

@@ -16,6 +16,7 @@ import (
 
 	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/sizes"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/shares"
@@ -29,8 +30,8 @@ import (
 // release has its own limit (releases.go).
 
 const (
-	// memoryWarning is the fraction of the limit from which a node logs a warning.
-	memoryWarning = 0.8
+	// WarningShare is the fraction of the limit from which a node logs a warning.
+	WarningShare = 0.8
 	// memoryCheck is how often the leader polls the budgets and a node checks its usage.
 	memoryCheck = 5 * time.Second
 )
@@ -212,16 +213,18 @@ func (m *Monitor) Run(ctx context.Context) {
 			m.Log.Warn("this mirror has less memory than the members; it stops following if the state exceeds twice its limit",
 				"budget", u.Budget, "limit", shares.StateLimit(u.Budget), "member", id, "member_budget", budget)
 		}
-		low := float64(u.State) >= memoryWarning*float64(u.Limit)
+		low := float64(u.State) >= WarningShare*float64(u.Limit)
 		if low && !warned {
-			m.Log.Warn("memory is low; writes that grow the state are rejected at the limit", "state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy, "older_release", u.OlderRelease)
+			m.Log.Warn("memory is low; writes that grow the state are rejected at the limit", "state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy, "older_release", u.OlderRelease,
+				"largest", sizes.SummaryText(m.Applied.Tree()))
 		} else if warned && !low {
 			m.Log.Info("memory has recovered", "state_bytes", u.State, "limit", u.Limit)
 		}
 		above := u.State > u.Limit+u.Headroom()
 		if above && !exceeded {
 			m.Log.Warn("the state exceeds the memory limit; writes that grow it are rejected until you remove data or raise the memory budget",
-				"state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy, "older_release", u.OlderRelease)
+				"state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy, "older_release", u.OlderRelease,
+				"largest", sizes.SummaryText(m.Applied.Tree()))
 		}
 		warned, exceeded = low, above
 		select {

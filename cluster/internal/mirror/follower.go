@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/histogram"
 	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/load"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/fsm"
@@ -42,6 +43,7 @@ type FollowerOptions struct {
 	// Limits returns the size of the state for which this mirror has memory, and that which the members allow.
 	Limits  func(budgets map[string]int64) (own, cluster int64)
 	Account *account.Account
+	Load    *load.Meter
 }
 
 // Follower is the mirror's side. It follows one member at a time. seek.go chooses the member,

@@ -39,11 +39,12 @@ const (
 	msgSnapshot  messageType = 5 // empty to begin a snapshot, then its parts, and empty to end it
 	msgHeartbeat messageType = 6 // the member's time in microseconds, and its last committed index
 	msgAck       messageType = 7 // the time of a heartbeat, and the mirror's index and revision
+	msgLoad      messageType = 8 // Status.LoadPoll, then the mirror's load.Report
 )
 
 const (
 	headerBytes = 1 + 4 + 4
-	// maxFeedBytes limits a payload from a member, and maxReplyBytes one from a mirror.
+	// maxFeedBytes limits a payload from a member, and maxReplyBytes one from a mirror, beside its load.
 	maxFeedBytes  = 64 << 20
 	maxReplyBytes = 4 << 10
 	// writeTimeout ends a feed whose peer has stopped reading.
@@ -71,6 +72,8 @@ type Status struct {
 	History *history.Reach `json:"history,omitempty"`
 	// State is set only in the first status of a feed. Members of release c75bdd97 omit it.
 	State stateSize `json:"state,omitzero"`
+	// LoadPoll rises when the member asks its mirrors for their load.
+	LoadPoll uint64 `json:"load_poll,omitempty"`
 	// Heartbeat is the interval between heartbeats.
 	Heartbeat time.Duration `json:"heartbeat_ns"`
 }

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/load"
 	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/readindex"
@@ -45,6 +46,7 @@ type Server struct {
 	began     time.Time
 	snapshots snapshots
 	registry  registry
+	polls     loadPolls
 	// relayed is the size of the writes that are being relayed.
 	relayed atomic.Int64
 }
@@ -54,6 +56,7 @@ func NewServer(opt ServerOptions) *Server {
 	opt.Heartbeat = max(opt.Heartbeat, minHeartbeat)
 	s := &Server{ServerOptions: opt, began: time.Now()}
 	s.snapshots.slots = make(chan struct{}, snapshotTransfers)
+	s.polls.started = make(chan struct{}, 1)
 	s.registry.mirrors = make(map[*subscriber]struct{})
 	return s
 }
@@ -73,7 +76,7 @@ const (
 
 func (s *Server) status() (Status, []byte) {
 	status := s.Status()
-	status.Heartbeat = s.Heartbeat
+	status.Heartbeat, status.LoadPoll = s.Heartbeat, s.polls.number.Load()
 	return status, encodeJSON(msgStatus, status)
 }
 
@@ -94,6 +97,7 @@ func (s *Server) Run(ctx context.Context) {
 		case <-elected:
 		case <-reconfigured:
 		case <-recovered:
+		case <-s.polls.started:
 		case <-ctx.Done():
 			return
 		}
@@ -134,7 +138,7 @@ func (s *Server) ServeFeed(ctx context.Context, id string, conn net.Conn) {
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	var acks sync.WaitGroup
-	w.silence = 0
+	w.silence, w.limit = 0, maxReplyBytes+load.MaxReportBytes
 	acks.Go(func() { cancel(s.readAcks(w, mirror)) })
 	at := position{index: sub.Index, beats: s.Feed.last().beats}
 	if sub.Reload && sub.Index < s.Applied.State().Index {
@@ -185,6 +189,9 @@ func (s *Server) readAcks(w *wire, mirror *subscriber) error {
 		typ, payload, err := w.receive()
 		if err != nil {
 			return err
+		}
+		if typ == msgLoad {
+			s.polls.receive(mirror, payload)
 		}
 		var sent, index, revision uint64
 		if typ == msgAck && peer.DecodeNumbers(payload, &sent, &index, &revision) == nil {

@@ -84,6 +84,8 @@ type receiver struct {
 	growth stateSize
 	// budgets are those of the voters, from the last status.
 	budgets map[string]int64
+	// loadPoll is the last poll that the mirror has replied to.
+	loadPoll uint64
 }
 
 // run applies the feed until it fails or the state machine stops.
@@ -125,6 +127,7 @@ func (r *receiver) handle(typ messageType, payload []byte) error {
 		}
 		r.budgets = status.Budgets
 		r.setStatus(r.up, status)
+		return r.reportLoad(status.LoadPoll)
 	}
 	return nil
 }

@@ -169,6 +169,7 @@ func Reachable(ctx context.Context, t Caller, id string) bool {
 //	KindEmptyStore    probe file's number or 0,  0 no store, 1 the store is empty and holds the probe, or 2 the
 //	                  whether the sender started receiver has started without data; else an error with the objection
 //	KindAnnounce *    the sender's cluster, JSON as for KindOrigin
+//	KindLoad          empty                      the load of the receiver and its mirrors (load.Report), as JSON
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -200,6 +201,7 @@ const (
 	KindWriteTime    transport.Kind = 45
 	KindEmptyStore   transport.Kind = 46
 	KindAnnounce     transport.Kind = 50
+	KindLoad         transport.Kind = 60
 )
 
 // EncodeNumbers encodes the numbers as consecutive uvarints.

@@ -3,7 +3,9 @@ package sizes
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"example.com/gstate/tree"
 )
@@ -70,4 +72,13 @@ func Summary(t *tree.Tree) []Subtree {
 		found = keepLargest(append(inside, found[1:]...), named)
 	}
 	return found
+}
+
+// SummaryText returns the Summary of t for a log line.
+func SummaryText(t *tree.Tree) string {
+	var parts []string
+	for _, s := range Summary(t) {
+		parts = append(parts, fmt.Sprintf("%.100s (%d bytes)", s.Path, s.Memory))
+	}
+	return strings.Join(parts, ", ")
 }

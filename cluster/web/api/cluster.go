@@ -40,6 +40,8 @@ type Status struct {
 	Memory Memory `json:"memory,omitzero"`
 	// WorkMemory is zero for a node of the first two releases.
 	WorkMemory WorkMemory `json:"work_memory,omitzero"`
+	// MemoryWarning is set while the state uses at least 80 % of its limit.
+	MemoryWarning *MemoryWarning `json:"memory_warning,omitempty"`
 	// Upstream is the ID of the member that a mirror follows, or empty while it is cut off.
 	Upstream string `json:"upstream,omitempty"`
 	// Staleness bounds the age of the node's state in seconds. It is 0 while the state is current.

@@ -24,7 +24,7 @@ const (
 	CodeLevel           Code = "level"           // a member's release lacks the feature
 	CodeSlow            Code = "slow"            // the watcher fell too far behind
 	CodeCompacted       Code = "compacted"       // the history no longer has the revision
-	CodeBusy            Code = "busy"            // the node is overloaded
+	CodeBusy            Code = "busy"            // the node is overloaded, or the caller exceeds its rate limit
 	CodeNoLeader        Code = "no_leader"       // the node knows no leader
 	CodeClosed          Code = "closed"          // the node has stopped
 	CodeNotReady        Code = "not_ready"       // the node is starting or catching up
@@ -60,6 +60,8 @@ type Problem struct {
 	Write string `json:"write,omitempty"`
 	// Oldest is the oldest retained revision, if the request needed an older one.
 	Oldest uint64 `json:"oldest,omitempty"`
+	// RetryAfter is the header Retry-After, in seconds, if the caller has exceeded its rate limit.
+	RetryAfter int `json:"retry_after,omitempty"`
 }
 
 // Error returns Detail, or Title if Detail is empty.

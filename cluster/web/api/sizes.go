@@ -20,3 +20,9 @@ type Subtree struct {
 	Children []Subtree `json:"children,omitempty"`
 	Omitted  int       `json:"omitted,omitempty"`
 }
+
+// MemoryWarning is the part of a [Status] that says what fills the memory.
+type MemoryWarning struct {
+	// Largest has up to 3 subtrees, largest first, without their children.
+	Largest []Subtree `json:"largest"`
+}

@@ -39,4 +39,10 @@
 // A failed write was not applied, unless its error matches [ErrOutcomeUnknown] or the
 // caller passed [Idempotent]. Resolve an unknown outcome with [Client.Outcome] if the
 // problem has a write ID, and otherwise by reading the item.
+//
+// # Rate limits
+//
+// If a node or a proxy rejects a request for the caller's rate limit, the client waits as
+// long as Retry-After says and repeats it. If the timeout does not allow that, and for
+// [Client.Restore], the error is [ErrBusy] with [api.Problem.RetryAfter] set.
 package client

@@ -30,7 +30,7 @@ var (
 	ErrQuota           error = api.CodeQuota           // a quota or the memory budget is exhausted
 	ErrLevel           error = api.CodeLevel           // a member's release lacks the feature
 	ErrCompacted       error = api.CodeCompacted       // the revision is gone; see [api.Problem.Oldest]
-	ErrBusy            error = api.CodeBusy            // the node is overloaded
+	ErrBusy            error = api.CodeBusy            // the node is overloaded, or a rate limit outlasts the timeout
 	ErrNoLeader        error = api.CodeNoLeader        // the node knows no leader
 	ErrClosed          error = api.CodeClosed          // the node has stopped
 	ErrNotReady        error = api.CodeNotReady        // the node is starting or catching up
@@ -91,6 +91,8 @@ func readProblem(base string, r request, response *http.Response, body []byte) e
 	switch response.StatusCode {
 	case http.StatusRequestEntityTooLarge:
 		return fmt.Errorf("%w: a proxy at %s returned %s: raise its limit on request bodies (client_max_body_size in nginx)", ErrTooLarge, base, response.Status)
+	case http.StatusTooManyRequests:
+		return proxyLimit(base, response)
 	case http.StatusRequestURITooLong:
 		return fmt.Errorf("%w: a proxy at %s returned %s: raise its limit on URLs (large_client_header_buffers in nginx)", ErrTooLarge, base, response.Status)
 	}

@@ -27,7 +27,7 @@ const (
 	// probeValidity is how long a probe or a write shows that its node reaches the quorum.
 	probeValidity = 2 * time.Second
 	// probeQuery is a cheap query. Its result does not matter.
-	probeQuery = `{"path":"gstate-probe"}`
+	probeQuery = api.ProbeQuery
 )
 
 // route records which node to try first.
@@ -247,7 +247,7 @@ func (c *Client) write(ctx context.Context, r request, deadline time.Time) attem
 		switch code, _ := errors.AsType[api.Code](again.err); {
 		case again.err == nil, code == api.CodeNotFound, code == api.CodeExists, code == api.CodeConflict, code == api.CodeWrongKind:
 			return again
-		case IsDefinitive(again.err), code == api.CodeLevel, code == api.CodeQuota:
+		case IsDefinitive(again.err), code == api.CodeLevel, code == api.CodeQuota, retryAfter(again.err) > 0:
 			return first
 		}
 	}

@@ -118,8 +118,8 @@ func readResponse(ctx context.Context, base string, r request, response io.Reade
 	return body, nil
 }
 
-// open sends r and returns a successful response, whose body the caller must close.
-func (c *Client) open(ctx context.Context, base string, r request, budget time.Duration) (*http.Response, error) {
+// openOnce is like open, but does not wait for a rate limit.
+func (c *Client) openOnce(ctx context.Context, base string, r request, budget time.Duration) (*http.Response, error) {
 	r.set("timeout", max(budget, time.Millisecond).Round(time.Millisecond).String()) // nodes reject zero
 	response, err := c.send(ctx, base, r)
 	if err != nil {
@@ -137,7 +137,7 @@ func (c *Client) open(ctx context.Context, base string, r request, budget time.D
 	// A node that knows the parameter has no reason to quote it.
 	if r.query.Has(r.optional) && errors.Is(err, ErrInvalid) && strings.Contains(err.Error(), strconv.Quote(r.optional)) {
 		r.query.Del(r.optional)
-		return c.open(ctx, base, r, budget)
+		return c.openOnce(ctx, base, r, budget)
 	}
 	return nil, err
 }

@@ -95,11 +95,11 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 				failed = append(failed, err)
 			}
 			switch {
-			case len(failed) < len(order) || !time.Now().Before(giveUp):
+			case len(failed) < len(order) || time.Until(giveUp) <= retryAfter(failed):
 			case at.since != nil && errors.Is(failed, ErrBusy):
 				// The jitter spreads out the watches that a node has ended together.
 				backoff = min(2*backoff, maxBusyDelay)
-				failed, delay = nil, backoff/2+rand.N(backoff/2)
+				failed, delay = nil, max(backoff/2+rand.N(backoff/2), retryAfter(failed))
 			case at.since != nil, errors.Is(failed, ErrNoLeader):
 				failed = nil
 			}

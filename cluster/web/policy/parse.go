@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/gstate/cluster/internal/ratelimit"
 	"example.com/gstate/cluster/internal/strictjson"
 	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/cluster/textfile/yamljson"
@@ -99,7 +100,8 @@ func (r reader) object(member func(name string) error) error {
 }
 
 func (r reader) caller(c *caller) error {
-	return r.object(func(name string) (err error) {
+	var rate ratelimit.Rate
+	err := r.object(func(name string) (err error) {
 		switch name {
 		case "token":
 			c.token, err = r.sum()
@@ -111,11 +113,19 @@ func (r reader) caller(c *caller) error {
 				c.grants = append(c.grants, made)
 				return err
 			})
+		case "rate":
+			rate.Count, rate.Per, err = r.rate()
+		case "burst":
+			rate.Burst, err = r.burst()
 		default:
-			err = errors.New(`unknown field, expected "token", "certificate" or "may"`)
+			err = errors.New(`unknown field, expected "token", "certificate", "may", "rate" or "burst"`)
 		}
 		return err
 	})
+	if err == nil {
+		c.limit, err = newLimit(rate)
+	}
+	return err
 }
 
 func (r reader) grant(path string) (made grant, err error) {

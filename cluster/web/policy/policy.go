@@ -15,13 +15,15 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster/internal/ratelimit"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/transport/certs"
 	"example.com/gstate/tree"
 )
 
 // Policy maps callers' credentials to their permissions. Create one with [Parse].
-// It is immutable and safe for concurrent use.
+// It is safe for concurrent use, and immutable except for the callers' use of their rate
+// limits, which all handlers with the same Policy share.
 type Policy struct {
 	callers []caller
 }
@@ -34,6 +36,8 @@ type caller struct {
 	// certificate is the name in the caller's client certificate, or empty.
 	certificate string
 	grants      []grant
+	// limit is nil for a caller without a rate limit.
+	limit *ratelimit.Limit
 }
 
 // grant is a permission on the subtree at path.
@@ -64,6 +68,7 @@ func (p *Policy) Authorize(r *http.Request) (web.Rights, error) {
 		return nil, err
 	}
 	web.SetAuthor(r, found.name)
+	ratelimit.Set(r.Context(), found.limit)
 	return found.may, nil
 }
 
@@ -173,7 +178,7 @@ func NewToken() string {
 }
 
 // File is a [Policy] that is reloaded from its file whenever the file's size or
-// modification time changes. It is safe for concurrent use.
+// modification time changes. A reload does not reset rate limits. It is safe for concurrent use.
 type File struct {
 	path   string
 	report func(error)
@@ -234,6 +239,9 @@ func (f *File) read() error {
 	policy, err := parseFile(f.path, content)
 	if err != nil {
 		return fmt.Errorf("policy %s: %w", f.path, err)
+	}
+	if f.mu.policy != nil {
+		policy.inheritUsage(f.mu.policy)
 	}
 	f.mu.policy, f.mu.size, f.mu.modified, f.mu.failed = policy, info.Size(), info.ModTime(), false
 	return nil

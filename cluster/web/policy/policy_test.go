@@ -126,7 +126,7 @@ func TestParseRejectsWithTheLine(t *testing.T) {
 		{"{\n\"a\": {\"may\": {\"\": \"read\"}}}", `line 2: "a": expected "token", "certificate" or both`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u\": \"read\",\n\"v\": \"raed\"}}}", `line 3: "a": "may": "v": unknown permission "raed", expected read, write, declare, admin or metrics`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u..v\": \"read\"}}}", `line 2: "a": "may": "u..v": path byte 2`},
-		{"{\"a\": {\"certificate\": \"x\",\n\"mya\": {}}}", `line 2: "a": "mya": unknown field, expected "token", "certificate" or "may"`},
+		{"{\"a\": {\"certificate\": \"x\",\n\"mya\": {}}}", `line 2: "a": "mya": unknown field, expected "token", "certificate", "may", "rate" or "burst"`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"certificate\": \"y\"}}", `line 2: "a": "certificate" appears twice`},
 		{"{\"a\": {\"certificate\": \"x\"},\n\"a\": {}}", `line 2: "a" appears twice`},
 		{"{\"a\": {\"certificate\": \"x\"},\n\"b\": {\"certificate\": \"x\"}}", `line 2: "b": same token or certificate as caller "a"`},

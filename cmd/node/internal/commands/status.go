@@ -204,7 +204,7 @@ func printNotes(out io.Writer, reports []report) error {
 	if unready {
 		notes.WriteString("until a restarted node has caught up, it shows an older state than it has on disk\n")
 	}
-	notes.WriteString(oldestText(reports) + backupText(reports) + memoryText(fullest) + work.String())
+	notes.WriteString(oldestText(reports) + backupText(reports) + memoryText(fullest) + largestText(reports) + work.String())
 	_, err := io.WriteString(out, notes.String())
 	return err
 }

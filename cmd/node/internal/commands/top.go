@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -20,35 +19,46 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/tree"
 )
 
 func newTopCommand() *cobra.Command {
 	var flags cli.ClientFlags
 	var once bool
 	var every time.Duration
+	var limit int
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show live load and latency of a cluster",
 		Long: `top shows each member's role, how many revisions it is behind, its write rate
 and mean write latency, and its round-trip time. Below that it shows the
 latency of each write stage, as reported by the nodes in --addr, and the
-top-level items with the most descendants. Only the leader reports the commit
+top-level items that take the most memory. Only the leader reports the commit
 stage. If there are mirrors, top shows their number and worst lag by member.
+
+It also shows the busiest paths and callers of all members and mirrors, over
+the last 10 seconds. "users.*" is the sum of the paths below users that are not
+busy enough for a row. LIMITED/S counts requests above a caller's rate limit.
 
 On a terminal, the display refreshes until you press q or Ctrl-C. Otherwise,
 or with --once, top samples for one --every interval, prints the result and
-exits.`,
+exits. With --json it prints one object at once, with up to 50 rows per list.`,
 		Example: `  node top
   node top --once --every 10s`,
 		Args: cli.Arguments(),
 	}
 	cmd.Flags().BoolVar(&once, "once", false, "print one sample and exit, even on a terminal")
 	cmd.Flags().DurationVar(&every, "every", time.Second, "`interval` between samples")
-	flags.RegisterConnection(cmd)
+	cmd.Flags().IntVar(&limit, "limit", defaultTopRows, "`number` of paths, callers and subtrees to show")
+	flags.Register(cmd)
 	cmd.RunE = flags.WithClient(func(nodes *client.Client, _ []string) error {
 		if every < 100*time.Millisecond {
 			return cli.Usagef(cmd, "--every %v: want 100ms or more", every)
+		}
+		if limit < 1 || limit > maxTopRows {
+			return cli.Usagef(cmd, "--limit %d: want 1 to %d", limit, maxTopRows)
+		}
+		if flags.JSON {
+			return takeSample(cmd.Context(), nodes).printJSON(cmd.OutOrStdout())
 		}
 		screen, ok := term.NewScreen(cmd.OutOrStdout())
 		if ok && !once {
@@ -56,9 +66,9 @@ exits.`,
 			defer quit()
 			restore := screen.OnQuitKey(cmd.InOrStdin(), quit)
 			defer restore()
-			return liveTop(samples(ctx, nodes, every), screen)
+			return liveTop(samples(ctx, nodes, every), screen, limit)
 		}
-		var view topView
+		view := topView{limit: limit}
 		for taken := range samples(cmd.Context(), nodes, every) {
 			if view.next(taken); view.now.err != nil || !view.before.at.IsZero() {
 				break
@@ -86,12 +96,12 @@ func samples(ctx context.Context, nodes *client.Client, every time.Duration) ite
 	}
 }
 
-func liveTop(samples iter.Seq[sample], screen *term.Screen) error {
+func liveTop(samples iter.Seq[sample], screen *term.Screen, limit int) error {
 	defer screen.End()
 	if err := screen.Begin(); err != nil {
 		return err
 	}
-	var view topView
+	view := topView{limit: limit}
 	for taken := range samples {
 		view.next(taken)
 		if err := screen.Draw(&view, taken.at); err != nil {
@@ -115,8 +125,11 @@ type sample struct {
 	// returned metrics. Both count from the node's start.
 	writes map[string]latencyTotal
 	stages map[nodeStage]latencyTotal
-	// largest holds the root's children, by descending number of descendants.
-	largest []api.Entry
+	// largest holds the root's largest children.
+	largest []api.Subtree
+	// load has the busiest paths and callers, unless loadErr is set.
+	load    api.Load
+	loadErr error
 }
 
 type nodeStage struct{ base, name string }
@@ -149,6 +162,7 @@ func takeSample(ctx context.Context, c *client.Client) sample {
 	})
 	requests.Go(func() { taken.mirrors = pollMirrors(ctx, c) })
 	requests.Go(func() { taken.largest = largestItems(ctx, c) })
+	requests.Go(func() { taken.load, taken.loadErr = c.Load(ctx) })
 	metrics := make([][]byte, len(c.Addresses()))
 	for i, node := range c.Nodes() {
 		requests.Go(func() {
@@ -169,17 +183,6 @@ func takeSample(ctx context.Context, c *client.Client) sample {
 	return taken
 }
 
-// largestItems returns the root's children by descending number of descendants. It returns nil if the
-// request fails or the list is incomplete.
-func largestItems(ctx context.Context, c *client.Client) []api.Entry {
-	root, err := c.List(ctx, nil, api.MaxListed)
-	if err != nil || len(root.Children) < root.Item.Length {
-		return nil
-	}
-	slices.SortStableFunc(root.Children, func(a, b api.Entry) int { return cmp.Compare(b.Items, a.Items) })
-	return root.Children
-}
-
 // stageMetric matches the sum and count lines of the write stage metric.
 var stageMetric = regexp.MustCompile(`(?m)^gstate_write_stage_seconds_(sum|count)\{stage="(\w+)"\} (\S+)$`)
 
@@ -198,17 +201,22 @@ func (s *sample) addStages(base string, metrics []byte) {
 	}
 }
 
-// maxLargest is how many of the largest children of the root are shown.
-const maxLargest = 5
-
 // topView is the display state of top. Rates come from the difference between two samples.
-type topView struct{ before, now sample }
+type topView struct {
+	before, now sample
+	// limit is the length of each ranking, or 0 for the default.
+	limit int
+}
 
 func (v *topView) next(taken sample) { v.before, v.now = v.now, taken }
 
-// Rows returns at least one row, fitted to the given size.
+// Rows returns at least one row, fitted to the given size. It shortens the rankings before it cuts off a table.
 func (v *topView) Rows(width, height int, _ time.Time) []term.Row {
-	rows := v.all()
+	fitted := *v
+	rows := fitted.all()
+	for fitted.limit = v.shown(maxTopRows) - 1; len(rows) > height && fitted.limit >= minTopRows; fitted.limit-- {
+		rows = fitted.all()
+	}
 	rows = rows[:max(min(len(rows), height), 1)]
 	for i, r := range rows {
 		rows[i].Text = term.FitToWidth(r.Text, width)
@@ -222,7 +230,7 @@ func (v *topView) all() []term.Row {
 		return []term.Row{{Kind: term.RowWarning, Text: term.OneLine(v.now.err)}}
 	}
 	rows := []term.Row{{Kind: term.RowStatus, Text: v.title()}}
-	for _, table := range []string{v.members(), mirrorSummaryTable(v.now.mirrors), v.stages(), v.largest()} {
+	for _, table := range []string{v.members(), mirrorSummaryTable(v.now.mirrors), v.paths(), v.callers(), v.largest(), v.stages()} {
 		if table == "" {
 			continue
 		}
@@ -237,6 +245,7 @@ func (v *topView) all() []term.Row {
 			rows[3+i].Kind = term.RowWarning // after the title, a blank row and the heading
 		}
 	}
+	rows = slices.Insert(rows, 3+len(v.now.members), v.loadWarnings()...)
 	if s := v.now.status; s.Role == mirrorRole {
 		note := term.Row{Kind: term.RowSame, Text: mirrorNote(s)}
 		if !s.Ready {
@@ -304,15 +313,6 @@ func (v *topView) stages() string {
 		rows = append(rows, name+"\t"+rate+"\t"+latency)
 	}
 	return term.Table("STAGE\tWRITES/S\tLATENCY", rows)
-}
-
-// largest returns the table of the top-level items with the most descendants.
-func (v *topView) largest() string {
-	var rows []string
-	for _, item := range v.now.largest[:min(len(v.now.largest), maxLargest)] {
-		rows = append(rows, fmt.Sprintf("%s\t%d", term.Path(tree.Path{item.Key}.String()), item.Items))
-	}
-	return term.Table("LARGEST\tITEMS", rows)
 }
 
 // rateAndLatency formats the write rate and mean latency. Both are "-" until the second sample.

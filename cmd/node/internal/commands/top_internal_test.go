@@ -37,7 +37,7 @@ func TestTopShowsRatesBetweenSamples(t *testing.T) {
 			view.next(taken)
 			shown := make(map[string][]string)
 			for _, r := range view.Rows(80, 24, taken.at) {
-				if cells := strings.Fields(r.Text); len(cells) > 0 {
+				if cells := strings.Fields(r.Text); len(cells) > 0 && shown[cells[0]] == nil { // a member is also a caller
 					shown[cells[0]] = cells[1:]
 				}
 			}
@@ -81,7 +81,7 @@ func TestTopIsDrawnInPlace(t *testing.T) {
 		ctx, interrupt := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer interrupt()
 		screen, out := drawnIn(40, 4)
-		if err := liveTop(samples(ctx, clientOf(c, "a"), time.Second), screen); err != nil {
+		if err := liveTop(samples(ctx, clientOf(c, "a"), time.Second), screen, defaultTopRows); err != nil {
 			t.Error(err)
 		}
 		if text := out.String(); strings.Count(text, "leader a, term") != 2 || !strings.Contains(text, "\r\x1b[3A") || !strings.HasSuffix(text, term.WrapOn+term.ShowCursor) {

@@ -1,0 +1,71 @@
+package ratelimit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"example.com/gstate/cluster/internal/errs"
+)
+
+// Limit is the rate limit of one caller.
+type Limit struct {
+	Rate   Rate
+	Bucket *Bucket
+}
+
+// Admit counts a request, or returns an error that matches errs.ErrBusy. A nil Limit admits all requests.
+func (l *Limit) Admit() error {
+	if l == nil {
+		return nil
+	}
+	if wait := l.Bucket.Take(l.Rate); wait > 0 {
+		return &exceeded{l.Rate, int((wait + time.Second - 1) / time.Second)}
+	}
+	return nil
+}
+
+type exceeded struct {
+	rate    Rate
+	seconds int
+}
+
+func (e *exceeded) Error() string {
+	unit := strings.TrimPrefix(e.rate.Per.String(), "1")[:1]
+	return fmt.Sprintf("the caller exceeds its rate limit of %d/%s; retry in %d s", e.rate.Count, unit, e.seconds)
+}
+
+func (e *exceeded) Unwrap() error { return errs.ErrBusy }
+
+// RetryAfter returns the seconds to wait after an error of Admit, and 0 for any other error.
+func RetryAfter(err error) int {
+	if e, ok := errors.AsType[*exceeded](err); ok {
+		return e.seconds
+	}
+	return 0
+}
+
+type key struct{}
+
+// Open returns a context for one request, which has no limit until Set is called.
+func Open(ctx context.Context) context.Context {
+	return context.WithValue(ctx, key{}, new(atomic.Pointer[Limit]))
+}
+
+// Set gives a limit to a context that Open has returned. It ignores any other context.
+func Set(ctx context.Context, l *Limit) {
+	if slot, ok := ctx.Value(key{}).(*atomic.Pointer[Limit]); ok {
+		slot.Store(l)
+	}
+}
+
+// Of returns the limit of ctx, or nil.
+func Of(ctx context.Context) *Limit {
+	if slot, ok := ctx.Value(key{}).(*atomic.Pointer[Limit]); ok {
+		return slot.Load()
+	}
+	return nil
+}

@@ -1,0 +1,27 @@
+package commands_test
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/cmd/node/internal/clitest"
+)
+
+func TestDuRanksByMemory(t *testing.T) {
+	url := clitest.ServeStaticTree(t, `{"users": [`+strings.Repeat("0,", 99)+`0], "uploads": {"a\nb": "`+strings.Repeat("x", 90_000)+`"}}`)
+	got := clitest.Fields(clitest.MustRun(t, "", "du", "-d", "2", "--limit", "2", "--addr", url))
+	want := []string{
+		"MEMORY SHARE ITEMS PATH", "119.5 KiB 100% 103 (root)", "99.3 KiB 83% 1 uploads", `99.1 KiB 83% 0 uploads."a\u000ab"`,
+		"20.0 KiB 17% 100 users", "203 bytes 0% 0 users.10", "203 bytes 0% 0 users.11", "19.4 KiB 16% 0 (98 more)",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %#v", got)
+	}
+	clitest.Run(t.Context(), "", "du", "missing", "--addr", url).Check(t, cli.ExitNotFound, "", "missing")
+	clitest.Run(t.Context(), "", "du", "--depth", "-1", "--addr", url).Check(t, cli.ExitUsage, "", "--depth -1")
+	earlier := clitest.RespondWith(t, http.StatusNotFound, `{"status":404,"code":"invalid"}`)
+	clitest.Run(t.Context(), "", "du", "--addr", earlier.URL).Check(t, cli.ExitUnavailable, "", "release does not report")
+}
