@@ -92,7 +92,7 @@ func (h *handler) restore(waiting context.Context, c *call) error {
 	if acceptsEvents(c.r.Header) {
 		report.events = &deadlineWriter{w: c.w, control: http.NewResponseController(c.w), timeout: h.cfg.EventTimeout}
 	}
-	revision, err := h.node.Restore(ctx, backup, func(arrived, total int64) {
+	revision, err := h.node.Restore(c.withImport(ctx, cluster.Transaction{}), backup, func(arrived, total int64) {
 		idle.Reset(c.timeout)
 		report.progress(arrived, total)
 	}, conditions...)

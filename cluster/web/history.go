@@ -85,6 +85,9 @@ const (
 	pageGrowth = 6
 )
 
+// maxHistoryExamined is the number of changes after which a page ends, however few of them a filter has selected.
+const maxHistoryExamined = 2 * MaxListed
+
 // history serves one page of an item's changes, newest first. As in a get, links are not followed,
 // so permission on the path covers the whole response.
 func (h *handler) history(ctx context.Context, c *call) error {
@@ -94,6 +97,10 @@ func (h *handler) history(ctx context.Context, c *call) error {
 	}
 	if c.limit == 0 {
 		return invalid("limit 0 is not an integer from 1 to %d", MaxListed)
+	}
+	filter, err := parseStampFilter(c.r.URL.Query())
+	if err != nil {
+		return err
 	}
 	// A client that pages through another node must not miss what that node has yet to apply.
 	if c.before > 0 {
@@ -108,20 +115,26 @@ func (h *handler) history(ctx context.Context, c *call) error {
 		return err
 	}
 	page, size, reserved := api.History{Changes: []api.ItemChange{}}, 0, 0
+	examined, reached := 0, uint64(0)
 	for change, err := range node.History(ctx, path, c.before) {
 		if more := size*pageGrowth - reserved; err == nil && more >= account.SmallJob {
 			err, reserved = account.JobOf(ctx).Reserve(ctx, account.History, int64(more)), reserved+more
 		}
-		if len(page.Changes) > 0 && errors.Is(err, context.DeadlineExceeded) {
+		if examined > 0 && errors.Is(err, context.DeadlineExceeded) {
 			// The search for an older change can be long, and must not withhold the newer ones.
-			page.Next = page.Changes[len(page.Changes)-1].Revision
+			page.Next = reached
 			break
 		} else if err != nil {
 			return err
 		}
-		entry, bytes := itemChangeOf(path, change)
-		page.Changes = append(page.Changes, entry)
-		if size += bytes; len(page.Changes) == c.limit || size > maxHistoryPageBytes {
+		if change.Time.Before(filter.since) {
+			break // times never decrease
+		}
+		if examined, reached = examined+1, change.Revision; filter.hasAuthor(change.Author) {
+			entry, bytes := itemChangeOf(path, change)
+			page.Changes, size = append(page.Changes, entry), size+bytes
+		}
+		if len(page.Changes) == c.limit || size > maxHistoryPageBytes || examined == maxHistoryExamined {
 			page.Next = change.Revision
 			break
 		}

@@ -35,7 +35,7 @@ func (h *handler) transact(ctx context.Context, c *call) error {
 	if err := c.requireDeclare(transaction); err != nil {
 		return err
 	}
-	result, err := h.commit(ctx, c, transaction)
+	result, err := h.commit(c.withImport(ctx, transaction), c, transaction)
 	if err != nil {
 		return err
 	}

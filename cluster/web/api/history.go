@@ -14,7 +14,7 @@ type History struct {
 	// limit, so only Next marks the end.
 	Changes []ItemChange `json:"changes"`
 	// Next is the "before" parameter of the next page, which may be empty. Next is 0 if
-	// this page reaches the end of the retained history.
+	// this page reaches the end of the retained history, or the time in the parameter "since".
 	Next uint64 `json:"next,omitempty"`
 	// Oldest is the oldest revision that the responding node retains.
 	Oldest uint64 `json:"oldest"`

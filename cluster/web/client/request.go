@@ -52,6 +52,8 @@ type request struct {
 	optional string
 	// key, if not empty, is the idempotency key.
 	key string
+	// importSource is set by AsImport.
+	importSource string
 	// hold is how long a healthy node may keep the request waiting.
 	hold time.Duration
 
@@ -161,6 +163,9 @@ func (c *Client) send(ctx context.Context, base string, r request) (*http.Respon
 		if out.Body == http.NoBody {
 			out.Body = io.NopCloser(strings.NewReader(""))
 		}
+	}
+	if r.importSource != "" {
+		out.Header.Set(api.ImportHeader, url.PathEscape(r.importSource))
 	}
 	if r.accept != "" {
 		out.Header.Set("Accept", r.accept)

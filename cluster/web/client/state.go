@@ -118,12 +118,13 @@ func (v value) MarshalJSON() ([]byte, error) {
 // History returns one page of the changes of the item at path and its descendants, newest
 // first. The page has at most limit changes, from 1 to [api.MaxListed]. Pass 0 as before
 // for the first page, then [api.History.Next] until that is 0. Any node can serve the next
-// page. A path that does not exist, or never did, is not an error.
+// page. A path that does not exist, or never did, is not an error. [SinceTime] and [ByAuthor] filter the changes.
 func (c *Client) History(ctx context.Context, path tree.Path, before uint64, limit int, options ...Option) (api.History, error) {
 	r := request{caller: "History", method: http.MethodGet, path: "/v1/history"}.with(options).at(path)
 	r.set("before", strconv.FormatUint(before, 10))
 	r.set("limit", strconv.Itoa(min(limit, api.MaxListed)))
-	return decode[api.History](ctx, c, r, nil)
+	page, err := decode[api.History](ctx, c, r, nil)
+	return page, explainMissingFilter(err)
 }
 
 // Revert makes the item at path what it was at the revision of [ExactRevision] or [AtTime], in one

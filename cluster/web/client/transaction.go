@@ -24,7 +24,7 @@ type Transaction struct {
 // Transact does not take the options [IfHeld], [IfUnmodified] and [TTL]: put [Held],
 // [Unmodified] and [Expire] in t.
 func (c *Client) Transact(ctx context.Context, t Transaction, options ...Option) (api.TransactionResult, error) {
-	return decode[api.TransactionResult](ctx, c, request{method: http.MethodPost, path: "/v1/transaction", write: true}.with(options), t)
+	return decode[api.TransactionResult](ctx, c, request{caller: "Transact", method: http.MethodPost, path: "/v1/transaction", write: true}.with(options), t)
 }
 
 // Outcome resolves a write of unknown outcome, given the ID in [api.Problem.Write]. It

@@ -23,7 +23,7 @@ import (
 )
 
 func newHistoryCommand() *cobra.Command {
-	var flags readFlags
+	var flags logFlags
 	cmd := &cobra.Command{
 		Use:   "history PATH",
 		Short: "List the past changes of an item",
@@ -38,24 +38,22 @@ whole "old" and "new" value, unless the item is large.
 A note on standard error says how to continue, or where the history ends.`,
 		Example: `  node history users.anna
   node history users --limit 100 --before 8120
+  node history users --since 1h --author anna
   node history users --limit 0 --json`,
 		Args:              flags.WithPath(cli.Arguments("PATH")),
 		ValidArgsFunction: flags.CompletePath,
 	}
-	limit := cmd.Flags().IntP("limit", "n", 20, "maximum number of changes to list, or 0 for all")
-	first := cmd.Flags().Uint64("before", 0, "list only the changes before this `revision`")
-	flags.register(cmd)
-	flags.Register(cmd)
+	flags.register(cmd, "changes", "`revision`")
 	cmd.RunE = flags.WithClient(func(nodes *client.Client, _ []string) error {
-		if *limit < 0 {
-			return cli.Usagef(cmd, "--limit %d: want 0 or more", *limit)
-		}
 		options, err := flags.options(cmd)
 		if err != nil {
 			return err
 		}
-		before := *first
-		for left := cmp.Or(*limit, math.MaxInt); left > 0; {
+		before, end := flags.before, "no earlier changes"
+		if flags.since.text != "" || flags.author != "" {
+			end += " match"
+		}
+		for left := cmp.Or(flags.limit, math.MaxInt); left > 0; {
 			page, err := nodes.History(cmd.Context(), flags.Path, before, left, options...)
 			if err != nil {
 				return err
@@ -66,7 +64,7 @@ A note on standard error says how to continue, or where the history ends.`,
 				}
 			}
 			if page.Next == 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "no earlier changes; the oldest retained revision is %d\n", page.Oldest)
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s; the oldest retained revision is %d\n", end, page.Oldest)
 				return nil
 			}
 			before, left = page.Next, left-len(page.Changes)

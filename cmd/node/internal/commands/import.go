@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -85,6 +86,7 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 		for _, note := range notes {
 			fmt.Fprintln(cmd.ErrOrStderr(), note)
 		}
+		flags.source = filepath.Base(args[0])
 		if len(prefix) > 0 {
 			err = flags.replaceItem(cmd, prefix, imported)
 		} else {
@@ -190,7 +192,7 @@ func (r *restoreFlags) commitItem(cmd *cobra.Command, nodes *client.Client, writ
 			write.unmodified = nil // data that changes all the time must not prevent the import
 		}
 		var response []byte
-		result, err := nodes.Transact(cmd.Context(), write.transaction(), client.RawResponse(&response))
+		result, err := nodes.Transact(cmd.Context(), write.transaction(), client.RawResponse(&response), client.AsImport(r.source))
 		changed := write.guarded && (errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrNotFound))
 		switch {
 		case err == nil:

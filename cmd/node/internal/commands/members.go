@@ -2,9 +2,12 @@ package commands
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,8 +24,9 @@ func newMembersCommand() *cobra.Command {
 		Aliases: []string{"member"},
 		Short:   "List or change the members of a cluster",
 		Long: `members lists the cluster's members, as known to the node that is queried.
-Only the leader knows when each member last responded and how many log
-entries it is behind: set --addr to the leader to see those columns. If
+That node polls every member for its health and revision, so one address is
+enough, also that of a follower or a mirror. Only the leader knows when each
+member last responded to it and how many log entries it is behind. If
 there are mirrors, a second table has their number and worst lag by member.
 
 The subcommands other than list and mirrors change the membership. They work
@@ -40,15 +44,13 @@ on any member, return when the change is committed, and are idempotent.`,
 		SuggestionsMinimumDistance: 2,
 	}
 	list := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the members, as members does without a subcommand", Args: cli.Arguments()}
-	remove := newMemberCommand("remove", "Remove a member permanently; its node exits if it is running", (*client.Client).RemoveMember)
-	remove.Aliases = aliases["remove"]
 	cmd.AddCommand(
 		listMembers(list),
 		newMirrorsCommand(),
 		newMemberCommand("promote", "Make a member a voter, once it has caught up", (*client.Client).PromoteMember),
 		newMemberCommand("demote", "Make a member a non-voter", (*client.Client).DemoteMember),
 		newMemberCommand("transfer", "Transfer leadership to a member", (*client.Client).TransferLeadership),
-		remove,
+		newRemoveMemberCommand(),
 		newAddMemberCommand(),
 	)
 	return listMembers(cmd)
@@ -57,15 +59,50 @@ on any member, return when the change is committed, and are idempotent.`,
 // listMembers makes cmd print the members, and returns it.
 func listMembers(cmd *cobra.Command) *cobra.Command {
 	var flags cli.ClientFlags
-	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
-		text, err := memberTable(nodes.Members(ctx, raw))
-		if err == nil && !flags.JSON {
-			if mirrors := mirrorSummaryTable(pollMirrors(ctx, nodes)); mirrors != "" {
-				text += "\n\n" + mirrors
-			}
+	flags.Register(cmd)
+	cmd.RunE = flags.WithClient(func(nodes *client.Client, _ []string) error {
+		members, err := nodes.Members(cmd.Context())
+		if err != nil {
+			return err
 		}
-		return text, err
+		// Each poll can wait for a member that is down.
+		var polls sync.WaitGroup
+		var mirrors string
+		if !flags.JSON {
+			polls.Go(func() { mirrors = mirrorSummaryTable(pollMirrors(cmd.Context(), nodes)) })
+		}
+		health := pollHealth(cmd.Context(), nodes)
+		polls.Wait()
+		response, err := json.Marshal(struct {
+			Members []api.Member `json:"members"`
+			Health  memberHealth `json:"health,omitempty"`
+		}{members, health})
+		if err != nil {
+			return err
+		}
+		var rows []string
+		for _, m := range members {
+			rows = append(rows, memberRow(m)+"\t"+health.cells(m.ID))
+		}
+		text := term.Table(memberHeading+"\tHEALTH\tREVISION", rows) + "\n" + health.notes() + "\n" + mirrors
+		return flags.PrintResponse(cmd, response, strings.TrimSpace(text))
 	})
+	return cmd
+}
+
+func newRemoveMemberCommand() (cmd *cobra.Command) {
+	remove := func(nodes *client.Client, ctx context.Context, id string, options ...client.Option) ([]api.Member, error) {
+		// The response cannot tell, because a repeated request finds no member either.
+		before, _ := nodes.WithTimeout(min(pollTimeout, nodes.Timeout())).Members(ctx)
+		after, err := nodes.RemoveMember(ctx, id, options...)
+		if err == nil && len(before) > 0 && !slices.ContainsFunc(before, func(m api.Member) bool { return m.ID == id }) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "%q is not a member; nothing was removed\n", id)
+		}
+		return after, err
+	}
+	cmd = newMemberCommand("remove", "Remove a member permanently; its node exits if it is running", remove)
+	cmd.Aliases = aliases["remove"]
+	return cmd
 }
 
 // newMemberCommand returns a command that sends a request about one member.
@@ -116,13 +153,19 @@ func newAddMemberCommand() *cobra.Command {
 func memberTable(members []api.Member, err error) (string, error) {
 	var rows []string
 	for _, m := range members {
-		contact, behind := "-", "-"
-		if !m.LastContact.IsZero() {
-			contact, behind = time.Since(m.LastContact).Round(time.Second).String()+" ago", fmt.Sprint(m.Behind)
-		}
-		rows = append(rows, strings.Join([]string{m.ID, m.Address, cli.MemberRole(m), contact, behind}, "\t"))
+		rows = append(rows, memberRow(m))
 	}
-	return term.Table("MEMBER\tADDRESS\tROLE\tLAST CONTACT\tBEHIND", rows), err
+	return term.Table(memberHeading, rows), err
+}
+
+const memberHeading = "MEMBER\tADDRESS\tROLE\tLAST CONTACT\tBEHIND"
+
+func memberRow(m api.Member) string {
+	contact, behind := "-", "-"
+	if !m.LastContact.IsZero() {
+		contact, behind = time.Since(m.LastContact).Round(time.Second).String()+" ago", fmt.Sprint(m.Behind)
+	}
+	return strings.Join([]string{m.ID, m.Address, cli.MemberRole(m), contact, behind}, "\t")
 }
 
 const mirrorRole = "mirror"

@@ -46,7 +46,7 @@ func TestMembersAreChanged(t *testing.T) {
 		if got := clitest.Run(t.Context(), "", append(arguments, "--addr", node.URL)...); got.Code != cli.ExitOK || !strings.Contains(got.Stdout, "h4:7004") {
 			t.Errorf("%s: %+v", test.arguments, got)
 		}
-		if got := node.Only(t); got.Method != test.method || got.Path != test.path || got.Body != test.body {
+		if got := node.Requests()[len(node.Requests())-1]; got.Method != test.method || got.Path != test.path || got.Body != test.body {
 			t.Errorf("%s sends %+v", test.arguments, got)
 		}
 	}

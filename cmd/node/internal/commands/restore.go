@@ -40,6 +40,8 @@ type restoreFlags struct {
 	unmodified uint64
 	// dry only shows what would change, and yes skips the confirmation.
 	dry, yes bool
+	// source names the file of an import, for the audit trail.
+	source string
 }
 
 var errNotEmpty = &cli.HintedError{Err: errors.New("the cluster is not empty"), Hint: "list its items with 'node tree', or omit --if-empty to replace them", Code: cli.ExitConflict}
@@ -74,7 +76,7 @@ func (r *restoreFlags) replace(cmd *cobra.Command, b cluster.Backup) error {
 		shown := term.NewProgress(cmd.ErrOrStderr(), cmd.Name())
 		defer shown.End()
 		options := append(optionIf(r.empty, client.IfEmpty()), optionIf(cmd.Flags().Changed("if-unmodified"), client.IfUnmodified(r.unmodified))...)
-		revision, err := nodes.Restore(ctx, bytes.NewReader(data.Bytes()), int64(data.Len()), append(options, raw, client.OnProgress(shown.Show))...)
+		revision, err := nodes.Restore(ctx, bytes.NewReader(data.Bytes()), int64(data.Len()), append(options, raw, client.AsImport(r.source), client.OnProgress(shown.Show))...)
 		if r.empty && !r.JSON && errors.Is(err, client.ErrConflict) {
 			err = errNotEmpty
 		}

@@ -1,0 +1,83 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/term"
+)
+
+// memberHealth is what one node has found out about all members.
+type memberHealth []api.MemberReport
+
+// pollHealth has a node poll all members. It returns nil if that fails, because the rest of the output is still useful.
+func pollHealth(ctx context.Context, nodes *client.Client) memberHealth {
+	reports, _ := nodes.WithTimeout(min(pollTimeout, nodes.Timeout())).Survey(ctx)
+	return reports
+}
+
+func (h memberHealth) of(id string) (api.MemberReport, bool) {
+	if i := slices.IndexFunc(h, func(m api.MemberReport) bool { return m.ID == id }); i >= 0 {
+		return h[i], true
+	}
+	return api.MemberReport{}, false
+}
+
+// cells returns the columns HEALTH and REVISION of a member.
+func (h memberHealth) cells(id string) string {
+	m, polled := h.of(id)
+	state := "ok"
+	switch {
+	case !polled:
+		return "unknown\t-"
+	case m.Error != "":
+		return "unreachable\t-"
+	case !m.Ready:
+		state = "not ready"
+	case m.DiskLow:
+		state = "disk low"
+	}
+	return fmt.Sprintf("%s\t%d", state, m.Revision)
+}
+
+// notes returns a line for each member that has not responded or is short of disk space.
+func (h memberHealth) notes() string {
+	var notes strings.Builder
+	for _, m := range h {
+		if m.Error != "" {
+			notes.WriteString(m.Error + "\n")
+		} else if m.DiskLow {
+			notes.WriteString("member " + m.ID + " is low on disk space\n")
+		}
+	}
+	return term.EscapeUnprintable(notes.String())
+}
+
+// pollOthers has one of the responding nodes, preferably a ready one, poll the members that have no report.
+func pollOthers(ctx context.Context, nodes *client.Client, reports []report) {
+	ids, _ := unreportedMembers(reports)
+	if len(ids) == 0 {
+		return
+	}
+	via := slices.IndexFunc(reports, func(r report) bool { return r.err == nil && r.status.Ready })
+	if via < 0 {
+		via = slices.IndexFunc(reports, func(r report) bool { return len(r.Members) > 0 })
+	}
+	reports[via].Others = slices.DeleteFunc(pollHealth(ctx, nodes.Nodes()[via]), func(m api.MemberReport) bool { return !slices.Contains(ids, m.ID) })
+}
+
+// otherRows returns the rows of the status table for the members that the node of r has polled.
+func (r report) otherRows() (rows []string) {
+	for _, m := range r.Others {
+		cells := fmt.Sprintf("%s\t-\t%d\t%s\t%d\t-\t%d", m.Role, m.Term, yesNo[m.Ready], m.Revision, m.Items)
+		if m.Error != "" {
+			cells = "unreachable\t-\t-\t-\t-\t-\t-"
+		}
+		rows = append(rows, fmt.Sprintf("%s\t%s\tvia %s", m.ID, cells, term.EscapeUnprintable(r.status.ID)))
+	}
+	return rows
+}
