@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/fsm"
@@ -157,6 +159,43 @@ func TestAuditDoesNotHinderActionsDuringAnUpgrade(t *testing.T) {
 		act()
 		mustHaveAudited(t, node, "a flag.flip", "a backup.download", "a backup.restore", "a member.add z", "a member.remove z")
 	})
+}
+
+// The leader crashes at ever later stages of a membership change, which another member then retries.
+func TestAuditRecordsAChangeOnceAcrossALeaderCrash(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		ctx := cluster.WithAuthor(within(t, time.Hour), "anna")
+		must(c.Node("a").Put(ctx, path("x"), 1))
+		var want []string
+		for i := range 8 {
+			leader, caller, id := c.Leader(), c.Node(c.Followers()[0]), fmt.Sprint("z", i)
+			c.Lag(leader, 2*time.Millisecond)
+			done := make(chan error)
+			go func() { done <- caller.AddMember(ctx, cluster.Peer{ID: id, Address: id + ":1"}) }()
+			time.Sleep(time.Duration(i) * 3 * time.Millisecond / 2)
+			c.Kill(leader)
+			for err := <-done; err != nil && ctx.Err() == nil; { // an election can outlast Config.LeaderWait
+				err = caller.AddMember(ctx, cluster.Peer{ID: id, Address: id + ":1"})
+			}
+			c.Lag(leader, 0)
+			want = append(want, "anna member.add "+id)
+			mustHaveAudited(t, c.Restart(leader), want...)
+		}
+	})
+}
+
+func TestAuditLogsEachRecordOnce(t *testing.T) {
+	var log bytes.Buffer
+	logger := hclog.New(&hclog.LoggerOptions{Output: &log})
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		must(0, c.Node("a").SetSettings(within(t, time.Minute), cluster.Settings{Watches: 5}))
+		c.Advance(time.Second)
+		c.Kill("a")
+		mustHaveAudited(t, c.Restart("a"), "a settings.set")
+	}, func(cfg *cluster.Config) { cfg.Logger = logger })
+	if strings.Count(log.String(), "administrative action: action=settings.set author=a arg_watches=5 sequence=1") != 1 {
+		t.Error(&log)
+	}
 }
 
 func TestAuditWorksAtTheMemoryLimit(t *testing.T) {

@@ -54,6 +54,7 @@ func TestInjectedBugsAreFound(t *testing.T) {
 		"counter reports unknown as applied":      {newCounter, takeFor(nil), "but was applied 0 times"},
 		"counter guesses outcomes as applied":     {newCounter, guess(nil), "but it was applied 0 times"},
 		"counter guesses outcomes as not applied": {newCounter, guess(cluster.ErrGivenUp), "reports it as not applied"},
+		"counter loses audit records":             {newCounter, mislabel, "has audit records at the revisions []"},
 		"leases are granted shorter":              {newLeases, shorten, "expired early"},
 		"leases are granted longer":               {newLeases, lengthen, "expired late"},
 		"leases are not granted":                  {newLeases, persist, "expired late"},

@@ -25,6 +25,7 @@ type node interface {
 	TreeAt(ctx context.Context, revision uint64, queries ...tree.Query) (*tree.Tree, error)
 	History(ctx context.Context, path tree.Path, before uint64) iter.Seq2[cluster.ItemChange, error]
 	PlanRevert(ctx context.Context, path tree.Path, revision uint64) (*cluster.RevertPlan, error)
+	Audit(before uint64) (iter.Seq[cluster.AuditRecord], error)
 	// Since wraps cluster.Since.
 	Since(revision uint64) cluster.WatchOption
 	// Expire wraps cluster.Expire.

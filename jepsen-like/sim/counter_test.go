@@ -33,6 +33,8 @@ type add struct {
 	// doomed is set if the write's last operation must fail, so that none may be applied.
 	doomed bool
 	ok     bool
+	// audited is set if the write asks for a record in the audit trail.
+	audited bool
 	// revision is the revision in the response.
 	revision uint64
 	// rejected is the error of a write that was certainly not applied.
@@ -49,10 +51,11 @@ type answer struct {
 	err      error
 }
 
-// end is a node's final tree.
+// end is a node's final tree and audit trail.
 type end struct {
 	of    string
 	state *tree.Tree
+	trail []cluster.AuditRecord
 }
 
 func totalPath() tree.Path { return tree.Path{"counter", "total"} }
@@ -71,7 +74,7 @@ func (a *add) operations() []cluster.Op {
 func (k *counter) step(c *client, n node) {
 	a := k.begin(c.random.IntN(10) == 0)
 	ctx, cancel := c.timeout()
-	result, err := n.Apply(ctx, a.operations()...)
+	result, err := n.Apply(a.withAudit(ctx, n), a.operations()...)
 	cancel()
 	unknown, isUnknown := errors.AsType[*cluster.UnknownOutcome](err)
 	switch {
@@ -122,11 +125,12 @@ func (k *counter) readBack(c *client, n node) {
 		c.find("node %s serves no read after the faults were healed: %v", c.home, err)
 		return
 	}
-	k.ends = append(k.ends, end{c.home, state})
+	k.ends = append(k.ends, end{c.home, state, trailOf(n)})
 }
 
 func (k *counter) check() (findings []string, done int) {
 	for _, end := range k.ends {
+		findings = append(findings, k.checkTrail(end)...)
 		sum, answered, unanswered := int64(0), 0, 0
 		for _, a := range k.adds {
 			item, _ := end.state.Get(a.path())

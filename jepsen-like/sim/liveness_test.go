@@ -198,6 +198,6 @@ func (l *liveness) readEnds() {
 	}
 	l.recover()
 	for _, id := range l.nodeIDs() {
-		l.counter.ends = append(l.counter.ends, end{id, l.node(id).Tree()})
+		l.counter.ends = append(l.counter.ends, end{of: id, state: l.node(id).Tree()})
 	}
 }

@@ -263,7 +263,7 @@ func (w *watches) readBack(c *client, n node) {
 		c.find("node %s serves no read after the faults were healed: %v", c.home, err)
 		return
 	}
-	w.ends = append(w.ends, end{c.home, state})
+	w.ends = append(w.ends, end{of: c.home, state: state})
 	for _, s := range w.streams {
 		s.follow(ctx, c, n, func(e received) bool { return !e.Synced })
 		if s.lost { // restart it at the final revision
