@@ -149,7 +149,7 @@ type schema struct {
 	Items       *schema   `json:"items,omitempty"`
 	Properties  schemas   `json:"properties,omitempty"`
 	Required    []string  `json:"required,omitempty"`
-	Additional  *bool     `json:"additionalProperties,omitempty"`
+	Additional  any       `json:"additionalProperties,omitempty"`
 	OneOf       []*schema `json:"oneOf,omitempty"`
 	AnyOf       []*schema `json:"anyOf,omitempty"`
 }
@@ -171,7 +171,7 @@ func arrayOf(element *schema) *schema { return &schema{Type: "array", Items: ele
 // requestObject returns the schema of an object in a request, which must not have unknown fields. A
 // response may gain fields in a later release, so its schema allows them.
 func requestObject(properties schemas, required ...string) *schema {
-	return &schema{Type: "object", Properties: properties, Required: required, Additional: new(false)}
+	return &schema{Type: "object", Properties: properties, Required: required, Additional: false}
 }
 
 // namedSchemas returns the schemas that operations refer to by name.
@@ -193,7 +193,7 @@ func namedSchemas() schemas {
 	for _, response := range []any{
 		api.Item{}, api.WriteResult{}, api.TransactionResult{}, api.QueryResult{}, api.Listing{}, api.Sizes{}, api.Load{}, api.Status{}, api.Members{},
 		api.Survey{}, api.Quotas{}, api.Settings{}, api.Problem{}, api.Event{}, api.Mark{}, api.RestoreProgress{},
-		api.History{}, api.Compaction{}, api.Revert{}, api.Mirrors{}, api.Lock{}, api.Recipes{},
+		api.History{}, api.Audit{}, api.Compaction{}, api.Revert{}, api.Mirrors{}, api.Lock{}, api.Recipes{},
 		api.Tasks{}, api.Intervention{}, api.TaskPut{}, api.TaskTaken{},
 	} {
 		all.of(reflect.TypeOf(response))
@@ -241,6 +241,8 @@ func (s schemas) of(t reflect.Type) *schema {
 		return &schema{Type: "number", Format: "double"}
 	case reflect.Slice:
 		return arrayOf(s.of(t.Elem()))
+	case reflect.Map:
+		return &schema{Type: "object", Additional: s.of(t.Elem())}
 	case reflect.Pointer:
 		return s.of(t.Elem())
 	case reflect.Struct:

@@ -57,7 +57,7 @@ var operationDocs = map[string]operationDoc{
 	"POST /v1/transaction": {
 		id: "transact", summary: "Check conditions and apply operations atomically",
 		note:    "The operations declare and consume need the permission declare on their path.",
-		request: jsonNamed("Transaction"), response: jsonNamed("TransactionResult"),
+		request: jsonNamed("Transaction"), response: jsonNamed("TransactionResult"), headers: []string{api.ImportHeader},
 	},
 	"POST /v1/outcome": {
 		id: "resolveOutcome", summary: "Find out whether a write that failed with outcome_unknown was applied",
@@ -94,6 +94,7 @@ var operationDocs = map[string]operationDoc{
 	"GET /v1/sizes":    {id: "getSizes", summary: "Measure the memory of an item and of its largest descendants", response: jsonNamed("Sizes")},
 	"GET /v1/search":   {id: "search", summary: "Find the items whose key or value contains a text", response: jsonNamed("SearchResult")},
 	"GET /v1/history":  {id: "listHistory", summary: "List one page of an item's changes, newest first", response: jsonNamed("History")},
+	"GET /v1/audit":    {id: "listAudit", summary: "List one page of the audit trail, newest first", response: jsonNamed("Audit")},
 	"GET /v1/status":   {id: "getStatus", summary: "Read this node's status", response: jsonNamed("Status")},
 	"GET /v1/survey":   {id: "surveyMembers", summary: "Poll every member for its health", response: jsonNamed("Survey")},
 	"GET /v1/load":     {id: "getLoad", summary: "Poll all members and mirrors for the busiest paths and callers", response: jsonNamed("Load")},
@@ -121,7 +122,7 @@ var operationDocs = map[string]operationDoc{
 		id: "restore", summary: "Replace the whole state with a backup",
 		note: "With the parameter progress and Accept: text/event-stream, the response can be a stream of server-sent events. " +
 			"The data is a RestoreProgress in progress events, then a WriteResult in an unnamed event or a Problem in error.",
-		request: map[string]openAPIMedia{backupType: {}}, headers: []string{"If-Match"},
+		request: map[string]openAPIMedia{backupType: {}}, headers: []string{"If-Match", api.ImportHeader},
 		response: map[string]openAPIMedia{jsonType: {ref("WriteResult")}, api.EventStreamType: eventsOf("RestoreProgress", "WriteResult", "Problem")[api.EventStreamType]},
 	},
 	"POST /v1/history/revert": {
@@ -161,6 +162,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"If-None-Match":    {stringSchema, "With *, write only if the item does not exist. A read returns 304 if the item's ETag is in this list."},
 		api.IdentityHeader: {stringSchema, "The identity under which the revision to resume after was seen. If it has changed, the watch starts over with a reset."},
 		"Last-Event-ID":    {stringSchema, "Resume after this revision or event id. It takes precedence over since."},
+		api.ImportHeader:   {stringSchema, "Record the write in the audit trail as an import from this source, which is percent-encoded."},
 		api.KeyHeader:      {stringSchema, "A unique text of up to 255 bytes. A repetition of the request with the same key gets the first response."},
 	},
 	"query": {
@@ -170,7 +172,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"rev":                 {integerSchema, "Read the tree as it was at exactly this revision. One that is no longer retained is the error compacted. Cannot be combined with revision."},
 		"at":                  {stringSchema, "Like rev, for the revision of a time in RFC 3339, or of a duration ago, such as 10m."},
 		"if-unmodified":       {integerSchema, "Revert only if the item has not changed after this revision, or does not exist."},
-		"before":              {integerSchema, "List only changes before this revision. Pass the previous page's next."},
+		"before":              {integerSchema, "List only changes before this revision, or audit records before this sequence number. Pass the previous page's next."},
 		"children":            {booleanSchema, "Also return the metadata of each child."},
 		"replace":             {booleanSchema, "Overwrite the item, which must exist, instead of merging into it."},
 		"merge":               {booleanSchema, "If false, create the item or overwrite it instead of merging into it."},

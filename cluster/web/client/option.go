@@ -17,7 +17,7 @@ type Option func(*request)
 
 // The methods that take an option.
 var (
-	reads   = []string{"Get", "Query", "List", "History", "Backup", "Holder", "Recipes", "Recipe", "Tasks"}
+	reads   = []string{"Get", "Query", "List", "History", "Audit", "Backup", "Holder", "Recipes", "Recipe", "Tasks"}
 	stores  = []string{"Put", "Set", "Insert", "Update", "Replace"}
 	writes  = slices.Concat(stores, []string{"Remove"})
 	watches = []string{"Watch", "WatchQuery"}
@@ -42,7 +42,7 @@ func Param(name, value string) Option { return func(r *request) { r.set(name, va
 // but watches and backups ignore it.
 func RawResponse(body *[]byte) Option { return func(r *request) { r.rawResponse = body } }
 
-// Linearizable makes Get, Query, List, History, Backup, Holder, Recipes, Recipe or Tasks include every write that
+// Linearizable makes Get, Query, List, History, Audit, Backup, Holder, Recipes, Recipe or Tasks include every write that
 // was acknowledged before the call. The read then needs a quorum.
 func Linearizable() Option { return only("Linearizable", Param("read", "linearizable"), reads...) }
 

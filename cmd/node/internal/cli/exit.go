@@ -179,6 +179,8 @@ func OutcomeOf(err error) Outcome {
 		return Outcome{ExitError, "stop the node first, or use a copy of its data directory"}
 	case errors.Is(err, client.ErrHTTPSRequired):
 		return Outcome{ExitError, certsHint}
+	case errors.Is(err, client.ErrLevel): // the client has found that the node is too old
+		return Outcome{Code: ExitUnavailable}
 	case untrusted:
 		return Outcome{ExitUnavailable, certsHint}
 	case errors.Is(err, context.Canceled): // the user interrupted, so no hint is needed

@@ -21,7 +21,7 @@ import (
 
 // AdminCommands returns the commands that monitor and administer a cluster.
 func AdminCommands() []*cobra.Command {
-	return []*cobra.Command{newStatusCommand(), newTopCommand(), newDuCommand(), newMembersCommand(), newCompactCommand(), newCertsCommand(), newTokenCommand()}
+	return []*cobra.Command{newStatusCommand(), newTopCommand(), newDuCommand(), newMembersCommand(), newAuditCommand(), newCompactCommand(), newCertsCommand(), newTokenCommand()}
 }
 
 // DataCommands returns the commands that read and write the tree.

@@ -32,6 +32,10 @@ says why a node is not ready, the oldest revision in each node's history, and
 how much of the memory limit the state uses. It also gives the number and the
 worst lag of each member's mirrors, and says how stale a mirror is.
 
+One address is enough to see every member's health: that node polls the
+members that are not in --addr, and their rows say "via" and its ID. Those
+rows do not affect the exit status.
+
 It exits with status 6 if an address does not respond. It exits with status 1
 if nodes disagree about the cluster name, the members, the leader of a term
 or the digest of a revision.`,
@@ -47,6 +51,7 @@ or the digest of a revision.`,
 			// poll again.
 			reports = pollAll(cmd.Context(), nodes)
 		}
+		pollOthers(cmd.Context(), nodes, reports)
 		if err := printReports(cmd.OutOrStdout(), reports, flags.JSON); err != nil {
 			return err
 		}
@@ -63,6 +68,8 @@ type report struct {
 	Status json.RawMessage `json:"status,omitempty"`
 	// Members is the node's member list.
 	Members []api.Member `json:"members,omitempty"`
+	// Others has the health of the members without a report, if this node has polled them.
+	Others memberHealth `json:"others,omitempty"`
 	// Error is the message of err, or empty.
 	Error string `json:"error,omitempty"`
 
@@ -163,6 +170,9 @@ func printReports(out io.Writer, reports []report, asJSON bool) error {
 	for _, r := range reports {
 		rows = append(rows, r.row())
 	}
+	for _, r := range reports {
+		rows = append(rows, r.otherRows()...)
+	}
 	if _, err := fmt.Fprintln(out, term.Table("MEMBER\tROLE\tLEADER\tTERM\tREADY\tREVISION\tDIGEST\tITEMS\tADDRESS", rows)); err != nil {
 		return err
 	}
@@ -191,6 +201,7 @@ func printNotes(out io.Writer, reports []report) error {
 			fmt.Fprintf(&notes, "%s is not ready: %s\n", s.ID, strings.TrimPrefix(s.NotReady, "not ready: "))
 			unready = unready || s.Role != mirrorRole
 		}
+		notes.WriteString(r.Others.notes())
 		if note := mirrorNote(s); note != "" {
 			notes.WriteString(note + "\n")
 		}
@@ -296,6 +307,9 @@ func unreportedMembers(reports []report) (ids []string, failed int) {
 	for _, r := range reports {
 		if r.status.Role != mirrorRole { // a mirror's ID may equal a member's
 			seen[r.status.ID] = true
+		}
+		for _, other := range r.Others {
+			seen[other.ID] = true
 		}
 		if r.err != nil {
 			failed++
