@@ -314,6 +314,7 @@ func (p proxied) checkCommands() {
 		{`members promote a`, cli.ExitOK, ""},
 		{`quotas users --items 100`, cli.ExitOK, ""},
 		{`settings --watches 200`, cli.ExitOK, ""},
+		{`audit --since 1h`, cli.ExitOK, "data.import"},
 		{"lock locks.free -- " + os.Args[0] + " -test.run=^$", cli.ExitOK, ""},
 	} {
 		args := strings.Fields(test.args)
