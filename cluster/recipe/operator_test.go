@@ -231,3 +231,18 @@ func TestPurgeEndsBesideWorkersAndSparesTheirTasks(t *testing.T) {
 		}
 	})
 }
+
+func TestHolderIsKnownAsLongAsTheHistoryLasts(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		held := must(mutexOn(t, c.Node("a")).Lock(cluster.WithAuthor(t.Context(), "anna")))(t)
+		c.Kill("a")
+		node := c.Restart("a")
+		if e := inspected(t, node, lockPath, "held").Lock.Entries[0]; e.Owner != "anna" || e.Since.IsZero() {
+			t.Errorf("after a restart: %+v", e)
+		}
+		noError(t, node.CompactHistory(t.Context(), held.Token()))
+		if e := inspected(t, node, lockPath, "held").Lock.Entries[0]; e.Owner != "" || !e.Since.IsZero() || e.Token != held.Token() {
+			t.Errorf("after a compaction: %+v", e)
+		}
+	})
+}

@@ -119,6 +119,9 @@ func (h *handler) deliver(c *call, queue tree.Path, task *recipe.Task) error {
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), c.timeout)
 	defer cancel()
+	if err := c.memory.Buffer(ctx, builtMemory*int64(task.Value().Size().Items)); err != nil {
+		return err
+	}
 	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
 		j.text(`{"revision":`).number(task.Token()).text(`,"task":{"key":`).quoted(task.Key()).text(`,"token":`).number(task.Token())
 		j.text(`,"entry":`).quoted(task.Path().String()).text(`,"value":`).value(task.Value()).text(`,"deliveries":`).number(uint64(task.Deliveries()))

@@ -24,7 +24,7 @@ const lockTTL = recipe.MinTTL
 
 // locks is the workload of the recipes that return a recipe.Held. Some holders write briefly, some
 // for longer than a lease, and some stall like a paused process and then write as if nothing had
-// happened.
+// happened. An operator breaks some holds.
 type locks struct {
 	owners
 	// ways lists for each lock how it can be taken. There are few locks, so that some clients always
@@ -115,6 +115,8 @@ func (l *locks) step(c *client, n node) {
 		l.pause(c, n, gate, h.hold)
 	case 4:
 		l.work(c, n, h.hold, lockTTL+time.Duration(c.random.IntN(1000))*time.Millisecond)
+	case 5:
+		l.breakHold(c, n, lock, h)
 	default:
 		l.work(c, n, h.hold, time.Duration(c.random.IntN(100))*time.Millisecond)
 	}
@@ -148,7 +150,7 @@ func (l *locks) pause(c *client, n node, gate *gate, h *hold) {
 // unlock releases the lock. A lock that is held at the call cannot be lost within the lease's
 // safety margin. It may be lost later if the write is slow.
 func (h lockHold) unlock(ctx context.Context, c *client) {
-	held, called := !h.ended(), c.clock()
+	held, called := !h.ended() && !h.broken.Load(), c.clock()
 	err := h.held.Unlock(ctx)
 	lost := errors.Is(err, recipe.ErrLost)
 	switch {

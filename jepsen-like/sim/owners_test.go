@@ -29,6 +29,8 @@ type owners struct {
 	// holds has each resource's grants, in order.
 	holds  map[string][]*hold
 	writes []*guarded
+	// canceled has the resources that an operator may delete, whoever owns them.
+	canceled sync.Map
 	// end is the final tree.
 	end *tree.Tree
 }
@@ -51,6 +53,8 @@ type hold struct {
 	revision uint64
 	// gone is set once a release or later grants prove that the cluster has ended the hold.
 	gone atomic.Bool
+	// broken is set before an operator breaks the hold. From then on, only fencing excludes its owner.
+	broken atomic.Bool
 }
 
 // String returns the hold as text, such as "token 7 of client 3 from 1.2s".
@@ -90,7 +94,7 @@ func (o *owners) add(c *client, h *hold) *hold {
 	}
 	earlier, active := o.holds[h.resource], []*hold{h}
 	for _, e := range earlier {
-		if !e.ended() || e.busy.Load() {
+		if (!e.ended() || e.busy.Load()) && !e.broken.Load() {
 			active = append(active, e)
 		}
 		if e.token == h.token || e.token > h.token && !fit(e, h) {
@@ -141,8 +145,8 @@ func (o *owners) write(ctx context.Context, c *client, n node, h *hold) bool {
 	o.mu.Unlock()
 	got, err := n.Apply(ctx, n.Guard(cluster.Insert(w.path(), int64(h.token)), h.condition))
 	w.result, w.revision = resultOf(err), got.Revision
-	switch {
-	case w.fenced() && !h.ended():
+	switch _, canceled := o.canceled.Load(h.resource); {
+	case w.fenced() && !h.ended() && !h.broken.Load() && !canceled:
 		c.violate("an owner is told before it loses a resource", "%s is held by %v, but a write under it was rejected: %v; want it applied", h.resource, h, err)
 	case w.result == notApplied && errors.Is(err, context.Cause(ctx)):
 		// An owner's context ends with the reason, such as a lost lease, which the write then returns.

@@ -25,13 +25,15 @@ const (
 )
 
 // tasks is the workload of recipe.Queue. Clients put tasks, half of them delayed, and take them.
-// They acknowledge, fail, extend or abandon what they take. Some steps run recipe.Jobs instead.
+// They acknowledge, fail, extend or abandon what they take. Some steps run recipe.Jobs instead, or intervene.
 type tasks struct {
 	owners
 	jobs jobs
 	puts struct {
 		sync.Mutex
 		all []*task
+		// deleted counts the tasks that an operator has deleted. inDoubt bounds those of writes with an unknown outcome.
+		deleted, inDoubt int
 	}
 }
 
@@ -41,6 +43,8 @@ type task struct {
 	due    time.Time
 	// put and acked are set once those calls have succeeded.
 	put, acked bool
+	// retried and deletable are set before an operator may retry or delete the task.
+	retried, deletable bool
 	// deliveries is that of the last delivery.
 	deliveries int
 }
@@ -54,7 +58,7 @@ func queueOn(c *client, n node) *recipe.Queue {
 	if c.hasTrueClocks() || c.recovered {
 		cfg.Backoff, cfg.MaxBackoff = taskBackoff, taskMaxBackoff
 	}
-	queue, err := recipe.NewQueue(n.Recipes(), tree.Path{"queue"}, cfg)
+	queue, err := recipe.NewQueue(n.Recipes(), tasksPath, cfg)
 	if err != nil {
 		panic(err) // the arguments are constant
 	}
@@ -69,7 +73,11 @@ func (q *tasks) step(c *client, n node) {
 	ctx, cancel := c.timeout()
 	defer cancel()
 	var err error
-	if c.random.IntN(5) < 2 {
+	if _, paused := n.Tree().Get(tasksPath.Child("paused")); paused && c.random.IntN(2) == 0 {
+		err = queueOn(c, n).Resume(ctx) // the operator's call may have failed
+	} else if c.random.IntN(10) == 0 {
+		err = q.intervene(ctx, c)
+	} else if c.random.IntN(5) < 2 {
 		_, err = q.put(ctx, c, n, time.Duration(c.random.IntN(2))*c.upTo(taskDelayMax))
 		time.Sleep(c.upTo(500 * time.Millisecond))
 	} else if d, failed := q.take(ctx, c, n); failed == nil {
@@ -113,13 +121,13 @@ func (q *tasks) take(ctx context.Context, c *client, n node) (takenTask, error) 
 	}
 	t := q.puts.all[number]
 	h := q.grant(c, n, &hold{resource: fmt.Sprint("task ", number), token: taken.Token(), condition: taken.Condition(), ctx: taken.Context()})
-	if early := time.Until(t.due); early > 0 && c.hasTrueClocks() {
+	if early := time.Until(t.due); early > 0 && c.hasTrueClocks() && !t.retried {
 		c.violate(neverEarly, "task %d was taken %v before its time; want it to wait", number, early)
 	}
 	if h.ended() {
 		return takenTask{taken, t, h}, nil // later deliveries may have overtaken this one
 	}
-	if t.acked || taken.Deliveries() <= t.deliveries || taken.Deliveries() > taskDeliveries {
+	if t.acked || taken.Deliveries() <= t.deliveries && !t.retried || taken.Deliveries() > taskDeliveries {
 		c.violate(tasksFinish, "task %d has delivery %d after delivery %d (acknowledged: %v); want increasing ones up to %d, and none after that",
 			number, taken.Deliveries(), t.deliveries, t.acked, taskDeliveries)
 	}
@@ -164,7 +172,7 @@ func (q *tasks) readBack(c *client, n node) {
 	if c.home == c.peers[0].ID {
 		time.Sleep(taskDelayMax)
 	}
-	if err := q.drain(ctx, c, n); err != nil {
+	if err := errors.Join(queueOn(c, n).Resume(ctx), q.drain(ctx, c, n)); err != nil {
 		c.violate(tasksFinish, "draining the queue on %s failed: %v; want no error without faults", c.home, err)
 	} else if err := q.follow(ctx, c, n); err != nil {
 		c.violate(tasksFinish, "a task on %s did not complete: %v; want no error without faults", c.home, err)
@@ -259,17 +267,23 @@ func (q *tasks) follow(ctx context.Context, c *client, n node) error {
 	return q.ack(ctx, d)
 }
 
-// check requires that each task that was put has been acknowledged once.
+// check requires that each task that was put has been acknowledged once, or deleted by an operator.
 func (q *tasks) check() (findings []string, done int) {
 	if findings, done = q.owners.check(); q.end == nil {
 		return findings, done
 	}
+	missing := 0
 	for _, t := range q.puts.all {
 		put, _ := q.end.Get(t.mark("put"))
 		acked, _ := q.end.Get(t.mark("acked"))
-		if puts, acks := put.Value().Int(), acked.Value().Int(); puts != acks || puts > 1 || t.put && puts == 0 {
+		if puts, acks := put.Value().Int(), acked.Value().Int(); t.deletable && puts == 1 && acks == 0 {
+			missing++
+		} else if puts != acks || puts > 1 || t.put && puts == 0 {
 			findings = append(findings, violation(tasksFinish, "task %d was put %d times and acknowledged %d times; want both once", t.number, puts, acks))
 		}
+	}
+	if missing < q.puts.deleted || missing > q.puts.deleted+q.puts.inDoubt {
+		findings = append(findings, violation(tasksFinish, "%d tasks have vanished; want the %d that operators have deleted", missing, q.puts.deleted))
 	}
 	return append(findings, q.jobs.check(q.end)...), done
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -60,6 +61,13 @@ func (p *queueEntry) lost() error {
 // refreshLoop renews the lease until it ends. The first interval is measured from sent.
 func (p *queueEntry) refreshLoop(sent time.Time) {
 	defer close(p.refreshDone)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { // a broken lock must not last until the next refresh
+		if p.nodes.AwaitLoss(p.Context(), p.Lock) == nil {
+			p.End(errEntryGone)
+		}
+	})
 	next := func() time.Duration { return p.TTL/recipe.RefreshesPerTTL - time.Since(sent) }
 	for wait := next(); proc.Sleep(p.Context(), wait) == nil; {
 		sent = time.Now()

@@ -62,6 +62,9 @@ func TestLeaseExpiresLocallyFirst(t *testing.T) {
 				begin := time.Now()
 				var asked []time.Duration
 				nodes, _ := client.New(client.Config{Addresses: []string{"n"}, Timeout: time.Minute, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+					if r.Method == http.MethodGet { // the watch of the entry
+						return nil, io.EOF
+					}
 					asked = append(asked, time.Since(begin))
 					if len(asked) > len(test.answers) {
 						<-r.Context().Done()
@@ -109,6 +112,22 @@ func testLongLeaseIsRefreshed(t *testing.T, c *clustertest.Cluster) {
 	}
 }
 
+func TestBreakEndsTheLeaseBeforeItsRefresh(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP)})
+		lock, err := nodes.Acquire(t.Context(), testLock, time.Hour, "a test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := newQueueEntry(nodes, lock)
+		defer p.release()
+		_, err = nodes.BreakLock(t.Context(), testLock, lock.Token)
+		if time.Sleep(200 * time.Millisecond); err != nil || !errors.Is(p.lost(), errEntryGone) {
+			t.Errorf("the break returned %v, and the lease has %v", err, p.lost())
+		}
+	})
+}
+
 func TestGraceEndsBeforeTheLeaseDoes(t *testing.T) {
 	for _, ttl := range []time.Duration{time.Second, 15 * time.Second, time.Hour} {
 		if local := recipe.Reliable(ttl); local+graceOf(ttl) >= ttl || graceOf(ttl) <= 0 {
@@ -128,6 +147,9 @@ func TestReleaseOfUnknownOutcomeIsNoLoss(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			calls := 0
 			nodes, _ := client.New(client.Config{Addresses: []string{"n"}, Timeout: time.Second, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+				if r.Method == http.MethodGet {
+					return nil, io.EOF
+				}
 				if calls++; calls == 1 && test.second != "" {
 					return nil, io.EOF
 				}

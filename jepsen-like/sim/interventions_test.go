@@ -1,0 +1,116 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// operatorNode returns a random node for an operator, or nil if that node cannot serve one.
+func (c *client) operatorNode() recipe.OperatorNode {
+	n := c.anyNode()
+	if n == nil || n.Status().Level < uint64(fsm.DeclareLevel) {
+		return nil
+	}
+	by, _ := n.Recipes().(recipe.OperatorNode)
+	return by
+}
+
+// breakHold breaks a hold twice, and lets its owner write afterwards. If the repetition hits the next
+// holder, the checker finds an owner that has lost its lock without being told.
+func (l *locks) breakHold(c *client, n node, lock int, h lockHold) {
+	h.broken.Store(true)
+	for range 2 {
+		by := c.operatorNode()
+		if by == nil {
+			return
+		}
+		o, token := recipe.NewOperator(by, nil), h.token
+		if h.shares == 0 && c.random.IntN(2) == 0 {
+			o, token = o.UpTo(token), 0
+		}
+		ctx, cancel := c.timeout()
+		_, err := o.BreakLock(ctx, lockPath(lock), token)
+		switch cancel(); {
+		case err == nil, errors.Is(err, cluster.ErrNotFound):
+			h.gone.Store(true)
+		case !expected(err) && !errors.Is(err, cluster.ErrWrongKind): // a lock from before feature level 5 is undeclared
+			c.find("a break failed unexpectedly: %v", err)
+		}
+		l.try(c, n, h.hold)
+	}
+	if _, exists := n.Tree().Get(h.held.Path()); !exists {
+		if time.Sleep(150 * time.Millisecond); !h.ended() {
+			c.violate("a break ends the holder's context promptly", "that of %s (%v) is still active; want it done", h.resource, h)
+		}
+	}
+}
+
+var tasksPath = tree.Path{"queue"}
+
+// intervene performs a random action on the queue. It first marks the tasks that the action may change, so that the
+// checks stay strict for all others.
+func (q *tasks) intervene(ctx context.Context, c *client) error {
+	by := c.operatorNode()
+	if by == nil {
+		return nil
+	}
+	if _, declared := by.Declared(tasksPath); !declared {
+		return nil // the queue is idle, or has not been used since the level rose
+	}
+	in := recipe.NewInspector(by, nil)
+	listed, next, err := in.Tasks(tasksPath, "", "", 1000)
+	if err != nil || next != "" || len(listed) == 0 {
+		return err
+	}
+	mark := func(selected func(recipe.TaskInfo) bool, set func(*task)) {
+		q.puts.Lock()
+		defer q.puts.Unlock()
+		for _, info := range listed {
+			if selected(info) {
+				set(q.puts.all[info.Value.Value().Int()])
+			}
+		}
+	}
+	o, chosen, deleted := recipe.NewOperator(by, nil).UpTo(in.Revision()), listed[c.random.IntN(len(listed))], 0
+	isChosen := func(info recipe.TaskInfo) bool { return info.Key == chosen.Key }
+	isDead := func(info recipe.TaskInfo) bool { return info.State == recipe.TaskDead }
+	switch action := c.random.IntN(6); {
+	case action == 0:
+		err := o.PauseQueue(ctx, tasksPath)
+		time.Sleep(c.upTo(100 * time.Millisecond))
+		return errors.Join(err, o.ResumeQueue(ctx, tasksPath))
+	case action == 1:
+		mark(isDead, func(t *task) { t.retried = true })
+		_, err = o.RetryDeadLetters(ctx, tasksPath)
+		return err
+	case action == 2:
+		mark(isChosen, func(t *task) { t.retried = true })
+		err = o.RetryTask(ctx, tasksPath, chosen.Key)
+	case action == 3 && chosen.State != recipe.TaskRunning:
+		mark(func(info recipe.TaskInfo) bool { return isDead(info) == isDead(chosen) }, func(t *task) { t.deletable = true })
+		deleted, err = o.PurgeQueue(ctx, tasksPath, chosen.State)
+	default:
+		mark(isChosen, func(t *task) {
+			t.deletable = true
+			q.canceled.Store(fmt.Sprint("task ", t.number), true)
+		})
+		if err = o.CancelTask(ctx, tasksPath, chosen.Key); err == nil {
+			deleted = 1
+		}
+	}
+	q.puts.Lock()
+	defer q.puts.Unlock()
+	if q.puts.deleted += deleted; errors.Is(err, cluster.ErrOutcomeUnknown) {
+		q.puts.inDoubt += len(listed)
+	} else if errors.Is(err, cluster.ErrNotFound) {
+		return nil
+	}
+	return err
+}
