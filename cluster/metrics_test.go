@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/certs"
 	"example.com/gstate/tree"
@@ -49,7 +50,7 @@ func TestEachMetricIsDocumented(t *testing.T) {
 	}
 	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
 		var reported []string
-		for _, m := range v.nodes["a"].Metrics() {
+		for _, m := range append(v.nodes["a"].Metrics(), recipe.NewMonitor(v.nodes["a"]).Metrics()...) {
 			reported = append(reported, m.Name)
 			if !strings.HasSuffix(m.Help, ".") || m.Kind == cluster.Counter != strings.HasSuffix(m.Name, "_total") {
 				t.Errorf("help must be a sentence, and only counters end in _total: %+v", m)

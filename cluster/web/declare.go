@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -107,7 +108,11 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 		page.Within = new(recipeOf(d))
 	}
 	size := 0
-	for d := range node.Declarations(cluster.DeclarationFilter{Kind: c.kind, Prefix: path, After: c.after}) {
+	list := node.Declarations
+	if node, ok := h.node.(recipe.MonitorNode); ok && states.in != nil {
+		list = node.RecentDeclarations
+	}
+	for d := range list(cluster.DeclarationFilter{Kind: c.kind, Prefix: path, After: c.after}) {
 		if n := len(page.Recipes); n == c.limit || size > maxRecipeListBytes || states.full() {
 			page.Next = page.Recipes[n-1].Kind + ":" + page.Recipes[n-1].Path
 			break
@@ -121,6 +126,7 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 	if err := states.fill(ctx, c, page.Recipes); err != nil {
 		return err
 	}
+	h.addRates(page.Recipes)
 	return respond(c.w, http.StatusOK, page)
 }
 

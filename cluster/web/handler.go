@@ -198,7 +198,8 @@ func Handler(node Node, cfg Config) http.Handler {
 		gate:      intake.NewGate(node),
 		restoring: make(chan struct{}, 1),
 
-		description: sync.OnceValue(describeAPI),
+		description:   sync.OnceValue(describeAPI),
+		recipeMetrics: recipeMetricsOf(node),
 	}
 }
 
@@ -216,6 +217,8 @@ type handler struct {
 	restoring chan struct{}
 	// description returns the OpenAPI description, which is built on first use.
 	description func() openAPIDocument
+	// recipeMetrics returns the metrics that Node.Metrics lacks.
+	recipeMetrics func() []cluster.Metric
 }
 
 // call holds the state of one request, including its parsed URL.

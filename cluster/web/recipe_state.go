@@ -79,7 +79,7 @@ func (h *handler) recipe(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	d, err := in.Find(path)
+	d, err := h.findRecent(in, path)
 	if err != nil {
 		return err
 	}
@@ -89,6 +89,7 @@ func (h *handler) recipe(ctx context.Context, c *call) error {
 	if err := page.fill(ctx, c, recipes); err != nil {
 		return err
 	}
+	h.addRates(recipes)
 	return respond(c.w, http.StatusOK, recipes[0])
 }
 

@@ -108,7 +108,14 @@ func (h *handler) metrics(_ context.Context, c *call) error {
 	var text strings.Builder
 	all := c.rights(Read, nil) || c.rights(Metrics, nil)
 	for _, metric := range h.node.Metrics() {
-		if all || !revealsSize(metric.Name) {
+		if all {
+			writeMetric(&text, metric)
+		} else if !revealsSize(metric.Name) {
+			writeMetric(&text, c.withReadableCursors(metric))
+		}
+	}
+	if all { // even their totals describe the recipes of other callers
+		for _, metric := range h.recipeMetrics() {
 			writeMetric(&text, metric)
 		}
 	}

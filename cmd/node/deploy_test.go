@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cmd/node/internal/server"
 )
 
@@ -51,7 +52,8 @@ func matched(pattern, text string) []string {
 func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	files := deployed(t)
 	var known []string
-	for _, metric := range openLockNode(t).Metrics() {
+	node := openLockNode(t)
+	for _, metric := range append(node.Metrics(), recipe.NewMonitor(node).Metrics()...) {
 		known = append(known, metric.Name)
 	}
 	for _, name := range []string{"alerts.yaml", "alerts_test.yaml", "dashboard.json"} {

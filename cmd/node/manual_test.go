@@ -20,6 +20,7 @@ const (
 	mirrorsPage    = "../../docs/mirrors.md"
 	limitsPage     = "../../docs/limits.md"
 	cliPage        = "../../docs/cli.md"
+	recipesPage    = "../../docs/operating-recipes.md"
 	servicePage    = "../../docs/service.md"
 )
 
@@ -47,7 +48,7 @@ func shownCommands(page string) (calls [][]string) {
 // TestGuideHasCommandsThatTheProgramTakes parses the flags and arguments of
 // every command that the manual shows.
 func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
-	for _, page := range []string{operationsPage, runbooksPage, mirrorsPage, limitsPage, cliPage, servicePage} {
+	for _, page := range []string{operationsPage, runbooksPage, mirrorsPage, limitsPage, cliPage, recipesPage, servicePage} {
 		calls := shownCommands(textOf(t, page))
 		if len(calls) == 0 {
 			t.Errorf("%s: found no commands", page)

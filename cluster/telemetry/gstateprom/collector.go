@@ -11,17 +11,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
 )
 
 // NewCollector returns a collector of the metrics of node, with the names and labels
-// that the HTTP API serves. Each scrape calls [cluster.Node.Metrics], which does not
-// contact other members and also works after the node has stopped.
+// that the HTTP API serves. Each scrape calls [cluster.Node.Metrics] and [recipe.Monitor.Metrics],
+// which do not contact other members and also work after the node has stopped. Some labels are paths
+// of the tree.
 //
 // A registry accepts one such collector. To register several nodes, give each its own
 // label with [prometheus.WrapRegistererWith].
 func NewCollector(node *cluster.Node) prometheus.Collector {
-	c := &collector{node: node, descriptions: map[string]*prometheus.Desc{}}
-	for _, metric := range node.Metrics() {
+	c := &collector{node: node, recipes: recipe.NewMonitor(node), descriptions: map[string]*prometheus.Desc{}}
+	for _, metric := range c.metrics() {
 		var labels []string
 		if metric.Label != "" {
 			labels = []string{metric.Label}
@@ -32,10 +34,15 @@ func NewCollector(node *cluster.Node) prometheus.Collector {
 }
 
 type collector struct {
-	node *cluster.Node
+	node    *cluster.Node
+	recipes *recipe.Monitor
 	// descriptions includes the metrics that have no samples yet, such as those that
 	// only a leader reports, because a registry checks samples against them.
 	descriptions map[string]*prometheus.Desc
+}
+
+func (c *collector) metrics() []cluster.Metric {
+	return append(c.node.Metrics(), c.recipes.Metrics()...)
 }
 
 func (c *collector) Describe(out chan<- *prometheus.Desc) {
@@ -45,7 +52,7 @@ func (c *collector) Describe(out chan<- *prometheus.Desc) {
 }
 
 func (c *collector) Collect(out chan<- prometheus.Metric) {
-	for _, metric := range c.node.Metrics() {
+	for _, metric := range c.metrics() {
 		description := c.descriptions[metric.Name]
 		for _, sample := range metric.Samples {
 			converted, err := convert(description, metric, sample)

@@ -13,6 +13,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/telemetry/gstateprom"
 	"example.com/gstate/tree"
 )
@@ -56,7 +57,8 @@ func TestRegistryReportsTheMetricsOfAFollowerThatBecameLeader(t *testing.T) {
 		c.Kill(first)
 		id := c.Leader()
 		node := c.Node(id)
-		if _, err := node.Set(t.Context(), tree.Path{"a"}, 1); err != nil {
+		queue, _ := recipe.NewQueue(node, tree.Path{"a\n\"b"}, recipe.QueueConfig{})
+		if _, err := queue.Put(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -65,7 +67,7 @@ func TestRegistryReportsTheMetricsOfAFollowerThatBecameLeader(t *testing.T) {
 		if n := len(got["gstate_member_lag_entries"].Samples); n != 2 {
 			t.Errorf("the lag of %d members is reported, want 2", n)
 		}
-		for _, want := range node.Metrics() {
+		for _, want := range append(node.Metrics(), recipe.NewMonitor(node).Metrics()...) {
 			// The memory of the process changes between the two calls.
 			varies := strings.HasPrefix(want.Name, "gstate_go_") || strings.HasPrefix(want.Name, "gstate_memory_")
 			slices.SortFunc(want.Samples, func(a, b cluster.Sample) int { return strings.Compare(a.Label, b.Label) })

@@ -133,3 +133,52 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+  # Every node reports the recipes of the whole cluster. "gstate_ready > gstate_mirroring" selects the members that are
+  # ready: in the old state of a node that is cut off, all work looks late. The path "(other)" stands for the recipes
+  # that have no series of their own.
+  - name: gstate-recipes
+    rules:
+      # In "(other)", a queue that shrinks could hide one that grows.
+      - alert: GstateQueueBacklog
+        expr: |
+          max by (job, path) (gstate_recipe_queue_oldest_age_seconds and on (job, instance) gstate_ready > gstate_mirroring) > 300
+          unless
+            max by (job, path) (gstate_recipe_queue_waiting_tasks{path!="(other)"} and on (job, instance) gstate_ready > gstate_mirroring)
+            < max by (job, path) (gstate_recipe_queue_waiting_tasks offset 5m and on (job, instance) gstate_ready offset 5m == 1)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Queue {{ $labels.path }} is not catching up, and its oldest task has waited {{ $value | humanizeDuration }}.
+      - alert: GstateDeadLetters
+        expr: max by (job, path) (gstate_recipe_queue_dead_tasks and on (job, instance) gstate_ready > gstate_mirroring) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Dead letters in queue {{ $labels.path }}: {{ $value }}."
+      - alert: GstateScheduleOverdue
+        expr: max by (job, path) (gstate_recipe_schedule_overdue_seconds and on (job, instance) gstate_ready > gstate_mirroring) > 120
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: Schedule {{ $labels.path }} should have fired {{ $value | humanizeDuration }} ago.
+      - alert: GstateScheduleFailing
+        expr: max by (job, path) (gstate_recipe_schedule_failed and on (job, instance) gstate_ready > gstate_mirroring) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The last firing of schedule {{ $labels.path }} failed.
+      # A set without instances stores nothing, and a node remembers it only until it restarts. The second part finds such a
+      # set in Prometheus's own data, unless it may have moved into "(other)".
+      - alert: GstatePartitionsUnowned
+        expr: |
+          max by (job, path) (gstate_recipe_partitions_unowned and on (job, instance) gstate_ready > gstate_mirroring) > 0
+          or (
+            max by (job, path) (last_over_time(gstate_recipe_partitions{path!="(other)"}[1d]))
+            and on (job, path) max_over_time(gstate_recipe_partitions_instances[1d]) > 0
+            and on (job) (gstate_recipe_grouped_paths{kind="partitions"} == 0 and on (job, instance) gstate_ready > gstate_mirroring)
+            unless on (job, path) (gstate_recipe_partitions and on (job, instance) gstate_ready > gstate_mirroring)
+          )
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "Partitions of {{ $labels.path }} without an owner: {{ $value }}."

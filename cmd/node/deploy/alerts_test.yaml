@@ -310,3 +310,136 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: gstate, instance: b }
             exp_annotations: { summary: Node b is down or cannot be scraped. }
+
+  - name: a backlog that grows or is stuck, but not one that drains
+    interval: 1m
+    input_series:
+      - { series: 'gstate_ready{job="gstate", instance="a"}', values: '1x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="a"}', values: '0x30' }
+      - { series: 'gstate_ready{job="gstate", instance="cut"}', values: '0x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="cut"}', values: '0x30' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="a", path="grows"}', values: '0+60x30' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="a", path="grows"}', values: '1+10x30' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="a", path="stuck"}', values: '0+60x30' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="a", path="stuck"}', values: '1x30' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="a", path="drains"}', values: '0+60x30' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="a", path="drains"}', values: '900-10x30' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="a", path="busy"}', values: '2x30' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="a", path="busy"}', values: '1+10x30' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="a", path="(other)"}', values: '0+60x30' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="a", path="(other)"}', values: '900-10x30' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="cut", path="drains"}', values: '0+60x30' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="cut", path="drains"}', values: '900x30' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="cut", path="stuck"}', values: '0+60x30' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="cut", path="stuck"}', values: '900x30' }
+    alert_rule_test:
+      - { eval_time: 10m, alertname: GstateQueueBacklog }
+      - eval_time: 12m
+        alertname: GstateQueueBacklog
+        exp_alerts:
+          - exp_labels: { severity: warning, job: gstate, path: grows }
+            exp_annotations: { summary: 'Queue grows is not catching up, and its oldest task has waited 12m 0s.' }
+          - exp_labels: { severity: warning, job: gstate, path: stuck }
+            exp_annotations: { summary: 'Queue stuck is not catching up, and its oldest task has waited 12m 0s.' }
+          - exp_labels: { severity: warning, job: gstate, path: (other) }
+            exp_annotations: { summary: 'Queue (other) is not catching up, and its oldest task has waited 12m 0s.' }
+
+  - name: dead letters fire once for all nodes, until they are retried
+    interval: 1m
+    input_series:
+      - { series: 'gstate_ready{job="gstate", instance="a"}', values: '1x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="a"}', values: '0x30' }
+      - { series: 'gstate_ready{job="gstate", instance="b"}', values: '1x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="b"}', values: '0x30' }
+      - { series: 'gstate_ready{job="gstate", instance="mirror"}', values: '1x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="mirror"}', values: '1x30' }
+      - { series: 'gstate_recipe_queue_dead_tasks{job="gstate", instance="a", path="mail"}', values: '0 3x5 0x9' }
+      - { series: 'gstate_recipe_queue_dead_tasks{job="gstate", instance="b", path="mail"}', values: '0 3x5 0x9' }
+      - { series: 'gstate_recipe_queue_dead_tasks{job="gstate", instance="mirror", path="mail"}', values: '0 3x15' }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: GstateDeadLetters }
+      - eval_time: 3m
+        alertname: GstateDeadLetters
+        exp_alerts:
+          - exp_labels: { severity: warning, job: gstate, path: mail }
+            exp_annotations: { summary: 'Dead letters in queue mail: 3.' }
+      - { eval_time: 8m, alertname: GstateDeadLetters }
+
+  - name: an overdue schedule, but not on a node that is cut off
+    interval: 1m
+    input_series:
+      - { series: 'gstate_ready{job="gstate", instance="a"}', values: '1x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="a"}', values: '0x30' }
+      - { series: 'gstate_ready{job="gstate", instance="cut"}', values: '0x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="cut"}', values: '0x30' }
+      - { series: 'gstate_recipe_schedule_overdue_seconds{job="gstate", instance="a", path="report"}', values: '0+60x9' }
+      - { series: 'gstate_recipe_schedule_overdue_seconds{job="gstate", instance="a", path="sweep"}', values: '0x9' }
+      - { series: 'gstate_recipe_schedule_overdue_seconds{job="gstate", instance="cut", path="sweep"}', values: '0+60x9' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: GstateScheduleOverdue }
+      - eval_time: 7m
+        alertname: GstateScheduleOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning, job: gstate, path: report }
+            exp_annotations: { summary: 'Schedule report should have fired 7m 0s ago.' }
+
+  - name: a failing schedule, but not one that succeeds again soon
+    interval: 1m
+    input_series:
+      - { series: 'gstate_ready{job="gstate", instance="a"}', values: '1x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="a"}', values: '0x30' }
+      - { series: 'gstate_recipe_schedule_failed{job="gstate", instance="a", path="report"}', values: '0 1x9' }
+      - { series: 'gstate_recipe_schedule_failed{job="gstate", instance="a", path="sweep"}', values: '0 1 0 1 1 0 1 1' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: GstateScheduleFailing }
+      - eval_time: 7m
+        alertname: GstateScheduleFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: gstate, path: report }
+            exp_annotations: { summary: 'The last firing of schedule report failed.' }
+
+  - name: unowned partitions, but not those that move in a deploy
+    interval: 1m
+    input_series:
+      - { series: 'gstate_ready{job="gstate", instance="a"}', values: '1x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="a"}', values: '0x30' }
+      - { series: 'gstate_recipe_partitions_unowned{job="gstate", instance="a", path="shards"}', values: '0 2x9' }
+      - { series: 'gstate_recipe_partitions_unowned{job="gstate", instance="a", path="feeds"}', values: '0 4 4 0 4 4' }
+    alert_rule_test:
+      - { eval_time: 3m, alertname: GstatePartitionsUnowned }
+      - eval_time: 5m
+        alertname: GstatePartitionsUnowned
+        exp_alerts:
+          - exp_labels: { severity: critical, job: gstate, path: shards }
+            exp_annotations: { summary: 'Partitions of shards without an owner: 2.' }
+
+  - name: all workers are gone, and the nodes have restarted
+    interval: 1m
+    input_series:
+      - { series: 'gstate_ready{job="gstate", instance="a"}', values: '1x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="a"}', values: '0x30' }
+      - { series: 'gstate_recipe_partitions{job="gstate", instance="a", path="shards"}', values: '8 8 stale' }
+      - { series: 'gstate_recipe_partitions_instances{job="gstate", instance="a", path="shards"}', values: '2 2 stale' }
+      - { series: 'gstate_recipe_partitions{job="gstate", instance="a", path="feeds"}', values: '8x30' }
+      - { series: 'gstate_recipe_partitions_instances{job="gstate", instance="a", path="feeds"}', values: '2x30' }
+      - { series: 'gstate_recipe_grouped_paths{job="gstate", instance="a", kind="partitions"}', values: '0x30' }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: GstatePartitionsUnowned }
+      - eval_time: 20m
+        alertname: GstatePartitionsUnowned
+        exp_alerts:
+          - exp_labels: { severity: critical, job: gstate, path: shards }
+            exp_annotations: { summary: 'Partitions of shards without an owner: 8.' }
+
+  - name: a set of partitions has only lost its own series
+    interval: 1m
+    input_series:
+      - { series: 'gstate_ready{job="gstate", instance="a"}', values: '1x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="a"}', values: '0x30' }
+      - { series: 'gstate_recipe_partitions{job="gstate", instance="a", path="shards"}', values: '8 8 stale' }
+      - { series: 'gstate_recipe_partitions_instances{job="gstate", instance="a", path="shards"}', values: '2 2 stale' }
+      - { series: 'gstate_recipe_partitions{job="gstate", instance="a", path="feeds"}', values: '8x30' }
+      - { series: 'gstate_recipe_partitions_instances{job="gstate", instance="a", path="feeds"}', values: '2x30' }
+      - { series: 'gstate_recipe_grouped_paths{job="gstate", instance="a", kind="partitions"}', values: '5x30' }
+    alert_rule_test:
+      - { eval_time: 20m, alertname: GstatePartitionsUnowned }

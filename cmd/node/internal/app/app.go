@@ -71,6 +71,7 @@ Exit status (lock returns the status of its command):
 	root.SetFlagErrorFunc(cli.FlagError)
 	addGroup(root, "Run nodes:", append([]*cobra.Command{demo.NewCommand(), server.NewRunCommand()}, commands.AdminCommands()...))
 	addGroup(root, "Read and write the tree:", append(commands.DataCommands(), lock.NewCommand()))
+	addGroup(root, "Inspect and control recipes:", commands.RecipeCommands())
 	addGroup(root, "Back up and restore:", commands.BackupCommands())
 	addGroup(root, "Inspect and repair data directories:", append(commands.RepairCommands(), server.NewRecoverCommand()))
 	root.AddCommand(commands.HelpCommands()...)

@@ -1,0 +1,57 @@
+package web
+
+import (
+	"slices"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
+)
+
+// recipeMetricsOf returns the source of the node's metrics gstate_recipe_*.
+func recipeMetricsOf(node Node) func() []cluster.Metric {
+	if node, ok := node.(recipe.MonitorNode); ok {
+		return recipe.NewMonitor(node).Metrics
+	}
+	return func() []cluster.Metric { return nil }
+}
+
+// withReadableCursors returns m without the samples that name a cursor which the caller may not read.
+func (c *call) withReadableCursors(m cluster.Metric) cluster.Metric {
+	if m.Label == "cursor" {
+		m.Samples = slices.DeleteFunc(slices.Clone(m.Samples), func(s cluster.Sample) bool {
+			path, err := tree.ParsePath(s.Label)
+			return err != nil || !c.rights(Read, path)
+		})
+	}
+	return m
+}
+
+// addRates sets the rates of the queues among recipes.
+func (h *handler) addRates(recipes []api.Recipe) {
+	node, ok := h.node.(recipe.MonitorNode)
+	for _, r := range recipes {
+		if !ok || r.Queue == nil {
+			continue
+		}
+		path, _ := tree.ParsePath(r.Path) // it is the text of a path
+		if rates, measured := node.QueueRates(path); measured {
+			r.Queue.Rates = &api.QueueRates{Put: rates.Put, Done: rates.Done, Window: rates.Window.Seconds()}
+		}
+	}
+}
+
+// findRecent is like Inspector.Find, but also finds an empty queue that was in use recently.
+func (h *handler) findRecent(in *recipe.Inspector, path tree.Path) (cluster.Declaration, error) {
+	d, err := in.Find(path)
+	if node, ok := h.node.(recipe.MonitorNode); ok && err != nil {
+		for first := range node.RecentDeclarations(cluster.DeclarationFilter{Kind: recipe.KindQueue, Prefix: path}) {
+			if first.Path.Equal(path) {
+				return first, nil
+			}
+			break
+		}
+	}
+	return d, err
+}

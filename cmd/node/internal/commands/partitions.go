@@ -1,0 +1,71 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
+)
+
+const partitionsHeading = "PARTITIONS\tINSTANCES\tUNOWNED"
+
+func newPartitionsCommand() *cobra.Command {
+	view := &recipeView{plural: "partitions", kinds: []string{recipe.KindPartitions}, heading: partitionsHeading, row: partitionsRow, detail: partitionsDetail}
+	return view.command(&cobra.Command{
+		Use:   "partitions [PATH]",
+		Short: "Show which instance serves which partitions",
+		Long: `partitions lists the sets of partitions at or below PATH, and counts those
+without an owner. A set whose instances are all gone stores nothing, and is
+not listed.
+
+If PATH is itself a set, a second table has the partitions of each instance.`,
+		Example: `  node partitions
+  node partitions shards.customers`,
+	})
+}
+
+func partitionsRow(r api.Recipe) string {
+	p := r.Partitions
+	if p == nil {
+		return stateRow(partitionsHeading, r)
+	}
+	return fmt.Sprintf("%d\t%d\t%d", p.Count, p.Instances, p.Unowned)
+}
+
+func partitionsDetail(_ context.Context, _ *client.Client, _ tree.Path, r api.Recipe) (string, error) {
+	if r.Partitions == nil {
+		return "", nil
+	}
+	var rows []string
+	for _, owner := range r.Partitions.Owners {
+		rows = append(rows, fmt.Sprintf("%s\t%d\t%s", formatWord(owner.Instance), len(owner.Partitions), numberRanges(owner.Partitions)))
+	}
+	if unowned := r.Partitions.UnownedPartitions; len(unowned) > 0 {
+		rows = append(rows, fmt.Sprintf("(no owner)\t%d\t%s", len(unowned), numberRanges(unowned)))
+	}
+	return term.Table("INSTANCE\tCOUNT\tPARTITIONS", rows), nil
+}
+
+// numberRanges formats ascending numbers, as in "0-3,7".
+func numberRanges(numbers []int) string {
+	var ranges []string
+	for len(numbers) > 0 {
+		n, text := 1, fmt.Sprint(numbers[0])
+		for n < len(numbers) && numbers[n] == numbers[0]+n {
+			n++
+		}
+		if n > 1 {
+			text += fmt.Sprint("-", numbers[n-1])
+		}
+		ranges, numbers = append(ranges, text), numbers[n:]
+	}
+	return cmp.Or(strings.Join(ranges, ","), "-")
+}
