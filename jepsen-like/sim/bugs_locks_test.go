@@ -60,7 +60,7 @@ func (n newestOnly) Tree() *tree.Tree {
 type recipeDropper struct{ recipe.Node }
 
 func (n recipeDropper) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error) {
-	if len(ops) == 1 {
+	if len(ops) <= 2 { // a refresh also declares its recipe
 		return cluster.Result{}, nil
 	}
 	return n.Node.Apply(ctx, ops...)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -22,10 +24,29 @@ func (c *client) operatorNode() recipe.OperatorNode {
 	return by
 }
 
+// blinded holds back a holder's watch of its entry until sight is closed. The watch would end the holder's context just in
+// time to hide a lease that expires too early.
+type blinded struct {
+	recipe.Node
+	holds atomic.Bool
+	sight chan struct{}
+}
+
+func (b *blinded) Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error] {
+	if b.holds.Load() {
+		select {
+		case <-b.sight:
+		case <-ctx.Done():
+		}
+	}
+	return b.Node.Watch(ctx, query, options...)
+}
+
 // breakHold breaks a hold twice, and lets its owner write afterwards. If the repetition hits the next
 // holder, the checker finds an owner that has lost its lock without being told.
 func (l *locks) breakHold(c *client, n node, lock int, h lockHold) {
 	h.broken.Store(true)
+	close(h.node.sight)
 	for range 2 {
 		by := c.operatorNode()
 		if by == nil {

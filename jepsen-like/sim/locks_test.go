@@ -86,16 +86,19 @@ func lockPath(lock int) tree.Path { return tree.Path{"locks", fmt.Sprint("l", lo
 type lockHold struct {
 	*hold
 	held *recipe.Held
+	node *blinded
 }
 
 // take takes a lock and records the grant.
 func (l *locks) take(ctx context.Context, c *client, n node, by recipe.Node, lock int, w way) (lockHold, error) {
-	held, err := w.take(ctx, by, lockPath(lock))
+	blind := &blinded{Node: by, sight: make(chan struct{})}
+	held, err := w.take(ctx, blind, lockPath(lock))
+	blind.holds.Store(true)
 	if err != nil {
 		return lockHold{}, err
 	}
 	h := &hold{resource: fmt.Sprint("lock ", lock), shares: w.shares, token: held.Token(), condition: held.Condition(), ctx: held.Context()}
-	return lockHold{l.grant(c, n, h), held}, nil
+	return lockHold{l.grant(c, n, h), held, blind}, nil
 }
 
 func (l *locks) step(c *client, n node) {
