@@ -112,10 +112,8 @@ func (in *Inspector) State(d cluster.Declaration, entries int) State {
 		status := in.lockStatus(d, entries)
 		return State{Summary: status.summary(), Lock: status}
 	case KindQueue:
-		if q, err := NewQueue(in.node, d.Path, QueueConfig{}); err == nil {
-			stats := in.queueStats(q)
-			return State{Summary: stats.summary(), Queue: &stats}
-		}
+		stats := in.queueStats(d.Path)
+		return State{Summary: stats.summary(), Queue: &stats}
 	case KindSchedule:
 		status, err := ScheduleStatusIn(in.tree, d.Path)
 		if err != nil {

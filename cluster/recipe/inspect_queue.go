@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -62,11 +63,15 @@ func isUndeclaredQueue(node OperatorNode, path tree.Path) bool {
 	return !within && (has(item, "tasks") || has(item, "dead") || has(childAt(delayed, 0), "tasks"))
 }
 
-func (in *Inspector) queueStats(q *Queue) QueueStats {
-	stats := q.pendingStats(in.tree, in.now)
-	delayed, _ := in.tree.Get(q.delayed)
+func (in *Inspector) queueStats(path tree.Path) QueueStats {
+	queue, _ := in.tree.Get(path)
+	stats := pendingStats(queue, in.now)
+	delayed, _ := queue.Child("delayed")
 	in.visited += stats.Running + delayed.Len()
-	stores, _ := q.letterStores(in.tree, in.access)
+	if !strings.HasPrefix(childAt(queue, queue.Position("dead")).Key(), "dead") {
+		return stats // it has neither letters nor a pointer to them
+	}
+	stores, _ := (&Queue{path: path}).letterStores(in.tree, in.access)
 	for _, s := range stores {
 		stats.Dead += in.countLetters(s)
 	}

@@ -15,6 +15,8 @@ import (
 // method of the same name.
 type MonitorNode interface {
 	OperatorNode
+	// Status reports whether the node is ready.
+	Status() cluster.Status
 	// RecentDeclarations yields the declared paths, and the empty queues that were in use recently.
 	RecentDeclarations(filter cluster.DeclarationFilter) iter.Seq[cluster.Declaration]
 	// QueueRates returns the throughput of a queue.
@@ -54,14 +56,17 @@ type seenSet struct {
 func NewMonitor(node MonitorNode) *Monitor { return &Monitor{node: node, sets: map[string]seenSet{}} }
 
 // Metrics returns the same metrics in the same order each time. They describe the whole cluster, and their labels include
-// paths. Below feature level 5 they have no paths and count nothing.
+// paths. Below feature level 5 they have no paths and count nothing. They have no samples while the node is not ready.
 //
 // A metric has at most 141 samples: for the first 100 recipes of its kind, for up to 40 more that are in trouble, and for
 // [OtherPaths]. Locks are reported only in total.
 //
-// Metrics contacts no other node, and also works after the node has stopped. It takes time proportional to the number of
-// recipes, and not to that of waiting tasks. With thousands of recipes, it may return a result that is up to a minute old.
+// Metrics contacts no other node. It takes time proportional to the number of recipes, and not to that of waiting tasks.
+// With thousands of recipes, it may return a result that is up to a minute old.
 func (m *Monitor) Metrics() []cluster.Metric {
+	if !m.node.Status().Ready { // the replay of the log would bring back sets of partitions that were retired long ago
+		return withoutSamples()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !time.Now().Before(m.expires) {
@@ -88,10 +93,8 @@ func (m *Monitor) scan(in *Inspector) []cluster.Metric {
 		case KindLock, KindSemaphore:
 			locks.add(in, d)
 		case KindQueue:
-			if q, err := NewQueue(m.node, d.Path, QueueConfig{}); err == nil {
-				rates, measured := m.node.QueueRates(d.Path)
-				queues.add(d.Path.String(), queueReading{in.queueStats(q), rates, measured})
-			}
+			rates, measured := m.node.QueueRates(d.Path)
+			queues.add(d.Path.String(), queueReading{in.queueStats(d.Path), rates, measured})
 		case KindSchedule:
 			status, err := ScheduleStatusIn(in.tree, d.Path)
 			schedules.add(d.Path.String(), readSchedule(status, err != nil, in.now))

@@ -9,6 +9,15 @@ import (
 	"example.com/gstate/cluster"
 )
 
+// withoutSamples returns only the descriptions of all metrics.
+func withoutSamples() []cluster.Metric {
+	totals := totalMetrics(nil, nil, lockTotals{})
+	for i := range totals {
+		totals[i].Samples = nil
+	}
+	return slices.Concat(totals, newSeries(queueGauges).metrics(), newSeries(scheduleGauges).metrics(), newSeries(partitionGauges).metrics())
+}
+
 // totalMetrics returns the metrics that have no path.
 func totalMetrics(paths, grouped map[string]int, locks lockTotals) []cluster.Metric {
 	byKind := func(name, help string, counts map[string]int) cluster.Metric {

@@ -89,10 +89,18 @@ func TestManyLocksAreCountedTogetherAndNotForEachScrape(t *testing.T) {
 	})
 }
 
+type fixedReadiness struct {
+	*cluster.Node
+	ready bool
+}
+
+func (n *fixedReadiness) Status() cluster.Status { return cluster.Status{Ready: n.ready} }
+
 func TestMetricsShowThatAllWorkersAreGone(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node("a")
-		m := recipe.NewMonitor(node)
+		replaying := &fixedReadiness{node, false}
+		m, restarted := recipe.NewMonitor(&fixedReadiness{node, true}), recipe.NewMonitor(replaying)
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		schedule := must(recipe.NewSchedule(node, tree.Path{"s"}, recipe.ScheduleConfig{When: recipe.Every(time.Second), Failed: func(time.Time, error) {}}))(t)
@@ -101,12 +109,18 @@ func TestMetricsShowThatAllWorkersAreGone(t *testing.T) {
 		go partitions.Run(ctx, "w", func(context.Context, recipe.Partition) error { return nil })
 		c.Advance(3 * time.Second)
 		expectSamples(t, m, map[string]int{"schedule_failed s": 1, "schedule_overdue_seconds s": 0, "partitions_unowned p": 0, "partitions_instances p": 1})
+		expectSamples(t, restarted, map[string]int{"partitions_instances p": -1, "lock_holders": -1})
+		if got, want := len(restarted.Metrics()), len(m.Metrics()); got != want {
+			t.Errorf("a node that is not ready has %d metrics, want %d", got, want)
+		}
 		stop()
 		c.Advance(10 * time.Second)
+		replaying.ready = true
+		expectSamples(t, restarted, map[string]int{"partitions_unowned p": -1})
 		overdue := int(time.Since(must(schedule.Status())(t).Next).Seconds())
 		expectSamples(t, m, map[string]int{"schedule_overdue_seconds s": max(overdue, 1), "partitions_unowned p": 8, "partitions_instances p": 0})
 		noError(t, schedule.Pause(t.Context()))
-		c.Kill("a")
+		c.Kill("a") // a day of heartbeats would take long
 		c.Advance(24 * time.Hour)
 		expectSamples(t, m, map[string]int{"schedule_failed s": 0, "schedule_overdue_seconds s": 0, "schedule_paused s": 1, "partitions_unowned p": -1})
 	})

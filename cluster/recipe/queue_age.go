@@ -29,9 +29,8 @@ const (
 // sample records that the tasks from revision on were put at unixMilli or later.
 type sample struct{ revision, unixMilli int64 }
 
-// samplesIn decodes the index of t, in which each number is a varint of its difference from the previous sample.
-func (q *Queue) samplesIn(t *tree.Tree) (samples []sample) {
-	index, _ := t.Get(q.times)
+// samplesOf decodes the index, in which each number is a varint of its difference from the previous sample.
+func samplesOf(index tree.Item) (samples []sample) {
 	if index.Kind() != tree.Bytes {
 		return nil
 	}
@@ -51,12 +50,13 @@ func (q *Queue) samplesIn(t *tree.Tree) (samples []sample) {
 // Unless always is set, there are none if the index is recent and will outlast the put.
 func (q *Queue) recordTime(always bool) []cluster.Op {
 	t, now := q.node.Tree(), time.Now()
-	if index, exists := t.Get(q.times); exists && index.Kind() != tree.Bytes {
+	index, exists := t.Get(q.times)
+	if exists && index.Kind() != tree.Bytes {
 		return nil // a program has stored its own item beside the tasks
 	}
 	tasks, _ := t.Get(q.tasks)
 	taken, _ := t.Get(q.taken)
-	samples := q.samplesIn(t)
+	samples := samplesOf(index)
 	if n := len(samples); n == 0 || now.Sub(time.UnixMilli(samples[n-1].unixMilli)).Abs() >= sampleEvery {
 		samples = samples[max(sampleOf(samples, childAt(tasks, 0).Key()), 0):]
 		samples = thin(append(samples, sample{int64(t.Revision()) + 1, now.UnixMilli()}))

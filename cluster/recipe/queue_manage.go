@@ -49,19 +49,20 @@ func (q *Queue) Stats(ctx context.Context) (QueueStats, error) {
 	if err != nil {
 		return QueueStats{}, wrap("stats", q.path, err)
 	}
-	stats := q.pendingStats(t, time.Now())
+	queue, _ := t.Get(q.path)
+	stats := pendingStats(queue, time.Now())
 	for range q.letters(t, "") {
 		stats.Dead++
 	}
 	return stats, nil
 }
 
-// pendingStats describes the queue in t, except for its dead letters.
-func (q *Queue) pendingStats(t *tree.Tree, now time.Time) (stats QueueStats) {
-	tasks, _ := t.Get(q.tasks)
-	taken, _ := t.Get(q.taken)
-	delayed, _ := t.Get(q.delayed)
-	_, stats.Paused = t.Get(q.paused)
+// pendingStats describes the item of a queue, except for its dead letters.
+func pendingStats(queue tree.Item, now time.Time) (stats QueueStats) {
+	tasks, _ := queue.Child("tasks")
+	taken, _ := queue.Child("taken")
+	delayed, _ := queue.Child("delayed")
+	_, stats.Paused = queue.Child("paused")
 	for key := range taken.Children() {
 		if _, ok := tasks.Child(key); ok {
 			stats.Running++
@@ -76,22 +77,23 @@ func (q *Queue) pendingStats(t *tree.Tree, now time.Time) (stats QueueStats) {
 			stats.Waiting += tasks.Len()
 		}
 	}
-	stats.OldestAge = q.oldestAge(t, now)
+	stats.OldestAge = oldestAge(queue, now)
 	return stats
 }
 
-// oldestAge returns how long the oldest available task of t has waited.
-func (q *Queue) oldestAge(t *tree.Tree, now time.Time) (age time.Duration) {
+// oldestAge returns how long the oldest available task of a queue has waited.
+func oldestAge(queue tree.Item, now time.Time) (age time.Duration) {
 	// The tasks are in the order of their puts, but one that was delayed or requeued has waited less. The search
 	// ends at the first other one.
-	samples, examined := q.samplesIn(t), 0
+	index, _ := queue.Child("times")
+	samples, examined := samplesOf(index), 0
 	include := func(o offer) {
 		if since, ok := waitingSince(o, samples); ok {
 			age = max(age, now.Sub(since))
 		}
 	}
-	tasks, _ := t.Get(q.tasks)
-	taken, _ := t.Get(q.taken)
+	tasks, _ := queue.Child("tasks")
+	taken, _ := queue.Child("taken")
 	for task := range unclaimedTasks(tasks, taken, 0) {
 		include(offer{item: task})
 		const maxExamined = 4096
@@ -100,7 +102,7 @@ func (q *Queue) oldestAge(t *tree.Tree, now time.Time) (age time.Duration) {
 		}
 		examined++
 	}
-	delayed, _ := t.Get(q.delayed)
+	delayed, _ := queue.Child("delayed")
 	if first := childAt(delayed, 0); first.Exists() {
 		include(offer{item: first, bucket: first.Key()})
 	}

@@ -116,3 +116,31 @@ func TestRatesBeyondTheMemoryOfANodeAreUnknown(t *testing.T) {
 		}
 	})
 }
+
+// BenchmarkQueueRoundTrip puts, takes and acknowledges tasks. In its CPU profile, Meter.Observe is the cost of the rates.
+func BenchmarkQueueRoundTrip(b *testing.B) {
+	node, err := cluster.Open(b.Context(), cluster.Config{Dev: true})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer node.Close()
+	q, _ := recipe.NewQueue(node, queuePath, recipe.QueueConfig{})
+	b.SetParallelism(32)
+	b.ResetTimer()
+	b.RunParallel(func(pb *testing.PB) {
+		for pb.Next() {
+			var task *recipe.Task
+			_, err := q.Put(b.Context(), 1)
+			if err == nil {
+				task, err = q.Take(b.Context())
+			}
+			if err == nil {
+				err = task.Ack(b.Context())
+			}
+			if err != nil {
+				b.Error(err)
+				return
+			}
+		}
+	})
+}
