@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"strings"
@@ -25,8 +24,7 @@ type Load struct {
 	Paths, Callers []LoadRow
 	// Nodes is the number of members and mirrors that are included.
 	Nodes int
-	// Missing has the reason for each member, by ID, that is not included. Nor are its mirrors. The
-	// reason matches ErrVersion if a release does not report its load.
+	// Missing has the reason for each member, by ID, that is not included. Nor are its mirrors.
 	Missing map[string]error
 	// MissingMirrors is the number of mirrors of the other members that did not report.
 	MissingMirrors int
@@ -89,9 +87,9 @@ func (n *Node) loadOf(ctx context.Context, id string) (load.Report, error) {
 		return load.Decode(response)
 	// The errors of a relayed request arrive as text.
 	case errors.Is(err, transport.ErrNoHandler), strings.Contains(err.Error(), transport.ErrNoHandler.Error()):
-		err = fmt.Errorf("%w: the member's release does not report its load", ErrVersion)
+		err = errors.New("the member's release does not report its load")
 	case strings.Contains(err.Error(), "a mirror may not send"):
-		err = fmt.Errorf("%w: this mirror follows a member whose release does not report its load", ErrVersion)
+		err = errors.New("this mirror follows a member whose release does not report its load")
 	}
 	return load.Report{}, err
 }

@@ -69,6 +69,12 @@ func TestManyWatchesAreExtrapolated(t *testing.T) {
 	}
 }
 
+func TestOnlyWatchDoesNotOutrankABusyWriter(t *testing.T) {
+	if rows := (table{{Name: "idle"}: {Watches: 1}, {Name: "busy"}: {Writes: 900}, {Name: "calm"}: {Writes: 1}}).busiest(); rows[0].Name != "busy" {
+		t.Error(rows)
+	}
+}
+
 func TestLongAndInvalidNamesFitInAMessage(t *testing.T) {
 	for _, text := range []string{"<", "\x00", "\xff", `"`, "k"} {
 		m := NewMeter("node")

@@ -16,6 +16,8 @@ const (
 	maxKeys, maxNameBytes = 6, 128
 	// minShare is the share of one kind of load from which a nested path has a row of its own.
 	minShare = 0.05
+	// minTotal is the least total by which rows are ranked, so that the only watch does not outrank a busy writer.
+	minTotal = 100
 	// maxRows limits each list of a report.
 	maxRows = 50
 	// maxCount bounds a decoded count, so that sums stay finite.
@@ -159,6 +161,9 @@ func (t table) folded() table {
 // busiest returns at most maxRows rows, one of which is the sum of all that do not fit.
 func (t table) busiest() (rows []Row) {
 	total, rest := t.total(), Row{Key: Key{Others: true}}
+	for kind := range total {
+		total[kind] = max(total[kind], minTotal)
+	}
 	byShare := func(a, b Row) int {
 		return cmp.Or(cmp.Compare(b.Counts.share(total), a.Counts.share(total)), slices.Compare(b.Counts[:], a.Counts[:]),
 			cmp.Compare(a.Name, b.Name), cmp.Compare(peer.Flag(a.Others), peer.Flag(b.Others)))

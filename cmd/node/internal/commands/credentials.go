@@ -151,6 +151,9 @@ before it. Only clients that build their own recipes need declare.
 A permission covers the item at a path and all its descendants. Everything
 else is denied. Nodes reload the policy file when it changes.
 
+With "rate": "100/s", and optionally "burst": 500, each node limits a client's
+requests, except those that renew a lease or release a lock.
+
 The client passes the file as --token-file, or the token in GSTATE_TOKEN. It
 needs no certificate: its --certs directory holds only a copy of the
 cluster's ca.crt.`,
