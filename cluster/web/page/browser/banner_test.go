@@ -8,6 +8,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/page"
+	"example.com/gstate/cluster/web/policy"
+	"example.com/gstate/tree"
 )
 
 // awaitBanner waits until the header shows label, is not green, and the banner contains all phrases.
@@ -87,7 +93,19 @@ func TestBannerReportsLowMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	v.awaitBanner("memory low", "deletions still work", "memory budget of a", "MiB used")
+	v.awaitBanner("memory low", "deletions still work", "memory budget of a", "MiB used; largest: key")
+}
+
+func TestBannerReportsARateLimit(t *testing.T) {
+	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})
+	must(node.Apply(t.Context(), cluster.Set(tree.Path{"greeting"}, "hello")))
+	callers := must(policy.Parse(fmt.Appendf(nil, `{"slow": {"token": %q, "may": {"": "read"}, "rate": "2/s"}}`, policy.SumOf("slow"))))
+	v := openWindow(t, browser, serve(t, node, web.Config{Authorize: callers.Authorize}, page.Config{}))
+	v.see("#token")
+	v.fill("#token input", "slow\n")
+	v.awaitBanner("rate limited", "waits and retries")
+	v.see("#tree", "hello")
+	v.see("#members", "healthy")
 }
 
 func TestBannerReportsLowDiskSpace(t *testing.T) {

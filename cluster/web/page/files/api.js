@@ -1,4 +1,6 @@
 // The HTTP interface of a node, as the documentation of package web has it.
+import { report } from './banner.js';
+import { rateLimited } from './diagnose.js';
 import { parse } from './text.js';
 
 let base = '';
@@ -32,6 +34,7 @@ export class Problem extends Error {
   constructor(body) {
     super(body.detail);
     this.code = body.code;
+    this.retryAfter = body.retry_after;
   }
 }
 
@@ -47,9 +50,20 @@ async function ask(url, options = {}) {
   const response = await fetch(url, { ...options, signal, headers, cache: 'no-store', credentials: 'same-origin' });
   if (response.ok) return response;
   const problem = new Problem(await response.json().catch(() => ({ detail: `${response.status} ${response.statusText}` })));
-  if (response.status !== 401) throw problem;
-  await askToken(problem.message);
+  if (response.status === 401) await askToken(problem.message);
+  else if (problem.retryAfter) await obeyLimit(problem.retryAfter);
+  else throw problem;
   return ask(url, options);
+}
+
+let limited = 0;
+
+/** obeyLimit waits before a request is repeated. The node has not executed a request above the rate limit, so a write can be repeated too. */
+async function obeyLimit(seconds) {
+  limited++;
+  report('limit', [rateLimited()]);
+  await pause(1000 * (seconds + Math.random())); // the jitter keeps one poll from always winning
+  pause(patience).then(() => --limited || report('limit', [])); // the delay keeps the banner from flickering
 }
 
 // A node that is paused keeps its connections, and says nothing.

@@ -5,15 +5,15 @@ import { h, set, write } from './dom.js';
 import { visible } from './text.js';
 
 const [banner, indicator] = ['banner', 'connection'].map((id) => document.getElementById(id));
-const sources = { health: undefined, stream: undefined, url: [] }; // undefined until the first report
+const sources = { health: undefined, stream: undefined, limit: [], url: [] }; // undefined until the first report
 
 /** report replaces the findings of one source. See diagnose.js for their fields. */
 export function report(source, findings) {
   sources[source] = findings;
-  const { health, stream, url } = sources;
+  const { health, stream, limit, url } = sources;
   // A failed stream is usually a symptom, so a severe finding of the health poll replaces it.
   const explained = health?.some(({ kind }) => kind === 'bad');
-  const all = [...(stream ?? []).filter(({ code }) => code === 'forbidden' || !explained), ...health ?? [], ...url];
+  const all = [...(stream ?? []).filter(({ code }) => code === 'forbidden' || !explained), ...health ?? [], ...limit, ...url];
   showBanner(all.filter(({ title }) => title));
   const worst = all.find(({ label }) => label) ?? (health && stream ? { kind: 'good', label: 'live' } : { label: 'connecting…' });
   set(indicator, 'data-state', worst.kind);

@@ -2,6 +2,7 @@
 // a title that says what is wrong, the effect on clients, and optionally the node's own reason and the
 // age of a mirror's state.
 import { bytes, count, format } from './dom.js';
+import { shorten, shownPathText } from './text.js';
 
 /** maxLag is the number of revisions by which a healthy member may trail the others. */
 export const maxLag = 1000;
@@ -20,10 +21,16 @@ export const unreachable = () => ({
   effect: 'The page shows the last data that it received, and keeps retrying. The other nodes may still be serving clients.',
 });
 
+/** rateLimited is the finding for requests that wait because of the caller's rate limit. */
+export const rateLimited = () => ({
+  kind: 'warn', label: 'rate limited', title: 'Your requests exceed your rate limit.',
+  effect: 'The page waits and retries, so its updates and your actions are delayed.',
+});
+
 /** diagnose returns the findings for the responses of /v1/status and /v1/survey, the most severe first. */
 export function diagnose(status, members) {
   if (status.role === 'stopped') return [notReady('closed', status.error)];
-  const found = [withStaleness(status, availability(status, members)), memory(status.memory), disks(status, members), peers(status, members), backups(status.backup)].filter(Boolean);
+  const found = [withStaleness(status, availability(status, members)), memory(status.memory, status.memory_warning), disks(status, members), peers(status, members), backups(status.backup)].filter(Boolean);
   return [...found.filter(({ kind }) => kind === 'bad'), ...found.filter(({ kind }) => kind !== 'bad')];
 }
 
@@ -81,14 +88,15 @@ function availability(status, members) {
   return lag > maxLag && { ...catchingUp(), reason: `${format(lag)} revisions behind` };
 }
 
-function memory({ state, limit, limited_by: member, older_release: older } = {}) {
+function memory({ state, limit, limited_by: member, older_release: older } = {}, warning) {
   if (!limit || state < memoryWarning * limit) return undefined;
+  const largest = warning?.largest?.map((subtree) => `${shorten(shownPathText(subtree.path))} (${bytes(subtree.memory)})`).join(', ');
   const full = state >= limit;
   return {
     kind: full ? 'bad' : 'warn', label: full ? 'memory full' : 'memory low',
     title: full ? 'The state has reached its memory limit.' : 'The state is close to its memory limit.',
     effect: `Writes that would exceed the limit fail. Reads, watches and deletions still work. Delete items, or ${older ? `upgrade ${member} and its mirrors` : `raise the memory budget of ${member}`}.`,
-    reason: `${bytes(state)} of ${bytes(limit)} used`,
+    reason: `${bytes(state)} of ${bytes(limit)} used${largest ? `; largest: ${largest}` : ''}`,
   };
 }
 
