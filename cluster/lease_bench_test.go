@@ -4,6 +4,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,4 +37,42 @@ func BenchmarkWritesWithTTL(b *testing.B) {
 			})
 		}
 	}
+}
+
+// BenchmarkWriteBesideLeasedItems reports the most CPU time that three nodes together spend during one write,
+// while 100,000 leased items are removed, and while they are created again.
+func BenchmarkWriteBesideLeasedItems(b *testing.B) {
+	node := openReal(b, 3, nil)[0]
+	apply := func(ops ...cluster.Op) {
+		if _, err := node.Apply(b.Context(), ops...); err != nil {
+			b.Error(err)
+		}
+	}
+	create := func() {
+		for first := 0; first < 100_000; first += 50 {
+			var ops []cluster.Op
+			for i := first; i < first+50; i++ {
+				ops = append(ops, cluster.Set(path("sessions", fmt.Sprint("key-", i)), i), cluster.Expire(cluster.Written, time.Hour))
+			}
+			apply(ops...)
+		}
+	}
+	longestDuring := func(work func()) (longest time.Duration) {
+		var done atomic.Bool
+		go func() { work(); done.Store(true) }()
+		for i := 0; !done.Load(); i++ {
+			before := processorTime(b)
+			apply(cluster.Set(path("other"), i))
+			longest = max(longest, processorTime(b)-before)
+		}
+		return longest
+	}
+	create()
+	var removing, creating []float64
+	for b.Loop() {
+		removing = append(removing, longestDuring(func() { apply(cluster.Remove(path("sessions"))) }).Seconds())
+		creating = append(creating, longestDuring(create).Seconds())
+	}
+	b.ReportMetric(median(removing)*1000, "CPU-ms/removing")
+	b.ReportMetric(median(creating)*1000, "CPU-ms/creating")
 }

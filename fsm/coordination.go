@@ -90,10 +90,10 @@ func (d *Draft) coordination(t Transaction) (c Coordination, ok bool) {
 
 // CoordinationMemory returns the approximate part of [State.Memory] that the leased entries of
 // recipes take. It omits the containers whose [Coordination].Memory exceeds perContainer, which have not
-// grown through the room. It takes time proportional to the number of lifetimes.
+// grown through the room. It takes time proportional to the number of recipes and their lifetimes, or to
+// that of all lifetimes below [DeclareLevel].
 func (s State) CoordinationMemory(perContainer int64) (memory int64) {
-	records, _ := s.Lives.Get(atRecords)
-	for _, item := range records.Children() {
+	for item := range s.recipeRecords {
 		record := decodeLifetime(item)
 		if record.ttl == 0 || len(record.path) < 2 {
 			continue
@@ -111,6 +111,30 @@ func (s State) CoordinationMemory(perContainer int64) (memory int64) {
 		}
 	}
 	return memory
+}
+
+// recipeRecords yields each lifetime record that may belong to a recipe once.
+func (s State) recipeRecords(yield func(tree.Item) bool) {
+	records, _ := s.Lives.Get(atRecords)
+	ranges := []keyRange{hashedRange}
+	for declaration := range s.declarations().all() {
+		if r, _ := rangeOf(declaration.Path); r.occupied(records) {
+			ranges = append(ranges, r)
+		}
+	}
+	slices.Sort(ranges)
+	last := hashedRange
+	for _, r := range ranges {
+		if last != hashedRange && last.contains(string(r)) { // long paths can share a range
+			continue
+		}
+		last = r
+		for _, record := range r.from(records, "") {
+			if !yield(record) {
+				return
+			}
+		}
+	}
 }
 
 // isRecipeEntry reports whether the temporary item at path belongs to a recipe.

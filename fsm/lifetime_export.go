@@ -23,7 +23,8 @@ func (k OperationKind) allowedInBackup() bool {
 func (s State) Lasting() []Operation {
 	var lifetimeOps, deletes []Operation
 	all, _ := s.Lives.Get(atRecords)
-	lifetimeOps = slices.Grow(lifetimeOps, all.Len())
+	declarations, quotas := s.exportDeclarations(func(Declaration) bool { return true }), s.Quotas()
+	lifetimeOps = slices.Grow(lifetimeOps, all.Len()+len(declarations)+len(quotas)) // most records have only a lease
 	for _, item := range all.Children() {
 		held := decodeLifetime(item)
 		if held.isSession() || !s.alive(held) {
@@ -35,8 +36,8 @@ func (s State) Lasting() []Operation {
 			deletes = append(deletes, Operation{Kind: OpDelete, Path: held.path})
 		}
 	}
-	lifetimeOps = slices.Concat(lifetimeOps, s.exportDeclarations(func(Declaration) bool { return true }), deletes)
-	for _, quota := range s.Quotas() {
+	lifetimeOps = append(append(lifetimeOps, declarations...), deletes...)
+	for _, quota := range quotas {
 		lifetimeOps = append(lifetimeOps, Operation{Kind: OpQuota, Path: quota.Path, Value: quota.Value()})
 	}
 	return lifetimeOps

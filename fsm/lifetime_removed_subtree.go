@@ -13,6 +13,8 @@ type removedSubtree struct {
 	keys keyRange
 	// item and records are the item and all lifetime records before the operation.
 	item, records tree.Item
+	// stale reports that a sweep was pending, so some of the records may belong to earlier items.
+	stale bool
 }
 
 // subtreeCost counts against the budget of the lookups, and so bounds the subtrees of one change.
@@ -33,7 +35,7 @@ func (d *Draft) noteSubtree(path tree.Path, item tree.Item) bool {
 	spent := r.cost > maxCleanup
 	if spent {
 		// The remaining removals of a large change usually have one parent. If not, the root covers them.
-		if path = path[:len(path)-1]; r.widened {
+		if path = path[:max(len(path)-1, 0)]; r.widened {
 			path = nil
 		}
 		item, _ = d.edit.Get(path)
@@ -55,7 +57,8 @@ func (d *Draft) noteSubtree(path tree.Path, item tree.Item) bool {
 	// The marks keep item and records as they are now.
 	d.edit.Mark()
 	d.lifetimes.edit.Mark()
-	r.subtrees = append(r.subtrees, removedSubtree{slices.Clone(path), keys, item, records})
+	_, stale := d.lifetimes.edit.Get(atSweeps)
+	r.subtrees = append(r.subtrees, removedSubtree{slices.Clone(path), keys, item, records, stale})
 	return true
 }
 
@@ -89,9 +92,11 @@ func (d *Draft) appendTemporary(paths []tree.Path, s removedSubtree) []tree.Path
 		if !isTemporary(s.records, record) || !path.HasPrefix(s.path) {
 			return
 		}
-		created, below := decodeFields(record).created, path[len(s.path):]
-		if createdAt(now, below) == created || createdAt(s.item, below) != created {
-			return
+		if s.stale || now.Len() > 0 || len(path) == len(s.path) {
+			created, below := decodeFields(record).created, path[len(s.path):]
+			if createdAt(now, below) == created || s.stale && createdAt(s.item, below) != created {
+				return
+			}
 		}
 		if cap(shared) < len(path) {
 			shared = make(tree.Path, len(path)*min(len(paths)+1, 1024))
@@ -111,7 +116,8 @@ func (d *Draft) appendTemporary(paths []tree.Path, s removedSubtree) []tree.Path
 	for _, r := range []keyRange{hashedRange, s.keys} {
 		for key, record := range r.from(s.records, "") {
 			if isPlainKey(key) {
-				add(appendKeyPath(path[:0], key), record)
+				path = appendKeyPath(path[:0], key)
+				add(path, record)
 			} else {
 				add(decodeLifetime(record).path, record)
 			}

@@ -33,10 +33,14 @@ func (l lifetimeIndex) queueSweep(r keyRange) {
 	}
 }
 
-// continueSweeps spends one cleanup budget on the queued sweeps. They take turns, so that a range that is
-// queued again and again does not starve the others.
+// continueSweeps spends half a cleanup budget on the queued sweeps, because writes wait meanwhile. The sweeps
+// take turns, so that a range that is queued again and again does not starve the others.
 func (d *Draft) continueSweeps() {
-	for d.cost.phase(); !d.cost.paused(); d.cost.charge(recordCost) {
+	if _, queued := d.lifetimes.edit.Get(atSweeps); !queued {
+		return
+	}
+	d.cost.phase()
+	for d.cost.charge(maxCleanup / 2); !d.cost.paused(); d.cost.charge(recordCost) {
 		sweep, ok := d.lifetimes.nextSweep()
 		if !ok {
 			d.lifetimes.remove(atSwept)
@@ -67,13 +71,16 @@ func (l lifetimeIndex) nextSweep() (tree.Item, bool) {
 // given key. It returns the key at which to continue if the budget runs out, and otherwise "".
 func (d *Draft) sweepRange(r keyRange, from string) (next string) {
 	records, _ := d.lifetimes.edit.Mark().Get(atRecords)
-	for key := range r.from(records, from) {
+	for key, item := range r.from(records, from) {
 		if d.cost.paused() {
 			return key
 		}
-		record, ok := d.lifetimes.get(key) // ending one record can change another
+		if !item.IsLeaf() {
+			item, _ = d.lifetimes.records().Child(key) // ending one record can change those that are linked to it
+		}
+		record := decodeLifetime(item)
 		switch d.cost.charge(checkCost + pathCost(record.path)); {
-		case !ok:
+		case !item.Exists():
 		case !d.alive(record):
 			d.lifetimes.end(record, ReasonKeeper)
 		case r == hashedRange && !record.linked():

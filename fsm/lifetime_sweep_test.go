@@ -34,6 +34,27 @@ func TestRemovalDoesNotVisitUnrelatedLeases(t *testing.T) {
 	}
 }
 
+func TestCoordinationMemoryDoesNotVisitOtherLeases(t *testing.T) {
+	d := newDriver(t, KnownLevel)
+	d.fill(tree.Path{"sessions"}, 100, day())
+	long := strings.Repeat("l", maxPlainKey)
+	for _, lock := range []tree.Path{{"lock"}, {long, "a"}, {long, "b"}} {
+		d.fill(lock, 1, day(), Declare{Declaration: Declaration{lock, "lock", ClassLive}}.Operation())
+	}
+	if visited := len(slices.Collect(d.State().recipeRecords)); visited != 3 || d.State().CoordinationMemory(1<<20) == 0 {
+		t.Errorf("visited %d records, want the 3 of the locks", visited)
+	}
+}
+
+func TestOverwrittenSequenceIsListedBesideLeases(t *testing.T) {
+	d, ids := newDriver(t, KnownLevel), Declaration{tree.Path{"ids"}, "ids", ClassSequence}
+	d.fill(tree.Path{"sessions"}, 1, day())
+	d.must(write(OpAdd, tree.IntValue(5), "ids"), Declare{Declaration: ids}.Operation())
+	if d.must(write(OpPut, tree.IntValue(1), "ids")); len(d.State().Changes[0].Recipes) != 1 {
+		t.Errorf("the change lists %v, want the sequence", d.State().Changes[0].Recipes)
+	}
+}
+
 func TestOnlyTicksContinueASweep(t *testing.T) {
 	n, parent := tier.Pick(maxImmediateSweep+1, 30_000), tree.Path{"sessions"}
 	d := newDriver(t, KnownLevel)

@@ -34,13 +34,19 @@ func (p *page) own(o *owner) *page {
 	if p.owner == o {
 		return p
 	}
-	c := &page{owner: o, records: make([]*record, len(p.records), len(p.records)+1), sum: p.sum, size: p.size, prefixes: p.prefixes, pending: p.pending}
-	copy(c.records, p.records)
+	c := &page{owner: o, records: cloneWithRoom(p.records), sum: p.sum, size: p.size, prefixes: p.prefixes, pending: p.pending}
 	if p.pages != nil {
-		c.pages = make([]*page, len(p.pages), len(p.pages)+1)
-		copy(c.pages, p.pages)
+		c.pages = cloneWithRoom(p.pages)
 	}
 	return c
+}
+
+// cloneWithRoom returns a copy of s with capacity for one more element. The compiler fuses this form of make
+// and copy, which halves the write barriers during a garbage collection.
+func cloneWithRoom[T any](s []*T) []*T {
+	c := make([]*T, len(s)+1)
+	copy(c, s)
+	return c[:len(s)]
 }
 
 // search returns the index of the record with the given key. If the key is not found, i is both its
