@@ -67,7 +67,11 @@ func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.Sta
 	defer done()
 	// The lifetimes are listed, and then encoded, in memory. The tree is streamed.
 	state := n.applied.State()
-	needs := buffers + backupBufferBytes + (state.Memory()-state.Tree.Root().Memory())/2
+	lifetimes := state.Memory() - state.Tree.Root().Memory()
+	if state.Level < fsm.DeclareLevel {
+		lifetimes /= 2 // the records of those levels are several times larger than their listing
+	}
+	needs := buffers + backupBufferBytes + lifetimes
 	if err := job.Reserve(waiting, account.Snapshots, needs); err != nil {
 		return err
 	}
