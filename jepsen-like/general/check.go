@@ -323,24 +323,25 @@ func (t *timeline) read(r Read) error {
 		return nil
 	}
 	want["revision"] = int64(revision)
-	return difference(fmt.Sprintf("at revision %d, response", revision), withoutTTLs(r.Reply.Body.V), want)
+	return difference(fmt.Sprintf("at revision %d, response", revision), withoutUnmodeled(r.Reply.Body.V), want)
 }
 
-// withoutTTLs returns a copy of a response without the lifetimes of its items. The model has no
-// clock, and a node reports current lifetimes even if it has moved past the revision that it read. It
+// withoutUnmodeled returns a copy of a response without the lifetimes and the memory of its items. The model has
+// neither a clock nor a memory estimate, and a node reports current lifetimes even if it has moved past the revision that it read. It
 // leaves stored values and results alone, which may have a key "ttl".
-func withoutTTLs(response any) any {
+func withoutUnmodeled(response any) any {
 	switch response := response.(type) {
 	case []any:
-		return mapped(response, withoutTTLs)
+		return mapped(response, withoutUnmodeled)
 	case map[string]any:
 		entry := maps.Clone(response)
 		delete(entry, "ttl")
 		delete(entry, "ephemeral")
+		delete(entry, "memory")
 		delete(entry, "dependent")
 		for _, name := range []string{"item", "children", "found"} {
 			if nested, ok := entry[name]; ok {
-				entry[name] = withoutTTLs(nested)
+				entry[name] = withoutUnmodeled(nested)
 			}
 		}
 		return entry
