@@ -107,7 +107,7 @@ var allowed = map[string][]string{
 	"cluster/service/full":   {"cluster/backup", "cluster/backup/agekeys", "cluster/backup/s3", "cluster/service", "cluster/wal"},
 	"internal/heaplimit":     {},
 	"internal/nodeflags":     {"cluster", "cluster/backup", "cluster/web/api", "transport", "transport/certs", "github.com/hashicorp/go-hclog", "github.com/spf13/pflag"},
-	"internal/startup":       {"cluster/web/api"},
+	"internal/startup":       {"cluster/web/api", "github.com/hashicorp/go-hclog"},
 	"cmd/node/internal/proc": {"internal/heaplimit"},
 	"cmd/node/internal/server": {
 		"cluster", "cluster/couch", "cluster/service", "cluster/web", "cluster/web/api", "internal/heaplimit", "internal/nodeflags", "internal/startup",
