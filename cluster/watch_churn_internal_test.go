@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/appliedtest"
 	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/load"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/tree"
@@ -27,7 +28,7 @@ type watchFixture struct {
 func newWatchFixture(tb testing.TB) *watchFixture {
 	h := &watchFixture{Log: appliedtest.NewLog(tb), tb: tb}
 	h.registry = watch.NewRegistry(h.Applied, nil)
-	h.node = &Node{applied: h.Applied, watches: h.registry, tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil)}
+	h.node = &Node{applied: h.Applied, watches: h.registry, load: load.NewMeter("a"), tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil)}
 	h.node.history = history.NewReader(history.ReaderOptions{Applied: h.Applied, Peers: &peer.Client{Tasks: h.node.tasks}, Others: func() []string { return nil }})
 	if _, err := h.Applied.AwaitIndex(tb.Context(), 0); err != nil { // marks the state as caught up
 		tb.Fatal(err)

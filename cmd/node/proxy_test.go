@@ -315,6 +315,13 @@ func (p proxied) checkCommands() {
 		{`quotas users --items 100`, cli.ExitOK, ""},
 		{`settings --watches 200`, cli.ExitOK, ""},
 		{`audit --since 1h`, cli.ExitOK, "data.import"},
+		{`du users`, cli.ExitOK, "anna"},
+		{`queues pause mail`, cli.ExitOK, "mail"},
+		{`recipes`, cli.ExitOK, "paused"},
+		{`queues resume mail`, cli.ExitOK, "mail"},
+		{`locks`, cli.ExitOK, "are in use"},
+		{`schedules`, cli.ExitOK, "no schedules"},
+		{`partitions`, cli.ExitOK, "are in use"},
 		{"lock locks.free -- " + os.Args[0] + " -test.run=^$", cli.ExitOK, ""},
 	} {
 		args := strings.Fields(test.args)
