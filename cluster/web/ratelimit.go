@@ -62,6 +62,8 @@ func (h *handler) isExempt(ctx context.Context, c *call) bool {
 		return c.r.Method == http.MethodDelete && h.releases(ctx, c, c.path)
 	case itemRoute:
 		return c.r.Method == http.MethodDelete && h.releases(ctx, c, c.pathOrRoot())
+	case "/v1/watch": // a holder watches its entry to notice a break
+		return c.query == nil && c.text == "" && h.releases(ctx, c, c.pathOrRoot())
 	case "/v1/transaction":
 		return h.onlyKeepsLeases(ctx, c)
 	}

@@ -120,6 +120,8 @@ func TestOnlyLeasesAreExemptFromARateLimit(t *testing.T) {
 			`PUT /v1/state/app/sessions/s?ttl=1m 2`,
 			`DELETE /v1/state/app/sessions/s`,
 			`POST /v1/query {"path":"app.sessions"}`,
+			`GET /v1/watch?path=app.sessions.s`,
+			`GET /v1/watch?path=app.l3`,
 			`POST /v1/lock/refresh {"entry":"app.plain","token":1,"ttl":"1s"}`,
 			`POST /v1/lock/release {"entry":"app.plain","token":1}`,
 			`POST /v1/lock/release {"entry":"app.sessions.s","token":2}`,
@@ -174,6 +176,23 @@ func TestLimitedClientWaitsForALockAndKeepsIt(t *testing.T) {
 		if _, err := c.Set(t.Context(), tree.Path{"app", "x"}, 1); !errors.Is(err, client.ErrBusy) || time.Since(began) > time.Second {
 			t.Errorf("a wait beyond the timeout: %v after %v", err, time.Since(began))
 		}
+	})
+}
+
+func TestLimitedHolderNoticesABreakAtOnce(t *testing.T) {
+	withLimit(t, "rate: 1/h", func(t *testing.T, n limitedNode) {
+		c := n.client("batch", "localhost:1")
+		lock, err := c.Acquire(t.Context(), tree.Path{"app", "lock"}, time.Minute, "host")
+		n.check(err)
+		var operator sync.WaitGroup
+		defer operator.Wait()
+		operator.Go(func() {
+			time.Sleep(time.Second)
+			n.expect(200, "ops", `POST /v1/lock/break {"path":"app.lock"}`)
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		n.check(c.AwaitLoss(ctx, lock))
 	})
 }
 
