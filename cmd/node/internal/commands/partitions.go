@@ -19,6 +19,7 @@ const partitionsHeading = "PARTITIONS\tINSTANCES\tUNOWNED"
 
 func newPartitionsCommand() *cobra.Command {
 	view := &recipeView{plural: "partitions", kinds: []string{recipe.KindPartitions}, heading: partitionsHeading, row: partitionsRow, detail: partitionsDetail}
+	view.absence = "; if you expect a set, none of its instances is running, and none of its partitions is served"
 	return view.command(&cobra.Command{
 		Use:   "partitions [PATH]",
 		Short: "Show which instance serves which partitions",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,19 +39,32 @@ Quote a PATH that is also the name of a subcommand: '"tasks"'.`,
   node queues retry jobs.mail --all`,
 	}
 	cmd.AddCommand(newTasksCommand(), newRetryCommand(), newCancelCommand(), newPurgeCommand())
-	addPathAction(cmd, &cobra.Command{
+	pause := &cobra.Command{
 		Use:   "pause PATH",
 		Short: "Stop delivering a queue's tasks",
 		Long: `pause stops the delivery of tasks on all nodes until resume. Running tasks
 continue, and new ones are accepted. An empty queue stores nothing, so pause
 also accepts a PATH that does not exist.`,
 		Example: "  node queues pause jobs.mail",
-	}, (*client.Client).PauseQueue, "paused %s")
+	}
+	addPathAction(cmd, pause, pauseQueue(pause), "paused %s")
 	addPathAction(cmd, &cobra.Command{
 		Use: "resume PATH", Short: "Deliver a paused queue's tasks again", Example: "  node queues resume jobs.mail",
 	}, (*client.Client).ResumeQueue, "resumed %s")
 	view := &recipeView{plural: "queues", kinds: []string{recipe.KindQueue}, heading: queueHeading, row: queueRow, detail: queueDetail}
 	return view.command(cmd)
+}
+
+// pauseQueue returns the action of cmd. It warns about an unused path, because after a typing error the real queue keeps running.
+func pauseQueue(cmd *cobra.Command) pathAction {
+	return func(nodes *client.Client, ctx context.Context, path tree.Path, options ...client.Option) (api.Intervention, error) {
+		_, lookup := nodes.Recipe(ctx, path, 1)
+		done, err := nodes.PauseQueue(ctx, path, options...)
+		if err == nil && errors.Is(lookup, client.ErrNotFound) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "no queue has been in use at %s recently; if the path is wrong, resume it and pause the right one\n", term.Path(path.String()))
+		}
+		return done, err
+	}
 }
 
 func queueRow(r api.Recipe) string {

@@ -52,6 +52,8 @@ more about each kind.`,
 // recipeView describes a command that lists recipes in a table.
 type recipeView struct {
 	plural string
+	// absence continues the sentence that says that nothing is listed.
+	absence string
 	// kinds are the listed kinds in ascending order. The empty kind stands for all.
 	kinds []string
 	// heading and row give the columns after the path.
@@ -138,9 +140,9 @@ func (v *recipeView) table(path tree.Path, list api.Recipes) string {
 	case list.Within != nil:
 		return fmt.Sprintf("%s is part of the %s at %s", term.Path(path.String()), textCell(list.Within.Kind), term.Path(list.Within.Path))
 	case len(path) > 0:
-		return fmt.Sprintf("no %s are in use at or below %s", v.plural, term.Path(path.String()))
+		return fmt.Sprintf("no %s are in use at or below %s%s", v.plural, term.Path(path.String()), v.absence)
 	}
-	return fmt.Sprintf("no %s are in use", v.plural)
+	return fmt.Sprintf("no %s are in use%s", v.plural, v.absence)
 }
 
 // stateRow is the row of a recipe whose items the node could not interpret.

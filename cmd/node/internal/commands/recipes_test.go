@@ -176,3 +176,10 @@ func TestSchedulesAndPartitionsAreShown(t *testing.T) {
 		cluster.Put(tree.Path{"p", "instances", hostileText, "count"}, 8), cluster.Put(tree.Path{"p", "owners", "1"}, hostileText)))
 	c.expect(0, `\np 8 1 7\n\n.*\n.*forged" 1 1\n\(no owner\) 7 0,2-7$`, "partitions", "p")
 }
+
+func TestUnusedRecipePathsAreExplained(t *testing.T) {
+	c := openRecipeConsole(t)
+	c.expect(0, `no queue has been in use at mial`, "queues", "pause", "mial")
+	c.expect(0, `^paused mial\s*$`, "queues", "pause", "mial")
+	c.expect(0, `none of its instances is running`, "partitions", "shards")
+}
