@@ -44,6 +44,7 @@ func TestMemoryPerItem(t *testing.T) {
 // liveHeap is the number of bytes that are reachable.
 func liveHeap() uint64 {
 	runtime.GC()
+	runtime.GC() // a sync.Pool keeps its content for one more cycle
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return stats.HeapAlloc

@@ -149,6 +149,7 @@ func TestHeapBeyondTheEstimatesShedsWork(t *testing.T) {
 func TestOldTreesMatchTheMeasuredHeap(t *testing.T) {
 	liveHeap := func() int64 {
 		runtime.GC()
+		runtime.GC() // a sync.Pool keeps its content for one more cycle
 		live, _ := readHeap()
 		return live
 	}

@@ -12,6 +12,7 @@ import (
 func liveHeap() int {
 	var stats runtime.MemStats
 	runtime.GC()
+	runtime.GC() // a sync.Pool keeps its content for one more cycle
 	runtime.ReadMemStats(&stats)
 	return int(stats.HeapAlloc)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -247,16 +248,24 @@ func TestAccountCoversParsedQueries(t *testing.T) {
 	for _, form := range []struct{ start, each, end string }{
 		{`a.b.c {x`, `, f%d`, `}`}, {`a[n in [0`, `, %d`, `]]`}, {`a[order x`, `, f%d.g`, ` limit 1]`}, {`a[x = 1`, ` or x = %d`, `]`},
 	} {
-		h, text := newFixture(t), form.start
+		text := form.start
 		for i := range 2000 {
 			text += fmt.Sprintf(form.each, i)
 		}
-		before := heapBytes()
-		s := h.subscribe(h.query("%s", text+form.end), Options{})
-		if heap := heapBytes() - before; h.used() < heap || h.used() > 16*heap {
-			t.Errorf("%.30s: the heap has grown by %d bytes, the account by %d", text, heap, h.used())
+		// A query is so small that the late release of another test's memory can hide it, so the median of three counts.
+		var growth [3]int64
+		var used int64
+		for i := range growth {
+			h := newFixture(t)
+			before := heapBytes()
+			s := h.subscribe(h.query("%s", text+form.end), Options{})
+			growth[i], used = heapBytes()-before, h.used()
+			runtime.KeepAlive(s)
 		}
-		runtime.KeepAlive(s)
+		slices.Sort(growth[:])
+		if heap := growth[1]; used < heap || used > 16*heap {
+			t.Errorf("%.30s: the heap has grown by %d bytes, the account by %d", text, growth, used)
+		}
 	}
 }
 

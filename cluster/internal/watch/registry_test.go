@@ -139,6 +139,7 @@ func BenchmarkIdleWatch(b *testing.B) {
 
 func heapBytes() int64 {
 	runtime.GC()
+	runtime.GC() // a sync.Pool keeps its content for one more cycle
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return int64(stats.HeapAlloc)
