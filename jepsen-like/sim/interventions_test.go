@@ -43,7 +43,7 @@ func (b *blinded) Watch(ctx context.Context, query tree.Query, options ...cluste
 }
 
 // breakHold breaks a hold twice, and lets its owner write afterwards. If the repetition hits the next
-// holder, the checker finds an owner that has lost its lock without being told.
+// holder, the checker finds an owner that has lost its lock without being notified.
 func (l *locks) breakHold(c *client, n node, lock int, h lockHold) {
 	h.broken.Store(true)
 	close(h.node.sight)

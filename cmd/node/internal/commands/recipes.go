@@ -111,7 +111,7 @@ func (v *recipeView) list(ctx context.Context, nodes *client.Client, path tree.P
 	for _, kind := range v.kinds {
 		filter := client.RecipeFilter{Path: path, Kind: kind, After: pages.after, State: true}
 		for more := true; more; more = filter.After != "" {
-			// At the limit, one more recipe shows whether the list goes on.
+			// At the limit, one more recipe shows whether the list continues.
 			left := pages.left(len(all.Recipes))
 			page, err := nodes.Recipes(ctx, filter, max(left, 1), client.AtRevision(all.Revision))
 			if err != nil {
