@@ -30,6 +30,10 @@
 //	              also the CPU time of all nodes per write
 //	delay         writes by 1 and 16 writers with a round-trip time of -rtt between the nodes
 //	reads         linearizable reads by 256 readers on all nodes, and local reads, over 1,000 keys
+//	overwrites    writes by 64 clients that change a leaf, or every field of a flat or a nested
+//	              record, with the CPU time of all nodes per write, for gstate and etcd
+//	ttl           the same for existing and new leaves, with and without a TTL
+//	api           the same for writes and linearizable reads through each system's network client
 //	locks         handovers of one lock among 16 contenders on all nodes, for gstate and etcd
 //	hot key       transactions that increment one key, by 16 clients on all nodes, likewise
 //	watch         time from a write's acknowledgement on one node to its event on another
@@ -42,6 +46,8 @@
 //	              them, and how many of 20,000 offered writes per second succeed meanwhile
 //	records       -items records of eight fields: writes per second, a node's resident memory,
 //	              and the same restart
+//	nested records
+//	              the same without the restart, for records that contain a struct and a slice
 //	mirrors       -mirrors processes that copy -items items, for gstate and etcd: time until
 //	              one is ready and until all are, elections and the members' peak memory
 //	              meanwhile, idle CPU use, and time from issuing a write until all have seen it
@@ -59,6 +65,6 @@
 // main.go runs the rounds. fleet.go manages the processes of one system, which exit when
 // their standard input closes, and proxy.go delays the traffic between them. worker.go and
 // worker_*.go serve the parent's requests inside a process, and profile.go profiles it. The
-// experiments are in experiment.go, delay.go, contention.go, watch.go, failover.go,
+// experiments are in experiment.go, delay.go, workloads.go, contention.go, watch.go, failover.go,
 // resources.go and mirrors.go. results.go writes the output, and compares it with an earlier run.
 package main

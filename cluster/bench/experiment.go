@@ -51,6 +51,9 @@ func experiments() []experiment {
 		{name: "writes", run: writes},
 		{name: "delay", run: delayedWrites, delayed: true},
 		{name: "reads", run: reads},
+		{name: "overwrites", run: overwrites},
+		{name: "ttl", run: ttlWrites},
+		{name: "api", run: networkAPI},
 		{name: "locks", run: locks},
 		{name: "hot key", run: hotKey},
 		{name: "watch", run: watchLatency},
@@ -61,6 +64,7 @@ func experiments() []experiment {
 		{name: "idle", run: idle},
 		{name: "memory", run: memory},
 		{name: "records", run: records},
+		{name: "nested records", run: nestedRecords},
 		{name: "mirrors", run: mirrors},
 		{name: "endurance", run: endurance},
 	}
@@ -150,6 +154,15 @@ func (d LoadResult) figures(name string) []Figure {
 	}
 }
 
+// figuresWithCPU is like figures, and adds the CPU time per operation in µs unless cpu is 0.
+func (d LoadResult) figuresWithCPU(name string, cpu time.Duration, unit string) []Figure {
+	all := d.figures(name)
+	if cpu > 0 {
+		all = append(all, Figure{Name: name + " CPU", Value: 1e6 * cpu.Seconds() / float64(d.Operations), Unit: unit, Less: true})
+	}
+	return all
+}
+
 // measure runs a load like [fleet.load], and profiles the nodes if that was requested. It also returns
 // the CPU time of all nodes during the load, or 0 if the platform cannot report it.
 func (f *fleet) measure(ctx context.Context, numbers []int, load Load) (LoadResult, time.Duration, error) {
@@ -217,10 +230,7 @@ func writes(ctx context.Context, f *fleet, o Options) (all []Figure, err error) 
 				return nil, err
 			}
 			name := fmt.Sprintf("writes, %d writers%s", load.Clients, at.suffix)
-			all = append(all, done.figures(name)...)
-			if cpu > 0 {
-				all = append(all, Figure{Name: name + " CPU", Value: 1e6 * cpu.Seconds() / float64(done.Operations), Unit: "µs per write", Less: true})
-			}
+			all = append(all, done.figuresWithCPU(name, cpu, "µs per write")...)
 		}
 	}
 	return all, nil

@@ -67,15 +67,33 @@ func memory(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 
 // records measures the writes, the memory of a node and a restart for items with eight fields.
 func records(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
+	filled, err := f.fillRecords(ctx, "records", "Fill", o.Items)
+	if err != nil {
+		return nil, err
+	}
+	restarted, err := f.restart(ctx, o)
+	for i := range restarted {
+		restarted[i].Name = "records, " + restarted[i].Name
+	}
+	return append(filled, restarted...), err
+}
+
+// nestedRecords measures the writes and the memory of a node for records that contain a struct and a slice.
+func nestedRecords(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
+	return f.fillRecords(ctx, "nested records", "FillNested", o.Items)
+}
+
+// fillRecords writes records with a method of the leader's [Worker], and returns the rate and a node's memory.
+func (f *fleet) fillRecords(ctx context.Context, name, method string, items int) ([]Figure, error) {
 	leader, err := f.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
 	began := time.Now()
-	if err := f.call(ctx, leader, "Fill", Fill{To: o.Items, Clients: fillers}, new(struct{})); err != nil {
+	if err := f.call(ctx, leader, method, Fill{To: items, Clients: fillers}, new(struct{})); err != nil {
 		return nil, err
 	}
-	rate, resident := float64(o.Items)/time.Since(began).Seconds(), uint64(0)
+	rate, resident := float64(items)/time.Since(began).Seconds(), uint64(0)
 	for _, p := range f.processes[:nodes] {
 		bytes, err := residentBytes(p.command.Process.Pid)
 		if err != nil {
@@ -84,18 +102,12 @@ func records(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 		resident += bytes
 	}
 	collected, err := f.usage(ctx)
-	if err != nil {
-		return nil, err
-	}
-	restarted, err := f.restart(ctx, o)
-	for i := range restarted {
-		restarted[i].Name = "records, " + restarted[i].Name
-	}
-	return append([]Figure{
-		{Name: "records written", Value: rate, Unit: "/s"},
-		{Name: "records, resident", Value: float64(resident) / nodes / 1e6, Unit: "MB", Less: true},
-		{Name: "records, resident after a collection", Value: float64(collected.Resident) / nodes / 1e6, Unit: "MB", Less: true},
-	}, restarted...), err
+	return []Figure{
+		{Name: name + " written", Value: rate, Unit: "/s"},
+		{Name: name + ", resident", Value: float64(resident) / nodes / 1e6, Unit: "MB", Less: true},
+		{Name: name + ", resident after a collection", Value: float64(collected.Resident) / nodes / 1e6, Unit: "MB", Less: true},
+		{Name: name + ", live heap", Value: float64(collected.Heap) / nodes / 1e6, Unit: "MB", Less: true},
+	}, err
 }
 
 // usage collects garbage on all nodes, and returns the sum of their usage.

@@ -56,6 +56,8 @@ type Worker struct {
 	member  system.Member
 	watcher system.Watcher
 	events  *eventLog
+	// workloads are the operations that Prepare has set up, by name.
+	workloads map[string]operation
 	// stopProfile ends the running profile, and is nil if there is none.
 	stopProfile func() error
 }
@@ -174,24 +176,35 @@ func residentBytes(pid int) (uint64, error) {
 
 // Fill writes each item of a range once.
 func (w *Worker) Fill(fill Fill, _ *struct{}) error {
+	value := strings.Repeat("v", fill.Bytes)
+	return fill.each(func(ctx context.Context, number int) error {
+		if fill.Bytes == 0 {
+			return system.WriteRecord(ctx, w.member, keyOf(number), number)
+		}
+		return w.member.Write(ctx, keyOf(number), value)
+	})
+}
+
+// FillNested is Fill for nested records. An older build rejects a new method, but would ignore a new field.
+func (w *Worker) FillNested(fill Fill, _ *struct{}) error {
+	return fill.each(func(ctx context.Context, number int) error {
+		return system.WriteNestedRecord(ctx, w.member, keyOf(number), number)
+	})
+}
+
+// each calls write concurrently for the numbers of the range, until a call fails.
+func (fill Fill) each(write func(ctx context.Context, number int) error) error {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), 10*readyTimeout, fmt.Errorf("%d items were not written in time", fill.To-fill.From))
 	defer cancel()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	value := strings.Repeat("v", fill.Bytes)
 	var next atomic.Int64
 	next.Store(int64(fill.From))
 	var clients sync.WaitGroup
 	for range fill.Clients {
 		clients.Go(func() {
 			for number := int(next.Add(1)) - 1; number < fill.To && ctx.Err() == nil; number = int(next.Add(1)) - 1 {
-				var err error
-				if fill.Bytes == 0 {
-					err = system.WriteRecord(ctx, w.member, keyOf(number), number)
-				} else {
-					err = w.member.Write(ctx, keyOf(number), value)
-				}
-				if err != nil {
+				if err := write(ctx, number); err != nil {
 					fail(err)
 				}
 			}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -24,6 +25,8 @@ type Load struct {
 	// Apart is the mean interval between the operations of one client, which catches up after a delay.
 	// Zero means no pause.
 	Apart time.Duration
+	// Workload, if set, names an operation of [Worker.Prepare], which has its own keys and values.
+	Workload string
 }
 
 // Kind is the operation that a load repeats.
@@ -66,7 +69,13 @@ const drainTimeout = 5 * time.Second
 
 // Run runs a load. Each client has one operation in flight at a time.
 func (w *Worker) Run(load Load, done *LoadResult) error {
-	*done = runClients(load, keyOperation(w.member, load))
+	op := keyOperation(w.member, load)
+	if load.Workload != "" {
+		if op = w.workloads[load.Workload]; op == nil {
+			return fmt.Errorf("workload %q was not prepared", load.Workload)
+		}
+	}
+	*done = runClients(load, op)
 	return nil
 }
 

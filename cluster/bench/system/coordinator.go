@@ -31,7 +31,7 @@ type Lock interface {
 	Close() error
 }
 
-// Coordinates reports whether the members of a system implement [Coordinator].
+// Coordinates reports whether the members of a system implement [Coordinator], [Expirer] and [Server].
 func Coordinates(name string) bool { return name == "etcd" || strings.HasPrefix(name, "gstate") }
 
 // incremented returns the decimal value after text.

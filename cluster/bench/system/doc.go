@@ -20,7 +20,8 @@
 // dragonboat and the baselines have no state machine or watches of their own, so they get
 // a minimal one: a map, with a channel for each watch of a key.
 //
-// The members of gstate and etcd are also a [Coordinator], with locks and transactions.
+// The members of gstate and etcd are also a [Coordinator], with locks and transactions,
+// an [Expirer], with TTLs, and a [Server], which a [Client] calls over TCP.
 //
 // A [Mirror] is a copy of all keys in a process that is not a member: for gstate a node with
 // Config.Mirror, and for etcd a gRPC client that lists all keys into a map and watches them.

@@ -15,7 +15,7 @@ import (
 // etcd is an embedded etcd server with an in-process client, which uses no network.
 type etcd struct {
 	server *embed.Etcd
-	client *clientv3.Client
+	etcdClient
 }
 
 func openEtcd(n Node) (Member, error) {
@@ -35,19 +35,10 @@ func openEtcd(n Node) (Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &etcd{server: server, client: v3client.New(server.Server)}, nil
+	return &etcd{server: server, etcdClient: etcdClient{v3client.New(server.Server)}}, nil
 }
 
 func httpURLs(address string) []url.URL { return []url.URL{{Scheme: "http", Host: address}} }
-
-func (e *etcd) Write(ctx context.Context, key, value string) error {
-	_, err := e.client.Put(ctx, key, value)
-	return err
-}
-
-func (e *etcd) Read(ctx context.Context, key string) (string, error) {
-	return firstValue(e.client.Get(ctx, key))
-}
 
 func (e *etcd) Local(ctx context.Context, key string) (string, error) {
 	return firstValue(e.client.Get(ctx, key, clientv3.WithSerializable()))
