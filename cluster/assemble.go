@@ -177,7 +177,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 	} {
 		o.transport.Handle(kind, serve)
 	}
-	if o.known >= emptyStoreLevel {
+	if o.known >= fsm.EmptyStoreLevel {
 		o.transport.Handle(peer.KindEmptyStore, only(o.firstRestore.serve))
 	}
 	o.transport.HandleGuests(peer.KindJoin, o.joins.ServeJoin)

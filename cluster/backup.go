@@ -68,7 +68,7 @@ func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.Sta
 	// The lifetimes are listed, and then encoded, in memory. The tree is streamed.
 	state := n.applied.State()
 	lifetimes := state.Memory() - state.Tree.Root().Memory()
-	if state.Level < fsm.DeclareLevel {
+	if state.Level < fsm.SmallRecordsLevel {
 		lifetimes /= 2 // the records of those levels are several times larger than their listing
 	}
 	needs := buffers + backupBufferBytes + lifetimes

@@ -11,7 +11,6 @@ import (
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
-	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
 
@@ -21,12 +20,8 @@ import (
 // the result does not depend on which member leads. The first to succeed notifies the others, which
 // then adopt its result.
 
-const (
-	// emptyStoreLevel identifies the first release that serves peer.KindEmptyStore.
-	emptyStoreLevel fsm.Level = 5
-	// confirmTimeout bounds one round of requests, in which each member lists its store.
-	confirmTimeout = 30 * time.Second
-)
+// confirmTimeout bounds one round of requests, in which each member lists its store.
+const confirmTimeout = 30 * time.Second
 
 // storeView is the response to peer.KindEmptyStore of a member that does not object to an empty start.
 type storeView uint64

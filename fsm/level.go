@@ -77,6 +77,8 @@ const (
 	unsignedLevel Level = 3
 	// PutLevel is the feature level that [OpPut] requires.
 	PutLevel Level = 3
+	// DeleteWhenEmptyLevel is the feature level that [OpDeleteWhenEmpty] requires.
+	DeleteWhenEmptyLevel Level = 3
 	// ManySessionsLevel is the feature level from which a cluster keeps up to
 	// [MaxSessionsAtLevel3] sessions instead of [MaxSessions].
 	ManySessionsLevel Level = 3
@@ -110,6 +112,18 @@ const (
 	// AnnounceLevel is the highest feature level of the first release whose members look for
 	// members that have lost their disks. Like IdentityLevel, it describes a release.
 	AnnounceLevel Level = 5
+	// EmptyStoreLevel is the highest feature level of the first release whose members confirm to
+	// each other that a backup store is empty. It describes a release.
+	EmptyStoreLevel Level = 5
+	// MirrorLoadLevel is the highest feature level of the first release whose mirrors report their
+	// load. It describes a release.
+	MirrorLoadLevel Level = 5
+	// EventIdentityLevel is the feature level from which all nodes accept the cluster's identity in the ID
+	// of a server-sent event. An EventSource stops reconnecting if an older node rejects its ID.
+	EventIdentityLevel Level = 5
+	// SequenceOriginLevel is the feature level from which all nodes read the origin in a CouchDB
+	// sequence. An earlier release would take it for a document ID, and skip or repeat changes.
+	SequenceOriginLevel Level = 5
 	// ancestorsLevel is the feature level from which a restore keeps the origins of earlier restores.
 	ancestorsLevel Level = 5
 	// foreignKeyLevel is the feature level from which a retry with an unknown key is not applied if
@@ -120,6 +134,9 @@ const (
 	timedSessionLevel Level = 5
 	// orderedLevel is the feature level from which the keys of lifetime records are ordered by path.
 	orderedLevel Level = 5
+	// SmallRecordsLevel is the feature level from which lifetime records have a compact form. Below it,
+	// they take several times as much memory as the result of [State.Lasting].
+	SmallRecordsLevel Level = orderedLevel
 	// infallibleLevel is the feature level from which Draft.onlyFirstCanFail exempts operations from MaxCost.
 	infallibleLevel Level = 5
 	// RevertLevel is the feature level from which a large revert is prepared in the background.

@@ -131,7 +131,7 @@ var operationKinds = [...]struct {
 	OpQuota:      {name: "quota", value: true, root: true, level: 1},
 	OpSettings:   {name: "settings", value: true, root: true, level: 1},
 
-	OpDeleteWhenEmpty: {name: "delete-when-empty", lifetime: true, level: 3},
+	OpDeleteWhenEmpty: {name: "delete-when-empty", lifetime: true, level: DeleteWhenEmptyLevel},
 	OpPut:             {name: "put", value: true, level: 3},
 	OpRemoveAt:        {name: "remove-at", value: true, level: 3},
 	OpHoldHistory:     {name: "hold-history", level: 3},

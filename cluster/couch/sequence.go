@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httplevel"
 )
 
 // position is a place in the changes feed. Each document appears in the feed once, at the position
@@ -73,10 +74,6 @@ type statusReporter interface {
 	Status() cluster.Status
 }
 
-// originLevel is the feature level from which all nodes read the origin of a sequence. An earlier
-// release would take it for a document ID, and skip or repeat changes.
-const originLevel = 5
-
 // sequencer makes and recognizes the sequences of one cluster.
 type sequencer struct {
 	// origin is empty if the cluster has no identity. issued is the origin of new sequences.
@@ -94,7 +91,7 @@ func (h *handler) sequencer() (s sequencer) {
 	if status.Identity != "" {
 		s.origin = fmt.Sprintf("_%08x", crc32.ChecksumIEEE([]byte(status.Identity)))
 	}
-	if status.Level >= originLevel {
+	if status.Level >= httplevel.SequenceOrigin {
 		s.issued = s.origin
 	}
 	return s

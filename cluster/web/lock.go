@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httplevel"
 	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/cluster/internal/lockqueue"
 	"example.com/gstate/cluster/recipe"
@@ -63,16 +64,13 @@ func (h *handler) acquireLock(ctx context.Context, c *call) error {
 	return respond(c.w, http.StatusOK, api.Lock{Entry: waiter.Entry.String(), Token: token})
 }
 
-// markLevel is the feature level from which cluster.DeleteWhenEmpty marks a lock.
-const markLevel = 3
-
 // lockRecipe describes the lock that an entry with the given value joins. Unmarked leased records count as
 // an election, rather than as sessions, only for a candidate that is a record, or if locks cannot have a mark.
 func (h *handler) lockRecipe(lock tree.Path, value tree.Value) cluster.Recipe {
 	strict, lenient := recipe.MutexAt(lock), recipe.LockAt(lock)
 	lenientAccepts := lenient.Accepts
 	lenient.Accepts = func(e cluster.Existing) bool {
-		return strict.Accepts(e) || lenientAccepts(e) && (!isLeaf(value) || h.node.Status().Level < markLevel)
+		return strict.Accepts(e) || lenientAccepts(e) && (!isLeaf(value) || h.node.Status().Level < httplevel.DeleteWhenEmpty)
 	}
 	return lenient
 }

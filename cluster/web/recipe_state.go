@@ -7,14 +7,13 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httplevel"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
 const (
-	// declareLevel is the feature level from which the cluster knows its recipes.
-	declareLevel = 5
 	// listedEntries is how many entries a lock has in a list of recipes.
 	listedEntries = 4
 	// maxPageVisits ends a page of recipes whose states were expensive.
@@ -29,16 +28,16 @@ func (h *handler) operatorNode(ctx context.Context) (recipe.OperatorNode, error)
 	if !ok {
 		return nil, invalid("this handler's node lacks the methods of recipe.OperatorNode")
 	}
-	if h.node.Status().Level >= declareLevel {
+	if h.node.Status().Level >= httplevel.Declare {
 		return node, nil
 	}
 	// The node may only be lagging.
 	if _, err := h.node.Read(ctx); err != nil {
 		return nil, err
 	}
-	if level := h.node.Status().Level; level < declareLevel {
+	if level := h.node.Status().Level; level < httplevel.Declare {
 		return nil, fmt.Errorf("%w: the state of recipes and interventions need feature level %d, and the cluster is at level %d; upgrade all members",
-			cluster.ErrLevel, declareLevel, level)
+			cluster.ErrLevel, httplevel.Declare, level)
 	}
 	return node, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/httplevel"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -104,13 +105,9 @@ func (h *handler) neverIssued(ctx context.Context, revision uint64) bool {
 // the identity header, and returns only the id of its last event.
 func (c *call) isEventSource() bool { return c.r.Header.Get("Accept") == api.EventStreamType }
 
-// identityInIDLevel is the feature level from which all nodes accept an identity in an event's id.
-// An EventSource gives up for good if an older node rejects its id.
-const identityInIDLevel = 5
-
 // identityForIDs returns the identity that the client must send back in Last-Event-ID, or "".
 func (h *handler) identityForIDs(c *call) string {
-	if !c.isEventSource() || h.node.Status().Level < identityInIDLevel {
+	if !c.isEventSource() || h.node.Status().Level < httplevel.EventIdentity {
 		return ""
 	}
 	return c.w.Header().Get(api.IdentityHeader)

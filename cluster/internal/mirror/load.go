@@ -14,12 +14,8 @@ import (
 // A member cannot call a mirror. It asks for the mirrors' load by raising Status.LoadPoll, and each mirror
 // replies on its feed. Mirrors thus send nothing while no operator is looking.
 
-const (
-	// loadLevel identifies the first release whose mirrors reply.
-	loadLevel fsm.Level = 5
-	// loadPollInterval is the least time between two polls. Requests in between share the last one.
-	loadPollInterval = 500 * time.Millisecond
-)
+// loadPollInterval is the least time between two polls. Requests in between share the last one.
+const loadPollInterval = 500 * time.Millisecond
 
 // loadPolls is a member's state of those polls.
 type loadPolls struct {
@@ -64,7 +60,7 @@ func (s *Server) pollLoad(timeout time.Duration) *loadPoll {
 	poll := &loadPoll{began: time.Now(), pending: make(map[*subscriber]bool), done: make(chan struct{})}
 	s.registry.mu.Lock()
 	for mirror := range s.registry.mirrors {
-		if poll.sum.MissingMirrors++; mirror.report.KnownLevel >= loadLevel {
+		if poll.sum.MissingMirrors++; mirror.report.KnownLevel >= fsm.MirrorLoadLevel {
 			poll.pending[mirror] = true
 		}
 	}
