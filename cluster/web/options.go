@@ -100,18 +100,8 @@ var boolParameters = map[string]func(*options) *bool{
 func (o *options) set(name, text string) (err error) {
 	label := "parameter " + name
 	switch name {
-	case "timeout":
-		if o.timeout, err = api.ParseDuration(text); err != nil || o.timeout <= 0 || o.timeout > MaxTimeout {
-			return invalid("timeout %.40q is not a duration above 0 and up to %v, such as 2s", text, MaxTimeout)
-		}
-	case "progress":
-		if o.progress, err = api.ParseDuration(text); err != nil || o.progress < MinProgress {
-			return invalid("progress %.40q is not a duration of at least %v, such as 10s", text, MinProgress)
-		}
-	case "pace":
-		if o.pace, err = api.ParseDuration(text); err != nil || o.pace < 0 || o.pace > MaxTimeout {
-			return invalid("pace %.40q is not a duration up to %v, such as 250ms", text, MaxTimeout)
-		}
+	case "timeout", "progress", "pace":
+		return o.setDuration(name, text)
 	case "at":
 		o.at, o.exact = new(time.Time), true
 		if *o.at, err = api.ParseTime(text, time.Now()); err != nil {
@@ -161,16 +151,39 @@ func (o *options) set(name, text string) (err error) {
 	case "query":
 		o.query = []byte(text)
 	default:
-		on, err := strconv.ParseBool(text)
-		if err != nil {
-			return invalid("%s %.40q is neither true nor false", name, text)
-		} else if name == "merge" {
-			o.noMerge = !on
-		} else {
-			*boolParameters[name](o) = on
-		}
+		return o.setBool(name, text)
 	}
 	return err
+}
+
+func (o *options) setDuration(name, text string) (err error) {
+	switch name {
+	case "timeout":
+		if o.timeout, err = api.ParseDuration(text); err != nil || o.timeout <= 0 || o.timeout > MaxTimeout {
+			return invalid("timeout %.40q is not a duration above 0 and up to %v, such as 2s", text, MaxTimeout)
+		}
+	case "progress":
+		if o.progress, err = api.ParseDuration(text); err != nil || o.progress < MinProgress {
+			return invalid("progress %.40q is not a duration of at least %v, such as 10s", text, MinProgress)
+		}
+	case "pace":
+		if o.pace, err = api.ParseDuration(text); err != nil || o.pace < 0 || o.pace > MaxTimeout {
+			return invalid("pace %.40q is not a duration up to %v, such as 250ms", text, MaxTimeout)
+		}
+	}
+	return nil
+}
+
+func (o *options) setBool(name, text string) error {
+	switch on, err := strconv.ParseBool(text); {
+	case err != nil:
+		return invalid("%s %.40q is neither true nor false", name, text)
+	case name == "merge":
+		o.noMerge = !on
+	default:
+		*boolParameters[name](o) = on
+	}
+	return nil
 }
 
 func pointerTo[T any](v T, err error) (*T, error) { return &v, err }

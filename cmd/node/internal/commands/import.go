@@ -64,27 +64,9 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 		if err != nil {
 			return cli.Usagef(cmd, "--prefix: %w", err)
 		}
-		data, err := readFile(args[0], cmd.InOrStdin())
+		imported, declared, err := readImport(cmd, args[0], prefix, options)
 		if err != nil {
 			return err
-		}
-		value, notes, err := importer.Parse(args[0], data, options)
-		var imported *tree.Tree
-		if err == nil {
-			imported, err = treeWith(prefix, value)
-		}
-		var declared []cluster.Declaration
-		if err == nil {
-			imported, declared, err = cutRecipeList(imported, prefix)
-		}
-		if err != nil {
-			if _, notBackup := cluster.ReadBackup(bytes.NewReader(data)); notBackup == nil {
-				return &cli.HintedError{Err: fmt.Errorf("%s is a backup, not JSON", args[0]), Hint: "use 'node restore'", Code: cli.ExitUsage}
-			}
-			return cli.Usagef(cmd, "%s: %w", args[0], err)
-		}
-		for _, note := range notes {
-			fmt.Fprintln(cmd.ErrOrStderr(), note)
 		}
 		flags.source = filepath.Base(args[0])
 		if len(prefix) > 0 {
@@ -98,6 +80,33 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 		return flags.declareImported(cmd, declared)
 	}
 	return cmd
+}
+
+// readImport returns a tree with the file's content at prefix, and the recipes that the file lists.
+func readImport(cmd *cobra.Command, file string, prefix tree.Path, options importer.Options) (*tree.Tree, []cluster.Declaration, error) {
+	data, err := readFile(file, cmd.InOrStdin())
+	if err != nil {
+		return nil, nil, err
+	}
+	value, notes, err := importer.Parse(file, data, options)
+	var imported *tree.Tree
+	if err == nil {
+		imported, err = treeWith(prefix, value)
+	}
+	var declared []cluster.Declaration
+	if err == nil {
+		imported, declared, err = cutRecipeList(imported, prefix)
+	}
+	if err != nil {
+		if _, notBackup := cluster.ReadBackup(bytes.NewReader(data)); notBackup == nil {
+			return nil, nil, &cli.HintedError{Err: fmt.Errorf("%s is a backup, not JSON", file), Hint: "use 'node restore'", Code: cli.ExitUsage}
+		}
+		return nil, nil, cli.Usagef(cmd, "%s: %w", file, err)
+	}
+	for _, note := range notes {
+		fmt.Fprintln(cmd.ErrOrStderr(), note)
+	}
+	return imported, declared, nil
 }
 
 // replaceAll replaces the state with imported, whose file lists the given recipes. It returns the recipes to declare.
