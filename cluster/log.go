@@ -12,7 +12,7 @@ import (
 )
 
 // Slog adapts a [slog.Logger] for use as [Config].Logger. The slog handler decides
-// which levels are written. The attribute "part" names the component, such as
+// which levels are written. The attribute "part" names the component, if any, such as
 // gstate.transport. hclog's trace level becomes slog.LevelDebug-4.
 //
 // Each attribute of gstate and Raft has the same type in all lines: a string, a number,
@@ -58,7 +58,10 @@ func (s slogSink) Accept(part string, level hclog.Level, message string, args ..
 	if !s.logger.Enabled(ctx, severity) {
 		return
 	}
-	attrs := []slog.Attr{slog.String(partKey, part)}
+	var attrs []slog.Attr
+	if part != "" {
+		attrs = append(attrs, slog.String(partKey, part))
+	}
 	for _, a := range appendFlat(nil, "", slog.Group("", args...)) {
 		a.Value = scalar(a.Value)
 		switch a.Key {

@@ -100,7 +100,7 @@ func TestSlogConvertsKeysAndValues(t *testing.T) {
 	cluster.Slog(slog.New(slog.NewJSONHandler(&out, nil))).With("source", 1).Warn("m", "time", time.Second, "level", 4, "msg", "x", "part", "y",
 		"from", uint64(3), "from", raft.ServerID("a"), "peer", raft.Server{ID: "b", Address: "b:1"}, "servers", hclog.Fmt("%d/%d", 1, 2),
 		"version", raft.SnapshotVersion(1), "stored", []byte{1, 255}, "error", nil)
-	const want = `"level":"WARN","msg":"m","part":"","attr_source":1,"attr_time":1000000000,"attr_level":4,"attr_msg":"x","attr_part":"y",` +
+	const want = `"level":"WARN","msg":"m","attr_source":1,"attr_time":1000000000,"attr_level":4,"attr_msg":"x","attr_part":"y",` +
 		`"from_index":3,"from":"a","peer":"{Voter b b:1}","servers":"1/2","version":1,"stored":"01ff","error":"<nil>"}` + "\n"
 	if !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got %swant %s", out.String(), want)

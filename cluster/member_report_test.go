@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,7 +70,7 @@ func checkReports(t *testing.T, v *virtual, reports []cluster.MemberReport, sile
 			t.Errorf("report %d is of %s", i, report.ID)
 		}
 		if report.ID == silent {
-			if report.Err == nil || report.Role != "" {
+			if report.Err == nil || strings.Contains(report.Err.Error(), "of kind") || report.Role != "" {
 				t.Errorf("the member that is cut off has reported %+v", report)
 			}
 			continue

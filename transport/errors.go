@@ -98,14 +98,16 @@ type CallError struct {
 	Err error
 }
 
-// Error returns a message with the request kind, the called node, whether the
-// request was sent, and the cause.
+// Error returns a message with the called node, whether the request was sent, and the
+// cause. It has the request's kind only if the node has responded to it.
 func (e *CallError) Error() string {
-	state := "not sent"
-	if e.Sent {
-		state = "sent"
+	switch {
+	case e.Sent && e.Reached():
+		return fmt.Sprintf("request of kind %d to node %q (sent): %v", e.Kind, e.To, e.Err)
+	case e.Sent:
+		return fmt.Sprintf("request to node %q was sent, but failed: %v", e.To, e.Err)
 	}
-	return fmt.Sprintf("request of kind %d to node %q (%s): %v", e.Kind, e.To, state, e.Err)
+	return fmt.Sprintf("request to node %q was not sent: %v", e.To, e.Err)
 }
 
 // Unwrap returns e.Err.

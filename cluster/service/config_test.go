@@ -35,7 +35,8 @@ const member = "ID=a DATA=/data PEERS=a=:7001,b=:7002 "
 
 func TestConfigFromEnv(t *testing.T) {
 	for variables, want := range map[string]func(cluster.Config) bool{
-		"DEV=true": func(c cluster.Config) bool { return c.Dev && c.Logger != nil && c.HeapLimit > 0 },
+		"DEV=true":                         func(c cluster.Config) bool { return c.Dev && c.Logger != nil && c.HeapLimit > 0 },
+		"DEV=true DATA=/data LISTEN=:7000": func(c cluster.Config) bool { return c.Dir == "/data" && c.Listen == "" }, // as in the image
 		member + "MEMORY_BUDGET=512MiB INSECURE_PLAINTEXT=true": func(c cluster.Config) bool {
 			return fmt.Sprint(c.Peers) == "[{a 127.0.0.1:7001} {b 127.0.0.1:7002}]" && c.MemoryBudget == 512<<20 && c.Network != nil
 		},

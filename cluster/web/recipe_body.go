@@ -87,6 +87,9 @@ func (b *recipeBody) token() uint64 {
 
 func (b *recipeBody) duration(name string) time.Duration {
 	d, err := api.ParseDuration(b.parsed(name).Str())
-	b.expect(err == nil && d >= 0, name, `a duration string, such as "30s"`)
+	b.expect(err == nil, name, `a duration string, such as "30s"`)
+	if d < 0 {
+		b.note(invalid("%s %.40s must not be negative", name, b.fields[name].text))
+	}
 	return d
 }

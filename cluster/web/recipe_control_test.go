@@ -53,6 +53,7 @@ func TestRecipeRoutesNameTheBadInput(t *testing.T) {
 			"GET /v1/queue/tasks?path=q&after=x", "after is", "GET /v1/queue/tasks?path=q&state=x", "state is", "GET /v1/queue/tasks?path=q&limit=0", "limit is",
 			`POST /v1/lock/break {"path":""}`, "below the root", `POST /v1/lock/break {"path":"l","token":"7"}`, "fencing token",
 			`POST /v1/queue/retry {"path":"q"}`, "either", `POST /v1/queue/cancel {"path":"q","key":7}`, "key 7 is not a string",
+			`POST /v1/queue/put {"path":"q","value":1,"delay":"-1h"}`, "must not be negative",
 			`POST /v1/queue/put {"path":"q","value":1,"at":"noon"}`, "not a time", `POST /v1/queue/put {"path":"data","value":1}`, "wrong_kind",
 			`POST /v1/queue/take {"path":"q","wait":"2m"}`, "invalid: wait", `POST /v1/queue/take {"path":"q","ttl":"1ms"}`, "minimum",
 			`POST /v1/queue/take {"path":"q","max_deliveries":0}`, "above 0", `POST /v1/queue/take {"path":"data","wait":"0s"}`, "wrong_kind",

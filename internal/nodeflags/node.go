@@ -108,11 +108,12 @@ func (c *Node) Complete(extensions Extensions, backups bool) error {
 		}
 		c.Config.Discover = cluster.DNS(c.discover)
 	}
-	// The container image sets these two for members, and also runs mirrors.
-	for name, value := range map[string]*string{"data": &c.Config.Dir, "listen": &c.Config.Listen} {
-		if c.Config.Mirror && isFromEnvironment(c.flags, name) {
-			*value = ""
-		}
+	// The container image sets these two for members, and also runs mirrors and dev mode.
+	if c.Config.Mirror && isFromEnvironment(c.flags, "data") {
+		c.Config.Dir = ""
+	}
+	if (c.Config.Mirror || c.Config.Dev) && isFromEnvironment(c.flags, "listen") {
+		c.Config.Listen = ""
 	}
 	if err := c.defaultHosts(); err != nil {
 		return err

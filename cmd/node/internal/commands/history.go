@@ -25,12 +25,13 @@ import (
 func newHistoryCommand() *cobra.Command {
 	var flags logFlags
 	cmd := &cobra.Command{
-		Use:   "history PATH",
+		Use:   "history [PATH]",
 		Short: "List the past changes of an item",
 		Long: `history lists the changes of the item at PATH and its descendants, newest
 first, as far back as the cluster retains them. The item need not exist any
 more. Each change has its revision, reasons, time and author, and the old and
 new value of each part that differs: + is added, - is removed and ~ is changed.
+Without PATH, it lists the changes of the whole tree.
 
 With --json it prints one object per change. The object also has the item's
 whole "old" and "new" value, unless the item is large.
@@ -38,9 +39,9 @@ whole "old" and "new" value, unless the item is large.
 A note on standard error says how to continue, or where the history ends.`,
 		Example: `  node history users.anna
   node history users --limit 100 --before 8120
-  node history users --since 1h --author anna
+  node history --since 1h --author anna
   node history users --limit 0 --json`,
-		Args:              flags.WithPath(cli.Arguments("PATH")),
+		Args:              flags.WithPath(cli.OptionalArgument("PATH")),
 		ValidArgsFunction: flags.CompletePath,
 	}
 	flags.register(cmd, "changes", "`revision`")

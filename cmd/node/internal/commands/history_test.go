@@ -50,6 +50,7 @@ func TestThePastIsReadListedAndCompacted(t *testing.T) {
 		{"history users.anna --before 2 --limit 0", cli.ExitOK, first, "no earlier changes"},
 		{"history users.anna.age --before 2 --json", cli.ExitOK, `{"revision":1,"reasons":["write"],"time":"TIME","author":"a","new":41,"changes":[{"path":"users.anna.age","new":41}]}` + "\n", "no earlier changes"},
 		{"history big", cli.ExitOK, "revision 4 (write) at TIME by a\n  + big (1 item)\n", "no earlier changes"},
+		{"history --author a --before 4 --limit 1", cli.ExitOK, third, "use --before 3"},
 		{"history users --limit -1", cli.ExitUsage, "", "--limit"},
 		{"compact all", cli.ExitUsage, "", "REVISION"},
 		{"compact 9", cli.ExitUsage, "", "9"},

@@ -192,14 +192,15 @@ func printNotes(out io.Writer, reports []report) error {
 		notes.WriteByte('\n')
 	}
 	var fullest api.Memory
-	unready := false
 	for _, r := range reports {
 		s := r.status
 		if s.Error != "" {
 			fmt.Fprintf(&notes, "%s has stopped: %s\n", s.ID, s.Error)
 		} else if s.NotReady != "" {
 			fmt.Fprintf(&notes, "%s is not ready: %s\n", s.ID, strings.TrimPrefix(s.NotReady, "not ready: "))
-			unready = unready || s.Role != mirrorRole
+			if s.Role != mirrorRole && s.CommitIndex == 0 { // Raft does not persist the commit index
+				fmt.Fprintf(&notes, "%s has not caught up since it started, so it may show an older state than it has on disk\n", s.ID)
+			}
 		}
 		notes.WriteString(r.Others.notes())
 		if note := mirrorNote(s); note != "" {
@@ -211,9 +212,6 @@ func printNotes(out io.Writer, reports []report) error {
 		} else if m.Limit > 0 && (fullest.Limit == 0 || cluster.Memory(m).Share() > cluster.Memory(fullest).Share()) {
 			fullest = m
 		}
-	}
-	if unready {
-		notes.WriteString("until a restarted node has caught up, it shows an older state than it has on disk\n")
 	}
 	notes.WriteString(oldestText(reports) + backupText(reports) + memoryText(fullest) + largestText(reports) + work.String())
 	_, err := io.WriteString(out, notes.String())

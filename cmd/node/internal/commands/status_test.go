@@ -58,10 +58,15 @@ func TestStatusShowsEachMembersReport(t *testing.T) {
 }
 
 func TestStatusReportsWhyANodeIsNotReady(t *testing.T) {
-	node := statusOf(t, `{"id":"a","role":"candidate","not_ready":"no leader for 3s"}`)
-	const want = "a is not ready: no leader for 3s\nuntil a restarted node has caught up, it shows an older state than it has on disk\n"
-	if got := clitest.MustRun(t, "", "status", "--addr", node.URL); !strings.HasSuffix(got, want) {
-		t.Errorf("status prints:\n%s", got)
+	const reason = "a is not ready: no leader for 3s\n"
+	for commitIndex, want := range map[string]string{
+		"7": reason,
+		"0": reason + "a has not caught up since it started, so it may show an older state than it has on disk\n",
+	} {
+		node := statusOf(t, `{"id":"a","role":"candidate","not_ready":"no leader for 3s","commit_index":`+commitIndex+`}`)
+		if got := clitest.MustRun(t, "", "status", "--addr", node.URL); !strings.HasSuffix(got, want) {
+			t.Errorf("with commit index %s, status prints:\n%s", commitIndex, got)
+		}
 	}
 }
 
