@@ -85,6 +85,7 @@ var allowed = map[string][]string{
 	},
 	"cmd/node/internal/clitest": {
 		"cluster", "cluster/web", "cmd/node/internal/app", "cmd/node/internal/cli", "transport/memnet", "tree", "github.com/hashicorp/go-hclog",
+		"cmd/node/internal/proc", "golang.org/x/sys/unix",
 	},
 	"cmd/node/internal/commands": {
 		"cluster", "cluster/wal", "cluster/web/api", "cluster/web/client", "cluster/web/policy", "cmd/node/internal/cli",

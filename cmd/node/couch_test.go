@@ -32,8 +32,8 @@ func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 		t.Fatal(err)
 	}
 	rules := clitest.File(t, "policy.json", `{"app": {"token": "`+strings.TrimSpace(sum.Stdout)+`", "may": {"gstate.items": "write"}}}`)
-	node := startProgram(t, append(single(t, t.TempDir()), "--couch", addresses[1], "--policy", rules)...)
-	node.await(t, readyLine)
+	node := clitest.Start(t, append(clitest.SingleNode(t, t.TempDir()), "--couch", addresses[1], "--policy", rules)...)
+	node.Await(t, clitest.ReadyLine)
 	for _, test := range []struct {
 		user, path string
 		status     int
@@ -57,14 +57,14 @@ func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
 			t.Errorf("%s: %s %s, want %d", test.path, response.Status, text, test.status)
 		}
 	}
-	_ = node.command.Process.Signal(os.Interrupt)
-	if code := node.wait(); code != cli.ExitOK {
-		t.Errorf("exit status %d: %s", code, node.stderr)
+	_ = node.Command.Process.Signal(os.Interrupt)
+	if code := node.Wait(); code != cli.ExitOK {
+		t.Errorf("exit status %d: %s", code, node.Stderr)
 	}
 }
 
 func TestCouchPortRequiresTLSOffLoopback(t *testing.T) {
-	got := clitest.Run(t.Context(), "", append(single(t, t.TempDir()), "--couch", "0.0.0.0:0")...)
+	got := clitest.Run(t.Context(), "", append(clitest.SingleNode(t, t.TempDir()), "--couch", "0.0.0.0:0")...)
 	got.Check(t, cli.ExitError, "", "HTTP without TLS is allowed only on loopback addresses; create certificates")
 }
 
@@ -97,7 +97,7 @@ func javascript(ctx context.Context, dir, program string, args ...string) *exec.
 // fleet is a cluster of three processes. Node c serves the CouchDB API.
 type fleet struct {
 	args    map[string][]string
-	members map[string]*running
+	members map[string]*clitest.Process
 	urls    []string
 }
 
@@ -110,17 +110,17 @@ func startFleet(t *testing.T, couch string) *fleet {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fleet{args: map[string][]string{}, members: map[string]*running{}}
+	f := &fleet{args: map[string][]string{}, members: map[string]*clitest.Process{}}
 	peers := "a=" + addresses[0] + ",b=" + addresses[1] + ",c=" + addresses[2]
 	for n, id := range []string{"a", "b", "c"} {
 		f.urls = append(f.urls, "http://"+addresses[3+n])
 		f.args[id] = []string{"run", "--id", id, "--data", t.TempDir(), "--peers", peers, "--http", addresses[3+n]}
 	}
 	f.args["c"] = append(f.args["c"], "--couch", couch)
-	f.members["a"], f.members["b"] = startProgramFor(t, fleetLife, f.args["a"]...), startProgramFor(t, fleetLife, f.args["b"]...)
-	f.members["a"].await(t, "is ready") // so that c is not the leader
-	f.members["c"] = startProgramFor(t, fleetLife, f.args["c"]...)
-	f.members["c"].await(t, "is ready")
+	f.members["a"], f.members["b"] = clitest.StartFor(t, fleetLife, f.args["a"]...), clitest.StartFor(t, fleetLife, f.args["b"]...)
+	f.members["a"].Await(t, "is ready") // so that c is not the leader
+	f.members["c"] = clitest.StartFor(t, fleetLife, f.args["c"]...)
+	f.members["c"].Await(t, "is ready")
 	return f
 }
 
@@ -133,11 +133,11 @@ func (f *fleet) killLeader(t *testing.T) (killed bool) {
 		return false
 	}
 	leader := found[1]
-	_ = f.members[leader].command.Process.Kill()
-	f.members[leader].wait()
+	_ = f.members[leader].Command.Process.Kill()
+	f.members[leader].Wait()
 	time.Sleep(5 * time.Second) // the others elect a leader and accept writes
-	f.members[leader] = startProgramFor(t, fleetLife, f.args[leader]...)
-	f.members[leader].await(t, "is ready")
+	f.members[leader] = clitest.StartFor(t, fleetLife, f.args[leader]...)
+	f.members[leader].Await(t, "is ready")
 	return true
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/server"
 )
 
@@ -52,7 +53,7 @@ func matched(pattern, text string) []string {
 func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	files := deployed(t)
 	var known []string
-	node := openLockNode(t)
+	node := clitest.OpenNode(t)
 	for _, metric := range append(node.Metrics(), recipe.NewMonitor(node).Metrics()...) {
 		known = append(known, metric.Name)
 	}

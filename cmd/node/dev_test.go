@@ -1,17 +1,11 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/creack/pty"
-	"golang.org/x/term"
-
-	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 )
@@ -19,9 +13,9 @@ import (
 // startDev runs a node in dev mode, and returns a function that runs a client command against it.
 func startDev(t *testing.T, flags ...string) func(args ...string) clitest.Result {
 	t.Helper()
-	node := startProgram(t, append([]string{"run", "--dev", "--http", ":0"}, flags...)...)
-	t.Cleanup(func() { node.wait() })
-	port := node.await(t, `^member dev is ready: http://127\.0\.0\.1(:\d+) `)[0]
+	node := clitest.Start(t, append([]string{"run", "--dev", "--http", ":0"}, flags...)...)
+	t.Cleanup(func() { node.Wait() })
+	port := node.Await(t, `^member dev is ready: http://127\.0\.0\.1(:\d+) `)[0]
 	return func(args ...string) clitest.Result {
 		return clitest.Run(t.Context(), "", append(args, "--addr", " "+port+", ")...)
 	}
@@ -87,30 +81,6 @@ func TestSlashesStayPartOfAKeyAndAreExplained(t *testing.T) {
 	for _, args := range [][]string{{"set", `"/a/b"`, "1"}, {"set", "routes./a/b", "1"}, {"set", "/a/b", "2", "--json"}} {
 		if got := run(args...); got.Code != cli.ExitOK || got.Stderr != "" {
 			t.Errorf("%v: %+v", args, got)
-		}
-	}
-}
-
-func TestTopQuitsOnAKeyAndRestoresTheTerminal(t *testing.T) {
-	t.Setenv("TERM", "xterm")
-	for _, keys := range []string{"xq", "\x03"} {
-		ours, theirs, err := pty.Open()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer ours.Close()
-		defer theirs.Close()
-		before, _ := term.GetState(int(theirs.Fd()))
-		go func() {
-			_, _ = ours.Read(make([]byte, 1)) // top has begun to draw
-			_, _ = io.WriteString(ours, keys)
-			_, _ = io.Copy(io.Discard, ours)
-		}()
-		ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
-		defer cancel()
-		code := app.Run(ctx, []string{"node", "top", "--addr", clitest.RespondWith(t, 200, `{}`).URL}, theirs, theirs, io.Discard)
-		if after, _ := term.GetState(int(theirs.Fd())); code != cli.ExitOK || ctx.Err() != nil || *after != *before {
-			t.Errorf("%q: exit status %d, context error %v, terminal %v, was %v", keys, code, ctx.Err(), after, before)
 		}
 	}
 }

@@ -34,7 +34,7 @@ type disaster struct {
 	store, data, identity string
 	peers, addresses      []string
 	recipient, secret     string
-	nodes                 []*running
+	nodes                 []*clitest.Process
 }
 
 func newDisaster(t *testing.T, store string) *disaster {
@@ -61,24 +61,24 @@ func (d *disaster) start() {
 		if d.identity != "" {
 			args = append(args, "--backup-identity", d.identity)
 		}
-		d.nodes = append(d.nodes, startProgramFor(d.t, disasterTimeout, args...))
+		d.nodes = append(d.nodes, clitest.StartFor(d.t, disasterTimeout, args...))
 	}
 }
 
 func (d *disaster) awaitReady() {
 	for _, node := range d.nodes {
-		node.await(d.t, "is ready")
+		node.Await(d.t, "is ready")
 	}
 }
 
 // destroy kills all nodes and deletes their data directories.
 func (d *disaster) destroy() {
 	for _, node := range d.nodes {
-		_ = node.command.Process.Kill()
+		_ = node.Command.Process.Kill()
 	}
 	for _, node := range d.nodes {
-		node.wait()
-		if log := node.stderr.String(); strings.Contains(log, d.secret) || strings.Contains(log, s3Secret) {
+		node.Wait()
+		if log := node.Stderr.String(); strings.Contains(log, d.secret) || strings.Contains(log, s3Secret) {
 			d.t.Error("the log has a secret")
 		} else if d.t.Failed() {
 			d.t.Log(log)
@@ -226,27 +226,27 @@ func (d *disaster) checkValue(want string) {
 func TestIneffectiveBackupFlagsAreLogged(t *testing.T) {
 	t.Parallel()
 	d, other := newDisaster(t, t.TempDir()), newDisaster(t, "")
-	start := func(flags ...string) *running {
-		node := startProgramFor(t, disasterTimeout, append([]string{"run", "--dev", "--data", d.data, "--http", d.addresses[0], "--backup-recipient", d.recipient}, flags...)...)
+	start := func(flags ...string) *clitest.Process {
+		node := clitest.StartFor(t, disasterTimeout, append([]string{"run", "--dev", "--data", d.data, "--http", d.addresses[0], "--backup-recipient", d.recipient}, flags...)...)
 		d.nodes = append(d.nodes, node)
 		return node
 	}
 	node := start("--backup-identity", d.identity)
-	node.await(t, "is ready")
+	node.Await(t, "is ready")
 	clitest.MustRun(t, "", "set", "x", "1", "--addr", d.addresses[0])
-	_ = node.command.Process.Kill()
-	node.wait()
+	_ = node.Command.Process.Kill()
+	node.Wait()
 	for _, want := range []string{"--backup-recipient has no effect without --backup-to", "--backup-identity has no effect without --restore-from"} {
-		if log := node.stderr.String(); !strings.Contains(log, want) {
+		if log := node.Stderr.String(); !strings.Contains(log, want) {
 			t.Errorf("the log lacks %q:\n%s", want, log)
 		}
 	}
 	node = start("--backup-identity", other.identity, "--backup-to", d.store, "--restore-from", d.store)
-	node.await(t, "is ready")
+	node.Await(t, "is ready")
 	clitest.MustRun(t, "", "set", "x", "2", "--addr", d.addresses[0])
-	node.awaitLog(t, "because the cluster has data") // a background task logs it, possibly after the node is ready
+	node.AwaitLog(t, "because the cluster has data") // a background task logs it, possibly after the node is ready
 	d.destroy()
-	if log := node.stderr.String(); !strings.Contains(log, "--backup-identity matches no --backup-recipient") || strings.Contains(log, "no effect") {
+	if log := node.Stderr.String(); !strings.Contains(log, "--backup-identity matches no --backup-recipient") || strings.Contains(log, "no effect") {
 		t.Errorf("the log is\n%s", log)
 	}
 }
@@ -272,7 +272,7 @@ func TestStatusOfADevNodeSaysWhyItCannotRestore(t *testing.T) {
 	t.Parallel()
 	d := newDisaster(t, filepath.Join(t.TempDir(), "missing"))
 	d.addresses = d.addresses[:1]
-	d.nodes = append(d.nodes, startProgramFor(t, disasterTimeout, "run", "--dev", "--http", d.addresses[0], "--restore-from", d.store))
+	d.nodes = append(d.nodes, clitest.StartFor(t, disasterTimeout, "run", "--dev", "--http", d.addresses[0], "--restore-from", d.store))
 	d.await("the reason", func(s api.Status) bool { return strings.Contains(s.NotReady, "mount its volume") })
 	if got := clitest.Run(t.Context(), "", "status", "--addr", d.addresses[0]); !strings.Contains(got.Stdout+got.Stderr, d.store) {
 		t.Errorf("the status does not name the store: %+v", got)

@@ -22,16 +22,16 @@ func inUTF16(order binary.ByteOrder, text string) string {
 }
 
 // putBody sends body to the node's handler, and returns the status and the response.
-func putBody(node *lockNode, body string) (int, string) {
+func putBody(node *clitest.Node, body string) (int, string) {
 	response := httptest.NewRecorder()
-	node.handler.ServeHTTP(response, httptest.NewRequest(http.MethodPut, "/v1/state/http", strings.NewReader(body)))
+	node.Handler.ServeHTTP(response, httptest.NewRequest(http.MethodPut, "/v1/state/http", strings.NewReader(body)))
 	text, _ := io.ReadAll(response.Body)
 	return response.Code, string(text)
 }
 
 func TestEveryReaderAcceptsWindowsEncodings(t *testing.T) {
-	node := openLockNode(t)
-	t.Setenv("GSTATE_ADDR", node.url)
+	node := clitest.OpenNode(t)
+	t.Setenv("GSTATE_ADDR", node.URL)
 	for name, save := range map[string]func(string) string{
 		"UTF-8 with a mark": func(text string) string { return "\ufeff" + text + "\r\n" },
 		"UTF-16LE":          func(text string) string { return inUTF16(binary.LittleEndian, "\ufeff"+text+"\r\n") },
@@ -61,7 +61,7 @@ func TestEveryReaderAcceptsWindowsEncodings(t *testing.T) {
 }
 
 func TestBodyErrorsAndLimitsHoldInEveryEncoding(t *testing.T) {
-	node := openLockNode(t, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget })
+	node := clitest.OpenNode(t, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget })
 	for _, test := range []struct {
 		body   string
 		status int

@@ -12,7 +12,7 @@ import (
 )
 
 func TestNoCommandPrintsAControlCharacter(t *testing.T) {
-	node := openLockNode(t)
+	node := clitest.OpenNode(t)
 	const hostile = "x\u009b2J\x1b[2J"
 	if _, err := node.Set(clitest.Context(t), tree.Path{"users"}, map[string]any{hostile: hostile}); err != nil {
 		t.Fatal(err)
@@ -25,24 +25,24 @@ func TestNoCommandPrintsAControlCharacter(t *testing.T) {
 		{"insert", at, "1"}, {"insert", at, "1", "--json"}, {"verify", filepath.Join(t.TempDir(), hostile), "--"},
 	} {
 		if args[0] != "verify" {
-			args = append(args, "--addr", node.url)
+			args = append(args, "--addr", node.URL)
 		}
 		checkEscaped(t, args, run(args...))
 	}
-	completion := []string{"__complete", "get", "--addr", node.url, "users."}
+	completion := []string{"__complete", "get", "--addr", node.URL, "users."}
 	got := run(completion...)
 	checkEscaped(t, completion, got)
 	offered, _, _ := strings.Cut(got.Stdout, "\n")
-	if value := run("get", offered, "--addr", node.url); value.Code != cli.ExitOK {
+	if value := run("get", offered, "--addr", node.URL); value.Code != cli.ExitOK {
 		t.Errorf("the completion %q names no item: %s", offered, value.Stderr)
 	}
 
-	exported, err := tree.ParseJSON([]byte(run("export", "-", "--addr", node.url).Stdout))
+	exported, err := tree.ParseJSON([]byte(run("export", "-", "--addr", node.URL).Stdout))
 	if err != nil || !exported.Equal(node.Tree().Root().Value()) {
 		t.Errorf("the export reads as %v, %v", exported, err)
 	}
 	// A backup is binary, so nothing in it may be escaped.
-	if verified := clitest.Run(clitest.Context(t), run("backup", "-", "--addr", node.url).Stdout, "verify", "-"); verified.Code != cli.ExitOK {
+	if verified := clitest.Run(clitest.Context(t), run("backup", "-", "--addr", node.URL).Stdout, "verify", "-"); verified.Code != cli.ExitOK {
 		t.Errorf("the backup on stdout is damaged: %s", verified.Stderr)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
 )
 
@@ -138,7 +139,7 @@ func (k *kubelet) sync(pod kubeObject) {
 // start starts a pod's container in a directory that stands for its root file system.
 func (k *kubelet) start(pod kubeObject, p *podProcess) error {
 	root, container := filepath.Join(k.plane.dir, p.uid), pod.Spec.Containers[0]
-	variables := map[string]string{"GSTATE_HTTP": p.http, "GSTATE_HEARTBEAT": "2s", "GSTATE_MEMORY_BUDGET": "512MiB", asProgram: "1"}
+	variables := map[string]string{"GSTATE_HTTP": p.http, "GSTATE_HEARTBEAT": "2s", "GSTATE_MEMORY_BUDGET": "512MiB", clitest.AsProgram: "1"}
 	for _, volume := range pod.Spec.Volumes {
 		var source kubeObject
 		if claim := volume.PersistentVolumeClaim; claim != nil {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
 )
 
@@ -50,7 +51,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": "test"}}]}`, c.url, authority, c.token)
 	// The manual's commands find these two first, so kubectl cannot reach any other cluster.
 	files["kubectl"] = fmt.Sprintf("#!/bin/sh\nexec '%s/kubectl' --kubeconfig '%s' --cache-dir '%s/cache' \"$@\"\n", *kubernetesBin, kubeconfig, c.dir)
-	files["gstate"] = fmt.Sprintf("#!/bin/sh\n%s=1 exec '%s' \"$@\"\n", asProgram, c.program)
+	files["gstate"] = fmt.Sprintf("#!/bin/sh\n%s=1 exec '%s' \"$@\"\n", clitest.AsProgram, c.program)
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o700); err != nil {
 			t.Fatal(err)

@@ -1,9 +1,6 @@
 package main
 
 import (
-	"flag"
-	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -14,27 +11,7 @@ import (
 	"example.com/gstate/cmd/node/internal/term"
 )
 
-// asProgram is the environment variable that makes the test binary act as the program, so that
-// tests can start real processes without a build. "1" runs the program, and "broken" fails
-// immediately.
-const asProgram = "NODE_TEST_AS_PROGRAM"
-
-func TestMain(m *testing.M) {
-	switch os.Getenv(asProgram) {
-	case "1":
-		main()
-	case "broken":
-		fmt.Fprintln(os.Stderr, "this program is broken on purpose")
-		os.Exit(cli.ExitError)
-	}
-	clitest.ClearEnvironment()
-	// The parallel tests mostly wait for leases and grace periods, so more of
-	// them can run at once than there are CPUs. -parallel overrides this default.
-	if err := flag.Set("test.parallel", "20"); err != nil {
-		panic(err)
-	}
-	os.Exit(m.Run())
-}
+func TestMain(m *testing.M) { clitest.Main(m) }
 
 func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
 	tests := []struct {

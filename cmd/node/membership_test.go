@@ -90,11 +90,11 @@ func TestTwoLostDisksOfFiveDoNotSplitTheCluster(t *testing.T) {
 	y.launch("a")
 	y.launch("b")
 	for _, id := range []string{"a", "b"} {
-		y.running[id].await(t, "is ready")
+		y.running[id].Await(t, "is ready")
 		if got := clitest.Run(t.Context(), "", "insert", "locks.job", "1", "--addr", y.http[id]); got.Code != cli.ExitExists {
 			t.Errorf("%s grants what d holds: %+v", id, got)
 		}
-		if log := y.running[id].stderr.String(); strings.Contains(strings.ToLower(log), "recover") {
+		if log := y.running[id].Stderr.String(); strings.Contains(strings.ToLower(log), "recover") {
 			t.Errorf("%s advises a recovery beside a working quorum:\n%s", id, log)
 		}
 	}
@@ -108,13 +108,13 @@ type changingCluster struct {
 	peers             string
 	raft, http, later map[string]string
 	dirs              map[string]string
-	running           map[string]*running
+	running           map[string]*clitest.Process
 }
 
 // startChangingCluster allocates addresses for all nodes and starts the initial members.
 func startChangingCluster(t *testing.T, initialMembers ...string) *changingCluster {
 	t.Helper()
-	y := &changingCluster{t: t, raft: map[string]string{}, http: map[string]string{}, later: map[string]string{}, dirs: map[string]string{}, running: map[string]*running{}}
+	y := &changingCluster{t: t, raft: map[string]string{}, http: map[string]string{}, later: map[string]string{}, dirs: map[string]string{}, running: map[string]*clitest.Process{}}
 	ids := strings.Split("abcdefg", "")
 	addresses, err := proc.FreeAddresses(3 * len(ids))
 	if err != nil {
@@ -131,7 +131,7 @@ func startChangingCluster(t *testing.T, initialMembers ...string) *changingClust
 		y.launch(id)
 	}
 	for _, id := range initialMembers {
-		y.running[id].await(t, "is ready")
+		y.running[id].Await(t, "is ready")
 	}
 	return y
 }
@@ -145,33 +145,33 @@ func (y *changingCluster) launch(id string, more ...string) {
 	} else {
 		settings = append(settings, "--join", strings.Join(slices.Sorted(maps.Values(y.raft)), ","), "--advertise", y.raft[id])
 	}
-	y.running[id] = startProgramFor(y.t, 2*time.Minute, append(settings, more...)...)
+	y.running[id] = clitest.StartFor(y.t, 2*time.Minute, append(settings, more...)...)
 }
 
 // start starts a node and waits until it is ready.
 func (y *changingCluster) start(id string, more ...string) {
 	y.t.Helper()
 	y.launch(id, more...)
-	y.running[id].await(y.t, "is ready")
+	y.running[id].Await(y.t, "is ready")
 }
 
 func (y *changingCluster) stop(id string) {
 	y.t.Helper()
-	if err := y.running[id].command.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := y.running[id].Command.Process.Signal(syscall.SIGTERM); err != nil {
 		y.t.Fatal(err)
 	}
-	if code := y.running[id].wait(); code != cli.ExitOK {
-		y.t.Errorf("%s has ended with status %d: %s", id, code, y.running[id].stderr)
+	if code := y.running[id].Wait(); code != cli.ExitOK {
+		y.t.Errorf("%s has ended with status %d: %s", id, code, y.running[id].Stderr)
 	}
 }
 
 // kill kills a node permanently.
 func (y *changingCluster) kill(id string) {
 	y.t.Helper()
-	if err := y.running[id].command.Process.Kill(); err != nil {
+	if err := y.running[id].Command.Process.Kill(); err != nil {
 		y.t.Fatal(err)
 	}
-	y.running[id].wait()
+	y.running[id].Wait()
 }
 
 // await polls the members after each write, until all of them satisfy is.
@@ -204,8 +204,8 @@ func (y *changingCluster) join(id string) {
 // awaitRemoved waits for the process of a removed member to exit.
 func (y *changingCluster) awaitRemoved(id string) {
 	y.t.Helper()
-	if code := y.running[id].wait(); code == cli.ExitOK || !strings.Contains(y.running[id].stderr.String(), "is no longer a member") {
-		y.t.Errorf("%s was removed and has ended with status %d: %s", id, code, y.running[id].stderr)
+	if code := y.running[id].Wait(); code == cli.ExitOK || !strings.Contains(y.running[id].Stderr.String(), "is no longer a member") {
+		y.t.Errorf("%s was removed and has ended with status %d: %s", id, code, y.running[id].Stderr)
 	}
 }
 

@@ -19,13 +19,13 @@ func TestMirrorProcessServesTheCommands(t *testing.T) {
 	dir := t.TempDir()
 	path := func(name string) string { return filepath.Join(dir, name) }
 	clitest.MustRun(t, "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--mirror", "web", "--client", "ops")
-	memberArgs := single(t, t.TempDir())
+	memberArgs := clitest.SingleNode(t, t.TempDir())
 	mirrorArgs := []string{"run", "--mirror", "--id", "m", "--http", "127.0.0.1:0",
 		"--join", strings.TrimPrefix(memberArgs[slices.Index(memberArgs, "--peers")+1], "a=")}
-	member := startProgram(t, append(memberArgs, "--certs", path("member-a"))...)
-	mirror := startProgram(t, append(mirrorArgs, "--certs", path("mirror-web"))...)
-	memberURL := member.await(t, `^member a is ready: (\S+) `)[0]
-	mirrorURL := mirror.await(t, `^mirror m is ready: (https://\S+) \(cluster gstate of 1 member, leader a,`)[0]
+	member := clitest.Start(t, append(memberArgs, "--certs", path("member-a"))...)
+	mirror := clitest.Start(t, append(mirrorArgs, "--certs", path("mirror-web"))...)
+	memberURL := member.Await(t, `^member a is ready: (\S+) `)[0]
+	mirrorURL := mirror.Await(t, `^mirror m is ready: (https://\S+) \(cluster gstate of 1 member, leader a,`)[0]
 
 	expect := func(url, command string, code int, pattern string) {
 		t.Helper()
@@ -50,15 +50,15 @@ func TestMirrorProcessServesTheCommands(t *testing.T) {
 		return clitest.Run(t.Context(), "", slices.Concat(args, more)...)
 	}
 	start(mirrorArgs, "--certs", path("client-ops")).Check(t, cli.ExitError, "", "not for a mirror; set --certs to a mirror directory")
-	start(single(t, t.TempDir()), "--certs", path("mirror-web")).Check(t, cli.ExitError, "", "not for a member")
+	start(clitest.SingleNode(t, t.TempDir()), "--certs", path("mirror-web")).Check(t, cli.ExitError, "", "not for a member")
 	start(mirrorArgs, "--certs", path("mirror-web"), "--cluster", "other", "--log-level", "off").Check(t, cli.ExitError, "", "use the same --cluster as the members")
 
-	_ = member.command.Process.Kill()
-	member.wait()
+	_ = member.Command.Process.Kill()
+	member.Wait()
 	expect(mirrorURL, "get n --read local", cli.ExitOK, `^1\n`)
-	_ = mirror.command.Process.Signal(os.Interrupt)
-	if code := mirror.wait(); code != cli.ExitOK {
-		t.Errorf("exit status %d, stderr: %s", code, mirror.stderr)
+	_ = mirror.Command.Process.Signal(os.Interrupt)
+	if code := mirror.Wait(); code != cli.ExitOK {
+		t.Errorf("exit status %d, stderr: %s", code, mirror.Stderr)
 	}
 }
 

@@ -33,8 +33,8 @@ func awkwardPath(random *rand.Rand) (path tree.Path) {
 }
 
 func TestPrintedPathsAndRevisionsCanBePastedBack(t *testing.T) {
-	node, dir := openLockNode(t), t.TempDir()
-	t.Setenv("GSTATE_ADDR", node.url)
+	node, dir := clitest.OpenNode(t), t.TempDir()
+	t.Setenv("GSTATE_ADDR", node.URL)
 	// printed returns the first group of pattern in a command's output.
 	printed := func(pattern string, args ...string) string {
 		t.Helper()

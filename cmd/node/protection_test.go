@@ -55,9 +55,9 @@ func TestPageOfAnAllowedOriginCanReadThatANodeIsStarting(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A mirror keeps starting until it finds a member.
-	node := startProgramFor(t, time.Minute, "run", "--mirror", "--join", free[1], "--mirror-token", "a token that only this test uses", "--http", free[0], "--cors-origin", origin)
-	defer node.wait()
-	defer node.command.Process.Kill()
+	node := clitest.StartFor(t, time.Minute, "run", "--mirror", "--join", free[1], "--mirror-token", "a token that only this test uses", "--http", free[0], "--cors-origin", origin)
+	defer node.Wait()
+	defer node.Command.Process.Kill()
 	for _, test := range []struct {
 		method, path, origin, allowed string
 		status                        int

@@ -22,6 +22,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/couch"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
@@ -218,13 +219,13 @@ func startNginx(t *testing.T, upstream, settings string) string {
 // proxied is a node whose HTTP API and CouchDB database are behind a proxy or middleware.
 type proxied struct {
 	t             *testing.T
-	node          *lockNode
+	node          *clitest.Node
 	api, database string
 }
 
 func openProxied(t *testing.T, front func(http.Handler) string) proxied {
-	node := openLockNode(t)
-	return proxied{t, node, front(node.handler), front(couch.Handler(node.Node, couch.Config{})) + "/gstate"}
+	node := clitest.OpenNode(t)
+	return proxied{t, node, front(node.Handler), front(couch.Handler(node.Node, couch.Config{})) + "/gstate"}
 }
 
 // arguments adds the proxy's address, before any "--".
@@ -341,7 +342,7 @@ func (p proxied) checkCommands() {
 // checkEdit runs edit in its own process, because the editor is set in the environment.
 func (p proxied) checkEdit() {
 	edit := exec.CommandContext(clitest.Context(p.t), os.Args[0], p.arguments([]string{"edit", "users.anna.age"})...)
-	edit.Env = append(os.Environ(), asProgram+"=1", "VISUAL=echo 43 >")
+	edit.Env = append(os.Environ(), clitest.AsProgram+"=1", "VISUAL=echo 43 >")
 	if output, err := edit.CombinedOutput(); err != nil {
 		p.t.Errorf("edit: %v: %s", err, output)
 	}
@@ -402,11 +403,28 @@ func (p proxied) checkStreams() {
 
 // checkWaitingLock checks that a lock is acquired after its holder releases it.
 func (p proxied) checkWaitingLock() {
-	p.node.mutex(p.t)
-	holder, done := p.node.last(), make(chan clitest.Result, 1)
-	go func() { done <- p.run("", "lock", lockText, "--ttl=3s", "--", os.Args[0], "-test.run=^$") }()
-	p.node.awaitQueueLength(p.t, 2)
-	p.apply(cluster.Remove(holder))
+	ctx, path := clitest.Context(p.t), tree.Path{"locks", "report"}
+	mutex, err := recipe.NewMutex(p.node.Node, path, 0)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	held, err := mutex.Lock(ctx)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	done := make(chan clitest.Result, 1)
+	go func() { done <- p.run("", "lock", path.String(), "--ttl=3s", "--", os.Args[0], "-test.run=^$") }()
+	for _, err := range p.node.Watch(ctx, tree.Subtree(path)) {
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		if entries, _ := p.node.Tree().Get(path); entries.Len() == 2 {
+			break
+		}
+	}
+	if err := held.Unlock(ctx); err != nil {
+		p.t.Fatal(err)
+	}
 	if got := <-done; got.Code != cli.ExitOK {
 		p.t.Errorf("a lock that waits: %+v", got)
 	}

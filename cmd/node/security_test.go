@@ -23,8 +23,8 @@ func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
 	sum := clitest.Run(t.Context(), "", "token", secret)
 	rules := clitest.File(t, "policy.json", `{"ops": {"certificate": "ops", "may": {"": "admin"}}, "billing": {"token": "`+strings.TrimSpace(sum.Stdout)+`", "may": {"invoices": "write"}}}`)
 	t.Setenv("GSTATE_JOIN_TOKEN", "open-sesame")
-	node := startProgram(t, append(single(t, t.TempDir()), "--certs", filepath.Join(dir, "member-a"), "--policy", rules, "--log-level", "trace")...)
-	url := node.await(t, `ready: (https://\S+) `)[0]
+	node := clitest.Start(t, append(clitest.SingleNode(t, t.TempDir()), "--certs", filepath.Join(dir, "member-a"), "--policy", rules, "--log-level", "trace")...)
+	url := node.Await(t, `ready: (https://\S+) `)[0]
 
 	ops := []string{"--addr", url, "--certs", filepath.Join(dir, "client-ops")}
 	authority, err := os.ReadFile(filepath.Join(dir, "client-ops", "ca.crt"))
@@ -43,15 +43,15 @@ func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
 	t.Setenv("GSTATE_TOKEN", "wrong")
 	call(ops, "get", "invoices").Check(t, cli.ExitForbidden, "", "; authenticate with --certs")
 
-	_ = node.command.Process.Signal(os.Interrupt)
-	if code := node.wait(); code != cli.ExitOK {
+	_ = node.Command.Process.Signal(os.Interrupt)
+	if code := node.Wait(); code != cli.ExitOK {
 		t.Errorf("exit status %d", code)
 	}
 	token, err := cli.ReadToken(secret)
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := node.stderr.String()
+	log := node.Stderr.String()
 	if strings.Contains(log, "[WARN]  node.http") {
 		t.Errorf("unauthenticated clients can fill the log: %s", log)
 	}
@@ -77,7 +77,7 @@ func TestInsecureNodeIsLoopbackOnly(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			got := clitest.Run(t.Context(), "", append(single(t, t.TempDir()), strings.Fields(test.flags)...)...)
+			got := clitest.Run(t.Context(), "", append(clitest.SingleNode(t, t.TempDir()), strings.Fields(test.flags)...)...)
 			if got.Code == cli.ExitOK || !strings.Contains(got.Stderr, test.stderr) {
 				t.Errorf("status %d, stderr %s", got.Code, got.Stderr)
 			}

@@ -1,5 +1,5 @@
-// Package clitest runs the program in a test process, against fake or real nodes. With -short, a test
-// that starts a node is skipped, because the node runs in real time.
+// Package clitest runs the program in the test process or in a child process, against fake or real nodes.
+// With -short, a test that starts a node is skipped, because the node runs in real time.
 package clitest
 
 import (
@@ -100,8 +100,8 @@ func Fields(table string) []string {
 	return rows
 }
 
-// ClearEnvironment unsets the variables that configure the program. Call it from TestMain.
-func ClearEnvironment() {
+// clearEnvironment unsets the variables that configure the program.
+func clearEnvironment() {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, cli.EnvironmentPrefix) {
 			os.Unsetenv(name)

@@ -24,7 +24,7 @@ type Node struct {
 // OpenNode opens a node that is ready, and closes it at the end of the test.
 func OpenNode(t *testing.T, changes ...func(*cluster.Config)) *Node {
 	t.Helper()
-	skipIfShort(t)
+	SkipIfShort(t)
 	cfg := cluster.Config{
 		ID: "a", Dir: t.TempDir(), Network: memnet.New().Host("a"),
 		Peers:            []cluster.Peer{{ID: "a", Address: "a:7000"}},
@@ -52,14 +52,14 @@ func OpenNode(t *testing.T, changes ...func(*cluster.Config)) *Node {
 
 // serve runs an HTTP server until the end of the test, and returns its URL.
 func serve(t *testing.T, handle http.HandlerFunc) string {
-	skipIfShort(t)
+	SkipIfShort(t)
 	server := httptest.NewServer(handle)
 	t.Cleanup(server.Close)
 	return server.URL
 }
 
-// skipIfShort keeps the tests that run in real time out of the repetitions of their package.
-func skipIfShort(t *testing.T) {
+// SkipIfShort keeps the tests that run in real time out of the repetitions of their package.
+func SkipIfShort(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs in real time")
 	}

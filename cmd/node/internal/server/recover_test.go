@@ -1,4 +1,4 @@
-package main
+package server_test
 
 import (
 	"os"
@@ -15,6 +15,7 @@ import (
 )
 
 func TestRecoverReportsWhatItWouldDoAndDoesIt(t *testing.T) {
+	clitest.SkipIfShort(t)
 	for _, storage := range []string{"bolt", "wal"} {
 		t.Run(storage, func(t *testing.T) { recoverFrom(t, storage) })
 	}

@@ -1,4 +1,4 @@
-package main
+package lock_test
 
 import (
 	"context"
@@ -85,7 +85,7 @@ func TestCommandWritesUnderItsLock(t *testing.T) {
 	if revision, err := strconv.ParseUint(token, 10, 64); err != nil || revision == 0 {
 		t.Errorf("GSTATE_LOCK_TOKEN=%s", token)
 	}
-	t.Setenv(asProgram, "1") // for the command, which is this program
+	t.Setenv(clitest.AsProgram, "1") // for the command, which is this program
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -186,17 +186,17 @@ func TestLockWaitTimeout(t *testing.T) {
 
 func TestLockWaitTimeoutNamesHolder(t *testing.T) {
 	node := openLockNode(t)
-	running := startProgram(t, "lock", lockText, "--addr", node.url, "--", "sh", "-c", "echo running; read x")
-	running.await(t, "running")
+	running := clitest.Start(t, "lock", lockText, "--addr", node.url, "--", "sh", "-c", "echo running; read x")
+	running.Await(t, "running")
 	host, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
 	}
 	runLock(clitest.Context(t), node.url, "--wait", "0", "--", "true").
-		Check(t, lock.ExitNotAcquired, "", fmt.Sprintf("held by %s, process %d: sh;", host, running.command.Process.Pid))
-	running.input.Close()
-	if code := running.wait(); code != 1 { // read fails at EOF
-		t.Errorf("status %d, stderr %s", code, running.stderr)
+		Check(t, lock.ExitNotAcquired, "", fmt.Sprintf("held by %s, process %d: sh;", host, running.Command.Process.Pid))
+	running.Input.Close()
+	if code := running.Wait(); code != 1 { // read fails at EOF
+		t.Errorf("status %d, stderr %s", code, running.Stderr)
 	}
 }
 
@@ -224,5 +224,6 @@ func TestLockWithNonsenseIsAUsageError(t *testing.T) {
 }
 
 func TestLockWithoutACluster(t *testing.T) {
+	clitest.SkipIfShort(t)
 	runLock(clitest.Context(t), clitest.ClosedPortURL(t), "--", "echo", "never").Check(t, cli.ExitUnavailable, "", "lock locks.report: http://")
 }

@@ -1,4 +1,4 @@
-package main
+package lock_test
 
 import (
 	"cmp"
@@ -187,29 +187,29 @@ func TestWaiterRejoinsAfterLosingItsEntry(t *testing.T) {
 func TestRemovedLockEndsItsCommand(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
-	holding := startProgram(t, "lock", lockText, "--ttl", "3s", "--addr", node.url, "--",
+	holding := clitest.Start(t, "lock", lockText, "--ttl", "3s", "--addr", node.url, "--",
 		"sh", "-c", `trap 'echo terminated; exit 0' TERM; echo running; while :; do sleep 0.05; done`)
-	holding.await(t, "running")
+	holding.Await(t, "running")
 	if _, err := node.Remove(clitest.Context(t), node.last()); err != nil {
 		t.Fatal(err)
 	}
-	holding.await(t, "terminated")
-	if code := holding.wait(); code != lock.ExitLockLost || !strings.Contains(holding.stderr.String(),
+	holding.Await(t, "terminated")
+	if code := holding.Wait(); code != lock.ExitLockLost || !strings.Contains(holding.Stderr.String(),
 		"lock locks.report was lost while COMMAND ran: its queue entry is gone") {
-		t.Errorf("status %d, stderr %s", code, holding.stderr)
+		t.Errorf("status %d, stderr %s", code, holding.Stderr)
 	}
 }
 
 func TestReleaseDetectsRemovedEntry(t *testing.T) {
 	node := openLockNode(t)
-	holding := startProgram(t, "lock", lockText, "--addr", node.url, "--", "sh", "-c", "echo running; read x; exit 0")
-	holding.await(t, "running")
+	holding := clitest.Start(t, "lock", lockText, "--addr", node.url, "--", "sh", "-c", "echo running; read x; exit 0")
+	holding.Await(t, "running")
 	if _, err := node.Remove(clitest.Context(t), node.last()); err != nil {
 		t.Fatal(err)
 	}
-	io.WriteString(holding.input.(io.Writer), "\n")
-	if code := holding.wait(); code != lock.ExitLockLost || !strings.Contains(holding.stderr.String(), "its queue entry is gone") {
-		t.Errorf("status %d, stderr %s", code, holding.stderr)
+	io.WriteString(holding.Input, "\n")
+	if code := holding.Wait(); code != lock.ExitLockLost || !strings.Contains(holding.Stderr.String(), "its queue entry is gone") {
+		t.Errorf("status %d, stderr %s", code, holding.Stderr)
 	}
 }
 
@@ -225,17 +225,17 @@ func TestHolderFailsOver(t *testing.T) {
 			refreshed <- struct{}{}
 		}
 	})
-	holding := startProgram(t, "lock", lockText, "--ttl", "3s", "--addr", first.URL+","+second.URL, "--",
+	holding := clitest.Start(t, "lock", lockText, "--ttl", "3s", "--addr", first.URL+","+second.URL, "--",
 		"sh", "-c", "echo running; read x; echo ended")
-	holding.await(t, "running")
+	holding.Await(t, "running")
 	first.shutdown()
 	for range recipe.RefreshesPerTTL + 1 { // longer than the initial lease
 		arrives(t, refreshed)
 	}
-	io.WriteString(holding.input.(io.Writer), "\n")
-	holding.await(t, "ended")
-	if code := holding.wait(); code != cli.ExitOK || holding.stderr.String() != "" {
-		t.Errorf("status %d, stderr %s", code, holding.stderr)
+	io.WriteString(holding.Input, "\n")
+	holding.Await(t, "ended")
+	if code := holding.Wait(); code != cli.ExitOK || holding.Stderr.String() != "" {
+		t.Errorf("status %d, stderr %s", code, holding.Stderr)
 	}
 	node.checkFree(t)
 }

@@ -1,4 +1,4 @@
-package main
+package server_test
 
 import (
 	"io/fs"
@@ -38,12 +38,12 @@ func TestRootLeavesAnotherUsersDataAlone(t *testing.T) {
 		}
 	}
 	dir := filepath.Join(t.TempDir(), "data")
-	run := single(t, dir)
+	run := clitest.SingleNode(t, dir)
 	start := func() {
-		node := startProgram(t, append(run, "--until-input-ends")...)
-		node.await(t, readyLine)
-		node.input.Close()
-		node.wait()
+		node := clitest.Start(t, append(run, "--until-input-ends")...)
+		node.Await(t, clitest.ReadyLine)
+		node.Input.Close()
+		node.Wait()
 	}
 	start()
 	rejects := func(args ...string) {

@@ -1,4 +1,4 @@
-package main
+package lock_test
 
 import (
 	"net/http"

@@ -1,10 +1,9 @@
-package main
+package demo_test
 
 import (
 	"context"
 	"errors"
 	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 )
 
 func TestDemoPassesWithRealProcesses(t *testing.T) {
+	clitest.SkipIfShort(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "demo")
 	program, err := os.Executable()
@@ -25,7 +25,7 @@ func TestDemoPassesWithRealProcesses(t *testing.T) {
 	var stdout, stderr strings.Builder
 	demo := exec.CommandContext(t.Context(), program, "demo", "--for", "3s", "--data", dir)
 	demo.Args[0] = "node"
-	demo.Env = append(os.Environ(), asProgram+"=1", "GSTATE_LOG_LEVEL=nonsense that must not reach the members")
+	demo.Env = append(os.Environ(), clitest.AsProgram+"=1", "GSTATE_LOG_LEVEL=nonsense that must not reach the members")
 	demo.Stdout, demo.Stderr = &stdout, &stderr
 	if err := demo.Run(); demo.ProcessState == nil {
 		t.Fatal(err)
@@ -64,36 +64,19 @@ func TestDemoPassesWithRealProcesses(t *testing.T) {
 
 // startDemo starts the demo as a process with TMPDIR set to dir, and waits for its cluster to
 // bootstrap. It returns one stream per node, which ends when that node exits.
-func startDemo(t *testing.T, dir string) (demo *running, streams []io.Reader) {
+func startDemo(t *testing.T, dir string) (demo *clitest.Process, streams []io.Reader) {
 	t.Helper()
 	t.Setenv("TMPDIR", dir)
-	demo = startProgram(t, "demo")
+	demo = clitest.Start(t, "demo")
 	var members []string
 	for range 3 {
-		members = append(members, demo.await(t, `node .: (http://.*)$`)[0])
+		members = append(members, demo.Await(t, `node .: (http://.*)$`)[0])
 	}
-	demo.await(t, `the cluster was ready`)
+	demo.Await(t, `the cluster was ready`)
 	for _, url := range members {
-		streams = append(streams, openStream(t, url))
+		streams = append(streams, clitest.OpenStream(t, url))
 	}
 	return demo, streams
-}
-
-// openStream opens a watch on the root of a node's tree.
-func openStream(t *testing.T, url string) io.Reader {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
-	t.Cleanup(cancel)
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/v1/watch?path=", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { response.Body.Close() })
-	return response.Body
 }
 
 // checkGone checks that the processes behind the streams exit and, if inOrder is set, that they
@@ -112,18 +95,18 @@ func checkGone(t *testing.T, streams []io.Reader, inOrder bool) {
 
 func TestKilledDemoLeavesNoProcessBehind(t *testing.T) {
 	demo, streams := startDemo(t, t.TempDir())
-	demo.command.Process.Kill()
+	demo.Command.Process.Kill()
 	checkGone(t, streams, false)
-	demo.wait()
+	demo.Wait()
 }
 
 func TestInterruptedDemoLeavesNothingBehind(t *testing.T) {
 	dir := t.TempDir()
 	demo, streams := startDemo(t, dir)
-	demo.command.Process.Signal(os.Interrupt)
+	demo.Command.Process.Signal(os.Interrupt)
 	checkGone(t, streams, true)
-	if code := demo.wait(); code != cli.ExitError || !strings.Contains(demo.stderr.String(), "the demo was interrupted") {
-		t.Errorf("exit status %d, stderr %q", code, demo.stderr)
+	if code := demo.Wait(); code != cli.ExitError || !strings.Contains(demo.Stderr.String(), "the demo was interrupted") {
+		t.Errorf("exit status %d, stderr %q", code, demo.Stderr)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("the demo left %v, error %v", left, err)
@@ -133,13 +116,13 @@ func TestInterruptedDemoLeavesNothingBehind(t *testing.T) {
 func TestDemoThatNobodyReadsLeavesNothingBehind(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
-	demo := startProgram(t, "demo")
-	demo.await(t, `Three nodes bootstrap a cluster`)
-	if err := demo.stdout.Close(); err != nil {
+	demo := clitest.Start(t, "demo")
+	demo.Await(t, `Three nodes bootstrap a cluster`)
+	if err := demo.Stdout.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if code := demo.wait(); code != cli.ExitError || !strings.Contains(demo.stderr.String(), "the demo was interrupted") {
-		t.Errorf("exit status %d, stderr %q", code, demo.stderr)
+	if code := demo.Wait(); code != cli.ExitError || !strings.Contains(demo.Stderr.String(), "the demo was interrupted") {
+		t.Errorf("exit status %d, stderr %q", code, demo.Stderr)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("the demo left %v, error %v", left, err)
@@ -147,7 +130,8 @@ func TestDemoThatNobodyReadsLeavesNothingBehind(t *testing.T) {
 }
 
 func TestDemoThatFailsNamesItsLogs(t *testing.T) {
-	t.Setenv(asProgram, "broken") // inherited by the nodes
+	clitest.SkipIfShort(t)
+	t.Setenv(clitest.AsProgram, "broken") // inherited by the nodes
 	dir := filepath.Join(t.TempDir(), "demo")
 	got := clitest.Run(t.Context(), "", "demo", "--data", dir)
 	if got.Code != cli.ExitError || !strings.Contains(got.Stderr, "node a: the process exited; see the logs in "+dir) {

@@ -1,4 +1,4 @@
-package main
+package lock_test
 
 import (
 	"io"
@@ -58,10 +58,10 @@ func TestWholeProcessTreeStops(t *testing.T) {
 			t.Parallel()
 			node, pipe := openLockNode(t), makePipe(t)
 			command := exec.CommandContext(clitest.Context(t), "/proc/self/exe", "lock", lockText, "--ttl", test.ttl, "--addr", node.url, "--", "sh", "-c", workersScript, "sh", pipe)
-			command.Env = append(os.Environ(), asProgram+"=1")
+			command.Env = append(os.Environ(), clitest.AsProgram+"=1")
 			command.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: test.terminal}
 			if test.terminal {
-				command.Stdin = openTerminal(t).program
+				command.Stdin = clitest.OpenTerminal(t).Program
 			} else if _, err := command.StdinPipe(); err != nil {
 				t.Fatal(err)
 			}
@@ -94,7 +94,7 @@ func TestCommandInheritsDescriptorsAndArguments(t *testing.T) {
 	defer file.Close()
 	const argument = "not UTF-8: \xff"
 	command := exec.CommandContext(clitest.Context(t), "/proc/self/exe", "lock", lockText, "--addr", node.url, "--", "sh", "-c", `printf %s "$0" >&3`, argument)
-	command.Env, command.ExtraFiles = append(os.Environ(), asProgram+"=1"), []*os.File{file}
+	command.Env, command.ExtraFiles = append(os.Environ(), clitest.AsProgram+"=1"), []*os.File{file}
 	if output, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}

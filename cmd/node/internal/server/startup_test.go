@@ -1,4 +1,4 @@
-package main
+package server_test
 
 import (
 	"net"
@@ -23,7 +23,7 @@ func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := startProgram(t, "run", "--id", "d", "--data", t.TempDir(), "--join-token", "secret",
+	node := clitest.Start(t, "run", "--id", "d", "--data", t.TempDir(), "--join-token", "secret",
 		"--join", mute.Addr().String(), "--advertise", addresses[0], "--http", addresses[1])
 	_ = mute.(*net.TCPListener).SetDeadline(time.Now().Add(clitest.Timeout))
 	joining, err := mute.Accept()
@@ -43,10 +43,10 @@ func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
 		}
 	}
 	clitest.Run(t.Context(), "", "get", "x", "--addr", addresses[1], "--timeout", "50ms").Check(t, cli.ExitUnavailable, "", "")
-	if err := node.command.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := node.Command.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if code := node.wait(); code != cli.ExitOK {
-		t.Errorf("exit status %d; stderr: %s", code, node.stderr)
+	if code := node.Wait(); code != cli.ExitOK {
+		t.Errorf("exit status %d; stderr: %s", code, node.Stderr)
 	}
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package lock_test
 
 import (
 	"bufio"
@@ -84,7 +84,7 @@ func TestCommandIsGoneBeforeAnotherCanHaveTheLock(t *testing.T) {
 		}
 		node.handler.ServeHTTP(w, r)
 	})
-	holding := startProgram(t, "lock", lockText, "--ttl", "3s", "--addr", server.URL, "--",
+	holding := clitest.Start(t, "lock", lockText, "--ttl", "3s", "--addr", server.URL, "--",
 		"sh", "-c", `trap '' TERM; exec 3>'`+pipe+`'; sleep 1000 & echo running >&3; while :; do sleep 0.05; done`)
 	lives := openPipe(t, pipe)
 	awaitLine(t, lives)
@@ -93,18 +93,18 @@ func TestCommandIsGoneBeforeAnotherCanHaveTheLock(t *testing.T) {
 	if node.queueLength() != 1 {
 		t.Error("the command has outlived the lock")
 	}
-	if code := holding.wait(); code != lock.ExitLockLost || !strings.Contains(holding.stderr.String(),
+	if code := holding.Wait(); code != lock.ExitLockLost || !strings.Contains(holding.Stderr.String(),
 		"lock locks.report was lost while COMMAND ran: its lease was not refreshed within 2.4s") {
-		t.Errorf("status %d, stderr %s", code, holding.stderr)
+		t.Errorf("status %d, stderr %s", code, holding.Stderr)
 	}
 	node.awaitQueueLength(t, 0)
 }
 
 // signalled runs script under lock, and waits until the script reports that it is running.
-func signalled(t *testing.T, url, script string) (*running, *bufio.Reader) {
+func signalled(t *testing.T, url, script string) (*clitest.Process, *bufio.Reader) {
 	t.Helper()
 	pipe := makePipe(t)
-	holding := startProgram(t, "lock", lockText, "--addr", url, "--", "sh", "-c", "exec 3>'"+pipe+"' 2>/dev/null; "+script)
+	holding := clitest.Start(t, "lock", lockText, "--addr", url, "--", "sh", "-c", "exec 3>'"+pipe+"' 2>/dev/null; "+script)
 	lives := openPipe(t, pipe)
 	if line := awaitLine(t, lives); line != "running" {
 		t.Fatalf("the command has written %q", line)
@@ -134,17 +134,17 @@ func TestSignalsReachTheCommand(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			node := openLockNode(t)
 			holding, lives := signalled(t, node.url, test.script)
-			if err := holding.command.Process.Signal(test.signal); err != nil {
+			if err := holding.Command.Process.Signal(test.signal); err != nil {
 				t.Fatal(err)
 			}
 			if test.said != "" {
 				if line := awaitLine(t, lives); line != test.said {
 					t.Errorf("the command has written %q, want %q", line, test.said)
 				}
-				holding.input.Close()
+				holding.Input.Close()
 			}
-			if code := holding.wait(); code != test.code || holding.stderr.String() != "" {
-				t.Errorf("status %d, want %d; stderr %s", code, test.code, holding.stderr)
+			if code := holding.Wait(); code != test.code || holding.Stderr.String() != "" {
+				t.Errorf("status %d, want %d; stderr %s", code, test.code, holding.Stderr)
 			}
 			node.checkFree(t)
 		})
@@ -155,7 +155,7 @@ func TestSignalsReachTheCommandAgain(t *testing.T) {
 	node := openLockNode(t)
 	holding, lives := signalled(t, node.url, `trap 'echo INT >&3' INT; trap 'exit 6' TERM; echo running >&3; while :; do sleep 0.05; done`)
 	for range 2 {
-		if err := holding.command.Process.Signal(syscall.SIGINT); err != nil {
+		if err := holding.Command.Process.Signal(syscall.SIGINT); err != nil {
 			t.Fatal(err)
 		}
 		if line := awaitLine(t, lives); line != "INT" {
@@ -165,9 +165,9 @@ func TestSignalsReachTheCommandAgain(t *testing.T) {
 	if node.queueLength() != 1 {
 		t.Error("the lock was given back while the command runs")
 	}
-	holding.command.Process.Signal(syscall.SIGTERM)
-	if code := holding.wait(); code != 6 {
-		t.Errorf("status %d, stderr %s", code, holding.stderr)
+	holding.Command.Process.Signal(syscall.SIGTERM)
+	if code := holding.Wait(); code != 6 {
+		t.Errorf("status %d, stderr %s", code, holding.Stderr)
 	}
 }
 
@@ -184,18 +184,18 @@ func TestSignalDuringLockRelease(t *testing.T) {
 	})
 	holding, lives := signalled(t, server.URL, `trap 'echo TERM >&3; read x; exit 3' TERM; echo running >&3; while :; do sleep 0.05; done`)
 	terminate := func() {
-		if err := holding.command.Process.Signal(syscall.SIGTERM); err != nil {
+		if err := holding.Command.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Error(err)
 		}
 	}
 	terminate()
 	awaitLine(t, lives)
-	holding.input.Close()
+	holding.Input.Close()
 	arrives(t, removing)
 	terminate()
 	close(again)
-	if code := holding.wait(); code != 3 || holding.stderr.String() != "" {
-		t.Errorf("status %d, stderr %s", code, holding.stderr)
+	if code := holding.Wait(); code != 3 || holding.Stderr.String() != "" {
+		t.Errorf("status %d, stderr %s", code, holding.Stderr)
 	}
 	node.checkFree(t)
 }
@@ -205,13 +205,13 @@ func TestWhatTheCommandLeavesBehindEndsWithIt(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
 	holding, lives := signalled(t, node.url, `(trap 'echo TERM >&3; exit' TERM; echo running >&3; sleep 1000 & wait) & read x; exit 0`)
-	holding.input.Close()
+	holding.Input.Close()
 	if line := awaitLine(t, lives); line != "TERM" {
 		t.Errorf("what was left behind has written %q", line)
 	}
 	awaitEnd(t, lives)
-	if code := holding.wait(); code != cli.ExitOK {
-		t.Errorf("status %d, stderr %s", code, holding.stderr)
+	if code := holding.Wait(); code != cli.ExitOK {
+		t.Errorf("status %d, stderr %s", code, holding.Stderr)
 	}
 	node.checkFree(t)
 }
@@ -221,10 +221,10 @@ func TestWhatTheCommandLeavesBehindIsKilledInTheEnd(t *testing.T) {
 	t.Parallel()
 	node := openLockNode(t)
 	holding, lives := signalled(t, node.url, `(trap '' TERM; echo running >&3; exec sleep 1000) & read x; exit 3`)
-	holding.input.Close()
+	holding.Input.Close()
 	awaitEnd(t, lives)
-	if code := holding.wait(); code != 3 {
-		t.Errorf("status %d, stderr %s", code, holding.stderr)
+	if code := holding.Wait(); code != 3 {
+		t.Errorf("status %d, stderr %s", code, holding.Stderr)
 	}
 	node.checkFree(t)
 }
@@ -233,16 +233,16 @@ func TestWhatTheCommandLeavesBehindIsKilledInTheEnd(t *testing.T) {
 func TestPausedHolderEndsItsCommand(t *testing.T) {
 	t.Parallel()
 	node, pipe := openLockNode(t), makePipe(t)
-	holding := startProgram(t, "lock", lockText, "--ttl", "3s", "--addr", node.url, "--",
+	holding := clitest.Start(t, "lock", lockText, "--ttl", "3s", "--addr", node.url, "--",
 		"sh", "-c", "exec 3>'"+pipe+"'; echo running >&3; while :; do sleep 0.05; done")
 	lives := openPipe(t, pipe)
 	awaitLine(t, lives)
-	holding.command.Process.Signal(syscall.SIGSTOP)
+	holding.Command.Process.Signal(syscall.SIGSTOP)
 	runLock(clitest.Context(t), node.url, "--", "echo", "mine").Check(t, cli.ExitOK, "mine\n", "")
-	holding.command.Process.Signal(syscall.SIGCONT)
+	holding.Command.Process.Signal(syscall.SIGCONT)
 	awaitEnd(t, lives)
-	if code := holding.wait(); code != lock.ExitLockLost || !strings.Contains(holding.stderr.String(), "was lost while COMMAND ran") {
-		t.Errorf("status %d, stderr %s", code, holding.stderr)
+	if code := holding.Wait(); code != lock.ExitLockLost || !strings.Contains(holding.Stderr.String(), "was lost while COMMAND ran") {
+		t.Errorf("status %d, stderr %s", code, holding.Stderr)
 	}
 	node.checkFree(t)
 }

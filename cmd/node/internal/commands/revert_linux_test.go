@@ -1,7 +1,6 @@
-package main
+package commands_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"os"
@@ -22,7 +21,7 @@ import (
 
 // limitedNode is a single node in a process whose RLIMIT_DATA is 300 MB.
 type limitedNode struct {
-	*running
+	*clitest.Process
 	url    string
 	client *client.Client
 }
@@ -31,26 +30,18 @@ func startLimitedNode(t *testing.T) *limitedNode {
 	t.Helper()
 	// The test binary may have the race detector, whose mappings exceed the limit.
 	program := filepath.Join(t.TempDir(), "node")
-	if output, err := exec.Command("go", "build", "-race=false", "-o", program, ".").CombinedOutput(); err != nil {
+	if output, err := exec.Command("go", "build", "-race=false", "-o", program, "example.com/gstate/cmd/node").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
-	arguments := append([]string{"-c", `ulimit -d 307200 && exec "$@"`, "sh", program}, single(t, t.TempDir())...)
-	r := &running{command: exec.CommandContext(t.Context(), "/bin/sh", arguments...), stderr: new(sharedText)}
-	r.command.Stderr = r.stderr
-	stdout, err := r.command.StdoutPipe()
-	if err == nil {
-		err = r.command.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	arguments := append([]string{"-c", `ulimit -d 307200 && exec "$@"`, "sh", program}, clitest.SingleNode(t, t.TempDir())...)
+	r := clitest.StartCommand(t, exec.CommandContext(t.Context(), "/bin/sh", arguments...))
 	t.Cleanup(func() {
-		if r.wait(); t.Failed() {
-			t.Logf("the node's log:\n%.4000s", r.stderr)
+		if r.Wait(); t.Failed() {
+			t.Logf("the node's log:\n%.4000s", r.Stderr)
 		}
 	})
-	r.lines = bufio.NewScanner(stdout)
-	n := &limitedNode{running: r, url: r.await(t, readyLine)[0]}
+	n := &limitedNode{Process: r, url: r.Await(t, clitest.ReadyLine)[0]}
+	var err error
 	if n.client, err = client.New(client.Config{Addresses: []string{n.url}, Timeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +82,7 @@ func (n *limitedNode) writeUsers(t *testing.T, word string) (revision uint64) {
 // client's longest wait.
 func (n *limitedNode) measure(t *testing.T, args ...string) string {
 	t.Helper()
-	process := fmt.Sprintf("/proc/%d/", n.command.Process.Pid)
+	process := fmt.Sprintf("/proc/%d/", n.Command.Process.Pid)
 	_ = os.WriteFile(process+"clear_refs", []byte("5"), 0) // otherwise the peak is that since the start
 	ctx, stop := context.WithCancel(t.Context())
 	var writer sync.WaitGroup
@@ -125,6 +116,7 @@ func (n *limitedNode) measure(t *testing.T, args ...string) string {
 }
 
 func TestRevertOfEveryFieldOfAFullNodeStaysWithinItsMemory(t *testing.T) {
+	clitest.SkipIfShort(t)
 	tier.Slow(t)
 	n, backup := startLimitedNode(t), filepath.Join(t.TempDir(), "users.backup")
 	target := strconv.FormatUint(n.writeUsers(t, "good"), 10)

@@ -1,4 +1,4 @@
-package main
+package lock_test
 
 import (
 	"context"
@@ -106,7 +106,7 @@ func (n *lockNode) awaitQueueLength(t *testing.T, want int) {
 	t.Helper()
 	for _, err := range n.Watch(clitest.Context(t), tree.Subtree(lockPath)) {
 		if err != nil {
-			t.Fatalf("%d stand in line, want %d: %v", n.queueLength(), want, err)
+			t.Fatalf("the queue has %d entries, want %d: %v", n.queueLength(), want, err)
 		}
 		if n.queueLength() == want {
 			return
