@@ -91,7 +91,10 @@ type Account struct {
 		sync.Mutex
 		// capacity is fullCapacity, less what an oversized state or the real heap takes from it.
 		capacity int64
-		used     Usage
+		// ceiling is the capacity before the heap is considered.
+		ceiling int64
+		heap    heapWatch
+		used    Usage
 		// jobs lists the jobs that hold memory, keep a tree or can be shed.
 		jobs list.List
 		// queue has the reservations that wait, ordered by the age of their jobs.
@@ -121,7 +124,7 @@ type waiter struct {
 // New returns an account with the given capacity in bytes. states may be nil if Run is not called.
 func New(capacity int64, states *applied.Publisher) *Account {
 	a := &Account{fullCapacity: capacity, states: states, wake: make(chan struct{}, 1)}
-	a.mu.capacity = capacity
+	a.mu.capacity, a.mu.ceiling, a.mu.heap.read = capacity, capacity, readHeap
 	return a
 }
 
@@ -137,7 +140,7 @@ type Stats struct {
 
 // Stats returns the current figures.
 func (a *Account) Stats() Stats {
-	a.mu.Lock()
+	a.lock()
 	defer a.mu.Unlock()
 	return Stats{a.mu.capacity, a.mu.used, len(a.mu.queue), a.mu.rejected, a.mu.shed}
 }
@@ -150,7 +153,7 @@ func (a *Account) watchShare() int64 { return (a.mu.capacity - a.mu.used[Keys]) 
 func (a *Account) bodyShare() int64 { return a.fullCapacity / 8 }
 
 func (a *Account) reserve(ctx context.Context, j *Job, kind Kind, bytes int64) error {
-	a.mu.Lock()
+	a.lock()
 	exempt := j.reserved()+bytes <= SmallJob || kind == Bodies && a.mu.used[Bodies]+bytes <= a.bodyShare()
 	if exempt || (len(a.mu.queue) == 0 || a.mu.overdrawn == j) && a.admit(j, bytes) {
 		a.add(j, kind, bytes)
@@ -168,7 +171,7 @@ func (a *Account) reserve(ctx context.Context, j *Job, kind Kind, bytes int64) e
 		return nil
 	case <-ctx.Done():
 	}
-	a.mu.Lock()
+	a.lock()
 	defer a.mu.Unlock()
 	if at = slices.Index(a.mu.queue, w); at < 0 {
 		return nil // granted meanwhile
@@ -272,7 +275,7 @@ func (j *Job) TryReserve(kind Kind, bytes int64) bool {
 		return true
 	}
 	a := j.account
-	a.mu.Lock()
+	a.lock()
 	defer a.mu.Unlock()
 	if len(a.mu.queue) > 0 || a.load()+bytes > a.mu.capacity {
 		return false
@@ -287,7 +290,7 @@ func (j *Job) Charge(kind Kind, bytes int64) {
 	if j == nil {
 		return
 	}
-	j.account.mu.Lock()
+	j.account.lock()
 	defer j.account.mu.Unlock()
 	j.account.add(j, kind, bytes)
 }
@@ -299,7 +302,7 @@ func (j *Job) Forfeit() {
 		return
 	}
 	a := j.account
-	a.mu.Lock()
+	a.lock()
 	defer a.mu.Unlock()
 	if a.mu.overdrawn == j {
 		a.mu.overdrawn = nil

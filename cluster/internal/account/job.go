@@ -39,7 +39,7 @@ func (j *Job) Held(kind Kind) int64 {
 	if j == nil {
 		return 0
 	}
-	j.account.mu.Lock()
+	j.account.lock()
 	defer j.account.mu.Unlock()
 	return j.held[kind]
 }
@@ -106,7 +106,7 @@ func (j *Job) Release(kind Kind, bytes int64) {
 		return
 	}
 	a := j.account
-	a.mu.Lock()
+	a.lock()
 	defer a.mu.Unlock()
 	a.add(j, kind, -min(bytes, j.held[kind]))
 }
@@ -118,7 +118,7 @@ func (j *Job) Retain(total int64) error {
 		return nil
 	}
 	a := j.account
-	a.mu.Lock()
+	a.lock()
 	defer a.mu.Unlock()
 	more := total - j.held[Watches]
 	if more > 0 && total > SmallJob && a.mu.used[Watches]+more > a.watchShare() {
@@ -136,7 +136,7 @@ func (j *Job) Record(kind Kind, total int64) {
 		return
 	}
 	a := j.account
-	a.mu.Lock()
+	a.lock()
 	defer a.mu.Unlock()
 	if more := total - j.held[kind]; more != 0 {
 		a.add(j, kind, more)
@@ -152,7 +152,7 @@ func (j *Job) Keep(t *tree.Tree) {
 		return
 	}
 	if j.kept.Store(t); t != nil && !j.listed.Load() {
-		j.account.mu.Lock()
+		j.account.lock()
 		defer j.account.mu.Unlock()
 		j.account.list(j)
 	}
@@ -182,7 +182,7 @@ func (j *Job) OnShed(shed func(cause error)) {
 	if j == nil {
 		return
 	}
-	j.account.mu.Lock()
+	j.account.lock()
 	defer j.account.mu.Unlock()
 	j.shed = shed
 	j.account.list(j)
@@ -194,7 +194,7 @@ func (j *Job) End() {
 		return
 	}
 	a := j.account
-	a.mu.Lock()
+	a.lock()
 	defer a.mu.Unlock()
 	if j.ended {
 		return

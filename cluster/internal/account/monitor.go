@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"runtime"
-	"runtime/metrics"
 	"slices"
 	"time"
 	"weak"
@@ -46,7 +44,6 @@ type monitor struct {
 	*Account
 	MonitorOptions
 	oldTrees oldTrees
-	heap     heapWatch
 	// restore holds the memory that a staged backup will need. staged is that backup's size, and
 	// stagedAt is when the size last changed.
 	restore  *Job
@@ -56,14 +53,14 @@ type monitor struct {
 }
 
 // Run measures the old trees, adjusts the capacity and sheds jobs, until ctx is done. It sleeps
-// while nothing changes, unless it watches the heap.
+// while nothing changes, unless a growing heap could make it shed a job.
 func (a *Account) Run(ctx context.Context, opt MonitorOptions) {
-	m := &monitor{Account: a, MonitorOptions: opt, restore: a.Begin(), heap: heapWatch{read: readHeap}}
+	m := &monitor{Account: a, MonitorOptions: opt, restore: a.Begin()}
 	defer m.restore.End()
 	for ctx.Err() == nil {
 		state, changed, _ := a.states.Observe()
 		again := m.check(state)
-		if lifecycle.Sleep(ctx, checkInterval); again || opt.HeapLimit > 0 {
+		if lifecycle.Sleep(ctx, checkInterval); again {
 			continue
 		}
 		select {
@@ -76,19 +73,15 @@ func (a *Account) Run(ctx context.Context, opt MonitorOptions) {
 
 // check runs one round. It reports whether another is needed even if nothing happens.
 func (m *monitor) check(state fsm.State) (again bool) {
+	m.resumeHeapWatch(m.HeapLimit)
 	restoring := m.expectRestore(state)
-	kept := m.keptTrees()
+	kept, sheddable := m.scanJobs()
 	costs, measuring := m.oldTrees.measure(slices.Collect(maps.Keys(kept)), state.Tree)
-	capacity := m.fullCapacity - max(state.Memory()-m.StateLimit, 0)
-	if m.HeapLimit > 0 {
-		stats := m.Stats()
-		capacity = min(capacity, m.HeapLimit-m.heap.unaccounted(stats)-min(stats.Used[Writes], m.writeBuffer))
-	}
 
 	m.mu.Lock()
 	m.mu.used[Keys] = state.KeyMemory()
-	// Some work must always be possible, or a node could not even be backed up or drained.
-	m.mu.capacity = max(capacity, m.fullCapacity/8+m.mu.used[Keys])
+	m.mu.ceiling = m.fullCapacity - max(state.Memory()-m.StateLimit, 0)
+	m.updateCapacity()
 	m.mu.restoring, m.mu.used[OldTrees] = restoring, 0
 	for t, cost := range costs {
 		m.mu.used[OldTrees] += cost
@@ -97,13 +90,14 @@ func (m *monitor) check(state fsm.State) (again bool) {
 	m.released()
 	shed := m.shedJobs(costs)
 	used, capacity, waiting := m.mu.used, m.mu.capacity, len(m.mu.queue) > 0
+	refusing := m.refusedSinceCollection()
 	m.mu.Unlock()
 
 	if shed > 0 && time.Since(m.warnedAt) >= warnInterval {
 		m.warnedAt = time.Now()
 		m.Log.Warn("memory is short; ending requests and watches that clients can repeat", "ended", shed, "used_bytes", used.Total(), "limit", capacity)
 	}
-	return restoring || measuring || waiting || shed > 0 || used[OldTrees] > 0
+	return restoring || measuring || waiting || shed > 0 || used[OldTrees] > 0 || m.HeapLimit > 0 && (sheddable || refusing)
 }
 
 // RestoreGrowth is the most memory that one byte of an ordinary backup becomes.
@@ -124,17 +118,21 @@ func (m *monitor) expectRestore(state fsm.State) bool {
 	return expected
 }
 
-// keptTrees returns the number of jobs that keep each tree.
-func (a *Account) keptTrees() map[*tree.Tree]int {
+// scanJobs returns the number of jobs that keep each tree, and whether a job is worth shedding.
+// With a heap limit, any later use of the account causes another round.
+func (a *Account) scanJobs() (kept map[*tree.Tree]int, sheddable bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	kept := make(map[*tree.Tree]int)
+	a.mu.heap.paused = a.mu.heap.limit > 0
+	kept = make(map[*tree.Tree]int)
 	for e := a.mu.jobs.Front(); e != nil; e = e.Next() {
-		if t := e.Value.(*Job).kept.Load(); t != nil {
+		j := e.Value.(*Job)
+		if t := j.kept.Load(); t != nil {
 			kept[t]++
 		}
+		sheddable = sheddable || j.shed != nil && j.held.Total() > SmallJob
 	}
-	return kept
+	return kept, sheddable
 }
 
 var errShed = fmt.Errorf("%w: this node is short of memory, and has ended the request; retry it", errs.ErrBusy)
@@ -237,36 +235,4 @@ func (o *oldTrees) measure(kept []*tree.Tree, current *tree.Tree) (costs map[*tr
 		o.next = began.Add(10 * time.Since(began))
 	}
 	return costs, pending
-}
-
-// heapWatch corrects the estimates by the real heap, which is known after each garbage collection.
-type heapWatch struct {
-	read func() (live int64, collections uint64)
-	// These are from the last collection.
-	collections uint64
-	at          time.Time
-	bytes       int64
-	refused     uint64
-}
-
-// staleHeap is the age from which a measurement is not trusted to refuse work.
-const staleHeap = 5 * time.Second
-
-// unaccounted returns the part of the live heap that the account does not explain: the state, the
-// caches, the rest of the process, and whatever the estimates have missed.
-func (h *heapWatch) unaccounted(account Stats) int64 {
-	refused := account.Rejected + account.Shed
-	if refused > h.refused && time.Since(h.at) >= staleHeap {
-		runtime.GC() // a node that refuses work allocates too little to start a collection
-	}
-	if live, collections := h.read(); collections != h.collections {
-		h.collections, h.at, h.bytes, h.refused = collections, time.Now(), max(live-account.Used.Total(), 0), refused
-	}
-	return h.bytes
-}
-
-func readHeap() (live int64, collections uint64) {
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}}
-	metrics.Read(samples)
-	return int64(samples[0].Value.Uint64()), samples[1].Value.Uint64()
 }

@@ -22,7 +22,7 @@ func (a *Account) load() int64 { return a.mu.used.Total() - a.buffered() }
 // AdmitWrite charges a queued write if it fits in the buffer, or leaves half of the capacity free for
 // reads. It does not block. Otherwise it fails with ErrBusy.
 func (a *Account) AdmitWrite(bytes int64) error {
-	a.mu.Lock()
+	a.lock()
 	defer a.mu.Unlock()
 	queued := a.mu.used[Writes]
 	if queued+bytes > a.writeBuffer && a.mu.used.Total()+bytes-a.writeBuffer > a.mu.capacity/2 {
@@ -35,7 +35,7 @@ func (a *Account) AdmitWrite(bytes int64) error {
 
 // ChargeWrites adds bytes to the queued writes, whether or not they fit. A negative number releases memory.
 func (a *Account) ChargeWrites(bytes int64) {
-	a.mu.Lock()
+	a.lock()
 	defer a.mu.Unlock()
 	if a.mu.used[Writes] += bytes; bytes < 0 {
 		a.released()
