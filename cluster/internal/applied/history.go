@@ -114,18 +114,35 @@ func (h *history) shouldMerge() bool {
 // merge appends the oldest recent segment to its predecessor, unless that is full.
 func (h *history) merge() {
 	i := h.merged
-	if i == 0 || h.full(h.segments[i-1]) {
+	if i == 0 || h.full(len(h.segments[i-1].Changes), h.segments[i-1].bytes) {
 		h.merged++
 		return
 	}
 	before, old := &h.segments[i-1], h.segments[i]
+	if len(before.Changes)+len(old.Changes) > cap(before.Changes) {
+		before.Changes = slices.Grow(before.Changes, h.pendingMerges())
+	}
 	before.Changes = append(before.Changes, old.Changes...) // safe: readers hold shorter slices
 	before.After, before.bytes = old.After, before.bytes+old.bytes
 	h.segments = slices.Delete(h.segments, i, i+1)
 }
 
-func (h *history) full(s Segment) bool {
-	return len(s.Changes) >= segmentChanges || s.bytes >= h.limit()/segmentShare
+// pendingMerges returns how many of the recent changes the last merged segment will receive. On a
+// busy node that fills the segment, so that it is allocated only once.
+func (h *history) pendingMerges() (changes int) {
+	last, bytes := h.segments[h.merged-1], 0
+	for _, s := range h.segments[h.merged:] {
+		if h.full(len(last.Changes)+changes, last.bytes+bytes) {
+			break
+		}
+		changes, bytes = changes+len(s.Changes), bytes+s.bytes
+	}
+	return changes
+}
+
+// full reports whether a segment of the given size takes no more changes.
+func (h *history) full(changes, bytes int) bool {
+	return changes >= segmentChanges || bytes >= h.limit()/segmentShare
 }
 
 // shrink drops the oldest segments, as long as the remainder still reaches one of the limits. A very large

@@ -213,3 +213,28 @@ func TestHistoryOfLargeBatchesKeepsFewTrees(t *testing.T) {
 		t.Errorf("%d trees are kept, want %d at most", kept, most)
 	}
 }
+
+func TestBusyHistoryAllocatesEachMergedSegmentOnce(t *testing.T) {
+	const batch, segments = 32, 4
+	var h history
+	edit, arrays := tree.New().Edit(), make(map[*fsm.Change]bool)
+	h.add(fsm.State{Tree: edit.Tree()}, 0)
+	for value := int64(0); h.merged <= segments; {
+		for range batch {
+			value++
+			if err := edit.Set(tree.Path{"n"}, tree.IntValue(value)); err != nil {
+				t.Fatal(err)
+			}
+			edit.Commit()
+		}
+		h.add(fsm.State{Tree: edit.Tree(), Changes: make([]fsm.Change, batch)}, batch*changeBytes)
+		for _, s := range h.segments {
+			if len(s.Changes) > batch {
+				arrays[&s.Changes[0]] = true
+			}
+		}
+	}
+	if len(arrays) != segments {
+		t.Errorf("%d merged segments took %d allocations", segments, len(arrays))
+	}
+}
