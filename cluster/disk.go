@@ -22,7 +22,7 @@ func (n *memberPart) watchDisk(ctx context.Context) {
 		if _, low := n.disk.Free(); low {
 			interval = lowDiskCheckInterval
 		}
-		lifecycle.Sleep(ctx, interval)
+		lifecycle.AwaitTick(ctx, interval)
 	}
 }
 

@@ -197,7 +197,7 @@ func (n *memberPart) unready(s Status) error {
 // probeCommits records in n.commits whether the entries in this member's log get committed, until ctx
 // is done. Reads do not show that: they need a quorum's terms, but not its disks.
 func (n *memberPart) probeCommits(ctx context.Context) {
-	for began, last := time.Now(), uint64(0); ctx.Err() == nil; lifecycle.Sleep(ctx, readindex.ProbeInterval) {
+	for began, last := time.Now(), uint64(0); ctx.Err() == nil; lifecycle.AwaitTick(ctx, readindex.ProbeInterval) {
 		if _, lagging := n.reads.Freshness.Age(); lagging || !n.leaders.HasLeader() {
 			began, last = time.Now(), 0 // the member is not ready anyway, and its commit index is outdated
 		}

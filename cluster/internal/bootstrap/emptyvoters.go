@@ -15,7 +15,7 @@ import (
 
 // WatchEmpty finds the voters that lack the cluster's log while there is no leader, until ctx is done.
 func (s *Starter) WatchEmpty(ctx context.Context) {
-	for lifecycle.Sleep(ctx, s.ElectionTimeout) {
+	for lifecycle.Sleep(ctx, s.ElectionTimeout); ctx.Err() == nil; lifecycle.AwaitTick(ctx, s.ElectionTimeout) {
 		var found error
 		if !s.Leaders.HasLeader() {
 			found = s.explainEmpty(ctx)

@@ -222,11 +222,9 @@ func (s *Session) fetch(ctx context.Context, revision uint64, memory *Reservatio
 
 // Survey keeps asking the other members for their oldest revisions, for Oldest, until ctx is done.
 func (r *Reader) Survey(ctx context.Context) {
-	ticker := time.NewTicker(tickInterval)
-	defer ticker.Stop()
 	for {
 		select {
-		case <-ticker.C:
+		case <-time.After(lifecycle.UntilTick(tickInterval)):
 		case <-r.Store.gaps:
 		case <-ctx.Done():
 			return
@@ -262,7 +260,7 @@ func (r *Reader) Repair(ctx context.Context) {
 		if r.fillGap(ctx) {
 			lifecycle.Sleep(ctx, repairPause)
 		} else {
-			lifecycle.Sleep(ctx, tickInterval)
+			lifecycle.AwaitTick(ctx, tickInterval)
 		}
 	}
 }

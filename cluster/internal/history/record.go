@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/shares"
 )
@@ -137,8 +138,8 @@ func (q *queue) take() []batch {
 // Run records the queued changes and applies the limits, until ctx is done. It must not start
 // before the node has loaded its snapshot.
 func (s *Store) Run(ctx context.Context) {
-	ticker := time.NewTicker(tickInterval)
-	defer ticker.Stop()
+	tick := time.NewTimer(lifecycle.UntilTick(tickInterval))
+	defer tick.Stop()
 	for periodic := true; ; {
 		s.mu.Lock()
 		if s.flush(); periodic || s.mu.bytes > s.opt.Bytes {
@@ -148,7 +149,8 @@ func (s *Store) Run(ctx context.Context) {
 		select {
 		case <-s.queue.wake:
 			periodic = false
-		case <-ticker.C:
+		case <-tick.C:
+			tick.Reset(lifecycle.UntilTick(tickInterval))
 			periodic = true
 		case <-ctx.Done():
 			return

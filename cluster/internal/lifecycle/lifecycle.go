@@ -171,6 +171,19 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
+// UntilTick returns the time from now to the next multiple of interval on the wall clock. The result
+// is positive and at most interval, however that clock is set. Periodic checks wait for it so that
+// they run together: waking an idle process costs more than any of them.
+func UntilTick(interval time.Duration) time.Duration {
+	now := time.Now()
+	return interval - now.Sub(now.Truncate(interval))
+}
+
+// AwaitTick sleeps for [UntilTick]. It returns false if ctx is done.
+func AwaitTick(ctx context.Context, interval time.Duration) bool {
+	return Sleep(ctx, UntilTick(interval))
+}
+
 // Merge returns a context that is also canceled when other is, with the cause of other.
 func Merge(ctx, other context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -59,7 +59,8 @@ func NewSnapshotter(opt SnapshotterOptions) *Snapshotter {
 	return &Snapshotter{SnapshotterOptions: opt, at: time.Now(), trailing: opt.Raft.ReloadableConfig().TrailingLogs}
 }
 
-// Run checks the thresholds until ctx is done.
+// Run checks the thresholds until ctx is done. It has its own ticker, because with
+// lifecycle.AwaitTick all members would take their snapshots at the same moment.
 func (s *Snapshotter) Run(ctx context.Context) {
 	ticker := time.NewTicker(SnapshotCheck)
 	defer ticker.Stop()

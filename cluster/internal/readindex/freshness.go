@@ -78,8 +78,11 @@ func (r *Reader) Probe(ctx context.Context) error {
 
 // Run probes until ctx is done.
 func (r *Reader) Run(ctx context.Context) {
-	for began := time.Now(); r.Probe(ctx) == nil && ctx.Err() == nil; began = time.Now() {
-		lifecycle.Sleep(ctx, max(ProbeInterval-time.Since(began), time.Millisecond))
+	for {
+		next := time.Now().Add(lifecycle.UntilTick(ProbeInterval))
+		if r.Probe(ctx) != nil || !lifecycle.Sleep(ctx, max(time.Until(next), time.Millisecond)) {
+			return
+		}
 	}
 }
 

@@ -50,7 +50,7 @@ type health struct {
 func (m *Manager) RunAutopilot(ctx context.Context) {
 	m.Leaders.WhileLeading(ctx, func(ctx context.Context) {
 		var members []health
-		for ; ctx.Err() == nil; lifecycle.Sleep(ctx, healthPollInterval) {
+		for ; ctx.Err() == nil; lifecycle.AwaitTick(ctx, healthPollInterval) {
 			members = m.pollHealth(ctx, members)
 			m.adjustVoters(ctx, members)
 		}

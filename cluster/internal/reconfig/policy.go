@@ -43,7 +43,7 @@ const forcedTimeouts = 4
 // leadership need not be established, because that too may be waiting for a disk.
 func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
 	past, warned := handovers{least: leastPauseTimeouts * m.ElectionTimeout}, time.Time{}
-	for lifecycle.Sleep(ctx, m.ElectionTimeout/policyChecks) {
+	for lifecycle.AwaitTick(ctx, m.ElectionTimeout/policyChecks) {
 		if leader, _, changed := m.Leaders.Current(); leader != m.Self {
 			select {
 			case <-changed:
