@@ -79,6 +79,11 @@ func withAction(ctx context.Context, key actionKey, name string, arguments map[s
 	return context.WithValue(ctx, key, &pendingAction{Action: audit.NewAction(name, arguments)})
 }
 
+// hasActions reports whether withAction has added an action to ctx.
+func hasActions(ctx context.Context) bool {
+	return ctx.Value(ownAction) != nil || ctx.Value(callerAction) != nil
+}
+
 // submitAudited sends a command with the pending actions of ctx.
 func (n *Node) submitAudited(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
 	var pending []*pendingAction

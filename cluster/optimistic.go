@@ -66,7 +66,7 @@ func (n *Node) attempt(ctx context.Context, base *tree.Tree, run func(tx *Tx) er
 // conflict it returns a newer tree to retry on.
 func (n *Node) submitTransaction(ctx context.Context, tx *Tx) (Result, *tree.Tree, error) {
 	command := fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops}
-	answer, err := n.send(ctx, command, tx.declared)
+	answer, err := n.send(ctx, &command, tx.declared)
 	if err != nil {
 		return Result{}, nil, &Error{Operation: "transaction", Err: err}
 	}

@@ -11,6 +11,10 @@ import (
 	"example.com/gstate/tree"
 )
 
+// A writer waits for its commit with every frame from Node.Decide to the outbox on its stack. With
+// many writers, those frames leave the CPU's cache, and the garbage collector scans them all. Rare
+// cases therefore have their own functions, which keeps their variables out of a plain write's frames.
+
 // maxDeclareAttempts bounds how often a write is sent while other writes keep replacing the item at a path
 // that it declares.
 const maxDeclareAttempts = 16
@@ -19,11 +23,16 @@ const maxDeclareAttempts = 16
 // command had been applied unchanged. declared has an element for each fsm.OpDeclare of the command, in order.
 //
 // The error is an *Error if a declaration has failed. Any other is the cause for which there is no response.
-func (n *Node) send(ctx context.Context, command fsm.Transaction, declared []*declaration) (fsm.Answer, error) {
-	n.recordWrite(ctx, &command)
+func (n *Node) send(ctx context.Context, command *fsm.Transaction, declared []*declaration) (fsm.Answer, error) {
+	n.recordWrite(ctx, command)
 	if len(declared) == 0 {
 		return n.sendOnce(ctx, command)
 	}
+	return n.sendDeclaring(ctx, *command, declared)
+}
+
+// sendDeclaring is send for a command with declarations.
+func (n *Node) sendDeclaring(ctx context.Context, command fsm.Transaction, declared []*declaration) (fsm.Answer, error) {
 	if err := command.Validate(); err != nil {
 		return fsm.Answer{}, err
 	}
@@ -35,7 +44,7 @@ func (n *Node) send(ctx context.Context, command fsm.Transaction, declared []*de
 		if err != nil {
 			return fsm.Answer{}, err
 		}
-		answer, err := n.sendOnce(ctx, resolved.command)
+		answer, err := n.sendOnce(ctx, &resolved.command)
 		answer = resolved.restorePositions(answer)
 		switch full := answer.Code == fsm.CodeQuota && repeatable; {
 		case err != nil || attempt == maxDeclareAttempts:
@@ -51,9 +60,9 @@ func (n *Node) send(ctx context.Context, command fsm.Transaction, declared []*de
 }
 
 // sendOnce is send for a command whose declarations are resolved.
-func (n *Node) sendOnce(ctx context.Context, command fsm.Transaction) (fsm.Answer, error) {
-	original := n.skipCleanup(ctx, command)
-	command = n.expandPuts(ctx, original)
+func (n *Node) sendOnce(ctx context.Context, resolved *fsm.Transaction) (fsm.Answer, error) {
+	original := n.skipCleanup(ctx, *resolved)
+	command := n.expandPuts(ctx, original)
 	body, err := fsm.EncodeBody(command)
 	if err != nil {
 		return fsm.Answer{}, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -136,13 +137,29 @@ func (n *Node) Apply(ctx context.Context, ops ...Op) (Result, error) {
 // Decide blocks until the write is applied on this node or ctx is done. See
 // [Node.Apply] for the errors.
 func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, error) {
+	if slices.ContainsFunc(transaction.Then, isOnce) || slices.ContainsFunc(transaction.Else, isOnce) {
+		return n.decidePredicting(ctx, transaction)
+	}
+	command, err := transaction.command()
+	if err != nil {
+		return Result{}, writeError(command.Operations, err)
+	}
+	answer, err := n.send(ctx, &command, transaction.declarations())
+	if err != nil {
+		return Result{}, writeError(command.Operations, err)
+	}
+	return transaction.result(answer, command)
+}
+
+// decidePredicting is Decide for a transaction with [Once]. It repeats the write if a prediction was wrong.
+func (n *Node) decidePredicting(ctx context.Context, transaction Transaction) (Result, error) {
 	known := map[oncePosition]bool{}
-	for attempt := 1; ; attempt++ { // repeats only if a prediction for Once was wrong
+	for attempt := 1; ; attempt++ {
 		command, err := transaction.predictOnce(n.Tree(), known).command()
 		if err != nil {
 			return Result{}, writeError(command.Operations, err)
 		}
-		answer, err := n.send(ctx, command, transaction.declarations())
+		answer, err := n.send(ctx, &command, transaction.declarations())
 		if err != nil {
 			return Result{}, writeError(command.Operations, err)
 		}
@@ -153,11 +170,18 @@ func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, err
 }
 
 // submit sends a command, with the idempotency key of the request that ctx belongs to, if any.
-func (n *Node) submit(ctx context.Context, kind fsm.Kind, body []byte) (_ fsm.Answer, err error) {
-	request := idempotency.FromContext(ctx)
-	if request == nil {
+func (n *Node) submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
+	if request := idempotency.FromContext(ctx); request != nil {
+		return n.submitWithKey(ctx, kind, body, request)
+	}
+	if hasActions(ctx) {
 		return n.submitAudited(ctx, kind, body)
 	}
+	return n.outbox.Submit(ctx, kind, body)
+}
+
+// submitWithKey sends a command with the next idempotency key of request.
+func (n *Node) submitWithKey(ctx context.Context, kind fsm.Kind, body []byte, request *idempotency.Request) (_ fsm.Answer, err error) {
 	if err := n.checkKey(ctx, request); err != nil {
 		return fsm.Answer{}, err
 	}
