@@ -4,6 +4,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -40,7 +41,8 @@ func BenchmarkWritesWithTTL(b *testing.B) {
 }
 
 // BenchmarkWriteBesideLeasedItems reports the most CPU time that three nodes together spend during one write,
-// while 100,000 leased items are removed, and while they are created again.
+// while 100,000 leased items are removed, and while they are created again. That includes concurrent work for
+// which the write does not wait, such as garbage collection and recording the history.
 func BenchmarkWriteBesideLeasedItems(b *testing.B) {
 	node := openReal(b, 3, nil)[0]
 	apply := func(ops ...cluster.Op) {
@@ -57,22 +59,27 @@ func BenchmarkWriteBesideLeasedItems(b *testing.B) {
 			apply(ops...)
 		}
 	}
-	longestDuring := func(work func()) (longest time.Duration) {
+	results := map[string][]float64{}
+	during := func(name string, work func()) {
 		var done atomic.Bool
+		var costs []float64
 		go func() { work(); done.Store(true) }()
-		for i := 0; !done.Load(); i++ {
+		for i := 0; i == 0 || !done.Load(); i++ {
 			before := processorTime(b)
 			apply(cluster.Set(path("other"), i))
-			longest = max(longest, processorTime(b)-before)
+			costs = append(costs, (processorTime(b)-before).Seconds()*1000)
 		}
-		return longest
+		slices.Sort(costs)
+		for unit, i := range map[string]int{"CPU-ms/": len(costs) - 1, "p99-CPU-ms/": len(costs) * 99 / 100} {
+			results[unit+name] = append(results[unit+name], costs[i])
+		}
 	}
 	create()
-	var removing, creating []float64
 	for b.Loop() {
-		removing = append(removing, longestDuring(func() { apply(cluster.Remove(path("sessions"))) }).Seconds())
-		creating = append(creating, longestDuring(create).Seconds())
+		during("removing", func() { apply(cluster.Remove(path("sessions"))) })
+		during("creating", create)
 	}
-	b.ReportMetric(median(removing)*1000, "CPU-ms/removing")
-	b.ReportMetric(median(creating)*1000, "CPU-ms/creating")
+	for unit, values := range results {
+		b.ReportMetric(median(values), unit)
+	}
 }

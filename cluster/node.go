@@ -165,6 +165,9 @@ func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine
 	machine := fsm.NewAt(known, publish)
 	shares := n.cfg.shares()
 	machine.LimitChanges(shares.AppliedChanges)
+	if !n.cfg.NoHistory && !n.cfg.Mirror {
+		machine.DeferTemporary() // to the history store
+	}
 	n.applied = applied.NewPublisher(machine.State(), int(shares.RecentChanges))
 	if n.cfg.Backups.RestoreFrom != nil && !n.cfg.Mirror {
 		n.applied.Withhold()

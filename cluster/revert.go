@@ -140,7 +140,7 @@ func pastLifetimes(ctx context.Context, session *history.Session, note func(hist
 	removed, permanent = make(map[string]tree.Path), make(map[string]bool)
 	// Rebuilding the tree of each change takes seconds after a large mistake, and most changes have nothing to
 	// report. If the search fails, the walk below finds the same error and names the right revision.
-	reports := func(c fsm.Change) bool { return len(c.Leased)+len(c.Temporary)+len(c.Recipes) > 0 || c.Time == 0 }
+	reports := func(c fsm.Change) bool { return len(c.Leased)+len(c.AllTemporary())+len(c.Recipes) > 0 || c.Time == 0 }
 	if found, err := session.Any(ctx, after, last, history.Scope{path}, reports); !found && err == nil {
 		return removed, permanent, nil
 	}
@@ -152,7 +152,7 @@ func pastLifetimes(ctx context.Context, session *history.Session, note func(hist
 			permanent[at.String()] = true
 			delete(removed, at.String())
 		}
-		for _, at := range step.Temporary {
+		for _, at := range step.AllTemporary() {
 			key := at.String()
 			if path.HasPrefix(at) {
 				at = path

@@ -126,7 +126,7 @@ func (b *batch) command(data []byte, index uint64) Answer {
 		return b.resolve(command.Header)
 	case KindTick:
 		b.state.Clock = min(b.state.Clock+command.Elapsed, clockMax)
-		b.draft.tick(b.state.Clock)
+		b.draft.tick(b.state.Clock, command.Elapsed)
 		b.sessions.tick(b.state.Clock)
 		return b.answer(Answer{})
 	case KindRaise:

@@ -21,7 +21,8 @@ type Change struct {
 	// or an owner went away.
 	Expelled []Expelled
 	// Temporary lists the removed items that had a lease or an owner with a lease, and the dependents
-	// that were removed with them. It is empty below [StampLevel].
+	// that were removed with them. It is empty below [StampLevel], and may be incomplete after
+	// [Machine.DeferTemporary].
 	Temporary []tree.Path
 	// Leased lists the permanent items that the change has both modified and given a lease or an owner.
 	// It omits items that the change has created, as it does the entry of a lock.
@@ -33,12 +34,26 @@ type Change struct {
 	// undone, but not redone; see [tree.Edit.JournalDiff].
 	Opaque bool
 	Stamp
+	// deferred is nil if Temporary is complete.
+	deferred *deferredPaths
+}
+
+// AllTemporary returns c.Temporary together with the paths that [Machine.DeferTemporary] has left out. The first
+// call takes time proportional to their number. It is safe for concurrent use.
+func (c Change) AllTemporary() []tree.Path {
+	if c.deferred == nil {
+		return c.Temporary
+	}
+	return c.deferred.list()
 }
 
 // Bytes estimates the memory retained by keeping c together with a tree from before
 // it.
 func (c Change) Bytes() int {
 	bytes := (len(c.Expelled) + len(c.Temporary) + len(c.Leased) + len(c.Recipes)) * expelledBytes
+	if c.deferred != nil {
+		bytes += c.deferred.most * expelledBytes
+	}
 	for _, write := range c.Writes {
 		bytes += write.Bytes()
 	}
@@ -117,13 +132,14 @@ func reasonOf(operations int) Reason {
 // changeEnd records a committed change, with the lengths of the journal and of
 // Draft.expelled at its end.
 type changeEnd struct {
-	revision          uint64
-	reasons           Reasons
-	writes, expelled  int
-	temporary, leased []tree.Path
-	recipes           []Declaration
-	opaque            bool
-	stamp             Stamp
+	revision         uint64
+	reasons          Reasons
+	writes, expelled int
+	temporary        temporaryList
+	leased           []tree.Path
+	recipes          []Declaration
+	opaque           bool
+	stamp            Stamp
 }
 
 // reserve preallocates for the changes of the given number of commands.
@@ -165,7 +181,7 @@ func (d *Draft) keepJournal(limit int64) {
 func (d *Draft) journalOverflowed() bool { return d.edit.JournalBytes() > d.journalLimit }
 
 // noteChange records the change that was just committed.
-func (d *Draft) noteChange(revision uint64, temporary, leased []tree.Path, recipes []Declaration, opaque bool) {
+func (d *Draft) noteChange(revision uint64, temporary temporaryList, leased []tree.Path, recipes []Declaration, opaque bool) {
 	if opaque {
 		d.edit.JournalDiff(*d.whole)
 		*d.whole, d.opaque = d.edit.Mark(), true
@@ -195,7 +211,7 @@ func (d *Draft) listChanges() []Change {
 	changes := make([]Change, 0, len(d.changes))
 	journal, writes, expelled := d.edit.Journal(), 0, 0
 	for _, end := range d.changes {
-		changes = append(changes, Change{end.revision, end.reasons, journal[writes:end.writes], d.expelled[expelled:end.expelled], end.temporary, end.leased, end.recipes, end.opaque, end.stamp})
+		changes = append(changes, Change{end.revision, end.reasons, journal[writes:end.writes], d.expelled[expelled:end.expelled], end.temporary.paths, end.leased, end.recipes, end.opaque, end.stamp, end.temporary.deferred})
 		writes, expelled = end.writes, end.expelled
 	}
 	return changes

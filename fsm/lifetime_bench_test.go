@@ -99,6 +99,7 @@ func BenchmarkLifetimes(b *testing.B) {
 // the longest entry of each kind, which is how long another write can wait.
 func BenchmarkRecreateLeasedItems(b *testing.B) {
 	d, longest := newDriver(b, KnownLevel), map[string]time.Duration{}
+	d.DeferTemporary()
 	apply := func(kind string, log *raft.Log) {
 		start := time.Now()
 		d.Apply(log)
@@ -109,8 +110,8 @@ func BenchmarkRecreateLeasedItems(b *testing.B) {
 			apply("create", d.entry(series(100, func(i int) []Operation {
 				return []Operation{write(OpPut, text(128), "sessions", scatteredKey(first+i)), day()}
 			})...))
-			if first%2000 == 0 {
-				apply("tick", d.tickEntry(50))
+			if d.State().TickBacklog() {
+				apply("tick", d.tickEntry(3))
 			}
 		}
 	}

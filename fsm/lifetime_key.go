@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -134,6 +135,42 @@ func findRecord(records tree.Item, path tree.Path, ordered bool) (key string, re
 		key = hashed
 	}
 	return key, record
+}
+
+// visitRecords visits the records of item, which is at root, and of its descendants, and possibly stale records
+// below root. It reads either the records that may belong to the subtree or its items, whichever is cheaper.
+// A path is valid only during the call of visit.
+func visitRecords(records tree.Item, root tree.Path, item tree.Item, visit func(path tree.Path, record tree.Item)) {
+	keys, _ := rangeOf(root)
+	path := slices.Grow(slices.Clip(root), 4) // a copy
+	if keys.count(records)+hashedRange.count(records) > 2*item.Count() {
+		walk(path, item, func(path tree.Path) {
+			if _, record := findRecord(records, path, true); record.Exists() {
+				visit(path, record)
+			}
+		})
+		return
+	}
+	for _, r := range []keyRange{hashedRange, keys} {
+		for key, record := range r.from(records, "") {
+			if isPlainKey(key) {
+				path = appendKeyPath(path[:0], key)
+			} else {
+				path = decodeLifetime(record).path
+			}
+			if path.HasPrefix(root) {
+				visit(path, record)
+			}
+		}
+	}
+}
+
+// walk visits the paths of item and its descendants. It may write to the spare capacity of path.
+func walk(path tree.Path, item tree.Item, visit func(tree.Path)) {
+	visit(path)
+	for key, child := range item.Children() {
+		walk(append(path, key), child, visit)
+	}
 }
 
 // hasHashed is a faster hashedRange.occupied.

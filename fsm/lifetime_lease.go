@@ -193,6 +193,18 @@ func (s State) NextTick() (wait uint64, ok bool) {
 	return 0, false
 }
 
+// leasesPerTick is the number of new leases that justifies an early tick.
+const leasesPerTick = 256
+
+// TickBacklog reports whether many leases have yet to start, or the lifetimes of a large removed subtree have
+// yet to be freed. Writes wait while a tick does such work, so the leader should then tick every few
+// milliseconds, which keeps each tick short. It is false below feature level 5.
+func (s State) TickBacklog() bool {
+	granted, _ := s.Lives.Get(atNew)
+	_, sweeping := s.Lives.Get(atSweeps)
+	return s.Level >= orderedLevel && (sweeping || granted.Len() >= leasesPerTick)
+}
+
 // LeaseRuns reports whether any lease is counting down.
 func (s State) LeaseRuns() bool {
 	all, _ := s.Lives.Get(tree.Path{indexDue})
@@ -247,8 +259,8 @@ func (l lifetime) remaining(now uint64) (left uint64, ok bool) {
 }
 
 // tick starts and expires leases at the time now and runs the resulting cascades,
-// all in one change.
-func (d *Draft) tick(now uint64) {
+// all in one change. elapsed is the time since the previous tick.
+func (d *Draft) tick(now, elapsed uint64) {
 	d.created, d.reasons = 0, 0
 	d.lifetimes.dropStaged(now)
 	d.lifetimes.expireKeys(now)
@@ -268,7 +280,7 @@ func (d *Draft) tick(now uint64) {
 			d.lifetimes.end(first, ReasonKeeper)
 		}
 	}
-	d.continueSweeps()
+	d.continueSweeps(elapsed)
 	d.cost.phase()
 	d.cascade()
 	d.finishChange()

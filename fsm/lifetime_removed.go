@@ -29,9 +29,9 @@ type removedItems struct {
 	cost int64
 	// subtrees lists the removed items whose descendants are not in keys.
 	subtrees []removedSubtree
-	// widened reports that one of them stands for several removals, because the budget was spent.
-	widened bool
-	// untracked reports that keys and subtrees are incomplete.
+	// widened counts those that stand for several removals, because the budget was spent.
+	widened int
+	// untracked reports that keys is incomplete. It is false from orderedLevel on.
 	untracked bool
 	// temporary lists the temporary items among keys. If that is incomplete, records has all lifetime records
 	// from before the removal.

@@ -13,6 +13,8 @@ type removedSubtree struct {
 	keys keyRange
 	// item and records are the item and all lifetime records before the operation.
 	item, records tree.Item
+	// now is the item at path when the change finishes.
+	now tree.Item
 	// stale reports that a sweep was pending, so some of the records may belong to earlier items.
 	stale bool
 }
@@ -34,12 +36,8 @@ func (d *Draft) noteSubtree(path tree.Path, item tree.Item) bool {
 	}
 	spent := r.cost > maxCleanup
 	if spent {
-		// The remaining removals of a large change usually have one parent. If not, the root covers them.
-		if path = path[:max(len(path)-1, 0)]; r.widened {
-			path = nil
-		}
+		path = r.widen(path)
 		item, _ = d.edit.Get(path)
-		r.widened = true
 	} else if item.Len() == 0 {
 		return false
 	}
@@ -50,7 +48,7 @@ func (d *Draft) noteSubtree(path tree.Path, item tree.Item) bool {
 	case !keys.occupied(records) && !hasHashed(records) && !d.manyCursors():
 		r.cost += checkCost
 		return true
-	case item.Count() <= fewRemoved:
+	case item.Count() <= fewRemoved, item.Count() <= min(hashedRange.count(records), maxImmediateSweep):
 		return false
 	}
 	r.cost += subtreeCost
@@ -58,14 +56,27 @@ func (d *Draft) noteSubtree(path tree.Path, item tree.Item) bool {
 	d.edit.Mark()
 	d.lifetimes.edit.Mark()
 	_, stale := d.lifetimes.edit.Get(atSweeps)
-	r.subtrees = append(r.subtrees, removedSubtree{slices.Clone(path), keys, item, records, stale})
+	r.subtrees = append(r.subtrees, removedSubtree{path: slices.Clone(path), keys: keys, item: item, records: records, stale: stale})
 	return true
+}
+
+// widen returns the subtree that stands for the removal of path, and of others, once the budget is spent. The
+// remaining removals of a large change usually have one parent, or else one ancestor. If not, the root covers them.
+func (r *removedItems) widen(path tree.Path) tree.Path {
+	if r.widened++; r.widened > 2 {
+		return nil
+	}
+	path = path[:max(len(path)-1, 0)]
+	for r.widened == 2 && !r.subtrees[len(r.subtrees)-1].path.HasPrefix(path) {
+		path = path[:len(path)-1]
+	}
+	return path
 }
 
 // sweepRemoved collects the records that the current change has left behind: those of its subtrees, and those
 // with the given keys, for which the cleanup budget did not suffice.
 func (d *Draft) sweepRemoved(keys []string) {
-	if len(keys) == 0 && len(d.removed.subtrees) == 0 && !d.removed.untracked {
+	if len(keys) == 0 && len(d.removed.subtrees) == 0 {
 		return
 	}
 	if keys = slices.DeleteFunc(keys, isHashedKey); len(keys) > 0 {
@@ -74,27 +85,28 @@ func (d *Draft) sweepRemoved(keys []string) {
 	for _, subtree := range d.removed.subtrees {
 		d.sweepOrQueue(subtree.keys)
 	}
-	if d.removed.untracked {
-		d.sweepOrQueue(orderedRange)
-	}
 	d.sweepOrQueue(hashedRange)
 	if d.manyCursors() {
 		d.dropMissingCursors()
 	}
 }
 
-// appendTemporary appends the paths of the temporary items in s that no longer exist. It visits either the
-// records that may belong to s or its items, whichever are fewer.
-func (d *Draft) appendTemporary(paths []tree.Path, s removedSubtree) []tree.Path {
-	now, _ := d.edit.Get(s.path)
+// mostTemporary returns an upper bound on the number of temporary items in s.
+func (s removedSubtree) mostTemporary() int {
+	return min(s.keys.count(s.records)+hashedRange.count(s.records), s.item.Count()+1)
+}
+
+// appendTemporary appends the paths of the temporary items in s that no longer exist.
+func (s removedSubtree) appendTemporary(paths []tree.Path) []tree.Path {
 	var shared tree.Path // one allocation for many paths
-	add := func(path tree.Path, record tree.Item) {
-		if !isTemporary(s.records, record) || !path.HasPrefix(s.path) {
+	paths = slices.Grow(paths, s.mostTemporary())
+	visitRecords(s.records, s.path, s.item, func(path tree.Path, record tree.Item) {
+		if !isTemporary(s.records, record) {
 			return
 		}
-		if s.stale || now.Len() > 0 || len(path) == len(s.path) {
+		if s.stale || s.now.Len() > 0 || len(path) == len(s.path) {
 			created, below := decodeFields(record).created, path[len(s.path):]
-			if createdAt(now, below) == created || s.stale && createdAt(s.item, below) != created {
+			if createdAt(s.now, below) == created || s.stale && createdAt(s.item, below) != created {
 				return
 			}
 		}
@@ -103,26 +115,7 @@ func (d *Draft) appendTemporary(paths []tree.Path, s removedSubtree) []tree.Path
 		}
 		n := copy(shared, path)
 		paths, shared = append(paths, shared[:n:n]), shared[n:]
-	}
-	candidates, path := s.keys.count(s.records)+hashedRange.count(s.records), d.removed.extensible(s.path)
-	if candidates > 2*s.item.Count() {
-		walk(path, s.item, func(path tree.Path) {
-			_, record := findRecord(s.records, path, true)
-			add(path, record)
-		})
-		return paths
-	}
-	paths = slices.Grow(paths, candidates)
-	for _, r := range []keyRange{hashedRange, s.keys} {
-		for key, record := range r.from(s.records, "") {
-			if isPlainKey(key) {
-				path = appendKeyPath(path[:0], key)
-				add(path, record)
-			} else {
-				add(decodeLifetime(record).path, record)
-			}
-		}
-	}
+	})
 	if len(paths) < cap(paths)/2 {
 		return append([]tree.Path(nil), paths...) // the history retains the list
 	}
@@ -135,12 +128,4 @@ func createdAt(root tree.Item, path tree.Path) uint64 {
 		root, _ = root.Child(key)
 	}
 	return root.Created()
-}
-
-// walk visits the paths of item and its descendants. It may write to the spare capacity of path.
-func walk(path tree.Path, item tree.Item, visit func(tree.Path)) {
-	visit(path)
-	for key, child := range item.Children() {
-		walk(append(path, key), child, visit)
-	}
 }

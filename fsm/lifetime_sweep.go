@@ -33,17 +33,35 @@ func (l lifetimeIndex) queueSweep(r keyRange) {
 	}
 }
 
-// continueSweeps spends half a cleanup budget on the queued sweeps, because writes wait meanwhile. The sweeps
+// Writes wait while a tick sweeps, so the steps are small and the leader ticks often; see State.TickBacklog. A step
+// grows with the time since the previous one, so that a slow disk or network does not stall the sweep, and with the
+// number of new leases, so that writers do not outrun it.
+const (
+	minSweepStep, maxSweepStep = maxCleanup / 32, maxCleanup / 2 // about 200 and 3,000 records
+	// maxSweepStepMillis is the time between ticks at which a step reaches maxSweepStep. It is far more than
+	// such a step takes, so that one long step does not cause the next.
+	maxSweepStepMillis = 400
+)
+
+// continueSweeps does one step of the queued sweeps, elapsed milliseconds after the previous tick. The sweeps
 // take turns, so that a range that is queued again and again does not starve the others.
-func (d *Draft) continueSweeps() {
+func (d *Draft) continueSweeps(elapsed uint64) {
 	if _, queued := d.lifetimes.edit.Get(atSweeps); !queued {
 		return
 	}
+	step := int64(minSweepStep)
+	if _, begun := d.lifetimes.edit.Get(atSwept); begun {
+		granted, _ := d.lifetimes.edit.Get(atNext)
+		byTime := maxSweepStep * int64(min(elapsed, maxSweepStepMillis)) / maxSweepStepMillis
+		step = min(max(step, byTime, int64(granted.Len())*2*recordCost), maxSweepStep)
+	}
 	d.cost.phase()
-	for d.cost.charge(maxCleanup / 2); !d.cost.paused(); d.cost.charge(recordCost) {
+	for d.cost.charge(maxCleanup - step); ; d.cost.charge(recordCost) {
 		sweep, ok := d.lifetimes.nextSweep()
 		if !ok {
 			d.lifetimes.remove(atSwept)
+		}
+		if !ok || d.cost.paused() {
 			return
 		}
 		from, _ := sweep.Child(sweepFrom)

@@ -171,3 +171,52 @@ func TestOrderedKeysGroupSubtrees(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeRemovalTakesSmallSteps(t *testing.T) {
+	const n = maxImmediateSweep + 1000
+	d := newDriver(t, KnownLevel)
+	d.DeferTemporary()
+	if d.fill(tree.Path{"sessions"}, n, day()); !d.State().TickBacklog() {
+		t.Error("the new leases are no backlog")
+	}
+	d.drain()
+	if _, allocated := d.try(deletion("sessions")); allocated > 32<<10 {
+		t.Errorf("the removal allocated %d bytes", allocated)
+	}
+	removal := d.State().Changes[0]
+	for _, step := range []struct {
+		elapsed        uint64
+		granted, about int
+	}{{1000, 0, 200}, {0, 0, 200}, {3, 300, 450}, {100, 0, 800}, {1000, 0, 3000}} {
+		d.fill(tree.Path{"other"}, step.granted, day())
+		before := d.records().Len()
+		d.step(EncodeTick(step.elapsed))
+		if swept := before - d.records().Len(); swept < step.about*9/10 || swept > step.about*11/10 || !d.State().TickBacklog() {
+			t.Errorf("a tick after %d ms swept %d records, want about %d and a backlog", step.elapsed, swept, step.about)
+		}
+	}
+	if d.drain(); d.State().TickBacklog() || len(removal.AllTemporary()) != n {
+		t.Errorf("%d items are listed as temporary, want %d and no backlog", len(removal.AllTemporary()), n)
+	}
+}
+
+// Later commands of the same entry modify the draft from which the list is built.
+func TestDeferredTemporaryEqualsImmediate(t *testing.T) {
+	kept := tree.Path{"sessions", scatteredKey(0)}
+	change := func(deferred bool) Change {
+		d := newDriver(t, KnownLevel)
+		if deferred {
+			d.DeferTemporary()
+		}
+		d.fill(kept[:1], maxImmediateTemporary+1, day())
+		d.must(write(OpSet, word(0), "single"), day(), write(OpSet, word(0), "dependent"), Operation{Kind: OpKeepWhile, Keeper: tree.Path{"sessions", scatteredKey(1)}})
+		d.Apply(d.entry(
+			[]Operation{deletion("single"), write(OpPut, tree.ObjectValue(map[string]tree.Value{kept[1]: word(1)}), "sessions")},
+			[]Operation{deletion(kept...)}, []Operation{write(OpSet, word(0), "sessions", "later"), day()}))
+		return d.State().Changes[0]
+	}
+	got, want := change(true), change(false)
+	if len(got.Temporary) >= len(want.Temporary) || !slices.EqualFunc(got.AllTemporary(), want.Temporary, tree.Path.Equal) {
+		t.Errorf("got %d paths at once and %d in all, want %d in all", len(got.Temporary), len(got.AllTemporary()), len(want.Temporary))
+	}
+}

@@ -88,6 +88,8 @@ type Machine struct {
 	known Level
 	// journalLimit is set by LimitChanges.
 	journalLimit int64
+	// deferTemporary is set by DeferTemporary.
+	deferTemporary bool
 }
 
 var _ raft.BatchingFSM = (*Machine)(nil)
@@ -111,6 +113,11 @@ func NewAt(known Level, publish func(State)) *Machine {
 // LimitChanges sets the memory that [State].Changes may take, by default 64 MiB. A batch is published
 // early at a quarter of that. The limit does not affect the state, so replicas may differ in it.
 func (m *Machine) LimitChanges(bytes int64) { m.journalLimit = max(bytes, journalPublishShare) }
+
+// DeferTemporary lets the machine omit the items of large removed subtrees from [Change].Temporary, so that
+// later commands do not wait while they are listed. Another goroutine should soon call [Change.AllTemporary],
+// because until then such a change retains an old version of all lifetimes. Replicas may differ in this setting.
+func (m *Machine) DeferTemporary() { m.deferTemporary = true }
 
 // State returns the most recently published state. It never blocks and is safe for
 // concurrent use.
@@ -142,6 +149,7 @@ func (m *Machine) applySome(logs []*raft.Log, responses []any) int {
 	before.Changes = nil
 	batch := &batch{known: m.known, state: before, draft: before.draft(), sessions: m.sessions}
 	batch.draft.keepJournal(m.journalLimit)
+	batch.draft.deferTemporary = m.deferTemporary
 	n, err := batch.run(logs, responses)
 	if err != nil {
 		before.Err, n = err, len(logs)

@@ -86,7 +86,7 @@ func parsedQuotaMemory(path tree.Path) int64 { return sizeOfPath(path).parsedQuo
 const garbageSample = 8192
 
 // Garbage estimates the part of [State.Memory] that belongs to the lifetimes of removed items. From
-// feature level 4 on it is freed within a few ticks. It takes a bounded time.
+// feature level 4 on the following ticks free it. It takes a bounded time.
 func (s State) Garbage() int64 {
 	all, _ := s.Lives.Get(atRecords)
 	sampled, stale := int64(min(all.Len(), garbageSample)), int64(0)

@@ -200,9 +200,7 @@ func (d *Draft) graft(put Operation, built *builtRevert) error {
 				return err
 			}
 		}
-		// Finding the removed items would take as long as the operations, so a sweep collects their records.
-		d.removed.untracked = true
-		d.removed.records, _ = d.lifetimes.edit.Mark().Get(atRecords)
+		d.noteRemovedBy(Operation{Kind: OpDelete, Path: put.Path}) // any part of the item may be removed
 		d.edit.Graft(put.Path, built.tree)
 		d.dropDeclarations(put)
 		d.endRemoved(put)

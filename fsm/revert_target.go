@@ -40,7 +40,7 @@ type RevertTarget struct {
 
 // RevertTarget returns past with the temporary items that s has at or below path. persists reports whether
 // the revert makes an item that exists in both permanent again. RevertTarget takes time proportional to the
-// number of lifetimes.
+// number of lifetimes and recipes at or below path.
 func (s State) RevertTarget(past *tree.Tree, path tree.Path, persists func(tree.Path) bool) (target RevertTarget) {
 	edit := past.Edit()
 	target.Kept, target.Obstacle = s.keepDeclared(edit, path)
@@ -83,7 +83,7 @@ func (s State) KeepTemporary(t *tree.Tree, path tree.Path) (_ *tree.Tree, shared
 }
 
 // Temporary returns the paths of the temporary items at or below path, sorted by [slices.Compare]. It takes
-// time proportional to the number of lifetimes.
+// time proportional to the number of lifetimes there, or of items below feature level 5.
 func (s State) Temporary(path tree.Path) (paths []tree.Path) {
 	for _, item := range s.temporaryAround(path) {
 		if item.path.HasPrefix(path) {
@@ -96,9 +96,20 @@ func (s State) Temporary(path tree.Path) (paths []tree.Path) {
 // temporaryAround returns the temporary items at, below or above path. Each is followed by its descendants.
 func (s State) temporaryAround(path tree.Path) []lifetime {
 	records, _ := s.Lives.Get(atRecords)
-	items := slices.DeleteFunc(temporaryIn(records), func(item lifetime) bool {
-		return !item.path.HasPrefix(path) && !path.HasPrefix(item.path) || !s.alive(item)
-	})
+	var items []lifetime
+	add := func(_ tree.Path, record tree.Item) {
+		if !isTemporary(records, record) {
+			return
+		}
+		if item := decodeLifetime(record); s.alive(item) {
+			items = append(items, item)
+		}
+	}
+	for n := range path {
+		add(path[:n], s.recordAt(path[:n]))
+	}
+	root, _ := s.Tree.Get(path)
+	visitRecords(records, path, root, add)
 	slices.SortFunc(items, func(a, b lifetime) int { return slices.Compare(a.path, b.path) })
 	return items
 }

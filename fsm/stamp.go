@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"strings"
+	"sync"
 
 	"example.com/gstate/tree"
 )
@@ -89,23 +90,59 @@ func temporaryIn(records tree.Item) (lifetimes []lifetime) {
 	return lifetimes
 }
 
-// removedTemporary returns the paths of the temporary items that the current change has removed, and of
-// the dependents that went with them.
-func (d *Draft) removedTemporary() (paths []tree.Path) {
+// temporaryList is [Change].Temporary, and the complete list if the machine has deferred a part.
+type temporaryList struct {
+	paths    []tree.Path
+	deferred *deferredPaths
+}
+
+// deferredPaths is a list that is built on first use. Until then it retains an old version of all records.
+type deferredPaths struct {
+	list func() []tree.Path
+	// most estimates the length of the list.
+	most int
+}
+
+// maxImmediateTemporary is the number of items in removed subtrees up to which listing them is never deferred.
+const maxImmediateTemporary = 1024
+
+// removedTemporary lists the temporary items that the current change has removed, and the dependents that
+// went with them.
+func (d *Draft) removedTemporary() (list temporaryList) {
 	if !d.removed.tracked || d.journalLimit == 0 {
-		return nil
+		return list
 	}
 	for _, item := range append(d.removed.temporary, temporaryIn(d.removed.records)...) {
 		if !d.alive(item) {
-			paths = append(paths, item.path)
+			list.paths = append(list.paths, item.path)
 		}
 	}
-	for _, subtree := range d.removed.subtrees {
-		paths = d.appendTemporary(paths, subtree)
+	first := len(d.expelled)
+	for first > 0 && d.expelled[first-1].Revision > d.edit.Revision() {
+		first--
 	}
-	if len(paths) > 0 || d.reasons.Has(ReasonLease) || d.reasons.Has(ReasonSession) {
-		for i := len(d.expelled) - 1; i >= 0 && d.expelled[i].Revision > d.edit.Revision(); i-- {
-			paths = append(paths, d.expelled[i].Path)
+	paths, subtrees, expelled, most := list.paths, d.removed.subtrees, d.expelled[first:], 0
+	for i := range subtrees {
+		subtrees[i].now, _ = d.edit.Mark().Get(subtrees[i].path)
+		most += subtrees[i].mostTemporary()
+	}
+	expired := d.reasons.Has(ReasonLease) || d.reasons.Has(ReasonSession)
+	if !d.deferTemporary || most <= maxImmediateTemporary {
+		return temporaryList{paths: completeTemporary(paths, subtrees, expelled, expired)}
+	}
+	complete := func() []tree.Path { return completeTemporary(slices.Clip(paths), subtrees, expelled, expired) }
+	return temporaryList{paths, &deferredPaths{sync.OnceValue(complete), most}}
+}
+
+// completeTemporary appends the temporary items of the subtrees to paths. It adds the automatic removals
+// if the change has removed any temporary item, or a lease has expired.
+func completeTemporary(paths []tree.Path, subtrees []removedSubtree, expelled []Expelled, expired bool) []tree.Path {
+	for _, subtree := range subtrees {
+		paths = subtree.appendTemporary(paths)
+	}
+	if len(paths) > 0 || expired {
+		for _, gone := range slices.Backward(expelled) {
+			paths = append(paths, gone.Path)
 		}
 	}
 	return paths

@@ -62,6 +62,8 @@ type Draft struct {
 	queryLevel Level
 	// journalLimit is 0 unless the edit keeps a journal.
 	journalLimit int64
+	// deferTemporary is set by Machine.DeferTemporary.
+	deferTemporary bool
 }
 
 // NewDraft returns a draft based on t, with no item lifetimes, quotas or settings.

@@ -39,7 +39,8 @@ type queue struct {
 
 	mu      sync.Mutex
 	batches []batch
-	bytes   int
+	// bytes is the memory of all batches, and largest that of the largest.
+	bytes, largest int
 	// revision is that of the last published tree.
 	revision uint64
 }
@@ -50,6 +51,8 @@ type batch struct {
 	revision uint64
 	// cut marks the jump over a change that is too large.
 	cut bool
+	// skipped has the published changes at a cut.
+	skipped []fsm.Change
 }
 
 // Add queues the changes of a state. The apply goroutine calls it with every state, before it
@@ -113,25 +116,26 @@ func (s *Store) enqueue(state fsm.State) (bytes int) {
 		revision := next.changes[cut].Revision
 		q.gap.Store(revision)
 		q.cut.Store(revision)
-		q.batches = append(q.batches, batch{revision: revision, cut: true})
+		q.batches = append(q.batches, batch{revision: revision, cut: true, skipped: state.Changes})
 		next.changes = append([]fsm.Change{}, next.changes[cut+1:]...) // not nil
 	}
 	if state.Undo != nil {
 		bytes = min(bytes, queueBytes/2) // the write after a restore must not have to record that
 	}
 	before := q.bytes
+	q.largest = max(q.largest, bytes)
 	q.batches, q.revision, q.bytes = append(q.batches, next), next.revision, q.bytes+bytes
 	if next.changes == nil || cut >= 0 || bytes >= wakeBytes || state.Undo != nil {
 		return max(before, wakeBytes)
 	}
-	return before
+	return before - max(q.largest-queueBytes/2, 0) // a small write must not have to record one large removal
 }
 
 func (q *queue) take() []batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	taken := q.batches
-	q.batches, q.bytes = nil, 0
+	q.batches, q.bytes, q.largest = nil, 0, 0
 	return taken
 }
 
@@ -170,6 +174,9 @@ func (s *Store) flush() {
 			s.opt.Log.Warn("a change is too large for the history, which now begins after it", "revision", b.revision, "limit_bytes", s.limit())
 			s.jump(b.revision)
 			s.dropUpTo(b.revision)
+		}
+		for _, change := range b.skipped {
+			change.AllTemporary() // see fsm.Machine.DeferTemporary
 		}
 		for _, change := range b.changes {
 			s.record(change, now)

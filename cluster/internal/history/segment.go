@@ -9,6 +9,7 @@ import (
 	"io"
 	"iter"
 	"math"
+	"slices"
 	"time"
 
 	"example.com/gstate/cluster/internal/peer"
@@ -196,7 +197,15 @@ func appendRemovals(dst []byte, change fsm.Change) []byte {
 	for _, gone := range change.Expelled {
 		dst = tree.AppendPath(append(dst, byte(gone.Reason)), gone.Path)
 	}
-	for _, path := range change.Temporary {
+	temporary, size := change.AllTemporary(), 0
+	for _, path := range temporary {
+		size += 2 + len(path) // the mark, and most lengths have one byte
+		for _, key := range path {
+			size += len(key)
+		}
+	}
+	dst = slices.Grow(dst, size)
+	for _, path := range temporary {
 		dst = tree.AppendPath(append(dst, temporaryMark), path)
 	}
 	for _, path := range change.Leased {

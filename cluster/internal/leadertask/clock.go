@@ -18,9 +18,11 @@ type Ticker struct {
 }
 
 const (
-	// minTickInterval is the minimum interval between ticks of the replicated clock.
+	// minTickInterval is the usual minimum interval between ticks of the replicated clock.
 	// Leases granted within it start together, with one log entry.
 	minTickInterval = 50 * time.Millisecond
+	// backlogTickInterval replaces it while fsm.State.TickBacklog holds.
+	backlogTickInterval = 3 * time.Millisecond
 	// maxTickInterval is the maximum interval while any lease exists. A leader change
 	// loses the time since the last tick.
 	maxTickInterval = time.Second
@@ -77,6 +79,9 @@ func tickInterval(state fsm.State) time.Duration {
 	wait, needed := state.NextTick()
 	if !needed {
 		return idleTickInterval
+	}
+	if state.TickBacklog() {
+		return backlogTickInterval
 	}
 	milliseconds := min(wait, uint64(maxTickInterval.Milliseconds()))
 	return max(minTickInterval, time.Duration(milliseconds)*time.Millisecond)

@@ -3,6 +3,7 @@ package leadertask_test
 import (
 	"context"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,4 +48,28 @@ func TestTicksCountOnlyTheTimeOfAWorkingLeader(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestManyNewLeasesGetAnEarlyTick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := peertest.New(t, "a")
+		n.Elect("a")
+		if _, err := n.Propose(t.Context(), [][]byte{fsm.EncodeRaise(fsm.KnownLevel)}); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 300 {
+			n.Write(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{strconv.Itoa(i)}, Value: tree.IntValue(1)}, fsm.Operation{Kind: fsm.OpExpire, Value: tree.IntValue(500)})
+		}
+		var ticks []uint64
+		n.Tasks.Go((&leadertask.Ticker{Env: n.Env, Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
+			command, _ := fsm.DecodeCommand(commands[0])
+			ticks = append(ticks, command.Elapsed)
+			return n.Propose(ctx, commands)
+		}}).Run)
+		time.Sleep(time.Hour)
+		n.Tasks.Stop()
+		if want := []uint64{3, 50, 501}; !slices.Equal(ticks, want) {
+			t.Errorf("ticks %v, want %v", ticks, want)
+		}
+	})
 }
