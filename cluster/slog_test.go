@@ -26,9 +26,9 @@ func TestLinesGoToALoggerOfTheStandardLibrary(t *testing.T) {
 	logger.Debug("details")
 	logger.Trace("more of them")
 	const want = `level=WARN msg="peer is not connected" part=gstate.transport id=a error="no route"
-level=INFO msg="member started" part="" cluster=test
-level=ERROR msg="member stops" part=""
-level=DEBUG msg=details part=""
+level=INFO msg="member started" cluster=test
+level=ERROR msg="member stops"
+level=DEBUG msg=details
 `
 	if out.String() != want {
 		t.Errorf("got\n%swant\n%s", out.String(), want)
