@@ -81,7 +81,7 @@ func TestLifetimesOfReleasedLevelsAreUnchanged(t *testing.T) {
 		w, d, sum := lifetimeWorkload{rand.New(rand.NewPCG(uint64(c.level), 5)), c.group}, newDriver(t, c.level), sha256.New()
 		for range c.commands {
 			answer, s := d.step(w.command(d)), d.State()
-			fmt.Fprintln(sum, int(answer.Code), answer.At, s.Tree.Digest(), s.Lives.Digest(), s.Memory())
+			fmt.Fprintln(sum, int(answer.Code), answer.At, s.Tree.Digest(), s.Lives.Digest(), MemoryModel(4).State(s))
 		}
 		if got := fmt.Sprintf("%.8x", sum.Sum(nil)); got != c.want {
 			t.Errorf("%d commands at level %d: got %s, want %s", c.commands, c.level, got, c.want)

@@ -55,6 +55,9 @@ func (s State) branchGrowth(model MemoryModel, operations []Operation) MemoryDel
 	if net > 0 && (g.Freed > 0 || first.creditsAlone) {
 		g.Alone = min(net, max(first.alone(model, operations, freed), 0)) // a branch that fails frees nothing
 	}
+	if g.Alone > first.rules && s.fitsInPlace(model, operations) {
+		g.Alone = first.rules
+	}
 	return g
 }
 
@@ -81,9 +84,9 @@ type growthPass struct {
 	writes bool
 	// shifts reports, in an exclusive pass, that the branch removes elements from an array.
 	shifts bool
-	// packs reports, in an exclusive pass, that no write of the branch changes what another one stores.
-	// New values then count at their packed size.
-	packs bool
+	// model measures new values. It is 0, which packs nothing, unless the pass is exclusive and no write of
+	// the branch changes what another one stores.
+	model MemoryModel
 
 	// freed lists the paths of the items that the branch removes or replaces, and shifted those of
 	// the arrays from which it removes elements.
@@ -92,6 +95,8 @@ type growthPass struct {
 	// namesake over them.
 	stored       []tree.Path
 	maxUnpacking int64
+	// rules is the part of the net growth that is for lifetimes and settings.
+	rules int64
 	// creditsAlone reports that the pass has withheld credit that an exclusive one gives.
 	creditsAlone bool
 	leases       bool
@@ -108,16 +113,17 @@ func (p *growthPass) alone(model MemoryModel, operations []Operation, freed []tr
 	credit := int64(0)
 	for _, path := range freed {
 		item, _ := edit.Get(path)
-		if parent, _ := p.state.Tree.Get(path[:len(path)-1]); model.packs() && packing(parent) > 0 {
-			credit += tree.EstimateMemory(0, item.Bytes())
-		} else {
-			// Packing that the deletion of a shifted array has brought about only lowers this.
-			credit += model.item(item)
+		// Packing that the deletion of a shifted array has brought about only lowers the credit.
+		credit += model.item(item)
+		if parent, _ := p.state.Tree.Get(path[:len(path)-1]); item.Exists() && model.packs() && parent.PackingSaves() > 0 {
+			credit -= tree.EstimateMemory(1, 0) // a packed item has no record of its own
 		}
 		_ = edit.Delete(path)
 	}
 	second := growthPass{state: p.state, exclusive: true, writes: p.writes, shifts: len(p.shifted) > 0}
-	second.packs = model.packs() && len(outermost(p.stored)) == len(p.stored) && !second.shifts
+	if len(outermost(p.stored)) == len(p.stored) && !second.shifts {
+		second.model = model
+	}
 	second.root, _ = edit.Get(nil)
 	_, net := second.add(operations)
 	return net - credit
@@ -149,21 +155,13 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 			p.stored, p.maxUnpacking = append(p.stored, o.Path), p.maxUnpacking+most
 		case full > 0:
 			if p.leases = p.leases || operationKinds[o.Kind].lifetime; generated && o.Kind != OpDeclare {
-				net += full
+				p.rules += full
 			} else {
-				net += min(p.missing(o, full), full)
+				p.rules += min(p.missing(o, full), full)
 			}
 		}
 	}
-	return gross, net
-}
-
-// size returns the memory of v as a new item.
-func (p *growthPass) size(key string, v tree.Value) int64 {
-	if p.packs {
-		return v.MemoryAt(key)
-	}
-	return v.UnpackedMemoryAt(key)
+	return gross, net + p.rules
 }
 
 // write returns the net growth of an operation that stores its value.
@@ -179,7 +177,7 @@ func (p *growthPass) write(o Operation) (net int64) {
 	}
 	switch o.Kind {
 	case OpAppend, OpCreate:
-		return net + p.size(key, o.Value)
+		return net + p.model.value(key, o.Value)
 	case OpInsert:
 		return net + p.replaceGrowth(item, key, o.Value)
 	case OpUnion:
@@ -231,7 +229,7 @@ func (p *growthPass) merge(path tree.Path, item tree.Item, key string, v tree.Va
 func (p *growthPass) replaceGrowth(item tree.Item, key string, v tree.Value) (net int64) {
 	switch {
 	case !item.Exists():
-		return p.size(key, v)
+		return p.model.value(key, v)
 	case item.IsLeaf() && v.Kind() < tree.Array:
 		return max(v.MemoryAt(key)-item.Memory(), 0)
 	case v.Kind() == tree.Object:

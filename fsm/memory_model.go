@@ -13,7 +13,8 @@ import (
 //
 //	level    items
 //	0 to 3   Every item has its own record; see [tree.Item.UnpackedMemory].
-//	4        Small objects and arrays of leaves are packed.
+//	4        Small objects and arrays of leaves are packed; see [tree.Item.FlatMemory].
+//	5        Small nested objects and arrays are packed too.
 //
 // The memory of lifetimes depends on the feature level of the state instead, which determines their layout.
 //
@@ -28,12 +29,29 @@ const ownModel = MemoryModel(KnownLevel)
 // packs reports whether the release packs small objects and arrays.
 func (m MemoryModel) packs() bool { return m >= 4 }
 
+// nests reports whether the release packs objects and arrays that contain others.
+func (m MemoryModel) nests() bool { return m >= 5 }
+
 // item returns the memory of an item and its descendants in constant time.
 func (m MemoryModel) item(item tree.Item) int64 {
-	if m.packs() {
+	switch {
+	case m.nests():
 		return item.Memory()
+	case m.packs():
+		return item.FlatMemory()
 	}
 	return item.UnpackedMemory()
+}
+
+// value returns the memory of a new item with the given key and value.
+func (m MemoryModel) value(key string, v tree.Value) int64 {
+	switch {
+	case m.nests():
+		return v.MemoryAt(key)
+	case m.packs():
+		return v.FlatMemoryAt(key)
+	}
+	return v.UnpackedMemoryAt(key)
 }
 
 // State is like [State.Memory], for a member of the release.

@@ -10,7 +10,7 @@ import (
 // memory than it writes. The functions in this file bound that part of a MemoryDelta.
 
 // maxUnpacking returns the most that an operation which stores a value adds by unpacking, in any
-// state. It can unpack one item on its path, or each one that an object of its value is merged into.
+// state. It can unpack the items on its path, and on the path to each object of a value that is merged.
 func maxUnpacking(kind OperationKind, parents int) int64 {
 	if kind != OpSet && kind != OpUpdate {
 		parents = 0
@@ -18,59 +18,64 @@ func maxUnpacking(kind OperationKind, parents int) int64 {
 	return int64(max(parents, 1)) * tree.MaxUnpackingMemory
 }
 
-// packing returns what item saves by having packed children, which is 0 if it has none.
-func packing(item tree.Item) int64 {
-	if item.Count() != item.Len() {
-		return 0
-	}
-	return item.UnpackedMemory() - item.Memory()
-}
-
 // unpacking returns the savings of the packed items of the state that o may end. Items that are packed
-// later need no charge, because MemoryDelta.Net counts what it writes as unpacked.
+// later need no charge, because MemoryDelta.Net counts what it writes as unpacked. No MemoryModel saves
+// more on an item than this release's, so the result holds under all of them.
 func (p *growthPass) unpacking(o Operation) int64 {
 	item, path := p.state.Tree.Root(), o.valuePath()
+	var above int64 // the savings of the ancestors, which are lost only if the item grows
 	for i, key := range path {
 		child, exists := item.Child(key)
-		last := i == len(path)-1
-		switch saved := packing(item); {
-		case saved > 0 && last && p.isSettled(item) && staysPacked(child, o):
-			return 0
-		case saved > 0:
-			return saved
-		case last && (o.Kind == OpAppend || o.Kind == OpCreate):
-			return 0
+		saved := item.PackingSaves()
+		switch above += saved; {
+		case i == len(path)-1 && (o.Kind == OpAppend || o.Kind == OpCreate):
+			return above
 		case !p.isSettled(item):
+			if saved > 0 && item.Count() == item.Len() {
+				return above // no element has anything to unpack
+			}
 			return maxUnpacking(o.Kind, o.Value.Size().Parents)
 		case !exists:
-			return 0
+			return above
 		}
 		item = child
 	}
-	switch {
-	case o.Kind == OpUnion:
-		return packing(item)
-	case p.exclusive && (o.Kind == OpPut || o.Kind == OpReplace || o.Kind == OpInsert):
-		return 0 // the old item is credited at its packed size
+	switch o.Kind {
+	case OpUnion:
+		return above + item.PackingSaves()
+	case OpAdd, OpMin, OpMax:
+		if isNumber(item.Kind()) {
+			return 0
+		}
+		return above
 	}
-	return p.unpackingBelow(item, o.Value)
+	charge, grows := p.unpackingBelow(item, o.Value)
+	if p.exclusive && (o.Kind == OpPut || o.Kind == OpReplace || o.Kind == OpInsert) {
+		charge = 0 // the old item is credited at its packed size
+	}
+	if grows {
+		charge += above
+	}
+	return charge
 }
 
-// unpackingBelow is like unpacking, for a write of v over item.
-func (p *growthPass) unpackingBelow(item tree.Item, v tree.Value) (charge int64) {
-	saved := packing(item)
-	switch {
-	case item.Memory() == item.UnpackedMemory() || v.Kind() < tree.Array:
-		return 0
-	case v.Kind() == tree.Object && !p.isSettled(item):
-		return min(maxUnpacking(OpSet, v.Size().Parents), item.UnpackedMemory()-item.Memory())
+// unpackingBelow is like unpacking, for item and its descendants when v is written over it. It also reports
+// whether the write may add an item or a link, or enlarge a leaf.
+func (p *growthPass) unpackingBelow(item tree.Item, v tree.Value) (charge int64, grows bool) {
+	switch kind := v.Kind(); {
+	case !item.Exists() || kind == tree.Link:
+		return 0, true
+	case kind < tree.Link:
+		return 0, len(item.Key())+v.Size().Bytes > item.Bytes()
+	case item.IsLeaf():
+		return 0, true
+	case kind == tree.Object && !p.isSettled(item):
+		return min(maxUnpacking(OpSet, v.Size().Parents), item.UnpackedMemory()-item.Memory()), true
 	}
 	write := func(key string, value tree.Value) {
-		if child, _ := item.Child(key); saved == 0 {
-			charge += p.unpackingBelow(child, value)
-		} else if !staysPacked(child, Operation{Kind: OpSet, Value: value}) {
-			charge = saved
-		}
+		child, _ := item.Child(key)
+		below, childGrows := p.unpackingBelow(child, value)
+		charge, grows = charge+below, grows || childGrows
 	}
 	for key, member := range v.Members() {
 		write(key, member)
@@ -78,7 +83,41 @@ func (p *growthPass) unpackingBelow(item tree.Item, v tree.Value) (charge int64)
 	for i, element := range v.Elements() {
 		write(strconv.Itoa(i), element)
 	}
-	return charge
+	if grows {
+		charge += item.PackingSaves()
+	}
+	return charge, grows
+}
+
+// maxTrialItems is the size of the largest value that fitsInPlace builds. No larger one is packed.
+const maxTrialItems = 65
+
+// fitsInPlace reports whether operations overwrite one small item, change no other, and add no memory to the
+// tree. It tries the write, because the bounds above assume that one longer field unpacks every ancestor,
+// even if another field becomes shorter.
+func (s State) fitsInPlace(model MemoryModel, operations []Operation) bool {
+	o := operations[0]
+	for _, other := range operations[1:] {
+		if !operationKinds[other.Kind].lifetime {
+			return false
+		}
+	}
+	old, exists := s.Tree.Get(o.Path)
+	if size := o.Value.Size(); !exists || size.Items > maxTrialItems || size.Bytes > old.Bytes() {
+		return false
+	}
+	edit := s.Tree.Edit()
+	var err error
+	switch o.Kind {
+	case OpSet, OpUpdate:
+		err = edit.Set(o.Path, o.Value)
+	case OpPut, OpReplace:
+		err = edit.Replace(o.Path, o.Value)
+	default:
+		return false
+	}
+	root, _ := edit.Get(nil)
+	return err == nil && model.item(root) <= model.item(s.Tree.Root())
 }
 
 // isSettled reports whether the children of item keep their keys until the operation runs.
@@ -87,16 +126,5 @@ func (p *growthPass) isSettled(item tree.Item) bool {
 		return true
 	}
 	p.creditsAlone = true
-	return false
-}
-
-// staysPacked reports whether o replaces a packed leaf with one that is no larger.
-func staysPacked(leaf tree.Item, o Operation) bool {
-	switch o.Kind {
-	case OpAdd, OpMin, OpMax:
-		return isNumber(leaf.Kind())
-	case OpSet, OpUpdate, OpPut, OpReplace, OpInsert:
-		return leaf.Exists() && o.Value.Kind() < tree.Link && o.Value.MemoryAt(leaf.Key()) <= leaf.Memory()
-	}
 	return false
 }

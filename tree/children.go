@@ -9,26 +9,30 @@ import "iter"
 type children struct {
 	root       *page
 	packed     *byte  // the start of a block; see packed.go
-	length     int    // number of direct children
 	totals            // over all descendants
 	newest     uint64 // latest revision that changed the record or a descendant
+	length     int32  // number of direct children
 	packedSize uint16
-	array      bool // written as an array; see isArray
+	inner      uint8 // the greatest span of a packed child; 0 if all are leaves
+	array      bool  // written as an array; see isArray
 }
+
+func (c *children) len() int { return int(c.length) }
 
 // totals are sums over a subtree. A link weight of 0 shows in constant time that a query cannot reach a
 // link. Counts are 32 bits wide, which keeps children in the 64-byte size class.
 type totals struct {
-	bytes int    // size of keys and content; see Item.Bytes
-	saved int64  // sum of packingSaves
-	count int32  // items
-	links uint32 // sum of Value.linkWeight
+	bytes int         // size of keys and content; see Item.Bytes
+	saved savedMemory // by the packed arrays and objects
+	count int32       // items
+	links uint32      // sum of Value.linkWeight
 }
 
 // add updates t for a subtree whose totals changed from before to after.
 func (t *totals) add(before, after totals) {
 	t.bytes += after.bytes - before.bytes
-	t.saved += after.saved - before.saved
+	t.saved.all += after.saved.all - before.saved.all
+	t.saved.flat += after.saved.flat - before.saved.flat
 	t.count += after.count - before.count
 	t.links += after.links - before.links
 }
@@ -36,11 +40,11 @@ func (t *totals) add(before, after totals) {
 // isArray reports whether the children were written as an array and have the keys 0 to length-1.
 // Checking the last key is enough, because keys are distinct and indexes sort first, numerically.
 func (c *children) isArray() bool {
-	if !c.array || c.length == 0 {
+	if !c.array || c.len() == 0 {
 		return c.array
 	}
 	last, ok := parseIndex(c.lastKey())
-	return ok && last == c.length-1
+	return ok && last == c.len()-1
 }
 
 // lastKey returns the greatest key. There must be a child.
@@ -72,7 +76,7 @@ func (c *children) get(key string) *record {
 	if c.packed != nil {
 		return c.item(key).record()
 	}
-	if c.root != nil && c.length <= fewChildren {
+	if c.root != nil && c.len() <= fewChildren {
 		return c.root.scan(key)
 	}
 	for p := c.root; p != nil; {
@@ -88,27 +92,33 @@ func (c *children) get(key string) *record {
 	return nil
 }
 
-// item is like get, but does not copy a packed leaf.
+// item is like get, but does not copy a packed child.
 func (c *children) item(key string) Item {
 	if c.packed == nil {
 		return Item{rec: c.get(key)}
 	}
 	if at := c.block().find(key); at != 0 {
-		return Item{packed: c.packed, size: c.packedSize, at: uint16(at)}
+		return c.itemAt(at)
 	}
 	return Item{}
 }
 
+// itemAt returns the packed child at an offset of the block.
+func (c *children) itemAt(at int) Item {
+	return Item{packed: c.packed, size: c.packedSize, at: uint16(at)}
+}
+
 // put and remove maintain length, but not totals and newest. The caller updates those after each put.
 
-// put adds r, or replaces the child with the same key. The key of r must not change afterwards.
+// put adds r, or replaces the child with the same key. The key of r must not change afterwards, and any
+// other change needs another put, unless c tracks r.
 func (c *children) put(o *owner, r *record) {
 	switch {
 	case c.packed != nil:
 		if c.putPacked(r) {
 			return
 		}
-		c.root, c.packed, c.packedSize = c.expand(o), nil, 0
+		c.root, c.packed, c.packedSize, c.inner = c.expand(o), nil, 0, 0
 	case c.root == nil:
 		if c.pack([]*record{r}) {
 			return
@@ -123,7 +133,7 @@ func (c *children) put(o *owner, r *record) {
 	c.root = root
 	if added {
 		c.length++
-	} else if r.isLeaf() {
+	} else if r.packable() {
 		c.repack()
 	}
 }
@@ -137,7 +147,7 @@ func (c *children) repack() {
 
 // tracks reports whether c needs no put after its child r was modified in place.
 func (c *children) tracks(r *record) bool {
-	return c.packed == nil && (c.length > maxPackedLeaves || !r.isLeaf())
+	return c.packed == nil && (c.len() > maxPackedChildren || !r.packable())
 }
 
 // remove deletes the child with the given key, which must exist. A root page left without records
@@ -145,7 +155,7 @@ func (c *children) tracks(r *record) bool {
 func (c *children) remove(o *owner, key string) {
 	if c.packed != nil {
 		from, to := c.block().locate(key)
-		c.replacePacked(from, to, nil, c.length-1)
+		c.replacePacked(from, to, nil, c.len()-1)
 		return
 	}
 	c.root = c.root.remove(o, key)
@@ -174,7 +184,7 @@ func (c *children) all() iter.Seq[*record] {
 // newChildren builds children from a copy of records, which must be sorted and have distinct keys.
 // modified is the parent's own modification revision.
 func newChildren(o *owner, records []*record, modified uint64, array bool) *children {
-	c := &children{length: len(records), newest: modified, array: array}
+	c := &children{length: int32(len(records)), newest: modified, array: array}
 	if !c.pack(records) {
 		c.root = newPages(o, records)
 	}

@@ -141,7 +141,11 @@ func (d *decoder) record(before *record) (*record, error) {
 	}
 	r.children = newChildren(nil, children, r.modified, tag == tagArray)
 	if r.isPacked() {
-		d.saved += r.totals().saved
+		d.saved += r.children.packingSaves().all
+	} else if n <= maxPackedChildren {
+		for _, child := range children {
+			d.digestLater(child)
+		}
 	}
 	return r, nil
 }
@@ -150,9 +154,12 @@ func (d *decoder) record(before *record) (*record, error) {
 // of the remaining leaves and of all parents are computed at the end.
 const digestBatchSize = 4096
 
-// digestLater queues a leaf or a packed parent for a worker to compute its digest. The caller must not modify the leaf
-// afterwards.
+// digestLater queues a leaf or a packed parent for a worker to compute its digest, and ignores other records.
+// The caller must neither modify nor pack the record afterwards.
 func (d *decoder) digestLater(leaf *record) {
+	if !leaf.isLeaf() && !leaf.isPacked() {
+		return
+	}
 	if d.leaves = append(d.leaves, leaf); len(d.leaves) < digestBatchSize {
 		return
 	}
@@ -186,15 +193,15 @@ func (d *decoder) metadata(s *scanner, r *record) {
 func (d *decoder) children(n uint64) ([]*record, error) {
 	var children []*record
 	var before *record
-	large := n > maxPackedLeaves
+	large := n > maxPackedChildren
 	d.path = append(d.path, "")
 	for ; n > 0; n-- {
 		child, err := d.record(before)
 		if err != nil {
 			return nil, err
 		}
-		// The leaves of a small parent may be packed, and are then hashed with it.
-		if child.isPacked() || child.isLeaf() && large {
+		// The children of a small parent may be packed, and are then hashed with it.
+		if large {
 			d.digestLater(child)
 		}
 		children = append(children, child)

@@ -69,10 +69,21 @@ func (e *encoder) record(r *record) {
 		}
 		return
 	}
-	var leaf record
-	for b, at := r.children.block(), r.children.block().first(); at < len(b); {
-		at = b.read(at, &leaf)
-		e.item(&leaf)
+	e.packed(r.children.block())
+}
+
+// packed encodes the items in b without copying them to the heap.
+func (e *encoder) packed(b block) {
+	var r record
+	var c children
+	for at := b.first(); at < len(b); {
+		content, next := b.read(at, &r)
+		if r.children, at = nil, next; b.isParent(content) {
+			c, r.children = b.children(content, next), &c
+		}
+		if e.item(&r); r.isPacked() {
+			e.packed(c.block())
+		}
 	}
 }
 
@@ -92,7 +103,7 @@ func (e *encoder) item(r *record) {
 		return
 	}
 	e.buf = append(e.buf, r.children.tag())
-	e.buf = binary.AppendUvarint(e.buf, uint64(r.children.length))
+	e.buf = binary.AppendUvarint(e.buf, uint64(r.children.len()))
 }
 
 // appendMetadata appends the revisions and version of r, as decoder.metadata reads them.

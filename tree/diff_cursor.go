@@ -1,5 +1,7 @@
 package tree
 
+import "bytes"
+
 // pairWalker finds the differences between two B-trees. It skips shared pages, so if one tree was
 // derived from the other, the work is proportional to the changes.
 type pairWalker struct {
@@ -20,6 +22,9 @@ type pairWalker struct {
 // and their children line up again. After a split, merge or change of height, the cursors may
 // descend into a shared page, but only along its left edge before they realign.
 func (w *pairWalker) children(a, b *record) bool {
+	if a.isPacked() && b.isPacked() {
+		return w.blocks(a.children.block(), b.children.block())
+	}
 	var left, right cursor
 	left.start(a)
 	right.start(b)
@@ -49,6 +54,37 @@ func (w *pairWalker) children(a, b *record) bool {
 	}
 }
 
+// blocks implements children for two blocks. It copies only the entries whose bytes differ.
+func (w *pairWalker) blocks(a, b block) bool {
+	baseA, i := a.header()
+	baseB, j := b.header()
+	for ; i < len(a) || j < len(b); w.steps++ {
+		order := 1
+		if j == len(b) {
+			order = -1
+		} else if i < len(a) {
+			keyA, nextA := a.key(i)
+			keyB, nextB := b.key(j)
+			if baseA == baseB && bytes.Equal(a[i:nextA], b[j:nextB]) {
+				i, j, w.before = nextA, nextB, w.before+1
+				continue
+			}
+			order = CompareKeys(keyA, keyB)
+		}
+		var x, y *record
+		if order <= 0 {
+			x, i = a.copy(i)
+		}
+		if order >= 0 {
+			y, j = b.copy(j)
+		}
+		if !w.pair(x, y) {
+			return false
+		}
+	}
+	return true
+}
+
 // records visits and skips whichever of x and y has the smaller key, or both if the keys are equal.
 // A nil record marks the end of its side.
 func (w *pairWalker) records(left, right *cursor, x, y *record) bool {
@@ -71,6 +107,11 @@ func (w *pairWalker) records(left, right *cursor, x, y *record) bool {
 	} else {
 		y = nil
 	}
+	return w.pair(x, y)
+}
+
+// pair visits the records for one key, unless they are identical.
+func (w *pairWalker) pair(x, y *record) bool {
 	more := sameRecord(x, y) || w.visit(x, y)
 	if x != nil {
 		w.before++
@@ -100,7 +141,7 @@ type frame struct {
 
 // start positions c before the root page of the children of r.
 func (c *cursor) start(r *record) {
-	if r == nil || r.children == nil || r.children.length == 0 {
+	if r == nil || r.children == nil || r.children.len() == 0 {
 		return
 	}
 	root := r.children.pages()

@@ -83,6 +83,8 @@ func TestDigestIsStable(t *testing.T) {
 // Operations compute no digests. Publishing computes each missing digest once.
 func TestDigestsAreComputedWhenATreeIsPublished(t *testing.T) {
 	e := treeOf(t, `{"a":{"b":1},"c":{"d":1}}`).Edit()
+	must(t, e.Set(Path{"link"}, LinkValue(Path{"c"}))) // keeps the root from being packed
+	e.Tree()
 	untouched, _ := e.Get(Path{"c"})
 	for i := range 10_000 {
 		must(t, e.Set(Path{"a", indexKey(i)}, IntValue(int64(i))))

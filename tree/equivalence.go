@@ -23,14 +23,19 @@ import (
 //
 // Links are not followed. The time is bounded by the size of v. Equivalent returns false if the
 // item does not exist. For an exact comparison, use [Value.Equal].
-func (i Item) Equivalent(v Value) bool { return i.Exists() && i.peek(new(record)).equivalent(v) }
+func (i Item) Equivalent(v Value) bool {
+	if i.IsLeaf() {
+		return i.peek(new(record)).equivalent(v)
+	}
+	return i.Exists() && i.record().equivalent(v)
+}
 
 func (r *record) equivalent(v Value) bool {
 	if r.isLeaf() {
 		return equivalent(r.value, v)
 	}
 	kind := v.Kind()
-	if _, list := r.nextIndex(); kind < Link || int(v.num) != r.children.length || kind == Object && r.kind() != Object || kind != Object && !list {
+	if _, list := r.nextIndex(); kind < Link || int(v.num) != r.children.len() || kind == Object && r.kind() != Object || kind != Object && !list {
 		return false
 	}
 	n := 0
@@ -181,7 +186,7 @@ func (b *keyBuilder) add(r *record) (fits bool) {
 	if _, list := r.nextIndex(); list && object {
 		b.sawGaps, object = true, !b.closeGaps
 	}
-	if b.key = appendParentKey(b.key, object, r.children.length); len(b.key) > b.limit {
+	if b.key = appendParentKey(b.key, object, r.children.len()); len(b.key) > b.limit {
 		return false
 	}
 	for child := range r.children.all() {

@@ -66,7 +66,7 @@ func (e *evaluation) indexed(r *record, s *selection) (found iter.Seq2[Path, *re
 		return nil, false, false
 	}
 	for _, x := range e.indexes {
-		if x.record != r {
+		if !sameRecord(x.record, r) {
 			continue
 		}
 		from, to := x.bounds(s.where)

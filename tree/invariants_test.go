@@ -42,20 +42,26 @@ func checkRecord(t testing.TB, r *record, p Path) {
 // checkChildren checks the children of r and returns the sum of their digests.
 func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 	t.Helper()
-	length, newest, all, leaves := 0, r.modified, totals{}, true
+	length, newest, all, inner := 0, r.modified, totals{}, 0
 	for child := range r.children.all() {
 		if r.isPacked() {
-			child.digest = naiveDigest(child, digestSum{})
+			var below digestSum
+			if child.isPacked() {
+				below = child.children.block().sum()
+			}
+			child.digest = naiveDigest(child, below)
 		}
 		checkRecord(t, child, p.Child(child.key))
-		leaves = leaves && child.isLeaf() && !child.isLink()
+		if r.size() <= 1+maxPackedItems {
+			inner = max(inner, naiveSpan(child))
+		}
 		length++
 		all.count += int32(child.size())
 		all.bytes += len(child.key)
 		switch {
 		case child.children != nil:
 			all.links += child.children.links
-			all.saved += child.totals().saved
+			all.saved = all.saved.plus(child.totals().saved)
 			all.bytes += child.children.bytes
 		case child.value.Kind() == Link:
 			all.links += child.value.linkWeight()
@@ -72,11 +78,14 @@ func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 			sum[lane] += binary.BigEndian.Uint64(child.digest[8*lane:])
 		}
 	}
-	if r.children.length != length || r.children.totals != all || r.children.newest != newest {
+	if r.children.len() != length || r.children.totals != all || r.children.newest != newest {
 		t.Fatalf("item %q: %d children, %+v, newest %d, want %d, %+v, %d", p,
-			r.children.length, r.children.totals, r.children.newest, length, all, newest)
+			r.children.len(), r.children.totals, r.children.newest, length, all, newest)
 	}
-	if want := leaves && length > 0 && length <= maxPackedLeaves && all.bytes <= maxPackedBytes; r.isPacked() != want {
+	if r.isPacked() && int(r.children.inner) != inner {
+		t.Fatalf("item %q: the greatest span of a child is %d, want %d", p, r.children.inner, inner)
+	}
+	if want := length > 0 && max(length, inner) <= maxPackedChildren && all.fitsBlock(); r.isPacked() != want {
 		t.Fatalf("item %q with %d children of %d bytes: packed is %v, want %v", p, length, all.bytes, !want, want)
 	}
 	if root := r.children.root; root != nil {
@@ -85,6 +94,16 @@ func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 		}
 	}
 	return sum
+}
+
+func naiveSpan(r *record) (span int) {
+	if r.isLeaf() {
+		return 0
+	}
+	for child := range r.children.all() {
+		span = max(span, naiveSpan(child))
+	}
+	return max(span+r.children.len(), 1)
 }
 
 // checkPage checks the structure and key order of the B-tree rooted at p, and returns its height.

@@ -15,7 +15,7 @@ import (
 // are identical; false does not mean that they differ.
 type Item struct {
 	rec *record
-	// For a packed leaf, rec is nil, and the leaf is at the offset at of a block.
+	// For a packed item, rec is nil, and its entry is at the offset at of a block.
 	packed   *byte
 	size, at uint16
 }
@@ -23,7 +23,7 @@ type Item struct {
 func (i Item) block() block { return unsafe.Slice(i.packed, i.size) }
 
 // peek returns the record of i, which is the zero record if i does not exist. If necessary it
-// uses scratch, which must be zero.
+// uses scratch, which must be zero. It omits the children of a packed item; see Item.children.
 func (i Item) peek(scratch *record) *record {
 	if i.rec != nil {
 		return i.rec
@@ -34,19 +34,46 @@ func (i Item) peek(scratch *record) *record {
 	return scratch
 }
 
-// record returns the record of i, or nil. It allocates for a packed leaf.
+// children returns the children of i, or nil if i is a leaf or does not exist. If necessary it uses scratch.
+func (i Item) children(scratch *children) *children {
+	if i.rec != nil {
+		return i.rec.children
+	}
+	return i.packedChildren(scratch)
+}
+
+func (i Item) packedChildren(scratch *children) *children {
+	if i.packed == nil {
+		return nil
+	}
+	b := i.block()
+	_, content, next := b.entry(int(i.at))
+	if !b.isParent(content) {
+		return nil
+	}
+	*scratch = b.children(content, next)
+	return scratch
+}
+
+// record returns the record of i, or nil. It allocates for a packed item.
 func (i Item) record() *record {
 	if i.packed != nil {
-		return i.peek(new(record))
+		r, _ := i.block().copy(int(i.at))
+		return r
 	}
 	return i.rec
 }
 
 func (i Item) totals() totals {
-	if i.packed != nil {
-		return i.peek(new(record)).totals()
+	if i.packed == nil {
+		return i.rec.totals()
 	}
-	return i.rec.totals()
+	b := i.block()
+	key, content, next := b.entry(int(i.at))
+	if b.isParent(content) {
+		return (&record{key: key, children: new(b.children(content, next))}).totals()
+	}
+	return totals{bytes: len(key) + b.value(content).leafBytes(), count: 1}
 }
 
 // Exists reports whether the item exists, that is, whether i is not the zero Item.
@@ -63,10 +90,15 @@ func (i Item) Bytes() int { return i.totals().bytes }
 // Kind returns the item's kind, or Null if it does not exist. An item written as an
 // array is an Array while its keys are 0 to n-1 without gaps, and an Object
 // otherwise.
-func (i Item) Kind() Kind { return i.peek(new(record)).kind() }
+func (i Item) Kind() Kind {
+	if c := i.children(new(children)); c != nil {
+		return (&record{children: c}).kind()
+	}
+	return i.Value().Kind()
+}
 
 // IsLeaf reports whether the item exists and is neither an array nor an object.
-func (i Item) IsLeaf() bool { return i.packed != nil || i.rec != nil && i.rec.isLeaf() }
+func (i Item) IsLeaf() bool { return i.Exists() && i.children(new(children)) == nil }
 
 // Value returns the content of the item and its descendants, or null if the item
 // does not exist. It does not allocate for a leaf. For an array or object, every
@@ -97,17 +129,27 @@ func (i Item) Version() uint64 { return i.peek(new(record)).version }
 
 // Newest returns the last revision that changed the item or any descendant,
 // including removals.
-func (i Item) Newest() uint64 { return i.peek(new(record)).newest() }
+func (i Item) Newest() uint64 {
+	if c := i.children(new(children)); c != nil {
+		return c.newest
+	}
+	return i.Modified()
+}
 
 // Count returns the number of descendants at all levels, in constant time.
-func (i Item) Count() int { return max(i.rec.size()-1, 0) }
+func (i Item) Count() int {
+	if c := i.children(new(children)); c != nil {
+		return int(c.count)
+	}
+	return 0
+}
 
 // Len returns the number of direct children.
 func (i Item) Len() int {
-	if i.rec == nil || i.rec.children == nil {
-		return 0
+	if c := i.children(new(children)); c != nil {
+		return c.len()
 	}
-	return i.rec.children.length
+	return 0
 }
 
 // Children returns an iterator over the keys and items of the direct children, in
@@ -119,16 +161,16 @@ func (i Item) Children() iter.Seq2[string, Item] { return i.ChildrenFrom(0) }
 // negative position is treated as 0.
 func (i Item) ChildrenFrom(position int) iter.Seq2[string, Item] {
 	return func(yield func(string, Item) bool) {
-		if i.Len() == 0 {
+		c := i.children(new(children))
+		if c == nil || c.length == 0 {
 			return
 		}
-		c := i.rec.children
 		visit := func(child *record) bool { return yield(child.key, Item{rec: child}) }
 		switch {
 		case c.packed != nil:
 			for n, at := 0, c.block().first(); at < int(c.packedSize); n++ {
 				key, next := c.block().key(at)
-				if n >= position && !yield(key, Item{packed: c.packed, size: c.packedSize, at: uint16(at)}) {
+				if n >= position && !yield(key, c.itemAt(at)) {
 					return
 				}
 				at = next
@@ -147,8 +189,13 @@ func (i Item) ChildrenFromKey(key string) iter.Seq2[string, Item] {
 	return func(yield func(string, Item) bool) { i.walkFromKey(key, yield) }
 }
 
+// isPaged reports whether i has children that are not packed.
+func (i Item) isPaged() bool {
+	return i.rec != nil && i.rec.children != nil && i.rec.children.root != nil
+}
+
 func (i Item) walkFromKey(from string, yield func(string, Item) bool) {
-	if i.Len() > 0 && !i.rec.isPacked() {
+	if i.isPaged() {
 		i.rec.children.root.walkFromKey(from, func(child *record) bool { return yield(child.key, Item{rec: child}) })
 		return
 	}
@@ -162,22 +209,33 @@ func (i Item) walkFromKey(from string, yield func(string, Item) bool) {
 // Position returns the number of children whose keys sort before key. The key
 // itself need not exist.
 func (i Item) Position(key string) int {
-	if i.Len() == 0 {
-		return 0
+	if i.isPaged() {
+		return i.rec.children.root.position(key)
 	}
-	return i.rec.children.pages().position(key)
+	position := 0
+	for other := range i.Children() {
+		if CompareKeys(other, key) >= 0 {
+			break
+		}
+		position++
+	}
+	return position
 }
 
 // Child returns the direct child with the given key and reports whether it exists.
 func (i Item) Child(key string) (Item, bool) {
-	if i.rec == nil || i.rec.children == nil {
-		return Item{}, false
+	var child Item
+	if i.rec != nil && i.rec.children != nil {
+		child = i.rec.children.item(key)
+	} else if c := i.packedChildren(new(children)); c != nil {
+		child = c.item(key)
 	}
-	child := i.rec.children.item(key)
 	return child, child.Exists()
 }
 
 // NextIndex returns the index that follows the last element of an array, and reports whether the
 // item is an array. Unlike [Item.Kind], it accepts an array with gaps: an item that was written as
 // an array and still has only indexes, below 2^62, as its keys.
-func (i Item) NextIndex() (index int64, isArray bool) { return i.rec.nextIndex() }
+func (i Item) NextIndex() (index int64, isArray bool) {
+	return (&record{children: i.children(new(children))}).nextIndex()
+}

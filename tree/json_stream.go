@@ -14,10 +14,7 @@ func (v Value) WriteTo(w io.Writer) (int64, error) {
 
 // WriteTo writes the same JSON as i.Value().WriteTo(w) without building the value.
 func (i Item) WriteTo(w io.Writer) (int64, error) {
-	if i.rec == nil {
-		return i.Value().WriteTo(w)
-	}
-	return stream(w, func(out *jsonWriter) { out.record(i.rec) })
+	return stream(w, func(out *jsonWriter) { out.item(i) })
 }
 
 // flushBytes is the buffer length at which a jsonWriter flushes.
@@ -56,22 +53,18 @@ func (w *jsonWriter) flush() {
 	w.buf = w.buf[:0]
 }
 
-// record writes the content of r.
-func (w *jsonWriter) record(r *record) {
-	if r.isLeaf() {
-		w.value(r.value)
+// item writes the content of i.
+func (w *jsonWriter) item(i Item) {
+	if i.Len() == 0 {
+		w.value(i.Value())
 		return
 	}
-	list := w.open(r.kind())
-	for key, child := range (Item{rec: r}).Children() {
+	list := w.open(i.Kind())
+	for key, child := range i.Children() {
 		if !list.next(key) {
 			break
 		}
-		if child.IsLeaf() {
-			w.value(child.Value())
-		} else {
-			w.record(child.rec)
-		}
+		w.item(child)
 	}
 	list.close()
 }

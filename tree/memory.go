@@ -6,20 +6,9 @@ import (
 	"io"
 )
 
-const (
-	// itemMemory is the average overhead of an item. A leaf takes about 120 bytes, an array or object
-	// with packed children 200, and any other 300.
-	itemMemory = 192
-	// packedLeafMemory is the overhead of a packed leaf, and blockMemory that of its block.
-	packedLeafMemory, blockMemory = 12, 48
-)
-
-// MaxUnpackingMemory is the most by which the memory of an array or object rises, beyond that of
-// the written item, when a write ends its compact storage. See [Item.Memory].
-const MaxUnpackingMemory = maxPackedLeaves*(itemMemory-packedLeafMemory) - blockMemory
-
-// packingSaves returns the memory that packing saves for the given number of leaves.
-func packingSaves(leaves int) int64 { return int64(leaves)*(itemMemory-packedLeafMemory) - blockMemory }
+// itemMemory is the average overhead of an item. A leaf takes about 120 bytes, an array or object
+// with packed children 200, and any other 300.
+const itemMemory = 192
 
 // EstimateMemory returns the approximate heap size in bytes of the given number of
 // items whose keys and values have the given total size (see [Item.Bytes]). It
@@ -31,16 +20,14 @@ func EstimateMemory(items, bytes int) int64 {
 
 // Memory returns the approximate heap size in bytes of the item and its descendants in constant
 // time, or 0 if the item does not exist. It depends only on their keys and values. It is
-// [Item.UnpackedMemory], except that an array or object of 1 to 16 leaves, without links and with at
-// most 512 bytes in all (see [Item.Bytes]), is packed: it counts 48 bytes more, and each leaf 180 less.
-func (i Item) Memory() int64 { return i.UnpackedMemory() - i.totals().saved }
+// [Item.UnpackedMemory] less the [Item.PackingSaves] of the item and of each descendant.
+func (i Item) Memory() int64 { return i.UnpackedMemory() - i.totals().saved.all }
 
 // UnpackedMemory returns [EstimateMemory] of the item and its descendants in constant time, or 0 if
 // the item does not exist. Unlike [Item.Bytes], it includes the targets of links.
-func (i Item) UnpackedMemory() int64 {
-	sum := i.totals()
-	return EstimateMemory(int(sum.count), sum.content())
-}
+func (i Item) UnpackedMemory() int64 { return i.totals().unpackedMemory() }
+
+func (t totals) unpackedMemory() int64 { return EstimateMemory(int(t.count), t.content()) }
 
 // linkUnit is the number of bytes that one unit of link weight stands for. It lets the weight of
 // 64 GiB of links fit in 32 bits.
@@ -66,45 +53,45 @@ func (t totals) content() int { return t.bytes + int(t.links)*linkUnit }
 // MemoryAt returns what [Item.Memory] would be for an item with the given key and
 // the value v. It takes time proportional to the number of values in v.
 func (v Value) MemoryAt(key string) int64 {
-	items, bytes, saved := v.extent()
-	return EstimateMemory(items, bytes+len(key)) - saved
+	sum := v.totalsAt(key)
+	return sum.unpackedMemory() - sum.saved.all
 }
 
 // UnpackedMemoryAt is like [Value.MemoryAt] for [Item.UnpackedMemory].
-func (v Value) UnpackedMemoryAt(key string) int64 {
-	items, bytes, _ := v.extent()
-	return EstimateMemory(items, bytes+len(key))
+func (v Value) UnpackedMemoryAt(key string) int64 { return v.totalsAt(key).unpackedMemory() }
+
+// totalsAt returns the totals of an item with the given key and the value v.
+func (v Value) totalsAt(key string) totals {
+	sum, _ := v.extent(len(key))
+	return sum
 }
 
-// extent returns the number of items that v becomes, their size without v's key, and the memory that
-// packing saves.
-func (v Value) extent() (items, bytes int, saved int64) {
-	packable := true
-	add := func(keyBytes int, child Value) {
-		childItems, childBytes, childSaved := child.extent()
-		items, bytes, saved = items+childItems, bytes+keyBytes+childBytes, saved+childSaved
-		packable = packable && child.Kind() < Link
+// extent returns the totals and the span of an item with the value v and a key of the given length.
+func (v Value) extent(keyBytes int) (sum totals, span int) {
+	if v.isLeaf() {
+		return totals{bytes: keyBytes + v.leafBytes(), count: 1, links: v.linkWeight()}, 0
 	}
-	switch v.Kind() {
-	case Array:
-		digits, next := 1, 10
-		for i, element := range v.elements() {
-			if i == next {
-				digits, next = digits+1, next*10
-			}
-			add(digits, element)
+	inner := 0
+	add := func(child totals, childSpan int) {
+		sum.add(totals{}, child)
+		inner = max(inner, childSpan)
+	}
+	digits, next := 1, 10
+	for i, element := range v.elements() {
+		if i == next {
+			digits, next = digits+1, next*10
 		}
-	case Object:
-		for _, m := range v.members() {
-			add(len(m.key), m.value)
-		}
-	default:
-		bytes = v.leafBytes() + int(v.linkWeight())*linkUnit
+		add(element.extent(digits))
 	}
-	if packable && items > 0 && items <= maxPackedLeaves && bytes <= maxPackedBytes {
-		saved = packingSaves(items)
+	for _, m := range v.members() {
+		add(m.value.extent(len(m.key)))
 	}
-	return items + 1, bytes, saved
+	if max(v.Len(), inner) <= maxPackedChildren && sum.fitsBlock() {
+		c := children{totals: sum, length: int32(v.Len()), inner: uint8(inner)}
+		sum.saved = sum.saved.plus(c.packingSaves())
+	}
+	sum.add(totals{}, totals{bytes: keyBytes, count: 1})
+	return sum, max(v.Len()+inner, 1)
 }
 
 // ErrMemory means that [DecodeWithin] stopped because the tree exceeds its limit.
@@ -124,7 +111,7 @@ func DecodeWithin(r io.Reader, limit int64) (*Tree, error) {
 // count adds one item of the given size to what has been decoded, and checks the limit.
 func (d *decoder) count(bytes int) error {
 	d.items, d.bytes = d.items+1, d.bytes+bytes
-	// The last leaves may yet be packed.
+	// The unfinished parents may yet be packed.
 	if d.limit > 0 && EstimateMemory(d.items, d.bytes)-d.saved-MaxUnpackingMemory > d.limit {
 		return ErrMemory
 	}

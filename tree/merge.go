@@ -31,8 +31,8 @@ func (w writer) write(old *record, key string, p Path, v Value) (*record, bool) 
 		saved.end(changed)
 		return r, changed
 	}
-	if len(p) == 1 && !w.splicing && old.isPacked() {
-		if r, changed, ok := w.overwritePacked(old, []member{{p[0], v}}); ok {
+	if len(p) == 1 && !w.splicing && old.isPacked() && (old.children.inner == 0 || old.children.item(p[0]).IsLeaf()) {
+		if r, changed, done := w.overwritePacked(old, valueList{members: []member{{p[0], v}}}); done == 1 {
 			*w.created++
 			saved.end(changed)
 			return r, changed
@@ -85,13 +85,12 @@ func (w writer) leaf(old *record, v Value) (*record, bool) {
 
 // merge writes the children of v into old, an array or object.
 func (w writer) merge(old *record, v Value) (r *record, changed bool) {
-	if old.isPacked() && v.Kind() == Object {
-		if r, changed, ok := w.overwritePacked(old, v.members()); ok {
-			return r, changed
-		}
+	r, list, done := old, v.list(), 0
+	if old.isPacked() {
+		r, changed, done = w.overwritePacked(old, list)
 	}
-	r = old
-	for key, value := range v.children() {
+	for i := done; i < list.len(); i++ {
+		key, value := list.at(i)
 		if r.hasPacked(key, value) {
 			continue
 		}
@@ -109,12 +108,10 @@ func (w writer) merge(old *record, v Value) (r *record, changed bool) {
 // replace makes the children of old, an array or object, equal to those of v. It updates the array
 // flag only if the keys or the kind differ, so that writing an equal value is a no-op.
 func (w writer) replace(old *record, v Value) (*record, bool) {
-	if old.isPacked() && !old.children.array && v.Kind() == Object && v.Len() == old.children.length {
-		if r, changed, ok := w.overwritePacked(old, v.members()); ok {
-			return r, changed
-		}
+	if old.children.hasKeysOf(v.list()) && v.Kind() == old.kind() {
+		return w.merge(old, v)
 	}
-	if old.children.length > 2*v.Len()+maxRecords {
+	if old.children.len() > 2*v.Len()+maxRecords {
 		r, _ := w.merge(w.keepOnly(old, v), v)
 		return r, true
 	}
@@ -125,7 +122,7 @@ func (w writer) replace(old *record, v Value) (*record, bool) {
 		}
 	}
 	// With no surplus, v has every key of old, so equal lengths imply equal keys.
-	sameKeys := len(surplus) == 0 && v.Len() == old.children.length
+	sameKeys := len(surplus) == 0 && v.Len() == old.children.len()
 	sameKind := v.Kind() == old.kind()
 	r := old
 	if !sameKeys || !sameKind {
@@ -233,12 +230,12 @@ func (w writer) build(key string, v Value) *record {
 
 // buildChildren returns the children of a new array or object.
 func (w writer) buildChildren(v Value) *children {
-	if c := packValue(v, w.revision); c != nil {
-		return c
+	if c := (children{}); c.packValue(v, w.revision, maxPackedItems) {
+		return new(c)
 	}
-	records := make([]*record, 0, v.Len())
-	for key, value := range v.children() {
-		records = append(records, w.build(key, value))
+	records, list := make([]*record, v.Len()), v.list()
+	for i := range records {
+		records[i] = w.build(list.at(i))
 	}
 	return newChildren(w.owner, records, w.revision, v.Kind() == Array)
 }

@@ -26,8 +26,8 @@ func TestPackingDependsOnlyOnTheContent(t *testing.T) {
 		}
 		batched, single := New().Edit(), New().Edit()
 		for range 2000 {
-			p, v := Path{fmt.Sprint("r", r.IntN(2)), indexKey(r.IntN(maxPackedLeaves + 4))}, value()
-			kind, from, tail := r.IntN(20), r.IntN(maxPackedLeaves), series(r.IntN(maxPackedLeaves+2), value)
+			p, v := Path{fmt.Sprint("r", r.IntN(2)), indexKey(r.IntN(maxPackedChildren + 4))}, value()
+			kind, from, tail := r.IntN(20), r.IntN(maxPackedChildren), series(r.IntN(maxPackedChildren+2), value)
 			for _, e := range []*Edit{batched, single} {
 				switch kind {
 				case 0:

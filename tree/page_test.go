@@ -55,8 +55,8 @@ func (h *btreeFixture) check() {
 		}
 		i++
 	}
-	if i != len(h.keys) || h.children.length != i {
-		h.t.Fatalf("%d records, length %d, want %d", i, h.children.length, len(h.keys))
+	if i != len(h.keys) || h.children.len() != i {
+		h.t.Fatalf("%d records, length %d, want %d", i, h.children.len(), len(h.keys))
 	}
 }
 

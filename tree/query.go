@@ -175,7 +175,7 @@ func (e *evaluation) leaves(r *record) Value {
 // leaf returns the value of child or of its target, and whether that is a leaf.
 func (e *evaluation) leaf(child Item) (Value, bool) {
 	if child.rec == nil {
-		return child.Value(), true
+		return child.peek(new(record)).value, child.IsLeaf()
 	}
 	if at := e.target(child.rec); at != nil && at.isLeaf() {
 		return at.value, true
@@ -201,7 +201,7 @@ func (e *evaluation) keys(r *record, which *selection) Value {
 // count returns the number of selected children of r.
 func (e *evaluation) count(r *record, which *selection) Value {
 	if which == nil {
-		return IntValue(int64(r.children.length))
+		return IntValue(int64(r.children.len()))
 	}
 	n := int64(0)
 	for range which.of(e, r) {
@@ -237,7 +237,7 @@ func (e *evaluation) countPath(which *selection, child *record) {
 func (e *evaluation) fields(r *record, fields []field) Value {
 	var members []member
 	if e.reserve(0) {
-		members = make([]member, 0, min(len(fields), r.children.length))
+		members = make([]member, 0, min(len(fields), r.children.len()))
 	}
 	for _, f := range fields {
 		if !e.spend(1) || !e.step(keySteps(f.key)) {
@@ -259,10 +259,10 @@ func (e *evaluation) fields(r *record, fields []field) Value {
 
 // field is like shape, and does not copy a packed leaf to the heap.
 func (e *evaluation) field(child Item, s *shape) (Value, bool) {
-	if child.rec == nil {
+	if child.rec == nil && child.IsLeaf() {
 		return e.whole(child.peek(new(record))), true
 	}
-	return e.shape(child.rec, s)
+	return e.shape(child.record(), s)
 }
 
 // anchor returns the result of s at the root, for the key "#". The result is

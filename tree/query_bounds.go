@@ -51,10 +51,10 @@ func mapBound(s *shape, r *record) int64 {
 	which, nested := s.selection, !s.each.plain()
 	entry := which.entryMemory() + builderMemory
 	if r.isPacked() {
-		entry += recordMemory
+		entry += recordMemory + int64(min(r.children.inner, 1))*childrenMemory
 	}
 	// all and inner are the sizes of the entries and of their parts. largest is one entry with its part.
-	all, inner, largest := int64(r.children.length)*entry, int64(0), entry
+	all, inner, largest := int64(r.children.len())*entry, int64(0), entry
 	add := func(child *record, match int64) {
 		var size int64
 		if nested {
@@ -113,7 +113,7 @@ func (p pattern) measure(r *record, at patternState, depth, text int, found func
 		}
 		return true
 	}
-	if key, only := p.onlyKey(at); !only && r.children.length > 0 {
+	if key, only := p.onlyKey(at); !only && r.children.len() > 0 {
 		r.children.pages().walk(visit)
 	} else if child := r.child(key); child != nil {
 		visit(child)
@@ -213,7 +213,7 @@ func (b *scratchBound) sorted(s *shape, r *record) (children, largest int64) {
 	}
 	n, size := b.items, rankedMemory+which.sortValuesMemory()
 	if which.match == nil && r != nil && !r.isLeaf() {
-		n = int64(r.children.length)
+		n = int64(r.children.len())
 	}
 	if which.limit != noLimit {
 		n = min(n, 2*(int64(which.offset)+int64(which.limit))+sortBatch)
@@ -267,7 +267,7 @@ func workBound(s *shape, r *record) int64 {
 	case s.each.hasMap() || s.hasPattern():
 		return math.MaxInt64
 	}
-	length := r.children.length
+	length := r.children.len()
 	from, to := s.selection.window(length)
 	work := int64(to-from)*int64(1+s.each.fieldsWork()) + whole + keys
 	if which := s.selection; which != nil {

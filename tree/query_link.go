@@ -55,7 +55,7 @@ type operandValue struct {
 	steps   int         // upper bound on the steps for one comparison with the item
 }
 
-// find returns the item that the operand names. It allocates nothing.
+// find returns the item that the operand names. It allocates nothing for a leaf.
 func (o operand) find(e *evaluation, child *record) (f operandValue) {
 	f.order = e.stringOrder()
 	if o.key {
@@ -65,13 +65,12 @@ func (o operand) find(e *evaluation, child *record) (f operandValue) {
 	}
 	r := child
 	for i, key := range o.path {
-		if r = e.target(r); i == len(o.path)-1 && r.isPacked() {
-			if leaf := r.children.item(key); leaf.Exists() {
-				// The most common operand needs no copy on the heap.
-				e.step(keySteps(key))
-				f.set(e, leaf.peek(new(record)))
+		if r = e.target(r); r.isPacked() {
+			r = f.findPacked(e, r.children.block(), o.path[i:])
+			if r == nil {
 				return f
 			}
+			break
 		}
 		if r = r.child(key); !e.step(keySteps(key)) || r == nil {
 			break
@@ -86,6 +85,36 @@ func (o operand) find(e *evaluation, child *record) (f operandValue) {
 		f.value, f.unbuilt = arrayOf(nil), r
 	}
 	return f
+}
+
+// findPacked continues find in b without copying an item to the heap. If path leads to an array or object,
+// findPacked returns a copy of that. Otherwise it completes f and returns nil.
+func (f *operandValue) findPacked(e *evaluation, b block, path Path) *record {
+	for i, key := range path {
+		at := 0
+		if len(b) > 0 {
+			at = b.find(key)
+		}
+		if !e.step(keySteps(key)) || at == 0 {
+			break
+		}
+		_, content, next := b.entry(at)
+		switch last, parent := i == len(path)-1, b.isParent(content); {
+		case last && parent:
+			r, _ := b.copy(at)
+			return r
+		case last:
+			f.set(e, &record{key: key, value: b.value(content)})
+			return nil
+		case parent:
+			c := b.children(content, next)
+			b = c.block()
+		default:
+			b = nil
+		}
+	}
+	e.spend(1)
+	return nil
 }
 
 // set makes r the operand's item, unless that exceeds the work limit.

@@ -74,6 +74,9 @@ func (r *record) withPathKey(p Path) *record {
 	}
 	renamed := *r
 	renamed.key = p.String()
+	if !r.isLeaf() && r.isCopy() {
+		renamed.children = new(*r.children) // the original would keep r alive
+	}
 	return &renamed
 }
 

@@ -67,7 +67,7 @@ func (w *jsonWriter) shape(e *evaluation, r *record, s *shape) {
 	}
 	switch {
 	case s == nil || r.isLeaf():
-		w.record(r)
+		w.item(Item{rec: r})
 	case s.form == formCount:
 		w.value(e.count(r, s.selection))
 	case s.form == formFields:
@@ -102,10 +102,10 @@ func (w *jsonWriter) fields(e *evaluation, r *record, fields []field) {
 		if !list.next(f.key) {
 			break
 		}
-		if child.rec == nil {
-			w.value(child.Value())
+		if child.rec == nil && (f.shape == nil || child.IsLeaf()) {
+			w.item(child)
 		} else {
-			w.shape(e, child.rec, f.shape)
+			w.shape(e, child.record(), f.shape)
 		}
 	}
 	list.close()

@@ -95,7 +95,7 @@ func (s *selection) skippable(e *evaluation, r *record) (skipped, selected int) 
 			first++
 		}
 	}
-	skipped = first + min(s.offset, r.children.length-first) - 1
+	skipped = first + min(s.offset, r.children.len()-first) - 1
 	return skipped, max(skipped-first, 0)
 }
 
@@ -158,8 +158,8 @@ func (s *selection) expected(e *evaluation, r *record) int {
 	if s.where != nil || s.match != nil || s.after != nil || !e.running() {
 		return 0
 	}
-	_, to := s.window(r.children.length)
-	return min(r.children.length, to+max(to, sortBatch), most)
+	_, to := s.window(r.children.len())
+	return min(r.children.len(), to+max(to, sortBatch), most)
 }
 
 // source returns the candidates of s, and reports whether they are already in result order.

@@ -136,7 +136,7 @@ func (r *record) totals() totals {
 		c := r.children
 		sum := totals{len(r.key) + c.bytes, c.saved, 1 + c.count, c.links}
 		if c.packed != nil {
-			sum.saved = packingSaves(c.length)
+			sum.saved = sum.saved.plus(c.packingSaves())
 		}
 		return sum
 	case r.isLink():
@@ -176,13 +176,13 @@ func (r *record) content() Value {
 	}
 	switch r.kind() {
 	case Array:
-		elements := make([]Value, 0, r.children.length)
+		elements := make([]Value, 0, r.children.len())
 		for child := range r.children.all() {
 			elements = append(elements, child.content())
 		}
 		return arrayOf(elements)
 	case Object:
-		members := make([]member, 0, r.children.length)
+		members := make([]member, 0, r.children.len())
 		for child := range r.children.all() {
 			members = append(members, member{child.key, child.content()})
 		}
@@ -197,7 +197,7 @@ func (r *record) nextIndex() (int64, bool) {
 	if r == nil || r.isLeaf() || !r.children.array {
 		return 0, false
 	}
-	if r.children.length == 0 {
+	if r.children.len() == 0 {
 		return 0, true
 	}
 	key := r.children.lastKey() // indexes sort before all other keys

@@ -22,18 +22,41 @@ type account struct {
 	Logins  int     `json:"logins"`
 }
 
-func accountValue(i int) tree.Value {
-	v, _ := tree.ValueOf(account{
+// customer is an account with a nested struct and a slice.
+type customer struct {
+	account
+	Address address  `json:"address"`
+	Tags    []string `json:"tags"`
+}
+
+type address struct {
+	Street string `json:"street"`
+	City   string `json:"city"`
+	Zip    int    `json:"zip"`
+}
+
+func newAccount(i int) account {
+	return account{
 		fmt.Sprint("User ", i), fmt.Sprintf("user%d@example.org", i), 18 + i%60, i%2 == 1,
 		float64(i) / 7, fmt.Sprint("team-", i%100), "2026-01-02T03:04:05Z", i % 1000,
-	})
+	}
+}
+
+func accountValue(i int) tree.Value {
+	v, _ := tree.ValueOf(newAccount(i))
 	return v
 }
 
-func accountTree(tb testing.TB, n int) *tree.Tree {
+func customerValue(i int) tree.Value {
+	home := address{fmt.Sprint(i%500, " Main Street"), fmt.Sprint("City ", i%50), i % 90_000}
+	v, _ := tree.ValueOf(customer{newAccount(i), home, []string{fmt.Sprint("plan-", i%4), fmt.Sprint("region-", i%9)}})
+	return v
+}
+
+func recordTree(tb testing.TB, n int, record func(i int) tree.Value) *tree.Tree {
 	e := tree.New().Edit()
 	for i := range n {
-		if err := e.Set(tree.Path{"users", fmt.Sprint(100_000 + i)}, accountValue(100_000+i)); err != nil {
+		if err := e.Set(tree.Path{"users", fmt.Sprint(100_000 + i)}, record(100_000+i)); err != nil {
 			tb.Fatal(err)
 		}
 		e.Commit()
@@ -49,17 +72,20 @@ func heapBytes() int64 {
 	return int64(stats.HeapAlloc)
 }
 
-func BenchmarkRecords(b *testing.B) {
+func BenchmarkRecords(b *testing.B)       { benchmarkRecords[account](b, accountValue) }
+func BenchmarkNestedRecords(b *testing.B) { benchmarkRecords[customer](b, customerValue) }
+
+func benchmarkRecords[T any](b *testing.B, record func(i int) tree.Value) {
 	const n = 100_000
 	before := heapBytes()
-	t := accountTree(b, n)
+	t := recordTree(b, n, record)
 	heap := heapBytes() - before
 	paths := make([]tree.Path, n)
 	for i := range paths {
 		paths[i] = tree.Path{"users", fmt.Sprint(100_000 + i*7919%n), "logins"}
 	}
 	b.Run("get and decode", func(b *testing.B) {
-		var a account
+		var a T
 		for i := 0; b.Loop(); i++ {
 			item, _ := t.Get(paths[i%n][:2])
 			_ = item.Decode(&a)
@@ -67,7 +93,10 @@ func BenchmarkRecords(b *testing.B) {
 		b.ReportMetric(float64(heap)/n, "heap-B/record")
 		b.ReportMetric(float64(t.Root().Memory())/n, "estimated-B/record")
 	})
-	for name, text := range map[string]string{"filter": `users[age > 76] {name}`, "select": `users[] {name, team}`} {
+	for name, text := range map[string]string{
+		"filter": `users[age > 76] {name}`, "filter below": `users[address.zip < 9] {name}`,
+		"select": `users[] {name, team}`, "select below": `users[] {address {city}, tags}`,
+	} {
 		query, err := tree.ParseQueryText(text)
 		if err != nil {
 			b.Fatal(err)
@@ -89,7 +118,7 @@ func BenchmarkRecords(b *testing.B) {
 			}
 		}
 	}
-	others := []tree.Value{accountValue(1), accountValue(2), accountValue(3)}
+	others := []tree.Value{record(1), record(2), record(3)}
 	b.Run("write one field", write(3, func(i int) tree.Value { return tree.IntValue(int64(i)) }))
 	b.Run("write all fields", write(2, func(i int) tree.Value { return others[i%3] }))
 	b.Run("encode", func(b *testing.B) {
@@ -106,13 +135,25 @@ func BenchmarkRecords(b *testing.B) {
 	})
 }
 
-func TestHalfAMillionRecordsFitInAQuarterOfAGibibyte(t *testing.T) {
-	const n, limit = 20_000, (1<<30 - 16<<20) / 4 / 500_000
+// recordMemory returns the heap and the estimate for one record.
+func recordMemory(t *testing.T, record func(i int) tree.Value) (heap, estimate int64) {
+	const n = 20_000
 	before := heapBytes()
-	accounts := accountTree(t, n)
-	heap, estimate := (heapBytes()-before)/n, accounts.Root().Memory()/n
-	if heap > estimate || estimate > limit {
+	records := recordTree(t, n, record)
+	heap = (heapBytes() - before) / n
+	return heap, records.Root().Memory() / n
+}
+
+func TestHalfAMillionRecordsFitInAQuarterOfAGibibyte(t *testing.T) {
+	const limit = (1<<30 - 16<<20) / 4 / 500_000
+	if heap, estimate := recordMemory(t, accountValue); heap > estimate || estimate > limit {
 		t.Errorf("a record takes %d bytes and is estimated at %d; want at most %d", heap, estimate, limit)
 	}
-	runtime.KeepAlive(accounts)
+}
+
+func TestNestedRecordTakesAtMostTwiceTheMemoryOfAFlatOne(t *testing.T) {
+	flatHeap, flatEstimate := recordMemory(t, accountValue)
+	if heap, estimate := recordMemory(t, customerValue); heap > estimate || heap > 2*flatHeap || estimate > 2*flatEstimate {
+		t.Errorf("a nested record takes %d bytes and is estimated at %d; a flat one %d and %d", heap, estimate, flatHeap, flatEstimate)
+	}
 }

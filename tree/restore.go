@@ -42,9 +42,9 @@ type restorer struct {
 // old itself if nothing has to change.
 func (r restorer) record(old, from *record) *record {
 	switch {
-	// These two cases spare the copies of packed leaves.
-	case from.isPacked() && old == nil:
-		return r.withChildren(nil, from, packValue(from.content(), r.revision), true)
+	// These two cases spare the copies of packed leaves. A value would lose the flag of a nested array with gaps.
+	case from.isPacked() && old == nil && from.children.inner == 0:
+		return r.withChildren(nil, from, writer{revision: r.revision}.buildChildren(from.content()), true)
 	case from.isPacked() && old.isPacked() && !r.touch && old.content().Equal(from.content()):
 		return old
 	case !from.isLeaf():
@@ -61,10 +61,10 @@ func (r restorer) record(old, from *record) *record {
 // parent implements record for an array or object.
 func (r restorer) parent(old, from *record) *record {
 	selfChanged, beneath := r.changesShape(old, from), false
-	children := make([]*record, 0, from.children.length)
+	children := make([]*record, 0, from.children.len())
 	var previous []*record
 	if old != nil && !old.isLeaf() {
-		previous = slices.AppendSeq(make([]*record, 0, old.children.length), old.children.all())
+		previous = slices.AppendSeq(make([]*record, 0, old.children.len()), old.children.all())
 	}
 	for child := range from.children.all() {
 		var before *record
@@ -81,7 +81,7 @@ func (r restorer) parent(old, from *record) *record {
 
 // changesShape reports whether a parent is modified whatever the keys of its children are.
 func (r restorer) changesShape(old, from *record) bool {
-	return r.touch || old == nil || old.isLeaf() || old.kind() != from.kind() || old.children.length != from.children.length
+	return r.touch || old == nil || old.isLeaf() || old.kind() != from.kind() || old.children.len() != from.children.len()
 }
 
 // withChildren returns the replacement for old with the restored children c.

@@ -113,7 +113,7 @@ func (d *deltaList) plain(s *shape, at Path, a, b *record) {
 func (d *deltaList) shape(s *shape, at Path, a, b *record) {
 	switch s.form {
 	case formCount:
-		d.counts(at, a.children.length, b.children.length)
+		d.counts(at, a.children.len(), b.children.len())
 	case formKeys:
 		d.pairs(at, a, b, func(at Path, x, y *record) {
 			if x == nil || y == nil {

@@ -100,7 +100,7 @@ func samePlain(s *shape, a, b *record) bool {
 	}
 	switch s.form {
 	case formCount:
-		return a.children.length == b.children.length
+		return a.children.len() == b.children.len()
 	case formLeaves:
 		return pairs(a, b, sameLeaf)
 	case formKeys:
@@ -134,7 +134,7 @@ func samePlainFields(fields []field, a, b *record) bool {
 // Children with different keys may give equal elements, so it compares by position if the keys
 // differ.
 func samePlainArray(each *shape, a, b *record) bool {
-	if a.children.length != b.children.length {
+	if a.children.len() != b.children.len() {
 		return false
 	}
 	sameKeys, sameValues := true, true

@@ -4,13 +4,14 @@ import "math/bits"
 
 // Heap sizes on a 64-bit platform, in bytes. No replicated result depends on them.
 const (
-	valueMemory  = 24
-	memberMemory = 40
-	keyMemory    = 16 // a string in a path
-	recordMemory = 96
-	partMemory   = 64
-	mapMemory    = 64 + 64 // a mapState and its first chunk
-	entryMemory  = 96 + 16 // a listEntry and its share of the chunks
+	valueMemory    = 24
+	memberMemory   = 40
+	keyMemory      = 16 // a string in a path
+	recordMemory   = 96
+	childrenMemory = 64
+	partMemory     = 64
+	mapMemory      = 64 + 64 // a mapState and its first chunk
+	entryMemory    = 96 + 16 // a listEntry and its share of the chunks
 	// followedMemory includes what a Matcher keeps for the target of a link.
 	followedMemory = 512
 )
@@ -105,10 +106,13 @@ func (one *listEntry) footprint(s *shape) footprint {
 
 // copyMemory returns what a result pays for referring to r.
 func (r *record) copyMemory() int64 {
-	if r.isCopy() {
+	switch {
+	case !r.isCopy():
+		return 0
+	case r.isLeaf():
 		return recordMemory
 	}
-	return 0
+	return recordMemory + childrenMemory
 }
 
 // entryMemory returns the size of a list entry with its sort values.
@@ -124,7 +128,7 @@ func (s *selection) sortValuesMemory() int64 {
 // matchMemory returns what a match of a pattern adds to an entry, given its depth and the length
 // of its path's text.
 func matchMemory(depth, text int) int64 {
-	return recordMemory + allocated(depth, keyMemory) + allocated(text, 1) + 8
+	return recordMemory + childrenMemory + allocated(depth, keyMemory) + allocated(text, 1) + 8
 }
 
 // sampled is the number of children from which plainMemory estimates a map.
@@ -133,12 +137,12 @@ const sampled = 8
 // plainMemory estimates the size of the value of the plain shape s for r, which may be nil.
 func plainMemory(s *shape, r *record) (size int64) {
 	switch {
-	case r == nil || r.isLeaf() || r.children.length == 0:
+	case r == nil || r.isLeaf() || r.children.len() == 0:
 		return 0
 	case s == nil:
 		return allocated(int(r.children.count), memberMemory*9/8)
 	}
-	length := r.children.length
+	length := r.children.len()
 	switch s.form {
 	case formCount:
 		return 0

@@ -80,7 +80,7 @@ func (o *Order) Update(t *Tree) {
 		o.current.Store(nil)
 	case was == nil:
 		o.current.Store(&orderVersion{r, newMapState(s, r)})
-	case was.record != r:
+	case !sameRecord(was.record, r):
 		o.current.Store(&orderVersion{r, was.source.next(s, was.record, r)})
 	}
 }
@@ -96,7 +96,7 @@ func (o *Order) Memory() int64 {
 // currentAt returns the content of o if r is the item of its last update, and otherwise nil. The
 // receiver may be nil.
 func (o *Order) currentAt(r *record) *mapState {
-	if v := o.version(); v != nil && v.record == r {
+	if v := o.version(); v != nil && sameRecord(v.record, r) {
 		return v.source
 	}
 	return nil
@@ -115,13 +115,13 @@ func (o *Order) sourceAt(r *record) *mapState {
 	switch {
 	case current == nil:
 		return nil
-	case current.record == r:
+	case sameRecord(current.record, r):
 		return current.source
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	v := o.derived.Value()
-	if v == nil || v.record != r {
+	if v == nil || !sameRecord(v.record, r) {
 		v = &orderVersion{r, current.source.next(o.query.shape, current.record, r)}
 		o.derived = weak.Make(v)
 	}

@@ -27,7 +27,7 @@ func patch(s *shape, was Value, a, b *record) Value {
 func patchShape(s *shape, was Value, a, b *record) Value {
 	switch s.form {
 	case formCount:
-		return IntValue(int64(b.children.length))
+		return IntValue(int64(b.children.len()))
 	case formKeys:
 		return patchElements(was, a, b, func(_ Value, _, y *record) Value { return StringValue(y.key) })
 	case formLeaves:
@@ -54,7 +54,7 @@ func patchChild(s *shape, was Value, x, y *record) Value {
 // any, and returns the new member, or false to omit it.
 func patchMembers(was Value, a, b *record, of func(was Value, x, y *record) (Value, bool)) Value {
 	old := was.members()
-	members := make([]member, 0, max(len(old)+b.children.length-a.children.length, 0))
+	members := make([]member, 0, max(len(old)+b.children.len()-a.children.len(), 0))
 	w := pairWalker{visit: func(x, y *record) bool {
 		key := keyOf(x, y)
 		at, had := slices.BinarySearchFunc(old, key, func(m member, key string) int { return CompareKeys(m.key, key) })
@@ -78,7 +78,7 @@ func patchMembers(was Value, a, b *record, of func(was Value, x, y *record) (Val
 // patchElements is like patchMembers, for an array with one element per child.
 func patchElements(was Value, a, b *record, of func(was Value, x, y *record) Value) Value {
 	old, taken := was.elements(), 0
-	elements := make([]Value, 0, b.children.length)
+	elements := make([]Value, 0, b.children.len())
 	w := pairWalker{counting: true}
 	w.visit = func(x, y *record) bool {
 		elements = append(elements, old[taken:w.before]...)
@@ -98,7 +98,7 @@ func patchElements(was Value, a, b *record, of func(was Value, x, y *record) Val
 
 // patchFields derives the object of named children for b from the object for a.
 func patchFields(fields []field, was Value, a, b *record) Value {
-	members := make([]member, 0, min(len(fields), b.children.length))
+	members := make([]member, 0, min(len(fields), b.children.len()))
 	for _, f := range fields {
 		if y := b.children.get(f.key); y != nil {
 			before, _ := was.Get(f.key)

@@ -68,7 +68,7 @@ func (s *shape) wideSteps(r *record) (steps int64) {
 	case s.selection != nil && s.selection.match != nil || s.each.hasMap():
 		return int64(s.width) * int64(r.size())
 	}
-	return int64(s.width) * int64(r.children.length)
+	return int64(s.width) * int64(r.children.len())
 }
 
 // hasMap reports whether s does work for each child of an item, at any level.

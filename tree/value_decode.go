@@ -37,10 +37,10 @@ func (v Value) Decode(dst any) error { return source{value: &v}.decodeInto(dst) 
 // Decode is like i.Value().Decode(dst), but faster, because it does not build the
 // value.
 func (i Item) Decode(dst any) error {
-	if i.rec == nil {
+	if i.rec == nil && i.Len() == 0 {
 		return i.Value().Decode(dst)
 	}
-	return sourceOf(i.rec).decodeInto(dst)
+	return sourceOf(i.record()).decodeInto(dst)
 }
 
 func (s source) decodeInto(dst any) error {
@@ -414,10 +414,19 @@ func (s source) decodeStruct(p *typePlan, v reflect.Value, depth int) (first err
 	}
 	if s.parent.isPacked() {
 		b := s.parent.children.block()
+		var leaf *Value // one allocation for all leaves that set does not store
 		for at := b.first(); at < len(b); {
-			key, value, after := b.member(at)
-			if f := set(key, &value); f != nil {
-				decode(key, source{value: new(value)}, f)
+			key, content, after := b.entry(at)
+			value := b.value(content)
+			if f := set(key, &value); f != nil && b.isParent(content) {
+				child, _ := b.copy(at)
+				decode(key, sourceOf(child), f)
+			} else if f != nil {
+				if leaf == nil {
+					leaf = new(Value)
+				}
+				*leaf = value
+				decode(key, source{value: leaf}, f)
 			}
 			at = after
 		}

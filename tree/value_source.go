@@ -49,7 +49,7 @@ func (s source) children() sourceChildren {
 	if c.root != nil && c.root.pages == nil {
 		return sourceChildren{records: c.root.records}
 	}
-	return sourceChildren{records: slices.AppendSeq(make([]*record, 0, c.length), c.all())}
+	return sourceChildren{records: slices.AppendSeq(make([]*record, 0, c.len()), c.all())}
 }
 
 func (c *sourceChildren) len() int { return len(c.records) + len(c.members) + len(c.elements) }

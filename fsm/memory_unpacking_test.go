@@ -1,0 +1,95 @@
+package fsm
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/tree"
+)
+
+// nestedWorkload draws small values, so that most parents are packed inside others and near a limit of packing.
+type nestedWorkload struct{ *rand.Rand }
+
+func (w nestedWorkload) key(int) string { return []string{"a", "b", "0", "1"}[w.IntN(4)] }
+
+func (w nestedWorkload) value(depth int) tree.Value {
+	switch n := w.IntN(20 + 30*min(depth, 1)); {
+	case n == 0 && w.IntN(8) == 0:
+		return tree.LinkValue(tree.Path{"a"})
+	case n < 3:
+		return text(w.IntN(400))
+	case n < 20:
+		return tree.IntValue(w.Int64N(3))
+	case n < 24:
+		return tree.ArrayValue(series(w.IntN(20), func(int) tree.Value { return w.value(0) })...)
+	case n < 32:
+		return tree.ArrayValue(series(w.IntN(4), func(int) tree.Value { return w.value(depth - 1) })...)
+	}
+	return tree.ObjectValue(map[string]tree.Value{w.key(0): w.value(depth - 1), w.key(0): w.value(depth - 1)})
+}
+
+func (w nestedWorkload) operation(int) Operation {
+	kinds := []OperationKind{OpSet, OpSet, OpPut, OpUpdate, OpReplace, OpInsert, OpDelete, OpAdd, OpMax, OpAppend, OpCreate, OpUnion, OpDifference, OpRemoveAt}
+	for {
+		if o := (Operation{Kind: kinds[w.IntN(len(kinds))], Path: series(1+w.IntN(3), w.key), Value: w.value(w.IntN(3))}); o.Validate() == nil {
+			return o
+		}
+	}
+}
+
+func TestAdmissionCoversTheUnpackingOfNestedItems(t *testing.T) {
+	const rounding = 8
+	for seed := range uint64(tier.Pick(6, 400)) {
+		w, d, model := nestedWorkload{rand.New(rand.NewPCG(seed, 9))}, newDriver(t, KnownLevel), ownModel-MemoryModel(seed%2)
+		for round := range 300 {
+			start := d.State()
+			group := series(1+w.IntN(3), func(int) Transaction { return Transaction{Operations: series(1+w.IntN(2), w.operation)} })
+			var net int64
+			for n, transaction := range group {
+				g, before := model.Delta(start, transaction), model.State(d.State())
+				d.step(d.encode(transaction))
+				grown, total := model.State(d.State())-before, model.State(d.State())-model.State(start)
+				if net += g.Net + rounding; grown > g.Gross+rounding || total > net || n == 0 && grown > g.Alone+rounding {
+					t.Fatalf("seed %d, round %d: transaction %d added %d bytes, and the group %d; estimated %+v, and %d for the group\n%v\n%v",
+						seed, round, n, grown, total, g, net, group, start.Tree.Root().Value())
+				}
+			}
+		}
+	}
+}
+
+// A full cluster accepts exactly the writes that add nothing.
+func TestOverwritingANestedRecordNeedsNoRoom(t *testing.T) {
+	parse := func(text string) tree.Value {
+		v, err := tree.ParseJSON([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v
+	}
+	for _, records := range []int{1, 100} { // one record is packed together with its ancestors
+		d := newDriver(t, KnownLevel)
+		for i := range records {
+			d.step(d.encode(Transaction{Operations: []Operation{
+				write(OpSet, parse(`{"name":"Ann","home":{"city":"Oslo","zip":1},"tags":["a","b"]}`), "users", fmt.Sprint("u", i)),
+			}}))
+		}
+		for _, o := range []Operation{
+			write(OpPut, parse(`{"name":"Bob","home":{"city":"Rome","zip":2},"tags":["c","d"]}`), "users", "u0"),
+			write(OpPut, parse(`{"name":"Bobby","home":{"city":"Ys","zip":2},"tags":["c","d"]}`), "users", "u0"),
+			write(OpPut, parse(`{"nick":"Bob","work":{"city":"Rome","zip":2},"tags":["c","d"]}`), "users", "u0"),
+			write(OpPut, parse(`{"city":"Paris"}`), "users", "u0", "home"),
+			write(OpSet, parse(`{"home":{"city":"Ys"},"tags":[]}`), "users", "u0"),
+			write(OpSet, parse(`["long"]`), "users", "u0", "tags"),
+			write(OpSet, parse(`"c"`), "users", "u0", "tags", "1"),
+			write(OpSet, tree.Value{}, "users", "u0", "home", "zip"),
+			write(OpAdd, tree.IntValue(1), "users", "u0", "home", "zip"),
+		} {
+			if g := d.State().MemoryDelta(Transaction{Operations: []Operation{o}}); g.Alone > 0 {
+				t.Errorf("among %d records, %v of %v at %v is charged %+v", records, o.Kind, o.Value, o.Path, g)
+			}
+		}
+	}
+}

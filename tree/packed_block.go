@@ -1,0 +1,270 @@
+package tree
+
+import (
+	"encoding/binary"
+	"math"
+	"unsafe"
+)
+
+// block is the encoding of packed children. It exists only in memory. Numbers are varints, unless a size is given.
+//
+//	sum      16 bytes: the sum of the children's digests, or zero until it is computed
+//	base     a revision
+//	entries  one for each child, in key order:
+//	           the length of the key, and the key
+//	           the length of the rest, doubled, plus 1 if metadata follows
+//	           metadata: created, modified-created, version; omitted for version 1 created at base
+//	           the content
+//
+// The content of a leaf is its value, as AppendValue writes it. The content of an array or object has
+// the fields of its children struct:
+//
+//	tagArray or tagObject, length, inner   1 byte each
+//	newest
+//	count, bytes, saved.all, saved.flat    2 bytes each; omitted if length is 0
+//	a block, up to the end of the entry    omitted if length is 0
+//
+// A block is immutable, except that a draft fills in the sums before it publishes the block. If the sum of a
+// block is known, so are those of the blocks inside it.
+type block []byte
+
+const sumBytes = len(Digest{})
+
+// scratchBytes is enough for a usual block to be encoded on the stack.
+const scratchBytes = 512
+
+// appendEntry appends the entry for r, which must be packable.
+func appendEntry(b block, r *record, base uint64) block {
+	var scratch [160]byte
+	rest, explicit := scratch[:0], uint64(0)
+	if r.created != base || r.modified != base || r.version != 1 {
+		rest, explicit = r.appendMetadata(rest), 1
+	}
+	var nested block
+	if r.isLeaf() {
+		rest = AppendValue(rest, r.value)
+	} else {
+		rest, nested = r.children.appendFields(rest), r.children.block()
+	}
+	b = binary.AppendUvarint(appendString(b, r.key), uint64(len(rest)+len(nested))<<1|explicit)
+	return append(append(b, rest...), nested...)
+}
+
+// appendFields appends the content of an array or object, without its block.
+func (c *children) appendFields(b []byte) []byte {
+	b = binary.AppendUvarint(append(b, c.tag(), byte(c.length), c.inner), c.newest)
+	if c.length > 0 {
+		for _, n := range [...]uint16{uint16(c.count), uint16(c.bytes), uint16(c.saved.all), uint16(c.saved.flat)} {
+			b = binary.LittleEndian.AppendUint16(b, n)
+		}
+	}
+	return b
+}
+
+// children is the inverse of appendFields, for the content in the range [at, end). The result shares
+// memory with b.
+func (b block) children(at, end int) children {
+	c := children{array: b[at] == tagArray, length: int32(b[at+1]), inner: b[at+2]}
+	if c.newest, at = b.number(at + 3); c.length > 0 {
+		n := binary.LittleEndian.Uint64(b[at:])
+		c.count, c.bytes = int32(uint16(n)), int(uint16(n>>16))
+		c.saved = savedMemory{all: int64(uint16(n >> 32)), flat: int64(n >> 48)}
+		c.packed, c.packedSize = &b[at+8], uint16(end-at-8)
+	}
+	return c
+}
+
+// isParent reports whether the content at an offset is an array or object.
+func (b block) isParent(content int) bool { return b[content] >= tagArray }
+
+// inner returns the greatest span of an entry.
+func (b block) inner() (inner uint8) {
+	for at := b.first(); at < len(b); {
+		_, content, next := b.entry(at)
+		if b.isParent(content) {
+			inner = max(inner, 1, b[content+1]+b[content+2])
+		}
+		at = next
+	}
+	return inner
+}
+
+func (b block) sum() digestSum { return Digest(b[:sumBytes]).lanes() }
+
+func (b block) setSum(sum digestSum) {
+	binary.BigEndian.PutUint64(b, sum[0])
+	binary.BigEndian.PutUint64(b[8:], sum[1])
+}
+
+// digestSum returns the sum of the children's digests. If the sum is missing, it computes and stores it.
+func (b block) digestSum() digestSum {
+	sum := b.sum()
+	if sum == (digestSum{}) {
+		for at := b.first(); at < len(b); _, at = b.key(at) {
+			sum.add(b.digest(at))
+		}
+		b.setSum(sum)
+	}
+	return sum
+}
+
+// digest returns the digest of the entry at an offset. It fills in the missing sums inside the entry.
+func (b block) digest(at int) digestSum {
+	var r record
+	var sum digestSum
+	if content, next := b.read(at, &r); b.isParent(content) {
+		c := b.children(content, next)
+		if r.children = &c; c.packed != nil {
+			sum = c.block().digestSum()
+		}
+	}
+	var scratch [160]byte
+	return hash(r.appendDigestInput(scratch[:0], sum)).lanes()
+}
+
+// number reads the varint at an offset, and returns it with the offset after it.
+func (b block) number(at int) (uint64, int) {
+	if b[at] < 0x80 {
+		return uint64(b[at]), at + 1
+	}
+	return b.longNumber(at)
+}
+
+func (b block) longNumber(at int) (uint64, int) {
+	n, size := binary.Uvarint(b[at:])
+	return n, at + size
+}
+
+// text reads a string with its length. The string shares memory with b.
+func (b block) text(at int) (string, int) {
+	n, at := b.number(at)
+	text := b[at : at+int(n)]
+	return unsafe.String(unsafe.SliceData(text), len(text)), at + len(text)
+}
+
+// header returns the base revision and the offset of the first entry.
+func (b block) header() (base uint64, first int) { return b.number(sumBytes) }
+
+// first returns the offset of the first entry. The offset after the last one is len(b).
+func (b block) first() int {
+	_, first := b.header()
+	return first
+}
+
+// key returns the key of the entry at an offset, and the offset of the next entry.
+func (b block) key(at int) (key string, next int) {
+	key, at = b.text(at)
+	rest, at := b.number(at)
+	return key, at + int(rest>>1)
+}
+
+// find returns the offset of the entry with the given key, or 0.
+func (b block) find(key string) int {
+	for at := b.first(); at < len(b); {
+		other, next := b.key(at)
+		if other == key {
+			return at
+		}
+		at = next
+	}
+	return 0
+}
+
+// locate returns the range of the entry with the given key, or an empty range where it belongs.
+func (b block) locate(key string) (from, to int) {
+	if from = b.find(key); from != 0 {
+		_, to = b.key(from)
+		return from, to
+	}
+	for from = b.first(); from < len(b); from = to {
+		var other string
+		if other, to = b.key(from); CompareKeys(other, key) > 0 {
+			break
+		}
+	}
+	return from, from
+}
+
+// entry returns the key of the entry at an offset, and the offsets of its content and of the next entry.
+func (b block) entry(at int) (key string, content, next int) {
+	key, at = b.text(at)
+	rest, at := b.number(at)
+	next = at + int(rest>>1)
+	for range 3 * (rest & 1) {
+		_, at = b.number(at)
+	}
+	return key, at, next
+}
+
+// member returns the key and the whole value of the entry at an offset, and the offset of the next entry.
+func (b block) member(at int) (key string, value Value, next int) {
+	key, content, next := b.entry(at)
+	if b.isParent(content) {
+		c := b.children(content, next)
+		return key, c.content(), next
+	}
+	return key, b.value(content), next
+}
+
+// read stores the key, the metadata and the leaf value of the entry at an offset in r. It does not set
+// r.children. It returns the offsets of the entry's content and of the next entry.
+func (b block) read(at int, r *record) (content, next int) {
+	r.key, at = b.text(at)
+	rest, at := b.number(at)
+	next = at + int(rest>>1)
+	if rest&1 == 0 {
+		r.created, _ = b.header()
+		r.modified, r.version = r.created, 1
+	} else {
+		r.created, at = b.number(at)
+		r.modified, at = b.number(at)
+		r.modified += r.created
+		r.version, at = b.number(at)
+	}
+	r.value = b.value(at)
+	return at, next
+}
+
+// copy returns a new record for the entry at an offset, and the offset of the next entry.
+func (b block) copy(at int) (*record, int) {
+	var r record
+	content, next := b.read(at, &r)
+	if !b.isParent(content) {
+		return new(r), next
+	}
+	parent := &struct { // one allocation instead of two
+		own   record
+		below children
+	}{r, b.children(content, next)}
+	parent.own.children = &parent.below
+	return &parent.own, next
+}
+
+// walk calls yield with a copy of each child, until it returns false.
+func (b block) walk(yield func(*record) bool) {
+	for at, more := b.first(), true; more && at < len(b); {
+		var child *record
+		child, at = b.copy(at)
+		more = yield(child)
+	}
+}
+
+// value returns the leaf whose content is at an offset, or null for an array or object.
+func (b block) value(at int) Value {
+	switch tag := b[at]; tag {
+	case tagFalse, tagTrue:
+		return BoolValue(tag == tagTrue)
+	case tagInt:
+		zigzag, _ := b.number(at + 1)
+		return IntValue(int64(zigzag>>1) ^ -int64(zigzag&1))
+	case tagFloat:
+		return FloatValue(math.Float64frombits(binary.BigEndian.Uint64(b[at+1:])))
+	case tagString:
+		text, _ := b.text(at + 1)
+		return StringValue(text)
+	case tagBytes:
+		text, _ := b.text(at + 1)
+		return Value{num: uint64(len(text)), ref: bytesData(unsafe.StringData(text))}
+	}
+	return Value{}
+}
