@@ -35,13 +35,18 @@ func inMixedCluster(t *testing.T, level fsm.Level, budgets map[string]uint64, te
 	})
 }
 
-// fillWithRecords writes from eight clients at once until not even one record fits, and returns that rejection.
-func (v *virtual) fillWithRecords(through string) (full *cluster.QuotaError) {
+func (v *virtual) fillWithRecords(through string) *cluster.QuotaError {
+	v.t.Helper()
+	return v.fillWith(through, flatRecord)
+}
+
+// fillWith writes from eight clients at once until not even one record fits, and returns that rejection.
+func (v *virtual) fillWith(through string, record map[string]any) (full *cluster.QuotaError) {
 	v.t.Helper()
 	fill := func(batch int) *cluster.QuotaError {
 		ops := make([]cluster.Op, batch)
 		for i := range ops {
-			ops[i] = cluster.Create(path("records"), flatRecord)
+			ops[i] = cluster.Create(path("records"), record)
 		}
 		for range 1000 {
 			if _, err := v.nodes[through].Apply(within(v.t, time.Minute), ops...); err != nil {
@@ -104,6 +109,16 @@ func TestUpgradedLeaderDoesNotOverfillAnOlderMember(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestUpgradedLeaderCountsNestedRecordsAsAnOlderMemberStoresThem(t *testing.T) {
+	inMixedCluster(t, 4, nil, func(t *testing.T, v *virtual) {
+		full := v.fillWith("b", map[string]any{"id": 1, "name": "Anna", "home": flatRecord, "tags": []string{"a", "b"}})
+		root := v.nodes["a"].Tree().Root()
+		if size := root.FlatMemory(); !full.OlderRelease || size > 2<<20 || size < 2<<20-8<<10 || root.Memory() > size*2/3 {
+			t.Errorf("the state takes %d bytes, and %d on the older member: %v", root.Memory(), size, full)
+		}
+	})
 }
 
 func TestOlderMemberLimitsTheStateWhileItIsDown(t *testing.T) {

@@ -55,7 +55,7 @@ func (s State) branchGrowth(model MemoryModel, operations []Operation) MemoryDel
 	if net > 0 && (g.Freed > 0 || first.creditsAlone) {
 		g.Alone = min(net, max(first.alone(model, operations, freed), 0)) // a branch that fails frees nothing
 	}
-	if g.Alone > first.rules && s.fitsInPlace(model, operations) {
+	if g.Alone > first.rules && s.addsNothing(model, operations) {
 		g.Alone = first.rules
 	}
 	return g

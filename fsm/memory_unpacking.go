@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"strconv"
 
 	"example.com/gstate/tree"
@@ -89,35 +90,45 @@ func (p *growthPass) unpackingBelow(item tree.Item, v tree.Value) (charge int64,
 	return charge, grows
 }
 
-// maxTrialItems is the size of the largest value that fitsInPlace builds. No larger one is packed.
-const maxTrialItems = 65
+// maxTrialItems bounds the items that addsNothing builds.
+const maxTrialItems = 256
 
-// fitsInPlace reports whether operations overwrite one small item, change no other, and add no memory to the
-// tree. It tries the write, because the bounds above assume that one longer field unpacks every ancestor,
-// even if another field becomes shorter.
-func (s State) fitsInPlace(model MemoryModel, operations []Operation) bool {
-	o := operations[0]
-	for _, other := range operations[1:] {
-		if !operationKinds[other.Kind].lifetime {
+// addsNothing reports whether a few plain writes and removals leave the tree no larger. It tries them,
+// because the bounds above assume that one longer field unpacks every ancestor, even if another field
+// becomes shorter. It returns false for operations that it cannot try.
+func (s State) addsNothing(model MemoryModel, operations []Operation) bool {
+	items, frees := 0, false
+	for _, o := range operations {
+		if items += o.Value.Size().Items; items > maxTrialItems {
 			return false
 		}
+		_, exists := s.Tree.Get(o.Path)
+		frees = frees || exists && len(o.Path) > 0
 	}
-	old, exists := s.Tree.Get(o.Path)
-	if size := o.Value.Size(); !exists || size.Items > maxTrialItems || size.Bytes > old.Bytes() {
+	if !frees {
 		return false
 	}
 	edit := s.Tree.Edit()
-	var err error
-	switch o.Kind {
-	case OpSet, OpUpdate:
-		err = edit.Set(o.Path, o.Value)
-	case OpPut, OpReplace:
-		err = edit.Replace(o.Path, o.Value)
-	default:
-		return false
+	for _, o := range operations {
+		var err error
+		switch o.Kind {
+		case OpSet, OpUpdate:
+			err = edit.Set(o.Path, o.Value)
+		case OpPut, OpReplace, OpInsert:
+			err = errors.Join(edit.Delete(o.Path), edit.Set(o.Path, o.Value))
+		case OpRemove, OpDelete:
+			err = edit.Delete(o.Path)
+		default:
+			if !operationKinds[o.Kind].lifetime {
+				return false
+			}
+		}
+		if err != nil {
+			return false
+		}
 	}
 	root, _ := edit.Get(nil)
-	return err == nil && model.item(root) <= model.item(s.Tree.Root())
+	return model.item(root) <= model.item(s.Tree.Root())
 }
 
 // isSettled reports whether the children of item keep their keys until the operation runs.

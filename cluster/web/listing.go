@@ -54,6 +54,7 @@ func (h *handler) children(ctx context.Context, c *call) error {
 	entries := entriesOf(item, offset, c.limit)
 	deepen(item, entries, c.depth, c.limit)
 	e := entryOf(item.Key(), item)
+	e.Memory = item.Memory() // unlike StoredMemory, it does not depend on siblings, which a past tree may lack
 	e.Children = entries
 	h.addLifetimes(c, path, &e)
 	e.Children = nil // the response has them next to the item

@@ -59,7 +59,7 @@ func sizeRows(s api.Subtree, total int64, indent string) []string {
 		memory, items = memory-child.Memory, items-child.Items
 	}
 	if s.Omitted > 0 {
-		rows = append(rows, row(memory, items, fmt.Sprintf("  (%d more)", s.Omitted)))
+		rows = append(rows, row(max(memory, 0), items, fmt.Sprintf("  (%d more)", s.Omitted)))
 	}
 	return rows
 }
