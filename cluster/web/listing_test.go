@@ -17,9 +17,9 @@ import (
 
 // Entries of the items that populate writes.
 const (
-	usersEntry = `{"key":"users","kind":"object","length":2,"items":5,"memory":753,"created":1,"modified":2,"version":2}`
-	annaEntry  = `{"key":"anna","kind":"object","length":1,"items":1,"memory":268,"created":1,"modified":1,"version":1}`
-	bertEntry  = `{"key":"bert","kind":"object","length":2,"items":2,"memory":286,"created":2,"modified":2,"version":1}`
+	usersEntry = `{"key":"users","kind":"object","length":2,"items":5,"memory":441,"created":1,"modified":2,"version":2}`
+	annaEntry  = `{"key":"anna","kind":"object","length":1,"items":1,"memory":88,"created":1,"modified":1,"version":1}`
+	bertEntry  = `{"key":"bert","kind":"object","length":2,"items":2,"memory":106,"created":2,"modified":2,"version":1}`
 )
 
 // lists are requests to /v1/children and /v1/search.
@@ -35,11 +35,11 @@ var lists = []exchange{
 	{name: "behind the last child", request: "GET /v1/children?path=users&from=b&offset=9223372036854775807", status: 200,
 		want: `{"revision":3,"exists":true,"item":` + usersEntry + `,"offset":2,"children":[]}`},
 	{name: "leaves with their values", request: "GET /v1/children?path=users.bert&revision=3", status: 200,
-		want: `{"revision":3,"exists":true,"item":` + bertEntry + `,"offset":0,"children":[` +
+		want: `{"revision":3,"exists":true,"item":` + strings.Replace(bertEntry, "106", "286", 1) + `,"offset":0,"children":[` +
 			`{"key":"age","kind":"float","length":0,"items":0,"memory":24,"value":7.0,"created":2,"modified":2,"version":1},` +
 			`{"key":"key","kind":"bytes","length":2,"items":0,"memory":17,"value":{"_":"$bytes","base64":"AP8="},"created":2,"modified":2,"version":1}]}`},
 	{name: "the root", request: "GET /v1/children?limit=0", status: 200,
-		want: `{"revision":3,"exists":true,"item":{"key":"","kind":"object","length":3,"items":9,"memory":1418,"created":0,"modified":3,"version":3},"offset":0,"children":[]}`},
+		want: `{"revision":3,"exists":true,"item":{"key":"","kind":"object","length":3,"items":9,"memory":614,"created":0,"modified":3,"version":3},"offset":0,"children":[]}`},
 	{name: "what is beneath the children", request: "GET /v1/children?path=users&depth=64&limit=1", status: 200,
 		want: `{"revision":3,"exists":true,"item":` + usersEntry + `,"offset":0,"children":[` + strings.TrimSuffix(annaEntry, "}") + `,"children":[` +
 			`{"key":"age","kind":"int","length":0,"items":0,"memory":24,"value":41,"created":1,"modified":1,"version":1}]}]}`},
@@ -54,7 +54,7 @@ var lists = []exchange{
 	{name: "a value", request: "GET /v1/search?text=41&path=users", status: 200, want: `{"revision":3,"found":[{"path":"users.anna.age",` +
 		`"key":"age","kind":"int","length":0,"items":0,"memory":24,"value":41,"created":1,"modified":1,"version":1}],"complete":true}`},
 	{name: "more than were asked for", request: "GET /v1/search?text=n&limit=1", status: 200,
-		want: `{"revision":3,"found":[{"path":"none","key":"none","kind":"null","length":0,"items":0,"memory":205,"value":null,"created":3,"modified":3,"version":1}],"complete":false}`},
+		want: `{"revision":3,"found":[{"path":"none","key":"none","kind":"null","length":0,"items":0,"memory":25,"value":null,"created":3,"modified":3,"version":1}],"complete":false}`},
 	{name: "a text where nothing is", request: "GET /v1/search?text=a&path=users.carl", status: 200, want: `{"revision":3,"found":[],"complete":true}`},
 	{name: "no text", request: "GET /v1/search?path=users", status: 400, code: "invalid", says: "parameter text is missing"},
 }
@@ -71,9 +71,9 @@ func TestListsHaveNoLongValues(t *testing.T) {
 	node := newFakeNode()
 	apply(t, node, cluster.Set(nil, map[string]any{"text": strings.Repeat("x", 257), "bytes": make([]byte, 257)}))
 	exchange{request: "GET /v1/children", status: 200,
-		want: `{"revision":1,"exists":true,"item":{"key":"","kind":"object","length":2,"items":2,"memory":1164,"created":0,"modified":1,"version":2},"offset":0,"children":[` +
-			`{"key":"bytes","kind":"bytes","length":257,"items":0,"memory":486,"created":1,"modified":1,"version":1},` +
-			`{"key":"text","kind":"string","length":257,"items":0,"memory":485,"created":1,"modified":1,"version":1}]}`}.check(t, web.Handler(node, web.Config{}))
+		want: `{"revision":1,"exists":true,"item":{"key":"","kind":"object","length":2,"items":2,"memory":852,"created":0,"modified":1,"version":2},"offset":0,"children":[` +
+			`{"key":"bytes","kind":"bytes","length":257,"items":0,"memory":306,"created":1,"modified":1,"version":1},` +
+			`{"key":"text","kind":"string","length":257,"items":0,"memory":305,"created":1,"modified":1,"version":1}]}`}.check(t, web.Handler(node, web.Config{}))
 }
 
 // TestListsOfSeveralLevelsHaveALimit checks that a listing is filled breadth-first up to the limit.
