@@ -90,6 +90,7 @@ var noSettings = tree.New()
 func newDraft(t, held *tree.Tree) *Draft {
 	d := &Draft{edit: t.Edit(), settings: noSettings}
 	d.lifetimes = lifetimeIndex{edit: held.Edit(), cost: &d.cost, scratch: new([4]string)}
+	d.lifetimes.edit.PackOnlyLeaves()
 	return d
 }
 

@@ -115,12 +115,12 @@ func (c *children) itemAt(at int) Item {
 func (c *children) put(o *owner, r *record) {
 	switch {
 	case c.packed != nil:
-		if c.putPacked(r) {
+		if o.packs(r) && c.putPacked(r) {
 			return
 		}
 		c.root, c.packed, c.packedSize, c.inner = c.expand(o), nil, 0, 0
 	case c.root == nil:
-		if c.pack([]*record{r}) {
+		if c.pack(o, []*record{r}) {
 			return
 		}
 		c.root = &page{owner: o}
@@ -133,21 +133,21 @@ func (c *children) put(o *owner, r *record) {
 	c.root = root
 	if added {
 		c.length++
-	} else if r.packable() {
-		c.repack()
+	} else if o.packs(r) {
+		c.repack(o)
 	}
 }
 
 // repack packs children that a change may have made packable.
-func (c *children) repack() {
+func (c *children) repack(o *owner) {
 	if c.root != nil && c.root.pages == nil {
-		c.pack(c.root.records)
+		c.pack(o, c.root.records)
 	}
 }
 
 // tracks reports whether c needs no put after its child r was modified in place.
-func (c *children) tracks(r *record) bool {
-	return c.packed == nil && (c.len() > maxPackedChildren || !r.packable())
+func (c *children) tracks(o *owner, r *record) bool {
+	return c.packed == nil && (c.len() > maxPackedChildren || !o.packs(r))
 }
 
 // remove deletes the child with the given key, which must exist. A root page left without records
@@ -167,7 +167,7 @@ func (c *children) remove(o *owner, key string) {
 		}
 	}
 	c.length--
-	c.repack()
+	c.repack(o)
 }
 
 // all returns an iterator over the children in order.
@@ -185,7 +185,7 @@ func (c *children) all() iter.Seq[*record] {
 // modified is the parent's own modification revision.
 func newChildren(o *owner, records []*record, modified uint64, array bool) *children {
 	c := &children{length: int32(len(records)), newest: modified, array: array}
-	if !c.pack(records) {
+	if !c.pack(o, records) {
 		c.root = newPages(o, records)
 	}
 	for _, r := range records {

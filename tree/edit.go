@@ -143,6 +143,12 @@ func (e *Edit) Commit() (revision uint64, changed bool) {
 	return e.revision, changed
 }
 
+// PackOnlyLeaves makes the draft keep an array or object that it modifies out of its parent's packed
+// storage (see [Item.PackingSaves]). Writes to a small tree that changes all the time are then faster. No
+// content, revision or digest changes, but [Item.Memory] then depends on how the tree was written, so use
+// [Item.UnpackedMemory] for it.
+func (e *Edit) PackOnlyLeaves() { e.owner.flat = true }
+
 // Revision returns the revision of the last committed change.
 func (e *Edit) Revision() uint64 { return e.revision }
 
@@ -168,7 +174,7 @@ type Mark struct {
 // Mark returns a savepoint for the draft's current state. It takes constant time,
 // but items written before the mark are copied when they are next modified.
 func (e *Edit) Mark() Mark {
-	e.owner = new(owner)
+	e.owner = new(*e.owner)
 	return Mark{root: e.root, revision: e.revision, changed: e.changed, journal: e.journal, journaling: e.journaling, journalBytes: e.journalBytes}
 }
 
@@ -192,7 +198,7 @@ func (e *Edit) Tree() *Tree {
 	e.Commit()
 	// Every modification copies the root first, so the same root means the same content.
 	if e.root != e.published.root || e.revision != e.published.revision {
-		e.owner = new(owner)
+		e.owner = new(*e.owner)
 		e.published = newTree(e.root, e.revision)
 	}
 	return e.published

@@ -38,7 +38,7 @@ func (w writer) write(old *record, key string, p Path, v Value) (*record, bool) 
 			return r, changed
 		}
 	}
-	child := old.child(p[0])
+	child := old.childToWrite(w.owner, p[0])
 	before := child.totals() // read first: write may modify the child in place
 	next, changed := w.write(child, p[0], p[1:], v)
 	if saved.end(changed); !changed {
@@ -167,7 +167,7 @@ func (w writer) remove(old *record, p Path) *record {
 		r.children.newest = w.revision
 		return r
 	}
-	child := r.children.get(p[0])
+	child := r.childToWrite(w.owner, p[0])
 	before := child.totals()
 	w.setChild(r, child, before, w.remove(child, p[1:]))
 	return r
@@ -189,7 +189,7 @@ func (w writer) setChild(parent, child *record, before totals, next *record) {
 	if child == nil {
 		parent.touch(w.revision)
 	}
-	if next != child || !parent.children.tracks(next) {
+	if next != child || !parent.children.tracks(w.owner, next) {
 		parent.children.put(w.owner, next)
 	}
 	parent.children.add(before, next.totals())

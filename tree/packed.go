@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 	"unsafe"
 )
 
@@ -46,13 +47,18 @@ func (r *record) packable() bool { return r.span() <= maxPackedChildren }
 
 func (c *children) block() block { return unsafe.Slice(c.packed, c.packedSize) }
 
-// setBlock stores a copy of b, which has the given number of entries. If nested is false, all are leaves.
+// setBlock is like adoptBlock, but stores a copy of b.
 func (c *children) setBlock(b block, length int, nested bool) {
+	stored := make(block, len(b))
+	copy(stored, b)
+	c.adoptBlock(stored, length, nested)
+}
+
+// adoptBlock stores b, which has the given number of entries. If nested is false, all are leaves.
+func (c *children) adoptBlock(b block, length int, nested bool) {
 	c.root, c.packed, c.packedSize, c.length, c.inner = nil, nil, 0, int32(length), 0
 	if length > 0 {
-		stored := make(block, len(b))
-		copy(stored, b)
-		c.packed, c.packedSize = &stored[0], uint16(len(b))
+		c.packed, c.packedSize = &b[0], uint16(len(b))
 	}
 	if nested {
 		c.inner = b.inner()
@@ -72,13 +78,13 @@ func (r *record) hasPacked(key string, v Value) bool {
 }
 
 // pack makes the sorted records the content of c if they can be packed, and reports whether it did.
-func (c *children) pack(records []*record) bool {
+func (c *children) pack(o *owner, records []*record) bool {
 	if len(records) == 0 || len(records) > maxPackedChildren {
 		return false
 	}
 	sum, nested := totals{}, false
 	for _, r := range records {
-		if !r.packable() {
+		if !o.packs(r) {
 			return false
 		}
 		if sum.add(totals{}, r.totals()); !sum.fitsBlock() {
@@ -121,19 +127,21 @@ func (c *children) packValue(v Value, revision uint64, maxItems int) bool {
 		b = appendEntry(b, &child, revision)
 	}
 	c.newest, c.array = revision, v.Kind() == Array
-	c.setBlock(b, v.Len(), nested)
+	if v.Len() > 0 {
+		c.setBlock(b, v.Len(), nested)
+	}
 	return true
 }
 
-// putPacked implements put for packed children, whose totals must be up to date. It changes nothing
-// and returns false if the result could not be packed.
+// putPacked implements put for packed children, whose totals must be up to date. r must be packable.
+// It changes nothing and returns false if the result could not be packed.
 func (c *children) putPacked(r *record) bool {
 	from, to := c.block().locate(r.key)
 	length, sum, old := c.len()+1, c.totals, totals{}
 	if from < to {
 		length, old = c.len(), c.itemAt(from).totals()
 	}
-	if sum.add(old, r.totals()); !r.packable() || length > maxPackedChildren || !sum.fitsBlock() {
+	if sum.add(old, r.totals()); length > maxPackedChildren || !sum.fitsBlock() {
 		return false
 	}
 	c.replacePacked(from, to, r, length)
@@ -145,12 +153,12 @@ func (c *children) putPacked(r *record) bool {
 func (c *children) replacePacked(from, to int, r *record, length int) {
 	var scratch [scratchBytes]byte
 	b := c.block()
-	next := append(block(scratch[:0]), b[:from]...)
+	entry := scratch[:0]
 	if r != nil {
 		base, _ := b.header()
-		next = appendEntry(next, r, base)
+		entry = appendEntry(entry, r, base)
 	}
-	if c.setBlock(append(next, b[to:]...), length, c.inner > 0 || r != nil && !r.isLeaf()); length == 0 {
+	if c.adoptBlock(slices.Concat(b[:from], entry, b[to:]), length, c.inner > 0 || r != nil && !r.isLeaf()); length == 0 {
 		return
 	}
 	sum, update := b.sumToUpdate(1, length)

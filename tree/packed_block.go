@@ -153,6 +153,10 @@ func (b block) first() int {
 
 // key returns the key of the entry at an offset, and the offset of the next entry.
 func (b block) key(at int) (key string, next int) {
+	// Both lengths usually take one byte, and every search runs this once for each entry.
+	if n := int(b[at]); n < 0x80 && b[at+1+n] < 0x80 {
+		return unsafe.String(&b[at+1], n), at + 2 + n + int(b[at+1+n]>>1)
+	}
 	key, at = b.text(at)
 	rest, at := b.number(at)
 	return key, at + int(rest>>1)
@@ -187,6 +191,9 @@ func (b block) locate(key string) (from, to int) {
 
 // entry returns the key of the entry at an offset, and the offsets of its content and of the next entry.
 func (b block) entry(at int) (key string, content, next int) {
+	if n := int(b[at]); n < 0x80 && b[at+1+n]&0x81 == 0 { // short, and without metadata
+		return unsafe.String(&b[at+1], n), at + 2 + n, at + 2 + n + int(b[at+1+n]>>1)
+	}
 	key, at = b.text(at)
 	rest, at := b.number(at)
 	next = at + int(rest>>1)

@@ -123,3 +123,27 @@ func TestWritesInPlaceSurvivePackingAndUnpacking(t *testing.T) {
 		}
 	}
 }
+
+func TestPackingOnlyLeavesChangesNoDigest(t *testing.T) {
+	unpacked := 0
+	for seed := range uint64(20) {
+		flat, nested := New().Edit(), New().Edit()
+		flat.PackOnlyLeaves()
+		w, same := nestedWrites{rand.New(rand.NewPCG(seed, 12))}, nestedWrites{rand.New(rand.NewPCG(seed, 12))}
+		for i := range 150 {
+			if _, _ = w.apply(flat), same.apply(nested); i%3 > 0 {
+				continue
+			}
+			got, want := flat.Tree(), nested.Tree()
+			if got.Digest() != want.Digest() || got.Root().UnpackedMemory() != want.Root().UnpackedMemory() {
+				t.Fatalf("seed %d: got %v, want %v", seed, got.Root().Value(), want.Root().Value())
+			}
+			if got.Root().Memory() > want.Root().Memory() {
+				unpacked++
+			}
+		}
+	}
+	if unpacked == 0 {
+		t.Error("the draft has packed everything")
+	}
+}

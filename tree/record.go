@@ -6,8 +6,13 @@ import "strconv"
 // current token is reachable only from that draft, and is modified in place. Any other is copied
 // first. Publishing a tree or setting a mark replaces the token, which freezes all earlier writes.
 type owner struct {
-	_ byte // pointers to distinct zero-size values may compare equal
+	// flat is set by Edit.PackOnlyLeaves. The struct needs a field in any case, because pointers to distinct
+	// zero-size values may compare equal.
+	flat bool
 }
+
+// packs reports whether a draft with the token o, which may be nil, would put r into a block.
+func (o *owner) packs(r *record) bool { return r.isLeaf() || (o == nil || !o.flat) && r.packable() }
 
 // record stores one item. It is immutable once its draft has replaced the owner token, except that
 // the draft fills in digest before it publishes the tree.
@@ -67,6 +72,15 @@ func (r *record) child(key string) *record {
 		return nil
 	}
 	return r.children.get(key)
+}
+
+// childToWrite is like child. If the result is a copy, o owns it, so that it need not be copied again.
+func (r *record) childToWrite(o *owner, key string) *record {
+	child := r.child(key)
+	if child != nil && !child.isLeaf() && r.isPacked() {
+		child.owner = o
+	}
+	return child
 }
 
 // descend returns the record at p below r, or nil.
