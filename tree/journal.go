@@ -36,10 +36,10 @@ type Write struct {
 }
 
 // Bytes estimates the memory retained by keeping w together with a tree from before
-// it: the path, the value, and the fixed overhead (not the content) of the items
-// that w replaced or removed.
+// it: the path, the value, the packed storage that w replaced, and the fixed overhead (not the
+// content) of the items that w replaced or removed.
 func (w Write) Bytes() int {
-	bytes := int(unsafe.Sizeof(w)) + len(w.undo.steps) + w.Value.memory() + w.removed*int(unsafe.Sizeof(record{}))
+	bytes := int(unsafe.Sizeof(w)) + len(w.undo.steps) + int(w.undo.blockBytes) + w.Value.memory() + w.removed*int(unsafe.Sizeof(record{}))
 	for _, key := range w.Path {
 		bytes += int(unsafe.Sizeof(key)) + len(key)
 	}
@@ -139,7 +139,7 @@ func (e *Edit) appendJournal(p Path, v Value, form writeForm, from int) {
 	const itemBytes = 32
 	size := v.Size()
 	e.journalBytes += int64(size.Items+len(p))*itemBytes + int64(size.Bytes+size.LinkBytes+len(e.undo.steps))
-	e.journalBytes += int64(len(e.undo.old))*8 + int64(e.undo.copies)*recordMemory
+	e.journalBytes += int64(len(e.undo.old))*8 + int64(e.undo.copies)*recordMemory + int64(e.undo.blockBytes)
 	for _, key := range p {
 		e.journalBytes += int64(len(key))
 	}

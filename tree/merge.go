@@ -12,6 +12,7 @@ type writer struct {
 	created  *int   // counts the items on the path that were created or had been leaves
 	removed  *int   // counts the items that were replaced or removed
 	splicing bool   // the value replaces an array's elements starting at index from
+	inBlock  bool   // undo has saved a packed ancestor of the current item
 	from     int
 	undo     *undoLog // records what is overwritten; nil without a journal and below a saved item
 }

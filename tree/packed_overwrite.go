@@ -40,6 +40,15 @@ type overwrite struct {
 	from, to uint16 // the offsets of the entry in the old and in the new block
 }
 
+func countSimple(writes []overwrite) (n int) {
+	for _, write := range writes {
+		if write.simple {
+			n++
+		}
+	}
+	return n
+}
+
 // match appends an overwrite for each value of list that may differ from its entry in b. It stops at the
 // first key that b lacks, and returns the number of values before that key.
 func (b block) match(writes []overwrite, list valueList) (_ []overwrite, matched int) {
@@ -67,12 +76,12 @@ func (w writer) overwritePacked(old *record, list valueList) (r *record, changed
 	}
 	var saved []record // the overwritten leaves, in one allocation
 	if w.undo != nil {
-		saved = make([]record, len(writes))
+		saved = make([]record, 0, countSimple(writes))
 	}
 	base, _ := b.header()
 	next, copied, changes, nested := make(block, 0, scratchBytes), 0, writes[:0], old.children.inner > 0
 	var replaced, tooLarge *record
-	for i, write := range writes {
+	for _, write := range writes {
 		var after record
 		key, value := list.at(int(write.position))
 		_, end := b.read(int(write.from), &after)
@@ -83,8 +92,8 @@ func (w writer) overwritePacked(old *record, list valueList) (r *record, changed
 				break
 			}
 			if *w.removed++; saved != nil {
-				saved[i] = after
-				w.undo.keep(undoRestore, &saved[i], nil)
+				saved = append(saved, after)
+				w.undo.keep(undoRestore, &saved[len(saved)-1], nil)
 			}
 			after.value = value
 			after.touch(w.revision)

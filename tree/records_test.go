@@ -157,3 +157,24 @@ func TestNestedRecordTakesAtMostTwiceTheMemoryOfAFlatOne(t *testing.T) {
 		t.Errorf("a nested record takes %d bytes and is estimated at %d; a flat one %d and %d", heap, estimate, flatHeap, flatEstimate)
 	}
 }
+
+// An overwritten leaf shares memory with the block that it was packed in.
+func TestJournalCountsTheBlocksThatItKeeps(t *testing.T) {
+	const n = 20_000
+	e, path := recordTree(t, 100, customerValue).Edit(), tree.Path{"users", "100000", "address", "zip"}
+	before := heapBytes()
+	e.KeepJournal()
+	e.GrowJournal(n)
+	for i := range n {
+		if err := e.Set(path, tree.IntValue(int64(i))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	heap, estimate := heapBytes()-before, int64(0)
+	for _, write := range e.Journal() {
+		estimate += int64(write.Bytes())
+	}
+	if heap > estimate*5/4 {
+		t.Errorf("a write keeps %d bytes, and is estimated at %d", heap/n, estimate/n)
+	}
+}

@@ -14,7 +14,9 @@ type undoLog struct {
 	// old has one record for each undoRestore and undoRefill step.
 	old []*record
 	// copies counts the records in old that no tree has, because the draft wrote them itself.
-	copies int
+	copies int32
+	// blockBytes is the size of the blocks that the write replaced, which the records in old keep alive.
+	blockBytes int32
 	// oldBytes is the sum of Item.EncodedBytes over old. Reading the records again later would miss the cache.
 	oldBytes int64
 }
@@ -38,7 +40,7 @@ const (
 
 // begin prepares the log for the next write. Consecutive writes share their allocations.
 func (u *undoLog) begin() {
-	u.steps, u.old, u.copies, u.oldBytes = u.steps[len(u.steps):], u.old[len(u.old):], 0, 0
+	*u = undoLog{steps: u.steps[len(u.steps):], old: u.old[len(u.old):]}
 	if cap(u.steps) < undoStepBytes {
 		u.reserve(2)
 	}
@@ -72,6 +74,7 @@ type undoMark struct {
 	steps, old int
 	oldBytes   int64
 	parent     bool
+	blockBytes uint16 // of the item, unless that is inside a block itself
 }
 
 // save records old, the record for key or nil, before w modifies it. replaced reports that none of
@@ -98,6 +101,9 @@ func (w *writer) save(old *record, key string, replaced bool) undoMark {
 		u.steps = binary.AppendUvarint(u.steps, w.revision-old.children.newest)
 		u.steps = binary.AppendUvarint(u.steps, old.version)
 		mark.parent = true
+		if old.isPacked() && !w.inBlock {
+			mark.blockBytes, w.inBlock = old.children.packedSize, true
+		}
 	}
 	return mark
 }
@@ -124,6 +130,9 @@ func (m undoMark) end(changed bool) {
 		u.steps, u.old, u.oldBytes = u.steps[:m.steps], u.old[:m.old], m.oldBytes
 	case m.parent:
 		u.steps = append(u.steps, undoEnd)
+		if len(u.old) > m.old {
+			u.blockBytes += int32(m.blockBytes)
+		}
 	}
 }
 
