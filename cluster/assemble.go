@@ -23,6 +23,7 @@ import (
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/cluster/internal/zones"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
@@ -71,6 +72,9 @@ func (o *opener) assemble() {
 	if o.known >= fsm.AnnounceLevel {
 		n.tasks.Go(n.starter.Announce)
 		n.tasks.GoOnRaft(n.starter.KeepInitialAddresses) // its store can block like a hung disk
+	}
+	if o.known >= fsm.ZoneLevel {
+		n.tasks.Go(n.zoneReports.Run)
 	}
 	n.backups.start()
 	if n.applied.Withheld() {
@@ -131,8 +135,9 @@ func (o *opener) assembleHistory() {
 }
 
 func (o *opener) assembleMembership() {
+	o.zoneReports = zones.NewExchanger(o.env(), &o.zones, o.cfg.Zone)
 	o.reconfig = reconfig.New(reconfig.Options{
-		Env: o.env(), Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Voting: o.voting, Identity: o.bootID, Record: o.audit.Record,
+		Env: o.env(), Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Voting: o.voting, Identity: o.bootID, Zones: &o.zones, Record: o.audit.Record,
 		ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err, TimeWrite: storage.NewProber(o.stores, o.tasks.GoOnRaft).TimeWrite,
 		WantedVoters: func() int { return o.Settings().Voters }, Nonvoter: o.cfg.Nonvoter, ReplaceAfter: o.cfg.ReplaceAfter,
 	})
@@ -176,6 +181,9 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindHasLog:       o.starter.ServeHasLog,
 	} {
 		o.transport.Handle(kind, serve)
+	}
+	if o.known >= fsm.ZoneLevel {
+		o.transport.Handle(peer.KindZones, only(o.zoneReports.Serve))
 	}
 	if o.known >= fsm.EmptyStoreLevel {
 		o.transport.Handle(peer.KindEmptyStore, only(o.firstRestore.serve))

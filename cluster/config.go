@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/memory"
+	"example.com/gstate/fsm"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/transport"
 )
@@ -126,6 +127,11 @@ type Config struct {
 	// joins. A non-voter (a learner in etcd) replicates the whole state but does not
 	// count toward the quorum.
 	Nonvoter bool
+	// Zone names the failure domain in which the node runs, such as an availability zone or a rack. The
+	// leader spreads the voters over the zones, Settings.LeaderZones chooses the leader's zone, and a mirror
+	// prefers a member in its own zone. The name has up to 63 ASCII letters, digits, dots, hyphens and
+	// underscores, and must not be "none". It is optional, and may change between starts.
+	Zone string
 	// Dir is the data directory. It is created with mode 0700 if it is missing, and
 	// only one node can use it at a time. It may be empty only if Dev is set or Tune
 	// supplies all three stores.
@@ -319,6 +325,9 @@ func (c Config) Validate() error {
 	p.addIf(c.HistoryAge < 0, "HistoryAge is %v, which is negative; set NoHistory to store none", c.HistoryAge)
 	p.addIf(c.HistoryBytes < MinHistoryBytes, "HistoryBytes is %d, the minimum is %d; set NoHistory to store none", c.HistoryBytes, MinHistoryBytes)
 	p.addIf(c.MemoryBudget < MinMemoryBudget, "MemoryBudget is %d bytes, the minimum is %d", c.MemoryBudget, MinMemoryBudget)
+	if err := fsm.CheckZone(c.Zone); c.Zone != "" {
+		p.addIf(err != nil, "field Zone: %v", err)
+	}
 	if len(p) == 0 {
 		return nil
 	}

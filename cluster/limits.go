@@ -100,14 +100,16 @@ func (n *Node) watchQuotas(ctx context.Context) {
 }
 
 // Settings holds the cluster-wide limits and the target number of voters. They are replicated
-// to every member, including those that join later, but are not part of a [Backup]. Each field
-// is an int, and 0 selects its default; [fsm.Settings] gives the ranges.
+// to every member, including those that join later, but are not part of a [Backup]. A zero
+// field selects its default; [fsm.Settings] gives the ranges.
 //
 //   - KeyBytes, Depth, ValueBytes: the longest key, deepest item, and longest string or bytes value.
 //   - CommandBytes, Operations: the encoded size of a write, and its number of operations.
 //   - Sessions: the number of sessions, of which each node that writes has one.
 //   - Watches: the number of HTTP watch streams on each member.
 //   - Voters: the number of voters that the leader maintains: 3, 5 or 7.
+//   - LeaderZones: the zones that should have the leader, best first, as in "west,east"; see [Config].Zone.
+//     [NoLeaderZones] removes the list.
 type Settings = fsm.Settings
 
 // SetSettings returns an operation that changes the non-zero fields of settings and
@@ -118,8 +120,8 @@ func SetSettings(settings Settings) Op { return newOp(fsm.OpSettings, nil, setti
 
 // SetSettings changes the cluster-wide settings that are non-zero in settings; see
 // [SetSettings]. It blocks and fails as [Node.Apply] does. The error matches
-// [ErrInvalid] if a setting is out of range or a mirror sets Voters, and [ErrLevel] while a member runs a
-// release without settings.
+// [ErrInvalid] if a setting is out of range or a mirror sets Voters or LeaderZones, and [ErrLevel] while a
+// member runs a release without that setting.
 func (n *Node) SetSettings(ctx context.Context, settings Settings) error {
 	_, err := n.write(ctx, SetSettings(settings))
 	return err
@@ -143,6 +145,7 @@ func (n *Node) Settings() Settings {
 		Sessions:     cmp.Or(chosen.Sessions, sessions),
 		Watches:      chosen.Watches,
 		Voters:       cmp.Or(chosen.Voters, max(3, len(n.part.initialMembers()))),
+		LeaderZones:  chosen.LeaderZones,
 	}
 }
 

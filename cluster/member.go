@@ -20,6 +20,7 @@ import (
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/cluster/internal/zones"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
@@ -45,11 +46,12 @@ type memberPart struct {
 	recorded *history.Store
 
 	// Membership.
-	voting   *membership.Eligibility
-	starter  *bootstrap.Starter
-	reconfig *reconfig.Manager
-	joins    *bootstrap.JoinService
-	mirrors  *mirror.Server
+	voting      *membership.Eligibility
+	starter     *bootstrap.Starter
+	reconfig    *reconfig.Manager
+	joins       *bootstrap.JoinService
+	mirrors     *mirror.Server
+	zoneReports *zones.Exchanger
 }
 
 // startMember makes n a running member. After an error nothing is left running.

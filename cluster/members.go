@@ -33,6 +33,9 @@ type Member struct {
 	// Behind is the number of committed entries that the member has not stored yet.
 	// Only the leader sets it, and only for other members.
 	Behind uint64
+	// Zone is the Config.Zone that the member last reported. It is empty if the member has none, or
+	// has not run since all other members were stopped.
+	Zone string
 }
 
 // Members returns the members in the latest committed configuration known to this
@@ -49,6 +52,7 @@ func (n *Node) Members() []Member {
 		member := Member{
 			ID:      id,
 			Address: address,
+			Zone:    n.zones.Of(id),
 			Voter:   server.Suffrage == raft.Voter,
 			Leader:  id == leader,
 			Self:    id == n.part.memberID(),
@@ -102,7 +106,8 @@ func (n *Node) RemoveMember(ctx context.Context, id string) error {
 // other errors.
 //
 // The leader also promotes non-voters automatically, once they have been caught up
-// for 10 s, while there are fewer voters than Settings.Voters.
+// for 10 s, while there are fewer voters than Settings.Voters. If all voters have zones, the leader
+// demotes one of an even number above that setting after 30 s.
 func (n *Node) PromoteMember(ctx context.Context, id string) error {
 	return n.requestChange(ctx, "promote member", reconfig.Change{Action: reconfig.Promote, Member: id})
 }
@@ -132,6 +137,8 @@ func (n *Node) ReplaceMember(ctx context.Context, old, successor string) error {
 // TransferLeadership makes the voter id the leader or, if id is empty, any other
 // reachable voter. It fails with [ErrNotFound] if id is not a voter. It retries
 // until leadership has moved or ctx is done. See [Node.AddMember] for other errors.
+//
+// The new leader then ignores Settings.LeaderZones for [ManualLeaderTime], or until that setting changes.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	return n.requestChange(ctx, "transfer leadership", reconfig.Change{Action: reconfig.Transfer, Member: id})
 }

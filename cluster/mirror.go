@@ -186,7 +186,7 @@ func (n *mirrorPart) changeMember(context.Context, reconfig.Change) error {
 }
 
 func (n *mirrorPart) checkWrite(command fsm.Transaction) error {
-	if command.SetsVoters() {
+	if command.SetsVoters() || command.SetsLeaderZones() {
 		return mirror.ErrMembership
 	}
 	return nil

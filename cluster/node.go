@@ -26,6 +26,7 @@ import (
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/watch"
+	"example.com/gstate/cluster/internal/zones"
 	"example.com/gstate/fsm"
 )
 
@@ -43,6 +44,7 @@ type Node struct {
 	members *membership.View
 	leaders *leadership.Tracker
 	bootID  *bootid.Store
+	zones   zones.Table
 
 	// Writes, in the order in which they pass.
 	contention contention

@@ -34,6 +34,8 @@ type Status struct {
 	ID, Cluster string
 	// Identity distinguishes this bootstrap of the cluster from all others; see Node.Identity.
 	Identity string
+	// Zone is the node's Config.Zone.
+	Zone string
 	// Role is the node's Raft role.
 	Role Role
 	// Leader is the ID of the leader known to this node, or empty.
@@ -102,6 +104,7 @@ func (n *Node) Status() Status {
 		ID:           n.cfg.ID,
 		Cluster:      n.cfg.Cluster,
 		Identity:     n.Identity(),
+		Zone:         n.cfg.Zone,
 		Leader:       leader,
 		Revision:     state.Tree.Revision(),
 		Digest:       state.Tree.Digest(),

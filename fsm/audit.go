@@ -115,8 +115,12 @@ func (o Operation) impliedAction() Action {
 		return NewAction(0, ActionCompact, map[string]string{"revision": strconv.FormatInt(o.Value.Int(), 10)})
 	}
 	name, arguments := ActionSettings, map[string]string{}
-	for field, number := range o.Value.Members() {
-		arguments[field] = strconv.FormatInt(number.Int(), 10)
+	for field, value := range o.Value.Members() {
+		if value.Kind() == tree.String {
+			arguments[field] = value.Str()
+		} else {
+			arguments[field] = strconv.FormatInt(value.Int(), 10)
+		}
 	}
 	if o.Kind == OpQuota {
 		if name, arguments["path"] = ActionQuotaSet, auditPath(o.Path); o.Value.Len() == 0 {

@@ -48,6 +48,7 @@ type Level uint64
 //	        lifetime records are ordered by path, and only ticks continue a sweep;
 //	        MaxCost does not stop a short write whose later operations cannot fail;
 //	        the audit trail, with KindAudit and KindAnnounce;
+//	        Settings.LeaderZones;
 //	        OpDeclare, which replaces the recognition of recipes by their shapes
 const KnownLevel Level = 5
 
@@ -143,6 +144,9 @@ const (
 	RevertLevel Level = 5
 	// AuditLevel is the feature level from which a cluster keeps an audit trail.
 	AuditLevel Level = 5
+	// ZoneLevel is the feature level that [Settings].LeaderZones requires. It is also the highest level of the
+	// first release whose members report their zones.
+	ZoneLevel Level = 5
 	// DeclareLevel is the feature level from which recipes declare their paths with [OpDeclare].
 	DeclareLevel Level = 5
 )
@@ -201,7 +205,10 @@ func levelOf(operations []Operation) Level {
 		if operation.Kind.known() {
 			needed = max(needed, operationKinds[operation.Kind].level, levelOf(operation.Leave))
 		}
-		if operation.settings().Sessions > MaxSessions {
+		switch settings := operation.settings(); {
+		case settings.LeaderZones != "":
+			needed = max(needed, ZoneLevel)
+		case settings.Sessions > MaxSessions:
 			needed = max(needed, ManySessionsLevel)
 		}
 		if kind := operation.Kind; (kind == OpAdd || kind == OpMin || kind == OpMax) && operation.Value.Kind() == tree.String {

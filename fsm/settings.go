@@ -31,9 +31,12 @@ type Settings struct {
 	// Voters is the number of voters that the leader maintains: 3, 5 or 7. The default
 	// is the number of initial members, but at least 3.
 	Voters int
+	// LeaderZones lists the zones that should have the leader, best first and separated by commas, as in
+	// "west,east". [NoLeaderZones] removes the list. Setting it requires feature level 5.
+	LeaderZones string
 }
 
-// settingRules lists each setting's name and allowed range, in the order of
+// settingRules lists each numeric setting's name and allowed range, in the order of
 // Settings.fields.
 var settingRules = [...]struct {
 	name        string
@@ -61,6 +64,9 @@ func (s Settings) Value() tree.Value {
 			members[settingRules[i].name] = tree.IntValue(int64(*field))
 		}
 	}
+	if s.LeaderZones != "" {
+		members[settingLeaderZones] = tree.StringValue(s.LeaderZones)
+	}
 	return tree.ObjectValue(members)
 }
 
@@ -80,9 +86,15 @@ func settingsOf(value tree.Value) (Settings, error) {
 		}
 		*field = int(member.Int())
 	}
+	if member, ok := value.Get(settingLeaderZones); ok {
+		if err := checkLeaderZones(member); err != nil {
+			return Settings{}, fmt.Errorf("%w: setting %s: %w", tree.ErrInvalid, settingLeaderZones, err)
+		}
+		s.LeaderZones, known = member.Str(), known+1
+	}
 	switch {
 	case known == 0 || value.Kind() != tree.Object || value.Len() != known:
-		return Settings{}, fmt.Errorf("%w: settings must be an object with one or more of key_bytes, depth, value_bytes, command_bytes, operations, sessions, watches and voters; got %v", tree.ErrInvalid, value)
+		return Settings{}, fmt.Errorf("%w: settings must be an object with one or more of key_bytes, depth, value_bytes, command_bytes, operations, sessions, watches, voters and leader_zones; got %v", tree.ErrInvalid, value)
 	case s.Voters > 0 && s.Voters%2 == 0:
 		return Settings{}, fmt.Errorf("%w: %d voters tolerate no more failures than %d; choose an odd number", tree.ErrInvalid, s.Voters, s.Voters-1)
 	}
@@ -94,13 +106,19 @@ func (s State) Chosen() Settings { return settingsIn(s.Settings) }
 
 func settingsIn(settings *tree.Tree) Settings {
 	configured, _ := settings.Get(tree.Path{settingConfigured})
-	s, _ := settingsOf(configured.Value()) // validated when stored; zero if absent
+	if configured.Len() == 0 {
+		return Settings{}
+	}
+	s, _ := settingsOf(configured.Value()) // validated when stored
 	return s
 }
 
 // updateSettings stores the settings that value contains and leaves the others unchanged.
 func (d *Draft) updateSettings(value tree.Value) {
 	for name, member := range value.Members() {
+		if name == settingLeaderZones && member.Str() == NoLeaderZones {
+			member = tree.NullValue()
+		}
 		d.writeSetting(tree.Path{settingConfigured, name}, member)
 	}
 }

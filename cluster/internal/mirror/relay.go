@@ -53,15 +53,15 @@ func (s *Server) Relay(ctx context.Context, _ string, kind transport.Kind, reque
 }
 
 // ErrMembership rejects what only a member may do.
-var ErrMembership = fmt.Errorf("%w: a mirror cannot change the membership; send the request to a member", tree.ErrInvalid)
+var ErrMembership = fmt.Errorf("%w: a mirror cannot change the membership or the leader; send the request to a member", tree.ErrInvalid)
 
-// checkCommand rejects a command that sets the number of voters. Few commands contain the setting's
-// name, so the others are not decoded.
+// checkCommand rejects a command that sets the number of voters or the leader zones. Few commands contain
+// the names of those settings, so the others are not decoded.
 func checkCommand(encoded []byte) error {
-	if !bytes.Contains(encoded, []byte("voters")) {
+	if !bytes.Contains(encoded, []byte("voters")) && !bytes.Contains(encoded, []byte("leader_zones")) {
 		return nil
 	}
-	if command, err := fsm.DecodeCommand(encoded); err == nil && command.SetsVoters() {
+	if command, err := fsm.DecodeCommand(encoded); err == nil && (command.SetsVoters() || command.SetsLeaderZones()) {
 		return ErrMembership
 	}
 	return nil

@@ -170,6 +170,7 @@ func Reachable(ctx context.Context, t Caller, id string) bool {
 //	                  whether the sender started receiver has started without data; else an error with the objection
 //	KindAnnounce *    the sender's cluster, JSON as for KindOrigin
 //	KindLoad          empty                      the load of the receiver and its mirrors (load.Report), as JSON
+//	KindZones         the known zones, as JSON   the same of the receiver; see package zones
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -202,6 +203,7 @@ const (
 	KindEmptyStore   transport.Kind = 46
 	KindAnnounce     transport.Kind = 50
 	KindLoad         transport.Kind = 60
+	KindZones        transport.Kind = 62
 )
 
 // EncodeNumbers encodes the numbers as consecutive uvarints.

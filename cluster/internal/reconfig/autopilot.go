@@ -7,14 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/peer"
 )
 
 // The leader maintains the number of voters: it promotes eligible non-voters while
-// voters are missing, and replaces a voter that has been unreachable for long. It
+// voters are missing, and replaces a voter that has been unreachable for long. Otherwise
+// it spreads the voters over the zones (spread.go). It
 // makes one change at a time, subject to the rules in step.go. This follows
 // hashicorp/raft-autopilot, which is not used because it changes the Raft
 // configuration directly, bypassing those rules and operators' requests.
@@ -31,39 +29,29 @@ const (
 	maxPromotionLag = 256
 )
 
-// health is the leader's view of one member. Its times come from the leader's clock.
-type health struct {
-	id    string
-	voter bool
-	self  bool
-	// firstPolled is when this leader first polled the member. lastResponse is the time of the
-	// member's last response, or zero.
-	firstPolled, lastResponse time.Time
-	// eligibleSince is since when the member has continuously been a reachable, caught-up
-	// non-voter that is willing to vote, or zero.
-	eligibleSince time.Time
-	// passedOver is when the member was last found unfit to vote, or zero.
-	passedOver time.Time
-}
-
 // RunAutopilot polls the members and adjusts the voters while this node is the leader.
 func (m *Manager) RunAutopilot(ctx context.Context) {
 	m.Leaders.WhileLeading(ctx, func(ctx context.Context) {
 		var members []health
-		for ; ctx.Err() == nil; lifecycle.AwaitTick(ctx, healthPollInterval) {
+		var spread spread
+		defer m.preference.polled(nil)
+		for ctx.Err() == nil {
+			_, index, _ := m.Members.Committed()
 			members = m.pollHealth(ctx, members)
-			m.adjustVoters(ctx, members)
+			m.preference.polled(members)
+			if next, ok := nextVoterChange(members, m.WantedVoters(), time.Now(), m.ReplaceAfter); ok {
+				m.adjustVoters(ctx, members, next)
+			} else if m.spreadVoters(ctx, &spread, members, index) {
+				continue
+			}
+			lifecycle.AwaitTick(ctx, healthPollInterval)
 		}
 	})
 }
 
-// adjustVoters makes at most one promotion or demotion.
-func (m *Manager) adjustVoters(ctx context.Context, members []health) {
+// adjustVoters makes the promotion or demotion that nextVoterChange has returned.
+func (m *Manager) adjustVoters(ctx context.Context, members []health, next Change) {
 	wanted, now := m.WantedVoters(), time.Now()
-	next, ok := nextVoterChange(members, wanted, now, m.ReplaceAfter)
-	if !ok {
-		return
-	}
 	var spare *health
 	var err error
 	if voters := m.Members.Voters(); next.Action == Promote || len(voters) <= wanted {
@@ -71,7 +59,9 @@ func (m *Manager) adjustVoters(ctx context.Context, members []health) {
 		if len(ready) == 0 {
 			return // the voters have changed since the poll
 		}
-		spare = ready[0]
+		if spare = ready[0]; next.Action == Promote {
+			next.Member = spare.id
+		}
 		err = m.checkSpare(ctx, spare.id, voters, next)
 	}
 	if err == nil {
@@ -100,49 +90,6 @@ func (m *Manager) checkSpare(ctx context.Context, spare string, voters []string,
 	return nil
 }
 
-// pollHealth polls all members' progress concurrently, and returns previous updated with the results. It
-// returns nil if the node is closing.
-func (m *Manager) pollHealth(ctx context.Context, previous []health) []health {
-	known := make(map[string]health)
-	for _, h := range previous {
-		known[h.id] = h
-	}
-	configuration, _, _ := m.Members.Committed()
-	goal, began := m.Raft.CommitIndex(), time.Now()
-	var members []health
-	for _, server := range configuration.Servers {
-		id := string(server.ID)
-		h, ok := known[id]
-		if !ok {
-			h = health{id: id, self: id == m.Self, firstPolled: began}
-		}
-		h.voter = server.Suffrage == raft.Voter
-		members = append(members, h)
-	}
-	members, _ = peer.All(ctx, m.Peers, members, func(ctx context.Context, h health) health {
-		now, err := m.askProgress(ctx, h.id)
-		return h.afterPoll(now, err, goal, time.Now())
-	})
-	return members
-}
-
-// afterPoll returns h updated with the result of a poll. goal is the leader's commit index at the start
-// of the poll.
-func (h health) afterPoll(now memberProgress, err error, goal uint64, at time.Time) health {
-	if err != nil {
-		h.eligibleSince = time.Time{}
-		return h
-	}
-	h.lastResponse = at
-	switch {
-	case h.voter || !now.votes || now.applied+maxPromotionLag < goal:
-		h.eligibleSince = time.Time{}
-	case h.eligibleSince.IsZero():
-		h.eligibleSince = at
-	}
-	return h
-}
-
 // nextVoterChange returns the next change toward the wanted number of voters, if any.
 //
 // An even number of voters tolerates no more failures than one fewer, so a
@@ -155,7 +102,7 @@ func nextVoterChange(members []health, wanted int, now time.Time, replaceAfter t
 	for _, h := range members {
 		if h.voter {
 			voters++
-			if !h.self && now.Sub(h.lastResponse) > replaceAfter && now.Sub(h.firstPolled) > replaceAfter {
+			if h.dead(now, replaceAfter) {
 				dead = h.id
 			}
 		}
@@ -169,14 +116,18 @@ func nextVoterChange(members []health, wanted int, now time.Time, replaceAfter t
 	return Change{}, false
 }
 
-// eligible returns the non-voters that may be promoted, in order. A member that was passed over goes
-// to the back, so that it does not block the others.
+// eligible returns the non-voters that may be promoted, beginning with the zones that have the fewest
+// live voters. A member that was passed over goes to the back, so that it does not block the others.
 func eligible(members []health, now time.Time, replaceAfter time.Duration) (ready []*health) {
 	for i, h := range members {
 		if !h.voter && !h.eligibleSince.IsZero() && now.Sub(h.eligibleSince) >= min(promotionDelay, replaceAfter) {
 			ready = append(ready, &members[i])
 		}
 	}
-	slices.SortFunc(ready, func(a, b *health) int { return cmp.Or(a.passedOver.Compare(b.passedOver), cmp.Compare(a.id, b.id)) })
+	count := votersByZone(members, func(h health) bool { return !h.dead(now, replaceAfter) })
+	slices.SortFunc(ready, func(a, b *health) int {
+		return cmp.Or(a.passedOver.Compare(b.passedOver), cmp.Compare(crowding(count, a.zone), crowding(count, b.zone)),
+			cmp.Compare(a.rank, b.rank), cmp.Compare(a.id, b.id))
+	})
 	return ready
 }

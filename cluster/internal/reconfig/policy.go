@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/internal/lifecycle"
@@ -19,6 +20,9 @@ import (
 //  2. Did this node's last hand-over help, or is it long ago? See handovers.
 //  3. Is there a better leader: a voter that has the log, and would win an election now with a quorum that
 //     the Concern does not affect? See election.go.
+//
+// Without a Concern, the same loop moves the leadership to a better leader zone; see preference.go. Every
+// transfer, including that of a leader that shuts down, finds its target with Manager.successor.
 
 // Concern is a reason that this node should not lead.
 type Concern struct {
@@ -44,14 +48,24 @@ const forcedTimeouts = 4
 func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
 	past, warned := handovers{least: leastPauseTimeouts * m.ElectionTimeout}, time.Time{}
 	for lifecycle.AwaitTick(ctx, m.ElectionTimeout/policyChecks) {
-		if leader, _, changed := m.Leaders.Current(); leader != m.Self {
+		leader, own, changed := m.Leaders.Current()
+		if leader != "" {
+			m.preference.observe(m.leaderZones(), m.Zones.Of(leader), time.Now())
+		}
+		if leader != m.Self {
 			select {
 			case <-changed:
+				if leader != "" { // its zone may have been unknown before
+					m.preference.observe(m.leaderZones(), m.Zones.Of(leader), time.Now())
+				}
 			case <-ctx.Done():
 			}
 			continue
 		}
 		concern := find()
+		if concern == nil {
+			m.followPreference(ctx, own.Term)
+		}
 		if concern == nil || !past.allow(time.Now()) {
 			continue
 		}
@@ -83,6 +97,41 @@ func (m *Manager) handOver(ctx context.Context, concern *Concern) error {
 	return m.transferAmong(ctx, rest, forcedTimeouts*m.ElectionTimeout, func(ctx context.Context, voter string) error {
 		return m.canWin(ctx, voter, avoid)
 	})
+}
+
+// leaderZones returns the current fsm.Settings.LeaderZones.
+func (m *Manager) leaderZones() string { return m.Applied.State().Chosen().LeaderZones }
+
+// followPreference transfers the leadership of term if a better zone has a voter that is fit to lead. Unlike
+// a hand-over it is optional, so it yields to membership changes, and delays no later hand-over.
+func (m *Manager) followPreference(ctx context.Context, term uint64) {
+	zone, voters := m.preference.best(time.Now())
+	if len(voters) == 0 {
+		return
+	}
+	select {
+	case m.changing <- struct{}{}:
+		defer func() { <-m.changing }()
+	default:
+		return
+	}
+	if !m.preference.wants(zone, term, time.Now()) {
+		return
+	}
+	var began atomic.Bool // writes are held only after a successful rehearsal
+	err := m.transferAmong(ctx, voters, m.ElectionTimeout, func(ctx context.Context, voter string) error {
+		err := m.canWin(ctx, voter, nil)
+		began.CompareAndSwap(false, err == nil)
+		return err
+	})
+	reason := fmt.Sprintf("zone %s is preferred", zone)
+	if successor, _, _ := m.Leaders.Current(); m.Zones.Of(successor) == zone {
+		m.Log.Info("transferred leadership", "reason", reason, "member", successor)
+		m.recordTransfer(ctx, autopilotAuthor, m.Self, successor, reason)
+	} else if ctx.Err() == nil {
+		m.preference.failed(zone, began.Load(), time.Now())
+		m.Log.Warn("failed to transfer leadership", "reason", reason, "error", err)
+	}
 }
 
 // withoutRehearsal returns those members whose release cannot time a write.

@@ -40,6 +40,7 @@ func (m *Manager) StepDown() {
 // transfer transfers leadership to the voter c.Member, or to any other voter if that is empty.
 func (m *Manager) transfer(ctx context.Context, c Change) error {
 	if c.Member == m.Self {
+		m.preference.choose(m.leaderZones(), m.Raft.CurrentTerm(), time.Now())
 		return nil
 	}
 	voters := m.Members.Voters()
@@ -55,6 +56,23 @@ func (m *Manager) transfer(ctx context.Context, c Change) error {
 		}
 		return m.canWin(ctx, voter, nil)
 	})
+}
+
+// finishManualTransfer records a transfer that a caller has requested. If there are leader zones, it repeats the
+// request to the new leader, which otherwise could not tell the transfer from an election.
+func (m *Manager) finishManualTransfer(ctx context.Context, author, from, to string) {
+	m.recordTransfer(ctx, author, from, to, "")
+	if m.leaderZones() == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, forcedTimeouts*m.ElectionTimeout)
+	defer cancel()
+	for attempt := 0; ctx.Err() == nil; attempt++ {
+		if _, err := m.changeAt(ctx, to, Change{Action: Transfer, Member: to}); err == nil {
+			return
+		}
+		m.Leaders.Backoff(ctx, attempt)
+	}
 }
 
 // transferAmong transfers leadership to the first of the voters that keeps up with the log and is
@@ -75,7 +93,11 @@ func (m *Manager) transferAmong(ctx context.Context, voters []string, timeout ti
 	return err
 }
 
+// headStartShare is the part of the election timeout for which a suitable voter waits for a preferred one.
+const headStartShare = 10
+
 // successor returns the first of the voters to store this node's current last entry and be suitable.
+// The voters of the best leader zone get a head start, whatever the reason for the transfer.
 func (m *Manager) successor(ctx context.Context, voters []string, timeout time.Duration, suitable func(ctx context.Context, voter string) error) (string, error) {
 	ctx, cancel := m.Leaders.WhileLeader(ctx, m.Self)
 	defer cancel()
@@ -85,6 +107,8 @@ func (m *Manager) successor(ctx context.Context, voters []string, timeout time.D
 	defer stop()
 	goal := m.Raft.LastIndex()
 	others := slices.DeleteFunc(voters, func(voter string) bool { return voter == m.Self })
+	_, preferred := m.preference.best(time.Now())
+	preferred = slices.DeleteFunc(preferred, func(voter string) bool { return !slices.Contains(others, voter) })
 	var unsuitable atomic.Pointer[error]
 	voter, ok := m.Peers.First(ctx, others, func(ctx context.Context, voter string) error {
 		if err := m.canStore(storing, voter, goal); err != nil {
@@ -93,6 +117,8 @@ func (m *Manager) successor(ctx context.Context, voters []string, timeout time.D
 		err := suitable(ctx, voter)
 		if err != nil {
 			unsuitable.Store(&err)
+		} else if len(preferred) > 0 && !slices.Contains(preferred, voter) {
+			lifecycle.Sleep(ctx, m.ElectionTimeout/headStartShare)
 		}
 		return err
 	})

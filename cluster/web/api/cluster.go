@@ -183,6 +183,9 @@ type Settings struct {
 	Sessions     int `json:"sessions"`
 	Watches      int `json:"watches"`
 	Voters       int `json:"voters"`
+	// LeaderZones lists the zones that should have the leader, best first and separated by commas. In a
+	// request, "none" removes the list.
+	LeaderZones string `json:"leader_zones,omitempty"`
 }
 
 // RestoreProgress is the data of a progress event in the response to a restore.
