@@ -102,11 +102,14 @@ func (m *Manager) handOver(ctx context.Context, concern *Concern) error {
 // leaderZones returns the current fsm.Settings.LeaderZones.
 func (m *Manager) leaderZones() string { return m.Applied.State().Chosen().LeaderZones }
 
+// lookAhead is how long the leader waits for a still better zone to become fit, which saves an election.
+const lookAhead = 5 * time.Second
+
 // followPreference transfers the leadership of term if a better zone has a voter that is fit to lead. Unlike
 // a hand-over it is optional, so it yields to membership changes, and delays no later hand-over.
 func (m *Manager) followPreference(ctx context.Context, term uint64) {
 	zone, voters := m.preference.best(time.Now())
-	if len(voters) == 0 {
+	if soon, _ := m.preference.best(time.Now().Add(lookAhead)); len(voters) == 0 || soon != zone {
 		return
 	}
 	select {
