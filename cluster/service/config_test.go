@@ -45,6 +45,9 @@ func TestConfigFromEnv(t *testing.T) {
 		"MIRROR=true DISCOVER=members:7000 MIRROR_TOKEN=x DATA=/data LISTEN=:7000": func(c cluster.Config) bool {
 			return c.Mirror && c.Dir == "" && c.Listen == "" // the image sets both for members
 		},
+		member + "ZONE=eu-west-1a":                        func(c cluster.Config) bool { return c.Zone == "eu-west-1a" },
+		member + "ZONE=":                                  func(c cluster.Config) bool { return c.Zone == "" }, // a pod without the label
+		"MIRROR=true JOIN=:7001 MIRROR_TOKEN=x ZONE=west": func(c cluster.Config) bool { return c.Zone == "west" },
 		member + "BACKUP_TO=/backups BACKUP_EVERY=1d RESTORE_FROM=/backups": func(c cluster.Config) bool {
 			return c.Backups.To != nil && c.Backups.RestoreFrom != nil && c.Backups.Every.Hours() == 24
 		},
@@ -65,6 +68,7 @@ func TestBadConfigurationNamesItsVariable(t *testing.T) {
 	for variables, want := range map[string]string{
 		"":                                      "GSTATE_ID is required: give this node a name, such as GSTATE_ID=a",
 		"ID=a":                                  "GSTATE_DATA is required",
+		"DEV=true ZONE=west,east":               `GSTATE_ZONE: zone "west,east" may contain only`,
 		"DEV=maybe":                             `GSTATE_DEV: invalid value "maybe": want true or false`,
 		"DEV=true PEERS=a=:1":                   "GSTATE_PEERS conflicts with GSTATE_DEV",
 		"MIRROR=true JOIN=:7001":                "GSTATE_MIRROR_TOKEN",

@@ -20,7 +20,7 @@ func (h *handler) members(_ context.Context, c *call) error {
 }
 
 func memberJSON(m cluster.Member) api.Member {
-	return api.Member{ID: m.ID, Address: m.Address, Voter: m.Voter, Leader: m.Leader, Self: m.Self, LastContact: m.LastContact.UTC(), Behind: m.Behind}
+	return api.Member{ID: m.ID, Address: m.Address, Voter: m.Voter, Zone: m.Zone, Leader: m.Leader, Self: m.Self, LastContact: m.LastContact.UTC(), Behind: m.Behind}
 }
 
 func (h *handler) addMember(ctx context.Context, c *call) error {

@@ -193,6 +193,7 @@ func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 		d.send(200, "PUT", "/v1/quotas", `{"path": "users", "items": 1000}`)
 		d.send(400, "PUT", "/v1/quotas", `{"items": 1000}`)
 		d.send(200, "PUT", "/v1/settings", `{"watches": 200}`)
+		d.send(200, "PUT", "/v1/settings", `{"leader_zones": "west,east"}`)
 		d.send(400, "PUT", "/v1/settings", `{"watchers": 200}`)
 		d.send(404, "GET", "/v1/state/nothing", "")
 		for _, target := range []string{

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -9,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
 )
 
 func (h *handler) settings(ctx context.Context, c *call) error {
@@ -33,16 +35,21 @@ func (h *handler) setSettings(ctx context.Context, c *call) error {
 		"key_bytes": &s.KeyBytes, "depth": &s.Depth, "value_bytes": &s.ValueBytes, "command_bytes": &s.CommandBytes,
 		"operations": &s.Operations, "sessions": &s.Sessions, "watches": &s.Watches, "voters": &s.Voters,
 	}
-	body, err := c.readUnconditional(ctx, nil, slices.Sorted(maps.Keys(settings))...)
+	body, err := c.readUnconditional(ctx, nil, append(slices.Sorted(maps.Keys(settings)), "leader_zones")...)
 	if err != nil {
 		return err
 	}
 	for name := range body {
-		limit, err := body.limit(name)
+		if number, ok := settings[name]; ok {
+			var limit uint64
+			limit, err = body.limit(name)
+			*number = int(min(limit, math.MaxInt32))
+		} else {
+			s.LeaderZones, err = body.leaderZones(name)
+		}
 		if err != nil {
 			return inField("body", err)
 		}
-		*settings[name] = int(min(limit, math.MaxInt32))
 	}
 	return h.commitSetting(ctx, c, cluster.SetSettings(s))
 }
@@ -83,6 +90,15 @@ func (h *handler) commitSetting(ctx context.Context, c *call, op cluster.Op) err
 		return err
 	}
 	return respond(c.w, http.StatusOK, api.WriteResult{Revision: result.Revision})
+}
+
+// leaderZones parses the named field as a value of Settings.LeaderZones. An empty string removes the list.
+func (f fields) leaderZones(name string) (string, error) {
+	value, err := f.value(name)
+	if err == nil && value.Kind() != tree.String {
+		err = invalid(`%s %.40s is not a string, such as "west,east"`, name, f[name].text)
+	}
+	return cmp.Or(value.Str(), cluster.NoLeaderZones), err
 }
 
 // limit parses the named field as a positive integer.

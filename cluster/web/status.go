@@ -31,6 +31,7 @@ func (h *handler) status(_ context.Context, c *call) error {
 		ID:            s.ID,
 		Cluster:       s.Cluster,
 		Identity:      s.Identity,
+		Zone:          s.Zone,
 		Role:          string(s.Role),
 		Leader:        s.Leader,
 		Term:          s.Term,

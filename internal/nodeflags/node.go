@@ -52,6 +52,7 @@ func (c *Node) Register(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.Config.Dev, "dev", false, "run a single node for development, without a peer port; its data is in memory unless --data is set")
 	flags.BoolVar(&c.Config.Mirror, "mirror", false, "run a mirror of the cluster at --join: it serves the whole API, but has no vote, data directory or peer port")
 	flags.StringVar(&c.Config.ID, "id", "", "unique `name` of this node, as listed in --peers")
+	flags.StringVar(&c.Config.Zone, "zone", "", "`name` of the availability zone or rack in which this node runs; the leader spreads the voters over the zones")
 	flags.StringVar(&c.Config.Dir, "data", "", "data `directory`; only one node can use it at a time")
 	c.storage = "bolt"
 	flags.Var(Choice(&c.storage, "bolt|wal", "bolt", "wal"), "storage",

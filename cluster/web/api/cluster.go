@@ -9,6 +9,8 @@ type Status struct {
 	// Identity is random for each bootstrap of the cluster, and revisions are comparable only under
 	// one identity. It is empty until the node has learned it.
 	Identity string `json:"identity,omitempty"`
+	// Zone is the failure domain in which the node runs, or empty.
+	Zone string `json:"zone,omitempty"`
 	// Role is "leader", "follower", "candidate", "mirror" or "stopped".
 	Role string `json:"role"`
 	// Leader is the ID of the leader known to the node, or empty. Term is the Raft term.
@@ -113,6 +115,8 @@ type Member struct {
 	// Address is the peer address, not an HTTP URL.
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
+	// Zone is the member's failure domain. It is empty if the member has none, or the responding node does not know it.
+	Zone string `json:"zone,omitempty"`
 	// Leader marks the leader known to the responding node, and Self marks that node.
 	Leader bool `json:"leader"`
 	Self   bool `json:"self"`
@@ -172,8 +176,8 @@ type Usage struct {
 	Children uint64 `json:"children"` // direct children
 }
 
-// Settings is the response to GET /v1/settings: the cluster-wide limits, and the
-// target number of voters.
+// Settings is the response to GET /v1/settings: the cluster-wide limits, the
+// target number of voters and the leader zones.
 type Settings struct {
 	KeyBytes     int `json:"key_bytes"`
 	Depth        int `json:"depth"`

@@ -2,9 +2,12 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"reflect"
+	"strings"
 
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -94,9 +97,12 @@ func (c *Client) SetQuota(ctx context.Context, path tree.Path, limits api.Usage,
 }
 
 // SetSettings changes the settings that are not zero, and returns the revision. It is
-// idempotent and needs admin permission.
+// idempotent and needs admin permission. With LeaderZones, the error is [ErrLevel] below feature level 5.
 func (c *Client) SetSettings(ctx context.Context, settings api.Settings, options ...Option) (revision uint64, err error) {
 	result, err := decode[api.WriteResult](ctx, c, request{method: http.MethodPut, path: "/v1/settings"}.with(options), nonZero(settings))
+	if errors.Is(err, ErrInvalid) && strings.Contains(err.Error(), `"leader_zones"`) { // quoted only as an unknown field
+		err = fmt.Errorf("%w: the node's release has no leader zones; upgrade all members", ErrLevel)
+	}
 	return result.Revision, err
 }
 
@@ -105,7 +111,8 @@ func nonZero(limits any) map[string]any {
 	fields := make(map[string]any)
 	for field, value := range reflect.ValueOf(limits).Fields() {
 		if !value.IsZero() {
-			fields[field.Tag.Get("json")] = value.Interface()
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			fields[name] = value.Interface()
 		}
 	}
 	return fields

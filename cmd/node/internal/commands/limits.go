@@ -108,15 +108,19 @@ func newSettingsCommand() *cobra.Command {
 	var changed api.Settings
 	cmd := &cobra.Command{
 		Use:   "settings",
-		Short: "Show or change cluster-wide limits and the number of voters",
+		Short: "Show or change cluster-wide limits, voters and leader zones",
 		Long: `settings shows the cluster-wide settings. With flags, it changes those
 settings on all nodes at once. The change is persistent and needs no restart.
 
 A write that exceeds a limit is rejected. Existing items remain and can still
-be removed. The default limits are also the highest allowed.`,
+be removed. The default limits are also the highest allowed.
+
+--leader-zones moves the leadership to a healthy voter in the first listed
+zone that has one. Nodes get their zones from 'node run --zone'.`,
 		Example: `  node settings
   node settings --value-bytes 65536 --watches 200
-  node settings --voters 5`,
+  node settings --voters 5
+  node settings --leader-zones west,east`,
 		Args: cli.Arguments(),
 	}
 	cmd.Flags().IntVar(&changed.KeyBytes, "key-bytes", 0, "maximum `size` of a key")
@@ -127,6 +131,7 @@ be removed. The default limits are also the highest allowed.`,
 	cmd.Flags().IntVar(&changed.Sessions, "sessions", 0, "maximum `number` of sessions retained; every start of a node opens one")
 	cmd.Flags().IntVar(&changed.Watches, "watches", 0, "maximum `number` of HTTP watches per node")
 	cmd.Flags().IntVar(&changed.Voters, "voters", 0, "target `number` of voters: 3, 5 or 7")
+	cmd.Flags().StringVar(&changed.LeaderZones, "leader-zones", "", "`zones` that should have the leader, best first, such as west,east; none removes the list")
 	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
 		var invalid error
 		cmd.Flags().Visit(func(flag *pflag.Flag) {
@@ -137,11 +142,18 @@ be removed. The default limits are also the highest allowed.`,
 		if invalid != nil {
 			return "", invalid
 		}
+		if cmd.Flags().Changed("leader-zones") {
+			changed.LeaderZones = parseLeaderZones(changed.LeaderZones)
+		}
 		if changed != (api.Settings{}) {
-			return revisionText(nodes.SetSettings(ctx, changed, raw))
+			revision, err := nodes.SetSettings(ctx, changed, raw)
+			if err == nil {
+				fmt.Fprint(cmd.ErrOrStderr(), leaderZoneWarnings(ctx, nodes, changed.LeaderZones))
+			}
+			return revisionText(revision, err)
 		}
 		s, err := nodes.Settings(ctx, raw)
-		return term.Table("SETTING\tVALUE", []string{
+		rows := []string{
 			fmt.Sprintf("key-bytes\t%d", s.KeyBytes),
 			fmt.Sprintf("depth\t%d", s.Depth),
 			fmt.Sprintf("value-bytes\t%d", s.ValueBytes),
@@ -150,6 +162,10 @@ be removed. The default limits are also the highest allowed.`,
 			fmt.Sprintf("sessions\t%d", s.Sessions),
 			fmt.Sprintf("watches\t%d", s.Watches),
 			fmt.Sprintf("voters\t%d", s.Voters),
-		}), err
+		}
+		if s.LeaderZones != "" {
+			rows = append(rows, "leader-zones\t"+s.LeaderZones)
+		}
+		return term.Table("SETTING\tVALUE", rows), err
 	})
 }

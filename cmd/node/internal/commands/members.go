@@ -49,7 +49,7 @@ on any member, return when the change is committed, and are idempotent.`,
 		newMirrorsCommand(),
 		newMemberCommand("promote", "Make a member a voter, once it has caught up", (*client.Client).PromoteMember),
 		newMemberCommand("demote", "Make a member a non-voter", (*client.Client).DemoteMember),
-		newMemberCommand("transfer", "Transfer leadership to a member", (*client.Client).TransferLeadership),
+		newTransferCommand(),
 		newRemoveMemberCommand(),
 		newAddMemberCommand(),
 	)
@@ -84,9 +84,21 @@ func listMembers(cmd *cobra.Command) *cobra.Command {
 		for _, m := range members {
 			rows = append(rows, memberRow(m)+"\t"+health.cells(m.ID))
 		}
-		text := term.Table(memberHeading+"\tHEALTH\tREVISION", rows) + "\n" + health.notes() + "\n" + mirrors
+		text := tableWithZones(memberHeading+"\tHEALTH\tREVISION", rows, memberZones(members)) + "\n" + health.notes() + "\n" + mirrors
 		return flags.PrintResponse(cmd, response, strings.TrimSpace(text))
 	})
+	return cmd
+}
+
+func newTransferCommand() (cmd *cobra.Command) {
+	transfer := func(nodes *client.Client, ctx context.Context, id string, options ...client.Option) ([]api.Member, error) {
+		members, err := nodes.TransferLeadership(ctx, id, options...)
+		if err == nil {
+			fmt.Fprint(cmd.ErrOrStderr(), manualLeaderNote(ctx, nodes, members))
+		}
+		return members, err
+	}
+	cmd = newMemberCommand("transfer", "Transfer leadership to a member", transfer)
 	return cmd
 }
 
@@ -155,7 +167,7 @@ func memberTable(members []api.Member, err error) (string, error) {
 	for _, m := range members {
 		rows = append(rows, memberRow(m))
 	}
-	return term.Table(memberHeading, rows), err
+	return tableWithZones(memberHeading, rows, memberZones(members)), err
 }
 
 const memberHeading = "MEMBER\tADDRESS\tROLE\tLAST CONTACT\tBEHIND"

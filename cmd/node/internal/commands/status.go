@@ -32,6 +32,9 @@ says why a node is not ready, the oldest revision in each node's history, and
 how much of the memory limit the state uses. It also gives the number and the
 worst lag of each member's mirrors, and says how stale a mirror is.
 
+If nodes have zones, it shows them, and warns when the loss of one zone would
+lose the quorum. The warning does not affect the exit status.
+
 One address is enough to see every member's health: that node polls the
 members that are not in --addr, and their rows say "via" and its ID. Those
 rows do not affect the exit status.
@@ -166,21 +169,24 @@ func printReports(out io.Writer, reports []report, asJSON bool) error {
 	if asJSON {
 		return json.NewEncoder(out).Encode(map[string]any{"nodes": reports})
 	}
-	var rows []string
+	var rows, zones []string
 	for _, r := range reports {
-		rows = append(rows, r.row())
+		rows, zones = append(rows, r.row()), append(zones, r.status.Zone)
 	}
 	for _, r := range reports {
 		rows = append(rows, r.otherRows()...)
+		for _, other := range r.Others {
+			zones = append(zones, other.Zone)
+		}
 	}
-	if _, err := fmt.Fprintln(out, term.Table("MEMBER\tROLE\tLEADER\tTERM\tREADY\tREVISION\tDIGEST\tITEMS\tADDRESS", rows)); err != nil {
+	if _, err := fmt.Fprintln(out, tableWithZones("MEMBER\tROLE\tLEADER\tTERM\tREADY\tREVISION\tDIGEST\tITEMS\tADDRESS", rows, zones)); err != nil {
 		return err
 	}
 	return printNotes(out, reports)
 }
 
 // printNotes lists the members without a report, why nodes have stopped or are not ready, the lag of
-// mirrors, how far back the history reaches, and the memory of the node that is closest to its limit.
+// mirrors, critical zones, how far back the history reaches, and the memory of the node that is closest to its limit.
 func printNotes(out io.Writer, reports []report) error {
 	var notes, work strings.Builder
 	ids, failed := unreportedMembers(reports)
@@ -213,7 +219,7 @@ func printNotes(out io.Writer, reports []report) error {
 			fullest = m
 		}
 	}
-	notes.WriteString(oldestText(reports) + backupText(reports) + memoryText(fullest) + largestText(reports) + work.String())
+	notes.WriteString(zoneText(reports) + oldestText(reports) + backupText(reports) + memoryText(fullest) + largestText(reports) + work.String())
 	_, err := io.WriteString(out, notes.String())
 	return err
 }
