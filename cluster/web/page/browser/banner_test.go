@@ -147,6 +147,11 @@ func TestDiagnosis(t *testing.T) {
 		{"memory to spare", `{memory: {state: 79, limit: 100}}`, `{}`, ""},
 		{"memory low", `{memory: {state: 80, limit: 100}}`, `{}`, "warn memory low"},
 		{"several problems", `{memory: {state: 100, limit: 100}}`, `{}, {revision: 5000}, ` + down, "bad memory full,warn catching up,warn degraded"},
+		{"three zones", `{}`, `{zone: 'x'}, {zone: 'y'}, {zone: 'z'}, {zone: 'x', voter: false}, {voter: false}`, ""},
+		{"two zones", `{}`, `{zone: 'x'}, {zone: 'x'}, {zone: 'z'}`, "warn critical zone"},
+		{"one of three zones down", `{}`, `{zone: 'x'}, {zone: 'y'}, {zone: 'z', error: 'down'}`, "warn degraded,warn critical zone"},
+		{"two of three zones down", `{ready: false, leader: ''}`, `{zone: 'x'}, {zone: 'y', error: 'down'}, {zone: 'z', error: 'down'}`, "bad no quorum"},
+		{"voters without zones", `{}`, `{zone: 'x'}, {}, {}`, "warn without a label"},
 		{"mirror", `{role: 'mirror', upstream: 'a'}`, `{}`, ""},
 		{"slow mirror", `{role: 'mirror', upstream: 'a', staleness: 3}`, `{}`, "warn catching up"},
 		{"mirror in an election", `{role: 'mirror', upstream: 'a', staleness: 1, ready: false, leader: ''}`, `{}`, "bad no leader"},
@@ -154,7 +159,7 @@ func TestDiagnosis(t *testing.T) {
 		{"stopped", `{role: 'stopped', ready: false}`, down, "bad stopped"},
 	} {
 		got := v.text(fmt.Sprintf(`diagnose({role: 'follower', ready: true, leader: 'b', revision: 1, ...%s},
-			[%s].map((member, i) => ({id: 'abcde'[i], self: i === 0, voter: true, revision: 1, ...member}))).map(({kind, label}) => kind + ' ' + label).join()`,
+			[%s].map((member, i) => ({id: 'abcde'[i], self: i === 0, voter: true, revision: 1, ...member}))).map(({kind, label = 'without a label'}) => kind + ' ' + label).join()`,
 			test.status, test.members))
 		if got != test.want {
 			t.Errorf("%s: findings %q, want %q", test.name, got, test.want)

@@ -30,7 +30,7 @@ export const rateLimited = () => ({
 /** diagnose returns the findings for the responses of /v1/status and /v1/survey, the most severe first. */
 export function diagnose(status, members) {
   if (status.role === 'stopped') return [notReady('closed', status.error)];
-  const found = [withStaleness(status, availability(status, members)), memory(status.memory, status.memory_warning), disks(status, members), peers(status, members), backups(status.backup)].filter(Boolean);
+  const found = [withStaleness(status, availability(status, members)), memory(status.memory, status.memory_warning), disks(status, members), peers(status, members), backups(status.backup), criticalZones(members), missingZones(members)].filter(Boolean);
   return [...found.filter(({ kind }) => kind === 'bad'), ...found.filter(({ kind }) => kind !== 'bad')];
 }
 
@@ -116,6 +116,30 @@ function disks(status, members) {
     kind: 'warn', label: 'disk low', title: `${subject(low)} low on disk space.`,
     effect: 'A member with a full disk stops storing writes, but still serves local reads. Writes work while a quorum has space.',
     reason: status.disk_low ? `${bytes(status.disk_free)} free on this node` : '',
+  };
+}
+
+/** criticalZones names the zones that the quorum needs. Unreachable voters count as lost, unless the quorum is lost too. */
+function criticalZones(members) {
+  const { reachable, quorum } = votes(members);
+  const voters = members.filter(({ voter }) => voter);
+  const zones = [...new Set(voters.map(({ zone }) => zone).filter(Boolean))].sort();
+  const neededAmong = (running) => zones.filter((name) => running.filter(({ zone }) => zone !== name).length < quorum);
+  const always = neededAmong(voters);
+  const now = reachable < quorum ? always : neededAmong(voters.filter(({ error }) => !error));
+  const remedy = now.length > always.length ? `Restart or reconnect ${names(voters.filter(({ error }) => error))}.` : 'Spread the voters evenly over three or more zones.';
+  return now.length > 0 && {
+    kind: 'warn', label: 'critical zone', title: `The loss of zone ${now.join(' or ')} would lose the quorum.`,
+    effect: `Writes would then stop. ${remedy}`,
+  };
+}
+
+/** missingZones has no label, so that the header stays green while an operator adds the zones one by one. */
+function missingZones(members) {
+  const without = members.filter(({ voter, zone }) => voter && !zone);
+  return without.length > 0 && members.some(({ zone }) => zone) && {
+    kind: 'warn', title: `No zone is known for ${names(without)}.`,
+    effect: 'Until every voter has a zone, a poor spread may go unnoticed, and the leader does not correct it.',
   };
 }
 

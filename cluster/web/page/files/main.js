@@ -132,9 +132,10 @@ followHealth(({ findings, status, members, mirrors, down }) => {
   showMembers(members);
   showMirrors(mirrors);
   const role = status.role !== 'mirror' ? '' : status.upstream ? ` · mirror of ${visible(status.upstream)}` : ' · mirror';
+  const zone = status.zone ? ` · zone ${visible(status.zone)}` : '';
   const backup = status.backup ? ` · ${backupAge(status.backup)}` : '';
   document.title = `${status.cluster} · gstate`;
-  write(element('where'), `${visible(status.cluster)} · ${visible(status.id)}${role} · revision ${status.revision} · ${format(status.items)} items${backup}`);
+  write(element('where'), `${visible(status.cluster)} · ${visible(status.id)}${zone}${role} · revision ${status.revision} · ${format(status.items)} items${backup}`);
 }, () => set(element('cluster'), 'hidden', true));
 
 // Where the page is served for several nodes, one can choose through whose eyes it

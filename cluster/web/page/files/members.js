@@ -16,6 +16,7 @@ let last;
 /** showMembers updates the table, the event log and the charts from a response of /v1/survey. */
 export function showMembers(members) {
   const newest = Math.max(...members.map((member) => member.revision));
+  set(body.parentElement, 'data-zones', members.some(({ zone }) => zone));
   members.forEach((member, i) => {
     if (!rows.has(member.id)) rows.set(member.id, rowOf(member, i));
     update(rows.get(member.id), member, newest - member.revision);
@@ -33,19 +34,20 @@ function rowOf(member, place) {
   const cell = (name) => h('td', { 'data-name': name });
   const row = h('tr', { 'data-member': member.id },
     h('th', { scope: 'row' }, h('i', { class: `swatch line${place % 6}` }), visible(member.id), ' ', h('small')),
-    cell('Address'), cell('Version'), cell('Role'), cell('Health'), cell('Revision'), cell('Lag'), cell('Round trip'));
+    cell('Address'), cell('Zone'), cell('Version'), cell('Role'), cell('Health'), cell('Revision'), cell('Lag'), cell('Round trip'));
   body.append(row);
   return row;
 }
 
 function update(row, member, behind) {
-  const [address, version, role, health, revision, lag, trip] = row.querySelectorAll('td[data-name]');
+  const [address, zone, version, role, health, revision, lag, trip] = row.querySelectorAll('td[data-name]');
   const answers = !member.error;
   write(row.querySelector('small'), member.self ? 'this node' : '');
   const state = healthOf(member, behind);
   set(row, 'data-state', state.kind);
   set(row, 'title', member.error);
   write(address, visible(member.address) || '–');
+  write(zone, visible(member.zone ?? '–'));
   write(version, answers ? versionOf(member) : '–');
   set(version, 'title', member.version);
   set(row, 'data-role', member.role || 'unknown');
