@@ -23,7 +23,7 @@ import (
 // after the node has stopped. Package cluster/web serves the metrics to Prometheus.
 func (n *Node) Metrics() []Metric {
 	status, part := n.Status(), n.part.stats()
-	return slices.Concat(n.writeMetrics(part), n.clusterMetrics(status), n.stateMetrics(part), n.memoryMetrics(),
+	return slices.Concat(n.writeMetrics(part), n.clusterMetrics(status), n.zoneMetrics(), n.stateMetrics(part), n.memoryMetrics(),
 		diskMetrics(status, part), n.historyMetrics(part.history), n.backups.metrics(status.Backup), mirrorMetrics(status, part),
 		n.networkMetrics(part.network), n.refusalMetrics(), runtimeMetrics())
 }
@@ -104,6 +104,28 @@ func (n *Node) clusterMetrics(status Status) []Metric {
 		counter("gstate_elections_total", "Times this node became a candidate.", candidacies),
 		lag,
 		silence,
+	}
+}
+
+// zoneMetrics returns metrics that have no samples unless nodes have zones.
+func (n *Node) zoneMetrics() []Metric {
+	var own, members, voters, critical []Sample
+	if n.cfg.Zone != "" {
+		own = []Sample{{Label: n.cfg.Zone, Value: 1}}
+	}
+	for _, zone := range ZonesOf(n.Members()) {
+		members = append(members, Sample{Label: zone.Name, Value: float64(zone.Members)})
+		voters = append(voters, Sample{Label: zone.Name, Value: float64(zone.Voters)})
+		critical = append(critical, Sample{Label: zone.Name, Value: float64(peer.Flag(zone.Critical))})
+	}
+	byZone := func(name, help string, samples []Sample) Metric {
+		return Metric{Name: name, Help: help, Kind: Gauge, Label: "zone", Samples: samples}
+	}
+	return []Metric{
+		byZone("gstate_zone_info", "1 for the zone of this node.", own),
+		byZone("gstate_zone_members", "Members in a zone, including those that are down.", members),
+		byZone("gstate_zone_voters", "Voters in a zone, including those that are down.", voters),
+		byZone("gstate_zone_critical", "1 if the voters outside a zone are too few for a quorum, otherwise 0.", critical),
 	}
 }
 

@@ -43,6 +43,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Member {{ $labels.member }} is {{ $value }} log entries behind and is not catching up.
+      # A node that is not ready may have an outdated member list. The delay outlasts an exchange of voters.
+      - alert: GstateZoneCritical
+        expr: max by (job, zone) (gstate_zone_critical and on (job, instance) gstate_ready == 1 unless on (job, instance) gstate_mirroring == 1) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The loss of zone {{ $labels.zone }} would lose the quorum.
       - alert: GstateLeaderChanges
         expr: max by (job) (increase(gstate_leader_changes_total[1h]) unless on (job, instance) gstate_mirroring == 1) > 5
         labels: { severity: warning }

@@ -36,6 +36,26 @@ tests:
           - exp_labels: { severity: critical, job: gstate, instance: a, member: b }
             exp_annotations: { summary: The leader has had no contact with b for 5m 0s. }
 
+  - name: a zone is critical for 20 minutes, and a partitioned member and a mirror miss the correction
+    interval: 1m
+    input_series:
+      - { series: 'gstate_ready{job="gstate", instance="a"}', values: '1x30' }
+      - { series: 'gstate_zone_critical{job="gstate", instance="a", zone="west"}', values: '1x20 0x9' }
+      - { series: 'gstate_zone_critical{job="gstate", instance="a", zone="east"}', values: '0x30' }
+      - { series: 'gstate_ready{job="gstate", instance="b"}', values: '1x18 0x11' }
+      - { series: 'gstate_zone_critical{job="gstate", instance="b", zone="west"}', values: '1x30' }
+      - { series: 'gstate_ready{job="gstate", instance="m"}', values: '1x30' }
+      - { series: 'gstate_mirroring{job="gstate", instance="m"}', values: '1x30' }
+      - { series: 'gstate_zone_critical{job="gstate", instance="m", zone="west"}', values: '1x30' }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: GstateZoneCritical }
+      - eval_time: 16m
+        alertname: GstateZoneCritical
+        exp_alerts:
+          - exp_labels: { severity: warning, job: gstate, zone: west }
+            exp_annotations: { summary: The loss of zone west would lose the quorum. }
+      - { eval_time: 25m, alertname: GstateZoneCritical }
+
   - name: all members vanish from service discovery, and a mirror remains
     interval: 15s
     input_series:
