@@ -25,7 +25,10 @@ type resource struct {
 		Target   struct{ Kind, Name string } `yaml:"scaleTargetRef"`
 		Template struct {
 			Metadata struct{ Labels map[string]string }
-			Spec     struct{ Containers []container }
+			Spec     struct {
+				Containers []container
+				Spread     []map[string]any `yaml:"topologySpreadConstraints"`
+			}
 		}
 	}
 }
@@ -112,6 +115,21 @@ func TestMirrorsMatchTheMembers(t *testing.T) {
 	}
 	if own, want := mirrors.container().Resources.Limits["memory"], members.container().Resources.Limits["memory"]; own != want {
 		t.Errorf("the memory limit of a mirror is %s, and that of a member %s", own, want)
+	}
+}
+
+func TestPodsUseZonesButDoNotNeedThem(t *testing.T) {
+	for _, name := range []string{"kubernetes.yaml", mirrorManifest} {
+		text := deployed(t)[name]
+		label := matched(`GSTATE_ZONE\s+valueFrom: .*labels\['(.+)'\]`, text)
+		if len(label) != 1 || !slices.Contains(matched(`topologyKey: (\S+)`, text), label[0]) {
+			t.Errorf("%s does not spread its pods by the label in GSTATE_ZONE, %v", name, label)
+		}
+		// The scheduler ignores all constraints on a machine that lacks the label of one.
+		_, workload := resources(t, name)
+		if spread := workload.Spec.Template.Spec.Spread; len(spread) != 1 || spread[0]["whenUnsatisfiable"] != "ScheduleAnyway" {
+			t.Errorf("%s has the constraints %v, want a single optional one", name, spread)
+		}
 	}
 }
 

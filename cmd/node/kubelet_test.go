@@ -36,7 +36,7 @@ type kubeObject struct {
 			Env   []struct {
 				Name, Value string
 				ValueFrom   struct {
-					FieldRef     *struct{}
+					FieldRef     *struct{ FieldPath string }
 					SecretKeyRef *struct{ Name, Key string }
 				}
 			}
@@ -165,7 +165,7 @@ func (k *kubelet) start(pod kubeObject, p *podProcess) error {
 			var secret kubeObject
 			_ = k.plane.call("GET", "secrets/"+ref.Name, "", &secret) // optional
 			value = string(secret.Data[ref.Key])
-		} else if variable.ValueFrom.FieldRef != nil {
+		} else if ref := variable.ValueFrom.FieldRef; ref != nil && ref.FieldPath == "metadata.name" { // the machine has no zone
 			value = pod.Metadata.Name
 		} else if strings.HasPrefix(value, "/") {
 			value = root + value

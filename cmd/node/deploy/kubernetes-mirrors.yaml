@@ -77,6 +77,16 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app: gstate-mirror }
+      # This is not a second spread constraint, because the scheduler would then ignore
+      # both on machines without zones.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: { app: gstate-mirror }
       containers:
         - name: gstate
           image: gstate
@@ -85,6 +95,9 @@ spec:
               value: "true"
             - name: GSTATE_ID
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            # Kubernetes 1.35 and later copy this label from the machine. Without it, the node has no zone.
+            - name: GSTATE_ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             - name: GSTATE_JOIN
               value: gstate-0.gstate:7000,gstate-1.gstate:7000,gstate-2.gstate:7000
             # A mirror's certificate cannot join or vote. Do not give these pods a

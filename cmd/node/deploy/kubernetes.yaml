@@ -69,12 +69,22 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: { app: gstate }
+      # DoNotSchedule would enforce the spread, but schedules nothing on machines without zones.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: gstate }
       containers:
         - name: gstate
           image: gstate
           env:
             - name: GSTATE_ID
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            # Kubernetes 1.35 and later copy this label from the machine. Without it, the node has no zone.
+            - name: GSTATE_ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             # The initial members. Do not change the list: further pods join through it.
             - name: GSTATE_PEERS
               value: gstate-0=gstate-0.gstate:7000,gstate-1=gstate-1.gstate:7000,gstate-2=gstate-2.gstate:7000
