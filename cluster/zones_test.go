@@ -72,7 +72,7 @@ func TestSpareWithAHungDiskGetsNoVote(t *testing.T) {
 		v.leadBy("a")
 		v.joined("d")
 		letGo := v.hangDisk(disks["d"])
-		for range 200 {
+		for range 150 { // a member stops once its disk has hung for 20 s
 			if time.Sleep(100 * time.Millisecond); suffrage(v.nodes["a"]) != "a* b* c* d" {
 				t.Errorf("the members are %s", suffrage(v.nodes["a"]))
 				break
