@@ -144,7 +144,7 @@ func (n *memberPart) statusForMirrors() mirror.Status {
 		status.NotReady, status.Lagging = own.NotReady.Error(), errors.Is(own.NotReady, errLagging)
 	}
 	for _, member := range n.Members() {
-		status.Members = append(status.Members, mirror.Member{ID: member.ID, Address: member.Address, Voter: member.Voter})
+		status.Members = append(status.Members, mirror.Member{ID: member.ID, Address: member.Address, Voter: member.Voter, Zone: member.Zone})
 	}
 	return status
 }

@@ -48,6 +48,9 @@ type MirrorReport struct {
 	// Delay is the time that the mirror took to reach and acknowledge the member's last
 	// heartbeat, or the time for which that acknowledgement is overdue.
 	Delay time.Duration
+	// Zone is the mirror's Config.Zone. It is empty if the mirror has none, or if its member runs
+	// a release without zones.
+	Zone string
 }
 
 // Mirrors polls all members for their mirrors, and returns those sorted by ID. It blocks until
@@ -62,7 +65,7 @@ func (n *Node) Mirrors(ctx context.Context) []MirrorReport {
 	})
 	var reports []MirrorReport
 	for _, r := range slices.Concat(lists...) {
-		reports = append(reports, MirrorReport{r.ID, r.Member, r.Address, r.Version, uint64(r.KnownLevel), r.Revision, r.Behind, r.Delay})
+		reports = append(reports, MirrorReport{r.ID, r.Member, r.Address, r.Version, uint64(r.KnownLevel), r.Revision, r.Behind, r.Delay, r.Zone})
 	}
 	slices.SortStableFunc(reports, func(a, b MirrorReport) int { return cmp.Compare(a.ID, b.ID) })
 	return reports
@@ -144,7 +147,7 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.follower = mirror.NewFollower(mirror.FollowerOptions{
 		Env: n.env(), Transport: n.link, Addresses: n.newJoinClient().FindAddresses, Machine: machine, Known: known, Identity: n.bootID,
 		Account: n.account, Limits: n.memory.Limits, SetBudgets: n.memory.SetBudgets, SetHistory: n.history.SetReach, Freshness: n.reads.Freshness,
-		ReadOverdue: n.reads.Overdue, Load: n.load,
+		ReadOverdue: n.reads.Overdue, Load: n.load, Zone: cfg.Zone, Zones: &n.zones,
 	})
 	n.router = &outbox.Forwarder{Env: n.env(), OnCommit: func(string, uint64, uint64) {}}
 	n.levels = leadertask.NewRaiser(n.env(), known)

@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/load"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/readindex"
+	"example.com/gstate/cluster/internal/zones"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
@@ -30,6 +31,9 @@ type FollowerOptions struct {
 	Addresses func(ctx context.Context) ([]string, error)
 	Machine   *fsm.Machine
 	Known     fsm.Level
+	// Zone is the mirror's zone, or empty. Zones gets those of the members.
+	Zone  string
+	Zones *zones.Table
 	// Freshness gets the results of the probes.
 	Freshness *readindex.Freshness
 	// ReadOverdue, if not nil, reports whether a linearizable read has been waiting for too long.
@@ -52,10 +56,9 @@ type Follower struct {
 	FollowerOptions
 	// Applies records the time to apply each batch.
 	Applies histogram.Histogram
-	// rank has a random number for each member, which orders them for this mirror. stalls counts
-	// the recent attempts to move because the mirror was lagging, and stalledAt is the time of the last.
-	// Only the goroutine that seeks uses them.
-	rank      map[string]uint64
+	// stalls counts the recent attempts to move because the mirror was lagging, and stalledAt is the time
+	// of the last. Only the goroutine that seeks uses them and order.
+	order     order
 	stalls    int
 	stalledAt time.Time
 
@@ -76,7 +79,7 @@ type Follower struct {
 
 // NewFollower returns a follower that is not connected.
 func NewFollower(opt FollowerOptions) *Follower {
-	return &Follower{FollowerOptions: opt, rank: make(map[string]uint64)}
+	return &Follower{FollowerOptions: opt, order: order{opt.Zone, make(map[string]ranking)}}
 }
 
 // State describes a follower.
@@ -133,13 +136,16 @@ func (f *Follower) setStatus(up *upstream, status Status) {
 	f.mu.upstream, f.mu.status, f.mu.updates = up, status, f.mu.updates+1
 	f.Identity.Follow(status.Identity)
 	var configuration raft.Configuration
+	zoneOf := make(map[string]string)
 	for _, member := range status.Members {
+		zoneOf[member.ID] = member.Zone
 		server := raft.Server{ID: raft.ServerID(member.ID), Address: raft.ServerAddress(member.Address), Suffrage: raft.Nonvoter}
 		if member.Voter {
 			server.Suffrage = raft.Voter
 		}
 		configuration.Servers = append(configuration.Servers, server)
 	}
+	f.Zones.Replace(zoneOf)
 	f.Members.SetCommitted(f.mu.updates, configuration)
 	f.SetBudgets(status.Budgets)
 	if status.History != nil && f.SetHistory != nil {

@@ -24,6 +24,7 @@ import (
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/raftstate"
 	"example.com/gstate/cluster/internal/readindex"
+	"example.com/gstate/cluster/internal/zones"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
@@ -88,6 +89,7 @@ func (m *member) subscribe() (f *Follower, start func()) {
 	served.Go(func() { m.ServeFeed(m.t.Context(), "mirror", other) })
 	f = NewFollower(FollowerOptions{
 		Freshness: readindex.NewFreshness(0),
+		Zones:     new(zones.Table),
 		Identity:  new(bootid.Store),
 		Limits:    func(map[string]int64) (own, cluster int64) { return 1, 1 },
 		Machine:   fsm.New(nil), SetBudgets: func(map[string]int64) {},

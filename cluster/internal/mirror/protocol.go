@@ -88,11 +88,23 @@ func (s Status) problem() error {
 	return fmt.Errorf("member %s %w: %s", s.ID, errNotReady, s.NotReady)
 }
 
+// sender returns the member that has sent s.
+func (s Status) sender() Member {
+	for _, member := range s.Members {
+		if member.ID == s.ID {
+			return member
+		}
+	}
+	return Member{ID: s.ID}
+}
+
 // Member is a member in a Status.
 type Member struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
+	// Zone is omitted for all members by a sender of release 86f8da97.
+	Zone string `json:"zone,omitempty"`
 }
 
 // subscription describes a mirror and the state that it has. Index is 0 for a new mirror.
@@ -105,6 +117,7 @@ type subscription struct {
 	Revision   uint64    `json:"revision"`
 	KnownLevel fsm.Level `json:"known_level"`
 	Version    string    `json:"version"`
+	Zone       string    `json:"zone,omitempty"`
 }
 
 // encode returns a message whose payload is the concatenation of parts.

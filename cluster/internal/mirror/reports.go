@@ -23,6 +23,7 @@ type Report struct {
 	Revision   uint64        `json:"revision"`
 	Behind     uint64        `json:"behind"`
 	Delay      time.Duration `json:"delay_ns"`
+	Zone       string        `json:"zone,omitempty"`
 }
 
 // maxVersionBytes bounds the text that a mirror can put into a report.
@@ -44,6 +45,9 @@ type subscriber struct {
 func (r *registry) add(report Report) *subscriber {
 	report.ID = strings.ToValidUTF8(report.ID, "?")
 	report.Version = strings.ToValidUTF8(report.Version[:min(len(report.Version), maxVersionBytes)], "?")
+	if fsm.CheckZone(report.Zone) != nil {
+		report.Zone = "" // it is only displayed, so the mirror is still served
+	}
 	s := &subscriber{report, time.Now()}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -19,8 +18,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Each mirror orders the members at random, with the leader last, and follows the first that is
-// ready. The mirrors therefore spread evenly without any coordination. A mirror regularly looks for a
+// Each mirror follows the first ready member in its own order (order.go). A mirror regularly looks for a
 // better member, because a rolling restart would otherwise leave them all on the last one. It connects
 // to the new member before it leaves the old, so such a move is not visible. All delays are random,
 // because hundreds of mirrors lose their member at the same moment.
@@ -139,11 +137,12 @@ func (f *Follower) seek(ctx context.Context, current *upstream, orLagging bool) 
 	}
 	stalled := state.Connected && state.NotReady == "" && f.stalled(current)
 	if stalled {
-		f.stalls, f.stalledAt, f.rank[state.ID] = min(f.stalls+1, maxStalls), time.Now(), math.MaxUint64
+		f.stalls, f.stalledAt = min(f.stalls+1, maxStalls), time.Now()
+		f.order.demote(state.ID)
 	}
 	healthy := state.Connected && state.NotReady == "" && !stalled
 	var addresses []string
-	for _, member := range f.ranked(state.Status, current) {
+	for _, member := range f.order.sorted(state.Status, current != nil && current.ended()) {
 		if !state.Connected || member.ID != state.ID {
 			addresses = append(addresses, member.Address)
 		} else if healthy {
@@ -180,12 +179,20 @@ func (f *Follower) seek(ctx context.Context, current *upstream, orLagging bool) 
 		}
 	}
 	var chosen *upstream
-	f.greetEach(ctx, candidates, &outcome, func(up *upstream) bool {
-		if f.subscribe(up, state.ClusterID, orLagging, &outcome) {
+	f.greetEach(ctx, candidates, &outcome, func(up *upstream) (accepted bool) {
+		if healthy && up.status.NotReady == "" && f.order.local(up.status.sender()) {
+			accepted = f.switchTo(ctx, up, state.ClusterID, &outcome)
+		} else {
+			accepted = f.subscribe(up, state.ClusterID, orLagging, &outcome)
+		}
+		if accepted {
 			chosen = up
 		}
-		return chosen != nil
+		return accepted
 	})
+	if chosen != nil && current != nil && !healthy && chosen.status.ID != state.ID {
+		f.order.failed(state.sender())
+	}
 	if chosen != nil || healthy {
 		return chosen, nil
 	}
@@ -254,19 +261,27 @@ func (f *Follower) firstStatus(ctx context.Context, outcome *attempts) (status S
 	return status
 }
 
-// ranked returns the members in this mirror's order. A member whose feed has just ended comes last.
-func (f *Follower) ranked(status Status, current *upstream) []Member {
-	rank := make(map[string]uint64)
-	for _, member := range status.Members {
-		rank[member.ID] = cmp.Or(f.rank[member.ID], rand.Uint64())
+// switchTo subscribes to a greeted member in the mirror's zone while the current member still works.
+// A status can be seconds old, so the new member must first relay a read index, which tests its connection
+// for requests and its quorum. The mirror reaches that index on the current feed, so it needs no snapshot
+// even if the new member has just installed one. That member accepts only once it has all that the mirror has.
+func (f *Follower) switchTo(ctx context.Context, up *upstream, clusterID string, outcome *attempts) bool {
+	ctx, cancel := context.WithTimeout(ctx, f.Freshness.Tolerance)
+	defer cancel()
+	var index uint64
+	response, err := f.Transport.Call(ctx, up.address, peer.KindReadIndex, addressed(up.status.ID, nil))
+	if err == nil {
+		err = peer.DecodeNumbers(response, &index)
 	}
-	f.rank = rank
-	penalty := func(m Member) uint64 {
-		return 2*peer.Flag(current != nil && current.ended() && m.ID == status.ID) + peer.Flag(m.ID == status.Leader)
+	if err == nil {
+		_, err = f.Applied.AwaitIndex(ctx, index)
 	}
-	return slices.SortedFunc(slices.Values(status.Members), func(a, b Member) int {
-		return cmp.Or(cmp.Compare(penalty(a), penalty(b)), cmp.Compare(rank[a.ID], rank[b.ID]))
-	})
+	if err == nil && f.subscribe(up, clusterID, false, outcome) {
+		return true
+	}
+	_ = up.wire.conn.Close()
+	f.Transport.Disconnect(up.address)
+	return false
 }
 
 // greet connects to a member and reads its status.
@@ -302,7 +317,7 @@ func (f *Follower) subscribe(up *upstream, clusterID string, orLagging bool, out
 		outcome.hope = true
 	} else if err = up.wire.send(encodeJSON(msgSubscribe, subscription{
 		ClusterID: clusterID, Index: state.Index, Term: state.Term, Revision: state.Tree.Revision(), KnownLevel: f.Known, Version: peer.ModuleVersion(),
-		Reload: reload,
+		Reload: reload, Zone: f.Zone,
 	})); err == nil {
 		verdict, err = up.wire.expect(msgVerdict)
 	}

@@ -131,7 +131,9 @@ func (s *Server) ServeFeed(ctx context.Context, id string, conn net.Conn) {
 		}
 		return
 	}
-	mirror := s.registry.add(Report{ID: id, Member: status.ID, Address: conn.RemoteAddr().String(), Version: sub.Version, KnownLevel: sub.KnownLevel, Revision: sub.Revision})
+	mirror := s.registry.add(Report{
+		ID: id, Member: status.ID, Address: conn.RemoteAddr().String(), Version: sub.Version, KnownLevel: sub.KnownLevel, Revision: sub.Revision, Zone: sub.Zone,
+	})
 	defer s.registry.remove(mirror)
 	s.Feed.addReaders(1)
 	defer s.Feed.addReaders(-1)
