@@ -11,16 +11,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 )
 
 // check reports missing or conflicting settings by their flag names. cluster.Config.Validate checks
 // the rest, and uses field names.
 func (c *Node) check() error {
-	if err := fsm.CheckZone(c.Config.Zone); err != nil && c.Config.Zone != "" {
-		return fmt.Errorf("%s: %w", Origin(c.flags, "zone"), err)
-	}
 	switch {
 	// The library takes 0 for the default, but an operator who writes 0 wants no history.
 	case c.Config.HistoryAge <= 0:
