@@ -102,7 +102,7 @@ func (h *handler) mirrors(ctx context.Context, c *call) error {
 		if c.list {
 			body.Mirrors = append(body.Mirrors, api.Mirror{
 				ID: r.ID, Member: r.Member, Address: r.Address, Version: r.Version, KnownLevel: r.KnownLevel,
-				Revision: r.Revision, Behind: r.Behind, Delay: r.Delay.Seconds(),
+				Revision: r.Revision, Behind: r.Behind, Delay: r.Delay.Seconds(), Zone: r.Zone,
 			})
 		}
 	}

@@ -26,7 +26,7 @@ func TestMirrorsAreSummarizedByMember(t *testing.T) {
 	handler := web.Handler(mirroredNode{newFakeNode(), []cluster.MirrorReport{
 		{ID: "x", Member: "b", Address: "h:1", Version: "v1", KnownLevel: 3, Revision: 5, Behind: 7, Delay: time.Second / 2},
 		{ID: "y", Member: "a"},
-		{ID: "z", Member: "b", Behind: 2, Delay: 2 * time.Second},
+		{ID: "z", Member: "b", Behind: 2, Delay: 2 * time.Second, Zone: "west"},
 	}}, web.Config{})
 	const summary = `{"members":[{"member":"a","count":1,"behind":0,"delay":0},{"member":"b","count":2,"behind":7,"delay":2}]`
 	for _, e := range []exchange{
@@ -34,7 +34,7 @@ func TestMirrorsAreSummarizedByMember(t *testing.T) {
 		{request: "GET /v1/mirrors?list=true", status: 200, want: summary + `,"mirrors":[` +
 			`{"id":"x","member":"b","address":"h:1","version":"v1","known_level":3,"revision":5,"behind":7,"delay":0.5},` +
 			`{"id":"y","member":"a","address":"","version":"","known_level":0,"revision":0,"behind":0,"delay":0},` +
-			`{"id":"z","member":"b","address":"","version":"","known_level":0,"revision":0,"behind":2,"delay":2}]}`},
+			`{"id":"z","member":"b","address":"","version":"","known_level":0,"revision":0,"behind":2,"delay":2,"zone":"west"}]}`},
 		{request: "GET /v1/mirrors?list=all", status: 400, code: "invalid", says: "list"},
 	} {
 		e.check(t, handler)

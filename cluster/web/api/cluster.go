@@ -234,4 +234,6 @@ type Mirror struct {
 	// Delay is how many seconds the mirror took to acknowledge the member's last heartbeat,
 	// or for how many that acknowledgement is overdue.
 	Delay float64 `json:"delay"`
+	// Zone is the zone of the mirror, if it has one.
+	Zone string `json:"zone,omitempty"`
 }

@@ -16,8 +16,10 @@ export function showMirrors({ members, mirrors = [] }) {
   set(panel, 'hidden', members.length === 0);
   write(details.querySelector('summary'), `List ${count(members.reduce((sum, member) => sum + member.count, 0), 'mirror')}`);
   fill('mirror-summary', members.map((member) => [visible(member.member), format(member.count), format(member.behind), delay(member.delay)]));
+  set(document.getElementById('mirror-zone'), 'hidden', !mirrors.some((mirror) => mirror.zone));
   fill('mirror-list', mirrors.map((mirror) => [
-    visible(mirror.id), visible(mirror.member), visible(mirror.address), versionOf(mirror), String(mirror.revision), format(mirror.behind), delay(mirror.delay),
+    visible(mirror.id), mirror.zone ?? '', visible(mirror.member), visible(mirror.address), versionOf(mirror),
+    String(mirror.revision), format(mirror.behind), delay(mirror.delay),
   ]));
 }
 
@@ -28,6 +30,9 @@ function fill(id, rows) {
   while (body.rows.length > rows.length) body.deleteRow(-1);
   rows.forEach((texts, i) => {
     const row = body.rows[i] ?? body.appendChild(newRow());
-    texts.forEach((text, column) => write(row.cells[column], text));
+    texts.forEach((text, column) => {
+      write(row.cells[column], text);
+      set(row.cells[column], 'hidden', tHead.rows[0].cells[column].hidden);
+    });
   });
 }

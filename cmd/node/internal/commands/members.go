@@ -205,12 +205,13 @@ func mirrorTable(mirrors []api.Mirror) string {
 	if len(mirrors) == 0 {
 		return "no reachable member has mirrors"
 	}
-	var rows []string
+	var rows, zones []string
 	for _, m := range mirrors {
+		zones = append(zones, m.Zone)
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%d\t%d\t%s\t%s", term.FitToWidth(m.ID, maxMirrorCell),
 			m.Member, m.Address, m.Revision, m.Behind, milliseconds(m.Delay), term.FitToWidth(m.Version, maxMirrorCell)))
 	}
-	return term.Table("MIRROR\tFOLLOWS\tFROM\tREVISION\tBEHIND\tDELAY\tVERSION", rows)
+	return tableWithZones("MIRROR\tFOLLOWS\tFROM\tREVISION\tBEHIND\tDELAY\tVERSION", rows, zones)
 }
 
 // pollMirrors returns the summaries of the members' mirrors, or nil if the request fails, as it

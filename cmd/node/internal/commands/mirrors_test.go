@@ -29,6 +29,16 @@ func TestMirrorTableEscapesWhatAMirrorChooses(t *testing.T) {
 	}
 }
 
+func TestMirrorTableHasZonesOnlyWithLabels(t *testing.T) {
+	mirrors := []api.Mirror{{ID: "x"}, {ID: "y", Zone: "west"}}
+	if table := mirrorTable(mirrors[:1]); strings.Contains(table, "ZONE") {
+		t.Errorf("without labels: %q", table)
+	}
+	if table := mirrorTable(mirrors); !strings.Contains(table, " ZONE\n") || !strings.Contains(table, " -\n") || !strings.HasSuffix(table, " west") {
+		t.Errorf("with labels: %q", table)
+	}
+}
+
 // A cut-off mirror has an old member list, and this one also has the ID of a member.
 func TestStatusDoesNotTakeAMirrorForAMember(t *testing.T) {
 	reports := []report{
