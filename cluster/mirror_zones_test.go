@@ -92,7 +92,7 @@ func TestZonedMirrorDoesNotReturnToAWorseMember(t *testing.T) {
 		"unreachable": func(c *clustertest.Cluster, home string) { c.Network().Cut(home, "mirror") },
 		"no quorum":   func(c *clustertest.Cluster, home string) { c.Network().Cut(c.Leader(), home) },
 		"ready but slow": func(c *clustertest.Cluster, home string) {
-			c.Network().Delay(home, "mirror", 1200*time.Millisecond)
+			c.Network().Delay(home, "mirror", 800*time.Millisecond) // the status arrives in time, but a read does not
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
