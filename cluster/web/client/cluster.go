@@ -100,7 +100,8 @@ func (c *Client) SetQuota(ctx context.Context, path tree.Path, limits api.Usage,
 // idempotent and needs admin permission. With LeaderZones, the error is [ErrLevel] below feature level 5.
 func (c *Client) SetSettings(ctx context.Context, settings api.Settings, options ...Option) (revision uint64, err error) {
 	result, err := decode[api.WriteResult](ctx, c, request{method: http.MethodPut, path: "/v1/settings"}.with(options), nonZero(settings))
-	if errors.Is(err, ErrInvalid) && strings.Contains(err.Error(), `"leader_zones"`) { // quoted only as an unknown field
+	// Earlier releases word this differently, but all quote the unknown field and list the known ones.
+	if errors.Is(err, ErrInvalid) && strings.Contains(err.Error(), `"leader_zones"`) && strings.Contains(err.Error(), `"depth"`) {
 		err = fmt.Errorf("%w: the node's release has no leader zones; upgrade all members", ErrLevel)
 	}
 	return result.Revision, err
