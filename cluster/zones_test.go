@@ -66,12 +66,17 @@ func TestLeaderCorrectsAPoorSpread(t *testing.T) {
 	})
 }
 
-func TestSpareWithAHungDiskGetsNoVote(t *testing.T) {
+func TestExchangeOfVotersWaitsForAHungDisk(t *testing.T) {
+	t.Run("of a voter", func(t *testing.T) { testExchangeWithHungDisk(t, "c") })
+	t.Run("of the spare", func(t *testing.T) { testExchangeWithHungDisk(t, "d") })
+}
+
+func testExchangeWithHungDisk(t *testing.T, id string) {
 	onDisks, disks := onFailingDisks()
 	inVirtualTime(t, 3, func(cfg *cluster.Config) { onDisks(cfg); inZones("west west east north")(cfg) }, func(t *testing.T, v *virtual) {
 		v.leadBy("a")
 		v.joined("d")
-		letGo := v.hangDisk(disks["d"])
+		letGo := v.hangDisk(disks[id])
 		for range 150 { // a member stops once its disk has hung for 20 s
 			if time.Sleep(100 * time.Millisecond); suffrage(v.nodes["a"]) != "a* b* c* d" {
 				t.Errorf("the members are %s", suffrage(v.nodes["a"]))
