@@ -134,12 +134,17 @@ func reasonOf(operations int) Reason {
 type changeEnd struct {
 	revision         uint64
 	reasons          Reasons
-	writes, expelled int
-	temporary        temporaryList
-	leased           []tree.Path
-	recipes          []Declaration
 	opaque           bool
+	writes, expelled int
+	lists            *changeLists // nil if all are empty
 	stamp            Stamp
+}
+
+// changeLists has the parts of a change that a plain write lacks.
+type changeLists struct {
+	temporary temporaryList
+	leased    []tree.Path
+	recipes   []Declaration
 }
 
 // reserve preallocates for the changes of the given number of commands.
@@ -189,7 +194,11 @@ func (d *Draft) noteChange(revision uint64, temporary temporaryList, leased []tr
 	if stamp := d.nextStamp(); d.journalOverflowed() {
 		d.changes, d.expelled = nil, nil
 	} else {
-		d.changes = append(d.changes, changeEnd{revision, d.reasons, len(d.edit.Journal()), len(d.expelled), temporary, leased, recipes, opaque, stamp})
+		var lists *changeLists
+		if temporary.paths != nil || temporary.deferred != nil || leased != nil || recipes != nil {
+			lists = &changeLists{temporary, leased, recipes}
+		}
+		d.changes = append(d.changes, changeEnd{revision, d.reasons, opaque, len(d.edit.Journal()), len(d.expelled), lists, stamp})
 	}
 }
 
@@ -208,10 +217,15 @@ func (d *Draft) listChanges() []Change {
 	if d.journalOverflowed() {
 		return nil
 	}
-	changes := make([]Change, 0, len(d.changes))
+	changes := make([]Change, len(d.changes))
 	journal, writes, expelled := d.edit.Journal(), 0, 0
-	for _, end := range d.changes {
-		changes = append(changes, Change{end.revision, end.reasons, journal[writes:end.writes], d.expelled[expelled:end.expelled], end.temporary.paths, end.leased, end.recipes, end.opaque, end.stamp, end.temporary.deferred})
+	for i := range changes {
+		c, end := &changes[i], &d.changes[i]
+		c.Revision, c.Reasons, c.Opaque, c.Stamp = end.revision, end.reasons, end.opaque, end.stamp
+		c.Writes, c.Expelled = journal[writes:end.writes], d.expelled[expelled:end.expelled]
+		if l := end.lists; l != nil {
+			c.Temporary, c.deferred, c.Leased, c.Recipes = l.temporary.paths, l.temporary.deferred, l.leased, l.recipes
+		}
 		writes, expelled = end.writes, end.expelled
 	}
 	return changes

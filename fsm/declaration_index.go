@@ -181,8 +181,12 @@ func (d *Draft) dropDeclarations(o Operation) {
 	default:
 		return
 	}
+	index := d.declarations()
+	if !index.Exists() {
+		return
+	}
 	var stale []tree.Path
-	for kind, trie := range d.declarations().Children() {
+	for kind, trie := range index.Children() {
 		if node, depth := descend(trie, o.Path); node.Exists() && depth == len(o.Path) {
 			item, _ := d.edit.Get(o.Path)
 			stale = d.findStale(stale, declaredAt(kind, o.Path), node, item, o.Value, merges)

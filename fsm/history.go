@@ -83,7 +83,14 @@ const keptCursorBytes = 64 << 10
 
 // manyCursors reports whether the list of cursors exceeds keptCursorBytes.
 func (d *Draft) manyCursors() bool {
-	list, _ := d.settings.Get(tree.Path{settingCursors})
+	if d.rules.settings == d.settings {
+		return d.rules.manyCursors
+	}
+	return manyCursorsIn(d.settings)
+}
+
+func manyCursorsIn(settings *tree.Tree) bool {
+	list, _ := settings.Get(tree.Path{settingCursors})
 	return list.Bytes() > keptCursorBytes
 }
 

@@ -50,7 +50,10 @@ type removedItems struct {
 }
 
 func (r *removedItems) reset() {
-	*r = removedItems{tracked: r.tracked, keys: r.keys[:0], temporary: r.temporary[:0], path: r.path, encoded: r.encoded}
+	// One literal would be built on the stack and then copied, twice for each write.
+	tracked, keys, temporary, path, encoded := r.tracked, r.keys, r.temporary, r.path, r.encoded
+	*r = removedItems{}
+	r.tracked, r.keys, r.temporary, r.path, r.encoded = tracked, keys[:0], temporary[:0], path, encoded
 }
 
 // extensible returns a copy of path with capacity for most descendants. It is valid until the next call.
@@ -191,7 +194,7 @@ func (d *Draft) collectRemoved() {
 	if len(keys) > 0 || len(d.removed.subtrees) > 0 {
 		d.cost.phase()
 	}
-	manyCursors := d.removed.tracked && d.manyCursors()
+	manyCursors := len(keys) > 0 && d.removed.tracked && d.manyCursors()
 	for ; len(keys) > 0 && !d.removed.untracked && !d.cost.paused(); keys = keys[1:] {
 		// Below orderedLevel, a record with a cascade is left to the scan that is queued for it.
 		key := keys[0]

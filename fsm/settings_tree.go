@@ -37,6 +37,8 @@ type rules struct {
 	list   tree.Item
 	quotas *quotaNode
 	limits Settings
+	// manyCursors is the result of manyCursorsIn.
+	manyCursors bool
 }
 
 // currentRules returns the rules for the current settings, parsing them again if they
@@ -48,6 +50,7 @@ func (d *Draft) currentRules() rules {
 			d.rules.quotas = newQuotaNode(quotasIn(d.settings), 0)
 		}
 		d.rules.settings, d.rules.list, d.rules.limits = d.settings, list, settingsIn(d.settings)
+		d.rules.manyCursors = manyCursorsIn(d.settings)
 	}
 	return d.rules
 }
