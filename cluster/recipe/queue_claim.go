@@ -29,15 +29,25 @@ type dispatcher struct {
 	deadFull error
 	// tidied is the revision of the queue when the dispatcher last looked for empty containers.
 	tidied uint64
+	// send sends the batch that the last step has started, or is nil. The dispatcher sends its final batch
+	// itself, because a new goroutine would have to grow its stack again.
+	send func()
 }
 
 func (d *dispatcher) run() {
 	for {
 		d.mu.Lock()
+		if d.send != nil && len(d.waiting) > 0 {
+			go d.send()
+			d.send = nil
+		}
 		if gather(&d.mu, &d.waiting); len(d.waiting) == 0 {
 			d.dispatching = false
 			d.dispatch()
 			d.mu.Unlock()
+			if d.send != nil {
+				d.send()
+			}
 			return
 		}
 		first := d.waiting[0]
@@ -78,7 +88,7 @@ func (d *dispatcher) step(ctx, asleep context.Context, q *Queue) error {
 		return d.bury(ctx, q, offers[i], now)
 	}
 	if len(offers) > 0 {
-		d.start(offers)
+		d.send = d.start(offers)
 		d.mu.Unlock()
 		return nil
 	}
@@ -154,8 +164,9 @@ type batch struct {
 	cancel context.CancelFunc
 }
 
-// start claims the offers, or as many as fit into one write, for the oldest calls. The caller holds c.mu.
-func (c *claimer) start(offers []offer) {
+// start assigns the offers, or as many as fit into one write, to the oldest calls. The caller holds c.mu,
+// and must call send without it.
+func (c *claimer) start(offers []offer) (send func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.waiting[0].ctx))
 	b, moved := &batch{cancel: cancel}, 0
 	for i, o := range offers {
@@ -170,7 +181,7 @@ func (c *claimer) start(offers []offer) {
 	}
 	c.waiting = slices.Delete(c.waiting, 0, len(b.takers))
 	c.batches++
-	go c.claim(ctx, b)
+	return func() { c.claim(ctx, b) }
 }
 
 // claim sends the write of a batch, and settles the batch.

@@ -36,7 +36,7 @@ func (q *Queue) Take(ctx context.Context) (*Task, error) {
 // claimer claims the tasks of one queue for the Take calls of one node.
 //
 // While calls wait, one goroutine runs a dispatcher (queue_claim.go). It assigns available tasks to the oldest
-// calls, and starts a goroutine for the write that claims them, a batch. A batch ends by giving each call its task or
+// calls, and starts the write that claims them, a batch. A batch ends by giving each call its task or
 // an error, or by putting the calls back if another node was faster.
 type claimer struct {
 	mu sync.Mutex
