@@ -52,13 +52,29 @@ type writeTimes struct{ sent, committed, applied time.Time }
 // write again together, and yielding the processor once lets them share a batch. Each delivery
 // runs on a goroutine from spawn, which returns false when the node is closing.
 func (o *Outbox) Run(ctx context.Context, spawn func(func(context.Context)) bool) {
+	// One goroutine stays for the next batch. A new one must grow its stack, which costs a single writer
+	// about a tenth of its CPU time.
+	idle := make(chan *batch)
+	defer close(idle)
+	spawn(func(context.Context) {
+		for batch := range idle {
+			o.deliver(ctx, batch)
+		}
+	})
 	for o.awaitWrite(ctx) && o.awaitTurn(ctx) {
 		runtime.Gosched()
 		batch := o.nextBatch(ctx)
-		if batch != nil && !spawn(func(context.Context) { o.deliver(ctx, batch) }) {
-			o.abandon(batch, errs.ErrClosed)
-			o.retire(batch)
-			return
+		if batch == nil {
+			continue
+		}
+		select {
+		case idle <- batch:
+		default:
+			if !spawn(func(context.Context) { o.deliver(ctx, batch) }) {
+				o.abandon(batch, errs.ErrClosed)
+				o.retire(batch)
+				return
+			}
 		}
 	}
 }
