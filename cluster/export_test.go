@@ -38,8 +38,8 @@ func (n *Node) ReadByVerifyLeader() (*tree.Tree, error) {
 	if err := n.member().raft.VerifyLeader().Error(); err != nil {
 		return nil, err
 	}
-	state, err := n.applied.AwaitIndex(n.tasks.Context(), min(index, n.member().raft.AppliedIndex()))
-	return state.Tree, err
+	err := n.applied.AwaitIndex(n.tasks.Context(), min(index, n.member().raft.AppliedIndex()))
+	return n.Tree(), err
 }
 
 // ConfirmLeadership returns a read index without waiting for the node's current round of reads.

@@ -76,11 +76,10 @@ func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
 	if err := n.firstRestore.await(ctx); err != nil {
 		return nil, &Error{Operation: "read", Err: err}
 	}
-	state, err := n.reads.Read(ctx)
-	if err != nil {
+	if err := n.reads.Await(ctx); err != nil {
 		return nil, &Error{Operation: "read", Err: err}
 	}
-	return state.Tree, nil
+	return n.Tree(), nil
 }
 
 // ReadWithin performs a read with bounded staleness: the returned tree includes

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/history"
+	"example.com/gstate/cluster/internal/load"
 	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -180,14 +181,8 @@ func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 // others.
 func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		metered := n.load.Open(ctx, query.Path())
-		defer n.load.Close(metered)
-		w := &watchLoop{node: n, query: query, yield: func(e Event, err error) bool {
-			if !e.Progress {
-				n.load.RecordEvent(metered)
-			}
-			return yield(e, err)
-		}}
+		w := &watchLoop{node: n, query: query, yield: yield, metered: n.load.Open(ctx, query.Path())}
+		defer n.load.Close(w.metered)
 		for _, option := range options {
 			option(&w.options)
 		}
@@ -214,6 +209,7 @@ type watchLoop struct {
 	options    watchOptions
 	yield      func(Event, error) bool
 	subscriber *watch.Subscriber
+	metered    *load.Watch
 	// past is set if the watch reads the history.
 	past *history.Session
 	// result is the query's latest result, as of revision.
@@ -380,6 +376,7 @@ func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) err
 	e.Expelled, w.unreported.Expelled = w.unreported.Expelled, nil
 	if !e.Progress {
 		w.unreported.Reasons = 0
+		w.node.load.RecordEvent(w.metered)
 	}
 	w.result, w.revision, w.lastSent = result, revision, result
 	if !w.yield(e, nil) {

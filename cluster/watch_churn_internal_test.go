@@ -30,7 +30,7 @@ func newWatchFixture(tb testing.TB) *watchFixture {
 	h.registry = watch.NewRegistry(h.Applied, nil)
 	h.node = &Node{applied: h.Applied, watches: h.registry, load: load.NewMeter("a"), tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil)}
 	h.node.history = history.NewReader(history.ReaderOptions{Applied: h.Applied, Peers: &peer.Client{Tasks: h.node.tasks}, Others: func() []string { return nil }})
-	if _, err := h.Applied.AwaitIndex(tb.Context(), 0); err != nil { // marks the state as caught up
+	if err := h.Applied.AwaitIndex(tb.Context(), 0); err != nil { // marks the state as caught up
 		tb.Fatal(err)
 	}
 	return h
@@ -92,7 +92,7 @@ func (h *watchFixture) beginAndEnd(t *testing.T, i int) {
 		}
 	default:
 		defer func() { _ = recover() }() // the consumer's panic must stop its watch
-		w := &watchLoop{node: h.node, query: tree.Subtree(at), options: watchOptions{every: i%2 == 0}}
+		w := &watchLoop{node: h.node, metered: new(load.Watch), query: tree.Subtree(at), options: watchOptions{every: i%2 == 0}}
 		w.yield = func(e Event, _ error) bool {
 			if e.Revision < before {
 				t.Errorf("a watch begins with revision %d after %d", e.Revision, before)

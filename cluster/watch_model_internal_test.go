@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/cluster/internal/load"
 	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
@@ -72,7 +73,7 @@ type modelWatch struct {
 func (m *watchModel) watch(query tree.Query, options ...WatchOption) *modelWatch {
 	present := uint64(len(m.trees) - 1)
 	mw := &modelWatch{m: m, query: query, ctx: m.tb.Context(), reported: present, pending: true}
-	mw.watch = &watchLoop{node: m.node, query: query, yield: mw.yield}
+	mw.watch = &watchLoop{node: m.node, metered: new(load.Watch), query: query, yield: mw.yield}
 	for _, option := range options {
 		option(&mw.watch.options)
 	}

@@ -172,13 +172,13 @@ func (p *Publisher) Await(ctx context.Context, done func(fsm.State) bool) (fsm.S
 // AwaitIndex waits until the entry with this index is applied here. The index must
 // be a read index or that of a write, obtained since Open. Both cover all earlier
 // acknowledged writes, so reaching either means that this node has caught up.
-func (p *Publisher) AwaitIndex(ctx context.Context, index uint64) (state fsm.State, err error) {
+func (p *Publisher) AwaitIndex(ctx context.Context, index uint64) (err error) {
 	// The first check avoids the lock, at which all readers of a round would queue.
-	if state = p.State(); state.Index < index {
-		state, err = p.Await(ctx, func(s fsm.State) bool { return s.Index >= index })
+	if p.state.Load().Index < index {
+		_, err = p.Await(ctx, func(s fsm.State) bool { return s.Index >= index })
 	}
 	if err == nil {
 		p.markCaughtUp()
 	}
-	return state, err
+	return err
 }

@@ -39,7 +39,7 @@ const (
 func newNode(t *testing.T, files Files) *node {
 	n := &node{t: t, peers: make(map[string]*node)}
 	published := applied.NewPublisher(fsm.New(nil).State(), 0)
-	if _, err := published.AwaitIndex(t.Context(), 0); err != nil {
+	if err := published.AwaitIndex(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
 	n.store = Open(Options{

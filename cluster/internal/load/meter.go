@@ -140,15 +140,16 @@ func (m *Meter) advance() {
 	}
 }
 
-// Watch is an open watch.
+// Watch is an open watch. Its names are prepared once, because a write that wakes many watches takes
+// hundreds of samples before the last of them has its event.
 type Watch struct {
-	path   tree.Path
+	path   Key
 	caller string
 }
 
-// Open counts a watch by the author of ctx until Close is called. It keeps path.
+// Open counts a watch by the author of ctx until Close is called.
 func (m *Meter) Open(ctx context.Context, path tree.Path) *Watch {
-	w := &Watch{path, author.Of(ctx)}
+	w := &Watch{keyOf(path), strings.Clone(author.Of(ctx))}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.watches[w] = struct{}{}
@@ -165,7 +166,7 @@ func (m *Meter) Close(w *Watch) {
 // RecordEvent counts an event of a watch.
 func (m *Meter) RecordEvent(w *Watch) {
 	if draw, ok := m.draw(Events); ok {
-		m.add(Events, sample{keyOf(w.path), strings.Clone(w.caller), draw})
+		m.add(Events, sample{w.path, w.caller, draw})
 	}
 }
 
@@ -197,7 +198,7 @@ func (m *Meter) Report() Report {
 		}
 	}
 	for _, w := range watches {
-		count(Watches, keyOf(w.path), w.caller, float64(open)/float64(len(watches)))
+		count(Watches, w.path, w.caller, float64(open)/float64(len(watches)))
 	}
 	return Report{Nodes: 1, Paths: paths.folded().busiest(), Callers: callers.busiest()}
 }

@@ -115,3 +115,11 @@ func BenchmarkRecord(b *testing.B) {
 		})
 	}
 }
+
+func TestSampledEventAllocatesNoNames(t *testing.T) {
+	m := NewMeter("a")
+	w := m.Open(t.Context(), tree.Path{"users", "ada"})
+	if allocs := testing.AllocsPerRun(maxSamples-1, func() { m.RecordEvent(w) }); allocs > 0 {
+		t.Errorf("an event makes %v allocations, want 0", allocs)
+	}
+}

@@ -274,7 +274,7 @@ func (f *Follower) switchTo(ctx context.Context, up *upstream, clusterID string,
 		err = peer.DecodeNumbers(response, &index)
 	}
 	if err == nil {
-		_, err = f.Applied.AwaitIndex(ctx, index)
+		err = f.Applied.AwaitIndex(ctx, index)
 	}
 	if err == nil && f.subscribe(up, clusterID, false, outcome) {
 		return true

@@ -69,8 +69,7 @@ func (r *Forwarder) Relay(ctx context.Context, leader string, body []byte, check
 
 // AwaitApplied waits until this node has applied the entry of a result.
 func (r *Forwarder) AwaitApplied(ctx context.Context, result propose.Result) error {
-	_, err := r.Applied.AwaitIndex(ctx, result.Index)
-	return err
+	return r.Applied.AwaitIndex(ctx, result.Index)
 }
 
 // The status byte of a response to KindForward.

@@ -67,9 +67,17 @@ func New(opt Options) *Reader {
 // Read returns a state that includes every write acknowledged before the call. It blocks until
 // then, until ctx is done, or until the node stops.
 func (r *Reader) Read(ctx context.Context) (fsm.State, error) {
+	if err := r.Await(ctx); err != nil {
+		return fsm.State{}, err
+	}
+	return r.Applied.State(), nil
+}
+
+// Await is like Read, but leaves the state in Applied. A state is too large to copy for each reader of the tree.
+func (r *Reader) Await(ctx context.Context) error {
 	index, err := r.rounds.await(ctx)
 	if err != nil {
-		return fsm.State{}, r.Leaders.ExplainWait(err)
+		return r.Leaders.ExplainWait(err)
 	}
 	return r.Applied.AwaitIndex(ctx, index)
 }
