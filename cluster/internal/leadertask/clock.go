@@ -43,13 +43,16 @@ func (t *Ticker) Run(ctx context.Context) { t.Leaders.WhileLeading(ctx, t.tickWh
 
 // tickWhileLeading proposes ticks until ctx is done.
 func (t *Ticker) tickWhileLeading(ctx context.Context) {
+	due := time.NewTimer(idleTickInterval) // reused, because every commit repeats the loop
+	defer due.Stop()
 	for last := time.Now(); ctx.Err() == nil; {
 		state, changed, err := t.Applied.Observe()
 		if err != nil {
 			return
 		}
+		due.Reset(time.Until(last.Add(tickInterval(state))))
 		select {
-		case <-time.After(time.Until(last.Add(tickInterval(state)))):
+		case <-due.C:
 			last = t.tick(ctx, state, last)
 		case <-changed:
 		case <-ctx.Done():

@@ -151,14 +151,7 @@ func (o *Outbox) nextBatch(ctx context.Context) *batch {
 	if !ok {
 		return nil
 	}
-	deadline := oldest.Add(o.opt.LeaderWait)
-	if o.opt.Leaders.HasLeader() {
-		// The write has waited for earlier batches, not for a leader.
-		deadline = time.Now().Add(o.opt.LeaderWait)
-	}
-	waiting, cancel := context.WithDeadlineCause(ctx, deadline, errs.ErrNoLeader)
-	defer cancel()
-	if err := o.openSession(ctx, waiting); err != nil {
+	if err := o.openSession(ctx, oldest); err != nil {
 		if ctx.Err() == nil {
 			o.rejectOverdue()
 		}
@@ -227,13 +220,20 @@ func (o *Outbox) retire(b *batch) {
 	s.retired.Fire()
 }
 
-// openSession waits for a leader until waiting is done, and opens a session if there is none. A retry
-// after a lost response leaves an unused session behind, which is eventually
-// evicted.
-func (o *Outbox) openSession(ctx, waiting context.Context) error {
+// openSession waits for a leader until a write queued at since is overdue, and opens a session if there is
+// none. A retry after a lost response leaves an unused session behind, which is eventually evicted.
+func (o *Outbox) openSession(ctx context.Context, since time.Time) error {
 	o.mu.Lock()
 	open, opened := o.mu.session.session != 0, o.mu.session.opened
 	o.mu.Unlock()
+	if o.opt.Leaders.HasLeader() {
+		if open && o.recordsAuthors() {
+			return context.Cause(ctx) // the usual case needs no timer
+		}
+		since = time.Now() // the write has waited for earlier batches, not for a leader
+	}
+	waiting, cancel := context.WithDeadlineCause(ctx, since.Add(o.opt.LeaderWait), errs.ErrNoLeader)
+	defer cancel()
 	_, err := o.opt.Leaders.Await(waiting)
 	if err == nil && !open {
 		if opened, err = o.commit(ctx, waiting, fsm.AppendCommand(nil, fsm.KindOpenSession, fsm.Header{}, nil)); err == nil {
@@ -249,6 +249,9 @@ func (o *Outbox) openSession(ctx, waiting context.Context) error {
 	}
 	return err
 }
+
+// recordsAuthors reports whether the cluster is known to accept commands that name their authors.
+func (o *Outbox) recordsAuthors() bool { return o.opt.Level != nil && o.opt.Level() >= fsm.StampLevel }
 
 // commit retries a command that is safe to repeat until it has a result or waiting is done. Only ctx
 // aborts an attempt. Otherwise a deadline would abort every attempt while commits are slow.
@@ -282,7 +285,7 @@ func (o *Outbox) deliver(ctx context.Context, b *batch) {
 		if b.markSent(); len(b.writes) == 0 {
 			return true
 		}
-		result, err := o.opt.Router.Route(ctx, leader, b.commands(o.opt.Level != nil && o.opt.Level() >= fsm.StampLevel))
+		result, err := o.opt.Router.Route(ctx, leader, b.commands(o.recordsAuthors()))
 		if err != nil || len(result.Answers) != len(b.writes) {
 			b.markFailed(err)
 			return false
