@@ -41,7 +41,7 @@ func TestLeadershipFollowsTheLeaderZones(t *testing.T) {
 func TestLeaderThatShutsDownHandsOverToTheBestZone(t *testing.T) {
 	preferringZones(t, withToken, func(t *testing.T, v *virtual) {
 		v.net.Delay("a", "b", 10*time.Millisecond) // c responds first
-		v.mustBeLedAfter(40*time.Second, "a")
+		v.mustBeLedAfter(22*time.Second, "a") // a has watched b for only a few seconds
 		v.stop("a")
 		v.mustBeLedAfter(time.Second, "b")
 	})
@@ -95,6 +95,12 @@ func TestManualTransferOverridesTheLeaderZones(t *testing.T) {
 		v.mustBeLedAfter(20*time.Second, "a")
 		transfer("b")
 		v.mustBeLedAfter(30*time.Second, "c")
+		v.mustApply("c", cluster.SetSettings(cluster.Settings{LeaderZones: "east"}))
+		v.mustBeLedAfter(2*time.Second, "b")
+		transfer("b")
+		v.mustApply("c", cluster.SetSettings(cluster.Settings{LeaderZones: "east"})) // as a service may at each start
+		v.mustBeLedAfter(20*time.Second, "c")
+		v.mustApply("c", cluster.SetSettings(cluster.Settings{LeaderZones: cluster.NoLeaderZones}))
 		v.mustApply("c", cluster.SetSettings(cluster.Settings{LeaderZones: "east"}))
 		v.mustBeLedAfter(2*time.Second, "b")
 		if tier.Pick(false, true) {

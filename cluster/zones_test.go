@@ -135,3 +135,31 @@ func TestZonesDuringAnUpgrade(t *testing.T) {
 		v.awaitMembers("a* b c* d*")
 	})
 }
+
+// The leader's polls miss a restart that takes less than a second.
+func TestSpareThatKeepsRestartingDisplacesNoVoter(t *testing.T) {
+	inVirtualTime(t, 3, inZones("west west east north"), func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		v.joined("d")
+		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1100 * time.Millisecond)))
+		for range 6 {
+			v.stop("d")
+			v.join("d")
+			time.Sleep(4 * time.Second)
+		}
+		if got := suffrage(v.nodes["a"]); got != "a* b* c* d" {
+			t.Errorf("the members are %s", got)
+		}
+		v.awaitMembers("a* b c* d*")
+	})
+}
+
+func TestMemberThatAnOperatorPromotesReplacesTheVoterOfItsZone(t *testing.T) {
+	inVirtualTime(t, 3, inZones("west east north north"), func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		if err := v.joined("d").PromoteMember(within(t, time.Minute), "d"); err != nil {
+			t.Fatal(err)
+		}
+		v.awaitMembers("a* b* c d*")
+	})
+}

@@ -116,10 +116,11 @@ func settingsIn(settings *tree.Tree) Settings {
 // updateSettings stores the settings that value contains and leaves the others unchanged.
 func (d *Draft) updateSettings(value tree.Value) {
 	for name, member := range value.Members() {
-		if name == settingLeaderZones && member.Str() == NoLeaderZones {
-			member = tree.NullValue()
+		if name == settingLeaderZones {
+			d.setLeaderZones(member)
+		} else {
+			d.writeSetting(tree.Path{settingConfigured, name}, member)
 		}
-		d.writeSetting(tree.Path{settingConfigured, name}, member)
 	}
 }
 

@@ -59,6 +59,25 @@ func checkLeaderZones(value tree.Value) error {
 	return nil
 }
 
+var atLeaderZones = tree.Path{settingConfigured, settingLeaderZones}
+
+// setLeaderZones stores a valid list, unless that is the present one.
+func (d *Draft) setLeaderZones(list tree.Value) {
+	if list.Str() == NoLeaderZones {
+		list = tree.NullValue()
+	}
+	if stored, _ := d.settings.Get(atLeaderZones); !stored.Value().Equal(list) {
+		d.writeSetting(atLeaderZones, list)
+	}
+}
+
+// LeaderZones returns [Settings].LeaderZones and its version in constant time. The version is 0 without a
+// list. Otherwise it is new after each change, even one back to an earlier list.
+func (s State) LeaderZones() (list string, version uint64) {
+	stored, _ := s.Settings.Get(atLeaderZones)
+	return stored.Value().Str(), stored.Created()
+}
+
 // SetsLeaderZones reports whether t may change Settings.LeaderZones, and so the cluster's leader.
 func (t Transaction) SetsLeaderZones() bool {
 	sets := func(o Operation) bool { return o.settings().LeaderZones != "" }

@@ -20,6 +20,10 @@ type health struct {
 	rank int
 	// healthySince is since when the member has continuously been reachable and caught up, or zero.
 	healthySince time.Time
+	// started is zones.Process.Started.
+	started int64
+	// promoted is when this leader first saw the member as a voter.
+	promoted time.Time
 	// lastIsolating is when the member last failed to reach one that is healthy for this leader, or zero.
 	// As the leader, it would have left that one without service.
 	lastIsolating time.Time
@@ -49,6 +53,9 @@ func (m *Manager) pollHealth(ctx context.Context, previous []health) []health {
 		if !ok {
 			h = health{id: id, self: id == m.Self, firstPolled: began}
 		}
+		if !h.voter {
+			h.promoted = began
+		}
 		h.voter = server.Suffrage == raft.Voter
 		members = append(members, h)
 	}
@@ -61,7 +68,9 @@ func (m *Manager) pollHealth(ctx context.Context, previous []health) []health {
 		h := &members[i]
 		h.zone = m.Zones.Of(h.id)
 		h.rank = rankOf(setting, h.zone)
-		unreachable := m.Zones.Unreachable(h.id)
+		process := m.Zones.Process(h.id)
+		h.noteStart(process.Started, began)
+		unreachable := process.Unreachable
 		if slices.ContainsFunc(members, func(other health) bool { return !other.healthySince.IsZero() && slices.Contains(unreachable, other.id) }) {
 			h.lastIsolating = began
 		}
@@ -90,6 +99,16 @@ func (h health) afterPoll(now memberProgress, err error, goal uint64, at time.Ti
 		h.eligibleSince = at
 	}
 	return h
+}
+
+// noteStart makes the member's stable times begin again if it has restarted between two polls.
+func (h *health) noteStart(started int64, now time.Time) {
+	if h.started != 0 && h.started != started {
+		if h.eligibleSince = (time.Time{}); !h.healthySince.IsZero() {
+			h.healthySince = now
+		}
+	}
+	h.started = started
 }
 
 // healthyFor reports whether the member has been reachable and caught up for at least d.

@@ -49,15 +49,11 @@ func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
 	past, warned := handovers{least: leastPauseTimeouts * m.ElectionTimeout}, time.Time{}
 	for lifecycle.AwaitTick(ctx, m.ElectionTimeout/policyChecks) {
 		leader, own, changed := m.Leaders.Current()
-		if leader != "" {
-			m.preference.observe(m.leaderZones(), m.Zones.Of(leader), time.Now())
-		}
+		m.observeLeader(leader)
 		if leader != m.Self {
 			select {
 			case <-changed:
-				if leader != "" { // its zone may have been unknown before
-					m.preference.observe(m.leaderZones(), m.Zones.Of(leader), time.Now())
-				}
+				m.observeLeader(leader) // its zone may have been unknown before
 			case <-ctx.Done():
 			}
 			continue
@@ -99,8 +95,20 @@ func (m *Manager) handOver(ctx context.Context, concern *Concern) error {
 	})
 }
 
-// leaderZones returns the current fsm.Settings.LeaderZones.
-func (m *Manager) leaderZones() string { return m.Applied.State().Chosen().LeaderZones }
+func (m *Manager) leaderZones() (setting leaderZones) {
+	setting.list, setting.version = m.Applied.State().LeaderZones()
+	return setting
+}
+
+// observeLeader records the zone of leader, unless no leader is known.
+func (m *Manager) observeLeader(leader string) {
+	if leader == "" {
+		return
+	}
+	if lost, stable := m.preference.observe(m.leaderZones(), m.Zones.Of(leader), time.Now()); lost != "" {
+		m.Log.Info("a preferred zone has lost the leadership", "zone", lost, "must_be_healthy_for", stable)
+	}
+}
 
 // lookAhead is how long the leader waits for a still better zone to become fit, which saves an election.
 const lookAhead = 5 * time.Second
@@ -108,8 +116,8 @@ const lookAhead = 5 * time.Second
 // followPreference transfers the leadership of term if a better zone has a voter that is fit to lead. Unlike
 // a hand-over it is optional, so it yields to membership changes, and delays no later hand-over.
 func (m *Manager) followPreference(ctx context.Context, term uint64) {
-	zone, voters := m.preference.best(time.Now())
-	if soon, _ := m.preference.best(time.Now().Add(lookAhead)); len(voters) == 0 || soon != zone {
+	zone, voters := m.preference.best(time.Now(), false)
+	if soon, _ := m.preference.best(time.Now().Add(lookAhead), false); len(voters) == 0 || soon != zone {
 		return
 	}
 	select {

@@ -23,9 +23,15 @@ const forgetSetbacks = 10 * time.Minute
 // unranked is the rank of a zone that the setting does not list.
 const unranked = fsm.MaxLeaderZones
 
-// rankOf returns the position of zone in setting, which is fsm.Settings.LeaderZones. Lower is better.
-func rankOf(setting, zone string) int {
-	if rank := slices.Index(strings.Split(setting, ","), zone); rank >= 0 && zone != "" {
+// leaderZones is the result of fsm.State.LeaderZones.
+type leaderZones struct {
+	list    string
+	version uint64
+}
+
+// rankOf returns the position of zone in the setting. Lower is better.
+func rankOf(setting leaderZones, zone string) int {
+	if rank := slices.Index(strings.Split(setting.list, ","), zone); rank >= 0 && zone != "" {
 		return rank
 	}
 	return unranked
@@ -36,8 +42,8 @@ func rankOf(setting, zone string) int {
 // The zero preference is ready for concurrent use.
 type preference struct {
 	mu sync.Mutex
-	// setting is fsm.Settings.LeaderZones. A change clears zones and the manual choice.
-	setting string
+	// A change of setting clears zones and the manual choice.
+	setting leaderZones
 	zones   [unranked]zoneRecord // by rank
 	// leading is the zone of the last known leader, which has had the leadership since the given time.
 	leading string
@@ -56,18 +62,23 @@ type zoneRecord struct {
 	tried time.Time
 }
 
-func (p *preference) configure(setting string) {
+func (r zoneRecord) stableTime() time.Duration {
+	return stableTimes[min(r.setbacks, len(stableTimes)-1)]
+}
+
+func (p *preference) configure(setting leaderZones) {
 	if setting != p.setting {
 		p.setting, p.zones, p.chosenTerm = setting, [unranked]zoneRecord{}, 0
 	}
 }
 
-// observe records the current setting and the zone of the current leader.
-func (p *preference) observe(setting, zone string, now time.Time) {
+// observe records the current setting and the zone of the current leader. If that is a setback for the
+// former leader's zone, observe returns that zone and its new stable time.
+func (p *preference) observe(setting leaderZones, zone string, now time.Time) (lost string, stable time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.configure(setting); zone == p.leading {
-		return
+		return "", 0
 	}
 	if former := rankOf(setting, p.leading); former < unranked {
 		if now.Sub(p.since) >= forgetSetbacks {
@@ -75,13 +86,15 @@ func (p *preference) observe(setting, zone string, now time.Time) {
 		}
 		if former < rankOf(setting, zone) {
 			p.zones[former].setbacks++
+			lost, stable = p.leading, p.zones[former].stableTime()
 		}
 	}
 	p.leading, p.since = zone, now
+	return lost, stable
 }
 
 // choose records that an operator wants this node to lead in term.
-func (p *preference) choose(setting string, term uint64, now time.Time) {
+func (p *preference) choose(setting leaderZones, term uint64, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.configure(setting)
@@ -106,17 +119,18 @@ func (p *preference) failed(zone string, disrupted bool, now time.Time) {
 	}
 }
 
-// best returns the best listed zone that has other voters fit to lead, and those voters.
-func (p *preference) best(now time.Time) (zone string, voters []string) {
+// best returns the best listed zone that has other voters fit to lead, and those voters. leaving reports
+// that the leadership will move in any case.
+func (p *preference) best(now time.Time, leaving bool) (zone string, voters []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.setting == "" {
+	if p.setting.list == "" {
 		return "", nil
 	}
 	best := unranked
 	for _, h := range p.members {
 		rank := rankOf(p.setting, h.zone)
-		if rank == unranked || !p.fitToLead(h, p.zones[rank], now) {
+		if rank == unranked || !p.fitToLead(h, p.zones[rank], now, leaving) {
 			continue
 		}
 		switch cmp.Compare(rank, best) {
@@ -131,9 +145,13 @@ func (p *preference) best(now time.Time) (zone string, voters []string) {
 
 // fitToLead reports whether h is another voter that has been stable for long enough, and reaches every
 // member that this leader serves.
-func (p *preference) fitToLead(h health, record zoneRecord, now time.Time) bool {
-	stable := stableTimes[min(record.setbacks, len(stableTimes)-1)]
-	return h.voter && !h.self && h.healthyFor(stable, now) && now.Sub(h.lastIsolating) >= stable && now.Sub(record.tried) >= stable
+func (p *preference) fitToLead(h health, record zoneRecord, now time.Time, leaving bool) bool {
+	stable := record.stableTime()
+	healthy := stable
+	if leaving && (stable == stableTimes[0] || h.zone == p.leading) {
+		healthy, stable = 0, 2*healthPollInterval // a new leader has not watched any voter for long
+	}
+	return h.voter && !h.self && h.healthyFor(healthy, now) && now.Sub(h.lastIsolating) >= stable && now.Sub(record.tried) >= stable
 }
 
 // wants reports whether the leader of term, which is this node, should hand over to zone.

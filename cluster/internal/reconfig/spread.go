@@ -51,7 +51,7 @@ func (s *spread) next(members []health, wanted int, now time.Time, replaceAfter 
 	others := slices.DeleteFunc(slices.Clone(voters), func(h health) bool { return h.self })
 	surplus := slices.MaxFunc(others, func(a, b health) int {
 		return cmp.Or(cmp.Compare(peer.Flag(a.healthySince.IsZero()), peer.Flag(b.healthySince.IsZero())),
-			cmp.Compare(count[a.zone], count[b.zone]), cmp.Compare(a.rank, b.rank), cmp.Compare(a.id, b.id))
+			cmp.Compare(count[a.zone], count[b.zone]), cmp.Compare(a.rank, b.rank), b.promoted.Compare(a.promoted), cmp.Compare(a.id, b.id))
 	})
 	stable := !slices.ContainsFunc(voters, func(h health) bool { return !h.healthyFor(min(promotionDelay, replaceAfter), now) })
 	demote := Change{Action: Demote, Member: surplus.id}

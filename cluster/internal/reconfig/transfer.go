@@ -40,7 +40,10 @@ func (m *Manager) StepDown() {
 // transfer transfers leadership to the voter c.Member, or to any other voter if that is empty.
 func (m *Manager) transfer(ctx context.Context, c Change) error {
 	if c.Member == m.Self {
-		m.preference.choose(m.leaderZones(), m.Raft.CurrentTerm(), time.Now())
+		if setting := m.leaderZones(); setting.list != "" {
+			m.preference.choose(setting, m.Raft.CurrentTerm(), time.Now())
+			m.Log.Info("a manual transfer overrides the preferred zones", "duration", ManualLeaderTime)
+		}
 		return nil
 	}
 	voters := m.Members.Voters()
@@ -62,7 +65,7 @@ func (m *Manager) transfer(ctx context.Context, c Change) error {
 // request to the new leader, which otherwise could not tell the transfer from an election.
 func (m *Manager) finishManualTransfer(ctx context.Context, author, from, to string) {
 	m.recordTransfer(ctx, author, from, to, "")
-	if m.leaderZones() == "" {
+	if m.leaderZones().list == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, forcedTimeouts*m.ElectionTimeout)
@@ -107,7 +110,7 @@ func (m *Manager) successor(ctx context.Context, voters []string, timeout time.D
 	defer stop()
 	goal := m.Raft.LastIndex()
 	others := slices.DeleteFunc(voters, func(voter string) bool { return voter == m.Self })
-	_, preferred := m.preference.best(time.Now())
+	_, preferred := m.preference.best(time.Now(), true)
 	preferred = slices.DeleteFunc(preferred, func(voter string) bool { return !slices.Contains(others, voter) })
 	var unsuitable atomic.Pointer[error]
 	voter, ok := m.Peers.First(ctx, others, func(ctx context.Context, voter string) error {
@@ -128,6 +131,9 @@ func (m *Manager) successor(ctx context.Context, voters []string, timeout time.D
 	<-paced.Done() // so that a retry comes no sooner than after an election timeout
 	if err := unsuitable.Load(); err != nil {
 		return "", *err
+	}
+	if len(others) == 1 {
+		return "", fmt.Errorf("%q is unreachable, or has not stored entry %d: %w", others[0], goal, context.Cause(paced))
 	}
 	return "", fmt.Errorf("no other voter is reachable and has stored entry %d: %w", goal, context.Cause(paced))
 }

@@ -25,13 +25,13 @@ const exchangeInterval = 2 * time.Second
 type Exchanger struct {
 	env   component.Env
 	table *Table
-	own   map[string]string
+	own   report
 }
 
 // NewExchanger returns the exchanger of a member in the given zone, which may be empty.
 func NewExchanger(env component.Env, table *Table, zone string) *Exchanger {
-	x := &Exchanger{env, table, map[string]string{env.Self: zone}}
-	table.learn(env.Self, report{Zones: x.own})
+	x := &Exchanger{env, table, report{map[string]string{env.Self: zone}, Process{Started: time.Now().UnixNano()}}}
+	table.learn(env.Self, x.own)
 	return x
 }
 
@@ -48,7 +48,8 @@ func (x *Exchanger) Run(ctx context.Context) {
 				}
 				return ""
 			})
-			x.table.learn(x.env.Self, report{x.own, slices.DeleteFunc(failed, func(id string) bool { return id == "" })})
+			x.own.Unreachable = slices.DeleteFunc(failed, func(id string) bool { return id == "" })
+			x.table.learn(x.env.Self, x.own)
 		}
 		select {
 		case <-time.After(lifecycle.UntilTick(exchangeInterval)):

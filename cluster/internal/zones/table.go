@@ -15,8 +15,16 @@ type Table struct {
 	mu sync.Mutex
 	// zones has "" for a member that has reported no zone, and no entry for one about which nothing is known.
 	zones map[string]string
-	// unreachable has, for each member, the others that did not respond in its last exchange.
-	unreachable map[string][]string
+	// processes has what each member last reported about itself.
+	processes map[string]Process
+}
+
+// Process describes a running member.
+type Process struct {
+	// Started is its start in Unix nanoseconds, by its own clock. A change shows a restart.
+	Started int64 `json:"started"`
+	// Unreachable lists the members that did not respond in its last exchange. It must not be modified.
+	Unreachable []string `json:"unreachable,omitempty"`
 }
 
 // Of returns the zone of a member, or "" if it has none or is unknown.
@@ -26,12 +34,11 @@ func (t *Table) Of(id string) string {
 	return t.zones[id]
 }
 
-// Unreachable returns the members that a member last reported as not responding to it. The caller must
-// not modify the result.
-func (t *Table) Unreachable(id string) []string {
+// Process returns what a member last reported about itself, which is zero in a cluster without zones.
+func (t *Table) Process(id string) Process {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.unreachable[id]
+	return t.processes[id]
 }
 
 // Replace sets the zones of all members, and keeps the map.
@@ -44,14 +51,14 @@ func (t *Table) Replace(zones map[string]string) {
 // report is the request and the response of peer.KindZones.
 type report struct {
 	// Zones is the sender's table, which includes the sender.
-	Zones       map[string]string `json:"zones"`
-	Unreachable []string          `json:"unreachable,omitempty"`
+	Zones map[string]string `json:"zones"`
+	Process
 }
 
 func (t *Table) reportOf(self string) report {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return report{maps.Clone(t.zones), t.unreachable[self]}
+	return report{maps.Clone(t.zones), t.processes[self]}
 }
 
 // learn stores the report of a member. What that says about other members may be outdated, so it only
@@ -62,10 +69,10 @@ func (t *Table) learn(from string, r report) {
 	if t.zones == nil {
 		t.zones = map[string]string{}
 	}
-	if t.unreachable == nil {
-		t.unreachable = map[string][]string{}
+	if t.processes == nil {
+		t.processes = map[string]Process{}
 	}
-	t.zones[from], t.unreachable[from] = r.Zones[from], r.Unreachable
+	t.zones[from], t.processes[from] = r.Zones[from], r.Process
 	for id, zone := range r.Zones {
 		if _, known := t.zones[id]; !known {
 			t.zones[id] = zone
@@ -82,7 +89,7 @@ func (t *Table) keepOnly(members []string) (labelled bool) {
 			labelled = labelled || zone != ""
 		} else {
 			delete(t.zones, id)
-			delete(t.unreachable, id)
+			delete(t.processes, id)
 		}
 	}
 	return labelled
