@@ -49,8 +49,9 @@ func merge(feeds []history.Feed) log {
 // begin adds the whole tree with which a feed starts.
 func (l *log) begin(news history.News) {
 	if other, reported := l.bases[news.Revision]; reported && !equalJSON(other, news.Whole) {
-		l.contradict("fork: two change feeds start at revision %d with different trees: node %s sent %.300s, another sent %.300s",
-			news.Revision, news.Node, news.Whole, other)
+		path, sent, otherSent := firstDifference(news.Whole, other)
+		l.contradict("fork: two change feeds start at revision %d with different trees: node %s sent %s at %s, another sent %s",
+			news.Revision, news.Node, sent, path, otherSent)
 	}
 	l.bases[news.Revision] = news.Whole
 	l.spans = append(l.spans, span{news.Revision, news.Revision})

@@ -123,6 +123,12 @@ func TestWitness(t *testing.T) {
 		{"a feed that goes back", reported(changeEvent(5, 1), resetEvent(4, `{"set":{}}`)), calls{inserted}, nil, "went back from revision 5 to 4"},
 		{"a feed that restarts with a tree that another feed confirms", append(reported(changeEvent(5, 1)), feed("b", resetEvent(5, `{"set":{"x":1}}`))), calls{inserted}, nil, ""},
 		{"two feeds that begin with different trees", append(reported(), feed("b", resetEvent(4, `{"set":{"x":7}}`))), nil, nil, "fork: two change feeds start at revision 4"},
+		{"a fork after a long common part", []history.Feed{
+			feed("a", resetEvent(4, `{"a":"`+strings.Repeat("x", 400)+`","set":{"x":1}}`)),
+			feed("b", resetEvent(4, `{"a":"`+strings.Repeat("x", 400)+`","set":{"x":2}}`)),
+		}, nil, nil, "sent 2 at set/x, another sent 1"},
+		{"a fork in a long value", append(reported(), feed("b", resetEvent(4, `{"set":{"x":"`+strings.Repeat("x", 400)+`"}}`))),
+			nil, nil, "sent a value of 402 bytes at set/x, another sent nothing"},
 		{"two feeds that start with different JSON of one tree", append(reported(), feed("b", resetEvent(4, ` {"set": {}}`))), nil, nil, ""},
 		{"a feed that restarts with an invalid tree", reported(resetEvent(7, `{"set"`)), nil, nil, "revision 7: change feed sent an invalid tree"},
 		{"a feed that reports a child of a number", reported(changeEvent(5, 1), history.News{Node: "a", Revision: 6, Changes: []history.Change{{Path: "set.x.y", New: json.RawMessage("2")}}}),
