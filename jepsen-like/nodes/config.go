@@ -105,6 +105,10 @@ func (c *Cluster) environment(n *node) []string {
 	if n.zone != nil {
 		return common
 	}
+	if c.config.Former != "" && n.upgraded {
+		// An upgrade then mixes members with and without a zone.
+		common = append(common, fmt.Sprint("GSTATE_ZONE=zone-", 1+slices.Index(c.nodes, n)%3))
+	}
 	return append(common, "GSTATE_STORAGE="+c.config.Storage, "GSTATE_JOIN_TOKEN="+joinToken, "GSTATE_MIRROR_TOKEN="+mirrorToken)
 }
 

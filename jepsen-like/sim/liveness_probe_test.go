@@ -27,7 +27,7 @@ const (
 	normalAge = 2 * time.Second
 	// probeTTL is the TTL of a probe's lock, whose refresh can then take as long as readyMax.
 	probeTTL = recipe.DefaultTTL
-	// samplePeriod is the interval at which a probe reads its node's status.
+	// samplePeriod is the interval at which a probe reads its node's status, without a slowdown.
 	samplePeriod = 50 * time.Millisecond
 )
 
@@ -109,12 +109,14 @@ func newProbe(l *liveness, id string, number int) *probe {
 	return p
 }
 
+func (l *liveness) samplePeriod() time.Duration { return time.Duration(l.slowdown) * samplePeriod }
+
 // start runs the probe until ctx is done.
 func (p *probe) start(ctx context.Context, group *sync.WaitGroup) {
 	for i, step := range []func(context.Context, *client, node){p.write, p.read, p.readWithin, p.watch, p.lock} {
 		c := p.client(10*p.number + i)
 		group.Go(func() {
-			for pause(ctx, time.Duration(c.random.IntN(500))*time.Millisecond) {
+			for pause(ctx, time.Duration(c.random.IntN(500*p.slowdown))*time.Millisecond) {
 				if n := p.node(p.id); n != nil {
 					step(ctx, c, p.bug(correct{n}))
 				}
@@ -122,7 +124,7 @@ func (p *probe) start(ctx context.Context, group *sync.WaitGroup) {
 		})
 	}
 	group.Go(func() {
-		for pause(ctx, samplePeriod) {
+		for pause(ctx, p.samplePeriod()) {
 			p.sample()
 		}
 	})
@@ -231,7 +233,7 @@ func (p *probe) sample() {
 			p.report("Status.Staleness bounds the age of a node's tree", "reports %v with the total %d; want at least %d", status.Staleness, totalOf(state), want)
 		}
 	}
-	for service, w := range p.count(status.Ready, p.isRequired()) {
+	for service, w := range p.count(status.Ready, p.required(p.id)) {
 		switch name := serviceNames[service]; {
 		case w.ready > readyMax:
 			p.report("a ready node serves", "was ready for %v without a %s (last error: %v); want one, or Ready false", readyMax, name, w.err)
@@ -253,22 +255,22 @@ func (p *probe) count(ready, required bool) [len(serviceNames)]wait {
 	}
 	for i := range p.mu.waits {
 		if ready {
-			p.mu.waits[i].ready += samplePeriod
+			p.mu.waits[i].ready += p.samplePeriod()
 		}
 		if required {
-			p.mu.waits[i].required += samplePeriod
+			p.mu.waits[i].required += p.samplePeriod()
 		}
 	}
 	return p.mu.waits
 }
 
-// isRequired reports whether the node must serve. A mirror must if it has a sound link to a member
+// reachesCore reports whether a node must serve. A mirror must if it has a sound link to a member
 // that must.
-func (p *probe) isRequired() bool {
-	if !p.isMirror(p.id) {
-		return p.mustServe(p.id)
+func (l *liveness) reachesCore(id string) bool {
+	if !l.isMirror(id) {
+		return l.mustServe(id)
 	}
-	return !p.isForeign(p.id) && slices.ContainsFunc(p.IDs(), func(id string) bool { return p.mustServe(id) && p.links.sound(p.id, id) })
+	return !l.isForeign(id) && slices.ContainsFunc(l.IDs(), func(member string) bool { return l.mustServe(member) && l.links.sound(id, member) })
 }
 
 // mustServe reports whether a member must serve: it is in the core. The exception is a member

@@ -68,6 +68,10 @@ type liveness struct {
 	acks    acks
 	// injected describes the faults so far.
 	injected []string
+	// required reports whether a node must serve now.
+	required func(id string) bool
+	// slowdown multiplies the probes' pauses.
+	slowdown int
 
 	mu struct {
 		sync.Mutex
@@ -78,13 +82,19 @@ type liveness struct {
 
 // playLiveness performs a run of livenessKind.
 func (s *simulation) playLiveness(t *testing.T) {
-	l := new(liveness)
+	l := &liveness{slowdown: 1}
+	l.required = l.reachesCore
+	s.playProbed(t, l, s.run, nil, l.play)
+}
+
+// playProbed gives l the nodes of run, calls play, and checks the probes' writes.
+func (s *simulation) playProbed(t *testing.T, l *liveness, run swarm.Run, tune func(*cluster.Config), play func(context.Context) error) {
 	var err error
 	s.inBubble(t, func(t *testing.T) {
-		l.fleet = newFleet(newWorld(t, s.run, plantedBugs[s.bug].inside, nil))
+		l.fleet = newFleet(newWorld(t, run, plantedBugs[s.bug].inside, tune))
 		l.log = s.trace
 		ctx, stop := context.WithCancel(t.Context())
-		err = l.play(ctx)
+		err = play(ctx)
 		stop()
 		err = errors.Join(err, l.close())
 		s.addRaftViolations(l.world)
@@ -96,7 +106,7 @@ func (s *simulation) playLiveness(t *testing.T) {
 		t.Fatalf("the harness failed: %v\n%s", err, strings.Join(findings, "\n"))
 	}
 	if len(findings) > 0 {
-		s.add(livenessKind, append(findings, "the faults were: "+strings.Join(l.injected, "; "))...)
+		s.add(run.Kind, append(findings, "the faults were: "+strings.Join(l.injected, "; "))...)
 	}
 	if enough := int(s.run.Virtual / time.Second); done < enough {
 		s.void(fmt.Sprintf("only %d writes were acknowledged, want at least %d", done, enough))

@@ -143,6 +143,7 @@ func menu() swarm.Menu {
 		m.Faults[name] = recipeFaults(m.Faults[swarm.Service])
 	}
 	addDisasters(&m)
+	addZones(&m)
 	return m
 }
 
@@ -184,6 +185,8 @@ func (s *simulation) play(t *testing.T) swarm.Result {
 		s.playService(t)
 	case livenessKind:
 		s.playLiveness(t)
+	case zonesKind:
+		s.playZones(t)
 	case disastersKind:
 		s.playKind(t, disasterRuns)
 	default:

@@ -58,6 +58,10 @@ var guarantees = map[string]string{
 	"disasters": "Across recoveries and restores, revisions and fencing tokens increase, the state is one that a cluster had, " +
 		"a keyed write is applied at most once, and a revert returns to a real past without breaking a lock.",
 
+	// The kind of simulated run that loses whole zones.
+	"zones": "Writes continue through the loss of one zone in three, the voters are spread, " +
+		"and the leadership reaches the best zone after a bounded number of changes.",
+
 	// Kinds of simulated runs that use package recipe.
 	"elections":  "An election has one leader, which its observers see and whose successors fence it.",
 	"ids":        "IDs are unique, and those of one generator increase.",
