@@ -95,6 +95,12 @@ func (r *record) descend(p Path) *record {
 
 // itemAt is like descend, but allocates nothing.
 func (r *record) itemAt(p Path) (item Item, exists bool) {
+	// Most keys of a path are in pages, where this loop saves two calls for each.
+	for ; len(p) > 0 && (Item{rec: r}).isPaged(); p = p[1:] {
+		if r = r.children.get(p[0]); r == nil {
+			return Item{}, false
+		}
+	}
 	item = Item{rec: r}
 	for _, key := range p {
 		if item, exists = item.Child(key); !exists {
