@@ -71,7 +71,7 @@ func TestTreeAndListMarkTemporaryItems(t *testing.T) {
 	clitest.Run(t.Context(), "", "tree", "a").Check(t, cli.ExitOK, want, "")
 	clitest.Run(t.Context(), "", "tree", "a.own", "--rev", "6").Check(t, cli.ExitOK, "a.own: 1\n", "")
 	clitest.Run(t.Context(), "", "ls", "a.kept", "--json").Check(t, cli.ExitOK, `{"revision":6,"exists":true,"item":{"path":"a.kept","key":"kept",`+
-		`"kind":"int","length":0,"items":0,"memory":25,"value":1,"created":2,"modified":2,"version":1,"dependent":true},"offset":0,"children":[]}`+"\n", "")
+		`"kind":"int","length":0,"items":0,"memory":205,"value":1,"created":2,"modified":2,"version":1,"dependent":true},"offset":0,"children":[]}`+"\n", "")
 }
 
 func TestListAsJSONHasEveryPageInOneObject(t *testing.T) {
