@@ -41,7 +41,7 @@ func TestLeadershipFollowsTheLeaderZones(t *testing.T) {
 func TestLeaderThatShutsDownHandsOverToTheBestZone(t *testing.T) {
 	preferringZones(t, withToken, func(t *testing.T, v *virtual) {
 		v.net.Delay("a", "b", 10*time.Millisecond) // c responds first
-		v.mustBeLedAfter(22*time.Second, "a") // a has watched b for only a few seconds
+		v.mustBeLedAfter(22*time.Second, "a")      // a has watched b for only a few seconds
 		v.stop("a")
 		v.mustBeLedAfter(time.Second, "b")
 	})
