@@ -340,6 +340,13 @@ func TestNewerClusterStopsWhenItMeetsTheOlder(t *testing.T) {
 				time.Sleep(5 * time.Second)
 				g.net.HealAll()
 				g.cut(strings.TrimPrefix(c.newer, c.met), older)
+				// a and b reach each other first, and must not stop before they have also reached x.
+				for _, from := range letters(c.met) {
+					for _, to := range letters("ab") {
+						g.net.Delay(from, to, 5*time.Millisecond)
+					}
+					g.net.Delay(from, "x", 100*time.Millisecond)
+				}
 				g.wantSuperseded(c.newer)
 
 				g.net.HealAll()

@@ -62,6 +62,8 @@ type Starter struct {
 	emptyVoters atomic.Pointer[error]
 	// reportedRival is the identity of the last other cluster that was logged.
 	reportedRival atomic.Value
+	// superseded is set once this member has begun to stop for an older cluster.
+	superseded atomic.Bool
 }
 
 // New returns a starter.

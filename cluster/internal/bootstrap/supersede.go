@@ -26,6 +26,11 @@ func (s *Starter) meetRival(ctx context.Context, a announcement) {
 		s.reportRival(a.origin)
 		return
 	}
+	if s.superseded.Swap(true) {
+		// The first call stops this member, after it has informed the others. Two members that relay at
+		// the same time would otherwise stop each other before either has reached a third.
+		return
+	}
 	reason := fmt.Errorf("%w: this member belongs to a second cluster (%q), which was bootstrapped on empty data directories although the cluster %q "+
 		"with the voters %q exists; the newer cluster stops, and its writes are not in the older one; to return this member to the older cluster, "+
 		`move its data directory aside and start it again: see "Two clusters" in docs/runbooks.md`, errs.ErrWrongIdentity, s.BootID.Claim(), a.Identity, a.Voters)
@@ -33,7 +38,7 @@ func (s *Starter) meetRival(ctx context.Context, a announcement) {
 	if !a.Superseded {
 		// The older cluster may not reach, or even know, the other members of this one.
 		a.Superseded = true
-		_, _ = peer.All(ctx, s.Peers, s.Members.Others(s.Self), func(ctx context.Context, id string) error {
+		_, _ = peer.All(s.Tasks.Context(), s.Peers, s.Members.Others(s.Self), func(ctx context.Context, id string) error {
 			relayed := a
 			relayed.To = id
 			_, err := s.announce(ctx, relayed)
