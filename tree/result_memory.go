@@ -88,7 +88,7 @@ func (one *listEntry) footprint(s *shape) footprint {
 	if !s.isPage() { // otherwise these belong to the source
 		if size.structure = s.selection.entryMemory(); one.path != nil {
 			size.structure += matchMemory(len(one.path), len(one.record.key))
-		} else if one.part == nil {
+		} else if one.part == nil || one.part.record == nil { // otherwise the part counts the copy
 			size.structure += one.record.copyMemory()
 		}
 	}
