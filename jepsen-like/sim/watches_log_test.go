@@ -76,17 +76,42 @@ func (e entries) replay() (moments []moment, err error) {
 // An entry whose version byte is stampedEntry has its time at entryTimeOffset; see docs/formats.md.
 const stampedEntry, entryTimeOffset = 2, 5
 
-// single splits an entry into entries of one command each. They keep its time, from which session IDs are derived.
+// authoredCommand is the version byte of a command whose author follows that byte.
+const authoredCommand = 2
+
+// stampOf returns the time of a valid stamped entry, and each command's author with its length in front.
+func stampOf(entry []byte) (micros int64, authors [][]byte) {
+	rest := entry[entryTimeOffset:]
+	number := func() uint64 {
+		n, size := binary.Uvarint(rest)
+		rest = rest[size:]
+		return n
+	}
+	micros = int64(number())
+	for range number() {
+		commands := number()
+		author := rest[:1+int(rest[0])]
+		authors, rest = append(authors, slices.Repeat([][]byte{author}, int(commands))...), rest[len(author):]
+	}
+	return micros, authors
+}
+
+// single splits an entry into entries of one command each. They keep its time, from which session IDs are
+// derived, and their authors, which the audit trail stores.
 func single(log *raft.Log) (logs []*raft.Log) {
 	commands, err := fsm.DecodeEntry(log.Data)
 	if log.Type != raft.LogCommand || err != nil {
 		return []*raft.Log{log}
 	}
-	for _, command := range commands {
+	var micros int64
+	var authors [][]byte
+	if log.Data[0] == stampedEntry {
+		micros, authors = stampOf(log.Data)
+	}
+	for i, command := range commands {
 		one := *log
-		if one.Data = fsm.EncodeEntry([][]byte{command}); log.Data[0] == stampedEntry {
-			micros, _ := binary.Uvarint(log.Data[entryTimeOffset:])
-			one.Data = fsm.EncodeEntryAt(int64(micros), [][]byte{command})
+		if one.Data = fsm.EncodeEntry([][]byte{command}); authors != nil {
+			one.Data = fsm.EncodeEntryAt(micros, [][]byte{slices.Concat([]byte{command[0], authoredCommand}, authors[i], command[2:])})
 		}
 		logs = append(logs, &one)
 	}
