@@ -70,16 +70,17 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 		f.Feed.Committed(logs)
 		f.Identity.Committed(logs)
 	}
-	began := time.Now()
-	f.machine.Lock()
-	responses := f.Machine.ApplyBatch(logs)
-	f.machine.Unlock()
-	f.Applies.ObserveDuration(time.Since(began), 1)
+	// Publishing the state completes reads, whose callers must then see the members of that state.
 	for _, log := range logs {
 		if log.Type == raft.LogConfiguration {
 			f.Members.SetCommitted(log.Index, raft.DecodeConfiguration(log.Data))
 		}
 	}
+	began := time.Now()
+	f.machine.Lock()
+	responses := f.Machine.ApplyBatch(logs)
+	f.machine.Unlock()
+	f.Applies.ObserveDuration(time.Since(began), 1)
 	return responses
 }
 
@@ -120,12 +121,12 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 func (f *FSM) Restore(source io.ReadCloser) error {
 	defer f.Account.BeginInstall(f.Machine.State()).End()
 	return f.stores.Restore(source, func(meta *raft.SnapshotMeta, state fsm.Verified) error {
+		f.Members.SetCommitted(meta.ConfigurationIndex, meta.Configuration) // first, as in ApplyBatch
 		f.machine.Lock()
 		err := f.Machine.Take(state)
 		f.machine.Unlock()
 		if err == nil {
 			f.Feed.Installed(state.Index)
-			f.Members.SetCommitted(meta.ConfigurationIndex, meta.Configuration)
 		}
 		return err
 	})
