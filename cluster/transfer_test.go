@@ -3,6 +3,8 @@ package cluster_test
 import (
 	"testing"
 	"time"
+
+	"example.com/gstate/cluster/clustertest"
 )
 
 // hangDisk hangs a follower's disk during a write, until letGo is called.
@@ -98,6 +100,28 @@ func TestTransferToAnyVoterIsMadeOnce(t *testing.T) {
 		}
 		if now := v.nodes[v.leader()].Status(); now.Term != term+1 || now.ID == old {
 			t.Errorf("%s leads in term %d, after %s in term %d", now.ID, now.Term, old, term)
+		}
+	})
+}
+
+// A former leader keeps idle connections to the other members, which their restarts break.
+func TestFormerLeaderWinsItsFirstElectionAfterTheOthersRestarted(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		lead := func(id string) time.Duration {
+			c.Advance(3 * time.Second)
+			began := time.Now()
+			must(0, c.Node(id).TransferLeadership(within(t, time.Minute), id))
+			return time.Since(began)
+		}
+		lead("c")
+		for _, step := range []struct{ leader, restarted string }{{"a", "b"}, {"b", "a"}} {
+			lead(step.leader)
+			c.Advance(time.Second)
+			c.Kill(step.restarted)
+			c.Restart(step.restarted)
+		}
+		if took := lead("c"); took > 200*time.Millisecond {
+			t.Errorf("the transfer took %v", took)
 		}
 	})
 }

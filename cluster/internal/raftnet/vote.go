@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -30,9 +31,7 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	if err := cmp.Or(t.mayCampaign(), t.checkReceiver(id)); err != nil {
 		return err
 	}
-	err := t.NetworkTransport.RequestVote(id, target, args, resp)
-	t.recordContact(id, 0, err)
-	return err
+	return t.askForVote(id, func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 }
 
 // RequestPreVote begins every campaign, except that of a leadership transfer.
@@ -43,7 +42,18 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	if err := t.checkAbstention(); err != nil {
 		return err
 	}
-	err := t.NetworkTransport.RequestPreVote(id, target, args, resp)
+	return t.askForVote(id, func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+}
+
+// askForVote calls send, and repeats it after a failure until it must have used a new connection.
+// Raft sends each request once, on an idle connection if it has one. A restart of the member breaks
+// those connections unnoticed, so each of them would cost an election. Vote requests are idempotent.
+func (t *Transport) askForVote(id raft.ServerID, send func() error) error {
+	began := time.Now()
+	err := send()
+	for retries := 0; err != nil && retries < raftConns && time.Since(began) < t.opt.ElectionTimeout; retries++ {
+		err = send()
+	}
 	t.recordContact(id, 0, err)
 	return err
 }
