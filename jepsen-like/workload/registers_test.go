@@ -11,13 +11,15 @@ func TestRegistersUseLastSeenRevision(t *testing.T) {
 	w, source := workload.NewRegisters(), random()
 	client := acknowledge()
 	newest := map[string]uint64{}
-	kinds := map[history.Function]int{}
+	kinds, stale := map[history.Function]int{}, 0
 	for range 1000 {
 		request := w.Next(source, "a")
 		kinds[request.Function]++
 		switch seen := newest[request.Item]; {
 		case seen == 0 && request.Function != history.Insert:
 			t.Fatalf("%+v before the register was made", request)
+		case request.Function == history.Put && 0 < request.IfMatch && request.IfMatch < seen:
+			stale++
 		case request.Function == history.Put && request.IfMatch != seen:
 			t.Fatalf("%+v, want the condition %d", request, seen)
 		case request.Function == history.Get && !request.Linearizable:
@@ -25,6 +27,9 @@ func TestRegistersUseLastSeenRevision(t *testing.T) {
 		}
 		_, answer := w.Run(t.Context(), client, request)
 		newest[request.Item] = max(answer.Revision, answer.Modified)
+	}
+	if stale == 0 || stale > kinds[history.Put]/5 {
+		t.Errorf("%d of %d writes are stale, want a few", stale, kinds[history.Put])
 	}
 	if kinds[history.Get] < 300 || kinds[history.Put] < 500 || kinds[history.Insert] < 5 {
 		t.Errorf("want reads, conditional writes and some fresh registers: %v", kinds)
