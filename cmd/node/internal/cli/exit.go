@@ -188,6 +188,9 @@ func OutcomeOf(err error) Outcome {
 	case client.TimedOut(err):
 		return Outcomes[api.CodeTimeout]
 	case errors.Is(err, client.ErrNotSent), errors.Is(err, client.ErrResponseLost):
+		if strings.Contains(err.Error(), "remote error: tls:") { // crypto/tls exports no type for a peer's alert
+			return Outcome{ExitUnavailable, "a node rejected the TLS connection, for example because the client certificate has expired or is from another CA: " + certsHint}
+		}
 		return Outcome{ExitUnavailable, "is a node running at that address? start one with 'node run', or set --addr"}
 	}
 	return Outcome{Code: ExitError}
