@@ -57,8 +57,9 @@ func (n *Node) Audit(before uint64) (iter.Seq[AuditRecord], error) {
 // with the write's time and author; see [Node.Audit]. Further writes, also concurrent or repeated ones, add none.
 // Neither does a transaction that takes a branch without operations. If calls are nested, the innermost one counts.
 //
-// The record never makes a write fail. Names are cut to 40 bytes, and the arguments to 16 and about 1 KiB. Every
-// member logs them, so they must hold no secrets. Below feature level 5, the writing node only logs the action.
+// The record never makes a write fail. Names are truncated to 40 bytes. A record keeps at most 16 arguments, and long
+// values are truncated so that the action fits in 1 KiB. Every member logs the arguments, so they must hold no secrets.
+// Below feature level 5, the writing node only logs the action.
 func WithAudit(ctx context.Context, action string, arguments map[string]string) context.Context {
 	return withAction(ctx, callerAction, action, arguments)
 }
