@@ -186,3 +186,25 @@ func TestMemberStopsWhenDiskHangsStoringATerm(t *testing.T) {
 		}
 	})
 }
+
+// A failed write of the term ends Raft's main loop, for which a snapshot may be waiting.
+func TestNodeStopsPromptlyIfItsDiskFailsDuringASnapshot(t *testing.T) {
+	onDisks, disks := onFailingDisks()
+	tune := func(cfg *cluster.Config) { onDisks(cfg); cfg.SnapshotEntries = 5 }
+	inVirtualTime(t, 3, tune, func(t *testing.T, v *virtual) {
+		v.leadBy("a")
+		for i := range 10 {
+			v.set("c", i)
+		}
+		node, disk, hang := v.nodes["c"], disks["c"], make(chan struct{})
+		disk.hang.Store(&hang)
+		node.LoseTransfer(within(t, 2*time.Second), "a") // the snapshot begins meanwhile
+		disk.cause = errors.New("broken disk")
+		disk.full.Store(true)
+		close(hang)
+		began := time.Now()
+		if <-node.Done(); time.Since(began) > 3*time.Second {
+			t.Errorf("the node took %v to stop", time.Since(began))
+		}
+	})
+}
