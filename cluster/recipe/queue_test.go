@@ -111,11 +111,11 @@ func TestTaskBecomesADeadLetter(t *testing.T) {
 				}
 				t.Errorf("taken: %v, delivery %d", task.Value(), task.Deliveries())
 			}
-			want := `{"deliveries":3,"queue":"queues.mail","value":"poison"}`
+			letters, want := dead, `{"deliveries":3,"queue":"queues.mail","value":"poison"}`
 			if dead == nil {
-				dead, want = queuePath.Child("dead"), `{"deliveries":3,"value":"poison"}`
+				letters, want = queuePath.Child("dead"), `{"deliveries":3,"value":"poison"}`
 			}
-			item, _ := c.Node("a").Tree().Get(dead.Child(key))
+			item, _ := c.Node("a").Tree().Get(letters.Child(key))
 			if got := item.Value().String(); got != want {
 				t.Errorf("the dead letter is %s", got)
 			}

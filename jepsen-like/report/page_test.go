@@ -89,7 +89,7 @@ func TestEveryBugIsDrawn(t *testing.T) {
 			r, v := keptRun(t, bug, dir, workload.Every)
 			html := written(t, dir, r, v)
 			for rule, finding := range firsts(v) {
-				inOrder(t, html, `<span class="rule">`+rule+`</span>`)
+				inOrder(t, html, `<span class="rule">`+rules.Label(rule)+`</span>`)
 				if len(finding.Calls) > 0 && !strings.Contains(html, "Violation") {
 					t.Errorf("no operation of %s is marked", rule)
 				}
