@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"net"
@@ -176,8 +177,12 @@ func TestManifestsOnKubernetes(t *testing.T) {
 		t.Helper()
 		awaitReady("statefulset/gstate", n)
 		c.await(fmt.Sprint(n, " voters"), func() bool {
-			members := c.run("gstate members --json")
-			return strings.Count(members, `"id"`) == n && strings.Count(strings.ReplaceAll(members, " ", ""), `"voter":true`) == n
+			type member struct{ Voter bool }
+			var got struct{ Members []member }
+			if err := json.Unmarshal([]byte(c.run("gstate members --json")), &got); err != nil {
+				t.Fatal(err)
+			}
+			return len(got.Members) == n && !slices.Contains(got.Members, member{Voter: false})
 		})
 	}
 
