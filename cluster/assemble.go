@@ -52,7 +52,8 @@ func (o *opener) assemble() {
 	n := o.memberPart
 	n.tasks.GoOnRaft(func(context.Context) { n.proposer.Collect() })
 	n.tasks.GoOnRaft(keeper.Acquire)
-	// The future of a snapshot completes when Raft shuts down, and no sooner if a failed store has ended Raft's main loop.
+	// The snapshotter does not use GoOnRaft, because Raft's shutdown completes a snapshot's future. If a failed
+	// store has ended Raft's main loop, nothing else completes it, so the shutdown must not wait for it.
 	n.tasks.Go(raftfsm.NewSnapshotter(raftfsm.SnapshotterOptions{
 		SnapshotEntries: cfg.SnapshotEntries, SnapshotBytes: cfg.SnapshotBytes, SnapshotAge: cfg.SnapshotAge, TrailingBytes: cfg.TrailingBytes,
 		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, DiskFull: n.disk.Full, Log: n.log,

@@ -70,7 +70,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 		f.Feed.Committed(logs)
 		f.Identity.Committed(logs)
 	}
-	// Publishing the state completes reads, whose callers must then see the members of that state.
+	// The members are recorded first. A read returns as soon as the batch is applied, and its caller may list them.
 	for _, log := range logs {
 		if log.Type == raft.LogConfiguration {
 			f.Members.SetCommitted(log.Index, raft.DecodeConfiguration(log.Data))

@@ -45,7 +45,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	return t.askForVote(id, func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 }
 
-// askForVote calls send, and repeats it after a failure until it must have used a new connection.
+// askForVote calls send. After a failure it retries, once for each idle connection that Raft may have.
 // Raft sends each request once, on an idle connection if it has one. A restart of the member breaks
 // those connections unnoticed, so each of them would cost an election. Vote requests are idempotent.
 func (t *Transport) askForVote(id raft.ServerID, send func() error) error {
