@@ -80,13 +80,13 @@ const (
 const maxFailedShare = 0.01
 
 // clientNodes returns the nodes that accept clients: all of them, or the leader if the system does not
-// forward.
+// forward. The leader is first, so that the rate of a single client does not depend on who won the election.
 func (f *fleet) clientNodes(ctx context.Context) ([]int, error) {
-	if system.Forwards(f.system) {
-		return []int{0, 1, 2}, nil
+	leader, followers, err := f.roles(ctx)
+	if !system.Forwards(f.system) {
+		return []int{leader}, err
 	}
-	leader, err := f.leader(ctx)
-	return []int{leader}, err
+	return append([]int{leader}, followers...), err
 }
 
 // roles returns the leader and the followers.
@@ -204,11 +204,7 @@ func (f *fleet) placements(ctx context.Context, selected []string) (chosen []pla
 	if err != nil || !system.Forwards(f.system) {
 		return []placement{{"", all}}, err
 	}
-	leader, followers, err := f.roles(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for i, at := range []placement{{"", all}, {" on a follower", followers[:1]}, {" on the leader", []int{leader}}} {
+	for i, at := range []placement{{"", all}, {" on a follower", all[1:2]}, {" on the leader", all[:1]}} {
 		if slices.Contains(selected, placeNames[i]) {
 			chosen = append(chosen, at)
 		}
