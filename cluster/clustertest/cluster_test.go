@@ -105,8 +105,13 @@ func TestKillDoesNotNotifyPeers(t *testing.T) {
 		if time.Since(began) != 0 {
 			t.Errorf("the kill took %v", time.Since(began))
 		}
-		if next := c.Leader(); value(c.Node(next)) != int64(1) {
-			t.Errorf("%s leads without what lived with the dead one, which has ended its session", next)
+		// A new leader may not have applied the last writes of the old one yet.
+		next := c.Node(c.Leader())
+		if _, err := next.Read(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := value(next); got != int64(1) {
+			t.Errorf("the ephemeral item is %v, want 1: a killed node must not end its session", got)
 		}
 		c.Restart(old)
 		c.Converged()

@@ -172,6 +172,8 @@ func (c *Cluster) Kill(id string) {
 
 // Leader blocks until a quorum of nodes can reach and agree on a leader, and
 // returns the leader's ID. A paused or isolated former leader does not count.
+// A new leader may not have applied every acknowledged write yet, so check its
+// state with [cluster.Node.Read] or [Cluster.Converged].
 // Leader calls t.Fatal if there is no leader within one minute of virtual time.
 func (c *Cluster) Leader() string {
 	c.t.Helper()
