@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// recordingWorker stands in for a node with a fixed role. It records how many clients a load gives it.
+// recordingWorker is a fake Worker with a fixed role. It records the number of clients in its last load.
 type recordingWorker struct {
 	leads   bool
 	clients int
