@@ -50,7 +50,8 @@ type Level uint64
 //	        the audit trail, with KindAudit and KindAnnounce;
 //	        Settings.LeaderZones;
 //	        OpDeclare, which replaces the recognition of recipes by their shapes
-const KnownLevel Level = 5
+//	6       members look for a second process with their ID
+const KnownLevel Level = 6
 
 // The constants below name the level from which each rule applies. The levels of commands,
 // operations and conditions are in commandKinds, operationKinds and conditionKinds.

@@ -14,7 +14,7 @@ import (
 //	level    items
 //	0 to 3   Every item has its own record; see [tree.Item.UnpackedMemory].
 //	4        Small objects and arrays of leaves are packed; see [tree.Item.FlatMemory].
-//	5        Small nested objects and arrays are packed too.
+//	5 and 6  Small nested objects and arrays are packed too.
 //
 // The memory of lifetimes depends on the feature level of the state instead, which determines their layout.
 //

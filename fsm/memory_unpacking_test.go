@@ -42,7 +42,7 @@ func (w nestedWorkload) operation(int) Operation {
 func TestAdmissionCoversTheUnpackingOfNestedItems(t *testing.T) {
 	const rounding = 8
 	for seed := range uint64(tier.Pick(6, 400)) {
-		w, d, model := nestedWorkload{rand.New(rand.NewPCG(seed, 9))}, newDriver(t, KnownLevel), ownModel-MemoryModel(seed%2)
+		w, d, model := nestedWorkload{rand.New(rand.NewPCG(seed, 9))}, newDriver(t, KnownLevel), []MemoryModel{ownModel, 4}[seed%2]
 		for round := range 300 {
 			start := d.State()
 			group := series(1+w.IntN(3), func(int) Transaction { return Transaction{Operations: series(1+w.IntN(2), w.operation)} })
