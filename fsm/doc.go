@@ -26,7 +26,7 @@
 //   - Atomicity. A command applies all its operations or none. Conditions are
 //     evaluated at apply time, so a stale write fails identically on every replica.
 //   - Consecutive revisions. Each command that changes the tree gets the next
-//     revision. Only restoring a backup can skip revisions.
+//     revision. A restore or a large revert can skip revisions.
 //   - Bounded follow-up work. Lease expiry, removal of dependents and on-leave
 //     operations happen in the same revision up to a limit, and continue with later
 //     ticks.

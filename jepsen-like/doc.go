@@ -22,6 +22,6 @@
 //	overload                sends expensive requests
 //	mutants, mutation, fake inject bugs to test the harness itself
 //
-// Only package sim imports the library. The others know a node only through its HTTP API and its
-// process.
+// Only the packages sim and overload/instance import the library. The others know a node only
+// through its HTTP API and its process.
 package main

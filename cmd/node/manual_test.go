@@ -22,6 +22,9 @@ const (
 	cliPage        = "../../docs/cli.md"
 	recipesPage    = "../../docs/operating-recipes.md"
 	servicePage    = "../../docs/service.md"
+	backupsPage    = "../../docs/backups.md"
+	historyPage    = "../../docs/history.md"
+	securityPage   = "../../docs/security.md"
 )
 
 var (
@@ -48,7 +51,7 @@ func shownCommands(page string) (calls [][]string) {
 // TestGuideHasCommandsThatTheProgramTakes parses the flags and arguments of
 // every command that the manual shows.
 func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
-	for _, page := range []string{operationsPage, runbooksPage, mirrorsPage, limitsPage, cliPage, recipesPage, servicePage} {
+	for _, page := range []string{operationsPage, runbooksPage, mirrorsPage, limitsPage, cliPage, recipesPage, servicePage, backupsPage, historyPage, securityPage} {
 		calls := shownCommands(textOf(t, page))
 		if len(calls) == 0 {
 			t.Errorf("%s: found no commands", page)

@@ -28,7 +28,7 @@
 // intermediate, the file can hold the organization's root: mount only tls.crt and
 // tls.key from the secret, and supply the intermediate as ca.crt. Set
 // "uris: [gstate://member/a]" in each Certificate, and pass the mounted directory to
-// [OpenFolder]. docs/operations.md has both setups.
+// [OpenFolder]. docs/security.md has both setups.
 //
 // # Rotation
 //

@@ -26,8 +26,8 @@
 // "rate", such as "100/s", "600/m" or "50/h", limits a caller's requests to the handlers of
 // packages web and couch. "burst" is how many it may send at once, by default the number
 // in its rate. Further requests get status 429, except those that renew a lease or
-// release a lock; see docs/load.md.
+// release a lock; see docs/security.md.
 //
-// See "Access control" in docs/http-api.md for the permission that each request
+// See "Access control" in docs/security.md for the permission that each request
 // needs.
 package policy
