@@ -60,7 +60,7 @@ var allowed = map[string][]string{
 	"cluster/web/api":             {"tree"},
 	"cluster/web":                 {"cluster/internal/memory", "cluster/internal/sizes", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/httplevel", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
 	"cluster/internal/lockqueue":  {"cluster/web/api", "tree"},
-	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "tree"},
+	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "transport/certs", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},
 	"cluster/web/policy":          {"cluster/internal/ratelimit", "cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
 	"cluster/couch":               {"cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/httplevel", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},

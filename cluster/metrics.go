@@ -204,7 +204,7 @@ func (n *memberPart) logFileBytes() (size int64) {
 
 func (n *Node) networkMetrics(stats transport.Stats) []Metric {
 	certificate := Metric{Name: "gstate_certificate_expiry_timestamp_seconds", Kind: Gauge,
-		Help: "Unix time at which this node's TLS certificate expires. Absent without TLS."}
+		Help: "Unix time at which this node's TLS certificate or a CA in its chain expires, whichever is first. Absent without TLS."}
 	if secure, ok := n.cfg.Network.(transport.TLS); ok {
 		certificate = timestamp(certificate.Name, certificate.Help, secure.Expires())
 	}

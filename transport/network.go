@@ -157,15 +157,10 @@ func (n TLS) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return tlsConn{c}, nil
 }
 
-// Expires returns the expiry time of this node's current certificate, or the zero
-// time if there is no certificate. After that time, other members reject new
-// connections. Credentials must not be nil.
-func (n TLS) Expires() time.Time {
-	if leaf := n.Credentials().Certificate.Leaf; leaf != nil {
-		return leaf.NotAfter
-	}
-	return time.Time{}
-}
+// Expires returns the earliest expiry time in the chain of this node's current certificate, or the zero
+// time if there is no certificate; see [certs.Credentials.Expires]. After that time, other members reject
+// new connections. Credentials must not be nil.
+func (n TLS) Expires() time.Time { return n.Credentials().Expires() }
 
 // warnOfBroadTrust logs a warning if the network is TLS and its trusted CA is not the issuer of its
 // certificate. That is not an error, because an organization may control all CAs below its root.

@@ -158,8 +158,12 @@ func (c *Node) Connect(logger hclog.Logger) error {
 	if names := certs.Names(leaf); !slices.ContainsFunc(names, func(name certs.Name) bool { return name.Role == c.Role() }) {
 		return fmt.Errorf("the certificate was issued for %q, not for a %s", names, c.Role())
 	}
-	if time.Until(leaf.NotAfter) < certExpiryWarning {
-		logger.Warn("certificate must be renewed: peers reject an expired certificate", "end", leaf.NotAfter)
+	if end := dir.Credentials().Expires(); time.Until(end) < certExpiryWarning {
+		advice := "certificate must be renewed: peers reject an expired certificate"
+		if end.Before(leaf.NotAfter) {
+			advice = "CA must be rotated: peers reject a certificate whose CA has expired"
+		}
+		logger.Warn(advice, "end", end)
 	}
 	c.Config.Network = transport.TLS{Credentials: dir.Credentials}
 	return nil

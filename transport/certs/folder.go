@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
@@ -41,6 +42,11 @@ func ParseCredentials(own Pair, caCerts []byte) (Credentials, error) {
 	if err != nil {
 		return Credentials{}, err
 	}
+	return withAuthorities(certificate, caCerts)
+}
+
+// withAuthorities returns credentials that present certificate and trust the PEM-encoded caCerts.
+func withAuthorities(certificate tls.Certificate, caCerts []byte) (Credentials, error) {
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(caCerts) {
 		return Credentials{}, errors.New("no PEM-encoded CA certificate found")
@@ -54,6 +60,8 @@ func ParseCredentials(own Pair, caCerts []byte) (Credentials, error) {
 type Folder struct {
 	path   string
 	report func(error)
+	// client reports that the directory may hold only ca.crt.
+	client bool
 
 	mu struct {
 		sync.Mutex
@@ -78,7 +86,16 @@ type fileState struct {
 // called, once until a reload succeeds again. The report function must not be nil
 // and must not call the Folder's methods.
 func OpenFolder(path string, report func(error)) (*Folder, error) {
-	f := &Folder{path: path, report: report}
+	return open(&Folder{path: path, report: report})
+}
+
+// OpenClientFolder is like [OpenFolder], but also accepts a directory with only ca.crt, for a client
+// that authenticates with a token. The credentials then have no certificate until one is added.
+func OpenClientFolder(path string, report func(error)) (*Folder, error) {
+	return open(&Folder{path: path, report: report, client: true})
+}
+
+func open(f *Folder) (*Folder, error) {
 	if err := f.reload(); err != nil {
 		return nil, err
 	}
@@ -103,7 +120,11 @@ func (f *Folder) Credentials() Credentials {
 // call retries.
 func (f *Folder) reload() error {
 	var states [len(files)]fileState
+	onlyCA := f.hasOnlyCA()
 	for i, name := range files {
+		if onlyCA && name != AuthorityFile {
+			continue
+		}
 		info, err := os.Stat(filepath.Join(f.path, name))
 		if err != nil {
 			return err
@@ -115,17 +136,33 @@ func (f *Folder) reload() error {
 	}
 	var contents [len(files)][]byte
 	for i, name := range files {
+		if onlyCA && name != AuthorityFile {
+			continue
+		}
 		var err error
 		if contents[i], err = os.ReadFile(filepath.Join(f.path, name)); err != nil {
 			return err
 		}
 	}
-	credentials, err := ParseCredentials(Pair{contents[0], contents[1]}, contents[2])
+	credentials, err := withAuthorities(tls.Certificate{}, contents[2])
+	if err == nil && !onlyCA {
+		credentials.Certificate, err = tls.X509KeyPair(contents[0], contents[1])
+	}
 	if err != nil {
 		return fmt.Errorf("certificate directory %s: %w", f.path, err)
 	}
 	f.mu.credentials, f.mu.states, f.mu.failed = credentials, states, false
 	return nil
+}
+
+// hasOnlyCA reports whether the directory is that of a client without a certificate. A client that
+// has had a certificate keeps it, because a renewal removes the file for a moment.
+func (f *Folder) hasOnlyCA() bool {
+	if !f.client || len(f.mu.credentials.Certificate.Certificate) > 0 {
+		return false
+	}
+	_, err := os.Stat(filepath.Join(f.path, CertificateFile))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // ServerConfig returns a TLS configuration for an http.Server that calls
@@ -151,11 +188,13 @@ func ServerConfig(credentials func() Credentials) *tls.Config {
 }
 
 // ClientConfig returns a TLS configuration for an HTTP client that presents
-// c.Certificate and trusts c.Authorities. It requires TLS 1.2 or later.
+// c.Certificate and trusts c.Authorities. It requires TLS 1.2 or later. The
+// configuration does not follow a renewal, so give a long-running gstate client
+// [Folder.Credentials] as its Config.Credentials instead.
 func (c Credentials) ClientConfig() *tls.Config {
-	return &tls.Config{
-		MinVersion:   tls.VersionTLS12,
-		Certificates: []tls.Certificate{c.Certificate},
-		RootCAs:      c.Authorities,
+	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: c.Authorities}
+	if len(c.Certificate.Certificate) > 0 {
+		config.Certificates = []tls.Certificate{c.Certificate}
 	}
+	return config
 }

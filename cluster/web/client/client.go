@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/transport/certs"
 )
 
 // Config configures a [Client]. Only Addresses is required.
@@ -29,18 +29,20 @@ type Config struct {
 	// [api.DefaultTimeout], and the maximum is [api.MaxTimeout].
 	Timeout time.Duration
 	// TLS holds the cluster's CA and the client's certificate, if any. If it is set,
-	// addresses without a scheme use HTTPS.
+	// addresses without a scheme use HTTPS. A long-running client should set Credentials instead.
 	TLS *tls.Config
+	// Credentials, if not nil, returns the client's current certificate, if any, and the trusted CAs. Use
+	// the Credentials method of the result of [certs.OpenClientFolder]. It is called before each request, so
+	// the client follows a renewal or a rotation of the CA without interrupting calls or watches. It
+	// enables HTTPS as TLS does, and replaces the Certificates and RootCAs of TLS if both are set.
+	Credentials func() certs.Credentials
 	// Token, if not empty, is sent as a bearer token with every request.
 	Token string
-	// Transport, if not nil, replaces the client's connection pool and its use of TLS.
+	// Transport, if not nil, replaces the client's connection pool and its use of TLS and Credentials.
 	// It must not resend requests. A write then fails over only if the transport
 	// returns a [*net.OpError] for "dial".
 	Transport http.RoundTripper
 }
-
-// dialTimeout allows for one lost packet, and leaves time for the next address.
-const dialTimeout = 2 * time.Second
 
 // Client calls the nodes of one cluster. It is safe for concurrent use, and has no
 // goroutines between calls other than those of idle connections.
@@ -71,15 +73,15 @@ func New(cfg Config) (*Client, error) {
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
-	if cfg.Transport == nil {
-		// net/http resends only GET requests, and requests of which it has written nothing.
-		c.http.Transport = &http.Transport{
-			DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSHandshakeTimeout: dialTimeout, TLSClientConfig: cfg.TLS,
-			MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute, // a node closes idle connections after 2 minutes
-		}
+	switch {
+	case cfg.Transport != nil:
+	case cfg.Credentials != nil:
+		c.http.Transport = &reloadingPool{base: cfg.TLS, credentials: cfg.Credentials}
+	default:
+		c.http.Transport = newPool(cfg.TLS)
 	}
 	scheme := "http"
-	if cfg.TLS != nil {
+	if cfg.TLS != nil || cfg.Credentials != nil {
 		scheme = "https"
 	}
 	for _, address := range cfg.Addresses {

@@ -5,13 +5,8 @@ package cli
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -81,9 +76,11 @@ func (c *ClientFlags) Client(cmd *cobra.Command) (nodes *client.Client, err erro
 		}
 	}
 	if c.certs != "" {
-		if cfg.TLS, err = clientTLS(c.certs); err != nil {
+		dir, err := certs.OpenClientFolder(c.certs, func(err error) { cmd.PrintErrln("warning: --certs:", err) })
+		if err != nil {
 			return nil, Usagef(cmd, "--certs: %w", err)
 		}
+		cfg.Credentials = dir.Credentials
 	}
 	if nodes, err = client.New(cfg); err != nil {
 		return nil, Usagef(cmd, "--addr: %w", err)
@@ -150,24 +147,6 @@ func (c *ClientFlags) PrintResponse(cmd *cobra.Command, response []byte, text st
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), text)
 	return err
-}
-
-// clientTLS loads a client's certificate directory. For a client that uses a token, the directory
-// may contain only the CA certificate.
-func clientTLS(path string) (*tls.Config, error) {
-	// Reloading is unnecessary: certificates are valid for months, and commands exit sooner.
-	dir, err := certs.OpenFolder(path, func(error) {})
-	if err == nil {
-		return dir.Credentials().ClientConfig(), nil
-	}
-	if _, missing := os.Stat(filepath.Join(path, certs.CertificateFile)); !errors.Is(missing, fs.ErrNotExist) {
-		return nil, err
-	}
-	authorities := x509.NewCertPool()
-	if text, unread := os.ReadFile(filepath.Join(path, certs.AuthorityFile)); unread != nil || !authorities.AppendCertsFromPEM(text) {
-		return nil, err
-	}
-	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities}, nil
 }
 
 // maxTokenFileBytes exceeds any token that fits in an HTTP header.

@@ -51,8 +51,11 @@ the peer port, but not vote or change the membership.
 
 Existing directories are left unchanged, so you can repeat the command to add
 a member or a client. To renew a certificate, remove its directory, run the
-command again, and copy the new files over the old ones. A running node
-reloads them.`,
+command again, and copy the new files over the old ones. Running nodes and
+commands reload them.
+
+certs warns if its CA has expired, or if the files in or beside --out show
+that another CA has replaced it.`,
 		Example: `  node certs --client ops \
     --peers a=10.0.0.1:7001,b=10.0.0.2:7001,c=10.0.0.3:7001
   node run --id a --data ./a --certs certs/member-a --http 10.0.0.1:8001 \
@@ -93,8 +96,14 @@ func (s *certsFlags) issue(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	retired := whyRetired(s.out)
 	for _, r := range s.requests() {
 		dir, err := store.Issue(r)
+		if err == nil && retired != "" {
+			cmd.PrintErrf("warning: signing with a CA that appears to be retired: %s\n"+
+				"Nodes may reject the new certificates. If so, remove them, and set --out to the directory with the current CA.\n", retired)
+			retired = ""
+		}
 		switch {
 		case err == nil && r.NotAfter.After(store.Ends()):
 			fmt.Fprintf(cmd.OutOrStdout(), "%s: created, valid until %s, when the CA expires\n", dir, store.Ends().Local().Format(time.DateOnly))
