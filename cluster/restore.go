@@ -42,7 +42,8 @@ const (
 // their owners may no longer be running.
 //
 // The restore keeps the declarations of recipes, and does not lower an item of [ClassSequence]. A backup
-// that has declarations needs feature level 5.
+// that has declarations needs feature level 5. A cluster that was never written to reaches that level
+// with a quorum of its members, after a few seconds; any other cluster needs all of them.
 //
 // Below feature level 3, that is until every member is upgraded, the new revision is
 // only higher than those of the cluster and the backup, and current leased and
@@ -68,7 +69,7 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
-	if err := n.levels.Await(ctx, fsm.Backup{Lives: b.lifetimes}.Level()); err != nil {
+	if err := n.levels.AwaitRestore(ctx, fsm.Backup{Lives: b.lifetimes}.Level()); err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
 	if err := n.checkFits(b); err != nil {

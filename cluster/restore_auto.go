@@ -66,7 +66,9 @@ func (r *firstRestore) run(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			err = fmt.Errorf("%w; %s", err, firstStartHelp)
+			if !errors.Is(err, ErrNoLeader) && !errors.Is(err, ErrLevel) { // these would fail a manual restore too
+				err = fmt.Errorf("%w; %s", err, firstStartHelp)
+			}
 			r.failure.Store(&err)
 			r.markFailed()
 			n.log.Error("the new cluster cannot restore its backup, and stays unready", "error", err, "retry_in", pause)
@@ -105,7 +107,8 @@ func (r *firstRestore) attempt(ctx context.Context) error {
 	}
 	job.Record(account.Snapshots, b.Tree.Root().Memory())
 	// Below this level, a restore would issue the lost cluster's revisions and tokens again.
-	if err := n.levels.Await(ctx, fsm.KindRestoreAt.Level()); err != nil || !n.applied.Withheld() || n.applied.State().Staged() != staged {
+	level := max(fsm.KindRestoreAt.Level(), fsm.Backup{Lives: b.lifetimes}.Level())
+	if err := n.levels.AwaitRestore(ctx, level); err != nil || !n.applied.Withheld() || n.applied.State().Staged() != staged {
 		return err
 	}
 	for _, reason := range skipped {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/internal/component"
@@ -33,6 +35,8 @@ type Raiser struct {
 	Propose propose.Func
 	// tried is closed once this node has tried to raise the level.
 	tried chan struct{}
+	// restoreNeeds is the level that a member has requested with AwaitRestore since the last poll, or 0.
+	restoreNeeds atomic.Uint64
 }
 
 // NewRaiser returns a raiser for a node that supports levels up to known.
@@ -72,7 +76,7 @@ func (r *Raiser) Run(ctx context.Context) {
 // It returns false if this node is not known to lead, or ctx is done first. The write must
 // then not be proposed: Raft may lead already, and the write would precede the cluster's identity.
 func (r *Raiser) AwaitFirstRaise(ctx context.Context) bool {
-	if state := r.Applied.State(); state.Level > 0 || state.Tree.Revision() > 0 {
+	if !r.isNew() {
 		return true
 	}
 	ctx, cancel := r.Leaders.WhileLeader(ctx, r.Self)
@@ -92,7 +96,14 @@ func (r *Raiser) raiseLevel(ctx context.Context) error {
 	if err != nil {
 		return nil
 	}
-	for level := r.Known; level > r.Applied.State().Level; level-- {
+	highest, unreachable := r.Known, func(m memberLevel) bool { return m.err != nil }
+	if needed := fsm.Level(r.restoreNeeds.Swap(0)); needed > 0 && r.isNew() && slices.ContainsFunc(members, unreachable) {
+		members, highest = slices.DeleteFunc(members, unreachable), min(highest, needed)
+		if !r.includeQuorum(members) {
+			return nil
+		}
+	}
+	for level := highest; level > r.Applied.State().Level; level-- {
 		if checkLevelSupport(members, level) != nil {
 			continue
 		}
@@ -159,7 +170,7 @@ func checkLevelSupport(members []memberLevel, level fsm.Level) error {
 	var unreachable error
 	for _, member := range members {
 		if member.err != nil {
-			unreachable = fmt.Errorf("member %s %w: %w", member.id, errUnreachable, member.err)
+			unreachable = fmt.Errorf("member %s %w: %w; start that member, or remove it", member.id, errUnreachable, member.err)
 		} else if member.level < level {
 			return fmt.Errorf("member %s runs an older release, or one of its mirrors does", member.id)
 		}
@@ -179,8 +190,12 @@ func (r *Raiser) pollLevel(ctx context.Context, id string) memberLevel {
 }
 
 // Serve responds with the highest feature level that this node and its mirrors support. Otherwise
-// upgrading the members would stop all older mirrors at once.
-func (r *Raiser) Serve(context.Context, string, []byte) ([]byte, error) {
+// upgrading the members would stop all older mirrors at once. A request that is not empty comes from
+// AwaitRestore; earlier releases ignore its content.
+func (r *Raiser) Serve(_ context.Context, from string, request []byte) ([]byte, error) {
+	if needed := uint64(0); len(request) > 0 && peer.DecodeNumbers(request, &needed) == nil && r.Members.Has(from) {
+		r.restoreNeeds.Store(needed)
+	}
 	level := r.Known
 	if r.Mirrors != nil {
 		level = min(level, max(r.Mirrors(), r.Applied.State().Level))
