@@ -324,7 +324,7 @@ func TestNewerClusterStopsWhenItMeetsTheOlder(t *testing.T) {
 		"only one member is reached":      {3, "abefd", "abc", "a", ""},
 		"the only initial member":         {1, "abc", "a", "a", ""},
 		"the newer cluster has grown too": {3, "abefd", "abxy", "ab", ""},
-		"the older one has no leader":     {3, "abefd", "ab", "ab", "d"},
+		"the older one regains a quorum":  {3, "abefd", "ab", "ab", "d"},
 		"removed members":                 {3, "efd", "ab", "ab", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -347,11 +347,17 @@ func TestNewerClusterStopsWhenItMeetsTheOlder(t *testing.T) {
 					}
 					g.net.Delay(from, "x", 100*time.Millisecond)
 				}
+				if c.down != "" {
+					time.Sleep(20 * time.Second)
+					writeNumbered(t, g.nodes["a"], "new", 6)
+					g.startTogether(c.down)
+					writeNumbered(t, g.nodes[c.down], "later", 1)
+				}
 				g.wantSuperseded(c.newer)
 
 				g.net.HealAll()
 				g.wipe(c.newer)
-				g.startTogether(c.down + strings.Join(slices.DeleteFunc(letters(c.newer), func(id string) bool { return !strings.Contains(c.voters, id) }), ""))
+				g.startTogether(strings.Join(slices.DeleteFunc(letters(c.newer), func(id string) bool { return !strings.Contains(c.voters, id) }), ""))
 				g.wantWhole()
 			})
 		})
@@ -382,6 +388,12 @@ func TestSupersededMemberDoesNotStartAgain(t *testing.T) {
 			node.Close()
 			t.Fatalf("the next start fails with %v", err)
 		}
+		// The error names two ways out: one without the older cluster, and one with it.
+		if err := os.Remove(filepath.Join(root, "a", "superseded")); err != nil {
+			t.Fatal(err)
+		}
+		writeNumbered(t, g.start("a"), "new", 2)
+		g.stop("a")
 		g.net.HealAll()
 		empty()
 		g.start("a")

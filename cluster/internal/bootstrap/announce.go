@@ -113,9 +113,9 @@ func (s *Starter) ServeAnnouncement(ctx context.Context, from string, body []byt
 	case !slices.Contains(a.Members, from) && !(a.Superseded && s.Members.Has(from)):
 		return nil, errors.New("only a member can announce a cluster")
 	case s.BootID.Conflicts(a.Identity):
-		s.meetRival(ctx, a)
+		s.meetRival(ctx, from, a)
 	default:
-		s.learn(a.roster)
+		s.learn(a.origin)
 	}
 	return json.Marshal(s.describe())
 }

@@ -35,7 +35,7 @@ func (s *Starter) EmptyVoters() error {
 	return nil
 }
 
-// explainEmpty returns an error if the cluster is known to exist and some of its members have no log.
+// explainEmpty returns an error if the cluster is known to exist and some of its members lack its log.
 // A recovery beside a working quorum would create a second cluster. The error therefore mentions it
 // only if the empty voters rule out a quorum of the newest membership that any node reports.
 func (s *Starter) explainEmpty(ctx context.Context) error {
@@ -47,8 +47,12 @@ func (s *Starter) explainEmpty(ctx context.Context) error {
 		empty = s.probe.seenEmpty(s.Self)
 	}
 	others := s.Members.Others(s.Self)
-	found, foreign := s.findEmpty(ctx, others)
+	found, foreign, rivals := s.findEmpty(ctx, others)
 	if empty = append(empty, found...); len(empty) == 0 {
+		if len(rivals) > 0 {
+			return fmt.Errorf("members %q have the data of another bootstrap of this cluster; if that cluster has replaced this one, "+
+				`stop this node and move its data directory aside before you start any other old member: see "Two clusters" in docs/runbooks.md`, rivals)
+		}
 		return nil
 	}
 	reports := s.learnFromAll(ctx, others)
@@ -78,9 +82,9 @@ func (s *Starter) explainEmpty(ctx context.Context) error {
 		`start any voter that is down, and see "Restart with an empty directory" in docs/runbooks.md`, empty)
 }
 
-// findEmpty returns those of the members that report that they have no log, and those that have the log
-// of another cluster with the same name.
-func (s *Starter) findEmpty(ctx context.Context, members []string) (empty, foreign []string) {
+// findEmpty returns those of the members that report that they have no log, those that have the log
+// of another cluster with the same name, and those that have the log of another bootstrap.
+func (s *Starter) findEmpty(ctx context.Context, members []string) (empty, foreign, rivals []string) {
 	failures, _ := peer.All(ctx, s.Peers, members, func(ctx context.Context, id string) error {
 		_, err := s.Peers.Call(ctx, id, peer.KindTerm, nil)
 		return err
@@ -90,7 +94,9 @@ func (s *Starter) findEmpty(ctx context.Context, members []string) (empty, forei
 			empty = append(empty, members[i])
 		} else if errors.Is(err, transport.ErrWrongCluster) && s.hasOtherLog(ctx, members[i]) {
 			foreign = append(foreign, members[i])
+		} else if errors.Is(err, transport.ErrWrongIdentity) {
+			rivals = append(rivals, members[i])
 		}
 	}
-	return empty, foreign
+	return empty, foreign, rivals
 }

@@ -29,6 +29,8 @@ type probe struct {
 		changed bool
 		// newest is the newest membership that another node has reported.
 		newest roster
+		// working is the identity of the last cluster that has reported a leader.
+		working string
 		// foreign holds the peers that have the log of another cluster; see CheckPeers. A
 		// peer stays in it while it is unreachable.
 		foreign map[string]bool
@@ -90,16 +92,22 @@ func (p *probe) recordChanged() {
 }
 
 // recordRoster records a membership, and reports whether it is at least as new as all earlier ones.
-func (p *probe) recordRoster(r roster) bool {
+// The indexes of two bootstraps cannot be compared, so a cluster with a leader takes precedence over
+// an old disk of another.
+func (p *probe) recordRoster(r origin) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if r.Index < p.mu.newest.Index {
+	if r.HasLeader && r.Identity != "" && r.Identity != p.mu.working {
+		p.mu.working, p.mu.newest = r.Identity, roster{}
+	}
+	foreign := p.mu.working != "" && r.Identity != "" && r.Identity != p.mu.working
+	if foreign || r.Index < p.mu.newest.Index {
 		return false
 	}
 	if r.Index > p.mu.newest.Index {
 		lifecycle.Wake(p.learned)
 	}
-	p.mu.newest = r
+	p.mu.newest = r.roster
 	return true
 }
 

@@ -149,7 +149,7 @@ func (s *Starter) atAnyAddress(ctx context.Context, id string, kind transport.Ki
 func (s *Starter) learnFrom(ctx context.Context, id string) (origin, error) {
 	found, err := s.atAnyAddress(ctx, id, peer.KindOrigin, []byte(id))
 	if err == nil {
-		s.learn(found.roster)
+		s.learn(found)
 	}
 	return found, err
 }
@@ -164,7 +164,7 @@ func (s *Starter) learnFromAll(ctx context.Context, ids []string) []origin {
 }
 
 // learn records another node's roster, unless this member has a log and therefore its own.
-func (s *Starter) learn(r roster) {
+func (s *Starter) learn(r origin) {
 	if r.Index == 0 || s.hasLog() {
 		return
 	}

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -73,7 +74,7 @@ func (s *Starter) CheckPeers(ctx context.Context) error {
 			break
 		}
 	}
-	if err := s.findRival(found); err != nil || initialMembers == nil {
+	if err := s.findRival(ctx, found); err != nil || initialMembers == nil {
 		return err
 	}
 	err = fmt.Errorf("%w: this node's data belongs to a cluster of %q, but the new nodes among the peers %q could bootstrap a second one",
@@ -115,20 +116,18 @@ func (s *Starter) mayHaveRival() bool {
 
 // findRival fails if the peers have bootstrapped the cluster that Config.Peers
 // describes, and can accept writes in it.
-func (s *Starter) findRival(found []origin) error {
-	rival := s.listedClusterID
-	var members []string
-	hasLeader := false
+func (s *Starter) findRival(ctx context.Context, found []origin) error {
+	rivals := make(map[string]origin)
 	for i, other := range found {
-		if other.ClusterID == rival && other.Bootstrapped {
-			members, hasLeader = append(members, s.listed[i]), hasLeader || other.HasLeader
+		if other.ClusterID == s.listedClusterID && other.Bootstrapped {
+			rivals[s.listed[i]] = other
 		}
 	}
-	if rival == s.clusterID || !hasLeader && len(members) <= len(found)/2 {
+	if s.listedClusterID == s.clusterID || !s.anyShowsQuorum(ctx, rivals) {
 		return nil
 	}
 	return fmt.Errorf("%w: peers %q run a separate cluster, which does not have this node's data; "+
-		"stop them, export what was written there and empty their data directories; %s", errs.ErrPeersMismatch, members, growthAdvice)
+		"stop them, export what was written there and empty their data directories; %s", errs.ErrPeersMismatch, slices.Sorted(maps.Keys(rivals)), growthAdvice)
 }
 
 // rivalCheckInterval is how often a running member repeats check 3.
@@ -146,7 +145,7 @@ func (s *Starter) WatchRival(ctx context.Context) {
 		if !s.mayHaveRival() {
 			continue
 		}
-		if err := s.findRival(s.origins(ctx)); err != nil {
+		if err := s.findRival(ctx, s.origins(ctx)); err != nil {
 			s.Tasks.Fail(err)
 			return
 		}

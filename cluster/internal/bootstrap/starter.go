@@ -62,6 +62,7 @@ type Starter struct {
 	emptyVoters atomic.Pointer[error]
 	// reportedRival is the identity of the last other cluster that was logged.
 	reportedRival atomic.Value
+	rivalLeaders  leaderReports
 	// superseded is set once this member has begun to stop for an older cluster.
 	superseded atomic.Bool
 }
@@ -88,4 +89,4 @@ func (s *Starter) Mismatch() error {
 
 // ErrForbidden is why a node with Options.NoBootstrap is not ready.
 var ErrForbidden = errors.New("this member has no Raft log, no reachable member has one, and bootstrapping a new cluster is forbidden; " +
-	"check the data directory, or allow bootstrapping if this is the cluster's first start")
+	"check the data directory, or restart without --no-bootstrap (NoBootstrap) if this is the cluster's first start or all its disks are lost")

@@ -12,17 +12,19 @@ import (
 )
 
 // Empty initial members that nothing reaches cannot tell their start from the first one, and
-// bootstrap. Two clusters with the same initial members then exist. When they meet, one must stop:
+// bootstrap. Two clusters with the same initial members then exist. When they meet:
 //
-//   - If the voters that the older cluster has left are a quorum, both could accept writes. The
-//     newer cluster stops. That is decided here.
-//   - Otherwise the older cluster can never work again, and its members are what remains of a
-//     cluster that was replaced. They stop (bootid.Keeper.StopIfForeign), so that an old disk
-//     cannot take down its successor.
+//   - If the older cluster shows a live quorum, both could accept writes. The newer cluster stops.
+//   - If the newer cluster has taken so many voters that the older one can never work again, the
+//     older one's members stop (StopIfForeign).
+//   - Otherwise nobody stops. The older cluster's other voters may be gone for good, or merely down.
 
-// meetRival handles the announcement of another bootstrap, and stops this cluster if it is superseded.
-func (s *Starter) meetRival(ctx context.Context, a announcement) {
-	if !a.Superseded && !(s.isNewerThan(a.origin) && s.keepsQuorum(ctx, a.roster)) {
+// meetRival handles the announcement of another bootstrap by the node from, and stops this cluster if
+// it is superseded.
+func (s *Starter) meetRival(ctx context.Context, from string, a announcement) {
+	proven := a.Superseded || s.isNewerThan(a.origin) && s.showsQuorum(ctx, from, a.origin)
+	// A member of the release with feature level 5 also relays the announcement of a rival without a leader.
+	if !proven || !a.HasLeader {
 		s.reportRival(a.origin)
 		return
 	}
@@ -32,7 +34,7 @@ func (s *Starter) meetRival(ctx context.Context, a announcement) {
 		return
 	}
 	reason := fmt.Errorf("%w: this member belongs to a second cluster (%q), which was bootstrapped on empty data directories although the cluster %q "+
-		"with the voters %q exists; the newer cluster stops, and its writes are not in the older one; to return this member to the older cluster, "+
+		"with the voters %q has a quorum; the newer cluster stops, and its writes are not in the older one; to return this member to the older cluster, "+
 		`move its data directory aside and start it again: see "Two clusters" in docs/runbooks.md`, errs.ErrWrongIdentity, s.BootID.Claim(), a.Identity, a.Voters)
 	recordErr := s.Identity.MarkSuperseded(reason)
 	if !a.Superseded {
@@ -56,25 +58,6 @@ func (s *Starter) isNewerThan(other origin) bool {
 		return true
 	}
 	return bootid.Created(s.BootID.Claim()).After(bootid.Created(other.Identity))
-}
-
-// keepsQuorum reports whether the voters of an older cluster that this one has not taken are a
-// quorum. It counts the voters that respond with this cluster's identity. Some may be down, but this
-// bootstrap has taken at least a majority of the initial members.
-func (s *Starter) keepsQuorum(ctx context.Context, older roster) bool {
-	least := len(s.initial)/2 + 1
-	for _, id := range s.initial {
-		if !slices.Contains(older.Voters, id) {
-			least--
-		}
-	}
-	shared := slices.DeleteFunc(slices.Clone(older.Voters), func(id string) bool { return !s.Members.Has(id) })
-	identities, _ := peer.All(ctx, s.Peers, shared, func(ctx context.Context, id string) string {
-		identity, _ := s.Peers.Call(ctx, id, peer.KindIdentity, nil)
-		return string(identity)
-	})
-	taken := len(slices.DeleteFunc(identities, func(identity string) bool { return identity != s.BootID.Get() }))
-	return len(older.Voters)-max(taken, least) > len(older.Voters)/2
 }
 
 // reportRival logs that another bootstrap of this cluster is running, once for each.

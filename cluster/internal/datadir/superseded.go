@@ -35,5 +35,5 @@ func CheckNotSuperseded(dir string) error {
 	case err != nil:
 		return fmt.Errorf("data directory: %w", err)
 	}
-	return fmt.Errorf("%w: according to %s, %s", errs.ErrWrongIdentity, path, strings.TrimSpace(string(text)))
+	return fmt.Errorf("%w: according to %s, %s; if the older cluster is gone for good, keep the directory and delete only that file", errs.ErrWrongIdentity, path, strings.TrimSpace(string(text)))
 }

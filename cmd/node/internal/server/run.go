@@ -238,6 +238,9 @@ const wsaAddressInUse syscall.Errno = 10048
 // explainStart adds a hint to a startup error. The first match wins: cluster.ErrAddressInUse wraps
 // EADDRINUSE, which on its own refers to an HTTP address.
 func explainStart(err error, config *runConfig) error {
+	if errors.Is(err, cluster.ErrWrongIdentity) && strings.Contains(err.Error(), "docs/") {
+		return err // it has its own advice, and other flags would not help
+	}
 	denied, version := "use the same --cluster and GSTATE_JOIN_TOKEN as the existing members", "run the newer release that wrote this data directory"
 	if config.Config.Mirror {
 		denied = "use the same --cluster as the members, and their GSTATE_MIRROR_TOKEN or a mirror certificate from their CA"
