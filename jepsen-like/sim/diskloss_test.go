@@ -81,6 +81,9 @@ func (f *fleet) mayMoveAfterJoining(id string) bool {
 // regrowthName is the fault of a liveness run whose members have little in common with its peer list.
 const regrowthName = "regrowth"
 
+// regrows reports whether the run begins with regrow.
+func (l *liveness) regrows() bool { return l.has(regrowthName) || l.has(oldDisksName) }
+
 // regrow bootstraps the cluster from a few random nodes, including spares, and changes it for good
 // until its voters are the usual ones. Every node keeps the configuration of its first start.
 func (l *liveness) regrow(ctx context.Context) error {
@@ -91,6 +94,9 @@ func (l *liveness) regrow(ctx context.Context) error {
 	initial := slices.Sorted(slices.Values(nodes[:1+l.random.IntN(3)]))
 	l.record("%s from %v", regrowthName, initial)
 	l.setInitial(initial)
+	if err := l.losePredecessor(ctx, initial); err != nil {
+		return err
+	}
 	if err := errors.Join(l.each(l.Spares(), l.empty), l.each(initial, l.Start), l.each(l.IDs(), l.Start)); err != nil {
 		return err
 	}

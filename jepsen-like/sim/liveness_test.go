@@ -72,6 +72,8 @@ type liveness struct {
 	required func(id string) bool
 	// slowdown multiplies the probes' pauses.
 	slowdown int
+	// predecessor is nil unless the run has the fault oldDisksName.
+	predecessor *predecessor
 
 	mu struct {
 		sync.Mutex
@@ -127,7 +129,8 @@ func (l *liveness) play(ctx context.Context) error {
 	if err := l.splitOff(ctx); err != nil {
 		return err
 	}
-	if l.has(recreateName) && !l.has(regrowthName) {
+	defer l.returnOldDisks()()
+	if l.has(recreateName) && !l.regrows() {
 		var err error
 		if survivors, err = l.recreate(ctx); err != nil {
 			return err
@@ -170,7 +173,7 @@ func (l *liveness) prepare(ctx context.Context) (err error) {
 			}
 		}
 	}
-	if l.has(regrowthName) {
+	if l.regrows() {
 		err = l.regrow(ctx)
 	}
 	if err := errors.Join(err, l.each(l.nodeIDs(), l.Start)); err != nil {
