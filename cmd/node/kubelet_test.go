@@ -30,9 +30,10 @@ type kubeObject struct {
 	Metadata struct{ Name, UID, DeletionTimestamp string }
 	Data     map[string][]byte
 	Spec     struct {
-		NodeName   string
-		Containers []struct {
+		NodeName, RestartPolicy string
+		Containers              []struct {
 			Image string
+			Args  []string
 			Env   []struct {
 				Name, Value string
 				ValueFrom   struct {
@@ -129,6 +130,15 @@ func (k *kubelet) sync(pod kubeObject) {
 			k.t.Errorf("starting %s: %v", name, err)
 		}
 	}
+	if pod.Spec.RestartPolicy == "Never" {
+		select {
+		case <-p.exited:
+			phase := map[bool]string{true: "Succeeded", false: "Failed"}[p.command.ProcessState.Success()]
+			_ = k.plane.call("PATCH", "pods/"+name+"/status", fmt.Sprintf(`{"status":{"phase":%q}}`, phase), nil)
+		default:
+		}
+		return
+	}
 	ready := p.command != nil && probe(filepath.Join(k.plane.dir, "pods/authority/ca.crt"), "https://"+p.http+"/readyz")
 	status := fmt.Sprintf(`{"status":{"phase":"Running","conditions":[{"type":"Ready","status":%q}]}}`, map[bool]string{true: "True", false: "False"}[ready])
 	if k.plane.call("PATCH", "pods/"+name+"/status", status, nil) == nil {
@@ -172,7 +182,14 @@ func (k *kubelet) start(pod kubeObject, p *podProcess) error {
 		}
 		variables[variable.Name] = regexp.MustCompile(`[\w-]+\.gstate:7000`).ReplaceAllStringFunc(value, k.address)
 	}
-	command := exec.Command(k.plane.program, "run")
+	args := []string{"run"}
+	if len(container.Args) > 0 {
+		args = slices.Clone(container.Args)
+	}
+	if i := slices.Index(args, "/data/member"); i >= 0 { // the image's GSTATE_DATA
+		args[i] = variables["GSTATE_DATA"]
+	}
+	command := exec.Command(k.plane.program, args...)
 	for name, value := range variables {
 		command.Env = append(command.Env, name+"="+value)
 	}

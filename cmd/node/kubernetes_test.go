@@ -50,8 +50,10 @@ func startControlPlane(t *testing.T) *controlPlane {
 		"clusters": [{"name": "test", "cluster": {"server": %q, "certificate-authority": %q}}],
 		"users": [{"name": "test", "user": {"token": %q}}],
 		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": "test"}}]}`, c.url, authority, c.token)
-	// The manual's commands find these two first, so kubectl cannot reach any other cluster.
-	files["kubectl"] = fmt.Sprintf("#!/bin/sh\nexec '%s/kubectl' --kubeconfig '%s' --cache-dir '%s/cache' \"$@\"\n", *kubernetesBin, kubeconfig, c.dir)
+	// The manual's commands find these two first, so kubectl cannot reach any other cluster. The test's
+	// kubelet has no API, so the logs of a pod come from its file.
+	files["kubectl"] = fmt.Sprintf("#!/bin/sh\n[ \"$1\" != logs ] || exec cat \"$2.log\"\n"+
+		"exec '%s/kubectl' --kubeconfig '%s' --cache-dir '%s/cache' \"$@\"\n", *kubernetesBin, kubeconfig, c.dir)
 	files["gstate"] = fmt.Sprintf("#!/bin/sh\n%s=1 exec '%s' \"$@\"\n", clitest.AsProgram, c.program)
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o700); err != nil {
@@ -162,6 +164,10 @@ func TestManifestsOnKubernetes(t *testing.T) {
 	install, mirrors := procedure(t, operationsPage, "kubectl apply"), procedure(t, mirrorsPage, "kubectl apply")
 	update := procedure(t, operationsPage, "kubernetes-update.sh")
 	grow, shrink := procedure(t, operationsPage, "--replicas=5"), procedure(t, operationsPage, "--replicas=3")
+	var recovery []string
+	for _, part := range []string{"--replicas=0", "gstate-1 recover", "GSTATE_PEERS=gstate-1", "rollout restart"} {
+		recovery = append(recovery, procedure(t, runbooksPage, part))
+	}
 	if *kubernetesBin == "" {
 		t.Skip("needs -kubernetes")
 	}
@@ -239,6 +245,23 @@ func TestManifestsOnKubernetes(t *testing.T) {
 	awaitVoters(3)
 	if got := c.run("gstate get first; gstate get second"); got != "1\n2\n" {
 		t.Errorf("the items are %q", got)
+	}
+
+	// One member loses its machine, and another its volume.
+	k.locked(func() { k.broken = "gstate-2" })
+	c.run("kubectl delete pvc --wait=false data-gstate-0; kubectl delete pod gstate-0")
+	if c.script("./kubernetes-offline.sh gstate-1 recover").Run() == nil {
+		t.Error("a recovery ran beside the members")
+	}
+	c.run(recovery[0])
+	k.locked(func() { k.broken = "" })
+	if output := c.run(strings.Join(recovery[1:], "")); !strings.Contains(output, "created a one-node cluster") {
+		t.Errorf("the recovery printed:\n%s", output)
+	}
+	awaitVoters(3)
+	c.run("kubectl rollout status deployment/gstate-mirror; gstate put third 3")
+	if got := c.run("gstate get first; gstate get second"); got != "1\n2\n" {
+		t.Errorf("after the recovery, the items are %q", got)
 	}
 }
 
