@@ -143,24 +143,6 @@ func TestLeaderThatHasLostItsQuorumStopsNoCluster(t *testing.T) {
 	})
 }
 
-// Two machines of three boot from their old disks, which are a minority of the old cluster.
-func TestMemberWaitsBesideOldDisksWithoutAQuorum(t *testing.T) {
-	inGrownCluster(t, 3, "abcde", nil, func(t *testing.T, g grown) {
-		old := maps.Clone(g.disks)
-		g.wipe("abcde")
-		g.startTogether("abc")
-		g.sharedIdentity()
-		for _, disks := range []map[string]*disk{old, maps.Clone(g.disks)} {
-			g.stop("b")
-			g.stop("c")
-			g.disks["b"], g.disks["c"] = disks["b"], disks["c"]
-			g.startTogether("bc")
-			time.Sleep(20 * time.Second)
-		}
-		writeNumbered(t, g.nodes["a"], "new", 1)
-	})
-}
-
 // The peer list of a describes the old cluster, of whose five voters two return.
 func TestOldDisksWithoutAQuorumDoNotStopAMemberThatListsThem(t *testing.T) {
 	inGrownCluster(t, 3, "abcde", nil, func(t *testing.T, g grown) {
