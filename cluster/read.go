@@ -57,9 +57,13 @@ func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) 
 	if err := n.awaitServing(ctx); err != nil {
 		return nil, &Error{Operation: "read", Err: err}
 	}
+	if t := n.Tree(); t.Revision() >= revision {
+		return t, nil
+	}
+	began := time.Now()
 	state, err := n.applied.Await(ctx, func(s fsm.State) bool { return s.Tree.Revision() >= revision })
 	if err != nil {
-		err = fmt.Errorf("waiting for revision %d: %w", revision, err)
+		err = fmt.Errorf("waiting for revision %d: %w", revision, n.explainUnreached(err, revision, began))
 		return nil, &Error{Operation: "read", Revision: state.Tree.Revision(), Err: err}
 	}
 	return state.Tree, nil

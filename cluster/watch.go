@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"time"
 
@@ -18,7 +17,7 @@ import (
 // Event is one result of a watched query; see [Node.Watch].
 type Event struct {
 	// Revision is a revision at which the query has this result. It increases with
-	// each change and never decreases. A progress event, or the Synced event of a
+	// each change and never decreases, except with RolledBack. A progress event, or the Synced event of a
 	// watch with Since, may repeat it.
 	Revision uint64
 	// Value is the query's whole result, if Exists is true. It is null with
@@ -42,6 +41,10 @@ type Event struct {
 	// Reset reports that changes may have been missed, because they are no longer in
 	// the history. The event has the current result.
 	Reset bool
+	// RolledBack reports that the cluster does not have the revision from which the watch
+	// resumed, as when all members have restarted from older copies of their disks. Reset is
+	// set too, and Revision may be lower than that revision.
+	RolledBack bool
 	// Progress marks a progress notification, requested by the Progress option: the
 	// result has not changed up to Revision.
 	Progress bool
@@ -49,6 +52,8 @@ type Event struct {
 	result, before *tree.Result
 	// begins marks the first event of a View, whose Changes list the whole result as added.
 	begins bool
+	// time is Position.Time.
+	time int64
 }
 
 // Changes returns the differences from the previous event's result, in the form of
@@ -101,6 +106,7 @@ type watchOptions struct {
 	requireLeader      bool
 	resume             bool
 	since              uint64
+	sinceTime          int64
 	progress           time.Duration
 	guard              func(reads []tree.Path) error
 }
@@ -124,6 +130,10 @@ func EndWhenSlow() WatchOption {
 // revision. With [EveryChange] it then replays each later change; otherwise it
 // yields the current result as one event, which may have no changes. If the history
 // does not reach back that far on any member, the first event has Reset set.
+//
+// If after 5 seconds a quorum confirms that the cluster has not reached the revision, the
+// first event has RolledBack and Reset set. Use [SincePosition] to detect a rollback even
+// if the cluster has reached the revision again.
 //
 // Resuming takes time proportional to the revisions since, but little for those that do
 // not affect the query. A node that lacks a part of the history fetches it from
@@ -227,11 +237,9 @@ func (w *watchLoop) run(ctx context.Context) error {
 	if err := w.node.awaitServing(ctx); err != nil {
 		return err
 	}
-	if w.options.resume {
-		reached := func(s fsm.State) bool { return s.Tree.Revision() >= w.options.since }
-		if _, err := w.node.applied.Await(ctx, reached); err != nil {
-			return fmt.Errorf("waiting for revision %d: %w", w.options.since, err)
-		}
+	rolledBack, err := w.checkSince(ctx)
+	if err != nil {
+		return err
 	}
 	if w.options.resume || w.options.every {
 		ctx, w.past = w.node.history.Begin(ctx)
@@ -242,7 +250,12 @@ func (w *watchLoop) run(ctx context.Context) error {
 	}
 	defer w.node.watches.Unsubscribe(w.subscriber)
 	defer context.AfterFunc(ctx, w.subscriber.WakeUp)()
-	if err := w.begin(ctx); err != nil {
+	if rolledBack {
+		err = w.reset(Event{Synced: true, RolledBack: true}, errRolledBack)
+	} else {
+		err = w.begin(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	for {
@@ -362,7 +375,7 @@ func (w *watchLoop) advance(result *watch.LastResult, revision uint64) {
 
 // emit fills in the remaining fields of an event and yields it.
 func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) error {
-	e.result, e.Revision = result.Load(), revision
+	e.result, e.Revision, e.time = result.Load(), revision, w.node.applied.State().Time
 	if err := cmp.Or(w.authorize(e.result), e.result.Err()); err != nil {
 		return err
 	}

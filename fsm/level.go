@@ -152,6 +152,10 @@ const (
 	DeclareLevel Level = 5
 )
 
+// PositionTimeLevel is the feature level from which all nodes accept a time in the ID of a server-sent event
+// and in a CouchDB sequence. An earlier release would take it for another cluster's identity.
+const PositionTimeLevel Level = 6
+
 // LevelError is the reason a replica stops when its release is too old for the
 // cluster's feature level. It wraps [tree.ErrVersion].
 type LevelError struct {

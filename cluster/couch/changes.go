@@ -37,7 +37,7 @@ func (h *handler) changes(c *call) error {
 			return err
 		}
 	}
-	if t.Revision() < since.revision { // this cluster has not issued the sequence
+	if t.Revision() < since.revision || since != feedStart && h.isReissued(c.ctx, options.since) { // the sequence is not from this history
 		since = feedStart
 	}
 	x := h.indexes.get(c.db, t, c.memory.Account())
@@ -234,6 +234,7 @@ var errFeedComplete = errors.New("feed is complete")
 // send writes changes. It returns errFeedComplete when the limit is reached. Only a continuous feed may
 // send more than one non-empty listing.
 func (f *feed) send(changed listing) error {
+	f.sequences = f.handler.upTo(f.call.r.Context(), f.sequences, max(f.at.revision, f.call.db.last(f.current).revision))
 	for n := range changed.len {
 		if err := context.Cause(f.call.r.Context()); err != nil {
 			return err
@@ -341,7 +342,7 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 	if err != nil {
 		return err
 	}
-	if f.sequences.issued == "" { // a feed may outlast an upgrade
+	if !f.sequences.timed { // a feed may outlast an upgrade
 		f.sequences = f.handler.sequencer()
 	}
 	changed, gone := f.changedIn(t)

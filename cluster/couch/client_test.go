@@ -72,7 +72,7 @@ func (c *client) send(request string) *http.Response {
 var revision = regexp.MustCompile(`([0-9]+)-([0-9a-f]{32})`)
 
 // origin matches the part of a sequence that identifies its cluster.
-var origin = regexp.MustCompile(`-_[0-9a-f]{8}\b`)
+var origin = regexp.MustCompile(`-_[0-9a-f]{8}(_\d+)?\b`)
 
 // note records the revisions in a response, and replaces their hashes with #. It also removes the
 // origin of sequences, which leaves them as earlier releases issued them.

@@ -82,6 +82,7 @@ type handler struct {
 	gate *intake.Gate
 	// indexes serves listings and document counts.
 	indexes indexCache
+	times   timeCache
 }
 
 type call struct {
@@ -270,9 +271,10 @@ func (h *handler) info(c *call) error {
 		return err
 	}
 	x := h.indexes.get(c.db, t, c.memory.Account())
+	last := c.db.last(x.tree)
 	return c.respond(http.StatusOK, map[string]any{
 		"db_name": c.db.name, "doc_count": x.byID.len(), "doc_del_count": x.byChange.len() - x.byID.len(),
-		"update_seq": h.sequencer().format(c.db.last(x.tree)), "instance_start_time": "0", "compact_running": false, "purge_seq": 0,
+		"update_seq": h.upTo(c.ctx, h.sequencer(), last.revision).format(last), "instance_start_time": "0", "compact_running": false, "purge_seq": 0,
 	})
 }
 

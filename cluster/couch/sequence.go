@@ -39,14 +39,19 @@ type sequence struct {
 	// origin is an underscore and a hash of the cluster's identity, or empty if the cluster is not known.
 	// No document ID begins with an underscore, so a sequence of an earlier release never has an origin.
 	origin string
+	// time is not before that of the position's revision, or 0 if unknown; see rollback.go. It requires an origin.
+	time int64
 }
 
 // String returns the wire form: "17-_5e1f03ab-items.5", or "17-_5e1f03ab" for the end of revision 17.
-// Without an origin those are "17-items.5" and "17".
+// Without an origin those are "17-items.5" and "17". A time follows the origin after another underscore.
 func (s sequence) String() string {
 	text := strconv.FormatUint(s.revision, 10)
 	if s.origin != "" {
 		text += "-" + s.origin
+	}
+	if s.time != 0 {
+		text += "_" + strconv.FormatInt(s.time, 10)
 	}
 	if s.id != afterAllIDs {
 		text += "-" + s.id
@@ -62,6 +67,10 @@ func parseSequence(text string) (s sequence, err error) {
 	}
 	if strings.HasPrefix(id, "_") {
 		s.origin, id, within = strings.Cut(id, "-")
+		hash, digits, _ := strings.Cut(s.origin[1:], "_")
+		if time, err := strconv.ParseInt(digits, 10, 64); err == nil {
+			s.origin, s.time = "_"+hash, time
+		}
 	}
 	if s.id = id; !within {
 		s.id = afterAllIDs
@@ -78,6 +87,10 @@ type statusReporter interface {
 type sequencer struct {
 	// origin is empty if the cluster has no identity. issued is the origin of new sequences.
 	origin, issued string
+	// timed reports that new sequences have a time. time is that of revision; see handler.upTo.
+	timed    bool
+	revision uint64
+	time     int64
 }
 
 // sequencer returns the sequencer of the node's cluster. The node must have caught up once, or it
@@ -94,6 +107,7 @@ func (h *handler) sequencer() (s sequencer) {
 	if status.Level >= httplevel.SequenceOrigin {
 		s.issued = s.origin
 	}
+	s.timed = s.issued != "" && status.Level >= httplevel.PositionTime
 	return s
 }
 
@@ -102,7 +116,7 @@ func (s sequencer) format(p position) string {
 	if p == feedStart {
 		return "0"
 	}
-	return sequence{p, s.issued}.String()
+	return sequence{p, s.issued, s.time}.String()
 }
 
 // isForeign reports whether a sequence is known to be from another cluster.

@@ -83,6 +83,9 @@ func eventFrame(e cluster.Event, result content, changes []tree.Delta) content {
 		if e.Reset {
 			j.text(`,"reset":true`)
 		}
+		if e.RolledBack {
+			j.text(`,"rolled_back":true`)
+		}
 		if reasons := e.Reasons.List(); len(reasons) > 0 {
 			j.text(`,"reasons":`).small(reasons)
 		}

@@ -71,7 +71,7 @@ var operationDocs = map[string]operationDoc{
 	"GET /v1/watch": {
 		id: "watch", summary: "Watch a path or a query",
 		note:     "The response is a stream of server-sent events. The data is an Event in unnamed events, a Mark in synced and progress, and a Problem in error.",
-		response: eventsOf("Event", "Mark", "Problem"), headers: []string{api.IdentityHeader, "Last-Event-ID"},
+		response: eventsOf("Event", "Mark", "Problem"), headers: []string{api.IdentityHeader, api.TimeHeader, "Last-Event-ID"},
 	},
 	"GET /v1/lock": {id: "getLockHolder", summary: "Read the holder of a lock, or the leader of an election", response: jsonNamed("Lock")},
 	"POST /v1/lock/acquire": {
@@ -161,6 +161,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"If-Match":         {stringSchema, "Proceed only if nothing at or below the path has changed after this revision, or after one in a list of entity tags. For an item, * requires that it exists."},
 		"If-None-Match":    {stringSchema, "With *, write only if the item does not exist. A read returns 304 if the item's ETag is in this list."},
 		api.IdentityHeader: {stringSchema, "The identity under which the revision to resume after was seen. If it has changed, the watch starts over with a reset."},
+		api.TimeHeader:     {stringSchema, "Adds the field time to each server-sent event. Send that of the last event, or 0. If the history was rolled back since, the watch starts over with a reset."},
 		"Last-Event-ID":    {stringSchema, "Resume after this revision or event id. It takes precedence over since."},
 		api.ImportHeader:   {stringSchema, "Record the write in the audit trail as an import from this source, which is percent-encoded."},
 		api.KeyHeader:      {stringSchema, "A unique text of up to 255 bytes. A repetition of the request with the same key gets the first response."},

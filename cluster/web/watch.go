@@ -5,13 +5,10 @@ import (
 	"context"
 	"errors"
 	"math"
-	"strings"
 	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/httplevel"
-	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -72,79 +69,6 @@ func (c *call) watched() (tree.Query, error) {
 	return tree.ParseQueryText(c.text)
 }
 
-// resume returns the revision that the client last saw on any node, or nil. It waits for the local node
-// to reach that revision, so that the client never sees an older state. A node that lags too far behind
-// times out. If the revision is from another cluster, it returns nil and reset.
-func (h *handler) resume(ctx context.Context, c *call) (since *uint64, reset bool, err error) {
-	since, seen, err := c.lastEventID()
-	if err != nil || since == nil {
-		return nil, false, err
-	}
-	if seen = cmp.Or(seen, c.r.Header.Get(api.IdentityHeader)); seen != "" {
-		_, err = h.node.ReadAt(ctx, 0) // a node that has caught up knows the identity
-		if own := h.reportIdentity(c.w); err != nil || own != "" && own != seen {
-			return nil, true, err
-		}
-	} else if c.isEventSource() && h.neverIssued(ctx, *since) {
-		return nil, true, nil
-	}
-	_, err = h.node.ReadAt(ctx, *since)
-	return since, false, err
-}
-
-// neverIssued reports whether the cluster as a whole is known not to have reached revision.
-func (h *handler) neverIssued(ctx context.Context, revision uint64) bool {
-	if local, err := h.node.ReadAt(ctx, 0); err != nil || local.Revision() >= revision {
-		return false
-	}
-	latest, err := h.node.Read(ctx)
-	return err == nil && latest.Revision() < revision
-}
-
-// isEventSource reports whether the request is as an EventSource sends it. Such a client cannot send
-// the identity header, and returns only the id of its last event.
-func (c *call) isEventSource() bool { return c.r.Header.Get("Accept") == api.EventStreamType }
-
-// identityForIDs returns the identity that the client must send back in Last-Event-ID, or "".
-func (h *handler) identityForIDs(c *call) string {
-	if !c.isEventSource() || h.node.Status().Level < httplevel.EventIdentity {
-		return ""
-	}
-	return c.w.Header().Get(api.IdentityHeader)
-}
-
-// withIdentity appends a block that has only an id to a frame. An EventSource dispatches no event for it,
-// but reconnects with that id. The id of the event itself remains its revision, on which pages rely.
-func withIdentity(frame content, revision uint64, identity string) content {
-	if identity == "" {
-		return frame
-	}
-	return func(j *jsonWriter) {
-		frame(j)
-		j.text("id: ").number(revision).text("-" + identity + "\n\n")
-	}
-}
-
-// parseEventID parses a revision, which may be followed by a hyphen and the cluster's identity.
-func parseEventID(name, text string) (_ *uint64, identity string, _ error) {
-	const minIdentityBytes = 16 // a range such as 3-5 remains an error
-	if number, rest, _ := strings.Cut(text, "-"); len(rest) >= minIdentityBytes {
-		text, identity = number, rest
-	}
-	revision, err := parseRevision(name, text)
-	return &revision, identity, err
-}
-
-// lastEventID returns the revision of the client's last event or nil, and the identity in its id or "".
-// Last-Event-ID takes precedence over the since parameter, because an EventSource reconnects with its original URL.
-func (c *call) lastEventID() (_ *uint64, identity string, _ error) {
-	text, given, err := single(c.r.Header, "Last-Event-ID")
-	if err != nil || !given {
-		return c.options.since, c.options.sinceIdentity, err
-	}
-	return parseEventID("Last-Event-ID", text)
-}
-
 // checkQuery rejects a query that currently reads a path that the caller may not read, or that exceeds the
 // work limit. Every change to the query's inputs would cost that much work again.
 func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) error {
@@ -166,13 +90,13 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) err
 //
 // A slow client blocks only this goroutine. The node queues no events for it: every=true replays from the
 // history that the node retains anyway.
-func (h *handler) follow(c *call, query tree.Query, since *uint64, reset bool) error {
+func (h *handler) follow(c *call, query tree.Query, since *cluster.Position, reset bool) error {
 	ctx, cancel := context.WithCancel(c.r.Context())
 	out := newStream(c.w, h.cfg, h.framing)
 	defer out.keepAliveDone.Wait()
 	defer cancel()
 	encoder := &eventEncoder{resumed: since != nil, deltas: c.options.delta, changes: c.options.changes, onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions}
-	identity := h.identityForIDs(c)
+	withPosition := h.positionWriter(c)
 	var denied error // the authorization error, without the node's wrapping
 	guard := cluster.GuardLinks(func(reads []tree.Path) error {
 		denied = h.authorizeWatch(c, query, reads)
@@ -192,7 +116,7 @@ func (h *handler) follow(c *call, query tree.Query, since *uint64, reset bool) e
 			frame, err = h.frame(ctx, c, encoder, event)
 		}
 		if err == nil {
-			err = out.send(ctx, withIdentity(frame, event.Revision, identity))
+			err = out.send(ctx, withPosition(frame, event.Position()))
 		}
 		if err != nil {
 			return out.end(err)
@@ -252,12 +176,12 @@ func isLarge(e cluster.Event) bool {
 // "progress" parameter.
 const MinProgress = time.Second
 
-// watchOptions returns the watch options for the request. since is the revision to resume from, or nil.
-func (o *options) watchOptions(since *uint64) []cluster.WatchOption {
+// watchOptions returns the watch options for the request. since is the position to resume from, or nil.
+func (o *options) watchOptions(since *cluster.Position) []cluster.WatchOption {
 	// Results are streamed from the tree, so no watch needs their values.
 	list := []cluster.WatchOption{cluster.OnlyChanges()}
 	if since != nil {
-		list = append(list, cluster.Since(*since))
+		list = append(list, cluster.SincePosition(*since))
 	}
 	if o.every {
 		list = append(list, cluster.EveryChange())

@@ -8,5 +8,6 @@ const (
 	DeleteWhenEmpty = uint64(fsm.DeleteWhenEmptyLevel)
 	Declare         = uint64(fsm.DeclareLevel)
 	EventIdentity   = uint64(fsm.EventIdentityLevel)
+	PositionTime    = uint64(fsm.PositionTimeLevel)
 	SequenceOrigin  = uint64(fsm.SequenceOriginLevel)
 )

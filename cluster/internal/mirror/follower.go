@@ -72,6 +72,9 @@ type Follower struct {
 		// committed is the highest index that a member has reported.
 		committed uint64
 		moves     uint64
+		// lastIndex and lastChecksum identify the last entry that was applied from a feed.
+		lastIndex    uint64
+		lastChecksum uint32
 		// outgrown is set while the cluster's state is too large for this mirror; see checkFits.
 		outgrown error
 	}
@@ -170,6 +173,24 @@ func (f *Follower) setCommitted(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.committed = max(f.mu.committed, index)
+}
+
+// setApplied records the last applied entry.
+func (f *Follower) setApplied(entry *raft.Log) {
+	checksum := checksumOf(entry)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.lastIndex, f.mu.lastChecksum = entry.Index, checksum
+}
+
+// checksumAt returns the checksum of the entry at index, or 0 if that is not the last applied entry.
+func (f *Follower) checksumAt(index uint64) uint32 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.lastIndex != index {
+		return 0
+	}
+	return f.mu.lastChecksum
 }
 
 // probe measures the mirror against the cluster until ctx is done. A read index arrives on the

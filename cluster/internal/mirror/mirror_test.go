@@ -47,7 +47,8 @@ func newMember(t *testing.T, sharedBytes int) *member {
 	members := membership.NewView(nil, new(raftstate.Ref))
 	members.SetCommitted(1, raft.Configuration{Servers: []raft.Server{{ID: "a"}}})
 	m.Server = NewServer(ServerOptions{
-		Env: component.Env{Applied: published, Members: members, Log: hclog.NewNullLogger()}, Feed: new(Feed), Logs: m.logs, SharedBytes: sharedBytes,
+		Reissued: func(context.Context, uint64, int64) (bool, error) { return false, nil },
+		Env:      component.Env{Applied: published, Members: members, Log: hclog.NewNullLogger()}, Feed: new(Feed), Logs: m.logs, SharedBytes: sharedBytes,
 		Status: func() Status { return Status{ID: "a", Leader: "a"} }, Heartbeat: time.Hour,
 		Freeze: func() (raft.FSMSnapshot, fsm.State, error) {
 			frozen, err := m.machine.Snapshot()

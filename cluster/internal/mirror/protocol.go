@@ -118,7 +118,14 @@ type subscription struct {
 	KnownLevel fsm.Level `json:"known_level"`
 	Version    string    `json:"version"`
 	Zone       string    `json:"zone,omitempty"`
+	// Time is fsm.State.Time, and Checksum is the checksumOf the entry at Index. Each is 0 if unknown, as
+	// with a mirror of release ee5953f2.
+	Time     int64  `json:"time,omitempty"`
+	Checksum uint32 `json:"checksum,omitempty"`
 }
+
+// checksumOf distinguishes entries with the same index and term, which a cluster writes after a rollback.
+func checksumOf(entry *raft.Log) uint32 { return crc32.Checksum(entry.Data, castagnoli) }
 
 // encode returns a message whose payload is the concatenation of parts.
 func encode(typ messageType, parts ...[]byte) []byte {

@@ -317,12 +317,12 @@ func (f *Follower) subscribe(up *upstream, clusterID string, orLagging bool, out
 		outcome.hope = true
 	} else if err = up.wire.send(encodeJSON(msgSubscribe, subscription{
 		ClusterID: clusterID, Index: state.Index, Term: state.Term, Revision: state.Tree.Revision(), KnownLevel: f.Known, Version: peer.ModuleVersion(),
-		Reload: reload, Zone: f.Zone,
+		Reload: reload, Zone: f.Zone, Time: state.Time, Checksum: f.checksumAt(state.Index),
 	})); err == nil {
 		verdict, err = up.wire.expect(msgVerdict)
 	}
 	if len(verdict) > 0 {
-		err = fmt.Errorf("%w: the cluster was recovered or replaced, so restart this mirror: %s", errs.ErrWrongIdentity, verdict)
+		err = fmt.Errorf("%w: the cluster was rolled back, recovered or replaced, so restart this mirror: %s", errs.ErrWrongIdentity, verdict)
 	}
 	if err != nil {
 		_ = up.wire.conn.Close()

@@ -38,6 +38,8 @@ type ServerOptions struct {
 	Reads     *readindex.Reader
 	// Caller sends the relayed RPCs other than writes and reads.
 	Caller peer.Caller
+	// Reissued reports whether a revision that this member has reached was created after the given fsm.State.Time.
+	Reissued func(ctx context.Context, revision uint64, seen int64) (bool, error)
 }
 
 // Server is a member's side of its mirrors. It streams the feed, sends snapshots and relays requests.
@@ -69,6 +71,8 @@ const (
 	sendInterval = 25 * time.Microsecond
 	// subscribeTimeout limits the wait for a subscription, and for the read that may verify it.
 	subscribeTimeout = 5 * time.Second
+	// historyTimeout limits Reissued. A mirror may wait only a second for its verdict.
+	historyTimeout = 500 * time.Millisecond
 	// ackTimeout is how long a mirror may be silent beyond the heartbeat interval. It is long, because
 	// the mirror may be applying a restore.
 	ackTimeout = 30 * time.Second
@@ -158,7 +162,7 @@ func (s *Server) ServeFeed(ctx context.Context, id string, conn net.Conn) {
 var errOtherHistory = errors.New("the mirror's state is not from this cluster's log")
 
 // checkHistory returns errOtherHistory if the mirror's state cannot be a prefix of this cluster's log.
-// That happens when a cluster is recovered or created anew under a running mirror.
+// That happens when a cluster is rolled back, recovered or created anew under a running mirror.
 func (s *Server) checkHistory(ctx context.Context, status Status, sub subscription) error {
 	if sub.Index == 0 {
 		return nil
@@ -179,8 +183,21 @@ func (s *Server) checkHistory(ctx context.Context, status Status, sub subscripti
 		return fmt.Errorf("%w: it has entry %d and revision %d, the cluster only %d and %d", errOtherHistory, sub.Index, sub.Revision, state.Index, state.Tree.Revision())
 	}
 	var entry raft.Log
-	if n := s.Feed.since(s.Feed.last(), nil); n.installed < sub.Index && sub.Index <= n.committed && s.Logs.GetLog(sub.Index, &entry) == nil && entry.Term != sub.Term {
-		return fmt.Errorf("%w: its entry %d is of term %d, not %d", errOtherHistory, sub.Index, sub.Term, entry.Term)
+	if n := s.Feed.since(s.Feed.last(), nil); n.installed < sub.Index && sub.Index <= n.committed && s.Logs.GetLog(sub.Index, &entry) == nil {
+		switch {
+		case entry.Term != sub.Term:
+			return fmt.Errorf("%w: its entry %d is of term %d, not %d", errOtherHistory, sub.Index, sub.Term, entry.Term)
+		case sub.Checksum == checksumOf(&entry):
+			return nil
+		case sub.Checksum != 0:
+			return fmt.Errorf("%w: its entry %d has other contents", errOtherHistory, sub.Index)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	// A history that cannot be read is no reason to reject a mirror.
+	if reissued, _ := s.Reissued(ctx, sub.Revision, sub.Time); reissued {
+		return fmt.Errorf("%w: the cluster has issued its revision %d a second time", errOtherHistory, sub.Revision)
 	}
 	return nil
 }

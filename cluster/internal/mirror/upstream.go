@@ -160,6 +160,7 @@ func (r *receiver) apply() {
 	began := time.Now()
 	r.Machine.ApplyBatch(r.batch)
 	r.Applies.ObserveDuration(time.Since(began), 1)
+	r.setApplied(r.batch[len(r.batch)-1])
 	clear(r.batch)
 	r.batch, r.bytes, r.growth = r.batch[:0], 0, stateSize{}
 }

@@ -29,6 +29,10 @@ const (
 // resumes may send it back. If the cluster has another identity by then, the watch starts over with a reset.
 const IdentityHeader = "Gstate-Identity"
 
+// TimeHeader is the request header with which a watch detects that the cluster's history was rolled back. With
+// it, each server-sent event has a field "time". Send that of the last event when resuming, and otherwise 0.
+const TimeHeader = "Gstate-Time"
+
 // KeyHeader is the header with a write's idempotency key. RetryParameter marks a repetition of such
 // a write with a revision from before its first attempt.
 const KeyHeader, RetryParameter = "Idempotency-Key", "retry-since"

@@ -20,6 +20,9 @@ type Event struct {
 	Synced bool `json:"synced,omitempty"`
 	// Reset reports that changes may have been missed before this event.
 	Reset bool `json:"reset,omitempty"`
+	// RolledBack reports that the cluster has lost the revision from which the watch resumed. Reset is set
+	// too, and Revision may be lower than before.
+	RolledBack bool `json:"rolled_back,omitempty"`
 	// Reasons lists the causes of the event.
 	Reasons []string `json:"reasons,omitempty"`
 	// Expired lists the items deleted automatically since the previous event.

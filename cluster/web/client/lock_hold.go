@@ -66,7 +66,7 @@ func (c *Client) AwaitLoss(ctx context.Context, lock Lock) error {
 	for delay := watchAfter; pause(ctx, delay); delay = min(2*delay, maxBusyDelay) {
 		// Without Since, a node that lags could miss both the creation and the deletion of the entry.
 		for event, err := range c.Watch(ctx, lock.Entry, Since(lock.Token)) {
-			if err == nil && !event.Exists && event.Revision > lock.Token {
+			if err == nil && !event.Exists && (event.Revision > lock.Token || event.RolledBack) {
 				return nil
 			}
 		}

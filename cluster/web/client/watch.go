@@ -46,7 +46,8 @@ const (
 // memory ends watches. To continue after an error, pass the last revision to [Since].
 //
 // If the cluster was created anew meanwhile, so that it has another [api.Status].Identity, the
-// next event has Reset set, and its revision may be lower.
+// next event has Reset set, and its revision may be lower. If the cluster's history was rolled
+// back, as when all members restart from older copies of their disks, RolledBack is set too.
 func (c *Client) Watch(ctx context.Context, path tree.Path, options ...Option) iter.Seq2[api.Event, error] {
 	r := request{caller: "Watch", query: url.Values{"path": {path.String()}}}
 	r.checkPath(path)
@@ -150,12 +151,15 @@ type position struct {
 	last  *api.QueryResult
 	// identity is that of the cluster to which since belongs, or empty.
 	identity string
+	// time is that of the event at since, or empty.
+	time string
 }
 
 // resume returns r for a stream that continues at p.
 func (p *position) resume(r request) request {
+	r.header = http.Header{api.TimeHeader: {cmp.Or(p.time, "0")}}
 	if p.since != nil {
-		r.header = http.Header{"Last-Event-Id": {strconv.FormatUint(*p.since, 10)}}
+		r.header.Set("Last-Event-Id", strconv.FormatUint(*p.since, 10))
 		if p.identity != "" {
 			r.header.Set(api.IdentityHeader, p.identity)
 		}
@@ -167,14 +171,14 @@ func (p *position) resume(r request) request {
 // different result, because a reopened stream may repeat the last one. A watch of every
 // change also delivers an equal result if changes may have been missed.
 func (p *position) advance(e event) bool {
-	if p.identity != "" && e.identity != "" && e.identity != p.identity {
+	if e.RolledBack || p.identity != "" && e.identity != "" && e.identity != p.identity {
 		p.since, p.last = nil, nil // the node has started over
 	}
 	p.identity = cmp.Or(e.identity, p.identity)
 	if p.since != nil && e.Revision <= *p.since {
 		return false
 	}
-	p.since = &e.Revision
+	p.since, p.time = &e.Revision, e.time
 	same := p.last != nil && e.Exists == p.last.Exists && bytes.Equal(e.Result, p.last.Result)
 	if e.mark || same && !(p.every && e.Reset) {
 		return false
@@ -194,6 +198,8 @@ type event struct {
 	mark bool
 	// identity is that of the cluster which sent the event, or empty.
 	identity string
+	// time is the value for api.TimeHeader, or empty.
+	time string
 }
 
 // readEvents yields the events of a server-sent event stream. It ignores the id field, because the
@@ -210,7 +216,7 @@ func readEvents(r io.Reader) iter.Seq2[event, error] {
 			if !known {
 				continue
 			}
-			e := event{mark: mark}
+			e := event{mark: mark, time: sent.time}
 			e.Exists = true // a node may omit it
 			if err := unmarshal(sent.data, &e.Event); !yield(e, err) || err != nil {
 				return
@@ -221,8 +227,8 @@ func readEvents(r io.Reader) iter.Seq2[event, error] {
 
 // frame is an undecoded server-sent event.
 type frame struct {
-	name string
-	data []byte
+	name, time string
+	data       []byte
 }
 
 // readFrames yields the events that have data, as the standard requires, and ends like readEvents.
@@ -242,6 +248,8 @@ func readFrames(r io.Reader) iter.Seq2[frame, error] {
 				switch value = bytes.TrimPrefix(value, []byte(" ")); string(field) {
 				case "event":
 					next.name = string(value)
+				case "time":
+					next.time = string(value)
 				case "data":
 					next.data = append(next.data, value...)
 				}

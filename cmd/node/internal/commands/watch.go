@@ -142,8 +142,13 @@ func (w *watchFlags) follow(cmd *cobra.Command, watch watcher) error {
 	return nil
 }
 
-// missedText is printed for an event with Reset set.
-const missedText = "changes may have been missed"
+// resetText returns the note for an event with Reset set.
+func resetText(event api.Event) string {
+	if event.RolledBack {
+		return "the cluster's history was rolled back; changes may have been missed"
+	}
+	return "changes may have been missed"
+}
 
 // eventText formats a result for display, with notes in parentheses.
 func eventText(event api.Event) string {
@@ -152,7 +157,7 @@ func eventText(event api.Event) string {
 		text = fmt.Sprintf("revision %d: (nothing)", event.Revision)
 	}
 	if event.Reset {
-		text += " (" + missedText + ")"
+		text += " (" + resetText(event) + ")"
 	}
 	for _, gone := range event.Expired {
 		text += " (" + expiryText(gone) + ")"

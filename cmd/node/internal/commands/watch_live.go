@@ -123,7 +123,7 @@ func (v *liveView) update(event api.Event, at time.Time) {
 func causeText(event api.Event) string {
 	switch {
 	case event.Reset:
-		return " (" + missedText + ")"
+		return " (" + resetText(event) + ")"
 	case len(event.Reasons) > 0:
 		return " (" + strings.Join(event.Reasons, ", ") + ")"
 	}

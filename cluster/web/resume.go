@@ -1,0 +1,118 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httplevel"
+	"example.com/gstate/cluster/web/api"
+)
+
+// resume returns the position that the client last saw on any node, or nil. It waits for the local node
+// to reach that revision, so that the client never sees an older state. A node that lags too far behind
+// times out. If the revision is from another cluster, it returns nil and reset.
+func (h *handler) resume(ctx context.Context, c *call) (since *cluster.Position, reset bool, err error) {
+	since, seen, err := c.lastPosition()
+	if err != nil || since == nil {
+		return nil, false, err
+	}
+	if seen != "" {
+		_, err = h.node.ReadAt(ctx, 0) // a node that has caught up knows the identity
+		if own := h.reportIdentity(c.w); err != nil || own != "" && own != seen {
+			return nil, true, err
+		}
+	}
+	// Any other client times out. Go clients of earlier releases would discard a reset with a lower revision.
+	if (since.Time != 0 || c.isEventSource()) && h.neverIssued(ctx, since.Revision) {
+		if since.Time == 0 {
+			return nil, true, nil
+		}
+		return since, false, nil // the node's watch reports the rollback
+	}
+	_, err = h.node.ReadAt(ctx, since.Revision)
+	return since, false, err
+}
+
+// lastPosition returns the position of the client's last event or nil, and the identity of its cluster or "".
+func (c *call) lastPosition() (_ *cluster.Position, identity string, _ error) {
+	revision, origin, err := c.lastEventID()
+	if err != nil || revision == nil {
+		return nil, "", err
+	}
+	identity, text, _ := strings.Cut(origin, timeSeparator)
+	text = cmp.Or(text, c.r.Header.Get(api.TimeHeader), "0")
+	time, err := strconv.ParseUint(text, 10, 63)
+	if err != nil {
+		return nil, "", invalid("the time %.40q in %s or in the event ID is not a non-negative integer", text, api.TimeHeader)
+	}
+	return &cluster.Position{Revision: *revision, Time: int64(time)}, cmp.Or(identity, c.r.Header.Get(api.IdentityHeader)), nil
+}
+
+// neverIssued reports whether the cluster as a whole is known not to have reached revision.
+func (h *handler) neverIssued(ctx context.Context, revision uint64) bool {
+	if local, err := h.node.ReadAt(ctx, 0); err != nil || local.Revision() >= revision {
+		return false
+	}
+	latest, err := h.node.Read(ctx)
+	return err == nil && latest.Revision() < revision
+}
+
+// isEventSource reports whether the request is as an EventSource sends it. Such a client cannot send
+// the identity header, and returns only the id of its last event.
+func (c *call) isEventSource() bool { return c.r.Header.Get("Accept") == api.EventStreamType }
+
+// timeSeparator precedes the time in an event ID. No identity contains it, and a URL need not escape it.
+const timeSeparator = "~"
+
+// positionWriter returns a function that adds to a frame what the client must send back to resume after it.
+//
+// For an EventSource that is a block with only an id. It dispatches no event for the block, but reconnects
+// with that id. The id of the event itself remains its revision, on which pages rely.
+func (h *handler) positionWriter(c *call) func(content, cluster.Position) content {
+	var level uint64
+	identity, timed := c.w.Header().Get(api.IdentityHeader), c.r.Header.Get(api.TimeHeader) != ""
+	if c.isEventSource() && identity != "" {
+		level = h.node.Status().Level
+	}
+	if !timed && level < httplevel.EventIdentity {
+		return func(frame content, _ cluster.Position) content { return frame }
+	}
+	return func(frame content, p cluster.Position) content {
+		return func(j *jsonWriter) {
+			if timed {
+				j.text("time: ").number(uint64(p.Time)).text("\n")
+			}
+			if frame(j); level < httplevel.EventIdentity {
+				return
+			}
+			if j.text("id: ").number(p.Revision).text("-" + identity); level >= httplevel.PositionTime {
+				j.text(timeSeparator).number(uint64(p.Time))
+			}
+			j.text("\n\n")
+		}
+	}
+}
+
+// parseEventID parses a revision, which may be followed by a hyphen and the cluster's identity. The identity
+// that it returns includes any time; see lastPosition.
+func parseEventID(name, text string) (_ *uint64, identity string, _ error) {
+	const minIdentityBytes = 16 // a range such as 3-5 remains an error
+	if number, rest, _ := strings.Cut(text, "-"); len(rest) >= minIdentityBytes {
+		text, identity = number, rest
+	}
+	revision, err := parseRevision(name, text)
+	return &revision, identity, err
+}
+
+// lastEventID returns the revision of the client's last event or nil, and the identity in its id or "".
+// Last-Event-ID takes precedence over the since parameter, because an EventSource reconnects with its original URL.
+func (c *call) lastEventID() (_ *uint64, identity string, _ error) {
+	text, given, err := single(c.r.Header, "Last-Event-ID")
+	if err != nil || !given {
+		return c.options.since, c.options.sinceIdentity, err
+	}
+	return parseEventID("Last-Event-ID", text)
+}
