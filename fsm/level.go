@@ -50,7 +50,8 @@ type Level uint64
 //	        the audit trail, with KindAudit and KindAnnounce;
 //	        Settings.LeaderZones;
 //	        OpDeclare, which replaces the recognition of recipes by their shapes
-//	6       members look for a second process with their ID
+//	6       members look for a second process with their ID;
+//	        event IDs and CouchDB sequences have a time
 const KnownLevel Level = 6
 
 // The constants below name the level from which each rule applies. The levels of commands,
