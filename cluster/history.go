@@ -29,7 +29,8 @@ const (
 type MemoryHistory struct{ files history.Memory }
 
 // TreeAt returns the tree as it was at exactly the given revision, with the metadata of its
-// items. Use [Node.ReadAt] to read at least a revision. A restore or large revert skips revisions: the one just before it
+// items. Use [Node.ReadAt] to read at least a revision. The revisions that a large revert skips have the tree
+// before it, until the next restore. A restore skips revisions too: the one just before it
 // has the tree that it replaced, and the others count as compacted. If the restore is the cluster's first
 // change, as after [Recover], they all count as compacted, and so does revision 0.
 //
@@ -56,7 +57,7 @@ func (n *Node) TreeAt(ctx context.Context, revision uint64, queries ...tree.Quer
 	}
 	ctx, session := n.history.Begin(ctx)
 	defer session.End()
-	if err := session.CheckFloor(revision); err != nil {
+	if err := session.CheckScope(ctx, revision, scope); err != nil {
 		return nil, &Error{Operation: "read", Err: err}
 	}
 	for ; ; scope = nil {
@@ -105,8 +106,9 @@ func (n *Node) RevisionAt(ctx context.Context, at time.Time) (revision uint64, e
 func WithAuthor(ctx context.Context, name string) context.Context { return author.With(ctx, name) }
 
 // HistoryLimit returns the size of the largest change that the history keeps, as [tree.Item.EncodedBytes]
-// estimates it for the items that the change removes or overwrites. A larger change ends the history of all
-// paths. The limit is 0 if the node keeps no history. HistoryLimit does not block.
+// estimates it for the items that the change removes or overwrites. A larger change ends the history of the
+// paths that it writes, or of all paths if it is a restore or below feature level 6.
+// The limit is 0 if the node keeps no history. HistoryLimit does not block.
 func (n *Node) HistoryLimit() int64 { return n.history.Reach().Limit }
 
 // ItemChange is one past change of an item or its descendants; see [Node.History].

@@ -267,7 +267,7 @@ func TestCursorRegisteredAfterTheLastSnapshotSurvivesRestarts(t *testing.T) {
 	}, func(cfg *cluster.Config) { cfg.SnapshotAge, cfg.HistoryAge = time.Minute, 100*time.Second })
 }
 
-// expectOldest checks that a node serves the oldest revision that it reports, and none before it.
+// expectOldest checks that a node serves the oldest revision that it reports, and no earlier one of the users.
 func expectOldest(t *testing.T, node *cluster.Node, want uint64) {
 	t.Helper()
 	status := node.Status()
@@ -277,7 +277,7 @@ func expectOldest(t *testing.T, node *cluster.Node, want uint64) {
 	if want == 0 {
 		return
 	}
-	_, err := node.TreeAt(t.Context(), want-1, tree.Subtree(ordersPath))
+	_, err := node.TreeAt(t.Context(), want-1, tree.Subtree(usersPath))
 	if gone, ok := errors.AsType[*cluster.CompactedError](err); !ok || gone.Oldest != want {
 		t.Errorf("%s reads revision %d: %v", status.ID, want-1, err)
 	}

@@ -115,6 +115,7 @@ func (b *batch) command(data []byte, index uint64) Answer {
 	if b.state.Level < KnownLevel && command.Level() > b.state.Level {
 		return b.answer(Answer{Code: CodeInvalid}) // as a release without that level would
 	}
+	b.draft.edit.OmitLargeWrites(b.state.Level >= OutlineLevel)
 	b.draft.automatic = command.Kind == KindTick || command.Kind == KindRefresh || command.Kind == KindLeave
 	if command.Kind != KindCheckpoint {
 		b.state.unchanged, b.state.Compared = false, false
@@ -210,6 +211,7 @@ func (b *batch) execute(command Command) Answer {
 func (b *batch) write(command Command) Answer {
 	if b.state.Level >= StampLevel && (command.Parts.Count > 0 || b.draft.size >= largeCommandBytes && command.Kind != KindStage) {
 		b.draft.whole = new(b.draft.edit.Mark())
+		b.draft.edit.OmitLargeWrites(false) // the difference from the mark says more
 		defer func() { b.draft.whole = nil }()
 	}
 	switch command.Kind {

@@ -30,12 +30,18 @@ type Change struct {
 	// Recipes lists the recipes whose items the change has removed, and the sequences that it has overwritten.
 	// A restore lists all recipes that existed before it.
 	Recipes []Declaration
-	// Opaque reports a restore, or a change that was too large for the journal. Its write can be
-	// undone, but not redone; see [tree.Edit.JournalDiff].
+	// Opaque reports a restore, a prepared revert, or a change that was too large for the journal. The encoding
+	// of its write can be undone, but not redone; see [tree.Edit.JournalDiff] and [Change.Incomplete].
 	Opaque bool
 	Stamp
 	// deferred is nil if Temporary is complete.
 	deferred *deferredPaths
+}
+
+// Incomplete reports an opaque change that cannot be undone either, because only the paths of some writes were
+// recorded; see [tree.Write.Omitted]. There is none below [OutlineLevel].
+func (c Change) Incomplete() bool {
+	return c.Opaque && slices.ContainsFunc(c.Writes, tree.Write.Omitted)
 }
 
 // AllTemporary returns c.Temporary together with the paths that [Machine.DeferTemporary] has left out. The first
@@ -166,8 +172,8 @@ func countWrites(operations []Operation) (n int) {
 
 // The journal retains the values of all changes until the state is published, so a large batch is
 // published early, between entries. The commands of one entry can still write far more than their
-// encoded size, so the draft drops the journal at its limit. Watches then diff the trees, as
-// they do after a snapshot.
+// encoded size, so from OutlineLevel the draft records only the paths of large writes at its limit. Below that
+// level it drops the journal. Watches then diff the trees, as they do after a snapshot.
 const (
 	defaultJournalLimit = 64 << 20
 	// journalPublishShare is the limit divided by the size at which a batch is published.
@@ -183,13 +189,27 @@ func (d *Draft) keepJournal(limit int64) {
 	d.edit.LimitJournal(limit)
 }
 
-func (d *Draft) journalOverflowed() bool { return d.edit.JournalBytes() > d.journalLimit }
+// journalOverflowed reports whether the edit has discarded its journal.
+func (d *Draft) journalOverflowed() bool {
+	return d.edit.JournalBytes() > d.journalLimit && len(d.edit.Journal()) == 0
+}
+
+// omittedWrites reports whether the journal has only the path of a write of the change that was just committed.
+func (d *Draft) omittedWrites() bool {
+	writes := d.edit.Journal()
+	if n := len(d.changes); n > 0 {
+		writes = writes[min(d.changes[n-1].writes, len(writes)):]
+	}
+	return slices.ContainsFunc(writes, tree.Write.Omitted)
+}
 
 // noteChange records the change that was just committed.
 func (d *Draft) noteChange(revision uint64, temporary temporaryList, leased []tree.Path, recipes []Declaration, opaque bool) {
 	if opaque {
 		d.edit.JournalDiff(*d.whole)
 		*d.whole, d.opaque = d.edit.Mark(), true
+	} else if d.omittedWrites() {
+		opaque, d.opaque = true, true
 	}
 	if stamp := d.nextStamp(); d.journalOverflowed() {
 		d.changes, d.expelled = nil, nil

@@ -9,6 +9,10 @@ import (
 // The history of changes is not replicated state: each node stores its own. Only the
 // instructions that all nodes must follow are replicated, in the settings tree.
 
+// OutlineLevel is the feature level from which the history keeps the paths of a change that is too large for it.
+// It does not affect the state, but members of earlier releases could not read such a history.
+const OutlineLevel Level = 6
+
 // MaxCursors is the maximum number of cursors.
 const MaxCursors = 4096
 

@@ -30,6 +30,7 @@ type Edit struct {
 	created    int // items on the current operation's path that were created or had been leaves
 	removed    int // items that the current operation replaced or removed
 	journaling bool
+	omitting   bool // set by OmitLargeWrites
 	// journalBytes is what JournalBytes returns, and journalLimit its limit, or 0.
 	journalBytes, journalLimit int64
 	journal                    []Write // all operations since the draft began, if journaling

@@ -33,6 +33,9 @@ type Write struct {
 
 	// undo is what the write overwrote.
 	undo undoLog
+
+	// diff is nil unless the write comes from JournalDiff.
+	diff *treeDiff
 }
 
 // Bytes estimates the memory retained by keeping w together with a tree from before
@@ -40,6 +43,9 @@ type Write struct {
 // content) of the items that w replaced or removed.
 func (w Write) Bytes() int {
 	bytes := int(unsafe.Sizeof(w)) + len(w.undo.steps) + int(w.undo.blockBytes) + w.Value.memory() + w.removed*int(unsafe.Sizeof(record{}))
+	if w.diff != nil {
+		bytes += w.diff.bytes
+	}
 	for _, key := range w.Path {
 		bytes += int(unsafe.Sizeof(key)) + len(key)
 	}
@@ -76,6 +82,7 @@ const (
 	formExact                    // the item is overwritten
 	formRemoval                  // the item is removed
 	formSplice                   // the tail of an array is replaced
+	formOmitted                  // only the path is known
 )
 
 // KeepJournal makes the draft record its operations for [Edit.Journal]. Call it
@@ -119,6 +126,8 @@ func (e *Edit) Redo(w Write) {
 	e.Commit()
 	e.revision = w.Revision - 1
 	switch {
+	case w.diff != nil:
+		e.Graft(w.Path, w.diff.after)
 	case w.form == formRemoval:
 		e.remove(w.Path)
 	case w.form == formSplice:
@@ -138,29 +147,25 @@ func (e *Edit) appendJournal(p Path, v Value, form writeForm, from int) {
 	// itemBytes is one item of a value, or one key of a path.
 	const itemBytes = 32
 	size := v.Size()
-	e.journalBytes += int64(size.Items+len(p))*itemBytes + int64(size.Bytes+size.LinkBytes+len(e.undo.steps))
-	e.journalBytes += int64(len(e.undo.old))*8 + int64(e.undo.copies)*recordMemory + int64(e.undo.blockBytes)
+	bytes := int64(size.Items)*itemBytes + int64(size.Bytes+size.LinkBytes+len(e.undo.steps))
+	bytes += int64(len(e.undo.old))*8 + int64(e.undo.copies)*recordMemory + int64(e.undo.blockBytes)
 	for _, key := range p {
-		e.journalBytes += int64(len(key))
+		e.journalBytes += itemBytes + int64(len(key))
 	}
-	if e.journalLimit > 0 && e.journalBytes > e.journalLimit {
+	limit := e.journalLimit
+	if e.omitting && limit > 0 && e.journalBytes+bytes > limit {
+		// A write may take only a share of the remaining room, so that the smallest ones fit for longest.
+		const share = 32
+		if limit += limit / 2; bytes > (limit-e.journalBytes)/share {
+			clear(e.undo.old) // earlier writes share the buffer
+			v, form, bytes, e.undo = Value{}, formOmitted, itemBytes, undoLog{}
+		}
+	}
+	if e.journalBytes += bytes; limit > 0 && e.journalBytes > limit {
 		e.journaling, e.journal, e.undo = false, nil, undoLog{}
 		return
 	}
-	e.journal = append(e.journal, Write{e.revision + 1, p, v, form, len(p) - e.created, e.removed, from, e.undo})
-}
-
-// JournalDiff replaces the journal entries since m, which must be those of one committed change, by one
-// that records how the draft differs from m. That entry can be encoded and undone, but it cannot be
-// redone. JournalDiff also covers [Edit.Restore], and a change that exceeded [Edit.LimitJournal]. It takes
-// time proportional to the differences, and does nothing if the draft kept no journal at m.
-func (e *Edit) JournalDiff(m Mark) {
-	if m.journaling {
-		e.rollbackJournal(m)
-		write := Write{Revision: e.revision, form: formRemoval}
-		writer{revision: e.revision, undo: &write.undo}.saveDiff(m.root, e.root, "", e.touched == e.revision)
-		e.journal = append(e.journal, write)
-	}
+	e.journal = append(e.journal, Write{e.revision + 1, p, v, form, len(p) - e.created, e.removed, from, e.undo, nil})
 }
 
 // rollbackJournal restores the journal saved in a mark. It leaves the old buffers, because other marks

@@ -16,6 +16,9 @@ func (w Write) Narrow(p Path) (Write, bool) {
 	if len(w.Path) >= len(p) || !p.HasPrefix(w.Path) {
 		return w, w.Path.HasPrefix(p)
 	}
+	if w.diff != nil {
+		return Write{Revision: w.Revision, Path: p, form: w.form, diff: w.diff}, wasWritten(w.diff.items(p))
+	}
 	v := w.Value
 	form, _, affects := w.descend(p, func() Kind { return v.Kind() }, func(key string) (found bool) {
 		v, found = v.Get(key)

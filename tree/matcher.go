@@ -84,7 +84,10 @@ func (m *Matcher[T]) Concerned(w Write, yield func(T)) {
 			return
 		}
 	}
-	if w.form == formMerge && w.Value.Kind() == Object {
+	if w.diff != nil {
+		before, after := w.diff.items(w.Path)
+		node.differing(before, after, yield)
+	} else if w.form == formMerge && w.Value.Kind() == Object {
 		node.yield(yield, len(w.Path) > w.existingDepth)
 		node.merged(w.Value, yield)
 	} else {

@@ -44,14 +44,14 @@ type history struct {
 	merged int
 	// maxBytes replaces HistoryBytes on a node with little memory.
 	maxBytes int
-	// barrier is the revision after the last restore of a backup or oversized entry. No watch can
+	// barrier is the revision after the last restore of a backup or unrecorded entry. No watch can
 	// replay the changes that lead to it. lost is the last barrier whose changes cannot be undone either.
 	barrier, lost uint64
 }
 
 func (h *history) limit() int { return cmp.Or(h.maxBytes, HistoryBytes) }
 
-// Segment is a run of consecutive changes, with the trees before and after them.
+// Segment is a run of consecutive changes, with the trees before and after them. A large revert may skip revisions.
 type Segment struct {
 	Before, After *tree.Tree
 	Changes       []fsm.Change
@@ -61,10 +61,22 @@ type Segment struct {
 // Bytes estimates the memory that the segment retains.
 func (s Segment) Bytes() int { return s.bytes }
 
+// replayable returns the changes of a state, or nil if they are incomplete or include a restore.
+func replayable(state fsm.State) []fsm.Change {
+	if state.Undo == nil || slices.ContainsFunc(state.Undo, isRestore) || slices.ContainsFunc(state.Undo, fsm.Change.Incomplete) {
+		return state.Changes
+	}
+	return state.Undo
+}
+
+func isRestore(change fsm.Change) bool { return change.Reasons.Has(fsm.ReasonRestore) }
+
+func isOpaque(change fsm.Change) bool { return change.Opaque }
+
 // memoryOf estimates the memory that the changes of a state retain, together with the tree before them.
 func memoryOf(before *tree.Tree, state fsm.State) (bytes int) {
 	bulk := false
-	for _, change := range state.Changes {
+	for _, change := range replayable(state) {
 		size := change.Bytes()
 		bytes, bulk = bytes+changeBytes+size, bulk || size > changeBytes && isBulk(change)
 	}
@@ -85,22 +97,27 @@ func isBulk(change fsm.Change) bool {
 // add records a new state, whose changes retain the given bytes. If those changes do not lead from
 // the previous tree to the new one, the history is cleared.
 func (h *history) add(state fsm.State, bytes int) {
+	changes := replayable(state)
+	maySkip := state.Undo != nil && changes != nil
 	switch {
-	case h.tree == nil || h.tree.Revision()+uint64(len(state.Changes)) != state.Tree.Revision():
+	case h.tree == nil || !maySkip && h.tree.Revision()+uint64(len(changes)) != state.Tree.Revision():
 		*h = history{maxBytes: h.maxBytes, barrier: h.barrier, lost: h.lost}
-		if state.Bytes > 0 { // the state comes from entries, not from a snapshot
-			if h.barrier = state.Tree.Revision(); state.Undo == nil {
-				h.lost = h.barrier
-			}
+		if slices.ContainsFunc(state.Undo, isRestore) {
+			h.barrier = state.Tree.Revision()
+		} else if state.Undo == nil && state.Bytes > 0 { // the state comes from entries, not from a snapshot
+			h.barrier, h.lost = state.Tree.Revision(), state.Tree.Revision()
 		}
-	case len(state.Changes) > 0:
-		h.segments = append(h.segments, Segment{h.tree, state.Tree, state.Changes, bytes})
-		h.changes += len(state.Changes)
+	case len(changes) > 0:
+		h.segments = append(h.segments, Segment{h.tree, state.Tree, changes, bytes})
+		h.changes += len(changes)
 		h.bytes, h.tree = h.bytes+bytes, state.Tree
 		for h.shouldMerge() {
 			h.merge()
 		}
 		h.shrink()
+	case state.Preparation != nil && h.bytes > 2*h.limit() && slices.ContainsFunc(h.segments[len(h.segments)-1].Changes, isOpaque):
+		// The budget has no room for what one large revert has replaced beside what the next one builds.
+		h.segments, h.changes, h.bytes, h.merged = nil, 0, 0, 0
 	}
 	h.tree = state.Tree
 }

@@ -126,7 +126,7 @@ func (p *Publisher) OldestTree() *tree.Tree {
 func (p *Publisher) Floor() uint64 { return p.floor.Load() }
 
 // Barrier returns the revision before which no watch continues without a reset, because a backup was
-// restored or a change was too large to replay.
+// restored or the changes of an entry were not recorded.
 func (p *Publisher) Barrier() uint64 { return p.barrier.Load() }
 
 // Level returns the feature level of the current state without blocking.

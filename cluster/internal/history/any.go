@@ -30,6 +30,9 @@ func (s *Session) Any(ctx context.Context, after, revision uint64, scope Scope, 
 			return false, err
 		}
 		for _, change := range p.changes {
+			if change.isOutline() {
+				return false, change.impassable()
+			}
 			if described, _, err := change.describe(); err != nil || match(described) {
 				return err == nil, err
 			}

@@ -139,6 +139,9 @@ func (d *Draft) Redo(ctx context.Context, write tree.Write) error {
 
 // undo reverts a change of a page.
 func (d *Draft) undo(ctx context.Context, change storedChange) error {
+	if change.isOutline() {
+		return change.impassable()
+	}
 	var few [4]tree.EncodedWrite
 	writes, _, err := change.split(few[:0])
 	for i := len(writes) - 1; i >= 0 && err == nil; i-- {
@@ -177,7 +180,7 @@ func (d *Draft) undoTo(ctx context.Context, revision uint64) (err error) {
 			gone.Revision = revision
 		}
 	}()
-	retained := s.Oldest()
+	retained := s.retained()
 	if oldest := s.Applied.OldestTree(); revision >= oldest.Revision() || revision >= retained && d.scope.unchanged(oldest, revision) {
 		d.start(oldest)
 		return nil
@@ -189,7 +192,8 @@ func (d *Draft) undoTo(ctx context.Context, revision uint64) (err error) {
 		}
 	}
 	end := func() {}
-	if d.nearestTree(key, revision) != revision {
+	// A session that holds memory takes no turn, because the reader ahead may be waiting for that memory.
+	if s.reserved <= minSharedBytes && d.nearestTree(key, revision) != revision {
 		end = s.rewinding.take(ctx, key)
 	}
 	defer end()
@@ -238,7 +242,7 @@ func (d *Draft) searchForward(ctx context.Context, revision, last uint64) (quiet
 		if err != nil {
 			return 0, err
 		}
-		if p.after < revision { // skipped by a restore, so the revision can only be another cluster's
+		if p.after < revision && revision < d.session.Applied.State().Restored() { // skipped by a restore, so the revision can only be another cluster's
 			return 0, &CompactedError{Oldest: p.last + 1}
 		}
 		if len(p.changes) == 0 {

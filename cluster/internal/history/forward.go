@@ -15,6 +15,8 @@ type Change struct {
 	fsm.Change
 	// After is the whole tree after the change, or nil if that is not in memory.
 	After *tree.Tree
+	// Leap reports that the change has modified the scope, but has no writes to redo. Use [Draft.LeapTo].
+	Leap bool
 }
 
 // nearestBytes limits the recent changes that a slow consumer keeps alive, beyond one segment.
@@ -70,6 +72,25 @@ func recentChanges(segments []applied.Segment, after, upTo uint64, yield func(Ch
 	return reached, reached > after
 }
 
+// modifiedBy reports whether a change of a page may have modified an item within the scope.
+func (d *Draft) modifiedBy(change storedChange) bool {
+	writes, _, _ := change.split(nil)
+	return slices.ContainsFunc(writes, func(w tree.EncodedWrite) bool { return slices.ContainsFunc(d.scope, w.Modifies) })
+}
+
+// LeapTo moves the draft to a later revision by undoing the changes after that. It costs as much as
+// [Session.Rewind]. The previous tree stays reserved, as it does after a write.
+func (d *Draft) LeapTo(ctx context.Context, revision uint64) error {
+	later, err := d.session.Rewind(ctx, revision, d.scope, nil)
+	if err != nil {
+		return err
+	}
+	d.edit, d.base, d.origin, d.estimate = later.edit, later.base, later.origin, d.estimate+later.estimate
+	d.memory.bytes, later.memory.bytes = d.memory.bytes+later.memory.bytes, 0
+	later.Close()
+	return nil
+}
+
 // storedChanges is like recentChanges for one stored segment.
 func (d *Draft) storedChanges(ctx context.Context, after, upTo uint64, yield func(Change, error) bool) (reached uint64, more bool) {
 	p, err := d.read(ctx, after+1, after, upTo)
@@ -82,6 +103,7 @@ func (d *Draft) storedChanges(ctx context.Context, after, upTo uint64, yield fun
 		if err = decoded.Grow(ctx, bytes); err == nil {
 			change.Change, err = p.changes[i].decode()
 		}
+		change.Leap = change.Opaque && d.modifiedBy(p.changes[i])
 		if err == nil && !yield(change, nil) {
 			return 0, false
 		}

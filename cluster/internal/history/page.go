@@ -168,7 +168,9 @@ func (d *Draft) pageOf(ctx context.Context, seg segment, after, last uint64, slo
 		if writes, expelled, err = change.split(writes[:0]); err != nil {
 			return page{}, err
 		}
-		if change.data, err = d.scope.narrow(change.head(), writes, expelled, reserve); err != nil {
+		if change.isOutline() {
+			change.data = d.scope.narrowOutline(change.head(), writes)
+		} else if change.data, err = d.scope.narrow(change.head(), writes, expelled, reserve); err != nil {
 			return page{}, err
 		}
 		if change.data != nil {

@@ -44,7 +44,7 @@ func (r *Reader) Serve(_ context.Context, _ string, body []byte) ([]byte, error)
 	if !found {
 		data = nil
 	}
-	return append(peer.EncodeNumbers(peer.Flag(found), max(r.Store.oldest(), r.Applied.Floor()), uint64(total)), data...), err
+	return append(peer.EncodeNumbers(peer.Flag(found), max(r.Store.oldest(), r.Applied.Floor(), r.outlined()), uint64(total)), data...), err
 }
 
 // Relay returns the caller with which a member passes on the requests of its mirrors. It reserves
@@ -214,7 +214,7 @@ func (s *Session) fetch(ctx context.Context, revision uint64, memory *Reservatio
 			return segment{}, fmt.Errorf("fetching the history of revision %d from another member: %w", revision, context.Cause(ctx))
 		case result.silent == 0, revision <= r.Store.Stats().Floor,
 			result.lacking > 0 && time.Since(began) >= patienceRounds*r.Peers.Timeout:
-			return segment{}, &CompactedError{Revision: revision - 1, Oldest: max(revision, r.oldestWith(min(result.oldest, r.Store.oldest())))}
+			return segment{}, &CompactedError{Revision: revision - 1, Oldest: max(revision, r.outlined(), r.oldestWith(min(result.oldest, r.Store.oldest())))}
 		}
 		s.job.Forfeit() // a partition may last
 	}

@@ -79,6 +79,8 @@ type Reach struct {
 	// member stores. Limit is 0 if the member stores none.
 	Cut   uint64 `json:"cut,omitempty"`
 	Limit int64  `json:"limit,omitempty"`
+	// Outlined is the revision of the last change of which the member has only the paths. Such a change is no Cut.
+	Outlined uint64 `json:"outlined,omitempty"`
 	// FirstRestore is the revision of the restore with which the cluster began, if the member has stored that.
 	FirstRestore uint64 `json:"first_restore,omitempty"`
 }
@@ -90,6 +92,7 @@ func (r *Reader) Reach() Reach {
 		return remote
 	}
 	reach := Reach{Cut: r.Store.queue.cut.Load(), Oldest: r.Store.oldest(), Limit: r.Store.limit(), FirstRestore: r.Store.Stats().FirstRestore}
+	reach.Outlined = r.Store.queue.outlined.Load()
 	if remote.Cut == reach.Cut { // otherwise the others have probably dropped their history since the survey
 		reach.Oldest = min(reach.Oldest, remote.Oldest)
 	}
@@ -103,11 +106,14 @@ func (r *Reader) SetReach(reach Reach) {
 	}
 }
 
-// Oldest returns the oldest revision that this node serves, if necessary with the changes of other
+// Oldest returns the oldest revision that this node serves for all paths, if necessary with the changes of other
 // members. It does not block.
-func (r *Reader) Oldest() uint64 { return r.oldestWith(r.Reach().Oldest) }
+func (r *Reader) Oldest() uint64 { return max(r.retained(), r.outlined()) }
 
-// oldestWith is like Oldest, given the oldest stored revision.
+// retained is like Oldest for the paths that are in no outline.
+func (r *Reader) retained() uint64 { return r.oldestWith(r.Reach().Oldest) }
+
+// oldestWith is like retained, given the oldest stored revision.
 func (r *Reader) oldestWith(stored uint64) uint64 {
 	return max(min(r.Applied.OldestRevision(), stored), r.floor(), r.Reach().FirstRestore)
 }

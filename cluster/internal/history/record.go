@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,8 +35,10 @@ const (
 type queue struct {
 	// wake has capacity 1.
 	wake chan struct{}
-	// gap is the revision of the last jump, and cut is that of the last change that was too large.
+	// gap is the revision of the last jump, and cut is that of the last change that ended the history of all paths.
 	gap, cut atomic.Uint64
+	// outlined is the revision of the last outline. It is stored under mu.
+	outlined atomic.Uint64
 
 	mu      sync.Mutex
 	batches []batch
@@ -51,7 +54,7 @@ type batch struct {
 	revision uint64
 	// cut marks the jump over a change that is too large.
 	cut bool
-	// skipped has the published changes at a cut.
+	// skipped has the published changes, if some of them are cut or replaced by outlines.
 	skipped []fsm.Change
 }
 
@@ -89,6 +92,11 @@ func encodedBytes(change fsm.Change) (bytes int64) {
 // limit returns the size of the largest change that the store keeps if there are no cursors.
 func (s *Store) limit() int64 { return min(s.opt.Bytes, int64(s.opt.ChangeBytes)) }
 
+// fits reports whether the store keeps a change of the given size.
+func (s *Store) fits(size int64, state fsm.State) bool {
+	return size <= s.limit() || size <= min(HoldFactor*s.opt.Bytes, int64(s.opt.ChangeBytes)) && len(state.Cursors()) > 0
+}
+
 // enqueue returns the memory of the changes that were queued before, so that one large batch does not
 // make the apply goroutine wait. It decides what is too large before the state is published, so that all
 // members report the same oldest revision with that state.
@@ -97,12 +105,21 @@ func (s *Store) enqueue(state fsm.State) (bytes int) {
 	if state.Undo != nil {
 		next.changes = state.Undo
 	}
-	for i, change := range next.changes {
+	published := next.changes
+	for i, change := range published {
 		size := encodedBytes(change)
-		if size > s.limit() && (size > int64(s.opt.ChangeBytes) || len(state.Cursors()) == 0) {
-			cut = i
-		}
 		bytes += max(change.Bytes(), int(min(size, queueBytes)))
+		switch {
+		case s.fits(size, state) && !change.Incomplete():
+		case state.Level < fsm.OutlineLevel || change.Reasons.Has(fsm.ReasonRestore):
+			cut = i
+		default:
+			if next.skipped == nil {
+				next.changes, next.skipped = slices.Clone(published), published
+			}
+			next.changes[i] = outlineOf(change)
+			s.noteOutline(change.Revision)
+		}
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -116,7 +133,7 @@ func (s *Store) enqueue(state fsm.State) (bytes int) {
 		revision := next.changes[cut].Revision
 		q.gap.Store(revision)
 		q.cut.Store(revision)
-		q.batches = append(q.batches, batch{revision: revision, cut: true, skipped: state.Changes})
+		q.batches = append(q.batches, batch{revision: revision, cut: true, skipped: published})
 		next.changes = append([]fsm.Change{}, next.changes[cut+1:]...) // not nil
 	}
 	if state.Undo != nil {
@@ -206,7 +223,11 @@ func (s *Store) record(change fsm.Change, now time.Time) {
 	if skipped := (span{s.mu.open.last, change.Revision - 1, now.UnixMilli()}); skipped.after < skipped.last {
 		s.recordAlone(skipped, 0, func(io.Writer) {})
 	}
-	if bytes := encodedBytes(change); bytes > segmentBytes {
+	if change.Incomplete() {
+		s.opt.Log.Warn("a change is too large for the history, which now begins after it for the paths that it wrote",
+			"revision", change.Revision, "paths", len(change.Writes), "first_path", change.Writes[0].Path.String(), "limit_bytes", s.limit())
+	}
+	if bytes := encodedBytes(change); bytes > segmentBytes || change.Incomplete() {
 		job := s.opt.Account.Begin()
 		defer job.End()
 		job.Record(account.History, bytes) // the change keeps what it removed alive

@@ -53,7 +53,7 @@ func (s span) age() time.Duration { return time.Since(time.UnixMilli(s.at)) }
 // segment is a run of encoded changes with consecutive revisions.
 type segment struct {
 	span
-	// body has the changes, each preceded by its length. It is empty if a restore has skipped the revisions.
+	// body has the changes, each preceded by its length. It is empty if a restore or a large revert has skipped the revisions.
 	body []byte
 }
 
@@ -188,6 +188,9 @@ func appendHead(dst []byte, change fsm.Change) []byte {
 		dst = binary.AppendUvarint(append(dst, 0, byte(peer.Flag(change.Opaque))), uint64(change.Time))
 		dst = append(binary.AppendUvarint(dst, uint64(change.Time-change.Previous)), change.Author...)
 		dst[at], dst[at+1] = dst[at]|stampedBit, byte(len(dst)-at-2)
+		if change.Incomplete() {
+			dst[at+2] = outlineFlag
+		}
 	}
 	return binary.AppendUvarint(dst, uint64(len(change.Writes)))
 }
@@ -338,11 +341,14 @@ func (c storedChange) describe() (change fsm.Change, writes []tree.EncodedWrite,
 	return change, writes, err
 }
 
-// decode returns the change for a replay. It shares no memory with c.
+// decode returns the change for a replay, without writes if it is opaque. It shares no memory with c.
 func (c storedChange) decode() (fsm.Change, error) {
 	change, writes, err := c.describe()
-	if change.Opaque {
-		return change, &CompactedError{Revision: c.revision - 1, Oldest: c.revision}
+	switch {
+	case change.Reasons.Has(fsm.ReasonRestore), c.isOutline():
+		return change, c.impassable()
+	case change.Opaque:
+		return change, err
 	}
 	change.Writes = make([]tree.Write, len(writes))
 	for i := 0; i < len(writes) && err == nil; i++ {

@@ -27,7 +27,7 @@ type Options struct {
 	Age   time.Duration
 	Bytes int64
 	// ChangeBytes limits one encoded change, as does Bytes unless there are cursors. A larger change ends the
-	// history before it.
+	// history of its paths; see outline.go.
 	ChangeBytes int
 	// Account, if not nil, is charged for a large change until it is written.
 	Account *account.Account
@@ -110,6 +110,7 @@ func Open(opt Options) *Store {
 			s.removeFile(name)
 		}
 	}
+	s.findLastOutline()
 	return s
 }
 
@@ -311,6 +312,7 @@ func (s *Store) fill(seg segment, revision uint64) bool {
 		return true
 	}
 	defer s.trim()
+	s.noteOutlines(seg)
 	return s.write(seg.within(after, revision))
 }
 

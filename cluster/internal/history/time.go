@@ -13,7 +13,7 @@ type timeSearch struct {
 	// The revision is from low to high, and high has been current since the given time.
 	low, high uint64
 	since     int64
-	// next is the revision of the change after high, or 0. Only a restore makes it exceed high+1.
+	// next is the revision of the change after high, or 0. Only a restore or a large revert makes it exceed high+1.
 	next uint64
 }
 
@@ -31,7 +31,7 @@ func (t *timeSearch) visit(before uint64, change fsm.Change) bool {
 // logarithmic number of segments. The error matches ErrCompacted if the history has no times that far back.
 func (s *Session) RevisionAt(ctx context.Context, at int64) (uint64, error) {
 	state := s.Applied.State()
-	search := timeSearch{at: max(at, 0), low: s.Oldest(), high: state.Tree.Revision(), since: state.Time}
+	search := timeSearch{at: max(at, 0), low: s.retained(), high: state.Tree.Revision(), since: state.Time}
 	for search.since > search.at && search.low < search.high {
 		if err := s.visitSegment(ctx, &search, search.high-(search.high-search.low)/2); err != nil {
 			return 0, err
@@ -48,10 +48,12 @@ func (s *Session) RevisionAt(ctx context.Context, at int64) (uint64, error) {
 // visitSegment visits the changes of the segment that has revision.
 func (s *Session) visitSegment(ctx context.Context, search *timeSearch, revision uint64) error {
 	if _, recent, _ := s.Applied.Since(revision - 1); len(recent) > 0 {
+		before := recent[0].Before.Revision()
 		for _, change := range recent[0].Changes {
-			if !search.visit(change.Revision-1, change) {
+			if !search.visit(before, change) {
 				break
 			}
+			before = change.Revision
 		}
 		return nil
 	}
@@ -62,7 +64,7 @@ func (s *Session) visitSegment(ctx context.Context, search *timeSearch, revision
 		return err
 	}
 	before := seg.after
-	if len(seg.body) == 0 { // the restore that skipped these revisions comes next
+	if len(seg.body) == 0 { // the change that skipped these revisions comes next
 		if seg, err = s.sharedSegment(ctx, seg.last+1, &memory); err != nil {
 			return err
 		}

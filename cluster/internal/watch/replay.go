@@ -181,7 +181,7 @@ func (r *Replayer) replay(ctx context.Context, goal Goal, each func(Step) error)
 		if err != nil {
 			return false, err
 		}
-		step := Step{Change: change.Change, Result: r.result, Concerned: slices.ContainsFunc(change.Writes, r.concerns)}
+		step := Step{Change: change.Change, Result: r.result, Concerned: change.Leap || slices.ContainsFunc(change.Writes, r.concerns)}
 		// A slow watch may still have changes in memory that a compaction has discarded since.
 		if step.Concerned && change.Revision < r.session.Applied.Floor() {
 			return false, r.session.CheckFloor(change.Revision)
@@ -197,8 +197,8 @@ func (r *Replayer) replay(ctx context.Context, goal Goal, each func(Step) error)
 				return true, nil
 			}
 		}
-		if r.deltas.Shrink(0); !r.session.Live && step.Concerned && change.Bytes() >= largeChange {
-			if err := r.reserveDeltas(ctx, step.Result, func() int64 { return int64(change.Bytes()) * deltaGrowth }); err != nil {
+		if r.deltas.Shrink(0); !r.session.Live && step.Concerned && changeBytes(change) >= largeChange {
+			if err := r.reserveDeltas(ctx, step.Result, func() int64 { return changeBytes(change) * deltaGrowth }); err != nil {
 				return false, err
 			}
 		}
@@ -210,11 +210,24 @@ func (r *Replayer) replay(ctx context.Context, goal Goal, each func(Step) error)
 	return false, nil
 }
 
+// changeBytes estimates the size of a change. An opaque change does not show how much it has written.
+func changeBytes(change history.Change) int64 {
+	if change.Opaque {
+		return history.MaxChangeBytes
+	}
+	return int64(change.Bytes())
+}
+
 // next returns the result after a change that concerns it.
 func (r *Replayer) next(ctx context.Context, change history.Change, values bool) (*tree.Result, error) {
 	before, after := r.draft.Tree(), change.After
 	if after != nil {
 		r.draft.Adopt(after)
+	} else if change.Leap {
+		if err := r.draft.LeapTo(ctx, change.Revision); err != nil {
+			return nil, err
+		}
+		after = r.draft.Tree()
 	} else {
 		for _, write := range change.Writes {
 			if r.concerns(write) {
@@ -226,7 +239,7 @@ func (r *Replayer) next(ctx context.Context, change history.Change, values bool)
 		after = r.draft.Tree()
 	}
 	result := r.result.Next(before, after)
-	if r.unmeasured++; r.unmeasured%measureEvery != 1 && change.Bytes() < largeChange {
+	if r.unmeasured++; r.unmeasured%measureEvery != 1 && changeBytes(change) < largeChange {
 		return result, nil
 	}
 	structure, value := result.Memory()

@@ -19,7 +19,7 @@ type History struct {
 	// Oldest is the oldest revision that the responding node retains.
 	Oldest uint64 `json:"oldest"`
 	// ItemBytes is about what removing or overwriting the current item would add to the history. A change
-	// of more than MaxChangeBytes ends the history of all paths. That is 0 if the node keeps none.
+	// of more than MaxChangeBytes ends the history of its paths. That is 0 if the node keeps none.
 	ItemBytes      int64 `json:"item_bytes,omitempty"`
 	MaxChangeBytes int64 `json:"max_change_bytes,omitempty"`
 }

@@ -227,7 +227,7 @@ func warnOfLostHistory(cmd *cobra.Command, flags *cli.ClientFlags, path tree.Pat
 	}
 	lost := page.MaxChangeBytes > 0 && page.ItemBytes+int64(written) > page.MaxChangeBytes
 	if lost {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this change takes up to %s of history, and the limit is %s: it cannot be reverted, and ends the history of all paths; take a backup first\n",
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this change takes up to %s of history, and the limit is %s: it cannot be reverted, and ends the history of the paths that it writes; take a backup first\n",
 			term.ByteSize(page.ItemBytes+int64(written)), term.ByteSize(page.MaxChangeBytes))
 	}
 	return lost

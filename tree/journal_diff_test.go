@@ -1,0 +1,72 @@
+package tree
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+)
+
+// TestDiffAndOutlineCoverWhatAChangeModifies checks each way in which a reader may skip a large change.
+func TestDiffAndOutlineCoverWhatAChangeModifies(t *testing.T) {
+	paths := append(slices.Clone(narrowingPaths), nil, Path{"untouched"})
+	for seed := range uint64(60) {
+		changes, _ := randomPast(t, seed)
+		for _, change := range changes {
+			edit := change.before.Edit()
+			edit.KeepJournal()
+			mark := edit.Mark()
+			for _, encoded := range change.writes {
+				write, _ := encoded.Decode(change.revision)
+				edit.Redo(write)
+			}
+			after, writes := edit.Tree(), edit.Journal()
+			edit.JournalDiff(mark)
+			diff := edit.Journal()[0]
+			encoded, _ := AppendWrite(nil, diff, math.MaxInt)
+			outlines := [][]Write{Outline(writes, 1000), Outline(writes, 40), Outline([]Write{diff}, 1000)}
+			for _, p := range paths {
+				what := fmt.Sprint("seed ", seed, ", revision ", change.revision)
+				redone := change.before.Extract(change.revision-1, p).Edit()
+				narrowed, affects := diff.Narrow(p)
+				if affects {
+					redone.Redo(narrowed)
+				}
+				wantSameItem(t, what, redone.Tree(), after, p)
+
+				var matcher Matcher[bool]
+				matcher.Add(Subtree(p).Result(change.before), true)
+				concerned := false
+				matcher.Concerned(diff, func(bool) { concerned = true })
+				stored, err := EncodedWrite(encoded).AppendNarrowed(nil, p)
+				must(t, err)
+				verdicts := []bool{affects, concerned, EncodedWrite(stored).Modifies(p)}
+				if p.Equal(Path{"untouched"}) && slices.Contains(verdicts, true) {
+					t.Fatalf("%s concerns %v: %v", what, p, verdicts)
+				}
+				for _, outline := range outlines {
+					verdicts = append(verdicts, slices.ContainsFunc(outline, func(w Write) bool { return w.Path.HasPrefix(p) || p.HasPrefix(w.Path) }))
+				}
+				if slices.Contains(verdicts, false) {
+					wantSameItem(t, fmt.Sprint(what, verdicts), change.before, after, p)
+				}
+			}
+		}
+	}
+}
+
+func TestJournalAtItsLimitKeepsSmallWrites(t *testing.T) {
+	const limit = 1 << 20
+	edit := New().Edit()
+	edit.KeepJournal()
+	edit.LimitJournal(limit)
+	edit.OmitLargeWrites(true)
+	for i := range 500 {
+		must(t, edit.Set(Path{"large"}, BytesValue(make([]byte, 20_000+i))))
+		must(t, edit.Set(Path{"small"}, IntValue(int64(i))))
+	}
+	journal := edit.Journal()
+	if len(journal) != 1000 || journal[0].Omitted() || !journal[998].Omitted() || journal[999].Omitted() || edit.JournalBytes() > limit*3/2 {
+		t.Errorf("the journal has %d writes and %d bytes", len(journal), edit.JournalBytes())
+	}
+}
