@@ -47,6 +47,7 @@ func (l *liveness) losePredecessor(ctx context.Context, initial []string) error 
 	}
 	archive := &backup.Archive{Store: backup.Dir(l.t.TempDir())}
 	old := newWorld(l.t, swarm.Run{Seed: l.run.Seed, Heartbeat: l.run.Heartbeat}, l.bug, func(cfg *cluster.Config) {
+		cfg.LeaderWait = time.Minute // SetSettings waits for the first feature level
 		cfg.JoinToken, cfg.Backups = joinToken, cluster.BackupConfig{To: archive, Every: time.Second}
 		if cfg.Peers = cfg.Peers[:len(initial)]; !slices.Contains(initial, cfg.ID) {
 			cfg.Join, cfg.Peers, cfg.Advertise = []string{cfg.Peers[0].Address}, nil, cfg.ID+":7000"
