@@ -66,7 +66,7 @@ func (s *Starter) AwaitReadmission(ctx context.Context) (reconfig.Result, error)
 			problems = append(problems, response.err.Error())
 		}
 		if first {
-			s.Log.Warn("readmission needs a quorum of the other voters; retrying", "answers", problems)
+			s.Log.Warn("readmission needs a quorum of the other voters; retrying", "answers", problems, "hint", readmissionHint)
 		}
 		s.learnFromAll(ctx, others)
 		if s.probe.pause(ctx, retryInterval); ctx.Err() != nil {
@@ -74,6 +74,10 @@ func (s *Starter) AwaitReadmission(ctx context.Context) (reconfig.Result, error)
 		}
 	}
 }
+
+// readmissionHint covers an operator who is rebuilding a lost cluster while one of its members still runs.
+const readmissionHint = "start the voters that are down; to replace that cluster instead, stop all its members, " +
+	"and restart this node with an empty data directory"
 
 // readmissionResponse is one member's response to a readmission request. Only the leader's can succeed.
 type readmissionResponse struct {
