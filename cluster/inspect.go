@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -61,6 +62,19 @@ type Folder struct {
 	configuration raft.Configuration
 	// failure is the first error that prevented reading without being damage.
 	failure error
+}
+
+// Backup returns the directory's state as a backup, dated now, which [Node.Restore] can load into another
+// cluster. Like Folder.Tree, it may include writes that were never committed. The error matches [ErrCorrupt]
+// if the directory is damaged.
+func (f Folder) Backup() (Backup, error) {
+	if len(f.Damage) > 0 {
+		return Backup{}, fmt.Errorf("%w: %w", ErrCorrupt, errors.Join(f.Damage...))
+	}
+	if f.state.Tree == nil {
+		return Backup{}, fmt.Errorf("%w: the Folder is not a result of Inspect", ErrInvalid)
+	}
+	return Backup{Cluster: f.Cluster, Time: time.Now(), Tree: f.state.Tree, lifetimes: f.state.Lasting()}, nil
 }
 
 // FolderSnapshot describes a Raft snapshot in a data directory.

@@ -52,6 +52,8 @@ type memberPart struct {
 	joins       *bootstrap.JoinService
 	mirrors     *mirror.Server
 	zoneReports *zones.Exchanger
+	// copies is nil in dev mode.
+	copies *bootstrap.CopyGuard
 }
 
 // startMember makes n a running member. After an error nothing is left running.
@@ -93,9 +95,15 @@ func (n *memberPart) recordLog() error {
 
 func (n *memberPart) memberID() string                 { return n.cfg.ID }
 func (n *memberPart) initialMembers() []string         { return n.identity.Initial().Members }
-func (n *memberPart) caughtUp() error                  { return n.voting.CaughtUp(n.recordLog) }
 func (n *memberPart) checkWrite(fsm.Transaction) error { return nil }
 func (n *memberPart) stepDown()                        { n.reconfig.StepDown() }
+
+func (n *memberPart) caughtUp() error {
+	if n.copies != nil {
+		n.copies.CaughtUp()
+	}
+	return n.voting.CaughtUp(n.recordLog)
+}
 
 func (n *memberPart) addProgress(member *Member) {
 	commit := n.raft.CommitIndex()

@@ -108,6 +108,9 @@ func (o *opener) open(ctx context.Context) error {
 	}
 	if err == nil {
 		o.assemble()
+		if o.copies != nil {
+			o.tasks.Go(o.copies.Run)
+		}
 	}
 	return err
 }
@@ -231,6 +234,16 @@ func (o *opener) openTransport(ctx context.Context, ownsLog bool) (err error) {
 		Env: o.env(), Advertise: cfg.Advertise, PeerList: cfg.addresses(), Joins: cfg.joins(), AcceptsJoins: cfg.JoinToken != "", OwnsLog: ownsLog,
 		Identity: o.identity, Raft: o.raftState, Stores: o.stores, Voting: o.voting, BootID: o.bootID, NoBootstrap: cfg.NoBootstrap, CheckDisk: o.disk.Err,
 	})
+	if o.known >= bootstrap.CopyGuardLevel && !cfg.Dev {
+		if o.copies, err = bootstrap.NewCopyGuard(o.starter); err != nil {
+			return err
+		}
+		if err := o.survivingGoexit(func() error { return o.copies.CheckStart(ctx) }); err != nil {
+			return err
+		}
+		cfg.Network = o.copies.Network(cfg.Network)
+		o.joiner.Network = cfg.Network
+	}
 	o.transport, err = transport.Open(ctx, transport.Config{
 		Network: cfg.Network, Listen: cfg.Listen, Cluster: o.identity.Initial().ClusterID, Identity: identity, ID: cfg.ID,
 		// Non-members may connect, and are authorized per RPC.
@@ -248,6 +261,9 @@ func (o *opener) openTransport(ctx context.Context, ownsLog bool) (err error) {
 	o.transport.HandleGuests(peer.KindOrigin, o.starter.ServeOrigin)
 	if o.known >= fsm.AnnounceLevel {
 		o.transport.HandleGuests(peer.KindAnnounce, o.starter.ServeAnnouncement)
+	}
+	if o.copies != nil {
+		o.transport.HandleGuests(peer.KindDuplicate, o.starter.ServeDuplicate)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ const (
 // times, so that about half of the seeds have it, and the faults that matter most together twice.
 func livenessFaults() []string {
 	names := []string{balancerName, balancerName, balancerName, recreateName, upstreamRestartName,
-		regrowthName, regrowthName, nemesis.DiskLossName, nemesis.DiskLossName, oldDisksName}
+		regrowthName, regrowthName, nemesis.DiskLossName, nemesis.DiskLossName, oldDisksName, copiesName}
 	f := &fleet{world: &world{mirrors: []string{"m1"}}}
 	for _, fault := range lastingFaults(f, new(wires).between([]string{"a", "b", "c", "d", "e"}, nil).ZonedLinks) {
 		if fault.Kind() != nemesis.Network || fault.Available() == nil {

@@ -139,7 +139,7 @@ func (l *liveness) play(ctx context.Context) error {
 	for i, id := range l.nodeIDs() {
 		newProbe(l, id, i).start(probing, &probes)
 	}
-	if err := errors.Join(l.returnSurvivors(ctx, survivors), l.restartUpstream(ctx), l.loseDisks(ctx)); err != nil {
+	if err := errors.Join(l.returnSurvivors(ctx, survivors), l.restartUpstream(ctx), l.loseDisks(ctx), l.startCopies(ctx)); err != nil {
 		return err
 	}
 	lasting, err := l.inject()

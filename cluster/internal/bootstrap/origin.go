@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -28,6 +29,10 @@ type origin struct {
 	Identity string `json:"identity,omitempty"`
 	// Admitted reports that the node got its log by joining or by readmission.
 	Admitted bool `json:"admitted,omitempty"`
+	// Instance is the token of the node's process, and Uptime how long that has run. Releases before
+	// feature level 6 set neither.
+	Instance string        `json:"instance,omitempty"`
+	Uptime   time.Duration `json:"uptime,omitempty"`
 	roster
 }
 
@@ -49,6 +54,7 @@ func (s *Starter) describe() origin {
 	return origin{
 		ClusterID: s.clusterID, Bootstrapped: s.hasLog() || s.Voting.MayVote(), HasLeader: s.Raft.Leader() != "",
 		Identity: s.BootID.Claim(), Admitted: s.Voting.WasAdmitted(), roster: s.roster(),
+		Instance: s.instance, Uptime: max(time.Since(s.started), 1),
 	}
 }
 

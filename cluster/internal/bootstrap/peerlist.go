@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/storage"
 )
 
 // Config.Peers bootstraps a cluster and cannot change one. If an operator extends
@@ -101,7 +102,7 @@ func (s *Starter) supplantedInitialMembers() ([]string, error) {
 	if added, unlisted := len(s.listed)-kept, len(initialMembers)-kept; added <= len(s.listed)/2 || unlisted > len(initialMembers)/2 {
 		return nil, nil
 	}
-	if changed, err := s.Stores.Reconfigured(); changed || err != nil {
+	if _, index, err := s.Stores.LastConfiguration(); index > storage.BootstrapIndex || err != nil {
 		return nil, err
 	}
 	return initialMembers, nil

@@ -86,16 +86,26 @@ func (s *Stores) InitialVoters() ([]string, error) {
 	return slices.Sorted(slices.Values(Voters(raft.DecodeConfiguration(entry.Data)))), nil
 }
 
-// Reconfigured reports whether the log has a configuration after the bootstrap entry.
-func (s *Stores) Reconfigured() (bool, error) {
+// LastConfiguration returns the last configuration in the log or the newest snapshot, and its index.
+// The index is 0 if there is none. It may read the whole log.
+func (s *Stores) LastConfiguration() (configuration raft.Configuration, index uint64, err error) {
 	first, last, err := s.log.bounds()
-	for index := max(first, BootstrapIndex+1); err == nil && index <= last; index++ {
+	for index = last; err == nil && index >= max(first, s.SnapshotIndex()+1); index-- {
 		var entry raft.Log
 		if err = s.stored.GetLog(index, &entry); err == nil && entry.Type == raft.LogConfiguration {
-			return true, nil
+			if err = CheckConfiguration(entry.Data); err == nil {
+				return raft.DecodeConfiguration(entry.Data), index, nil
+			}
 		}
 	}
-	return false, err
+	if err != nil {
+		return configuration, 0, err
+	}
+	list, err := s.snapshots.List()
+	if err != nil || len(list) == 0 {
+		return configuration, 0, err
+	}
+	return list[0].Configuration, list[0].ConfigurationIndex, nil
 }
 
 // CheckConfiguration returns an error if Raft cannot decode the configuration.

@@ -44,12 +44,17 @@ func TestInspectShowsDataDirAndCorruption(t *testing.T) {
 	if err := json.Unmarshal([]byte(clitest.MustRun(t, "", "inspect", dir, "--json", "--entries", "1")), &object); err != nil || object.ID != "a" || object.Items != 2 || len(object.Entries) != 1 {
 		t.Errorf("JSON %+v, error %v", object, err)
 	}
+	saved, err := cluster.ReadBackup(strings.NewReader(clitest.MustRun(t, "", "inspect", dir, "--save", "-")))
+	if err != nil || saved.Tree.Digest() != node.Tree().Digest() {
+		t.Errorf("--save wrote %+v, %v; want the node's tree", saved, err)
+	}
 	if err := os.Truncate(filepath.Join(dir, "raft.db"), 5000); err != nil {
 		t.Fatal(err)
 	}
 	if r := clitest.Run(t.Context(), "", "inspect", dir); r.Code != cli.ExitError || !strings.Contains(r.Stdout, "\ncorrupt: ") {
 		t.Errorf("of a damaged directory: status %d, %s%s", r.Code, r.Stdout, r.Stderr)
 	}
+	clitest.Run(t.Context(), "", "inspect", dir, "--save", "-").Check(t, cli.ExitError, "", "corrupt")
 	clitest.Run(t.Context(), "", "inspect", t.TempDir()).Check(t, cli.ExitError, "", "is not a data directory")
 }
 

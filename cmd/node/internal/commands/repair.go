@@ -19,6 +19,7 @@ import (
 func newInspectCommand() *cobra.Command {
 	var asJSON bool
 	var entries int
+	var saveTo string
 	cmd := &cobra.Command{
 		Use:   "inspect DIR",
 		Short: "Show the contents of a stopped node's data directory",
@@ -28,12 +29,15 @@ or inspect a copy of DIR. If anything is corrupt, inspect reports it and
 exits with status 1. Damage to the history of changes is only a warning: the
 node starts nevertheless, and fetches those changes from another member.`,
 		Example: `  node inspect data/a
-  node inspect data/a --entries -1 --json | jq .entries`,
+  node inspect data/a --entries -1 --json | jq .entries
+  node inspect snapshot/data --save state.gstate`,
 		Args:              cli.Arguments("DIR"),
 		ValidArgsFunction: cli.CompleteDirectory,
 	}
 	cmd.Flags().IntVar(&entries, "entries", 20, "number of log entries to show, from the end; -1 shows all")
 	cmd.Flags().BoolVar(&asJSON, cli.JSONFlag, false, "print one JSON object")
+	cmd.Flags().StringVar(&saveTo, "save", "", "save the directory's state as a backup in this `file`, instead of showing it")
+	cmd.MarkFlagsMutuallyExclusive("save", cli.JSONFlag)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var last []cluster.FolderEntry
 		found, err := cluster.Inspect(args[0], storageOf(args[0]), func(e cluster.FolderEntry) {
@@ -43,6 +47,9 @@ node starts nevertheless, and fetches those changes from another member.`,
 		})
 		if err != nil {
 			return err
+		}
+		if saveTo != "" {
+			return saveDataDir(cmd, found, saveTo)
 		}
 		if entries >= 0 {
 			last = last[max(len(last)-entries, 0):]
@@ -58,6 +65,22 @@ node starts nevertheless, and fetches those changes from another member.`,
 		return err
 	}
 	return cmd
+}
+
+// saveDataDir writes the state of an inspected directory to a backup file.
+func saveDataDir(cmd *cobra.Command, found cluster.Folder, name string) error {
+	saved, err := found.Backup()
+	if err != nil {
+		return err
+	}
+	err = writeFile(cmd.Context(), name, 0o600, term.Unescaped(cmd.OutOrStdout()), func(w io.Writer) error {
+		_, err := saved.WriteTo(w)
+		return err
+	})
+	if err == nil && !isStdout(name) {
+		_, err = fmt.Fprintln(cmd.OutOrStdout(), backupSummary(saved))
+	}
+	return err
 }
 
 func dataDirText(f cluster.Folder, entries []cluster.FolderEntry) string {
