@@ -55,6 +55,7 @@ func (o *opener) assemble() {
 	// The snapshotter does not use GoOnRaft, because Raft's shutdown completes a snapshot's future. If a failed
 	// store has ended Raft's main loop, nothing else completes it, so the shutdown must not wait for it.
 	n.tasks.Go(raftfsm.NewSnapshotter(raftfsm.SnapshotterOptions{
+		Reload:          o.raftState.Reload,
 		SnapshotEntries: cfg.SnapshotEntries, SnapshotBytes: cfg.SnapshotBytes, SnapshotAge: cfg.SnapshotAge, TrailingBytes: cfg.TrailingBytes,
 		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, DiskFull: n.disk.Full, Log: n.log,
 	}).Run)
@@ -140,7 +141,8 @@ func (o *opener) assembleMembership() {
 	o.zoneReports = zones.NewExchanger(o.env(), &o.zones, o.cfg.Zone)
 	o.reconfig = reconfig.New(reconfig.Options{
 		Env: o.env(), Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Voting: o.voting, Identity: o.bootID, Zones: &o.zones, Record: o.audit.Record,
-		ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err, TimeWrite: storage.NewProber(o.stores, o.tasks.GoOnRaft).TimeWrite,
+		ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err, Disk: storage.NewProber(o.stores, o.tasks.GoOnRaft),
+		OwnWrites: o.router.Originated, ExpectElection: o.raftTransport.ExpectElection,
 		WantedVoters: func() int { return o.Settings().Voters }, Nonvoter: o.cfg.Nonvoter, ReplaceAfter: o.cfg.ReplaceAfter,
 	})
 	o.joins = &bootstrap.JoinService{Env: o.env(), Client: o.joiner, Identity: o.identity, Change: o.reconfig.Request, Read: o.reads.Read}
@@ -173,6 +175,8 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindBackup:       only(o.backups.serve),
 		peer.KindQuorum:       only(o.reconfig.ServeQuorum),
 		peer.KindWriteTime:    only(o.reconfig.ServeWriteTime),
+		peer.KindTiming:       only(o.reconfig.ServeTiming),
+		peer.KindSlowElection: only(o.reconfig.ServeSlowElection),
 		peer.KindTerm:         o.serveTerm,
 		peer.KindLevel:        o.levels.Serve,
 		peer.KindChange:       o.reconfig.Serve,

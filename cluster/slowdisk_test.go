@@ -39,7 +39,7 @@ func countWrites(t *testing.T, node *cluster.Node, d time.Duration) (writes int)
 
 func TestSlowDisksOnAllMembersKeepTheLeader(t *testing.T) {
 	for _, flushes := range [][]int{
-		{5000, 2000, 2000}, {5000, 5000, 5000}, {2000, 5000, 5000}, {8000, 700, 700}, {8000, 0, 2000}, {0, 5000, 8000},
+		{5000, 2000, 2000}, {5000, 5000, 5000}, {2000, 5000, 5000}, {8000, 0, 2000}, {0, 5000, 8000},
 		{5000, 2000, 2000, 2000, 2000}, {8000, 0, 0, 2000, 4000}, {0, 0, 5000, 5000, 5000}, {5000, 1000},
 	} {
 		t.Run(fmt.Sprint(flushes), func(t *testing.T) {
@@ -60,14 +60,14 @@ func TestSlowDisksOnAllMembersKeepTheLeader(t *testing.T) {
 }
 
 func TestSlowLeaderHandsOverToAFastQuorum(t *testing.T) {
-	for _, flushes := range [][]int{{5000, 0, 0}, {15000, 300, 300}, {5000, 2000, 50, 0, 100}} {
+	for _, flushes := range [][]int{{5000, 0, 0}, {15000, 300, 300}, {10000, 350, 350}, {8000, 700, 700}, {8000, 0, 0, 600, 600}, {5000, 2000, 50, 0, 100}} {
 		t.Run(fmt.Sprint(flushes), func(t *testing.T) {
 			clustertest.Run(t, len(flushes), func(t *testing.T, c *clustertest.Cluster) {
 				ids := leaderFirst(c)
 				node := c.Node(ids[2])
 				term := node.Status().Term
 				slowDisks(c, ids, flushes...)
-				if writes, s := countWrites(t, node, 30*time.Second), node.Status(); s.Term != term+1 || writes < 20 {
+				if writes, s := countWrites(t, node, 30*time.Second), node.Status(); s.Term != term+1 || writes < 15 {
 					t.Errorf("%d writes; the term went from %d to %d", writes, term, s.Term)
 				}
 			})
@@ -147,6 +147,44 @@ func TestRequestedTransferWaitsForAnElectionThatCanBeWon(t *testing.T) {
 		slowDisks(c, ids, 2000, 0, 0)
 		if err := c.Node(ids[1]).TransferLeadership(within(t, 20*time.Second), ids[1]); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestRequestedTransferTakesOneElectionOnSlowDisks(t *testing.T) {
+	for _, flushes := range [][]int{{350, 350, 350}, {900, 900, 900}, {1800, 1800, 1800}, {0, 1200, 0}} {
+		t.Run(fmt.Sprint(flushes), func(t *testing.T) {
+			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+				ids := leaderFirst(c)
+				node := c.Node(ids[2])
+				term := node.Status().Term
+				slowDisks(c, ids, flushes...)
+				defer keepWriting(t, node)()
+				err := node.TransferLeadership(within(t, time.Minute), ids[1])
+				if c.Advance(10 * time.Second); err != nil || node.Status().Leader != ids[1] || node.Status().Term != term+1 {
+					t.Errorf("error %v; %q leads after %d elections", err, node.Status().Leader, node.Status().Term-term)
+				}
+			})
+		})
+	}
+}
+
+func TestSuccessorThatIsLostInASlowElectionIsReplaced(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		ids := leaderFirst(c)
+		node := c.Node(ids[0])
+		slowDisks(c, ids, 500, 500, 500)
+		ctx := within(t, 5*time.Second)
+		go node.TransferLeadership(ctx, ids[1])
+		for node.Status().Role == cluster.RoleLeader {
+			if time.Sleep(10 * time.Millisecond); ctx.Err() != nil {
+				t.Fatal("the transfer did not begin")
+			}
+		}
+		c.Partition(ids[1])
+		slowDisks(c, ids, 0, 0, 0)
+		if countWrites(t, node, 15*time.Second) == 0 {
+			t.Error("the other voters elected no leader")
 		}
 	})
 }

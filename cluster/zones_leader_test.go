@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -58,6 +59,27 @@ func TestLeadershipStaysAwayFromAnUnstableZone(t *testing.T) {
 		}
 		v.mustBeLedAfter(20*time.Second, "a")
 	})
+}
+
+func TestPreferredZoneLeadsAgainAfterASpareReplacedItsVoter(t *testing.T) {
+	for _, spare := range []string{"south", "east", "-"} {
+		t.Run(spare, func(t *testing.T) {
+			inVirtualTime(t, 3, inZones("west east north "+spare), func(t *testing.T, v *virtual) {
+				v.leadBy("a")
+				v.mustApply("c", cluster.SetSettings(cluster.Settings{LeaderZones: "west"}))
+				v.joined("d")
+				v.net.Isolate("a")
+				if time.Sleep(40 * time.Second); suffrage(v.nodes["c"]) != "a b* c* d*" {
+					t.Fatalf("during the outage, the members are %s", suffrage(v.nodes["c"]))
+				}
+				v.net.HealAll()
+				v.mustBeLedAfter(80*time.Second, "a")
+				if members := suffrage(v.nodes["c"]); strings.Count(members, "*") != 3 {
+					t.Errorf("the members are %s", members)
+				}
+			})
+		})
+	}
 }
 
 func TestPreferenceCostsNoAvailability(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/peer"
@@ -21,12 +22,18 @@ type Forwarder struct {
 	Propose propose.Func
 	// OnCommit is called with the entry in which another leader has committed the commands.
 	OnCommit func(leader string, index, term uint64)
+
+	originated atomic.Uint64
 }
+
+// Originated returns how many commands this node has routed for itself and its mirrors, including retries.
+func (r *Forwarder) Originated() uint64 { return r.originated.Load() }
 
 // Route sends commands to the leader, which may be this node, and waits for their
 // results until ctx is done. If propose.WasNotProposed(err) is true, this attempt put none of them
 // into the log.
 func (r *Forwarder) Route(ctx context.Context, leader string, commands [][]byte) (propose.Result, error) {
+	r.originated.Add(uint64(len(commands)))
 	if leader == r.Self {
 		return r.Propose(ctx, commands)
 	}
@@ -48,11 +55,18 @@ func (r *Forwarder) Route(ctx context.Context, leader string, commands [][]byte)
 
 // Serve proposes another node's commands, if this node is the leader.
 func (r *Forwarder) Serve(ctx context.Context, _ string, body []byte) ([]byte, error) {
-	return r.Relay(ctx, r.Self, body, func([]byte) error { return nil })
+	return r.pass(ctx, body, func([]byte) error { return nil }, r.Propose)
 }
 
 // Relay takes another node's commands to the leader, unless check rejects one of them.
 func (r *Forwarder) Relay(ctx context.Context, leader string, body []byte, check func(command []byte) error) ([]byte, error) {
+	return r.pass(ctx, body, check, func(ctx context.Context, commands [][]byte) (propose.Result, error) {
+		return r.Route(ctx, leader, commands)
+	})
+}
+
+// pass decodes and checks another node's commands, gives them to next, and encodes the result.
+func (r *Forwarder) pass(ctx context.Context, body []byte, check func(command []byte) error, next propose.Func) ([]byte, error) {
 	commands, err := fsm.DecodeList(body)
 	if err != nil {
 		return nil, err // the caller can infer that nothing was proposed
@@ -63,7 +77,7 @@ func (r *Forwarder) Relay(ctx context.Context, leader string, body []byte, check
 			return encodeForwarded(propose.Result{}, propose.NotProposed(err)), nil
 		}
 	}
-	result, err := r.Route(ctx, leader, commands)
+	result, err := next(ctx, commands)
 	return encodeForwarded(result, err), nil
 }
 

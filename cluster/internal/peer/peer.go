@@ -171,6 +171,9 @@ func Reachable(ctx context.Context, t Caller, id string) bool {
 //	KindAnnounce *    the sender's cluster, JSON as for KindOrigin
 //	KindLoad          empty                      the load of the receiver and its mirrors (load.Report), as JSON
 //	KindZones         the known zones, as JSON   the same of the receiver; see package zones
+//	KindTiming        voters and flags, as JSON  the receiver's flush and round-trip times, as JSON; see package reconfig
+//	KindSlowElection  milliseconds, whether the  empty
+//	                  receiver is the candidate
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -204,6 +207,8 @@ const (
 	KindAnnounce     transport.Kind = 50
 	KindLoad         transport.Kind = 60
 	KindZones        transport.Kind = 62
+	KindTiming       transport.Kind = 76
+	KindSlowElection transport.Kind = 77
 )
 
 // EncodeNumbers encodes the numbers as consecutive uvarints.

@@ -22,7 +22,6 @@ const minRemoved = 1 << 20
 type Raft interface {
 	Snapshot() raft.SnapshotFuture
 	ReloadableConfig() raft.ReloadableConfig
-	ReloadConfig(raft.ReloadableConfig) error
 }
 
 // SnapshotterOptions configures a Snapshotter. The thresholds are those of cluster.Config.
@@ -32,6 +31,8 @@ type SnapshotterOptions struct {
 	Raft                                          Raft
 	Applied                                       *applied.Publisher
 	Stores                                        *storage.Stores
+	// Reload is raftstate.Ref.Reload.
+	Reload func(change func(*raft.ReloadableConfig)) error
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
 	// DiskFull reports that the disk is so full that producers are stopped.
@@ -124,7 +125,6 @@ func (s *Snapshotter) take() {
 // boundLog sets Raft's TrailingLogs for the next snapshot. Raft counts only entries, so
 // Config.TrailingBytes is converted to a count.
 func (s *Snapshotter) boundLog() error {
-	config := s.Raft.ReloadableConfig()
-	config.TrailingLogs = s.Stores.Trailing(s.trailing, s.TrailingBytes)
-	return s.Raft.ReloadConfig(config)
+	trailing := s.Stores.Trailing(s.trailing, s.TrailingBytes)
+	return s.Reload(func(config *raft.ReloadableConfig) { config.TrailingLogs = trailing })
 }

@@ -35,8 +35,7 @@ func (r *fakeRaft) Error() error { time.Sleep(time.Second); return r.err }
 func (*fakeRaft) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return nil, nil, errors.ErrUnsupported
 }
-func (*fakeRaft) ReloadableConfig() raft.ReloadableConfig  { return raft.ReloadableConfig{} }
-func (*fakeRaft) ReloadConfig(raft.ReloadableConfig) error { return nil }
+func (*fakeRaft) ReloadableConfig() raft.ReloadableConfig { return raft.ReloadableConfig{} }
 
 func TestSnapshotThresholds(t *testing.T) {
 	failed := errors.New("failed")
@@ -60,6 +59,7 @@ func TestSnapshotThresholds(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
 			defer cancel()
 			raftfsm.NewSnapshotter(raftfsm.SnapshotterOptions{
+				Reload:          func(func(*raft.ReloadableConfig)) error { return nil },
 				SnapshotEntries: 100, SnapshotBytes: 1000, SnapshotAge: 10 * time.Second, Raft: r, Applied: applied.NewPublisher(state, 0),
 				Stores: storagetest.Open(t, storage.Options{}), CheckDisk: func() error { return c.disk }, DiskFull: func() bool { return false }, Log: hclog.NewNullLogger(),
 			}).Run(ctx)

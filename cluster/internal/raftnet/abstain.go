@@ -3,6 +3,7 @@ package raftnet
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,6 +30,8 @@ var errAbstaining = errors.New("this node could not keep its leadership, and let
 type abstention struct {
 	self                              string
 	heartbeatTimeout, electionTimeout time.Duration
+	// expected is nil unless an election was announced; see Transport.ExpectElection.
+	expected atomic.Pointer[expectedElection]
 
 	mu sync.Mutex
 	// last is the last known leader. lostAt is when this node lost it, or zero while a leader is known.
@@ -85,6 +88,9 @@ func (t *Transport) ObserveLeader(leader string) { t.abstention.observe(leader) 
 
 // checkAbstention returns an error while this node leaves an election to the other voters.
 func (t *Transport) checkAbstention() error {
+	if expected := t.abstention.expected.Load(); expected != nil && !expected.candidate {
+		return errAwaitingSuccessor
+	}
 	voters, running := t.opt.Members.Voters(), 0
 	for _, id := range voters {
 		if id != t.opt.Self && time.Since(t.LastContact(id)) < contactTimeouts*t.opt.ElectionTimeout {

@@ -4,17 +4,47 @@
 package raftstate
 
 import (
+	"errors"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
 
 // Ref refers to a node's Raft once that has started. The zero value is ready to use, and until
 // Set is called its methods return zero values.
-type Ref struct{ raft atomic.Pointer[raft.Raft] }
+type Ref struct {
+	raft atomic.Pointer[raft.Raft]
+	// electionTimeout is the one with which Raft started. It is written before raft.
+	electionTimeout time.Duration
+	// reloading is held during Reload, because Raft replaces all reloadable fields at once.
+	reloading sync.Mutex
+}
 
 // Set records that r has started.
-func (ref *Ref) Set(r *raft.Raft) { ref.raft.Store(r) }
+func (ref *Ref) Set(r *raft.Raft) {
+	ref.electionTimeout = r.ReloadableConfig().ElectionTimeout
+	ref.raft.Store(r)
+}
+
+// Reload changes Raft's configuration atomically. It fails if Raft has not started.
+func (ref *Ref) Reload(change func(*raft.ReloadableConfig)) error {
+	r := ref.raft.Load()
+	if r == nil {
+		return errors.New("this node has not started Raft")
+	}
+	ref.reloading.Lock()
+	defer ref.reloading.Unlock()
+	config := r.ReloadableConfig()
+	change(&config)
+	return r.ReloadConfig(config)
+}
+
+// ElectionTimeout returns the election timeout with which Raft started.
+func (ref *Ref) ElectionTimeout() time.Duration {
+	return read(ref, func(*raft.Raft) time.Duration { return ref.electionTimeout })
+}
 
 // Started reports whether Set was called.
 func (ref *Ref) Started() bool { return ref.raft.Load() != nil }

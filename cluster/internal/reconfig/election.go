@@ -19,7 +19,8 @@ import (
 // wins. A leader needs no disk to stay in office, but an election needs several writes on each voter of a
 // quorum within the election timeout. On slow disks a transfer would therefore turn a slow cluster into one
 // without a leader. So the successor first rehearses its election. It asks each voter to time one write to
-// the store for votes, and agrees only if a quorum, itself included, would have voted in time.
+// the store for votes, and agrees only if a quorum, itself included, would have voted in time. If none would,
+// see slowelection.go.
 
 // voteWrites is how many writes hashicorp/raft makes for one vote: the term, the vote's term and the candidate.
 const voteWrites = 3
@@ -27,6 +28,9 @@ const voteWrites = 3
 // rehearsalTimeouts is how many election timeouts the leader waits for a rehearsal, which takes two round
 // trips, and more if connections must be opened.
 const rehearsalTimeouts = 4
+
+// errCannotWin marks the failure of a rehearsal.
+var errCannotWin = errors.New("could not win an election")
 
 // canWin returns nil if candidate would win an election now, without the votes of the members in avoid.
 func (m *Manager) canWin(ctx context.Context, candidate string, avoid []string) error {
@@ -39,7 +43,7 @@ func (m *Manager) canWin(ctx context.Context, candidate string, avoid []string) 
 		err = m.rehearse(ctx, candidate, avoid)
 	}
 	if err != nil {
-		return fmt.Errorf("%q could not win an election: %w", candidate, err)
+		return fmt.Errorf("%q %w: %w", candidate, errCannotWin, err)
 	}
 	return nil
 }
@@ -50,7 +54,17 @@ func (m *Manager) ServeQuorum(ctx context.Context, _ string, request []byte) ([]
 	if err := json.Unmarshal(request, &avoid); err != nil {
 		return nil, fmt.Errorf("%w: list of voters: %w", tree.ErrCorrupt, err)
 	}
-	return nil, m.rehearse(ctx, m.Self, avoid)
+	began := time.Now()
+	err := m.rehearse(ctx, m.Self, avoid)
+	if err == nil && time.Since(began) > m.HeartbeatTimeout/10 { // otherwise a connection opens quickly enough
+		m.prepareToLead(avoid)
+	}
+	return nil, err
+}
+
+// prepareToLead opens the connections that this node needs to stay in office, except to the members in avoid.
+func (m *Manager) prepareToLead(avoid []string) {
+	m.Followers.OpenConnections(slices.DeleteFunc(m.Members.Voters(), func(id string) bool { return id == m.Self || slices.Contains(avoid, id) }))
 }
 
 // rehearse returns nil if a quorum that includes candidate, and none of avoid, would store its votes in time.
@@ -103,12 +117,17 @@ func (m *Manager) askWriteTime(ctx context.Context, id string) (time.Duration, e
 // ServeWriteTime responds with the duration of a write to this node's store for votes. If that is too long
 // for an election, it responds early with a lower bound. It fails if this node may not vote or store entries.
 func (m *Manager) ServeWriteTime(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+	took, err := m.timeVoteWrite(ctx, m.ElectionTimeout/voteWrites+time.Millisecond)
+	return peer.EncodeNumbers(uint64(took.Microseconds())), err
+}
+
+// timeVoteWrite is like Disk.TimeWrite, but fails if this node may not vote or store entries.
+func (m *Manager) timeVoteWrite(ctx context.Context, limit time.Duration) (time.Duration, error) {
 	if err := m.CheckDisk(); err != nil {
-		return nil, err
+		return 0, err
 	}
 	if !m.Voting.MayVote() {
-		return nil, membership.ErrNotEligible
+		return 0, membership.ErrNotEligible
 	}
-	took, err := m.TimeWrite(ctx, m.ElectionTimeout/voteWrites+time.Millisecond)
-	return peer.EncodeNumbers(uint64(took.Microseconds())), err
+	return m.Disk.TimeWrite(ctx, limit)
 }

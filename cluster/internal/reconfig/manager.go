@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/component"
+	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/leadership"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
@@ -46,6 +48,14 @@ type Proposer interface {
 type Followers interface {
 	AwaitStored(ctx context.Context, id string, index uint64) error
 	AskToCampaign(id string) error
+	OpenConnections(voters []string)
+	LastContact(id string) time.Time
+}
+
+// Disk is the part of *storage.Prober that a Manager uses.
+type Disk interface {
+	TimeWrite(ctx context.Context, limit time.Duration) (time.Duration, error)
+	LatestWrite(refresh bool) time.Duration
 }
 
 // Options configures a Manager. ReplaceAfter and Nonvoter are those of cluster.Config.
@@ -54,6 +64,7 @@ type Options struct {
 	Raft      Raft
 	Proposer  Proposer
 	Followers Followers
+	Disk      Disk
 	Voting    *membership.Eligibility
 	Identity  *bootid.Store
 	Zones     *zones.Table
@@ -61,8 +72,10 @@ type Options struct {
 	ConfirmLeadership func(ctx context.Context) (readIndex uint64, err error)
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
-	// TimeWrite is storage.Prober.TimeWrite.
-	TimeWrite func(ctx context.Context, limit time.Duration) (time.Duration, error)
+	// OwnWrites is outbox.Forwarder.Originated.
+	OwnWrites func() uint64
+	// ExpectElection is raftnet.Transport.ExpectElection.
+	ExpectElection func(d time.Duration, candidate bool) error
 	// Record is audit.Recorder.Record.
 	Record func(context.Context, fsm.Action)
 	// WantedVoters returns the number of voters that the autopilot maintains.
@@ -77,6 +90,8 @@ type Manager struct {
 	// changing is a semaphore that limits the leader to one change at a time.
 	changing   chan struct{}
 	preference preference
+	// window is written only by runSampler.
+	window atomic.Pointer[window]
 }
 
 // New returns a manager.
@@ -88,9 +103,14 @@ func (m *Manager) Request(ctx context.Context, c Change) (Result, error) {
 	ctx, cancel := m.Tasks.Bind(ctx)
 	defer cancel()
 	var last error
-	first := "" // the leader of the first attempt
+	var asked time.Time // the end of the last attempt
+	first := ""         // the leader of the first attempt
 	for attempt := 0; ; attempt++ {
 		leader, err := m.Leaders.AwaitBriefly(ctx)
+		if c.Action == Transfer && errors.Is(err, errs.ErrNoLeader) && ctx.Err() == nil && time.Since(asked) < longestElectionTimeouts*m.ElectionTimeout {
+			m.Leaders.Backoff(ctx, attempt)
+			continue // the election that this request has caused may be a slow one
+		}
 		if err != nil {
 			return Result{}, errors.Join(err, last)
 		}
@@ -106,9 +126,12 @@ func (m *Manager) Request(ctx context.Context, c Change) (Result, error) {
 			return result, result.Err()
 		}
 		if ctx.Err() != nil {
+			if errors.Is(err, errCannotWin) {
+				last = err
+			}
 			return Result{}, errors.Join(context.Cause(ctx), last)
 		}
-		last = err
+		last, asked = err, time.Now()
 		m.Leaders.Backoff(ctx, attempt)
 	}
 }

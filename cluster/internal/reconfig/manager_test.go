@@ -87,6 +87,10 @@ func (l *leader) serve(c reconfig.Change) (reconfig.Result, error) {
 	return reconfig.Send(context.Background(), peertest.Script{peer.KindChange: from}, "a", c)
 }
 
+func (*leader) LastContact(string) time.Time { return time.Now() }
+
+func (*leader) OpenConnections([]string) {}
+
 type future struct{ err error }
 
 func (f future) Error() error { return f.err }

@@ -21,8 +21,8 @@ import (
 //  3. Is there a better leader: a voter that has the log, and would win an election now with a quorum that
 //     the Concern does not affect? See election.go.
 //
-// Without a Concern, the same loop moves the leadership to a better leader zone; see preference.go. Every
-// transfer, including that of a leader that shuts down, finds its target with Manager.successor.
+// Without a Concern, the same loop moves the leadership to a better leader zone; see preference.go. Both
+// kinds of move compare the voters by their sustained timings; see speed.go.
 
 // Concern is a reason that this node should not lead.
 type Concern struct {
@@ -32,6 +32,8 @@ type Concern struct {
 	Avoid []string
 	// Suspects are avoided too, if their release cannot take part in the rehearsal of an election.
 	Suspects []string
+	// faster, if not nil, lists the only voters that may take over.
+	faster []string
 }
 
 // policyChecks is how often per election timeout the leader looks for a Concern.
@@ -46,6 +48,8 @@ const forcedTimeouts = 4
 // this node as the leader, it calls find several times per election timeout; nil means that all is well. The
 // leadership need not be established, because that too may be waiting for a disk.
 func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
+	m.Tasks.Go(m.runSampler)
+	elected := time.Now()
 	past, warned := handovers{least: leastPauseTimeouts * m.ElectionTimeout}, time.Time{}
 	for lifecycle.AwaitTick(ctx, m.ElectionTimeout/policyChecks) {
 		leader, own, changed := m.Leaders.Current()
@@ -56,9 +60,13 @@ func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
 				m.observeLeader(leader) // its zone may have been unknown before
 			case <-ctx.Done():
 			}
+			elected = time.Now()
 			continue
 		}
 		concern := find()
+		if concern == nil {
+			concern = m.outrun(own.Term)
+		}
 		if concern == nil {
 			m.followPreference(ctx, own.Term)
 		}
@@ -68,6 +76,7 @@ func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
 		err := m.handOver(ctx, concern)
 		if leader, _, _ := m.Leaders.Current(); leader != m.Self {
 			past.record(time.Now())
+			m.preference.gaveUp(time.Since(elected), time.Now())
 		}
 		if err == nil {
 			m.Log.Warn("transferred leadership", "reason", concern.Reason, "members", concern.Avoid)
@@ -90,9 +99,57 @@ func (m *Manager) handOver(ctx context.Context, concern *Concern) error {
 		lifecycle.Sleep(ctx, m.ElectionTimeout)
 		return fmt.Errorf("every quorum needs one of %q", avoid)
 	}
-	return m.transferAmong(ctx, rest, forcedTimeouts*m.ElectionTimeout, func(ctx context.Context, voter string) error {
+	if concern.faster != nil {
+		rest = concern.faster
+	}
+	err := m.transferAmong(ctx, rest, forcedTimeouts*m.ElectionTimeout, func(ctx context.Context, voter string) error {
 		return m.canWin(ctx, voter, avoid)
 	})
+	if err == nil {
+		return nil
+	}
+	return m.retrySlowly(ctx, err, rest, avoid, func(successor string, election time.Duration) bool {
+		// The longer the election, the longer this leader must have been slow.
+		recent := m.samples().since(time.Now().Add(-max(election/2, 2*sampleInterval)))
+		faster := recent.count(func(s sample) bool { return 3*s.commit(successor) <= 2*s.commit(m.Self) })
+		return m.CheckDisk() != nil || faster > 0 && faster == len(recent)
+	})
+}
+
+// outrun returns a Concern if this node leads term in a leader zone, and other voters would be clearly faster.
+func (m *Manager) outrun(term uint64) *Concern {
+	w := m.samples()
+	faster := slices.DeleteFunc(m.preference.substitutes(term, time.Now()), func(id string) bool {
+		return !w.outruns(id, m.Self) || !w.holdsLease(id, m.HeartbeatTimeout)
+	})
+	if len(faster) == 0 {
+		return nil
+	}
+	return &Concern{Reason: "other voters would commit faster", faster: faster}
+}
+
+// leastObservation is for how long the leader samples a preferred voter before it compares their speeds.
+const leastObservation = 10 * time.Second
+
+// bestZone returns the best leader zone with voters that are fit and fast enough to take over at the given time.
+// objection says why a voter that is otherwise fit is not among them.
+func (m *Manager) bestZone(at time.Time) (zone string, voters []string, objection error) {
+	own := rankOf(m.leaderZones(), m.Zones.Of(m.Self))
+	zone, voters = m.preference.best(at, false, func(h health) bool {
+		switch w := m.samples().since(h.healthySince); {
+		case h.rank >= own || len(w) == 0 || at.Sub(w[0].at) < leastObservation:
+		case w[len(w)-1].members[h.id].Declines:
+			objection = fmt.Errorf("%q was slow when it last led", h.id)
+		case !w.holdsLease(h.id, m.HeartbeatTimeout):
+			objection = fmt.Errorf("%q is too far from a quorum for the heartbeat timeout of %v", h.id, m.HeartbeatTimeout)
+		case !w.keepsUp(h.id, m.Self):
+			objection = fmt.Errorf("the disk or the links of %q would make writes slower", h.id)
+		default:
+			return true
+		}
+		return false
+	})
+	return zone, voters, objection
 }
 
 func (m *Manager) leaderZones() (setting leaderZones) {
@@ -116,8 +173,11 @@ const lookAhead = 5 * time.Second
 // followPreference transfers the leadership of term if a better zone has a voter that is fit to lead. Unlike
 // a hand-over it is optional, so it yields to membership changes, and delays no later hand-over.
 func (m *Manager) followPreference(ctx context.Context, term uint64) {
-	zone, voters := m.preference.best(time.Now(), false)
-	if soon, _ := m.preference.best(time.Now().Add(lookAhead), false); len(voters) == 0 || soon != zone {
+	zone, voters, objection := m.bestZone(time.Now())
+	if len(voters) == 0 && objection != nil && m.preference.explain(time.Now()) {
+		m.Log.Warn("keeping the leadership out of a preferred zone", "reason", objection)
+	}
+	if soon, _, _ := m.bestZone(time.Now().Add(lookAhead)); len(voters) == 0 || soon != zone {
 		return
 	}
 	select {

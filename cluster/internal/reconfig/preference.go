@@ -20,6 +20,10 @@ var stableTimes = [...]time.Duration{15 * time.Second, 15 * time.Second, 40 * ti
 // forgetSetbacks is how long a zone must keep the leadership to clear its setbacks.
 const forgetSetbacks = 10 * time.Minute
 
+// A leader that proves slow within trialTime declines the preference for leastDecline, and for declineGrowth times as
+// long after each repetition, up to mostDecline. Its timings as a follower have not predicted its speed.
+const trialTime, leastDecline, declineGrowth, mostDecline = 2 * time.Minute, time.Minute, 5, time.Hour
+
 // unranked is the rank of a zone that the setting does not list.
 const unranked = fsm.MaxLeaderZones
 
@@ -42,7 +46,7 @@ func rankOf(setting leaderZones, zone string) int {
 // The zero preference is ready for concurrent use.
 type preference struct {
 	mu sync.Mutex
-	// A change of setting clears zones and the manual choice.
+	// A change of setting clears zones, the manual choice and the time of declining.
 	setting leaderZones
 	zones   [unranked]zoneRecord // by rank
 	// leading is the zone of the last known leader, which has had the leadership since the given time.
@@ -51,6 +55,11 @@ type preference struct {
 	// An operator has chosen this node as the leader of chosenTerm, at the time chosen.
 	chosenTerm uint64
 	chosen     time.Time
+	// This node declines the leadership for the duration declining, which began at the time declined.
+	declining time.Duration
+	declined  time.Time
+	// explained is when explain last returned true.
+	explained time.Time
 	// members is the autopilot's last poll, or nil unless this node leads.
 	members []health
 }
@@ -68,7 +77,7 @@ func (r zoneRecord) stableTime() time.Duration {
 
 func (p *preference) configure(setting leaderZones) {
 	if setting != p.setting {
-		p.setting, p.zones, p.chosenTerm = setting, [unranked]zoneRecord{}, 0
+		p.setting, p.zones, p.chosenTerm, p.declining = setting, [unranked]zoneRecord{}, 0, 0
 	}
 }
 
@@ -120,8 +129,8 @@ func (p *preference) failed(zone string, disrupted bool, now time.Time) {
 }
 
 // best returns the best listed zone that has other voters fit to lead, and those voters. leaving reports
-// that the leadership will move in any case.
-func (p *preference) best(now time.Time, leaving bool) (zone string, voters []string) {
+// that the leadership will move in any case. fast reports whether a voter is fast enough.
+func (p *preference) best(now time.Time, leaving bool, fast func(health) bool) (zone string, voters []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.setting.list == "" {
@@ -130,7 +139,7 @@ func (p *preference) best(now time.Time, leaving bool) (zone string, voters []st
 	best := unranked
 	for _, h := range p.members {
 		rank := rankOf(p.setting, h.zone)
-		if rank == unranked || !p.fitToLead(h, p.zones[rank], now, leaving) {
+		if rank == unranked || !p.fitToLead(h, p.zones[rank], now, leaving) || !fast(h) {
 			continue
 		}
 		switch cmp.Compare(rank, best) {
@@ -158,6 +167,68 @@ func (p *preference) fitToLead(h health, record zoneRecord, now time.Time, leavi
 func (p *preference) wants(zone string, term uint64, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	manual := term == p.chosenTerm && now.Sub(p.chosen) < ManualLeaderTime
-	return !manual && rankOf(p.setting, zone) < rankOf(p.setting, p.leading)
+	return !p.manual(term, now) && rankOf(p.setting, zone) < rankOf(p.setting, p.leading)
+}
+
+func (p *preference) manual(term uint64, now time.Time) bool {
+	return term == p.chosenTerm && now.Sub(p.chosen) < ManualLeaderTime
+}
+
+// outranked reports whether a better zone than this leader's has a healthy voter.
+func (p *preference) outranked() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.members, func(h health) bool {
+		return h.voter && !h.healthySince.IsZero() && rankOf(p.setting, h.zone) < rankOf(p.setting, p.leading)
+	})
+}
+
+// substitutes returns the voters that may replace the leader of term, which is this node, if it is slow. There
+// are none unless the preference is what keeps the leadership here.
+func (p *preference) substitutes(term uint64, now time.Time) (voters []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.manual(term, now) || rankOf(p.setting, p.leading) == unranked {
+		return nil
+	}
+	for _, h := range p.members {
+		if p.fitToLead(h, zoneRecord{}, now, true) {
+			voters = append(voters, h.id)
+		}
+	}
+	return voters
+}
+
+// gaveUp records that this node has handed over because of a Concern, after it had led for the given time.
+func (p *preference) gaveUp(led time.Duration, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if led >= forgetSetbacks || now.Sub(p.declined) >= 2*mostDecline {
+		p.declining = 0
+	}
+	if led < trialTime {
+		p.declined, p.declining = now, min(max(declineGrowth*p.declining, leastDecline), mostDecline)
+	}
+}
+
+// declines reports whether the preference must not move the leadership to this node.
+func (p *preference) declines(setting leaderZones, now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.configure(setting)
+	return now.Sub(p.declined) < p.declining
+}
+
+// explainInterval is how often the leader logs why it does not follow the preference.
+const explainInterval = 10 * time.Minute
+
+// explain returns true at most once per explainInterval.
+func (p *preference) explain(now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	due := now.Sub(p.explained) >= explainInterval
+	if due {
+		p.explained = now
+	}
+	return due
 }

@@ -15,6 +15,9 @@ import (
 // failed members in between as before, and the loss of the same zones. The opposite order is right only
 // for a dead voter; see nextVoterChange.
 //
+// An exchange also gives a vote to a leader zone that is better than that of any voter, for example because a
+// spare has replaced the zone's voter during an outage. That zone had no voter, so the spread gets no worse.
+//
 // The second step is chosen from a new poll. If any voter has failed meanwhile, it is the one demoted.
 
 const (
@@ -43,14 +46,18 @@ func (s *spread) next(members []health, wanted int, now time.Time, replaceAfter 
 	if len(voters) != s.enlarged {
 		s.enlarged = 0
 	}
-	// A voter without a label may run in any zone, so an exchange could make the spread worse.
-	if len(voters) < 3 || slices.ContainsFunc(voters, func(h health) bool { return h.zone == "" }) {
+	// A voter without a label may run in any zone, so an exchange could make the spread worse. But the only
+	// such voter can safely give its vote to a leader zone that has none.
+	count := votersByZone(members, func(health) bool { return true })
+	if len(voters) < 3 || count[""] > 1 {
 		return Change{}, false
 	}
-	count := votersByZone(members, func(health) bool { return true })
-	others := slices.DeleteFunc(slices.Clone(voters), func(h health) bool { return h.self })
+	best, labelled := slices.MinFunc(voters, func(a, b health) int { return cmp.Compare(a.rank, b.rank) }), count[""] == 0
+	replacing := len(voters) == wanted+1 && best.rank < unranked && count[best.zone] == 1
+	others := slices.DeleteFunc(slices.Clone(voters), func(h health) bool { return h.self && h.zone != "" })
 	surplus := slices.MaxFunc(others, func(a, b health) int {
 		return cmp.Or(cmp.Compare(peer.Flag(a.healthySince.IsZero()), peer.Flag(b.healthySince.IsZero())),
+			cmp.Compare(peer.Flag(a.zone == ""), peer.Flag(b.zone == "")),
 			cmp.Compare(count[a.zone], count[b.zone]), cmp.Compare(a.rank, b.rank), b.promoted.Compare(a.promoted), cmp.Compare(a.id, b.id))
 	})
 	stable := !slices.ContainsFunc(voters, func(h health) bool { return !h.healthyFor(min(promotionDelay, replaceAfter), now) })
@@ -58,6 +65,8 @@ func (s *spread) next(members []health, wanted int, now time.Time, replaceAfter 
 	switch even := len(voters)%2 == 0; {
 	case s.enlarged != 0:
 		return demote, true
+	case !labelled && !replacing && len(voters) != wanted:
+		return Change{}, false
 	case even && len(voters) > wanted:
 		return demote, surplus.healthySince.IsZero() || now.Sub(s.since) >= surplusDelay
 	case even && len(voters) < wanted:
@@ -65,7 +74,8 @@ func (s *spread) next(members []health, wanted int, now time.Time, replaceAfter 
 		return demote, stable && 2*count[surplus.zone] >= len(voters) && now.Sub(s.since) >= surplusDelay
 	}
 	for _, spare := range eligible(members, now, replaceAfter) {
-		if stable && spare.zone != "" && count[spare.zone]+2 <= count[surplus.zone] && now.Sub(spare.passedOver) >= exchangePause {
+		better := spare.rank < best.rank || labelled && count[spare.zone]+2 <= count[surplus.zone]
+		if stable && spare.zone != "" && better && now.Sub(spare.passedOver) >= exchangePause {
 			return Change{Action: Promote, Member: spare.id}, true
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // layout simulates the autopilot. Its text has one word for each member: the zone's letter, in upper case for
-// a voter, and then "!" for a member that has long been down. X is no zone, and the first member leads.
+// a voter, and then "!" for a member that has long been down. X is no zone, P is the leader zone, and the first member leads.
 type layout struct {
 	members []health
 	spread  spread
@@ -23,7 +23,7 @@ func newLayout(text string) *layout {
 	l := &layout{now: time.Unix(1e9, 0)}
 	for i, word := range strings.Fields(text) {
 		zone := strings.ToLower(word[:1])
-		h := health{id: fmt.Sprint(i), self: i == 0, voter: zone != word[:1], zone: strings.Trim(zone, "x")}
+		h := health{id: fmt.Sprint(i), self: i == 0, voter: zone != word[:1], zone: strings.Trim(zone, "x"), rank: rankOf(leaderZones{list: "p"}, zone)}
 		if len(word) == 1 {
 			h.healthySince = l.now.Add(-time.Hour)
 		}
@@ -73,6 +73,14 @@ func TestVotersSpreadOverZones(t *testing.T) {
 		want    string
 	}{
 		{"X X X x", 3, ""},
+		{"A B C p", 3, "+3-2"},
+		{"A X C p", 3, "+3-1"},
+		{"X B C p", 3, "+3-0"},
+		{"A X C P", 3, "-1"},
+		{"A X X p", 3, ""},
+		{"A B P p", 3, ""},
+		{"A B C p!", 3, ""},
+		{"A B C D E p", 5, "+5-4"},
 		{"X X X X", 3, ""},
 		{"W E N w e", 3, ""},
 		{"W W E e", 3, ""},

@@ -20,7 +20,7 @@ import (
 //  3. It tells the voter to start an election immediately.
 //
 // After an election timeout it accepts writes again, whatever the outcome, unless a Concern
-// is the reason for the transfer (see forcedTimeouts).
+// is the reason for the transfer (see forcedTimeouts) or the disks are slow (see slowelection.go).
 // hashicorp/raft's own transfer is not used because it has no such bound: a second
 // transfer to a member that stores nothing blocks all writes until that member
 // recovers (hashicorp/raft#696).
@@ -53,12 +53,16 @@ func (m *Manager) transfer(ctx context.Context, c Change) error {
 		}
 		voters = []string{c.Member}
 	}
-	return m.transferAmong(ctx, voters, m.ElectionTimeout, func(ctx context.Context, voter string) error {
+	err := m.transferAmong(ctx, voters, m.ElectionTimeout, func(ctx context.Context, voter string) error {
 		if c.stopping {
 			return nil
 		}
 		return m.canWin(ctx, voter, nil)
 	})
+	if err == nil || c.stopping {
+		return err
+	}
+	return m.retrySlowly(ctx, err, voters, nil, func(string, time.Duration) bool { return true })
 }
 
 // finishManualTransfer records a transfer that a caller has requested. If there are leader zones, it repeats the
@@ -85,6 +89,11 @@ func (m *Manager) transferAmong(ctx context.Context, voters []string, timeout ti
 	if err != nil {
 		return err
 	}
+	return m.yieldWithin(ctx, successor, timeout)
+}
+
+// yieldWithin calls Yield with a timeout.
+func (m *Manager) yieldWithin(ctx context.Context, successor string, timeout time.Duration) (err error) {
 	attempt, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err = m.Yield(attempt, successor); err != nil {
@@ -99,8 +108,21 @@ func (m *Manager) transferAmong(ctx context.Context, voters []string, timeout ti
 // headStartShare is the part of the election timeout for which a suitable voter waits for a preferred one.
 const headStartShare = 10
 
+// favorites returns those candidates that have been about as fast as any other, and among those, the ones
+// in the best leader zone, or else those near the clients.
+func (m *Manager) favorites(candidates []string) []string {
+	w := m.samples()
+	fast := slices.DeleteFunc(slices.Clone(candidates), func(id string) bool {
+		return slices.ContainsFunc(candidates, func(other string) bool { return !w.keepsUp(id, other) })
+	})
+	if _, preferred := m.preference.best(time.Now(), true, func(h health) bool { return slices.Contains(fast, h.id) }); len(preferred) > 0 {
+		return preferred
+	}
+	return w.nearClients(fast)
+}
+
 // successor returns the first of the voters to store this node's current last entry and be suitable.
-// The voters of the best leader zone get a head start, whatever the reason for the transfer.
+// The favorites get a head start, whatever the reason for the transfer.
 func (m *Manager) successor(ctx context.Context, voters []string, timeout time.Duration, suitable func(ctx context.Context, voter string) error) (string, error) {
 	ctx, cancel := m.Leaders.WhileLeader(ctx, m.Self)
 	defer cancel()
@@ -109,9 +131,8 @@ func (m *Manager) successor(ctx context.Context, voters []string, timeout time.D
 	storing, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
 	goal := m.Raft.LastIndex()
-	others := slices.DeleteFunc(voters, func(voter string) bool { return voter == m.Self })
-	_, preferred := m.preference.best(time.Now(), true)
-	preferred = slices.DeleteFunc(preferred, func(voter string) bool { return !slices.Contains(others, voter) })
+	others := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return voter == m.Self })
+	preferred := m.favorites(others)
 	var unsuitable atomic.Pointer[error]
 	voter, ok := m.Peers.First(ctx, others, func(ctx context.Context, voter string) error {
 		if err := m.canStore(storing, voter, goal); err != nil {

@@ -44,6 +44,16 @@ func (w *writeTimer) times() (pending, last time.Duration) {
 	return pending, last
 }
 
+// latest returns the end and duration of the last write. A write in progress counts as ending now, and as at least as slow.
+func (w *writeTimer) latest() (ended time.Time, took time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.began.IsZero() {
+		return w.ended, w.took
+	}
+	return time.Now(), max(time.Since(w.began), w.took)
+}
+
 func (w *writeTimer) delay() time.Duration {
 	pending, last := w.times()
 	return max(pending, last)
@@ -104,6 +114,22 @@ func (p *Prober) TimeWrite(ctx context.Context, limit time.Duration) (time.Durat
 	case <-ctx.Done():
 		return 0, context.Cause(ctx)
 	}
+}
+
+// idleAfter is how long after its last write a disk's speed is unknown.
+const idleAfter = time.Second
+
+// LatestWrite returns the duration of the latest write to the log or by p. It does not block. If refresh is
+// set and the disk is idle, it starts a write, which a later call reports.
+func (p *Prober) LatestWrite(refresh bool) time.Duration {
+	ended, took := p.stores.stored.timer.latest()
+	if probed, probe := p.timer.latest(); probed.After(ended) {
+		ended, took = probed, probe
+	}
+	if refresh && time.Since(ended) > idleAfter {
+		p.start()
+	}
+	return took
 }
 
 // start returns the write in progress, and starts one if there is none. The write has no diskTimeout,
