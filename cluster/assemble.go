@@ -61,7 +61,7 @@ func (o *opener) assemble() {
 	}).Run)
 	for _, run := range []func(context.Context){
 		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run, n.reads.Run, n.probeCommits, n.load.Run,
-		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, keeper.StopIfForeign,
+		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, n.starter.StopIfForeign,
 		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
 		n.runLeaderPolicy, (&leadertask.Ticker{Env: n.env(), Propose: n.proposer.Propose}).Run, o.notifier.Run, n.starter.WatchEmpty,
 		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },

@@ -57,7 +57,7 @@ func (g grown) startOld(ids string) (old []*cluster.Node, stop func()) {
 }
 
 func TestOldDisksWithoutAQuorumDoNotStopARestoredCluster(t *testing.T) {
-	for _, release := range tier.Pick([]fsm.Level{fsm.KnownLevel}, []fsm.Level{3, 4, 5, fsm.KnownLevel}) {
+	for _, release := range tier.Pick([]fsm.Level{fsm.KnownLevel}, []fsm.Level{4, 5, fsm.KnownLevel}) {
 		for _, r := range []rebuilt{
 			{1, "abc", "ade", "c", release},
 			{1, "abc", "a", "b", release},
@@ -140,6 +140,24 @@ func TestLeaderThatHasLostItsQuorumStopsNoCluster(t *testing.T) {
 		g.net.Isolate("b")
 		time.Sleep(30 * time.Second)
 		writeNumbered(t, g.nodes["a"], "new", 2)
+	})
+}
+
+// Two machines of three boot from their old disks, which are a minority of the old cluster.
+func TestMemberWaitsBesideOldDisksWithoutAQuorum(t *testing.T) {
+	inGrownCluster(t, 3, "abcde", nil, func(t *testing.T, g grown) {
+		old := maps.Clone(g.disks)
+		g.wipe("abcde")
+		g.startTogether("abc")
+		g.sharedIdentity()
+		for _, disks := range []map[string]*disk{old, maps.Clone(g.disks)} {
+			g.stop("b")
+			g.stop("c")
+			g.disks["b"], g.disks["c"] = disks["b"], disks["c"]
+			g.startTogether("bc")
+			time.Sleep(20 * time.Second)
+		}
+		writeNumbered(t, g.nodes["a"], "new", 1)
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,10 +19,9 @@ import (
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
-	"example.com/gstate/transport"
 )
 
-// Keeper gets a member its identity, and stops a member whose cluster has another one.
+// Keeper gets a member its identity.
 type Keeper struct {
 	component.Env
 	Store *Store
@@ -114,32 +112,6 @@ func (k *Keeper) upgrade(ctx context.Context) error {
 		return err
 	}
 	return k.create(upgradedSuffix)
-}
-
-// StopIfForeign stops this member once so many voters have another identity that it cannot have a
-// quorum. Fewer prove nothing: they are the ones that must stop. Each round counts from zero,
-// because a voter may have been emptied and readmitted meanwhile.
-func (k *Keeper) StopIfForeign(ctx context.Context) {
-	for ; ctx.Err() == nil; lifecycle.Sleep(ctx, k.Peers.Timeout) {
-		if err := k.Leaders.AwaitLoss(ctx, k.Peers.Timeout); !errors.Is(err, errs.ErrNoLeader) || k.Store.Claim() == "" {
-			continue
-		}
-		voters, foreign := k.Members.Voters(), []string(nil)
-		failures, _ := peer.All(ctx, k.Peers, voters, func(ctx context.Context, id string) error {
-			_, err := k.Peers.Call(ctx, id, peer.KindIdentity, nil)
-			return err
-		})
-		for i, err := range failures {
-			if errors.Is(err, transport.ErrWrongIdentity) {
-				foreign = append(foreign, voters[i])
-			}
-		}
-		if len(foreign) > 0 && len(voters)-len(foreign) <= len(voters)/2 {
-			k.Tasks.Fail(fmt.Errorf("%w: this member's data is from the bootstrap %q, but voters %q have bootstrapped another cluster; "+
-				`the data is intact, and the other cluster does not have it: see "Two clusters" in docs/runbooks.md`,
-				errs.ErrWrongIdentity, k.Store.Claim(), foreign))
-		}
-	}
 }
 
 // entry is the content of an identity entry. Its only command is a raise to level 0 with trailing

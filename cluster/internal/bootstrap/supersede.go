@@ -8,7 +8,9 @@ import (
 
 	"example.com/gstate/cluster/internal/bootid"
 	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/transport"
 )
 
 // Empty initial members that nothing reaches cannot tell their start from the first one, and
@@ -58,6 +60,39 @@ func (s *Starter) isNewerThan(other origin) bool {
 		return true
 	}
 	return bootid.Created(s.BootID.Claim()).After(bootid.Created(other.Identity))
+}
+
+// StopIfForeign stops this member once so many voters have another identity that it cannot have a
+// quorum, and their cluster has one. Fewer prove nothing: they are the ones that must stop. Each round
+// counts from zero, because a voter may have been emptied and readmitted meanwhile.
+func (s *Starter) StopIfForeign(ctx context.Context) {
+	for ; ctx.Err() == nil; lifecycle.Sleep(ctx, s.ElectionTimeout) {
+		if err := s.Leaders.AwaitLoss(ctx, s.ElectionTimeout); !errors.Is(err, errs.ErrNoLeader) || s.BootID.Claim() == "" {
+			continue
+		}
+		voters, foreign := s.Members.Voters(), []string(nil)
+		failures, _ := peer.All(ctx, s.Peers, voters, func(ctx context.Context, id string) error {
+			_, err := s.Peers.Call(ctx, id, peer.KindIdentity, nil)
+			return err
+		})
+		for i, err := range failures {
+			if errors.Is(err, transport.ErrWrongIdentity) {
+				foreign = append(foreign, voters[i])
+			}
+		}
+		if len(voters)-len(foreign) > len(voters)/2 {
+			continue
+		}
+		rivals := make(map[string]origin)
+		for i, found := range s.learnFromAll(ctx, foreign) {
+			rivals[foreign[i]] = found
+		}
+		if s.anyShowsQuorum(ctx, rivals) {
+			s.Tasks.Fail(fmt.Errorf("%w: this member's data is from the bootstrap %q, but voters %q have bootstrapped another cluster; "+
+				`the data is intact, and the other cluster does not have it: see "Two clusters" in docs/runbooks.md`,
+				errs.ErrWrongIdentity, s.BootID.Claim(), foreign))
+		}
+	}
 }
 
 // reportRival logs that another bootstrap of this cluster is running, once for each.
