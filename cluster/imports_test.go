@@ -22,7 +22,7 @@ var allowed = map[string][]string{
 	"cluster/textfile/yamljson": {"cluster/textfile", "go.yaml.in/yaml/v4"},
 	// In addition to what init adds.
 	"cluster/internal/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
-	"cluster/recipe":           {"cluster", "tree"},
+	"cluster/recipe":           {"cluster/internal/nodeapi", "cluster", "tree"},
 	"cluster/wal": {
 		"cluster", "cluster/internal/errs", "internal/fsync", "github.com/hashicorp/go-hclog",
 		"github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/fs", "github.com/hashicorp/raft-wal/metadb",
@@ -35,7 +35,7 @@ var allowed = map[string][]string{
 	"cluster/backup/s3": {
 		"cluster/backup", "cluster/textfile", "github.com/minio/minio-go/v7", "github.com/minio/minio-go/v7/pkg/credentials", "github.com/minio/minio-go/v7/pkg/s3utils",
 	},
-	"cluster/internal/intake": {"cluster/internal/ratelimit", "cluster", "cluster/internal/account", "internal/shares", "tree"},
+	"cluster/internal/intake": {"cluster/internal/nodeapi", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "internal/shares", "tree"},
 	"cluster/clustertest": {
 		"cluster", "tree", "transport/memnet",
 		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
@@ -56,14 +56,14 @@ var allowed = map[string][]string{
 
 	// The HTTP API. Its client must import neither cluster nor Raft.
 	"cluster/internal/strictjson": {},
-	"cluster/internal/httplevel":  {"fsm"},
+	"cluster/internal/nodeapi":    {"cluster", "cluster/internal/account", "fsm", "tree"},
 	"cluster/web/api":             {"tree"},
-	"cluster/web":                 {"cluster/internal/memory", "cluster/internal/sizes", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/httplevel", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
+	"cluster/web":                 {"cluster/internal/memory", "cluster/internal/sizes", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/nodeapi", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
 	"cluster/internal/lockqueue":  {"cluster/web/api", "tree"},
 	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "transport/certs", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},
 	"cluster/web/policy":          {"cluster/internal/ratelimit", "cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
-	"cluster/couch":               {"cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/httplevel", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
+	"cluster/couch":               {"cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/nodeapi", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
 
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
 	"cmd/node":                     {"cmd/node/internal/app"},

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/author"
 	"example.com/gstate/cluster/internal/intake"
+	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/ratelimit"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
@@ -25,7 +26,8 @@ import (
 
 // Node is the subset of [cluster.Node] that the handler uses. Each method must
 // behave like the [cluster.Node] method of the same name and be safe for concurrent
-// use.
+// use. A wrapper should embed *cluster.Node, because the handler also uses its memory account and
+// quotas; see [web.Node].
 type Node interface {
 	// Decide commits a transaction.
 	Decide(ctx context.Context, transaction cluster.Transaction) (cluster.Result, error)
@@ -39,6 +41,12 @@ type Node interface {
 }
 
 var _ Node = (*cluster.Node)(nil)
+
+// fullNode is a Node with all optional methods.
+type fullNode struct {
+	Node
+	*nodeapi.Adapter
+}
 
 // Timeout is how long a request waits for the cluster. It does not limit how long a
 // changes feed stays open. It spans several leader elections, because CouchDB
@@ -70,11 +78,12 @@ type Config struct {
 // memory until the database has not been listed for 5 minutes or memory is short, so create one
 // handler and reuse it.
 func Handler(node Node, cfg Config) http.Handler {
-	return &handler{node: node, cfg: cfg, gate: intake.NewGate(node), feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds))}
+	full := fullNode{node, nodeapi.Adapt(node)}
+	return &handler{node: full, cfg: cfg, gate: intake.NewGate(full.Adapter), feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds))}
 }
 
 type handler struct {
-	node Node
+	node fullNode
 	cfg  Config
 	// feeds is a semaphore with one token for each feed that is waiting for changes.
 	feeds chan struct{}

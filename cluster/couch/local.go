@@ -100,20 +100,11 @@ func (h *handler) changeLocal(c *call, status int, revision string, change func(
 // it. The state machine therefore does not count them toward the database's quota, and
 // the handler does.
 
-// quotaLister is implemented by [cluster.Node].
-type quotaLister interface {
-	Quotas() []cluster.QuotaUse
-}
-
 // checkLocalQuota returns a *cluster.QuotaError if write would make the local documents
 // of a database grow beyond what the database's quota has left. If there is such a quota,
 // checkLocalQuota also makes write conditional on the local documents that it counted.
 func (h *handler) checkLocalQuota(t *tree.Tree, db database, write *cluster.Transaction) error {
-	node, ok := h.node.(quotaLister)
-	if !ok {
-		return nil
-	}
-	for _, use := range node.Quotas() {
+	for _, use := range h.node.Quotas() {
 		if !use.Path.Equal(db.path) {
 			continue
 		}

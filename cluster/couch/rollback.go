@@ -13,11 +13,6 @@ import (
 // the time of its database's last change, like a cluster.Position. The time of the node's last change would
 // be cheaper, but clients compare sequences to see whether a database has changed.
 
-// originReporter is implemented by [cluster.Node].
-type originReporter interface {
-	Origin(ctx context.Context, revision uint64) (at time.Time, author string, err error)
-}
-
 const (
 	// timeLookupTimeout keeps feeds available while the member that has the history is not.
 	timeLookupTimeout = time.Second
@@ -37,13 +32,12 @@ func (h *handler) timeOf(ctx context.Context, revision uint64) int64 {
 	cache.mu.Lock()
 	created, cached := cache.times[revision]
 	cache.mu.Unlock()
-	node, ok := h.node.(originReporter)
-	if cached || !ok {
+	if cached {
 		return created
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeLookupTimeout)
 	defer cancel()
-	at, _, err := node.Origin(ctx, revision)
+	at, _, err := h.node.Origin(ctx, revision)
 	if err != nil && !errors.Is(err, cluster.ErrCompacted) {
 		return 0
 	}

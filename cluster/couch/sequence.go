@@ -7,8 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/httplevel"
+	"example.com/gstate/cluster/internal/nodeapi"
 )
 
 // position is a place in the changes feed. Each document appears in the feed once, at the position
@@ -78,11 +77,6 @@ func parseSequence(text string) (s sequence, err error) {
 	return s, nil
 }
 
-// statusReporter is implemented by [cluster.Node].
-type statusReporter interface {
-	Status() cluster.Status
-}
-
 // sequencer makes and recognizes the sequences of one cluster.
 type sequencer struct {
 	// origin is empty if the cluster has no identity. issued is the origin of new sequences.
@@ -96,18 +90,14 @@ type sequencer struct {
 // sequencer returns the sequencer of the node's cluster. The node must have caught up once, or it
 // may not know its identity.
 func (h *handler) sequencer() (s sequencer) {
-	node, ok := h.node.(statusReporter)
-	if !ok {
-		return s
-	}
-	status := node.Status()
+	status := h.node.Status()
 	if status.Identity != "" {
 		s.origin = fmt.Sprintf("_%08x", crc32.ChecksumIEEE([]byte(status.Identity)))
 	}
-	if status.Level >= httplevel.SequenceOrigin {
+	if status.Level >= nodeapi.SequenceOriginLevel {
 		s.issued = s.origin
 	}
-	s.timed = s.issued != "" && status.Level >= httplevel.PositionTime
+	s.timed = s.issued != "" && status.Level >= nodeapi.PositionTimeLevel
 	return s
 }
 

@@ -28,13 +28,7 @@ func (q *Queue) pointerTo(dead tree.Path) tree.Path {
 // pointToLetters returns the operations that must follow the insertion of a dead letter. An undeclared queue gets no
 // pointer: below feature level 5, the write would lose the shape for which a full cluster has room.
 func (q *Queue) pointToLetters() []cluster.Op {
-	node, ok := q.node.(interface {
-		Declared(tree.Path) (cluster.Declaration, bool)
-	})
-	if !ok || q.dead.Equal(q.path.Child("dead")) {
-		return nil
-	}
-	if _, declared := node.Declared(q.path); !declared {
+	if q.dead.Equal(q.path.Child("dead")) || !q.node.hasQueueAt(q.path) {
 		return nil
 	}
 	pointer := q.pointerTo(q.dead)

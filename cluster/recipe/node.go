@@ -17,7 +17,8 @@ import (
 
 // Node is the subset of [cluster.Node] that the recipes use. Each method must
 // behave like the [cluster.Node] method of the same name and be safe for concurrent
-// use.
+// use. What a recipe stores depends on no other method. A wrapper should embed *cluster.Node or this
+// interface, so that recipes find the node's logger; otherwise they use its Logger method, or slog.Default().
 type Node interface {
 	// Apply commits ops atomically.
 	Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error)

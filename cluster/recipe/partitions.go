@@ -149,7 +149,8 @@ func NewPartitions(node Node, path tree.Path, cfg PartitionsConfig) (*Partitions
 	}
 	path, cfg.Grace = slices.Clone(path), max(cmp.Or(cfg.Grace, DefaultGrace), 0)
 	if cfg.Failed == nil {
-		cfg.Failed = func(p int, err error) { logFailure(node, "partition failed", path, err, "partition", p) }
+		full := complete(node)
+		cfg.Failed = func(p int, err error) { full.logFailure("partition failed", path, err, "partition", p) }
 	}
 	stored := layout{"instances": withField("count"), "owners": func(claim tree.Item) bool { return claim.Kind() == tree.String }}
 	r := declaration(path, KindPartitions, cluster.ClassLive, stored.accepts)

@@ -55,7 +55,7 @@ type QueueConfig struct {
 // available for each of its workers, so workers on different nodes can take
 // tasks slightly out of order. A Queue is safe for concurrent use.
 type Queue struct {
-	node   Node
+	node   *fullNode
 	recipe cluster.Recipe
 	path   tree.Path
 	// Each task is stored under tasks, with a key that Put generates. While a worker owns the task, a
@@ -126,7 +126,7 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 		return nil, wrap("new queue", path, err)
 	}
 	q := &Queue{
-		node: node, path: slices.Clone(path), ttl: ttl,
+		node: complete(node), path: slices.Clone(path), ttl: ttl,
 		tasks: path.Child("tasks"), taken: path.Child("taken"), dead: path.Child("dead"),
 		delayed: path.Child("delayed"), deliveries: int64(cmp.Or(cfg.Deliveries, DefaultDeliveries)),
 		unique: path.Child("unique"), paused: path.Child("paused"), times: path.Child("times"), jitter: cfg.Jitter,

@@ -51,14 +51,8 @@ func (q *Queue) ownsNamed(name string) bool {
 	if name != "" {
 		return name == q.path.String()
 	}
-	node, ok := q.node.(interface {
-		Declared(tree.Path) (cluster.Declaration, bool)
-	})
-	if !ok || q.dead.HasPrefix(q.path) || q.dead[len(q.dead)-1] != "dead" {
-		return true
-	}
-	host, _ := node.Declared(q.dead)
-	return host.Kind != KindQueue || len(host.Path) != len(q.dead)-1
+	last := len(q.dead) - 1
+	return q.dead.HasPrefix(q.path) || q.dead[last] != "dead" || !q.node.hasQueueAt(q.dead[:last])
 }
 
 // burial returns the write that moves an unclaimed task of t to the dead letters.

@@ -59,8 +59,9 @@ func NewReaction(node Node, path tree.Path, query tree.Query, cfg ReactionConfig
 		cursor: path.Child("cursor"), failed: cfg.Failed,
 	}
 	if r.failed == nil {
+		full := complete(node)
 		r.failed = func(c Change, err error) {
-			logFailure(node, "reaction failed", r.path, err, "revision", c.Revision)
+			full.logFailure("reaction failed", r.path, err, "revision", c.Revision)
 		}
 	}
 	return r, nil

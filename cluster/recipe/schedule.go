@@ -102,7 +102,8 @@ func newSchedule(node Node, path tree.Path, cfg ScheduleConfig) *Schedule {
 	path = slices.Clone(path)
 	cfg.Attempts = cmp.Or(cfg.Attempts, DefaultScheduleAttempts)
 	if cfg.Failed == nil {
-		cfg.Failed = func(at time.Time, err error) { logFailure(node, "firing failed", path, err, "firing", at) }
+		full := complete(node)
+		cfg.Failed = func(at time.Time, err error) { full.logFailure("firing failed", path, err, "firing", at) }
 	}
 	return &Schedule{
 		node: node, recipe: declaration(path, KindSchedule, cluster.ClassProgress, scheduleLayout.accepts), path: path, cfg: cfg,

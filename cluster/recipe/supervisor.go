@@ -66,7 +66,8 @@ func NewSupervisor[T any](node Node, path tree.Path, entries cluster.Map[T], cfg
 		return nil, wrap("new supervisor", s.entries, err)
 	}
 	if s.failed == nil {
-		s.failed = func(key string, err error) { logFailure(node, "entry failed", s.entries, err, "key", key) }
+		full := complete(node)
+		s.failed = func(key string, err error) { full.logFailure("entry failed", s.entries, err, "key", key) }
 	}
 	return s, nil
 }

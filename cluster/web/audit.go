@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"iter"
 	"net/http"
 	"net/url"
 	"time"
@@ -12,11 +11,6 @@ import (
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
-
-// auditor holds the optional method of a Node that serves the audit trail.
-type auditor interface {
-	Audit(before uint64) (iter.Seq[cluster.AuditRecord], error)
-}
 
 // stampParameters describes the parameters of a stampFilter.
 var stampParameters = map[string]parameterDoc{
@@ -56,21 +50,17 @@ func (h *handler) audit(ctx context.Context, c *call) error {
 	if c.limit == 0 {
 		return invalid("limit 0 is not an integer from 1 to %d", MaxListed)
 	}
-	node, ok := h.node.(auditor)
-	if !ok {
-		return invalid("this node does not serve its audit trail")
-	}
 	if _, err := h.read(ctx, c.options); err != nil {
 		return err
 	}
 	if err := account.JobOf(ctx).Reserve(ctx, account.History, int64(c.limit)*auditRecordMemory); err != nil {
 		return err
 	}
-	page, newest, err := auditPage(node, filter, c.before, c.limit)
+	page, newest, err := auditPage(h.node, filter, c.before, c.limit)
 	if err == nil && c.before > newest+1 {
 		// A client that pages through another node must not miss what this node has yet to apply.
 		if _, err = h.node.Read(ctx); err == nil {
-			page, _, err = auditPage(node, filter, c.before, c.limit)
+			page, _, err = auditPage(h.node, filter, c.before, c.limit)
 		}
 	}
 	if err != nil {
@@ -80,7 +70,7 @@ func (h *handler) audit(ctx context.Context, c *call) error {
 }
 
 // auditPage returns a page, and the sequence number of the trail's newest record.
-func auditPage(node auditor, filter stampFilter, before uint64, limit int) (page api.Audit, newest uint64, _ error) {
+func auditPage(node *fullNode, filter stampFilter, before uint64, limit int) (page api.Audit, newest uint64, _ error) {
 	records, err := node.Audit(0)
 	if err != nil {
 		return page, 0, err

@@ -110,7 +110,7 @@ func (notEmptyError) Error() string { return "conflict: the cluster is not empty
 func (notEmptyError) Unwrap() error { return cluster.ErrConflict }
 
 // readBackup reads and verifies the body, within the node's memory limit if it has one.
-func (c *call) readBackup(waiting context.Context, node Node) (cluster.Backup, error) {
+func (c *call) readBackup(waiting context.Context, node *fullNode) (cluster.Backup, error) {
 	if encoding := c.r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
 		return cluster.Backup{}, invalid("Content-Encoding %.40q is not supported: send the body uncompressed", encoding)
 	}
@@ -120,13 +120,9 @@ func (c *call) readBackup(waiting context.Context, node Node) (cluster.Backup, e
 	body := &deadlineReader{
 		ctx: c.r.Context(), r: http.MaxBytesReader(c.w, c.r.Body, MaxBackupBytes), control: http.NewResponseController(c.w), timeout: c.timeout,
 	}
-	read := cluster.ReadBackup
-	if limited, ok := node.(backupReader); ok {
-		read = limited.ReadBackup
-	}
 	// A backup is decoded as it arrives, so its memory is reserved first.
-	if limited, ok := node.(memoryReporter); ok {
-		needs := limited.Memory().Limit
+	if node.Has.Memory {
+		needs := node.Memory().Limit
 		if c.r.ContentLength >= 0 {
 			needs = min(needs, c.r.ContentLength*account.RestoreGrowth)
 		}
@@ -136,7 +132,7 @@ func (c *call) readBackup(waiting context.Context, node Node) (cluster.Backup, e
 	}
 	var backup cluster.Backup
 	err := c.memory.Receive(c.r.Context(), func() (err error) {
-		backup, err = read(body)
+		backup, err = node.ReadBackup(body)
 		return err
 	})
 	switch {

@@ -3,23 +3,14 @@ package web
 import (
 	"cmp"
 	"context"
-	"iter"
 	"net/http"
 	"slices"
 	"strings"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
-
-// recipeReporter has the optional methods of a Node that report declarations.
-type recipeReporter interface {
-	Declarations(cluster.DeclarationFilter) iter.Seq[cluster.Declaration]
-	Declared(tree.Path) (cluster.Declaration, bool)
-	CheckRecipe(cluster.Recipe) error
-}
 
 // classNames has the name of each cluster.Class at its number.
 var classNames = []string{
@@ -100,17 +91,13 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 	} else if text != "false" {
 		return invalid("state %.40q is neither true nor false", text)
 	}
-	node, ok := h.node.(recipeReporter)
-	if !ok {
-		return respond(c.w, http.StatusOK, page)
-	}
-	if d, ok := node.Declared(path); ok && len(d.Path) < len(path) && c.rights(Read, d.Path) {
+	if d, ok := h.node.Declared(path); ok && len(d.Path) < len(path) && c.rights(Read, d.Path) {
 		page.Within = new(recipeOf(d))
 	}
 	size := 0
-	list := node.Declarations
-	if node, ok := h.node.(recipe.MonitorNode); ok && states.in != nil {
-		list = node.RecentDeclarations
+	list := h.node.Declarations
+	if h.node.monitor != nil && states.in != nil {
+		list = h.node.monitor.RecentDeclarations
 	}
 	for d := range list(cluster.DeclarationFilter{Kind: c.kind, Prefix: path, After: c.after}) {
 		if n := len(page.Recipes); n == c.limit || size > maxRecipeListBytes || states.full() {
@@ -165,10 +152,7 @@ func keptRecipes(kept []cluster.Declaration) (listed []api.KeptRecipe, omitted i
 
 // checkRecipe fails if the path of r has another use in the node's local state.
 func (h *handler) checkRecipe(c *call, r cluster.Recipe) error {
-	if node, ok := h.node.(recipeReporter); ok {
-		return c.rights.Redact(node.CheckRecipe(r))
-	}
-	return nil
+	return c.rights.Redact(h.node.CheckRecipe(r))
 }
 
 // confirmRecipe is like checkRecipe, but fails only after a linearizable read, as a write would.

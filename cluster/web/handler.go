@@ -25,13 +25,11 @@ import (
 // behave like the [cluster.Node] method of the same name and be safe for concurrent
 // use.
 //
-// The handler also uses the methods Identity, Lease, Owners, Mirrors, BeginRequest, TreeAt, History,
-// CompactHistory, RevisionAt, PlanRevert, HistoryLimit, Declarations, Declared and CheckRecipe if the value has them.
-// Without Identity, watches do not notice a new
-// cluster. Without Lease and Owners, responses have no lifetimes, and without
-// Mirrors, no mirrors. Without the last three, no recipes are listed. Without BeginRequest, requests share 256 MiB instead of the node's
-// memory account. Without the others, requests for the past get status 400.
-// Load, RecordRead and RecordRefusal are optional too: without them there is no /v1/load, and nothing is counted.
+// A wrapper should embed *cluster.Node, because the handler uses further methods if the value has them. It logs
+// the missing ones at the first request. With a wrapper that embeds only this interface, requests for queues,
+// the state of recipes, the past, the audit trail and the load get status 400, and requests share 256 MiB instead
+// of the node's memory account. With a value that embeds no node, responses also lack the cluster's identity,
+// lifetimes, mirrors and recipes.
 type Node interface {
 	// Decide commits a transaction: its Then branch if all conditions hold,
 	// otherwise its Else branch, if it has one.
@@ -82,38 +80,7 @@ type Node interface {
 	Err() error
 }
 
-// The optional methods of a Node, in addition to historyKeeper, undoer and recipeReporter.
-type (
-	identityReporter interface{ Identity() string }
-	memoryReporter   interface{ Memory() cluster.Memory }
-	workReporter     interface{ WorkMemory() cluster.WorkMemory }
-	leaseReporter    interface {
-		Lease(tree.Path) (time.Duration, bool)
-	}
-	ownerReporter interface {
-		Owners(tree.Path) (ephemeral, dependent bool)
-	}
-	mirrorReporter interface {
-		Mirrors(context.Context) []cluster.MirrorReport
-	}
-	backupReader interface {
-		ReadBackup(io.Reader) (cluster.Backup, error)
-	}
-)
-
-var _ interface {
-	Node
-	identityReporter
-	memoryReporter
-	workReporter
-	leaseReporter
-	ownerReporter
-	mirrorReporter
-	recipeReporter
-	backupReader
-	historyKeeper
-	undoer
-} = (*cluster.Node)(nil)
+var _ Node = (*cluster.Node)(nil)
 
 // Bounds on how long a request waits for the cluster.
 const (
@@ -190,22 +157,23 @@ func Handler(node Node, cfg Config) http.Handler {
 	cfg.EventTimeout = cmp.Or(max(cfg.EventTimeout, 0), DefaultEventTimeout)
 	cfg.MaxWatches = cmp.Or(max(cfg.MaxWatches, 0), DefaultMaxWatches)
 	cfg.MaxQueryWork = cmp.Or(max(cfg.MaxQueryWork, 0), DefaultMaxQueryWork)
+	full := complete(node)
 	return &handler{
-		node:      node,
+		node:      full,
 		cfg:       cfg,
 		watches:   make(chan struct{}, cfg.MaxWatches),
 		framing:   make(semaphore, max(runtime.GOMAXPROCS(0)/2, 1)),
-		gate:      intake.NewGate(node),
+		gate:      intake.NewGate(full.Adapter),
 		restoring: make(chan struct{}, 1),
 
 		description:   sync.OnceValue(describeAPI),
-		recipeMetrics: recipeMetricsOf(node),
+		recipeMetrics: recipeMetricsOf(full.monitor),
 	}
 }
 
 // handler implements the API. Its only mutable state is the limits that requests share.
 type handler struct {
-	node Node
+	node *fullNode
 	cfg  Config
 	// watches is a semaphore with one token for each open watch stream.
 	watches chan struct{}

@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"net/http"
 	"slices"
-	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/account"
@@ -16,42 +14,13 @@ import (
 	"example.com/gstate/tree"
 )
 
-// historyKeeper holds the optional methods of a Node that serve the past.
-type historyKeeper interface {
-	TreeAt(ctx context.Context, revision uint64, queries ...tree.Query) (*tree.Tree, error)
-	History(ctx context.Context, path tree.Path, before uint64) iter.Seq2[cluster.ItemChange, error]
-	CompactHistory(ctx context.Context, revision uint64) error
-}
-
-// undoer holds the optional methods of a Node that came later than those of historyKeeper.
-type undoer interface {
-	RevisionAt(ctx context.Context, at time.Time) (uint64, error)
-	PlanRevert(ctx context.Context, path tree.Path, revision uint64) (*cluster.RevertPlan, error)
-	HistoryLimit() int64
-}
-
-var errNoHistory = invalid("this node does not serve its history")
-
 // resolveTime replaces the request's time, if it has one, with the revision of that time.
 func (h *handler) resolveTime(ctx context.Context, c *call) (err error) {
 	if c.at == nil {
 		return nil
 	}
-	node, ok := h.node.(undoer)
-	if !ok {
-		return errNoHistory
-	}
-	c.revision, err = node.RevisionAt(ctx, *c.at)
+	c.revision, err = h.node.RevisionAt(ctx, *c.at)
 	return err
-}
-
-// keeper returns the node's history methods, or an error if the node has none.
-func (h *handler) keeper() (historyKeeper, error) {
-	node, ok := h.node.(historyKeeper)
-	if !ok {
-		return nil, errNoHistory
-	}
-	return node, nil
 }
 
 // readFor returns the tree that the request asks for, after checking that the caller may read
@@ -67,11 +36,7 @@ func (h *handler) readFor(ctx context.Context, c *call, query tree.Query) (*tree
 	if err != nil || !c.exact || t.Revision() == c.revision {
 		return t, err
 	}
-	node, err := h.keeper()
-	if err != nil {
-		return nil, err
-	}
-	return node.TreeAt(ctx, c.revision, query)
+	return h.node.TreeAt(ctx, c.revision, query)
 }
 
 // Limits of a page of history, in bytes of JSON.
@@ -110,13 +75,9 @@ func (h *handler) history(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	node, err := h.keeper()
-	if err != nil {
-		return err
-	}
 	page, size, reserved := api.History{Changes: []api.ItemChange{}}, 0, 0
 	examined, reached := 0, uint64(0)
-	for change, err := range node.History(ctx, path, c.before) {
+	for change, err := range h.node.History(ctx, path, c.before) {
 		if more := size*pageGrowth - reserved; err == nil && more >= account.SmallJob {
 			err, reserved = account.JobOf(ctx).Reserve(ctx, account.History, int64(more)), reserved+more
 		}
@@ -139,9 +100,9 @@ func (h *handler) history(ctx context.Context, c *call) error {
 			break
 		}
 	}
-	if node, ok := h.node.(undoer); ok {
+	if h.node.Has.Undo {
 		item, _ := current.Get(path)
-		page.ItemBytes, page.MaxChangeBytes = item.EncodedBytes(), node.HistoryLimit()
+		page.ItemBytes, page.MaxChangeBytes = item.EncodedBytes(), h.node.HistoryLimit()
 	}
 	page.Oldest = h.node.Status().Remembered
 	// The changes may come from another member. A cluster that began with a restore has no revision before that.
@@ -217,11 +178,7 @@ func (h *handler) compact(ctx context.Context, c *call) error {
 	if err != nil {
 		return fmt.Errorf("body: %w", err)
 	}
-	node, err := h.keeper()
-	if err != nil {
-		return err
-	}
-	if err := node.CompactHistory(ctx, revision); err != nil {
+	if err := h.node.CompactHistory(ctx, revision); err != nil {
 		return err
 	}
 	return respond(c.w, http.StatusOK, api.Compaction{Oldest: max(revision, h.node.Status().Remembered)})

@@ -12,26 +12,15 @@ import (
 	"example.com/gstate/tree"
 )
 
-// loadReporter is an optional method of a Node.
-type loadReporter interface {
-	Load(context.Context) (cluster.Load, error)
-}
-
-var _ loadReporter = (*cluster.Node)(nil)
-
 // loadMemory covers the tables from which a node builds its report.
 const loadMemory = 1 << 20
 
 // load serves the busiest paths and callers of the cluster.
 func (h *handler) load(ctx context.Context, c *call) error {
-	node, ok := h.node.(loadReporter)
-	if !ok {
-		return invalid("this node does not report its load")
-	}
 	if err := c.memory.Buffer(ctx, loadMemory); err != nil {
 		return err
 	}
-	l, err := node.Load(ctx)
+	l, err := h.node.Load(ctx)
 	if err != nil {
 		return err
 	}

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/httplevel"
 	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/cluster/internal/lockqueue"
+	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -70,7 +70,7 @@ func (h *handler) lockRecipe(lock tree.Path, value tree.Value) cluster.Recipe {
 	strict, lenient := recipe.MutexAt(lock), recipe.LockAt(lock)
 	lenientAccepts := lenient.Accepts
 	lenient.Accepts = func(e cluster.Existing) bool {
-		return strict.Accepts(e) || lenientAccepts(e) && (!isLeaf(value) || h.node.Status().Level < httplevel.DeleteWhenEmpty)
+		return strict.Accepts(e) || lenientAccepts(e) && (!isLeaf(value) || h.node.Status().Level < nodeapi.DeleteWhenEmptyLevel)
 	}
 	return lenient
 }

@@ -90,10 +90,7 @@ func (h *handler) survey(ctx context.Context, c *call) error {
 // mirrors serves a summary of each member's mirrors. The list is optional, because it can
 // have thousands of entries.
 func (h *handler) mirrors(ctx context.Context, c *call) error {
-	var reports []cluster.MirrorReport
-	if node, ok := h.node.(mirrorReporter); ok {
-		reports = node.Mirrors(ctx)
-	}
+	reports := h.node.Mirrors(ctx)
 	body := api.Mirrors{Members: []api.MirrorSummary{}}
 	summaries := make(map[string]api.MirrorSummary)
 	for _, r := range reports {

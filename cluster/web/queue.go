@@ -30,8 +30,7 @@ func (h *handler) openQueue(c *call, b *recipeBody) (*recipe.Queue, error) {
 		Backoff: b.duration("backoff"), MaxBackoff: b.duration("max_backoff"),
 	}
 	b.expect(cfg.MaxBackoff >= cfg.Backoff, "max_backoff", "at least backoff")
-	node, ok := h.node.(recipe.Node)
-	if !ok {
+	if h.node.queues == nil {
 		return nil, invalid("this handler's node lacks the methods of recipe.Node")
 	}
 	err := cmp.Or(b.err, c.require(Read, b.recipe))
@@ -41,11 +40,11 @@ func (h *handler) openQueue(c *call, b *recipeBody) (*recipe.Queue, error) {
 	if err != nil {
 		return nil, err
 	}
-	return recipe.NewQueue(node, b.recipe, cfg)
+	return recipe.NewQueue(h.node.queues, b.recipe, cfg)
 }
 
 // queueRevision returns the local revision. Call it only after openQueue has succeeded.
-func (h *handler) queueRevision() uint64 { return h.node.(recipe.Node).Tree().Revision() }
+func (h *handler) queueRevision() uint64 { return h.node.queues.Tree().Revision() }
 
 func (h *handler) putTask(ctx context.Context, c *call) error {
 	b, err := c.readRecipeBody(ctx, []string{"value"}, "delay", "at", "unique")

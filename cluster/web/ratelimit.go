@@ -109,19 +109,14 @@ func (h *handler) releases(ctx context.Context, c *call, path tree.Path) bool {
 	case c.route == api.LockRoot+"/release" && h.isMissing(ctx, path):
 		return true
 	}
-	_, knowsLocks := h.node.(recipeReporter)
-	return (knowsLocks || c.route == api.LockRoot+"/release") && h.isLeased(path) &&
+	return (h.node.Has.Recipes || c.route == api.LockRoot+"/release") && h.isLeased(path) &&
 		h.checkRecipe(c, h.lockRecipe(path[:len(path)-1], tree.BoolValue(true))) == nil
 }
 
 // isLeased reports whether the item at path has a lease, or may have one on a node that cannot tell.
 func (h *handler) isLeased(path tree.Path) bool {
-	node, ok := h.node.(leaseReporter)
-	if !ok {
-		return true
-	}
-	_, leased := node.Lease(path)
-	return leased
+	_, leased := h.node.Lease(path)
+	return leased || !h.node.Has.Leases
 }
 
 func (h *handler) isMissing(ctx context.Context, path tree.Path) bool {

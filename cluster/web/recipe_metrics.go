@@ -10,8 +10,8 @@ import (
 )
 
 // recipeMetricsOf returns the source of the node's metrics gstate_recipe_*.
-func recipeMetricsOf(node Node) func() []cluster.Metric {
-	if node, ok := node.(recipe.MonitorNode); ok {
+func recipeMetricsOf(node recipe.MonitorNode) func() []cluster.Metric {
+	if node != nil {
 		return recipe.NewMonitor(node).Metrics
 	}
 	return func() []cluster.Metric { return nil }
@@ -30,9 +30,9 @@ func (c *call) withReadableCursors(m cluster.Metric) cluster.Metric {
 
 // addRates sets the rates of the queues among recipes.
 func (h *handler) addRates(recipes []api.Recipe) {
-	node, ok := h.node.(recipe.MonitorNode)
+	node := h.node.monitor
 	for _, r := range recipes {
-		if !ok || r.Queue == nil {
+		if node == nil || r.Queue == nil {
 			continue
 		}
 		path, _ := tree.ParsePath(r.Path) // it is the text of a path
@@ -45,7 +45,7 @@ func (h *handler) addRates(recipes []api.Recipe) {
 // findRecent is like Inspector.Find, but also finds an empty queue that was in use recently.
 func (h *handler) findRecent(in *recipe.Inspector, path tree.Path) (cluster.Declaration, error) {
 	d, err := in.Find(path)
-	if node, ok := h.node.(recipe.MonitorNode); ok && err != nil {
+	if node := h.node.monitor; node != nil && err != nil {
 		for first := range node.RecentDeclarations(cluster.DeclarationFilter{Kind: recipe.KindQueue, Prefix: path}) {
 			if first.Path.Equal(path) {
 				return first, nil

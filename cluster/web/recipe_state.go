@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/httplevel"
+	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -24,20 +24,20 @@ const (
 
 // operatorNode returns the node, or an error if it or the cluster cannot tell which paths are recipes.
 func (h *handler) operatorNode(ctx context.Context) (recipe.OperatorNode, error) {
-	node, ok := h.node.(recipe.OperatorNode)
-	if !ok {
+	node := h.node.operator
+	if node == nil {
 		return nil, invalid("this handler's node lacks the methods of recipe.OperatorNode")
 	}
-	if h.node.Status().Level >= httplevel.Declare {
+	if h.node.Status().Level >= nodeapi.DeclareLevel {
 		return node, nil
 	}
 	// The node may only be lagging.
 	if _, err := h.node.Read(ctx); err != nil {
 		return nil, err
 	}
-	if level := h.node.Status().Level; level < httplevel.Declare {
+	if level := h.node.Status().Level; level < nodeapi.DeclareLevel {
 		return nil, fmt.Errorf("%w: the state of recipes and interventions need feature level %d, and the cluster is at level %d; upgrade all members",
-			cluster.ErrLevel, httplevel.Declare, level)
+			cluster.ErrLevel, nodeapi.DeclareLevel, level)
 	}
 	return node, nil
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/httplevel"
+	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -77,7 +77,7 @@ func (h *handler) positionWriter(c *call) func(content, cluster.Position) conten
 	if c.isEventSource() && identity != "" {
 		level = h.node.Status().Level
 	}
-	if !timed && level < httplevel.EventIdentity {
+	if !timed && level < nodeapi.EventIdentityLevel {
 		return func(frame content, _ cluster.Position) content { return frame }
 	}
 	return func(frame content, p cluster.Position) content {
@@ -85,10 +85,10 @@ func (h *handler) positionWriter(c *call) func(content, cluster.Position) conten
 			if timed {
 				j.text("time: ").number(uint64(p.Time)).text("\n")
 			}
-			if frame(j); level < httplevel.EventIdentity {
+			if frame(j); level < nodeapi.EventIdentityLevel {
 				return
 			}
-			if j.text("id: ").number(p.Revision).text("-" + identity); level >= httplevel.PositionTime {
+			if j.text("id: ").number(p.Revision).text("-" + identity); level >= nodeapi.PositionTimeLevel {
 				j.text(timeSeparator).number(uint64(p.Time))
 			}
 			j.text("\n\n")

@@ -21,18 +21,15 @@ func (h *handler) revert(ctx context.Context, c *call) error {
 	if c.dryRun {
 		right = Read
 	}
-	node, ok := h.node.(undoer)
 	if err := cmp.Or(c.require(right, path), rejectConditions(c.r.Header), h.stoppedErr()); err != nil {
 		return err
-	} else if !ok {
-		return errNoHistory
 	}
 	request := idempotency.FromContext(ctx)
 	var lookup *idempotency.Request
 	if request != nil && !c.dryRun {
 		lookup = request.Lookup()
 	}
-	result, err := h.planAndRevert(ctx, c, node)
+	result, err := h.planAndRevert(ctx, c)
 	if lookup != nil && err != nil && !errors.Is(err, cluster.ErrOutcomeUnknown) {
 		// A repetition can fail before it reaches its key, for example after a compaction.
 		switch revision, lookupErr := h.lookUpRevert(ctx, lookup); {
@@ -61,7 +58,7 @@ type plannedRevert struct {
 	note idempotency.Note
 }
 
-func (h *handler) planAndRevert(ctx context.Context, c *call, node undoer) (result plannedRevert, _ error) {
+func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRevert, _ error) {
 	path := *c.options.path
 	if err := h.resolveTime(ctx, c); err != nil {
 		return result, err
@@ -69,7 +66,7 @@ func (h *handler) planAndRevert(ctx context.Context, c *call, node undoer) (resu
 	if c.at != nil && c.revision == 0 {
 		return result, invalid("that time is before the first write, so the revert would remove everything at the path; if you want that, revert to revision 0")
 	}
-	plan, err := node.PlanRevert(ctx, path, c.revision)
+	plan, err := h.node.PlanRevert(ctx, path, c.revision)
 	if err != nil {
 		return result, err
 	}
@@ -122,8 +119,8 @@ func isInconclusive(err error) bool {
 func (h *handler) pastRevert(ctx context.Context, path tree.Path, revision uint64, note idempotency.Note) api.Revert {
 	result := api.Revert{Revision: revision, Target: uint64(note[1]), Changes: []api.Change{}, Omitted: int(note[2]), Skipped: int(note[3])}
 	result.Persisted, result.Leased, result.Missing = int(note[4]), int(note[5]), note[6] == 1
-	if node, err := h.keeper(); err == nil && result.Omitted > 0 {
-		for change, err := range node.History(ctx, path, revision+1) {
+	if result.Omitted > 0 {
+		for change, err := range h.node.History(ctx, path, revision+1) {
 			if err == nil && change.Revision == revision {
 				differences, _ := itemChangeOf(path, change)
 				result.Changes, result.Omitted, result.Summaries = differences.Changes, differences.Omitted, differences.Summaries

@@ -15,9 +15,7 @@ import (
 
 // reportIdentity adds the cluster's identity to a response and returns it, if the node has one.
 func (h *handler) reportIdentity(w http.ResponseWriter) (identity string) {
-	if node, ok := h.node.(identityReporter); ok {
-		identity = node.Identity()
-	}
+	identity = h.node.Identity()
 	if identity != "" {
 		w.Header().Set(api.IdentityHeader, identity)
 	}
@@ -56,16 +54,10 @@ func (h *handler) status(_ context.Context, c *call) error {
 	if s.NotReady != nil {
 		body.NotReady = s.NotReady.Error()
 	}
-	if node, ok := h.node.(memoryReporter); ok {
-		body.Memory = api.Memory(node.Memory())
-		body.MemoryWarning = h.memoryWarning(body.Memory)
-	}
-	if node, ok := h.node.(workReporter); ok {
-		body.WorkMemory = api.WorkMemory(node.WorkMemory())
-	}
-	if _, ok := h.node.(mirrorReporter); ok {
-		body.Mirrors = h.ownMirrors(s.ID)
-	}
+	body.Memory = api.Memory(h.node.Memory())
+	body.MemoryWarning = h.memoryWarning(body.Memory)
+	body.WorkMemory = api.WorkMemory(h.node.WorkMemory())
+	body.Mirrors = h.ownMirrors(s.ID)
 	if s.Err != nil {
 		body.Error = s.Err.Error()
 	}

@@ -12,20 +12,30 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/nodeapi"
 )
 
-type nodeWithBudget int64
+type smallNode struct{ *account.Account }
 
-func (n nodeWithBudget) Memory() cluster.Memory { return cluster.Memory{Budget: int64(n)} }
+func (smallNode) Memory() cluster.Memory { return cluster.Memory{Budget: 16 << 20} }
 
-// smallGate returns a gate with 1 MiB.
-func smallGate() *Gate {
-	g := NewGate(nodeWithBudget(16 << 20))
-	g.fallback = account.New(1<<20, nil)
-	return g
+func (n smallNode) BeginRequest(ctx context.Context) (context.Context, func()) {
+	ctx, _, end := n.Join(ctx)
+	return ctx, end
 }
 
-func begin(g *Gate) *Request {
+type testGate struct {
+	*Gate
+	account *account.Account
+}
+
+// smallGate returns a gate with 1 MiB.
+func smallGate() testGate {
+	a := account.New(1<<20, nil)
+	return testGate{NewGate(nodeapi.Adapt(smallNode{a})), a}
+}
+
+func begin(g testGate) *Request {
 	q, _ := g.Begin(httptest.NewRecorder(), httptest.NewRequest("PUT", "/", nil))
 	return q
 }
@@ -64,14 +74,14 @@ func TestConcurrentBodiesStayWithinTheCapacityAndAllFinish(t *testing.T) {
 				if got, err := body.ReadBody(t.Context(), strings.NewReader(text), int64(len(text))); err != nil || string(got) != text {
 					t.Errorf("read %d bytes, error %v", len(got), err)
 				}
-				if s := gate.fallback.Stats(); s.Used.Total() > s.Capacity*9/8+body.body+40*account.SmallJob {
+				if s := gate.account.Stats(); s.Used.Total() > s.Capacity*9/8+body.body+40*account.SmallJob {
 					t.Errorf("%d bytes are reserved, the capacity is %d", s.Used.Total(), s.Capacity)
 				}
 				time.Sleep(time.Second)
 			})
 		}
 		wg.Wait()
-		if used := gate.fallback.Stats().Used.Total(); used != 0 {
+		if used := gate.account.Stats().Used.Total(); used != 0 {
 			t.Errorf("%d bytes are still reserved", used)
 		}
 	})

@@ -13,34 +13,24 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
 
-// accountingNode is the optional part of a handler's node that has a memory account.
-type accountingNode interface {
-	BeginRequest(ctx context.Context) (context.Context, func())
-}
-
-var _ accountingNode = (*cluster.Node)(nil)
-
-// fallbackCapacity is for a node without an account. It keeps the write path busy with the largest bodies.
-const fallbackCapacity = 256 << 20
-
 // Gate admits the requests of one handler.
 type Gate struct {
-	node     any
-	fallback *account.Account
+	node *nodeapi.Adapter
 	// maxValues returns the most JSON values that a body may have, which is more than the state can hold.
 	maxValues func() int64
 }
 
-// NewGate returns a gate that uses the methods BeginRequest and Memory of [cluster.Node], if node has
-// them. It does not call node: a handler may be created before it is used, with a node that is still nil.
-func NewGate(node any) *Gate {
-	return &Gate{node, account.New(fallbackCapacity, nil), sync.OnceValue(func() int64 {
-		if node, ok := node.(interface{ Memory() cluster.Memory }); ok {
+// NewGate returns a gate for the memory account of node. It does not call node: a handler may be created
+// before it is used, with a node that is still nil.
+func NewGate(node *nodeapi.Adapter) *Gate {
+	return &Gate{node, sync.OnceValue(func() int64 {
+		if node.Has.Memory {
 			return shares.Divide(node.Memory().Budget).BodyValues
 		}
 		return math.MaxInt64
@@ -68,11 +58,8 @@ type Request struct {
 // Begin returns a request's memory, and r with a context that is charged to it. The caller must call End.
 func (g *Gate) Begin(w http.ResponseWriter, r *http.Request) (*Request, *http.Request) {
 	q, ctx := &Request{gate: g, w: w}, r.Context()
-	if node, ok := g.node.(accountingNode); ok {
-		ctx, q.end = node.BeginRequest(ctx)
-	} else {
-		ctx, _, q.end = g.fallback.Join(ctx)
-	}
+	g.node.LogMissing()
+	ctx, q.end = g.node.BeginRequest(ctx)
 	q.Job = account.JobOf(ctx)
 	ctx, q.cancel = context.WithCancelCause(ctx)
 	return q, r.WithContext(ctx)
