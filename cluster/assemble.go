@@ -23,6 +23,7 @@ import (
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/cluster/internal/turns"
 	"example.com/gstate/cluster/internal/zones"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
@@ -79,6 +80,9 @@ func (o *opener) assemble() {
 	if o.known >= fsm.ZoneLevel {
 		n.tasks.Go(n.zoneReports.Run)
 	}
+	if n.copies != nil {
+		n.tasks.Go(n.copies.Run)
+	}
 	n.backups.start()
 	if n.applied.Withheld() {
 		n.tasks.GoOnRaft(n.firstRestore.run) // its store can block like a hung disk
@@ -121,6 +125,7 @@ func (n *Node) assembleOutbox(checkApply func() error) {
 		Leaders: n.leaders, Router: n.router, LeaderWait: cfg.LeaderWait, CheckApply: checkApply, Trace: cfg.tracer(),
 		UnknownOutcome: func(id outbox.ID, cause error) error { return &UnknownOutcome{ID: WriteID(id), Err: cause} },
 	})
+	n.turns = turns.NewQueues(n.env(), &n.contended, n.outbox)
 	n.audit = audit.NewRecorder(n.env(), n.router, cfg.ID)
 	n.keepalive = &outbox.Keepalive{Env: n.env(), Session: n.outbox.Session, Router: n.router}
 }
@@ -193,6 +198,11 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 	}
 	if o.known >= fsm.EmptyStoreLevel {
 		o.transport.Handle(peer.KindEmptyStore, only(o.firstRestore.serve))
+	}
+	if o.known >= turns.Level {
+		arbiter := turns.NewArbiter(o.env())
+		o.transport.Handle(peer.KindTurn, only(arbiter.ServeTurn))
+		o.transport.Handle(peer.KindEndTurn, only(arbiter.ServeEnd))
 	}
 	o.transport.HandleGuests(peer.KindJoin, o.joins.ServeJoin)
 }

@@ -25,6 +25,7 @@ import (
 	"example.com/gstate/cluster/internal/queuerate"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/turns"
 	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/cluster/internal/zones"
 	"example.com/gstate/fsm"
@@ -47,12 +48,13 @@ type Node struct {
 	zones   zones.Table
 
 	// Writes, in the order in which they pass.
-	contention contention
-	levels     *leadertask.Raiser
-	outbox     *outbox.Outbox
-	router     *outbox.Forwarder
-	memory     *memory.Monitor
-	keepalive  *outbox.Keepalive
+	contended turns.Contended
+	turns     *turns.Queues
+	levels    *leadertask.Raiser
+	outbox    *outbox.Outbox
+	router    *outbox.Forwarder
+	memory    *memory.Monitor
+	keepalive *outbox.Keepalive
 
 	// Reads and watches.
 	applied *applied.Publisher
@@ -146,7 +148,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("opening member %q: %w", cfg.ID, context.Cause(ctx))
 	}
-	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), contention: make(contention, 1), shared: newSharedValues()}
+	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), shared: newSharedValues()}
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
 	n.audited = make(chan struct{}, 1)
 	n.backups, n.firstRestore = newBackupTaker(n), newFirstRestore(n)
@@ -166,6 +168,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine {
 	machine := fsm.NewAt(known, publish)
 	shares := n.cfg.shares()
+	machine.OnConflict(n.contended.Mark)
 	machine.LimitChanges(shares.AppliedChanges)
 	if !n.cfg.NoHistory && !n.cfg.Mirror {
 		machine.DeferTemporary() // to the history store

@@ -108,9 +108,6 @@ func (o *opener) open(ctx context.Context) error {
 	}
 	if err == nil {
 		o.assemble()
-		if o.copies != nil {
-			o.tasks.Go(o.copies.Run)
-		}
 	}
 	return err
 }

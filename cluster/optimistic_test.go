@@ -446,3 +446,25 @@ func sameOutcome(a, b cluster.Result) bool {
 	}
 	return a.Revision == b.Revision && a.Else == b.Else
 }
+
+func TestCallsOfOneNodeShareTurnsUnderAnOlderLeader(t *testing.T) {
+	inVirtualTime(t, 0, nil, func(t *testing.T, v *virtual) {
+		v.startAt(5)
+		id := v.follower()
+		v.upgrade(id)
+		v.delayAll(time.Millisecond)
+		ref, attempts := cluster.NewRef[int](v.nodes[id], path("n")), make([]int, 100)
+		var calls sync.WaitGroup
+		for i := range attempts {
+			calls.Go(func() {
+				if _, err := ref.Upsert(t.Context(), func(n int, _ bool) (int, error) { attempts[i]++; return n + 1, nil }); err != nil || attempts[i] > 3 {
+					t.Errorf("after %d attempts: %v", attempts[i], err)
+				}
+			})
+		}
+		calls.Wait()
+		if got, err := ref.Get(); err != nil || got.Value != len(attempts) {
+			t.Errorf("got %+v, %v", got, err)
+		}
+	})
+}

@@ -84,7 +84,7 @@ func (r Ref[T]) storeIn(tx *Tx, write Op) error {
 	for _, op := range r.lease {
 		// An invalid TTL must not leave the value in the transaction without a lease.
 		if err := op.operation.Validate(); err != nil {
-			return r.failed("expire", tx.Revision(), err)
+			return r.failed("expire", tx.committed, err)
 		}
 	}
 	return tx.Do(append([]Op{write}, r.lease...)...)
@@ -144,7 +144,7 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 		return value, false, nil
 	}
 	if value, err = decode[T](stored); err != nil {
-		err = r.failed("read", tx.Revision(), err)
+		err = r.failed("read", tx.committed, err)
 	}
 	return value, true, err
 }
@@ -211,22 +211,22 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	}
 	stored, exists := tx.Get(r.path)
 	if !exists {
-		return r.failed("update", tx.Revision(), ErrNotFound)
+		return r.failed("update", tx.committed, ErrNotFound)
 	}
 	value, err := decode[T](stored)
 	if err != nil {
-		return r.failed("update", tx.Revision(), err)
+		return r.failed("update", tx.committed, err)
 	}
 	known, err := tree.ValueOf(value) // before change, which may modify what value points to
 	if err != nil {
-		return r.failed("update", tx.Revision(), err)
+		return r.failed("update", tx.committed, err)
 	}
 	if value, err = change(value); err != nil {
 		return err
 	}
 	written, err := encode(value)
 	if err != nil {
-		return r.failed("update", tx.Revision(), err)
+		return r.failed("update", tx.committed, err)
 	}
 	return r.storeIn(tx, Put(r.path, keepUnchanged[T](stored, known, written)).If(conditions...))
 }

@@ -21,6 +21,8 @@ type batch struct {
 	decoder  commandDecoder
 	// term is that of the current entry.
 	term uint64
+	// onConflict is nil unless Machine.OnConflict has set it.
+	onConflict func(tree.Path)
 }
 
 // run applies entries until the journal is large or a restore invalidates it,
@@ -230,7 +232,11 @@ func (b *batch) write(command Command) Answer {
 		defer func() { b.state.Preparation = b.state.Preparation.replaceWith(nil) }()
 		return b.draft.restore(command, b.state.Preparation, b.state.Clock)
 	}
-	return b.draft.apply(command.Transaction)
+	answer := b.draft.apply(command.Transaction)
+	if at := int(answer.At) - 1; answer.Code != CodeOK && b.onConflict != nil && at >= 0 && at < len(command.Conditions) {
+		b.onConflict(command.Conditions[at].at())
+	}
+	return answer
 }
 
 // resolve returns a command's stored result. If there is none, it stores

@@ -90,6 +90,8 @@ type Machine struct {
 	journalLimit int64
 	// deferTemporary is set by DeferTemporary.
 	deferTemporary bool
+	// onConflict is set by OnConflict.
+	onConflict func(tree.Path)
 }
 
 var _ raft.BatchingFSM = (*Machine)(nil)
@@ -119,6 +121,10 @@ func (m *Machine) LimitChanges(bytes int64) { m.journalLimit = max(bytes, journa
 // because until then such a change retains an old version of all lifetimes. Replicas may differ in this setting.
 func (m *Machine) DeferTemporary() { m.deferTemporary = true }
 
+// OnConflict makes the machine call report with the path of each condition that rejects a write. The call is
+// on the goroutine that applies entries, so report must not block, and must not retain the path.
+func (m *Machine) OnConflict(report func(tree.Path)) { m.onConflict = report }
+
 // State returns the most recently published state. It never blocks and is safe for
 // concurrent use.
 func (m *Machine) State() State { return *m.state.Load() }
@@ -147,7 +153,7 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 func (m *Machine) applySome(logs []*raft.Log, responses []any) int {
 	before := m.State()
 	before.Changes = nil
-	batch := &batch{known: m.known, state: before, draft: before.draft(), sessions: m.sessions}
+	batch := &batch{known: m.known, state: before, draft: before.draft(), sessions: m.sessions, onConflict: m.onConflict}
 	batch.draft.keepJournal(m.journalLimit)
 	batch.draft.deferTemporary = m.deferTemporary
 	n, err := batch.run(logs, responses)

@@ -23,7 +23,7 @@ const (
 	MaxWait = 30 * time.Minute
 	// waitTimeout is the timeout for operations that a healthy cluster completes in a few seconds.
 	waitTimeout = time.Minute
-	// latency is the delay of every link. Without it, all events would share one virtual instant.
+	// latency is the default delay of every link. Without it, all events would share one virtual instant.
 	latency = 500 * time.Microsecond
 	// longestIdleInterval bounds the time between two RPCs of an idle leader to a follower: twice
 	// Raft's CommitTimeout, plus the round trip.
@@ -53,6 +53,8 @@ type Cluster struct {
 	// mu guards the state of all nodes and the fields below. It is never held while blocking.
 	mu      sync.Mutex
 	mirrors []*member
+	// latency is the delay of a link, and flush the flush time of a disk, without faults.
+	latency, flush time.Duration
 	// events is the event log for the failure report.
 	events []string
 	writes writeLog
@@ -83,7 +85,7 @@ func New(t testing.TB, n int, tune ...func(*cluster.Config)) *Cluster {
 	if !inBubble() {
 		t.Fatal("clustertest.New must be called inside testing/synctest.Test; or use clustertest.Run")
 	}
-	c := &Cluster{t: t, network: memnet.New(), tune: tune, began: time.Now(), seed: seed(), writes: writeLog{acknowledged: map[string]expectation{}}}
+	c := &Cluster{latency: latency, t: t, network: memnet.New(), tune: tune, began: time.Now(), seed: seed(), writes: writeLog{acknowledged: map[string]expectation{}}}
 	c.random = rand.New(rand.NewPCG(c.seed, 0))
 	for i := range n {
 		c.members = append(c.members, &member{id: string(rune('a' + i)), disk: newDisk()})

@@ -55,7 +55,7 @@ func (c *Cluster) applyPartition(from, to *member) {
 func (c *Cluster) link(from, to *member) {
 	if from != to {
 		c.applyPartition(from, to)
-		c.network.Delay(from.id, to.id, latency+to.lag)
+		c.network.Delay(from.id, to.id, c.latency+to.lag)
 	}
 }
 
@@ -94,14 +94,34 @@ func (c *Cluster) setPaused(id string, paused bool) {
 }
 
 // SlowDisk makes each later flush of a node's disk take the given time. Zero
-// removes the delay. By default, a node stops itself if a flush takes 20 s.
+// restores the time of [Cluster.SetLatency]. By default, a node stops itself if a flush takes 20 s.
 // SlowDisk has no effect on a mirror, which stores nothing.
 func (c *Cluster) SlowDisk(id string, flush time.Duration) {
 	c.t.Helper()
-	c.member(id).disk.slow(flush)
+	m := c.member(id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	m.disk.slow(cmp.Or(flush, c.flush))
 	c.note("set the disk flush time of %s to %v", id, flush)
+}
+
+// SetLatency gives all links a round-trip time, and all disks a flush time. By default a round trip takes
+// 1 ms and a flush no time, which hides the leader's advantage when instances compete. With 2 ms for
+// both, the cluster resembles one in three zones of a cloud region. The round-trip time also applies to
+// mirrors that are added later, and [Cluster.Lag] adds to it. SetLatency replaces earlier calls of [Cluster.SlowDisk].
+func (c *Cluster) SetLatency(roundTrip, flush time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.latency, c.flush = roundTrip/2, flush
+	for _, from := range c.all() {
+		from.disk.slow(flush)
+		for _, to := range c.all() {
+			if from != to {
+				c.network.Delay(from.id, to.id, c.latency+to.lag)
+			}
+		}
+	}
+	c.note("set the round-trip time to %v and the flush time to %v", roundTrip, flush)
 }
 
 // Lag delays all traffic from other nodes to this one by late, so that the node
@@ -123,7 +143,7 @@ func (c *Cluster) setLag(m *member, late time.Duration) {
 	m.lag = late
 	for _, other := range c.all() {
 		if other != m {
-			c.network.Delay(other.id, m.id, latency+late)
+			c.network.Delay(other.id, m.id, c.latency+late)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (s *Server) Relay(ctx context.Context, _ string, kind transport.Kind, reque
 			return s.Reads.RelayLast()
 		}
 		return s.Reads.Relay(ctx)
-	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindLoad, peer.KindMirrors:
+	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindLoad, peer.KindMirrors, peer.KindTurn, peer.KindEndTurn:
 		return s.Caller.Call(ctx, id, kind, body)
 	}
 	return nil, fmt.Errorf("a mirror may not send requests of kind %d", kind)

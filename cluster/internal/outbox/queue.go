@@ -154,7 +154,7 @@ func New(opt Options) *Outbox {
 func (o *Outbox) Submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
 	w := &write{kind: kind, body: body, author: cmp.Or(author.Of(ctx), o.opt.Author), since: time.Now(), done: make(chan struct{})}
 	w.lane, w.rejectable = classify(kind, body)
-	if err := o.enqueue(w); err != nil {
+	if err := o.enqueue(ctx, w); err != nil {
 		o.report(ctx, Trace{Queued: w.since, Err: err})
 		return fsm.Answer{}, err
 	}
@@ -195,7 +195,8 @@ func (o *Outbox) await(ctx context.Context, w *write, trace *Trace) (fsm.Answer,
 	return fsm.Answer{}, o.opt.UnknownOutcome(w.id, context.Cause(ctx))
 }
 
-func (o *Outbox) enqueue(w *write) error {
+func (o *Outbox) enqueue(ctx context.Context, w *write) error {
+	member, _ := ctx.Value(groupKey{}).(*groupMember)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.mu.err != nil {
@@ -203,6 +204,10 @@ func (o *Outbox) enqueue(w *write) error {
 	}
 	if err := o.opt.CheckApply(); err != nil {
 		return fmt.Errorf("%w: %w", errs.ErrBusy, err)
+	}
+	if member.add(w) {
+		o.mu.callers++
+		return nil
 	}
 	if err := o.mu.queue.push(w); err != nil {
 		return err

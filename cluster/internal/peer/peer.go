@@ -175,6 +175,9 @@ func Reachable(ctx context.Context, t Caller, id string) bool {
 //	KindTiming        voters and flags, as JSON  the receiver's flush and round-trip times, as JSON; see package reconfig
 //	KindSlowElection  milliseconds, whether the  empty
 //	                  receiver is the candidate
+//	KindDuplicate *   the sender's process, JSON a second process with the sender's ID, as JSON; see package bootstrap
+//	KindTurn          paths (fsm.AppendList)     when the turn begins: its ID, the applied index, whether it has waited
+//	KindEndTurn       the turn's ID              empty
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -208,6 +211,9 @@ const (
 	KindAnnounce     transport.Kind = 50
 	KindLoad         transport.Kind = 60
 	KindZones        transport.Kind = 62
+	KindDuplicate    transport.Kind = 70
+	KindTurn         transport.Kind = 71
+	KindEndTurn      transport.Kind = 72
 	KindTiming       transport.Kind = 76
 	KindSlowElection transport.Kind = 77
 )
