@@ -162,6 +162,12 @@ func TestCopyOfOneMemberStops(t *testing.T) {
 	}{
 		"only the peers reach the original":     {fsm.KnownLevel, func(s *site) { s.net.Cut("staging-a", "a") }},
 		"only older peers know the old address": {5, func(*site) {}},
+		"older peers are far away": {5, func(s *site) {
+			for _, id := range siteMembers {
+				s.net.Delay("staging-a", id, 300*time.Millisecond)
+				s.net.Delay(id, "staging-a", 300*time.Millisecond)
+			}
+		}},
 		"the configuration is cloned too": {fsm.KnownLevel, func(s *site) {
 			tune := s.tune
 			s.tune = func(cfg *cluster.Config) { tune(cfg); cfg.Advertise, cfg.Listen = "a:7000", "staging-a:7000" }
@@ -216,16 +222,50 @@ func TestCopiesThatStartedBehindAPartitionDoNoHarmWhenItHeals(t *testing.T) {
 	}
 }
 
+// startReady starts a node, and waits until it is ready and its peers have its address.
+func (s *site) startReady(id string) {
+	s.t.Helper()
+	if err := s.start(id).WaitReady(within(s.t, time.Minute)); err != nil {
+		s.t.Fatal(err)
+	}
+	time.Sleep(10 * time.Second)
+}
+
 func TestOldDiskOfAMovedMemberStops(t *testing.T) {
 	withCopies(t, fsm.KnownLevel, true, func(t *testing.T, old, moved *site) {
 		old.stop("a")
 		moved.copyFrom(old, "a")
-		if err := moved.start("a").WaitReady(within(t, time.Minute)); err != nil {
-			t.Fatal(err)
-		}
-		defer moved.undisturbed()()
+		moved.startReady("a")
+		check := moved.undisturbed()
 		old.mustStop("a", "staging-a:7000")
+		check()
+		moved.stop("a") // a supervisor retries the old disk while the member restarts
+		old.mustStop("a", "staging-a:7000")
+		moved.startReady("a")
+
+		moved.stop("a") // as the error advises
+		delete(old.dirs, "a")
+		old.startReady("a")
 	})
+}
+
+func TestMovedMemberStopsIfItsOldDiskHasTakenItsPlace(t *testing.T) {
+	for _, release := range []fsm.Level{5, fsm.KnownLevel} {
+		withCopies(t, release, true, func(t *testing.T, old, moved *site) {
+			old.stop("a")
+			delete(old.releases, "a")
+			moved.copyFrom(old, "a")
+			copy(moved.peers[1:], old.peers[1:])
+			moved.startReady("a")
+			moved.stop("a")
+			old.startReady("a")
+			moved.mustStop("a", "a:7000")
+
+			old.stop("a") // as the error advises
+			delete(moved.dirs, "a")
+			moved.startReady("a")
+		})
+	}
 }
 
 func TestAllMembersMoveWhateverRunsAtTheirOldAddresses(t *testing.T) {

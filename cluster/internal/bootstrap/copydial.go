@@ -66,8 +66,18 @@ func (g *CopyGuard) clear(ctx context.Context, address string) error {
 		return err
 	}
 	if g.judge(found); found.Running || found.Address != "" && found.Address == g.original.Load() {
-		return fmt.Errorf("the node at %s works with another copy of member %q, at %s", address, g.starter.Self, found.Address)
+		return &otherCopyError{peer: address, member: g.starter.Self, found: found}
 	}
 	g.cleared.Store(address, struct{}{})
 	return nil
+}
+
+// otherCopyError reports that the node at the address peer works with another copy of a member.
+type otherCopyError struct {
+	peer, member string
+	found        duplicate
+}
+
+func (e *otherCopyError) Error() string {
+	return fmt.Sprintf("the node at %s works with another copy of member %q, at %s", e.peer, e.member, e.found.Address)
 }

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -149,15 +151,40 @@ func (g *CopyGuard) searchEverywhere(ctx context.Context) {
 		addresses = append(addresses, s.Members.Addresses(id)...)
 	}
 	slices.Sort(addresses)
-	_, _ = peer.All(ctx, s.Peers, slices.Compact(addresses), func(ctx context.Context, address string) error {
+	addresses = slices.Compact(addresses)
+	results, _ := peer.All(ctx, s.Peers, addresses, func(ctx context.Context, address string) error {
 		if address != s.Advertise {
 			return g.checkPeer(ctx, address) // the next round repeats a failed check
 		}
 		if s.searchAt(ctx, address, s.Self, s.instance).Running {
-			s.Tasks.Fail(g.errRunning(address))
+			s.Tasks.Fail(g.errRunning("is", address))
 		}
 		return nil
 	})
+	replacements := make(map[string]string)
+	for i, err := range results {
+		if other, ok := errors.AsType[*otherCopyError](err); ok && other.found.Current {
+			replacements[addresses[i]] = other.found.Address
+		}
+	}
+	g.stopIfReplaced(replacements)
+}
+
+// stopIfReplaced stops a member that can never catch up, because a quorum of the voters works with the copy
+// at location.Original. replacements has the address of the other copy, by the address of the peer. A voter counts
+// only if that holds at all its addresses, so the members of a separate cluster keep waiting for each other.
+func (g *CopyGuard) stopIfReplaced(replacements map[string]string) {
+	s, original := g.starter, g.original.Load().(string)
+	voters, lost := storage.Voters(s.Members.Latest()), 0
+	usable := func(address string) bool { return replacements[address] != original }
+	for _, id := range voters {
+		if addresses := s.Members.Addresses(id); id != s.Self && len(addresses) > 0 && !slices.ContainsFunc(addresses, usable) {
+			lost++
+		}
+	}
+	if original != "" && lost > len(voters)/2 && !g.caughtUp.Load() {
+		s.Tasks.Fail(g.errRunning("was", original))
+	}
 }
 
 // judge acts on the result of a search. Of two processes, the one that started later stops, so an
@@ -168,8 +195,9 @@ func (g *CopyGuard) judge(found duplicate) {
 	}
 	s, caughtUp := g.starter, g.caughtUp.Load()
 	startedLater := found.Uptime > time.Since(s.started) || found.Uptime == 0 && !caughtUp
+	leftBehind := !caughtUp && found.Address != g.former // the member has moved on from this directory
 	switch {
-	case g.moving && found.Address == g.former && (startedLater || !caughtUp), g.moving && startedLater && found.Current:
+	case g.moving && found.Address == g.former && (startedLater || !caughtUp), (g.moving || leftBehind) && startedLater && found.Current:
 		g.original.Store(found.Address)
 		s.Tasks.GoOnRaft(func(context.Context) { s.Tasks.Fail(g.markCopy(found.Address)) })
 	case !found.Current:
@@ -180,7 +208,7 @@ func (g *CopyGuard) judge(found duplicate) {
 			s.Tasks.GoOnRaft(func(context.Context) { g.store(func(l *location) { l.Original = found.Address }) })
 		}
 	case startedLater:
-		s.Tasks.Fail(g.errRunning(found.Address))
+		s.Tasks.Fail(g.errRunning("is", found.Address))
 	}
 }
 
@@ -204,11 +232,11 @@ func (g *CopyGuard) store(change func(*location)) {
 
 func (g *CopyGuard) errCopy(verb, original string) error {
 	return fmt.Errorf("%w: member %q %s already running at %s, so this data directory is an outdated copy and cannot be started; "+
-		`to move the member, stop it and copy its directory again; to make a separate cluster, see "Staging cluster from volume snapshots" in docs/runbooks.md`,
+		`to move the member, stop it, and either empty this directory or copy its directory again; to make a separate cluster, see "Staging cluster from volume snapshots" in docs/runbooks.md`,
 		tree.ErrExists, g.starter.Self, verb, original)
 }
 
-func (g *CopyGuard) errRunning(address string) error {
-	return fmt.Errorf("%w: member %q is already running at %s, from another copy of this data directory; "+
-		"keep this node stopped, or stop the other one and start this one with an empty directory", tree.ErrExists, g.starter.Self, address)
+func (g *CopyGuard) errRunning(verb, address string) error {
+	return fmt.Errorf("%w: member %q %s already running at %s, from another copy of this data directory; "+
+		"keep this node stopped, or stop the other one and start this one with an empty directory", tree.ErrExists, g.starter.Self, verb, address)
 }

@@ -45,10 +45,15 @@ func (s *Starter) searchTimeout() time.Duration {
 // searchAt looks for a process of the member id, other than instance, at one address. A node without a
 // log does not count, and neither does a node of another cluster that has inherited the address.
 func (s *Starter) searchAt(ctx context.Context, address, id, instance string) duplicate {
+	return s.searchWithin(ctx, s.searchTimeout(), address, id, instance)
+}
+
+// searchWithin is like searchAt, with the given timeout.
+func (s *Starter) searchWithin(ctx context.Context, timeout time.Duration, address, id, instance string) duplicate {
 	if address == "" {
 		return duplicate{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.searchTimeout())
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	found, err := s.askOrigin(ctx, id, address)
 	hasLog := found.Bootstrapped && (found.Instance == "" || found.Identity != "")
@@ -85,9 +90,11 @@ func (s *Starter) searchThrough(ctx context.Context, peerAddress, former string)
 	if err != nil {
 		return found, err
 	}
+	asked := time.Now()
 	response, err := s.Peers.Ask(ctx, peerAddress, peer.KindDuplicate, body)
 	if errors.Is(err, transport.ErrNoHandler) {
-		return s.searchForOlderPeer(ctx, peerAddress, former), nil
+		// The original is probably as far away as its peer.
+		return s.searchForOlderPeer(ctx, s.searchTimeout()+time.Since(asked), peerAddress, former), nil
 	} else if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
 		// The caller of a dial would take a RemoteError for the response to its own request.
 		return found, fmt.Errorf("%w: %s: %s", transport.ErrBusy, peerAddress, remote.Text)
@@ -100,7 +107,7 @@ func (s *Starter) searchThrough(ctx context.Context, peerAddress, former string)
 
 // searchForOlderPeer does the search that a peer before feature level 6 cannot do. It uses the address
 // that the peer has for this member, or former if the peer reports none.
-func (s *Starter) searchForOlderPeer(ctx context.Context, peerAddress, former string) duplicate {
+func (s *Starter) searchForOlderPeer(ctx context.Context, timeout time.Duration, peerAddress, former string) duplicate {
 	address, current := former, false
 	for _, id := range s.Members.Others(s.Self) {
 		if !slices.Contains(s.Members.Addresses(id), peerAddress) {
@@ -114,7 +121,7 @@ func (s *Starter) searchForOlderPeer(ctx context.Context, peerAddress, former st
 	if address == s.Advertise {
 		return duplicate{}
 	}
-	found := s.searchAt(ctx, address, s.Self, s.instance)
+	found := s.searchWithin(ctx, timeout, address, s.Self, s.instance)
 	found.Current = current
 	return found
 }
