@@ -25,10 +25,14 @@ const maxDeclareAttempts = 16
 // The error is an *Error if a declaration has failed. Any other is the cause for which there is no response.
 func (n *Node) send(ctx context.Context, command *fsm.Transaction, declared []*declaration) (fsm.Answer, error) {
 	n.recordWrite(ctx, command)
-	if len(declared) == 0 {
-		return n.sendOnce(ctx, command)
+	if len(declared) > 0 {
+		return n.sendDeclaring(ctx, *command, declared)
 	}
-	return n.sendDeclaring(ctx, *command, declared)
+	answer, err := n.sendOnce(ctx, command)
+	if err == nil && answer.Code == fsm.CodeQuota {
+		return n.retryAsLock(ctx, command, answer)
+	}
+	return answer, err
 }
 
 // sendDeclaring is send for a command with declarations.
