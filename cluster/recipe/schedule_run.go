@@ -92,7 +92,7 @@ func (r *scheduleRun) upcoming(stored scheduleRecord, times *guardedTimetable, n
 	if record.Attempts > 0 {
 		return record
 	}
-	record.Next = times.Next(record.Since)
+	record.Next = times.nextOrStored(record.Since, record.Next)
 	// This instance's timetable does not apply up to begin.
 	begin := slices.MinFunc([]time.Time{r.started, now}, time.Time.Compare)
 	switch {

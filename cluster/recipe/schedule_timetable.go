@@ -9,8 +9,9 @@ import (
 
 // Timetable gives the times of a [Schedule]. The schedules of common cron libraries implement it.
 type Timetable interface {
-	// Next returns the first time after t, or the zero time if there is none. It must return the same
-	// result for the same t. t is in the local time zone, which may differ between instances.
+	// Next returns the first time after t, or the zero time if there is none. The result may have random
+	// jitter; the schedule then keeps one result for each firing.
+	// t is in the local time zone, which may differ between instances.
 	//
 	// If Next panics or returns a time that is not after t, the schedule reports that to
 	// [ScheduleConfig].Failed, and continues from the first later t for which Next works.
@@ -88,6 +89,32 @@ func (g *guardedTimetable) Next(t time.Time) time.Time {
 			good, next = middle, earlier
 		} else {
 			bad = middle
+		}
+	}
+	return next
+}
+
+// nextOrStored is like Next, but returns stored if the timetable has jitter and could have given that time.
+// Otherwise each new result would look like the time of a new timetable.
+func (g *guardedTimetable) nextOrStored(t, stored time.Time) time.Time {
+	const samples = 32
+	next := g.Next(t)
+	if next.IsZero() || next.Equal(stored) || !stored.After(t) {
+		return next
+	}
+	low, high := next, next
+	for range samples {
+		switch sample, _ := g.call(t); {
+		case sample.IsZero():
+			return next
+		case sample.Before(low):
+			low = sample
+		case sample.After(high):
+			high = sample
+		}
+		// The samples cover only a part of the jitter's range.
+		if spread := high.Sub(low); low.Sub(stored) <= spread && stored.Sub(high) <= spread {
+			return stored.UTC()
 		}
 	}
 	return next
