@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -12,39 +13,57 @@ import (
 	"example.com/gstate/cmd/node/internal/proc"
 )
 
-func TestEmptyProtectiveSettingIsAnError(t *testing.T) {
-	// The log level is checked last, and keeps a node from starting if the empty value is accepted.
-	run := func(args ...string) []string { return append([]string{"run", "--dev", "--log-level", "none"}, args...) }
-	for _, name := range []string{"backup-recipient", "backup-identity", "backup-to", "restore-from", "certs", "policy", "join-token", "mirror-token", "config"} {
-		t.Run(name, func(t *testing.T) {
-			for _, value := range []string{"", " ", ","} {
-				clitest.Run(t.Context(), "", run("--"+name, value)...).Check(t, cli.ExitUsage, "", "the value is empty")
+func TestEmptySettingIsAnErrorOnlyIfItMayRemoveAProtection(t *testing.T) {
+	// The log level keeps a node from starting if the empty value is accepted.
+	const accepted = "--log-level"
+	run := func(t *testing.T, want string, args ...string) {
+		t.Helper()
+		clitest.Run(t.Context(), "", append([]string{"run", "--log-level", "none"}, args...)...).Check(t, cli.ExitUsage, "", want)
+	}
+	for _, name := range []string{"backup-recipient", "backup-to", "restore-from", "certs", "policy", "config"} {
+		for _, value := range []string{"", " ", ","} {
+			run(t, "the value is empty", "--"+name, value)
+		}
+	}
+	run(t, "the value is empty", "--backup-recipient", "key", "--backup-recipient", "")
+	run(t, accepted, "--join-token", "", "--mirror-token", "", "--backup-identity", "")
+
+	// Each case has the empty setting, and then the other flags.
+	for test, refused := range map[string]bool{
+		"backup-to": false, "restore-from": false, "backup-identity": false, "config": false, "join-token": false, "mirror-token": false,
+		"backup-recipient": false, "backup-recipient --backup-to d": true, "backup-recipient --backup-to d --backup-recipient key": false,
+		"certs": true, "certs --insecure-plaintext": false, "certs --dev": false, "certs --dev=false": true, "certs --dev --policy p": true,
+		"policy": true, "policy --insecure-anonymous": false, "policy --dev": false, "policy --dev --certs d": true,
+	} {
+		t.Run(test, func(t *testing.T) {
+			name, flags, want := strings.Fields(test)[0], strings.Fields(test)[1:], accepted
+			if refused {
+				want = "has no value"
 			}
 			for _, value := range []string{"", "''", "null", "[]"} {
 				if name != "config" {
-					clitest.Run(t.Context(), "", run("--config", clitest.File(t, "node.yaml", name+": "+value))...).Check(t, cli.ExitUsage, "", fmt.Sprintf("%q has no value", name))
+					run(t, want, append(flags, "--config", clitest.File(t, "node.yaml", fmt.Sprintf("%s: %s", name, value)))...)
 				}
 			}
-			variable := "GSTATE_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-			want := variable + " has no value"
-			if strings.HasSuffix(name, "-token") {
-				want = "--log-level" // the shipped environment file has an empty token
-			}
-			t.Setenv(variable, "")
-			clitest.Run(t.Context(), "", run()...).Check(t, cli.ExitUsage, "", want)
+			t.Setenv("GSTATE_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_")), "")
+			run(t, want, flags...)
 		})
 	}
-	recipient := newDisaster(t, "").recipient
-	for _, args := range [][]string{
-		run("--backup-recipient", recipient, "--backup-recipient", ""),
-		{"verify", "missing", "--backup-identity", ""},
-		{"get", "x", "--addr", "127.0.0.1:1", "--certs", ""},
-		{"get", "x", "--addr", "127.0.0.1:1", "--token-file", ""},
-	} {
-		clitest.Run(t.Context(), "", args...).Check(t, cli.ExitUsage, "", "the value is empty")
-	}
-	t.Setenv("GSTATE_BACKUP_RECIPIENT", "")
-	clitest.Run(t.Context(), "", run("--backup-recipient", recipient)...).Check(t, cli.ExitUsage, "", "--log-level")
+}
+
+func TestClientAcceptsEmptyCredentialsUnlessItsTokenWouldBeExposed(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusUnauthorized)
+		fmt.Fprint(w, `{"status":401,"code":"unauthenticated","detail":"who are you"}`)
+	}))
+	defer server.Close()
+	get := []string{"get", "x", "--addr", server.Listener.Addr().String(), "--token-file", ""}
+	t.Setenv("GSTATE_CERTS", "")
+	clitest.Run(t.Context(), "", get...).Check(t, cli.ExitForbidden, "", "who are you")
+	clitest.Run(t.Context(), "", append(get, "--certs", "")...).Check(t, cli.ExitUsage, "", "the value is empty")
+	t.Setenv("GSTATE_TOKEN", "secret")
+	clitest.Run(t.Context(), "", get...).Check(t, cli.ExitUsage, "", "GSTATE_CERTS has no value")
 }
 
 func TestPageOfAnAllowedOriginCanReadThatANodeIsStarting(t *testing.T) {

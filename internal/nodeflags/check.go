@@ -114,6 +114,8 @@ func (c *Node) Warn(warn func(text string)) {
 	isZero := func(text string) bool { return text == "0" || text == "0s" || text == "" }
 	c.flags.VisitAll(func(flag *pflag.Flag) {
 		switch origin := Origin(c.flags, flag.Name); {
+		case !flag.Changed && IsProtective(flag.Name) && FromEnvironment().IsEmpty(flag.Name):
+			warn(FromEnvironment().Label(flag.Name) + " is empty, and counts as unset")
 		case !flag.Changed:
 		case unexpanded.MatchString(flag.Value.String()): // the value may be a secret, so it is not logged
 			warn(origin + " is used literally: ~ and variables such as ${HOME} are not expanded")

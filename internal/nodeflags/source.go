@@ -3,6 +3,7 @@ package nodeflags
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -26,7 +27,7 @@ type Source struct {
 
 // Fill sets each named flag that is not on the command line from the first source that has it.
 // Values are parsed like command-line values, and an error names the source. It is an error if a source
-// mentions a protective flag without a value, and no other source has one.
+// mentions a flag without a value, no other source has one, and doing without it would expose data.
 func Fill(flags *pflag.FlagSet, names []string, sources ...Source) error {
 	for _, name := range names {
 		for _, from := range sources {
@@ -40,13 +41,36 @@ func Fill(flags *pflag.FlagSet, names []string, sources ...Source) error {
 				return fmt.Errorf("%s: %w", from.Label(name), err)
 			}
 		}
+	}
+	for _, name := range names {
 		for _, from := range sources {
-			if IsProtective(name) && !flags.Changed(name) && from.IsEmpty(name) {
+			if !flags.Changed(name) && from.IsEmpty(name) && exposesData(flags, name) {
 				return fmt.Errorf("%s has no value: give one, or remove the setting to do without it", from.Label(name))
 			}
 		}
 	}
 	return nil
+}
+
+// exposesData reports whether doing without the named flag would expose data or a token, although the other flags
+// do not ask for that.
+func exposesData(flags *pflag.FlagSet, name string) bool {
+	on := func(name string) bool {
+		return flags.Changed(name) && !slices.Contains([]string{"", "false"}, flags.Lookup(name).Value.String())
+	}
+	openDev := on("dev") && !on("certs") && !on("policy")
+	switch name {
+	case "backup-recipient":
+		return on("backup-to") && !on("mirror")
+	case "policy":
+		return !openDev && !on("insecure-anonymous")
+	case "certs":
+		if isClient := flags.Lookup("token-file") != nil; isClient {
+			return on("token-file") || os.Getenv(EnvironmentName("token")) != ""
+		}
+		return !openDev && !on("insecure-plaintext")
+	}
+	return false
 }
 
 // originKey is the flag annotation in which Fill records a value's source.
@@ -81,9 +105,8 @@ func FromEnvironment() Source {
 			return text, text != "", nil
 		},
 		IsEmpty: func(flag string) bool {
-			// Without a token a node admits nobody, and environment files leave these two to be filled in.
 			text, set := os.LookupEnv(EnvironmentName(flag))
-			return set && text == "" && flag != "join-token" && flag != "mirror-token"
+			return set && text == ""
 		},
 	}
 }

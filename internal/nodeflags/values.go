@@ -63,14 +63,11 @@ func AcceptTypedForms(flags *pflag.FlagSet) {
 	})
 }
 
-// protective names the flags that protect data or access. An empty value for one of them is more likely
-// an unset shell variable than a wish to do without the protection.
-var protective = []string{
-	"backup-identity", "backup-recipient", "backup-to", "restore-from",
-	"certs", "config", "policy", "join-token", "mirror-token", "token-file",
-}
+// protective names the flags without which data or access is unprotected. An empty value on the command line is more
+// likely an unset shell variable than a wish to do without the protection. A missing token or key only denies access.
+var protective = []string{"backup-recipient", "backup-to", "restore-from", "certs", "config", "policy"}
 
-// IsProtective reports whether the named flag must not be empty if it is given.
+// IsProtective reports whether the named flag must not be empty on the command line.
 func IsProtective(flag string) bool { return slices.Contains(protective, flag) }
 
 var errEmpty = errors.New("the value is empty: give one, or remove the setting to do without it")
