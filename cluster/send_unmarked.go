@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/fsm"
@@ -17,6 +18,10 @@ func (n *Node) retryAsLock(ctx context.Context, rejected *fsm.Transaction, rejec
 	lock := joinedLock(rejected)
 	// A repeated request with an idempotency key must take the same steps.
 	if lock == nil || idempotency.FromContext(ctx) != nil {
+		return rejection, nil
+	}
+	// A quota on the parent itself is meant to limit these very items, as in a set of sessions.
+	if slices.ContainsFunc(n.Quotas(), func(q QuotaUse) bool { return q.Path.Equal(lock) }) {
 		return rejection, nil
 	}
 	mark := Consume(Recipe{Path: lock, Kind: "lock", Class: ClassLive, Optional: true, Accepts: onlyLeasedLeaves})
