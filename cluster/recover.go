@@ -113,7 +113,8 @@ func (r *Recovery) read(cfg Config) (err error) {
 	case r.Folder.ID != cfg.ID, renames && !mustRename:
 		return fmt.Errorf("%w: %s belongs to member %q of cluster %q", ErrWrongIdentity, cfg.Dir, r.Folder.ID, r.Folder.Cluster)
 	case mustRename && !renames:
-		return fmt.Errorf("%w: this member bootstrapped cluster %q alone; give the recovered cluster a name that has not been used before", ErrInvalid, cfg.Cluster)
+		return fmt.Errorf("%w: this member bootstrapped cluster %q alone, or has been recovered already; "+
+			"if that cluster has lost its quorum, give the recovered one a name that has not been used before (Config.Cluster, --cluster)", ErrInvalid, cfg.Cluster)
 	}
 	return nil
 }
@@ -154,7 +155,9 @@ func (r *Recovery) probeVoters(ctx context.Context, cfg Config) error {
 			return fmt.Errorf("%w: member %s has a leader; start this member normally", ErrMajorityLives, id)
 		}
 	}
-	if running > voters/2 {
+	if running > voters/2 && len(r.Answered) == 0 {
+		return fmt.Errorf("%w: this member is the only voter, and needs no recovery; start it normally", ErrMajorityLives)
+	} else if running > voters/2 {
 		return fmt.Errorf("%w: this member and %s are a quorum of the %d voters; start this member normally, or stop those members first if they have lost their data", ErrMajorityLives, strings.Join(r.Answered, ", "), voters)
 	}
 	return ctx.Err()

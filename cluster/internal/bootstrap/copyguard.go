@@ -126,13 +126,18 @@ const maxSearchInterval = 10 * time.Second
 // Run looks for a second process until the member has caught up. A member that has moved keeps looking at
 // its former address until ctx is done, because its original may be paused or behind a partition.
 func (g *CopyGuard) Run(ctx context.Context) {
-	s := g.starter
+	s, reported := g.starter, false
 	for pause := s.searchTimeout(); g.restarted; pause = min(2*pause, maxSearchInterval) {
 		if !g.caughtUp.Load() {
 			g.searchEverywhere(ctx)
 		}
 		if g.moving && g.former != "" {
-			g.judge(s.searchAt(ctx, g.former, s.Self, s.instance))
+			found := s.searchAt(ctx, g.former, s.Self, s.instance)
+			if found.Running && !reported {
+				s.Log.Error("another process of this member runs at its former address, and may be part of a second cluster; stop one of the two", "address", g.former)
+			}
+			reported = found.Running
+			g.judge(found)
 		} else if g.caughtUp.Load() {
 			return
 		}

@@ -79,6 +79,9 @@ func Claim(dir, logName string, want Identity) (Identity, error) {
 		return want, want.write(dir)
 	}
 	if err == nil {
+		if !found.Bootstrapped && !found.Rejoins && len(found.Members) == 0 {
+			found.Cluster = want.Cluster // a join has failed, possibly because of the name
+		}
 		err = found.check(dir, want)
 	}
 	if err != nil || found.Rejoins {

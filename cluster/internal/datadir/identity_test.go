@@ -36,3 +36,15 @@ func TestBitFlipInIdentityDoesNotDiscardTheLog(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedJoinDoesNotBindTheClusterName(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"mistyped", "shop"} {
+		if _, err := Claim(dir, BoltFile, NewIdentity("d", name, nil)); err != nil {
+			t.Fatal(err)
+		}
+		if stored, err := ReadIdentity(dir); err != nil || stored.Cluster != name {
+			t.Errorf("stored %+v, %v; want the cluster %q", stored, err, name)
+		}
+	}
+}

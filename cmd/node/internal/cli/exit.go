@@ -176,7 +176,7 @@ func OutcomeOf(err error) Outcome {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case errors.Is(err, cluster.ErrInUse):
-		return Outcome{ExitError, "stop the node first, or use a copy of its data directory"}
+		return Outcome{ExitError, "stop the node first; inspect can also read a copy of its data directory"}
 	case errors.Is(err, client.ErrHTTPSRequired):
 		return Outcome{ExitError, certsHint}
 	case errors.Is(err, client.ErrLevel): // the client has found that the node is too old

@@ -213,6 +213,9 @@ func (m *nodeServer) remind(ctx context.Context) {
 	for _, known := range m.node.Members() {
 		ids = append(ids, known.ID)
 	}
+	if len(ids) == 0 {
+		ids = []string{"the cluster's voters"} // a node that has just joined has no log yet
+	}
 	remindUntil(ctx, func() bool { _, ok := m.node.Leader(); return ok }, func() {
 		m.logger.Warn("no leader yet: waiting for a quorum of " + strings.Join(ids, ", "))
 	})
