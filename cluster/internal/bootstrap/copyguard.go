@@ -73,6 +73,9 @@ func NewCopyGuard(s *Starter) (*CopyGuard, error) {
 	if g.initial.Copy {
 		return nil, g.errCopy("was", g.initial.Original)
 	}
+	if g.initial.Original == s.Advertise {
+		g.initial.Original = "" // the member has returned to that address, so peers that have it are right
+	}
 	g.original.Store(g.initial.Original)
 	g.stored, g.former = g.initial, g.initial.Former
 	if g.moving = g.restarted && g.initial.Address != s.Advertise; g.moving {
