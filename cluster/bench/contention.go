@@ -32,7 +32,7 @@ func locks(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	if len(done.Acquisitions) != done.Operations {
 		return nil, fmt.Errorf("%d acquisitions were recorded for %d operations", len(done.Acquisitions), done.Operations)
 	}
-	return done.figures(fmt.Sprintf("lock handovers, %d contenders", contenders)), checkTokens(done.Acquisitions)
+	return done.figuresWithShare(fmt.Sprintf("lock handovers, %d contenders", contenders)), checkTokens(done.Acquisitions)
 }
 
 // hotKey measures successful read-modify-write transactions on one key.
@@ -48,7 +48,25 @@ func hotKey(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	if err := f.call(ctx, 0, "Read", contendedKey, &counter); err != nil {
 		return nil, err
 	}
-	return done.figures(fmt.Sprintf("increments of one key, %d clients", contenders)), checkCounter(counter, done.Operations)
+	return done.figuresWithShare(fmt.Sprintf("increments of one key, %d clients", contenders)), checkCounter(counter, done.Operations)
+}
+
+// figuresWithShare is like figures, and adds the share of the node that completed the fewest operations.
+// A total hides that one node wins every race.
+func (d LoadResult) figuresWithShare(name string) []Figure {
+	share := 100 * float64(slices.Min(d.byNode)) / float64(d.Operations)
+	return append(d.figures(name), Figure{Name: name + " share of the slowest node", Value: share, Unit: "%"})
+}
+
+// namedByDelay adds the round-trip time to the names of an experiment's figures.
+func namedByDelay(run measurement) measurement {
+	return func(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
+		figures, err := run(ctx, f, o)
+		for i := range figures {
+			figures[i].Name = fmt.Sprintf("at %v RTT, %s", o.RoundTrip, figures[i].Name)
+		}
+		return figures, err
+	}
 }
 
 // contend runs the contenders on all nodes. It tolerates no failed operation, whose unknown outcome

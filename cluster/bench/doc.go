@@ -12,7 +12,7 @@
 //
 // Every system runs as three nodes on one machine, each in its own process, with fsync
 // on and TCP between them. The clients run inside those processes. The figures therefore
-// include no network latency, except in the delay experiment. The baselines are read and
+// include no network latency, except in the experiments with a delay. The baselines are read and
 // written only at the leader.
 //
 // Experiments run one at a time. Each round measures the systems in turn, and the next
@@ -36,6 +36,9 @@
 //	api           the same for writes and linearizable reads through each system's network client
 //	locks         handovers of one lock among 16 contenders on all nodes, for gstate and etcd
 //	hot key       transactions that increment one key, by 16 clients on all nodes, likewise
+//	delayed locks, delayed hot key
+//	              the same two with a round-trip time of -rtt; all four report the share of the
+//	              node that completes the fewest operations
 //	watch         time from a write's acknowledgement on one node to its event on another
 //	fan-out       the same, until all of 1,000 watchers on the other nodes have the event
 //	idle watches  writes per second with and without 100,000 watches of other keys

@@ -37,10 +37,13 @@ type Figure struct {
 	Less bool
 }
 
-// experiment measures a running fleet and returns its figures.
+// measurement measures a running fleet and returns its figures.
+type measurement func(context.Context, *fleet, Options) ([]Figure, error)
+
+// experiment is a measurement that -experiments can select.
 type experiment struct {
 	name string
-	run  func(context.Context, *fleet, Options) ([]Figure, error)
+	run  measurement
 	// delayed connects the nodes through proxies that add Options.RoundTrip.
 	delayed bool
 }
@@ -56,6 +59,8 @@ func experiments() []experiment {
 		{name: "api", run: networkAPI},
 		{name: "locks", run: locks},
 		{name: "hot key", run: hotKey},
+		{name: "delayed locks", run: namedByDelay(locks), delayed: true},
+		{name: "delayed hot key", run: namedByDelay(hotKey), delayed: true},
 		{name: "watch", run: watchLatency},
 		{name: "fan-out", run: fanOut},
 		{name: "idle watches", run: idleWatches},
@@ -129,6 +134,7 @@ func sum(parts []LoadResult, errs []error) (LoadResult, error) {
 	for _, part := range parts {
 		total.Operations += part.Operations
 		total.Acquisitions = append(total.Acquisitions, part.Acquisitions...)
+		total.byNode = append(total.byNode, part.Operations)
 		total.Failed += part.Failed
 		total.Took = max(total.Took, part.Took)
 		if part.Error != "" {

@@ -70,7 +70,7 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	flags.IntVar(&p.options.Items, "items", 200_000, "number of items in the memory, records, nested records and mirrors experiments; overwrites, ttl and api use at most 10,000")
 	flags.IntVar(&p.options.Mirrors, "mirrors", 50, "number of processes in the mirrors experiment")
 	flags.DurationVar(&p.options.Duration, "time", 4*time.Second, "duration of each load")
-	flags.DurationVar(&p.options.RoundTrip, "rtt", 2*time.Millisecond, "round-trip time between nodes in the delay experiment")
+	flags.DurationVar(&p.options.RoundTrip, "rtt", 2*time.Millisecond, "round-trip time between nodes in the experiments with a delay")
 	flags.StringVar(&p.out, "out", "results", "directory for results.json, table.md and the plots")
 	flags.StringVar(&p.profiles, "profiles", "", "directory for each node's CPU and allocation profiles of each load (default none)")
 	flags.BoolVar(&p.trace, "trace", false, "add execution traces to -profiles")

@@ -51,6 +51,8 @@ type LoadResult struct {
 	Latencies *hdrhistogram.Snapshot
 	// Acquisitions are recorded by a load of Locks.
 	Acquisitions []Acquisition
+	// byNode has the operations of each node, in a result of sum.
+	byNode []int
 }
 
 // The histograms cover 100 ns to 1 minute, with 3 significant digits.
