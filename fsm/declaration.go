@@ -18,7 +18,8 @@ const (
 )
 
 // Declaration records that a path belongs to a recipe, such as a lock or a queue. It lasts as long as
-// the item at the path. Declared paths do not nest.
+// the item at the path. From [NestingLevel] on, declared paths may nest, and a declaration of [ClassLive] ends
+// with the recipe's last leased or owned item.
 type Declaration struct {
 	// Path is the recipe's path, with 1 to [MaxDeclaredDepth] keys.
 	Path tree.Path
@@ -36,11 +37,11 @@ type Class uint8
 const (
 	// ClassData items are reverted and restored like any others.
 	ClassData Class = 0
-	// ClassLive items describe running processes, such as the holders of a lock. A revert leaves them
-	// alone, and a restore keeps those that are leased or owned by a leased item.
+	// ClassLive items describe running processes, such as the holders of a lock. They are leased or owned,
+	// and a revert and a restore keep them. Permanent items beside them are ordinary data.
 	ClassLive Class = 1
 	// ClassProgress items record what work is done, such as the tasks of a queue. The revert of an
-	// ancestor leaves them alone. A restore replaces them.
+	// ancestor leaves them alone. A restore replaces them, except for the child [PausedKey].
 	ClassProgress Class = 2
 	// ClassSequence is one integer that neither a revert nor a restore lowers.
 	ClassSequence Class = 3
@@ -124,17 +125,19 @@ func validKind(kind string) bool {
 
 // CheckDeclare returns an error if d cannot be declared in s. The error wraps [ErrWrongKind] and names the
 // path's present use, or wraps [tree.ErrTooLarge] if there are already [MaxKinds] other kinds.
-func (s State) CheckDeclare(d Declare) error { return s.declarations().check(s.Tree.Root(), d) }
+func (s State) CheckDeclare(d Declare) error {
+	return s.declarations().check(s.Tree.Root(), d, s.Level)
+}
 
 // check is CheckDeclare for the tree with the given root.
-func (x declarations) check(root tree.Item, d Declare) error {
+func (x declarations) check(root tree.Item, d Declare, level Level) error {
 	if x.has(d.Declaration) {
 		return nil
 	}
-	if other, ok := x.overlapping(d.Path); ok {
+	if other, ok := x.obstacle(d.Path, level); ok {
 		return d.conflictWith(other)
 	}
-	if _, known := x.Child(d.Kind); !known && x.Len() >= MaxKinds {
+	if !x.admitsKind(d.Kind) {
 		return fmt.Errorf("%w: the cluster already has the maximum of %d kinds of recipe", tree.ErrTooLarge, MaxKinds)
 	}
 	item := root
@@ -145,7 +148,10 @@ func (x declarations) check(root tree.Item, d Declare) error {
 		item, _ = item.Child(key)
 	}
 	if item.Exists() && (d.Adopt == 0 || item.Created() != d.Adopt) {
-		return d.conflictWithData(d.Path, item)
+		// The parent of a busy recipe comes and goes faster than a writer can name its creation revision.
+		if level < NestingLevel || !x.anyBelow(d.Path) {
+			return d.conflictWithData(d.Path, item)
+		}
 	}
 	return nil
 }
@@ -185,7 +191,7 @@ func (d *Draft) admitDeclarations(operations []Operation) (failed int, err error
 		if err = d.cost.spend(0); err != nil {
 			return i, err
 		}
-		switch err := index.check(root, declare); {
+		switch err := index.check(root, declare, d.level); {
 		case err == nil, d.staged: // a revert replaces whatever is in the way
 			d.declaring = append(d.declaring, declare)
 		case !declare.Optional:

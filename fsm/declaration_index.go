@@ -3,19 +3,32 @@ package fsm
 import (
 	"iter"
 	"slices"
+	"strconv"
+	"strings"
 
 	"example.com/gstate/tree"
 )
 
 // The lifetime index has one trie of declared paths for each kind:
 //
-//	declared.KIND.KEY1...KEYn   the Class of the path KEY1...KEYn
+//	declared.KIND.KEY1...KEYn     the Class of the path KEY1...KEYn
+//	declared.KIND/n.KEY1...KEYn   the same, if the first trie had a path above or below it
 //
-// Declared paths do not nest, so each is a leaf, and no trie has an empty object. A listing therefore
+// Paths of one length cannot nest, so each path is a leaf, and no trie has an empty object. A listing therefore
 // visits only what it returns, and removing a subtree removes one item from each trie.
 const indexDeclared = "declared"
 
 var atDeclared = tree.Path{indexDeclared}
+
+// maxTries bounds the tries for nested paths, because each write looks into every trie.
+const maxTries = 2 * MaxKinds
+
+func nestedTrie(d Declaration) string { return d.Kind + "/" + strconv.Itoa(len(d.Path)) }
+
+func kindOfTrie(name string) string {
+	kind, _, _ := strings.Cut(name, "/")
+	return kind
+}
 
 // declarations is the item at atDeclared, or the zero Item.
 type declarations struct{ tree.Item }
@@ -46,19 +59,60 @@ func classOf(leaf tree.Item) Class { return Class(leaf.Value().Int()) }
 
 // has reports whether the path of d is declared with its kind.
 func (x declarations) has(d Declaration) bool {
-	trie, _ := x.Child(d.Kind)
-	node, depth := descend(trie, d.Path)
-	return node.IsLeaf() && depth == len(d.Path)
+	return x.trieHas(d.Kind, d.Path) || x.trieHas(nestedTrie(d), d.Path)
 }
 
-// covering returns the declaration at or above path.
-func (x declarations) covering(path tree.Path) (Declaration, bool) {
-	for kind, trie := range x.Children() {
-		if node, depth := descend(trie, path); node.IsLeaf() {
-			return Declaration{path[:depth:depth], kind, classOf(node)}, true
+func (x declarations) trieHas(name string, path tree.Path) bool {
+	trie, _ := x.Child(name)
+	node, depth := descend(trie, path)
+	return node.IsLeaf() && depth == len(path)
+}
+
+// kinds returns the declared kinds in order.
+func (x declarations) kinds() (kinds []string) {
+	for name := range x.Children() {
+		kinds = append(kinds, kindOfTrie(name))
+	}
+	slices.SortFunc(kinds, tree.CompareKeys)
+	return slices.Compact(kinds)
+}
+
+// admitsKind reports whether a declaration of the given kind stays within MaxKinds.
+func (x declarations) admitsKind(kind string) bool {
+	if x.Len() < MaxKinds || has(x.Item, kind) {
+		return true
+	}
+	kinds := x.kinds()
+	return len(kinds) < MaxKinds || slices.Contains(kinds, kind)
+}
+
+// covering returns the innermost declaration at or above path.
+func (x declarations) covering(path tree.Path) (found Declaration, ok bool) {
+	for name, trie := range x.Children() {
+		if node, depth := descend(trie, path); node.IsLeaf() && depth > len(found.Path) {
+			found, ok = Declaration{path[:depth:depth], kindOfTrie(name), classOf(node)}, true
 		}
 	}
-	return Declaration{}, false
+	return found, ok
+}
+
+// anyBelow reports whether a descendant of path is declared.
+func (x declarations) anyBelow(path tree.Path) bool {
+	for _, trie := range x.Children() {
+		if node, _ := descend(trie, path); node.Len() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// obstacle returns a declaration that rules out another one at path.
+func (x declarations) obstacle(path tree.Path, level Level) (Declaration, bool) {
+	if level < NestingLevel {
+		return x.overlapping(path)
+	}
+	other, ok := x.covering(path)
+	return other, ok && len(other.Path) == len(path)
 }
 
 // overlapping returns a declaration at, above or below path.
@@ -75,7 +129,8 @@ func (x declarations) overlapping(path tree.Path) (Declaration, bool) {
 
 // leaves yields the declarations in the subtree of a trie at path. If after is not empty, it starts
 // behind that path, which is relative to node.
-func leaves(kind string, node tree.Item, path, after tree.Path) iter.Seq[Declaration] {
+func leaves(trie string, node tree.Item, path, after tree.Path) iter.Seq[Declaration] {
+	kind := kindOfTrie(trie)
 	var walk func(node tree.Item, path, after tree.Path, yield func(Declaration) bool) bool
 	walk = func(node tree.Item, path, after tree.Path, yield func(Declaration) bool) bool {
 		if node.IsLeaf() {
@@ -123,19 +178,53 @@ func (s State) Declarations(filter DeclarationFilter) iter.Seq[Declaration] {
 
 func (x declarations) selected(filter DeclarationFilter) iter.Seq[Declaration] {
 	return func(yield func(Declaration) bool) {
-		for kind, trie := range x.Children() {
-			node, depth := descend(trie, filter.Prefix)
-			after, selected := filter.resume(kind, node.IsLeaf())
-			if !selected || depth < len(filter.Prefix) {
-				continue
+		for _, kind := range x.kinds() {
+			var tries []tree.Item
+			for name, trie := range x.Children() {
+				if kindOfTrie(name) == kind {
+					tries = append(tries, trie)
+				}
 			}
-			for found := range leaves(kind, node, filter.Prefix, after) {
+			for found := range filter.merged(kind, tries) {
 				if !yield(found) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// merged yields what f selects in the tries of one kind, ordered by path.
+func (f DeclarationFilter) merged(kind string, tries []tree.Item) iter.Seq[Declaration] {
+	if len(tries) == 1 {
+		return f.within(kind, tries[0])
+	}
+	return func(yield func(Declaration) bool) {
+		for rest := f; ; {
+			var least Declaration
+			for _, trie := range tries {
+				for first := range rest.within(kind, trie) {
+					if least.Path == nil || slices.CompareFunc(first.Path, least.Path, tree.CompareKeys) < 0 {
+						least = first
+					}
+					break
+				}
+			}
+			if rest.After = (Declaration{Path: slices.Clone(least.Path), Kind: kind}); least.Path == nil || !yield(least) {
+				return
+			}
+		}
+	}
+}
+
+// within yields what f selects in one trie.
+func (f DeclarationFilter) within(kind string, trie tree.Item) iter.Seq[Declaration] {
+	node, depth := descend(trie, f.Prefix)
+	after, selected := f.resume(kind, node.IsLeaf())
+	if !selected || depth < len(f.Prefix) {
+		return func(func(Declaration) bool) {}
+	}
+	return leaves(kind, node, f.Prefix, after)
 }
 
 // resume reports whether f selects any path of the given kind, and returns the path, relative to Prefix,
@@ -152,7 +241,7 @@ func (f DeclarationFilter) resume(kind string, leaf bool) (after tree.Path, sele
 	return nil, slices.CompareFunc(f.After.Path, f.Prefix, tree.CompareKeys) < 0
 }
 
-// Declared returns the declaration at or above path, and reports whether there is one.
+// Declared returns the innermost declaration at or above path, and reports whether there is one.
 func (s State) Declared(path tree.Path) (Declaration, bool) { return s.declarations().covering(path) }
 
 func declaredAt(kind string, path tree.Path) tree.Path {
@@ -166,11 +255,18 @@ func (d *Draft) declare(declaration Declaration) {
 		return
 	}
 	_, exists := d.edit.Get(declaration.Path)
-	_, known := index.Child(declaration.Kind)
-	if _, taken := index.overlapping(declaration.Path); exists && !taken && (known || index.Len() < MaxKinds) {
-		d.cost.charge(recordCost + pathCost(declaration.Path))
-		d.lifetimes.set(declaredAt(declaration.Kind, declaration.Path), tree.IntValue(int64(declaration.Class)))
+	if _, taken := index.obstacle(declaration.Path, d.level); !exists || taken || !index.admitsKind(declaration.Kind) {
+		return
 	}
+	name := declaration.Kind
+	trie, _ := index.Child(name)
+	if node, _ := descend(trie, declaration.Path); node.Exists() {
+		if name = nestedTrie(declaration); index.Len() >= maxTries && !has(index.Item, name) {
+			return
+		}
+	}
+	d.cost.charge(recordCost + pathCost(declaration.Path))
+	d.lifetimes.set(declaredAt(name, declaration.Path), tree.IntValue(int64(declaration.Class)))
 }
 
 // dropDeclarations removes the declarations of the items that o has just removed.
@@ -178,6 +274,12 @@ func (d *Draft) dropDeclarations(o Operation) {
 	merges := o.Kind == OpSet || o.Kind == OpUpdate
 	switch o.Kind {
 	case OpSet, OpUpdate, OpReplace, OpPut, OpRemove, OpDelete, OpUnion, OpDifference, OpRemoveAt:
+	case OpPersist:
+		if d.level >= NestingLevel {
+			above, _ := d.declarations().covering(o.Path)
+			d.noteTouched(above)
+		}
+		return
 	default:
 		return
 	}
@@ -190,18 +292,25 @@ func (d *Draft) dropDeclarations(o Operation) {
 		if node, depth := descend(trie, o.Path); node.Exists() && depth == len(o.Path) {
 			item, _ := d.edit.Get(o.Path)
 			stale = d.findStale(stale, declaredAt(kind, o.Path), node, item, o.Value, merges)
+		} else if node.IsLeaf() {
+			d.noteTouched(Declaration{o.Path[:depth], kindOfTrie(kind), classOf(node)})
 		}
 	}
 	for _, at := range stale {
 		d.cost.charge(recordCost + pathCost(at))
 		d.noteLost(at)
-		for ; len(at) > 1; at = at[:len(at)-1] {
-			if parent, _ := d.lifetimes.edit.Get(at[:len(at)-1]); parent.Len() > 1 {
-				break
-			}
-		}
-		d.lifetimes.remove(at)
+		d.undeclare(at)
 	}
+}
+
+// undeclare removes the node at the location at, and the ancestors that have no other child.
+func (d *Draft) undeclare(at tree.Path) {
+	for ; len(at) > 1; at = at[:len(at)-1] {
+		if parent, _ := d.lifetimes.edit.Get(at[:len(at)-1]); parent.Len() > 1 {
+			break
+		}
+	}
+	d.lifetimes.remove(at)
 }
 
 // findStale appends the locations of the topmost nodes at or below node, which is at the location at, whose
@@ -214,6 +323,8 @@ func (d *Draft) findStale(stale []tree.Path, at tree.Path, node, item tree.Item,
 		return append(stale, slices.Clone(at))
 	case node.IsLeaf() && classOf(node) == ClassSequence:
 		d.noteLost(at)
+	case node.IsLeaf():
+		d.noteTouched(Declaration{slices.Clone(at[2:]), kindOfTrie(at[1]), classOf(node)})
 	case merged && value.Kind() == tree.Object:
 		for key, member := range value.Members() {
 			if below, declared := node.Child(key); declared {
@@ -243,7 +354,7 @@ func (d *Draft) noteLost(at tree.Path) {
 		}
 	}
 	if node.IsLeaf() {
-		d.removed.recipes = append(d.removed.recipes, Declaration{path, kind, classOf(node)})
+		d.removed.recipes = append(d.removed.recipes, Declaration{path, kindOfTrie(kind), classOf(node)})
 		return
 	}
 	// The write has not paid for listing a subtree, and may still fail.

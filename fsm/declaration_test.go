@@ -46,25 +46,26 @@ func randomNest(random *rand.Rand, depth int) tree.Value {
 	}
 }
 
-// The model is a map from which a declaration is deleted when its item is gone.
+// The model is a map from which a declaration is deleted when its item is gone or, from NestingLevel on, its last entry.
 func TestDeclarationsLastAsLongAsTheirItems(t *testing.T) {
 	for seed := range uint64(tier.Pick(10, 300)) {
-		random, d, model := rand.New(rand.NewPCG(seed, 53)), newDriver(t, DeclareLevel), map[string]Declaration{}
+		random, d, model := rand.New(rand.NewPCG(seed, 53)), newDriver(t, DeclareLevel+Level(seed%2)), map[string]Declaration{}
 		step := func(operations ...Operation) Code {
 			d.index++
 			return applied(t, d.Machine, commandLog(d.index, d.encode(Transaction{Operations: operations})))[0].Code
 		}
+		nests := d.State().Level >= NestingLevel
 		for range 300 {
 			path, kind := randomShortPath(random, 1), []string{"x", "y", "7"}[random.IntN(3)]
 			switch choice := random.IntN(10); {
 			case choice < 5:
 				_, existed := d.State().Tree.Get(path)
 				overlaps := slices.ContainsFunc(slices.Collect(maps.Values(model)), func(other Declaration) bool {
-					return path.HasPrefix(other.Path) || other.Path.HasPrefix(path)
+					return path.Equal(other.Path) || !nests && (path.HasPrefix(other.Path) || other.Path.HasPrefix(path))
 				})
 				entry := path.Child("e" + strconv.FormatUint(d.index, 10))
 				code := step(append(leasedInsert(tree.IntValue(1), entry...), declare(kind, NeedNone, path...), Operation{Kind: OpDeleteWhenEmpty, Path: path})...)
-				if allowed := model[path.String()].Kind == kind || !existed && !overlaps; code == CodeOK && !allowed {
+				if allowed := model[path.String()].Kind == kind || (!existed || nests) && !overlaps; code == CodeOK && !allowed {
 					t.Fatalf("seed %d: %v was declared as %s among %v", seed, path, kind, model)
 				} else if code == CodeOK {
 					model[path.String()] = Declaration{path, kind, ClassLive}
@@ -77,7 +78,10 @@ func TestDeclarationsLastAsLongAsTheirItems(t *testing.T) {
 				kinds := []OperationKind{OpSet, OpSet, OpUpdate, OpReplace, OpPut, OpDelete}
 				step(Operation{Kind: kinds[random.IntN(len(kinds))], Path: path, Value: randomNest(random, 3)})
 			}
-			maps.DeleteFunc(model, func(_ string, declared Declaration) bool { return !d.item(declared.Path...).Exists() })
+			maps.DeleteFunc(model, func(_ string, declared Declaration) bool {
+				isEntry := func(at tree.Path) bool { return len(at) == len(declared.Path)+1 }
+				return !d.item(declared.Path...).Exists() || nests && !slices.ContainsFunc(d.State().Temporary(declared.Path), isEntry)
+			})
 			filter := DeclarationFilter{Kind: []string{"", "", "x"}[random.IntN(3)], Prefix: randomShortPath(random, 0)}
 			if random.IntN(2) == 0 {
 				filter.After = Declaration{Path: randomShortPath(random, 1), Kind: kind}

@@ -52,6 +52,7 @@ type Level uint64
 //	        OpDeclare, which replaces the recognition of recipes by their shapes
 //	6       members look for a second process with their ID;
 //	        event IDs and CouchDB sequences have a time
+//	        declarations nest, and a live one ends with its last entry; a restore keeps pauses
 const KnownLevel Level = 6
 
 // The constants below name the level from which each rule applies. The levels of commands,
@@ -156,6 +157,10 @@ const (
 // PositionTimeLevel is the feature level from which all nodes accept a time in the ID of a server-sent event
 // and in a CouchDB sequence. An earlier release would take it for another cluster's identity.
 const PositionTimeLevel Level = 6
+
+// NestingLevel is the feature level from which a recipe owns its items instead of a subtree: declarations nest,
+// one of [ClassLive] ends with its last entry, and a restore keeps the item at [PausedKey].
+const NestingLevel Level = 6
 
 // LevelError is the reason a replica stops when its release is too old for the
 // cluster's feature level. It wraps [tree.ErrVersion].

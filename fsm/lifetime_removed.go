@@ -44,6 +44,8 @@ type removedItems struct {
 	// recipes and manyRecipes together make Change.Recipes.
 	recipes     []Declaration
 	manyRecipes []iter.Seq[Declaration]
+	// touched lists the live recipes that may have lost their last entry.
+	touched []Declaration
 	// path and encoded are buffers, so that a lookup does not copy a path, which may have 64 KiB.
 	path    tree.Path
 	encoded []byte

@@ -242,6 +242,7 @@ func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 		saved := b.Declarations() // before those of the current state are added
 		b.Backup, held = current.preserveInto(b.Backup)
 		b.Tree = current.continueSequences(b.Tree, saved, c.Point)
+		b.Backup = current.keepPauses(b.Backup, saved)
 	}
 	records, _ := d.lifetimes.edit.Mark().Get(atRecords)
 	declared, _ := d.lifetimes.edit.Mark().Get(atDeclared)
@@ -272,6 +273,7 @@ func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 		_, _ = d.operate(o)
 	}
 	d.cascade()
+	d.endIdle()
 	if d.removed.tracked && d.manyCursors() {
 		d.dropMissingCursors()
 	}

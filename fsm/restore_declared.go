@@ -53,11 +53,11 @@ func (b Backup) Level() Level {
 
 // carriedDeclarations returns the operations that recreate the declarations of s which can outlast the
 // restore of saved. If saved has an item at such a path, its own declarations decide. Without one, that
-// item may be data, and the recipe's next write examines it.
+// item may be data, and the recipe's next write examines it. From NestingLevel on, a live recipe claims no data.
 func (s State) carriedDeclarations(saved *tree.Tree) []Operation {
 	return s.exportDeclarations(func(d Declaration) bool {
 		item, inBackup := saved.Get(d.Path)
-		return !inBackup || d.Class == ClassSequence && item.Kind() == tree.Int
+		return !inBackup || d.Class == ClassLive && s.Level >= NestingLevel || d.Class == ClassSequence && item.Kind() == tree.Int
 	})
 }
 
@@ -87,4 +87,36 @@ func (s State) continueSequences(t *tree.Tree, saved []Declaration, point Restor
 		}
 	}
 	return edit.Tree()
+}
+
+// PausedKey is the key of the integer that pauses a recipe of [ClassProgress]. A pause is an operator's order and not
+// progress, so from [NestingLevel] on a restore keeps that child of the recipe.
+const PausedKey = "paused"
+
+// keepPauses returns b, whose own declarations are saved, with the pauses of s. It omits a pause whose place
+// has another use in b.
+func (s State) keepPauses(b Backup, saved []Declaration) Backup {
+	if s.Level < NestingLevel {
+		return b
+	}
+	kinds := make(map[string]string, len(saved))
+	for _, d := range saved {
+		kinds[d.Path.String()] = d.Kind
+	}
+	edit, kept := b.Tree.Edit(), pathSet{}
+	for d := range s.declarations().all() {
+		at := d.Path.Child(PausedKey)
+		if pause, _ := s.Tree.Get(at); d.Class != ClassProgress || pause.Kind() != tree.Int {
+			continue
+		}
+		item, _ := edit.Get(d.Path)
+		kind, declared := kinds[d.Path.String()]
+		if (!declared || kind == d.Kind) && item.Kind() != tree.Array && !has(item, PausedKey) && s.copyItem(edit, at) {
+			kept.add(d.Path)
+		}
+	}
+	if len(kept) > 0 {
+		b.Tree, b.Lives = edit.Tree(), append(b.Lives, s.exportDeclarations(func(d Declaration) bool { return kept.has(d.Path) })...)
+	}
+	return b
 }

@@ -85,6 +85,10 @@ func (b *batch) raise(level Level) {
 		}
 		b.state.Level = level
 		b.draft.setLevel(level)
+		if level >= NestingLevel {
+			b.draft.endIdle()
+			b.draft.lifetimes.edit.Commit()
+		}
 	}
 }
 

@@ -255,6 +255,7 @@ func (d *Draft) operateAll(t Transaction, operations []Operation, answer Answer)
 // finishChange finishes the current change, which gets the next revision if it modified the tree.
 func (d *Draft) finishChange() {
 	d.deleteEmptied()
+	d.endTouched()
 	temporary, leased, recipes := d.removedTemporary(), d.newlyLeased(), d.lostRecipes()
 	d.collectRemoved()
 	if !d.lifetimes.ordered && d.lifetimes.sweepDue() {
