@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"fmt"
 	"iter"
 	"slices"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -19,11 +21,11 @@ type Class = fsm.Class
 const (
 	// ClassData items are reverted and restored like any others.
 	ClassData = fsm.ClassData
-	// ClassLive items describe running processes. A revert leaves them alone, and a restore keeps those
-	// that are leased or owned by a leased item.
+	// ClassLive items describe running processes. They are leased or owned, and a revert and a restore
+	// keep them. Permanent items beside them are ordinary data.
 	ClassLive = fsm.ClassLive
 	// ClassProgress items record what work is done. The revert of an ancestor leaves them alone, and a
-	// restore replaces them.
+	// restore replaces them, except for an integer child "paused".
 	ClassProgress = fsm.ClassProgress
 	// ClassSequence is one integer that neither a revert nor a restore lowers.
 	ClassSequence = fsm.ClassSequence
@@ -35,14 +37,15 @@ type Recipe struct {
 	// Path is where the recipe stores its items.
 	Path tree.Path
 	// Kind names the recipe, with 1 to 64 lowercase letters, digits, dots and hyphens. A cluster has at most
-	// 64 kinds at one time.
+	// 64 kinds at one time. The kinds of package recipe imply the layouts of those recipes.
 	Kind string
 	// Class selects what a revert and a restore do with the items.
 	Class Class
 	// Accepts reports whether an existing item at Path is in the recipe's layout, for example because an
 	// earlier release has stored it. It is called on the writing node before each write, and must be quick.
-	// If it is nil, the recipe accepts only an item that is already declared with its kind, or any
-	// item where nothing can be recorded; see [Declare].
+	// If it is nil, the recipe accepts an item that is already declared with its kind, an object that holds
+	// only other recipes, or any item where nothing can be recorded; see [Declare]. A live recipe then accepts any
+	// object from feature level 6 on, because its permanent items outlast its declaration.
 	Accepts func(Existing) bool
 	// Optional lets the write succeed if the path has another use. The write then declares nothing and gets no
 	// room. Set it for writes that must not fail for that reason, such as the renewal of a lease.
@@ -72,18 +75,35 @@ func (e Existing) Leased(key string) bool {
 	return ephemeral
 }
 
+// Nested reports whether the item's child with the given key is or contains another recipe. A leased descendant
+// counts as one, because not every lock is declared during an upgrade.
+func (e Existing) Nested(key string) bool {
+	return e.state != nil && e.state.HoldsRecipe(e.path.Child(key))
+}
+
+// onlyNested reports whether the item exists only as the parent of other recipes.
+func (e Existing) onlyNested() bool {
+	for key := range e.Item.Children() {
+		if !e.Nested(key) {
+			return false
+		}
+	}
+	return e.Item.Len() > 0
+}
+
 // DeletedWhenEmpty reports whether the item has the mark of [DeleteWhenEmpty].
 func (e Existing) DeletedWhenEmpty() bool { return e.state != nil && e.state.DeletedWhenEmpty(e.path) }
 
 // Declare returns an operation that declares the path of r. Add it, in any position, to the write that
-// creates the recipe's first item. The declaration ends when the item at the path is deleted, so declare the
-// path in every write that might create it. Other writes below a declared path stay allowed.
+// creates the recipe's first item. The declaration ends when the item at the path is deleted, or with the last
+// leased or owned item of a live recipe, so declare the path in every write that might begin the recipe. Other
+// writes and other recipes below a declared path stay allowed.
 //
 // The write fails with [ErrWrongKind], and the error names the present use, if the path holds data that
-// [Recipe].Accepts rejects, is declared with another kind, or lies above or below another declared path.
+// [Recipe].Accepts rejects, is declared with another kind, or lies among the items of a recipe, such as a queue's tasks.
 //
-// Nothing is recorded below feature level 5, or for a path with more than 62 keys. The writing node
-// still refuses a path whose data [Recipe].Accepts rejects.
+// Nothing is recorded below feature level 5, for a nested path at level 5, or for a path with more than 62 keys.
+// The writing node still refuses a path whose data [Recipe].Accepts rejects.
 func Declare(r Recipe) Op { return declareOp(r, fsm.NeedNone) }
 
 // Consume is like [Declare], and marks the whole write as one that coordinates or consumes, such as
@@ -118,27 +138,42 @@ func declareOp(r Recipe, need fsm.Need) Op {
 func (d *declaration) resolve(state *fsm.State) (fsm.Declare, error) {
 	declare := d.Declare
 	item, exists := state.Tree.Get(d.Path)
-	if !exists {
-		return declare, state.CheckDeclare(declare)
-	}
 	declare.Adopt = item.Created()
-	if err := state.CheckDeclare(declare); err != nil {
+	nesting := *state
+	nesting.Level = max(state.Level, fsm.NestingLevel) // a nested recipe works at any level, even if it is not recorded
+	if err := nesting.CheckDeclare(declare); err != nil {
 		return d.Declare, err
 	}
-	existing := Existing{Item: item, path: d.Path, state: state}
-	if _, existing.Declared = state.Declared(d.Path); existing.Declared {
+	outer, covered := state.Declared(d.Path)
+	existing := Existing{Item: item, Declared: covered && len(outer.Path) == len(d.Path), path: d.Path, state: state}
+	if existing.Declared {
 		if declare.Adopt = 0; d.Optional {
 			return declare, nil
 		}
+	} else if covered && owned.IsPart(outer.Kind, d.Path[len(outer.Path)]) {
+		return d.Declare, fmt.Errorf("%w: %.200s holds the items of a recipe of kind %q, so kind %q cannot be stored there; choose another path",
+			ErrWrongKind, d.Path[:len(outer.Path)+1], outer.Kind, d.Kind)
 	}
-	accepted := existing.Declared || !d.recordedAt(state.Level)
-	if d.accepts != nil {
-		accepted = d.accepts(existing)
-	}
-	if !accepted {
+	if exists && !d.accept(existing) {
 		return d.Declare, d.Occupied(item)
 	}
+	if other, nested := state.NestedWith(d.Path); nested {
+		// The level cannot record d, so the write gets any room in the name of the other recipe.
+		if declare.Adopt, declare.Optional = 0, true; d.Need != fsm.NeedNone {
+			declare.Declaration = other
+		}
+	}
 	return declare, nil
+}
+
+// accept implements Recipe.Accepts and its default.
+func (d *declaration) accept(e Existing) bool {
+	if d.accepts != nil {
+		return d.accepts(e)
+	}
+	_, unrecorded := e.state.NestedWith(d.Path)
+	return e.Declared || unrecorded || !d.recordedAt(e.state.Level) || e.onlyNested() ||
+		d.Class == ClassLive && e.state.Level >= fsm.NestingLevel && e.Item.Kind() == tree.Object
 }
 
 // recordedAt reports whether a cluster at the given feature level can record d.
@@ -157,7 +192,7 @@ func (n *Node) Declarations(filter DeclarationFilter) iter.Seq[Declaration] {
 	return n.applied.State().Declarations(filter)
 }
 
-// Declared returns the declaration at or above path in the node's local state, and reports whether there
+// Declared returns the innermost declaration at or above path in the node's local state, and reports whether there
 // is one. It does not block.
 func (n *Node) Declared(path tree.Path) (Declaration, bool) { return n.applied.State().Declared(path) }
 

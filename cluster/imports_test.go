@@ -14,6 +14,7 @@ var allowed = map[string][]string{
 	"tree":                      {},
 	"fsm":                       {"tree", "github.com/hashicorp/raft"},
 	"transport":                 {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
+	"internal/owned":            {"tree"},
 	"internal/fsync":            {},
 	"internal/shares":           {"fsm", "tree"},
 	"transport/certs":           {"internal/fsync"},
@@ -145,6 +146,9 @@ var textReaders = []string{"cluster/internal/intake", "cluster/web", "cluster/we
 func init() {
 	for _, name := range textReaders {
 		allowed[name] = append(allowed[name], "cluster/textfile")
+	}
+	for _, name := range []string{"cluster", "cluster/recipe", "cluster/internal/nodeapi", "cmd/node/internal/commands"} {
+		allowed[name] = append(allowed[name], "internal/owned")
 	}
 	// Neither cluster nor cluster/web may depend on a YAML library.
 	for _, name := range []string{"cluster/web/policy", "cmd/node/internal/cli"} {

@@ -26,7 +26,8 @@ import (
 //
 // A revert leaves the recipes below path alone, so that it repeats no finished task or firing; see [Class].
 // To take a queue, a schedule or a reaction back to the past, revert its own path. A removed recipe comes back
-// with its declaration. An ID generator gets the highest number that it has had since the earlier revision.
+// as it was before its removal. Data beside the items of a recipe is reverted like any other.
+// An ID generator gets the highest number that it has had since the earlier revision.
 //
 // A large revert is prepared in the background, as a [Node.Restore] is. Like a restore, it resets the watches
 // that report every change, and it skips revisions if there are other writers.
@@ -63,8 +64,8 @@ type RevertPlan struct {
 	// persist lists the Persisted items, and target is a tree that has New.
 	persist []tree.Path
 	target  *tree.Tree
-	// declare lists the recipes that come back.
-	declare []Declaration
+	// declare lists the recipes that come back, and recipes all that have existed since the earlier revision.
+	declare, recipes []Declaration
 	// kept and obstacle are Temporary and Obstacle of the fsm.RevertTarget.
 	kept     []tree.Path
 	obstacle error
@@ -92,7 +93,10 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 	}
 	ctx, session := n.history.Begin(ctx)
 	defer session.End()
-	recipes := &lostRecipes{state: &state, path: path, revision: revision, byPath: make(map[string]lostRecipe)}
+	recipes := &lostRecipes{
+		recipeWork: recipeWork{state: &state, path: path, revision: revision, destroyed: map[string]destroyedUnit{}},
+		seen:       map[string]Declaration{}, byPath: map[string]lostRecipe{},
+	}
 	temporary, permanent, err := pastLifetimes(ctx, session, recipes.note, path, revision, plan.Revision)
 	if err != nil {
 		return failed(err)
@@ -101,23 +105,32 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 	if err != nil {
 		return failed(err)
 	}
-	past := draft.Extract(revision).Edit()
+	original := draft.Extract(revision)
+	if err := recipes.trace(ctx, session, original); err != nil {
+		return failed(err)
+	}
+	past := original.Edit()
 	recipes.raiseSequences(past)
 	var skipped []tree.Path
 	for _, at := range slices.SortedFunc(maps.Values(temporary), slices.Compare) { // parents first
-		if past.Remove(at) == nil {
+		if recipes.skip(past, at) {
 			skipped = append(skipped, at)
 		}
 	}
 	for _, at := range skipped {
 		recipes.removeRemains(past, at)
 	}
+	for _, d := range recipes.replacePast(past) {
+		recipes.byPath[d.Path.String()] = lostRecipe{Declaration: d, inPast: true}
+	}
+	plan.recipes = slices.AppendSeq(slices.Collect(maps.Values(recipes.seen)), state.Declarations(DeclarationFilter{Prefix: path}))
 	plan.Old, _ = state.Tree.Get(path)
 	persists := func(at tree.Path) bool {
 		item, _ := state.Tree.Get(at)
 		return permanent[at.String()] && item.Created() <= revision && at.HasPrefix(path)
 	}
 	target := state.RevertTarget(past.Tree(), path, persists)
+	recipes.keepCurrent(&target, original)
 	for _, at := range target.Shared {
 		if persists(at) {
 			plan.persist = append(plan.persist, at)
@@ -140,7 +153,9 @@ func pastLifetimes(ctx context.Context, session *history.Session, note func(hist
 	removed, permanent = make(map[string]tree.Path), make(map[string]bool)
 	// Rebuilding the tree of each change takes seconds after a large mistake, and most changes have nothing to
 	// report. If the search fails, the walk below finds the same error and names the right revision.
-	reports := func(c fsm.Change) bool { return len(c.Leased)+len(c.AllTemporary())+len(c.Recipes) > 0 || c.Time == 0 }
+	reports := func(c fsm.Change) bool {
+		return len(c.Leased)+len(c.AllTemporary())+len(c.Recipes) > 0 || c.Time == 0 || losesPointer(c)
+	}
 	if found, err := session.Any(ctx, after, last, history.Scope{path}, reports); !found && err == nil {
 		return removed, permanent, nil
 	}

@@ -10,12 +10,11 @@ import (
 )
 
 // lostRecipes corrects the past of a revert for the recipes in fsm.Change.Recipes, which only the history
-// knows. fsm.State.RevertTarget handles the recipes that exist.
+// knows. fsm.State.RevertTarget and recipeWork handle the recipes that exist.
 type lostRecipes struct {
-	state *fsm.State
-	// path and revision are those of the revert.
-	path     tree.Path
-	revision uint64
+	recipeWork
+	// seen has the latest recipe at each path. It may be about to return.
+	seen map[string]Declaration
 	// byPath has the earliest recipe at each path, under the text of that path.
 	byPath map[string]lostRecipe
 }
@@ -26,15 +25,21 @@ type lostRecipe struct {
 	highest int64
 	// inPast reports that the past item at the path is known to be this recipe.
 	inPast bool
+	// drained reports that the recipe had nothing but its own items when a write removed it.
+	drained bool
 }
 
 // note records the recipes of a change. Later changes must come first.
 func (l *lostRecipes) note(step history.Step) {
+	l.recipeWork.note(step)
 	written := step.Reasons.Has(fsm.ReasonWrite) || step.Reasons.Has(fsm.ReasonTransaction)
 	for _, d := range step.Recipes {
 		item, exists := step.Before.Get(d.Path)
 		if !exists || !d.Path.HasPrefix(l.path) && !l.path.HasPrefix(d.Path) {
 			continue
+		}
+		if _, later := l.seen[d.Path.String()]; !later {
+			l.seen[d.Path.String()] = d
 		}
 		switch existed := item.Created() <= l.revision; {
 		case d.Class == ClassSequence:
@@ -43,8 +48,9 @@ func (l *lostRecipes) note(step history.Step) {
 				l.byPath[key] = lostRecipe{Declaration: d, highest: max(l.byPath[key].highest, item.Value().Int())}
 			}
 		case existed:
-			// A lock can adopt an object whose data was removed, so only a past entry proves a live recipe.
-			l.byPath[d.Path.String()] = lostRecipe{Declaration: d, inPast: d.Class != ClassLive}
+			// A live recipe does not come back, because its entries do not.
+			l.byPath[d.Path.String()] = lostRecipe{Declaration: d, inPast: d.Class != ClassLive,
+				drained: d.Class == ClassProgress && written && len(partsOf(d, item)) == item.Len()}
 		}
 	}
 }
@@ -76,7 +82,22 @@ func (l *lostRecipes) vacant(past *tree.Edit, d Declaration) bool {
 	}
 	now, _ := l.state.Tree.Get(d.Path)
 	other, declared := l.state.Declared(d.Path)
-	return now.Len() == 0 && (!declared || other.Kind == d.Kind && other.Path.Equal(d.Path))
+	return now.Len() == 0 && (!declared || other.Kind == d.Kind || !other.Path.Equal(d.Path))
+}
+
+// skip removes the temporary item at path from past, and reports whether it was there. Of a recipe that has
+// finished its work, it removes only the recipe's own items.
+func (l *lostRecipes) skip(past *tree.Edit, path tree.Path) bool {
+	r := l.byPath[path.String()]
+	item, _ := past.Get(path)
+	parts := partsOf(r.Declaration, item)
+	if !r.drained || len(parts) == item.Len() {
+		return past.Remove(path) == nil
+	}
+	for _, at := range parts {
+		_ = past.Delete(at) // the path is valid
+	}
+	return len(parts) > 0
 }
 
 // removeRemains removes from past what a recipe had only for the sake of the temporary item at skipped: the rest
@@ -86,21 +107,13 @@ func (l *lostRecipes) removeRemains(past *tree.Edit, skipped tree.Path) {
 	if _, declared := l.state.Declared(skipped); !lost && !declared {
 		return
 	}
+	l.removeEmptyAbove(past, skipped)
 	if lost && r.Class == ClassLive && len(r.Path) > len(l.path) {
-		skipped = r.Path
-		_ = past.Delete(skipped) // the path is valid
-	} else if lost {
-		r.inPast = true
-		l.byPath[r.Path.String()] = r
-	}
-	for n := len(skipped) - 1; n >= max(len(l.path), 1); n-- {
-		item, _ := past.Get(skipped[:n])
-		parent, _ := past.Get(skipped[:n-1])
-		now, _ := l.state.Tree.Get(skipped[:n])
-		if item.Kind() != tree.Object || item.Len() > 0 || parent.Kind() != tree.Object || now.Exists() && now.Created() <= l.revision {
-			return
+		item, _ := past.Get(r.Path)
+		for _, at := range partsOf(r.Declaration, item) {
+			_ = past.Delete(at) // the path is valid
+			l.removeEmptyAbove(past, at)
 		}
-		_ = past.Delete(skipped[:n])
 	}
 }
 
@@ -118,8 +131,9 @@ func (l *lostRecipes) covering(path tree.Path) (lostRecipe, bool) {
 func (l *lostRecipes) returning(target *tree.Tree) (recipes []Declaration) {
 	for _, key := range slices.Sorted(maps.Keys(l.byPath)) {
 		r := l.byPath[key]
-		_, exists := target.Get(r.Path)
-		if _, declared := l.state.Declared(r.Path); r.inPast && exists && !declared && r.Path.HasPrefix(l.path) {
+		item, exists := target.Get(r.Path)
+		exists = exists && (r.Class != ClassProgress || len(partsOf(r.Declaration, item)) > 0)
+		if now, _ := l.state.Declared(r.Path); r.inPast && exists && !now.Path.Equal(r.Path) && r.Path.HasPrefix(l.path) {
 			recipes = append(recipes, r.Declaration)
 		}
 	}

@@ -15,10 +15,10 @@ func (p *RevertPlan) checkNewLeases(ctx context.Context) error {
 		return err
 	}
 	state := p.node.applied.State()
-	if item, _ := state.Tree.Get(p.path); item.Newest() > p.Revision {
-		return nil // the write's condition fails, with the revision in its error
-	}
 	for _, at := range state.Temporary(p.path) {
+		if item, _ := state.Tree.Get(at); item.Newest() > p.Revision {
+			continue // a condition of the write detects that, if it matters
+		}
 		if _, stays := p.target.Get(at); !stays {
 			return fmt.Errorf("%w: %v has become leased or ephemeral since the revert was planned", ErrConflict, at)
 		}

@@ -39,15 +39,12 @@ func (p *RevertPlan) checkAncestors() error {
 
 // Apply makes the planned write, if all conditions hold. It blocks and fails as [Node.Apply] does, so quotas and
 // the memory limit apply. The error matches [ErrConflict], [ErrExists] or [ErrNotFound] if the item has
-// changed since the plan was made, or if a part that the plan removes has become temporary.
+// changed since the plan was made, or if a part that the plan removes has become temporary. Changes by the
+// recipes that the revert leaves alone do not count.
 // A large write is uploaded in parts, and fails with [ErrConflict] if a [Node.Restore] or another such write
 // supersedes it. Below feature level 5, one that would exceed the memory budget fails with [ErrTooLarge].
 func (p *RevertPlan) Apply(ctx context.Context, conditions ...Condition) (uint64, error) {
-	unchanged := Unmodified(p.path, p.Revision)
-	if !p.Old.Exists() {
-		unchanged = Missing(p.path)
-	}
-	command, err := Transaction{If: append([]Condition{unchanged}, conditions...)}.command()
+	command, err := Transaction{If: append(p.guards(), conditions...)}.command()
 	var answer fsm.Answer
 	if err = cmp.Or(err, p.obstacle); err == nil {
 		ctx = withAction(ctx, ownAction, "history.revert", map[string]string{"path": p.path.String(), "revision": fmt.Sprint(p.past)})

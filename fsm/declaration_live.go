@@ -80,3 +80,26 @@ func (d *Draft) mayHaveEntry(path tree.Path, spent *int64) bool {
 	}
 	return false
 }
+
+// HoldsRecipe reports whether a path at or below the given one is declared, or may be a live recipe that is not: a
+// descendant has a lease. It examines a bounded number of lifetimes.
+func (s State) HoldsRecipe(path tree.Path) bool {
+	if d, _ := s.Declared(path); len(d.Path) == len(path) || s.declarations().anyBelow(path) {
+		return true
+	}
+	records, _ := s.Lives.Get(atRecords)
+	left := maxExaminedRecords
+	var search func(tree.Path, tree.Item) bool
+	search = func(path tree.Path, item tree.Item) bool {
+		for key, child := range item.Children() {
+			if left--; left < 0 {
+				return false
+			} else if at := path.Child(key); isTemporary(records, s.recordAt(at)) || search(at, child) {
+				return true
+			}
+		}
+		return false
+	}
+	item, _ := s.Tree.Get(path)
+	return search(path, item)
+}

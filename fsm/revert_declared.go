@@ -10,41 +10,43 @@ import (
 // A revert undoes data, and not the work of the recipes that are stored beside it:
 //
 //	class      the revert names an ancestor            the revert names the path, or one below
-//	live       the current items                       the rules for temporary items
-//	progress   the current items, and those of an      the past items
-//	           earlier recipe that a write removed
+//	live       the rules for temporary items           the rules for temporary items
+//	progress   the current items, and those that a     the past items
+//	           write has destroyed
 //	sequence   the higher number                       the higher number
+//
+// Package cluster applies the rule for progress with State.Keep, because it knows which items a recipe owns.
 
-// keepDeclared writes the recipes at or below path to edit, which has the past. It returns those whose
-// past it has changed, and an error if a recipe has displaced past data.
-func (s State) keepDeclared(edit *tree.Edit, path tree.Path) (kept []Declaration, obstacle error) {
-	past := edit.Tree()
+// keepSequences raises the sequences at or below path in edit, which has the past. It returns those whose
+// past it has changed, and an error if one has displaced past data.
+func (s State) keepSequences(edit *tree.Edit, path tree.Path) (kept []Declaration, obstacle error) {
 	for d := range s.Declarations(DeclarationFilter{Prefix: path}) {
-		if d.Class == ClassData || d.Class != ClassSequence && len(d.Path) == len(path) {
+		if d.Class != ClassSequence {
 			continue
 		}
-		old, _ := past.Get(d.Path)
+		old, _ := edit.Get(d.Path)
 		now, _ := s.Tree.Get(d.Path)
-		same := old.Created() == now.Created()
-		switch {
-		case !differ(old, now), d.Class == ClassLive && !hasLeaves(now):
-			continue
-		case d.Class == ClassSequence && old.Kind() == tree.Int && old.Value().Int() >= now.Value().Int():
-			continue
-		case d.Class == ClassProgress && !same && old.Kind() == tree.Object:
-			obstacle = cmp.Or(obstacle, edit.Set(d.Path, now.Value()))
-		default:
-			displaced := s.displacedBy(past, d.Path)
-			own := same || !hasLeaves(old) || d.Class == ClassSequence && old.Kind() == tree.Int
-			if displaced != nil && (len(displaced) < len(d.Path) || !own) && obstacle == nil {
-				obstacle = fmt.Errorf("%w: the past value of %v cannot exist together with the recipe of kind %q at %v; wait until that is gone, remove it, or revert other paths",
-					ErrWrongKind, displaced, d.Kind, d.Path)
-			}
-			obstacle = cmp.Or(obstacle, s.copyWithAncestors(edit, d.Path))
+		if differ(old, now) && (old.Kind() != tree.Int || old.Value().Int() < now.Value().Int()) {
+			kept, obstacle = append(kept, d), cmp.Or(obstacle, s.Keep(edit, d, d.Path))
 		}
-		kept = append(kept, d)
 	}
 	return kept, obstacle
+}
+
+// Keep merges the item that s has at path, which belongs to the recipe d, into edit, which has the target of a revert.
+// It returns an error that wraps [ErrWrongKind] if that has displaced other data.
+func (s State) Keep(edit *tree.Edit, d Declaration, path tree.Path) (obstacle error) {
+	old, _ := edit.Get(path)
+	now, _ := s.Tree.Get(path)
+	if old.Kind() == tree.Object && now.Kind() == tree.Object {
+		return edit.Set(path, now.Value())
+	}
+	own := old.Created() == now.Created() || !hasLeaves(old) || old.Kind() == now.Kind() || d.Class == ClassSequence && old.Kind() == tree.Int
+	if displaced := s.displacedBy(edit.Get, path); displaced != nil && (len(displaced) < len(path) || !own) {
+		obstacle = fmt.Errorf("%w: the past value of %v cannot exist together with the recipe of kind %q at %v; wait until that is gone, remove it, or revert other paths",
+			ErrWrongKind, displaced, d.Kind, d.Path)
+	}
+	return cmp.Or(obstacle, s.copyWithAncestors(edit, path))
 }
 
 func differ(a, b tree.Item) bool {

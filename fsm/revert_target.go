@@ -17,8 +17,8 @@ import (
 //	the same item otherwise                                  its past value, with the current lease
 //	other data, or a leaf or an array above it               the revert is refused
 //
-// The revert is also refused if it would bring back data beside the entry of a lock. Every child of a lock
-// is a place in its queue, so that data would block the lock for good.
+// The revert is also refused if a lock has taken the place of a past record. The lock would refuse every later
+// caller once the record's fields were back.
 //
 // Unlike a restore, a revert never decides in favor of the data, because it can be repeated after the item
 // is gone, or for the item's siblings.
@@ -31,7 +31,7 @@ type RevertTarget struct {
 	Temporary []tree.Path
 	// Shared lists the temporary items at, below or above the item whose paths exist in the past too.
 	Shared []tree.Path
-	// Kept lists the recipes that the revert does not take back to the past; see [Class].
+	// Kept lists the sequences that the revert does not take back to the past; see [Class].
 	Kept []Declaration
 	// Obstacle, if not nil, names a temporary item or a recipe that has displaced past data in Tree. It wraps
 	// [ErrWrongKind].
@@ -43,7 +43,7 @@ type RevertTarget struct {
 // number of lifetimes and recipes at or below path.
 func (s State) RevertTarget(past *tree.Tree, path tree.Path, persists func(tree.Path) bool) (target RevertTarget) {
 	edit := past.Edit()
-	target.Kept, target.Obstacle = s.keepDeclared(edit, path)
+	target.Kept, target.Obstacle = s.keepSequences(edit, path)
 	var copied, queue tree.Path
 	for _, item := range s.temporaryAround(path) {
 		old, existed := past.Get(item.path)
@@ -59,7 +59,7 @@ func (s State) RevertTarget(past *tree.Tree, path tree.Path, persists func(tree.
 			continue
 		}
 		if !same {
-			displaced := s.displacedBy(past, item.path)
+			displaced := s.displacedBy(past.Get, item.path)
 			if parent := item.path[:len(item.path)-1]; displaced == nil && !parent.Equal(queue) && parent.HasPrefix(path) && s.isQueued(item.path) {
 				displaced, queue = s.firstRemovedChild(past, parent), parent
 			}
@@ -131,11 +131,15 @@ func (s State) isQueued(path tree.Path) bool {
 	return declaration.Class == ClassLive && len(declaration.Path) == len(path)-1
 }
 
-// firstRemovedChild returns the path of a child that the item at path has in past, but not in s, or nil.
+// firstRemovedChild returns the path of a child that the item at path has in past, but not in s, or nil. From
+// NestingLevel on, waiters ignore such a child, so only the field of an earlier item counts.
 func (s State) firstRemovedChild(past *tree.Tree, path tree.Path) tree.Path {
 	old, _ := past.Get(path)
 	now, _ := s.Tree.Get(path)
-	for key := range old.Children() {
+	for key, child := range old.Children() {
+		if s.Level >= NestingLevel && (!child.IsLeaf() || old.Created() == now.Created()) {
+			continue
+		}
 		if _, exists := now.Child(key); !exists {
 			return path.Child(key)
 		}
@@ -145,9 +149,9 @@ func (s State) firstRemovedChild(past *tree.Tree, path tree.Path) tree.Path {
 
 // displacedBy returns the path of the data in past that cannot exist together with the item that s has at
 // path, or nil.
-func (s State) displacedBy(past *tree.Tree, path tree.Path) tree.Path {
+func (s State) displacedBy(past func(tree.Path) (tree.Item, bool), path tree.Path) tree.Path {
 	for n := 1; n <= len(path); n++ {
-		old, _ := past.Get(path[:n])
+		old, _ := past(path[:n])
 		switch {
 		case !hasData(old):
 			return nil

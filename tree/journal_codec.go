@@ -162,3 +162,9 @@ func (e *Edit) Undo(w EncodedWrite, revision uint64) error {
 	}
 	return nil
 }
+
+// Path returns the path of the write without decoding its values. It fails if w is malformed.
+func (w EncodedWrite) Path() (Path, error) {
+	p, _, _, _, err := w.split()
+	return p, err
+}

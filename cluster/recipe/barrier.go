@@ -52,7 +52,7 @@ func NewBarrier(node Node, path tree.Path, n int, ttl time.Duration) (*Barrier, 
 	path = slices.Clone(path)
 	return &Barrier{
 		node: node, path: path, n: n, ttl: ttl,
-		recipe:  declaration(path, KindBarrier, cluster.ClassLive, layout{"waiting": hasRandomKey, "met": hasRandomKey}.accepts),
+		recipe:  declaration(path, KindBarrier, cluster.ClassLive, barrierLayout.acceptsAs(KindBarrier)),
 		waiting: path.Child("waiting"), released: path.Child("met"),
 	}, nil
 }

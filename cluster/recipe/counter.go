@@ -12,11 +12,11 @@ import (
 )
 
 // Counter is an int64 that any instance can add to atomically. Each successful Add
-// is applied exactly once. A Counter is safe for concurrent use.
+// is applied exactly once. It is a plain integer item, and declares nothing.
+// A Counter is safe for concurrent use.
 type Counter struct {
-	node   Node
-	recipe cluster.Recipe
-	path   tree.Path
+	node Node
+	path tree.Path
 }
 
 // NewCounter returns the counter stored at path. A missing item counts as zero.
@@ -26,7 +26,7 @@ func NewCounter(node Node, path tree.Path) (*Counter, error) {
 	if err := validate(node, path); err != nil {
 		return nil, wrap("new counter", path, err)
 	}
-	return &Counter{node: node, recipe: declaration(path, KindCounter, cluster.ClassData, acceptsNumber), path: slices.Clone(path)}, nil
+	return &Counter{node: node, path: slices.Clone(path)}, nil
 }
 
 // acceptsNumber implements cluster.Recipe.Accepts for the items to which cluster.Add applies.
@@ -41,7 +41,7 @@ func acceptsNumber(e cluster.Existing) bool {
 // After [cluster.ErrOutcomeUnknown], calling Add again could add twice. Pass the
 // write ID in the error to [cluster.Node.Outcome] instead.
 func (c *Counter) Add(ctx context.Context, delta int64) (int64, error) {
-	result, err := c.node.Apply(ctx, cluster.Add(c.path, delta), cluster.Declare(c.recipe))
+	result, err := c.node.Apply(ctx, cluster.Add(c.path, delta))
 	return result.Value(0).Int(), wrap("counter", c.path, err)
 }
 

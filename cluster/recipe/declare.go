@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -23,8 +23,9 @@ const (
 	KindQueue      = "queue"
 	KindSchedule   = "schedule"
 	KindReaction   = "reaction"
-	KindCounter    = "counter"
 	KindIDs        = "ids"
+	// KindCounter is the kind of a [Counter] that an earlier release has declared.
+	KindCounter = "counter"
 )
 
 // LockAt describes the lock at path to [cluster.Consume]. It is for code that writes the entries of a
@@ -35,25 +36,30 @@ func LockAt(path tree.Path) cluster.Recipe { return lockAt(path, true) }
 // Those of other locks are leaves, which tells a lock from a collection of sessions.
 func lockAt(path tree.Path, records bool) cluster.Recipe {
 	return declaration(path, KindLock, cluster.ClassLive, func(e cluster.Existing) bool {
-		// Even a declared lock is examined, because a child that never expires would block it for good.
+		// Even a declared lock is examined, because a field that never expires would block an earlier release for good.
 		for key, child := range e.Item.Children() {
 			random := isRandomKey(key) && (records || child.IsLeaf())
 			if random && e.Declared {
 				continue
 			}
-			if !e.Leased(key) || !random && child.Kind() != tree.Bool && !e.Declared && !e.DeletedWhenEmpty() {
+			if !e.Leased(key) {
+				if !isNested(e, child) {
+					return false
+				}
+			} else if !random && child.Kind() != tree.Bool && !e.Declared && !e.DeletedWhenEmpty() {
 				return false
 			}
 		}
-		return e.Item.Kind() == tree.Object
+		return e.Item.Kind() == tree.Object && (e.Declared || storedKind(e.Item) == "")
 	})
 }
 
-// isRandomKey reports whether key can be a result of crypto/rand.Text.
-func isRandomKey(key string) bool {
-	const minLength = 26
-	return len(key) >= minLength && !strings.ContainsFunc(key, func(c rune) bool { return (c < 'A' || c > 'Z') && (c < '2' || c > '7') })
+// isNested reports whether a child of e is another recipe, or an object that such a recipe has left.
+func isNested(e cluster.Existing, child tree.Item) bool {
+	return emptyObject(child) || e.Nested(child.Key()) || child.Len() > 0 && storedKind(child) != ""
 }
+
+func isRandomKey(key string) bool { return owned.IsRandomKey(key) }
 
 func declaration(path tree.Path, kind string, class cluster.Class, accepts func(cluster.Existing) bool) cluster.Recipe {
 	return cluster.Recipe{Path: slices.Clone(path), Kind: kind, Class: class, Accepts: accepts}
@@ -63,24 +69,69 @@ func declaration(path tree.Path, kind string, class cluster.Class, accepts func(
 // its object.
 type layout map[string]func(child tree.Item) bool
 
-// accepts implements cluster.Recipe.Accepts. An undeclared item must be empty, or have at least one of the
-// objects. Programs may have stored other children beside them.
-func (l layout) accepts(e cluster.Existing) bool {
-	if e.Item.Kind() != tree.Object {
-		return false
-	}
-	if e.Declared || e.Item.Len() == 0 {
-		return true
-	}
-	found := false
-	for key, own := range l {
-		object, exists := e.Item.Child(key)
-		if exists && object.Kind() != tree.Object || object.Len() > 0 && !anyOfFirst(object, own) {
-			return false
+var (
+	lineLayout       = layout{"line": hasRandomKey}
+	barrierLayout    = layout{"waiting": hasRandomKey, "met": hasRandomKey}
+	partitionsLayout = layout{"instances": withField("count"), "owners": func(claim tree.Item) bool { return claim.Kind() == tree.String }}
+)
+
+// acceptsAs returns cluster.Recipe.Accepts for the kind with the layout l. An undeclared object is refused only if it has
+// other data under one of the recipe's keys, or is a recipe of another kind, which the declaration would shut out.
+func (l layout) acceptsAs(kind string) func(cluster.Existing) bool {
+	return func(e cluster.Existing) bool {
+		if e.Declared || e.Item.Kind() != tree.Object {
+			return e.Item.Kind() == tree.Object
 		}
-		found = found || exists
+		for key, own := range l {
+			if object, exists := e.Item.Child(key); exists && object.Kind() != tree.Object || object.Len() > 0 && !anyOfFirst(object, own) {
+				return false
+			}
+		}
+		stored := storedKind(e.Item)
+		for key, want := range fieldKinds {
+			if field, exists := e.Item.Child(key); exists && stored != kind && owned.IsPart(kind, key) && field.Kind() != want {
+				return false
+			}
+		}
+		isEntry := func(child tree.Item) bool { return hasRandomKey(child) && e.Leased(child.Key()) }
+		return stored == kind || stored == "" && !anyOfFirst(e.Item, isEntry)
 	}
-	return found
+}
+
+// fieldKinds has the types of the recipes' children that no layout describes.
+var fieldKinds = map[string]tree.Kind{
+	"unique": tree.Object, "paused": tree.Int, "times": tree.Bytes, "requested": tree.Int, "cursor": tree.Int, "limit": tree.Int,
+}
+
+// foundIn reports whether item has an item of the layout.
+func (l layout) foundIn(item tree.Item) bool {
+	for key, own := range l {
+		if object, _ := item.Child(key); anyOfFirst(object, own) {
+			return true
+		}
+	}
+	return false
+}
+
+// storedKind returns the kind of recipe whose items an undeclared item has, or "".
+func storedKind(item tree.Item) string {
+	switch {
+	case queueLayout.foundIn(item):
+		return KindQueue
+	case scheduleLayout.foundIn(item):
+		return KindSchedule
+	case partitionsLayout.foundIn(item):
+		return KindPartitions
+	case barrierLayout.foundIn(item):
+		return KindBarrier
+	case lineLayout.foundIn(item) && withField("limit")(item):
+		return KindSemaphore
+	case lineLayout.foundIn(item):
+		return KindReaction
+	case anyOfFirst(item, isRegistration):
+		return KindMembers
+	}
+	return ""
 }
 
 // anyOfFirst reports whether own accepts one of the first children of object. One bad item must not

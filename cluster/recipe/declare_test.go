@@ -106,7 +106,9 @@ func expectAllDeclared(t *testing.T, node *cluster.Node, prefix string) {
 	t.Helper()
 	var want []string
 	for name, u := range starters {
-		want = append(want, fmt.Sprint(u.kind, " ", prefix, ".", name))
+		if name != "counter" {
+			want = append(want, fmt.Sprint(u.kind, " ", prefix, ".", name))
+		}
 	}
 	slices.Sort(want)
 	if got := declared(node, cluster.DeclarationFilter{Prefix: tree.Path{prefix}}); !slices.Equal(got, want) {
@@ -114,27 +116,32 @@ func expectAllDeclared(t *testing.T, node *cluster.Node, prefix string) {
 	}
 }
 
-func TestRecipesRefuseAPathWithOtherData(t *testing.T) {
+func TestRecipesRefuseDataThatTheyWouldDamageOrMisread(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node, at := c.Node(c.AddMirror()), tree.Path{"users", "anna"}
-		for _, data := range []string{
-			`{"name":"anna"}`, `null`, `"anna"`, `[1]`, `[]`, `{"done":true}`, `{"status":"active"}`, `{"limit":5}`,
-			`{"tasks":{"a":{"title":"milk"}}}`, `{"dead":{"bob":{"age":80}}}`,
-			`{"tasks":{"a":{"title":"x"}},"status":{"code":1},"instances":{"a":1},"line":{"a":1},"waiting":{"a":1}}`,
+		const anyObject = "lock members counter ids "
+		const keyed = "queue schedule reaction semaphore barrier partitions"
+		for data, refusing := range map[string]string{
+			`"anna"`: anyObject + keyed, `[1]`: anyObject + keyed, `[]`: anyObject + keyed,
+			`null`:            "lock members " + keyed, // as for Add, null counts as zero
+			`{"name":"anna"}`: anyObject, `{"done":true}`: anyObject, `{"status":"active"}`: anyObject + "schedule",
+			`{"limit":5}`: anyObject + "semaphore", `{"paused":false}`: anyObject + "queue schedule", `{"cursor":"x"}`: anyObject + "reaction",
+			`{"tasks":{"a":{"title":"milk"}}}`: anyObject + "queue", `{"dead":{"bob":{"age":80}}}`: anyObject + "queue",
+			`{"tasks":{"a":{"title":"x"}},"status":{"code":1},"instances":{"a":1},"line":{"a":1},"waiting":{"a":1}}`: anyObject + keyed,
 		} {
-			must(node.Put(t.Context(), at, must(tree.ParseJSON([]byte(data)))(t)))(t)
-			before := node.Tree().Revision()
 			check := func(name string, u starter) {
-				err := u.run(within(t, time.Minute), node, at)
-				if !errors.Is(err, cluster.ErrWrongKind) || !strings.Contains(err.Error(), "users.anna holds other data") || node.Tree().Revision() != before {
-					t.Fatalf("%s on %s: %v; the tree is %v", name, data, err, node.Tree().Root().Value())
+				at := at.Child(fmt.Sprint(name, node.Tree().Revision()))
+				value := must(tree.ParseJSON([]byte(data)))(t)
+				must(node.Put(t.Context(), at, value))(t)
+				err := u.run(within(t, 100*time.Millisecond), node, at)
+				item, _ := node.Tree().Get(at)
+				if refused := errors.Is(err, cluster.ErrWrongKind); refused != strings.Contains(refusing, u.kind) || refused && !item.Value().Equal(value) {
+					t.Errorf("%s on %s: %v; the item is %v", name, data, err, item.Value())
 				}
 			}
 			check("take", take)
 			for name, u := range starters {
-				if number := name == "counter" || name == "ids"; !number || data != "null" { // as for Add, null counts as zero
-					check(name, u)
-				}
+				check(name, u)
 			}
 		}
 	})
@@ -165,9 +172,15 @@ func TestPathHasOneKindOfRecipe(t *testing.T) {
 		expectAllDeclared(t, node, "r")
 		for name, first := range starters {
 			for _, second := range starters {
-				paths := []tree.Path{{"r", name, "below"}, {"r", name}}
-				if first.kind == second.kind {
-					paths = paths[:1]
+				if first.kind == recipe.KindCounter || second.kind == recipe.KindCounter {
+					continue // a counter is plain data
+				}
+				var paths []tree.Path
+				if first.kind != second.kind {
+					paths = append(paths, tree.Path{"r", name})
+				}
+				if first.kind == recipe.KindQueue {
+					paths = append(paths, tree.Path{"r", name, "tasks", "x"}, tree.Path{"r", name, "dead"})
 				}
 				for _, at := range paths {
 					err := second.run(within(t, time.Second), node, at)
@@ -319,8 +332,8 @@ func TestRestoreKeepsDeclarationsAndNeverRepeatsAnID(t *testing.T) {
 			t.Errorf("the new cluster has issued the ID %d again", id)
 		}
 		c.Advance(time.Minute)
-		want := []string{"counter r.counter", "ids r.ids", "queue r.put", "reaction r.reaction", "schedule r.schedule"}
-		if all, _ := node.Tree().Get(tree.Path{"r"}); !slices.Equal(declared(node, cluster.DeclarationFilter{}), want) || all.Len() != len(want) {
+		want := []string{"ids r.ids", "queue r.put", "reaction r.reaction", "schedule r.schedule"}
+		if all, _ := node.Tree().Get(tree.Path{"r"}); !slices.Equal(declared(node, cluster.DeclarationFilter{}), want) || all.Len() != len(want)+1 { // and the counter
 			t.Errorf("after the leases have expired, %q are declared in %v", declared(node, cluster.DeclarationFilter{}), all.Value())
 		}
 	})

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/nodeapi"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -16,7 +18,7 @@ import (
 // the [cluster.Node] method of the same name.
 type OperatorNode interface {
 	Node
-	// Declared returns the declaration at or above path.
+	// Declared returns the innermost declaration at or above path.
 	Declared(path tree.Path) (cluster.Declaration, bool)
 	// Lease returns the remaining TTL of an item.
 	Lease(path tree.Path) (time.Duration, bool)
@@ -47,6 +49,7 @@ type State struct {
 // tree as it was when the Inspector was created, so use one for each listing. It is not safe for concurrent use.
 type Inspector struct {
 	node   OperatorNode
+	leases *nodeapi.Adapter
 	access Access
 	tree   *tree.Tree
 	now    time.Time
@@ -58,7 +61,7 @@ type Inspector struct {
 // NewInspector returns an Inspector of the node's local state. It does not block; call [cluster.Node.Read] first for a
 // linearizable result. Dead letters at a path that access rejects are neither counted nor listed.
 func NewInspector(node OperatorNode, access Access) *Inspector {
-	return &Inspector{node: node, access: access, tree: node.Tree(), now: time.Now(), letters: map[string]map[string]int{}}
+	return &Inspector{node: node, leases: nodeapi.Adapt(node), access: access, tree: node.Tree(), now: time.Now(), letters: map[string]map[string]int{}}
 }
 
 // Revision returns the revision that the Inspector shows.
@@ -86,7 +89,7 @@ func findRecipe(node OperatorNode, path tree.Path) (cluster.Declaration, error) 
 	switch {
 	case declared && len(d.Path) == len(path):
 		return d, nil
-	case declared, exists && before.Created() == after.Created():
+	case declared && (d.Class == cluster.ClassSequence || owned.IsPart(d.Kind, path[len(d.Path)])), exists && before.Created() == after.Created():
 		return cluster.Declaration{}, fmt.Errorf("%w: the path is not declared as a recipe", cluster.ErrWrongKind)
 	}
 	return cluster.Declaration{}, fmt.Errorf("%w: nothing is stored at the path: it is no recipe, or one that is not in use", cluster.ErrNotFound)

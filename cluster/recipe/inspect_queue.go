@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -49,7 +50,8 @@ func queueAt(node OperatorNode, path tree.Path) (*Queue, error) {
 	return NewQueue(node, path, QueueConfig{})
 }
 
-// isUndeclaredQueue reports whether path has a task that Queue.Put has stored, and lies within no recipe.
+// isUndeclaredQueue reports whether path has a task that Queue.Put has stored, and
+// does not lie among the items of a recipe.
 func isUndeclaredQueue(node OperatorNode, path tree.Path) bool {
 	item, _ := node.Tree().Get(path)
 	delayed, _ := item.Child("delayed")
@@ -59,8 +61,10 @@ func isUndeclaredQueue(node OperatorNode, path tree.Path) bool {
 			return putRevision(task.Key()) > 0 && withField("value")(task) && withField("deliveries")(task)
 		})
 	}
-	_, within := node.Declared(path)
-	return !within && (has(item, "tasks") || has(item, "dead") || has(childAt(delayed, 0), "tasks"))
+	if d, within := node.Declared(path); within && len(d.Path) < len(path) && owned.IsPart(d.Kind, path[len(d.Path)]) {
+		return false
+	}
+	return has(item, "tasks") || has(item, "dead") || has(childAt(delayed, 0), "tasks")
 }
 
 func (in *Inspector) queueStats(path tree.Path) QueueStats {

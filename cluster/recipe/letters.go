@@ -7,13 +7,14 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
 // A queue whose dead letters are at another path points there with a child "dead-at-HASH", whose value is that path as
 // text. The pointer lets an operator find the letters, and keeps the queue declared while it has no tasks. There is one
 // for each path, because the configuration may change.
-const pointerPrefix = "dead-at-"
+const pointerPrefix = owned.PointerPrefix
 
 // maxPointers is the most pointers of a queue that are followed.
 const maxPointers = 8

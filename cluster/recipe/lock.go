@@ -58,7 +58,8 @@ func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
 		if err := tx.Do(cluster.Consume(l.recipe)); err != nil {
 			return err
 		}
-		if len(tx.Keys(l.path)) > 0 {
+		// The transaction fails if the keys have changed, so it does not matter that the local tree may be newer.
+		if len(tx.Keys(l.path)) > 0 && l.occupied() {
 			return ErrLocked
 		}
 		return tx.Do(append(leased(path, true, l.ttl), l.cleanup...)...)
@@ -207,13 +208,10 @@ func NewSemaphore(node Node, path tree.Path, n int, ttl time.Duration) (*Semapho
 	return &Semaphore{queue: l, limit: path.Child("limit"), n: n}, nil
 }
 
-// acceptsSemaphore implements cluster.Recipe.Accepts. A reaction also has the child "line", but it
-// has "cursor" where a semaphore has "limit".
+// acceptsSemaphore implements cluster.Recipe.Accepts. A "limit" without a "line" is data, which the last
+// holder would delete.
 func acceptsSemaphore(e cluster.Existing) bool {
-	_, limited := e.Item.Child("limit")
-	line, _ := e.Item.Child("line")
-	_, reaction := e.Item.Child("cursor")
-	return layout{"line": hasRandomKey}.accepts(e) && (e.Declared || !reaction && (limited || line.Len() == 0))
+	return lineLayout.acceptsAs(KindSemaphore)(e) && (e.Declared || withField("line")(e.Item) || !withField("limit")(e.Item))
 }
 
 // Acquire blocks until it gets a permit or ctx is done. Release the permit with

@@ -190,11 +190,14 @@ func NewMembers(node Node, path tree.Path, ttl time.Duration) (*Members, error) 
 
 // acceptsMembers implements cluster.Recipe.Accepts.
 func acceptsMembers(e cluster.Existing) bool {
-	registration := func(entry tree.Item) bool {
-		owner, _ := entry.Child("owner")
-		return isRandomKey(owner.Value().Str()) && withField("data")(entry)
-	}
-	return e.Item.Kind() == tree.Object && (e.Declared || e.Item.Len() == 0 || anyOfFirst(e.Item, registration))
+	data := func(child tree.Item) bool { return !isNested(e, child) }
+	return e.Item.Kind() == tree.Object &&
+		(e.Declared || anyOfFirst(e.Item, isRegistration) || !anyOfFirst(e.Item, data) && storedKind(e.Item) == "")
+}
+
+func isRegistration(entry tree.Item) bool {
+	owner, _ := entry.Child("owner")
+	return isRandomKey(owner.Value().Str()) && withField("data")(entry)
 }
 
 // List returns the registered instances, sorted by name. It performs a linearizable
@@ -206,7 +209,7 @@ func (m *Members) List(ctx context.Context) ([]Member, error) {
 		return nil, wrap("list", m.path, err)
 	}
 	item, _ := now.Get(m.path)
-	return membersOf(item.Value()), nil
+	return registeredIn(item.Value()), nil
 }
 
 // Watch yields the registered instances according to the local node, sorted by
@@ -219,11 +222,21 @@ func (m *Members) Watch(ctx context.Context) iter.Seq2[[]Member, error] {
 				yield(nil, wrap("watch", m.path, err))
 				return
 			}
-			if !yield(membersOf(event.Value), nil) {
+			if !yield(registeredIn(event.Value), nil) {
 				return
 			}
 		}
 	}
+}
+
+// registeredIn is like membersOf, but omits nested recipes.
+func registeredIn(directory tree.Value) []Member {
+	return slices.DeleteFunc(membersOf(directory), func(m Member) bool {
+		entry, _ := directory.Get(m.Name)
+		_, hasData := entry.Get("data")
+		_, hasOwner := entry.Get("owner")
+		return entry.Len() > 0 && !hasData && !hasOwner
+	})
 }
 
 func membersOf(directory tree.Value) []Member {

@@ -101,9 +101,9 @@ func TestBreakFencesTheHoldersAndNotTheNext(t *testing.T) {
 func TestInterventionsRefuseOtherPaths(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node, ctx := c.Node("a"), t.Context()
-		must(must(recipe.NewCounter(node, tree.Path{"n"}))(t).Add(ctx, 7))(t)
+		must(must(recipe.NewIDs(node, tree.Path{"n"}, 7))(t).Next(ctx))(t)
 		must(node.Set(ctx, tree.Path{"todo"}, map[string]any{"tasks": map[string]any{"k": map[string]any{"value": 1}}, "empty": map[string]any{}}))(t)
-		inspected(t, node, tree.Path{"n"}, "value 7")
+		inspected(t, node, tree.Path{"n"}, "reserved up to 7")
 		o, before := recipe.NewOperator(node, nil), node.Tree().Revision()
 		failure := func(_ int, err error) error { return err }
 		for _, p := range []tree.Path{{"n"}, {"n", "below"}, {"todo"}, {"todo", "empty"}} {

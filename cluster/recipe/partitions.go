@@ -152,8 +152,7 @@ func NewPartitions(node Node, path tree.Path, cfg PartitionsConfig) (*Partitions
 		full := complete(node)
 		cfg.Failed = func(p int, err error) { full.logFailure("partition failed", path, err, "partition", p) }
 	}
-	stored := layout{"instances": withField("count"), "owners": func(claim tree.Item) bool { return claim.Kind() == tree.String }}
-	r := declaration(path, KindPartitions, cluster.ClassLive, stored.accepts)
+	r := declaration(path, KindPartitions, cluster.ClassLive, partitionsLayout.acceptsAs(KindPartitions))
 	return &Partitions{node: node, recipe: r, path: path, instances: path.Child("instances"), owners: path.Child("owners"), cfg: cfg}, nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -90,21 +89,6 @@ func isTask(item tree.Item) bool {
 // generatedKeyBytes is the length of a key that cluster.Create generates.
 const generatedKeyBytes = 21
 
-// acceptsQueue implements cluster.Recipe.Accepts. A queue without tasks may still be paused, or have its indexes.
-func acceptsQueue(e cluster.Existing) bool {
-	if queueLayout.accepts(e) {
-		return true
-	}
-	for key, child := range e.Item.Children() {
-		if kind, own := queueIndexKinds[key]; (!own || child.Kind() != kind) && !strings.HasPrefix(key, pointerPrefix) {
-			return false
-		}
-	}
-	return e.Item.Kind() == tree.Object
-}
-
-var queueIndexKinds = map[string]tree.Kind{"unique": tree.Object, "paused": tree.Int, "times": tree.Bytes}
-
 // NewQueue returns the queue stored at path, which must not be used for anything
 // else. It does not contact the cluster. It returns an error if node is nil, path
 // is empty or invalid, or a field of cfg is out of range.
@@ -132,7 +116,7 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 		unique: path.Child("unique"), paused: path.Child("paused"), times: path.Child("times"), jitter: cfg.Jitter,
 		backoff: cfg.Backoff, maxBackoff: cmp.Or(cfg.MaxBackoff, max(DefaultMaxBackoff, cfg.Backoff)),
 	}
-	q.recipe = declaration(path, KindQueue, cluster.ClassProgress, acceptsQueue)
+	q.recipe = declaration(path, KindQueue, cluster.ClassProgress, queueLayout.acceptsAs(KindQueue))
 	q.claimer = sync.OnceValue(q.findClaimer)
 	q.acker = &acker{open: map[context.Context]*ackGroup{}}
 	if len(cfg.DeadLetters) > 0 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -26,7 +27,7 @@ type DeadLetter struct {
 }
 
 // fieldQueue has the path of a letter's queue, as text, if the dead letters are not at their default path.
-const fieldQueue = "queue"
+const fieldQueue = owned.QueueField
 
 // letter converts the fields of a task to those of its dead letter.
 func (q *Queue) letter(fields map[string]any) map[string]any {

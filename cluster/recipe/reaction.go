@@ -67,12 +67,10 @@ func NewReaction(node Node, path tree.Path, query tree.Query, cfg ReactionConfig
 	return r, nil
 }
 
-// acceptsReaction implements cluster.Recipe.Accepts. A semaphore also has the child "line", but it
-// has "limit" where a reaction has "cursor".
+// acceptsReaction implements cluster.Recipe.Accepts.
 func acceptsReaction(e cluster.Existing) bool {
 	cursor, _ := e.Item.Child("cursor")
-	_, semaphore := e.Item.Child("limit")
-	return cursor.Kind() == tree.Int || layout{"line": hasRandomKey}.accepts(e) && (e.Declared || !semaphore)
+	return cursor.Kind() == tree.Int || lineLayout.acceptsAs(KindReaction)(e)
 }
 
 // reads reports whether query reads path or anything below it.

@@ -95,8 +95,8 @@ func TestRevertBringsBackDurableRecipesWithTheirDeclarations(t *testing.T) {
 				}
 				restart()
 				must(node.Revert(ctx, nil, past))(t)
-				want := []string{"counter r.counter", "ids r.ids", "queue r.put", "reaction r.reaction", "schedule r.schedule"}
-				if got := declared(node, cluster.DeclarationFilter{}); !slices.Equal(got, want) || children(node, r) != len(want) {
+				want := []string{"ids r.ids", "queue r.put", "reaction r.reaction", "schedule r.schedule"}
+				if got := declared(node, cluster.DeclarationFilter{}); !slices.Equal(got, want) || children(node, r) != len(want)+1 { // and the counter
 					t.Errorf("%q are declared in %v", got, node.Tree().Root().Value())
 				}
 			})

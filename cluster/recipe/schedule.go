@@ -106,7 +106,7 @@ func newSchedule(node Node, path tree.Path, cfg ScheduleConfig) *Schedule {
 		cfg.Failed = func(at time.Time, err error) { full.logFailure("firing failed", path, err, "firing", at) }
 	}
 	return &Schedule{
-		node: node, recipe: declaration(path, KindSchedule, cluster.ClassProgress, scheduleLayout.accepts), path: path, cfg: cfg,
+		node: node, recipe: declaration(path, KindSchedule, cluster.ClassProgress, scheduleLayout.acceptsAs(KindSchedule)), path: path, cfg: cfg,
 		status: path.Child("status"), running: path.Child("running"), paused: path.Child("paused"), requested: path.Child("requested"),
 	}
 }

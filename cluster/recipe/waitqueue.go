@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/tree"
 )
 
@@ -18,6 +19,8 @@ import (
 // unique, so a deleted entry never reappears.
 type waitQueue struct {
 	node Node
+	// leases tells the entries from other children of path.
+	leases *nodeapi.Adapter
 	// recipe describes the recipe, whose path is path or its parent.
 	recipe cluster.Recipe
 	path   tree.Path
@@ -43,7 +46,7 @@ type admitFunc func(before []queueEntry) (watch tree.Query, wait bool)
 func newWaitQueue(node Node, r cluster.Recipe, ttl time.Duration, op string) (waitQueue, error) {
 	path := r.Path
 	ttl, err := validateLeased(node, path, ttl)
-	l := waitQueue{node: node, recipe: r, path: path, ttl: ttl, operation: op, cleanup: deleteWhenEmpty(path)}
+	l := waitQueue{node: node, leases: nodeapi.Adapt(node), recipe: r, path: path, ttl: ttl, operation: op, cleanup: deleteWhenEmpty(path)}
 	return l, wrap("new "+op, path, err)
 }
 
@@ -114,10 +117,23 @@ func (l waitQueue) all(t *tree.Tree) []queueEntry {
 	item, _ := t.Get(l.path)
 	entries := make([]queueEntry, 0, item.Len())
 	for key, child := range item.Children() {
-		entries = append(entries, queueEntry{key, child.Created(), child.Value()})
+		if l.leases.IsEntry(l.path, child) {
+			entries = append(entries, queueEntry{key, child.Created(), child.Value()})
+		}
 	}
 	slices.SortFunc(entries, func(a, b queueEntry) int { return cmp.Compare(a.created, b.created) })
 	return entries
+}
+
+// occupied reports whether the local tree has an entry.
+func (l waitQueue) occupied() bool {
+	item, _ := l.node.Tree().Get(l.path)
+	for _, child := range item.Children() {
+		if l.leases.IsEntry(l.path, child) {
+			return true
+		}
+	}
+	return false
 }
 
 // decide calls admit with the entries ahead of entry. The local tree has applied the entry's creation, so

@@ -127,7 +127,7 @@ func TestLockRoutesRefuseAPathWithAnotherUse(t *testing.T) {
 		before, began := node.Tree(), time.Now()
 		name, _ := before.Get(tree.Path{"user", "name"})
 		requests := []string{fmt.Sprintf(`POST /v1/lock/acquire {"entry": "user.name", "token": %d, "ttl": "5s"}`, name.Created())}
-		for _, path := range []string{"user", "none", "data", "data.below", "sessions", "jobs", "jobs.below"} {
+		for _, path := range []string{"user", "none", "data", "data.below", "sessions", "jobs", "jobs.tasks.below"} {
 			requests = append(requests, "GET /v1/lock?path="+path,
 				`POST /v1/lock/acquire {"ttl": "5s", "path": "`+path+`"}`, `POST /v1/lock/acquire {"ttl": "5s", "entry": "`+path+`.name"}`)
 		}
@@ -143,8 +143,8 @@ func TestLockRoutesRefuseAPathWithAnotherUse(t *testing.T) {
 			t.Errorf("after %v the state is %v", time.Since(began), node.Tree().Root().Value())
 		}
 
-		handler := withPolicy(t, node, "write jobs.below", "write data.below")
-		for _, path := range []string{"jobs.below", "data.below"} {
+		handler := withPolicy(t, node, "write jobs.tasks.below", "write data.below")
+		for _, path := range []string{"jobs.tasks.below", "data.below"} {
 			for _, request := range []string{"GET /v1/lock?path=" + path, `POST /v1/lock/acquire {"ttl": "5s", "path": "` + path + `"}`} {
 				body := expect(t, 409, askAs(t, handler, "write "+path, request))
 				if !strings.Contains(body, "wrong_kind") || strings.Contains(body, "queue") || strings.Contains(body, "(int") {
@@ -238,13 +238,26 @@ func TestRevertReportsTheRecipesThatItLeavesAlone(t *testing.T) {
 		revert := fmt.Sprint("POST /v1/history/revert?path=app&rev=", node.Tree().Revision())
 		applyAll(t, node, cluster.Set(tree.Path{"app", "n"}, 2))
 		for i := range 102 {
-			declareAt(t, node, "queue", cluster.ClassProgress, "app", fmt.Sprint(i))
+			declareAt(t, node, "outbox", cluster.ClassProgress, "app", fmt.Sprint(i))
 		}
 		for _, response := range []string{ask(t, node, revert+"&dry-run=true"), ask(t, node, revert, keyHeader, "k"), ask(t, node, revert, keyHeader, "k")} {
 			r := decode[api.Revert](t, expect(t, 200, response))
 			if len(r.Changes) != 1 || len(r.Kept) != 100 || r.KeptOmitted != 2 || r.Kept[0].Path != "app.0" || !strings.Contains(r.Kept[0].Reason, "its own path takes it back") {
 				t.Errorf("%.400s", response)
 			}
+		}
+	})
+}
+
+func TestRevertAfterAPreviewIgnoresTheWorkOfRecipes(t *testing.T) {
+	onOneNode(t, func(t *testing.T, node *cluster.Node) {
+		for status, changed := range map[int]tree.Path{200: {"200", "outbox", "next"}, 412: {"412", "n"}} {
+			app, past := changed[0], node.Tree().Revision()
+			declareAt(t, node, "outbox", cluster.ClassProgress, app, "outbox")
+			applyAll(t, node, cluster.Set(tree.Path{app, "n"}, 1))
+			revert := fmt.Sprint("POST /v1/history/revert?path=", app, "&rev=", past, "&if-unmodified=", node.Tree().Revision())
+			applyAll(t, node, cluster.Set(changed, 2))
+			expect(t, status, ask(t, node, revert))
 		}
 	})
 }

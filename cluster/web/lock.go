@@ -203,7 +203,7 @@ func (h *handler) lockHolder(ctx context.Context, c *call) error {
 	if err := h.checkRecipe(c, h.lockRecipe(lock, tree.BoolValue(true))); err != nil {
 		return err
 	}
-	entries := lockEntries(t, lock)
+	entries := h.lockEntries(t, lock)
 	if len(entries) == 0 {
 		return &cluster.Error{Operation: "get the holder of", Path: lock, Revision: t.Revision(), Err: cluster.ErrNotFound}
 	}
@@ -214,9 +214,12 @@ func (h *handler) lockHolder(ctx context.Context, c *call) error {
 	})
 }
 
-func lockEntries(t *tree.Tree, lock tree.Path) (entries []lockqueue.Entry) {
+func (h *handler) lockEntries(t *tree.Tree, lock tree.Path) (entries []lockqueue.Entry) {
 	item, _ := t.Get(lock)
 	for key, child := range item.Children() {
+		if !h.node.IsEntry(lock, child) {
+			continue
+		}
 		entry := lockqueue.Entry{Key: key, Created: child.Created()}
 		if child.Kind() == tree.String {
 			entry.Value = child.Value().Str()
@@ -263,7 +266,7 @@ func (s lockStore) List(ctx context.Context, lock tree.Path, revision uint64) ([
 	if err != nil {
 		return nil, err
 	}
-	return lockEntries(t, lock), nil
+	return s.h.lockEntries(t, lock), nil
 }
 
 func (s lockStore) AwaitDeletion(ctx context.Context, path tree.Path, _ uint64) (uint64, error) {

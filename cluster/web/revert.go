@@ -84,7 +84,7 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 		request.Note = result.note
 	}
 	var conditions []cluster.Condition
-	if c.unmodified != nil && plan.Old.Exists() { // if it is gone, the revert overwrites nothing
+	if c.unmodified != nil && plan.Old.Exists() && !h.onlyRecipesChanged(ctx, path, *c.unmodified, plan) { // if it is gone, the revert overwrites nothing
 		conditions = append(conditions, cluster.Unmodified(path, *c.unmodified))
 	}
 	if c.dryRun {
@@ -129,4 +129,20 @@ func (h *handler) pastRevert(ctx context.Context, path tree.Path, revision uint6
 		}
 	}
 	return result
+}
+
+// onlyRecipesChanged reports whether the changes of an item since a revision, such as that of a preview, are all
+// by recipes that plan leaves alone. The plan's own conditions cover the time after it was made.
+func (h *handler) onlyRecipesChanged(ctx context.Context, path tree.Path, since uint64, plan *cluster.RevertPlan) bool {
+	if since > plan.Revision || len(plan.Kept) == 0 {
+		return false
+	}
+	undo, err := h.node.PlanRevert(ctx, path, since)
+	if err != nil {
+		return false
+	}
+	for range tree.DiffValues(undo.Old, undo.New, path) {
+		return false
+	}
+	return true
 }

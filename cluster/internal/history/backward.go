@@ -15,6 +15,21 @@ type Step struct {
 	// Change may lack its writes.
 	fsm.Change
 	Before, After *tree.Tree
+	// encoded has the writes that Change lacks.
+	encoded []tree.EncodedWrite
+}
+
+// WrittenPaths returns the paths of the change's writes. It omits those that it cannot decode.
+func (s Step) WrittenPaths() (paths []tree.Path) {
+	for _, w := range s.Writes {
+		paths = append(paths, w.Path)
+	}
+	for _, encoded := range s.encoded {
+		if path, err := encoded.Path(); err == nil {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // Backward calls yield with the changes within scope from after+1 to revision, newest first, until that
@@ -71,12 +86,12 @@ func (d *Draft) storedSteps(ctx context.Context, after, revision uint64, emit fu
 		}
 		for _, change := range slices.Backward(p.changes) {
 			later := d.Tree()
-			described, _, err := change.describe()
+			described, writes, err := change.describe()
 			if err := cmp.Or(context.Cause(ctx), err, d.undo(ctx, change)); err != nil {
 				return err
 			}
 			last = Step{Change: described, Before: d.Tree()}
-			if more, err := emit(Step{described, last.Before, later}); !more {
+			if more, err := emit(Step{described, last.Before, later, writes}); !more {
 				return err
 			}
 		}
@@ -117,7 +132,7 @@ func (d *Draft) recentSteps(ctx context.Context, segment applied.Segment, revisi
 			after = d.edit.Tree()
 		}
 		if after != before {
-			steps, before = append(steps, Step{change, before, after}), after
+			steps, before = append(steps, Step{Change: change, Before: before, After: after}), after
 		}
 	}
 	return steps, nil

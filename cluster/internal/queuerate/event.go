@@ -76,8 +76,8 @@ func (b *batch) isQueue(path tree.Path) bool {
 		return true
 	}
 	for _, state := range [...]*fsm.State{b.after, b.before} {
-		if d, ok := state.Declared(path); ok {
-			return d.Kind == Kind && len(d.Path) == len(path)
+		if d, ok := state.Declared(path); ok && len(d.Path) == len(path) {
+			return d.Kind == Kind
 		}
 	}
 	if _, exists := b.after.Tree.Get(path); exists {

@@ -6,12 +6,14 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -62,13 +64,13 @@ paths under the top-level key "$recipes", from which import declares them.`,
 // outsideRecipes returns the items that belong to no recipe. The others are claims and indexes, whose omission
 // loses no data.
 func outsideRecipes(items []cluster.TemporaryItem, recipes []cluster.Declaration) []cluster.TemporaryItem {
-	declared := make(map[string]bool, len(recipes))
+	declared := make(map[string]string, len(recipes))
 	for _, d := range recipes {
-		declared[d.Path.String()] = true
+		declared[d.Path.String()] = d.Kind
 	}
 	return slices.DeleteFunc(items, func(item cluster.TemporaryItem) bool {
 		for n := 1; n < len(item.Path); n++ {
-			if declared[item.Path[:n].String()] {
+			if kind, ok := declared[item.Path[:n].String()]; ok && (!owned.HasParts(kind) || owned.IsPart(kind, item.Path[n])) {
 				return true
 			}
 		}
@@ -86,17 +88,16 @@ func export(cmd *cobra.Command, name string, b cluster.Backup, options exportOpt
 	var live []string
 	if !options.temporary {
 		edit := items.Edit()
-		for _, d := range b.Declarations() {
-			if d.Class != cluster.ClassLive {
-				continue
-			} else if err := edit.Delete(d.Path); err != nil {
+		for _, r := range liveRecipes(b) {
+			if err := r.removeFrom(edit); err != nil {
 				return err
 			}
-			live = append(live, recipeName(d.Path, d.Kind))
+			live = append(live, recipeName(r.path, r.kind))
 		}
 		temporary = slices.DeleteFunc(temporary, func(item cluster.TemporaryItem) bool {
 			_, remains := edit.Get(item.Path)
-			return !remains
+			// Without its pointer, an imported queue would not show its dead letters to operators.
+			return !remains || !item.Leased && !item.Ephemeral && strings.HasPrefix(item.Path[len(item.Path)-1], owned.PointerPrefix)
 		})
 		for _, item := range temporary {
 			if err := edit.Delete(item.Path); err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +13,7 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -77,12 +79,39 @@ func cutRecipeList(imported *tree.Tree, prefix tree.Path) (_ *tree.Tree, declare
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s.declared.%d: %w", recipesKey, i, err)
 		}
+		if err := moveLetters(edit, imported, prefix, d); err != nil {
+			return nil, nil, err
+		}
 		d.Path = slices.Concat(prefix, d.Path)
 		if _, exists := edit.Get(d.Path); exists {
 			declared = append(declared, d)
 		}
 	}
 	return edit.Tree(), declared, nil
+}
+
+// moveLetters adds prefix to the paths by which a listed queue and its dead letters elsewhere name each other.
+func moveLetters(edit *tree.Edit, imported *tree.Tree, prefix tree.Path, d cluster.Declaration) (err error) {
+	path := slices.Concat(prefix, d.Path)
+	item, _ := imported.Get(path)
+	for key, pointer := range item.Children() {
+		if !strings.HasPrefix(key, owned.PointerPrefix) || !owned.IsPart(d.Kind, key) {
+			continue
+		}
+		store, malformed := tree.ParsePath(pointer.Value().Str())
+		if malformed != nil || len(store) == 0 {
+			continue
+		}
+		store = slices.Concat(prefix, store)
+		err = errors.Join(err, edit.Set(path.Child(key), tree.StringValue(store.String())))
+		letters, _ := imported.Get(store)
+		for key, letter := range letters.Children() {
+			if owned.QueueOf(letter).Equal(d.Path) {
+				err = errors.Join(err, edit.Set(store.Child(key, owned.QueueField), tree.StringValue(path.String())))
+			}
+		}
+	}
+	return err
 }
 
 func parseListedRecipe(r api.Recipe) (d cluster.Declaration, err error) {

@@ -11,10 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -26,9 +28,11 @@ type protectedRecipe struct {
 	path     tree.Path
 	kind     string
 	sequence bool
+	// entries lists the items of a live recipe.
+	entries []tree.Path
 }
 
-// protectedRecipes lists the live recipes and sequences at or below path. It fails if path is within one.
+// protectedRecipes lists the live recipes and sequences at or below path. It fails if path is within their items.
 func protectedRecipes(ctx context.Context, nodes *client.Client, path tree.Path) (found []protectedRecipe, _ error) {
 	protected := func(r api.Recipe) bool { return r.Class == api.ClassLive || r.Class == api.ClassSequence }
 	for filter := (client.RecipeFilter{Path: path}); ; {
@@ -36,21 +40,51 @@ func protectedRecipes(ctx context.Context, nodes *client.Client, path tree.Path)
 		if err != nil {
 			return nil, err
 		} else if page.Within != nil && protected(*page.Within) {
-			return nil, &cli.HintedError{Err: fmt.Errorf("%s is within the recipe at %s (%s), which an import must not change", path, page.Within.Path, page.Within.Kind),
-				Hint: "choose another --prefix", Code: cli.ExitWrongKind}
+			if err := checkOutside(ctx, nodes, path, *page.Within); err != nil {
+				return nil, err
+			}
 		}
 		for _, r := range page.Recipes {
 			at, err := tree.ParsePath(r.Path)
 			if err != nil {
 				return nil, err
 			} else if protected(r) {
-				found = append(found, protectedRecipe{at, r.Kind, r.Class == api.ClassSequence})
+				found = append(found, protectedRecipe{path: at, kind: r.Kind, sequence: r.Class == api.ClassSequence})
 			}
 		}
 		if filter.After = page.Next; page.Next == "" {
 			return found, nil
 		}
 	}
+}
+
+// checkOutside fails if path is within an item of the recipe above it.
+func checkOutside(ctx context.Context, nodes *client.Client, path tree.Path, above api.Recipe) error {
+	at, err := tree.ParsePath(above.Path)
+	r, within := protectedRecipe{path: at, kind: above.Kind, sequence: above.Class == api.ClassSequence}, false
+	for n := len(at) + 1; n <= len(path) && err == nil && !within; n++ {
+		within, err = r.hasEntryAt(ctx, nodes, path[:n])
+	}
+	if !within {
+		return err
+	}
+	return &cli.HintedError{Err: fmt.Errorf("%s is within the recipe at %s (%s), which an import must not change", path, above.Path, above.Kind),
+		Hint: "choose another --prefix", Code: cli.ExitWrongKind}
+}
+
+// itemsIn returns the paths at which the file's items give way to those of r. next is the file's item at its path.
+func (r protectedRecipe) itemsIn(next tree.Item) []tree.Path {
+	if r.sequence {
+		return []tree.Path{r.path}
+	}
+	items := slices.Clip(r.entries)
+	for key, child := range next.Children() {
+		// An exported entry would never expire.
+		if owned.IsPart(r.kind, key) || r.kind == recipe.KindLock && owned.IsRandomKey(key) && child.IsLeaf() {
+			items = append(items, r.path.Child(key))
+		}
+	}
+	return items
 }
 
 // keepRecipes returns imported with the recipes as they are in current, except for the sequences that
@@ -65,13 +99,20 @@ func keepRecipes(imported, current *tree.Tree, recipes []protectedRecipe) (_ *tr
 			}
 		}
 		next, _ := imported.Get(r.path)
-		now, exists := current.Get(r.path)
+		now, _ := current.Get(r.path)
 		if r.sequence && next.Kind() == tree.Int && next.Value().Int() >= now.Value().Int() {
 			continue
 		}
-		err := edit.Delete(r.path)
-		if exists && err == nil {
-			err = edit.Set(r.path, now.Value())
+		var err error
+		if next.Exists() && next.Kind() != tree.Object {
+			err = edit.Delete(r.path)
+		}
+		r.entries = r.itemsIn(next)
+		err = errors.Join(err, r.removeFrom(edit))
+		for _, at := range r.entries {
+			if item, exists := current.Get(at); exists {
+				err = errors.Join(err, edit.Set(at, item.Value()))
+			}
 		}
 		if err != nil {
 			return nil, nil, err
@@ -93,6 +134,13 @@ func keepRecipesBelow(ctx context.Context, nodes *client.Client, prefix tree.Pat
 	} else if err != nil {
 		return nil, nil, true, err
 	}
+	for i, r := range recipes {
+		item, _ := current.Get(r.path)
+		if recipes[i].entries, err = r.findEntries(ctx, nodes, imported, r.path, item); err != nil {
+			return nil, nil, true, err
+		}
+	}
+	recipes = slices.DeleteFunc(recipes, func(r protectedRecipe) bool { return !r.sequence && len(r.entries) == 0 })
 	merged, kept, err := keepRecipes(imported, current, recipes)
 	return merged, kept, true, err
 }
@@ -122,19 +170,16 @@ func replacedRecipes(imported *tree.Tree, current cluster.Backup) []cluster.Decl
 // keepAllRecipes is keepRecipes for an import that replaces the state. The restore itself preserves temporary
 // items and raises sequences, atomically, so b gets only the permanent items.
 func keepAllRecipes(b, current cluster.Backup) (_ cluster.Backup, kept []protectedRecipe, err error) {
-	var recipes []protectedRecipe
-	for _, d := range current.Declarations() {
-		if d.Class == cluster.ClassLive || d.Class == cluster.ClassSequence {
-			recipes = append(recipes, protectedRecipe{d.Path, d.Kind, d.Class == cluster.ClassSequence})
-		}
+	recipes, permanent := liveRecipes(current), current.Tree.Edit()
+	for _, r := range recipes {
+		err = errors.Join(err, r.removeFrom(permanent))
 	}
-	permanent := current.Tree.Edit()
 	for _, item := range current.Temporary() {
 		err = errors.Join(err, permanent.Delete(item.Path))
 	}
-	for _, recipe := range recipes {
-		if item, _ := permanent.Get(recipe.path); !hasLeaves(item) {
-			err = errors.Join(err, permanent.Delete(recipe.path))
+	for _, d := range current.Declarations() {
+		if d.Class == cluster.ClassSequence {
+			recipes = append(recipes, protectedRecipe{path: d.Path, kind: d.Kind, sequence: true})
 		}
 	}
 	if err != nil {
@@ -144,15 +189,6 @@ func keepAllRecipes(b, current cluster.Backup) (_ cluster.Backup, kept []protect
 		return b, nil, err
 	}
 	return b.WithDeclarationsOf(current, cluster.ClassLive), kept, nil
-}
-
-func hasLeaves(item tree.Item) bool {
-	for _, child := range item.Children() {
-		if hasLeaves(child) {
-			return true
-		}
-	}
-	return item.IsLeaf()
 }
 
 // reportKept tells the user which recipes the import leaves alone.

@@ -129,7 +129,7 @@ func TestImportKeepsLiveRecipesAndSequences(t *testing.T) {
 				{`{"n": 2}`, "10"},
 				{`{"n": 2, "ids": 3, "lock": ` + n.value("lock") + `, "permits": {"limit": 9}}`, "10"},
 				{`{"n": 2, "ids": "text", "lock": 1, "permits": null}`, "10"},
-				{`{"n": 2, "ids": 50, "lock": {"other": true}}`, "50"},
+				{`{"n": 2, "ids": 50, "lock": {"ABCDEFGHIJKLMNOPQRSTUVWXYZ": true}}`, "50"},
 			} {
 				for _, mode := range []string{"--dry-run", "--yes"} {
 					r := run(c.app, mode)
@@ -152,17 +152,38 @@ func TestImportKeepsLiveRecipesAndSequences(t *testing.T) {
 	}
 }
 
-func TestImportKeepsThePermanentItemsOfALiveRecipe(t *testing.T) {
-	n := appNode{Node: clitest.OpenNode(t), t: t}
-	own := tree.Path{"app", "own"}
-	n.succeeds(n.Apply(t.Context(), cluster.Set(own.Child("size"), 4), cluster.DeleteWhenEmpty(own), cluster.Declare(cluster.Recipe{Path: own, Kind: "own", Class: cluster.ClassLive})))
-	r := clitest.Run(t.Context(), `{"app": {"own": {"size": 5}}}`, "import", "-", "--addr", n.URL)
-	r.Check(t, cli.ExitOK, r.Stdout, "app.own (own)")
-	if d, _ := n.Declared(own); d.Kind != "own" || n.value("own") != `{"size":4}` {
-		t.Errorf("the recipe is %s, declared as %+v", n.value("own"), d)
+func TestExportAndImportTreatPermanentItemsBesideALockAsData(t *testing.T) {
+	n := openAppNode(t)
+	live := n.live()
+	for prefix, file := range map[string]string{"": `{"app": {"lock": {"name": "anna"}}}`, "app": `{"lock": {"name": "anna"}}`, "app.lock.name": `"anna"`} {
+		clitest.MustRun(t, "", "set", "app.lock.name", "1")
+		args := []string{"import", "-"}
+		if prefix != "" {
+			args = append(args, "--prefix", prefix)
+		}
+		r := clitest.Run(t.Context(), file, args...)
+		if exported := clitest.Run(t.Context(), "", "export", "-").Stdout; !strings.Contains(strings.Join(strings.Fields(exported), ""), `"lock":{"name":"anna"}`) {
+			t.Errorf("prefix %q: %s; the export is %s", prefix, r.Stderr, exported)
+		}
+		if clitest.MustRun(t, "", "remove", "app.lock.name"); n.live() != live {
+			t.Errorf("prefix %q: %s became %s", prefix, live, n.live())
+		}
 	}
-	if n.succeeds(n.Apply(t.Context(), cluster.Remove(own.Child("size")))); n.value("own") != "missing" {
-		t.Error("the recipe has outlived its last item")
+}
+
+func TestPresenceFlagDoesNotHideARecord(t *testing.T) {
+	n := clitest.OpenNode(t)
+	t.Setenv("GSTATE_ADDR", n.URL)
+	response, err := http.Post(n.URL+"/v1/state/users/x/online?ttl=1h&delete-empty-parent=true", "application/json", strings.NewReader("true"))
+	if err != nil || response.Body.Close() != nil || response.StatusCode >= 300 {
+		t.Fatal(response, err)
+	}
+	clitest.MustRun(t, "", "set", "users.x.name", `"anna"`)
+	for range 3 {
+		if exported := clitest.Run(t.Context(), "", "export", "-").Stdout; strings.Join(strings.Fields(exported), "") != `{"users":{"x":{"name":"anna"}}}` {
+			t.Errorf("the export is %s", exported)
+		}
+		_, _ = recipe.NewOperator(n.Node, nil).BreakLock(t.Context(), tree.Path{"users", "x"}, 0) // only the first finds the flag
 	}
 }
 
@@ -271,5 +292,21 @@ func TestImportChecksTheListOfRecipes(t *testing.T) {
 	}
 	if clitest.MustRun(t, `{"$recipes": ["soup"]}`, "import", "-", "--prefix", "app.book"); n.value("book") != `{"$recipes":["soup"]}` {
 		t.Errorf("the data is %s", n.value("book"))
+	}
+}
+
+func TestImportUnderAPrefixMovesDeadLettersWithTheirQueue(t *testing.T) {
+	n := openAppNode(t)
+	queue, _ := recipe.NewQueue(n.Node.Node, tree.Path{"app", "jobs"}, recipe.QueueConfig{DeadLetters: tree.Path{"failed"}})
+	task, err := queue.Take(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.succeeds(nil, task.GiveUp(t.Context(), nil))
+	clitest.MustRun(t, clitest.Run(t.Context(), "", "export", "-", "--list-recipes").Stdout, "import", "-", "--prefix", "copy")
+	for _, at := range []tree.Path{{"copy", "app", "jobs"}, {"app", "jobs"}} {
+		if retried, err := recipe.NewOperator(n.Node.Node, nil).RetryDeadLetters(t.Context(), at); retried != 1 {
+			t.Errorf("%v has %d letters: %v", at, retried, err)
+		}
 	}
 }

@@ -1,0 +1,279 @@
+package cluster_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// recipeUser uses recipes on one node, with paths as text.
+type recipeUser struct {
+	*cluster.Node
+	t   *testing.T
+	ctx context.Context
+}
+
+func asRecipeUser(t *testing.T, test func(u recipeUser, v *virtual)) {
+	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
+		v.mustBeAt(uint64(fsm.KnownLevel))
+		test(recipeUser{v.nodes["a"], t, within(t, time.Hour)}, v)
+	})
+}
+
+func dotted(text string) tree.Path { return must(tree.ParsePath(text)) }
+
+func (u recipeUser) queue(at, dead string, tasks ...string) *recipe.Queue {
+	q := must(recipe.NewQueue(u.Node, dotted(at), recipe.QueueConfig{DeadLetters: dotted(dead)}))
+	for _, task := range tasks {
+		must(q.Put(u.ctx, task))
+	}
+	return q
+}
+
+func (u recipeUser) mutex(at string) *recipe.Mutex {
+	return must(recipe.NewMutex(u.Node, dotted(at), 0))
+}
+
+func (u recipeUser) set(at string, value any) uint64 {
+	must(u.Set(u.ctx, dotted(at), value))
+	return u.Tree().Revision()
+}
+
+func (u recipeUser) ack(q *recipe.Queue) { must(0, must(q.Take(u.ctx)).Ack(u.ctx)) }
+
+func (u recipeUser) bury(q *recipe.Queue) string {
+	task := must(q.Take(u.ctx))
+	return must(task.Key(), task.GiveUp(u.ctx, errors.New("bad")))
+}
+
+func (u recipeUser) expect(at, want string) {
+	u.t.Helper()
+	if item, _ := u.Tree().Get(dotted(at)); item.Value().String() != want {
+		u.t.Errorf("%s is %v, want %s", at, item.Value(), want)
+	}
+}
+
+func (u recipeUser) expectTasks(at, want string) {
+	u.t.Helper()
+	var values []string
+	tasks, _ := u.Tree().Get(dotted(at))
+	for _, task := range tasks.Children() {
+		value, _ := task.Child("value")
+		values = append(values, value.Value().Str())
+	}
+	if got := strings.Join(values, " "); got != want {
+		u.t.Errorf("%s has %q, want %q in %v", at, got, want, u.Tree().Root().Value())
+	}
+}
+
+func TestRecipesNestAtEachLevel(t *testing.T) {
+	for level := fsm.Level(4); level <= fsm.KnownLevel; level++ {
+		inVirtualTime(t, 0, nil, func(t *testing.T, v *virtual) {
+			v.startAt(level)
+			v.upgrade("a")
+			u := recipeUser{v.nodes["a"], t, within(t, time.Minute)}
+			lock := func(at string) {
+				must(0, must(u.mutex(at).TryLock(u.ctx)).Unlock(u.ctx))
+				must(u.mutex(at).Lock(u.ctx))
+				if _, err := u.mutex(at).TryLock(u.ctx); !errors.Is(err, recipe.ErrLocked) {
+					t.Errorf("level %d: the second lock on %s: %v", level, at, err)
+				}
+			}
+			queue := func(at string) { u.ack(u.queue(at, "", "A", "B")) }
+			count := func(at string) { must(must(recipe.NewCounter(u.Node, dotted(at))).Add(u.ctx, 1)) }
+			schedule := func(at string) { must(0, must(recipe.ScheduleAt(u.Node, dotted(at))).Pause(u.ctx)) }
+			for i, pair := range [][2]func(string){{lock, lock}, {queue, queue}, {queue, count}, {schedule, lock}, {lock, queue}} {
+				pair[0](fmt.Sprint("x", i))
+				pair[1](fmt.Sprint("x", i, ".inner"))
+				pair[1](fmt.Sprint("y", i, ".inner"))
+				pair[0](fmt.Sprint("y", i))
+			}
+			must(0, u.SetQuota(u.ctx, dotted("x1"), cluster.Quota{Items: 1}))
+			u.ack(u.queue("x1.inner", ""))
+			v.upgrade("b")
+			v.upgrade("c")
+			v.mustBeAt(uint64(fsm.KnownLevel))
+			u.ack(u.queue("y1", ""))
+			u.ack(u.queue("y1.inner", ""))
+		})
+	}
+}
+
+func TestIdleQueueWithItsOwnLetterPathSurvivesAnUpgrade(t *testing.T) {
+	inVirtualTime(t, 0, nil, func(t *testing.T, v *virtual) {
+		v.startAt(4)
+		v.upgrade("a")
+		u := recipeUser{v.nodes["a"], t, within(t, time.Hour)}
+		q := u.queue("mail", "mail.failed", "A")
+		key := u.bury(q)
+		v.upgrade("b")
+		v.upgrade("c")
+		v.mustBeAt(uint64(fsm.KnownLevel))
+		if stats := must(q.Stats(u.ctx)); stats.Dead != 1 {
+			t.Errorf("%+v", stats)
+		}
+		must(0, q.Requeue(u.ctx, key))
+		u.expectTasks("mail.tasks", "A")
+	})
+}
+
+func TestDataBelowAFormerLockIsOrdinary(t *testing.T) {
+	for _, level := range []fsm.Level{fsm.DeclareLevel, fsm.KnownLevel} {
+		inVirtualTime(t, 0, nil, func(t *testing.T, v *virtual) {
+			v.startAt(level)
+			v.upgrade("a")
+			u := recipeUser{v.nodes["a"], t, within(t, time.Hour)}
+			held := must(u.mutex("orders.x").Lock(u.ctx))
+			past := u.set("orders.x.name", "anna")
+			u.set("orders.x.name", "held")
+			must(u.Revert(u.ctx, dotted("orders"), past))
+			u.expect("orders.x.name", `"anna"`)
+			must(0, held.Unlock(u.ctx))
+			if n, err := recipe.NewOperator(u.Node, nil).BreakLock(u.ctx, dotted("orders.x"), 0); err == nil {
+				t.Errorf("level %d: %d items were taken for holders", level, n)
+			}
+			backup := must(u.Backup(u.ctx, new(bytes.Buffer)))
+			v.upgrade("b")
+			v.upgrade("c")
+			v.mustBeAt(uint64(fsm.KnownLevel))
+			for range 2 {
+				if left := slices.Collect(u.Declarations(cluster.DeclarationFilter{})); len(left) > 0 {
+					t.Errorf("level %d has left %v", level, left)
+				}
+				must(u.Remove(u.ctx, dotted("orders")))
+				must(u.Revert(u.ctx, nil, past))
+				u.expect("orders", `{"x":{"name":"anna"}}`)
+				must(u.Restore(u.ctx, backup, nil))
+			}
+		})
+	}
+}
+
+func TestRevertKeepsDeadLettersAtAnotherPath(t *testing.T) {
+	for _, at := range []string{"app.mail", "mail"} {
+		asRecipeUser(t, func(u recipeUser, v *virtual) {
+			q := u.queue(at, "app.failed", "A", "B")
+			retried := u.bury(q)
+			past := u.set("app.n", 1)
+			must(0, q.Requeue(u.ctx, retried))
+			u.ack(q)
+			u.bury(q)
+			must(u.Revert(u.ctx, dotted("app"), past))
+			u.expectTasks("app.failed", "B")
+			must(u.Remove(u.ctx, dotted("app")))
+			v.upgrade("a") // after a restart, the history comes from the disk
+			u.Node = v.nodes["a"]
+			must(u.Revert(u.ctx, dotted("app"), past))
+			u.expectTasks("app.failed", "B")
+			u.expectTasks(at+".tasks", "")
+		})
+	}
+}
+
+func TestRestoreKeepsPauses(t *testing.T) {
+	asRecipeUser(t, func(u recipeUser, _ *virtual) {
+		q, s := u.queue("mail", "", "A"), must(recipe.ScheduleAt(u.Node, dotted("report")))
+		backup := must(u.Backup(u.ctx, new(bytes.Buffer)))
+		u.ack(q)
+		must(0, errors.Join(q.Pause(u.ctx), s.Pause(u.ctx)))
+		must(u.Restore(u.ctx, backup, nil))
+		if stats, status := must(q.Stats(u.ctx)), must(s.Status()); !stats.Paused || stats.Waiting != 1 || !status.Paused {
+			u.t.Errorf("%+v, %+v", stats, status)
+		}
+		must(0, errors.Join(q.Resume(u.ctx), recipe.NewOperator(u.Node, nil).ResumeSchedule(u.ctx, dotted("report"))))
+		u.ack(q)
+	})
+}
+
+func TestRevertBringsBackARemovedQueueAsItWasLast(t *testing.T) {
+	asRecipeUser(t, func(u recipeUser, _ *virtual) {
+		q, past := u.queue("app.mail", "", "A", "B"), u.Tree().Revision()
+		u.ack(q)
+		must(q.Put(u.ctx, "C"))
+		must(u.Remove(u.ctx, dotted("app")))
+		for _, want := range []string{"B C", "C"} {
+			must(u.Revert(u.ctx, dotted("app"), past))
+			u.expectTasks("app.mail.tasks", want)
+			u.ack(q)
+		}
+	})
+}
+
+func TestRevertConflictsWithDataButNotWithABusyQueue(t *testing.T) {
+	asRecipeUser(t, func(u recipeUser, _ *virtual) {
+		q, past := u.queue("app.queues.mail", "app.failed", "A"), u.set("app.n", 1)
+		put, ack := func() { must(q.Put(u.ctx, "B")) }, func() { u.ack(q) }
+		for i, meanwhile := range []func(){ack, put, put, ack, func() { u.bury(q) }, put, func() { must(q.Take(u.ctx)) }} {
+			u.set("app.n", 2)
+			plan := must(u.PlanRevert(u.ctx, dotted("app"), past))
+			meanwhile()
+			if _, err := plan.Apply(u.ctx); err != nil {
+				u.t.Errorf("step %d: %v", i, err)
+			}
+			u.expect("app.n", "1")
+		}
+		u.expectTasks("app.queues.mail.tasks", "B")
+		for _, at := range []string{"app.n", "app.other", "app.queues.mail.note"} {
+			plan := must(u.PlanRevert(u.ctx, dotted("app"), past))
+			u.set(at, 3)
+			if _, err := plan.Apply(u.ctx); !errors.Is(err, cluster.ErrConflict) {
+				u.t.Errorf("after a write to %s: %v", at, err)
+			}
+		}
+	})
+}
+
+func TestRevertSucceedsBesideRunningWorkers(t *testing.T) {
+	inVirtualTime(t, 3, nil, func(t *testing.T, v *virtual) {
+		v.mustBeAt(uint64(fsm.KnownLevel))
+		v.delayAll(2 * time.Millisecond)
+		worker := recipeUser{v.nodes[v.leader()], t, within(t, time.Hour)}
+		u, done := recipeUser{v.nodes[v.follower()], t, worker.ctx}, make(chan struct{})
+		q := worker.queue("app.mail", "")
+		go func() {
+			defer close(done)
+			for range 60 {
+				must(q.Put(u.ctx, "A"))
+				worker.ack(q)
+			}
+		}()
+		for range 20 {
+			past := u.set("app.n", 1)
+			u.set("app.n", 2)
+			if _, err := u.Revert(u.ctx, dotted("app"), past); err != nil {
+				t.Error(err)
+			}
+		}
+		<-done
+		must(u.Read(u.ctx))
+		u.expect("app", `{"n":1}`)
+	})
+}
+
+func TestCounterCostsNoMoreThanANumber(t *testing.T) {
+	var used []cluster.Memory
+	for _, add := range []func(recipeUser, tree.Path){
+		func(u recipeUser, at tree.Path) { must(u.Apply(u.ctx, cluster.Add(at, 1))) },
+		func(u recipeUser, at tree.Path) { must(must(recipe.NewCounter(u.Node, at)).Add(u.ctx, 1)) },
+	} {
+		asRecipeUser(t, func(u recipeUser, _ *virtual) {
+			for i := range 20 {
+				add(u, tree.Path{"users", fmt.Sprint(i), "visits"})
+			}
+			used = append(used, u.Memory())
+		})
+	}
+	if used[0].State != used[1].State {
+		t.Errorf("numbers take %+v, and counters %+v", used[0], used[1])
+	}
+}

@@ -1,0 +1,296 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"example.com/gstate/cluster/internal/history"
+	"example.com/gstate/fsm"
+	"example.com/gstate/internal/owned"
+	"example.com/gstate/tree"
+)
+
+// recipeWork keeps the work of the recipes below a reverted path. Their own items do not come from the past. They are
+// the current ones, and those that a write has destroyed since, as they were just before that write.
+type recipeWork struct {
+	state *fsm.State
+	// path and revision are those of the revert.
+	path     tree.Path
+	revision uint64
+	// former lists the removed recipes that existed at the revision.
+	former []Declaration
+	// destroyed has the last loss of each task or other unit, under the text of its path.
+	destroyed map[string]destroyedUnit
+	// finished lists the dead letters outside their queues that were retried or purged.
+	finished []tree.Path
+	// lettersLost reports that such letters may have been removed.
+	lettersLost bool
+}
+
+type destroyedUnit struct {
+	path     tree.Path
+	value    tree.Value
+	revision uint64
+	// recipe is zero for a dead letter outside its queue.
+	recipe Declaration
+}
+
+// ownsKey reports whether a child belongs to a recipe even if it is permanent. A user's recipe that records progress
+// owns all its children, because nothing says otherwise.
+func ownsKey(d Declaration, key string) bool {
+	if owned.HasParts(d.Kind) {
+		return (d.Class == ClassProgress || d.Class == ClassLive) && owned.IsPart(d.Kind, key)
+	}
+	return d.Class == ClassProgress
+}
+
+// partsOf returns the paths of what d owns in item, which is at its path.
+func partsOf(d Declaration, item tree.Item) (parts []tree.Path) {
+	if !owned.HasParts(d.Kind) {
+		if d.Class == ClassProgress && item.Exists() {
+			return []tree.Path{d.Path}
+		}
+		return nil
+	}
+	for key := range item.Children() {
+		if ownsKey(d, key) {
+			parts = append(parts, d.Path.Child(key))
+		}
+	}
+	return parts
+}
+
+func (w *recipeWork) isBelow(path tree.Path) bool {
+	return len(path) > len(w.path) && path.HasPrefix(w.path)
+}
+
+func isPointer(path tree.Path) bool { return strings.HasPrefix(path[len(path)-1], owned.PointerPrefix) }
+
+// losesPointer reports whether a change has removed a path with dead letters, and so a queue's pointer to it.
+func losesPointer(c fsm.Change) bool {
+	return slices.ContainsFunc(c.Expelled, func(e fsm.Expelled) bool { return isPointer(e.Path) })
+}
+
+// note records the work that a change has destroyed. Later changes must come first.
+func (w *recipeWork) note(step history.Step) {
+	w.lettersLost = w.lettersLost || losesPointer(step.Change)
+	var temporary pathSet
+	for _, d := range step.Recipes {
+		item, exists := step.Before.Get(d.Path)
+		if !exists || d.Class != ClassProgress || !w.isBelow(d.Path) {
+			continue
+		}
+		if item.Created() <= w.revision {
+			w.former = append(w.former, d)
+		}
+		if temporary == nil {
+			temporary = newPathSet(step.AllTemporary())
+		}
+		if temporary.covers(d.Path) { // it has finished its work, or has expired
+			continue
+		}
+		for _, part := range partsOf(d, item) {
+			w.lettersLost = w.lettersLost || isPointer(part)
+			depth := len(part) + owned.UnitDepth(d.Kind, part[len(part)-1])
+			root, _ := step.Before.Get(part)
+			owned.Walk(part, root, func(at tree.Path, unit tree.Item) bool {
+				if temporary.has(at) {
+					return false
+				} else if len(at) < depth && unit.Kind() == tree.Object {
+					return true
+				}
+				if _, remains := step.After.Get(at); !remains {
+					w.noteDestroyed(destroyedUnit{at, unit.Value(), step.Revision, d})
+				}
+				return false
+			})
+		}
+	}
+}
+
+func (w *recipeWork) noteDestroyed(unit destroyedUnit) {
+	if key := unit.path.String(); unit.revision > w.destroyed[key].revision {
+		w.destroyed[key] = unit
+	}
+}
+
+// trace reads the history again, if that is needed, for the fate of dead letters, and to forget the units
+// that have already come back once. Those may have been finished since.
+func (w *recipeWork) trace(ctx context.Context, session *history.Session, past *tree.Tree) error {
+	w.lettersOnlyIn(past, w.state.Tree, func(tree.Path, tree.Item, tree.Path) { w.lettersLost = true })
+	last := w.state.Tree.Revision()
+	after := last
+	for _, unit := range w.destroyed {
+		after = min(after, unit.revision)
+	}
+	if w.lettersLost {
+		after = w.revision
+	}
+	decided := pathSet{}
+	return session.Backward(ctx, after, last, history.Scope{w.path}, func(step history.Step) bool {
+		if w.lettersLost {
+			w.noteLetters(step, decided)
+		}
+		for change := range w.diff(step.Before, step.After) {
+			owned.Walk(change.Path, change.New, func(at tree.Path, _ tree.Item) bool {
+				if key := at.String(); w.destroyed[key].revision < step.Revision {
+					delete(w.destroyed, key)
+				}
+				return len(w.destroyed) > 0
+			})
+		}
+		return true
+	})
+}
+
+// noteLetters records the dead letters that a change has removed, unless a later change has decided their fate.
+// A queue removes its letters one by one, so any other removal has destroyed them.
+func (w *recipeWork) noteLetters(step history.Step, decided pathSet) {
+	var written, temporary pathSet
+	w.lettersOnlyIn(step.Before, step.After, func(at tree.Path, letter tree.Item, _ tree.Path) {
+		if written == nil {
+			written, temporary = newPathSet(step.WrittenPaths()), newPathSet(step.AllTemporary())
+		}
+		switch {
+		case decided.has(at):
+		case !written.has(at) && !temporary.covers(at):
+			w.noteDestroyed(destroyedUnit{path: at, value: letter.Value(), revision: step.Revision})
+		case w.isBelow(at[:len(at)-1]): // a revert of the letters' own path undoes a purge
+			w.finished = append(w.finished, at)
+		}
+		decided.add(at)
+	})
+}
+
+func (w *recipeWork) diff(from, to *tree.Tree) func(func(tree.Change) bool) {
+	old, _ := from.Get(w.path)
+	next, _ := to.Get(w.path)
+	return tree.DiffValues(old, next, w.path)
+}
+
+// lettersOnlyIn visits the dead letters that t has below the path and other lacks, unless the revert names their queue.
+func (w *recipeWork) lettersOnlyIn(t, other *tree.Tree, visit func(at tree.Path, letter tree.Item, queue tree.Path)) {
+	for change := range w.diff(other, t) {
+		owned.Letters(change.Path, change.New, func(at tree.Path, letter tree.Item, queue tree.Path) {
+			if w.isBelow(at) && !queue.Equal(w.path) {
+				visit(slices.Clone(at), letter, queue)
+			}
+		})
+	}
+}
+
+// replacePast removes the recipes' own items from past, and adds the destroyed ones. It returns the recipes of those.
+func (w *recipeWork) replacePast(past *tree.Edit) (revived []Declaration) {
+	recipes, outdated := w.former, w.finished
+	for d := range w.state.Declarations(DeclarationFilter{Prefix: w.path}) {
+		// An item that was overwritten with a leaf has no work left to keep.
+		if now, _ := w.state.Tree.Get(d.Path); w.isBelow(d.Path) && now.Created() <= w.revision && !(now.IsLeaf() && owned.HasParts(d.Kind)) {
+			recipes = append(recipes, d)
+		}
+	}
+	for _, d := range recipes {
+		old, _ := past.Get(d.Path)
+		outdated = append(outdated, partsOf(d, old)...)
+	}
+	for _, at := range outdated {
+		if past.Remove(at) == nil {
+			w.removeEmptyAbove(past, at)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(w.destroyed)) {
+		unit := w.destroyed[key]
+		if w.hasPlaceFor(past, unit.path) && past.Set(unit.path, unit.value) == nil && unit.recipe.Kind != "" {
+			revived = append(revived, unit.recipe)
+		}
+	}
+	return revived
+}
+
+// hasPlaceFor reports whether an item can be added to past without displacing data.
+func (w *recipeWork) hasPlaceFor(past *tree.Edit, path tree.Path) bool {
+	for n := max(len(w.path), 1); n <= len(path); n++ {
+		if item, exists := past.Get(path[:n]); exists && item.Kind() != tree.Null && (n == len(path) || item.IsLeaf()) {
+			return false
+		}
+	}
+	return true
+}
+
+// removeEmptyAbove removes the ancestors of a removed item that are left empty in past, and no longer exist.
+func (w *recipeWork) removeEmptyAbove(past *tree.Edit, removed tree.Path) {
+	for n := len(removed) - 1; n >= max(len(w.path), 1); n-- {
+		item, _ := past.Get(removed[:n])
+		parent, _ := past.Get(removed[:n-1])
+		now, _ := w.state.Tree.Get(removed[:n])
+		if item.Kind() != tree.Object || item.Len() > 0 || parent.Kind() != tree.Object || now.Exists() && now.Created() <= w.revision {
+			return
+		}
+		_ = past.Delete(removed[:n]) // the path is valid
+	}
+}
+
+// keepCurrent adds the current items of the recipes to target, and lists those that differ from past in its Kept.
+func (w *recipeWork) keepCurrent(target *fsm.RevertTarget, past *tree.Tree) {
+	edit := target.Tree.Edit()
+	changed := func(at tree.Path) bool {
+		old, _ := past.Get(at)
+		now, _ := w.state.Tree.Get(at)
+		for range tree.DiffValues(old, now, nil) {
+			return true
+		}
+		return false
+	}
+	for d := range w.state.Declarations(DeclarationFilter{Prefix: w.path}) {
+		if !w.isBelow(d.Path) {
+			continue
+		}
+		old, _ := past.Get(d.Path)
+		now, _ := w.state.Tree.Get(d.Path)
+		parts := partsOf(d, now)
+		for _, at := range parts {
+			target.Obstacle = cmp.Or(target.Obstacle, w.state.Keep(edit, d, at))
+		}
+		if d.Class == ClassLive {
+			parts = append(parts, w.state.Temporary(d.Path)...)
+		}
+		if slices.ContainsFunc(append(parts, partsOf(d, old)...), changed) {
+			target.Kept = append(target.Kept, d)
+		}
+	}
+	w.lettersOnlyIn(w.state.Tree, edit.Tree(), func(at tree.Path, _ tree.Item, queue tree.Path) {
+		d := Declaration{Path: queue, Kind: "queue", Class: ClassProgress}
+		if target.Obstacle = cmp.Or(target.Obstacle, w.state.Keep(edit, d, at)); w.isBelow(queue) {
+			target.Kept = append(target.Kept, d)
+		}
+	})
+	slices.SortFunc(target.Kept, compareDeclarations)
+	target.Tree, target.Kept = edit.Tree(), slices.CompactFunc(target.Kept, func(a, b Declaration) bool { return compareDeclarations(a, b) == 0 })
+}
+
+// pathSet is a set of paths.
+type pathSet map[string]bool
+
+func newPathSet(paths []tree.Path) pathSet {
+	s := make(pathSet, len(paths))
+	for _, path := range paths {
+		s.add(path)
+	}
+	return s
+}
+
+func (s pathSet) add(path tree.Path) { s[path.String()] = true }
+
+func (s pathSet) has(path tree.Path) bool { return len(s) > 0 && s[path.String()] }
+
+// covers reports whether the set has path or one of its ancestors.
+func (s pathSet) covers(path tree.Path) bool {
+	for n := range path {
+		if s.has(path[:n+1]) {
+			return true
+		}
+	}
+	return false
+}

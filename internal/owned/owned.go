@@ -1,0 +1,88 @@
+// Package owned says which items at a declared path belong to the recipe. Everything else there is ordinary data or
+// another recipe. Recipes, reverts, exports and imports share this one table, and the state machine does not need it.
+package owned
+
+import (
+	"strings"
+
+	"example.com/gstate/tree"
+)
+
+// parts has the children of the recipes that use fixed keys. The number is how far below that child the
+// independent units are, such as the tasks of a queue.
+var parts = map[string]map[string]int{
+	"queue":      {"tasks": 1, "taken": 1, "dead": 1, "unique": 1, "delayed": 3, "paused": 0, "times": 0},
+	"schedule":   {"status": 0, "running": 0, "paused": 0, "requested": 0},
+	"reaction":   {"line": 1, "cursor": 0},
+	"semaphore":  {"line": 1, "limit": 0},
+	"barrier":    {"waiting": 1, "met": 1},
+	"partitions": {"instances": 1, "owners": 1},
+}
+
+const (
+	// PointerPrefix begins the key of a queue's child that names another path with its dead letters.
+	PointerPrefix = "dead-at-"
+	// QueueField is the field in which a dead letter at such a path names its queue.
+	QueueField = "queue"
+)
+
+// HasParts reports whether recipes of the given kind store their items under fixed keys.
+func HasParts(kind string) bool { return parts[kind] != nil }
+
+// IsPart reports whether key is one of those keys.
+func IsPart(kind, key string) bool {
+	_, fixed := parts[kind][key]
+	return fixed || kind == "queue" && strings.HasPrefix(key, PointerPrefix)
+}
+
+// UnitDepth returns how far below a part the items are that make sense without their siblings. For a kind without
+// fixed keys, those are the leaves.
+func UnitDepth(kind, key string) int {
+	if !HasParts(kind) {
+		return tree.MaxDepth
+	}
+	return parts[kind][key]
+}
+
+// QueueOf returns the path of the queue that has stored item as a dead letter outside its default path, or nil.
+func QueueOf(item tree.Item) tree.Path {
+	name, _ := item.Child(QueueField)
+	if name.Kind() != tree.String {
+		return nil
+	}
+	deliveries, _ := item.Child("deliveries")
+	path, err := tree.ParsePath(name.Value().Str())
+	if _, hasValue := item.Child("value"); err != nil || len(path) == 0 || !hasValue || deliveries.Kind() != tree.Int {
+		return nil
+	}
+	return path
+}
+
+// IsRandomKey reports whether key can be a result of crypto/rand.Text, as the key of a lock's entry is.
+func IsRandomKey(key string) bool {
+	const minLength = 26
+	return len(key) >= minLength && !strings.ContainsFunc(key, func(c rune) bool { return (c < 'A' || c > 'Z') && (c < '2' || c > '7') })
+}
+
+// Walk calls visit for item, which is at path, and for the children of each item for which visit returns true.
+func Walk(path tree.Path, item tree.Item, visit func(tree.Path, tree.Item) bool) {
+	if item.Exists() && visit(path, item) {
+		for key, child := range item.Children() {
+			Walk(path.Child(key), child, visit)
+		}
+	}
+}
+
+// Letters calls visit for the dead letters at or below item, which is at path, with the result of [QueueOf].
+func Letters(path tree.Path, item tree.Item, visit func(at tree.Path, letter tree.Item, queue tree.Path)) {
+	if queue := QueueOf(item); queue != nil {
+		visit(path, item, queue)
+		return
+	}
+	const fields = 3
+	for key, child := range item.Children() {
+		if child.Count() >= fields {
+			Letters(path.Child(key), child, visit)
+		}
+	}
+}
