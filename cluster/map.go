@@ -218,8 +218,9 @@ type MapChange[T any] struct {
 // Watch returns an iterator that yields all entries immediately, and then the
 // entries that were put or deleted. It blocks between events and takes the same
 // options as [Node.Watch]; [OnlyChanges] omits only Event.Value. Only changed
-// entries are decoded, once each for the old and the new value. With OnlyChanges, the
-// cost of an event does not depend on the number of unchanged entries.
+// entries are decoded, once each for the old and the new value. The cost of an
+// event does not depend on the number of unchanged entries, unless the consumer reads
+// the members of Event.Value.
 //
 // An entry that cannot be decoded as a T is treated as absent. The iterator first
 // yields an error that matches [ErrWrongKind] and names the entry, together with

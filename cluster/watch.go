@@ -21,7 +21,8 @@ type Event struct {
 	// watch with Since, may repeat it.
 	Revision uint64
 	// Value is the query's whole result, if Exists is true. It is null with
-	// OnlyChanges.
+	// OnlyChanges. For a tree.Subtree query, a large object is built only when its
+	// members are first read, which may be at any later time.
 	Value tree.Value
 	// Exists reports whether the query has a result.
 	Exists bool
@@ -384,7 +385,7 @@ func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) err
 	}
 	e.Exists = e.result.Exists()
 	if !w.options.onlyChanges {
-		e.Value = e.value()
+		e.Value, _ = e.result.LazyValue(e.before)
 	}
 	e.Expelled, w.unreported.Expelled = w.unreported.Expelled, nil
 	if !e.Progress {

@@ -51,7 +51,7 @@ func (k Kind) String() string {
 type Value struct {
 	_   [0]func() // forbids ==, which would compare pointers
 	num uint64    // Bool: 0 or 1; Int, Float: the bits; Link: the number of keys; otherwise the length
-	ref any       // Null: nil; Bool, Int, Float: the Kind; otherwise a pointer of a type below
+	ref any       // Null: nil; Bool, Int, Float: the Kind; otherwise one of the types below
 }
 
 // These types point to the first element of a value's data, whose length is Value.num. The type
@@ -63,6 +63,9 @@ type (
 	arrayData  *Value
 	objectData *member
 )
+
+// lazyObject returns the members of an object that is built on demand; see Result.LazyValue.
+type lazyObject func() []member
 
 // member is one key of an object with its value. The members of an object are
 // sorted by CompareKeys and have distinct keys.
@@ -147,7 +150,7 @@ func (v Value) Kind() Kind {
 		return Link
 	case arrayData:
 		return Array
-	case objectData:
+	case objectData, lazyObject:
 		return Object
 	default:
 		return Null
@@ -214,11 +217,13 @@ func (v Value) elements() []Value {
 
 // members returns the content of an Object. The caller must not modify it.
 func (v Value) members() []member {
-	data, _ := v.ref.(objectData)
-	if data == nil {
-		return nil
+	switch data := v.ref.(type) {
+	case objectData:
+		return unsafe.Slice(data, v.num)
+	case lazyObject:
+		return data()
 	}
-	return unsafe.Slice(data, v.num)
+	return nil
 }
 
 // Len returns the number of elements of an Array, the number of members of an
