@@ -75,7 +75,7 @@ func checkContentType(r *http.Request) error {
 		return invalid("Content-Encoding %.40q is not supported: send the body uncompressed", encoding)
 	}
 	text, given, err := single(header, "Content-Type")
-	if err != nil || !given || isMergePatch(r) {
+	if err != nil || !given || text == jsonType || isMergePatch(r) {
 		return err
 	}
 	if kind, _, err := mime.ParseMediaType(text); err != nil || kind != jsonType && kind != formType {

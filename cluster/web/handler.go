@@ -210,6 +210,17 @@ type call struct {
 	bodyRead bool
 }
 
+// timeoutError is the cause of a request's deadline. Few requests reach it, so its text is built on demand.
+type timeoutError time.Duration
+
+// Error implements error.
+func (e timeoutError) Error() string {
+	return fmt.Sprintf("request timed out after %v: %v", time.Duration(e), context.DeadlineExceeded)
+}
+
+// Unwrap returns context.DeadlineExceeded.
+func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
+
 // ServeHTTP implements http.Handler.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
@@ -271,8 +282,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 			return err
 		}
 	}
-	late := fmt.Errorf("request timed out after %v: %w", c.timeout, context.DeadlineExceeded)
-	ctx, cancel := context.WithTimeoutCause(c.r.Context(), c.timeout, late)
+	ctx, cancel := context.WithTimeoutCause(c.r.Context(), c.timeout, timeoutError(c.timeout))
 	defer cancel()
 	if err := h.limitRate(ctx, c); err != nil {
 		return err

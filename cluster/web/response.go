@@ -47,6 +47,9 @@ const bufferBytes = 32 << 10
 // streamingBytes covers that buffer and the encoder's, which last as long as the client takes.
 const streamingBytes = 2 * bufferBytes
 
+// smallResponseBytes fits the response for a small item, whose buffer then need not grow.
+const smallResponseBytes = 256
+
 // respondStreamed sends body as one line of JSON with status 200. A long body is produced
 // twice, first to find its Content-Length. Nothing has been sent if there is an error.
 func respondStreamed(ctx context.Context, w http.ResponseWriter, body content) error {
@@ -54,7 +57,7 @@ func respondStreamed(ctx context.Context, w http.ResponseWriter, body content) e
 		body(j)
 		j.text("\n")
 	})
-	size := measure{ctx: ctx, limit: math.MaxInt, keep: bufferBytes}
+	size := measure{ctx: ctx, limit: math.MaxInt, keep: bufferBytes, kept: make([]byte, 0, smallResponseBytes)}
 	if err := line.writeTo(&size); err != nil {
 		return err
 	}

@@ -164,13 +164,3 @@ func decode[T any](ctx context.Context, c *Client, r request, body any) (result 
 	}
 	return result, err
 }
-
-func unmarshal(response []byte, into any) error {
-	if result, ok := into.(*api.QueryResult); ok {
-		result.Exists = true // a node may omit it
-	}
-	if err := json.Unmarshal(response, into); err != nil {
-		return fmt.Errorf("cannot decode the response: %w", err)
-	}
-	return nil
-}

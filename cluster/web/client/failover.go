@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -52,13 +51,15 @@ func (r *route) get() (first int, confirmed, probed bool) {
 
 // record notes the result of a call. quorum reports that a response needs the quorum.
 func (r *route) record(a attempt, quorum bool) {
-	var result api.WriteResult
+	var revision uint64
 	if quorum {
-		_ = json.Unmarshal(a.body, &result) // an error has no body
+		var result api.WriteResult
+		_ = unmarshal(a.body, &result) // an error has no body
+		revision = result.Revision
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.revision = cmp.Or(result.Revision, r.revision)
+	r.revision = cmp.Or(revision, r.revision)
 	switch {
 	case a.err != nil && (!IsDefinitive(a.err) || errors.Is(a.err, ErrOutcomeUnknown)):
 		r.confirmed = time.Time{}
@@ -118,7 +119,7 @@ func (c *Client) prepare(ctx context.Context, r request, requireQuorum bool) err
 		return r.err
 	case requireQuorum && !confirmed:
 		return c.Connect(ctx)
-	case !probed && !r.allowStale:
+	case !probed && !r.allowStale && len(c.bases) > 1:
 		ctx, cancel := context.WithTimeout(ctx, c.brief().timeout)
 		defer cancel()
 		_ = c.brief().Connect(ctx)
@@ -174,36 +175,64 @@ func (c *Client) sendOnce(ctx context.Context, try func(base string) ([]byte, er
 // adds the next address when all earlier attempts have failed or the latest has taken
 // longer than delay. Slow attempts run on, because they may be waiting for a revision.
 func (c *Client) hedge(ctx context.Context, r request, deadline time.Time, delay time.Duration) attempt {
-	ctx, cancel := context.WithCancel(ctx)
-	var attempts sync.WaitGroup
-	defer attempts.Wait()
-	defer cancel()
-	order, failed := c.order(), make(unreachableError, len(c.bases))
-	results := make(chan attempt, len(order))
-	delay = r.hold + min(delay, c.timeout/time.Duration(len(order)))
-	timer := time.NewTimer(delay)
-	defer timer.Stop()
-	for started, ended, slow := 0, 0, false; ended < len(order); {
-		if started == ended || slow {
-			index := order[started]
-			attempts.Go(func() {
-				body, err := c.callNode(ctx, c.bases[index], r, time.Until(deadline))
-				results <- attempt{index, body, err}
-			})
-			started++
-			timer.Reset(delay)
-		}
-		select {
-		case a := <-results:
-			if a.err == nil || IsDefinitive(a.err) || ctx.Err() != nil {
-				return a
-			}
-			failed[a.index], ended, slow = a.err, ended+1, false
-		case <-timer.C:
-			slow = started < len(order)
-		}
+	order := c.order()
+	try := func(ctx context.Context, index int) attempt {
+		body, err := c.callNode(ctx, c.bases[index], r, time.Until(deadline))
+		return attempt{index, body, err}
 	}
-	return attempt{err: failed.mostInformative()}
+	if len(order) == 1 {
+		a := try(ctx, 0)
+		if !a.final(ctx) {
+			a.err = unreachableError{a.err}.mostInformative()
+		}
+		return a
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	delay = r.hold + min(delay, c.timeout/time.Duration(len(order)))
+	results, winner := make(chan attempt, len(order)), make(chan attempt, 1)
+	// addOthers takes over when the first attempt has failed or is slow.
+	addOthers := func(slow bool) attempt {
+		var attempts sync.WaitGroup
+		defer attempts.Wait()
+		defer cancel()
+		failed, timer := make(unreachableError, len(order)), time.NewTimer(delay)
+		defer timer.Stop()
+		for started, ended := 1, 0; ended < len(order); {
+			if started < len(order) && (started == ended || slow) {
+				index := order[started]
+				attempts.Go(func() { results <- try(ctx, index) })
+				started++
+				timer.Reset(delay)
+			}
+			select {
+			case a := <-results:
+				if a.final(ctx) {
+					return a
+				}
+				failed[a.index], ended, slow = a.err, ended+1, false
+			case <-timer.C:
+				slow = true
+			}
+		}
+		return attempt{err: failed.mostInformative()}
+	}
+	// The first attempt is usually the only one. On a new goroutine, it would have to grow a stack.
+	timer := time.AfterFunc(delay, func() { winner <- addOthers(true) })
+	first := try(ctx, order[0])
+	results <- first
+	switch {
+	case !timer.Stop():
+		return <-winner
+	case first.final(ctx):
+		return first
+	}
+	return addOthers(false)
+}
+
+// final reports whether no other address needs to be tried after a.
+func (a attempt) final(ctx context.Context) bool {
+	return a.err == nil || IsDefinitive(a.err) || ctx.Err() != nil
 }
 
 const (
