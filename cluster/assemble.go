@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/hashicorp/raft"
@@ -57,7 +58,8 @@ func (o *opener) assemble() {
 	// store has ended Raft's main loop, nothing else completes it, so the shutdown must not wait for it.
 	n.tasks.Go(raftfsm.NewSnapshotter(raftfsm.SnapshotterOptions{
 		Reload:          o.raftState.Reload,
-		SnapshotEntries: cfg.SnapshotEntries, SnapshotBytes: cfg.SnapshotBytes, SnapshotAge: cfg.SnapshotAge, TrailingBytes: cfg.TrailingBytes,
+		SnapshotEntries: cmp.Or(cfg.SnapshotEntries, DefaultSnapshotEntries), ScaleEntries: cfg.SnapshotEntries == 0,
+		SnapshotBytes: cfg.SnapshotBytes, SnapshotAge: cfg.SnapshotAge, TrailingBytes: cfg.TrailingBytes,
 		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, DiskFull: n.disk.Full, Log: n.log,
 	}).Run)
 	for _, run := range []func(context.Context){

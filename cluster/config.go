@@ -34,8 +34,8 @@ const (
 	DefaultLeaderWait = 5 * time.Second
 	// DefaultReplaceAfter is longer than a machine takes to reboot.
 	DefaultReplaceAfter = 10 * time.Minute
-	// DefaultSnapshotEntries limits the log entries replayed at a restart. An entry
-	// is a batch, so this can be millions of writes.
+	// DefaultSnapshotEntries limits the log entries replayed at a restart with a small
+	// state. An entry is a batch, so this can be millions of writes.
 	DefaultSnapshotEntries = 16384
 	// DefaultSnapshotBytes limits the size of the log replayed at a restart.
 	DefaultSnapshotBytes = shares.MaxReplay
@@ -167,7 +167,9 @@ type Config struct {
 	LeaderWait time.Duration
 
 	// SnapshotEntries is the number of log entries since the last snapshot that
-	// triggers a new one. The default is DefaultSnapshotEntries.
+	// triggers a new one. The default is DefaultSnapshotEntries, or more for a large
+	// state: the log may then grow until replaying it takes almost as long as loading
+	// the snapshot. A value other than zero applies whatever the size of the state.
 	SnapshotEntries uint64
 	// SnapshotBytes is the size of the log entries since the last snapshot that
 	// triggers a new one. The default is DefaultSnapshotBytes, which is lowered to a
@@ -267,7 +269,8 @@ func (e *Engine) hasAllStores() bool {
 	return e.Logs != nil && e.Stable != nil && e.Snapshots != nil
 }
 
-// withDefaults returns the configuration with its zero fields filled in.
+// withDefaults returns the configuration with its zero fields filled in, except for SnapshotEntries,
+// whose default depends on the state.
 func (c Config) withDefaults() Config {
 	if c.Dev {
 		c = c.asDev()
@@ -280,7 +283,6 @@ func (c Config) withDefaults() Config {
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, max(DefaultElectionTimeout, c.HeartbeatTimeout))
 	c.LeaderWait = cmp.Or(c.LeaderWait, DefaultLeaderWait)
 	c.ReplaceAfter = cmp.Or(c.ReplaceAfter, DefaultReplaceAfter)
-	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, DefaultSnapshotEntries)
 	if c.MemoryBudget == 0 {
 		c.MemoryBudget = max(ProcessMemoryLimit(), MinMemoryBudget)
 	}

@@ -76,7 +76,7 @@ func (c *Node) Register(flags *pflag.FlagSet) {
 	flags.DurationVar(&c.Config.ElectionTimeout, "election", 0,
 		"how long a candidate waits for votes (default: the greater of 1s and --heartbeat)")
 	flags.Uint64Var(&c.Config.SnapshotEntries, "snapshot-entries", cluster.DefaultSnapshotEntries,
-		"take a snapshot after this many log entries")
+		"take a snapshot after this many log entries; unless it is set, the number grows with a large state")
 	flags.Uint64Var(&c.Config.SnapshotBytes, "snapshot-bytes", cluster.DefaultSnapshotBytes,
 		"take a snapshot when the log entries reach this `size`")
 	flags.DurationVar(&c.Config.SnapshotAge, "snapshot-age", cluster.DefaultSnapshotAge,
@@ -108,6 +108,9 @@ func (c *Node) Complete(extensions Extensions, backups bool) error {
 			return fmt.Errorf("%s: want a DNS name and a port, such as gstate.default.svc:7000", Origin(c.flags, "discover"))
 		}
 		c.Config.Discover = cluster.DNS(c.discover)
+	}
+	if !c.flags.Changed("snapshot-entries") {
+		c.Config.SnapshotEntries = 0 // only the default grows with the state
 	}
 	// The container image sets these two for members, and also runs mirrors and dev mode.
 	if c.Config.Mirror && isFromEnvironment(c.flags, "data") {

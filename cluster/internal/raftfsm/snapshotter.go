@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/fsm"
 )
 
 // SnapshotCheck is how often the snapshot thresholds are checked.
@@ -17,6 +18,10 @@ const SnapshotCheck = time.Second
 
 // minRemoved keeps the locks of a small state from causing a snapshot at every check of a full disk.
 const minRemoved = 1 << 20
+
+// Replaying one log entry, or one byte of the writes in a batch, takes about as long as loading this many
+// bytes of fsm.State.Memory from a snapshot. BenchmarkSnapshotInterval in package cluster shows the trade-off.
+const entryCost, byteCost = 4096, 16
 
 // Raft is the part of *raft.Raft that a Snapshotter uses.
 type Raft interface {
@@ -31,6 +36,8 @@ type SnapshotterOptions struct {
 	Raft                                          Raft
 	Applied                                       *applied.Publisher
 	Stores                                        *storage.Stores
+	// ScaleEntries makes SnapshotEntries a minimum, beyond which the log may grow with the state.
+	ScaleEntries bool
 	// Reload is raftstate.Ref.Reload.
 	Reload func(change func(*raft.ReloadableConfig)) error
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
@@ -96,10 +103,19 @@ func (s *Snapshotter) due() bool {
 	case s.peak >= 2*state.Memory()+minRemoved && s.DiskFull():
 		return true // removed items take disk space until a snapshot replaces an older one
 	}
-	return state.Index-s.index >= s.SnapshotEntries ||
+	return state.Index-s.index >= s.SnapshotEntries && !s.premature(state) ||
 		// Staged parts of a restore are temporary, so they do not count toward the threshold.
 		state.Bytes-s.bytes >= s.SnapshotBytes+state.Staged() ||
 		time.Since(s.at) >= s.SnapshotAge
+}
+
+// premature reports whether the log is still too short to justify rewriting the whole state. A full disk
+// needs the log's space more than it needs fewer writes.
+func (s *Snapshotter) premature(state fsm.State) bool {
+	replay := max((state.Index-s.index)*entryCost, (state.Bytes-s.bytes)*byteCost)
+	// Keys and content are only copied, which is faster than building the items around them.
+	load := state.Memory() - int64(state.Tree.Root().Bytes())*3/4
+	return s.ScaleEntries && int64(replay) < load && !s.DiskFull()
 }
 
 // take takes a snapshot. After a failure it backs off, so that retries use at most a tenth of the
