@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	leasing "example.com/gstate/internal/lease"
 )
 
 const (
@@ -94,20 +95,16 @@ func (p *pool) call(ctx context.Context, task *Task, done chan<- jobResult) {
 // that the claim is deleted, which is how a worker learns of Queue.Cancel.
 func keepClaim(ctx context.Context, task *Task) {
 	l := task.lease
-	// The interval counts from when the claim or the last extension was sent, as the deadline does.
-	for due := time.Now().Add(l.Left() - Reliable(l.ttl) + l.ttl/RefreshesPerTTL); ; {
+	var extending sync.WaitGroup
+	defer extending.Wait()
+	extending.Go(func() { leasing.Keep(ctx, l.node.Done(), l.ttl, l.Renewed(), task.Extend) })
+	for {
 		seen := l.node.Tree()
 		if l.verify(); ctx.Err() != nil {
 			return
 		}
-		if time.Now().Before(due) {
-			if err := awaitChange(ctx, l.node, l.path, seen, due); err != nil {
-				wait(ctx, l.ttl/RetriesPerTTL)
-			}
-			continue
-		}
-		if due = time.Now().Add(l.ttl / RefreshesPerTTL); task.Extend(ctx) != nil {
-			due = time.Now().Add(l.ttl / RetriesPerTTL)
+		if err := awaitChange(ctx, l.node, l.path, seen, time.Time{}); err != nil {
+			wait(ctx, l.ttl/RetriesPerTTL)
 		}
 	}
 }

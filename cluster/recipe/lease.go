@@ -9,12 +9,16 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	leasing "example.com/gstate/internal/lease"
 	"example.com/gstate/tree"
 )
 
-// lease is an item with a TTL that this instance created. It is valid until its Term expires.
+// lease is an item with a TTL that this instance created. It is valid until its deadline.
 type lease struct {
-	*Term
+	*leasing.Deadline
+	// ctx is the context of the Deadline.
+	ctx  context.Context
+	ttl  time.Duration
 	node Node
 	// recipe describes the recipe that the item belongs to.
 	recipe cluster.Recipe
@@ -83,10 +87,13 @@ func acquireLeaseWith(ctx context.Context, node Node, r cluster.Recipe, path tre
 // newLease returns the lease of the item that revision token has created, by a write that was sent at the given time.
 func newLease(ctx context.Context, node Node, r cluster.Recipe, path tree.Path, ttl time.Duration, sent time.Time, token uint64) *lease {
 	// The lease must outlive the caller's context and its deadline.
-	term := NewTerm(context.WithoutCancel(ctx), ttl, sent, func() error {
+	deadline := leasing.NewDeadline(context.WithoutCancel(ctx), ttl, sent, func() error {
 		return fmt.Errorf("%w: not refreshed before its deadline", ErrLost)
 	})
-	return &lease{Term: term, node: node, recipe: r, path: path, token: token, refreshDone: make(chan struct{})}
+	return &lease{
+		Deadline: deadline, ctx: deadline.Context(), ttl: ttl,
+		node: node, recipe: r, path: path, token: token, refreshDone: make(chan struct{}),
+	}
 }
 
 // resume returns a new lease for the item of l, which has ended locally. It returns ErrLost if the item is
@@ -108,28 +115,16 @@ func (l *lease) skipRefresh() { close(l.refreshDone) }
 
 func (l *lease) refreshLoop() {
 	defer close(l.refreshDone)
-	for pause := l.ttl / RefreshesPerTTL; l.pause(pause); {
-		err := l.extend(l.ctx)
-		switch {
-		case err == nil:
-			pause = l.ttl / RefreshesPerTTL
-		case rejected(err), errors.Is(err, cluster.ErrClosed):
+	leasing.Keep(l.ctx, l.node.Done(), l.ttl, l.Renewed(), func(ctx context.Context) error {
+		err := l.extend(ctx)
+		if rejected(err) || errors.Is(err, cluster.ErrClosed) {
 			l.lose(err)
-		default:
-			pause = l.ttl / RetriesPerTTL // retry until the lease's deadline
 		}
-	}
-}
-
-// pause waits for d. It returns false if the lease ended in the meantime.
-func (l *lease) pause(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-l.ctx.Done():
-	case <-l.node.Done():
+		return err
+	})
+	if l.ctx.Err() == nil {
 		l.lose(cluster.ErrClosed)
 	}
-	return l.ctx.Err() == nil
 }
 
 // extend refreshes the lease once.

@@ -2,20 +2,18 @@ package recipe
 
 import (
 	"context"
-	"sync"
 	"time"
+
+	leasing "example.com/gstate/internal/lease"
 )
 
 const (
 	// RefreshesPerTTL is how many times per TTL a lease is refreshed. The lease
 	// survives one refresh that is lost or delayed by a Raft election.
-	RefreshesPerTTL = 3
+	RefreshesPerTTL = leasing.RenewalsPerTTL
 	// RetriesPerTTL sets the retry interval: a failed refresh is retried after TTL
 	// / RetriesPerTTL.
-	RetriesPerTTL = 20
-	// marginDivisor sets the safety margin, TTL / marginDivisor, that a holder does not rely on. It covers
-	// clock drift and the time a program needs to notice that its context is cancelled.
-	marginDivisor = 5
+	RetriesPerTTL = leasing.RetriesPerTTL
 )
 
 // Term tracks a lease's deadline on the holder's monotonic clock. It is unrelated
@@ -26,19 +24,7 @@ const (
 // The locks in this package manage their own Term. Use one directly if you refresh
 // a lease by other means, such as the HTTP API. A Term never contacts the cluster.
 // It is safe for concurrent use.
-type Term struct {
-	ttl    time.Duration
-	late   func() error
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-
-	mu struct {
-		sync.Mutex
-		// until is the local deadline, at which timer fires.
-		until time.Time
-		timer *time.Timer
-	}
-}
+type Term struct{ deadline *leasing.Deadline }
 
 // NewTerm returns a Term for a lease of duration ttl. sent is the time just before
 // the write that granted the lease was sent. If the deadline passes, the Term's
@@ -46,53 +32,31 @@ type Term struct {
 // cause. late must not be nil or call the Term's methods, and may be called more
 // than once. Call [Term.End] to release the Term's timer.
 func NewTerm(ctx context.Context, ttl time.Duration, sent time.Time, late func() error) *Term {
-	t := &Term{ttl: ttl, late: late}
-	t.ctx, t.cancel = context.WithCancelCause(ctx)
-	t.mu.timer = time.AfterFunc(ttl, t.Check)
-	t.Renew(sent)
-	return t
+	return &Term{leasing.NewDeadline(ctx, ttl, sent, late)}
 }
 
 // Reliable returns the part of a lease's ttl that its holder may rely on: four
 // fifths. The rest is a margin for clock drift and for the holder to stop its work.
-func Reliable(ttl time.Duration) time.Duration { return ttl - ttl/marginDivisor }
+func Reliable(ttl time.Duration) time.Duration { return leasing.Reliable(ttl) }
 
 // Context returns a context that is canceled when the deadline passes, [Term.End]
 // is called, or the context passed to [NewTerm] is done.
-func (t *Term) Context() context.Context { return t.ctx }
+func (t *Term) Context() context.Context { return t.deadline.Context() }
 
 // Renew sets the deadline to sent + [Reliable](ttl). Call it after a successful
 // refresh, with the time just before that refresh was sent. It does not revive a
 // Term whose context is already canceled.
-func (t *Term) Renew(sent time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.mu.until = sent.Add(Reliable(t.ttl))
-	t.mu.timer.Reset(time.Until(t.mu.until))
-}
+func (t *Term) Renew(sent time.Time) { t.deadline.Renew(sent) }
 
 // Check cancels the Term's context if the deadline has passed. A timer normally
 // does this, but can fire late after the process was paused, so call Check before
 // acting on the lease.
-func (t *Term) Check() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !time.Now().Before(t.mu.until) {
-		t.cancel(t.late())
-	}
-}
+func (t *Term) Check() { t.deadline.Check() }
 
 // Left returns the time until the deadline, which is negative once the deadline has
 // passed. [Term.End] does not affect it.
-func (t *Term) Left() time.Duration {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return time.Until(t.mu.until)
-}
+func (t *Term) Left() time.Duration { return t.deadline.Left() }
 
 // End cancels the Term's context with cause and stops its timer. If the context is
 // already canceled, it keeps its first cause.
-func (t *Term) End(cause error) {
-	t.cancel(cause)
-	t.mu.timer.Stop()
-}
+func (t *Term) End(cause error) { t.deadline.End(cause) }

@@ -12,11 +12,12 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/lease"
 	"example.com/gstate/tree"
 )
 
 // MinTTL and RefreshesPerTTL are those of package recipe, which a client must not import.
-const MinTTL, RefreshesPerTTL = time.Second, 3
+const MinTTL, RefreshesPerTTL = time.Second, lease.RenewalsPerTTL
 
 // Entry is one entry of a lock's queue.
 type Entry struct {
@@ -26,8 +27,13 @@ type Entry struct {
 	Value string
 }
 
-// Compare orders entries by their turn.
-func Compare(a, b Entry) int { return cmp.Compare(a.Created, b.Created) }
+// Compare orders entries by their turn. Entries that one write has created are ordered by key.
+func Compare(a, b Entry) int {
+	if a.Created == b.Created {
+		return cmp.Compare(a.Key, b.Key)
+	}
+	return cmp.Compare(a.Created, b.Created)
+}
 
 // ErrMoved is the error of a refresh that was not applied, because the queue has changed.
 var ErrMoved = errors.New("the entry ahead is gone")
@@ -85,30 +91,31 @@ func (w Waiter) Acquire(ctx context.Context, s Store, wait time.Duration) (token
 		if entries, err = s.List(ctx, w.Lock(), revision); err != nil {
 			break
 		}
-		slices.SortFunc(entries, Compare)
-		ahead := slices.IndexFunc(entries, func(e Entry) bool { return e.Key == w.Entry[len(w.Entry)-1] })
-		if ahead < 0 || w.Token != 0 && entries[ahead].Created != w.Token {
+		own := slices.IndexFunc(entries, func(e Entry) bool { return e.Key == w.Entry[len(w.Entry)-1] })
+		if own < 0 || w.Token != 0 && entries[own].Created != w.Token {
 			return 0, &api.Problem{Code: api.CodeNotFound, Path: w.Entry.String(), Detail: "the queue entry is gone: its lease expired, or it was removed"}
 		}
-		w.Token = entries[ahead].Created
+		w.Token = entries[own].Created
+		ahead := entriesAhead(entries, own)
 		switch {
-		case ahead == 0 && (waited || w.WaitTTL != 0): // the holder starts with a whole TTL
+		case len(ahead) == 0 && (waited || w.WaitTTL != 0): // the holder starts with a whole TTL
 			_, err = s.Refresh(ctx, w)
 			return w.Token, err
-		case ahead == 0:
+		case len(ahead) == 0:
 			return w.Token, nil
 		case !time.Now().Before(deadline):
-			return 0, w.locked(entries[:ahead])
+			return 0, w.locked(ahead)
 		}
 		// Each waiter watches only its predecessor, so a release wakes one of them.
+		predecessor := slices.MaxFunc(ahead, Compare)
 		due := refreshed.Add(cmp.Or(w.WaitTTL, w.TTL) / RefreshesPerTTL)
 		watching, cancel := context.WithTimeout(ctx, min(time.Until(due), time.Until(deadline)))
-		gone, failure := s.AwaitDeletion(watching, w.Lock().Child(entries[ahead-1].Key), revision)
+		gone, failure := s.AwaitDeletion(watching, w.Lock().Child(predecessor.Key), revision)
 		if revision = max(revision, gone); watching.Err() == nil || ctx.Err() != nil {
 			err = failure
 		} else if due.Before(deadline) {
 			sent := time.Now()
-			if revision, err = w.keepPlace(ctx, s, entries[ahead-1]); errors.Is(err, ErrMoved) {
+			if revision, err = w.keepPlace(ctx, s, predecessor); errors.Is(err, ErrMoved) {
 				err = nil
 			} else {
 				refreshed = sent
@@ -117,6 +124,12 @@ func (w Waiter) Acquire(ctx context.Context, s Store, wait time.Duration) (token
 		cancel()
 	}
 	return 0, err
+}
+
+// entriesAhead returns the entries whose turn comes before that of entries[own], in any order. It overwrites entries.
+func entriesAhead(entries []Entry, own int) []Entry {
+	self := entries[own]
+	return slices.DeleteFunc(entries, func(e Entry) bool { return Compare(e, self) >= 0 })
 }
 
 // keepPlace refreshes the entry of a waiter that is behind another entry.
@@ -129,7 +142,8 @@ func (w Waiter) keepPlace(ctx context.Context, s Store, ahead Entry) (uint64, er
 
 // locked returns the error for a wait that has ended behind the given entries.
 func (w Waiter) locked(ahead []Entry) error {
-	detail := fmt.Sprintf("held by %.400s", cmp.Or(ahead[0].Value, ahead[0].Key))
+	holder := slices.MinFunc(ahead, Compare)
+	detail := fmt.Sprintf("held by %.400s", cmp.Or(holder.Value, holder.Key))
 	if len(ahead) > 1 {
 		detail += fmt.Sprintf(", with %d more waiting ahead", len(ahead)-1)
 	}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/lockqueue"
+	"example.com/gstate/internal/lease"
 )
 
 // ErrLockLost is the cause of the context from [Client.Hold] once the lock is broken, has expired, or may expire soon.
@@ -38,26 +38,28 @@ func (c *Client) Hold(ctx context.Context, lock Lock) (held context.Context, sto
 }
 
 // keepRefreshing returns the error that ends the lease.
-func (c *Client) keepRefreshing(ctx context.Context, lock Lock) (err error) {
-	for err == nil {
-		lock.Start, err = c.refreshInTime(ctx, lock)
-	}
-	return err
-}
-
-// refreshInTime makes the refresh that follows lock.Start, and returns when it was sent.
-func (c *Client) refreshInTime(ctx context.Context, lock Lock) (sent time.Time, err error) {
-	ctx, cancel := context.WithDeadline(ctx, lock.Start.Add(lock.TTL-lock.TTL/5))
-	defer cancel()
-	for delay := lock.TTL/lockqueue.RefreshesPerTTL - time.Since(lock.Start); pause(ctx, delay); delay = lock.TTL / 20 {
-		sent = time.Now()
+func (c *Client) keepRefreshing(ctx context.Context, lock Lock) error {
+	deadline := lease.NewDeadline(ctx, lock.TTL, lock.Start, func() error { return context.DeadlineExceeded })
+	defer deadline.End(nil)
+	var failure, rejection error
+	lease.Keep(deadline.Context(), nil, lock.TTL, lock.Start, func(ctx context.Context) error {
+		sent := time.Now()
 		// The timeout leaves time to try another node.
-		err = c.WithTimeout(min(c.timeout, lock.TTL/lockqueue.RefreshesPerTTL)).Refresh(ctx, lock)
-		if err == nil || IsDefinitive(err) && !errors.Is(err, ErrOutcomeUnknown) {
-			return sent, err
+		switch err := c.WithTimeout(min(c.timeout, lock.TTL/lease.RenewalsPerTTL)).Refresh(ctx, lock); {
+		case ctx.Err() != nil:
+			failure = context.Cause(ctx)
+		case err == nil:
+			failure = nil
+			deadline.Renew(sent)
+		case IsDefinitive(err) && !errors.Is(err, ErrOutcomeUnknown):
+			rejection = err
+			deadline.End(err)
+		default:
+			failure = err
 		}
-	}
-	return sent, fmt.Errorf("it was not refreshed in time: %w", cmp.Or(err, ctx.Err()))
+		return failure
+	})
+	return cmp.Or(rejection, fmt.Errorf("it was not refreshed in time: %w", cmp.Or(failure, context.Cause(deadline.Context()))))
 }
 
 // AwaitLoss blocks until a node reports that the lock's entry is deleted, and returns nil. Its only error is the cause of

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/lease"
 )
 
 const (
@@ -21,10 +21,10 @@ const (
 
 var errEntryGone = errors.New("its queue entry is gone: the lease expired or the entry was removed")
 
-// queueEntry is the queue entry with which this process holds the lock. It tracks its lease deadline
-// with recipe.Term, as cluster/recipe does. A goroutine refreshes the lease until it is lost or released.
+// queueEntry is the queue entry with which this process holds the lock. A goroutine refreshes the lease
+// until it is lost or released.
 type queueEntry struct {
-	*recipe.Term
+	*lease.Deadline
 	client.Lock
 	nodes *client.Client
 	// refreshDone is closed when the refresh goroutine has exited.
@@ -38,14 +38,14 @@ type queueEntry struct {
 // newQueueEntry starts refreshing a lock. The caller must call release.
 func newQueueEntry(nodes *client.Client, lock client.Lock) *queueEntry {
 	p := &queueEntry{nodes: nodes, Lock: lock, refreshDone: make(chan struct{}), renewals: make(chan struct{}, 1)}
-	p.Term = recipe.NewTerm(context.Background(), lock.TTL, lock.Start, p.expiredError)
+	p.Deadline = lease.NewDeadline(context.Background(), lock.TTL, lock.Start, p.expiredError)
 	go p.refreshLoop(lock.Start)
 	return p
 }
 
 // expiredError returns the error for a lease that was not refreshed in time.
 func (p *queueEntry) expiredError() error {
-	text := fmt.Sprintf("its lease was not refreshed within %v", recipe.Reliable(p.TTL))
+	text := fmt.Sprintf("its lease was not refreshed within %v", lease.Reliable(p.TTL))
 	if failed := p.failed.Load(); failed != nil {
 		return fmt.Errorf("%s: %w", text, *failed)
 	}
@@ -68,22 +68,19 @@ func (p *queueEntry) refreshLoop(sent time.Time) {
 			p.End(errEntryGone)
 		}
 	})
-	next := func() time.Duration { return p.TTL/recipe.RefreshesPerTTL - time.Since(sent) }
-	for wait := next(); proc.Sleep(p.Context(), wait) == nil; {
-		sent = time.Now()
-		err := p.extend(sent)
+	lease.Keep(p.Context(), nil, p.TTL, sent, func(context.Context) error {
+		err := p.extend(time.Now())
 		switch {
 		case err == nil:
-			wait = next()
 		case isGone(err):
 			p.End(errEntryGone)
 		case isNotApplied(err):
 			p.End(err)
 		default:
 			p.failed.Store(&err)
-			wait = p.TTL / recipe.RetriesPerTTL // retry until the lease deadline
 		}
-	}
+		return err
+	})
 }
 
 // extend refreshes the lease once, counting from sent.
@@ -105,7 +102,7 @@ func (p *queueEntry) extend(sent time.Time) error {
 func (p *queueEntry) release() error {
 	p.End(nil)
 	<-p.refreshDone
-	deadline := time.Now().Add(min(p.nodes.Timeout(), p.Left()+p.TTL-recipe.Reliable(p.TTL)))
+	deadline := time.Now().Add(min(p.nodes.Timeout(), p.Left()+p.TTL-lease.Reliable(p.TTL)))
 	// The first attempt is applied at most once. A rejection then proves that the entry was already
 	// gone, rather than removed by a duplicate request.
 	timeout := min(removeTimeout, p.nodes.Timeout(), max(time.Until(deadline), retryDelay))

@@ -50,7 +50,7 @@ func TestLeaseExpiresLocallyFirst(t *testing.T) {
 		{"counted from before the refresh was sent", refreshing{{4 * time.Second, 200, ok}}, seconds(5, 10), 17 * time.Second, "within 12s"},
 		{"refreshed at once after an answer that was late", refreshing{{6 * time.Second, 200, ok}}, seconds(5, 11), 17 * time.Second, "within 12s"},
 		{"refreshes that fail are made again soon", refreshing{{0, 503, noLeader}, {0, 504, `{"code":"outcome_unknown","detail":"made good since"}`}, {0, 200, ok}},
-			seconds(5, 5.75, 6.5, 11.5), 18500 * time.Millisecond, "within 12s"},
+			seconds(5, 5.75, 6.5, 11.25), 18500 * time.Millisecond, "within 12s"},
 		{"and the last failure is reported", slices.Repeat(refreshing{{0, 503, noLeader}}, 10),
 			seconds(5, 5.75, 6.5, 7.25, 8, 8.75, 9.5, 10.25, 11, 11.75), 12 * time.Second, "within 12s: no leader is known"},
 		{"when the item is another's", refreshing{{0, 412, `{"code":"conflict"}`}}, seconds(5), 5 * time.Second, errEntryGone.Error()},
