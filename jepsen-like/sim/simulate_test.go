@@ -144,6 +144,7 @@ func menu() swarm.Menu {
 	}
 	addDisasters(&m)
 	addZones(&m)
+	addFairness(&m)
 	return m
 }
 
@@ -187,6 +188,8 @@ func (s *simulation) play(t *testing.T) swarm.Result {
 		s.playLiveness(t)
 	case zonesKind:
 		s.playZones(t)
+	case fairnessKind:
+		s.playFairness(t)
 	case disastersKind:
 		s.playKind(t, disasterRuns)
 	default:

@@ -62,6 +62,9 @@ var guarantees = map[string]string{
 	"zones": "Writes continue through the loss of one zone in three, the voters are spread, " +
 		"and the leadership reaches the best zone after a bounded number of changes.",
 
+	// The kind of simulated run without faults.
+	"fairness": "No caller of a transaction, lock or semaphore starves, on whichever node it runs.",
+
 	// Kinds of simulated runs that use package recipe.
 	"elections":  "An election has one leader, which its observers see and whose successors fence it.",
 	"ids":        "IDs are unique, and those of one generator increase.",
