@@ -47,7 +47,7 @@ func NewElection(node Node, path tree.Path, ttl time.Duration) (*Election, error
 // identifies the candidate to observers, for example by name or address. ctx bounds
 // only the wait, not the leadership. Retries and errors are those of [Mutex.Lock].
 func (e *Election) Campaign(ctx context.Context, value any) (*Leadership, error) {
-	held, err := e.queue.enter(ctx, value, e.queue.first)
+	held, err := e.queue.enter(ctx, value, exclusive)
 	if err != nil {
 		return nil, err
 	}
@@ -76,11 +76,11 @@ func (e *Election) Leader(ctx context.Context) (leader Leader, ok bool, err erro
 
 // leaderIn returns the leader according to t.
 func (e *Election) leaderIn(t *tree.Tree) (Leader, bool) {
-	entries := e.queue.all(t)
-	if len(entries) == 0 {
+	first := e.queue.oldest(t)
+	if !first.Exists() {
 		return Leader{}, false
 	}
-	return Leader{Value: entries[0].value, Token: entries[0].created}, true
+	return Leader{Value: first.Value(), Token: first.Created()}, true
 }
 
 // Observe yields the current leader according to the local node, then blocks and
@@ -91,7 +91,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		var last Leader
 		first := true
-		for _, err := range e.queue.node.Watch(ctx, e.queue.watchAll(), cluster.OnlyChanges()) {
+		for _, err := range e.queue.node.Watch(ctx, tree.Subtree(e.queue.path), cluster.OnlyChanges()) {
 			if err != nil {
 				yield(Leader{}, wrap("observe", e.queue.path, err))
 				return
@@ -110,8 +110,8 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 // [Election.RunWhileLeader]. The condition is never true if that token does not lead
 // according to the local node.
 func (e *Election) Condition(token uint64) cluster.Condition {
-	if entries := e.queue.all(e.queue.node.Tree()); len(entries) > 0 && entries[0].created == token {
-		return fence(e.queue.path.Child(entries[0].key), token)
+	if first := e.queue.oldest(e.queue.node.Tree()); first.Exists() && first.Created() == token {
+		return fence(e.queue.path.Child(first.Key()), token)
 	}
 	// No item is created at revision 0. The first leader's token would match the election's own path.
 	return cluster.Held(e.queue.path, 0).FailWith(fmt.Errorf("%w: token %d no longer leads", ErrLost, token))

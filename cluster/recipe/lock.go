@@ -44,7 +44,7 @@ func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
 // to remove its queue entry, so the node can be shut down at once. If the cluster does
 // not respond in that time, the entry is removed in the background or expires.
 func (m *Mutex) Lock(ctx context.Context) (*Held, error) {
-	return m.queue.enter(ctx, true, m.queue.first)
+	return m.queue.enter(ctx, true, exclusive)
 }
 
 // TryLock acquires the lock if it is free and has no waiters, and otherwise returns
@@ -157,31 +157,20 @@ func NewRWMutex(node Node, path tree.Path, ttl time.Duration) (*RWMutex, error) 
 // Lock blocks until it acquires the write lock or ctx is done. Release the lock
 // with [Held.Unlock]. Retries and errors are those of [Mutex.Lock].
 func (m *RWMutex) Lock(ctx context.Context) (*Held, error) {
-	return m.queue.enter(ctx, writing, m.queue.first)
+	return m.queue.enter(ctx, writing, exclusive)
 }
 
 // RLock blocks until it acquires a read lock or ctx is done. It waits for every
 // writer that queued earlier, and its token is greater than theirs. Release the
 // lock with [Held.Unlock]. Retries and errors are those of [Mutex.Lock].
 func (m *RWMutex) RLock(ctx context.Context) (*Held, error) {
-	return m.queue.enter(ctx, reading, m.withReaders)
-}
-
-// withReaders admits a reader that has no writer ahead of it. It watches only the nearest writer, because
-// earlier writers acquire the lock before that one.
-func (m *RWMutex) withReaders(before []queueEntry) (tree.Query, bool) {
-	for i := len(before) - 1; i >= 0; i-- {
-		if before[i].value.Str() != reading {
-			return m.queue.watch(before[i]), true
-		}
-	}
-	return tree.Query{}, false
+	return m.queue.enter(ctx, reading, admission{permits: 1, reader: true})
 }
 
 // Semaphore is a distributed counting semaphore that grants a fixed number of
-// permits in FIFO order. Each permit is a lease, as for [Mutex]. Every waiter
-// rescans its local copy of the queue whenever an entry is added or removed. It is
-// safe for concurrent use.
+// permits in FIFO order. Each permit is a lease, as for [Mutex]. Callers that wait on
+// one Semaphore value share a watch, so share the value where many wait. It is safe for
+// concurrent use.
 type Semaphore struct {
 	queue waitQueue
 	limit tree.Path
@@ -219,6 +208,7 @@ func acceptsSemaphore(e cluster.Existing) bool {
 // differs from this Semaphore's. Retries and other errors are those of
 // [Mutex.Lock].
 func (s *Semaphore) Acquire(ctx context.Context) (*Held, error) {
+	rule := admission{permits: s.n}
 	for {
 		// The limit is stored with the first entry and deleted with the last, so the
 		// local tree may be wrong about it. It is current after the write has failed.
@@ -226,15 +216,11 @@ func (s *Semaphore) Acquire(ctx context.Context) (*Held, error) {
 		if _, ok := s.queue.node.Tree().Get(s.limit); ok {
 			store = cluster.Update(s.limit, s.n).If(cluster.Equals(s.limit, s.n))
 		}
-		held, err := s.queue.enter(ctx, true, s.free, store, cluster.KeepWhile(s.limit, s.queue.path))
+		held, err := s.queue.enter(ctx, true, rule, store, cluster.KeepWhile(s.limit, s.queue.path))
 		failed, ok := errors.AsType[*cluster.Error](err)
 		stale := errors.Is(err, cluster.ErrExists) || errors.Is(err, cluster.ErrNotFound)
 		if !ok || !stale || !failed.Path.Equal(s.limit) {
 			return held, err
 		}
 	}
-}
-
-func (s *Semaphore) free(before []queueEntry) (tree.Query, bool) {
-	return s.queue.watchAll(), len(before) >= s.n
 }

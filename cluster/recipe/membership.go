@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	leasing "example.com/gstate/internal/lease"
 	"example.com/gstate/tree"
 )
 
@@ -51,8 +52,10 @@ func (m *Members) Join(ctx context.Context, name string, data any) (*Membership,
 		data: make(chan tree.Value, 1), refreshDone: make(chan struct{}),
 	}
 	ops := append([]cluster.Op{cluster.Delete(path)}, s.entry(value)...)
+	sent := time.Now()
 	_, err = m.node.Apply(ctx, ops...)
 	for shouldRetry(ctx, m.ttl, &err) {
+		sent = time.Now()
 		_, err = m.node.Apply(ctx, ops...)
 	}
 	if unknown, ok := errors.AsType[*cluster.UnknownOutcome](err); ok {
@@ -63,7 +66,7 @@ func (m *Members) Join(ctx context.Context, name string, data any) (*Membership,
 	}
 	s.data <- value
 	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	go s.refreshLoop()
+	go s.refreshLoop(sent)
 	return s, nil
 }
 
@@ -124,21 +127,10 @@ func (s *Membership) write(ctx context.Context, data *tree.Value) error {
 }
 
 // refreshLoop refreshes the entry until Leave is called, the entry is replaced, or the node is closed.
-func (s *Membership) refreshLoop() {
+func (s *Membership) refreshLoop(sent time.Time) {
 	defer close(s.refreshDone)
-	for pause := s.registry.ttl / RefreshesPerTTL; ; {
-		select {
-		case <-time.After(pause):
-		case <-s.registry.node.Done():
-			s.cancel(cluster.ErrClosed)
-		case <-s.ctx.Done():
-			return
-		}
-		pause = s.registry.ttl / RefreshesPerTTL
-		if err := s.write(s.ctx, nil); err != nil {
-			pause = s.registry.ttl / RetriesPerTTL
-		}
-	}
+	leasing.Keep(s.ctx, s.registry.node.Done(), s.registry.ttl, sent, func(ctx context.Context) error { return s.write(ctx, nil) })
+	s.cancel(cluster.ErrClosed) // an earlier cause stays
 }
 
 // Leave stops refreshing the registration and deletes it, unless another instance
