@@ -15,6 +15,7 @@ var allowed = map[string][]string{
 	"fsm":                       {"tree", "github.com/hashicorp/raft"},
 	"transport":                 {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
 	"internal/owned":            {"tree"},
+	"internal/lease":            {},
 	"internal/fsync":            {},
 	"internal/shares":           {"fsm", "tree"},
 	"transport/certs":           {"internal/fsync"},
@@ -149,6 +150,9 @@ func init() {
 	}
 	for _, name := range []string{"cluster", "cluster/recipe", "cluster/internal/nodeapi", "cmd/node/internal/commands"} {
 		allowed[name] = append(allowed[name], "internal/owned")
+	}
+	for _, name := range []string{"cluster/recipe", "cluster/web/client", "cluster/internal/lockqueue", "cmd/node/internal/lock"} {
+		allowed[name] = append(allowed[name], "internal/lease")
 	}
 	// Neither cluster nor cluster/web may depend on a YAML library.
 	for _, name := range []string{"cluster/web/policy", "cmd/node/internal/cli"} {
