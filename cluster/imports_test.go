@@ -127,7 +127,7 @@ var components = []string{
 	"errs", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "ratelimit", "load", "sizes", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
-	"propose", "peertest", "memory", "leadertask", "outbox", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuerate",
+	"propose", "peertest", "memory", "leadertask", "outbox", "turns", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuerate",
 }
 
 // harness lists the packages below jepsen-like. They may import each other.
