@@ -56,7 +56,7 @@ type optimisticCall struct {
 	slot  *turns.Slot
 	// contended lists the paths for which the next attempt needs a turn.
 	contended []tree.Path
-	// unsent is an attempt that waits for its turn, and need not run again on the same tree.
+	// unsent is an attempt that waits for its turn, and need not run again while its reads hold.
 	unsent *Tx
 	// waits counts the calls of await.
 	waits int
@@ -102,7 +102,7 @@ func (c *optimisticCall) execute(ctx context.Context) (*Tx, error) {
 	if c.slot != nil {
 		base, committed = c.slot.Tree, c.slot.Committed
 	}
-	if c.unsent = nil; unsent != nil && unsent.base == base {
+	if c.unsent = nil; unsent != nil && unsent.moveTo(base) {
 		return unsent, nil
 	}
 	tx := newTx(base, committed.Revision(), n.applied.State, func() fsm.Level { return n.levels.Initialized(ctx) })

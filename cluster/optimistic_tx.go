@@ -301,6 +301,21 @@ func (tx *Tx) readsHold(now *tree.Tree) bool {
 	return draft.Hold(tx.conditions())
 }
 
+// moveTo makes the view of a finished attempt a later tree plus the attempt's writes, and reports false if the attempt
+// would fail there. The read set stays as it is. A call can wait for a turn only because another has read a common
+// ancestor, and running all such calls again, one at a time, would add up the times of their functions.
+func (tx *Tx) moveTo(later *tree.Tree) bool {
+	if later == tx.base {
+		return true
+	}
+	view, writes := fsm.NewView(later), fsm.Transaction{Operations: tx.ops}
+	if !tx.readsHold(later) || writes.Validate() != nil || view.Apply(writes).Code != fsm.CodeOK {
+		return false
+	}
+	tx.draft = view
+	return true
+}
+
 // conditions returns the read set as conditions, in order.
 func (tx *Tx) conditions() []fsm.Condition {
 	conditions := make([]fsm.Condition, len(tx.order))

@@ -357,3 +357,23 @@ func TestWaitingCallsFailWithoutAQuorum(t *testing.T) {
 		})
 	})
 }
+
+func TestConflictOnAParentDoesNotRepeatTheUpdatesOfItsChildren(t *testing.T) {
+	inRegion(t, func(t *testing.T, _ *clustertest.Cluster, nodes []*cluster.Node) {
+		must(t, nodes[1], add(hot))
+		if _, err := nodes[1].Put(t.Context(), hot, 1, cluster.Unmodified(hot[:1], 1)); !errors.Is(err, cluster.ErrConflict) {
+			t.Fatal(err)
+		}
+		var runs atomic.Int64
+		took := together(100, func(i int) {
+			must(t, nodes[i%4], func(tx *cluster.Tx) error {
+				runs.Add(1)
+				time.Sleep(50 * ms)
+				return add(hot[:1].Child(fmt.Sprint(i)))(tx)
+			})
+		})
+		if t.Log(took); runs.Load() != 100 || took > 150*ms {
+			t.Errorf("100 updates of separate keys made %d attempts in %v", runs.Load(), took)
+		}
+	})
+}
