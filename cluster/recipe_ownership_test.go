@@ -277,3 +277,72 @@ func TestCounterCostsNoMoreThanANumber(t *testing.T) {
 		t.Errorf("numbers take %+v, and counters %+v", used[0], used[1])
 	}
 }
+
+func (u recipeUser) expectRetried(queue string, want int) {
+	u.t.Helper()
+	if retried, err := recipe.NewOperator(u.Node, nil).RetryDeadLetters(u.ctx, dotted(queue)); retried != want || err != nil {
+		u.t.Errorf("an operator retried %d letters of %s, want %d: %v", retried, queue, want, err)
+	}
+}
+
+func TestRevertOfAQueueRewindsItsLettersWhereverTheyAre(t *testing.T) {
+	for _, dead := range []string{"mail.dead", "mail.failed", "failed"} {
+		asRecipeUser(t, func(u recipeUser, _ *virtual) {
+			q := u.queue("mail", dead, "A", "B")
+			start, retried := u.set("n", 1), u.bury(q)
+			past := u.Tree().Revision()
+			must(0, q.Requeue(u.ctx, retried))
+			u.ack(q)
+			u.bury(q)
+			must(u.Revert(u.ctx, dotted("mail"), past))
+			u.expectTasks("mail.tasks", "B")
+			u.expectTasks(dead, "A")
+			u.expectRetried("mail", 1)
+			u.bury(q)
+			u.bury(u.queue("other", "failed", "X"))
+			must(u.Revert(u.ctx, dotted("mail"), start))
+			u.expectTasks("mail.tasks", "A B")
+			u.expectTasks("failed", "X")
+		})
+	}
+}
+
+func TestOperatorsSeeTheLettersThatARevertBringsBack(t *testing.T) {
+	for _, waiting := range [][]string{nil, {"B"}} {
+		for _, path := range []string{"app", "app.failed"} {
+			asRecipeUser(t, func(u recipeUser, _ *virtual) {
+				u.bury(u.queue("mail", "app.failed", append(waiting, "A")...))
+				past := u.set("app.failed.lookalike", map[string]any{"queue": "data", "value": 1, "deliveries": 1})
+				must(u.Remove(u.ctx, dotted("app")))
+				must(u.Revert(u.ctx, dotted(path), past))
+				u.expectRetried("mail", 1)
+				u.expect("data", "null")
+			})
+		}
+	}
+}
+
+func TestRevertKeepsAUsersProgressUnderTheNameOfALiveKind(t *testing.T) {
+	asRecipeUser(t, func(u recipeUser, _ *virtual) {
+		own := cluster.Recipe{Path: dotted("app.offsets"), Kind: recipe.KindPartitions, Class: cluster.ClassProgress}
+		past := must(u.Apply(u.ctx, cluster.Put(dotted("app.offsets.p"), 1), cluster.Declare(own))).Revision
+		u.set("app.offsets.p", 2)
+		must(u.Revert(u.ctx, dotted("app"), past))
+		u.expect("app.offsets.p", "2")
+	})
+}
+
+func TestLargeRevertKeepsAQueueWithItsLetters(t *testing.T) {
+	asRecipeUser(t, func(u recipeUser, _ *virtual) {
+		u.bury(u.queue("mail", "app.failed", "A"))
+		const prepared = 23000
+		past := u.set("app.many", make([]int, prepared))
+		u.set("app.many", slices.Repeat([]int{1}, prepared))
+		must(u.Remove(u.ctx, dotted("app.failed")))
+		before := u.Tree().Revision()
+		if after := must(u.Revert(u.ctx, dotted("app"), past)); after != before+2 {
+			u.t.Errorf("the revert made %d writes, want a prepared one and one for the queue", after-before)
+		}
+		u.expectRetried("mail", 1)
+	})
+}

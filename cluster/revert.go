@@ -27,10 +27,11 @@ import (
 // A revert leaves the recipes below path alone, so that it repeats no finished task or firing; see [Class].
 // To take a queue, a schedule or a reaction back to the past, revert its own path. A removed recipe comes back
 // as it was before its removal. Data beside the items of a recipe is reverted like any other.
+// A queue and its dead letters at another path stay consistent; see [RevertPlan].Elsewhere.
 // An ID generator gets the highest number that it has had since the earlier revision.
 //
 // A large revert is prepared in the background, as a [Node.Restore] is. Like a restore, it resets the watches
-// that report every change, and it skips revisions if there are other writers.
+// that report every change, and it skips revisions if there are other writers. It changes any other paths in a second write.
 //
 // Revert blocks and fails as [Node.PlanRevert] and [RevertPlan.Apply] do.
 func (n *Node) Revert(ctx context.Context, path tree.Path, revision uint64, conditions ...Condition) (uint64, error) {
@@ -56,6 +57,10 @@ type RevertPlan struct {
 	Persisted, Leased int
 	// Kept lists the recipes that have changed since the earlier revision, and that the revert does not take back.
 	Kept []Declaration
+	// Elsewhere lists the other paths below which the revert writes: the dead letters of the queue that it rewinds, or the
+	// queues whose dead letters it brings back. [RevertPlan.Apply] leaves a path alone if the caller removes it from
+	// the list, as a service should if its client may not write there.
+	Elsewhere []tree.Path
 
 	node *Node
 	path tree.Path
@@ -69,6 +74,7 @@ type RevertPlan struct {
 	// kept and obstacle are Temporary and Obstacle of the fsm.RevertTarget.
 	kept     []tree.Path
 	obstacle error
+	outside  []outsideWrite
 }
 
 // PlanRevert prepares a [Node.Revert] and changes nothing. It blocks and fails as [Node.Read] and
@@ -94,7 +100,7 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 	ctx, session := n.history.Begin(ctx)
 	defer session.End()
 	recipes := &lostRecipes{
-		recipeWork: recipeWork{state: &state, path: path, revision: revision, destroyed: map[string]destroyedUnit{}},
+		recipeWork: recipeWork{state: &state, path: path, revision: revision, destroyed: map[string]destroyedUnit{}, lostPointer: pathSet{}},
 		seen:       map[string]Declaration{}, byPath: map[string]lostRecipe{},
 	}
 	temporary, permanent, err := pastLifetimes(ctx, session, recipes.note, path, revision, plan.Revision)
@@ -140,6 +146,10 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 	plan.target, plan.kept, plan.obstacle = target.Tree, target.Temporary, target.Obstacle
 	plan.Skipped, plan.Kept, plan.declare = len(skipped), target.Kept, recipes.returning(target.Tree)
 	plan.Persisted, plan.Leased = len(plan.persist), len(target.Shared)-len(plan.persist)
+	plan.pointToLetters(&recipes.recipeWork)
+	if err := plan.rewindLetters(ctx, session, state.Tree); err != nil {
+		return failed(err)
+	}
 	return plan, nil
 }
 

@@ -28,6 +28,8 @@ type recipeWork struct {
 	finished []tree.Path
 	// lettersLost reports that such letters may have been removed.
 	lettersLost bool
+	// lostPointer has the queues whose pointers were removed with those letters.
+	lostPointer pathSet
 }
 
 type destroyedUnit struct {
@@ -38,10 +40,15 @@ type destroyedUnit struct {
 	recipe Declaration
 }
 
+// hasParts reports whether d has the fixed keys of a built-in recipe. With another class, it is a user's recipe of the same name.
+func hasParts(d Declaration) bool {
+	return owned.HasParts(d.Kind) && owned.RecordsProgress(d.Kind) == (d.Class == ClassProgress)
+}
+
 // ownsKey reports whether a child belongs to a recipe even if it is permanent. A user's recipe that records progress
 // owns all its children, because nothing says otherwise.
 func ownsKey(d Declaration, key string) bool {
-	if owned.HasParts(d.Kind) {
+	if hasParts(d) {
 		return (d.Class == ClassProgress || d.Class == ClassLive) && owned.IsPart(d.Kind, key)
 	}
 	return d.Class == ClassProgress
@@ -49,7 +56,7 @@ func ownsKey(d Declaration, key string) bool {
 
 // partsOf returns the paths of what d owns in item, which is at its path.
 func partsOf(d Declaration, item tree.Item) (parts []tree.Path) {
-	if !owned.HasParts(d.Kind) {
+	if !hasParts(d) {
 		if d.Class == ClassProgress && item.Exists() {
 			return []tree.Path{d.Path}
 		}
@@ -76,7 +83,12 @@ func losesPointer(c fsm.Change) bool {
 
 // note records the work that a change has destroyed. Later changes must come first.
 func (w *recipeWork) note(step history.Step) {
-	w.lettersLost = w.lettersLost || losesPointer(step.Change)
+	for _, e := range step.Expelled {
+		if isPointer(e.Path) {
+			w.lettersLost = true
+			w.lostPointer.add(e.Path[:len(e.Path)-1])
+		}
+	}
 	var temporary pathSet
 	for _, d := range step.Recipes {
 		item, exists := step.Before.Get(d.Path)
@@ -94,7 +106,10 @@ func (w *recipeWork) note(step history.Step) {
 		}
 		for _, part := range partsOf(d, item) {
 			w.lettersLost = w.lettersLost || isPointer(part)
-			depth := len(part) + owned.UnitDepth(d.Kind, part[len(part)-1])
+			depth := len(part) + tree.MaxDepth // the units of a user's recipe are its leaves
+			if hasParts(d) {
+				depth = len(part) + owned.UnitDepth(d.Kind, part[len(part)-1])
+			}
 			root, _ := step.Before.Get(part)
 			owned.Walk(part, root, func(at tree.Path, unit tree.Item) bool {
 				if temporary.has(at) {
@@ -187,7 +202,7 @@ func (w *recipeWork) replacePast(past *tree.Edit) (revived []Declaration) {
 	recipes, outdated := w.former, w.finished
 	for d := range w.state.Declarations(DeclarationFilter{Prefix: w.path}) {
 		// An item that was overwritten with a leaf has no work left to keep.
-		if now, _ := w.state.Tree.Get(d.Path); w.isBelow(d.Path) && now.Created() <= w.revision && !(now.IsLeaf() && owned.HasParts(d.Kind)) {
+		if now, _ := w.state.Tree.Get(d.Path); w.isBelow(d.Path) && now.Created() <= w.revision && !(now.IsLeaf() && hasParts(d)) {
 			recipes = append(recipes, d)
 		}
 	}
@@ -261,7 +276,7 @@ func (w *recipeWork) keepCurrent(target *fsm.RevertTarget, past *tree.Tree) {
 		}
 	}
 	w.lettersOnlyIn(w.state.Tree, edit.Tree(), func(at tree.Path, _ tree.Item, queue tree.Path) {
-		d := Declaration{Path: queue, Kind: "queue", Class: ClassProgress}
+		d := queueAt(queue)
 		if target.Obstacle = cmp.Or(target.Obstacle, w.state.Keep(edit, d, at)); w.isBelow(queue) {
 			target.Kept = append(target.Kept, d)
 		}

@@ -74,14 +74,19 @@ func (p *RevertPlan) submit(ctx context.Context, command *fsm.Transaction) (fsm.
 		if command.Operations = []fsm.Operation{{Kind: fsm.OpPut, Path: p.path}}; full != nil {
 			return fsm.Answer{}, full
 		}
-		return p.submitPrepared(ctx, growth, command.Conditions)
+		answer, err := p.submitPrepared(ctx, growth, command.Conditions)
+		if err != nil || answer.Code != fsm.CodeOK {
+			return answer, err
+		}
+		return p.submitOutside(ctx, answer)
 	}
 	ctx, job, done := p.node.account.Join(ctx)
 	defer done()
 	if err := job.Reserve(ctx, account.History, working); err != nil {
 		return fsm.Answer{}, err
 	}
-	command.Operations = slices.Collect(p.operations())
+	outside, added := p.outsideOperations()
+	command.Operations = append(slices.Collect(p.operations()), outside...)
 	if err := p.checkNewLeases(ctx); err != nil {
 		return fsm.Answer{}, err
 	}
@@ -96,7 +101,7 @@ func (p *RevertPlan) submit(ctx context.Context, command *fsm.Transaction) (fsm.
 	if full != nil {
 		return fsm.Answer{}, full
 	}
-	return p.node.submitStaged(ctx, *command, growth)
+	return p.node.submitStaged(ctx, *command, min(growth+added, math.MaxInt32))
 }
 
 // submitIfSmall sends a transaction as one command, and reports false if it is too large for that.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/idempotency"
@@ -70,6 +71,7 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 	if err != nil {
 		return result, err
 	}
+	plan.Elsewhere = slices.DeleteFunc(plan.Elsewhere, func(other tree.Path) bool { return c.require(Write, other) != nil })
 	differences, _ := itemChangeOf(path, cluster.ItemChange{Old: plan.Old, New: plan.New})
 	result.Revert = api.Revert{Revision: plan.Revision, Target: c.revision, Changes: differences.Changes, Omitted: differences.Omitted, Skipped: plan.Skipped}
 	result.Summaries, result.Persisted, result.Leased = differences.Summaries, plan.Persisted, plan.Leased

@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/policy"
@@ -90,4 +92,23 @@ func TestRepeatedRevertGetsTheFirstResponse(t *testing.T) {
 			t.Errorf("without the history: %s at revision %d, want %s", got, a.Tree().Revision(), want)
 		}
 	})
+}
+
+func TestRevertRewindsOnlyTheLettersThatTheCallerMayWrite(t *testing.T) {
+	for right, want := range map[string]int{"read": 1, "write": 0} {
+		onReal(t, func(t *testing.T, node web.Node) {
+			rules, parseErr := policy.Parse(fmt.Appendf(nil, `{"anna":{"token":%q,"may":{"mail":"write","failed":%q}}}`, policy.SumOf("anna"), right))
+			queue, _ := recipe.NewQueue(node.(*cluster.Node), []string{"mail"}, recipe.QueueConfig{DeadLetters: []string{"failed"}})
+			_, putErr := queue.Put(t.Context(), "A")
+			revert := exchange{request: fmt.Sprint("POST /v1/history/revert?path=mail&rev=", node.(*cluster.Node).Tree().Revision()), header: http.Header{"Authorization": {"Bearer anna"}}}
+			task, err := queue.Take(t.Context())
+			if err = errors.Join(parseErr, putErr, err, task.GiveUp(t.Context(), nil)); err != nil {
+				t.Fatal(err)
+			}
+			response := readAll(t, revert.perform(t, web.Handler(node, web.Config{Authorize: rules.Authorize})).Body)
+			if stats, err := queue.Stats(t.Context()); stats.Waiting != 1 || stats.Dead != want {
+				t.Errorf("with the right to %s: %+v, %v after %s", right, stats, err, response)
+			}
+		})
+	}
 }

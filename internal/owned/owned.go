@@ -3,6 +3,8 @@
 package owned
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"strings"
 
 	"example.com/gstate/tree"
@@ -29,19 +31,39 @@ const (
 // HasParts reports whether recipes of the given kind store their items under fixed keys.
 func HasParts(kind string) bool { return parts[kind] != nil }
 
-// IsPart reports whether key is one of those keys.
+// RecordsProgress reports whether the built-in recipe of the given kind has the class progress.
+func RecordsProgress(kind string) bool {
+	return kind == "queue" || kind == "schedule" || kind == "reaction"
+}
+
+// IsPart reports whether key is one of the kind's fixed keys.
 func IsPart(kind, key string) bool {
 	_, fixed := parts[kind][key]
 	return fixed || kind == "queue" && strings.HasPrefix(key, PointerPrefix)
 }
 
-// UnitDepth returns how far below a part the items are that make sense without their siblings. For a kind without
-// fixed keys, those are the leaves.
-func UnitDepth(kind, key string) int {
-	if !HasParts(kind) {
-		return tree.MaxDepth
+// UnitDepth returns how far below a part the items are that make sense without their siblings.
+func UnitDepth(kind, key string) int { return parts[kind][key] }
+
+// PointerKey returns the key of a queue's pointer to the dead letters at store.
+func PointerKey(store tree.Path) string {
+	return fmt.Sprintf("%s%.6x", PointerPrefix, sha256.Sum256([]byte(store.String())))
+}
+
+// Stores returns the paths that the pointers of queue name.
+func Stores(queue tree.Item) (stores []tree.Path) {
+	if queue.Kind() != tree.Object {
+		return nil
 	}
-	return parts[kind][key]
+	for key, pointer := range queue.ChildrenFrom(queue.Position(PointerPrefix)) {
+		if !strings.HasPrefix(key, PointerPrefix) {
+			break
+		}
+		if path, err := tree.ParsePath(pointer.Value().Str()); err == nil && len(path) > 0 {
+			stores = append(stores, path)
+		}
+	}
+	return stores
 }
 
 // QueueOf returns the path of the queue that has stored item as a dead letter outside its default path, or nil.
