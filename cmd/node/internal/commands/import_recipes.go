@@ -23,37 +23,42 @@ import (
 // An import replaces data. It must not change a live recipe, whose holders rely on their entries, or lower
 // a sequence, whose numbers would repeat. This file puts their current items into the imported tree.
 
-// protectedRecipe is a recipe that an import must respect. It is live unless it is a sequence.
+// protectedRecipe is a recipe that an import must respect. It is live unless it is a sequence or has a detail.
 type protectedRecipe struct {
 	path     tree.Path
 	kind     string
 	sequence bool
 	// entries lists the items of a live recipe.
 	entries []tree.Path
+	// detail names what the import has kept of a queue or a schedule.
+	detail string
 }
 
-// protectedRecipes lists the live recipes and sequences at or below path. It fails if path is within their items.
-func protectedRecipes(ctx context.Context, nodes *client.Client, path tree.Path) (found []protectedRecipe, _ error) {
+// protectedRecipes lists the live recipes and sequences at or below path, and separately those that record progress.
+// It fails if path is within their items.
+func protectedRecipes(ctx context.Context, nodes *client.Client, path tree.Path) (found, progress []protectedRecipe, _ error) {
 	protected := func(r api.Recipe) bool { return r.Class == api.ClassLive || r.Class == api.ClassSequence }
 	for filter := (client.RecipeFilter{Path: path}); ; {
 		page, err := nodes.Recipes(ctx, filter, api.MaxListed, client.Linearizable())
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		} else if page.Within != nil && protected(*page.Within) {
 			if err := checkOutside(ctx, nodes, path, *page.Within); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 		}
 		for _, r := range page.Recipes {
 			at, err := tree.ParsePath(r.Path)
 			if err != nil {
-				return nil, err
+				return nil, nil, err
 			} else if protected(r) {
 				found = append(found, protectedRecipe{path: at, kind: r.Kind, sequence: r.Class == api.ClassSequence})
+			} else if r.Class == api.ClassProgress {
+				progress = append(progress, protectedRecipe{path: at, kind: r.Kind})
 			}
 		}
 		if filter.After = page.Next; page.Next == "" {
-			return found, nil
+			return found, progress, nil
 		}
 	}
 }
@@ -122,27 +127,36 @@ func keepRecipes(imported, current *tree.Tree, recipes []protectedRecipe) (_ *tr
 	return edit.Tree(), kept, nil
 }
 
-// keepRecipesBelow is keepRecipes for an import at prefix. It also reports whether there are any recipes.
+// keepRecipesBelow is keepRecipes for an import at prefix. It also reports whether there are live recipes or sequences.
 func keepRecipesBelow(ctx context.Context, nodes *client.Client, prefix tree.Path, imported *tree.Tree) (_ *tree.Tree, kept []protectedRecipe, found bool, _ error) {
-	recipes, err := protectedRecipes(ctx, nodes, prefix)
-	if err != nil || len(recipes) == 0 {
+	recipes, progress, err := protectedRecipes(ctx, nodes, prefix)
+	if err != nil {
+		return nil, nil, false, err
+	}
+	outside, err := queuesOutside(ctx, nodes, prefix)
+	if found = len(recipes) > 0; err != nil || len(recipes)+len(progress) == 0 && outside == nil {
 		return imported, nil, false, err
 	}
 	current, err := readItem(ctx, nodes, prefix, client.Linearizable())
-	if errors.Is(err, client.ErrNotFound) {
-		return imported, nil, true, nil
+	if errors.Is(err, client.ErrNotFound) || !found && errors.Is(err, client.ErrTooLarge) { // an item too large to read can still be replaced
+		return imported, nil, found, nil
 	} else if err != nil {
 		return nil, nil, true, err
 	}
 	for i, r := range recipes {
 		item, _ := current.Get(r.path)
-		if recipes[i].entries, err = r.findEntries(ctx, nodes, imported, r.path, item); err != nil {
+		if recipes[i].entries, err = r.findEntries(ctx, nodes, imported, item); err != nil {
 			return nil, nil, true, err
 		}
 	}
 	recipes = slices.DeleteFunc(recipes, func(r protectedRecipe) bool { return !r.sequence && len(r.entries) == 0 })
 	merged, kept, err := keepRecipes(imported, current, recipes)
-	return merged, kept, true, err
+	if err != nil {
+		return nil, nil, found, err
+	}
+	edit := merged.Edit()
+	kept = slices.Concat(kept, keepPauses(edit, current, progress), keepLetters(edit, current, prefix, outside))
+	return edit.Tree(), kept, found, nil
 }
 
 // stateWithRecipes downloads the cluster's state if that has any recipe, and otherwise returns an empty one.
@@ -193,10 +207,12 @@ func keepAllRecipes(b, current cluster.Backup) (_ cluster.Backup, kept []protect
 
 // reportKept tells the user which recipes the import leaves alone.
 func reportKept(cmd *cobra.Command, kept []protectedRecipe) {
-	var live, sequences []string
+	var live, sequences, details []string
 	for _, r := range kept {
 		if name := recipeName(r.path, r.kind); r.sequence {
 			sequences = append(sequences, name)
+		} else if r.detail != "" {
+			details = append(details, r.detail+" of "+name)
 		} else {
 			live = append(live, name)
 		}
@@ -207,6 +223,9 @@ func reportKept(cmd *cobra.Command, kept []protectedRecipe) {
 	}
 	if len(sequences) > 0 {
 		parts = append(parts, term.Count(len(sequences), "sequence")+" that must not decrease: "+firstNames(sequences))
+	}
+	if len(details) > 0 {
+		parts = append(parts, firstNames(details))
 	}
 	if len(parts) > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "left alone", strings.Join(parts, "; "))

@@ -49,8 +49,23 @@ func (r protectedRecipe) removeFrom(edit *tree.Edit) error {
 	return nil
 }
 
-// findEntries returns the entries of r among the descendants of item, which is at path.
-func (r protectedRecipe) findEntries(ctx context.Context, nodes *client.Client, imported *tree.Tree, path tree.Path, item tree.Item) (entries []tree.Path, _ error) {
+// findEntries returns the entries of r, whose current item is given.
+func (r protectedRecipe) findEntries(ctx context.Context, nodes *client.Client, imported *tree.Tree, item tree.Item) ([]tree.Path, error) {
+	entries, err := r.entriesBelow(ctx, nodes, imported, r.path, item)
+	isHolder := func(at tree.Path) bool {
+		key := at[len(r.path)]
+		return !owned.IsPart(r.kind, key) || owned.UnitDepth(r.kind, key) > 0
+	}
+	if err != nil || slices.ContainsFunc(entries, isHolder) {
+		return entries, err
+	}
+	// A live recipe has a holder. If none is where the built-in kind has them, a user's recipe has the same name.
+	own, err := protectedRecipe{path: r.path}.entriesBelow(ctx, nodes, imported, r.path, item)
+	return append(entries, own...), err
+}
+
+// entriesBelow returns the entries of r among the descendants of item, which is at path.
+func (r protectedRecipe) entriesBelow(ctx context.Context, nodes *client.Client, imported *tree.Tree, path tree.Path, item tree.Item) (entries []tree.Path, _ error) {
 	// The entries of a user's recipe can be anywhere, and reads do not show owners, so whatever the file lacks stays.
 	custom := !owned.HasParts(r.kind) && r.kind != recipe.KindLock && r.kind != recipe.KindMembers
 	for key, child := range item.Children() {
@@ -61,7 +76,7 @@ func (r protectedRecipe) findEntries(ctx context.Context, nodes *client.Client, 
 			entry, err := r.hasEntryAt(ctx, nodes, at)
 			if err == nil && !entry {
 				if found = nil; custom {
-					found, err = r.findEntries(ctx, nodes, imported, at, child)
+					found, err = r.entriesBelow(ctx, nodes, imported, at, child)
 				}
 			}
 			if err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
@@ -307,6 +308,46 @@ func TestImportUnderAPrefixMovesDeadLettersWithTheirQueue(t *testing.T) {
 	for _, at := range []tree.Path{{"copy", "app", "jobs"}, {"app", "jobs"}} {
 		if retried, err := recipe.NewOperator(n.Node.Node, nil).RetryDeadLetters(t.Context(), at); retried != 1 {
 			t.Errorf("%v has %d letters: %v", at, retried, err)
+		}
+	}
+}
+
+func TestImportUnderAPrefixKeepsPausesAndTheLettersOfOtherQueues(t *testing.T) {
+	n := openAppNode(t)
+	jobs, _ := recipe.NewQueue(n.Node.Node, tree.Path{"app", "jobs"}, recipe.QueueConfig{})
+	mail, _ := recipe.NewQueue(n.Node.Node, tree.Path{"mail"}, recipe.QueueConfig{DeadLetters: tree.Path{"app", "failed"}})
+	n.succeeds(mail.Put(t.Context(), []any{[]byte("bytes"), 1.0, int64(1) << 60}))
+	task, err := mail.Take(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.succeeds(nil, task.GiveUp(t.Context(), nil))
+	file := `{"jobs": ` + n.value("jobs") + `}`
+	n.succeeds(nil, jobs.Pause(t.Context()))
+	for _, file := range []string{`{}`, file} {
+		r := clitest.Run(t.Context(), file, "import", "-", "--prefix", "app")
+		if r.Check(t, cli.ExitOK, r.Stdout, "left alone"); !strings.Contains(n.value("jobs"), "paused") || !strings.Contains(n.durable(), "app.jobs queue") {
+			t.Errorf("after %s the queue is %s", file, n.value("jobs"))
+		}
+	}
+	if letters, err := mail.DeadLetters(t.Context()); len(letters) != 1 || !letters[0].Value.Equal(task.Value()) || !strings.Contains(n.durable(), "mail queue") {
+		t.Errorf("the letters are %v, %v, and %q are declared", letters, err, n.durable())
+	}
+	if clitest.MustRun(t, `{}`, "import", "-", "--prefix", "app.failed"); n.value("failed") != "missing" && n.value("failed") != "{}" {
+		t.Errorf("an import at the letters' own path has left %s", n.value("failed"))
+	}
+}
+
+func TestImportKeepsTheHoldersOfAUsersRecipeWithABuiltInName(t *testing.T) {
+	n := openAppNode(t)
+	for _, kind := range []string{recipe.KindSemaphore, recipe.KindQueue, recipe.KindLock, recipe.KindMembers} {
+		entry := tree.Path{"app", "own-" + kind, "holders", "a"}
+		n.succeeds(n.Apply(t.Context(), cluster.Insert(entry, true), cluster.Expire(entry, time.Hour),
+			cluster.Declare(cluster.Recipe{Path: entry[:2], Kind: kind, Class: cluster.ClassLive})))
+		clitest.MustRun(t, "", "set", "app.n", "1")
+		r := clitest.Run(t.Context(), `{}`, "import", "-", "--prefix", "app")
+		if _, leased := n.Lease(entry); !leased || n.value("n") != "missing" {
+			t.Errorf("%s is %s: %s", kind, n.value(entry[1]), r.Stderr)
 		}
 	}
 }
