@@ -63,6 +63,8 @@ type Partitions struct {
 	// owners, which holds the instance's name and is deleted with its entry.
 	instances, owners tree.Path
 	cfg               PartitionsConfig
+	// stopGrace is SupervisorConfig.Grace.
+	stopGrace time.Duration
 }
 
 // Partition is one period of ownership of a partition.
@@ -70,6 +72,8 @@ type Partition struct {
 	index int
 	claim tree.Path
 	token uint64
+	// stopping ends when the partition is to be given up. The function's context ends at most stopGrace later.
+	stopping context.Context
 }
 
 // Index returns the partition's number, from 0 to Count-1.

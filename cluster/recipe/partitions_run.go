@@ -50,7 +50,8 @@ type partitionsRun struct {
 // worker runs the function for one owned partition.
 type worker struct {
 	token uint64
-	stop  context.CancelCauseFunc
+	// stop begins the grace period, if there is one, and interrupt ends it.
+	stop, interrupt context.CancelCauseFunc
 }
 
 func newPartitionsRun(s *Partitions, entry *lease, work func(context.Context, Partition) error) *partitionsRun {
@@ -253,7 +254,9 @@ func (r *partitionsRun) reap() (releases []cluster.Op) {
 			continue // p stays unchecked until the tree shows the release
 		}
 		if w != nil && (claim.owner != r.name || claim.created != w.token) {
-			w.stop(fmt.Errorf("%w: the partition's claim was deleted", ErrLost))
+			lost := fmt.Errorf("%w: the partition's claim was deleted", ErrLost)
+			w.stop(lost)
+			w.interrupt(lost)
 		}
 		delete(r.unchecked, p)
 	}
@@ -296,20 +299,36 @@ func (r *partitionsRun) acquire(ctx context.Context, partitions []int, ops ...cl
 		return err
 	}
 	for _, p := range partitions {
-		ctx, stop := context.WithCancelCause(ctx)
-		w := &worker{token: result.Revision, stop: stop}
+		stopping, stop := context.WithCancelCause(ctx)
+		ctx, interrupt := r.withGrace(stopping)
+		w := &worker{token: result.Revision, stop: stop, interrupt: interrupt}
 		r.workers[p], r.unchecked[p] = w, true
 		r.running.Go(func() {
 			defer r.signal()
 			defer func() { r.finished <- p }()
+			defer interrupt(nil)
 			defer stop(nil) // if the function calls runtime.Goexit
-			r.own(heldContext{ctx, r.entry}, Partition{p, r.claim(p), w.token})
+			r.own(heldContext{ctx, r.entry}, Partition{p, r.claim(p), w.token, stopping})
 		})
 	}
 	return nil
 }
 
-// own runs the function for a partition, and returns when ctx is done and the function has returned.
+// withGrace returns a context that ends stopGrace after stopping, or at once when the lease is lost.
+func (r *partitionsRun) withGrace(stopping context.Context) (context.Context, context.CancelCauseFunc) {
+	if r.stopGrace <= 0 {
+		return context.WithCancelCause(stopping)
+	}
+	ctx, interrupt := context.WithCancelCause(r.entry.ctx)
+	r.running.Go(func() {
+		<-stopping.Done()
+		wait(ctx, r.stopGrace)
+		interrupt(context.Cause(stopping))
+	})
+	return ctx, interrupt
+}
+
+// own runs the function for a partition, and returns when the partition is stopping and the function has returned.
 func (r *partitionsRun) own(ctx context.Context, p Partition) {
 	active, returned := context.WithCancel(context.Background())
 	defer returned()
@@ -327,5 +346,5 @@ func (r *partitionsRun) own(ctx context.Context, p Partition) {
 		return nil // the next step stops this worker
 	}
 	_ = retry(ctx, work, func(err error) { r.cfg.Failed(p.index, err) })
-	<-ctx.Done()
+	<-p.stopping.Done()
 }

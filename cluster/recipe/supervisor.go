@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
@@ -21,6 +22,11 @@ type SupervisorConfig struct {
 	// Partitions configures how the entries are spread. Its Count bounds the number of instances
 	// that get entries, and defaults to [DefaultSupervisorPartitions].
 	Partitions PartitionsConfig
+	// Grace is how long a function may continue once the context of Run is done or its partition is to
+	// move. [Assigned.Stopping] signals the start of that period, and the function's context is canceled at
+	// its end. The default is no grace period, because a function that only waits for its context would
+	// delay each stop by all of it. Grace is unrelated to [PartitionsConfig.Grace], which delays a rebalance.
+	Grace time.Duration
 	// Failed is called, possibly concurrently, when an entry's function fails or panics, or with
 	// [cluster.ErrWrongKind] when the entry cannot be decoded. The key is empty if the map is not
 	// an object. The default logs to [cluster.Node.Logger].
@@ -47,7 +53,13 @@ type Assigned[T any] struct {
 	Key string
 	// Value is the entry's value, decoded for this call.
 	Value T
+
+	stopping <-chan struct{}
 }
+
+// Stopping returns a channel that is closed when the function should finish its current step and return:
+// when [SupervisorConfig.Grace] begins, or when the function's context is canceled without a grace period.
+func (a Assigned[T]) Stopping() <-chan struct{} { return a.stopping }
 
 // NewSupervisor returns a supervisor for entries. It stores its partitions at path, which must
 // not be used for anything else, and never writes to entries. It does not contact the cluster. It
@@ -58,6 +70,7 @@ func NewSupervisor[T any](node Node, path tree.Path, entries cluster.Map[T], cfg
 	if err != nil {
 		return nil, err
 	}
+	partitions.stopGrace = cfg.Grace
 	s := &Supervisor[T]{node: node, path: slices.Clone(path), entries: entries.Path(), partitions: partitions, failed: cfg.Failed}
 	if n := min(len(path), len(s.entries)); slices.Equal(path[:n], s.entries[:n]) {
 		return nil, wrap("new supervisor", path, fmt.Errorf("%w: the path overlaps the map at %q", cluster.ErrInvalid, s.entries))
@@ -82,6 +95,10 @@ func (s *Supervisor[T]) Partitions() *Partitions { return s.partitions }
 // called with the latest value once the previous call has returned, so work should store its progress
 // outside the entry. Fence its writes with [Partition.Condition] or [Partition.Token].
 //
+// With [SupervisorConfig.Grace], a stop or a move first closes [Assigned.Stopping]. No call starts after that, and
+// running calls keep their context and their partition for the grace period. A changed or deleted entry, a lost
+// lease and a closed node get no grace period, so close the node only after Run has returned.
+//
 // If the entry cannot be decoded, or work returns an error or panics, the entry is retried after a
 // delay that doubles from 100 ms to 10 s, or at once when it changes. Other entries are not affected.
 // If work returns nil, it is called again only when the entry changes or its partition gets a new owner. A
@@ -100,8 +117,11 @@ func (s *Supervisor[T]) Run(ctx context.Context, name string, work func(ctx cont
 	defer watching.Wait()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	// The watch outlasts ctx, because entries can change during the grace period.
+	watchCtx, endWatch := context.WithCancel(context.WithoutCancel(ctx))
+	defer endWatch()
 	watching.Go(func() {
-		for event, err := range s.node.Watch(ctx, tree.Subtree(s.entries), cluster.OnlyChanges()) {
+		for event, err := range s.node.Watch(watchCtx, tree.Subtree(s.entries), cluster.OnlyChanges()) {
 			if err != nil {
 				stop(err)
 				return
@@ -133,6 +153,8 @@ type ownedPartition struct {
 	Partition
 	ctx     context.Context
 	running sync.WaitGroup
+	// draining reports that running is being awaited, so no task may start. supervisorRun.mu guards it.
+	draining bool
 }
 
 // entryTask is the goroutine of one entry. It outlives changes of the entry, so that calls for one key never overlap.
@@ -189,7 +211,7 @@ func (r *supervisorRun[T]) reconcile(key string) {
 		r.keys[p][key] = true
 	}
 	switch task, owner := r.tasks[key], r.owned[p]; {
-	case task == nil && exists && owner != nil:
+	case task == nil && exists && owner != nil && !owner.draining:
 		task = new(entryTask)
 		r.tasks[key] = task
 		owner.running.Go(func() { r.supervise(owner, key, task) })
@@ -198,7 +220,7 @@ func (r *supervisorRun[T]) reconcile(key string) {
 	}
 }
 
-// own runs the entries of a partition until ctx is done and their functions have returned.
+// own runs the entries of a partition until it is stopping and their functions have returned.
 func (r *supervisorRun[T]) own(ctx context.Context, p Partition) error {
 	owner := &ownedPartition{Partition: p, ctx: ctx}
 	r.mu.Lock()
@@ -211,13 +233,17 @@ func (r *supervisorRun[T]) own(ctx context.Context, p Partition) error {
 	}
 	r.mu.Unlock()
 
-	<-ctx.Done()
+	<-p.stopping.Done()
 	r.mu.Lock()
+	owner.draining = true
+	r.mu.Unlock()
+	owner.running.Wait()
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if delete(r.owned, p.Index()); len(r.owned) == 0 {
 		r.keys = nil
 	}
-	r.mu.Unlock()
-	owner.running.Wait()
 	return nil
 }
 
@@ -226,27 +252,39 @@ func (r *supervisorRun[T]) supervise(owner *ownedPartition, key string, task *en
 	for {
 		r.mu.Lock()
 		item, exists := r.current.Child(key)
-		if !exists || owner.ctx.Err() != nil {
+		if !exists || owner.ctx.Err() != nil || owner.stopping.Err() != nil {
 			delete(r.tasks, key)
 			r.mu.Unlock()
 			return
 		}
-		ctx, stop := context.WithCancel(owner.ctx)
-		task.item, task.stop = item, stop
+		ctx, interrupt := context.WithCancel(owner.ctx)
+		stopping, stop := context.WithCancel(owner.stopping)
+		task.item, task.stop = item, func() {
+			interrupt()
+			stop()
+		}
 		r.mu.Unlock()
 
 		call := func() error {
-			entry := Assigned[T]{Partition: owner.Partition, Key: key}
+			entry := Assigned[T]{Partition: owner.Partition, Key: key, stopping: stopping.Done()}
 			if err := decodeEntry(item, &entry.Value); err != nil {
 				return err
 			}
 			return r.work(entryContext{ctx, owner.ctx}, entry)
 		}
+		// retry reports nothing once it is stopping, but a call can also fail during the grace period.
+		attempt := func() error {
+			err := protect(call)
+			if err != nil && ctx.Err() == nil {
+				r.failed(key, err)
+			}
+			return err
+		}
 		// The calls have their own goroutine, so that runtime.Goexit in one cannot end the task.
 		var calls sync.WaitGroup
-		calls.Go(func() { _ = retry(ctx, call, func(err error) { r.failed(key, err) }) })
+		calls.Go(func() { _ = retry(stopping, attempt, func(error) {}) })
 		calls.Wait()
-		<-ctx.Done()
+		<-stopping.Done()
 	}
 }
 

@@ -53,7 +53,7 @@ func setup(s *service.Service) error {
 	orders, ordersErr := recipe.NewJobs[order](s.Node, tree.Path{"orders"}, recipe.QueueConfig{TTL: 5 * time.Second})
 	daily, dailyErr := recipe.NewSchedule(s.Node, tree.Path{"daily"}, recipe.ScheduleConfig{When: recipe.Daily(6, 0, time.UTC)})
 	feeds := cluster.NewMap[feed](s.Node, tree.Path{"feeds"})
-	pollers, pollersErr := recipe.NewSupervisor(s.Node, tree.Path{"pollers"}, feeds, recipe.SupervisorConfig{})
+	pollers, pollersErr := recipe.NewSupervisor(s.Node, tree.Path{"pollers"}, feeds, recipe.SupervisorConfig{Grace: 5 * time.Second})
 	if err := errors.Join(ordersErr, dailyErr, pollersErr); err != nil {
 		return err
 	}
@@ -130,8 +130,10 @@ func (a *app) poll(ctx context.Context, f recipe.Assigned[feed]) error {
 		if _, err := a.node.Put(ctx, tree.Path{"polled", f.Key}, map[string]any{"time": time.Now(), "by": a.id}, f.Condition()); err != nil {
 			return err
 		}
-		if err := sleep(ctx, max(f.Value.Every, time.Second)); err != nil {
-			return err
+		select {
+		case <-time.After(max(f.Value.Every, time.Second)):
+		case <-f.Stopping():
+			return nil
 		}
 	}
 }
