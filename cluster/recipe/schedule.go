@@ -36,7 +36,8 @@ type ScheduleConfig struct {
 	// Failed is called with the function's error, with an error that holds its panic and stack
 	// trace, or with [ErrFiringCrashed]. It also reports problems that the schedule works around:
 	// a fault of When as [cluster.ErrInvalid], at most once a minute for each Run, and a damaged
-	// item as [cluster.ErrWrongKind]. The default logs to [cluster.Node.Logger].
+	// item or a status over a minute ahead of the clock as [cluster.ErrWrongKind].
+	// The default logs to [cluster.Node.Logger].
 	Failed func(scheduled time.Time, err error)
 }
 

@@ -254,6 +254,27 @@ func TestStatusFromTheFutureIsReported(t *testing.T) {
 	})
 }
 
+func TestWaitAfterAClockCorrectionIsReported(t *testing.T) {
+	for ahead, want := range map[time.Duration]int64{30 * time.Second: 0, 2 * time.Minute: 1, 50 * time.Minute: 1} {
+		for _, interrupted := range []bool{false, true} {
+			onMembers(t, 1, func(t *testing.T, c *testCluster) {
+				var r recorder
+				var reports atomic.Int64
+				at := time.Now().Add(ahead)
+				status := map[string]any{"since": at}
+				if interrupted {
+					status = map[string]any{"since": time.Now(), "next": at, "attempts": 1, "scheduled": map[string]any{"time": at, "started": 1, "used": 1}}
+				}
+				must(c.Node("a").Put(t.Context(), jobPath.Child("status"), status))(t)
+				runSchedule(t, c.Node("a"), recipe.ScheduleConfig{When: fine, Failed: failedWith(t, cluster.ErrWrongKind, &reports)}, r.fired)
+				if c.Advance(70 * time.Second); reports.Load() != want {
+					t.Errorf("%v ahead, interrupted %v: %d reports, want %d", ahead, interrupted, reports.Load(), want)
+				}
+			})
+		}
+	}
+}
+
 // A CronJob of Kubernetes stopped for good once it had missed 100 times.
 func TestScheduleSurvivesYearsOfMissedTimes(t *testing.T) {
 	onBoth(t, 1, func(t *testing.T, c *testCluster) {

@@ -12,6 +12,9 @@ import (
 	"example.com/gstate/tree"
 )
 
+// toleratedSkew is how far the clock of another instance may be ahead before a schedule reports it.
+const toleratedSkew = time.Minute
+
 // scheduleRun is the state of one call of Schedule.Run.
 //
 // A timetable is code, so instances cannot compare theirs. The stored Next takes its place: it says that the
@@ -57,9 +60,8 @@ func (r *scheduleRun) step(ctx context.Context) error {
 	due := !manual && !paused && r.applyMissed(&record, &times, now)
 	if times.fault != nil {
 		r.report(times.faultAt, times.fault)
-	} else if record.Since.Sub(now) > time.Hour {
-		r.report(record.Since, fmt.Errorf("%w: nothing fires until %v, which the status records as done; "+
-			"if a clock was wrong, remove the item status", cluster.ErrWrongKind, record.Since))
+	} else {
+		r.reportClock(record, now)
 	}
 	switch {
 	case manual || due:
@@ -211,6 +213,18 @@ func (r *scheduleRun) writeAndReport(ctx context.Context, op cluster.Op, at time
 		r.cfg.Failed(at, failure)
 	}
 	return err
+}
+
+// reportClock reports a record that was written by a clock ahead of this one, because the schedule waits for that time.
+func (r *scheduleRun) reportClock(record scheduleRecord, now time.Time) {
+	at, state := record.Since, "done"
+	if record.Attempts > 0 {
+		at, state = record.Next, "started"
+	}
+	if ahead := at.Sub(now); ahead > toleratedSkew {
+		r.report(at, fmt.Errorf("%w: nothing fires here for %v, because the status records %v as %s; "+
+			"if a clock was wrong, correct it and remove the item status", cluster.ErrWrongKind, ahead.Round(time.Second), at, state))
+	}
 }
 
 // report passes a problem that every step may meet to Failed: at most once a minute, and once an hour
