@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"slices"
 
@@ -43,10 +42,8 @@ func (h *handler) isExempt(ctx context.Context, c *call) bool {
 	switch c.route {
 	case "/v1/queue/extend", "/v1/queue/fail":
 		return true
-	case "/v1/queue/ack": // its operations are ordinary writes
-		body, err := c.readBody(ctx)
-		var ack struct{ Then []struct{} }
-		return err == nil && json.Unmarshal(body, &ack) == nil && len(ack.Then) == 0
+	case "/v1/queue/ack": // its operations apply at most once for each delivery, whose take was counted
+		return true
 	case "/v1/query": // a client probes before it releases a lock
 		if c.r.ContentLength == int64(len(api.ProbeQuery)) {
 			_, _ = c.readBody(ctx) // the endpoint gets the same error

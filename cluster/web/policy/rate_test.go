@@ -153,12 +153,40 @@ func TestLimitedWorkerFinishesItsTask(t *testing.T) {
 			n.check(json.Unmarshal(n.expect(200, "batch", `POST /v1/queue/take {"path":"app.q"}`).Body.Bytes(), &taken))
 			task := fmt.Sprintf(` {"path":"app.q","key":%s,"token":%s`, taken.Task["key"], taken.Task["token"])
 			n.expect(429, "batch", `POST /v1/queue/put {"path":"app.q","value":1}`)
-			n.expect(429, "batch", "POST /v1/queue/ack"+task+`,"then":[{"set":"app.x","value":1}]}`)
+			n.expect(403, "batch", "POST /v1/queue/ack"+task+`,"then":[{"set":"secret","value":1}]}`)
 			n.expect(400, "batch", "POST /v1/queue/ack"+task+`,"then":[{"set":"app.x","value":1}],"then":[]}`)
 			n.expect(200, "batch", "POST /v1/queue/extend"+task+`,"ttl":"1m"}`)
 			n.expect(200, "batch", "POST /v1/queue/"+finish+task+"}")
+			// A finished delivery admits no further write.
+			n.expect(404, "batch", "POST /v1/queue/ack"+task+`,"then":[{"set":"app.x","value":1}]}`)
+			n.expect(404, "ops", "GET /v1/state/app/x")
 		})
 	}
+}
+
+func TestManyLimitedWorkersStoreEveryResult(t *testing.T) {
+	withLimit(t, "rate: 5/s", func(t *testing.T, n limitedNode) {
+		began := time.Now()
+		var workers sync.WaitGroup
+		for i := range 60 {
+			n.expect(200, "ops", `POST /v1/queue/put {"path":"app.q","value":1}`)
+			workers.Go(func() {
+				var taken struct{ Task map[string]json.RawMessage }
+				for ; taken.Task == nil && time.Since(began) < time.Minute; time.Sleep(time.Second) {
+					w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "/v1/queue/take", strings.NewReader(`{"path":"app.q"}`))
+					r.Header.Set("Authorization", "Bearer batch")
+					n.ServeHTTP(w, r)
+					_ = json.Unmarshal(w.Body.Bytes(), &taken) // a rejection has no task
+				}
+				n.expect(200, "batch", fmt.Sprintf(`POST /v1/queue/ack {"path":"app.q","key":%s,"token":%s,"then":[{"set":"app.done.w%d","value":1}]}`,
+					taken.Task["key"], taken.Task["token"], i))
+			})
+		}
+		workers.Wait()
+		if done, _ := n.node.Tree().Get(tree.Path{"app", "done"}); done.Len() != 60 || time.Since(began) < 11*time.Second {
+			t.Errorf("%d results after %v, want 60 at 5 a second", done.Len(), time.Since(began))
+		}
+	})
 }
 
 func TestLimitedClientWaitsForALockAndKeepsIt(t *testing.T) {
