@@ -132,8 +132,7 @@ func describeOperation(method, path string, e endpoint) openAPIOperation {
 	add("query", e.parameters()...)
 	add("header", doc.headers...)
 	if e.writes(method) {
-		add("query", api.RetryParameter)
-		add("header", api.KeyHeader)
+		operation.Parameters = append(operation.Parameters, keyParameters(doc.id)...)
 	}
 	return operation
 }

@@ -22,6 +22,11 @@ func TestEveryRouteAndParameterIsDescribed(t *testing.T) {
 			}
 		}
 	}
+	for id := range repetitions {
+		if !ids[id] {
+			t.Errorf("repetitions has the unknown operation %s", id)
+		}
+	}
 	if len(ids) != len(operationDocs)+len(items) {
 		t.Errorf("operationDocs has %d entries for %d operations", len(operationDocs), len(ids))
 	}

@@ -164,7 +164,6 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		api.TimeHeader:     {stringSchema, "Adds the field time to each server-sent event. Send that of the last event, or 0. If the history was rolled back since, the watch starts over with a reset."},
 		"Last-Event-ID":    {stringSchema, "Resume after this revision or event id. It takes precedence over since."},
 		api.ImportHeader:   {stringSchema, "Record the write in the audit trail as an import from this source, which is percent-encoded."},
-		api.KeyHeader:      {stringSchema, "A unique text of up to 255 bytes. A repetition of the request with the same key gets the first response."},
 	},
 	"query": {
 		"timeout":             {durationSchema, "How long to wait for the cluster. The default is 10s and the maximum 1m."},
