@@ -43,3 +43,20 @@ func TestTreeListsTheLargestChildrenFirst(t *testing.T) {
 	v.see(`[data-key="u000"] .value`, "small")
 	v.said.check(t)
 }
+
+func TestTreeAndItemShowOneSize(t *testing.T) {
+	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})
+	path := tree.Path{"sessions", "s1"}
+	must(node.Put(t.Context(), path, map[string]string{"user": "anna"}))
+	v := openWindow(t, browser, serveWritable(t, node))
+	v.click(`[data-key="sessions"] .toggle`)
+	v.click(`[data-key="s1"] .row`)
+	for _, sibling := range []int{1, 100_000} { // the large one unpacks the parent
+		must(node.Put(t.Context(), tree.Path{"sessions", "s2"}, strings.Repeat("x", sibling)))
+		item, _ := node.Tree().Get(path)
+		size := fmt.Sprint(item.StoredMemory(), " bytes")
+		v.see(`[data-key="s1"] .memory`, size)
+		v.see(".facts", " "+size+" of memory")
+	}
+	v.said.check(t)
+}

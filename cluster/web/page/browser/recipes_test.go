@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
@@ -242,4 +244,37 @@ func TestGuestPagesThroughManyRecipesWithoutActions(t *testing.T) {
 	v.awaitLive()
 	v.see("#recipe tr", "welcome")
 	v.await(`!/secret|Pause|Cancel/.test(document.body.textContent)`)
+}
+
+func TestStacksAreFoldedAndTimesHaveAZone(t *testing.T) {
+	browser, node, ctx := openBrowser(t), embed(t, cluster.Config{Dev: true}), t.Context()
+	queue := must(recipe.NewQueue(node, tree.Path{"mail"}, recipe.QueueConfig{}))
+	must(queue.Put(ctx, "now"))
+	check(must(queue.Take(ctx)).GiveUp(ctx, fmt.Errorf("panic: no mailbox\n%s", debug.Stack())))
+	job := must(recipe.NewSchedule(node, tree.Path{"report"}, recipe.ScheduleConfig{When: recipe.Every(time.Second), Failed: func(time.Time, error) {}}))
+	background(t, func(ctx context.Context) {
+		_ = job.Run(ctx, func(context.Context, recipe.Firing) error { panic("no printer") })
+	})
+	const folded = `!/goroutine|u000[9a]/.test(document.body.innerText)`
+
+	v := openWindow(t, browser, serveWritable(t, node)+"#view=recipes")
+	must(chromedp.Call(v.tab, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: "Asia/Kathmandu"}))
+	v.do(chromedp.Reload())
+	v.push("#listing", "mail")
+	v.see("#recipe summary", "panic: no mailbox")
+	v.await(folded)
+	v.click("#recipe summary")
+	must(queue.PutWith(ctx, "later", recipe.PutOptions{Delay: time.Hour}))
+	v.see("#recipe td", "due", "+5:45")
+	v.see("#recipe details[open] pre", "\ngoroutine")
+	v.see("#listing tr", "next at", "+5:45")
+	v.checkHarmless()
+	picture(t, v, "stack")
+
+	v.push("#recipes", "Schedules")
+	v.push("#listing", "report")
+	v.see("#listing tr", "panic: no printer", "+5:45")
+	v.see("#recipe summary", "panic: no printer")
+	v.await(folded)
+	v.said.check(t)
 }

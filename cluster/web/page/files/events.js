@@ -3,7 +3,7 @@ import { h } from './dom.js';
 import { visible } from './text.js';
 
 const [list, most] = [document.getElementById('events'), 50];
-const time = new Intl.DateTimeFormat([], { timeStyle: 'medium' });
+const time = new Intl.DateTimeFormat([], { timeStyle: 'long' });
 let before;
 
 /** tellEvents compares what is known of the members, each as {id, leads, health}, with the last time. */

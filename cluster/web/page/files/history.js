@@ -2,7 +2,7 @@
 import { Problem, get, post } from './api.js';
 import { count, h, set, write } from './dom.js';
 import { steady } from './live.js';
-import { excerpt, parsePath, pathText, shownPath, visible } from './text.js';
+import { excerpt, localTime, parsePath, pathText, shownPath, visible } from './text.js';
 
 const pageSize = 50;
 const shownDifferences = 5;
@@ -90,7 +90,7 @@ function entry({ revision, reasons, time, author, changes, omitted = 0 }, revert
     'old' in change && h('del', {}, excerpt(change.old)), ' ', 'new' in change ? h('ins', {}, excerpt(change.new)) : h('em', {}, 'removed')));
   const more = changes.length - parts.length + omitted;
   return h('li', {}, h('b', {}, `revision ${revision}`), ` ${reasons.join(', ')}`,
-    time && h('div', { class: 'note' }, h('time', { datetime: time, title: time }, new Date(time).toLocaleString()), ` by ${visible(author ?? '')}`), ...parts,
+    time && h('div', { class: 'note' }, h('time', { datetime: time, title: time }, localTime(time)), ` by ${visible(author ?? '')}`), ...parts,
     more > 0 && h('div', {}, `${count(more, 'difference')} not shown`),
     revert && h('button', { type: 'button', onclick: revert }, 'Revert to before this'));
 }

@@ -10,6 +10,18 @@ import { showTTL } from './ttl.js';
 // More than this is shown when it is asked for.
 const [shown, shownMemory] = [2000, 4 << 20];
 
+/**
+ * storedMemory returns the size that the tree shows. item.memory is what the item would take alone, but a small item takes less while it
+ * is packed with its siblings. The root and large items are never packed into a parent.
+ */
+async function storedMemory(path, item) {
+  if (!path.length || !item.memory || item.items > shown) return item.memory;
+  return (await get('v1/sizes', { path: pathText(path), limit: 1 }).catch(() => item)).memory;
+}
+
+const factsOf = (item, memory) => [item.kind, item.items && count(item.items, 'descendant'), memory && `${bytes(memory)} of memory`,
+  `created at revision ${item.created}`, `modified at ${item.modified}`, `version ${format(item.version)}`].filter(Boolean).join(' · ');
+
 /** Item is the view of the item that was chosen. */
 export class Item {
   #path = [];
@@ -59,8 +71,10 @@ export class Item {
   async #look() {
     const path = this.#path;
     const { exists, item } = await get('v1/children', { path: pathText(path), limit: 0 });
+    const memory = exists && await storedMemory(path, item);
     if (path !== this.#path) return;
     showTTL(this.ttl, item);
+    if (exists) write(this.facts, factsOf(item, memory));
     if (exists && item.modified === this.#modified) return;
     if (item?.modified !== this.#modified) this.history.changed();
     this.#modified = item?.modified;
@@ -70,8 +84,6 @@ export class Item {
       write(this.value, '');
       return;
     }
-    write(this.facts, [item.kind, item.items ? count(item.items, 'descendant') : '', item.memory && `${bytes(item.memory)} of memory`, `created at revision ${item.created}`,
-      `modified at ${item.modified}`, `version ${format(item.version)}`].filter(Boolean).join(' · '));
     const large = (item.items > shown || (item.items > 0 && item.memory > shownMemory)) && !this.#whole;
     set(this.all, 'hidden', !large);
     write(this.all, `Show all ${format(item.items)} items`);

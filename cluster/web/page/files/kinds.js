@@ -10,13 +10,14 @@ import { locks, semaphores } from './locks.js';
 import { partitions } from './partitions.js';
 import { queues } from './queues.js';
 import { schedules } from './schedules.js';
+import { summaryOf } from './text.js';
 
 const any = {
   label: 'All',
   none: 'No recipe, such as a lock, a queue or a schedule, is in use',
   columns: [
     { name: 'Kind', text: (recipe) => recipe.kind },
-    { name: 'State', style: 'long', text: (recipe) => recipe.state, tone: (recipe) => kindOf(recipe).tone?.(recipe) },
+    { name: 'State', style: 'long', text: summaryOf, tone: (recipe) => kindOf(recipe).tone?.(recipe) },
   ],
   detail: () => ({ elements: [], show() {} }),
 };

@@ -58,7 +58,7 @@ function detail({ path, name, actions, refresh }) {
     { name: 'Task', style: 'long key', text: (task) => task.key },
     { name: 'State', text: (task) => (task.state === 'delayed' && task.due ? `due ${localTime(task.due)}` : task.state), tone: (task) => ({ running: 'good', dead: 'bad' })[task.state] },
     { name: 'Value', style: 'long key', text: (task) => ('value' in task ? excerpt(task.value) : 'too large to list'), tone: (task) => !('value' in task) && 'faint' },
-    { name: 'Last failure', style: 'long reason', text: (task) => task.reason },
+    { name: 'Last failure', style: 'long reason', folded: true, text: (task) => task.reason },
     countColumn('Deliveries', (task) => task.deliveries),
     actions?.column((task) => taskActions(name, task)),
   ]);

@@ -5,7 +5,7 @@ import { Actions } from './intervene.js';
 import { kindOf, kinds } from './kinds.js';
 import { Poll, failureText } from './poll.js';
 import { sample } from './samples.js';
-import { shownPathText, visible } from './text.js';
+import { shownPathText, summaryOf, visible } from './text.js';
 
 const maxEntries = 100;
 
@@ -56,7 +56,7 @@ export class RecipeDetail {
       this.buttons.replaceChildren();
     }
     sample([recipe]);
-    write(this.facts, visible([recipe.kind, recipe.state].filter(Boolean).join(' · ')));
+    write(this.facts, visible([recipe.kind, summaryOf(recipe)].filter(Boolean).join(' · ')));
     this.actions?.offer(this.buttons, kindOf(recipe).actions?.(recipe, this.name) ?? []);
     view.show(recipe, more);
     if (!this.view && this.element === document.activeElement) this.element.scrollIntoView({ block: 'nearest' });

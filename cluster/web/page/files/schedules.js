@@ -2,7 +2,7 @@
 import { format } from './dom.js';
 import { pauseAction } from './intervene.js';
 import { Table } from './table.js';
-import { localTime, shorten } from './text.js';
+import { firstLine, localTime } from './text.js';
 import { duration } from './ttl.js';
 
 // Every firing starts a moment after its time.
@@ -25,7 +25,7 @@ function detail() {
     { name: 'Run', text: (run) => run.name + (run.manual ? ', manual' : '') },
     { name: 'Due', text: (run) => localTime(run.time) },
     { name: 'Finished', text: (run) => localTime(run.finished) },
-    { name: 'Result', style: 'long', text: (run) => run.finished && resultOf(run), tone: resultTone },
+    { name: 'Result', style: 'long', folded: true, text: (run) => run.finished && resultOf(run), tone: resultTone },
   ]);
   return {
     elements: [table.element],
@@ -42,7 +42,7 @@ export const schedules = {
     { name: 'State', text: stateOf, tone: stateTone },
     { name: 'Next run', text: ({ schedule }) => localTime(schedule.next) },
     { name: 'Last run', text: ({ schedule }) => localTime(schedule.last?.time) },
-    { name: 'Result', style: 'long', text: ({ schedule: { last } }) => last && shorten(resultOf(last)), tone: ({ schedule }) => resultTone(schedule.last) },
+    { name: 'Result', style: 'long', text: ({ schedule: { last } }) => last && firstLine(resultOf(last)), tone: ({ schedule }) => resultTone(schedule.last) },
   ],
   actions: ({ schedule }, name) => [
     pauseAction('schedule', schedule.paused),

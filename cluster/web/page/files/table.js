@@ -1,11 +1,12 @@
 // Tables that update in place, and the controls that filter and page them.
 import { arrange, format, h, set, write } from './dom.js';
-import { visible } from './text.js';
+import { firstLine, visible } from './text.js';
 
 /**
  * Table shows one row for each record. A row keeps its elements while its record is listed, so an update preserves the focus
  * and the text selection. A column has a name and optionally a style (its cells' class), and either text(record) or
  * draw(cell, record). Its tone(record) returns "good", "warn", "bad" or "faint". Columns that are false are left out.
+ * A column with folded: true shows the first line of its text, and the whole text on request.
  */
 export class Table {
   #rows = new Map();
@@ -34,15 +35,29 @@ export class Table {
   #row(record) {
     const row = this.#rows.get(this.keyOf(record)) ??
       h('tr', {}, ...this.columns.map(({ name, style }, i) => (i ? h('td', { class: style, 'data-name': name }) : h('th', { class: style, scope: 'row' }))));
-    this.columns.forEach(({ text, draw, tone }, i) => {
+    this.columns.forEach(({ text, draw, tone, folded }, i) => {
       const cell = row.cells[i];
       if (draw) return draw(cell, record);
       const words = text(record);
-      write(cell, visible(words || '–'));
+      if (folded) fold(cell, words || '–');
+      else write(cell, visible(words || '–'));
       set(cell, 'data-tone', words ? tone?.(record) : 'faint');
     });
     return row;
   }
+}
+
+/** fold shows a text in a cell. A text that the user has opened stays open through updates. */
+function fold(cell, text) {
+  const first = firstLine(text);
+  if (first === text.trim()) {
+    write(cell, visible(first));
+    return;
+  }
+  if (!cell.firstElementChild) cell.replaceChildren(h('details', {}, h('summary'), h('pre', { tabindex: '0' })));
+  const [summary, whole] = cell.firstElementChild.children;
+  write(summary, visible(first));
+  write(whole, visible(text.replaceAll('\r\n', '\n').replaceAll('\t', '  '), '\n'));
 }
 
 /** countColumn returns a column of numbers. Those above 0 have the given tone. */

@@ -27,13 +27,19 @@ export const brief = (value) => visible(JSON.stringify(value));
 /** shorten cuts a text to 120 characters. */
 export const shorten = (text) => (text.length > 120 ? text.slice(0, 119).replace(/\p{Cs}$/u, '') + '…' : text);
 
+/** firstLine is the first line of a text that is not blank, shortened. */
+export const firstLine = (text) => shorten(text.trimStart().split(/\r?\n/, 1)[0]);
+
 /** excerpt is the beginning of a value on one line. */
 export const excerpt = (value) => shorten(brief(value));
 
-const times = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'medium' });
+const times = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'long' });
 
-/** localTime formats an RFC 3339 time, if there is one, in the browser's time zone. */
+/** localTime formats an RFC 3339 time, if there is one, in the browser's time zone, and names that zone. */
 export const localTime = (text) => text && times.format(new Date(text));
+
+/** summaryOf is the node's summary of a recipe, with a schedule's time in the same zone as all other times. */
+export const summaryOf = ({ state, schedule }) => (schedule ? state?.replace(/\d{4}-\d\d-\d\dT[\d:]{8}Z/, localTime) : state);
 
 // As tree.ParsePath has it: what is ambiguous stands in quotes.
 const bare = /^[^\u0000- \u007f."\\*?[\]{}(),]+$/;
