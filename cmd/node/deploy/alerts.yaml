@@ -145,13 +145,21 @@ groups:
   # that have no series of their own.
   - name: gstate-recipes
     rules:
-      # In "(other)", a queue that shrinks could hide one that grows.
+      # In "(other)", a queue that shrinks could hide one that grows. A queue that is filled in batches shrinks most of the
+      # time, so shrinking does not count if tasks have been late for a whole hour in which the queue has not become shorter.
       - alert: GstateQueueBacklog
         expr: |
           max by (job, path) (gstate_recipe_queue_oldest_age_seconds and on (job, instance) gstate_ready > gstate_mirroring) > 300
-          unless
+          unless (
             max by (job, path) (gstate_recipe_queue_waiting_tasks{path!="(other)"} and on (job, instance) gstate_ready > gstate_mirroring)
             < max by (job, path) (gstate_recipe_queue_waiting_tasks offset 5m and on (job, instance) gstate_ready offset 5m == 1)
+            unless (
+              min by (job, path) (min_over_time(gstate_recipe_queue_oldest_age_seconds[1h]) and on (job, instance) gstate_ready > gstate_mirroring) > 300
+              and
+                max by (job, path) (gstate_recipe_queue_waiting_tasks and on (job, instance) gstate_ready > gstate_mirroring)
+                >= max by (job, path) (gstate_recipe_queue_waiting_tasks offset 1h and on (job, instance) gstate_ready offset 1h == 1)
+            )
+          )
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -364,6 +364,39 @@ tests:
           - exp_labels: { severity: warning, job: gstate, path: (other) }
             exp_annotations: { summary: 'Queue (other) is not catching up, and its oldest task has waited 12m 0s.' }
 
+  - name: batches that arrive faster than they are done, but not batches that drain
+    interval: 1m
+    input_series:
+      - { series: 'gstate_ready{job="gstate", instance="a"}', values: '1x239' }
+      - { series: 'gstate_mirroring{job="gstate", instance="a"}', values: '0x239' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="a", path="hourly"}', values: '0+60x119 3600+60x119' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="a", path="hourly"}', values: '1200-10x59 1800-10x59 2400-10x59 3000-10x59' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="a", path="every-3h"}', values: '0+60x239' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="a", path="every-3h"}', values: '3600-10x179 5400-10x59' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="a", path="keeps-up"}', values: '0+60x59 0+60x59 0+60x59 0+60x59' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="a", path="keeps-up"}', values: '1200-20x59 1200-20x59 1200-20x59 1200-20x59' }
+      - { series: 'gstate_recipe_queue_oldest_age_seconds{job="gstate", instance="a", path="once"}', values: '0+60x239' }
+      - { series: 'gstate_recipe_queue_waiting_tasks{job="gstate", instance="a", path="once"}', values: '9000-10x239' }
+    alert_rule_test:
+      - { eval_time: 55m, alertname: GstateQueueBacklog }
+      - eval_time: 75m
+        alertname: GstateQueueBacklog
+        exp_alerts:
+          - exp_labels: { severity: warning, job: gstate, path: hourly }
+            exp_annotations: { summary: 'Queue hourly is not catching up, and its oldest task has waited 1h 15m 0s.' }
+      - eval_time: 122m
+        alertname: GstateQueueBacklog
+        exp_alerts:
+          - exp_labels: { severity: warning, job: gstate, path: hourly }
+            exp_annotations: { summary: 'Queue hourly is not catching up, and its oldest task has waited 1h 2m 0s.' }
+      - eval_time: 230m
+        alertname: GstateQueueBacklog
+        exp_alerts:
+          - exp_labels: { severity: warning, job: gstate, path: hourly }
+            exp_annotations: { summary: 'Queue hourly is not catching up, and its oldest task has waited 2h 50m 0s.' }
+          - exp_labels: { severity: warning, job: gstate, path: every-3h }
+            exp_annotations: { summary: 'Queue every-3h is not catching up, and its oldest task has waited 3h 50m 0s.' }
+
   - name: dead letters fire once for all nodes, until they are retried
     interval: 1m
     input_series:
