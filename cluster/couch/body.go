@@ -49,8 +49,7 @@ func (c *call) readText() ([]byte, error) {
 		return nil, &couchError{http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("The body has %d bytes, the limit is %d.", c.r.ContentLength, MaxBodyBytes)}
 	}
 	deadline, _ := c.ctx.Deadline()
-	// If w does not support deadlines, only the server's own timeouts apply. The server clears the
-	// deadline after the last byte.
+	// If w does not support deadlines, only the server's own timeouts apply.
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
 	body, length := http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength
 	switch encoding := strings.ToLower(strings.Join(c.r.Header.Values("Content-Encoding"), ",")); encoding {
@@ -65,6 +64,10 @@ func (c *call) readText() ([]byte, error) {
 		return nil, &couchError{http.StatusUnsupportedMediaType, "bad_content_type", fmt.Sprintf("Content-Encoding %.40q is not gzip or identity.", encoding)}
 	}
 	text, err := c.memory.ReadBody(c.ctx, body, length)
+	if err == nil {
+		// If middleware has read the body, the server is already reading to detect a disconnect, and would mistake a timeout for one.
+		_ = http.NewResponseController(c.w).SetReadDeadline(time.Time{})
+	}
 	return text, readError(err)
 }
 

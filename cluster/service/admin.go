@@ -77,12 +77,25 @@ type mount struct {
 	handler http.Handler
 }
 
+// kindOf returns how a shutdown treats a request for route.
+func (m mount) kindOf(route string) requestKind {
+	switch {
+	case route == "/v1/watch":
+		return adminWatch
+	case m.prefix == "":
+		return adminRoot
+	case route == "/v1/queue/take" || route == "/v1/lock/acquire":
+		return adminPoll
+	}
+	return adminCall
+}
+
 // MountAdmin serves the admin API and the web UI below prefix, such as "/admin", from now on. The CLI works
 // against it with an address that includes the prefix, and the node's metrics are at prefix/metrics.
 //
 // To reach the admin API also while the cluster has no quorum at the start, mount it in [Options].Opened.
-// A shutdown drains its requests, but does not wait for its watches. With the prefix "/", it replaces all of the
-// service's routes, and a shutdown waits only for the writes that the node has accepted.
+// A shutdown drains its requests, but ends its watches and the requests that wait for a task or a lock. With the prefix
+// "/", it replaces all of the service's routes, and a shutdown waits only for the writes that the node has accepted.
 //
 // The error matches [cluster.ErrInvalid] if prefix is not a clean absolute URL path or is already mounted,
 // or if a field of admin is invalid.
@@ -91,6 +104,8 @@ func (s *Service) MountAdmin(prefix string, admin Admin) error {
 	switch clean := path.Clean(prefix); {
 	case !path.IsAbs(prefix) || clean != cmp.Or(trimmed, "/") || (&url.URL{Path: prefix}).EscapedPath() != prefix:
 		return fmt.Errorf("%w: the prefix %q is not a URL path such as /admin", cluster.ErrInvalid, prefix)
+	case s.Node == nil:
+		return fmt.Errorf("%w: the node is not open yet; call MountAdmin in Options.Opened or later", cluster.ErrInvalid)
 	case admin.Authorize == nil:
 		return fmt.Errorf("%w: Admin.Authorize is nil, which would give every caller full access", cluster.ErrInvalid)
 	case !slices.Contains([]PageMode{"", PageRead, PageWrite, PageOff}, admin.Page):
@@ -122,15 +137,8 @@ func (s *Service) serveAdmin(w http.ResponseWriter, r *http.Request) bool {
 			http.Redirect(w, r, m.prefix+"/", http.StatusTemporaryRedirect)
 		case m.prefix != "" && (!below || rest[0] != '/'):
 			continue
-		case rest == "/v1/watch":
-			defer s.requests.exempt()()
-			ctx, done := s.requests.bind(r.Context(), w)
-			defer done()
-			m.handler.ServeHTTP(w, r.WithContext(ctx))
-		case m.prefix == "": // the node finishes its writes and fails what still waits, so that clients move on at once
-			defer s.requests.exempt()()
-			m.handler.ServeHTTP(w, r)
 		default:
+			s.requests.of(r).setKind(m.kindOf(rest))
 			m.handler.ServeHTTP(w, r)
 		}
 		return true

@@ -1,142 +1,226 @@
 package service
 
 import (
-	"bufio"
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/httpserver"
 )
 
-// requests tracks the requests of a service. http.Server.Shutdown cannot drain them by itself: it
-// would wait for streams, which never finish, and canceling all requests would fail the ordinary ones.
+const (
+	// streamGrace is how long a shutdown waits for a stream that keeps sending, which may be about to finish.
+	streamGrace = 2 * time.Second
+	// streamIdle is the pause after which a shutdown takes a stream or a long poll to be waiting for an event.
+	streamIdle = time.Second
+	// lastWrite is how long a request that has been canceled may still use its connection.
+	lastWrite = time.Second
+	// drainInterval is how often a shutdown examines the requests.
+	drainInterval = 5 * time.Millisecond
+)
+
+// requestKind decides how a shutdown treats a request.
+type requestKind int
+
+const (
+	// ordinary requests are drained, and canceled at the time limit.
+	ordinary requestKind = iota
+	// stream is a response that may never finish. It is drained only briefly, and then canceled.
+	stream
+	// hijacked requests are canceled once the others have drained.
+	hijacked
+	// adminWatch is like hijacked, and adminPoll like stream. Their protocols report the cancellation to the client.
+	adminWatch
+	adminPoll
+	// adminCall is drained, but not canceled: the closing node finishes its writes and fails what still waits.
+	adminCall
+	// adminRoot is like adminCall, but not drained, so that clients move on at once.
+	adminRoot
+)
+
+// request is a request whose handler is running.
+type request struct {
+	writer http.ResponseWriter
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	// mu guards the remaining fields, and keeps the handler from returning while a shutdown uses writer.
+	mu   sync.Mutex
+	kind requestKind
+	// active is when kind was last set, which each flush of a stream does.
+	active time.Time
+	// status is the final status that the handler has set, or 0.
+	status int
+	// conn is the connection of a hijacked request.
+	conn net.Conn
+	// interruption is set when a shutdown cancels the request.
+	interruption *time.Timer
+	returned     bool
+}
+
+// requests tracks the requests of a service. http.Server.Shutdown cannot drain them by itself: it would wait
+// for streams, which never finish, and would not wait for the handlers of hijacked connections.
 type requests struct {
-	// ending is canceled when the streams, and the requests that have not drained, are to end.
-	ending context.Context
-	end    context.CancelFunc
-
-	mu sync.Mutex
-	// active counts the requests in progress, less the exempt ones. It is negative if an exempt
-	// request bypassed count or outlives it, as it can behind http.TimeoutHandler.
-	active int
-	// idle, if not nil, is closed when active reaches 0.
-	idle chan struct{}
+	mu      sync.Mutex
+	running map[*request]struct{}
+	ended   bool
 }
 
-func newRequests() *requests {
-	r := new(requests)
-	r.ending, r.end = context.WithCancel(context.Background())
-	return r
+// of returns the record of r, or nil if r is not tracked.
+func (all *requests) of(r *http.Request) *request {
+	q, _ := r.Context().Value(all).(*request)
+	return q
 }
 
-// lastWrite is how long a request that has been ended may still take to write.
-const lastWrite = time.Second
+// serve passes r to handler, and tracks it meanwhile. It replaces the context of r in place, because the server
+// stores trailers in its own Request, and removes only the temporary files that it finds there.
+func (all *requests) serve(handler http.Handler, w http.ResponseWriter, r *http.Request) {
+	q := &request{writer: w}
+	q.ctx, q.cancel = context.WithCancelCause(context.WithValue(r.Context(), all, q))
+	*r = *r.WithContext(q.ctx)
+	all.add(q)
+	defer all.remove(q)
+	handler.ServeHTTP(observe(q, r), r)
+	// Only a server recovers from the panic of abort.
+	if kind, cut := q.wasCut(); cut && q.ctx.Value(http.ServerContextKey) != nil {
+		abort(w, r, kind == stream)
+	}
+}
 
-// bind returns a context that is also canceled by end, with the cause cluster.ErrClosed. end also interrupts a
-// write to w whose client has stopped reading.
-func (r *requests) bind(ctx context.Context, w http.ResponseWriter) (_ context.Context, done func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	returned, interrupted := make(chan struct{}), make(chan struct{})
-	stop := context.AfterFunc(r.ending, func() {
-		defer close(interrupted)
-		cancel(cluster.ErrClosed)
-		select {
-		case <-returned:
-		case <-time.After(lastWrite):
-			_ = http.NewResponseController(w).SetWriteDeadline(time.Now()) // without it, the shutdown's timeout applies
+func (all *requests) add(q *request) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.running[q] = struct{}{}; all.ended {
+		q.end()
+	}
+}
+
+func (all *requests) remove(q *request) {
+	all.mu.Lock()
+	delete(all.running, q)
+	all.mu.Unlock()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.returned = true; q.interruption != nil {
+		q.interruption.Stop()
+	}
+	q.cancel(nil)
+}
+
+// drain waits for the requests that can be expected to finish. It returns how many remain when ctx is done.
+func (all *requests) drain(ctx context.Context) (left int) {
+	began := time.Now()
+	return all.await(ctx, func(q *request) bool {
+		if q.kind == stream || q.kind == adminPoll {
+			return time.Since(q.active) < streamIdle && time.Since(began) < streamGrace
 		}
+		return q.kind == ordinary || q.kind == adminCall
 	})
-	return ctx, func() {
-		if close(returned); !stop() {
-			<-interrupted // w must not be used after the handler has returned
+}
+
+// end cancels the present and future requests with the cause cluster.ErrClosed.
+func (all *requests) end() {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.ended = true
+	for q := range all.running {
+		q.end()
+	}
+}
+
+// awaitEnded waits for the handlers that end has canceled. It returns how many remain when ctx is done.
+func (all *requests) awaitEnded(ctx context.Context) (left int) {
+	return all.await(ctx, func(q *request) bool { return q.interruption != nil })
+}
+
+// await waits until no request is pending. It polls, as http.Server.Shutdown does, because time changes the result.
+func (all *requests) await(ctx context.Context, pending func(*request) bool) int {
+	for {
+		left := 0
+		all.mu.Lock()
+		for q := range all.running {
+			q.mu.Lock()
+			if pending(q) {
+				left++
+			}
+			q.mu.Unlock()
 		}
-		cancel(nil)
+		all.mu.Unlock()
+		if left == 0 || ctx.Err() != nil {
+			return left
+		}
+		time.Sleep(drainInterval)
 	}
 }
 
-// count makes drain wait for the requests of handler. It wraps the middleware too, which may use the node
-// or pass a request on much later.
-func (r *requests) count(handler http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
-		r.add(1)
-		defer r.add(-1)
-		handler.ServeHTTP(w, request)
-	})
-}
-
-// exempt makes drain ignore the caller's request. The handler must call undo before it returns.
-func (r *requests) exempt() (undo func()) {
-	r.add(-1)
-	return func() { r.add(1) }
-}
-
-// serve serves one of the service's own routes, and exempts the request if its response becomes a stream.
-func (r *requests) serve(handler http.Handler, w http.ResponseWriter, request *http.Request) {
-	ctx, done := r.bind(request.Context(), w)
-	defer done()
-	var stream sync.Once
-	undo := func() {}
-	defer func() {
-		stream.Do(func() {}) // a flush after the handler has returned must not exempt anything
-		undo()
-	}()
-	tracked := &trackedResponse{w, func() { stream.Do(func() { undo = r.exempt() }) }}
-	handler.ServeHTTP(tracked, request.WithContext(ctx))
-}
-
-func (r *requests) add(n int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.active += n; r.active <= 0 && r.idle != nil {
-		close(r.idle)
-		r.idle = nil
+func (q *request) setKind(kind requestKind) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.kind == ordinary || q.kind == stream {
+		q.kind, q.active = kind, time.Now()
 	}
 }
 
-// drain waits until only streams are in progress, or ctx is done. It returns the number of other requests.
-func (r *requests) drain(ctx context.Context) (left int) {
-	idle := make(chan struct{})
-	r.mu.Lock()
-	r.idle = idle
-	r.mu.Unlock()
-	r.add(0)
-	select {
-	case <-idle:
-		return 0
-	case <-ctx.Done():
+func (q *request) end() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.kind != adminCall && q.kind != adminRoot && q.interruption == nil {
+		q.interruption = time.AfterFunc(lastWrite, q.interrupt)
+		q.cancel(cluster.ErrClosed)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.active
 }
 
-// trackedResponse notices when a response becomes a stream: of events, or on a hijacked connection.
-type trackedResponse struct {
-	http.ResponseWriter
-	untrack func()
+// interrupt unblocks a handler that waits for its client, and not for its context.
+func (q *request) interrupt() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	switch control := http.NewResponseController(q.writer); {
+	case q.returned:
+	case q.conn != nil:
+		withoutTLS(q.conn).Close()
+	default: // without deadlines, the shutdown's timeout applies
+		_ = control.SetReadDeadline(time.Now())
+		_ = control.SetWriteDeadline(time.Now())
+	}
 }
 
-// Unwrap serves http.ResponseController.
-func (t *trackedResponse) Unwrap() http.ResponseWriter { return t.ResponseWriter }
-
-func (t *trackedResponse) Flush() { _ = t.FlushError() }
-
-func (t *trackedResponse) FlushError() error {
-	if kind := t.Header().Get("Content-Type"); strings.HasPrefix(kind, api.EventStreamType) || strings.HasPrefix(kind, "application/x-ndjson") {
-		t.untrack()
-	}
-	return http.NewResponseController(t.ResponseWriter).Flush()
+// wasCut reports whether a shutdown has canceled a response whose status says that it has the requested content.
+func (q *request) wasCut() (requestKind, bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	hasContent := q.status == 0 || q.status == http.StatusOK || q.status == http.StatusPartialContent
+	return q.kind, q.interruption != nil && (q.kind == stream || q.kind == ordinary && hasContent)
 }
 
-func (t *trackedResponse) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	conn, buffered, err := http.NewResponseController(t.ResponseWriter).Hijack()
-	if err == nil {
-		t.untrack()
+// abort ends a response so that its client gets an error. If flush is set, the client first gets all that was written.
+func abort(w http.ResponseWriter, r *http.Request, flush bool) {
+	control := http.NewResponseController(w)
+	if flush {
+		_ = control.Flush()
 	}
-	return conn, buffered, err
+	if r.MultipartForm != nil {
+		_ = r.MultipartForm.RemoveAll() // the server skips this after a panic
+	}
+	if !r.ProtoAtLeast(1, 1) { // an HTTP/1.0 body ends with the connection, so only a reset is an error
+		if conn, _, err := control.Hijack(); err == nil {
+			conn = withoutTLS(conn)
+			if tcp, ok := httpserver.Unwrap(conn).(*net.TCPConn); ok {
+				_ = tcp.SetLinger(0)
+			}
+			conn.Close()
+		}
+	}
+	panic(http.ErrAbortHandler)
+}
+
+// withoutTLS returns the connection below any TLS, whose own Close can block and signals a clean end.
+func withoutTLS(conn net.Conn) net.Conn {
+	if encrypted, ok := conn.(*tls.Conn); ok {
+		return encrypted.NetConn()
+	}
+	return conn
 }

@@ -4,67 +4,72 @@ import (
 	"net/http"
 	"time"
 
-	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/internal/startup"
-)
-
-const (
-	livenessPath, readinessPath = "/healthz", "/readyz"
-
-	settingUp    = "not ready: the service is starting; it is waiting for its node to be ready, or setting up its routes"
-	shuttingDown = "not ready: the service is shutting down"
+	"example.com/gstate/internal/httpserver"
 )
 
 // ServeHTTP serves the probes /healthz and /readyz, the admin API if it is mounted, and the service's routes. A
 // request that cannot be served yet waits for up to 2 s, and then gets status 503.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if s.stopping.Load() {
+	if s.requests.of(r) == nil || r.Context().Done() == nil { // middleware may have detached the context
+		s.serveUntracked(w, r)
+		return
+	}
+	if s.accepting.Err() != nil {
 		// A connection that is closed while it is idle can lose the request that is just being sent.
 		w.Header().Set("Connection", "close")
 	}
-	if r.URL.Path == livenessPath || r.URL.Path == readinessPath {
-		s.probe(w, r)
-		return
-	}
-	arrived := time.Now()
-	switch {
-	case !startup.Await(r, arrived, s.opened):
-		notReady(w, startup.Detail(s.mirror))
+	switch arrived := time.Now(); {
+	case r.URL.Path == livenessPath:
+		s.serveLiveness(w, r)
+	case r.URL.Path == readinessPath:
+		s.serveReadiness(w, r)
+	case r.URL.Path == nodeReadinessPath && s.options.ServeWithoutQuorum:
+		respondReadiness(w, s.nodeReady())
+	case s.options.ServeWithoutQuorum && !isClosed(s.ready) && s.serveEarly(w, r):
+	case !httpserver.AwaitStart(r, arrived, s.opened):
+		respondReadiness(w, unreadyError(httpserver.StartDetail(s.mirror)))
 	case s.serveAdmin(w, r):
-	case !startup.Await(r, arrived, s.ready):
-		notReady(w, settingUp)
+	case !httpserver.AwaitStart(r, arrived, s.ready):
+		respondReadiness(w, errSettingUp)
 	case s.serveAdmin(w, r): // the setup function may have mounted it meanwhile
+	case s.fallback == nil:
+		s.Mux.ServeHTTP(w, r)
 	default:
-		s.requests.serve(s.handlerFor(r), w, r)
+		s.handlerFor(r).ServeHTTP(w, r)
 	}
 }
 
-func (s *Service) handlerFor(r *http.Request) http.Handler {
-	if s.fallback != nil {
-		if _, pattern := s.Mux.Handler(r); pattern == "" {
-			return s.fallback
+// serveUntracked serves a request that does not come from the server of Run. The caller may use r again, so r keeps
+// its context, and gets what middleware and servers expect a handler to leave in it.
+func (s *Service) serveUntracked(w http.ResponseWriter, r *http.Request) {
+	tracked := *r
+	defer func() {
+		if tracked.Form != nil {
+			r.Form, r.PostForm, r.MultipartForm = tracked.Form, tracked.PostForm, tracked.MultipartForm
 		}
+		if tracked.Pattern != r.Pattern {
+			r.Pattern = tracked.Pattern
+		}
+	}()
+	s.requests.serve(s, w, &tracked)
+}
+
+// serveEarly serves r with the routes that exist before the setup has finished, and reports whether there was one.
+func (s *Service) serveEarly(w http.ResponseWriter, r *http.Request) bool {
+	if httpserver.AwaitStart(r, s.began, s.ready); s.serveAdmin(w, r) {
+		return true
+	}
+	handler := s.handlerFor(r)
+	if handler != nil {
+		handler.ServeHTTP(w, r)
+	}
+	return handler != nil
+}
+
+// handlerFor returns Mux if it has a route for r, and otherwise the fallback, which may be nil.
+func (s *Service) handlerFor(r *http.Request) http.Handler {
+	if _, pattern := s.Mux.Handler(r); pattern == "" {
+		return s.fallback
 	}
 	return s.Mux
-}
-
-// probe serves a liveness or readiness probe. The node's own reason for not being ready is the more useful one.
-func (s *Service) probe(w http.ResponseWriter, r *http.Request) {
-	switch liveness, open := r.URL.Path == livenessPath, isClosed(s.opened); {
-	case liveness && !open:
-		startup.Respond(w, http.StatusOK, "application/json", map[string]string{"status": "ok"})
-	case !liveness && s.stopping.Load():
-		notReady(w, shuttingDown)
-	case !open:
-		notReady(w, startup.Detail(s.mirror))
-	case !liveness && !isClosed(s.ready) && s.Node.Status().NotReady == nil:
-		notReady(w, settingUp)
-	case !s.serveAdmin(w, r):
-		s.probes.ServeHTTP(w, r)
-	}
-}
-
-func notReady(w http.ResponseWriter, detail string) {
-	const status = http.StatusServiceUnavailable
-	startup.Respond(w, status, api.ProblemType, api.Problem{Type: "about:blank", Title: http.StatusText(status), Status: status, Code: api.CodeNotReady, Detail: detail})
 }

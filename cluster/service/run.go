@@ -6,18 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"net/http"
 	"os"
-	"runtime/debug"
-	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/internal/heaplimit"
+	"example.com/gstate/internal/httpserver"
 	"example.com/gstate/internal/nodeflags"
-	"example.com/gstate/internal/startup"
 )
 
 // Defaults of [Options].
@@ -29,14 +26,12 @@ const (
 	DefaultShutdownTimeout = 17 * time.Second
 )
 
-// headerTimeout closes the connections of the default server that send no request.
-const headerTimeout = 5 * time.Second
-
 // Options configures [Run]. The zero value is valid.
 type Options struct {
 	// Server serves the service's requests. Run replaces its Handler, which then serves only the requests that match no
 	// pattern of [Service].Mux. It serves HTTPS if it has a TLSConfig, which must have the certificate. Without an
-	// ErrorLog, it logs to the node's logger.
+	// ErrorLog, it logs to the node's logger. Run adds no timeouts or limits to it. The default server limits the number of
+	// idle connections, and closes them after 2 minutes.
 	//
 	// If Server is nil or has no Addr, and Listener is nil, Run listens on the address in the environment variable
 	// GSTATE_HTTP or else on 127.0.0.1:8001, and with the node's certificate if it has one. An address without a host
@@ -46,6 +41,22 @@ type Options struct {
 	Listener net.Listener
 	// Middleware, if not nil, wraps the handler of all requests, including the probes and the admin API.
 	Middleware func(http.Handler) http.Handler
+	// NoHTTP makes Run open no HTTP port, for a worker or a program with only other servers. See [Service.Serve] and
+	// [Service.OnReady].
+	NoHTTP bool
+	// Ready, if not nil, is a further condition of readiness, such as a ping of a database. It is called for each probe
+	// that would otherwise succeed, possibly concurrently. The response includes the text of its error.
+	Ready func(context.Context) error
+	// ServeWithoutQuorum makes the service's routes and /readyz independent of the node's readiness, which /readyz/node
+	// then reports. A rolling deploy must wait for that probe.
+	//
+	// The setup function is called as soon as the node is open, so it should leave writes and linearizable reads to
+	// handlers and workers. A mirror or a joining member does not even open without a quorum. If the setup has not finished
+	// 2 s after the start, the service therefore turns ready with the routes that it has: those of Server and Starting.
+	ServeWithoutQuorum bool
+	// Starting, if not nil, is called before the node opens, while [Service].Node is nil. It can add routes and servers
+	// that do not need the node. It must not block. If it returns an error, the service shuts down.
+	Starting func(*Service) error
 	// Opened, if not nil, is called when the node has opened, which may be long before it is ready. It must
 	// not block. If it returns an error, the service shuts down.
 	Opened func(*Service) error
@@ -53,8 +64,8 @@ type Options struct {
 	// balancers stop sending them first. The default is [DefaultDrainDelay], or none in dev mode. A negative
 	// value means none.
 	DrainDelay time.Duration
-	// ShutdownTimeout bounds the rest of the shutdown. Requests may take the first 40 % of it, and workers until
-	// 90 % have passed. The default is [DefaultShutdownTimeout].
+	// ShutdownTimeout bounds the rest of the shutdown. Requests may take the first 40 % of it, the handlers of
+	// canceled requests a further 30 %, and workers until 90 % have passed. The default is [DefaultShutdownTimeout].
 	ShutdownTimeout time.Duration
 }
 
@@ -62,14 +73,17 @@ type Options struct {
 // [Service].Mux and starts workers with [Service.Go]. Run then blocks until ctx is done or something fails.
 //
 // From the first moment, /healthz responds with status 200. /readyz and all other routes respond with 503 until
-// setup has returned. After that, /readyz reports whether the node is ready.
+// setup has returned. After that, /readyz reports whether the node is ready. A probe also fails if the service's own
+// route for it does. [Options].Ready and [Options].ServeWithoutQuorum change these conditions.
 //
 // When ctx is done, Run turns unready, drains the requests, ends the watches and other event streams, stops the
 // workers so that they release their locks and partitions, hands over the leadership, and closes the node. It then
 // returns nil. If the node, the server, setup or a worker fails, Run shuts down in the same way and returns the cause.
 //
-// A response counts as a stream once it has been hijacked, or flushed with the content type text/event-stream or
-// application/x-ndjson. Run waits for any other response as for an ordinary request.
+// Hijacked connections are not drained. A response that is flushed as text/event-stream or application/x-ndjson, and is
+// neither an attachment nor of a declared length, is drained for at most 2 s, or until it has been idle for 1 s. Run then
+// cancels the remaining requests, and keeps the node open for their handlers. It aborts a canceled stream, and any other
+// canceled response with status 200 or 206, so that the client does not take it for complete.
 //
 // If cfg has no Logger, the node logs to [slog.Default]. If cfg has a HeapLimit and the process has no GOMEMLIMIT, Run
 // gives the garbage collector a matching limit until it returns.
@@ -90,27 +104,29 @@ func Run(ctx context.Context, cfg cluster.Config, options Options, setup func(*S
 	if err != nil {
 		return err
 	}
-	defer limitHeap(cfg.HeapLimit)()
+	defer heaplimit.Set(heaplimit.SoftFor(cfg.HeapLimit))()
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	s, server := newService(ctx, fail), options.Server
-	s.mirror, s.fallback, server.Handler = cfg.Mirror, server.Handler, s
-	if options.Middleware != nil {
-		server.Handler = options.Middleware(s)
+	s := newService(ctx, options, fail)
+	if s.mirror = cfg.Mirror; !options.NoHTTP {
+		s.serveHTTPPort()
 	}
-	server.Handler = s.requests.count(server.Handler)
-	var serving sync.WaitGroup
-	defer serving.Wait()
-	serving.Go(func() {
-		if err := startup.Serve(server, options.Listener); err != nil {
-			s.report(err)
-		}
-	})
 	err = s.run(running, cfg, options, setup)
-	return cmp.Or(err, s.shutdown(cfg, options)) // a worker's error may only be the result of the node's
+	return cmp.Or(err, s.shutdown(cfg)) // a worker's error may only be the result of the node's
 }
 
-// withDefaults returns the options with a Server, a Listener and both durations.
+// serveHTTPPort starts the server of the options. Requests are tracked outside the middleware, which may use the node
+// too, and which then shares its Request and its ResponseWriter with the handlers.
+func (s *Service) serveHTTPPort() {
+	server, handler := s.options.Server, http.Handler(s)
+	if s.fallback = server.Handler; s.options.Middleware != nil {
+		handler = s.options.Middleware(s)
+	}
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.requests.serve(handler, w, r) })
+	s.Serve(s.options.Listener, httpserver.NewPort(server))
+}
+
+// withDefaults returns the options with both durations and, unless NoHTTP is set, a Server and a Listener.
 func (o Options) withDefaults(cfg cluster.Config) (_ Options, err error) {
 	if o.ShutdownTimeout < 0 {
 		return o, fmt.Errorf("%w: ShutdownTimeout is %v, which is negative", cluster.ErrInvalid, o.ShutdownTimeout)
@@ -119,10 +135,24 @@ func (o Options) withDefaults(cfg cluster.Config) (_ Options, err error) {
 	if o.DrainDelay == 0 && !cfg.Dev {
 		o.DrainDelay = DefaultDrainDelay
 	}
-	if o.Server == nil {
-		o.Server = &http.Server{ReadHeaderTimeout: headerTimeout}
+	switch {
+	case o.NoHTTP && (o.Server != nil || o.Listener != nil || o.Middleware != nil):
+		return o, fmt.Errorf("%w: NoHTTP conflicts with Server, Listener and Middleware; unset it or them", cluster.ErrInvalid)
+	case o.NoHTTP:
+		return o, nil
+	case o.Server != nil:
+		return o.withListener(cfg)
 	}
-	o.Server.ErrorLog = cmp.Or(o.Server.ErrorLog, startup.ServerLog(cfg.Logger.Named("http")))
+	o.Server = httpserver.New(httpserver.Connections(cfg), cfg.Logger.Named("http"))
+	if o, err = o.withListener(cfg); err == nil {
+		o.Listener = httpserver.LimitHeaders(o.Listener)
+	}
+	return o, err
+}
+
+// withListener returns the options with a Listener for their Server, and completes that server.
+func (o Options) withListener(cfg cluster.Config) (_ Options, err error) {
+	o.Server.ErrorLog = cmp.Or(o.Server.ErrorLog, httpserver.ServerLog(cfg.Logger.Named("http")))
 	switch variable := nodeflags.EnvironmentName("http"); {
 	case o.Listener != nil:
 	case o.Server.Addr != "":
@@ -141,20 +171,15 @@ func (o Options) withDefaults(cfg cluster.Config) (_ Options, err error) {
 	return o, err
 }
 
-// limitHeap gives the garbage collector a limit unless it has one, and returns a function that removes it.
-// Without a limit, the heap grows to twice its live size.
-func limitHeap(live uint64) (undo func()) {
-	if live == 0 || os.Getenv("GOMEMLIMIT") != "" || debug.SetMemoryLimit(-1) != math.MaxInt64 {
-		return func() {}
-	}
-	debug.SetMemoryLimit(int64(heaplimit.SoftFor(live)))
-	return func() { debug.SetMemoryLimit(math.MaxInt64) }
-}
-
 // run opens the node and sets the service up. It returns when ctx is done, or with an error if the node has failed.
 func (s *Service) run(ctx context.Context, cfg cluster.Config, options Options, setup func(*Service) error) error {
 	if cfg.Dev && cfg.Dir == "" {
 		cfg.Logger.Warn("dev mode: all data is in memory and is lost at exit; set a data directory to keep it")
+	}
+	if options.Starting != nil {
+		if err := options.Starting(s); err != nil {
+			return err
+		}
 	}
 	node, err := openUntil(ctx, options.ShutdownTimeout, func(ctx context.Context) (*cluster.Node, error) { return cluster.Open(ctx, cfg) })
 	if node == nil {
@@ -169,7 +194,10 @@ func (s *Service) run(ctx context.Context, cfg cluster.Config, options Options, 
 		close(s.ready)
 	} else {
 		s.Go(func(ctx context.Context) error {
-			err := node.WaitReady(ctx)
+			var err error
+			if !options.ServeWithoutQuorum {
+				err = node.WaitReady(ctx)
+			}
 			if err == nil {
 				err = setup(s)
 			}
@@ -188,38 +216,6 @@ func (s *Service) run(ctx context.Context, cfg cluster.Config, options Options, 
 		return fmt.Errorf("node stopped unexpectedly: %w", cmp.Or(node.Err(), cluster.ErrClosed))
 	}
 	return nil
-}
-
-// shutdown stops the service in the order that Run describes, and returns the failures of its workers and its server.
-func (s *Service) shutdown(cfg cluster.Config, options Options) error {
-	s.stopping.Store(true)
-	if options.DrainDelay > 0 && isClosed(s.ready) && !isClosed(s.Node.Done()) {
-		cfg.Logger.Info("shutting down after the drain delay", "drain_delay", options.DrainDelay)
-		time.Sleep(options.DrainDelay)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), options.ShutdownTimeout)
-	defer cancel()
-	forRequests, cancel := context.WithTimeout(ctx, options.ShutdownTimeout/10*4)
-	defer cancel()
-	forWorkers, cancel := context.WithTimeout(ctx, options.ShutdownTimeout/10*9)
-	defer cancel()
-
-	var closing sync.WaitGroup
-	defer closing.Wait()
-	closing.Go(func() {
-		if options.Server.Shutdown(ctx) != nil {
-			_ = options.Server.Close()
-		}
-	})
-	if left := s.requests.drain(forRequests); left > 0 {
-		cfg.Logger.Warn("canceling the requests that have not finished in time for the shutdown", "requests", left)
-	}
-	s.requests.end()
-	err := s.stopWorkers(forWorkers)
-	if s.Node != nil {
-		err = errors.Join(err, s.Node.Shutdown(ctx))
-	}
-	return err
 }
 
 // openUntil returns the opened node, or no node and no error if ctx ends the start.

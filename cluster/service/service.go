@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
@@ -18,6 +19,8 @@ type Service struct {
 	// Mux has the service's routes. They are served once the setup function has returned.
 	Mux *http.ServeMux
 
+	options Options
+	began   time.Time
 	// fallback serves the requests that match nothing in Mux. It may be nil.
 	fallback http.Handler
 	// probes serves the probes once the node is open, unless an admin API is mounted at the root.
@@ -26,7 +29,10 @@ type Service struct {
 	mirror bool
 	// opened is closed when Node is set and Options.Opened has returned, and ready when the setup function has.
 	opened, ready chan struct{}
-	stopping      atomic.Bool
+	// accepting is canceled when the shutdown begins, and draining is set after the drain delay.
+	accepting   context.Context
+	turnUnready context.CancelFunc
+	draining    atomic.Bool
 	// mounts is replaced, never modified.
 	mounts   atomic.Pointer[[]mount]
 	requests *requests
@@ -37,14 +43,17 @@ type Service struct {
 	working     context.Context
 	stopWorking context.CancelFunc
 	workers     sync.WaitGroup
-	// mu orders the start of a worker before or after stopWorking, and guards failures.
+	// mu orders the start of a worker before or after stopWorking, and guards failures and servers.
 	mu       sync.Mutex
 	failures []error
+	servers  []*runningServer
 }
 
-func newService(ctx context.Context, fail context.CancelCauseFunc) *Service {
-	s := &Service{Mux: http.NewServeMux(), opened: make(chan struct{}), ready: make(chan struct{}), requests: newRequests(), fail: fail}
+func newService(ctx context.Context, options Options, fail context.CancelCauseFunc) *Service {
+	s := &Service{Mux: http.NewServeMux(), opened: make(chan struct{}), ready: make(chan struct{}), fail: fail}
+	s.options, s.began, s.requests = options, time.Now(), &requests{running: make(map[*request]struct{})}
 	s.working, s.stopWorking = context.WithCancel(context.WithoutCancel(ctx))
+	s.accepting, s.turnUnready = context.WithCancel(s.working)
 	s.mounts.Store(new([]mount))
 	return s
 }
@@ -57,16 +66,18 @@ func (s *Service) setNode(node *cluster.Node) {
 // It opens no port: pass requests to [Service.ServeHTTP].
 //
 // Start calls setup, and returns its error. Otherwise the workers run until stop is called or one of them fails.
-// stop waits for them, and returns their errors.
+// stop cancels the requests in progress, waits for their handlers and the workers, and returns the workers' errors.
 func Start(node *cluster.Node, setup func(*Service) error) (s *Service, stop func() error, err error) {
-	s = newService(context.Background(), func(error) { s.cancelWorkers() })
+	s = newService(context.Background(), Options{ShutdownTimeout: DefaultShutdownTimeout}, func(error) { s.cancelWorkers() })
 	s.setNode(node)
 	close(s.opened)
-	stop = func() error {
-		s.stopping.Store(true)
-		s.requests.end()
+	stop = sync.OnceValue(func() error {
+		s.turnUnready()
+		expired, servers := s.accepting, s.drainServers() // nothing is drained
+		defer closeServers(expired, servers)
+		s.endRequests(expired, servers)
 		return s.stopWorkers(context.Background())
-	}
+	})
 	if err := setup(s); err != nil {
 		return nil, nil, errors.Join(err, stop())
 	}
@@ -117,14 +128,7 @@ var errWorkersHang = errors.New("a worker did not return after its context was c
 // stopWorkers cancels the workers, and waits until they have returned or ctx is done. It returns all failures.
 func (s *Service) stopWorkers(ctx context.Context) error {
 	s.cancelWorkers()
-	returned := make(chan struct{})
-	go func() {
-		s.workers.Wait()
-		close(returned)
-	}()
-	select {
-	case <-returned:
-	case <-ctx.Done():
+	if !await(ctx, spawn(s.workers.Wait)) {
 		s.report(errWorkersHang)
 	}
 	s.mu.Lock()

@@ -39,15 +39,16 @@ func (c *call) receiveBody(ctx context.Context) ([]byte, error) {
 	if c.r.ContentLength > MaxBodyBytes {
 		return nil, fmt.Errorf("%w: body has %d bytes, the limit is %d", cluster.ErrTooLarge, c.r.ContentLength, int64(MaxBodyBytes))
 	}
-	// If w does not support deadlines, only the server's own timeouts apply. The deadline is not cleared:
-	// the server clears it after the last byte, and after an error it keeps the server from blocking
-	// while it discards the rest of the body.
+	// If w does not support deadlines, only the server's own timeouts apply. After an error, the deadline
+	// keeps the server from blocking while it discards the rest of the body.
 	deadline, _ := ctx.Deadline()
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
 	body, err := c.memory.ReadBody(ctx, http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength)
 	if err != nil {
 		return nil, bodyError(err)
 	}
+	// If middleware has read the body, the server is already reading to detect a disconnect, and would mistake a timeout for one.
+	_ = http.NewResponseController(c.w).SetReadDeadline(time.Time{})
 	return body, nil
 }
 

@@ -3,6 +3,8 @@ package heaplimit
 
 import (
 	"math"
+	"os"
+	"runtime/debug"
 )
 
 // Soft returns the garbage collector's limit for a process that is to use the given memory, out of the
@@ -29,4 +31,14 @@ func softLimit(memory uint64, mapped bool) uint64 {
 		eighths = 5
 	}
 	return max(memory/8*eighths, memory/2+burstBytes) - burstBytes
+}
+
+// Set gives the garbage collector a limit unless it has one, and returns a function that removes it.
+// A limit of 0 means none. Without a limit, the heap grows to twice its live size.
+func Set(soft uint64) (undo func()) {
+	if soft == 0 || os.Getenv("GOMEMLIMIT") != "" || debug.SetMemoryLimit(-1) != math.MaxInt64 {
+		return func() {}
+	}
+	debug.SetMemoryLimit(int64(soft))
+	return func() { debug.SetMemoryLimit(math.MaxInt64) }
 }

@@ -81,3 +81,15 @@ func TestPageOfAnAllowedOriginCanReadThatANodeIsShuttingDown(t *testing.T) {
 		browse(t, server, "PUT", "/v1/state/x", "", http.StatusServiceUnavailable)
 	})
 }
+
+func TestPageOfAnAllowedOriginCanReadThatTheServerIsBusy(t *testing.T) {
+	const origin = "https://app.example.com"
+	server := serverFor(http.NotFoundHandler(), securityConfig{origins: []string{origin}}, 0, hclog.NewNullLogger())
+	for method, status := range map[string]int{"GET": http.StatusTooManyRequests, "OPTIONS": http.StatusNoContent} {
+		request, response := httptest.NewRequestWithContext(server.ConnContext(t.Context(), new(net.TCPConn)), method, "/v1/state", nil), httptest.NewRecorder()
+		request.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {"PUT"}}
+		if server.Handler.ServeHTTP(response, request); response.Code != status || response.Header().Get("Access-Control-Allow-Origin") != origin {
+			t.Errorf("%s: status %d, header %v", method, response.Code, response.Header())
+		}
+	}
+}

@@ -23,7 +23,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/internal/startup"
+	"example.com/gstate/internal/httpserver"
 	"example.com/gstate/transport"
 )
 
@@ -39,20 +39,6 @@ const (
 	// to reminderPauseMax, which keeps the log small.
 	nextReminder     = 30 * time.Second
 	reminderPauseMax = 15 * time.Minute
-
-	// headerTimeout closes connections that send no request.
-	headerTimeout = 5 * time.Second
-
-	// bodyTimeout bounds a request body that no handler reads. The server drains such a body before
-	// it sends an error response.
-	bodyTimeout = 10 * time.Second
-
-	// idleTimeout keeps the connection of a client that polls once a minute.
-	idleTimeout = 2 * time.Minute
-
-	// maxHeaderBytes fits the longest path plus a query. 64 keys of 1 KiB are 192 KiB when fully
-	// percent-encoded.
-	maxHeaderBytes = 512 << 10
 )
 
 // NewRunCommand returns the run command.
@@ -81,7 +67,7 @@ func NewRunCommand() *cobra.Command {
 // runNode serves the configured node until the command is canceled or, with --until-input-ends, until
 // its input ends.
 func runNode(cmd *cobra.Command, config *runConfig) error {
-	config.limitMemory()
+	defer config.limitMemory()()
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
 	if config.untilInputEnds {
@@ -118,19 +104,22 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	}
 	forPages := security
 	forPages.origins = config.origins // the CouchDB port has no CORS
-	server, middleware := newServer(forPages, config.connectionLimit(), logger.Named("http"))
-	var couchAPI *couchPort
-	if config.couch != "" {
-		couchAPI = serveCouch(listeners[1], security, config, logger.Named("couch"))
-		server.RegisterOnShutdown(couchAPI.shutdown)
-		defer couchAPI.shutdown()
-	}
+	server, middleware := newServer(forPages, httpserver.Connections(config.Config), logger.Named("http"))
+	couchAPI := newCouchPort(security, config)
 	err = service.Run(ctx, config.Config, service.Options{
 		Server: server, Listener: listeners[0], Middleware: middleware, DrainDelay: -1, ShutdownTimeout: ShutdownTimeout,
+		Starting: func(s *service.Service) error {
+			if config.couch != "" {
+				server, middleware := newServer(security, httpserver.Connections(config.Config), logger.Named("couch"))
+				server.Handler = middleware(couchAPI)
+				s.Serve(listeners[1], httpserver.NewPort(server))
+			}
+			return nil
+		},
 		Opened: func(s *service.Service) error {
 			m.start(s, out)
-			if couchAPI != nil {
-				couchAPI.open(s)
+			if config.couch != "" {
+				couchAPI.open(s.Node)
 			}
 			return s.MountAdmin("/", config.admin(security.authorize))
 		},
@@ -150,21 +139,13 @@ func (c *runConfig) admin(authorize func(*http.Request) (web.Rights, error)) ser
 }
 
 // newServer returns an HTTP server for a node, and the middleware that must wrap its handler before it
-// serves. It has no write timeout, because watches are unbounded. Handlers set their own deadlines.
+// serves.
 func newServer(security securityConfig, connections int, logger hclog.Logger) (*http.Server, func(http.Handler) http.Handler) {
-	server := &http.Server{
-		TLSConfig:         security.https,
-		ReadHeaderTimeout: headerTimeout,
-		ReadTimeout:       bodyTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeaderBytes,
-		ErrorLog:          startup.ServerLog(logger),
-	}
+	server, limit := httpserver.NewAPI(connections, logger)
+	server.TLSConfig = security.https
 	return server, func(handler http.Handler) http.Handler {
-		server.Handler = handler
-		limitConnections(server, connections)
 		// This comes outermost, so that a page can also read the rejections of the limiter and of a starting node.
-		return web.AllowOrigins(server.Handler, security.origins)
+		return web.AllowOrigins(limit(handler), security.origins)
 	}
 }
 
@@ -283,7 +264,7 @@ func (c *runConfig) listen() (listeners []net.Listener, err error) {
 	for _, address := range addresses {
 		listener, err := net.Listen("tcp", address)
 		if err == nil {
-			listeners = append(listeners, limitHeaders(listener))
+			listeners = append(listeners, httpserver.LimitHeaders(listener))
 			err = c.checkListener(listener)
 		}
 		if err != nil {

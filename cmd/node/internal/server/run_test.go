@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"example.com/gstate/internal/startup"
+	"example.com/gstate/internal/httpserver"
 )
 
 func TestNoLeaderWarningBacksOff(t *testing.T) {
@@ -57,7 +57,7 @@ func TestCouchRequestsWaitBrieflyForTheNodeToOpen(t *testing.T) {
 		if got := get(); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), `"error":"service_unavailable"`) {
 			t.Errorf("before the node opens: %d %s", got.Code, got.Body)
 		}
-		time.AfterFunc(startup.Wait/2, func() {
+		time.AfterFunc(httpserver.StartWait/2, func() {
 			port.api = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "served") })
 			close(port.opened)
 		})

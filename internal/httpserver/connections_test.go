@@ -1,4 +1,4 @@
-package server
+package httpserver
 
 import (
 	"bytes"
@@ -113,7 +113,7 @@ func sendRaw(t *testing.T, handler http.HandlerFunc, head string) (answer []byte
 		if failed != nil {
 			t.Fatal(failed)
 		}
-		server := serverFor(handler, securityConfig{}, shares.MaxConnections, hclog.NewNullLogger())
+		server := serverFor(handler)
 		go server.Serve(listener)
 		defer time.Sleep(time.Second) // a server lingers on connections that it has closed
 		defer server.Close()
@@ -176,14 +176,47 @@ func TestHTTP2RequestsCountLikeConnections(t *testing.T) {
 	})
 }
 
-func TestPageOfAnAllowedOriginCanReadThatTheServerIsBusy(t *testing.T) {
-	const origin = "https://app.example.com"
-	server := serverFor(http.NotFoundHandler(), securityConfig{origins: []string{origin}}, 0, hclog.NewNullLogger())
-	for method, status := range map[string]int{"GET": http.StatusTooManyRequests, "OPTIONS": http.StatusNoContent} {
-		request, response := httptest.NewRequestWithContext(server.ConnContext(t.Context(), new(net.TCPConn)), method, "/v1/state", nil), httptest.NewRecorder()
-		request.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {"PUT"}}
-		if server.Handler.ServeHTTP(response, request); response.Code != status || response.Header().Get("Access-Control-Allow-Origin") != origin {
-			t.Errorf("%s: status %d, header %v", method, response.Code, response.Header())
+func serverFor(handler http.Handler) *http.Server {
+	server, middleware := NewAPI(shares.MaxConnections, hclog.NewNullLogger())
+	server.Handler = middleware(handler)
+	return server
+}
+
+func TestServerForAnyHandlerLimitsOnlyIdleConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		listener, err := network.Host("server").Listen(t.Context(), "server:80")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		server := New(4, hclog.NewNullLogger())
+		server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) })
+		go server.Serve(LimitHeaders(listener))
+		defer server.Close()
+		var open atomic.Int32
+		for range 20 {
+			c, err := network.Host("client").Dial(t.Context(), "server:80")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			open.Add(1)
+			go func() {
+				defer open.Add(-1)
+				io.WriteString(c, "PUT / HTTP/1.1\r\nHost: s\r\nContent-Length: 4\r\n\r\n")
+				time.Sleep(time.Hour)
+				io.WriteString(c, "slow")
+				if got, _ := io.ReadAll(c); !bytes.HasSuffix(got, []byte("slow")) {
+					t.Errorf("a slow upload got %q", got)
+				}
+			}()
+			time.Sleep(time.Millisecond)
+		}
+		if time.Sleep(time.Hour + time.Second); open.Load() != 4 {
+			t.Errorf("%d idle connections are open, want 4", open.Load())
+		}
+		if time.Sleep(idleTimeout); open.Load() != 0 {
+			t.Errorf("%d connections have outlasted the timeout", open.Load())
+		}
+	})
 }

@@ -1,4 +1,4 @@
-package server
+package httpserver
 
 import (
 	"bufio"
@@ -9,9 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
-	"example.com/gstate/internal/shares"
 	"example.com/gstate/transport/memnet"
 )
 
@@ -23,8 +20,8 @@ func TestLongHeadersTakeTurnsAndShortOnesDoNot(t *testing.T) {
 			t.Fatal(err)
 		}
 		discard := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) })
-		server := serverFor(discard, securityConfig{}, shares.MaxConnections, hclog.NewNullLogger())
-		go server.Serve(limitHeaders(listener))
+		server := serverFor(discard)
+		go server.Serve(LimitHeaders(listener))
 		defer server.Close()
 		send := func(text string) *bufio.Reader {
 			c, err := network.Host("client").Dial(t.Context(), "server:80")

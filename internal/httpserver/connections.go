@@ -1,4 +1,4 @@
-package server
+package httpserver
 
 import (
 	"context"
@@ -33,12 +33,17 @@ type connectionLimiter struct {
 	}
 }
 
+func newLimiter(limit int) *connectionLimiter {
+	l := &connectionLimiter{limit: limit}
+	l.mu.open, l.mu.waiting = make(map[net.Conn]bool), make(map[net.Conn]time.Time)
+	return l
+}
+
 type connectionKey struct{}
 
 // limitConnections sets the ConnState and ConnContext of server and wraps its Handler.
 func limitConnections(server *http.Server, limit int) *connectionLimiter {
-	l := &connectionLimiter{limit: limit}
-	l.mu.open, l.mu.waiting = make(map[net.Conn]bool), make(map[net.Conn]time.Time)
+	l := newLimiter(limit)
 	server.ConnState = l.stateChanged
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return context.WithValue(ctx, connectionKey{}, c)
@@ -113,6 +118,18 @@ func (l *connectionLimiter) setWaiting(c net.Conn, waiting bool) {
 	}
 }
 
+// idleChanged is like stateChanged, but counts a connection only while it has no request.
+func (l *connectionLimiter) idleChanged(c net.Conn, state http.ConnState) {
+	if state != http.StateNew {
+		expectHeader(c, state == http.StateIdle)
+	}
+	if state == http.StateNew || state == http.StateIdle {
+		l.stateChanged(c, http.StateNew)
+	} else {
+		l.stateChanged(c, http.StateClosed)
+	}
+}
+
 func (l *connectionLimiter) stateChanged(c net.Conn, state http.ConnState) {
 	if state == http.StateIdle {
 		expectHeader(c, true)
@@ -158,112 +175,4 @@ func (l *connectionLimiter) displaceLocked() (longest net.Conn) {
 	delete(l.mu.waiting, longest)
 	delete(l.mu.open, longest)
 	return longest
-}
-
-// net/http parses a header before any handler can reserve memory for it, and a header of short fields
-// takes 25 times its size. So only a few connections at a time may be in the middle of a long one.
-const (
-	// freeHeaderBytes is what a connection may read without a turn. It covers a TLS handshake too.
-	freeHeaderBytes = 8 << 10
-	// headerTurns is the number of connections that may read more. headerTimeout ends each turn.
-	headerTurns = 4
-)
-
-// headerListener returns connections that take turns at reading long request headers.
-type headerListener struct {
-	net.Listener
-	turns chan struct{}
-}
-
-func limitHeaders(l net.Listener) net.Listener {
-	return headerListener{l, make(chan struct{}, headerTurns)}
-}
-
-// Accept implements net.Listener.
-func (l headerListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return &headerConn{Conn: c, turns: l.turns, closed: make(chan struct{}), inHeader: true}, nil
-}
-
-// headerConn counts the bytes of the request header that is being read.
-type headerConn struct {
-	net.Conn
-	turns  chan struct{}
-	closed chan struct{}
-
-	mu                          sync.Mutex
-	read                        int
-	inHeader, hasTurn, isClosed bool
-}
-
-// expectHeader tells a connection of a headerListener that a header is next, or that it has been read.
-func expectHeader(conn net.Conn, next bool) {
-	if encrypted, ok := conn.(*tls.Conn); ok {
-		// An idle HTTP/2 connection reads other frames too, and no timeout would end its turn.
-		conn, next = encrypted.NetConn(), next && encrypted.ConnectionState().NegotiatedProtocol != "h2"
-	}
-	if c, ok := conn.(*headerConn); ok {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.read, c.inHeader = 0, next
-		c.endTurnLocked()
-	}
-}
-
-// Read implements net.Conn.
-func (c *headerConn) Read(p []byte) (int, error) {
-	if c.needsTurn() {
-		select {
-		case c.turns <- struct{}{}:
-			c.mu.Lock()
-			if c.hasTurn = true; c.isClosed || !c.inHeader {
-				c.endTurnLocked()
-			}
-			c.mu.Unlock()
-		case <-c.closed:
-			return 0, net.ErrClosed
-		}
-	}
-	n, err := c.Conn.Read(p)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.inHeader {
-		c.read += n
-	}
-	return n, err
-}
-
-func (c *headerConn) needsTurn() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.read >= freeHeaderBytes && !c.hasTurn
-}
-
-func (c *headerConn) endTurnLocked() {
-	if c.hasTurn {
-		c.hasTurn = false
-		<-c.turns
-	}
-}
-
-// Close implements net.Conn.
-func (c *headerConn) Close() error {
-	c.mu.Lock()
-	if c.endTurnLocked(); !c.isClosed {
-		c.isClosed = true
-		close(c.closed)
-	}
-	c.mu.Unlock()
-	return c.Conn.Close()
-}
-
-// CloseWrite lets net/http deliver an error response before it closes a connection with unread input.
-func (c *headerConn) CloseWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return nil
 }

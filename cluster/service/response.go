@@ -1,0 +1,134 @@
+package service
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"reflect"
+	"strings"
+	"sync"
+	"time"
+
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/httpserver"
+)
+
+// observe returns a writer that records in q what becomes of the response. net/http offers no other way to learn that
+// a response is a stream, and a shutdown that did not know would have to wait for each one until its time limit.
+// The writer has exactly the exported methods of the server's own writer for the protocol of r, and Unwrap.
+func observe(q *request, r *http.Request) http.ResponseWriter {
+	w := &response{ResponseWriter: q.writer, q: q, r: r}
+	if r.ProtoMajor == 2 {
+		return http2Response{w}
+	}
+	return http1Response{w}
+}
+
+// response has the methods that both protocols share.
+type response struct {
+	http.ResponseWriter
+	q *request
+	r *http.Request
+
+	notify sync.Once
+	gone   chan bool
+}
+
+func (w *response) control() *http.ResponseController {
+	return http.NewResponseController(w.ResponseWriter)
+}
+
+func (w *response) Unwrap() http.ResponseWriter        { return w.ResponseWriter }
+func (w *response) SetReadDeadline(t time.Time) error  { return w.control().SetReadDeadline(t) }
+func (w *response) SetWriteDeadline(t time.Time) error { return w.control().SetWriteDeadline(t) }
+func (w *response) EnableFullDuplex() error            { return w.control().EnableFullDuplex() }
+func (w *response) Flush()                             { _ = w.FlushError() }
+
+// recordStatus keeps the first final status, which is the one that the client gets.
+func (w *response) recordStatus(status int) {
+	w.q.mu.Lock()
+	defer w.q.mu.Unlock()
+	if w.q.status == 0 && status >= http.StatusOK {
+		w.q.status = status
+	}
+}
+
+var limitedBody = reflect.TypeOf(http.MaxBytesReader(nil, nil, 0))
+
+func (w *response) WriteHeader(status int) {
+	// http.MaxBytesReader asks for this through an unexported method, which no wrapper can have.
+	if status == http.StatusRequestEntityTooLarge && w.r.ProtoMajor == 1 && reflect.TypeOf(w.r.Body) == limitedBody {
+		w.Header().Set("Connection", "close")
+	}
+	w.recordStatus(status)
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w *response) Write(p []byte) (int, error) {
+	w.recordStatus(http.StatusOK)
+	return w.ResponseWriter.Write(p)
+}
+
+func (w *response) WriteString(text string) (int, error) {
+	w.recordStatus(http.StatusOK)
+	return io.WriteString(w.ResponseWriter, text)
+}
+
+func (w *response) FlushError() error {
+	if w.recordStatus(http.StatusOK); mayBeEndless(w.Header()) {
+		w.q.setKind(stream)
+	}
+	return w.control().Flush()
+}
+
+func mayBeEndless(header http.Header) bool {
+	kind := header.Get("Content-Type")
+	return (strings.HasPrefix(kind, api.EventStreamType) || strings.HasPrefix(kind, "application/x-ndjson")) &&
+		header.Get("Content-Length") == "" && !strings.HasPrefix(header.Get("Content-Disposition"), "attachment")
+}
+
+// CloseNotify also reports the cancellation by a shutdown, because the streams of Gin watch nothing else.
+func (w *response) CloseNotify() <-chan bool {
+	w.notify.Do(func() {
+		w.gone = make(chan bool, 1)
+		context.AfterFunc(w.q.ctx, func() {
+			w.q.mu.Lock()
+			defer w.q.mu.Unlock()
+			if !w.q.returned || w.r.ProtoMajor == 2 { // HTTP/2 reports the end of every stream
+				w.gone <- true
+			}
+		})
+	})
+	return w.gone
+}
+
+type http1Response struct{ *response }
+
+func (w http1Response) ReadFrom(r io.Reader) (int64, error) {
+	n, err := io.Copy(w.ResponseWriter, r)
+	if n > 0 {
+		w.recordStatus(http.StatusOK)
+	}
+	return n, err
+}
+
+func (w http1Response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buffered, err := w.control().Hijack()
+	if err == nil {
+		w.q.mu.Lock()
+		defer w.q.mu.Unlock()
+		w.q.kind, w.q.conn = hijacked, conn
+	}
+	return httpserver.Unwrap(conn), buffered, err
+}
+
+type http2Response struct{ *response }
+
+func (w http2Response) Push(target string, options *http.PushOptions) error {
+	if pusher, ok := w.ResponseWriter.(http.Pusher); ok {
+		return pusher.Push(target, options)
+	}
+	return http.ErrNotSupported
+}
