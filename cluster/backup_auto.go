@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/setting"
 )
 
 const (
@@ -46,10 +47,10 @@ type BackupConfig struct {
 	RestoreFrom *backup.Archive
 }
 
-func (c BackupConfig) problems() (p problems) {
-	p.addIf(c.Every != 0 && c.Every < MinBackupEvery, "field Backups.Every is %v, the minimum is %v", c.Every, MinBackupEvery)
-	p.addIf(c.To != nil && c.To.Store == nil || c.RestoreFrom != nil && c.RestoreFrom.Store == nil, "field Backups has an archive without a Store")
-	p.addIf(c.To != nil && (c.To.Recent < 0 || c.To.Name != ""), "field Backups.To has a negative Recent, or names a single backup")
+func (c BackupConfig) problems() (p setting.Problems) {
+	p.AddIf(c.Every != 0 && c.Every < MinBackupEvery, "{Backups.Every} is %v, the minimum is %v", c.Every, MinBackupEvery)
+	p.AddIf(c.To != nil && c.To.Store == nil || c.RestoreFrom != nil && c.RestoreFrom.Store == nil, "field Backups has an archive without a Store")
+	p.AddIf(c.To != nil && (c.To.Recent < 0 || c.To.Name != ""), "field Backups.To has a negative Recent, or names a single backup")
 	return p
 }
 

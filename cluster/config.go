@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/setting"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/transport"
 )
@@ -320,29 +320,22 @@ func (c Config) Validate() error {
 	}
 	c = c.withDefaults()
 	p = slices.Concat(p, c.peerProblems(), c.joinProblems(), c.Backups.problems())
-	p.addIf(c.Dir == "" && c.Tune == nil && !c.Dev && !c.Mirror, "field Dir is empty; set it to the data directory, or set Dev for a single node in memory")
-	p.addIf(c.HeartbeatTimeout < raftTimeoutMin, "HeartbeatTimeout is %v, the minimum is %v", c.HeartbeatTimeout, raftTimeoutMin)
-	p.addIf(c.ElectionTimeout < c.HeartbeatTimeout, "ElectionTimeout %v is less than HeartbeatTimeout %v", c.ElectionTimeout, c.HeartbeatTimeout)
-	p.addIf(c.LeaderWait < 0 || c.SnapshotAge < 0 || c.ReplaceAfter < 0, "field LeaderWait, SnapshotAge or ReplaceAfter is negative")
-	p.addIf(c.HistoryAge < 0, "HistoryAge is %v, which is negative; set NoHistory to store none", c.HistoryAge)
-	p.addIf(c.HistoryBytes < MinHistoryBytes, "HistoryBytes is %d, the minimum is %d; set NoHistory to store none", c.HistoryBytes, MinHistoryBytes)
-	p.addIf(c.MemoryBudget < MinMemoryBudget, "MemoryBudget is %d bytes, the minimum is %d", c.MemoryBudget, MinMemoryBudget)
+	p.AddIf(c.Dir == "" && c.Tune == nil && !c.Dev && !c.Mirror, "{Dir} is required: give this node its own data directory, or set {Dev} for a single node in memory")
+	p.AddIf(c.HeartbeatTimeout < raftTimeoutMin, "{HeartbeatTimeout} is %v, the minimum is %v", c.HeartbeatTimeout, raftTimeoutMin)
+	p.AddIf(c.ElectionTimeout < c.HeartbeatTimeout, "{ElectionTimeout} %v is less than {HeartbeatTimeout} %v", c.ElectionTimeout, c.HeartbeatTimeout)
+	p.AddIf(c.LeaderWait < 0, "{LeaderWait} is negative")
+	p.AddIf(c.SnapshotAge < 0, "{SnapshotAge} is negative")
+	p.AddIf(c.ReplaceAfter < 0, "{ReplaceAfter} is negative")
+	p.AddIf(c.HistoryAge < 0, "%s: want a positive duration; use {NoHistory} to store none", setting.Name("HistoryAge"))
+	p.AddIf(c.HistoryBytes < MinHistoryBytes, "%s: want %dKiB or more; use {NoHistory} to store none", setting.Name("HistoryBytes"), MinHistoryBytes>>10)
+	p.AddIf(c.MemoryBudget < MinMemoryBudget, "{MemoryBudget} is %d bytes, the minimum is %d", c.MemoryBudget, MinMemoryBudget)
 	if err := fsm.CheckZone(c.Zone); c.Zone != "" {
-		p.addIf(err != nil, "field Zone: %v", err)
+		p.AddIf(err != nil, "{Zone}: %v", err)
 	}
 	if len(p) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w configuration: %w", ErrInvalid, errors.Join(p...))
-}
-
-// problems collects what is wrong with a configuration.
-type problems []error
-
-func (p *problems) addIf(wrong bool, format string, args ...any) {
-	if wrong {
-		*p = append(*p, fmt.Errorf(format, args...))
-	}
+	return fmt.Errorf("%w configuration: %w", ErrInvalid, p)
 }
 
 // raftTimeoutMin is twice hashicorp/raft's minimum, because the leader lease is half the heartbeat
@@ -352,39 +345,44 @@ const raftTimeoutMin = 10 * time.Millisecond
 // clusterNameMax leaves space for the hash suffix of the cluster ID.
 const clusterNameMax = transport.MaxNameBytes - 32
 
-func (c Config) peerProblems() (p problems) {
-	p.addIf(!utf8.ValidString(c.Cluster), "field Cluster %q is not valid UTF-8", c.Cluster)
-	p.addIf(len(c.Cluster) > clusterNameMax, "field Cluster has %d bytes, the limit is %d", len(c.Cluster), clusterNameMax)
+func (c Config) peerProblems() (p setting.Problems) {
+	p.AddIf(!utf8.ValidString(c.Cluster), "{Cluster} %q is not valid UTF-8", c.Cluster)
+	p.AddIf(len(c.Cluster) > clusterNameMax, "{Cluster} has %d bytes, the limit is %d", len(c.Cluster), clusterNameMax)
 	_, listed := c.addresses()[c.ID]
-	p.addIf(!listed && !c.joins() && !c.Mirror, "ID %q is not in Peers %v", c.ID, peerIDs(c.Peers))
+	p.AddIf(c.ID == "", "{ID} is required: give this node a name, such as {ID=}a")
+	if !c.joins() && !c.Mirror {
+		p.AddIf(len(c.Peers) == 0, "{Peers} or {Join} is required: list all initial members, such as {Peers=}%s=127.0.0.1:7001", cmp.Or(c.ID, "a"))
+		p.AddIf(len(c.Peers) > 0 && c.ID != "" && !listed, "{ID} %q is not in {Peers} %v: correct one of them, or join with a new {Advertise} address and {JoinToken}", c.ID, peerIDs(c.Peers))
+	}
 	seen, at := make(map[string]bool), make(map[string]string)
 	for _, peer := range c.Peers {
 		err := membership.CheckID(peer.ID)
-		p.addIf(err != nil, "peer %w", err)
-		p.addIf(seen[peer.ID], "peer %q is listed twice", peer.ID)
+		p.AddIf(err != nil, "{Peers}: peer %w", err)
+		p.AddIf(seen[peer.ID], "{Peers}: peer %q is listed twice", peer.ID)
 		seen[peer.ID] = true
 		former, taken := at[peer.Address]
-		p.addIf(taken && peer.ID != former, "peers %q and %q have the same address %s", former, peer.ID, peer.Address)
+		p.AddIf(taken && peer.ID != former, "{Peers}: peers %q and %q have the same address %s", former, peer.ID, peer.Address)
 		at[peer.Address] = peer.ID
 		err = membership.CheckAddress(peer.Address)
-		p.addIf(err != nil, "peer %q: %w", peer.ID, err)
+		p.AddIf(err != nil, "{Peers}: peer %q: %w", peer.ID, err)
 	}
 	return p
 }
 
 // joinProblems validates the fields that joining a cluster requires.
-func (c Config) joinProblems() (p problems) {
+func (c Config) joinProblems() (p setting.Problems) {
 	if !c.joins() {
 		return nil
 	}
 	err := membership.CheckID(c.ID)
-	p.addIf(err != nil, "%w", err)
+	p.AddIf(err != nil && c.ID != "", "{ID}: %w", err)
 	err = membership.CheckAddress(c.Advertise)
-	p.addIf(err != nil && !c.Mirror, "field Advertise: %w", err)
-	p.addIf(c.JoinToken == "" && !c.Mirror, "field JoinToken is empty; joining requires the cluster's token")
+	p.AddIf(c.Advertise == "" && !c.Mirror, "{Advertise} is required to join: set the address at which peers reach this node")
+	p.AddIf(c.Advertise != "" && err != nil && !c.Mirror, "{Advertise}: %w", err)
+	p.AddIf(c.JoinToken == "" && !c.Mirror, "{JoinToken} is empty; joining requires the cluster's token")
 	for _, address := range c.Join {
 		err := membership.CheckAddress(address)
-		p.addIf(err != nil, "field Join: %w", err)
+		p.AddIf(err != nil, "{Join}: %w", err)
 	}
 	return p
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/internal/setting"
 )
 
 // DefaultDevID is the default ID of a node in dev mode; see [Config].Dev.
@@ -22,20 +23,20 @@ const devAddress = "dev.invalid:0"
 var errDevPeers = fmt.Errorf("%w: a node in dev mode has no peers", ErrInvalid)
 
 // devProblems lists the fields that contradict Dev. It must see c before withDefaults does.
-func (c Config) devProblems() (p problems) {
+func (c Config) devProblems() (p setting.Problems) {
 	if !c.Dev {
 		return nil
 	}
 	for _, field := range []struct {
-		name string
+		name setting.Name
 		set  bool
 	}{
 		{"Peers", len(c.Peers) > 0}, {"Join", len(c.Join) > 0}, {"Discover", c.Discover != nil},
 		{"Advertise", c.Advertise != ""}, {"Listen", c.Listen != ""}, {"Nonvoter", c.Nonvoter},
 	} {
-		p.addIf(field.set, "field %s conflicts with Dev, which runs a single node without a port; unset one of them", field.name)
+		p.AddIf(field.set, "%s conflicts with {Dev}, which runs a single node without a peer port; unset one of them", field.name)
 	}
-	p.addIf(c.Storage != nil && c.Dir == "", "field Storage needs Dir; without it, Dev keeps the log in memory")
+	p.AddIf(c.Storage != nil && c.Dir == "", "%s needs {Dir}; without it, {Dev} keeps the log in memory", setting.Name("Storage"))
 	return p
 }
 

@@ -105,16 +105,17 @@ var allowed = map[string][]string{
 		"cmd/node/internal/term", "tree", "github.com/spf13/cobra", "golang.org/x/sys/unix",
 	},
 	"cluster/service": {
-		"cluster", "cluster/backup", "cluster/web", "cluster/web/api", "cluster/web/page", "internal/heaplimit", "internal/nodeflags", "internal/startup",
+		"cluster", "cluster/backup", "cluster/web", "cluster/web/api", "cluster/web/page", "internal/heaplimit", "internal/nodeflags", "internal/httpserver",
 		"tree", "github.com/spf13/pflag",
 	},
 	"cluster/service/full":   {"cluster/backup", "cluster/backup/agekeys", "cluster/backup/s3", "cluster/service", "cluster/wal"},
 	"internal/heaplimit":     {},
-	"internal/nodeflags":     {"cluster", "cluster/backup", "cluster/web/api", "transport", "transport/certs", "github.com/hashicorp/go-hclog", "github.com/spf13/pflag"},
-	"internal/startup":       {"cluster/web/api", "github.com/hashicorp/go-hclog"},
+	"internal/nodeflags":     {"cluster", "cluster/backup", "cluster/web/api", "internal/setting", "transport", "transport/certs", "github.com/hashicorp/go-hclog", "github.com/spf13/pflag"},
+	"internal/httpserver":    {"cluster", "cluster/web", "cluster/web/api", "internal/shares", "github.com/hashicorp/go-hclog"},
+	"internal/setting":       {},
 	"cmd/node/internal/proc": {"internal/heaplimit"},
 	"cmd/node/internal/server": {
-		"cluster", "cluster/couch", "cluster/service", "cluster/web", "cluster/web/api", "internal/heaplimit", "internal/nodeflags", "internal/startup",
+		"cluster", "cluster/couch", "cluster/service", "cluster/web", "cluster/web/api", "internal/heaplimit", "internal/nodeflags", "internal/httpserver",
 		"cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/proc", "cmd/node/internal/term", "internal/shares", "transport",
 		"github.com/hashicorp/go-hclog", "github.com/spf13/cobra", "github.com/spf13/pflag",
 	},
@@ -159,7 +160,7 @@ func init() {
 		allowed[name] = append(allowed[name], "cluster/textfile/yamljson")
 	}
 	for name, imports := range map[string][]string{
-		"cluster":                    {"cluster/backup"},
+		"cluster":                    {"cluster/backup", "internal/setting"},
 		"cmd/node/internal/cli":      {"cluster/service/full", "internal/nodeflags"},
 		"cmd/node/internal/commands": {"cluster/backup/agekeys", "cluster/recipe", "internal/nodeflags"},
 	} {

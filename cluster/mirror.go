@@ -25,6 +25,7 @@ import (
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/setting"
 	"example.com/gstate/transport"
 )
 
@@ -72,23 +73,23 @@ func (n *Node) Mirrors(ctx context.Context) []MirrorReport {
 }
 
 // mirrorProblems validates the fields of a mirror. It must see c before withDefaults does.
-func (c Config) mirrorProblems() (p problems) {
+func (c Config) mirrorProblems() (p setting.Problems) {
 	for _, field := range []struct {
-		name string
+		name setting.Name
 		set  bool
 	}{
 		{"Dev", c.Dev}, {"Peers", len(c.Peers) > 0}, {"Dir", c.Dir != ""}, {"Storage", c.Storage != nil},
 		{"Advertise", c.Advertise != ""}, {"Listen", c.Listen != ""}, {"Nonvoter", c.Nonvoter},
 	} {
-		p.addIf(field.set, "field %s conflicts with Mirror: a mirror has no data directory or port, and finds the members through Join or Discover", field.name)
+		p.AddIf(field.set, "%s conflicts with {Mirror}: a mirror has no data directory or port, and finds the members through {Join} or {Discover}", field.name)
 	}
-	p.addIf(!c.joins(), "fields Join and Discover are empty; a mirror needs the address of a member")
+	p.AddIf(!c.joins(), "{Join} is required with {Mirror}, unless {Discover} is set: a mirror needs the peer address of a member, such as {Join=}127.0.0.1:7001")
 	for _, address := range c.Join {
 		_, rest, found := strings.Cut(address, "=")
-		p.addIf(found, "field Join: %q is not host:port; leave out the ID, as in %q", address, rest)
+		p.AddIf(found, "{Join}: %q is not host:port; leave out the ID, as in %q", address, rest)
 	}
 	_, secure := c.Network.(transport.TLS)
-	p.addIf(!secure && c.MirrorToken == "" && c.JoinToken == "", "field MirrorToken is empty; without TLS, a mirror needs the token that the members have")
+	p.AddIf(!secure && c.MirrorToken == "" && c.JoinToken == "", "{Mirror} needs credentials: set {MirrorToken} as on the members, or set {Network} if they use TLS")
 	return p
 }
 

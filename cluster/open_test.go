@@ -70,7 +70,7 @@ func TestConfigurationErrorsAreAllReportedAtOnce(t *testing.T) {
 	if !errors.Is(err, cluster.ErrInvalid) {
 		t.Fatalf("%v, want ErrInvalid", err)
 	}
-	for _, part := range []string{`"d" is not in Peers`, `"a" is listed twice`, `peers "a" and "c" have the same address`, `"localhost" is not host:port`, `"0.0.0.0:7002" has no host`, `peer id ""`, "Dir is empty", "HeartbeatTimeout is 1ms", "ElectionTimeout 1µs"} {
+	for _, part := range []string{`"d" is not in Peers`, `"a" is listed twice`, `peers "a" and "c" have the same address`, `"localhost" is not host:port`, `"0.0.0.0:7002" has no host`, `peer id ""`, "Dir is required", "HeartbeatTimeout is 1ms", "ElectionTimeout 1µs"} {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("the error does not say %q:\n%v", part, err)
 		}

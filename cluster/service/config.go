@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
-	"os"
-	"regexp"
-	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -41,7 +38,7 @@ type Extensions struct {
 //
 // The error matches [cluster.ErrInvalid], and names the variable that is wrong or missing.
 func ConfigFromEnv(extensions ...Extensions) (cluster.Config, error) {
-	var node nodeflags.Node
+	node := nodeflags.Node{OnlyEnvironment: true}
 	flags := pflag.NewFlagSet("environment", pflag.ContinueOnError)
 	node.Register(flags)
 	nodeflags.AcceptTypedForms(flags)
@@ -52,42 +49,15 @@ func ConfigFromEnv(extensions ...Extensions) (cluster.Config, error) {
 		err = cmp.Or(nodeflags.CheckListenAddresses(flags, "listen"), node.Complete(merge(extensions), true))
 	}
 	if err != nil {
-		return cluster.Config{}, &variableError{err, flags}
+		return cluster.Config{}, invalidError{err}
 	}
 	logger := cluster.Slog(slog.Default())
 	if err := node.Connect(logger); err != nil {
-		return cluster.Config{}, &variableError{fmt.Errorf("--certs: %w", err), flags}
+		return cluster.Config{}, invalidError{fmt.Errorf("%s: %w", nodeflags.EnvironmentName("certs"), err)}
 	}
-	node.Warn(func(text string) { logger.Warn(inVariables(text, flags)) })
-	for _, variable := range os.Environ() {
-		name, value, _ := strings.Cut(variable, "=")
-		if reason := whyIgnored(name, flags); reason != "" && value != "" {
-			logger.Warn("environment variable " + name + " has no effect: " + reason)
-		}
-	}
+	node.Warn(func(text string) { logger.Warn(text) })
 	node.Config.HeapLimit = heaplimit.Live(max(cluster.ProcessMemoryLimit(), cluster.MinMemoryBudget))
 	return node.Config, nil
-}
-
-// serviceLink matches the variables that Kubernetes sets for each Service, such as gstate-http.
-var serviceLink = regexp.MustCompile(`_(SERVICE_HOST|PORT(_.+)?)$`)
-
-// whyIgnored returns why an environment variable has no effect, or "" if it has one or is not meant for the service.
-func whyIgnored(variable string, flags *pflag.FlagSet) string {
-	name, ours := strings.CutPrefix(variable, nodeflags.EnvironmentPrefix)
-	flag := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
-	if !ours || serviceLink.MatchString(variable) || flags.Lookup(flag) != nil && nodeflags.EnvironmentName(flag) == variable {
-		return ""
-	}
-	switch name {
-	case "HTTP", "ADDR", "TOKEN", "TOKEN_FILE", "TIMEOUT", "LOCK_PATH", "LOCK_TOKEN": // for Run and for the CLI
-		return ""
-	case "CONFIG", "POLICY", "INSECURE_ANONYMOUS", "PAGE", "CORS_ORIGIN", "COUCH":
-		return "it applies only to gstate run"
-	case "LOG_LEVEL", "LOG_JSON":
-		return "the handler of slog.Default decides the level and the format"
-	}
-	return "gstate has no such variable; check its spelling"
 }
 
 // merge returns the last of each extension.
@@ -104,49 +74,7 @@ func merge(all []Extensions) (merged nodeflags.Extensions) {
 	return merged
 }
 
-// variableError is an error about flags, whose text names their environment variables instead.
-type variableError struct {
-	cause error
-	flags *pflag.FlagSet
-}
+// invalidError makes an error match cluster.ErrInvalid, without changing its text.
+type invalidError struct{ error }
 
-func (e *variableError) Error() string   { return inVariables(e.cause.Error(), e.flags) }
-func (e *variableError) Unwrap() []error { return []error{cluster.ErrInvalid, e.cause} }
-
-// mention matches a flag, or a field of cluster.Config as its Validate names them.
-var mention = regexp.MustCompile(`--[a-z-]*[a-z]|\b[A-Z][a-z]+(?:[A-Z][a-z]+)+\b|\bfield [A-Z][a-z]+\b|\bpeers? "`)
-
-// irregularFields has the flags of the fields whose names do not spell them.
-var irregularFields = map[string]string{"HeartbeatTimeout": "heartbeat", "ElectionTimeout": "election", "Dir": "data"}
-
-var wordStart = regexp.MustCompile(`\B[A-Z]`)
-
-// flagPhrases rewords the phrases that suit only a command line.
-var flagPhrases = []struct {
-	pattern     *regexp.Regexp
-	replacement string
-}{
-	{regexp.MustCompile(`invalid argument (".*") for "--[a-z-]+" flag`), "invalid value $1"},
-	{regexp.MustCompile(`strconv\.ParseBool: .*`), "want true or false"},
-	{regexp.MustCompile(`strconv\.Parse(Int|Uint): .*: invalid syntax`), "want a whole number"},
-	{regexp.MustCompile(`(such as --[a-z-]+) `), "$1="},
-	{regexp.MustCompile(` from the command line, the environment or the config file`), ""},
-}
-
-// inVariables replaces the flags and fields that text mentions by their environment variables.
-func inVariables(text string, flags *pflag.FlagSet) string {
-	for _, phrase := range flagPhrases {
-		text = phrase.pattern.ReplaceAllString(text, phrase.replacement)
-	}
-	return mention.ReplaceAllStringFunc(text, func(found string) string {
-		if strings.HasSuffix(found, `"`) {
-			return nodeflags.EnvironmentName("peers") + ": " + found
-		}
-		name := strings.TrimPrefix(strings.TrimPrefix(found, "--"), "field ")
-		name = cmp.Or(irregularFields[name], strings.ToLower(wordStart.ReplaceAllString(name, "-$0")))
-		if flags.Lookup(name) == nil {
-			return found
-		}
-		return nodeflags.EnvironmentName(name)
-	})
-}
+func (e invalidError) Unwrap() []error { return []error{cluster.ErrInvalid, e.error} }

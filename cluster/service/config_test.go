@@ -72,7 +72,11 @@ func TestBadConfigurationNamesItsVariable(t *testing.T) {
 		"DEV=maybe":                             `GSTATE_DEV: invalid value "maybe": want true or false`,
 		"DEV=true PEERS=a=:1":                   "GSTATE_PEERS conflicts with GSTATE_DEV",
 		"MIRROR=true JOIN=:7001":                "GSTATE_MIRROR_TOKEN",
-		member + "ID=c":                         "GSTATE_ID c is not listed in GSTATE_PEERS",
+		member + "ID=c":                         `GSTATE_ID "c" is not in GSTATE_PEERS`,
+		member + "REPLACE_AFTER=-1s":            "GSTATE_REPLACE_AFTER is negative",
+		member + "ELECTION=1ms":                 "GSTATE_ELECTION 1ms is less than GSTATE_HEARTBEAT",
+		member + "HISTORY_AGE=0":                "GSTATE_HISTORY_AGE: want a positive duration; use GSTATE_NO_HISTORY",
+		member + "PEERS=a=:1,b=far:1":           "GSTATE_PEERS a=:1 has no host",
 		member + "PEERS=a=host":                 "GSTATE_PEERS",
 		member + "HEARTBEAT=1us":                "GSTATE_HEARTBEAT is 1µs",
 		member + "MEMORY_BUDGET=lots":           "GSTATE_MEMORY_BUDGET",
@@ -87,6 +91,16 @@ func TestBadConfigurationNamesItsVariable(t *testing.T) {
 	} {
 		if _, err := configFrom(t, variables); !errors.Is(err, cluster.ErrInvalid) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "--") {
 			t.Errorf("%s: %v, want %s", variables, err, want)
+		}
+	}
+}
+
+func TestErrorsQuoteValuesUnchanged(t *testing.T) {
+	for _, value := range []string{"shop--data", "MemoryBudget", "{Dir}", "100%s"} {
+		for _, variable := range []string{"ID", "DEV", "CERTS"} {
+			if _, err := configFrom(t, member+variable+"="+value); !strings.Contains(fmt.Sprint(err), value) {
+				t.Errorf("%s=%s: %v", variable, value, err)
+			}
 		}
 	}
 }

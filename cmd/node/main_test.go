@@ -19,7 +19,7 @@ func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
 	}{
 		{"an unknown command", "gte users", `unknown command "gte": did you mean get?; see: node --help`},
 		{"a command unlike any", "frobnicate", `unknown command "frobnicate"; see: node --help`},
-		{"an unknown flag", "get users --colour", `unknown flag: --colour; see: node get --help`},
+		{"an unknown flag", "get users --colour", `--colour; see: node get --help`},
 		{"an unknown command below another", "members promot", `unknown command "promot": did you mean promote?; see: node members --help`},
 		{"a missing path", "get", `get needs PATH: PATH is missing`},
 		{"a missing value", "set users", `set needs PATH and VALUE: VALUE is missing; see: node set --help`},
@@ -32,7 +32,7 @@ func TestUsageErrorsNameTheMistakeAndTheHelp(t *testing.T) {
 		{"a shape that is none", `query [1]`, `SHAPE: query`},
 		{"a query path that is none", `query 1 --path a..b`, `--path: path byte 2`},
 		{"an unknown read level", "get a --read sometimes", `--read sometimes: want local or linearizable`},
-		{"a revision that is no number", "update a 1 --if-unmodified new", `invalid argument "new"`},
+		{"a revision that is no number", "update a 1 --if-unmodified new", `"new"`},
 		{"an address that is none", "get a --addr ftp://there", `--addr: "ftp://there" is not a valid node address`},
 		{"no address", "get a --addr=", `--addr: at least one node address is required`},
 		{"a timeout too long for a node", "get a --timeout 1h", `--timeout 1h0m0s: want 1ms to 1m0s`},

@@ -36,9 +36,9 @@ func (c *Node) defaultHosts() error {
 			remote = given
 		}
 	}
-	member("--advertise ", &c.Config.Advertise)
+	member(c.spelling().Name("advertise")+" ", &c.Config.Advertise)
 	for i, peer := range c.Config.Peers {
-		member("--peers "+peer.ID+"=", &c.Config.Peers[i].Address)
+		member(c.spelling().Name("peers")+" "+peer.ID+"=", &c.Config.Peers[i].Address)
 	}
 	if hostless != "" && remote != "" {
 		return fmt.Errorf("%s has no host, and the member at %s cannot dial loopback: write host:port", hostless, remote)

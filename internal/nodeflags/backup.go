@@ -33,15 +33,16 @@ func (b *backupFlags) register(flags *pflag.FlagSet, config *cluster.BackupConfi
 	flags.StringVar(&b.identity, "backup-identity", "", "`file` with the age private key for --restore-from")
 }
 
-// open sets the archives of config, without contacting a store.
-func (b *backupFlags) open(flags *pflag.FlagSet, extensions Extensions, config *cluster.BackupConfig) error {
+// openBackups sets the archives of Config, without contacting a store.
+func (c *Node) openBackups(extensions Extensions) error {
+	b, flags, config := &c.backups, c.flags, &c.Config.Backups
 	if config.Every < cluster.MinBackupEvery {
 		return fmt.Errorf("%s: want %v or more", Origin(flags, "backup-every"), cluster.MinBackupEvery)
 	}
 	if b.recent == 0 {
 		return fmt.Errorf("%s: want 1 or more", Origin(flags, "backup-keep"))
 	}
-	keys, err := b.loadKeys(extensions)
+	keys, err := c.loadKeys(extensions)
 	if err != nil {
 		return err
 	}
@@ -64,11 +65,12 @@ func (b *backupFlags) open(flags *pflag.FlagSet, extensions Extensions, config *
 }
 
 // loadKeys returns the cipher of the backups, which may be nil.
-func (b *backupFlags) loadKeys(extensions Extensions) (backup.Cipher, error) {
+func (c *Node) loadKeys(extensions Extensions) (backup.Cipher, error) {
+	b := &c.backups
 	switch {
 	case extensions.LoadKeys != nil:
 	case len(b.recipients) > 0 || b.identity != "":
-		return nil, fmt.Errorf("--backup-recipient and --backup-identity %w", errNoExtension)
+		return nil, c.problem("{backup-recipient} and {backup-identity} %w", errNoExtension)
 	default:
 		return nil, nil
 	}

@@ -40,6 +40,8 @@ type Node struct {
 	Certs string
 	// Plaintext allows unencrypted traffic on addresses other than loopback.
 	Plaintext bool
+	// OnlyEnvironment makes messages name environment variables, because the program has no such flags.
+	OnlyEnvironment bool
 
 	flags             *pflag.FlagSet
 	storage, discover string
@@ -100,7 +102,7 @@ func (c *Node) Register(flags *pflag.FlagSet) {
 func (c *Node) Complete(extensions Extensions, backups bool) error {
 	if c.storage == "wal" {
 		if c.Config.Storage = extensions.WAL; extensions.WAL == nil {
-			return fmt.Errorf("--storage wal and its segment files %w", errNoExtension)
+			return c.problem("{storage} wal and its segment files %w", errNoExtension)
 		}
 	}
 	if c.discover != "" {
@@ -124,7 +126,7 @@ func (c *Node) Complete(extensions Extensions, backups bool) error {
 	}
 	c.joinUnlessListed()
 	if backups && !c.Config.Mirror {
-		if err := c.backups.open(c.flags, extensions, &c.Config.Backups); err != nil {
+		if err := c.openBackups(extensions); err != nil {
 			return err
 		}
 	}

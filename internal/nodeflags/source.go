@@ -1,9 +1,12 @@
 package nodeflags
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -36,6 +39,9 @@ func Fill(flags *pflag.FlagSet, names []string, sources ...Source) error {
 			if ok && err == nil && !flags.Changed(name) {
 				err = flags.Set(name, text)
 				_ = flags.SetAnnotation(name, originKey, []string{from.Label(name)}) // the flag exists
+				if err != nil && isFromEnvironment(flags, name) {
+					err = invalidValue(text, err)
+				}
 			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", from.Label(name), err)
@@ -50,6 +56,20 @@ func Fill(flags *pflag.FlagSet, names []string, sources ...Source) error {
 		}
 	}
 	return nil
+}
+
+// invalidValue rewords an error of pflag, which names a flag and a function of package strconv.
+func invalidValue(text string, err error) error {
+	err = cmp.Or(errors.Unwrap(err), err)
+	if number, ok := errors.AsType[*strconv.NumError](err); ok {
+		switch err = number.Err; {
+		case number.Func == "ParseBool":
+			err = errors.New("want true or false")
+		case errors.Is(err, strconv.ErrSyntax):
+			err = errors.New("want a whole number")
+		}
+	}
+	return fmt.Errorf("invalid value %q: %w", text, err)
 }
 
 // exposesData reports whether doing without the named flag would expose data or a token, although the other flags

@@ -59,7 +59,8 @@ func TestVoteThatFlipsOnDiskIsNotForgotten(t *testing.T) {
 	below := raft.NewInmemStore()
 	store := &stableStore{StableStore: below, sticky: &stickyError{failed: func(error) {}}}
 	term, vote := []byte("CurrentTerm"), []byte("LastVoteCand")
-	if _, err := store.GetUint64(term); err != nil && err.Error() != "not found" {
+	_, missing := below.Get(term)
+	if _, err := store.GetUint64(term); err != nil && (missing == nil || err.Error() != missing.Error()) {
 		t.Errorf("before anything is stored: %v", err)
 	}
 	if err := store.SetUint64(term, 7); err != nil {

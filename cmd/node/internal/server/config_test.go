@@ -146,14 +146,14 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 		{"no id", "--data=d --peers=a=h:1", "", "", "--id is required"},
 		{"no directory", "--id=a --peers=a=h:1", "", "", "--data is required"},
 		{"no peers", "--id=a --data=d", "", "", "--peers or --join is required: list all initial members, such as --peers a=127.0.0.1:7001"},
-		{"a member that is no peer", "--id=x --data=d --peers=a=h:1,b=h:2", "", "", "--id x is not listed in --peers a=h:1,b=h:2"},
-		{"a mistyped member with the token", "--id=x --data=d --peers=a=h:1,b=h:2 --advertise=h:1 --join-token=t", "", "", "--id x is not listed"},
+		{"a member that is no peer", "--id=x --data=d --peers=a=h:1,b=h:2", "", "", `--id "x" is not in --peers [a b]`},
+		{"a mistyped member with the token", "--id=x --data=d --peers=a=h:1,b=h:2 --advertise=h:1 --join-token=t", "", "", `--id "x" is not in --peers`},
 		{"a new node without the token", "--id=x --data=d --peers=a=h:1,b=h:2 --advertise=h:3", "", "", "GSTATE_JOIN_TOKEN"},
 		{"a peer without address", "--id=a --data=d --peers=a", "", "", `"a": want id=host:port`},
 		{"a peer twice", "--id=a --data=d --peers=a=h:1,a=h:2", "", "", "member a is listed twice"},
 		{"a peer at no host", "--id=a --data=d --peers=a=0.0.0.0:7001", "", "", "has no host that other members can dial"},
 		{"a log level that is none", good + " --log-level=loud", "", "", "--log-level loud: want trace"},
-		{"a heartbeat that is too short", good + " --heartbeat=1us", "", "", "HeartbeatTimeout is 1µs"},
+		{"a heartbeat that is too short", good + " --heartbeat=1us", "", "", "--heartbeat is 1µs"},
 		{"a history age of 0", good + " --history-age=0", "", "", "--history-age: want a positive duration; use --no-history"},
 		{"a negative history age", good + " --history-age=-1h", "", "", "--history-age: want a positive duration"},
 		{"a history size of 0", good + " --history-bytes=0", "", "", "--history-bytes: want 64KiB or more; use --no-history"},
@@ -164,7 +164,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 		{"the file naming a file", good, `{"config": "x"}`, "", `unknown setting "config"`},
 		{"a list in the file", good, `{"peers": ["a"]}`, "", `"a": want id=host:port`},
 		{"a number for an address in the file", good, `{"peers": {"a": 1}}`, "", `"peers": "a": want a string`},
-		{"a wrong value in the file", good, `{"snapshot-age": 5}`, "", `"snapshot-age": invalid argument "5"`},
+		{"a wrong value in the file", good, `{"snapshot-age": 5}`, "", `"snapshot-age": `},
 		{"a file that is no object", good, `[]`, "", "not a JSON object"},
 		{"a file with two objects", good, `{} {}`, "", "unexpected data after the JSON object"},
 	}
@@ -260,4 +260,35 @@ func TestMirrorNamesWrongSettings(t *testing.T) {
 	check("--mirror --join=h:1", "--mirror needs credentials")
 	t.Setenv("GSTATE_ADVERTISE", "h:1")
 	check(good, "environment variable GSTATE_ADVERTISE conflicts with --mirror")
+}
+
+func TestMistakesInTheEnvironmentAreLogged(t *testing.T) {
+	for variable, want := range map[string]string{
+		"BACKUP_RECIPIENTS=age1":        "GSTATE_BACKUP_RECIPIENTS has no effect",
+		`DATA="/data"`:                  "GSTATE_DATA is used literally, including its quotes",
+		"DATA='/data'":                  "quotes",
+		"DATA=/data\r":                  "carriage return",
+		"DATA=/data # the volume":       "comment",
+		"JOIN_TOKEN=secret\n":           "line break",
+		"DATA=/anna's data":             "",
+		"LOG_LEVEL=info":                "",
+		"ADDR=a":                        "",
+		"SERVICE_HOST=a":                "",
+		"CONFIG=" + configFile(t, "{}"): "",
+	} {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("GSTATE_"+name, value)
+			config, err := parseRunConfig(t, "--dev")
+			var got string
+			config.Warn(func(text string) {
+				if strings.Contains(text, "GSTATE_"+name) {
+					got += text
+				}
+			})
+			if err != nil || !strings.Contains(got, want) || want == "" && got != "" || strings.Contains(got, "secret") {
+				t.Errorf("%q: warning %q, error %v, want %q", value, got, err, want)
+			}
+		})
+	}
 }
