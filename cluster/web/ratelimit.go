@@ -22,6 +22,9 @@ func (h *handler) limitRate(ctx context.Context, c *call) error {
 	if limit == nil {
 		return nil
 	}
+	if c.checksWrite() {
+		return limit.ForChecks().Admit()
+	}
 	exceeded := limit.Admit()
 	if c.r.ContentLength > maxExemptBytes {
 		return exceeded
@@ -36,6 +39,12 @@ func (h *handler) limitRate(ctx context.Context, c *call) error {
 		limit.Bucket.Refund()
 	}
 	return nil
+}
+
+// checksWrite reports whether the request is one that the CLI sends before a write, in order to warn of its effect. The
+// history before revision 1 is empty, so that response has only sizes.
+func (c *call) checksWrite() bool {
+	return c.r.Method == http.MethodGet && (c.route == "/v1/history" && c.before == 1 || c.route == "/v1/quotas")
 }
 
 func (h *handler) isExempt(ctx context.Context, c *call) bool {

@@ -19,6 +19,8 @@ type Bucket struct {
 	// used is the number of tokens that were missing at the time updated.
 	used    float64
 	updated time.Time
+	// checks is the bucket of Limit.ForChecks, or nil before its first use.
+	checks *Bucket
 }
 
 // Take takes a token and returns 0, or returns the time until there is one. It does not wait.

@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/tree"
 )
 
 func newQuotasCommand() *cobra.Command {
@@ -48,7 +49,15 @@ and writes that do not increase usage, are always allowed.`,
 	cmd.Flags().BoolVar(&none, "none", false, "remove the quota")
 	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
 		if len(args) > 0 {
-			return revisionText(nodes.SetQuota(ctx, flags.Path, limits, raw))
+			var former api.Usage
+			if !none {
+				former = currentQuota(ctx, nodes, flags.Path)
+			}
+			revision, err := nodes.SetQuota(ctx, flags.Path, limits, raw)
+			if err == nil {
+				warnOfRemovedLimits(cmd, former)
+			}
+			return revisionText(revision, err)
 		}
 		quotas, err := nodes.Quotas(ctx, raw)
 		if err != nil || flags.JSON {
@@ -61,6 +70,31 @@ and writes that do not increase usage, are always allowed.`,
 		}
 		return strings.TrimSuffix(quotaTable(quotas)+"\n"+memory, "\n"), err
 	})
+}
+
+// currentQuota returns the limits at path. It leaves all errors to the write that follows.
+func currentQuota(ctx context.Context, nodes *client.Client, path tree.Path) api.Usage {
+	ctx, cancel := context.WithTimeout(ctx, historyCheckTimeout)
+	defer cancel()
+	quotas, _ := nodes.Quotas(ctx)
+	for _, q := range quotas {
+		if q.Path == path.String() {
+			return q.Quota
+		}
+	}
+	return api.Usage{}
+}
+
+// warnOfRemovedLimits names the former limits that the command's flags do not mention.
+func warnOfRemovedLimits(cmd *cobra.Command, former api.Usage) {
+	warn := func(flag string, limit uint64) {
+		if limit != 0 && !cmd.Flags().Changed(flag) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this has removed the limit on %s; to keep it, repeat the command with --%[1]s %d\n", flag, limit)
+		}
+	}
+	warn("items", former.Items)
+	warn("bytes", former.Bytes)
+	warn("children", former.Children)
 }
 
 func quotaTable(quotas []api.Quota) string {

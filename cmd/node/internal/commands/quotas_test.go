@@ -28,7 +28,8 @@ func TestQuotaIsSetAndTakenAway(t *testing.T) {
 	} {
 		node := clitest.RespondWith(t, http.StatusOK, `{"revision":18}`)
 		clitest.Run(t.Context(), "", append([]string{"quotas", "--addr", node.URL}, test.arguments...)...).Check(t, cli.ExitOK, "revision 18\n", "")
-		if got := node.Only(t); got.Method != http.MethodPut || got.Path != "/v1/quotas" || got.Body != test.body {
+		requests := node.Requests()
+		if got := requests[len(requests)-1]; got.Method != http.MethodPut || got.Path != "/v1/quotas" || got.Body != test.body {
 			t.Errorf("the request is %+v", got)
 		}
 	}
