@@ -15,5 +15,6 @@
 //		return nil
 //	})
 //
-// See docs/service.md for a whole service, from dev mode to Kubernetes.
+// See docs/service.md for a whole service, from dev mode to Kubernetes, and docs/existing-service.md for a
+// service that has its own router, probes or gRPC server.
 package service
