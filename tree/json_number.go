@@ -29,6 +29,34 @@ func parseNumber(text string) (Value, error) {
 	return FloatValue(f), nil
 }
 
+// number is like parseNumber, and rejects a number that would lose digits if r is exact.
+func (r rules) number(text string) (Value, error) {
+	v, err := parseNumber(text)
+	if err == nil && r.exact && v.Kind() == Float && !printsAs(v.Float(), text) {
+		return Value{}, fmt.Errorf("number %.40s would read back as %v; store it as a string: %w", text, v, ErrInvalid)
+	}
+	return v, err
+}
+
+// printsAs reports whether a program could have printed f as text, a number that parses as f.
+func printsAs(f float64, text string) bool {
+	const floatDigits = 17 // identify any float64
+	digits, shortest := significantDigits(text), significantDigits(strconv.FormatFloat(f, 'e', -1, 64))
+	// Where all 17 digits are needed, printers disagree about the last one.
+	if digits == shortest || len(digits) == floatDigits && len(shortest) == floatDigits && (math.Abs(f) < 1<<53 || strings.ContainsAny(text, "eE")) {
+		return true
+	}
+	return digits == significantDigits(strconv.FormatFloat(f, 'e', len(digits)-1, 64))
+}
+
+// significantDigits returns the digits of a number's mantissa, without leading and trailing zeros.
+func significantDigits(number string) string {
+	if i := strings.IndexAny(number, "eE"); i >= 0 {
+		number = number[:i]
+	}
+	return strings.Replace(strings.Trim(number, "-0."), ".", "", 1)
+}
+
 // isNumber reports whether text matches JSON's number grammar. Package strconv alone would also
 // accept forms such as "+1", "0x10", "1_000" and "Inf".
 func isNumber(text string) bool {

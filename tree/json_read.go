@@ -127,7 +127,7 @@ func (j *jsonReader) number() (Value, error) {
 	for end < len(j.src) && strings.IndexByte("+-.eE0123456789", j.src[end]) >= 0 {
 		end++
 	}
-	v, err := parseNumber(string(j.src[j.at:end]))
+	v, err := j.rules.number(string(j.src[j.at:end]))
 	if err != nil {
 		return Value{}, j.wrap(err)
 	}

@@ -70,6 +70,8 @@ func (q Query) Path() Path { return slices.Clone(q.at) }
 //	order                 as where, plus n log n comparisons for n selected; a
 //	                      repeated field counts once
 //	limit without order   stops at the last child in the result
+//	order by "$key" only  with a limit, about the children up to the last one in the
+//	                      result; for keys that are dates, also a few days of them
 //	with an Index         the children within the bounds on the indexed field; with
 //	                      an order by that field and a limit, stops at the last one
 //	match                 1 for a key, every child for *, every descendant for **;

@@ -3,6 +3,7 @@ package tree
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 )
 
@@ -194,30 +195,81 @@ func (m MapShape) form() (any, error) {
 	return m.with(mapKey, each).clauses, nil
 }
 
-// Condition is a filter for [MapShape.Where]. Create one with the methods of
+// Condition is a filter for [MapShape.Where] or a [Search]. Create one with the methods of
 // [Operand], and combine conditions with [And], [Or] and [Not]. The zero Condition
 // is always true.
-type Condition struct{ form map[string]any }
+type Condition struct {
+	// operator is a logical operator, with the arguments of, or a test of field against values. The values
+	// keep their Go types, which Find checks.
+	operator string
+	of       []Condition
+	field    string
+	values   []any
+}
+
+// form returns the condition as an argument for NewQuery.
+func (c Condition) form() map[string]any {
+	test := func(operator string, v any) map[string]any {
+		if c.field == wordAnd || c.field == wordOr || c.field == wordNot {
+			return map[string]any{c.field: nil} // not a valid operand; Select reports the error
+		}
+		return map[string]any{c.field: map[string]any{operator: v}}
+	}
+	switch c.operator {
+	case "":
+		return nil
+	case wordAnd, wordOr:
+		return map[string]any{c.operator: formsOf(c.of)}
+	case wordNot:
+		return map[string]any{wordNot: c.of[0].form()}
+	case "in":
+		elements, _ := soleList(c.values)
+		return test("in", storedForms(slices.Concat(c.values, elements)...))
+	}
+	switch forms := storedForms(c.values...); {
+	case len(forms) > 1 && c.operator == "=":
+		return test("in", forms)
+	case len(forms) > 1 && c.operator == "!=":
+		return map[string]any{wordNot: test("in", forms)}
+	}
+	return test(c.operator, c.values[0])
+}
+
+// soleList returns the elements of the only value, if that is a slice or array other than bytes or a Path.
+func soleList(values []any) (elements []any, ok bool) {
+	if len(values) != 1 || values[0] == nil {
+		return nil, false
+	}
+	list := reflect.ValueOf(values[0])
+	p := planOf(list.Type())
+	if !p.isList() || p.marshal != byKind || p.unmarshal == asPath || p.elem.typ == reflect.TypeFor[byte]() {
+		return nil, false
+	}
+	for i := range list.Len() {
+		elements = append(elements, list.Index(i).Interface())
+	}
+	return elements, true
+}
 
 // And returns a condition that is true if all the conditions are true. At least one
 // is required.
 func And(conditions ...Condition) Condition {
-	return Condition{map[string]any{wordAnd: formsOf(conditions)}}
+	return Condition{operator: wordAnd, of: slices.Clone(conditions)}
 }
 
 // Or returns a condition that is true if any of the conditions is true. At least
 // one is required.
 func Or(conditions ...Condition) Condition {
-	return Condition{map[string]any{wordOr: formsOf(conditions)}}
+	return Condition{operator: wordOr, of: slices.Clone(conditions)}
 }
 
 // Not returns the negation of c.
-func Not(c Condition) Condition { return Condition{map[string]any{wordNot: c.form}} }
+func Not(c Condition) Condition { return Condition{operator: wordNot, of: []Condition{c}} }
 
 func formsOf(conditions []Condition) []any {
 	forms := make([]any, 0, len(conditions))
 	for _, c := range conditions {
-		forms = append(forms, c.form)
+		forms = append(forms, c.form())
 	}
 	return forms
 }
@@ -237,21 +289,11 @@ type Operand struct{ text string }
 func Field(path string) Operand { return Operand{path} }
 
 // Equals returns the condition field = v.
-func (o Operand) Equals(v any) Condition {
-	if forms := storedForms(v); len(forms) > 1 {
-		return o.test("in", forms)
-	}
-	return o.test("=", v)
-}
+func (o Operand) Equals(v any) Condition { return o.test("=", v) }
 
 // Differs returns the condition field != v, which is also true if the field is
 // missing.
-func (o Operand) Differs(v any) Condition {
-	if forms := storedForms(v); len(forms) > 1 {
-		return Not(o.test("in", forms))
-	}
-	return o.test("!=", v)
-}
+func (o Operand) Differs(v any) Condition { return o.test("!=", v) }
 
 // Below returns the condition field < v.
 func (o Operand) Below(v any) Condition { return o.test("<", v) }
@@ -265,8 +307,9 @@ func (o Operand) Above(v any) Condition { return o.test(">", v) }
 // AtLeast returns the condition field >= v.
 func (o Operand) AtLeast(v any) Condition { return o.test(">=", v) }
 
-// In returns the condition that the field equals one of the values.
-func (o Operand) In(values ...any) Condition { return o.test("in", storedForms(values...)) }
+// In returns the condition that the field equals one of the values. If the only value is a
+// slice or array, other than bytes or a Path, the field may equal that value or one of its elements.
+func (o Operand) In(values ...any) Condition { return o.test("in", values...) }
 
 // HasPrefix returns the condition that the field is a string that starts with
 // prefix.
@@ -278,11 +321,8 @@ func (o Operand) Exists() Condition { return o.test("exists", true) }
 // Missing returns the condition that the field does not exist.
 func (o Operand) Missing() Condition { return o.test("exists", false) }
 
-func (o Operand) test(operator string, v any) Condition {
-	if o.text == wordAnd || o.text == wordOr || o.text == wordNot {
-		return Condition{map[string]any{o.text: nil}} // not a valid operand; Select reports the error
-	}
-	return Condition{map[string]any{o.text: map[string]any{operator: v}}}
+func (o Operand) test(operator string, values ...any) Condition {
+	return Condition{operator: operator, field: o.text, values: values}
 }
 
 // storedForms returns values, followed by the forms that they have as struct fields where a query

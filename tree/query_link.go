@@ -57,6 +57,11 @@ type operandValue struct {
 
 // find returns the item that the operand names. It allocates nothing for a leaf.
 func (o operand) find(e *evaluation, child *record) (f operandValue) {
+	if o.view != nil {
+		f = operand{key: o.key, path: o.path}.find(e, child)
+		f.value, f.exists = o.view.of(f.value), true
+		return f
+	}
 	f.order = e.stringOrder()
 	if o.key {
 		f.value, f.exists, f.steps = StringValue(child.key), true, keySteps(child.key)

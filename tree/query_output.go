@@ -25,7 +25,8 @@ const builtItems = 4096
 // Evaluate evaluates an untrusted query for a caller that sends the result on as
 // JSON. It stops after work units, counted as in [Query.EvalWithin], or soon after ctx
 // is done; see [Output.Err]. It does not build a large result, so it needs memory only
-// for the children that it sorts and the links that it follows.
+// for the children that it sorts and the links that it follows. A page in order of "$key" is charged only
+// for the children that it visits.
 func (q Query) Evaluate(ctx context.Context, t *Tree, work int) *Output {
 	o := &Output{query: q, root: t.root}
 	e := evaluation{root: t.root, meter: limit(work), followed: &o.followed}

@@ -23,6 +23,8 @@ type selection struct {
 	offset   int
 	limit    int  // noLimit for none
 	keyed    bool // the result is an object, by key
+	// backwards selects in descending key order. Only Find sets it, and only without order.
+	backwards bool
 }
 
 // ordering is a sort field and its direction.
@@ -59,7 +61,7 @@ func (s *selection) of(e *evaluation, r *record) iter.Seq[*record] {
 	return func(yield func(*record) bool) {
 		items, sorted := s.source(e, r)
 		if !sorted {
-			for _, c := range s.sorted(e, items, s.expected(e, r)) {
+			for _, c := range s.sortedOf(e, r, items) {
 				if !yield(c.record) {
 					return
 				}
@@ -86,7 +88,7 @@ func (s *selection) of(e *evaluation, r *record) iter.Seq[*record] {
 // visit, and how many of those count towards the offset. It returns 0 for the evaluations of the
 // state machine, whose work depends on the length of each key before a cursor.
 func (s *selection) skippable(e *evaluation, r *record) (skipped, selected int) {
-	if s.match != nil || s.where != nil || s.ordered() || s.limit == 0 || r.children.links > 0 || e.limited && !e.capped {
+	if s.match != nil || s.where != nil || s.ordered() || s.backwards || s.limit == 0 || r.children.links > 0 || e.limited && !e.capped {
 		return 0, 0
 	}
 	first := 0
@@ -118,6 +120,20 @@ type ranked struct {
 // sortBatch is the least number of surplus candidates that sorted discards at once.
 const sortBatch = 256
 
+// sortedOf is like sorted, for the result of source.
+func (s *selection) sortedOf(e *evaluation, r *record, items iter.Seq2[Path, *record]) []ranked {
+	switch {
+	case items != nil:
+	case s.pagesByKeyText(e, r):
+		page := *s
+		page.where, page.after = nil, nil // already checked
+		return page.sorted(e, s.firstByKeyText(e, r), 0)
+	default:
+		items = s.items(e, r)
+	}
+	return s.sorted(e, items, s.expected(e, r))
+}
+
 // sorted returns the window of the selected items, in order. With a limit it keeps
 // only the candidates that can still reach the window.
 func (s *selection) sorted(e *evaluation, items iter.Seq2[Path, *record], expected int) []ranked {
@@ -130,7 +146,7 @@ func (s *selection) sorted(e *evaluation, items iter.Seq2[Path, *record], expect
 			if by := s.compareFields(a.candidate, b.candidate, e.stringOrder()); by != 0 || s.match != nil {
 				return cmp.Or(by, a.position-b.position)
 			}
-			return CompareKeys(a.record.key, b.record.key)
+			return s.compareNames(a.candidate, b.candidate)
 		})
 		return s.window(len(list))
 	}
@@ -162,14 +178,6 @@ func (s *selection) expected(e *evaluation, r *record) int {
 	return min(r.children.len(), to+max(to, sortBatch), most)
 }
 
-// source returns the candidates of s, and reports whether they are already in result order.
-func (s *selection) source(e *evaluation, r *record) (items iter.Seq2[Path, *record], sorted bool) {
-	if items, sorted, ok := e.indexed(r, s); ok {
-		return items, sorted
-	}
-	return s.items(e, r), len(s.order) == 0
-}
-
 func (s *selection) candidate(e *evaluation, path Path, item *record) candidate {
 	c := candidate{record: item, path: path, by: make([]Value, len(s.sortBy)), has: make([]bool, len(s.sortBy))}
 	for i, o := range s.sortBy {
@@ -189,7 +197,7 @@ func (s *selection) compare(a, b candidate) int {
 	if by := s.compareFields(a, b, chronological); by != 0 {
 		return by
 	}
-	return compareNames(a, b)
+	return s.compareNames(a, b)
 }
 
 // compareFields orders two candidates by the sort fields alone.
@@ -212,7 +220,10 @@ func (o ordering) compare(a candidate, i int, b candidate, j int, order stringOr
 }
 
 // compareNames orders two candidates by path or key.
-func compareNames(a, b candidate) int {
+func (s *selection) compareNames(a, b candidate) int {
+	if s.backwards {
+		a, b = b, a
+	}
 	return cmp.Or(comparePaths(a.path, b.path), CompareKeys(a.record.key, b.record.key))
 }
 
@@ -227,7 +238,7 @@ func (s *selection) isAfter(c candidate, order stringOrder) bool {
 			return by > 0
 		}
 	}
-	return compareNames(c, s.last) > 0
+	return s.compareNames(c, s.last) > 0
 }
 
 // setOrder sets order and the fields derived from it.

@@ -30,6 +30,7 @@ const (
 type operand struct {
 	key  bool
 	path Path
+	view *fieldView // nil except in a typed search
 }
 
 // test compares the value of an operand with a literal.

@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/base64"
 	"encoding/json"
@@ -32,18 +33,13 @@ import (
 // that is a [*PathError] with the position within v. The error wraps a
 // *json.UnmarshalTypeError if a value does not fit its destination, the error of an
 // unmarshal method, or [ErrInvalid] for NaN or an infinity.
-func (v Value) Decode(dst any) error { return source{value: &v}.decodeInto(dst) }
+func (v Value) Decode(dst any) error { return valueSource(v).decodeInto(dst) }
 
 // Decode is like i.Value().Decode(dst), but faster, because it does not build the
 // value.
-func (i Item) Decode(dst any) error {
-	if i.rec == nil && i.Len() == 0 {
-		return i.Value().Decode(dst)
-	}
-	return sourceOf(i.record()).decodeInto(dst)
-}
+func (i Item) Decode(dst any) error { return itemSource(i).decodeInto(dst) }
 
-func (s source) decodeInto(dst any) error {
+func (s *source) decodeInto(dst any) error {
 	v := reflect.ValueOf(dst)
 	if v.Kind() != reflect.Pointer || v.IsNil() {
 		return fmt.Errorf("decode value into %T: %w", dst, &json.InvalidUnmarshalError{Type: reflect.TypeOf(dst)})
@@ -64,9 +60,9 @@ func (e *mismatchError) Error() string {
 
 func (e *mismatchError) Unwrap() error { return &e.cause }
 
-func (s source) mismatch(p *typePlan) error {
-	found := s.kind().String()
-	if kind := s.kind(); kind == Int || kind == Float {
+func (s *source) mismatch(p *typePlan) error {
+	found := s.kind.String()
+	if kind := s.kind; kind == Int || kind == Float {
 		found += " " + s.value.String()
 	}
 	return &mismatchError{json.UnmarshalTypeError{Value: found, Type: p.typ}}
@@ -81,11 +77,11 @@ func firstError(first error, key string, err error) error {
 }
 
 // decode stores s in v, which is addressable and has the plan p. depth counts the callers.
-func (s source) decode(p *typePlan, v reflect.Value, depth int) error {
+func (s *source) decode(p *typePlan, v reflect.Value, depth int) error {
 	if depth > maxRecursion {
 		return errTooDeep
 	}
-	kind := s.kind()
+	kind := s.kind
 	if kind == Float {
 		if err := checkFloat(s.value.Float()); err != nil {
 			return err
@@ -215,8 +211,8 @@ func (v *Value) plainText() (string, bool) {
 
 // decodeCustom decodes into a type that determines its own form. It returns false if the rules for
 // the type's kind apply instead.
-func (s source) decodeCustom(p *typePlan, v reflect.Value) (handled bool, err error) {
-	kind := s.kind()
+func (s *source) decodeCustom(p *typePlan, v reflect.Value) (handled bool, err error) {
+	kind := s.kind
 	switch {
 	case p.unmarshal == asValue:
 		*v.Addr().Interface().(*Value) = s.content()
@@ -258,8 +254,8 @@ func errUnmarshal(p *typePlan, err error) error {
 var errUnexportedPointer = errors.New("cannot set an embedded pointer to an unexported struct")
 
 // decodeIndirect decodes into a pointer or an interface.
-func (s source) decodeIndirect(p *typePlan, v reflect.Value, depth int) error {
-	null := s.kind() == Null
+func (s *source) decodeIndirect(p *typePlan, v reflect.Value, depth int) error {
+	null := s.kind == Null
 	if p.kind == reflect.Pointer {
 		switch {
 		case !v.CanSet() && (null || v.IsNil()):
@@ -282,7 +278,7 @@ func (s source) decodeIndirect(p *typePlan, v reflect.Value, depth int) error {
 		return s.mismatch(p)
 	}
 	var natural reflect.Type
-	switch s.kind() {
+	switch s.kind {
 	case Bool:
 		natural = reflect.TypeFor[bool]()
 	case Int, Float:
@@ -300,8 +296,8 @@ func (s source) decodeIndirect(p *typePlan, v reflect.Value, depth int) error {
 	return err
 }
 
-func (s source) decodeBytes(p *typePlan, v reflect.Value) error {
-	if s.kind() == Bytes {
+func (s *source) decodeBytes(p *typePlan, v reflect.Value) error {
+	if s.kind == Bytes {
 		v.SetBytes(s.value.Bytes())
 		return nil
 	}
@@ -316,10 +312,11 @@ func (s source) decodeBytes(p *typePlan, v reflect.Value) error {
 	return err
 }
 
-func (s source) decodeList(p *typePlan, v reflect.Value, depth int) (first error) {
-	children := s.children()
-	n, gaps := children.len(), s.kind() == Object
-	if gaps && (n == 0 || !isIndex(children.key(n-1))) { // indexes sort before all other keys
+func (s *source) decodeList(p *typePlan, v reflect.Value, depth int) (first error) {
+	var children sourceChildren
+	children.start(s)
+	n, gaps := children.length, s.kind == Object
+	if gaps && (n == 0 || !isIndex(children.lastKey())) { // indexes sort before all other keys
 		return s.mismatch(p)
 	}
 	switch {
@@ -336,38 +333,40 @@ func (s source) decodeList(p *typePlan, v reflect.Value, depth int) (first error
 		v.SetLen(n)
 	}
 	for i := range n {
+		key, child := children.next()
 		position, ok := i, true
 		if gaps && p.kind == reflect.Array {
-			position, ok = parseIndex(children.key(i))
+			position, ok = parseIndex(key)
 		}
 		if !ok || position >= v.Len() {
 			break
 		}
-		if err := children.at(i).decode(p.elem, v.Index(position), depth+1); err != nil {
-			first = firstError(first, children.key(i), err)
+		if err := child.decode(p.elem, v.Index(position), depth+1); err != nil {
+			first = firstError(first, cmp.Or(key, indexKey(i)), err)
 		}
 	}
 	return first
 }
 
-func (s source) decodeMap(p *typePlan, v reflect.Value, depth int) (first error) {
+func (s *source) decodeMap(p *typePlan, v reflect.Value, depth int) (first error) {
 	textKeys := p.key.unmarshal != byKind && implements[encoding.TextUnmarshaler](reflect.PointerTo(p.key.typ))
 	if !textKeys && p.key.kind != reflect.String && !isSigned(p.key.kind) && !isUnsigned(p.key.kind) {
 		return s.mismatch(p)
 	}
-	children := s.children()
+	var children sourceChildren
+	children.start(s)
 	if v.IsNil() {
-		v.Set(reflect.MakeMapWithSize(p.typ, children.len()))
+		v.Set(reflect.MakeMapWithSize(p.typ, children.length))
 	}
 	key, element := reflect.New(p.key.typ).Elem(), reflect.New(p.elem.typ).Elem()
-	for i := range children.len() {
-		name := children.key(i)
+	for range children.length {
+		name, child := children.next()
 		if err := decodeMapKey(name, p.key, key, textKeys); err != nil {
 			first = firstError(first, name, err)
 			continue
 		}
 		element.SetZero()
-		if err := children.at(i).decode(p.elem, element, depth+1); err != nil {
+		if err := child.decode(p.elem, element, depth+1); err != nil {
 			first = firstError(first, name, err)
 		}
 		v.SetMapIndex(key, element)
@@ -379,7 +378,7 @@ func decodeMapKey(name string, p *typePlan, key reflect.Value, unmarshals bool) 
 	switch {
 	case unmarshals:
 		key.SetZero()
-		return source{value: new(StringValue(name))}.decode(p, key, 0)
+		return valueSource(StringValue(name)).decode(p, key, 0)
 	case p.kind == reflect.String:
 		key.SetString(name)
 	case parseInteger(key, name):
@@ -391,59 +390,30 @@ func decodeMapKey(name string, p *typePlan, key reflect.Value, unmarshals bool) 
 	return nil
 }
 
-func (s source) decodeStruct(p *typePlan, v reflect.Value, depth int) (first error) {
+func (s *source) decodeStruct(p *typePlan, v reflect.Value, depth int) (first error) {
 	next := 0 // fields and children have the same order, so this field usually matches
-	// set stores the most common values itself, and returns the field for any other.
-	set := func(key string, value *Value) *fieldPlan {
+	var children sourceChildren
+	children.start(s)
+	for range children.length {
+		key, child := children.next()
 		at := next
 		if at == len(p.fields) || p.fields[at].name != key {
 			if at = p.fieldFor(key); at < 0 {
-				return nil
+				continue
 			}
 		}
 		next = at + 1
-		if f := &p.fields[at]; !f.plain || !value.setScalar(value.Kind(), v.Field(f.index[0])) {
-			return f
-		}
-		return nil
-	}
-	decode := func(key string, child source, f *fieldPlan) {
-		if err := child.decodeField(f, v, depth+1); err != nil {
-			first = firstError(first, key, err)
-		}
-	}
-	if s.parent.isPacked() {
-		b := s.parent.children.block()
-		var leaf *Value // one allocation for all leaves that set does not store
-		for at := b.first(); at < len(b); {
-			key, content, after := b.entry(at)
-			value := b.value(content)
-			if f := set(key, &value); f != nil && b.isParent(content) {
-				child, _ := b.copy(at)
-				decode(key, sourceOf(child), f)
-			} else if f != nil {
-				if leaf == nil {
-					leaf = new(Value)
-				}
-				*leaf = value
-				decode(key, source{value: leaf}, f)
+		if f := &p.fields[at]; !f.plain || child.kind >= Array || !child.value.setScalar(child.kind, v.Field(f.index[0])) {
+			if err := child.decodeField(f, v, depth+1); err != nil {
+				first = firstError(first, key, err)
 			}
-			at = after
-		}
-		return first
-	}
-	children := s.children()
-	for i := range children.len() {
-		key, child := children.key(i), children.at(i)
-		if f := set(key, child.value); f != nil {
-			decode(key, child, f)
 		}
 	}
 	return first
 }
 
 // decodeField stores s in the field f of the struct v, and allocates embedded structs on the way.
-func (s source) decodeField(f *fieldPlan, v reflect.Value, depth int) error {
+func (s *source) decodeField(f *fieldPlan, v reflect.Value, depth int) error {
 	for _, i := range f.index {
 		if v.Kind() == reflect.Pointer {
 			if v.IsNil() {
@@ -456,7 +426,7 @@ func (s source) decodeField(f *fieldPlan, v reflect.Value, depth int) error {
 		}
 		v = v.Field(i)
 	}
-	if !f.quoted || s.kind() == Null {
+	if !f.quoted || s.kind == Null {
 		return s.decode(f.plan, v, depth)
 	}
 	p := f.plan

@@ -78,7 +78,7 @@ func (e *goEncoder) custom(p *typePlan, v reflect.Value, depth int) (Value, erro
 		if v.Len() == 0 {
 			return IntValue(0), nil
 		}
-		return parseNumber(v.String())
+		return e.rules.number(v.String())
 	}
 	if p.byPointer || v.CanAddr() {
 		v = addressOf(v)
@@ -99,7 +99,7 @@ func (e *goEncoder) custom(p *typePlan, v reflect.Value, depth int) (Value, erro
 		return Value{}, errMarshal(p, err)
 	}
 	if isNumber(string(text)) { // such as a big.Int; a position in this text would mean nothing
-		number, err := parseNumber(string(text))
+		number, err := e.rules.number(string(text))
 		if err != nil {
 			return Value{}, fmt.Errorf("marshal %v: a number must fit in an int64 (-2^63 to 2^63-1) or a float64, or be stored as a string: %w", p.typ, err)
 		}
@@ -157,13 +157,18 @@ func (e *goEncoder) structure(p *typePlan, v reflect.Value, depth int) (Value, e
 	for i := range p.fields {
 		f := &p.fields[i]
 		field, err := v.FieldByIndexErr(f.index)
-		if err != nil || f.omits(field) { // the error means that an embedded pointer is nil
+		if err != nil { // an embedded pointer is nil
 			continue
 		}
-		value, err := e.encode(f.plan, field, depth+1)
-		if err == nil && f.quoted {
-			value, err = quoteField(f.plan, field, value)
+		if f.omits(field) {
+			if e.rules.full && !f.badName {
+				if value, ok := e.emptyField(f, field, depth+1); ok && f.readsAsOmitted(p, value) {
+					members = append(members, member{f.name, value})
+				}
+			}
+			continue
 		}
+		value, err := e.field(f, field, depth+1)
 		if err == nil && f.badName {
 			err = e.rules.checkKey(f.name)
 		}
@@ -173,6 +178,38 @@ func (e *goEncoder) structure(p *typePlan, v reflect.Value, depth int) (Value, e
 		members = append(members, member{f.name, value})
 	}
 	return objectOf(members), nil
+}
+
+// field converts v, the value of the field f.
+func (e *goEncoder) field(f *fieldPlan, v reflect.Value, depth int) (Value, error) {
+	if !f.quoted {
+		return e.encode(f.plan, v, depth)
+	}
+	inner := *e
+	if f.plan.pointee().marshal == asNumber {
+		inner.rules.exact = false // the string keeps all digits
+	}
+	value, err := inner.encode(f.plan, v, depth)
+	if err != nil {
+		return Value{}, err
+	}
+	return quoteField(f.plan, v, value)
+}
+
+// emptyField is like field, for an empty value that the program has not asked to convert. A marshal method
+// need not expect that value, so it may fail or panic. The result is then null and false.
+func (e goEncoder) emptyField(f *fieldPlan, v reflect.Value, depth int) (_ Value, ok bool) {
+	defer func() { _ = recover() }()
+	if value, err := e.field(f, v, depth); err == nil {
+		return value, true
+	}
+	return Value{}, false
+}
+
+// readsAsOmitted reports whether value decodes, in a struct with the plan parent, to a field that f omits.
+func (f *fieldPlan) readsAsOmitted(parent *typePlan, value Value) bool {
+	v := reflect.New(parent.typ).Elem()
+	return valueSource(value).decodeField(f, v, 0) == nil && f.omits(v.FieldByIndex(f.index))
 }
 
 // quoteField applies the "string" option to the field v, whose unquoted form is value.

@@ -24,6 +24,10 @@ import (
 //     [MaxValueBytes].
 //   - A time.Time whose zone offset has seconds is stored in UTC.
 //   - A *big.Int is an Int, and is rejected outside the int64 range.
+//   - A number in a json.Number or in the result of MarshalJSON is rejected if it would lose digits as
+//     a float64, as 1.000000000000000001 would. A float64 that was printed with any precision is accepted.
+//   - A json.RawMessage is stored as the value that it encodes, and does not keep its bytes: spacing, key
+//     order and escapes change. Use a []byte for a signed payload.
 //
 // Decode gives back an equal value, unless the Go type does not say what to read. An
 // omitted or unexported field reads as its zero value, a pointer to a nil pointer, slice
@@ -35,11 +39,18 @@ import (
 // invalid UTF-8, a reserved key or a failed marshal method. It wraps [ErrTooLarge]
 // if a limit of [Value.Validate] is exceeded. A cyclic value fails with one of the
 // two.
-func ValueOf(v any) (Value, error) { return strictRules.valueOf(v, 0) }
+func ValueOf(v any) (Value, error) { return rules{exact: true}.valueOf(v, 0) }
+
+// FullValueOf is like [ValueOf], but includes the fields that omitempty and omitzero leave out, so that
+// the result overrides defaults or stored fields that it is merged with. Such a field is still omitted if
+// its marshal methods cannot represent the empty value.
+func FullValueOf(v any) (Value, error) { return rules{exact: true, full: true}.valueOf(v, 0) }
 
 // rules control how JSON and Go data are converted to values.
 type rules struct {
 	reserved bool // treat reserved keys as ordinary keys, as queries require
+	exact    bool // reject a number that would lose digits
+	full     bool // ignore omitempty and omitzero
 }
 
 var (
@@ -72,7 +83,7 @@ func (r rules) valueOf(v any, depth int) (Value, error) {
 	case map[string]any:
 		return r.valueOfMap(v, depth)
 	case json.Number:
-		return parseNumber(v.String())
+		return r.number(v.String())
 	}
 	e := goEncoder{rules: r}
 	return e.encode(planOf(reflect.TypeOf(v)), reflect.ValueOf(v), depth)

@@ -113,6 +113,16 @@ func (p *typePlan) findMethods() {
 	}
 }
 
+// pointee returns the plan of what p points to, through any number of pointers, or else p.
+func (p *typePlan) pointee() *typePlan {
+	for n := 0; p.kind == reflect.Pointer && n < maxRecursion; n++ {
+		p = p.elem
+	}
+	return p
+}
+
+func (p *typePlan) isList() bool { return p.kind == reflect.Slice || p.kind == reflect.Array }
+
 func implements[I any](t reflect.Type) bool { return t.Implements(reflect.TypeFor[I]()) }
 
 func isSigned(k reflect.Kind) bool   { return k >= reflect.Int && k <= reflect.Int64 }

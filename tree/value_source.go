@@ -2,74 +2,93 @@ package tree
 
 import "slices"
 
-// source is the input of Decode: a value, or the record of an array or object, which is
-// decoded without building its value.
+// source is the input of Decode: a value, or an array or object of a tree, which is decoded without building
+// its value or copying its packed children. Sources live on the stack.
 type source struct {
-	value  *Value // null if parent is set
-	parent *record
+	kind   Kind
+	value  Value // null if parent exists
+	parent Item
 }
 
-func sourceOf(r *record) source {
-	if r.isLeaf() {
-		return source{value: &r.value}
-	}
-	return source{value: &r.value, parent: r}
+func valueSource(v Value) *source { return &source{kind: v.Kind(), value: v} }
+
+func itemSource(i Item) *source {
+	s := new(source)
+	s.setItem(i)
+	return s
 }
 
-func (s source) kind() Kind {
-	if s.parent != nil {
-		return s.parent.kind()
+func (s *source) setItem(i Item) {
+	switch c := i.children(new(children)); {
+	case c == nil:
+		*s = *valueSource(i.Value())
+	case c.isArray():
+		*s = source{kind: Array, parent: i}
+	default:
+		*s = source{kind: Object, parent: i}
 	}
-	return s.value.Kind()
 }
 
 // content returns the whole value.
-func (s source) content() Value {
-	if s.parent != nil {
-		return s.parent.content()
+func (s *source) content() Value {
+	if s.parent.Exists() {
+		return s.parent.Value()
 	}
-	return *s.value
+	return s.value
 }
 
-// sourceChildren lists the children of a source. At most one field is set.
+// sourceChildren iterates over the children of a source, which are in packed, records or value.
 type sourceChildren struct {
-	records  []*record
-	members  []member
-	elements []Value
+	packed  block
+	records []*record
+	value   Value
+	length  int
+	at      int // of the next child: an offset in packed, and otherwise a position
+	child   source
 }
 
-func (s source) children() sourceChildren {
-	if s.parent == nil {
-		return sourceChildren{members: s.value.members(), elements: s.value.elements()}
+// start places c, which must be zero, before the first child of s.
+func (c *sourceChildren) start(s *source) {
+	switch of := s.parent.children(new(children)); {
+	case of == nil:
+		c.value, c.length = s.value, s.value.Len()
+	case of.root == nil:
+		c.packed, c.at, c.length = of.block(), of.first(), of.len()
+	case of.root.pages == nil:
+		c.records, c.length = of.root.records, of.len()
+	default:
+		c.records, c.length = slices.AppendSeq(make([]*record, 0, of.len()), s.parent.rec.children.all()), of.len()
 	}
-	c := s.parent.children
-	if c.packed != nil {
-		return sourceChildren{members: c.members()}
-	}
-	if c.root != nil && c.root.pages == nil {
-		return sourceChildren{records: c.root.records}
-	}
-	return sourceChildren{records: slices.AppendSeq(make([]*record, 0, c.len()), c.all())}
 }
 
-func (c *sourceChildren) len() int { return len(c.records) + len(c.members) + len(c.elements) }
-
-func (c *sourceChildren) key(i int) string {
-	switch {
+// next returns the next child, which is valid until the following call. The elements of a Value have no keys.
+func (c *sourceChildren) next() (key string, child *source) {
+	at := c.at
+	switch c.at++; {
+	case c.packed != nil:
+		var content int
+		if key, content, c.at = c.packed.entry(at); c.packed.isParent(content) {
+			c.child.setItem(Item{packed: &c.packed[0], size: uint16(len(c.packed)), at: uint16(at)})
+			return key, &c.child
+		}
+		c.child.value = c.packed.value(content)
 	case c.records != nil:
-		return c.records[i].key
-	case c.members != nil:
-		return c.members[i].key
+		c.child.setItem(Item{rec: c.records[at]})
+		return c.records[at].key, &c.child
+	case c.value.Kind() == Object:
+		m := &c.value.members()[at]
+		key, c.child.value = m.key, m.value
+	default:
+		c.child.value = c.value.elements()[at]
 	}
-	return indexKey(i)
+	c.child.kind, c.child.parent = c.child.value.Kind(), Item{}
+	return key, &c.child
 }
 
-func (c *sourceChildren) at(i int) source {
-	switch {
-	case c.records != nil:
-		return sourceOf(c.records[i])
-	case c.members != nil:
-		return source{value: &c.members[i].value}
+// lastKey returns the key of the last child. c must be at its start.
+func (c sourceChildren) lastKey() (key string) {
+	for range c.length {
+		key, _ = c.next()
 	}
-	return source{value: &c.elements[i]}
+	return key
 }

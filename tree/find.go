@@ -1,0 +1,141 @@
+package tree
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"math"
+	"reflect"
+)
+
+// Search describes one page of children for [Find]. The zero Search selects all children in key order.
+type Search struct {
+	// Where is the filter.
+	Where Condition
+	// OrderBy is the sort field, in the syntax of [Field]. Both "" and "$key" mean the order of [CompareKeys].
+	OrderBy string
+	// Descending reverses the order. Children with equal sort fields stay in ascending key order.
+	Descending bool
+	// Limit is the greatest number of children in the page, or 0 for no limit.
+	Limit int
+	// After is the cursor of the previous page, or "" for the first page.
+	After string
+}
+
+// Find returns a page of the children of the item at p, which [ValueOf] has made of values of type T, and the
+// cursor of the next page, or "" if no further child matches. It evaluates search as a query would, except:
+//
+//   - Fields and values are checked against T. Nothing is checked inside an interface, a [Value] or a
+//     type with a MarshalJSON method.
+//   - A field that is missing or null has its zero value. Empty slices and maps equal nil ones.
+//     [Operand.Exists] is true for a field that is stored and not null.
+//   - Numbers, durations and bytes that are stored as strings are ordered by their Go values.
+//
+// The indexes may belong to another version of t, which costs time in proportion to the differences. The error
+// wraps [ErrInvalid], or [ErrTooLarge] for an oversized field or value.
+func Find[T any](t *Tree, p Path, search Search, indexes ...Index) (page []Item, next string, err error) {
+	return search.run(&evaluation{root: t.root}, planOf(reflect.TypeFor[T]()), p, indexes)
+}
+
+func (search Search) run(e *evaluation, of *typePlan, p Path, indexes []Index) (page []Item, next string, err error) {
+	s, err := search.selection(of, p)
+	r := e.root.descend(p)
+	if err != nil || r == nil || r.isLeaf() {
+		return nil, "", err
+	}
+	for _, x := range indexes {
+		if x.record != nil && x.query.at.Equal(p) && x.mayServe(s) {
+			e.indexes = append(e.indexes, x.derive(r))
+		}
+	}
+	for child := range s.of(e, r) {
+		if len(page) == s.limit-1 {
+			s.resume(s.candidate(e, nil, page[len(page)-1].rec))
+			return page, s.sealCursor(p, []byte(arrayOf(s.after).String())), nil
+		}
+		page = append(page, Item{rec: child})
+	}
+	return page, "", nil
+}
+
+// selection translates search. The result selects one child more than the page has, to detect the end.
+func (search Search) selection(of *typePlan, p Path) (s *selection, err error) {
+	s = &selection{limit: noLimit}
+	if search.Limit < 0 {
+		return nil, fmt.Errorf("the limit %d is negative; use 0 for no limit: %w", search.Limit, ErrInvalid)
+	} else if search.Limit > 0 && search.Limit < math.MaxInt32 {
+		s.limit = search.Limit + 1
+	}
+	if s.where, err = search.Where.typed(of); err != nil {
+		return nil, err
+	}
+	if search.OrderBy == "" || search.OrderBy == keyForm {
+		s.backwards = search.Descending
+	} else {
+		f, err := fieldOf(of, search.OrderBy)
+		if err != nil {
+			return nil, err
+		}
+		by, err := f.ordered()
+		if err != nil {
+			return nil, err
+		}
+		s.setOrder([]ordering{{by: by, descending: search.Descending}})
+	}
+	if search.After != "" && !s.openCursor(p, search.After) {
+		return nil, fmt.Errorf("the cursor is damaged, or belongs to another path or order; start again without one: %w", ErrInvalid)
+	}
+	return s, nil
+}
+
+// cursorVersion is the first byte of a cursor.
+const cursorVersion = 1
+
+// sealCursor returns the cursor for a position, which is an after clause in JSON. The checksum also covers the
+// path and the order. It omits the filter, which may contain the current time.
+func (s *selection) sealCursor(p Path, position []byte) string {
+	sum := crc32.ChecksumIEEE(fmt.Appendf(nil, "%s\n%s\n%t\n%s", p, orderValue(s.order), s.backwards, position))
+	return base64.RawURLEncoding.EncodeToString(append(binary.BigEndian.AppendUint32([]byte{cursorVersion}, sum), position...))
+}
+
+// openCursor sets the cursor of s from the result of sealCursor, and reports whether that is valid.
+func (s *selection) openCursor(p Path, cursor string) bool {
+	const header = 1 + crc32.Size
+	data, err := base64.RawURLEncoding.DecodeString(cursor)
+	if err != nil || len(data) < header || s.sealCursor(p, data[header:]) != cursor {
+		return false
+	}
+	position, err := ParseJSON(data[header:])
+	values, n := position.elements(), len(s.order)
+	if err != nil || len(values) != n+1 || values[n].Kind() != String {
+		return false
+	}
+	s.resume(candidate{record: &record{key: values[n].Str()}, by: values[:n], has: []bool{true}[:n]})
+	return true
+}
+
+// typed translates c for children of the given type. Conjuncts with the same operand stay separate,
+// because their views of it may differ.
+func (c Condition) typed(of *typePlan) (all condition, err error) {
+	inner := make([]condition, len(c.of))
+	for i := range c.of {
+		if inner[i], err = c.of[i].typed(of); err != nil {
+			return nil, err
+		}
+		all = append(all, inner[i]...)
+	}
+	switch c.operator {
+	case "", wordAnd:
+		return all, nil
+	case wordNot:
+		return not(all), nil
+	case wordOr:
+		return anyOf(inner...), nil
+	}
+	f, err := fieldOf(of, c.field)
+	if err != nil {
+		return nil, err
+	}
+	return f.condition(c.operator, c.values)
+}

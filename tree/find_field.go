@@ -1,0 +1,238 @@
+package tree
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strconv"
+	"strings"
+)
+
+// fieldView makes a stored field compare as the Go value that it decodes to.
+type fieldView struct {
+	zero Value // the stored form that replaces a missing or null field
+	// convert returns what a stored string stands for. It is nil if strings stand for themselves.
+	convert func(Value) Value
+}
+
+func (f *fieldView) of(stored Value) Value {
+	if stored.Kind() == Null {
+		stored = f.zero
+	}
+	if f.convert != nil && stored.Kind() == String {
+		return f.convert(stored)
+	}
+	return stored
+}
+
+// typedField is an operand with the Go type that it has in a record.
+type typedField struct {
+	fieldPlan
+	stored operand
+}
+
+// fieldOf resolves the text of an operand in the type of a record.
+func fieldOf(of *typePlan, text string) (f typedField, err error) {
+	if f.stored, err = operandOf(text); err != nil {
+		return f, err
+	}
+	if f.plan = of; f.stored.key {
+		f.plan = planOf(reflect.TypeFor[string]())
+	}
+	for depth, key := range f.stored.path {
+		p := f.plan.pointee()
+		i, named := p.byName[key]
+		switch plain := p.marshal == byKind; {
+		case p.isDynamic() || p.marshal == byJSONMethod:
+			f.fieldPlan = fieldPlan{plan: planOf(reflect.TypeFor[any]())}
+		case plain && named:
+			f.fieldPlan = p.fields[i]
+		case plain && (p.kind == reflect.Map || p.isList() && !p.isBytes() && isIndex(key)):
+			f.fieldPlan = fieldPlan{plan: p.elem}
+		default:
+			return f, fmt.Errorf("%v has no field %q; %s: %w", of.typ, text, p.spelling(f.stored.path[:depth], key), ErrInvalid)
+		}
+	}
+	return f, nil
+}
+
+// spelling says what to write instead of key, which the type at the given path does not have.
+func (p *typePlan) spelling(at Path, key string) string {
+	if p.marshal != byKind || len(p.fields) == 0 {
+		return fmt.Sprintf("%v has no named fields", p.typ)
+	}
+	names := make([]string, len(p.fields))
+	for i, f := range p.fields {
+		names[i] = strconv.Quote(operand{path: at.Child(f.name)}.String())
+		if strings.EqualFold(key, f.name) || strings.EqualFold(key, p.typ.FieldByIndex(f.index).Name) {
+			return "use " + names[i]
+		}
+	}
+	return "use one of " + strings.Join(names, ", ")
+}
+
+// isDynamic reports whether the type can hold a value of any kind.
+func (p *typePlan) isDynamic() bool {
+	return p.kind == reflect.Interface || p.marshal == asValue || p.typ == reflect.TypeFor[json.RawMessage]()
+}
+
+// isBytes reports whether the type is stored in base64.
+func (p *typePlan) isBytes() bool {
+	return p.kind == reflect.Slice && p.marshal == byKind && p.elem.kind == reflect.Uint8 && p.elem.marshal == byKind
+}
+
+func (p *typePlan) isNumeric() bool { return isSigned(p.kind) || isUnsigned(p.kind) || isFloat(p.kind) }
+
+func (p *typePlan) isScalar() bool {
+	return p.isNumeric() || p.kind == reflect.Bool || p.kind == reflect.String
+}
+
+func (f typedField) errorf(format string, args ...any) error {
+	return fmt.Errorf("field %q has the type %v, %w: %w", f.stored, f.plan.typ, fmt.Errorf(format, args...), ErrInvalid)
+}
+
+// operand returns the operand that reads an absent field as zero.
+func (f typedField) operand(convert bool) operand {
+	o := f.stored
+	o.view = new(fieldView)
+	o.view.zero, _ = goEncoder{}.emptyField(&f.fieldPlan, reflect.New(f.plan.typ).Elem(), 0)
+	if convert {
+		o.view.convert = f.underlying
+		if f.plan.isBytes() {
+			o.view.zero = StringValue("") // nil sorts as empty
+		}
+	}
+	return o
+}
+
+// ordered returns the operand for sorting and for inequalities.
+func (f typedField) ordered() (operand, error) {
+	p := f.plan.pointee()
+	if p.marshal == byKind && !p.isScalar() && !p.isBytes() && !p.isDynamic() {
+		return operand{}, f.errorf("which has no order; name a field inside it")
+	}
+	return f.operand(f.quoted || p.duration || p.isBytes() || p.isNumeric() && p.unmarshal != byKind), nil
+}
+
+// underlying returns the scalar or the bytes that a stored string decodes to, or else the string.
+func (f typedField) underlying(stored Value) Value {
+	p := f.plan.pointee()
+	v := reflect.New(p.typ).Elem()
+	if valueSource(stored).decodeField(&fieldPlan{plan: p, quoted: f.quoted}, v, 0) != nil {
+		return stored
+	}
+	if p.isBytes() {
+		return BytesValue(v.Bytes())
+	}
+	if p.marshal != asNumber {
+		p = &typePlan{typ: p.typ, kind: p.kind} // without its methods
+	}
+	if value, err := new(goEncoder).encode(p, v, 0); err == nil {
+		return value
+	}
+	return stored
+}
+
+// condition returns the test of the field by a method of Operand.
+func (f typedField) condition(operator string, given []any) (condition, error) {
+	switch p := f.plan.pointee(); operator {
+	case "exists":
+		f.stored.view = new(fieldView)
+		if given[0] == true {
+			return f.test(f.stored, "!=", Value{})
+		}
+		return f.test(f.stored, "=", Value{})
+	case "prefix":
+		o := f.operand(f.quoted)
+		zero, known := goEncoder{}.emptyField(&fieldPlan{plan: p}, reflect.New(p.typ).Elem(), 0)
+		if known && zero.Kind() != String && !p.isDynamic() && (zero.Kind() != Null || p.marshal == byKind) {
+			return nil, f.errorf("but HasPrefix needs a string")
+		}
+		return f.test(o, operator, StringValue(given[0].(string)))
+	case "!=":
+		equal, err := f.oneOf(given)
+		return not(equal), err
+	case "=":
+		return f.oneOf(given)
+	case "in":
+		elements, isList := soleList(given)
+		if !isList {
+			return f.oneOf(given)
+		}
+		if p.isDynamic() {
+			return f.oneOf(append(elements, given[0]))
+		}
+		if c, err := f.oneOf(elements); err == nil && reflect.TypeOf(given[0]) != p.typ || !p.isList() {
+			return c, err
+		}
+		return f.oneOf(given)
+	}
+	o, err := f.ordered()
+	if err != nil {
+		return nil, err
+	}
+	value, err := f.literal(given[0])
+	if err != nil {
+		return nil, err
+	}
+	return f.test(o, operator, o.view.of(value))
+}
+
+// oneOf returns the condition that the field equals one of the given values.
+func (f typedField) oneOf(given []any) (condition, error) {
+	o, values := f.operand(f.plan.pointee().duration), make([]Value, 0, len(given))
+	for _, v := range given {
+		value, err := f.literal(v)
+		if err != nil {
+			return nil, err
+		}
+		switch p := f.plan; {
+		case (p.kind == reflect.Slice || p.kind == reflect.Map) && p.marshal == byKind && value.Len() == 0:
+			values = append(values, Value{}, arrayOf(nil), objectOf(nil), StringValue(""), BytesValue(nil))
+		case p.pointee().isBytes() && value.Kind() == String:
+			values = append(values, value, f.underlying(value))
+		default:
+			values = append(values, o.view.of(value))
+		}
+	}
+	if len(values) == 1 {
+		return f.test(o, "=", values[0])
+	}
+	return f.test(o, "in", arrayOf(values))
+}
+
+func (f typedField) test(o operand, operator string, value Value) (condition, error) {
+	t, err := newTest(operator, value)
+	if err != nil {
+		return nil, fmt.Errorf("field %q: %w", f.stored, err)
+	}
+	return condition{{word: o.String(), operand: o, tests: []test{t}}}, nil
+}
+
+// literal returns the form in which the field would store given. A value of another type is accepted if it
+// is of the same sort and decodes into the field, as an untyped constant does.
+func (f typedField) literal(given any) (Value, error) {
+	p, e := f.plan.pointee(), goEncoder{rules: rules{exact: true}}
+	v := reflect.Indirect(reflect.ValueOf(given))
+	if !v.IsValid() {
+		if kind := f.plan.kind; kind != reflect.Pointer && kind != reflect.Slice && kind != reflect.Map && !p.isDynamic() {
+			return Value{}, f.errorf("which cannot be nil")
+		}
+		return Value{}, nil
+	}
+	of, field := planOf(v.Type()), reflect.New(p.typ).Elem()
+	if v.Type().AssignableTo(p.typ) {
+		field.Set(v)
+	} else {
+		similar := p.isDynamic() || of.isDynamic() || of.isScalar() && !p.isBytes() || of.isList() && p.isList() || of.kind == reflect.Map && p.kind == reflect.Map
+		value, err := e.encode(of, v, 0)
+		if err != nil || !similar || valueSource(value).decode(p, field, 0) != nil {
+			return Value{}, f.errorf("which cannot hold the %T %.40s", given, value)
+		}
+	}
+	value, err := e.field(&fieldPlan{plan: p, quoted: f.quoted}, field, 0)
+	if err != nil {
+		return Value{}, fmt.Errorf("field %q: %w", f.stored, err)
+	}
+	return value, nil
+}
