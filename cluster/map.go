@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"example.com/gstate/cluster/internal/codec"
 	"example.com/gstate/cluster/internal/load"
+	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -35,7 +37,7 @@ func NewMap[T any](node *Node, path tree.Path) Map[T] {
 func (m Map[T]) Path() tree.Path { return slices.Clone(m.path) }
 
 // Ref returns a handle for the entry with the given key. Use it to read and write
-// the entry in a transaction.
+// the entry in a transaction, or as part of another write.
 func (m Map[T]) Ref(key string) Ref[T] {
 	return Ref[T]{node: m.node, path: m.path.Child(key), lease: m.lease}
 }
@@ -100,7 +102,7 @@ func (m Map[T]) Insert(ctx context.Context, key string, value T, conditions ...C
 // Generated keys sort in order of creation; see [Create]. It blocks and fails as
 // [Node.Apply] does.
 func (m Map[T]) Create(ctx context.Context, value T, conditions ...Condition) (key string, revision uint64, err error) {
-	result, err := Ref[T](m).store(ctx, Create(m.path, readable[T]{value}).If(conditions...))
+	result, err := m.node.Apply(ctx, Ref[T](m).ops(fsm.OpCreate, value, conditions)...)
 	return result.Value(0).Str(), result.Revision, err
 }
 
@@ -300,14 +302,14 @@ func (m Map[T]) changedKeys(deltas []tree.Delta, old, now tree.Item) []string {
 func newMapChange[T any](key string, old, now tree.Item) (MapChange[T], error) {
 	change := MapChange[T]{Key: key}
 	if item, was := old.Child(key); was {
-		value, err := decode[T](item)
+		value, err := codec.Decode[T](item)
 		change.Old, change.Was = value, err == nil
 	}
 	item, is := now.Child(key)
 	if !is {
 		return change, nil
 	}
-	value, err := decode[T](item)
+	value, err := codec.Decode[T](item)
 	change.New, change.Is = value, err == nil
 	return change, err
 }

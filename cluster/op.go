@@ -80,11 +80,7 @@ func Delete(path tree.Path) Op { return bareOp(fsm.OpDelete, path) }
 
 func newOp(kind fsm.OperationKind, path tree.Path, value any) Op {
 	op := bareOp(kind, path)
-	if c, ok := value.(converter); ok {
-		op.operation.Value, op.err = c.convert()
-	} else {
-		op.operation.Value, op.err = tree.ValueOf(value)
-	}
+	op.operation.Value, op.err = tree.ValueOf(value)
 	return op
 }
 

@@ -2,15 +2,14 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"iter"
-	"reflect"
 	"slices"
 	"time"
 
+	"example.com/gstate/cluster/internal/codec"
 	"example.com/gstate/cluster/internal/preserve"
+	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -21,7 +20,7 @@ import (
 // Values are decoded by [tree.Value.Decode]. Fields that T lacks are ignored,
 // because a newer release of the service may have written them, and missing fields
 // stay zero. A value that cannot be decoded as a T gives [ErrWrongKind]. So does
-// null, unless T is a pointer, map, slice or interface, or implements
+// null, unless T is a pointer, map, slice, interface or empty struct, or implements
 // json.Unmarshaler.
 //
 // Values are encoded by [tree.ValueOf]. A write of a value that could not be
@@ -48,7 +47,7 @@ func (r Ref[T]) Path() tree.Path { return slices.Clone(r.path) }
 
 // WithTTL returns a handle for the same item whose writes also start or renew the
 // item's lease, atomically: the item is deleted ttl after the last such write. This
-// applies to Put, Insert, Update, Upsert and their transactional forms, which fail with
+// applies to Put, Insert, Update, Upsert and their In and Ops forms, which fail with
 // [ErrInvalid] if ttl is not positive. See [Expire] for the precision of a TTL.
 //
 //	session.WithTTL(30*time.Minute).Put(ctx, value)
@@ -74,20 +73,36 @@ func (r Ref[T]) Persist(ctx context.Context, conditions ...Condition) (uint64, e
 // see [Node.Lease].
 func (r Ref[T]) TTL() (left time.Duration, ok bool) { return r.node.Lease(r.path) }
 
-// store applies write together with the handle's lease.
-func (r Ref[T]) store(ctx context.Context, write Op) (Result, error) {
-	return r.node.Apply(ctx, append([]Op{write}, r.lease...)...)
+// ops returns the write of value, followed by the handle's lease.
+func (r Ref[T]) ops(kind fsm.OperationKind, value T, conditions []Condition) []Op {
+	write := bareOp(kind, r.path).If(conditions...)
+	write.operation.Value, write.err = codec.Encode(value)
+	return r.withLease(write)
 }
 
-// storeIn is like store, as part of a transaction.
-func (r Ref[T]) storeIn(tx *Tx, write Op) error {
+// withLease returns write, followed by the handle's lease.
+func (r Ref[T]) withLease(write Op) []Op {
 	for _, op := range r.lease {
-		// An invalid TTL must not leave the value in the transaction without a lease.
-		if err := op.operation.Validate(); err != nil {
-			return r.failed("expire", tx.committed, err)
-		}
+		// An invalid TTL must not leave the value in a transaction without a lease.
+		write.err = errors.Join(write.err, op.operation.Validate())
 	}
-	return tx.Do(append([]Op{write}, r.lease...)...)
+	return append([]Op{write}, r.lease...)
+}
+
+// PutOps returns the operations of [Ref.Put], including the handle's TTL, so that the put can be part of another
+// write: [Node.Apply], [Tx.Do], a job's acknowledgement or a firing. Pass all of them, in order. PutOps does not
+// block. If value cannot be stored, that write fails.
+//
+//	job.OnAck(reports.Ref(key).PutOps(report)...)
+//
+// A removal has neither a value nor a TTL, so use Remove(ref.Path()) or Delete(ref.Path()).
+func (r Ref[T]) PutOps(value T, conditions ...Condition) []Op {
+	return r.ops(fsm.OpPut, value, conditions)
+}
+
+// InsertOps is like [Ref.PutOps], but the write fails with [ErrExists] if the item already exists.
+func (r Ref[T]) InsertOps(value T, conditions ...Condition) []Op {
+	return r.ops(fsm.OpInsert, value, conditions)
 }
 
 // Read returns the value by a linearizable read, on a member or a mirror: it sees
@@ -143,7 +158,7 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 	if !exists {
 		return value, false, nil
 	}
-	if value, err = decode[T](stored); err != nil {
+	if value, err = codec.Decode[T](stored); err != nil {
 		err = r.failed("read", tx.committed, err)
 	}
 	return value, true, err
@@ -153,7 +168,7 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 // value lacks are deleted, also those that another release of the service wrote; [Ref.Update]
 // and [Ref.Upsert] keep them. It blocks and returns as [Node.Put] does.
 func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	result, err := r.store(ctx, Put(r.path, readable[T]{value}).If(conditions...))
+	result, err := r.node.Apply(ctx, r.PutOps(value, conditions...)...)
 	return result.Revision, err
 }
 
@@ -167,7 +182,7 @@ func (r Ref[T]) Set(ctx context.Context, value T, conditions ...Condition) (uint
 // PutIn creates or overwrites the item as part of a transaction. It fails as
 // [Tx.Do] does.
 func (r Ref[T]) PutIn(tx *Tx, value T, conditions ...Condition) error {
-	return r.storeIn(tx, Put(r.path, readable[T]{value}).If(conditions...))
+	return tx.Do(r.PutOps(value, conditions...)...)
 }
 
 // SetIn is the same as [Ref.PutIn].
@@ -180,7 +195,7 @@ func (r Ref[T]) SetIn(tx *Tx, value T, conditions ...Condition) error {
 // Insert creates the item, and fails with [ErrExists] if it already exists. It
 // blocks and returns as [Node.Insert] does.
 func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	result, err := r.store(ctx, Insert(r.path, readable[T]{value}).If(conditions...))
+	result, err := r.node.Apply(ctx, r.InsertOps(value, conditions...)...)
 	return result.Revision, err
 }
 
@@ -213,7 +228,7 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	if !exists {
 		return r.failed("update", tx.committed, ErrNotFound)
 	}
-	value, err := decode[T](stored)
+	value, err := codec.Decode[T](stored)
 	if err != nil {
 		return r.failed("update", tx.committed, err)
 	}
@@ -224,11 +239,11 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	if value, err = change(value); err != nil {
 		return err
 	}
-	written, err := encode(value)
+	written, err := codec.Encode(value)
 	if err != nil {
 		return r.failed("update", tx.committed, err)
 	}
-	return r.storeIn(tx, Put(r.path, keepUnchanged[T](stored, known, written)).If(conditions...))
+	return tx.Do(r.withLease(Put(r.path, keepUnchanged[T](stored, known, written)).If(conditions...))...)
 }
 
 // Upsert is like [Ref.Update], but creates the item if it is missing. In that case change gets
@@ -265,7 +280,7 @@ func (r Ref[T]) Delete(ctx context.Context, conditions ...Condition) (uint64, er
 	return r.node.Delete(ctx, r.path, conditions...)
 }
 
-// RefEvent is an event from [Ref.Watch].
+// RefEvent is an event from [Ref.Watch] or [Setting.Watch].
 type RefEvent[T any] struct {
 	Event
 	// Value is the decoded value, if Exists is true. Event.Value is the stored form.
@@ -284,7 +299,7 @@ func (r Ref[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Ref
 		for event, err := range r.node.Watch(ctx, tree.Subtree(r.path), options...) {
 			typed := RefEvent[T]{Event: event}
 			if err == nil && event.Exists {
-				if typed.Value, err = decode[T](event.value()); err != nil {
+				if typed.Value, err = codec.Decode[T](event.value()); err != nil {
 					err = r.failed("watch", event.Revision, err)
 				}
 			}
@@ -317,67 +332,16 @@ func newEntry[T any](key string, item tree.Item) (Entry[T], error) {
 	entry := Entry[T]{Key: key, Exists: item.Exists(), Revision: item.Newest()}
 	var err error
 	if entry.Exists {
-		entry.Value, err = decode[T](item)
+		entry.Value, err = codec.Decode[T](item)
 	}
 	return entry, err
-}
-
-// decodable is a value or an item.
-type decodable interface {
-	tree.Value | tree.Item
-	Kind() tree.Kind
-	Decode(dst any) error
-}
-
-// decode returns v as a T. The error wraps ErrWrongKind.
-func decode[T any, V decodable](v V) (T, error) {
-	var value, zero T
-	if v.Kind() == tree.Null && !takesNull[T]() {
-		return zero, fmt.Errorf("%w: cannot decode null into %T", ErrWrongKind, zero)
-	}
-	if err := v.Decode(&value); err != nil {
-		return zero, fmt.Errorf("%w: %w", ErrWrongKind, err)
-	}
-	return value, nil
-}
-
-// encode converts value for a write through a Ref or Map. It rejects a value that
-// the handle could not read back, such as one with a field of type error.
-func encode[T any](value T) (tree.Value, error) {
-	v, err := tree.ValueOf(value)
-	if err != nil {
-		return tree.Value{}, err
-	}
-	if err := v.Decode(new(T)); err != nil {
-		return tree.Value{}, fmt.Errorf("%w: the value could not be read back: %w", tree.ErrInvalid, err)
-	}
-	return v, nil
-}
-
-// converter is an operand that newOp converts by a method instead of by tree.ValueOf.
-type converter interface{ convert() (tree.Value, error) }
-
-// readable is an operand that is converted by encode.
-type readable[T any] struct{ value T }
-
-func (r readable[T]) convert() (tree.Value, error) { return encode(r.value) }
-
-// takesNull reports whether T can represent null. encoding/json accepts null for
-// any type, and silently leaves the zero value.
-func takesNull[T any]() bool {
-	switch reflect.TypeFor[T]().Kind() {
-	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Interface:
-		return true
-	}
-	_, unmarshals := any(new(T)).(json.Unmarshaler)
-	return unmarshals
 }
 
 // keepUnchanged returns stored with the differences between known and written applied to it.
 // known is stored after a round trip through T.
 func keepUnchanged[T any](stored, known, written tree.Value) tree.Value {
 	return preserve.Merge(stored, known, written, func(merged tree.Value) bool {
-		value, err := decode[T](merged)
+		value, err := codec.Decode[T](merged)
 		again, failed := tree.ValueOf(value)
 		return errors.Join(err, failed) == nil && again.Equal(written)
 	})

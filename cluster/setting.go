@@ -3,10 +3,12 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"iter"
 	"reflect"
 	"sync/atomic"
 	"time"
 
+	"example.com/gstate/cluster/internal/codec"
 	"example.com/gstate/tree"
 )
 
@@ -75,8 +77,35 @@ func (s *Setting[T]) Get() T { return s.current().value }
 // error of Validate if that rejects it, and [ErrNotReady] as for [Node.ReadLocal]. Err blocks as Get does.
 func (s *Setting[T]) Err() error { return s.current().err }
 
-// Ref returns a handle for the stored value. Its methods neither apply the default nor call Validate.
+// Ref returns a handle for the stored value. Its methods neither apply the default nor call Validate, so
+// write with [Setting.Put] or [Setting.Update]. Deleting the item restores the default.
 func (s *Setting[T]) Ref() Ref[T] { return s.ref }
+
+// Watch returns an iterator that yields what [Setting.Get] returns, immediately and then after each change of
+// the item. While the item does not exist, Value is the default. Watch blocks between events and takes the
+// same options as [Node.Watch]. The consumer must not modify the value's maps, slices or pointers.
+//
+// For a bad value it yields the last good one, with the error of [Setting.Err]. That error does not end the
+// watch. Any other error is final.
+func (s *Setting[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[RefEvent[T], error] {
+	return func(yield func(RefEvent[T], error) bool) {
+		last := &settingState[T]{value: s.fallback}
+		for event, err := range s.ref.node.Watch(ctx, tree.Subtree(s.ref.path), options...) {
+			if err == nil {
+				item, now := event.result.Item(), s.current()
+				if now.item.Exists() && item.Exists() && now.item.Newest() <= event.Revision {
+					last = now // the item has not changed since the event
+				} else {
+					last = s.stateOf(item, event.Revision, last)
+				}
+				err = last.err
+			}
+			if !yield(RefEvent[T]{Event: event, Value: last.value}, err) {
+				return
+			}
+		}
+	}
+}
 
 // current returns the state for the local tree.
 func (s *Setting[T]) current() *settingState[T] {
@@ -105,14 +134,18 @@ func (s *Setting[T]) update() (state *settingState[T], report bool) {
 	if item == last.item {
 		return last, false
 	}
-	state = &settingState[T]{item: item, revision: t.Revision()}
-	var err error
-	if state.value, err = s.evaluate(item); err != nil {
-		state.value, state.err = s.lastGood(item, last), s.ref.failed("read setting", t.Revision(), err)
-		report = last.err == nil || !item.Value().Equal(last.item.Value())
-	}
+	state = s.stateOf(item, t.Revision(), last)
 	s.state.Store(state)
-	return state, report
+	return state, state.err != nil && (last.err == nil || !item.Value().Equal(last.item.Value()))
+}
+
+// stateOf evaluates the item of a revision. last is the state of an earlier revision.
+func (s *Setting[T]) stateOf(item tree.Item, revision uint64, last *settingState[T]) *settingState[T] {
+	value, err := s.evaluate(item.Value(), item.Exists())
+	if err != nil {
+		value, err = s.lastGood(item, last), s.ref.failed("read setting", revision, err)
+	}
+	return &settingState[T]{item: item, revision: revision, value: value, err: err}
 }
 
 // lastGood returns the newest good value before the bad item. No call may have seen that value, if it
@@ -129,7 +162,7 @@ func (s *Setting[T]) lastGood(bad tree.Item, last *settingState[T]) T {
 			break
 		}
 		bad, _ = before.Get(s.ref.path)
-		if value, err := s.evaluate(bad); err == nil {
+		if value, err := s.evaluate(bad.Value(), bad.Exists()); err == nil {
 			return value
 		}
 	}
@@ -137,8 +170,8 @@ func (s *Setting[T]) lastGood(bad tree.Item, last *settingState[T]) T {
 }
 
 // evaluate decodes and validates item, which may be missing.
-func (s *Setting[T]) evaluate(item tree.Item) (value T, err error) {
-	if !item.Exists() {
+func (s *Setting[T]) evaluate(item tree.Value, exists bool) (value T, err error) {
+	if !exists {
 		return s.fallback, nil
 	}
 	defer func() {
@@ -146,7 +179,7 @@ func (s *Setting[T]) evaluate(item tree.Item) (value T, err error) {
 			err = fmt.Errorf("%w: panic: %v", ErrInvalid, cause)
 		}
 	}()
-	if value, err = decode[T](item); err != nil {
+	if value, err = codec.Decode[T](item); err != nil {
 		return value, err
 	}
 	if reflect.Indirect(reflect.ValueOf(value)).Kind() == reflect.Struct && item.Kind() == tree.Object {
@@ -168,7 +201,7 @@ func (s *Setting[T]) evaluate(item tree.Item) (value T, err error) {
 }
 
 // withDefaults decodes item over a deep copy of the default. stored is item decoded on its own.
-func (s *Setting[T]) withDefaults(item tree.Item, stored T) (merged T, err error) {
+func (s *Setting[T]) withDefaults(item tree.Value, stored T) (merged T, err error) {
 	defaults, err := tree.ValueOf(s.fallback)
 	if err == nil {
 		err = defaults.Decode(&merged)

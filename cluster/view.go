@@ -141,6 +141,7 @@ func (v *View[S]) Close() {
 // [tree.ParsePath], or "" for the child's own value. The index serves conditions
 // that compare the field with a value, and ordering by the field with a limit. It
 // never changes a query's result, and is not used while there are links under path.
+// For an index on several fields, use [Map.AddIndex].
 //
 // The index is local and not persisted: add it at each start. Building it takes
 // time proportional to the number of children, maintaining it takes time
@@ -151,16 +152,7 @@ func (v *View[S]) Close() {
 // path, and [ErrBusy] if the node has no memory for the index, for which AddIndex waits up
 // to 10 s. An existing index may grow without limit, and leaves less memory for watches.
 func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error) {
-	query, err := tree.IndexQuery(path, field)
-	if err == nil {
-		ctx, cancel := context.WithTimeout(context.Background(), indexTimeout)
-		defer cancel()
-		remove, err = n.watches.AddIndex(ctx, query)
-	}
-	if err != nil {
-		return nil, &Error{Operation: "add index", Path: path, Err: err}
-	}
-	return remove, nil
+	return NewMap[any](n, path).AddIndex(field)
 }
 
 // indexTimeout is how long AddIndex waits for the memory to build an index.

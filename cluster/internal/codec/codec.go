@@ -1,0 +1,60 @@
+// Package codec converts between Go values and stored values for every typed handle, so that all
+// accept and refuse the same values.
+package codec
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// Stored is a value or an item.
+type Stored interface {
+	tree.Value | tree.Item
+	Kind() tree.Kind
+	Decode(dst any) error
+}
+
+// Decode returns v as a T. The error wraps fsm.ErrWrongKind.
+func Decode[T any, V Stored](v V) (T, error) {
+	var value, zero T
+	if err := decode(v, &value); err != nil {
+		return zero, fmt.Errorf("%w: %w", fsm.ErrWrongKind, err)
+	}
+	return value, nil
+}
+
+// Encode converts value for a write. It rejects a value that Decode could not read back, such as one
+// with a field of type error. The error wraps tree.ErrInvalid or tree.ErrTooLarge.
+func Encode[T any](value T) (tree.Value, error) {
+	v, err := tree.ValueOf(value)
+	if err != nil {
+		return tree.Value{}, err
+	}
+	if err := decode(v, new(T)); err != nil {
+		return tree.Value{}, fmt.Errorf("%w: the value could not be read back: %w", tree.ErrInvalid, err)
+	}
+	return v, nil
+}
+
+func decode[T any, V Stored](v V, dst *T) error {
+	if v.Kind() == tree.Null && !takesNull[T]() {
+		return fmt.Errorf("cannot decode null into %T", *dst)
+	}
+	return v.Decode(dst)
+}
+
+// takesNull reports whether T can represent null, or has no content that null could fail to give.
+// encoding/json accepts null for any type, and silently leaves the zero value.
+func takesNull[T any]() bool {
+	t := reflect.TypeFor[T]()
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Interface:
+		return true
+	}
+	_, unmarshals := any(new(T)).(json.Unmarshaler)
+	return unmarshals || t.Size() == 0
+}

@@ -1,0 +1,250 @@
+// Package typedtest tests the typed handles of packages cluster and recipe together, through their public API.
+package typedtest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+func must[V any](v V, err error) V {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+type hook struct {
+	Tenant string `json:"tenant"`
+	Rank   int    `json:"rank,omitempty"`
+}
+
+func TestPagesFromAnyInstanceYieldUnchangedMatchesOnce(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, path := t.Context(), tree.Path{"hooks"}
+		nodes := []*cluster.Node{c.Node("a"), c.Node(c.AddMirror())}
+		hooks := cluster.NewMap[hook](nodes[0], path)
+		defer must(hooks.AddIndex("tenant", "rank"))()
+		var want, got []string
+		var before uint64
+		for i := range 30 {
+			want = append(want, fmt.Sprint(i))
+			before = must(hooks.Put(ctx, want[i], hook{"acme", 1 - i/10}))
+		}
+		search := cluster.Search{Where: tree.Field("tenant").Equals("acme"), OrderBy: "rank", Descending: true, Limit: 4}
+		for i := 0; i == 0 || search.After != ""; i++ {
+			node := nodes[i%2]
+			page := must(cluster.NewMap[hook](node, path).FindFrom(must(node.Read(ctx)), search))
+			for _, entry := range page.Entries {
+				got = append(got, entry.Key)
+			}
+			search.After = page.Next
+			must(hooks.Remove(ctx, got[len(got)-1]))
+			must(hooks.Put(ctx, fmt.Sprint("new", i), hook{"acme", 2}))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the pages have %v", got)
+		}
+		if past := must(hooks.FindFrom(must(nodes[0].TreeAt(ctx, before, tree.Subtree(path))), search)); past.Entries[3].Key != "3" {
+			t.Errorf("the first page was %v", past)
+		}
+		must(nodes[0].Put(ctx, tree.Path{"hooks", "new0", "rank"}, "high"))
+		if page, err := hooks.Find(search); !errors.Is(err, cluster.ErrWrongKind) || len(page.Entries) != 3 || page.Next == "" {
+			t.Errorf("with a bad entry: %v, %v", page, err)
+		}
+		if _, err := hooks.AddIndex("Tenant"); !errors.Is(err, cluster.ErrInvalid) {
+			t.Errorf("an index on a misspelled field: %v", err)
+		}
+	})
+}
+
+type retries struct {
+	Enabled  bool            `json:"enabled,omitempty"`
+	Attempts int             `json:"attempts,omitempty"`
+	Weights  map[string]int  `json:"weights,omitempty"`
+	Codes    []int           `json:"codes,omitempty"`
+	Backup   *hook           `json:"backup,omitempty"`
+	Since    time.Time       `json:"since,omitzero"`
+	Raw      json.RawMessage `json:"raw,omitempty"`
+}
+
+func (r retries) Validate() error {
+	if r.Attempts < 0 {
+		return errors.New("negative attempts")
+	}
+	return nil
+}
+
+func defaultRetries() retries {
+	return retries{true, 8, map[string]int{"a": 1, "b": 2}, []int{500}, &hook{"x", 1}, time.Unix(9, 0).UTC(), nil}
+}
+
+func TestSettingWritesAndWatchAgreeWithGet(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, node, path := t.Context(), c.Node("a"), tree.Path{"retries"}
+		s := cluster.NewSetting(node, path, defaultRetries())
+		next, stop := iter.Pull2(s.Watch(ctx, cluster.OnlyChanges()))
+		defer stop()
+		check := func(want retries, wantErr error) {
+			t.Helper()
+			if event, err, _ := next(); !reflect.DeepEqual(event.Value, want) || !reflect.DeepEqual(s.Get(), want) || !errors.Is(err, wantErr) {
+				t.Fatalf("Get gives %v and Watch %v, %v; want %v, %v", s.Get(), event.Value, err, want, wantErr)
+			}
+		}
+		check(defaultRetries(), nil)
+		for stored, change := range map[string]func(*retries){
+			`"enabled":false`:         func(r *retries) { r.Enabled = false },
+			`"weights":{"b":2}`:       func(r *retries) { delete(r.Weights, "a") },
+			`"weights":{"a":3,"b":2}`: func(r *retries) { r.Weights["a"] = 3 },
+			`"codes":null`:            func(r *retries) { r.Codes = nil },
+			`"backup":null`:           func(r *retries) { r.Backup = nil },
+			`"backup":{"rank":0}`:     func(r *retries) { r.Backup.Rank = 0 },
+		} {
+			for _, others := range []string{"", `"added":1,"attempts":8,`} {
+				if must(node.Delete(ctx, path)); others != "" {
+					must(node.Put(ctx, path, map[string]int{"added": 1, "attempts": 8}))
+				}
+				must(s.Update(ctx, func(r retries) (retries, error) { change(&r); return r, nil }))
+				want := defaultRetries()
+				change(&want)
+				check(want, nil)
+				if item, _ := node.Tree().Get(path); item.Value().String() != "{"+others+stored+"}" {
+					t.Errorf("stored %v, want %s%s", item.Value(), others, stored)
+				}
+			}
+		}
+		must(s.Put(ctx, retries{}))
+		check(retries{}, nil)
+		if _, err := s.Put(ctx, retries{Attempts: -1}); !errors.Is(err, cluster.ErrInvalid) {
+			t.Errorf("Put of a bad value: %v", err)
+		}
+		must(node.Put(ctx, path, "bad"))
+		check(retries{}, cluster.ErrWrongKind)
+		must(s.Update(ctx, func(r retries) (retries, error) { r.Attempts++; return r, nil }))
+		check(retries{Attempts: 1}, nil)
+		must(node.Delete(ctx, path))
+		check(defaultRetries(), nil)
+
+		limit := cluster.NewSetting(node, tree.Path{"limit"}, 1)
+		if must(limit.Update(ctx, func(n int) (int, error) { return n - 1, nil })); limit.Get() != 0 {
+			t.Errorf("the limit is %d, want 0", limit.Get())
+		}
+	})
+}
+
+func checkAllHandles[T any](t *testing.T, node *cluster.Node, value T, want error) {
+	ctx, path := t.Context(), tree.Path{"value"}
+	jobs := must(recipe.NewJobs[T](node, tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
+	second := func(_ any, err error) error { return err }
+	for name, err := range map[string]error{
+		"Ref.Put":     second(cluster.NewRef[T](node, path).Put(ctx, value)),
+		"Ref.PutOps":  second(node.Apply(ctx, cluster.NewRef[T](node, path).PutOps(value)...)),
+		"Map.Put":     second(cluster.NewMap[T](node, tree.Path{"map"}).Put(ctx, "a", value)),
+		"Setting.Put": second(cluster.NewSetting(node, path, *new(T)).Put(ctx, value)),
+		"Jobs.Put":    second(jobs.Put(ctx, value)),
+		"Jobs.PutOps": second(jobs.PutOps(value, recipe.PutOptions{})),
+	} {
+		if !errors.Is(err, want) {
+			t.Errorf("%s of %#v: got %v, want %v", name, value, err, want)
+		}
+	}
+}
+
+func TestHandlesAcceptAndRefuseTheSameValues(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		checkAllHandles(t, node, struct{ Err error }{errors.New("x")}, cluster.ErrInvalid)
+		checkAllHandles(t, node, json.Number("1.000000000000000001"), cluster.ErrInvalid)
+		checkAllHandles(t, node, json.RawMessage(`{"n": 0.10000000000000001}`), nil)
+		checkAllHandles(t, node, (*hook)(nil), nil)
+		checkAllHandles(t, node, struct{ Body []byte }{[]byte("{ }")}, nil)
+	})
+}
+
+func TestAcknowledgementStoresARecordWithItsTTL(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		hooks := cluster.NewMap[hook](c.Node("a"), tree.Path{"hooks"}).WithTTL(time.Hour)
+		jobs := must(recipe.NewJobs[hook](c.Node("a"), tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
+		key := must(jobs.Put(ctx, hook{Tenant: "acme"}))
+		must(jobs.Queue.Put(ctx, nil)) // is no hook
+		err := jobs.Work(ctx, 1, func(_ context.Context, job *recipe.Job[hook]) error {
+			job.OnAck(hooks.Ref(job.Key()).InsertOps(job.Value)...)
+			return nil
+		})
+		if left, _ := hooks.Ref(key).TTL(); left.Round(time.Minute) != time.Hour || must(hooks.Len()) != 1 {
+			t.Errorf("%d records, with a TTL of %v, after %v", must(hooks.Len()), left, err)
+		}
+	})
+}
+
+// The writes are those of "Unique fields" in docs/writes.md.
+func TestUniqueFieldByLookupKey(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		type User struct{ Name string }
+		ctx := t.Context()
+		save := func(node *cluster.Node, id string, user User) error {
+			users := cluster.NewMap[User](node, tree.Path{"users"})
+			names := cluster.NewMap[string](node, tree.Path{"names"})
+			_, err := node.Transact(ctx, func(tx *cluster.Tx) error {
+				record, name := users.Ref(id), names.Ref(user.Name)
+				old, exists, err := record.GetIn(tx)
+				if err != nil {
+					return err
+				}
+				ops := record.PutOps(user)
+				if exists {
+					ops = append(ops, cluster.Delete(names.Ref(old.Name).Path()))
+				}
+				ops = append(ops, name.InsertOps(id)...)
+				return tx.Do(append(ops, cluster.KeepWhile(name.Path(), record.Path()))...)
+			})
+			return err
+		}
+		ids, errs := []string{"a", "b", "c"}, make([]error, 3)
+		var group sync.WaitGroup
+		for i, id := range ids {
+			node := c.Node(id)
+			group.Go(func() { errs[i] = save(node, id, User{"Anna"}) })
+		}
+		group.Wait()
+		node, winner := c.Node("a"), ids[slices.Index(errs, nil)]
+		if others := slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, cluster.ErrExists) }); len(others) != 1 {
+			t.Fatalf("results other than ErrExists: %v", others)
+		}
+		must(0, errors.Join(save(node, winner, User{"Bert"}), save(node, winner, User{"Bert"}), save(node, "d", User{"Anna"})))
+		must(node.Remove(ctx, tree.Path{"users", winner}))
+		if names, _ := node.Tree().Get(tree.Path{"names"}); names.Value().String() != `{"Anna":"d"}` {
+			t.Errorf("the lookup keys are %v", names.Value())
+		}
+	})
+}
+
+func TestOversizedTransactionQueryPointsToLookupKeys(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		const records = 1024
+		node := c.Node("a")
+		must(node.Put(t.Context(), tree.Path{"users"}, make([]int, records)))
+		tests := slices.Repeat([]tree.Condition{tree.Field("").Equals(1)}, fsm.MaxQueryWork/records)
+		query := must(tree.Subtree(tree.Path{"users"}).Select(tree.Count().Where(tree.Or(tests...))))
+		_, err := node.Transact(t.Context(), func(tx *cluster.Tx) error { tx.Query(query); return nil })
+		if !errors.Is(err, cluster.ErrTooLarge) || !strings.Contains(err.Error(), "Unique fields") {
+			t.Errorf("got %v", err)
+		}
+	})
+}

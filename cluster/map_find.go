@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+
+	"example.com/gstate/tree"
+)
+
+// Search describes one page of entries for [Map.Find]. The zero Search selects all entries in key order.
+type Search struct {
+	// Where is the filter. Fields have their JSON names, as in tree.Field("owner.name").
+	Where tree.Condition
+	// OrderBy is the field to sort by. Both "" and "$key" mean key order, as in [Map.All].
+	OrderBy string
+	// Descending reverses the order. Entries with equal sort fields stay in ascending key order.
+	Descending bool
+	// Limit is the greatest number of entries in the page, or 0 for no limit.
+	Limit int
+	// After is [Page.Next] of the previous page, or "" for the first page.
+	After string
+}
+
+// Page is the result of [Map.Find].
+type Page[T any] struct {
+	// Entries lists the matches, in order.
+	Entries []Entry[T]
+	// Next is the cursor for [Search.After], or "" if no further entry matches. It is safe in a URL, works on
+	// any node and does not expire. It contains the last entry's key and sort field, unencrypted.
+	Next string
+}
+
+// Find returns a page of the matching entries in this node's local state, which can be stale. It does not
+// contact other members. Following [Page.Next] yields each match exactly once, unless that entry is
+// written meanwhile. A field that is not stored counts as its zero value; [tree.Find] has the exact rules.
+//
+// In key order, Find visits entries until the page is full. For another order it visits all entries,
+// unless an index serves the search; see [Map.AddIndex].
+//
+// The error matches [ErrInvalid] for a field that T lacks, a value that the field cannot hold, or a cursor that
+// is damaged or belongs to another map or order, and [ErrNotReady] as for [Node.ReadLocal]. If a match cannot
+// be decoded as a T, the error matches [ErrWrongKind] and names the first such entry. The page then still has
+// the other entries and its cursor.
+func (m Map[T]) Find(search Search) (Page[T], error) {
+	m.node.RecordRead(context.Background(), m.path)
+	local, err := m.node.ReadLocal()
+	if err != nil {
+		return Page[T]{}, err
+	}
+	indexed, indexes := m.node.watches.Indexed()
+	return m.find(cmp.Or(indexed, local), search, indexes)
+}
+
+// FindFrom is like [Map.Find], but reads from t. Pass a tree from [Node.Read] for a linearizable search, or
+// from [Node.TreeAt] to search the past. Using an index then also takes time in proportion to the entries
+// that have changed since t.
+func (m Map[T]) FindFrom(t *tree.Tree, search Search) (Page[T], error) {
+	var indexes []tree.Index
+	if m.node != nil { // like AllFrom, FindFrom needs no node
+		_, indexes = m.node.watches.Indexed()
+	}
+	return m.find(t, search, indexes)
+}
+
+func (m Map[T]) find(t *tree.Tree, search Search, indexes []tree.Index) (Page[T], error) {
+	if _, err := m.item(t); err != nil {
+		return Page[T]{}, err
+	}
+	items, next, err := tree.Find[T](t, m.path, tree.Search(search), indexes...)
+	if err != nil {
+		return Page[T]{}, Ref[T](m).failed("find", t.Revision(), err)
+	}
+	page := Page[T]{Entries: make([]Entry[T], 0, len(items)), Next: next}
+	for _, item := range items {
+		if entry, failure := m.entry(t, item.Key(), item); failure == nil {
+			page.Entries = append(page.Entries, entry)
+		} else if err == nil {
+			err = failure
+		}
+	}
+	return page, err
+}
+
+// AddIndex indexes the entries by one or more fields, for [Map.Find] and [Node.Eval]. List the fields that a
+// search tests with Equals or In, and then its sort field, if it has one. The cost of a page then hardly
+// depends on the size of the map:
+//
+//	hooks.AddIndex("tenant", "created")
+//
+// The index is local and not persisted: add it at each start. AddIndex blocks, costs and fails as
+// [Node.AddIndex] does. The error also matches [ErrInvalid] if T lacks a field.
+func (m Map[T]) AddIndex(fields ...string) (remove func(), err error) {
+	query, err := tree.IndexQueryFor[T](m.path, fields...)
+	if err == nil {
+		ctx, cancel := context.WithTimeout(context.Background(), indexTimeout)
+		defer cancel()
+		remove, err = m.node.watches.AddIndex(ctx, query)
+	}
+	if err != nil {
+		return nil, &Error{Operation: "add index", Path: m.Path(), Err: err}
+	}
+	return remove, nil
+}

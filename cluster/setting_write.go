@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+
+	"example.com/gstate/cluster/internal/codec"
+	"example.com/gstate/cluster/internal/preserve"
+	"example.com/gstate/tree"
+)
+
+// Put stores value so that [Setting.Get] returns it, if all conditions hold. It stores every field, also those
+// that omitempty would leave to the default. It fails with [ErrInvalid] for a bad value, such as one
+// that Validate rejects, and otherwise blocks and returns as [Ref.Put] does.
+func (s *Setting[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
+	written, err := s.encode(value)
+	if err != nil {
+		return 0, s.ref.failed("put", 0, err)
+	}
+	return s.ref.node.Put(ctx, s.ref.path, written, conditions...)
+}
+
+// Update atomically replaces the value with the result of change, which gets a copy of what [Setting.Get]
+// returns: the default if nothing is stored, and the last good value if the stored one is bad. Update stores
+// only the changed fields, so the others keep following the default. It overwrites a bad value completely.
+//
+// Update fails with [ErrInvalid] if the result is a bad value. Otherwise it retries, blocks and
+// returns as [Ref.Upsert] does.
+func (s *Setting[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...Condition) (uint64, error) {
+	result, err := s.ref.node.Transact(ctx, func(tx *Tx) error {
+		if err := tx.checkFirst(conditions); err != nil {
+			return err
+		}
+		stored, exists := tx.Get(s.ref.path)
+		value, bad := s.evaluate(stored, exists)
+		if bad != nil {
+			value = s.Get()
+		}
+		known, err := tree.FullValueOf(value)
+		if err == nil {
+			value, err = codec.Decode[T](known) // change must not modify the default
+		}
+		if err != nil {
+			return s.ref.failed("update", tx.committed, err)
+		}
+		if value, err = change(value); err != nil {
+			return err
+		}
+		written, err := s.encode(value)
+		if err != nil {
+			return s.ref.failed("update", tx.committed, err)
+		}
+		if bad == nil {
+			written = s.keepUnchanged(stored, known, written)
+		}
+		return tx.Put(s.ref.path, written, conditions...)
+	})
+	return result.Revision, err
+}
+
+// encode returns the stored form of value that leaves nothing to the default.
+func (s *Setting[T]) encode(value T) (tree.Value, error) {
+	if _, err := codec.Encode(value); err != nil {
+		return tree.Value{}, err
+	}
+	written, err := tree.FullValueOf(value)
+	if err != nil {
+		return tree.Value{}, err
+	}
+	return written, s.readsAs(written, written)
+}
+
+// readsAs returns an error unless Get would make of stored what written decodes to without a default.
+func (s *Setting[T]) readsAs(stored, written tree.Value) error {
+	got, err := s.evaluate(stored, true)
+	if err != nil {
+		return err
+	}
+	want, err := codec.Decode[T](written)
+	if err != nil || reflect.DeepEqual(got, want) {
+		return err
+	}
+	// Equal values can differ in unexported state, such as the location of a time.
+	if again, err := tree.FullValueOf(got); err != nil || !again.Equal(written) {
+		return fmt.Errorf("%w: the default would fill in a field that the value omits, and give %.200s", ErrInvalid, again)
+	}
+	return nil
+}
+
+// keepUnchanged returns stored, which is null if missing, with the differences between known and written.
+func (s *Setting[T]) keepUnchanged(stored, known, written tree.Value) tree.Value {
+	readsBack := func(merged tree.Value) bool { return s.readsAs(merged, written) == nil }
+	if stored.Kind() == tree.Null && known.Kind() == tree.Object {
+		stored = tree.ObjectValue(nil)
+	}
+	if merged := preserve.Merge(stored, known, written, readsBack); !merged.Equal(written) {
+		return merged
+	}
+	// A stored map replaces the default's, so a change to one of its entries has to store them all.
+	return preserve.Merge(withChangedDefaults(stored, known, written), known, written, readsBack)
+}
+
+// withChangedDefaults adds the members of known that stored lacks and that differ in written.
+func withChangedDefaults(stored, known, written tree.Value) tree.Value {
+	if stored.Kind() != tree.Object {
+		return stored
+	}
+	members := maps.Collect(stored.Members())
+	for key, old := range known.Members() {
+		now, _ := written.Get(key)
+		if member, exists := members[key]; exists {
+			members[key] = withChangedDefaults(member, old, now)
+		} else if !now.Equal(old) {
+			members[key] = old
+		}
+	}
+	return tree.ObjectValue(members)
+}
