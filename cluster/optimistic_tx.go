@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -89,7 +90,8 @@ func (tx *Tx) Keys(path tree.Path) []string {
 // A query that visits more than [fsm.MaxQueryWork] items returns nothing, and the
 // transaction fails with [ErrTooLarge]. The transaction also fails if all its
 // queries together exceed that limit, or if its own writes take a query beyond
-// [tree.MaxAfreshWork].
+// [tree.MaxAfreshWork]. Query uses no index, and every member repeats it. To keep a field unique, insert
+// a lookup key in the same write instead; see [Ref.InsertOps].
 //
 // Below feature level 3, Query compares timestamps as plain strings, as the members do
 // when they validate it. On a node that has just started, it may wait to learn the level.
@@ -103,7 +105,8 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	tx.draft.SetQueryLevel(tx.level())
 	was, existed, err := base.EvalWithin(query, fsm.MaxQueryWork)
 	if err != nil {
-		tx.err = errors.Join(tx.err, err)
+		const advice = `a transaction uses no index, so read a lookup key instead; see "Unique fields" in docs/writes.md`
+		tx.err = errors.Join(tx.err, fmt.Errorf("%w; %s", err, advice))
 		return tree.Value{}, false
 	}
 	tx.remember(query.String(), fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(was, existed)})

@@ -3,14 +3,13 @@ package recipe
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"reflect"
 	"slices"
 	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/codec"
 	"example.com/gstate/tree"
 )
 
@@ -267,7 +266,8 @@ func (r *supervisorRun[T]) supervise(owner *ownedPartition, key string, task *en
 
 		call := func() error {
 			entry := Assigned[T]{Partition: owner.Partition, Key: key, stopping: stopping.Done()}
-			if err := decodeEntry(item, &entry.Value); err != nil {
+			var err error
+			if entry.Value, err = codec.Decode[T](item); err != nil {
 				return err
 			}
 			return r.work(entryContext{ctx, owner.ctx}, entry)
@@ -286,16 +286,6 @@ func (r *supervisorRun[T]) supervise(owner *ownedPartition, key string, task *en
 		calls.Wait()
 		<-stopping.Done()
 	}
-}
-
-// decodeEntry decodes item as a cluster.Map does, which rejects null unless T can represent it.
-func decodeEntry[T any](item tree.Item, dst *T) error {
-	_, unmarshals := any(dst).(json.Unmarshaler)
-	nullable := []reflect.Kind{reflect.Pointer, reflect.Map, reflect.Slice, reflect.Interface}
-	if item.Kind() == tree.Null && !unmarshals && !slices.Contains(nullable, reflect.TypeFor[T]().Kind()) {
-		return fmt.Errorf("%w: cannot decode null into %T", cluster.ErrWrongKind, *dst)
-	}
-	return decode(item.Value(), dst)
 }
 
 // entryContext is a child of a partition's context. The parent's Err checks the lease against the clock, and

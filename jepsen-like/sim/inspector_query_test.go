@@ -88,7 +88,13 @@ func buildFilter(f oracle.Filter) tree.Condition {
 	case "$not":
 		return tree.Not(of[0])
 	case "in":
-		return field.In(v.([]any)...)
+		values := v.([]any)
+		if len(values) == 1 {
+			if array, err := tree.ValueOf(values[0]); err == nil && array.Kind() == tree.Array {
+				return field.In(array) // a lone slice would also match its elements
+			}
+		}
+		return field.In(values...)
 	case "prefix":
 		return field.HasPrefix(v.(string))
 	case "exists":

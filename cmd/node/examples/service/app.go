@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -18,6 +19,8 @@ const (
 	requestTimeout = 5 * time.Second
 	// renderTime stands for the work of making a report.
 	renderTime = 200 * time.Millisecond
+	// pageSize is the number of reports in one response.
+	pageSize = 20
 )
 
 // order is the value of a job.
@@ -62,12 +65,16 @@ func setup(s *service.Service) error {
 		node:     s.Node,
 		settings: cluster.NewSetting(s.Node, tree.Path{"settings"}, settings{SessionTTL: time.Hour}),
 		sessions: cluster.NewMap[session](s.Node, tree.Path{"sessions"}),
-		reports:  cluster.NewMap[report](s.Node, tree.Path{"reports"}),
+		reports:  cluster.NewMap[report](s.Node, tree.Path{"reports"}).WithTTL(24 * time.Hour),
 		orders:   orders,
+	}
+	if _, err := a.reports.AddIndex("order.user", "order.time"); err != nil { // lasts as long as the node
+		return err
 	}
 	for pattern, handler := range map[string]http.HandlerFunc{
 		"POST /login":        a.login,
 		"POST /reports":      a.withSession(a.orderReport),
+		"GET /reports":       a.withSession(a.listReports),
 		"GET /reports/{key}": a.withSession(a.showReport),
 	} {
 		s.Mux.Handle(pattern, http.TimeoutHandler(handler, requestTimeout, "the cluster did not respond in time\n"))
@@ -93,6 +100,28 @@ func (a *app) showReport(w http.ResponseWriter, r *http.Request, s session) {
 	a.respond(w, fmt.Sprintf("report for %s, made by %s", s.User, found.Value.Instance), err)
 }
 
+// listReports responds with the keys of the user's reports, newest first. If there are more, the last line
+// has the address of the next page.
+func (a *app) listReports(w http.ResponseWriter, r *http.Request, s session) {
+	page, err := a.reports.Find(cluster.Search{
+		Where:   tree.Field("order.user").Equals(s.User),
+		OrderBy: "order.time", Descending: true,
+		Limit: pageSize, After: r.FormValue("after"),
+	})
+	if errors.Is(err, cluster.ErrInvalid) {
+		http.Error(w, "invalid cursor", http.StatusBadRequest)
+		return
+	}
+	var lines []string
+	for _, entry := range page.Entries {
+		lines = append(lines, entry.Key)
+	}
+	if page.Next != "" {
+		lines = append(lines, "next: /reports?after="+page.Next)
+	}
+	a.respond(w, strings.Join(lines, "\n"), err)
+}
+
 // respond sends text, or status 503 if err is not nil.
 func (a *app) respond(w http.ResponseWriter, text string, err error) {
 	if err != nil {
@@ -109,8 +138,7 @@ func (a *app) makeReport(ctx context.Context, job *recipe.Job[order]) error {
 	if err := sleep(ctx, renderTime); err != nil {
 		return err
 	}
-	path := a.reports.Ref(job.Key()).Path()
-	job.OnAck(cluster.Put(path, report{job.Value, time.Now(), a.id}), cluster.Expire(path, 24*time.Hour))
+	job.OnAck(a.reports.Ref(job.Key()).PutOps(report{job.Value, time.Now(), a.id})...)
 	return nil
 }
 

@@ -98,6 +98,24 @@ func TestReportIsMadeAndSummarized(t *testing.T) {
 	})
 }
 
+func TestReportsAreListedPageByPage(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		h, _ := start(t, c.Node("a"))
+		anna, ben := call(t, h, "POST /login?user=anna", "", "", 200), call(t, h, "POST /login?user=ben", "", "", 200)
+		call(t, h, "POST /reports", ben, "", 200)
+		want := ""
+		for range pageSize + 2 {
+			want = call(t, h, "POST /reports", anna, "", 200) + "\n" + want
+			c.Advance(time.Second)
+		}
+		first, next, _ := strings.Cut(call(t, h, "GET /reports", anna, "", 200), "next: ")
+		if got := first + call(t, h, "GET "+next, anna, "", 200) + "\n"; got != want {
+			t.Errorf("the pages list\n%swant\n%s", got, want)
+		}
+		call(t, h, "GET "+next+"x", anna, "", 400)
+	})
+}
+
 func TestFeedsAreSpreadAndTakenOver(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		member, _ := start(t, c.Node("a"))
