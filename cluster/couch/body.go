@@ -173,6 +173,11 @@ const (
 // importLinks converts a client's content to its form in the tree, turning GState links into tree links.
 func (d database) importLinks(content any) any {
 	switch v := content.(type) {
+	case json.Number:
+		// A long fraction is rounded as in the HTTP API, whereas tree.ValueOf would reject it.
+		if number, err := tree.ParseJSON([]byte(v)); err == nil {
+			return number
+		}
 	case []any:
 		for i := range v {
 			v[i] = d.importLinks(v[i])
