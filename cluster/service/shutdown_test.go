@@ -1,15 +1,21 @@
 package service_test
 
 import (
+	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/service"
@@ -161,5 +167,46 @@ func TestAdminLongPolls(t *testing.T) {
 				t.Errorf("%s at the shutdown: %s", route, got)
 			}
 		})
+	}
+}
+
+// An HTTP/1.0 client, such as nginx by default, can notice only a reset, so this test needs real TCP.
+func TestCutIsVisibleInEachProtocol(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var both, http2 http.Protocols
+	both.SetHTTP1(true)
+	both.SetUnencryptedHTTP2(true)
+	http2.SetUnencryptedHTTP2(true)
+	server := &http.Server{Protocols: &both, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { beginEvents(w); <-r.Context().Done() })}
+	ctx, stop := context.WithCancel(t.Context())
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer stop()
+	opened := make(chan struct{})
+	options := service.Options{Server: server, Listener: listener, Opened: func(*service.Service) error { close(opened); return nil }}
+	serving.Go(func() { service.Run(ctx, cluster.Config{Dev: true, Logger: hclog.NewNullLogger()}, options, nil) })
+	<-opened
+	conn, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n")
+	first, firstErr := http.ReadResponse(bufio.NewReader(conn), nil)
+	client := http.Client{Transport: &http.Transport{Protocols: &http2}}
+	defer client.CloseIdleConnections()
+	second, secondErr := client.Get("http://" + listener.Addr().String())
+	if err := errors.Join(firstErr, secondErr); err != nil {
+		t.Fatal(err)
+	}
+	stop()
+	for _, response := range []*http.Response{first, second} {
+		if _, err := io.ReadAll(response.Body); err == nil {
+			t.Errorf("%s: the response looks complete", response.Proto)
+		}
+		response.Body.Close()
 	}
 }
