@@ -24,7 +24,7 @@ var allowed = map[string][]string{
 	"cluster/textfile/yamljson": {"cluster/textfile", "go.yaml.in/yaml/v4"},
 	// In addition to what init adds.
 	"cluster/internal/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
-	"cluster/recipe":           {"cluster/internal/nodeapi", "cluster", "tree"},
+	"cluster/recipe":           {"cluster/internal/queuelayout", "cluster/internal/nodeapi", "cluster", "tree"},
 	"cluster/wal": {
 		"cluster", "cluster/internal/errs", "internal/fsync", "github.com/hashicorp/go-hclog",
 		"github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/fs", "github.com/hashicorp/raft-wal/metadb",
@@ -128,7 +128,7 @@ var components = []string{
 	"errs", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "ratelimit", "load", "sizes", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
-	"propose", "peertest", "memory", "leadertask", "outbox", "turns", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuerate",
+	"propose", "peertest", "memory", "leadertask", "outbox", "turns", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuelayout",
 }
 
 // harness lists the packages below jepsen-like. They may import each other.

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/audit"
@@ -22,13 +20,14 @@ import (
 	"example.com/gstate/cluster/internal/memory"
 	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/cluster/internal/peer"
-	"example.com/gstate/cluster/internal/queuerate"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
 	"example.com/gstate/cluster/internal/turns"
 	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/cluster/internal/zones"
 	"example.com/gstate/fsm"
+	"github.com/hashicorp/go-hclog"
 )
 
 // Node is a running member or mirror of a cluster, created by [Open]. All methods are
@@ -64,7 +63,7 @@ type Node struct {
 	history *history.Reader
 	shared  *sharedValues
 
-	queueRates queuerate.Meter
+	queues queuelayout.Host[Op]
 
 	// The use of the node by path and caller.
 	load     *load.Meter
@@ -153,6 +152,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	n.audited = make(chan struct{}, 1)
 	n.backups, n.firstRestore = newBackupTaker(n), newFirstRestore(n)
 	n.load = load.NewMeter(cfg.ID)
+	n.hostQueues()
 	start := startMember
 	if cfg.Mirror {
 		start = startMirror
@@ -194,7 +194,7 @@ func (n *Node) env() component.Env {
 // publish makes a state visible to readers.
 func (n *Node) publish(state fsm.State) {
 	before := n.applied.State()
-	n.queueRates.Observe(&before, &state)
+	n.queues.Observe(&before, &state)
 	offered := state.Preparation != nil && state.Preparation != before.Preparation
 	audited := state.Settings != before.Settings && state.LastAudited() != before.LastAudited()
 	if n.applied.Publish(state); offered {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/gstate/cluster/internal/queuerate"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -29,7 +29,7 @@ func (n *Node) QueueRates(path tree.Path) (rates QueueRates, ok bool) {
 	if n.applied.Level() < fsm.DeclareLevel {
 		return QueueRates{}, false
 	}
-	measured, ok := n.queueRates.Rates(path)
+	measured, ok := n.queues.Rates(path)
 	return QueueRates(measured), ok
 }
 
@@ -38,9 +38,9 @@ func (n *Node) QueueRates(path tree.Path) (rates QueueRates, ok bool) {
 func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration] {
 	state := n.applied.State()
 	var empty []Declaration
-	if filter.Kind == "" || filter.Kind == queuerate.Kind {
-		for _, path := range n.queueRates.Active() {
-			d := Declaration{Path: path, Kind: queuerate.Kind, Class: ClassProgress}
+	if filter.Kind == "" || filter.Kind == queuelayout.Kind {
+		for _, path := range n.queues.Active() {
+			d := Declaration{Path: path, Kind: queuelayout.Kind, Class: ClassProgress}
 			if !path.HasPrefix(filter.Prefix) || filter.After.Kind != "" && compareDeclarations(d, filter.After) <= 0 {
 				continue
 			}

@@ -53,6 +53,7 @@ type Level uint64
 //	6       members look for a second process with their ID;
 //	        event IDs and CouchDB sequences have a time
 //	        declarations nest, and a live one ends with its last entry; a restore keeps pauses
+//	        queues have sequences, list their workers, and name the node in each claim
 const KnownLevel Level = 6
 
 // The constants below name the level from which each rule applies. The levels of commands,
@@ -161,6 +162,9 @@ const PositionTimeLevel Level = 6
 // NestingLevel is the feature level from which a recipe owns its items instead of a subtree: declarations nest,
 // one of [ClassLive] ends with its last entry, and a restore keeps the item at [PausedKey].
 const NestingLevel Level = 6
+
+// QueueLevel is the feature level from which all workers of a queue know its sequences and its list of workers.
+const QueueLevel Level = 6
 
 // LevelError is the reason a replica stops when its release is too old for the
 // cluster's feature level. It wraps [tree.ErrVersion].

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -100,7 +101,7 @@ func (l layout) acceptsAs(kind string) func(cluster.Existing) bool {
 
 // fieldKinds has the types of the recipes' children that no layout describes.
 var fieldKinds = map[string]tree.Kind{
-	"unique": tree.Object, "paused": tree.Int, "times": tree.Bytes, "requested": tree.Int, "cursor": tree.Int, "limit": tree.Int,
+	queuelayout.Unique: tree.Object, "paused": tree.Int, queuelayout.Times: tree.Bytes, "requested": tree.Int, "cursor": tree.Int, "limit": tree.Int,
 }
 
 // foundIn reports whether item has an item of the layout.

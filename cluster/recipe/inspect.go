@@ -56,6 +56,8 @@ type Inspector struct {
 	// letters counts the dead letters by their path and by the queue that they name. Many queues may share a path.
 	letters map[string]map[string]int
 	visited int
+	// host is set when the first queue is inspected.
+	host *queueHost
 }
 
 // NewInspector returns an Inspector of the node's local state. It does not block; call [cluster.Node.Read] first for a
@@ -71,7 +73,7 @@ func (in *Inspector) Revision() uint64 { return in.tree.Revision() }
 func (in *Inspector) Visited() int { return in.visited }
 
 // Find returns the declaration of exactly path. The error is [cluster.ErrNotFound] if nothing is stored there, as for
-// a free lock or an idle queue, and [cluster.ErrWrongKind] if the path is no recipe. Below feature level 5 no path is.
+// a free lock or an unused queue, and [cluster.ErrWrongKind] if the path is no recipe. Below feature level 5 no path is.
 func (in *Inspector) Find(path tree.Path) (cluster.Declaration, error) {
 	d, err := findRecipe(in.node, path)
 	return d, wrap("inspect", path, err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -36,15 +37,50 @@ type TaskInfo struct {
 	Reason string
 	// Due is when a delayed task becomes available.
 	Due time.Time
+	// Sequence is [PutOptions.Sequence].
+	Sequence string
+	// Node is the ID of the node that has claimed a running task, and Started is when, by that node's clock. They
+	// are zero below feature level 6.
+	Node    string
+	Started time.Time
 }
 
-// queueAt returns the queue at path with the default configuration. An idle queue stores nothing, and one from before
+// QueueWorkers describes the calls of [Jobs.Work] on one node.
+type QueueWorkers struct {
+	// Node is the ID of the node.
+	Node string
+	// Count is how many jobs the node runs at a time at most.
+	Count int
+}
+
+// Workers returns the nodes on which [Jobs.Work] serves the queue at path, ordered by ID. A crashed node stays for one
+// TTL. Callers of [Queue.Take] are not listed, and neither is any node below feature level 6. Workers does not block.
+func (in *Inspector) Workers(path tree.Path) (workers []QueueWorkers) {
+	queue, _ := in.tree.Get(path)
+	for _, w := range queuelayout.WorkersOf(queue) {
+		workers = append(workers, QueueWorkers(w))
+	}
+	return workers
+}
+
+// onlyWorkers reports whether item exists only because idle queues at or below it list their workers.
+func onlyWorkers(item tree.Item) bool {
+	for key, child := range item.Children() {
+		if key != queuelayout.Workers && !onlyWorkers(child) {
+			return false
+		}
+	}
+	return item.Len() > 0
+}
+
+// queueAt returns the queue at path with the default configuration. An unused queue stores nothing, and one from before
 // feature level 5 is undeclared until its next write, so neither needs a declaration.
 func queueAt(node OperatorNode, path tree.Path) (*Queue, error) {
+	item, _ := node.Tree().Get(path)
 	switch d, err := findRecipe(node, path); {
 	case err == nil && d.Kind != KindQueue:
 		return nil, otherKind(d, KindQueue)
-	case err != nil && !errors.Is(err, cluster.ErrNotFound) && !isUndeclaredQueue(node, path):
+	case err != nil && !errors.Is(err, cluster.ErrNotFound) && !isUndeclaredQueue(node, path) && !onlyWorkers(item):
 		return nil, err
 	}
 	return NewQueue(node, path, QueueConfig{})
@@ -54,25 +90,27 @@ func queueAt(node OperatorNode, path tree.Path) (*Queue, error) {
 // does not lie among the items of a recipe.
 func isUndeclaredQueue(node OperatorNode, path tree.Path) bool {
 	item, _ := node.Tree().Get(path)
-	delayed, _ := item.Child("delayed")
+	delayed, _ := item.Child(queuelayout.Delayed)
 	has := func(parent tree.Item, key string) bool {
 		tasks, _ := parent.Child(key)
 		return anyOfFirst(tasks, func(task tree.Item) bool {
-			return putRevision(task.Key()) > 0 && withField("value")(task) && withField("deliveries")(task)
+			return queuelayout.PutRevision(task.Key()) > 0 && withField(queuelayout.FieldValue)(task) && withField(queuelayout.FieldDeliveries)(task)
 		})
 	}
 	if d, within := node.Declared(path); within && len(d.Path) < len(path) && owned.IsPart(d.Kind, path[len(d.Path)]) {
 		return false
 	}
-	return has(item, "tasks") || has(item, "dead") || has(childAt(delayed, 0), "tasks")
+	return has(item, queuelayout.Tasks) || has(item, queuelayout.Dead) || has(childAt(delayed, 0), queuelayout.Tasks)
 }
 
 func (in *Inspector) queueStats(path tree.Path) QueueStats {
 	queue, _ := in.tree.Get(path)
-	stats := pendingStats(queue, in.now)
-	delayed, _ := queue.Child("delayed")
-	in.visited += stats.Running + delayed.Len()
-	if !strings.HasPrefix(childAt(queue, queue.Position("dead")).Key(), "dead") {
+	if in.host == nil {
+		in.host = hostOf(in.node, path)
+	}
+	stats := pendingStats(in.host, path, queue, in.now)
+	in.visited += stats.Running
+	if !strings.HasPrefix(childAt(queue, queue.Position(queuelayout.Dead)).Key(), queuelayout.Dead) {
 		return stats // it has neither letters nor a pointer to them
 	}
 	stores, _ := (&Queue{path: path}).letterStores(in.tree, in.access)
@@ -94,7 +132,7 @@ const maxPassedOver = 1 << 14
 const maxPageBytes = 256 << 10
 
 // Tasks returns one page of at most limit tasks of the queue at path. If state is empty, the running, waiting, delayed
-// and dead tasks follow each other. after is "" for the first page, and otherwise the previous page's next, which is ""
+// and dead tasks follow each other, except that a sequence stays together. after is "" for the first page, and otherwise the previous page's next, which is ""
 // on the last page. Another page may follow a short or empty one.
 //
 // Tasks does not block, and its time does not depend on the size of the queue. The error is [cluster.ErrWrongKind] if
@@ -127,12 +165,14 @@ func (in *Inspector) Tasks(path tree.Path, state TaskState, after string, limit 
 }
 
 func (s storedTask) info() TaskInfo {
-	value, _ := s.item.Child("value")
-	deliveries, _ := s.item.Child("deliveries")
-	reason, _ := s.item.Child("reason")
+	value, _ := s.item.Child(queuelayout.FieldValue)
+	deliveries, _ := s.item.Child(queuelayout.FieldDeliveries)
+	reason, _ := s.item.Child(queuelayout.FieldReason)
 	info := TaskInfo{
 		Key: s.key(), State: s.state, Value: cmp.Or(value, s.item), Deliveries: int(deliveries.Value().Int()), Reason: cmp.Or(s.defect(), reason.Value().Str()),
 	}
+	claim := queuelayout.ClaimOf(s.claim)
+	info.Sequence, info.Node, info.Started = cmp.Or(s.sequence, queuelayout.At(s.item, queuelayout.FieldSequence).Value().Str()), claim.Node, claim.Since
 	if s.state == TaskDelayed {
 		info.Due = s.due()
 	}

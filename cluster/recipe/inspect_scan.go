@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/tree"
 )
 
@@ -17,17 +18,22 @@ type section int
 
 const (
 	inTaken section = iota
+	inSequenceTaken
 	inTasks
+	inSequences
 	inDelayed
 	inDead
 )
 
-var sectionNames = []string{inTaken: "taken", inTasks: "tasks", inDelayed: "delayed", inDead: "dead"}
+var sectionNames = []string{
+	inTaken: queuelayout.Taken, inSequenceTaken: queuelayout.SequenceTaken, inTasks: queuelayout.Tasks,
+	inSequences: queuelayout.SequenceTasks, inDelayed: queuelayout.Delayed, inDead: queuelayout.Dead,
+}
 
 // taskCursor is a position in a scan. It stays valid while the queue changes.
 type taskCursor struct {
 	section section
-	// group is the key of a bucket of delayed tasks, or the name of a letterStore.
+	// group is the key of a bucket of delayed tasks, or the name of a sequence or a letterStore.
 	group, key string
 }
 
@@ -52,6 +58,8 @@ type storedTask struct {
 	offer
 	parent tree.Path
 	cursor taskCursor
+	// claim exists if the task is running.
+	claim tree.Item
 	// state is empty for an item that a scan passes over. The scan yields those too, so that its caller can bound the work.
 	state TaskState
 }
@@ -65,7 +73,7 @@ type taskScan struct {
 	stores []letterStore
 }
 
-// taskGroup is a container whose children have one state.
+// taskGroup is a container whose children have one state. The first task of a sequence can be delayed instead.
 type taskGroup struct {
 	section section
 	name    string
@@ -80,7 +88,7 @@ func (s taskScan) from(start *taskCursor) iter.Seq[storedTask] {
 			container, _ := s.tree.Get(g.path)
 			position := 0
 			switch {
-			case s.state != "" && g.state != s.state:
+			case s.state != "" && g.state != s.state && g.section != inSequences:
 				continue
 			case start == nil || g.section > start.section:
 			case g.section < start.section || tree.CompareKeys(g.name, start.group) < 0:
@@ -104,8 +112,21 @@ func (s taskScan) from(start *taskCursor) iter.Seq[storedTask] {
 func (s taskScan) groups(start *taskCursor) iter.Seq[taskGroup] {
 	return func(yield func(taskGroup) bool) {
 		q := s.queue
-		if !yield(taskGroup{inTaken, "", q.taken, TaskRunning}) || !yield(taskGroup{inTasks, "", q.tasks, TaskWaiting}) {
+		if !yield(taskGroup{inTaken, "", q.taken, TaskRunning}) || !yield(taskGroup{inSequenceTaken, "", q.sequenceTaken, TaskRunning}) ||
+			!yield(taskGroup{inTasks, "", q.tasks, TaskWaiting}) {
 			return
+		}
+		sequences, _ := s.tree.Get(q.sequences)
+		passed := 0
+		if s.state == TaskRunning || s.state == TaskDead || start != nil && start.section > inSequences {
+			passed = sequences.Len()
+		} else if start != nil && start.section == inSequences {
+			passed = sequences.Position(start.group)
+		}
+		for name := range sequences.ChildrenFrom(passed) {
+			if !yield(taskGroup{inSequences, name, q.sequences.Child(name), TaskWaiting}) {
+				return
+			}
 		}
 		delayed, _ := s.tree.Get(q.delayed)
 		first := 0
@@ -119,7 +140,7 @@ func (s taskScan) groups(start *taskCursor) iter.Seq[taskGroup] {
 		for n, state := range [...]TaskState{TaskWaiting, TaskDelayed, TaskWaiting} {
 			for i := max(first, bounds[n]); i < bounds[n+1] && (s.state == "" || s.state == state); i++ {
 				key := childAt(delayed, i).Key()
-				if !yield(taskGroup{inDelayed, key, q.delayed.Child(key).Child("tasks"), state}) {
+				if !yield(taskGroup{inDelayed, key, q.delayed.Child(key).Child(queuelayout.Tasks), state}) {
 					return
 				}
 			}
@@ -136,7 +157,7 @@ func (s taskScan) groups(start *taskCursor) iter.Seq[taskGroup] {
 func futureBuckets(delayed tree.Item, now time.Time) (start, end int) {
 	start = delayed.Position(strconv.FormatInt(now.UnixMilli()+1, 10))
 	return start, start + sort.Search(delayed.Len()-start, func(i int) bool {
-		_, ok := dueTime(childAt(delayed, start+i).Key())
+		_, ok := queuelayout.DueTime(childAt(delayed, start+i).Key())
 		return !ok
 	})
 }
@@ -147,8 +168,17 @@ func (s taskScan) classify(g taskGroup, child tree.Item) storedTask {
 	listed := true
 	switch q := s.queue; g.section {
 	case inTaken:
-		task.parent = q.tasks
+		task.parent, task.claim = q.tasks, child
 		task.item, listed = s.tree.Get(q.tasks.Child(child.Key()))
+	case inSequenceTaken:
+		task.sequence, task.parent, task.claim = child.Key(), q.sequences.Child(child.Key()), child
+		task.item, listed = s.tree.Get(task.parent.Child(queuelayout.ClaimOf(child).Key))
+	case inSequences:
+		task.sequence = g.name
+		if tasks, _ := s.tree.Get(g.path); task.due().After(s.now) && tasks.Position(child.Key()) == 0 {
+			g.state = TaskDelayed
+		}
+		listed = !q.claimOf(s.tree, task.offer).Exists() && (s.state == "" || s.state == g.state)
 	case inTasks:
 		_, claimed := s.tree.Get(q.taken.Child(child.Key()))
 		listed = !claimed

@@ -1,6 +1,7 @@
 package recipe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -122,7 +123,8 @@ func (p *pool) settle(task *Task, result jobResult) {
 			}
 			return task.Ack(ctx, result.ops...)
 		}))
-		if err == nil || errors.Is(err, cluster.ErrOutcomeUnknown) {
+		unknown := errors.Is(err, cluster.ErrOutcomeUnknown)
+		if err == nil || unknown && !postponed && task.removed() {
 			return
 		}
 		if errors.Is(err, errNoRoom) { // a full cluster is not the job's fault
@@ -131,13 +133,17 @@ func (p *pool) settle(task *Task, result jobResult) {
 			p.options.Failed(task.key, err)
 			return
 		}
+		if unknown || p.taking.Err() != nil && (transient(err) || errors.Is(err, ErrLost) || errors.Is(err, cluster.ErrClosed)) {
+			p.options.Failed(task.key, fmt.Errorf("the job may run again, because its %s was not confirmed: %w", cmp.Or(onlyIf(postponed, "postponement"), "acknowledgement"), err))
+			return
+		}
 		result.late, loss = false, nil // the rejection of that write is the failure
 	}
 
 	stopping := p.taking.Err() != nil
 	// A function that gives up on any error must not lose its job because its context was canceled.
 	interrupted := (stopping || loss != nil) && (errors.Is(err, context.Canceled) || errors.Is(err, ErrLost))
-	finish := task.Release
+	finish := task.yield
 	switch _, gaveUp := errors.AsType[giveUp](err); {
 	case gaveUp && !interrupted:
 		finish = func(ctx context.Context) error { return task.GiveUp(ctx, err) }

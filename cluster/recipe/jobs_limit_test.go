@@ -48,7 +48,7 @@ func TestJobWhoseResultExceedsAQuotaWaitsForRoom(t *testing.T) {
 				}
 				noError(t, node.SetQuota(ctx, results, cluster.Quota{}))
 				c.Advance(9 * time.Second)
-				checkState(t, c, "at the end", `{"done":2,"results":[1,2,3]}`)
+				checkDrained(t, c, `{"done":2,"results":[1,2,3]}`)
 			})
 		})
 	}

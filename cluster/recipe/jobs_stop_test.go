@@ -60,7 +60,7 @@ func TestStopUsesNoDelivery(t *testing.T) {
 				}
 				// The successor has another number of workers, and need not wait for a lease.
 				w = startWork(t, jobs, 5, recipe.WorkOptions{}, lasting(0))
-				checkState(t, c, "at the end", `{"done":3}`)
+				checkDrained(t, c, `{"done":3}`)
 				if took := w.stop(); took > 0 {
 					t.Errorf("idle workers took %v to stop", took)
 				}
@@ -83,7 +83,7 @@ func TestStopsAtAnyMomentMakeNoDeadLetter(t *testing.T) {
 			w.stop()
 		}
 		startWork(t, jobs, 8, recipe.WorkOptions{}, lasting(0))
-		checkState(t, c, "at the end", `{"done":40}`)
+		checkDrained(t, c, `{"done":40}`)
 	})
 }
 
@@ -133,7 +133,7 @@ func TestRunningJobSurvivesTheLossOfTheLeader(t *testing.T) {
 		c.Partition(leader)
 		c.Advance(17 * time.Second)
 		c.Heal()
-		if checkState(t, c, "at the end", `{"done":2}`); len(w.failed()) > 0 {
+		if checkDrained(t, c, `{"done":2}`); len(w.failed()) > 0 {
 			t.Errorf("the failures are %q", w.failed())
 		}
 	})
@@ -157,7 +157,7 @@ func TestOutageCancelsAJobAndUsesNoDelivery(t *testing.T) {
 		c.Resume("b")
 		c.Resume("c")
 		c.Advance(10 * time.Second)
-		checkState(t, c, "at the end", `{"done":1}`)
+		checkDrained(t, c, `{"done":1}`)
 		if failed := w.failed(); len(failed) != 1 || !strings.Contains(failed[0], recipe.ErrLost.Error()) {
 			t.Errorf("the failures are %q", failed)
 		}
@@ -218,7 +218,7 @@ func TestCancelEndsARunningJobAndPauseHoldsTheNext(t *testing.T) {
 		if err := operator.Resume(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if checkState(t, c, "at the end", `{"done":1}`); len(w.failed()) > 0 {
+		if checkDrained(t, c, `{"done":1}`); len(w.failed()) > 0 {
 			t.Errorf("the failures are %q", w.failed())
 		}
 	})

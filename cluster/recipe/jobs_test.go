@@ -84,6 +84,20 @@ func lasting(d time.Duration) jobFunc {
 	}
 }
 
+// checkDrained is like checkState, but ignores a queue that has nothing but workers.
+func checkDrained(t *testing.T, c *testCluster, want string) {
+	t.Helper()
+	c.Advance(time.Second)
+	state := c.Converged().Edit()
+	queues, _ := state.Get(queuePath[:1])
+	if workers, _ := state.Get(queuePath.Child("queue-workers")); workers.Len() > 0 && queues.Count() == workers.Len()+2 {
+		noError(t, state.Remove(queuePath[:1]))
+	}
+	if root, _ := state.Get(nil); root.Value().String() != want {
+		t.Errorf("the state is %v, want %s", root.Value(), want)
+	}
+}
+
 // checkLetter requires that the queue has one dead letter.
 func checkLetter(t *testing.T, jobs *recipe.Jobs[int], deliveries int, reason string) {
 	t.Helper()
@@ -103,7 +117,7 @@ func TestJobMayRunLongerThanItsTTL(t *testing.T) {
 			})
 		}
 		c.Advance(22 * time.Second)
-		checkState(t, c, "at the end", `{"done":3}`)
+		checkDrained(t, c, `{"done":3}`)
 	})
 }
 
@@ -130,7 +144,7 @@ func TestWorkRunsAtMostNJobsWithTheValuesOfItsContext(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) || ended.Load() != 12 {
 			t.Errorf("after %d jobs: %v", ended.Load(), err)
 		}
-		checkState(t, c, "at the end", "{}")
+		checkDrained(t, c, "{}")
 	})
 }
 
@@ -182,13 +196,13 @@ func TestBadJobBecomesADeadLetterAndStopsNoOther(t *testing.T) {
 	}
 }
 
-func TestUndecodableJobBecomesADeadLetter(t *testing.T) {
+func TestUndecodableJobIsRetried(t *testing.T) {
 	onBoth(t, 1, func(t *testing.T, c *testCluster) {
-		jobs := jobsOn(t, c.Node("a"), recipe.QueueConfig{})
+		jobs := jobsOn(t, c.Node("a"), recipe.QueueConfig{Deliveries: 2})
 		must(jobs.Queue.Put(t.Context(), "text"))(t)
 		startWork(t, jobs, 1, recipe.WorkOptions{}, lasting(0))
-		c.Advance(time.Second)
-		checkLetter(t, jobs, 1, "does not decode into int")
+		c.Advance(2 * time.Second)
+		checkLetter(t, jobs, 2, "does not decode into int")
 	})
 }
 
@@ -217,7 +231,7 @@ func TestFailedJobsWaitWithBackoffAndJitterByDefault(t *testing.T) {
 				t.Errorf("the waits after delivery %d are %v", i+1, waits)
 			}
 		}
-		checkState(t, c, "at the end", "{}")
+		checkDrained(t, c, "{}")
 	})
 }
 
@@ -234,7 +248,7 @@ func TestPostponedJobUsesNoDelivery(t *testing.T) {
 			return nil
 		})
 		c.Advance(7 * time.Second)
-		if checkState(t, c, "at the end", `{"done":1}`); calls.Load() != 4 || len(w.failed()) > 0 {
+		if checkDrained(t, c, `{"done":1}`); calls.Load() != 4 || len(w.failed()) > 0 {
 			t.Errorf("%d calls, with the failures %q", calls.Load(), w.failed())
 		}
 	})
@@ -269,7 +283,7 @@ func TestChainOfJobsRunsExactlyOnce(t *testing.T) {
 		c.Advance(15 * time.Second)
 		c.Heal()
 		c.Advance(15 * time.Second)
-		checkState(t, c, "at the end", fmt.Sprintf(`{"done":%d}`, length))
+		checkDrained(t, c, fmt.Sprintf(`{"done":%d}`, length))
 	})
 }
 

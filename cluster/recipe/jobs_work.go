@@ -37,15 +37,17 @@ type WorkOptions struct {
 }
 
 // Work calls run for each job that this instance takes, for up to n jobs at a time. It extends each job's
-// lease while run is running. Any number of instances can call Work, each with its own n.
+// lease while run is running. Any number of instances can call Work, each with its own n. The queue lists
+// them, and they share the jobs.
 //
 // The result of run decides what happens to the job:
 //
 //   - nil acknowledges the job, together with the operations of [Job.OnAck]. If a limit leaves no room for
 //     those, the job runs again after a backoff, without using a delivery.
 //   - An error, a panic or [runtime.Goexit] fails the delivery. The job is delivered again after a backoff,
-//     and becomes a dead letter after its last delivery.
-//   - An error from [GiveUp] makes the job a dead letter, as does a value that does not decode into T.
+//     and becomes a dead letter after its last delivery. So does a value that does not decode into T, which
+//     another version of the program may be able to run.
+//   - An error from [GiveUp] makes the job a dead letter.
 //   - An error from [Postpone] delays the job without using a delivery.
 //
 // The context of run has the values of ctx. It is canceled with the cause [ErrLost] if the job is canceled or
@@ -54,11 +56,11 @@ type WorkOptions struct {
 //
 // When ctx is done, Work takes no more jobs, and returns as soon as the running ones have finished. After
 // [DefaultJobGrace] it cancels their contexts, and returns within a further 2 s, even if run does not. Jobs that fail
-// or do not finish during a stop are available to other instances at once, and use no delivery. Close the
-// node only after Work has returned, because returning a job is a write.
+// or do not finish during a stop are available to other instances at once, behind those that wait, and use no delivery.
+// Close the node only after Work has returned, because returning a job is a write.
 //
 // Work keeps waiting while the cluster has no leader or is at a limit. Its error is never nil. It wraps the cause
-// of ctx, [cluster.ErrClosed], [cluster.ErrWrongKind] if the path has another use, or [cluster.ErrInvalid] if run is
+// of ctx, [cluster.ErrClosed], [cluster.ErrWrongKind] if the path has another use at the start, or [cluster.ErrInvalid] if run is
 // nil or n is not between 1 and [MaxWorkers].
 func (j *Jobs[T]) Work(ctx context.Context, n int, run func(ctx context.Context, job *Job[T]) error) error {
 	return j.WorkWith(ctx, n, WorkOptions{}, run)
@@ -86,7 +88,7 @@ func (j *Jobs[T]) WorkWith(ctx context.Context, n int, options WorkOptions, run 
 	p.handle = func(ctx context.Context, task *Task) ([]cluster.Op, error) {
 		job := &Job[T]{task: task, stopping: p.taking.Done()}
 		if err := task.value.Decode(&job.Value); err != nil {
-			return nil, GiveUp(fmt.Errorf("the value does not decode into %T: %w", job.Value, err))
+			return nil, fmt.Errorf("the value does not decode into %T: %w", job.Value, err)
 		}
 		err := run(ctx, job)
 		job.mu.Lock()
@@ -109,6 +111,8 @@ type pool struct {
 	// reported is when an error of Take was last reported, in Unix nanoseconds.
 	reported atomic.Int64
 	limited  limitedJobs
+	// started reports that the path was usable once. Any other use of it is then waited out.
+	started atomic.Bool
 }
 
 // run runs n workers until ctx is done or Take fails permanently, and returns the cause.
@@ -119,7 +123,11 @@ func (p *pool) run(ctx context.Context, n int) error {
 	p.running, interrupt = context.WithCancel(context.Background())
 	p.writing, abort = context.WithCancel(context.WithoutCancel(ctx))
 
+	pools := &p.queue.claimer().pools
+	pools.Add(1)
+	defer pools.Add(-1)
 	var workers, stopper sync.WaitGroup
+	workers.Go(func() { stop(p.register(n)) })
 	for range n {
 		workers.Go(func() { stop(p.work()) })
 	}
@@ -175,8 +183,9 @@ func (p *pool) take() (*Task, error) {
 			_ = p.write(task, task.Release) // if this fails, the lease expires
 		case err == nil:
 			return task, nil
-		case errors.Is(err, cluster.ErrClosed), errors.Is(err, cluster.ErrWrongKind):
+		case errors.Is(err, cluster.ErrClosed):
 			return nil, err
+		case errors.Is(err, cluster.ErrWrongKind) && !p.started.Load(): // register decides
 		case !transient(err) && p.taking.Err() == nil:
 			// All workers get the same error, so one of them reports it.
 			if now, last := time.Now().UnixNano(), p.reported.Load(); time.Duration(now-last).Abs() >= maxRetryDelay && p.reported.CompareAndSwap(last, now) {

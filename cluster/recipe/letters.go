@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -29,7 +30,7 @@ func (q *Queue) pointerTo(dead tree.Path) tree.Path {
 // pointToLetters returns the operations that must follow the insertion of a dead letter. An undeclared queue gets no
 // pointer: below feature level 5, the write would lose the shape for which a full cluster has room.
 func (q *Queue) pointToLetters() []cluster.Op {
-	if q.dead.Equal(q.path.Child("dead")) || !q.node.hasQueueAt(q.path) {
+	if q.dead.Equal(q.path.Child(queuelayout.Dead)) || !q.node.hasQueueAt(q.path) {
 		return nil
 	}
 	pointer := q.pointerTo(q.dead)
@@ -55,12 +56,23 @@ type letterStore struct {
 	// name is the key of the pointer, or "" for the default path. queue is the queue's path as text.
 	name, queue string
 	path        tree.Path
+	// unnamed reports that the letters which name no queue belong to this one. It is false for the target of a pointer.
+	// Otherwise, whoever can write a pointer could make an operator purge unrelated data.
+	unnamed bool
+}
+
+// ownLetters returns the store of the queue's configuration. A letter that names no queue belongs to the queue in whose
+// default path it is, and otherwise to all queues that use its path.
+func (q *Queue) ownLetters() letterStore {
+	last := len(q.dead) - 1
+	unnamed := q.dead.HasPrefix(q.path) || q.dead[last] != queuelayout.Dead || !q.node.hasQueueAt(q.dead[:last])
+	return letterStore{queue: q.path.String(), path: q.dead, unnamed: unnamed}
 }
 
 // letterStores returns the default path and the targets of the pointers, in the order of their names. It omits those that
 // access rejects, and then also returns an error.
 func (q *Queue) letterStores(t *tree.Tree, access Access) (stores []letterStore, denied error) {
-	stores = []letterStore{{queue: q.path.String(), path: q.path.Child("dead")}}
+	stores = []letterStore{{queue: q.path.String(), path: q.path.Child(queuelayout.Dead), unnamed: true}}
 	item, _ := t.Get(q.path)
 	examined := 0
 	for key, pointer := range item.ChildrenFrom(item.Position(pointerPrefix)) {
@@ -77,16 +89,15 @@ func (q *Queue) letterStores(t *tree.Tree, access Access) (stores []letterStore,
 				continue
 			}
 		}
-		stores = append(stores, letterStore{key, stores[0].queue, path})
+		stores = append(stores, letterStore{name: key, queue: stores[0].queue, path: path})
 	}
 	return stores, denied
 }
 
-// owns reports whether a child of the store belongs to the queue. Outside the default path it must name the queue.
-// Otherwise, whoever can write a pointer could make an operator purge unrelated data.
+// owns reports whether a child of the store belongs to the queue.
 func (s letterStore) owns(letter tree.Item) bool {
 	name := queueNamedBy(letter)
-	return name == s.queue || name == "" && s.name == ""
+	return name == s.queue || name == "" && s.unnamed
 }
 
 func (s letterStore) hasLetters(t *tree.Tree) bool {
@@ -124,7 +135,7 @@ func (in *Inspector) countLetters(s letterStore) int {
 		counts[""], in.letters[s.path.String()] = unnamed, counts
 		in.visited += letters.Len()
 	}
-	if s.name == "" {
+	if s.unnamed {
 		return counts[s.queue] + counts[""]
 	}
 	return counts[s.queue]

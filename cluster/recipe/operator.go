@@ -98,28 +98,30 @@ func (o Operator) BreakLock(ctx context.Context, path tree.Path, token uint64) (
 
 // removeHolders removes the given children of parent, except for those that leave in the meantime.
 func (o Operator) removeHolders(ctx context.Context, d cluster.Declaration, parent tree.Path, holders []tree.Item) (removed int, err error) {
+	gone := func(e tree.Item) bool { return deleted(o.node, parent.Child(e.Key()), e.Created()) }
 	writing := ctx
-	for size := maxSweptItems; len(holders) > 0; {
-		if removed == 0 {
-			writing = audited(ctx, "lock.break", d.Path, "token", strconv.FormatUint(holders[0].Created(), 10), "holders", strconv.Itoa(len(holders)))
+	err = inBatches(holders, maxSweptItems, func(batch []tree.Item) error {
+		for {
+			if batch = slices.DeleteFunc(slices.Clone(batch), gone); len(batch) == 0 {
+				return nil
+			}
+			if removed == 0 {
+				writing = audited(ctx, "lock.break", d.Path, "token", strconv.FormatUint(batch[0].Created(), 10), "holders", strconv.Itoa(len(holders)))
+			}
+			var ops []cluster.Op
+			for _, e := range batch {
+				ops = append(ops, removeHeld(parent.Child(e.Key()), e.Created()))
+			}
+			_, err := o.node.Apply(writing, ops...)
+			if err == nil {
+				removed += len(ops)
+			}
+			if !rejected(err) || !slices.ContainsFunc(batch, gone) {
+				return err
+			}
 		}
-		var ops []cluster.Op
-		for _, e := range holders[:min(size, len(holders))] {
-			ops = append(ops, removeHeld(parent.Child(e.Key()), e.Created()))
-		}
-		_, err := o.node.Apply(writing, ops...)
-		before := len(holders)
-		holders = slices.DeleteFunc(holders, func(e tree.Item) bool { return deleted(o.node, parent.Child(e.Key()), e.Created()) })
-		switch {
-		case err == nil:
-			removed += len(ops)
-		case errors.Is(err, cluster.ErrTooLarge) && len(ops) > 1:
-			size = len(ops) / 2
-		case !rejected(err) || len(holders) == before:
-			return removed, err
-		}
-	}
-	return removed, nil
+	})
+	return removed, err
 }
 
 // PauseSchedule is [Schedule.Pause] for the schedule at path. It returns [cluster.ErrNotFound] if nothing is stored there.

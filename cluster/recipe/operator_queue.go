@@ -3,10 +3,11 @@ package recipe
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/tree"
 )
 
@@ -26,7 +27,7 @@ func (o Operator) PauseQueue(ctx context.Context, path tree.Path) error {
 		return wrap("pause", path, err)
 	}
 	ctx = audited(ctx, "queue.pause", path)
-	if _, exists := o.node.Tree().Get(path); exists {
+	if item, exists := o.node.Tree().Get(path); exists && (q.node.hasQueueAt(path) || !onlyWorkers(item)) {
 		return q.Pause(ctx)
 	}
 	_, err = o.node.Apply(ctx, cluster.Set(q.paused, 1), cluster.DeleteWhenEmpty(path), cluster.Declare(q.recipe))
@@ -39,6 +40,9 @@ func (o Operator) ResumeQueue(ctx context.Context, path tree.Path) error {
 	if err != nil {
 		return wrap("resume", path, err)
 	}
+	if item, _ := o.node.Tree().Get(path); onlyWorkers(item) && !q.node.hasQueueAt(path) {
+		return nil // the write would declare the parent of other queues
+	}
 	return q.Resume(audited(ctx, "queue.resume", path))
 }
 
@@ -46,51 +50,26 @@ func (o Operator) ResumeQueue(ctx context.Context, path tree.Path) error {
 // now. It returns [cluster.ErrNotFound] if the queue has neither with that key.
 func (o Operator) RetryTask(ctx context.Context, path tree.Path, key string) error {
 	return wrap("retry", path, o.changeTask(ctx, path, key, "queue.retry", revive, func(task storedTask) bool {
-		return (task.state == TaskDead || task.bucket != "") && task.item.Created() <= o.upTo
+		return (task.state == TaskDead || task.bucket != "" || task.sequence != "" && withField(queuelayout.FieldDue)(task.item)) && task.item.Created() <= o.upTo
 	}, "dead letter or delayed task"))
 }
 
 // CancelTask is like [Queue.Cancel] for the queue at path, but also deletes a dead letter.
 func (o Operator) CancelTask(ctx context.Context, path tree.Path, key string) error {
-	return wrap("cancel", path, o.changeTask(ctx, path, key, "queue.cancel", discard, func(storedTask) bool { return true }, "task"))
+	return wrap("cancel", path, o.changeTask(ctx, path, key, "queue.cancel", discard, anyTask, "task"))
 }
 
-// changeTask applies change to the task with the given key that accept accepts. wanted describes such tasks.
+// changeTask is Queue.changeTask for the queue at path and all its dead letters, with an audit record.
 func (o Operator) changeTask(ctx context.Context, path tree.Path, key, action string, change taskChange, accept func(storedTask) bool, wanted string) error {
 	q, err := o.queue(ctx, path)
-	if err = cmp.Or(err, tree.Path{key}.Validate()); err != nil {
+	if err != nil {
 		return err
 	}
-	for writing := audited(ctx, action, path, "key", key); ; {
-		t := o.node.Tree()
-		stores, denied := q.letterStores(t, o.access)
-		found := q.locate(t, stores, key)
-		i := slices.IndexFunc(found, accept)
-		if i < 0 {
-			return cmp.Or(denied, fmt.Errorf("%w: the queue has no %s %q", cluster.ErrNotFound, wanted, key))
-		}
-		err := q.applyChange(writing, change, found[i:i+1])
-		if err == nil {
-			q.tidy(ctx, found[i].parent, path)
-		}
-		if !rejected(err) || !q.moved(found[i]) {
-			return err
-		}
+	stores, denied := q.letterStores(o.node.Tree(), o.access)
+	if err = q.changeTask(audited(ctx, action, path, "key", key), key, change, stores, accept, wanted); errors.Is(err, cluster.ErrNotFound) {
+		return cmp.Or(denied, err)
 	}
-}
-
-// locate returns the pending task and the dead letters that have the given key. A revert can leave more than one.
-// Only a dead letter has its state set.
-func (q *Queue) locate(t *tree.Tree, stores []letterStore, key string) (found []storedTask) {
-	if o, ok := q.find(t, key); ok {
-		found = append(found, storedTask{offer: o, parent: q.parentOf(o)})
-	}
-	for _, s := range stores {
-		if letter, ok := t.Get(s.path.Child(key)); ok && s.owns(letter) {
-			found = append(found, storedTask{offer: offer{item: letter}, parent: s.path, state: TaskDead})
-		}
-	}
-	return found
+	return err
 }
 
 // RetryDeadLetters moves the present dead letters back into the queue at path, and returns their number, also after an

@@ -179,7 +179,10 @@ func (r *partitionsRun) step(ctx context.Context) (next time.Time, err error) {
 	}
 	if releases := r.reap(); len(releases) > 0 {
 		r.signal()
-		_, err := r.node.Apply(ctx, releases...)
+		err := inBatches(releases, claimsPerWrite, func(batch []cluster.Op) error {
+			_, err := r.node.Apply(ctx, batch...)
+			return err
+		})
 		if errors.Is(err, ErrLost) {
 			err = nil // one claim is gone already; the next step finds out why
 		}
@@ -204,10 +207,8 @@ func (r *partitionsRun) step(ctx context.Context) (next time.Time, err error) {
 		free = slices.Sorted(maps.Keys(r.claimable))
 	}
 	free = slices.DeleteFunc(free, func(p int) bool { return r.workers[p] != nil })
-	for batch := range slices.Chunk(free, claimsPerWrite) {
-		if err := r.acquire(ctx, batch); err != nil {
-			return next, err
-		}
+	if err := inBatches(free, claimsPerWrite, func(batch []int) error { return r.acquire(ctx, batch) }); err != nil {
+		return next, err
 	}
 	if takeover && len(free) > 0 {
 		h.tookOver()
@@ -271,13 +272,16 @@ func (r *partitionsRun) reap() (releases []cluster.Op) {
 func (r *partitionsRun) reclaim(ctx context.Context) {
 	r.observe()
 	own := slices.DeleteFunc(slices.Clone(r.state.owned[r.name]), func(p int) bool { return r.state.claims[p].created <= r.entry.token })
-	for batch := range slices.Chunk(own, claimsPerWrite) {
+	_ = inBatches(own, claimsPerWrite, func(batch []int) error {
 		var releases []cluster.Op
 		for _, p := range batch {
 			releases = append(releases, r.release(p))
 		}
-		_ = r.acquire(ctx, batch, releases...)
-	}
+		if err := r.acquire(ctx, batch, releases...); !rejected(err) {
+			return err
+		}
+		return nil // a lost claim does not concern the other batches
+	})
 }
 
 // release returns the operation that deletes the last observed claim of partition p.

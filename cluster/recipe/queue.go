@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/tree"
 )
 
@@ -49,25 +50,17 @@ type QueueConfig struct {
 // Queue is a work queue with at-least-once delivery. A task is owned by one worker
 // at a time, and is redelivered until it is acknowledged or becomes a dead letter.
 //
-// Tasks are offered in the order in which they were put, and a returned task keeps
-// its position. A node that loses a race for a task picks among the first 16
-// available for each of its workers, so workers on different nodes can take
-// tasks slightly out of order. A Queue is safe for concurrent use.
+// Tasks are offered in the order in which they became available: by their put, by the end of a delay, or by their
+// turn in a sequence. A task that is returned without a delay keeps its position. Nodes divide the first tasks among
+// themselves, so workers on different nodes can take tasks slightly out of order. A Queue is safe for concurrent use.
 type Queue struct {
 	node   *fullNode
 	recipe cluster.Recipe
 	path   tree.Path
-	// Each task is stored under tasks, with a key that Put generates. While a worker owns the task, a
-	// leased item with the same key exists under taken.
-	tasks, taken, dead tree.Path
-	// A task that must wait is stored under delayed.TIME.tasks instead, where earlier releases do not
-	// look. TIME is in Unix milliseconds. Its claim moves the task back. Both moves have the shape of
-	// that to the dead letters, for which a full cluster below feature level 5 has room.
-	delayed tree.Path
-	// unique has a child for the unique key of each pending task that has one.
-	unique tree.Path
-	// paused exists while the queue is paused. times is the index of queue_age.go.
-	paused, times tree.Path
+	// Package queuelayout describes these children of path. Only dead can be elsewhere.
+	tasks, taken, delayed, sequences, sequenceTaken, dead, unique, workers, paused, times tree.Path
+	// host returns what the node provides to its queues.
+	host func() *queueHost
 	// claimer returns the claimer of the node for this queue.
 	claimer                  func() *claimer
 	acker                    *acker
@@ -77,13 +70,18 @@ type Queue struct {
 }
 
 var queueLayout = layout{
-	"tasks": isTask, "dead": isTask, "taken": func(claim tree.Item) bool { return claim.Kind() == tree.Bool },
-	"delayed": func(bucket tree.Item) bool { return withField("tasks")(bucket) || emptyObject(bucket) },
+	queuelayout.Tasks: isTask, queuelayout.Dead: isTask, queuelayout.Taken: isClaim, queuelayout.SequenceTaken: isClaim, queuelayout.Workers: hasRandomKey,
+	queuelayout.SequenceTasks: func(sequence tree.Item) bool { return anyOfFirst(sequence, isTask) || emptyObject(sequence) },
+	queuelayout.Delayed:       func(bucket tree.Item) bool { return withField(queuelayout.Tasks)(bucket) || emptyObject(bucket) },
+}
+
+func isClaim(item tree.Item) bool {
+	return item.Kind() == tree.Bool || queuelayout.ClaimOf(item).Node != ""
 }
 
 // isTask reports whether item was meant as a task, even if it is malformed: it has a task's fields, or a generated key.
 func isTask(item tree.Item) bool {
-	return withField("value", "deliveries")(item) || len(item.Key()) == generatedKeyBytes && putRevision(item.Key()) > 0
+	return withField(queuelayout.FieldValue, queuelayout.FieldDeliveries)(item) || len(item.Key()) == generatedKeyBytes && queuelayout.PutRevision(item.Key()) > 0
 }
 
 // generatedKeyBytes is the length of a key that cluster.Create generates.
@@ -111,13 +109,15 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 	}
 	q := &Queue{
 		node: complete(node), path: slices.Clone(path), ttl: ttl,
-		tasks: path.Child("tasks"), taken: path.Child("taken"), dead: path.Child("dead"),
-		delayed: path.Child("delayed"), deliveries: int64(cmp.Or(cfg.Deliveries, DefaultDeliveries)),
-		unique: path.Child("unique"), paused: path.Child("paused"), times: path.Child("times"), jitter: cfg.Jitter,
+		tasks: path.Child(queuelayout.Tasks), taken: path.Child(queuelayout.Taken), dead: path.Child(queuelayout.Dead),
+		delayed: path.Child(queuelayout.Delayed), deliveries: int64(cmp.Or(cfg.Deliveries, DefaultDeliveries)),
+		unique: path.Child(queuelayout.Unique), paused: path.Child(queuelayout.Paused), times: path.Child(queuelayout.Times), jitter: cfg.Jitter,
+		sequences: path.Child(queuelayout.SequenceTasks), sequenceTaken: path.Child(queuelayout.SequenceTaken), workers: path.Child(queuelayout.Workers),
 		backoff: cfg.Backoff, maxBackoff: cmp.Or(cfg.MaxBackoff, max(DefaultMaxBackoff, cfg.Backoff)),
 	}
 	q.recipe = declaration(path, KindQueue, cluster.ClassProgress, queueLayout.acceptsAs(KindQueue))
 	q.claimer = sync.OnceValue(q.findClaimer)
+	q.host = sync.OnceValue(func() *queueHost { return hostOf(node, q.path) })
 	q.acker = &acker{open: map[context.Context]*ackGroup{}}
 	if len(cfg.DeadLetters) > 0 {
 		q.dead = slices.Clone(cfg.DeadLetters)
@@ -133,6 +133,6 @@ func movable(value tree.Value) bool { return len(tree.AppendValue(nil, value)) <
 // move returns the operations that store value under the task's key in another parent, and remove the
 // task. Every claim increments the deliveries, so an unchanged number means no claim in between.
 func move(key string, deliveries int64, from, to tree.Path, value any) []cluster.Op {
-	same := cluster.Equals(from.Child(key).Child("deliveries"), deliveries)
+	same := cluster.Equals(from.Child(key).Child(queuelayout.FieldDeliveries), deliveries)
 	return []cluster.Op{cluster.Insert(to.Child(key), value), cluster.Remove(from.Child(key)).If(same)}
 }

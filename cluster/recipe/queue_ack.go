@@ -71,13 +71,13 @@ func gather[T any](mu *sync.Mutex, batch *[]T) {
 func (q *Queue) ackAll(ctx context.Context, tasks []*Task) error {
 	leases, ops := make([]*lease, len(tasks)), make([]cluster.Op, 0, len(tasks)+1)
 	for i, task := range tasks {
-		leases[i], ops = task.lease, append(ops, task.remove(q.tasks)...)
+		leases[i], ops = task.lease, append(ops, task.remove(task.parent())...)
 	}
 	writing, cancel := beginRelease(ctx, leases...)
 	defer cancel()
 	switch err := applyRelease(writing, "ack", append(ops, q.finished()), leases...); {
 	case err == nil:
-		q.tidy(ctx, q.path)
+		q.tidyAfter(ctx, tasks...)
 		return nil
 	case errors.Is(err, cluster.ErrOutcomeUnknown), errors.Is(err, cluster.ErrNoLeader), writing.Err() != nil && !rejected(err):
 		return err

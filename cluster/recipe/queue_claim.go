@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/tree"
 )
 
@@ -32,6 +33,8 @@ type dispatcher struct {
 	// send sends the batch that the last step has started, or is nil. The dispatcher sends its final batch
 	// itself, because a new goroutine would have to grow its stack again.
 	send func()
+	// suspect is the key of the task for which the current step has reserved the slot, or "".
+	suspect string
 }
 
 func (d *dispatcher) run() {
@@ -84,6 +87,7 @@ func (d *dispatcher) step(ctx, asleep context.Context, q *Queue) error {
 	}
 	offers, next := d.choose(q, now)
 	if i := slices.IndexFunc(offers, q.doomed); i >= 0 {
+		d.freeSlot()
 		d.mu.Unlock()
 		return d.bury(ctx, q, offers[i], now)
 	}
@@ -92,6 +96,7 @@ func (d *dispatcher) step(ctx, asleep context.Context, q *Queue) error {
 		d.mu.Unlock()
 		return nil
 	}
+	d.freeSlot()
 	err := d.deadFull
 	for _, err = range d.skipped {
 		break
@@ -110,8 +115,8 @@ func (d *dispatcher) step(ctx, asleep context.Context, q *Queue) error {
 	return nil
 }
 
-// choose returns at most one task for each waiting call. If there is none, next is when the first delayed task is
-// due, or zero. The caller holds d.mu.
+// choose returns at most one task for each waiting call. If there is none, next is when to look again,
+// or zero. The caller holds d.mu.
 func (d *dispatcher) choose(q *Queue, now *tree.Tree) (offers []offer, next time.Time) {
 	limit := min(len(d.waiting), maxBatchTasks)
 	if _, paused := now.Get(q.paused); paused || limit == 0 || len(d.skipped) >= maxSkipped {
@@ -120,18 +125,48 @@ func (d *dispatcher) choose(q *Queue, now *tree.Tree) (offers []offer, next time
 	if time.Now().Before(d.singleUntil) {
 		limit = 1
 	}
+	isolates, deferred := d.pools.Load() > 0, false
 	accept := func(o offer) bool {
-		return !d.claiming[o.key()] && d.skipped[o.key()] == nil && (d.deadFull == nil || !q.doomed(o))
+		if d.claiming[o.key()] || d.skipped[o.key()] != nil || d.deadFull != nil && q.doomed(o) {
+			return false
+		} else if !isolates || !q.suspect(o) {
+			return true
+		}
+		if d.suspect == "" && d.slot.reserve(q.node) {
+			d.suspect = o.key()
+		}
+		deferred = deferred || d.suspect != o.key()
+		return d.suspect == o.key()
 	}
-	return d.lanes.choose(q, now, limit, len(d.waiting)+len(d.claiming), accept)
+	queue, _ := now.Get(q.path)
+	if d.roster.load(queue, q.host().ID); d.roster.shared() {
+		offers, next = d.roster.choose(q, now, limit, accept)
+	} else {
+		offers, next = d.lanes.choose(q, now, limit, len(d.waiting)+len(d.claiming), accept)
+	}
+	if deferred {
+		next = sooner(next, time.Now().Add(suspectCheck))
+	}
+	return offers, next
+}
+
+// freeSlot ends a reservation that no batch has taken over.
+func (d *dispatcher) freeSlot() {
+	if d.suspect != "" {
+		d.suspect = ""
+		d.slot.assign(nil, 0)
+	}
 }
 
 // bury moves a task to the dead letters. Its error is for all waiting calls.
 func (d *dispatcher) bury(ctx context.Context, q *Queue, o offer, now *tree.Tree) error {
-	_, err := q.node.Apply(ctx, q.burial(o, now)...)
+	_, err := q.node.Apply(ctx, q.burial(o, now, o.unexplained())...)
+	if atLimit(err) && o.unexplained() {
+		_, err = q.node.Apply(ctx, q.burial(o, now, false)...)
+	}
 	switch {
 	case err == nil:
-		q.tidy(ctx, q.path)
+		q.tidy(ctx, q.parentOf(o), q.path)
 	case rejected(err) && q.changed(now):
 	case transient(err), errors.Is(err, cluster.ErrClosed):
 		return err
@@ -160,28 +195,34 @@ func (q *Queue) changed(seen *tree.Tree) bool {
 type batch struct {
 	takers []*taker
 	offers []offer
+	// suspect is the position of the task for which the slot is reserved, or -1.
+	suspect int
 	// cancel ends the wait for the write. It is called when all takers have left.
 	cancel context.CancelFunc
 }
 
-// start assigns the offers, or as many as fit into one write, to the oldest calls. The caller holds c.mu,
+// start assigns the offers, or as many as fit into one write, to the oldest calls. The caller holds d.mu,
 // and must call send without it.
-func (c *claimer) start(offers []offer) (send func()) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(c.waiting[0].ctx))
-	b, moved := &batch{cancel: cancel}, 0
+func (d *dispatcher) start(offers []offer) (send func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(d.waiting[0].ctx))
+	b, moved := &batch{cancel: cancel, suspect: -1}, 0
 	for i, o := range offers {
 		if o.bucket != "" {
 			moved += o.item.Bytes()
 		}
-		if i > 0 && moved > maxBatchBytes || c.claiming[o.key()] {
+		if i > 0 && moved > maxBatchBytes || d.claiming[o.key()] {
 			break
 		}
-		b.takers, b.offers = append(b.takers, c.waiting[i]), append(b.offers, o)
-		c.waiting[i].batch, c.claiming[o.key()] = b, true
+		b.takers, b.offers = append(b.takers, d.waiting[i]), append(b.offers, o)
+		d.waiting[i].batch, d.claiming[o.key()] = b, true
+		if d.suspect != "" && o.key() == d.suspect {
+			b.suspect, d.suspect = i, ""
+		}
 	}
-	c.waiting = slices.Delete(c.waiting, 0, len(b.takers))
-	c.batches++
-	return func() { c.claim(ctx, b) }
+	d.freeSlot()
+	d.waiting = slices.Delete(d.waiting, 0, len(b.takers))
+	d.batches++
+	return func() { d.claim(ctx, b) }
 }
 
 // claim sends the write of a batch, and settles the batch.
@@ -190,33 +231,43 @@ func (c *claimer) claim(ctx context.Context, b *batch) {
 	q, tasks := b.takers[0].queue, make([]*Task, len(b.offers))
 	for i, o := range b.offers {
 		tasks[i] = taskOf(b.takers[i].queue, o.item)
+		tasks[i].sequence = o.sequence
 	}
 	sent := time.Now()
 	result, err := q.applyClaim(ctx, q.claimOps(b.offers, tasks, true))
-	if atLimit(err) && len(tasks) == 1 && tasks[0].unique != "" && b.offers[0].bucket != "" {
+	if atLimit(err) && !q.host().Upgraded() && len(tasks) == 1 && tasks[0].unique != "" && b.offers[0].bucket != "" {
 		result, err = q.applyClaim(ctx, q.claimOps(b.offers, tasks, false)) // the shape that gets room below feature level 5
 	}
 	if err == nil {
 		for i, task := range tasks {
-			task.deliveries++
-			task.lease = newLease(b.takers[i].ctx, task.queue.node, q.recipe, q.taken.Child(task.key), q.ttl, sent, result.Revision)
+			if task.deliveries++; withField(queuelayout.FieldWhileWaiting)(b.offers[i].item) {
+				task.unique = ""
+			}
+			task.lease = newLease(b.takers[i].ctx, task.queue.node, q.recipe, q.claimPath(task.key, task.sequence), q.ttl, sent, result.Revision)
 			task.lease.skipRefresh() // a hung worker must lose the task
 		}
 	} else {
 		tasks = nil
+	}
+	if b.suspect >= 0 && err == nil {
+		c.slot.assign(tasks[b.suspect].Path(), result.Revision)
+	} else if b.suspect >= 0 {
+		c.slot.assign(nil, 0)
 	}
 	raced := rejected(err) && q.raced(b.offers, err)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case err == nil:
+		c.roster.lost, c.roster.lastClaim = 0, time.Since(sent)
 	case raced:
+		c.roster.lost, c.roster.lastClaim = c.roster.lost+1, time.Since(sent)
 		c.lanes.collided()
 		err = nil
 	case errors.Is(err, cluster.ErrClosed), transient(err) && !errors.Is(err, cluster.ErrBusy):
 	case len(b.offers) > 1:
 		c.singleUntil, err = time.Now().Add(singleFor), nil
-	case errors.Is(err, cluster.ErrQuota) && putRevision(b.offers[0].key()) > 0:
+	case errors.Is(err, cluster.ErrQuota) && queuelayout.PutRevision(b.offers[0].key()) > 0:
 		// No other task would fit either. Below feature level 5, a key that Put has not generated gets no room.
 	case !transient(err):
 		c.skipped[b.offers[0].key()], err = err, nil
@@ -243,38 +294,72 @@ func (q *Queue) applyClaim(ctx context.Context, ops []cluster.Op) (cluster.Resul
 // tree is current after a rejected write.
 func (q *Queue) raced(offers []offer, rejection error) bool {
 	now := q.node.Tree()
-	return errors.Is(rejection, errPaused) || slices.ContainsFunc(offers, func(o offer) bool {
+	return errors.Is(rejection, errOutdated) || slices.ContainsFunc(offers, func(o offer) bool {
 		current, ok := q.current(now, o)
 		return !ok || current.item.Newest() != o.item.Newest()
 	})
 }
 
-// errPaused marks the rejection of a claim that was sent before the node knew that the queue is paused.
-var errPaused = errors.New("the queue is paused")
+// errOutdated marks the rejection of a claim that was sent before the node knew that the queue is paused,
+// or that the next task of a sequence is canceled.
+var errOutdated = errors.New("the queue has changed")
 
 // claimOps returns the write that claims the offers, whose tasks are given. Unless keepUnique is set,
 // a delayed task frees its unique key.
 func (q *Queue) claimOps(offers []offer, tasks []*Task, keepUnique bool) []cluster.Op {
-	ops, containers := make([]cluster.Op, 0, 3*len(offers)+2), []tree.Path{q.taken}
+	ops, containers := make([]cluster.Op, 0, 3*len(offers)+2), make([]tree.Path, 0, 1)
+	mark := func(paths ...tree.Path) {
+		for _, path := range paths {
+			if !slices.ContainsFunc(containers, path.Equal) {
+				containers = append(containers, path)
+			}
+		}
+	}
+	claim, plain := queuelayout.Claim{Since: time.Now(), Node: q.host().ID}, tree.BoolValue(true)
+	if q.host().Upgraded() {
+		plain = claim.Value()
+	}
 	for i, o := range offers {
 		task, from := tasks[i], q.parentOf(o)
-		ops = append(ops, cluster.Insert(q.taken.Child(task.key), true), cluster.Expire(cluster.Written, q.ttl))
+		if o.sequence != "" {
+			ops = append(ops, q.claimSequence(o, claim)...)
+			mark(q.sequenceTaken)
+		} else {
+			ops = append(ops, cluster.Insert(q.taken.Child(task.key), plain), cluster.Expire(cluster.Written, q.ttl))
+			mark(q.taken)
+		}
 		if o.bucket != "" {
 			stored := fieldsOf(o.item)
-			stored[fieldDue] = o.due().UnixMilli()
+			stored[queuelayout.FieldDue] = o.due().UnixMilli()
 			moved := o.move(from, q.tasks.Child(task.key), stored)
 			if keepUnique {
 				moved = task.keepUnique(from, q.tasks, moved)
 			}
 			ops = append(ops, moved...)
-			if len(containers) == 1 {
-				containers = append(containers, q.tasks, q.delayed)
-			}
-			if !containers[len(containers)-1].Equal(from) {
-				containers = append(containers, from[:len(from)-1], from)
-			}
+			mark(q.tasks, q.delayed, from[:len(from)-1], from)
 		}
-		ops = append(ops, cluster.Set(q.tasks.Child(task.key).Child("deliveries"), task.deliveries+1).If(o.unchanged(from)))
+		path := task.parent().Child(task.key)
+		ops = append(ops, cluster.Set(path.Child(queuelayout.FieldDeliveries), task.deliveries+1).If(o.unchanged(from)))
+		if withField(queuelayout.FieldWhileWaiting)(o.item) {
+			ops = append(append(ops, task.freeUnique()...), cluster.Delete(path.Child(queuelayout.FieldUnique)), cluster.Delete(path.Child(queuelayout.FieldWhileWaiting)))
+		}
 	}
-	return append(append(ops, deleteWhenEmpty(containers...)...), cluster.Consume(q.recipe).If(cluster.Missing(q.paused).FailWith(errPaused)))
+	return append(append(ops, deleteWhenEmpty(containers...)...), cluster.Consume(q.recipe).If(cluster.Missing(q.paused).FailWith(errOutdated)))
+}
+
+// claimSequence returns the operations that claim the head of a sequence. They put the next task behind all that wait
+// now, so that a long sequence takes turns with the others.
+func (q *Queue) claimSequence(o offer, claim queuelayout.Claim) []cluster.Op {
+	claim.Key = o.key()
+	parent := q.parentOf(o)
+	ops := []cluster.Op{cluster.Insert(q.claimPath(o.key(), o.sequence), claim.Value()), cluster.Expire(cluster.Written, q.ttl)}
+	if withField(queuelayout.FieldDue)(o.item) {
+		ops = append(ops, cluster.Delete(parent.Child(o.key()).Child(queuelayout.FieldDue)))
+	}
+	tasks, _ := q.node.Tree().Get(parent)
+	if next := childAt(tasks, 1); withField(queuelayout.FieldSince)(next) {
+		since := parent.Child(next.Key()).Child(queuelayout.FieldSince)
+		ops = append(ops, cluster.Set(since, claim.Since.UnixMilli()+1).If(cluster.Exists(since).FailWith(errOutdated)))
+	}
+	return ops
 }

@@ -66,7 +66,7 @@ func TestDueTasksKeepTheirOrderAcrossARestoreAndARestart(t *testing.T) {
 		c.Restart("a")
 		c.Advance(5 * time.Second)
 		q = queueOn(t, c.Node("a"), recipe.QueueConfig{})
-		for n := range int64(5) {
+		for _, n := range []int64{0, 4, 1, 2, 3} { // task 4 was available before the others were due
 			if task := must(q.Take(ctx))(t); task.Value().Int() != n || task.Ack(ctx) != nil {
 				t.Errorf("task %d is %v", n, task.Value())
 			}

@@ -3,17 +3,17 @@ package recipe
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/tree"
 )
 
 // QueueStats describes a queue at one revision.
 type QueueStats struct {
 	// Waiting counts the tasks that a worker could take now, if the queue were not paused. It includes
-	// delayed tasks that are due by this node's clock.
+	// delayed tasks that are due by this node's clock, and those that wait for an earlier task of their sequence.
 	Waiting int
 	// Running counts the tasks that a worker owns.
 	Running int
@@ -22,7 +22,7 @@ type QueueStats struct {
 	// Dead counts the dead letters.
 	Dead int
 	// OldestAge is the time since the oldest waiting task was put, became due or was requeued. It is 0 if no
-	// task waits.
+	// task waits. In a sequence only the next task counts, from when its predecessor started.
 	//
 	// For a task that was put without a delay, it is an estimate from the clocks of the producers. It can be
 	// too high by 1 s, or by 3% of the longest wait since the queue was empty. It can be too low for a task of an
@@ -42,15 +42,15 @@ func (q *Queue) read(ctx context.Context) (*tree.Tree, error) {
 }
 
 // Stats counts the queue's tasks by state. It performs a linearizable read, and blocks until that read completes or
-// ctx is done. Its time does not depend on the number of waiting tasks. It visits each running task, each dead
-// letter, and each time at which delayed tasks are due.
+// ctx is done. It visits each running task and each dead letter. Its time does not depend on the other tasks, except
+// that a node's first call builds an index of those that are delayed or in sequences.
 func (q *Queue) Stats(ctx context.Context) (QueueStats, error) {
 	t, err := q.read(ctx)
 	if err != nil {
 		return QueueStats{}, wrap("stats", q.path, err)
 	}
 	queue, _ := t.Get(q.path)
-	stats := pendingStats(queue, time.Now())
+	stats := pendingStats(q.host(), q.path, queue, time.Now())
 	for range q.letters(t, "") {
 		stats.Dead++
 	}
@@ -58,55 +58,23 @@ func (q *Queue) Stats(ctx context.Context) (QueueStats, error) {
 }
 
 // pendingStats describes the item of a queue, except for its dead letters.
-func pendingStats(queue tree.Item, now time.Time) (stats QueueStats) {
-	tasks, _ := queue.Child("tasks")
-	taken, _ := queue.Child("taken")
-	delayed, _ := queue.Child("delayed")
-	_, stats.Paused = queue.Child("paused")
+func pendingStats(host *queueHost, path tree.Path, queue tree.Item, now time.Time) (stats QueueStats) {
+	tasks, _ := queue.Child(queuelayout.Tasks)
+	taken, _ := queue.Child(queuelayout.Taken)
+	_, stats.Paused = queue.Child(queuelayout.Paused)
 	for key := range taken.Children() {
 		if _, ok := tasks.Child(key); ok {
 			stats.Running++
 		}
 	}
-	stats.Waiting = tasks.Len() - stats.Running
-	for key, bucket := range delayed.Children() {
-		tasks, _ := bucket.Child("tasks")
-		if due, ok := dueTime(key); ok && due > now.UnixMilli() {
-			stats.Delayed += tasks.Len()
-		} else {
-			stats.Waiting += tasks.Len()
+	for name, claim := range queuelayout.At(queue, queuelayout.SequenceTaken).Children() {
+		if queuelayout.At(queue, queuelayout.SequenceTasks, name, queuelayout.ClaimOf(claim).Key).Exists() {
+			stats.Running++
 		}
 	}
-	stats.OldestAge = oldestAge(queue, now)
+	pending, delayed := host.Indexes.Count(path, queue, now)
+	stats.Waiting, stats.Delayed, stats.OldestAge = pending-delayed-stats.Running, delayed, oldestAge(host, path, queue, now)
 	return stats
-}
-
-// oldestAge returns how long the oldest available task of a queue has waited.
-func oldestAge(queue tree.Item, now time.Time) (age time.Duration) {
-	// The tasks are in the order of their puts, but one that was delayed or requeued has waited less. The search
-	// ends at the first other one.
-	index, _ := queue.Child("times")
-	samples, examined := samplesOf(index), 0
-	include := func(o offer) {
-		if since, ok := waitingSince(o, samples); ok {
-			age = max(age, now.Sub(since))
-		}
-	}
-	tasks, _ := queue.Child("tasks")
-	taken, _ := queue.Child("taken")
-	for task := range unclaimedTasks(tasks, taken, 0) {
-		include(offer{item: task})
-		const maxExamined = 4096
-		if _, moved := task.Child(fieldDue); !moved || examined == maxExamined {
-			break
-		}
-		examined++
-	}
-	delayed, _ := queue.Child("delayed")
-	if first := childAt(delayed, 0); first.Exists() {
-		include(offer{item: first, bucket: first.Key()})
-	}
-	return age
 }
 
 // Cancel deletes the waiting, delayed or running task with the given key, and frees its unique key. The worker of a
@@ -114,43 +82,20 @@ func oldestAge(queue tree.Item, now time.Time) (age time.Duration) {
 //
 // Cancel blocks until the write is committed or ctx is done. It returns [cluster.ErrNotFound] if the queue has no
 // such task, also if it is a dead letter, so it is safe to call again after any error. To find a delayed task, it
-// visits each time at which tasks are due.
+// uses the index of [Queue.Stats].
 func (q *Queue) Cancel(ctx context.Context, key string) error {
-	if err := q.tasks.Child(key).Validate(); err != nil {
-		return wrap("cancel", q.path, err)
-	}
-	now, err := q.read(ctx)
-	for ; err == nil; now = q.node.Tree() {
-		o, ok := q.find(now, key)
-		if !ok {
-			err = fmt.Errorf("%w: the queue has no task %q", cluster.ErrNotFound, key)
-			break
-		}
-		ops := append(taskOf(q, o.item).remove(q.parentOf(o)), cluster.Delete(q.taken.Child(key)), cluster.Declare(optional(q.recipe)))
-		if _, err = q.node.Apply(ctx, ops...); err == nil {
-			q.tidy(ctx, q.delayed.Child(o.bucket), q.path)
-			break
-		}
-		if rejected(err) && q.changed(now) { // the task has moved
-			err = nil
-		}
+	_, err := q.read(ctx)
+	if err == nil {
+		err = q.changeTask(ctx, key, discard, nil, anyTask, "task")
 	}
 	return wrap("cancel", q.path, err)
 }
 
 // find returns the pending task of t with the given key.
 func (q *Queue) find(t *tree.Tree, key string) (o offer, ok bool) {
-	if task, ok := t.Get(q.tasks.Child(key)); ok {
-		return offer{item: task}, true
-	}
-	delayed, _ := t.Get(q.delayed)
-	for due, bucket := range delayed.Children() {
-		tasks, _ := bucket.Child("tasks")
-		if task, ok := tasks.Child(key); ok {
-			return offer{item: task, bucket: due}, true
-		}
-	}
-	return offer{}, false
+	queue, _ := t.Get(q.path)
+	task, place := q.host().Indexes.Find(q.path, queue, key)
+	return offer{item: task, bucket: place.Bucket, sequence: place.Sequence}, task.Exists()
 }
 
 // Pause stops the delivery of tasks on all nodes until [Queue.Resume]. No task is claimed after Pause has returned.

@@ -3,10 +3,10 @@ package recipe
 import (
 	"iter"
 	"sort"
-	"strconv"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/tree"
 )
 
@@ -14,41 +14,61 @@ import (
 // below a queue, so it may be anything.
 type offer struct {
 	item tree.Item
-	// bucket is the key of the child of Queue.delayed that has the task, or "" for a task under Queue.tasks.
+	// bucket is the key of the child of Queue.delayed that has the task, or "".
 	bucket string
 	// stray reports that item is itself a child of Queue.delayed, which has no tasks.
 	stray bool
+	// sequence is the name of the task's sequence, or "".
+	sequence string
+	// from is when the task became available, in Unix milliseconds, or 0 if that is unknown or was not needed.
+	from int64
 }
 
 func (o offer) key() string { return o.item.Key() }
 
 // due returns when a delayed task became due. A bucket whose key is not a time is due now.
 func (o offer) due() time.Time {
-	if due, ok := dueTime(o.bucket); ok {
+	if o.sequence != "" {
+		return time.UnixMilli(queuelayout.At(o.item, queuelayout.FieldDue).Value().Int())
+	}
+	if due, ok := queuelayout.DueTime(o.bucket); ok {
 		return time.UnixMilli(due)
 	}
 	return time.Now()
 }
 
-// dueTime parses the key of a bucket. The keys for which ok is true sort first, in order of time.
-func dueTime(key string) (unixMilli int64, ok bool) {
-	unixMilli, err := strconv.ParseInt(key, 10, 64)
-	return unixMilli, err == nil && key[0] >= '0' && (key[0] != '0' || len(key) == 1)
+// claimPath returns the path of the claim of a task.
+func (q *Queue) claimPath(key, sequence string) tree.Path {
+	if sequence != "" {
+		return q.sequenceTaken.Child(sequence)
+	}
+	return q.taken.Child(key)
+}
+
+// claimOf returns the claim of a task in t, or the zero Item.
+func (q *Queue) claimOf(t *tree.Tree, o offer) tree.Item {
+	claim, _ := t.Get(q.claimPath(o.key(), o.sequence))
+	if o.sequence != "" && queuelayout.ClaimOf(claim).Key != o.key() {
+		return tree.Item{}
+	}
+	return claim
 }
 
 func (q *Queue) parentOf(o offer) tree.Path {
 	switch {
 	case o.stray:
 		return q.delayed
+	case o.sequence != "":
+		return q.sequences.Child(o.sequence)
 	case o.bucket != "":
-		return q.delayed.Child(o.bucket).Child("tasks")
+		return q.delayed.Child(o.bucket).Child(queuelayout.Tasks)
 	}
 	return q.tasks
 }
 
 // current returns the offer as it is in t. ok is false if its task has left or is claimed.
 func (q *Queue) current(t *tree.Tree, o offer) (_ offer, ok bool) {
-	_, claimed := t.Get(q.taken.Child(o.key()))
+	_, claimed := t.Get(q.claimPath(o.key(), o.sequence))
 	o.item, ok = t.Get(q.parentOf(o).Child(o.key()))
 	return o, ok && !claimed
 }
@@ -62,16 +82,16 @@ func (o offer) unchanged(parent tree.Path) cluster.Condition {
 func (o offer) move(parent, to tree.Path, value any) []cluster.Op {
 	from := parent.Child(o.key())
 	remove := cluster.Remove(from).If(o.unchanged(parent))
-	if deliveries, _ := o.item.Child("deliveries"); deliveries.Kind() == tree.Int {
-		remove = remove.If(cluster.Equals(from.Child("deliveries"), deliveries.Value())) // it gets room below feature level 5
+	if deliveries, _ := o.item.Child(queuelayout.FieldDeliveries); deliveries.Kind() == tree.Int {
+		remove = remove.If(cluster.Equals(from.Child(queuelayout.FieldDeliveries), deliveries.Value())) // it gets room below feature level 5
 	}
 	return []cluster.Op{cluster.Insert(to, value), remove}
 }
 
 // defect returns why the item cannot be delivered, or "". A task without a number of deliveries has had none.
 func (o offer) defect() string {
-	deliveries, counted := o.item.Child("deliveries")
-	_, hasValue := o.item.Child("value")
+	deliveries, counted := o.item.Child(queuelayout.FieldDeliveries)
+	_, hasValue := o.item.Child(queuelayout.FieldValue)
 	switch {
 	case o.stray:
 		return `malformed task: a child of "delayed" must have an object "tasks"`
@@ -85,7 +105,7 @@ func (o offer) defect() string {
 
 // doomed reports whether a task is malformed or has used up its deliveries.
 func (q *Queue) doomed(o offer) bool {
-	deliveries, _ := o.item.Child("deliveries")
+	deliveries, _ := o.item.Child(queuelayout.FieldDeliveries)
 	return o.defect() != "" || deliveries.Value().Int() >= q.deliveries
 }
 
@@ -101,41 +121,78 @@ func fieldsOf(task tree.Item) map[string]any {
 // available returns up to limit tasks of t that can be claimed now and that accept accepts. If
 // there are fewer, next is when the first delayed task is due, or zero.
 //
-// Ready tasks are in key order, and delayed ones in order of time. The two lists are merged by key,
-// which is the order of the Puts, so that neither can starve the other. The first skip tasks of each are left out.
+// The ready tasks, the delayed ones and the heads of the sequences are three lists in the order in which their tasks became
+// available, and are merged by that time. The first skip tasks of each are left out.
 func (q *Queue) available(t *tree.Tree, skip, limit int, accept func(offer) bool) (offers []offer, next time.Time) {
-	tasks, _ := t.Get(q.tasks)
-	taken, _ := t.Get(q.taken)
-	var ready []offer
-	for task := range unclaimedTasks(tasks, taken, skip) {
+	queue, _ := t.Get(q.path)
+	tasks := queuelayout.At(queue, queuelayout.Tasks)
+	ready := make([]offer, 0, min(limit, tasks.Len()))
+	for task := range unclaimedTasks(tasks, queuelayout.At(queue, queuelayout.Taken), skip) {
 		if accept(offer{item: task}) {
 			if ready = append(ready, offer{item: task}); len(ready) == limit {
 				break
 			}
 		}
 	}
-	delayed, _ := t.Get(q.delayed)
-	buckets, next := dueBuckets(delayed)
-	for bucket := range buckets {
-		for o := range offersIn(bucket) {
-			if skip--; skip >= 0 {
-				continue
+	due, next := dueTasks(queue, skip, limit, accept)
+	var heads []offer
+	if queuelayout.At(queue, queuelayout.SequenceTasks).Exists() {
+		for head := range q.host().Indexes.Heads(q.path, queue, skip) {
+			if head.From > time.Now().UnixMilli() {
+				next = sooner(next, time.UnixMilli(head.From))
+				break
 			}
-			for len(ready) > 0 && ready[0].key() < o.key() {
-				offers, ready = append(offers, ready[0]), ready[1:]
-			}
-			// A restore can put a task back here while its claim is preserved.
-			_, claimed := taken.Child(o.key())
-			if _, occupied := tasks.Child(o.key()); !claimed && !occupied && accept(o) {
-				offers = append(offers, o)
-			}
-			if len(offers) >= limit {
-				return offers[:limit], next
+			if o := (offer{item: head.Task, sequence: head.Sequence, from: head.From}); accept(o) {
+				if heads = append(heads, o); len(heads) == limit {
+					break
+				}
 			}
 		}
 	}
-	offers = append(offers, ready...)
+	if len(due)+len(heads) == 0 {
+		return ready, next
+	}
+	samples, now := queuelayout.SamplesOf(queuelayout.At(queue, queuelayout.Times)), time.Now().UnixMilli()
+	for i := range ready {
+		if ready[i].from = q.host().PutTime(ready[i].key(), samples); ready[i].from > now { // the producer's clock is ahead
+			ready[i].from = q.host().PutTime(ready[i].key(), nil)
+		}
+	}
+	for i, o := range due { // a time in the past must not let new tasks overtake the others
+		due[i].from = max(o.from, q.host().PutTime(o.key(), nil))
+	}
+	offers = mergeOffers(ready, mergeOffers(due, heads))
 	return offers[:min(limit, len(offers))], next
+}
+
+// mergeOffers merges two lists by time. Where that is equal or unknown, the order of the puts decides.
+func mergeOffers(a, b []offer) []offer {
+	merged := make([]offer, 0, len(a)+len(b))
+	for len(a) > 0 && len(b) > 0 {
+		if timed := a[0].from != b[0].from && a[0].from != 0 && b[0].from != 0; timed && b[0].from < a[0].from || !timed && b[0].key() < a[0].key() {
+			a, b = b, a
+		}
+		merged, a = append(merged, a[0]), a[1:]
+	}
+	return append(append(merged, a...), b...)
+}
+
+// dueTasks is Queue.available for the delayed tasks of a queue.
+func dueTasks(queue tree.Item, skip, limit int, accept func(offer) bool) (offers []offer, next time.Time) {
+	buckets, next := dueBuckets(queuelayout.At(queue, queuelayout.Delayed))
+	for bucket := range buckets {
+		for o := range offersIn(bucket) {
+			// A restore can put a task back here while its claim is preserved.
+			if skip--; skip >= 0 || queuelayout.At(queue, queuelayout.Taken, o.key()).Exists() || queuelayout.At(queue, queuelayout.Tasks, o.key()).Exists() || !accept(o) {
+				continue
+			}
+			o.from, _ = queuelayout.DueTime(o.bucket)
+			if offers = append(offers, o); len(offers) == limit {
+				return offers, next
+			}
+		}
+	}
+	return offers, next
 }
 
 // dueBuckets returns the children of Queue.delayed that are due, and when the next one is, or zero.
@@ -165,7 +222,7 @@ func dueBuckets(delayed tree.Item) (buckets iter.Seq[tree.Item], next time.Time)
 // offersIn yields the tasks of a bucket. If it has none but is not empty, it yields the bucket itself.
 func offersIn(bucket tree.Item) iter.Seq[offer] {
 	return func(yield func(offer) bool) {
-		tasks, _ := bucket.Child("tasks")
+		tasks, _ := bucket.Child(queuelayout.Tasks)
 		if tasks.Len() == 0 && !emptyBucket(bucket) {
 			yield(offer{item: bucket, bucket: bucket.Key(), stray: true})
 			return

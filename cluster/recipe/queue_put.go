@@ -1,6 +1,7 @@
 package recipe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/tree"
 )
 
@@ -25,6 +27,14 @@ type PutOptions struct {
 	//
 	// A release without this option frees the key early if it claims a delayed task or delays a failed one.
 	Unique string
+	// UniqueWhileWaiting frees Unique when the task is first delivered, so that a put during its run is not dropped.
+	// The two tasks can then run at the same time, unless they also have the same Sequence. It requires Unique.
+	UniqueWhileWaiting bool
+	// Sequence, unless it is empty, makes the task wait until all earlier tasks with the same string are acknowledged,
+	// canceled or dead letters, even if those are delayed. Other tasks do not wait for them. It must be a valid key of the tree.
+	//
+	// A put with Sequence or UniqueWhileWaiting fails with [cluster.ErrLevel] below feature level 6.
+	Sequence string
 }
 
 // Put appends a task with the given value and returns its key. Any ops are
@@ -50,7 +60,10 @@ func (q *Queue) PutAt(ctx context.Context, when time.Time, value any, ops ...clu
 // PutWith is like [Queue.Put] with options. If the task is dropped as a duplicate, PutWith still commits
 // ops, and returns an empty key and no error.
 func (q *Queue) PutWith(ctx context.Context, value any, options PutOptions, ops ...cluster.Op) (key string, err error) {
-	task, rest, err := q.putOps(value, options, true)
+	if options.Unique != "" {
+		q.repairMarker(ctx, options.Unique)
+	}
+	task, rest, err := q.putOps(ctx, value, options, true)
 	if err != nil {
 		return "", wrap("put", q.path, err)
 	}
@@ -58,7 +71,7 @@ func (q *Queue) PutWith(ctx context.Context, value any, options PutOptions, ops 
 	// The index of times must not be the reason that a task is refused.
 	if quota, ok := errors.AsType[*cluster.QuotaError](err); ok && quota.Would == quota.Limit+1 || errors.Is(err, cluster.ErrTooLarge) {
 		index := q.recordTime(true)
-		task, rest, _ = q.putOps(value, options, false)
+		task, rest, _ = q.putOps(ctx, value, options, false)
 		if ok && index != nil {
 			rest = append([]cluster.Op{cluster.Delete(q.times)}, rest...)
 		}
@@ -66,10 +79,10 @@ func (q *Queue) PutWith(ctx context.Context, value any, options PutOptions, ops 
 			_, _ = q.node.Apply(ctx, append(index, cluster.ConsumeSpare(q.recipe))...) // without it, ages are only too low
 		}
 	}
-	if options.Unique != "" {
-		return result.Value(1).Str(), wrap("put", q.path, err) // the marker comes first
+	for i := range task { // only Create has a result
+		key = cmp.Or(key, result.Value(i).Str())
 	}
-	return result.Value(0).Str(), wrap("put", q.path, err)
+	return key, wrap("put", q.path, err)
 }
 
 // PutOps returns the operations of [Queue.PutWith], so that a put can be part of any other write: of
@@ -78,16 +91,19 @@ func (q *Queue) PutWith(ctx context.Context, value any, options PutOptions, ops 
 // feature level 3.
 //
 // PutOps does not block. It returns [cluster.ErrInvalid] or [cluster.ErrTooLarge] for a value or an option
-// that cannot be stored.
+// that cannot be stored. As an exception, an option that needs feature level 6 waits until a starting node knows the level.
 func (q *Queue) PutOps(value any, options PutOptions) ([]cluster.Op, error) {
-	task, rest, err := q.putOps(value, options, true)
+	task, rest, err := q.putOps(context.Background(), value, options, true)
 	return append(task, rest...), wrap("put", q.path, err)
 }
 
 // putOps returns the operations of a put in two parts. Without a unique key, the first ends with the task, to which
 // the caller's operations can then refer as cluster.Written. If timed is set, they update the index of times.
-func (q *Queue) putOps(value any, options PutOptions, timed bool) (task, rest []cluster.Op, err error) {
+func (q *Queue) putOps(ctx context.Context, value any, options PutOptions, timed bool) (task, rest []cluster.Op, err error) {
 	converted, err := tree.ValueOf(value)
+	if err == nil {
+		err = q.checkOptions(ctx, options)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -99,39 +115,63 @@ func (q *Queue) putOps(value any, options PutOptions, timed bool) (task, rest []
 		when = when.Add(options.Delay)
 	}
 	parent, containers := q.tasks, deleteWhenEmpty(q.tasks, q.path)
-	if !when.IsZero() { // even if it has passed here, because the worker's clock decides
-		if !movable(converted) {
-			return nil, nil, fmt.Errorf("%w: a delayed task may take %d bytes", cluster.ErrTooLarge, maxMovedBytes)
+	stored, declare := map[string]any{queuelayout.FieldValue: converted, queuelayout.FieldDeliveries: 0}, cluster.Declare(q.recipe)
+	switch delayed := !when.IsZero(); { // even if the time has passed here, because the worker's clock decides
+	case (delayed || options.Sequence != "") && !movable(converted):
+		return nil, nil, fmt.Errorf("%w: a delayed task or one in a sequence may take %d bytes", cluster.ErrTooLarge, maxMovedBytes)
+	case options.Sequence != "":
+		parent = q.sequences.Child(options.Sequence)
+		containers = deleteWhenEmpty(parent, q.sequences, q.path)
+		if stored[queuelayout.FieldSince] = time.Now().UnixMilli(); delayed {
+			stored[queuelayout.FieldDue] = dueAt(when)
 		}
+	case delayed:
 		parent, containers = q.delayedUntil(when), containers[1:] // the write that removes the task marks the others
-	} else if timed {
+	case timed:
 		containers = append(q.recordTime(false), containers...)
 	}
-	stored, declare := map[string]any{"value": converted, "deliveries": 0}, cluster.Declare(q.recipe)
 	if options.Unique == "" {
 		return []cluster.Op{cluster.Create(parent, stored)}, append(containers, declare), nil
 	}
-	marker := q.unique.Child(options.Unique)
-	if err := marker.Validate(); err != nil {
-		return nil, nil, fmt.Errorf("the unique key: %w", err)
+	if stored[queuelayout.FieldUnique] = options.Unique; options.UniqueWhileWaiting {
+		stored[queuelayout.FieldWhileWaiting] = true
 	}
-	stored["unique"] = options.Unique
-	task = []cluster.Op{cluster.Create(parent, stored), q.holdUnique(cluster.Written, options.Unique)}
-	containers = append(containers, cluster.DeleteWhenEmpty(q.unique))
-	return cluster.Once(marker, append(task, containers...)...), []cluster.Op{declare}, nil
+	marker := q.unique.Child(options.Unique)
+	task = slices.Concat([]cluster.Op{cluster.Create(parent, stored)}, q.holdUnique(cluster.Written, options.Unique), containers, deleteWhenEmpty(q.unique))
+	task = cluster.Once(marker, task...)
+	if holders, marked := q.uniqueState(q.node.Tree(), options.Unique); marked && holders == 0 {
+		task = slices.Insert(task, 0, cluster.Delete(marker))
+	}
+	return task, []cluster.Op{declare}, nil
 }
 
-// holdUnique returns the operation that frees a unique key when the task at path is deleted, even by a
-// release or a program that knows nothing of unique keys.
-func (q *Queue) holdUnique(path tree.Path, unique string) cluster.Op {
-	return cluster.OnLeave(path, cluster.Delete(q.unique.Child(unique)))
+// checkOptions fails if the options are invalid, or if a worker might ignore one.
+func (q *Queue) checkOptions(ctx context.Context, options PutOptions) error {
+	if options.Unique != "" {
+		if err := q.unique.Child(options.Unique).Validate(); err != nil {
+			return fmt.Errorf("the unique key: %w", err)
+		}
+	} else if options.UniqueWhileWaiting {
+		return fmt.Errorf("%w: a task that is unique while waiting needs a unique key", cluster.ErrInvalid)
+	}
+	if options.Sequence == "" && !options.UniqueWhileWaiting {
+		return nil
+	}
+	if err := q.sequences.Child(options.Sequence).Validate(); err != nil {
+		return fmt.Errorf("the sequence: %w", err)
+	}
+	return q.host().RequireUpgrade(ctx)
 }
 
 // delayedUntil returns the parent of the tasks that are due at when, rounded up to a millisecond.
 func (q *Queue) delayedUntil(when time.Time) tree.Path {
-	due := int64(math.MaxInt64)
-	if when.Unix() < math.MaxInt64/1000-1 {
-		due = max(when.Add(time.Millisecond-1).UnixMilli(), 0)
+	return q.delayed.Child(strconv.FormatInt(dueAt(when), 10)).Child(queuelayout.Tasks)
+}
+
+// dueAt converts a time to Unix milliseconds, rounded up.
+func dueAt(when time.Time) int64 {
+	if when.Unix() >= math.MaxInt64/1000-1 {
+		return math.MaxInt64
 	}
-	return q.delayed.Child(strconv.FormatInt(due, 10)).Child("tasks")
+	return max(when.Add(time.Millisecond-1).UnixMilli(), 0)
 }

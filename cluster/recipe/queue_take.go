@@ -5,10 +5,8 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"example.com/gstate/cluster"
-	"example.com/gstate/tree"
 )
 
 // Take blocks until it has claimed an available task or ctx is done. It keeps
@@ -52,7 +50,12 @@ type claimer struct {
 	singleUntil time.Time
 	// skipped has the reasons for which tasks are left alone while any call remains.
 	skipped map[string]error
-	lanes   lanes
+	// roster chooses the tasks if Work runs here and on other nodes, and lanes otherwise.
+	roster roster
+	lanes  lanes
+	// pools counts the running calls of Work. While there are any, a suspect needs slot.
+	pools atomic.Int32
+	slot  *suspectSlot
 }
 
 // claimerKey has all that a claim depends on.
@@ -65,13 +68,8 @@ type claimerKey struct {
 // findClaimer returns the claimer that the node's other Queue values use for the same queue, or a new one.
 func (q *Queue) findClaimer() *claimer {
 	c := &claimer{claiming: map[string]bool{}, skipped: map[string]error{}, wake: func() {}, stop: func() {}}
-	done, cancel := context.WithCancel(context.Background())
-	cancel()
-	key := claimerKey{q.path.String(), q.dead.String(), q.ttl, q.deliveries}
-	for range q.node.Watch(done, tree.Subtree(q.path), cluster.OnlyChanges(), cluster.Share(key, &c)) {
-		break
-	}
-	return c
+	c.slot = sharedOn(q.node, q.path, struct{}{}, new(suspectSlot))
+	return sharedOn(q.node, q.path, claimerKey{q.path.String(), q.dead.String(), q.ttl, q.deliveries}, c)
 }
 
 // taker is one call of Take.

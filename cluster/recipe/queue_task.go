@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/tree"
 )
 
@@ -23,17 +24,17 @@ type Task struct {
 	value      tree.Value
 	deliveries int64
 	reason     string
-	// unique is the task's unique key, or "".
-	unique string
-	lease  *lease
+	// unique is the task's unique key, and sequence the name of its sequence. Either may be "".
+	unique, sequence string
+	lease            *lease
 }
 
 // taskOf converts an item to an unclaimed Task.
 func taskOf(q *Queue, item tree.Item) *Task {
-	value, _ := item.Child("value")
-	deliveries, _ := item.Child("deliveries")
-	reason, _ := item.Child("reason")
-	unique, _ := item.Child("unique")
+	value, _ := item.Child(queuelayout.FieldValue)
+	deliveries, _ := item.Child(queuelayout.FieldDeliveries)
+	reason, _ := item.Child(queuelayout.FieldReason)
+	unique, _ := item.Child(queuelayout.FieldUnique)
 	if unique.Exists() && q.unique.Child(unique.Value().Str()).Validate() != nil {
 		unique = tree.Item{}
 	}
@@ -42,6 +43,9 @@ func taskOf(q *Queue, item tree.Item) *Task {
 		reason: reason.Value().Str(), unique: unique.Value().Str(),
 	}
 }
+
+// parent returns the path under which the task is stored while it is claimed.
+func (t *Task) parent() tree.Path { return t.queue.parentOf(offer{sequence: t.sequence}) }
 
 // Key returns the key that [Queue.Put] returned for this task. It is the same for
 // every delivery, so it can serve as an idempotency key.
@@ -98,7 +102,7 @@ var errTaskRemoved = fmt.Errorf("%w: the task is no longer in the queue", ErrLos
 
 // removed reports whether the local tree lacks the task. That tree is current after a write.
 func (t *Task) removed() bool {
-	_, exists := t.queue.node.Tree().Get(t.queue.tasks.Child(t.key))
+	_, exists := t.queue.node.Tree().Get(t.parent().Child(t.key))
 	return !exists
 }
 
@@ -119,7 +123,21 @@ func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
 			return wrap("ack", q.path, err)
 		}
 	}
-	return t.finish(ctx, "ack", slices.Concat(t.remove(q.tasks), ops, []cluster.Op{q.finished()}))
+	ack := func(mark cluster.Op) error {
+		return t.finish(ctx, "ack", slices.Concat(t.remove(t.parent()), ops, []cluster.Op{mark}))
+	}
+	err := ack(q.finished())
+	if full, ok := errors.AsType[*cluster.QuotaError](err); ok && t.paysFor(ops, full) {
+		return ack(t.lease.consume())
+	}
+	return err
+}
+
+// paysFor reports whether the task counts toward the limit that has rejected ops, and is at least as large as their
+// values. Such an acknowledgement drains the queue, and needs room only for containers and lifetimes.
+func (t *Task) paysFor(ops []cluster.Op, full *cluster.QuotaError) bool {
+	item, _ := t.queue.node.Tree().Get(t.parent().Child(t.key))
+	return t.parent().HasPrefix(full.Path) && t.queue.host().Stores(ops) <= item.UnpackedMemory()
 }
 
 // Nack cancels the task's context and makes the task available again after
@@ -147,7 +165,7 @@ func (t *Task) Fail(ctx context.Context, reason error) error {
 	case q.backoff > 0:
 		return t.finish(ctx, "nack", append(t.delays(q.pauseAfter(t.deliveries), t.deliveries, last), nil)...)
 	case last != t.reason:
-		return t.finish(ctx, "nack", []cluster.Op{cluster.Update(q.tasks.Child(t.key), map[string]any{"reason": last}), t.spare()}, nil)
+		return t.finish(ctx, "nack", []cluster.Op{cluster.Update(t.parent().Child(t.key), map[string]any{queuelayout.FieldReason: last}), t.spare()}, nil)
 	}
 	return t.finish(ctx, "nack", nil)
 }
@@ -159,7 +177,15 @@ func (t *Task) Release(ctx context.Context) error {
 	return t.finish(ctx, "release", t.setDeliveries(t.deliveries-1), nil)
 }
 
-// Postpone is like [Task.Release], but no worker takes the task before delay has passed. Far beyond a quota or
+// yield is like Release, but puts the task behind those that wait now, if it can be moved.
+func (t *Task) yield(ctx context.Context) error {
+	if !movable(t.value) {
+		return t.Release(ctx)
+	}
+	return t.finish(ctx, "release", append(t.delays(0, t.deliveries-1, t.reason), t.setDeliveries(t.deliveries-1), nil)...)
+}
+
+// Postpone is like [Task.Release], but the task gives up its position, and no worker takes it before delay has passed. Far beyond a quota or
 // the memory limit, the wait may be longer by a quarter.
 //
 // If the task cannot be delayed, because its value exceeds 3 MiB or no room is left, Postpone returns
@@ -167,7 +193,7 @@ func (t *Task) Release(ctx context.Context) error {
 func (t *Task) Postpone(ctx context.Context, delay time.Duration) error {
 	switch {
 	case delay <= 0:
-		return t.Release(ctx)
+		return t.yield(ctx)
 	case !movable(t.value):
 		return wrap("postpone", t.queue.path, fmt.Errorf("%w: a delayed task may take %d bytes", cluster.ErrTooLarge, maxMovedBytes))
 	}
@@ -193,7 +219,7 @@ func (t *Task) finish(ctx context.Context, kind string, choices ...[]cluster.Op)
 		}
 	}
 	if err == nil {
-		t.queue.tidy(ctx, t.queue.path)
+		t.queue.tidyAfter(ctx, t)
 	} else if rejected(err) && !errors.Is(err, ErrLost) && t.removed() {
 		t.lease.leave(ctx, "drop")
 		err = fmt.Errorf("%w: %w", errTaskRemoved, err)
@@ -209,14 +235,14 @@ func atLimit(err error) bool {
 func (t *Task) spare() cluster.Op { return cluster.ConsumeSpare(optional(t.queue.recipe)) }
 
 func (t *Task) setDeliveries(n int64) []cluster.Op {
-	return []cluster.Op{cluster.Replace(t.queue.tasks.Child(t.key).Child("deliveries"), n), t.lease.consume()}
+	return []cluster.Op{cluster.Replace(t.parent().Child(t.key).Child(queuelayout.FieldDeliveries), n), t.lease.consume()}
 }
 
 // stored returns the item of the task with the given fields.
 func (t *Task) stored(deliveries int64, reason string) map[string]any {
-	stored := map[string]any{"value": t.value, "deliveries": deliveries}
+	stored := map[string]any{queuelayout.FieldValue: t.value, queuelayout.FieldDeliveries: deliveries}
 	if reason != "" {
-		stored["reason"] = reason
+		stored[queuelayout.FieldReason] = reason
 	}
 	return stored
 }
@@ -225,32 +251,34 @@ func (t *Task) stored(deliveries int64, reason string) map[string]any {
 func (t *Task) burials(reason string) [][]cluster.Op {
 	bury := func(reason string, mark cluster.Op) []cluster.Op {
 		q := t.queue
-		ops := move(t.key, t.deliveries, q.tasks, q.dead, q.letter(t.stored(t.deliveries, reason)))
+		ops := move(t.key, t.deliveries, t.parent(), q.dead, q.letter(t.stored(t.deliveries, reason), t.sequence))
 		return append(slices.Concat(ops, t.freeUnique(), q.pointToLetters()), cluster.DeleteWhenEmpty(q.dead), mark)
 	}
-	if !t.queue.dead.Equal(t.queue.path.Child("dead")) {
+	if !t.queue.dead.Equal(t.queue.path.Child(queuelayout.Dead)) {
 		// Such a letter names its queue. Take moves it later, when no released claim hides that growth.
 		return [][]cluster.Op{bury(reason, t.spare())}
 	}
 	return [][]cluster.Op{bury(reason, t.spare()), bury(t.reason, t.lease.consume())}
 }
 
-// freeUnique returns the operations that free the task's unique key, if it has one. A task that a revert has brought
-// back has no on-leave operation for that.
-func (t *Task) freeUnique() []cluster.Op {
-	if t.unique == "" {
-		return nil
-	}
-	return []cluster.Op{cluster.Delete(t.queue.unique.Child(t.unique))}
-}
-
 // delays returns the ways to delay a claimed task: exactly and with the reason, and in less space by sharing
 // its due time with other tasks.
 func (t *Task) delays(pause time.Duration, deliveries int64, reason string) [][]cluster.Op {
 	q, due := t.queue, time.Now().Add(pause)
+	if pause == 0 {
+		due = due.Truncate(time.Millisecond) // rounding up would delay the task
+	}
+	if t.sequence != "" { // the task stays, and so blocks its sequence
+		path, fields := t.parent().Child(t.key), map[string]any{queuelayout.FieldDeliveries: deliveries, queuelayout.FieldDue: dueAt(due)}
+		brief := cluster.Update(path, fields)
+		if reason != "" {
+			fields[queuelayout.FieldReason] = reason
+		}
+		return [][]cluster.Op{{cluster.Update(path, fields), t.spare()}, {brief, t.lease.consume()}}
+	}
 	exact, coarse := t.stored(deliveries, reason), t.stored(deliveries, t.reason)
 	if t.unique != "" {
-		exact["unique"], coarse["unique"] = t.unique, t.unique
+		exact[queuelayout.FieldUnique], coarse[queuelayout.FieldUnique] = t.unique, t.unique
 	}
 	// The steps are powers of two, so that pauses of different lengths share times too.
 	step := time.Millisecond << max(bits.Len64(uint64(pause/4/time.Millisecond))-1, 0)
@@ -259,7 +287,7 @@ func (t *Task) delays(pause time.Duration, deliveries int64, reason string) [][]
 		append(t.carry(q.tasks, q.delayedUntil(due), exact), t.spare()),
 		append(t.carry(q.tasks, shared, coarse), t.lease.consume()),
 	}
-	if t.unique != "" { // below feature level 5, only the plain move gets room at a limit
+	if t.unique != "" && !q.host().Upgraded() { // below feature level 5, only the plain move gets room at a limit
 		choices = append(choices, append(move(t.key, t.deliveries, q.tasks, shared, t.stored(deliveries, t.reason)), t.lease.consume()))
 	}
 	return choices
@@ -268,14 +296,6 @@ func (t *Task) delays(pause time.Duration, deliveries int64, reason string) [][]
 // carry is like move for a task that stays pending, and so keeps its unique key.
 func (t *Task) carry(from, to tree.Path, value any) []cluster.Op {
 	return t.keepUnique(from, to, move(t.key, t.deliveries, from, to, value))
-}
-
-// keepUnique extends the operations that move the task, so that they do not free its unique key.
-func (t *Task) keepUnique(from, to tree.Path, ops []cluster.Op) []cluster.Op {
-	if t.unique == "" {
-		return ops
-	}
-	return slices.Concat([]cluster.Op{cluster.OnLeave(from.Child(t.key))}, ops, []cluster.Op{t.queue.holdUnique(to.Child(t.key), t.unique)})
 }
 
 // remove returns the operations that delete the task from parent. They free its unique key at once, because

@@ -111,9 +111,10 @@ func TestTaskBecomesADeadLetter(t *testing.T) {
 				}
 				t.Errorf("taken: %v, delivery %d", task.Value(), task.Deliveries())
 			}
-			letters, want := dead, `{"deliveries":3,"queue":"queues.mail","value":"poison"}`
+			const rest = `"reason":"the last delivery ended without a result: its worker crashed, was cut off or exceeded the TTL","value":"poison"}`
+			letters, want := dead, `{"deliveries":3,"queue":"queues.mail",`+rest
 			if dead == nil {
-				letters, want = queuePath.Child("dead"), `{"deliveries":3,"value":"poison"}`
+				letters, want = queuePath.Child("dead"), `{"deliveries":3,`+rest
 			}
 			item, _ := c.Node("a").Tree().Get(letters.Child(key))
 			if got := item.Value().String(); got != want {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/tree"
 )
 
@@ -29,8 +30,20 @@ func (q *Queue) tidy(ctx context.Context, more ...tree.Path) {
 	}
 }
 
+// tidyAfter is tidy after the end of deliveries.
+func (q *Queue) tidyAfter(ctx context.Context, tasks ...*Task) {
+	more := []tree.Path{q.path}
+	for _, task := range tasks {
+		if task.sequence != "" {
+			more = append(more, task.parent())
+		}
+	}
+	q.tidy(ctx, more...)
+}
+
 // tidying returns the write that deletes the empty containers in t, or nil.
 func (q *Queue) tidying(t *tree.Tree, more []tree.Path) (ops []cluster.Op) {
+	queue, _ := t.Get(q.path)
 	var empty []tree.Path
 	note := func(path tree.Path) {
 		item, _ := t.Get(path)
@@ -39,8 +52,10 @@ func (q *Queue) tidying(t *tree.Tree, more []tree.Path) (ops []cluster.Op) {
 			empty = append(empty, path)
 		}
 	}
-	for _, path := range [...]tree.Path{q.tasks, q.taken, q.delayed, q.unique, q.path.Child("dead")} {
-		note(path)
+	for _, key := range [...]string{queuelayout.Tasks, queuelayout.Taken, queuelayout.Delayed, queuelayout.SequenceTasks, queuelayout.SequenceTaken, queuelayout.Unique, queuelayout.Workers, queuelayout.Dead} {
+		if emptyObject(queuelayout.At(queue, key)) {
+			empty = append(empty, q.path.Child(key))
+		}
 	}
 	for _, path := range more {
 		note(path)
@@ -56,7 +71,9 @@ func (q *Queue) tidying(t *tree.Tree, more []tree.Path) (ops []cluster.Op) {
 	if times, _ := t.Get(q.times); times.Kind() == tree.Bytes && tasks.Len() == 0 {
 		empty = append(empty, q.times)
 	}
-	queue, _ := t.Get(q.path)
+	if marker := childAt(queuelayout.At(queue, queuelayout.Unique), 0); marker.Kind() == tree.Bool && tasks.Len()+delayed.Len()+queuelayout.At(queue, queuelayout.SequenceTasks).Len() == 0 {
+		empty = append(empty, q.unique) // the tasks were removed by hand
+	}
 	ops = q.dropPointers(t, more)
 	left := queue.Len() - len(ops)
 	for _, path := range empty {
@@ -76,6 +93,6 @@ func emptyObject(item tree.Item) bool { return item.Kind() == tree.Object && ite
 
 // emptyBucket reports whether a child of Queue.delayed has nothing but an empty container.
 func emptyBucket(bucket tree.Item) bool {
-	tasks, _ := bucket.Child("tasks")
+	tasks, _ := bucket.Child(queuelayout.Tasks)
 	return emptyObject(bucket) || bucket.Len() == 1 && emptyObject(tasks)
 }

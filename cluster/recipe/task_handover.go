@@ -18,9 +18,10 @@ func (t *Task) Detach() { t.lease.stopRefresh() }
 // Unless the local tree shows the delivery, Attach blocks for a linearizable read. It returns [cluster.ErrWrongKind] if the
 // queue's path has another use.
 func (q *Queue) Attach(ctx context.Context, key string, token uint64) (*Task, error) {
-	claim, t := q.taken.Child(key), q.node.Tree()
-	err := claim.Validate()
-	if item, _ := t.Get(claim); err == nil && item.Created() != token {
+	t := q.node.Tree()
+	o, found := q.find(t, key)
+	err := q.taken.Child(key).Validate()
+	if err == nil && (!found || q.claimOf(t, o).Created() != token) {
 		t, err = q.node.Read(ctx)
 	}
 	if err == nil {
@@ -29,9 +30,12 @@ func (q *Queue) Attach(ctx context.Context, key string, token uint64) (*Task, er
 	if err != nil {
 		return nil, wrap("attach", q.path, err)
 	}
-	item, _ := t.Get(q.tasks.Child(key))
-	task := taskOf(q, item)
-	task.key, task.lease = key, newLease(ctx, q.node, q.recipe, claim, q.ttl, time.Now(), token)
+	if o, found = q.find(t, key); !found || !q.claimOf(t, o).Exists() {
+		o.sequence = "" // the token must not match the claim of another task of the sequence
+	}
+	task := taskOf(q, o.item)
+	task.key, task.sequence = key, o.sequence
+	task.lease = newLease(ctx, q.node, q.recipe, q.claimPath(key, o.sequence), q.ttl, time.Now(), token)
 	task.lease.skipRefresh()
 	return task, nil
 }

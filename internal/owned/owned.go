@@ -13,7 +13,7 @@ import (
 // parts has the children of the recipes that use fixed keys. The number is how far below that child the
 // independent units are, such as the tasks of a queue.
 var parts = map[string]map[string]int{
-	"queue":      {"tasks": 1, "taken": 1, "dead": 1, "unique": 1, "delayed": 3, "paused": 0, "times": 0},
+	"queue":      {"tasks": 1, "taken": 1, "dead": 1, "unique": 1, "delayed": 3, "paused": 0, "times": 0, "sequence-tasks": 2, "sequence-taken": 1, "queue-workers": 1},
 	"schedule":   {"status": 0, "running": 0, "paused": 0, "requested": 0},
 	"reaction":   {"line": 1, "cursor": 0},
 	"semaphore":  {"line": 1, "limit": 0},

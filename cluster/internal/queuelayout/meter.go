@@ -1,8 +1,4 @@
-// Package queuerate measures the throughput of the queues of package recipe.
-//
-// Every node applies every change, so each can count the tasks of the whole cluster. That needs no write, and nothing
-// in the tree. Sampling the tree would not do: it misses the tasks that come and go between two samples.
-package queuerate
+package queuelayout
 
 import (
 	"strings"
@@ -32,6 +28,9 @@ type Rates struct {
 }
 
 // Meter counts the tasks in the changes that a node applies. The zero value is ready, and is safe for concurrent use.
+//
+// Every node applies every change, so each can count the tasks of the whole cluster. That needs no write, and nothing
+// in the tree. Sampling the tree would not do: it misses the tasks that come and go between two samples.
 type Meter struct {
 	mu sync.Mutex
 	// queues is keyed by the encoded path, for which key is a buffer.
@@ -41,13 +40,16 @@ type Meter struct {
 	// since is the time from which the meter has seen every change. missed is the last time at which it had no memory for
 	// a queue, and swept is when it last looked for idle ones.
 	since, missed, swept time.Time
+	// puts has the times of the puts since the last snapshot or restore. loaded is the time of that, in Unix milliseconds, or 0.
+	puts   Samples
+	loaded int64
 }
 
 // queue has the counts of one queue, which are complete from since on. last is the time of the newest.
 type queue struct {
-	path        tree.Path
-	since, last time.Time
-	counts      [slots][events]uint32
+	path                  tree.Path
+	since, last, lastDone time.Time
+	counts                [slots][events]uint32
 }
 
 func slotOf(t time.Time) int64 { return max(t.UnixMicro(), 0) / slotTime.Microseconds() }
@@ -65,7 +67,7 @@ func timeOf(stamp int64) time.Time { return time.UnixMicro(min(stamp, time.Now()
 
 // Observe counts the changes that lead from one published state to the next.
 func (m *Meter) Observe(before, after *fsm.State) {
-	if before.Tree.Revision()+uint64(len(after.Changes)) != after.Tree.Revision() || before.Level < fsm.DeclareLevel {
+	if skips(before, after) || before.Level < fsm.DeclareLevel {
 		m.restart(before, after)
 	}
 	if after.Level < fsm.DeclareLevel {
@@ -78,6 +80,9 @@ func (m *Meter) Observe(before, after *fsm.State) {
 			if e, ok := eventOf(change, w); ok {
 				if path, ok := b.queueOf(change.Writes[w].Path); ok {
 					m.count(path, e, timeOf(change.Time))
+					if e == put {
+						m.notePut(Sample{int64(change.Revision), timeOf(change.Time).UnixMilli()})
+					}
 				}
 			}
 		}
@@ -90,6 +95,9 @@ func (m *Meter) restart(before, after *fsm.State) {
 	defer m.mu.Unlock()
 	if m.since = timeOf(after.Time); len(after.Changes) > 0 {
 		m.since = timeOf(before.Time)
+	}
+	if m.puts = nil; after.Level >= fsm.DeclareLevel {
+		m.loaded = m.since.UnixMilli()
 	}
 	for _, q := range m.queues {
 		clear(q.counts[:])
@@ -120,7 +128,9 @@ func (m *Meter) count(path tree.Path, e event, at time.Time) {
 		clear(q.counts[s%slots][:])
 	}
 	q.counts[slot%slots][e]++
-	q.last = at
+	if q.last = at; e == done {
+		q.lastDone = at
+	}
 }
 
 // sizeOf estimates the memory of a queue whose encoded path has the given length.

@@ -1,18 +1,11 @@
-package queuerate
+package queuelayout
 
 import (
-	"strconv"
 	"strings"
 
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
-
-// This file knows how package recipe stores a task: as QUEUE.tasks.KEY or QUEUE.delayed.TIME.tasks.KEY, where KEY starts
-// with the revision of its put. A move is an insertion followed by a removal. The tests of that package check the counts.
-
-// Kind is recipe.KindQueue.
-const Kind = "queue"
 
 // event is the beginning or the end of a task.
 type event int
@@ -24,7 +17,11 @@ const (
 	events
 )
 
-func isTask(path tree.Path) bool { return len(path) >= 3 && path[len(path)-2] == "tasks" }
+func isTask(path tree.Path) bool {
+	return len(path) >= 3 && path[len(path)-2] == Tasks || inSequence(path)
+}
+
+func inSequence(path tree.Path) bool { return len(path) >= 4 && path[len(path)-3] == SequenceTasks }
 
 // eventOf returns what write i of a change means, provided that its path is in a queue.
 func eventOf(change *fsm.Change, i int) (_ event, ok bool) {
@@ -34,12 +31,7 @@ func eventOf(change *fsm.Change, i int) (_ event, ok bool) {
 	}
 	key := write.Path[len(write.Path)-1]
 	if write.Value.Kind() != tree.Null {
-		digits, _, generated := strings.Cut(key, "-")
-		if !generated {
-			return 0, false
-		}
-		revision, _ := strconv.ParseUint(digits, 10, 64)
-		return put, revision == change.Revision
+		return put, uint64(PutRevision(key)) == change.Revision
 	}
 	if i > 0 {
 		to := &change.Writes[i-1]
@@ -62,7 +54,9 @@ type batch struct {
 // queueOf returns the queue that contains the given task, if there is one.
 func (b *batch) queueOf(task tree.Path) (tree.Path, bool) {
 	path := task[:len(task)-2]
-	if n := len(path); n > 2 && path[n-2] == "delayed" && b.isQueue(path[:n-2]) {
+	if n := len(path); inSequence(task) && b.isQueue(path[:n-1]) {
+		path = path[:n-1]
+	} else if n > 2 && path[n-2] == Delayed && b.isQueue(path[:n-2]) {
 		path = path[:n-2]
 	} else if !b.isQueue(path) {
 		return nil, false

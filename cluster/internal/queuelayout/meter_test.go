@@ -1,4 +1,4 @@
-package queuerate
+package queuelayout
 
 import (
 	"testing"

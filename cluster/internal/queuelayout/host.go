@@ -1,0 +1,36 @@
+package queuelayout
+
+import (
+	"context"
+
+	"example.com/gstate/fsm"
+)
+
+// Host is what a node provides to its queues. The node shares it under HostKey (see cluster.Share), so that it passes
+// through every wrapper. Op is cluster.Op.
+type Host[Op any] struct {
+	Meter
+	Indexes Indexes
+	// ID is that of the node.
+	ID string
+	// Upgraded reports whether the node has applied fsm.QueueLevel.
+	Upgraded func() bool
+	// RequireUpgrade returns an error unless the cluster has that level. It waits only on a node that knows no level yet.
+	RequireUpgrade func(context.Context) error
+	// Stores returns the unpacked memory of the values that operations store, without Times.
+	Stores func([]Op) int64
+}
+
+// HostKey is the key under which a node shares its Host.
+type HostKey struct{}
+
+// Observe follows the changes that lead from one published state to the next.
+func (h *Host[Op]) Observe(before, after *fsm.State) {
+	h.Meter.Observe(before, after)
+	h.Indexes.refresh(after.Tree, skips(before, after))
+}
+
+// skips reports whether the changes of after do not lead to it, as for a snapshot or a restore.
+func skips(before, after *fsm.State) bool {
+	return before.Tree.Revision()+uint64(len(after.Changes)) != after.Tree.Revision()
+}

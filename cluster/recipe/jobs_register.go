@@ -1,0 +1,73 @@
+package recipe
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/queuelayout"
+	"example.com/gstate/tree"
+)
+
+// register lists n workers in the queue until the pool stops taking jobs. It returns cluster.ErrWrongKind if
+// the path has another use from the start, and otherwise nil.
+//
+// The entry is ephemeral, so one keepalive of the node serves all its queues. The workers do not depend on it: while
+// a limit or the feature level prevents the entry, they compete for the tasks as callers of Take do.
+func (p *pool) register(n int) error {
+	q, ctx := p.queue, p.taking
+	for ; ctx.Err() == nil; wait(ctx, q.ttl/RetriesPerTTL) {
+		if _, err := q.read(ctx); errors.Is(err, cluster.ErrWrongKind) {
+			return err
+		} else if !transient(err) {
+			break
+		}
+	}
+	p.started.Store(true)
+	entry, sent := q.workers.Child(rand.Text()), false
+	for pause := minRetryDelay; ctx.Err() == nil; pause = min(2*pause, maxRetryDelay) {
+		if q.host().Upgraded() {
+			sent = true
+			if q.holdEntry(ctx, entry, n) == nil {
+				pause = minRetryDelay
+			}
+		}
+		wait(ctx, pause)
+	}
+	if sent {
+		leaving, cancel := context.WithTimeout(p.writing, leaveTimeout)
+		defer cancel()
+		if _, err := q.node.Apply(leaving, cluster.Delete(entry), q.finished()); transient(err) {
+			go q.dropEntry(context.WithoutCancel(ctx), entry)
+		}
+	}
+	return nil
+}
+
+// holdEntry writes the entry of n workers, and blocks until it has been deleted or changed.
+func (q *Queue) holdEntry(ctx context.Context, entry tree.Path, n int) error {
+	_, err := q.node.Apply(ctx, cluster.Put(entry, queuelayout.Worker{Node: q.host().ID, Count: n}.Value()), cluster.Ephemeral(entry, q.ttl),
+		cluster.DeleteWhenEmpty(q.workers), cluster.DeleteWhenEmpty(q.path), cluster.ConsumeSpare(q.recipe))
+	seen := q.node.Tree()
+	if _, listed := seen.Get(entry); err != nil || !listed {
+		return err
+	}
+	return awaitChange(ctx, q.node, entry, seen, time.Time{})
+}
+
+// dropEntry deletes the entry of workers that have stopped during an outage, which the node would otherwise
+// keep alive. It returns when the outage ends or the node stops.
+func (q *Queue) dropEntry(ctx context.Context, entry tree.Path) {
+	for {
+		select {
+		case <-q.node.Done():
+			return
+		case <-time.After(q.ttl / RetriesPerTTL):
+		}
+		if _, err := q.node.Apply(ctx, cluster.Delete(entry), q.finished()); !transient(err) {
+			return
+		}
+	}
+}
