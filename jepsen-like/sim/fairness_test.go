@@ -8,12 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/tree"
+	"github.com/hashicorp/raft"
 )
 
 // fairnessKind is the kind of run in which clients on all nodes compete without faults, and each must make progress.
@@ -122,6 +121,7 @@ func (s *simulation) playFairness(t *testing.T) {
 			}
 			w.compete(contest.name, calls, max(run.Virtual/time.Duration(len(contests)), leastContest))
 		}
+		w.shareJobs()
 		w.recover()
 		s.addRaftViolations(w)
 		s.add(fairnessKind, distinctFirst(w.findings())...)

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -17,8 +18,9 @@ const (
 	// jobMax is the longest time that a job takes. It exceeds the shortest TTL.
 	jobMax = lockTTL * 3 / 2
 
-	jobsOnce  = "every job of a chain takes effect exactly once"
-	stopsFree = "a graceful stop returns its jobs, and uses no delivery"
+	jobsOnce   = "every job of a chain takes effect exactly once"
+	inSequence = "the jobs of a sequence run one at a time, in the order of their puts"
+	stopsFree  = "a graceful stop returns its jobs, and uses no delivery"
 )
 
 // jobs is the part of the tasks workload that runs recipe.Jobs. Clients put chains of jobs, each of which puts
@@ -33,10 +35,19 @@ type jobs struct {
 type link struct {
 	Chain, Step int
 	Takes       time.Duration
+	Sequence    string
 }
 
 // mark returns the path of the counter that the job's acknowledgement increments. Step 0 is the put.
 func (l link) mark() tree.Path { return tree.Path{"chains", fmt.Sprint(l.Chain), fmt.Sprint(l.Step)} }
+
+// record returns the operations that append a job to a list of its sequence, if it has one.
+func (l link) record(q jobQueue, list string) []cluster.Op {
+	if l.Sequence == "" {
+		return nil
+	}
+	return []cluster.Op{cluster.Append(tree.Path{"sequences", q.name + "-" + l.Sequence, list}, l.Chain)}
+}
 
 // jobQueue is a queue of chains.
 type jobQueue struct {
@@ -80,7 +91,17 @@ func (j *jobs) start(ctx context.Context, c *client, n node, q jobQueue, takes t
 	chain := len(j.put)
 	j.put = append(j.put, false)
 	j.mu.Unlock()
-	_, err := q.on(c, n.Recipes()).Put(ctx, link{chain, 1, takes}, cluster.Add(link{Chain: chain}.mark(), 1))
+	put := func(l link) error {
+		_, err := q.on(c, n.Recipes()).PutWith(ctx, l, recipe.PutOptions{Sequence: l.Sequence}, append(l.record(q, "put"), cluster.Add(link{Chain: chain}.mark(), 1))...)
+		return err
+	}
+	err := error(cluster.ErrLevel)
+	if takes < jobMax/8 { // longer jobs would not finish one after another in time
+		err = put(link{chain, 1, takes, fmt.Sprint(chain % 2)})
+	}
+	if errors.Is(err, cluster.ErrLevel) {
+		err = put(link{chain, 1, takes, ""})
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.put[chain] = err == nil
@@ -94,13 +115,17 @@ func work(n node, o *owners, q jobQueue, workers int) runner {
 		options := recipe.WorkOptions{Grace: c.upTo(lockTTL) - lockTTL/2, Failed: func(string, error) {}}
 		return queue.WorkWith(ctx, workers, options, func(ctx context.Context, job *recipe.Job[link]) error {
 			l := job.Value
-			o.try(c, n, o.grant(c, n, &hold{resource: fmt.Sprint("job ", l.Chain, ".", l.Step), token: job.Token(), condition: job.Condition(), ctx: ctx}))
+			resource := fmt.Sprint("job ", l.Chain, ".", l.Step)
+			if l.Sequence != "" {
+				resource = fmt.Sprint("sequence ", q.name, "-", l.Sequence)
+			}
+			o.try(c, n, o.grant(c, n, &hold{resource: resource, token: job.Token(), condition: job.Condition(), ctx: ctx}))
 			if pause(ctx, l.Takes); ctx.Err() != nil {
 				return ctx.Err()
 			}
-			job.OnAck(cluster.Add(l.mark(), 1))
+			job.OnAck(append(l.record(q, "done"), cluster.Add(l.mark(), 1))...)
 			if l.Step < chainLength {
-				next, err := queue.PutOps(link{l.Chain, l.Step + 1, l.Takes / 4}, recipe.PutOptions{Unique: fmt.Sprint(l.Chain)})
+				next, err := queue.PutOps(link{l.Chain, l.Step + 1, l.Takes / 4, ""}, recipe.PutOptions{Unique: fmt.Sprint(l.Chain)})
 				if err != nil {
 					return err
 				}
@@ -160,15 +185,25 @@ func (j *jobs) readBack(ctx context.Context, c *client, n node, o *owners) {
 // finishJobs runs an instance until the queue is empty, and requires that it leaves nothing behind.
 func finishJobs(ctx context.Context, c *client, n node, o *owners, q jobQueue) {
 	const most = 30 * time.Second
-	defer c.launch(n, work(n, o, q, 64)).stop()
+	stop := sync.OnceFunc(c.launch(n, work(n, o, q, 64)).stop)
+	defer stop()
 	if _, err := n.Read(ctx); err != nil {
 		return // readEnd reports it
 	}
 	var left tree.Item
 	eventually(most, func() bool {
 		left, _ = n.Tree().Get(q.path())
-		_, dead := left.Child("dead")
-		return left.Len() == 0 || dead && left.Len() == 1
+		for key := range left.Children() {
+			if key != "dead" && key != "queue-workers" {
+				return false
+			}
+		}
+		return true
+	})
+	stop()
+	eventually(2*lockTTL, func() bool { // the entry of a crashed instance has to expire
+		left, _ = n.Tree().Get(q.path())
+		return left.Len() == 0
 	})
 	if letters, dead := left.Child("dead"); dead {
 		c.violate(stopsFree, "the queue %s has the dead letters %v; want none", q.name, letters.Value())
@@ -189,6 +224,13 @@ func (j *jobs) check(end *tree.Tree) (findings []string) {
 		}
 		if counts != want {
 			findings = append(findings, violation(jobsOnce, "the put and the jobs of chain %d took effect %v times; want %v", chain, counts, want))
+		}
+	}
+	sequences, _ := end.Get(tree.Path{"sequences"})
+	for name, lists := range sequences.Children() {
+		put, _ := lists.Child("put")
+		if done, _ := lists.Child("done"); !done.Value().Equal(put.Value()) {
+			findings = append(findings, violation(inSequence, "sequence %s has finished %v; want %v", name, done.Value(), put.Value()))
 		}
 	}
 	return findings
