@@ -60,7 +60,7 @@ var allowed = map[string][]string{
 	"cluster/internal/strictjson": {},
 	"cluster/internal/nodeapi":    {"cluster", "cluster/internal/account", "fsm", "tree"},
 	"cluster/web/api":             {"tree"},
-	"cluster/web":                 {"cluster/internal/memory", "cluster/internal/sizes", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/nodeapi", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
+	"cluster/web":                 {"cluster/internal/queuelayout", "cluster/internal/memory", "cluster/internal/sizes", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/nodeapi", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
 	"cluster/internal/lockqueue":  {"cluster/web/api", "tree"},
 	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "transport/certs", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},

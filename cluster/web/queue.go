@@ -47,13 +47,14 @@ func (h *handler) openQueue(c *call, b *recipeBody) (*recipe.Queue, error) {
 func (h *handler) queueRevision() uint64 { return h.node.queues.Tree().Revision() }
 
 func (h *handler) putTask(ctx context.Context, c *call) error {
-	b, err := c.readRecipeBody(ctx, []string{"value"}, "delay", "at", "unique")
+	b, err := c.readRecipeBody(ctx, []string{"value"}, "delay", "at", "unique", "unique_while_waiting", "sequence")
 	if err != nil {
 		return err
 	}
 	at, err := time.Parse(time.RFC3339, b.text("at"))
 	b.expect(err == nil, "at", `a time such as "2030-01-31T08:00:00Z"`)
 	value, options := b.parsed("value"), recipe.PutOptions{At: at, Delay: b.duration("delay"), Unique: b.text("unique")}
+	options.UniqueWhileWaiting, options.Sequence = b.flag("unique_while_waiting"), b.text("sequence")
 	q, err := h.openQueue(c, b)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -79,6 +80,38 @@ func control(do func(recipe.Operator, context.Context, tree.Path) error) func(*h
 			return c.rights.Redact(err)
 		}
 		return respond(c.w, http.StatusOK, api.Intervention{Revision: node.Tree().Revision()})
+	}
+}
+
+// setPaused returns the endpoint that pauses or resumes a queue.
+func setPaused(paused bool) func(*handler, context.Context, *call) error {
+	do := recipe.Operator.ResumeQueue
+	if paused {
+		do = recipe.Operator.PauseQueue
+	}
+	return func(h *handler, ctx context.Context, c *call) error {
+		b, err := c.readRecipeBody(ctx, nil)
+		if err != nil {
+			return err
+		}
+		node, err := h.operatorNode(ctx)
+		if err != nil {
+			return err
+		}
+		before, err := node.Read(ctx)
+		if err != nil {
+			return err
+		}
+		// The write stores the result under an idempotency key, and replaces the note of a repetition.
+		request := cmp.Or(idempotency.FromContext(ctx), new(idempotency.Request))
+		request.Note = idempotency.Note{1, 0} // a note must not be zero
+		if _, was := before.Get(b.recipe.Child(queuelayout.Paused)); was != paused {
+			request.Note[1] = 1
+		}
+		if err := do(recipe.NewOperator(node, c.access(Write)), ctx, b.recipe); err != nil {
+			return c.rights.Redact(err)
+		}
+		return respond(c.w, http.StatusOK, api.Intervention{Revision: node.Tree().Revision(), Affected: int(request.Note[1])})
 	}
 }
 

@@ -75,15 +75,18 @@ func recipeRoutes() map[string]recipeRoute {
 		"/v1/queue/purge": recipeWrite((*handler).purgeQueue, "Intervention", operationDoc{
 			id: "purgeQueue", summary: "Delete the tasks that are in one state", note: "The deletion is not atomic.",
 		}, schemas{"state": {Type: "string", Enum: []string{api.TaskWaiting, api.TaskDelayed, api.TaskDead}}}, "state"),
-		"/v1/queue/pause":     plain(recipe.Operator.PauseQueue, "pauseQueue", "Stop the delivery of tasks"),
-		"/v1/queue/resume":    plain(recipe.Operator.ResumeQueue, "resumeQueue", "Resume the delivery of tasks"),
+		"/v1/queue/pause":     recipeWrite(setPaused(true), "Intervention", operationDoc{id: "pauseQueue", summary: "Stop the delivery of tasks"}, nil),
+		"/v1/queue/resume":    recipeWrite(setPaused(false), "Intervention", operationDoc{id: "resumeQueue", summary: "Resume the delivery of tasks"}, nil),
 		"/v1/schedule/pause":  plain(recipe.Operator.PauseSchedule, "pauseSchedule", "Stop a schedule from starting firings"),
 		"/v1/schedule/resume": plain(recipe.Operator.ResumeSchedule, "resumeSchedule", "Resume a paused schedule"),
 		"/v1/schedule/run":    plain(recipe.Operator.RunSchedule, "runSchedule", "Request one extra firing of a schedule"),
 
 		"/v1/queue/put": recipeWrite((*handler).putTask, "TaskPut", operationDoc{
 			id: "putTask", summary: "Append a task to a queue", note: "The key in the response is empty if a pending task has the same unique key.",
-		}, schemas{"value": ref("Value"), "delay": durationSchema, "at": {Type: "string", Format: "date-time"}, "unique": stringSchema}, "value"),
+		}, schemas{
+			"value": ref("Value"), "delay": durationSchema, "at": {Type: "string", Format: "date-time"},
+			"unique": stringSchema, "unique_while_waiting": {Type: "boolean"}, "sequence": stringSchema,
+		}, "value"),
 		"/v1/queue/take": recipeWrite((*handler).takeTask, "TaskTaken", operationDoc{
 			id: "takeTask", summary: "Wait for a task, and own it for one TTL", note: "After wait, by default the timeout, the response has no task.",
 		}, worker(schemas{"wait": durationSchema})),

@@ -97,6 +97,8 @@ type statePage struct {
 	in       *recipe.Inspector
 	detailed bool
 	states   []recipe.State
+	// workers has an element for each state.
+	workers []*api.QueueWorkers
 	// bytes estimates the size of the states in the response, before escaping.
 	bytes int64
 }
@@ -112,6 +114,7 @@ const (
 func (p *statePage) add(d cluster.Declaration, entries int) {
 	state := p.in.State(d, entries)
 	p.states, p.bytes = append(p.states, state), p.bytes+stateBytes
+	p.workers = append(p.workers, p.workersOf(d))
 	switch {
 	case state.Lock != nil:
 		for i, e := range state.Lock.Entries {
@@ -125,6 +128,22 @@ func (p *statePage) add(d cluster.Declaration, entries int) {
 	case state.Partitions != nil && p.detailed:
 		p.bytes += 4*int64(state.Partitions.Count()) + stateBytes*int64(min(len(state.Partitions.Instances), MaxListed))
 	}
+}
+
+// workersOf returns the workers of a queue, or nil, and counts their size.
+func (p *statePage) workersOf(d cluster.Declaration) *api.QueueWorkers {
+	nodes := p.in.Workers(d.Path)
+	if d.Kind != recipe.KindQueue || len(nodes) == 0 {
+		return nil
+	}
+	workers := &api.QueueWorkers{Nodes: map[string]int{}}
+	for i, w := range nodes {
+		if workers.Count += w.Count; i < MaxListed {
+			workers.Nodes[shownText(w.Node)] = w.Count
+			p.bytes += stateBytes/8 + int64(len(shownText(w.Node)))
+		}
+	}
+	return workers
 }
 
 func (p *statePage) full() bool {
@@ -148,7 +167,9 @@ func (p *statePage) fill(ctx context.Context, c *call, recipes []api.Recipe) err
 		p.in.Attribute(ctx, locks...)
 	}
 	for i, state := range p.states {
-		setState(&recipes[i], state, p.detailed)
+		if setState(&recipes[i], state, p.detailed); state.Queue != nil {
+			recipes[i].Queue.Workers = p.workers[i]
+		}
 	}
 	return nil
 }
@@ -166,7 +187,7 @@ func (h *handler) tasks(ctx context.Context, c *call) error {
 	}
 	var bytes int64
 	for _, task := range tasks {
-		bytes += stateBytes + int64(len(task.Key)+len(shownText(task.Reason))) + shownBytes(task.Value)
+		bytes += stateBytes + int64(len(task.Key)+len(shownText(task.Sequence))+len(shownText(task.Node))+len(shownText(task.Reason))) + shownBytes(task.Value)
 	}
 	if err := c.memory.Buffer(ctx, encodingFactor*bytes); err != nil {
 		return err
@@ -176,6 +197,7 @@ func (h *handler) tasks(ctx context.Context, c *call) error {
 		page.Tasks[i] = api.Task{
 			Key: task.Key, State: string(task.State), Value: shownValue(task.Value), Deliveries: task.Deliveries,
 			Reason: shownText(task.Reason), Due: shownTime(task.Due),
+			Sequence: shownText(task.Sequence), Node: shownText(task.Node), Started: shownTime(task.Started),
 		}
 	}
 	return respond(c.w, http.StatusOK, page)

@@ -47,6 +47,15 @@ type QueueState struct {
 	Paused bool `json:"paused"`
 	// Rates is nil if the node has not measured the queue.
 	Rates *QueueRates `json:"rates,omitempty"`
+	// Workers is nil unless the worker loop of package recipe serves the queue. Workers that use HTTP are not listed.
+	Workers *QueueWorkers `json:"workers,omitempty"`
+}
+
+// QueueWorkers describes the workers of a queue.
+type QueueWorkers struct {
+	// Count is how many jobs can run at a time, and Nodes has that number under the ID of each node.
+	Count int            `json:"count"`
+	Nodes map[string]int `json:"nodes"`
 }
 
 // QueueRates has the recent throughput of a queue on all nodes together, in tasks per second.
@@ -79,6 +88,11 @@ type Task struct {
 	Reason string `json:"reason,omitempty"`
 	// Due is when a delayed task becomes available.
 	Due time.Time `json:"due,omitzero"`
+	// Sequence is the name of the task's sequence.
+	Sequence string `json:"sequence,omitempty"`
+	// Node is the ID of the node that has claimed a running task, and Started is when.
+	Node    string    `json:"node,omitempty"`
+	Started time.Time `json:"started,omitzero"`
 }
 
 // Tasks is the response to GET /v1/queue/tasks.
@@ -138,6 +152,7 @@ type PartitionOwner struct {
 type Intervention struct {
 	// Revision is a revision that includes the action.
 	Revision uint64 `json:"revision"`
-	// Affected counts the holders or tasks that the action changed.
+	// Affected counts the holders or tasks that the action changed. For the pause or resumption of a queue, it is 1 unless
+	// the queue was already in that state.
 	Affected int `json:"affected"`
 }

@@ -44,6 +44,11 @@ type PutOptions struct {
 	Delay time.Duration
 	// Unique, unless it is empty, drops the put if a pending task was put with the same string.
 	Unique string
+	// UniqueWhileWaiting frees Unique when the task is first delivered.
+	UniqueWhileWaiting bool
+	// Sequence, unless it is empty, makes the task wait until all earlier tasks with the same string have ended.
+	// Like UniqueWhileWaiting, it causes [ErrLevel] below feature level 6, or [ErrInvalid] on a node of an earlier release.
+	Sequence string
 }
 
 // Put appends a task and returns its key, which is empty if the task was dropped as a duplicate.
@@ -51,6 +56,12 @@ func (q *Queue) Put(ctx context.Context, task any, put PutOptions, options ...Op
 	body := clause{"value": value{task}, "delay": put.Delay.String(), "unique": put.Unique}
 	if !put.At.IsZero() {
 		body["at"] = put.At
+	}
+	if put.UniqueWhileWaiting { // an earlier release refuses these fields
+		body["unique_while_waiting"] = true
+	}
+	if put.Sequence != "" {
+		body["sequence"] = put.Sequence
 	}
 	result, err := postRecipe[api.TaskPut](ctx, q.client, "/v1/queue/put", q.path, body, options)
 	return result.Key, err

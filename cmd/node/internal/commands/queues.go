@@ -9,14 +9,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/tree"
+	"github.com/spf13/cobra"
 )
 
 const queueHeading = "WAITING\tRUNNING\tDELAYED\tDEAD\tOLDEST\tPUT/S\tDONE/S\tSTATE"
@@ -29,9 +28,10 @@ func newQueuesCommand() *cobra.Command {
 		Long: `queues lists the queues at or below PATH, and counts their tasks by state.
 OLDEST is how long the oldest waiting task has waited. PUT/S and DONE/S are
 the tasks per second that were added and finished in the whole cluster during
-the last minute. An empty queue is listed for an hour after its last task.
+the last minute. An empty queue is listed while it has workers, and for an hour
+after its last task.
 
-If PATH is itself a queue, its first dead letters follow with their reasons.
+If PATH is itself a queue, its workers and its first dead letters follow.
 Quote a PATH that is also the name of a subcommand: '"tasks"'.`,
 		Example: `  node queues
   node queues jobs.mail
@@ -48,9 +48,7 @@ also accepts a PATH that does not exist.`,
 		Example: "  node queues pause jobs.mail",
 	}
 	addPathAction(cmd, pause, pauseQueue(pause), "paused %s")
-	addPathAction(cmd, &cobra.Command{
-		Use: "resume PATH", Short: "Deliver a paused queue's tasks again", Example: "  node queues resume jobs.mail",
-	}, (*client.Client).ResumeQueue, "resumed %s")
+	cmd.AddCommand(newResumeCommand())
 	view := &recipeView{plural: "queues", kinds: []string{recipe.KindQueue}, heading: queueHeading, row: queueRow, detail: queueDetail}
 	return view.command(cmd)
 }
@@ -60,11 +58,26 @@ func pauseQueue(cmd *cobra.Command) pathAction {
 	return func(nodes *client.Client, ctx context.Context, path tree.Path, options ...client.Option) (api.Intervention, error) {
 		_, lookup := nodes.Recipe(ctx, path, 1)
 		done, err := nodes.PauseQueue(ctx, path, options...)
-		if err == nil && errors.Is(lookup, client.ErrNotFound) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "no queue has been in use at %s recently; if the path is wrong, resume it and pause the right one\n", term.Path(path.String()))
+		if err == nil && (errors.Is(lookup, client.ErrNotFound) || errors.Is(lookup, client.ErrWrongKind)) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "no queue has been in use at %s recently, and queues below it are not paused; if the path is wrong, resume it and pause the right one\n", term.Path(path.String()))
 		}
 		return done, err
 	}
+}
+
+func newResumeCommand() *cobra.Command {
+	var flags cli.ClientFlags
+	cmd := &cobra.Command{
+		Use: "resume PATH", Short: "Deliver a paused queue's tasks again", Example: "  node queues resume jobs.mail", Args: cli.Arguments("PATH"),
+	}
+	return intervene(cmd, &flags, "queues", func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
+		before, _ := nodes.Recipe(ctx, flags.Path, 1, client.Linearizable()) // an earlier release does not set Affected
+		result, err := nodes.ResumeQueue(ctx, flags.Path, raw)
+		if result.Affected == 0 && (before.Queue == nil || !before.Queue.Paused) {
+			return "nothing was paused at " + term.Path(flags.Path.String()), err
+		}
+		return "resumed " + term.Path(flags.Path.String()), err
+	})
 }
 
 func queueRow(r api.Recipe) string {
@@ -82,19 +95,31 @@ func queueRow(r api.Recipe) string {
 	if q.Paused {
 		state = "paused"
 	}
+	if q.Workers != nil {
+		state += ", " + term.Count(q.Workers.Count, "worker") + " on " + term.Count(len(q.Workers.Nodes), "node")
+	}
 	return fmt.Sprintf("%d\t%d\t%d\t%d\t%s\t%s\t%s", q.Waiting, q.Running, q.Delayed, q.Dead, oldest, rates, state)
 }
 
 func queueDetail(ctx context.Context, nodes *client.Client, path tree.Path, r api.Recipe) (string, error) {
+	var tables []string
+	if r.Queue != nil && r.Queue.Workers != nil {
+		var rows []string
+		for node, count := range r.Queue.Workers.Nodes {
+			rows = append(rows, fmt.Sprintf("%s\t%d", textCell(node), count))
+		}
+		slices.Sort(rows)
+		tables = append(tables, term.Table("NODE\tWORKERS", rows))
+	}
 	if r.Queue == nil || r.Queue.Dead == 0 {
-		return "", nil
+		return strings.Join(tables, ""), nil
 	}
 	dead, err := listTasks(ctx, nodes, path, api.TaskDead, paging{limit: 10})
 	text := taskTable(dead.Tasks)
 	if more := r.Queue.Dead - len(dead.Tasks); more > 0 {
 		text += fmt.Sprintf("\n… and %d more, which the subcommand tasks lists", more)
 	}
-	return text, err
+	return strings.Join(append(tables, text), "\n\n"), err
 }
 
 // registerState adds the flag --state, which takes one of the given states.
@@ -162,6 +187,11 @@ func taskTable(tasks []api.Task) string {
 		state := textCell(t.State)
 		if t.State == api.TaskDelayed {
 			state += " until " + timeCell(t.Due)
+		} else if t.Node != "" {
+			state += " on " + textCell(t.Node) + " since " + timeCell(t.Started)
+		}
+		if t.Sequence != "" {
+			state += " in sequence " + textCell(t.Sequence)
 		}
 		const valueWidth, reasonWidth = 40, 120
 		rows = append(rows, fmt.Sprintf("%s\t%s\t%d\t%s\t%s", formatWord(t.Key), state, t.Deliveries,

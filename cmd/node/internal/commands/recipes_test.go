@@ -181,5 +181,6 @@ func TestUnusedRecipePathsAreExplained(t *testing.T) {
 	c := openRecipeConsole(t)
 	c.expect(0, `no queue has been in use at mial`, "queues", "pause", "mial")
 	c.expect(0, `^paused mial\s*$`, "queues", "pause", "mial")
+	c.expect(0, `^nothing was paused at mails\s*$`, "queues", "resume", "mails")
 	c.expect(0, `none of its instances is running`, "partitions", "shards")
 }
