@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/codec"
 	"example.com/gstate/tree"
 )
 
@@ -19,7 +20,7 @@ const (
 )
 
 // Jobs is a [Queue] of values of type T, with a worker loop: see [Jobs.Work]. Values are converted
-// by [tree.ValueOf] and [tree.Value.Decode], which follow the rules of encoding/json.
+// as for a [cluster.Ref], so a put of one that could not be read back fails with [cluster.ErrInvalid].
 //
 // A job is a task of the embedded Queue, whose other methods cancel, pause, resume and count jobs,
 // and manage the dead letters. Instances that use Queue and Jobs can share a path. Jobs is safe for
@@ -43,24 +44,32 @@ func NewJobs[T any](node Node, path tree.Path, cfg QueueConfig) (*Jobs[T], error
 
 // Put adds a job, commits ops with it, and returns its key. It blocks and fails as [Queue.Put] does.
 func (j *Jobs[T]) Put(ctx context.Context, value T, ops ...cluster.Op) (key string, err error) {
-	return j.Queue.Put(ctx, value, ops...)
+	return j.PutWith(ctx, value, PutOptions{}, ops...)
 }
 
 // PutAt is like [Jobs.Put], but the job does not start before when; see [Queue.PutAt].
 func (j *Jobs[T]) PutAt(ctx context.Context, when time.Time, value T, ops ...cluster.Op) (key string, err error) {
-	return j.Queue.PutAt(ctx, when, value, ops...)
+	return j.PutWith(ctx, value, PutOptions{At: when}, ops...)
 }
 
 // PutWith is like [Jobs.Put], with a delay or a unique key. It returns an empty key and no error if
 // the job is dropped as a duplicate; see [Queue.PutWith].
 func (j *Jobs[T]) PutWith(ctx context.Context, value T, options PutOptions, ops ...cluster.Op) (key string, err error) {
-	return j.Queue.PutWith(ctx, value, options, ops...)
+	encoded, err := codec.Encode(value)
+	if err != nil {
+		return "", wrap("put", j.path, err)
+	}
+	return j.Queue.PutWith(ctx, encoded, options, ops...)
 }
 
 // PutOps returns the operations of [Jobs.PutWith] without blocking, so that the put can be part of another
 // write, such as a transaction, [Job.OnAck] or [Firing.Commit]; see [Queue.PutOps].
 func (j *Jobs[T]) PutOps(value T, options PutOptions) ([]cluster.Op, error) {
-	return j.Queue.PutOps(value, options)
+	encoded, err := codec.Encode(value)
+	if err != nil {
+		return nil, wrap("put", j.path, err)
+	}
+	return j.Queue.PutOps(encoded, options)
 }
 
 // Job is one delivery of a job to the function of [Jobs.Work]. Its methods do not block, and are safe

@@ -167,6 +167,7 @@ func checkAllHandles[T any](t *testing.T, node *cluster.Node, value T, want erro
 func TestHandlesAcceptAndRefuseTheSameValues(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node("a")
+		checkAllHandles(t, node, struct{ Err error }{errors.New("x")}, cluster.ErrInvalid)
 		checkAllHandles(t, node, json.Number("1.000000000000000001"), cluster.ErrInvalid)
 		checkAllHandles(t, node, json.RawMessage(`{"n": 0.10000000000000001}`), nil)
 		checkAllHandles(t, node, (*hook)(nil), nil)
@@ -181,6 +182,7 @@ func TestAcknowledgementStoresARecordWithItsTTL(t *testing.T) {
 		hooks := cluster.NewMap[hook](c.Node("a"), tree.Path{"hooks"}).WithTTL(time.Hour)
 		jobs := must(recipe.NewJobs[hook](c.Node("a"), tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
 		key := must(jobs.Put(ctx, hook{Tenant: "acme"}))
+		must(jobs.Queue.Put(ctx, nil)) // is no hook
 		err := jobs.Work(ctx, 1, func(_ context.Context, job *recipe.Job[hook]) error {
 			job.OnAck(hooks.Ref(job.Key()).InsertOps(job.Value)...)
 			return nil
