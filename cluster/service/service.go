@@ -25,6 +25,8 @@ type Service struct {
 	fallback http.Handler
 	// probes serves the probes once the node is open, unless an admin API is mounted at the root.
 	probes http.Handler
+	// abandoned counts the handlers that still run for a probe that no longer waits for them.
+	abandoned atomic.Int32
 	// mirror selects the reason that a starting service gives.
 	mirror bool
 	// opened is closed when Node is set and Options.Opened has returned, and ready when the setup function has.

@@ -1,0 +1,110 @@
+package service_test
+
+import (
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/service"
+)
+
+// runRouter runs a service whose router is opaque to Run, with a client that has the default timeout of a Kubernetes probe.
+func runRouter(t *testing.T, router http.HandlerFunc) *running {
+	r := run(t, cluster.Config{Dev: true}, service.Options{Server: &http.Server{Handler: router}}, nil)
+	r.client.Timeout = time.Second
+	time.Sleep(time.Second)
+	return r
+}
+
+func respondAfter(delay time.Duration, status int) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case <-time.After(delay):
+			http.Error(w, "own", status)
+		case <-r.Context().Done():
+		}
+	}
+}
+
+func TestSlowCatchAllFailsNoProbe(t *testing.T) {
+	for _, delay := range []time.Duration{200, 400, 600, 900, 60_000} {
+		synctest.Test(t, func(t *testing.T) {
+			r := runRouter(t, respondAfter(delay*time.Millisecond, 502))
+			r.expect("/healthz", "200 ok")
+			r.expect("/readyz", "200 ready")
+			r.stopWithin(time.Second)
+		})
+	}
+}
+
+func TestOwnProbeIsToldFromACatchAllByItsDelay(t *testing.T) {
+	for _, c := range []struct{ own, others time.Duration }{{0, time.Hour}, {3 * time.Second, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			router := http.NewServeMux()
+			router.Handle("/healthz", respondAfter(c.own, 500))
+			router.Handle("/", respondAfter(c.others, 404))
+			r := runRouter(t, router.ServeHTTP)
+			r.client.Timeout += c.own
+			for range 20 {
+				r.expect("/healthz", "500 own")
+			}
+			r.stopWithin(time.Second)
+		})
+	}
+}
+
+func TestProbesDoNotPileUpInACatchAll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int32
+		r := runRouter(t, func(http.ResponseWriter, *http.Request) { calls.Add(1); <-t.Context().Done() })
+		for range 50 {
+			r.expect("/healthz", "200 ok")
+		}
+		if r.stopWithin(time.Second); calls.Load() > 16 {
+			t.Errorf("%d handlers are blocked", calls.Load())
+		}
+	})
+}
+
+func TestProbeIsNoParameterOfARoute(t *testing.T) {
+	for _, inMux := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			router := http.NewServeMux()
+			r := run(t, cluster.Config{Dev: true}, service.Options{Server: &http.Server{Handler: router}}, func(s *service.Service) error {
+				if inMux {
+					router = s.Mux
+				}
+				router.HandleFunc("GET /{page}", func(_ http.ResponseWriter, r *http.Request) { t.Errorf("counted a visit to %s", r.PathValue("page")) })
+				return nil
+			})
+			time.Sleep(time.Second)
+			r.expect("/healthz", "200 ok")
+			r.expect("/readyz", "200 ready")
+			r.stopWithin(time.Second)
+		})
+	}
+}
+
+func TestRouteCanPassAProbeBackToTheService(t *testing.T) {
+	for _, pattern := range []string{"/", "/readyz"} {
+		synctest.Test(t, func(t *testing.T) {
+			var calls atomic.Int32
+			r := run(t, cluster.Config{Dev: true}, service.Options{}, func(s *service.Service) error {
+				s.Mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+					if calls.Add(1) > 1 {
+						t.Errorf("%s: the probe recurses", pattern)
+						return
+					}
+					s.ServeHTTP(w, r)
+				})
+				return nil
+			})
+			time.Sleep(time.Second)
+			r.expect("/readyz", "200 ready")
+			r.stopWithin(time.Second)
+		})
+	}
+}
