@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -47,6 +48,8 @@ type request struct {
 	writer http.ResponseWriter
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+	// passed is ctx as the handler gets it.
+	passed observedContext
 
 	// mu guards the remaining fields, and keeps the handler from returning while a shutdown uses writer.
 	mu   sync.Mutex
@@ -76,12 +79,31 @@ func (all *requests) of(r *http.Request) *request {
 	return q
 }
 
+// canCancel reports whether a shutdown can cancel r. It cannot if middleware has detached the context, even if
+// it has then added a timeout of its own.
+func (all *requests) canCancel(r *http.Request) bool {
+	q := all.of(r)
+	return q != nil && r.Context().Done() != nil && q.passed.observed.Load()
+}
+
+// observedContext records calls of Done. Without one, no other context can have inherited its cancellation.
+type observedContext struct {
+	context.Context
+	observed atomic.Bool
+}
+
+func (c *observedContext) Done() <-chan struct{} {
+	c.observed.Store(true)
+	return c.Context.Done()
+}
+
 // serve passes r to handler, and tracks it meanwhile. It replaces the context of r in place, because the server
 // stores trailers in its own Request, and removes only the temporary files that it finds there.
 func (all *requests) serve(handler http.Handler, w http.ResponseWriter, r *http.Request) {
 	q := &request{writer: w}
 	q.ctx, q.cancel = context.WithCancelCause(context.WithValue(r.Context(), all, q))
-	*r = *r.WithContext(q.ctx)
+	q.passed.Context = q.ctx
+	*r = *r.WithContext(&q.passed)
 	all.add(q)
 	defer all.remove(q)
 	handler.ServeHTTP(observe(q, r), r)

@@ -10,7 +10,7 @@ import (
 // ServeHTTP serves the probes /healthz and /readyz, the admin API if it is mounted, and the service's routes. A
 // request that cannot be served yet waits for up to 2 s, and then gets status 503.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if s.requests.of(r) == nil || r.Context().Done() == nil { // middleware may have detached the context
+	if !s.requests.canCancel(r) {
 		s.serveUntracked(w, r)
 		return
 	}

@@ -86,6 +86,23 @@ func TestEndedHandlersCanStillUseTheNode(t *testing.T) {
 	}
 }
 
+func TestStreamEndsBehindMiddlewareWithItsOwnTimeout(t *testing.T) {
+	detach := func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), time.Hour)
+			defer cancel()
+			next.ServeHTTP(w, r.WithContext(ctx))
+		})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		events := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { beginEvents(w); <-r.Context().Done() })
+		r := run(t, cluster.Config{Dev: true}, service.Options{Server: &http.Server{Handler: events}, Middleware: detach}, nil)
+		go r.get("/")
+		time.Sleep(3 * time.Second)
+		r.stopWithin(time.Second)
+	})
+}
+
 func TestResponseIsCompleteOrVisiblyCut(t *testing.T) {
 	for _, c := range []struct {
 		kind, disposition string
