@@ -1,4 +1,4 @@
-package cluster_test
+package repocheck
 
 import (
 	"go/ast"
@@ -15,7 +15,7 @@ import (
 )
 
 // module is the root directory of the module.
-var module = os.DirFS("..")
+var module = os.DirFS("../..")
 
 // TestDocumentationNamesTestsThatExist checks that each guarantee in docs/guarantees.md
 // names one test, and that this test exists. The package is not checked, so tests can move.

@@ -1,4 +1,4 @@
-package cluster_test
+package repocheck
 
 import (
 	"encoding/json"
@@ -24,7 +24,7 @@ var allowed = map[string][]string{
 	"cluster/textfile/yamljson": {"cluster/textfile", "go.yaml.in/yaml/v4"},
 	// In addition to what init adds.
 	"cluster/internal/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
-	"cluster/recipe":           {"cluster/internal/queuelayout", "cluster/internal/nodeapi", "cluster", "tree"},
+	"cluster/recipe":           {"cluster/internal/codec", "cluster/internal/queuelayout", "cluster/internal/nodeapi", "cluster", "tree"},
 	"cluster/wal": {
 		"cluster", "cluster/internal/errs", "internal/fsync", "github.com/hashicorp/go-hclog",
 		"github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/fs", "github.com/hashicorp/raft-wal/metadb",
@@ -125,7 +125,7 @@ var allowed = map[string][]string{
 // components lists the packages in cluster/internal that make up a node, from the bottom up. Each
 // may import only earlier ones, and none may import cluster.
 var components = []string{
-	"errs", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
+	"errs", "codec", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "ratelimit", "load", "sizes", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "memory", "leadertask", "outbox", "turns", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuelayout",
@@ -200,6 +200,9 @@ func TestPackagesImportOnlyWhatTheDesignAllows(t *testing.T) {
 		}
 		name := strings.TrimPrefix(p.ImportPath, module)
 		permitted, listed := allowed[name]
+		if !listed && len(p.Imports) == 0 {
+			continue // the package has only tests
+		}
 		if !listed {
 			t.Errorf("%s is not listed; add it to this test", name)
 			continue
