@@ -69,8 +69,11 @@ func oldestAge(host *queueHost, path tree.Path, queue tree.Item, now time.Time) 
 			break
 		}
 	}
-	if first := childAt(queuelayout.At(queue, queuelayout.Delayed), 0); first.Exists() {
-		include(offer{bucket: first.Key()}.due().UnixMilli())
+	delayed := queuelayout.At(queue, queuelayout.Delayed)
+	for _, position := range [...]int{0, delayed.Position(queuelayout.Returned)} {
+		if bucket := childAt(delayed, position); bucket.Exists() {
+			include(offer{bucket: bucket.Key()}.due().UnixMilli())
+		}
 	}
 	if queuelayout.At(queue, queuelayout.SequenceTasks).Exists() {
 		for head := range host.Indexes.Heads(path, queue, 0) {

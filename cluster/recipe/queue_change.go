@@ -88,13 +88,15 @@ func (q *Queue) discard(task storedTask) []cluster.Op {
 // set, they add the time from which it waits.
 func (q *Queue) revive(task storedTask, spare bool) []cluster.Op {
 	if task.sequence != "" {
-		return []cluster.Op{cluster.Set(task.parent.Child(task.key()).Child(queuelayout.FieldDue), time.Now().UnixMilli()).If(task.unchanged(task.parent))}
+		return []cluster.Op{cluster.Set(task.parent.Child(task.key()).Child(queuelayout.FieldDue), 0).If(task.unchanged(task.parent))}
 	}
 	fields := map[string]any{queuelayout.FieldValue: task.item.Value()}
 	if task.item.Kind() == tree.Object {
 		fields = fieldsOf(task.item)
 	}
-	if spare {
+	if spare && !q.home(task).Equal(q.tasks) {
+		fields[queuelayout.FieldSince] = time.Now().UnixMilli()
+	} else if spare {
 		fields[queuelayout.FieldDue] = time.Now().UnixMilli()
 	}
 	to := q.home(task).Child(task.key())

@@ -3,6 +3,7 @@ package recipe
 import (
 	"iter"
 	"sort"
+	"strings"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -31,7 +32,7 @@ func (o offer) due() time.Time {
 	if o.sequence != "" {
 		return time.UnixMilli(queuelayout.At(o.item, queuelayout.FieldDue).Value().Int())
 	}
-	if due, ok := queuelayout.DueTime(o.bucket); ok {
+	if due, ok := queuelayout.DueTime(strings.TrimPrefix(o.bucket, queuelayout.Returned)); ok {
 		return time.UnixMilli(due)
 	}
 	return time.Now()
@@ -121,8 +122,8 @@ func fieldsOf(task tree.Item) map[string]any {
 // available returns up to limit tasks of t that can be claimed now and that accept accepts. If
 // there are fewer, next is when the first delayed task is due, or zero.
 //
-// The ready tasks, the delayed ones and the heads of the sequences are three lists in the order in which their tasks became
-// available, and are merged by that time. The first skip tasks of each are left out.
+// The ready tasks, the delayed ones, the returned ones and the heads of the sequences are lists in the order in which their
+// tasks became available, and are merged by that time. The first skip tasks of each are left out.
 func (q *Queue) available(t *tree.Tree, skip, limit int, accept func(offer) bool) (offers []offer, next time.Time) {
 	queue, _ := t.Get(q.path)
 	tasks := queuelayout.At(queue, queuelayout.Tasks)
@@ -179,44 +180,38 @@ func mergeOffers(a, b []offer) []offer {
 
 // dueTasks is Queue.available for the delayed tasks of a queue.
 func dueTasks(queue tree.Item, skip, limit int, accept func(offer) bool) (offers []offer, next time.Time) {
-	buckets, next := dueBuckets(queuelayout.At(queue, queuelayout.Delayed))
-	for bucket := range buckets {
-		for o := range offersIn(bucket) {
-			// A restore can put a task back here while its claim is preserved.
-			if skip--; skip >= 0 || queuelayout.At(queue, queuelayout.Taken, o.key()).Exists() || queuelayout.At(queue, queuelayout.Tasks, o.key()).Exists() || !accept(o) {
-				continue
-			}
-			o.from, _ = queuelayout.DueTime(o.bucket)
-			if offers = append(offers, o); len(offers) == limit {
-				return offers, next
-			}
-		}
-	}
-	return offers, next
-}
-
-// dueBuckets returns the children of Queue.delayed that are due, and when the next one is, or zero.
-func dueBuckets(delayed tree.Item) (buckets iter.Seq[tree.Item], next time.Time) {
+	delayed := queuelayout.At(queue, queuelayout.Delayed)
 	if delayed.Len() == 0 {
-		return func(func(tree.Item) bool) {}, next
+		return nil, next
 	}
 	later, timed := futureBuckets(delayed, time.Now())
 	if later < timed {
 		next = offer{bucket: childAt(delayed, later).Key()}.due()
 	}
-	return func(yield func(tree.Item) bool) {
-		for _, span := range [...][2]int{{timed, delayed.Len()}, {0, later}} {
-			i := span[0]
-			for _, bucket := range delayed.ChildrenFrom(i) {
-				if i++; i > span[1] {
-					break
+	list := func(start, end, skip int) (offers []offer) {
+		for key, bucket := range delayed.ChildrenFrom(start) {
+			if start++; start > end {
+				break
+			}
+			from, _ := queuelayout.DueTime(strings.TrimPrefix(key, queuelayout.Returned))
+			if from > time.Now().UnixMilli() { // a clock is wrong
+				from = 0
+			}
+			for o := range offersIn(bucket) {
+				// A restore can put a task back here while its claim is preserved.
+				occupied := queuelayout.At(queue, queuelayout.Taken, o.key()).Exists() || queuelayout.At(queue, queuelayout.Tasks, o.key()).Exists()
+				if skip--; skip >= 0 || occupied || !accept(o) {
+					continue
 				}
-				if !yield(bucket) {
-					return
+				o.from = from
+				if offers = append(offers, o); len(offers) == limit {
+					return offers
 				}
 			}
 		}
-	}, next
+		return offers
+	}
+	return mergeOffers(list(timed, delayed.Len(), skip), list(0, later, skip)), next
 }
 
 // offersIn yields the tasks of a bucket. If it has none but is not empty, it yields the bucket itself.

@@ -148,6 +148,50 @@ func TestStatsAndCancelFollowALargeQueue(t *testing.T) {
 	})
 }
 
+func TestTaskThatAFastClockHasReturnedIsAvailable(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, node := within(t, time.Minute), c.Node("a")
+		q, delayed := queueOn(t, node, recipe.QueueConfig{}), queuePath.Child("delayed")
+		must(q.Put(ctx, 1))(t)
+		noError(t, must(q.Take(ctx))(t).Postpone(ctx, 0))
+		buckets, _ := node.Tree().Get(delayed)
+		for key, bucket := range buckets.Children() {
+			must(node.Apply(ctx, cluster.Put(delayed.Child(key+"0"), bucket.Value()), cluster.Remove(delayed.Child(key))))(t)
+		}
+		noError(t, must(q.Take(ctx))(t).Ack(ctx))
+	})
+}
+
+func TestListOfWorkersIsTrueAfterRestoresAndReverts(t *testing.T) {
+	onBoth(t, 1, func(t *testing.T, c *testCluster) {
+		ctx, node := within(t, time.Hour), c.Node("a")
+		jobs := jobsOn(t, node, recipe.QueueConfig{})
+		w := startWork(t, jobs, 1, recipe.WorkOptions{}, lasting(0))
+		c.Advance(time.Second)
+		backup, before := must(node.Backup(ctx, io.Discard))(t), node.Tree().Revision()
+		for i, undo := range []func(){
+			func() { must(node.Revert(ctx, queuePath, before))(t) },
+			func() { must(node.Remove(ctx, queuePath))(t); must(node.Revert(ctx, queuePath[:1], before))(t) },
+			func() { must(node.Restore(ctx, backup, nil))(t) },
+		} {
+			w.stop()
+			w = startWork(t, jobs, 2, recipe.WorkOptions{}, lasting(0))
+			c.Advance(time.Second)
+			undo()
+			c.Advance(time.Second)
+			inspected(t, node, queuePath, "idle")
+			if got := recipe.NewInspector(node, nil).Workers(queuePath); len(got) != 1 || got[0].Count != 2 {
+				t.Errorf("after step %d, the workers are %v", i, got)
+			}
+		}
+		w.stop()
+		must(node.Restore(ctx, backup, nil))(t)
+		if item, exists := node.Tree().Get(queuePath); exists {
+			t.Errorf("%v is left", item.Value())
+		}
+	})
+}
+
 // BenchmarkQueueSize measures calls whose cost must not depend on the other tasks or queues.
 func BenchmarkQueueSize(b *testing.B) {
 	run := func(name string, sizes []int, prepare func(b *testing.B, node *cluster.Node, q *recipe.Jobs[int], size int) func() error) {

@@ -177,12 +177,25 @@ func (t *Task) Release(ctx context.Context) error {
 	return t.finish(ctx, "release", t.setDeliveries(t.deliveries-1), nil)
 }
 
-// yield is like Release, but puts the task behind those that wait now, if it can be moved.
+// yield is like Release, but puts the task behind those that wait now, if it can be moved. No worker waits for
+// the time that it stores, because this node's clock may be ahead.
 func (t *Task) yield(ctx context.Context) error {
-	if !movable(t.value) {
+	q, now := t.queue, time.Now().UnixMilli()
+	var ops []cluster.Op
+	switch {
+	case !q.host().Upgraded() || !movable(t.value):
 		return t.Release(ctx)
+	case t.sequence != "":
+		fields := map[string]any{queuelayout.FieldDeliveries: t.deliveries - 1, queuelayout.FieldSince: now + 1, queuelayout.FieldDue: 0}
+		ops = []cluster.Op{cluster.Update(t.parent().Child(t.key), fields)}
+	default:
+		stored := t.stored(t.deliveries-1, t.reason)
+		if t.unique != "" {
+			stored[queuelayout.FieldUnique] = t.unique
+		}
+		ops = t.carry(q.tasks, q.delayed.Child(fmt.Sprint(queuelayout.Returned, now)).Child(queuelayout.Tasks), stored)
 	}
-	return t.finish(ctx, "release", append(t.delays(0, t.deliveries-1, t.reason), t.setDeliveries(t.deliveries-1), nil)...)
+	return t.finish(ctx, "release", append(ops, t.spare()), t.setDeliveries(t.deliveries-1), nil)
 }
 
 // Postpone is like [Task.Release], but the task gives up its position, and no worker takes it before delay has passed. Far beyond a quota or
@@ -265,9 +278,6 @@ func (t *Task) burials(reason string) [][]cluster.Op {
 // its due time with other tasks.
 func (t *Task) delays(pause time.Duration, deliveries int64, reason string) [][]cluster.Op {
 	q, due := t.queue, time.Now().Add(pause)
-	if pause == 0 {
-		due = due.Truncate(time.Millisecond) // rounding up would delay the task
-	}
 	if t.sequence != "" { // the task stays, and so blocks its sequence
 		path, fields := t.parent().Child(t.key), map[string]any{queuelayout.FieldDeliveries: deliveries, queuelayout.FieldDue: dueAt(due)}
 		brief := cluster.Update(path, fields)

@@ -4,6 +4,7 @@
 //	tasks.KEY                a waiting or running task; KEY starts with the revision of its put
 //	taken.KEY                the leased Claim of that task
 //	delayed.TIME.tasks.KEY   a task that is due at TIME, in Unix milliseconds; its claim moves it to tasks
+//	delayed.returned-TIME    like delayed.TIME, but due whatever a clock says; TIME only orders the tasks
 //	sequence-tasks.NAME.KEY  a task of a sequence, in any state
 //	sequence-taken.NAME      the leased Claim of one of those, so that no two can run
 //	dead.KEY                 a dead letter
@@ -85,6 +86,9 @@ func DueTime(key string) (unixMilli int64, ok bool) {
 	unixMilli, err := strconv.ParseInt(key, 10, 64)
 	return unixMilli, err == nil && key[0] >= '0' && (key[0] != '0' || len(key) == 1)
 }
+
+// Returned begins the key of a child of Delayed whose tasks were returned without a delay.
+const Returned = "returned-"
 
 // Claim says where and since when a task runs. It is one leaf, because claims must fit into the room beyond a limit.
 // Below feature level 6 that leaf is true.
