@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -176,20 +175,3 @@ func (n *Node) Owners(path tree.Path) (ephemeral, dependent bool) {
 // of a write with other operations, so that such writes keep working during an
 // upgrade. Anywhere else it fails with [ErrLevel].
 func DeleteWhenEmpty(path tree.Path) Op { return bareOp(fsm.OpDeleteWhenEmpty, path) }
-
-// skipCleanup drops the DeleteWhenEmpty operations at the end of each branch while
-// the cluster does not support them. The other operations keep their positions.
-func (n *Node) skipCleanup(ctx context.Context, command fsm.Transaction) fsm.Transaction {
-	trim := func(operations []fsm.Operation) []fsm.Operation {
-		end := len(operations)
-		for end > 1 && operations[end-1].Kind == fsm.OpDeleteWhenEmpty {
-			end--
-		}
-		if end == len(operations) || n.levels.Initialized(ctx) >= (fsm.Transaction{Operations: operations[end:]}).Level() {
-			return operations
-		}
-		return operations[:end]
-	}
-	command.Operations, command.Else = trim(command.Operations), trim(command.Else)
-	return command
-}

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/turns"
+	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -120,7 +121,7 @@ func (c *optimisticCall) submit(ctx context.Context, tx *Tx) (_ Result, done boo
 		ctx = c.slot.Write(ctx, tx.draft.Tree(), tx.readPaths())
 	}
 	command := fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops}
-	answer, err := c.node.send(ctx, &command, tx.declared)
+	answer, err := c.node.send(ctx, &prepare.Write{Command: command, Declarations: tx.declared})
 	if tx.followsPending() && isRefusal(err) {
 		c.first = true // the write may be invalid only because of data that is never committed
 		return Result{}, false, nil

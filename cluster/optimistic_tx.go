@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -31,7 +32,7 @@ type Tx struct {
 	state func() fsm.State
 	ops   []fsm.Operation
 	// declared has the declarations among ops.
-	declared []*declaration
+	declared []prepare.Declaration
 	// written is the path in the view that the last operation wrote.
 	written tree.Path
 	reads   map[readKey]fsm.Condition
@@ -129,7 +130,7 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 // transaction, and are not visible in the view.
 func (tx *Tx) Do(ops ...Op) error {
 	for i := range ops {
-		if isOnce(ops[i]) {
+		if ops[i].guards > 0 {
 			ops = append(ops[:i:i], tx.resolveOnce(ops[i:])...)
 		}
 		if err := tx.do(ops[i]); err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -14,8 +15,8 @@ import (
 // It does so only after a limit has rejected the write, and so declares nothing in a cluster that is not full.
 
 // retryAsLock sends a rejected command again with the mark of a lock, if the command joins one. Otherwise it returns rejection.
-func (n *Node) retryAsLock(ctx context.Context, rejected *fsm.Transaction, rejection fsm.Answer) (fsm.Answer, error) {
-	lock := joinedLock(rejected)
+func (n *Node) retryAsLock(ctx context.Context, rejected *prepare.Write, rejection fsm.Answer) (fsm.Answer, error) {
+	lock := joinedLock(&rejected.Command)
 	// A repeated request with an idempotency key must take the same steps.
 	if lock == nil || idempotency.FromContext(ctx) != nil {
 		return rejection, nil
@@ -25,9 +26,9 @@ func (n *Node) retryAsLock(ctx context.Context, rejected *fsm.Transaction, rejec
 		return rejection, nil
 	}
 	mark := Consume(Recipe{Path: lock, Kind: "lock", Class: ClassLive, Optional: true, Accepts: onlyLeasedLeaves})
-	command, count := *rejected, len(rejected.Operations)
+	command, count := rejected.Command, len(rejected.Command.Operations)
 	command.Operations = append(command.Operations[:count:count], mark.operation)
-	answer, err := n.sendDeclaring(ctx, command, []*declaration{mark.declaration})
+	answer, err := n.prepareAndSend(ctx, &prepare.Write{Command: command, Groups: rejected.Groups, Declarations: []prepare.Declaration{mark.declaration}})
 	if int(answer.At) > len(command.Conditions)+count {
 		return rejection, nil // the caller's command has no such operation
 	}

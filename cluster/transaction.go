@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -54,33 +55,51 @@ func (r Result) Value(place int) tree.Value {
 // existing ones have no effect, and [Declare] never fails. The errors are those of [Node.Decide] that depend
 // on the input or the tree.
 func (t Transaction) Try(on *tree.Tree) (*tree.Tree, Result, error) {
-	return t.try(on, map[oncePosition]bool{})
+	w, err := t.unprepared()
+	if err != nil {
+		return on, Result{}, writeError(w.Command.Operations, err)
+	}
+	w.Declarations = nil // a tree has no declarations to complete them from
+	for {
+		prepared, err := w.For(&fsm.State{Tree: on, Level: fsm.KnownLevel})
+		if err == nil {
+			err = prepared.Command.Validate()
+		}
+		if err != nil {
+			return on, Result{}, writeError(w.Command.Operations, err)
+		}
+		for _, branch := range [...][]fsm.Operation{prepared.Command.Operations, prepared.Command.Else} {
+			for i, o := range branch {
+				if declare, ok := o.Declare(); ok {
+					declare.Optional = true
+					branch[i] = declare.Operation()
+				}
+			}
+		}
+		draft := fsm.NewDraft(on)
+		if answer := prepared.Original(draft.Apply(prepared.Command)); !w.Mispredicted(answer) {
+			result, err := t.result(answer, w.Command)
+			return draft.Tree(), result, err
+		}
+	}
 }
 
-// try is like Try, given what earlier attempts have shown about the markers of Once.
-func (t Transaction) try(on *tree.Tree, known map[oncePosition]bool) (*tree.Tree, Result, error) {
-	command, err := t.predictOnce(on, known).command()
-	if err == nil {
-		err = command.Validate()
-	}
-	if err != nil {
-		return on, Result{}, writeError(command.Operations, err)
-	}
-	for _, branch := range [...][]fsm.Operation{command.Operations, command.Else} {
-		for i, o := range branch {
-			if declare, ok := o.Declare(); ok {
-				declare.Optional = true
-				branch[i] = declare.Operation()
+// unprepared returns the command with its declarations and its results of [Once]. The error is that of command.
+func (t Transaction) unprepared() (w prepare.Write, err error) {
+	w.Command, err = t.command()
+	for branch, ops := range [...][]Op{t.Then, t.Else} {
+		for i := range ops {
+			if op := &ops[i]; op.declaration != nil {
+				w.Declarations = append(w.Declarations, op.declaration)
+			} else if op.guards > 0 {
+				if w.Groups == nil {
+					w.Groups = map[prepare.Position]prepare.Group{}
+				}
+				w.Groups[prepare.Position{Else: branch == 1, Index: i}] = prepare.Group{Guarded: op.guards}
 			}
 		}
 	}
-	draft := fsm.NewDraft(on)
-	answer := draft.Apply(command)
-	if t.mispredicted(answer, command, known) {
-		return t.try(on, known)
-	}
-	result, err := t.result(answer, command)
-	return draft.Tree(), result, err
+	return w, err
 }
 
 // conditions returns all conditions in the order of their evaluation.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -137,36 +136,15 @@ func (n *Node) Apply(ctx context.Context, ops ...Op) (Result, error) {
 // Decide blocks until the write is applied on this node or ctx is done. See
 // [Node.Apply] for the errors.
 func (n *Node) Decide(ctx context.Context, transaction Transaction) (Result, error) {
-	if slices.ContainsFunc(transaction.Then, isOnce) || slices.ContainsFunc(transaction.Else, isOnce) {
-		return n.decidePredicting(ctx, transaction)
-	}
-	command, err := transaction.command()
+	w, err := transaction.unprepared()
 	if err != nil {
-		return Result{}, writeError(command.Operations, err)
+		return Result{}, writeError(w.Command.Operations, err)
 	}
-	answer, err := n.send(ctx, &command, transaction.declarations())
+	answer, err := n.send(ctx, &w)
 	if err != nil {
-		return Result{}, writeError(command.Operations, err)
+		return Result{}, writeError(w.Command.Operations, err)
 	}
-	return transaction.result(answer, command)
-}
-
-// decidePredicting is Decide for a transaction with [Once]. It repeats the write if a prediction was wrong.
-func (n *Node) decidePredicting(ctx context.Context, transaction Transaction) (Result, error) {
-	known := map[oncePosition]bool{}
-	for attempt := 1; ; attempt++ {
-		command, err := transaction.predictOnce(n.Tree(), known).command()
-		if err != nil {
-			return Result{}, writeError(command.Operations, err)
-		}
-		answer, err := n.send(ctx, &command, transaction.declarations())
-		if err != nil {
-			return Result{}, writeError(command.Operations, err)
-		}
-		if attempt == maxOnceAttempts || !transaction.mispredicted(answer, command, known) {
-			return transaction.result(answer, command)
-		}
-	}
+	return transaction.result(answer, w.Command)
 }
 
 // submit sends a command, with the idempotency key of the request that ctx belongs to, if any.

@@ -125,7 +125,7 @@ var allowed = map[string][]string{
 // components lists the packages in cluster/internal that make up a node, from the bottom up. Each
 // may import only earlier ones, and none may import cluster.
 var components = []string{
-	"errs", "codec", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
+	"errs", "codec", "writes/prepare", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "ratelimit", "load", "sizes", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "memory", "leadertask", "outbox", "turns", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuelayout",

@@ -1,0 +1,43 @@
+package prepare
+
+import (
+	"slices"
+
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// NeedsLevel reports whether a new cluster should get time to raise its feature level before the preparation.
+// At level 0, the write would lose a declaration or a cleanup, or its expanded puts could exceed a limit.
+func (w *Write) NeedsLevel() bool {
+	then, otherwise := w.Command.Operations, w.Command.Else
+	return len(w.Declarations) > 0 || endsWithCleanup(then) || endsWithCleanup(otherwise) ||
+		len(then)+len(otherwise) > 1 && (hasPut(then) || hasPut(otherwise))
+}
+
+// endsWithCleanup reports whether the last operation is one that a cluster below fsm.DeleteWhenEmptyLevel can do without.
+func endsWithCleanup(operations []fsm.Operation) bool {
+	return len(operations) > 1 && operations[len(operations)-1].Kind == fsm.OpDeleteWhenEmpty
+}
+
+func hasPut(operations []fsm.Operation) bool {
+	return slices.ContainsFunc(operations, func(o fsm.Operation) bool { return o.Kind == fsm.OpPut || hasPut(o.Leave) })
+}
+
+// withoutPuts returns equivalent operations for a cluster below fsm.PutLevel.
+func withoutPuts(operations []fsm.Operation) (expanded []fsm.Operation) {
+	for _, o := range operations {
+		switch {
+		case o.Kind == fsm.OpPut && o.Value.Kind() == tree.Object:
+			// A set would merge, and a replace needs an existing item. Setting an empty object
+			// creates one if it is missing, and leaves an existing object unchanged.
+			expanded = append(expanded, fsm.Operation{Kind: fsm.OpSet, Path: o.Path, Value: tree.ObjectValue(nil)})
+			o.Kind = fsm.OpReplace
+		case o.Kind == fsm.OpPut:
+			o.Kind = fsm.OpSet
+		}
+		o.Leave = withoutPuts(o.Leave)
+		expanded = append(expanded, o)
+	}
+	return expanded
+}

@@ -1,0 +1,66 @@
+package prepare
+
+import (
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// Group is a result of cluster.Once: the insert of a marker, and operations that are dropped with it if the marker exists.
+type Group struct {
+	// Guarded is the number of operations after the insert.
+	Guarded int
+	// known reports that an attempt has shown whether the marker exists.
+	known, exists bool
+}
+
+// Mispredicted reports whether a response to the caller's command rejects the prediction for a marker.
+// If so, the next preparation uses what the response shows.
+func (w *Write) Mispredicted(answer fsm.Answer) bool {
+	at := Position{answer.Else, failedIndex(answer, &w.Command)}
+	group, found := w.Groups[at]
+	if !found || answer.Code != fsm.CodeExists && answer.Code != fsm.CodeNotFound {
+		return false
+	}
+	group.known, group.exists = true, answer.Code == fsm.CodeExists
+	w.Groups[at] = group
+	return true
+}
+
+// predictor follows the operations of one branch, and predicts which groups are duplicates.
+type predictor struct {
+	groups map[Position]Group
+	tree   *tree.Tree
+	// written says whether the markers exist that earlier operations have changed.
+	written map[string]bool
+	// marker belongs to the last duplicate, which ends before the index end.
+	marker tree.Path
+	end    int
+}
+
+// next reports whether o is part of a duplicate, and returns that group's marker.
+func (p *predictor) next(at Position, o *fsm.Operation) (marker tree.Path, dropped bool) {
+	if len(p.groups) == 0 || at.Index < p.end {
+		return p.marker, at.Index < p.end
+	}
+	if p.written == nil {
+		p.written = map[string]bool{}
+	}
+	if o.Kind == fsm.OpRemove || o.Kind == fsm.OpDelete {
+		p.written[o.Path.String()] = false
+	}
+	group, found := p.groups[at]
+	if !found {
+		return nil, false
+	}
+	name, exists, known := o.Path.String(), group.exists, group.known
+	if !known {
+		exists, known = p.written[name]
+	}
+	if !known {
+		_, exists = p.tree.Get(o.Path)
+	}
+	if p.written[name] = true; exists {
+		p.marker, p.end = o.Path, at.Index+1+group.Guarded
+	}
+	return p.marker, exists
+}

@@ -1,0 +1,112 @@
+// Package prepare turns a write, as its caller described it, into the command that the cluster can apply now.
+//
+// One pass over the operations drops duplicates, completes declarations, and replaces what the cluster's feature level
+// lacks. The pass records where each operation came from, so that the response can name the caller's positions.
+// The package is pure: the node supplies the state, and sends the command.
+package prepare
+
+import (
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// Write is a write before its preparation, with what earlier attempts to apply it have shown.
+type Write struct {
+	Command fsm.Transaction
+	// Declarations has an element for each fsm.OpDeclare of Command, in order. If it is empty, those operations stay unchanged.
+	Declarations []Declaration
+	// Groups has the operations that are applied only once, by the position of their marker.
+	Groups map[Position]Group
+	// NoAdoption drops the declarations that would adopt an existing item without room beyond a limit.
+	NoAdoption bool
+}
+
+// Declaration is an fsm.OpDeclare whose content depends on the state.
+type Declaration interface {
+	// Complete returns the declaration, and whether to send it. An error refuses the whole write.
+	Complete(*fsm.State) (declare fsm.Declare, send bool, err error)
+}
+
+// Prepared is the command for one attempt.
+type Prepared struct {
+	Command fsm.Transaction
+	// Level is the feature level for which the command was prepared.
+	Level fsm.Level
+	// Adopts reports that Write.NoAdoption would drop a declaration.
+	Adopts bool
+
+	then, otherwise origins
+}
+
+// Plain reports that the command needs no preparation at the given feature level.
+func (w *Write) Plain(level fsm.Level) bool {
+	return len(w.Declarations) == 0 && len(w.Groups) == 0 && level >= max(fsm.PutLevel, fsm.DeleteWhenEmptyLevel)
+}
+
+// Validate checks the command as the caller wrote it, so that an error does not describe a rewritten operation. It accepts
+// a command with groups, because an operation that is dropped need not be valid. Encoding checks what is sent.
+func (w *Write) Validate() error {
+	if len(w.Groups) > 0 {
+		return nil
+	}
+	return w.Command.Validate()
+}
+
+// For returns the command to send in the given state. The error is that of a declaration.
+func (w *Write) For(state *fsm.State) (Prepared, error) {
+	p := pass{groups: w.Groups, pending: w.Declarations, noAdoption: w.NoAdoption, state: state}
+	then, err := p.rewrite(w.Command.Operations, false)
+	if err != nil {
+		return Prepared{}, err
+	}
+	otherwise, err := p.rewrite(w.Command.Else, true)
+	command := w.Command
+	command.Operations, command.Else = then.operations, otherwise.operations
+	return Prepared{Command: command, Level: state.Level, Adopts: p.adopts, then: then.origins, otherwise: otherwise.origins}, err
+}
+
+// pass is the state of one preparation.
+type pass struct {
+	state  *fsm.State
+	groups map[Position]Group
+	// pending has the declarations that the pass has not reached.
+	pending            []Declaration
+	noAdoption, adopts bool
+}
+
+// rewrite returns what is sent for one branch of the command.
+func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, err error) {
+	if len(operations) == 0 {
+		return sent, nil
+	}
+	sent.operations = make([]fsm.Operation, 0, len(operations))
+	duplicates := predictor{groups: p.groups, tree: p.state.Tree}
+	for i, o := range operations {
+		marker, dropped := duplicates.next(Position{inElse, i}, &o)
+		switch {
+		case o.Kind == fsm.OpDeclare && len(p.pending) > 0:
+			declare, send, err := p.pending[0].Complete(p.state)
+			if err != nil {
+				return sent, err
+			}
+			p.pending = p.pending[1:]
+			if adopts := declare.Adopt != 0 && declare.Need == fsm.NeedNone; send && !(adopts && p.noAdoption) {
+				sent.add(i, declare.Operation())
+				p.adopts = p.adopts || adopts
+			}
+		case dropped:
+			// This update changes nothing, and fails if the prediction was wrong.
+			sent.add(i, fsm.Operation{Kind: fsm.OpUpdate, Path: marker, Value: tree.BoolValue(true)})
+		case p.state.Level < fsm.PutLevel:
+			for _, older := range withoutPuts(operations[i : i+1]) {
+				sent.add(i, older)
+			}
+		default:
+			sent.add(i, o)
+		}
+	}
+	for p.state.Level < fsm.DeleteWhenEmptyLevel && endsWithCleanup(sent.operations) {
+		sent.operations = sent.operations[:len(sent.operations)-1]
+	}
+	return sent, nil
+}
