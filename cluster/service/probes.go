@@ -11,33 +11,46 @@ import (
 const livenessPath, readinessPath, nodeReadinessPath = "/healthz", "/readyz", "/readyz/node"
 
 func (s *Service) serveLiveness(w http.ResponseWriter, r *http.Request) {
-	switch open := isClosed(s.opened); {
-	case open && isClosed(s.Node.Done()):
-		s.serveNodeProbe(w, r)
-	case s.serveOwnProbe(w, r):
+	open, own := isClosed(s.opened), ownNoObjection
+	if !open || !isClosed(s.Node.Done()) {
+		own = s.serveOwnProbe(w, r)
+	}
+	switch {
+	case own == ownResponded:
 	case open:
-		s.serveNodeProbe(w, r)
+		s.serveNodeProbe(w, r, own)
 	default:
 		httpserver.Respond(w, http.StatusOK, "application/json", map[string]string{"status": "ok"})
 	}
 }
 
 func (s *Service) serveReadiness(w http.ResponseWriter, r *http.Request) {
-	err := s.Ready(r.Context())
+	own, err := ownNoObjection, s.Ready(r.Context())
+	if err == nil {
+		own = s.serveOwnProbe(w, r)
+	}
 	switch _, ofService := errors.AsType[unreadyError](err); {
-	case err == nil && s.serveOwnProbe(w, r):
+	case own == ownResponded:
 	case ofService || s.options.ServeWithoutQuorum || !isClosed(s.ready):
 		respondReadiness(w, err)
 	default:
-		s.serveNodeProbe(w, r)
+		s.serveNodeProbe(w, r, own)
 	}
 }
 
-func (s *Service) serveNodeProbe(w http.ResponseWriter, r *http.Request) {
-	if !s.serveAdmin(w, r) {
-		s.requests.of(r).setKind(adminCall)
-		s.probes.ServeHTTP(w, r)
+// serveNodeProbe responds with the node's probe, which would reject the parameters and methods that are meant for the
+// service's own route. A method without such a route stays rejected, because a success would bypass the route for GET.
+func (s *Service) serveNodeProbe(w http.ResponseWriter, r *http.Request, own ownOutcome) {
+	if s.serveAdmin(w, r) {
+		return
 	}
+	s.requests.of(r).setKind(adminCall)
+	plain := r.Clone(r.Context())
+	plain.URL.RawQuery = ""
+	if own != ownNoRoute && r.Method != http.MethodHead {
+		plain.Method = http.MethodGet
+	}
+	s.probes.ServeHTTP(w, plain)
 }
 
 // respondReadiness responds with status 200, or with 503 and the reason if there is one.

@@ -25,11 +25,23 @@ const (
 // ownProbeKey marks the context of a probe that a service has passed to its routes, which may pass it back.
 type ownProbeKey struct{ service *Service }
 
-// serveOwnProbe lets the service's own handler respond to a probe, and reports whether it has.
-func (s *Service) serveOwnProbe(w http.ResponseWriter, r *http.Request) bool {
+// ownOutcome is what the service's own routes have made of a probe.
+type ownOutcome int
+
+const (
+	// ownNoObjection means that the routes have passed the probe, or could not be asked.
+	ownNoObjection ownOutcome = iota
+	// ownNoRoute means that no route accepts the request.
+	ownNoRoute
+	// ownResponded means that the response of a route has been sent.
+	ownResponded
+)
+
+// serveOwnProbe lets the service's own handler respond to a probe.
+func (s *Service) serveOwnProbe(w http.ResponseWriter, r *http.Request) ownOutcome {
 	if !s.servesRoutes() || r.Context().Value(ownProbeKey{s}) != nil ||
 		slices.ContainsFunc(*s.mounts.Load(), func(m mount) bool { return m.prefix == "" }) {
-		return false
+		return ownNoObjection
 	}
 	marked := r.WithContext(context.WithValue(r.Context(), ownProbeKey{s}, true))
 	router, pattern := s.handlerFor(r), ""
@@ -39,28 +51,31 @@ func (s *Service) serveOwnProbe(w http.ResponseWriter, r *http.Request) bool {
 	}
 	switch isParameter := strings.HasSuffix(pattern, "}") && !strings.HasSuffix(pattern, "...}"); {
 	case router == nil || isParameter:
-		return false
+		return ownNoRoute
 	case mux == s.Mux && strings.HasSuffix(pattern, r.URL.Path):
 		r.Pattern = pattern // for the middleware
 		mux.ServeHTTP(w, marked)
-		return true
+		return ownResponded
 	}
-	own := s.probeFailure(router, marked)
-	if own == nil {
-		return false
+	own := s.probeResponse(router, marked)
+	switch {
+	case own == nil || own.status < http.StatusMultipleChoices:
+		return ownNoObjection
+	case own.status < http.StatusInternalServerError:
+		return ownNoRoute
 	}
 	maps.Copy(w.Header(), own.header)
 	w.WriteHeader(own.status)
 	_, _ = own.body.WriteTo(w) // fails only if the client is gone
-	return true
+	return ownResponded
 }
 
-// probeFailure returns the response with which router fails the probe r, or nil.
+// probeResponse returns router's response to the probe r, or nil if that does not count.
 //
 // A router without a route for the probe may respond with a 404 or a login page, or may fail or block in a route that
 // matches every path. So a server error or a delay counts only if unknownPath does not have it too. A 503 for
 // readiness that arrives in time always counts.
-func (s *Service) probeFailure(router http.Handler, r *http.Request) *trialResponse {
+func (s *Service) probeResponse(router http.Handler, r *http.Request) *trialResponse {
 	slow, cancel := context.WithTimeout(r.Context(), slowProbe)
 	defer cancel()
 	limit, cancel := context.WithTimeout(r.Context(), catchAllTimeout)
@@ -73,10 +88,7 @@ func (s *Service) probeFailure(router http.Handler, r *http.Request) *trialRespo
 	passed := func() bool { return own.status < http.StatusInternalServerError }
 	unready := func() bool { return own.status == http.StatusServiceUnavailable && r.URL.Path == readinessPath }
 	prompt := await(slow, own.done)
-	switch {
-	case prompt && passed():
-		return nil
-	case prompt && unready():
+	if prompt && (passed() || unready()) {
 		return own
 	}
 	// Half of the limit is left to the probes themselves, so that a blocked catch-all route cannot hide a failure.
@@ -84,7 +96,7 @@ func (s *Service) probeFailure(router http.Handler, r *http.Request) *trialRespo
 		other := try(router, r, unknownPath)
 		defer s.abandon(other)
 		if await(limit, other.done) {
-			if <-own.done; passed() || own.status == other.status && !unready() {
+			if <-own.done; !passed() && own.status == other.status && !unready() {
 				return nil
 			}
 			return own

@@ -2,6 +2,7 @@ package service_test
 
 import (
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -107,4 +108,56 @@ func TestRouteCanPassAProbeBackToTheService(t *testing.T) {
 			r.stopWithin(time.Second)
 		})
 	}
+}
+
+func TestProbeTakesTheMethodsAndParametersOfTheOwnRoute(t *testing.T) {
+	expect := func(r *running, want int, requests ...string) {
+		for _, line := range requests {
+			method, path, _ := strings.Cut(line, " ")
+			request, _ := http.NewRequest(method, "http://app"+path, nil)
+			request.Header.Set("Origin", "https://dashboard.example")
+			response, err := r.client.Do(request)
+			if err != nil {
+				r.t.Fatal(err)
+			}
+			if response.Body.Close(); response.StatusCode != want {
+				r.t.Errorf("%s: status %d, want %d", line, response.StatusCode, want)
+			}
+		}
+	}
+	readiness := []string{"GET /readyz?verbose", "HEAD /readyz?timeout=5", "OPTIONS /readyz", "POST /readyz?a;b"}
+	for _, status := range []int{200, 500} {
+		synctest.Test(t, func(t *testing.T) {
+			router := http.NewServeMux()
+			router.Handle("/healthz", respondAfter(0, status))
+			router.Handle("/readyz", respondAfter(300*time.Millisecond, status))
+			r := runRouter(t, router.ServeHTTP)
+			expect(r, status, readiness...)
+			expect(r, status, "GET /healthz?full=1", "OPTIONS /healthz", "POST /healthz")
+			r.stopWithin(time.Second)
+		})
+	}
+	// A method that the route rejects must not hide its failure.
+	synctest.Test(t, func(t *testing.T) {
+		router := http.NewServeMux()
+		router.Handle("GET /readyz", respondAfter(0, 503))
+		r := runRouter(t, router.ServeHTTP)
+		expect(r, 405, "OPTIONS /readyz", "POST /healthz")
+		expect(r, 200, "GET /healthz?full=1")
+		r.stopWithin(time.Second)
+	})
+	synctest.Test(t, func(t *testing.T) {
+		noQuorum := cluster.Config{ID: "app", Dir: t.TempDir(), Peers: []cluster.Peer{{ID: "app", Address: "app:7000"}, {ID: "b", Address: "b:7000"}}}
+		r := run(t, noQuorum, service.Options{Server: &http.Server{Handler: respondAfter(0, 200)}}, nil)
+		time.Sleep(time.Minute)
+		expect(r, 503, readiness...)
+		r.stopWithin(time.Minute)
+	})
+	// The routes are not asked during the setup, in which the service must stay alive.
+	synctest.Test(t, func(t *testing.T) {
+		r := run(t, cluster.Config{Dev: true}, service.Options{}, func(s *service.Service) error { <-s.Context().Done(); return nil })
+		time.Sleep(time.Second)
+		expect(r, 200, "OPTIONS /healthz")
+		r.stopWithin(time.Minute)
+	})
 }
