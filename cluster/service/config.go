@@ -36,7 +36,8 @@ type Extensions struct {
 // warning there for each variable that has no effect, such as GSTATE_POLICY or a misspelled one. HeapLimit follows
 // from the memory that the process may use.
 //
-// The error matches [cluster.ErrInvalid], and names the variable that is wrong or missing.
+// The error matches [cluster.ErrInvalid], and names the variable that is wrong or missing. Misspelled names and values
+// with quotes are logged in that case too.
 func ConfigFromEnv(extensions ...Extensions) (cluster.Config, error) {
 	node := nodeflags.Node{OnlyEnvironment: true}
 	flags := pflag.NewFlagSet("environment", pflag.ContinueOnError)
@@ -48,14 +49,18 @@ func ConfigFromEnv(extensions ...Extensions) (cluster.Config, error) {
 	if err == nil {
 		err = cmp.Or(nodeflags.CheckListenAddresses(flags, "listen"), node.Complete(merge(extensions), true))
 	}
+	logger := cluster.Slog(slog.Default())
+	if err == nil {
+		if err = node.Connect(logger); err != nil {
+			err = fmt.Errorf("%s: %w", nodeflags.EnvironmentName("certs"), err)
+		}
+	}
+	warn := func(text string) { logger.Warn(text) }
 	if err != nil {
+		node.WarnAfterError(warn)
 		return cluster.Config{}, invalidError{err}
 	}
-	logger := cluster.Slog(slog.Default())
-	if err := node.Connect(logger); err != nil {
-		return cluster.Config{}, invalidError{fmt.Errorf("%s: %w", nodeflags.EnvironmentName("certs"), err)}
-	}
-	node.Warn(func(text string) { logger.Warn(text) })
+	node.Warn(warn)
 	node.Config.HeapLimit = heaplimit.Live(max(cluster.ProcessMemoryLimit(), cluster.MinMemoryBudget))
 	return node.Config, nil
 }

@@ -136,3 +136,30 @@ func TestServiceAddsOnlyOneSmallModule(t *testing.T) {
 		}
 	}
 }
+
+func TestMistypedVariablesAreLoggedWithAndWithoutAnError(t *testing.T) {
+	const quotes = " is used literally, including its quotes"
+	defer slog.SetDefault(slog.Default())
+	for _, c := range []struct {
+		variables string
+		fails     bool
+		want      []string
+	}{
+		{"ID=a DATA=/data PEER=a=:7001", true, []string{"PEER has no effect"}},
+		{`DEV="true" JOIN_TOKEN='secret'`, true, []string{"DEV" + quotes, "JOIN_TOKEN" + quotes}},
+		{member + `CERTS="missing"`, true, []string{"CERTS" + quotes}},
+		{"BACKUP_EVERY=1h BACKUP_KEEP=x BACKUP_TO=/backups", true, nil},
+		{`HTTP=":8000"`, true, []string{"HTTP" + quotes}},
+		{`DEV=true HTTP=":8000"`, false, []string{"HTTP" + quotes}},
+		{"DEV=true HTTP=:${PORT}", false, []string{"HTTP is used literally: "}},
+		{"DEV=true HTTP=[::1]:8000", false, nil},
+	} {
+		var log bytes.Buffer
+		slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+		_, err := configFrom(t, c.variables)
+		lacks := func(want string) bool { return !strings.Contains(log.String(), "GSTATE_"+want) }
+		if (err != nil) != c.fails || strings.Count(log.String(), "\n") != len(c.want) || slices.ContainsFunc(c.want, lacks) || strings.Contains(log.String(), "secret") {
+			t.Errorf("%s: error %v, want the warnings %q:\n%s", c.variables, err, c.want, &log)
+		}
+	}
+}

@@ -23,10 +23,8 @@ func (c *Node) Warn(warn func(text string)) {
 		case !flag.Changed && IsProtective(flag.Name) && FromEnvironment().IsEmpty(flag.Name):
 			warn(FromEnvironment().Label(flag.Name) + " is empty, and counts as unset")
 		case !flag.Changed:
-		case unexpanded.MatchString(flag.Value.String()): // the value may be a secret, so it is not logged
-			warn(origin + " is used literally: ~ and variables such as ${HOME} are not expanded")
-		case strayCharacters(flag.Value.String()) != "":
-			warn(origin + " is used literally, including " + strayCharacters(flag.Value.String()))
+		case literalUse(flag.Value.String()) != "":
+			warn(origin + literalUse(flag.Value.String()))
 		case c.Config.Mirror && memberSetting.MatchString(flag.Name):
 			warn(origin + " has no effect on a mirror")
 		case flag.Name == "backup-identity" && c.backups.mismatched:
@@ -43,12 +41,49 @@ func (c *Node) Warn(warn func(text string)) {
 			warn(origin + " is 0, which turns nothing off: it selects the default")
 		}
 	})
+	c.warnOfOtherVariables(warn)
+}
+
+// WarnAfterError reports the mistyped environment variables, which may explain why the configuration has failed. Unlike
+// Warn, it does not need the flags to be filled.
+func (c *Node) WarnAfterError(warn func(text string)) {
+	c.flags.VisitAll(func(flag *pflag.Flag) {
+		if !flag.Changed || isFromEnvironment(c.flags, flag.Name) {
+			warnOfLiteralVariable(flag.Name, warn)
+		}
+	})
+	c.warnOfOtherVariables(warn)
+}
+
+// warnOfOtherVariables reports the mistakes in environment variables that set no flag.
+func (c *Node) warnOfOtherVariables(warn func(text string)) {
+	if c.OnlyEnvironment {
+		warnOfLiteralVariable("http", warn) // service.Run reads it
+	}
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
 		if reason := c.whyIgnored(name); reason != "" && value != "" {
 			warn("environment variable " + name + " has no effect: " + reason)
 		}
 	}
+}
+
+func warnOfLiteralVariable(flag string, warn func(text string)) {
+	if text := literalUse(os.Getenv(EnvironmentName(flag))); text != "" {
+		warn(FromEnvironment().Label(flag) + text)
+	}
+}
+
+// literalUse returns the end of a warning if value is probably not meant literally, and otherwise "". The warning
+// omits the value, which may be a secret.
+func literalUse(value string) string {
+	if unexpanded.MatchString(value) {
+		return " is used literally: ~ and variables such as ${HOME} are not expanded"
+	}
+	if stray := strayCharacters(value); stray != "" {
+		return " is used literally, including " + stray
+	}
+	return ""
 }
 
 // strayCharacters returns what a file of variables has probably added to a value by mistake, or "".

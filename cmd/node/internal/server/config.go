@@ -60,6 +60,8 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 // fill sets the remaining flags from the environment and the config file, and validates them. Its
 // error is a usage error, unless it is from nodeflags.CheckListenAddresses.
 func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
+	warnings := c.WarnAfterError
+	defer func() { warnings(func(text string) { c.logger(cmd.ErrOrStderr()).Warn(text) }) }()
 	if err := cli.FillFlags(cmd, []string{"config"}, nodeflags.FromEnvironment()); err != nil {
 		return err
 	}
@@ -100,7 +102,7 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 	for _, label := range file.Empty {
 		logger.Warn(label + " has no value; if it is meant to be null or to begin with #, quote it")
 	}
-	c.Warn(func(text string) { logger.Warn(text) })
+	warnings = c.Warn // the configuration is complete
 	return nodeflags.CheckListenAddresses(cmd.Flags(), "http", "couch", "listen")
 }
 

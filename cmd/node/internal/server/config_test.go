@@ -292,3 +292,14 @@ func TestMistakesInTheEnvironmentAreLogged(t *testing.T) {
 		})
 	}
 }
+
+func TestMisspelledVariableIsLoggedWithTheError(t *testing.T) {
+	t.Setenv("GSTATE_PEER", "a=:7001")
+	var config runConfig
+	var log strings.Builder
+	cmd := &cobra.Command{Use: "run"}
+	cmd.SetErr(&log)
+	if err := config.fill(cmd, config.register(cmd)); err == nil || !strings.Contains(log.String(), "GSTATE_PEER has no effect") {
+		t.Errorf("error %v, log %q", err, &log)
+	}
+}
