@@ -202,11 +202,7 @@ func (s *Setting[T]) evaluate(item tree.Value, exists bool) (value T, err error)
 
 // withDefaults decodes item over a deep copy of the default. stored is item decoded on its own.
 func (s *Setting[T]) withDefaults(item tree.Value, stored T) (merged T, err error) {
-	defaults, err := tree.ValueOf(s.fallback)
-	if err == nil {
-		err = defaults.Decode(&merged)
-	}
-	if err == nil {
+	if merged, err = codec.Copy(s.fallback); err == nil {
 		err = item.Decode(&merged)
 	}
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 
 // Put stores value so that [Setting.Get] returns it, if all conditions hold. It stores every field, also those
 // that omitempty would leave to the default. It fails with [ErrInvalid] for a bad value, such as one
-// that Validate rejects, and otherwise blocks and returns as [Ref.Put] does.
+// that Validate rejects, and for a nil embedded pointer that the default would fill in.
+// Otherwise it blocks and returns as [Ref.Put] does.
 func (s *Setting[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	written, err := s.encode(value)
 	if err != nil {
@@ -84,9 +85,23 @@ func (s *Setting[T]) readsAs(stored, written tree.Value) error {
 	}
 	// Equal values can differ in unexported state, such as the location of a time.
 	if again, err := tree.FullValueOf(got); err != nil || !again.Equal(written) {
-		return fmt.Errorf("%w: the default would fill in a field that the value omits, and give %.200s", ErrInvalid, again)
+		return fmt.Errorf("%w: the value omits %v, which would read as the default; set that field, or the embedded pointer that contains it",
+			ErrInvalid, firstDifference(s.Ref().Path(), again, written))
 	}
 	return nil
+}
+
+// firstDifference returns the path of the first field of got that want lacks or has with another value.
+// Both values belong at the given path, which is the result if there is no such field.
+func firstDifference(at tree.Path, got, want tree.Value) tree.Path {
+	for key, member := range got.Members() {
+		if other, exists := want.Get(key); !exists {
+			return at.Child(key)
+		} else if !member.Equal(other) {
+			return firstDifference(at.Child(key), member, other)
+		}
+	}
+	return at
 }
 
 // keepUnchanged returns stored, which is null if missing, with the differences between known and written.

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"math"
 	"reflect"
+	"strings"
 )
 
 // Search describes one page of children for [Find]. The zero Search selects all children in key order.
@@ -30,6 +31,7 @@ type Search struct {
 //     type with a MarshalJSON method.
 //   - A field that is missing or null has its zero value. Empty slices and maps equal nil ones.
 //     [Operand.Exists] is true for a field that is stored and not null.
+//   - A nil pointer equals only nil, sorts before all values, and is neither below nor above any.
 //   - Numbers, durations and bytes that are stored as strings are ordered by their Go values.
 //
 // The indexes may belong to another version of t, which costs time in proportion to the differences. The error
@@ -75,6 +77,12 @@ func (search Search) selection(of *typePlan, p Path) (s *selection, err error) {
 	} else {
 		f, err := fieldOf(of, search.OrderBy)
 		if err != nil {
+			// A leading minus reverses the order in the query language.
+			if name, minus := strings.CutPrefix(search.OrderBy, "-"); minus && name != "" {
+				if _, unknown := fieldOf(of, name); unknown == nil {
+					err = fmt.Errorf("cannot order by %q; use %q with Descending: %w", search.OrderBy, name, ErrInvalid)
+				}
+			}
 			return nil, err
 		}
 		by, err := f.ordered()

@@ -176,7 +176,7 @@ func TestFindWithNilAndLists(t *testing.T) {
 	tr := treeOf(t, `{"hooks":{"a":{},"b":{"owner_id":null,"tags":[],"tenant":null},"c":{"owner_id":"","tags":["x"],"tenant":"x"}}}`)
 	for want, conditions := range map[string][]Condition{
 		"ab": {Field("owner_id").Equals(nil), Field("owner_id").Missing(), Field("tags").Equals([]string{}), Field("tenant").Equals(""), Field("$key").AtMost("b")},
-		"c":  {Field("owner_id").Equals(""), Field("owner_id").Exists(), Field("tags").In([]string{"x"}), Field("tags").In([][]string{{"x"}}), Field("tags.0").Equals("x"), Field("tenant").In([]string{"x", "y"})},
+		"c":  {Field("owner_id").Equals(""), Field("owner_id").Exists(), Field("owner_id").AtMost("z"), Field("tags").In([]string{"x"}), Field("tags").In([][]string{{"x"}}), Field("tags.0").Equals("x"), Field("tenant").In([]string{"x", "y"})},
 		"":   {Field("tenant").In([]string(nil)), Field("tenant").In()},
 	} {
 		for _, c := range conditions {
@@ -193,6 +193,9 @@ func TestFindNamesMistakes(t *testing.T) {
 		`use "owner_id"`:                             {OrderBy: "Owner"},
 		`use one of "retry.weight"`:                  {OrderBy: "retry.wait"},
 		"time.Time has no named fields":              {OrderBy: "created.year"},
+		`use "created" with Descending`:              {OrderBy: "-created"},
+		`use "$key" with Descending`:                 {OrderBy: "-$key"},
+		`has no field "-age"`:                        {OrderBy: "-age"},
 		"has no order":                               {OrderBy: "tags"},
 		`bool, which cannot hold the string "false"`: {Where: Field("disabled").Equals("false")},
 		"[]string, which cannot hold the string":     {Where: Field("tags").Equals("x")},

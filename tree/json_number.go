@@ -3,6 +3,7 @@ package tree
 import (
 	"fmt"
 	"math"
+	"math/big"
 	"strconv"
 	"strings"
 )
@@ -38,15 +39,51 @@ func (r rules) number(text string) (Value, error) {
 	return v, err
 }
 
+// floatDigits is the number of decimal digits that identify any float64.
+const floatDigits = 17
+
 // printsAs reports whether a program could have printed f as text, a number that parses as f.
 func printsAs(f float64, text string) bool {
-	const floatDigits = 17 // identify any float64
 	digits, shortest := significantDigits(text), significantDigits(strconv.FormatFloat(f, 'e', -1, 64))
 	// Where all 17 digits are needed, printers disagree about the last one.
 	if digits == shortest || len(digits) == floatDigits && len(shortest) == floatDigits && (math.Abs(f) < 1<<53 || strings.ContainsAny(text, "eE")) {
 		return true
 	}
-	return digits == significantDigits(strconv.FormatFloat(f, 'e', len(digits)-1, 64))
+	rounded := func(n int) string { return significantDigits(strconv.FormatFloat(f, 'e', n-1, 64)) }
+	if digits == rounded(len(digits)) {
+		return true
+	}
+	// Such a number may be an identifier or an amount of money, whose last digit matters.
+	if _, fraction, _ := strings.Cut(text, "."); len(fraction) <= 2 && !strings.ContainsAny(text, "eE") && math.Abs(f) < 1<<64 {
+		return false
+	}
+	// Go rounds a tie to an even digit, but JavaScript rounds it away from zero.
+	if head, ok := strings.CutSuffix(digits, "3"); ok && rounded(len(digits)+floatDigits) == head+"25" {
+		return true
+	}
+	return grisuPrints(math.Abs(f), digits, shortest)
+}
+
+// grisuPrints reports whether the Grisu2 algorithm of RapidJSON and nlohmann/json could print f, which is not negative,
+// with the given digits. Grisu2 starts at the greatest decimal that parses as f, and can stop before it reaches the nearest.
+// It also misses the shortest decimal if that lies almost halfway to the next float64.
+func grisuPrints(f float64, digits, shortest string) bool {
+	if f == 0 || len(digits) < floatDigits-1 || len(digits) > floatDigits {
+		return false
+	}
+	_, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, 64), "e")
+	decimal := func(digits string) *big.Rat {
+		r, _ := new(big.Rat).SetString(digits[:1] + "." + digits[1:] + "e" + exponent)
+		return r
+	}
+	above := func(digits string, unit *big.Rat) float64 {
+		r := decimal(digits)
+		units, _ := r.Sub(r, new(big.Rat).SetFloat64(f)).Quo(r, unit).Float64()
+		return units
+	}
+	const half, slack = 0.5, 0.05 // Grisu2 computes with only 64 bits
+	lastDigit, lastBit := decimal(strings.Repeat("0", len(digits)-1)+"1"), new(big.Rat).SetFloat64(f-math.Nextafter(f, 0))
+	return above(digits, lastDigit) > -half-slack && (len(digits) == len(shortest) || math.Abs(above(shortest, lastBit)) > half-slack/10)
 }
 
 // significantDigits returns the digits of a number's mantissa, without leading and trailing zeros.

@@ -25,7 +25,8 @@ import (
 //   - A time.Time whose zone offset has seconds is stored in UTC.
 //   - A *big.Int is an Int, and is rejected outside the int64 range.
 //   - A number in a json.Number or in the result of MarshalJSON is rejected if it would lose digits as
-//     a float64, as 1.000000000000000001 would. A float64 that was printed with any precision is accepted.
+//     a float64, as 1.000000000000000001 would. A float64 that was printed with any precision is accepted,
+//     but a number with at most two decimals, such as 99999999999999.99, must be rounded correctly.
 //   - A json.RawMessage is stored as the value that it encodes, and does not keep its bytes: spacing, key
 //     order and escapes change. Use a []byte for a signed payload.
 //

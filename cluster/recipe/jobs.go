@@ -21,6 +21,7 @@ const (
 
 // Jobs is a [Queue] of values of type T, with a worker loop: see [Jobs.Work]. Values are converted
 // as for a [cluster.Ref], so a put of one that could not be read back fails with [cluster.ErrInvalid].
+// A producer whose type can only be marshaled uses [Queue.Put]. A task whose value is null runs with the zero T.
 //
 // A job is a task of the embedded Queue, whose other methods cancel, pause, resume and count jobs,
 // and manage the dead letters. Instances that use Queue and Jobs can share a path. Jobs is safe for

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/codec"
 )
 
 const (
@@ -88,11 +87,11 @@ func (j *Jobs[T]) WorkWith(ctx context.Context, n int, options WorkOptions, run 
 	p := &pool{queue: j.Queue, options: options}
 	p.handle = func(ctx context.Context, task *Task) ([]cluster.Op, error) {
 		job := &Job[T]{task: task, stopping: p.taking.Done()}
-		var err error
-		if job.Value, err = codec.Decode[T](task.value); err != nil {
+		// Unlike codec.Decode, this accepts null, with which a producer asks for a job without arguments.
+		if err := task.value.Decode(&job.Value); err != nil {
 			return nil, fmt.Errorf("the value does not decode into %T: %w", job.Value, err)
 		}
-		err = run(ctx, job)
+		err := run(ctx, job)
 		job.mu.Lock()
 		defer job.mu.Unlock()
 		return slices.Clip(job.ops), err

@@ -3,6 +3,7 @@
 package codec
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -40,6 +41,20 @@ func Encode[T any](value T) (tree.Value, error) {
 	return v, nil
 }
 
+// Copy returns a deep copy of what a write would store of value. The copy is not stored, so it may have
+// numbers with more digits than Encode accepts.
+func Copy[T any](value T) (copied T, err error) {
+	v, err := tree.ValueOf(value)
+	if err == nil {
+		err = v.Decode(&copied)
+	} else if text, failed := json.Marshal(&value); failed == nil {
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.UseNumber()
+		err = decoder.Decode(&copied)
+	}
+	return copied, err
+}
+
 func decode[T any, V Stored](v V, dst *T) error {
 	if v.Kind() == tree.Null && !takesNull[T]() {
 		return fmt.Errorf("cannot decode null into %T", *dst)
@@ -56,5 +71,12 @@ func takesNull[T any]() bool {
 		return true
 	}
 	_, unmarshals := any(new(T)).(json.Unmarshaler)
-	return unmarshals || t.Size() == 0
+	return unmarshals || t.Size() == 0 || zeroIsNull[T]()
+}
+
+// zeroIsNull reports whether a marshal method converts the zero T to null.
+func zeroIsNull[T any]() bool {
+	defer func() { _ = recover() }() // the method need not expect a zero value
+	v, err := tree.ValueOf(*new(T))
+	return err == nil && v.Kind() == tree.Null
 }

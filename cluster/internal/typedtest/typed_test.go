@@ -182,7 +182,6 @@ func TestAcknowledgementStoresARecordWithItsTTL(t *testing.T) {
 		hooks := cluster.NewMap[hook](c.Node("a"), tree.Path{"hooks"}).WithTTL(time.Hour)
 		jobs := must(recipe.NewJobs[hook](c.Node("a"), tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
 		key := must(jobs.Put(ctx, hook{Tenant: "acme"}))
-		must(jobs.Queue.Put(ctx, nil)) // is no hook
 		err := jobs.Work(ctx, 1, func(_ context.Context, job *recipe.Job[hook]) error {
 			job.OnAck(hooks.Ref(job.Key()).InsertOps(job.Value)...)
 			return nil
@@ -191,6 +190,47 @@ func TestAcknowledgementStoresARecordWithItsTTL(t *testing.T) {
 			t.Errorf("%d records, with a TTL of %v, after %v", must(hooks.Len()), left, err)
 		}
 	})
+}
+
+func TestTypedOperationsCommitTogetherInFiringsAndAcknowledgements(t *testing.T) {
+	for name, commit := range map[string]func(context.Context, *cluster.Node, tree.Path, []cluster.Op) error{
+		"firing": func(ctx context.Context, node *cluster.Node, path tree.Path, ops []cluster.Op) error {
+			schedule := must(recipe.NewSchedule(node, path, recipe.ScheduleConfig{When: recipe.Every(time.Second)}))
+			return schedule.Run(ctx, func(ctx context.Context, f recipe.Firing) error { return f.Commit(ctx, ops...) })
+		},
+		"acknowledgement": func(ctx context.Context, node *cluster.Node, path tree.Path, ops []cluster.Op) error {
+			jobs := must(recipe.NewJobs[int](node, path, recipe.QueueConfig{TTL: time.Minute}))
+			must(jobs.Put(ctx, 1))
+			return jobs.Work(ctx, 1, func(_ context.Context, job *recipe.Job[int]) error { job.OnAck(ops...); return nil })
+		},
+	} {
+		clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+			node := c.Node("a")
+			m := cluster.NewMap[json.Number](node, tree.Path{"numbers"}).WithTTL(time.Hour)
+			must(m.Put(t.Context(), "old", "1"))
+			for i, test := range []struct {
+				insert []cluster.Op
+				want   string
+			}{
+				{m.Ref("old").InsertOps("2"), `{"old":1}`},
+				{m.Ref("new").InsertOps("1.000000000000000001"), `{"old":1}`},
+				{m.Ref("new").InsertOps("2"), `{"new":2,"put":3}`},
+			} {
+				ops := append(slices.Concat(m.Ref("put").PutOps("3"), test.insert), cluster.Remove(m.Ref("old").Path()))
+				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				err := commit(ctx, node, tree.Path{fmt.Sprint("recipe", i)}, ops)
+				cancel()
+				if item, _ := node.Tree().Get(m.Path()); item.Value().String() != test.want || !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("%s %d: stored %v, want %s; ended with %v", name, i, item.Value(), test.want, err)
+				}
+			}
+			for _, key := range []string{"new", "put"} {
+				if left, _ := m.Ref(key).TTL(); left.Round(time.Minute) != time.Hour {
+					t.Errorf("%s: %s has a TTL of %v", name, key, left)
+				}
+			}
+		})
+	}
 }
 
 // The writes are those of "Unique fields" in docs/writes.md.
