@@ -23,6 +23,9 @@ import (
 	"example.com/gstate/cluster/internal/raftfsm"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/recovery/autobackup"
+	"example.com/gstate/cluster/internal/recovery/restore"
+	"example.com/gstate/cluster/internal/recovery/revert"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/turns"
 	"example.com/gstate/cluster/internal/zones"
@@ -46,6 +49,7 @@ func (o *opener) assemble() {
 	o.assembleWritePath(notices)
 	o.assembleMembership()
 	o.assembleHistory()
+	o.assembleRecovery(cfg.Backups)
 	o.serveMirrors()
 	detector := &failover.Detector{Env: o.env(), Raft: o.raftTransport, CheckDisk: o.disk.Err}
 	checker := &leadertask.Checker{Env: o.env(), Propose: o.proposer.Propose}
@@ -85,9 +89,9 @@ func (o *opener) assemble() {
 	if n.copies != nil {
 		n.tasks.Go(n.copies.Run)
 	}
-	n.backups.start()
+	n.backups.Start()
 	if n.applied.Withheld() {
-		n.tasks.GoOnRaft(n.firstRestore.run) // its store can block like a hung disk
+		n.tasks.GoOnRaft(n.firstRestore.Run) // its store can block like a hung disk
 	}
 }
 
@@ -106,7 +110,7 @@ func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 	o.router = &outbox.Forwarder{
 		Env: o.env(), OnCommit: notices.Offer,
 		Propose: func(ctx context.Context, commands [][]byte) (propose.Result, error) {
-			if err := o.firstRestore.checkProposal(commands); err != nil {
+			if err := o.firstRestore.CheckProposal(commands); err != nil {
 				return propose.Result{}, err
 			}
 			if !o.levels.AwaitFirstRaise(ctx) {
@@ -144,6 +148,28 @@ func (o *opener) assembleHistory() {
 	}
 }
 
+// assembleRecovery builds the components for backups, restores and reverts. They need the write path and the history.
+func (n *Node) assembleRecovery(cfg BackupConfig) {
+	stager := &restore.Stager{Applied: n.applied, Tasks: n.tasks, Send: n.sendStaging, Submit: n.submit, Rejection: stagingRejection}
+	n.restorer = &restore.Restorer{Cluster: n.cfg.Cluster, Opened: n.opened, Applied: n.applied, Levels: n.levels, Memory: n.memory, Stager: stager}
+	n.reverter = &revert.Reverter{Applied: n.applied, Account: n.account, History: n.history, Memory: n.memory, Stager: stager, Read: n.Read}
+
+	env := autobackup.Env{Env: n.env(), Cluster: n.cfg.Cluster, Account: n.account, Memory: n.memory, Reads: n.reads}
+	n.backups = &autobackup.Taker{
+		Env: env, Archive: cfg.To, Every: cmp.Or(cfg.Every, DefaultBackupEvery), Opened: n.opened, Identity: n.bootID, WithBackup: n.withBackup,
+	}
+	n.firstRestore = autobackup.NewFirstRestore(autobackup.FirstRestoreOptions{
+		Env: env, RestoreFrom: cfg.RestoreFrom, Levels: n.levels,
+		RestoreIfNew: func(ctx context.Context, b restore.Backup) (uint64, error) {
+			return n.Restore(ctx, backupOf(b), nil, Unmodified(nil, 0))
+		},
+		ReadyWithoutData: func(ctx context.Context, id string) bool {
+			report := n.askReport(ctx, Member{ID: id})
+			return report.Ready && report.Revision == 0
+		},
+	})
+}
+
 func (o *opener) assembleMembership() {
 	o.zoneReports = zones.NewExchanger(o.env(), &o.zones, o.cfg.Zone)
 	o.reconfig = reconfig.New(reconfig.Options{
@@ -179,7 +205,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindHistory:      only(o.history.Serve),
 		peer.KindMirrors:      only(o.mirrors.ServeReports),
 		peer.KindLoad:         only(o.serveLoad),
-		peer.KindBackup:       only(o.backups.serve),
+		peer.KindBackup:       only(o.backups.Serve),
 		peer.KindQuorum:       only(o.reconfig.ServeQuorum),
 		peer.KindWriteTime:    only(o.reconfig.ServeWriteTime),
 		peer.KindTiming:       only(o.reconfig.ServeTiming),
@@ -199,7 +225,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		o.transport.Handle(peer.KindZones, only(o.zoneReports.Serve))
 	}
 	if o.known >= fsm.EmptyStoreLevel {
-		o.transport.Handle(peer.KindEmptyStore, only(o.firstRestore.serve))
+		o.transport.Handle(peer.KindEmptyStore, only(o.firstRestore.Serve))
 	}
 	if o.known >= turns.Level {
 		arbiter := turns.NewArbiter(o.env())

@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/audit"
+	"example.com/gstate/cluster/internal/recovery/restore"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -44,8 +45,8 @@ type Backup struct {
 // Any other error is [ErrClosed], that of w or the cause of ctx, not an [*Error].
 // After an error the output is incomplete, and [ReadBackup] rejects it.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (written Backup, _ error) {
-	err := n.withBackup(ctx, 0, func(_ fsm.State, b Backup) error {
-		written = b
+	err := n.withBackup(ctx, 0, func(_ fsm.State, b restore.Backup) error {
+		written = backupOf(b)
 		_, err := b.WriteTo(contextWriter{ctx, w})
 		return err
 	})
@@ -57,7 +58,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (written Backup, _ error
 
 // withBackup calls write with the current state and its backup. Meanwhile it holds the memory for
 // encoding them, and for the given bytes of the caller's buffers.
-func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.State, Backup) error) error {
+func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.State, restore.Backup) error) error {
 	waiting, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
 	defer cancel()
 	if err := n.awaitServing(waiting); err != nil {
@@ -71,7 +72,7 @@ func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.Sta
 	if state.Level < fsm.SmallRecordsLevel {
 		lifetimes /= 2 // the records of those levels are several times larger than their listing
 	}
-	needs := buffers + backupBufferBytes + lifetimes
+	needs := buffers + restore.EncodeBytes + lifetimes
 	if err := job.Reserve(waiting, account.Snapshots, needs); err != nil {
 		return err
 	}
@@ -79,40 +80,38 @@ func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.Sta
 	state = n.applied.State()
 	job.Keep(state.Tree)
 	defer job.Drop(state.Tree)
-	return write(state, Backup{Cluster: n.cfg.Cluster, Time: time.Now(), Tree: state.Tree, lifetimes: state.Lasting()})
+	return write(state, restore.Backup{Cluster: n.cfg.Cluster, Time: time.Now(), Tree: state.Tree, Lifetimes: state.Lasting()})
 }
-
-// backupBufferBytes is the memory for encoding a tree.
-const backupBufferBytes = 256 << 10
 
 // WriteTo implements [io.WriterTo]. It writes the backup in the format that
 // [ReadBackup] reads, and returns the number of bytes written and any error from w.
-func (b Backup) WriteTo(w io.Writer) (int64, error) {
-	counting := &countingWriter{target: w}
-	taken := uint64(min(max(b.Time.UnixMilli(), 0), math.MaxInt64))
-	err := fsm.Backup{Cluster: b.Cluster, Taken: taken, Tree: b.Tree, Lives: b.lifetimes}.Encode(counting)
-	return counting.bytes, err
-}
+func (b Backup) WriteTo(w io.Writer) (int64, error) { return b.contents().WriteTo(w) }
 
 // ReadBackup reads a whole backup from r and verifies its checksums and the tree's
 // digest. It uses memory proportional to the input, even if the input is malformed.
 // The error matches [ErrCorrupt] if the backup is damaged or truncated and
 // [ErrVersion] if a newer release wrote it, or it comes from r.
-func ReadBackup(r io.Reader) (Backup, error) { return backupOf(fsm.DecodeBackup(r)) }
+func ReadBackup(r io.Reader) (Backup, error) { return readBackup(r, math.MaxInt64) }
 
 // ReadBackup is like the function [ReadBackup], but stops reading as soon as the
 // backup is too large for [Node.Restore] on this cluster, before it has exhausted this
 // node's memory. The error then matches [ErrQuota].
 func (n *Node) ReadBackup(r io.Reader) (Backup, error) {
-	return backupOf(fsm.DecodeBackupWithin(r, n.memory.ReadLimit()))
+	return readBackup(r, n.memory.ReadLimit())
 }
 
-func backupOf(read fsm.Backup, err error) (Backup, error) {
-	if err != nil {
-		return Backup{}, err
-	}
-	taken := time.UnixMilli(int64(min(read.Taken, math.MaxInt64)))
-	return Backup{Cluster: read.Cluster, Time: taken, Tree: read.Tree, lifetimes: read.Lives}, nil
+func readBackup(r io.Reader, limit int64) (Backup, error) {
+	b, err := restore.ReadBackup(r, limit)
+	return backupOf(b), err
+}
+
+func backupOf(b restore.Backup) Backup {
+	return Backup{Cluster: b.Cluster, Time: b.Time, Tree: b.Tree, lifetimes: b.Lifetimes}
+}
+
+// contents is the inverse of backupOf.
+func (b Backup) contents() restore.Backup {
+	return restore.Backup{Cluster: b.Cluster, Time: b.Time, Tree: b.Tree, Lifetimes: b.lifetimes}
 }
 
 // TemporaryItem is an item of a [Backup] that is removed automatically at some point,
@@ -147,18 +146,6 @@ func (b Backup) Temporary() []TemporaryItem {
 		item.Dependent = item.Dependent || o.Kind == fsm.OpKeepWhile
 	}
 	return items
-}
-
-// countingWriter counts the bytes written to target.
-type countingWriter struct {
-	target io.Writer
-	bytes  int64
-}
-
-func (w *countingWriter) Write(p []byte) (int, error) {
-	n, err := w.target.Write(p)
-	w.bytes += int64(n)
-	return n, err
 }
 
 // contextWriter is a writer that fails once ctx is done.

@@ -73,10 +73,10 @@ func (o *opener) checkDevDir() error {
 // awaitDev blocks until a dev node is ready or has failed to restore its backup. In the second case the
 // caller needs the node, to report the reason and to restore a backup by hand.
 func (n *Node) awaitDev(ctx context.Context) error {
-	waiting, cancel := lifecycle.Merge(ctx, n.firstRestore.failed)
+	waiting, cancel := lifecycle.Merge(ctx, n.firstRestore.Failed())
 	defer cancel()
 	err := n.WaitReady(waiting)
-	if n.firstRestore.failed.Err() != nil && ctx.Err() == nil && n.Err() == nil {
+	if n.firstRestore.Failed().Err() != nil && ctx.Err() == nil && n.Err() == nil {
 		return nil
 	}
 	return err

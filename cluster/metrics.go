@@ -24,7 +24,7 @@ import (
 func (n *Node) Metrics() []Metric {
 	status, part := n.Status(), n.part.stats()
 	return slices.Concat(n.writeMetrics(part), n.clusterMetrics(status), n.zoneMetrics(), n.stateMetrics(part), n.memoryMetrics(),
-		diskMetrics(status, part), n.historyMetrics(part.history), n.backups.metrics(status.Backup), mirrorMetrics(status, part),
+		diskMetrics(status, part), n.historyMetrics(part.history), n.backupMetrics(status.Backup), mirrorMetrics(status, part),
 		n.networkMetrics(part.network), n.refusalMetrics(), runtimeMetrics())
 }
 

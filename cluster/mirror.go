@@ -154,6 +154,7 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.levels = leadertask.NewRaiser(n.env(), known)
 	n.levels.Check = n.memory.CheckUpgrade
 	n.assembleOutbox(n.follower.Outgrown)
+	n.assembleRecovery(BackupConfig{}) // a mirror ignores Config.Backups
 }
 
 // Call implements peer.Caller for the components that are built before the follower.

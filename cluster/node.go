@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/applied"
 	"example.com/gstate/cluster/internal/audit"
@@ -23,11 +25,13 @@ import (
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/cluster/internal/readindex"
 	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/recovery/autobackup"
+	"example.com/gstate/cluster/internal/recovery/restore"
+	"example.com/gstate/cluster/internal/recovery/revert"
 	"example.com/gstate/cluster/internal/turns"
 	"example.com/gstate/cluster/internal/watch"
 	"example.com/gstate/cluster/internal/zones"
 	"example.com/gstate/fsm"
-	"github.com/hashicorp/go-hclog"
 )
 
 // Node is a running member or mirror of a cluster, created by [Open]. All methods are
@@ -69,8 +73,11 @@ type Node struct {
 	load     *load.Meter
 	refusals [len(refusalStatuses)]load.Refusals
 
-	backups      *backupTaker
-	firstRestore *firstRestore
+	// Backups, restores and reverts.
+	backups      *autobackup.Taker
+	firstRestore *autobackup.FirstRestore
+	restorer     *restore.Restorer
+	reverter     *revert.Reverter
 
 	audit *audit.Recorder
 	// audited signals that the audit trail may have new records. It has capacity 1.
@@ -150,7 +157,6 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), shared: newSharedValues()}
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
 	n.audited = make(chan struct{}, 1)
-	n.backups, n.firstRestore = newBackupTaker(n), newFirstRestore(n)
 	n.load = load.NewMeter(cfg.ID)
 	n.hostQueues()
 	start := startMember
@@ -198,7 +204,7 @@ func (n *Node) publish(state fsm.State) {
 	offered := state.Preparation != nil && state.Preparation != before.Preparation
 	audited := state.Settings != before.Settings && state.LastAudited() != before.LastAudited()
 	if n.applied.Publish(state); offered {
-		n.startPreparation(state.Preparation, state.Tree)
+		restore.StartPreparation(n.tasks, n.account, n.applied, state.Preparation, state.Tree)
 	}
 	if audited {
 		select {
@@ -230,7 +236,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		n.tasks.Fail(err)
 		return &Error{Operation: "wait until ready", Err: err}
 	}
-	if err := n.firstRestore.await(ctx); err != nil {
+	if err := n.firstRestore.Await(ctx); err != nil {
 		return &Error{Operation: "read", Err: err}
 	}
 	if _, lagging := n.reads.Freshness.Age(); lagging { // the first read has waited for long

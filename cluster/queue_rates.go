@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -41,7 +42,7 @@ func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration
 	if filter.Kind == "" || filter.Kind == queuelayout.Kind {
 		for _, path := range n.queues.Active() {
 			d := Declaration{Path: path, Kind: queuelayout.Kind, Class: ClassProgress}
-			if !path.HasPrefix(filter.Prefix) || filter.After.Kind != "" && compareDeclarations(d, filter.After) <= 0 {
+			if !path.HasPrefix(filter.Prefix) || filter.After.Kind != "" && owned.CompareDeclarations(d, filter.After) <= 0 {
 				continue
 			}
 			if _, exists := state.Tree.Get(path); !exists && state.CheckDeclare(fsm.Declare{Declaration: d}) == nil {
@@ -49,12 +50,12 @@ func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration
 				empty = append(empty, d)
 			}
 		}
-		slices.SortFunc(empty, compareDeclarations)
+		slices.SortFunc(empty, owned.CompareDeclarations)
 	}
 	return func(yield func(Declaration) bool) {
 		rest := empty
 		for d := range state.Declarations(filter) {
-			for ; len(rest) > 0 && compareDeclarations(rest[0], d) < 0; rest = rest[1:] {
+			for ; len(rest) > 0 && owned.CompareDeclarations(rest[0], d) < 0; rest = rest[1:] {
 				if !yield(rest[0]) {
 					return
 				}
@@ -65,12 +66,4 @@ func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration
 		}
 		slices.Values(rest)(yield)
 	}
-}
-
-// compareDeclarations is the order of a listing.
-func compareDeclarations(a, b Declaration) int {
-	if a.Kind != b.Kind {
-		return tree.CompareKeys(a.Kind, b.Kind)
-	}
-	return slices.CompareFunc(a.Path, b.Path, tree.CompareKeys)
 }

@@ -77,7 +77,7 @@ func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) 
 // matches the cause of ctx or [ErrClosed], and also [ErrNoLeader] if no leader was
 // known.
 func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
-	if err := n.firstRestore.await(ctx); err != nil {
+	if err := n.firstRestore.Await(ctx); err != nil {
 		return nil, &Error{Operation: "read", Err: err}
 	}
 	if err := n.reads.Await(ctx); err != nil {

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/raftstate"
 	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/recovery/autobackup"
 	"example.com/gstate/transport"
 )
 
@@ -194,7 +195,7 @@ func (r *Recovery) buildCluster(ctx context.Context, cfg Config, dir string) err
 	}
 	defer node.Close()
 	state := r.Folder.state
-	_, err = node.Restore(ctx, Backup{Cluster: state.Descendant(recoveredFrom(hashOf(r.Folder.Identity))), Tree: state.Tree, lifetimes: state.Lasting()}, nil)
+	_, err = node.Restore(ctx, Backup{Cluster: state.Descendant(autobackup.RecoveredFrom(r.Folder.Identity)), Tree: state.Tree, lifetimes: state.Lasting()}, nil)
 	if chosen := state.Chosen(); err == nil && chosen != (Settings{}) {
 		err = node.SetSettings(ctx, chosen)
 	}

@@ -3,22 +3,8 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"math/rand/v2"
-	"sync"
-	"time"
 
-	"example.com/gstate/cluster/internal/propose"
 	"example.com/gstate/fsm"
-)
-
-const (
-	// partBytes is the size of one part of a backup. With its framing, a part fills one log entry.
-	partBytes = propose.EntryBytes - 1<<10
-	// partsInFlight is how many parts are uploaded at once: enough to keep the log busy, and few
-	// enough not to delay other writes, which queue behind them.
-	partsInFlight = 4
 )
 
 // Restore replaces the cluster's state with a backup, if all conditions hold, and
@@ -69,42 +55,9 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
-	if err := n.levels.AwaitRestore(ctx, fsm.Backup{Lives: b.lifetimes}.Level()); err != nil {
-		return 0, &Error{Operation: "restore", Err: err}
-	}
-	if err := n.checkFits(b); err != nil {
-		return 0, &Error{Operation: "restore", Err: err}
-	}
-	total, err := b.WriteTo(io.Discard)
-	if err != nil {
-		return 0, &Error{Operation: "restore", Err: err}
-	}
 	ctx = withAction(ctx, ownAction, fsm.ActionRestore, b.auditArguments())
-	// b must not be used after it is staged, so that its memory is free while the restore is applied.
-	origin := backupOrigin{b.Cluster, b.Time, b.Tree.Revision()}
-	report := func(arrived int64) {
-		if progress != nil {
-			progress(arrived, total)
-		}
-	}
-	parts, err := n.stage(ctx, func(w io.Writer) error {
-		_, err := b.WriteTo(w)
-		return err
-	}, report)
-	if err != nil {
-		return 0, &Error{Operation: "restore", Err: err}
-	}
-	kind, body, err := n.restoreCommand(origin, parts, command.Conditions)
-	if err == nil && kind == fsm.KindRestoreAt {
-		err = n.prepare(ctx, fsm.KindPrepareRestore, body, func() { report(total) })
-	}
-	if err != nil {
-		return 0, &Error{Operation: "restore", Err: err}
-	}
-	answer, err := n.submit(ctx, kind, body)
-	if err == nil {
-		err = stagingError(answer)
-	}
+	// b must not be used after this call, so that its memory is free while the restore is applied.
+	answer, err := n.restorer.Restore(ctx, b.contents(), progress, command.Conditions)
 	if err != nil {
 		return 0, &Error{Operation: "restore", Err: err}
 	}
@@ -112,148 +65,17 @@ func (n *Node) Restore(ctx context.Context, b Backup, progress func(arrived, tot
 	return result.Revision, err
 }
 
-// checkFits returns an error if the state after restoring b would exceed the memory limit. The leased
-// items that a restore keeps have a headroom of their own, so that locks do not prevent it.
-func (n *Node) checkFits(b Backup) error {
-	state, backup := n.applied.State(), fsm.Backup{Tree: b.Tree, Lives: b.lifetimes}
-	for _, m := range n.memory.Bounds(state) {
-		limit := n.memory.RestoreLimitOf(m)
-		needs := m.Model.Restored(state, backup, limit+m.Headroom())
-		if needs > limit && (needs > limit+m.Headroom() || m.Model.Backup(backup) > limit) {
-			return fmt.Errorf("the backup and the leased items that a restore keeps need at least %d bytes of memory, too much for member %s: %w",
-				needs, m.LimitedBy, m.Full(needs))
-		}
-	}
-	return nil
-}
-
-// backupOrigin says where and when a backup was taken.
-type backupOrigin struct {
-	cluster  string
-	time     time.Time
-	revision uint64
-}
-
-// restoreCommand returns the command that applies the staged backup b. A new cluster
-// goes from level 0 to the highest level in one step, so only a cluster with members
-// of an earlier release gets KindRestore.
-func (n *Node) restoreCommand(b backupOrigin, parts fsm.Parts, conditions []fsm.Condition) (fsm.Kind, []byte, error) {
-	state := n.applied.State()
-	if state.Level < fsm.KindRestoreAt.Level() {
-		body, err := fsm.EncodeRestore(parts, conditions)
-		return fsm.KindRestore, body, err
-	}
-	// A cluster that replaces a lost one usually has the same name and ID, but its nodes
-	// were started after the backup was taken.
-	own := b.cluster == n.cfg.Cluster && b.time.After(n.opened) && b.revision <= state.Tree.Revision()
-	point := fsm.RestorePoint{Floor: revisionFloor(time.Now(), b.time, b.revision), Foreign: !own}
-	body, err := fsm.EncodeRestoreAt(parts, point, conditions)
-	return fsm.KindRestoreAt, body, err
-}
-
-// stagingError returns ErrConflict if the result shows that the staged parts were discarded.
-func stagingError(answer fsm.Answer) error {
-	if answer.Code == fsm.CodeNotFound && answer.At == 0 {
-		return fmt.Errorf("%w: another restore or large revert has superseded this one", ErrConflict)
-	}
-	return nil
-}
-
-// stage uploads the output of write through the log to all members, and returns the reference to its parts.
-func (n *Node) stage(ctx context.Context, write func(io.Writer) error, progress func(int64)) (fsm.Parts, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	s := &stager{
-		node: n, ctx: ctx, cancel: cancel, progress: progress,
-		parts: fsm.Parts{Restore: rand.Uint64()},
-		slots: make(chan struct{}, partsInFlight),
-	}
-	err := write(s)
-	if err == nil && len(s.buffer) > 0 {
-		err = s.flush()
-	}
-	s.wg.Wait()
-	if ctx.Err() != nil {
-		err = context.Cause(ctx)
-	}
-	return s.parts, err
-}
-
-// stager is an io.Writer that uploads its input to the state machine in parts.
-type stager struct {
-	node     *Node
-	ctx      context.Context
-	cancel   context.CancelCauseFunc
-	parts    fsm.Parts
-	buffer   []byte
-	progress func(int64)
-
-	// slots is a semaphore with capacity partsInFlight. wg tracks the uploading goroutines.
-	slots chan struct{}
-	wg    sync.WaitGroup
-	mu    sync.Mutex
-	// arrived is guarded by mu.
-	arrived int64
-}
-
-// Write implements io.Writer.
-func (s *stager) Write(p []byte) (int, error) {
-	for rest := p; len(rest) > 0; {
-		n := min(partBytes-len(s.buffer), len(rest))
-		s.buffer, rest = append(s.buffer, rest[:n]...), rest[n:]
-		if len(s.buffer) < partBytes {
-			break
-		}
-		if err := s.flush(); err != nil {
-			return len(p) - len(rest), err
-		}
-	}
-	return len(p), nil
-}
-
-// flush sends the buffer as the next part. The first part must be applied before any other is sent.
-func (s *stager) flush() error {
-	body, err := fsm.EncodePart(fsm.Part{Restore: s.parts.Restore, Number: s.parts.Count, Bytes: s.buffer})
-	if err != nil {
-		return err
-	}
-	size := int64(len(s.buffer))
-	s.buffer = s.buffer[:0]
-	if s.parts.Count++; s.parts.Count == 1 {
-		s.send(body, size)
-		return context.Cause(s.ctx)
-	}
-	select {
-	case s.slots <- struct{}{}:
-	case <-s.ctx.Done():
-		return context.Cause(s.ctx)
-	}
-	s.wg.Go(func() {
-		defer func() { <-s.slots }()
-		s.send(body, size)
-	})
-	return nil
-}
-
-// send uploads one part, and cancels the whole upload if that fails. An unknown outcome is reported
-// as a plain failure, because a staged part does not change the tree.
-func (s *stager) send(body []byte, size int64) {
-	answer, err := s.node.outbox.Submit(s.ctx, fsm.KindStage, body)
+// sendStaging implements restore.Stager.Send.
+func (n *Node) sendStaging(ctx context.Context, kind fsm.Kind, body []byte) (fsm.Answer, error) {
+	answer, err := n.outbox.Submit(ctx, kind, body)
 	if unknown, ok := errors.AsType[*UnknownOutcome](err); ok {
 		err = unknown.Err
 	}
-	if err == nil {
-		err = stagingError(answer)
-	}
-	if err == nil {
-		err = errors.Unwrap(busyIfDiskFull(answer.Explain(fsm.Transaction{})))
-	}
-	if err != nil {
-		s.cancel(err)
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.arrived += size
-	s.progress(s.arrived)
+	return answer, err
+}
+
+// stagingRejection implements restore.Stager.Rejection.
+func stagingRejection(answer fsm.Answer) error {
+	_, err := resultOf(answer, fsm.Transaction{})
+	return errors.Unwrap(err)
 }

@@ -1,13 +1,10 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 
-	"example.com/gstate/cluster/internal/history"
+	"example.com/gstate/cluster/internal/recovery/revert"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -62,19 +59,7 @@ type RevertPlan struct {
 	// the list, as a service should if its client may not write there.
 	Elsewhere []tree.Path
 
-	node *Node
-	path tree.Path
-	// past is the revision to which the item returns.
-	past uint64
-	// persist lists the Persisted items, and target is a tree that has New.
-	persist []tree.Path
-	target  *tree.Tree
-	// declare lists the recipes that come back, and recipes all that have existed since the earlier revision.
-	declare, recipes []Declaration
-	// kept and obstacle are Temporary and Obstacle of the fsm.RevertTarget.
-	kept     []tree.Path
-	obstacle error
-	outside  []outsideWrite
+	plan revert.Plan
 }
 
 // PlanRevert prepares a [Node.Revert] and changes nothing. It blocks and fails as [Node.Read] and
@@ -92,112 +77,53 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 	if err := n.levels.Await(ctx, fsm.StampLevel); err != nil {
 		return failed(err)
 	}
-	state := n.applied.State()
-	plan := &RevertPlan{Revision: state.Tree.Revision(), node: n, path: path, past: revision}
-	if revision > plan.Revision {
-		return failed(fmt.Errorf("%w: revision %d is in the future", ErrInvalid, revision))
-	}
-	ctx, session := n.history.Begin(ctx)
-	defer session.End()
-	recipes := &lostRecipes{
-		recipeWork: recipeWork{state: &state, path: path, revision: revision, destroyed: map[string]destroyedUnit{}, lostPointer: pathSet{}},
-		seen:       map[string]Declaration{}, byPath: map[string]lostRecipe{},
-	}
-	temporary, permanent, err := pastLifetimes(ctx, session, recipes.note, path, revision, plan.Revision)
+	p, err := n.reverter.Plan(ctx, path, revision)
 	if err != nil {
 		return failed(err)
 	}
-	draft, err := session.Rewind(ctx, revision, history.Scope{path}, nil) // it stays reserved until the job ends
-	if err != nil {
-		return failed(err)
-	}
-	original := draft.Extract(revision)
-	if err := recipes.trace(ctx, session, original); err != nil {
-		return failed(err)
-	}
-	past := original.Edit()
-	recipes.raiseSequences(past)
-	var skipped []tree.Path
-	for _, at := range slices.SortedFunc(maps.Values(temporary), slices.Compare) { // parents first
-		if recipes.skip(past, at) {
-			skipped = append(skipped, at)
-		}
-	}
-	for _, at := range skipped {
-		recipes.removeRemains(past, at)
-	}
-	for _, d := range recipes.replacePast(past) {
-		recipes.byPath[d.Path.String()] = lostRecipe{Declaration: d, inPast: true}
-	}
-	plan.recipes = slices.AppendSeq(slices.Collect(maps.Values(recipes.seen)), state.Declarations(DeclarationFilter{Prefix: path}))
-	plan.Old, _ = state.Tree.Get(path)
-	persists := func(at tree.Path) bool {
-		item, _ := state.Tree.Get(at)
-		return permanent[at.String()] && item.Created() <= revision && at.HasPrefix(path)
-	}
-	target := state.RevertTarget(past.Tree(), path, persists)
-	recipes.keepCurrent(&target, original)
-	for _, at := range target.Shared {
-		if persists(at) {
-			plan.persist = append(plan.persist, at)
-		}
-	}
-	plan.New, _ = target.Tree.Get(path)
-	plan.target, plan.kept, plan.obstacle = target.Tree, target.Temporary, target.Obstacle
-	plan.Skipped, plan.Kept, plan.declare = len(skipped), target.Kept, recipes.returning(target.Tree)
-	plan.Persisted, plan.Leased = len(plan.persist), len(target.Shared)-len(plan.persist)
-	plan.pointToLetters(&recipes.recipeWork)
-	if err := plan.rewindLetters(ctx, session, state.Tree); err != nil {
-		return failed(err)
-	}
-	return plan, nil
+	return &RevertPlan{
+		Revision: p.Revision, Old: p.Old, New: p.New, Skipped: p.Skipped, Persisted: p.Persisted, Leased: p.Leased,
+		Kept: p.Kept, Elsewhere: p.Elsewhere, plan: *p,
+	}, nil
 }
 
-// pastLifetimes returns what the changes up to last tell about the items at or below path at the revision after:
-// which temporary ones they have removed, and which permanent ones they have made temporary. Both maps have
-// the text of a path as their key. The earliest change decides. It passes the changes that list recipes to note, newest first.
-func pastLifetimes(ctx context.Context, session *history.Session, note func(history.Step), path tree.Path, after, last uint64) (removed map[string]tree.Path, permanent map[string]bool, err error) {
-	if err := session.CheckFloor(after); err != nil {
-		return nil, nil, err
+// edited returns the plan with the caller's changes to the exported fields.
+func (p *RevertPlan) edited() *revert.Plan {
+	plan := p.plan
+	plan.Revision, plan.Old, plan.New, plan.Elsewhere = p.Revision, p.Old, p.New, p.Elsewhere
+	return &plan
+}
+
+// Check returns the error that [RevertPlan.Apply] would get now from a quota, from the memory limit or
+// budget, or because an ancestor of the item is a leaf or a temporary item is in the way. It changes nothing.
+func (p *RevertPlan) Check(ctx context.Context) error {
+	if err := p.edited().Check(ctx); err != nil {
+		return &Error{Operation: "revert", Path: p.plan.Path, Err: err}
 	}
-	removed, permanent = make(map[string]tree.Path), make(map[string]bool)
-	// Rebuilding the tree of each change takes seconds after a large mistake, and most changes have nothing to
-	// report. If the search fails, the walk below finds the same error and names the right revision.
-	reports := func(c fsm.Change) bool {
-		return len(c.Leased)+len(c.AllTemporary())+len(c.Recipes) > 0 || c.Time == 0 || losesPointer(c)
+	return nil
+}
+
+// Apply makes the planned write, if all conditions hold. It blocks and fails as [Node.Apply] does, so quotas and
+// the memory limit apply. The error matches [ErrConflict], [ErrExists] or [ErrNotFound] if the item has
+// changed since the plan was made, or if a part that the plan removes has become temporary. Changes by the
+// recipes that the revert leaves alone do not count.
+// A large write is uploaded in parts, and fails with [ErrConflict] if a [Node.Restore] or another such write
+// supersedes it. Below feature level 5, one that would exceed the memory budget fails with [ErrTooLarge].
+func (p *RevertPlan) Apply(ctx context.Context, conditions ...Condition) (uint64, error) {
+	plan := p.edited()
+	var guards []Condition
+	for _, guard := range plan.Guards() {
+		guards = append(guards, Condition{condition: guard})
 	}
-	if found, err := session.Any(ctx, after, last, history.Scope{path}, reports); !found && err == nil {
-		return removed, permanent, nil
+	command, err := Transaction{If: append(guards, conditions...)}.command()
+	var answer fsm.Answer
+	if err == nil {
+		ctx = withAction(ctx, ownAction, "history.revert", map[string]string{"path": plan.Path.String(), "revision": fmt.Sprint(plan.Past)})
+		answer, err = plan.Submit(ctx, &command)
 	}
-	existed := func(item tree.Item) bool { return item.Exists() && item.Created() <= after }
-	var unknown error
-	err = session.Backward(ctx, after, last, history.Scope{path}, func(step history.Step) bool {
-		note(step)
-		for _, at := range step.Leased {
-			permanent[at.String()] = true
-			delete(removed, at.String())
-		}
-		for _, at := range step.AllTemporary() {
-			key := at.String()
-			if path.HasPrefix(at) {
-				at = path
-			}
-			if item, _ := step.Before.Get(at); existed(item) && at.HasPrefix(path) {
-				removed[key], permanent[key] = at, false
-			}
-		}
-		if step.Time != 0 {
-			return true
-		}
-		old, _ := step.Before.Get(path)
-		next, _ := step.After.Get(path)
-		for change := range tree.DiffValues(old, next, path) {
-			if existed(change.Old) && (!change.New.Exists() || change.Old.Len() > 0) {
-				unknown = fmt.Errorf("%w: revision %d removed %v before feature level %d, so it may have been a lock; read the past item and write it",
-					ErrCompacted, step.Revision, change.Path, fsm.StampLevel)
-			}
-		}
-		return unknown == nil
-	})
-	return removed, permanent, cmp.Or(err, unknown)
+	if err != nil {
+		return 0, &Error{Operation: "revert", Path: plan.Path, Err: err}
+	}
+	result, err := resultOf(answer, command)
+	return result.Revision, err
 }

@@ -113,7 +113,7 @@ func (n *Node) Status() Status {
 		KnownLevel:   uint64(n.levels.Known),
 		Items:        state.Tree.Len(),
 		AppliedIndex: state.Index,
-		Backup:       n.backups.status(),
+		Backup:       BackupStatus(n.backups.Status()),
 		Err:          n.Err(),
 	}
 	if age, _ := n.reads.Freshness.Age(); age > n.reads.Freshness.Tolerance {
@@ -183,7 +183,7 @@ func (n *memberPart) unready(s Status) error {
 		return fmt.Errorf("%w for %v: %d of %d voters are reachable, including this node; a quorum is %d",
 			ErrNoLeader, n.leaders.Leaderless().Round(100*time.Millisecond), reachable, voters, voters/2+1)
 	case n.applied.Withheld():
-		return n.firstRestore.err()
+		return n.firstRestore.Err()
 	case n.applied.IsBehind():
 		return fmt.Errorf("%w: catching up with leader %s: commit index is %d, applied index is %d",
 			ErrNotReady, s.Leader, s.CommitIndex, s.AppliedIndex)

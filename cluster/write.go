@@ -198,7 +198,7 @@ func (n *Node) admit(ctx context.Context, command fsm.Transaction) error {
 	if err := n.part.checkWrite(command); err != nil {
 		return err
 	}
-	if err := n.firstRestore.admitWrite(ctx); err != nil {
+	if err := n.firstRestore.AdmitWrite(ctx); err != nil {
 		return err
 	}
 	return n.levels.Await(ctx, command.Level())

@@ -14,7 +14,7 @@ var allowed = map[string][]string{
 	"tree":                      {},
 	"fsm":                       {"tree", "github.com/hashicorp/raft"},
 	"transport":                 {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
-	"internal/owned":            {"tree"},
+	"internal/owned":            {"fsm", "tree"},
 	"internal/lease":            {},
 	"internal/fsync":            {},
 	"internal/shares":           {"fsm", "tree"},
@@ -31,6 +31,7 @@ var allowed = map[string][]string{
 		"github.com/hashicorp/raft-wal/segment", "github.com/hashicorp/raft-wal/types",
 		"go.etcd.io/bbolt", "go.etcd.io/bbolt/errors",
 	},
+	"cluster/internal/recovery/autobackup": {"cluster/backup"},
 	// Automatic backups. Only the first is a dependency of cluster.
 	"cluster/backup":         {"cluster/internal/errs", "fsm", "internal/fsync", "tree"},
 	"cluster/backup/agekeys": {"cluster/backup", "cluster/textfile", "filippo.io/age"},
@@ -129,6 +130,7 @@ var components = []string{
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "ratelimit", "load", "sizes", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "memory", "leadertask", "outbox", "turns", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuelayout",
+	"recovery/restore", "recovery/revert", "recovery/autobackup",
 }
 
 // harness lists the packages below jepsen-like. They may import each other.
@@ -149,7 +151,7 @@ func init() {
 	for _, name := range textReaders {
 		allowed[name] = append(allowed[name], "cluster/textfile")
 	}
-	for _, name := range []string{"cluster", "cluster/recipe", "cluster/internal/nodeapi", "cmd/node/internal/commands"} {
+	for _, name := range []string{"cluster", "cluster/recipe", "cluster/internal/nodeapi", "cluster/internal/recovery/revert", "cmd/node/internal/commands"} {
 		allowed[name] = append(allowed[name], "internal/owned")
 	}
 	for _, name := range []string{"cluster/recipe", "cluster/web/client", "cluster/internal/lockqueue", "cmd/node/internal/lock"} {

@@ -1,4 +1,4 @@
-package cluster
+package autobackup
 
 import (
 	"cmp"
@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/backup"
+	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/transport"
 )
@@ -39,7 +41,7 @@ const (
 var errUnconfirmed = errors.New("this member finds the store empty, which every member must confirm")
 
 // confirmEmpty returns nil if the cluster may start without data. The caller has found the store empty.
-func (r *firstRestore) confirmEmpty(ctx context.Context) error {
+func (r *FirstRestore) confirmEmpty(ctx context.Context) error {
 	others := r.otherMembers()
 	if len(others) == 0 {
 		return nil
@@ -53,12 +55,12 @@ func (r *firstRestore) confirmEmpty(ctx context.Context) error {
 		view storeView
 		err  error
 	}
-	peers := *r.node.peers
+	peers := *r.Peers
 	peers.Timeout = confirmTimeout
 	round, cancel := context.WithCancel(ctx)
 	defer cancel()
-	responses, err := peer.All(round, &peers, others, func(ctx context.Context, member Member) response {
-		view, err := r.askView(ctx, member, probe)
+	responses, err := peer.All(round, &peers, others, func(ctx context.Context, id string) response {
+		view, err := r.askView(ctx, id, probe)
 		if view == viewStarted {
 			cancel() // a member that is down must not delay the result
 		}
@@ -84,52 +86,52 @@ func (r *firstRestore) confirmEmpty(ctx context.Context) error {
 }
 
 // otherMembers returns the voters and non-voters except this one.
-func (r *firstRestore) otherMembers() []Member {
-	return slices.DeleteFunc(r.node.Members(), func(m Member) bool { return m.Self })
+func (r *FirstRestore) otherMembers() []string {
+	configuration, _, _ := r.Members.Committed()
+	return slices.DeleteFunc(membership.IDs(configuration), func(id string) bool { return id == r.Self })
 }
 
 // askView returns a member's view of the store, or its objection to an empty start.
-func (r *firstRestore) askView(ctx context.Context, member Member, probe uint64) (storeView, error) {
+func (r *FirstRestore) askView(ctx context.Context, id string, probe uint64) (storeView, error) {
 	var view uint64
-	err := r.node.peers.CallNumbers(ctx, member.ID, peer.KindEmptyStore, peer.EncodeNumbers(probe, peer.Flag(false)), &view)
+	err := r.Peers.CallNumbers(ctx, id, peer.KindEmptyStore, peer.EncodeNumbers(probe, peer.Flag(false)), &view)
 	if objection, ok := errors.AsType[*transport.RemoteError](err); ok {
-		return viewNone, fmt.Errorf("member %s does not: %w", member.ID, objection)
+		return viewNone, fmt.Errorf("member %s does not: %w", id, objection)
 	}
 	if errors.Is(err, transport.ErrNoHandler) {
 		// A member of an older release is ready without data only if it has found its store empty or has
 		// none. Accepting that lets a cluster that was never written to be upgraded one member at a time.
-		if report := r.node.askReport(ctx, member); report.Ready && report.Revision == 0 {
+		if r.ReadyWithoutData(ctx, id) {
 			return viewNone, nil
 		}
-		return viewNone, fmt.Errorf("member %s is starting, or runs an older release and is not ready", member.ID)
+		return viewNone, fmt.Errorf("member %s is starting, or runs an older release and is not ready", id)
 	}
 	if err != nil {
-		return viewNone, fmt.Errorf("member %s does not respond; start it, or check its store: %w", member.ID, err)
+		return viewNone, fmt.Errorf("member %s does not respond; start it, or check its store: %w", id, err)
 	}
 	return storeView(view), nil
 }
 
 // announceStart makes the other members ask again now. One that misses the request does so after its pause.
-func (r *firstRestore) announceStart(ctx context.Context) {
-	_, _ = peer.All(ctx, r.node.peers, r.otherMembers(), func(ctx context.Context, member Member) error {
-		_, err := r.node.peers.Call(ctx, member.ID, peer.KindEmptyStore, peer.EncodeNumbers(0, peer.Flag(true)))
+func (r *FirstRestore) announceStart(ctx context.Context) {
+	_, _ = peer.All(ctx, r.Peers, r.otherMembers(), func(ctx context.Context, id string) error {
+		_, err := r.Peers.Call(ctx, id, peer.KindEmptyStore, peer.EncodeNumbers(0, peer.Flag(true)))
 		return err
 	})
 }
 
-// serve responds to peer.KindEmptyStore.
-func (r *firstRestore) serve(ctx context.Context, _ string, request []byte) ([]byte, error) {
+// Serve responds to peer.KindEmptyStore.
+func (r *FirstRestore) Serve(ctx context.Context, _ string, request []byte) ([]byte, error) {
 	var probe, started uint64
 	if err := peer.DecodeNumbers(request, &probe, &started); err != nil {
 		return nil, err
 	}
-	n := r.node
-	withheld := n.applied.Withheld() // before the revision, which a restore may raise at any time
+	withheld := r.Applied.Withheld() // before the revision, which a restore may raise at any time
 	view := viewNone
 	switch {
-	case n.applied.Tree().Revision() > 0:
+	case r.Applied.Tree().Revision() > 0:
 		return nil, errors.New("it has data")
-	case n.cfg.Backups.RestoreFrom == nil:
+	case r.RestoreFrom == nil:
 	case !withheld:
 		view = viewStarted
 	case started != 0:
@@ -148,14 +150,14 @@ func (r *firstRestore) serve(ctx context.Context, _ string, request []byte) ([]b
 
 // inspect returns nil if the store is empty and holds the probe. A hung mount ignores ctx, and a handler
 // must not, so the store is read on another goroutine, of which at most one runs at a time.
-func (r *firstRestore) inspect(ctx context.Context, probe uint64) error {
+func (r *FirstRestore) inspect(ctx context.Context, probe uint64) error {
 	select {
 	case r.inspecting <- struct{}{}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	result := make(chan error, 1)
-	if !r.node.tasks.GoOnRaft(func(running context.Context) {
+	if !r.Tasks.GoOnRaft(func(running context.Context) {
 		defer func() { <-r.inspecting }()
 		ctx, cancel := lifecycle.Merge(ctx, running)
 		defer cancel()
@@ -170,7 +172,7 @@ func (r *firstRestore) inspect(ctx context.Context, probe uint64) error {
 		}
 	}) {
 		<-r.inspecting
-		return ErrClosed
+		return errs.ErrClosed
 	}
 	select {
 	case err := <-result:

@@ -1,4 +1,4 @@
-package cluster
+package revert
 
 import (
 	"slices"
@@ -16,23 +16,23 @@ import (
 // maxGuards and maxGuardBytes bound those conditions, which must fit in one command.
 const maxGuards, maxGuardBytes = fsm.MaxOperations / 2, 256 << 10
 
-// guards returns the conditions under which the plan may be applied.
-func (p *RevertPlan) guards() []Condition {
-	state := p.node.applied.State()
+// Guards returns the conditions under which the plan may be applied.
+func (p *Plan) Guards() []fsm.Condition {
+	state := p.reverter.Applied.State()
 	active := p.activeRecipes(&state)
-	whole := []Condition{p.unchanged(p.path)}
+	whole := []fsm.Condition{p.unchanged(p.Path)}
 	if len(active.byPath) == 0 {
 		return whole
 	}
-	now, _ := state.Tree.Get(p.path)
-	for change := range tree.DiffValues(p.Old, now, p.path) {
+	now, _ := state.Tree.Get(p.Path)
+	for change := range tree.DiffValues(p.Old, now, p.Path) {
 		if !active.explain(change.Path, change.Old) || !active.explain(change.Path, change.New) {
 			return whole
 		}
 	}
-	guards, guarded, bytes := []Condition{Exists(nil)}, pathSet{}, 0 // a command must not be empty
+	guards, guarded, bytes := []fsm.Condition{{Kind: fsm.CondExists}}, pathSet{}, 0 // a command must not be empty
 	guard := func(at tree.Path) bool {
-		n := len(p.path)
+		n := len(p.Path)
 		for n < len(at) && active.above.has(at[:n]) {
 			n++
 		}
@@ -42,7 +42,7 @@ func (p *RevertPlan) guards() []Condition {
 		}
 		return len(guards) <= maxGuards && bytes <= maxGuardBytes
 	}
-	for change := range tree.DiffWrites(p.Old, p.New, p.path) {
+	for change := range tree.DiffWrites(p.Old, p.New, p.Path) {
 		if !guard(change.Path) {
 			return whole
 		}
@@ -56,34 +56,34 @@ func (p *RevertPlan) guards() []Condition {
 }
 
 // unchanged returns the condition that an item at or below the plan's path is still as planned.
-func (p *RevertPlan) unchanged(at tree.Path) Condition {
+func (p *Plan) unchanged(at tree.Path) fsm.Condition {
 	item := p.Old
-	for _, key := range at[len(p.path):] {
+	for _, key := range at[len(p.Path):] {
 		item, _ = item.Child(key)
 	}
 	if !item.Exists() {
-		return Missing(at)
+		return fsm.Condition{Kind: fsm.CondMissing, Path: slices.Clone(at)}
 	}
-	return Unmodified(at, p.Revision)
+	return fsm.Condition{Kind: fsm.CondUnmodified, Path: slices.Clone(at), Revision: p.Revision}
 }
 
 // activeRecipes has the recipes that may write below the path of a revert.
 type activeRecipes struct {
-	byPath map[string]Declaration
+	byPath map[string]fsm.Declaration
 	// above has the paths of the recipes, of their parts, and of all their ancestors.
 	above pathSet
 	// temporary has the temporary items of the plan and of the present.
 	temporary pathSet
 }
 
-func (p *RevertPlan) activeRecipes(state *fsm.State) activeRecipes {
-	a := activeRecipes{byPath: map[string]Declaration{}, above: pathSet{}}
-	for _, d := range slices.AppendSeq(slices.Clip(p.recipes), state.Declarations(DeclarationFilter{Prefix: p.path})) {
-		if d.Class == ClassData || len(d.Path) <= len(p.path) {
+func (p *Plan) activeRecipes(state *fsm.State) activeRecipes {
+	a := activeRecipes{byPath: map[string]fsm.Declaration{}, above: pathSet{}}
+	for _, d := range slices.AppendSeq(slices.Clip(p.recipes), state.Declarations(fsm.DeclarationFilter{Prefix: p.Path})) {
+		if d.Class == fsm.ClassData || len(d.Path) <= len(p.Path) {
 			continue
 		}
 		a.byPath[d.Path.String()] = d
-		for n := len(d.Path); n >= len(p.path) && !a.above.has(d.Path[:n]); n-- {
+		for n := len(d.Path); n >= len(p.Path) && !a.above.has(d.Path[:n]); n-- {
 			a.above.add(d.Path[:n])
 		}
 		item, _ := state.Tree.Get(d.Path)
@@ -92,7 +92,7 @@ func (p *RevertPlan) activeRecipes(state *fsm.State) activeRecipes {
 		}
 	}
 	if len(a.byPath) > 0 {
-		a.temporary = newPathSet(append(state.Temporary(p.path), p.kept...))
+		a.temporary = newPathSet(append(state.Temporary(p.Path), p.kept...))
 	}
 	return a
 }
@@ -104,7 +104,7 @@ func (a activeRecipes) explain(path tree.Path, item tree.Item) bool {
 	}
 	for n := len(path); n > 0; n-- {
 		d := a.byPath[path[:n].String()]
-		if d.Class == ClassSequence || d.Class == ClassLive && a.temporary.covers(path) || n < len(path) && ownsKey(d, path[n]) {
+		if d.Class == fsm.ClassSequence || d.Class == fsm.ClassLive && a.temporary.covers(path) || n < len(path) && ownsKey(d, path[n]) {
 			return true
 		}
 	}

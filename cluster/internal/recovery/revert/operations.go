@@ -1,4 +1,4 @@
-package cluster
+package revert
 
 import (
 	"iter"
@@ -8,9 +8,9 @@ import (
 )
 
 // operations returns an iterator over the operations that turn Old into New. It holds one at a time.
-func (p *RevertPlan) operations() iter.Seq[fsm.Operation] {
+func (p *Plan) operations() iter.Seq[fsm.Operation] {
 	return func(yield func(fsm.Operation) bool) {
-		for change := range tree.DiffWrites(p.Old, p.New, p.path) {
+		for change := range tree.DiffWrites(p.Old, p.New, p.Path) {
 			var more bool
 			switch {
 			case !change.New.Exists():
@@ -43,7 +43,7 @@ const pieceBytes = 256 << 10
 
 // yieldPieces yields the operations that write item to path, and returns false if yield has. The first
 // operation has the given kind.
-func (p *RevertPlan) yieldPieces(yield func(fsm.Operation) bool, kind fsm.OperationKind, path tree.Path, item tree.Item) bool {
+func (p *Plan) yieldPieces(yield func(fsm.Operation) bool, kind fsm.OperationKind, path tree.Path, item tree.Item) bool {
 	if item.IsLeaf() || item.Memory() <= pieceBytes {
 		return yield(fsm.Operation{Kind: kind, Path: path, Value: item.Value()})
 	}
@@ -69,11 +69,11 @@ func (p *RevertPlan) yieldPieces(yield func(fsm.Operation) bool, kind fsm.Operat
 
 // workingMemory estimates the memory that the operations take when they are applied in one step, from
 // listing them to journaling them. It stops early with any result above limit.
-func (p *RevertPlan) workingMemory(limit int64) (bytes int64) {
+func (p *Plan) workingMemory(limit int64) (bytes int64) {
 	// operationBytes is the memory of an operation, and valueBytes that of one item of its value.
 	const operationBytes, valueBytes = 768, 96
 	bytes = int64(len(p.declare)) * operationBytes
-	for change := range tree.DiffWrites(p.Old, p.New, p.path) {
+	for change := range tree.DiffWrites(p.Old, p.New, p.Path) {
 		if bytes += operationBytes + int64(change.New.Count())*valueBytes + int64(change.New.Bytes()); bytes > limit {
 			break
 		}

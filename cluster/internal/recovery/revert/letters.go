@@ -1,10 +1,11 @@
-package cluster
+package revert
 
 import (
 	"context"
 	"fmt"
 	"slices"
 
+	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/owned"
@@ -14,13 +15,13 @@ import (
 // A queue and its dead letters at another path belong together. If only one of them is at or below the reverted path,
 // the revert also writes to the other.
 
-// outsideWrite is what a revert does at or below one path of RevertPlan.Elsewhere.
+// outsideWrite is what a revert does at or below one path of Plan.Elsewhere.
 type outsideWrite struct {
 	path       tree.Path
 	operations []fsm.Operation
 }
 
-func (p *RevertPlan) addOutside(path tree.Path, operations ...fsm.Operation) {
+func (p *Plan) addOutside(path tree.Path, operations ...fsm.Operation) {
 	if len(operations) > 0 {
 		p.Elsewhere, p.outside = append(p.Elsewhere, path), append(p.outside, outsideWrite{path, operations})
 	}
@@ -28,7 +29,7 @@ func (p *RevertPlan) addOutside(path tree.Path, operations ...fsm.Operation) {
 
 // outsideOperations returns the operations for the paths that the caller has left in Elsewhere, and an
 // estimate of the memory that they add.
-func (p *RevertPlan) outsideOperations() (operations []fsm.Operation, growth uint64) {
+func (p *Plan) outsideOperations() (operations []fsm.Operation, growth uint64) {
 	allowed, added := newPathSet(p.Elsewhere), tree.New().Edit()
 	for _, w := range p.outside {
 		if allowed.has(w.path) {
@@ -46,37 +47,37 @@ func (p *RevertPlan) outsideOperations() (operations []fsm.Operation, growth uin
 }
 
 // submitOutside follows a prepared revert, which can change only its own path.
-func (p *RevertPlan) submitOutside(ctx context.Context, reverted fsm.Answer) (fsm.Answer, error) {
+func (p *Plan) submitOutside(ctx context.Context, reverted fsm.Answer) (fsm.Answer, error) {
 	operations, growth := p.outsideOperations()
 	if len(operations) == 0 {
 		return reverted, nil
 	}
-	answer, err := p.node.submitStaged(ctx, fsm.Transaction{Operations: operations}, growth)
+	answer, err := p.reverter.submitStaged(ctx, fsm.Transaction{Operations: operations}, growth)
 	if err == nil {
 		err = answer.Code.Err()
 	}
 	if err != nil { // any other error would mean that nothing was applied
 		return fsm.Answer{}, fmt.Errorf("%w: revision %d has reverted the path, but the write to %v has failed, so check the dead letters there: %v",
-			ErrOutcomeUnknown, reverted.Revision, p.Elsewhere, err)
+			errs.ErrOutcomeUnknown, reverted.Revision, p.Elsewhere, err)
 	}
 	return answer, nil
 }
 
 // rewindLetters takes the dead letters of the reverted queue back to the past, where they are outside its path.
-func (p *RevertPlan) rewindLetters(ctx context.Context, session *history.Session, now *tree.Tree) error {
+func (p *Plan) rewindLetters(ctx context.Context, session *history.Session, now *tree.Tree) error {
 	returning := owned.Stores(p.New)
-	stores := slices.DeleteFunc(append(owned.Stores(p.Old), returning...), func(store tree.Path) bool { return store.HasPrefix(p.path) })
+	stores := slices.DeleteFunc(append(owned.Stores(p.Old), returning...), func(store tree.Path) bool { return store.HasPrefix(p.Path) })
 	if len(stores) == 0 {
 		return nil
 	}
 	slices.SortFunc(stores, slices.Compare)
 	stores = slices.CompactFunc(stores, tree.Path.Equal)
-	draft, err := session.Rewind(ctx, p.past, history.Scope(slices.Clone(stores)), nil) // it stays reserved until the job ends
+	draft, err := session.Rewind(ctx, p.Past, history.Scope(slices.Clone(stores)), nil) // it stays reserved until the job ends
 	if err != nil {
 		return err
 	}
-	past := draft.Extract(p.past)
-	own := func(letter tree.Item) bool { return len(p.path) > 0 && owned.QueueOf(letter).Equal(p.path) }
+	past := draft.Extract(p.Past)
+	own := func(letter tree.Item) bool { return len(p.Path) > 0 && owned.QueueOf(letter).Equal(p.Path) }
 	for _, store := range stores {
 		var operations []fsm.Operation
 		old, _ := past.Get(store)
@@ -102,12 +103,12 @@ func (p *RevertPlan) rewindLetters(ctx context.Context, session *history.Session
 
 // pointToLetters gives the queues outside the path their pointers to the dead letters that come back. Data may
 // look like a letter, so its queue must be declared, or have disappeared with its pointer.
-func (p *RevertPlan) pointToLetters(w *recipeWork) {
+func (p *Plan) pointToLetters(w *recipeWork) {
 	seen := pathSet{}
 	w.lettersOnlyIn(p.target, w.state.Tree, func(at tree.Path, _ tree.Item, queue tree.Path) {
 		store := at[:len(at)-1]
 		pointer := queue.Child(owned.PointerKey(store))
-		if seen.has(pointer) || pointer.HasPrefix(p.path) {
+		if seen.has(pointer) || pointer.HasPrefix(p.Path) {
 			return
 		}
 		seen.add(pointer)
@@ -115,17 +116,21 @@ func (p *RevertPlan) pointToLetters(w *recipeWork) {
 		if _, occupied := w.state.Tree.Get(pointer); occupied || !takesChildren(w.state.Tree, queue) {
 			return
 		}
-		operations := []fsm.Operation{{Kind: fsm.OpInsert, Path: pointer, Value: tree.StringValue(store.String())}, KeepWhile(pointer, store).operation}
+		operations := []fsm.Operation{
+			{Kind: fsm.OpInsert, Path: pointer, Value: tree.StringValue(store.String())},
+			{Kind: fsm.OpKeepWhile, Path: pointer, Keeper: store},
+		}
 		if !exists && w.lostPointer.has(queue) {
-			p.addOutside(queue, append(operations, DeleteWhenEmpty(queue).operation, fsm.Declare{Declaration: queueAt(queue), Optional: true}.Operation())...)
-		} else if d, _ := w.state.Declared(queue); compareDeclarations(d, queueAt(queue)) == 0 && !slices.ContainsFunc(owned.Stores(item), store.Equal) {
+			cleanup := fsm.Operation{Kind: fsm.OpDeleteWhenEmpty, Path: queue}
+			p.addOutside(queue, append(operations, cleanup, fsm.Declare{Declaration: queueAt(queue), Optional: true}.Operation())...)
+		} else if d, _ := w.state.Declared(queue); owned.CompareDeclarations(d, queueAt(queue)) == 0 && !slices.ContainsFunc(owned.Stores(item), store.Equal) {
 			p.addOutside(queue, operations...)
 		}
 	})
 }
 
-func queueAt(path tree.Path) Declaration {
-	return Declaration{Path: path, Kind: "queue", Class: ClassProgress}
+func queueAt(path tree.Path) fsm.Declaration {
+	return fsm.Declaration{Path: path, Kind: "queue", Class: fsm.ClassProgress}
 }
 
 // takesChildren reports whether a child can be inserted at path without displacing data.

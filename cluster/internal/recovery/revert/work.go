@@ -1,4 +1,4 @@
-package cluster
+package revert
 
 import (
 	"cmp"
@@ -21,7 +21,7 @@ type recipeWork struct {
 	path     tree.Path
 	revision uint64
 	// former lists the removed recipes that existed at the revision.
-	former []Declaration
+	former []fsm.Declaration
 	// destroyed has the last loss of each task or other unit, under the text of its path.
 	destroyed map[string]destroyedUnit
 	// finished lists the dead letters outside their queues that were retried or purged.
@@ -37,27 +37,27 @@ type destroyedUnit struct {
 	value    tree.Value
 	revision uint64
 	// recipe is zero for a dead letter outside its queue.
-	recipe Declaration
+	recipe fsm.Declaration
 }
 
 // hasParts reports whether d has the fixed keys of a built-in recipe. With another class, it is a user's recipe of the same name.
-func hasParts(d Declaration) bool {
-	return owned.HasParts(d.Kind) && owned.RecordsProgress(d.Kind) == (d.Class == ClassProgress)
+func hasParts(d fsm.Declaration) bool {
+	return owned.HasParts(d.Kind) && owned.RecordsProgress(d.Kind) == (d.Class == fsm.ClassProgress)
 }
 
 // ownsKey reports whether a child belongs to a recipe even if it is permanent. A user's recipe that records progress
 // owns all its children, because nothing says otherwise.
-func ownsKey(d Declaration, key string) bool {
+func ownsKey(d fsm.Declaration, key string) bool {
 	if hasParts(d) {
-		return (d.Class == ClassProgress || d.Class == ClassLive) && owned.IsPart(d.Kind, key)
+		return (d.Class == fsm.ClassProgress || d.Class == fsm.ClassLive) && owned.IsPart(d.Kind, key)
 	}
-	return d.Class == ClassProgress
+	return d.Class == fsm.ClassProgress
 }
 
 // partsOf returns the paths of what d owns in item, which is at its path.
-func partsOf(d Declaration, item tree.Item) (parts []tree.Path) {
+func partsOf(d fsm.Declaration, item tree.Item) (parts []tree.Path) {
 	if !hasParts(d) {
-		if d.Class == ClassProgress && item.Exists() {
+		if d.Class == fsm.ClassProgress && item.Exists() {
 			return []tree.Path{d.Path}
 		}
 		return nil
@@ -92,7 +92,7 @@ func (w *recipeWork) note(step history.Step) {
 	var temporary pathSet
 	for _, d := range step.Recipes {
 		item, exists := step.Before.Get(d.Path)
-		if !exists || d.Class != ClassProgress || !w.isBelow(d.Path) {
+		if !exists || d.Class != fsm.ClassProgress || !w.isBelow(d.Path) {
 			continue
 		}
 		if item.Created() <= w.revision {
@@ -198,9 +198,9 @@ func (w *recipeWork) lettersOnlyIn(t, other *tree.Tree, visit func(at tree.Path,
 }
 
 // replacePast removes the recipes' own items from past, and adds the destroyed ones. It returns the recipes of those.
-func (w *recipeWork) replacePast(past *tree.Edit) (revived []Declaration) {
+func (w *recipeWork) replacePast(past *tree.Edit) (revived []fsm.Declaration) {
 	recipes, outdated := w.former, w.finished
-	for d := range w.state.Declarations(DeclarationFilter{Prefix: w.path}) {
+	for d := range w.state.Declarations(fsm.DeclarationFilter{Prefix: w.path}) {
 		// An item that was overwritten with a leaf has no work left to keep.
 		if now, _ := w.state.Tree.Get(d.Path); w.isBelow(d.Path) && now.Created() <= w.revision && !(now.IsLeaf() && hasParts(d)) {
 			recipes = append(recipes, d)
@@ -258,7 +258,7 @@ func (w *recipeWork) keepCurrent(target *fsm.RevertTarget, past *tree.Tree) {
 		}
 		return false
 	}
-	for d := range w.state.Declarations(DeclarationFilter{Prefix: w.path}) {
+	for d := range w.state.Declarations(fsm.DeclarationFilter{Prefix: w.path}) {
 		if !w.isBelow(d.Path) {
 			continue
 		}
@@ -268,7 +268,7 @@ func (w *recipeWork) keepCurrent(target *fsm.RevertTarget, past *tree.Tree) {
 		for _, at := range parts {
 			target.Obstacle = cmp.Or(target.Obstacle, w.state.Keep(edit, d, at))
 		}
-		if d.Class == ClassLive {
+		if d.Class == fsm.ClassLive {
 			parts = append(parts, w.state.Temporary(d.Path)...)
 		}
 		if slices.ContainsFunc(append(parts, partsOf(d, old)...), changed) {
@@ -281,31 +281,6 @@ func (w *recipeWork) keepCurrent(target *fsm.RevertTarget, past *tree.Tree) {
 			target.Kept = append(target.Kept, d)
 		}
 	})
-	slices.SortFunc(target.Kept, compareDeclarations)
-	target.Tree, target.Kept = edit.Tree(), slices.CompactFunc(target.Kept, func(a, b Declaration) bool { return compareDeclarations(a, b) == 0 })
-}
-
-// pathSet is a set of paths.
-type pathSet map[string]bool
-
-func newPathSet(paths []tree.Path) pathSet {
-	s := make(pathSet, len(paths))
-	for _, path := range paths {
-		s.add(path)
-	}
-	return s
-}
-
-func (s pathSet) add(path tree.Path) { s[path.String()] = true }
-
-func (s pathSet) has(path tree.Path) bool { return len(s) > 0 && s[path.String()] }
-
-// covers reports whether the set has path or one of its ancestors.
-func (s pathSet) covers(path tree.Path) bool {
-	for n := range path {
-		if s.has(path[:n+1]) {
-			return true
-		}
-	}
-	return false
+	slices.SortFunc(target.Kept, owned.CompareDeclarations)
+	target.Tree, target.Kept = edit.Tree(), slices.CompactFunc(target.Kept, func(a, b fsm.Declaration) bool { return owned.CompareDeclarations(a, b) == 0 })
 }

@@ -1,7 +1,6 @@
-package cluster
+package revert
 
 import (
-	"cmp"
 	"context"
 	"io"
 
@@ -17,10 +16,10 @@ const (
 )
 
 // submitPrepared stages the revert, has all nodes build the new item in the background, and then applies it.
-func (p *RevertPlan) submitPrepared(ctx context.Context, growth uint64, conditions []fsm.Condition) (fsm.Answer, error) {
-	n := p.node
-	began := n.applied.Tree().Revision()
-	parts, err := n.stage(ctx, func(w io.Writer) error { return fsm.WriteRevert(w, p.path, p.operations()) }, func(int64) {})
+func (p *Plan) submitPrepared(ctx context.Context, growth uint64, conditions []fsm.Condition) (fsm.Answer, error) {
+	r := p.reverter
+	began := r.Applied.Tree().Revision()
+	parts, err := r.Stager.Stage(ctx, func(w io.Writer) error { return fsm.WriteRevert(w, p.Path, p.operations()) }, func(int64) {})
 	if err != nil {
 		return fsm.Answer{}, err
 	}
@@ -28,25 +27,24 @@ func (p *RevertPlan) submitPrepared(ctx context.Context, growth uint64, conditio
 	// that is the next one, so that the revert skips none.
 	var body []byte
 	for range preparations {
-		revision, margin := n.applied.Tree().Revision(), uint64(0)
+		revision, margin := r.Applied.Tree().Revision(), uint64(0)
 		if revision > began {
 			margin = marginFactor*(revision-began) + minMargin
 		}
 		floor := min(revision+margin+1, fsm.MaxRestoreFloor)
-		if body, err = fsm.EncodeRevert(fsm.Revert{Path: p.path, Parts: parts, Floor: floor, Memory: growth}, conditions); err == nil {
-			err = n.prepare(ctx, fsm.KindPrepareRevert, body, func() {})
+		if body, err = fsm.EncodeRevert(fsm.Revert{Path: p.Path, Parts: parts, Floor: floor, Memory: growth}, conditions); err == nil {
+			err = r.Stager.Prepare(ctx, fsm.KindPrepareRevert, body, func() {})
 		}
 		if err != nil {
 			return fsm.Answer{}, err
 		}
 		// Some of the margin must remain for the writes in flight.
-		if state := n.applied.State(); state.Tree.Revision() <= revision+margin/4*3 || state.Preparation == nil {
+		if state := r.Applied.State(); state.Tree.Revision() <= revision+margin/4*3 || state.Preparation == nil {
 			break
 		}
 	}
 	if err := p.checkNewLeases(ctx); err != nil {
 		return fsm.Answer{}, err
 	}
-	answer, err := n.submit(ctx, fsm.KindRevert, body)
-	return answer, cmp.Or(err, stagingError(answer))
+	return r.Stager.Commit(ctx, fsm.KindRevert, body)
 }

@@ -1,9 +1,12 @@
-package cluster
+package restore
 
 import (
 	"context"
 	"time"
 
+	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -16,17 +19,17 @@ const (
 	preparingInterval = 250 * time.Millisecond
 )
 
-// prepare makes all nodes build the items of a restore or revert in the background, and waits until this node
+// Prepare makes all nodes build the items of a restore or revert in the background, and waits until this node
 // has. body is that of the command that kind announces. It fails only if ctx is done: without a preparation,
 // that command merely stalls other writes for longer.
-func (n *Node) prepare(ctx context.Context, kind fsm.Kind, body []byte, progress func()) error {
-	if n.applied.Level() < kind.Level() {
+func (s *Stager) Prepare(ctx context.Context, kind fsm.Kind, body []byte, progress func()) error {
+	if s.Applied.Level() < kind.Level() {
 		return nil
 	}
-	ctx, cancel := n.tasks.Bind(ctx)
+	ctx, cancel := s.Tasks.Bind(ctx)
 	defer cancel()
-	_, err := n.outbox.Submit(ctx, kind, body)
-	if p := n.applied.State().Preparation; err == nil && p != nil {
+	_, err := s.Send(ctx, kind, body)
+	if p := s.Applied.State().Preparation; err == nil && p != nil {
 		awaitPreparation(ctx, p.Done(), progress)
 	}
 	return context.Cause(ctx)
@@ -52,11 +55,11 @@ func awaitPreparation(ctx context.Context, done <-chan struct{}, progress func()
 	}
 }
 
-// startPreparation runs p for the tree base in the background, and holds its result until the restore or
+// StartPreparation runs p for the tree base in the background, and holds its result until the restore or
 // another command makes it obsolete. The account already expects the memory of a staged backup.
-func (n *Node) startPreparation(p *fsm.Preparation, base *tree.Tree) {
-	n.tasks.Go(func(ctx context.Context) {
-		job := n.account.Begin()
+func StartPreparation(tasks *lifecycle.Group, work *account.Account, states *applied.Publisher, p *fsm.Preparation, base *tree.Tree) {
+	tasks.Go(func(ctx context.Context) {
+		job := work.Begin()
 		defer job.End()
 		defer p.Discard()
 		job.Keep(base)
@@ -64,6 +67,6 @@ func (n *Node) startPreparation(p *fsm.Preparation, base *tree.Tree) {
 		p.Run(ctx)
 		ctx, cancel := context.WithTimeout(ctx, preparedTTL+2*time.Since(began))
 		defer cancel()
-		_, _ = n.applied.Await(ctx, func(s fsm.State) bool { return s.Preparation != p })
+		_, _ = states.Await(ctx, func(s fsm.State) bool { return s.Preparation != p })
 	})
 }

@@ -1,40 +1,41 @@
-package cluster
+package revert
 
 import (
 	"context"
 	"fmt"
 	"slices"
 
+	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
 // checkNewLeases fails if the plan removes an item that has become temporary since. A lease does not change
 // the item's revision, so no condition of the write detects that.
-func (p *RevertPlan) checkNewLeases(ctx context.Context) error {
-	if _, err := p.node.Read(ctx); err != nil {
+func (p *Plan) checkNewLeases(ctx context.Context) error {
+	if _, err := p.reverter.Read(ctx); err != nil {
 		return err
 	}
-	state := p.node.applied.State()
-	for _, at := range state.Temporary(p.path) {
+	state := p.reverter.Applied.State()
+	for _, at := range state.Temporary(p.Path) {
 		if item, _ := state.Tree.Get(at); item.Newest() > p.Revision {
 			continue // a condition of the write detects that, if it matters
 		}
 		if _, stays := p.target.Get(at); !stays {
-			return fmt.Errorf("%w: %v has become leased or ephemeral since the revert was planned", ErrConflict, at)
+			return fmt.Errorf("%w: %v has become leased or ephemeral since the revert was planned", fsm.ErrConflict, at)
 		}
 	}
 	return nil
 }
 
 // keepsWithin reports whether the plan keeps a temporary item at or below path.
-func (p *RevertPlan) keepsWithin(path tree.Path) bool {
+func (p *Plan) keepsWithin(path tree.Path) bool {
 	i, _ := slices.BinarySearchFunc(p.kept, path, slices.Compare)
 	return i < len(p.kept) && p.kept[i].HasPrefix(path)
 }
 
 // skeleton returns the least of item, the target at path, that can be written first without removing a
 // temporary item. Writing the item again afterwards would not bring back its lease and token.
-func (p *RevertPlan) skeleton(path tree.Path, item tree.Item) tree.Value {
+func (p *Plan) skeleton(path tree.Path, item tree.Item) tree.Value {
 	if item.IsLeaf() {
 		return item.Value()
 	}

@@ -1,0 +1,102 @@
+// Package restore replaces a cluster's state with a backup. It uploads the backup through the log in parts, has the
+// nodes build the new tree in the background, and chooses the new revision. Large reverts use its [Stager] too.
+package restore
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/leadertask"
+	"example.com/gstate/cluster/internal/memory"
+	"example.com/gstate/fsm"
+)
+
+// Restorer implements cluster.Node.Restore.
+type Restorer struct {
+	// Cluster is the cluster's name, and Opened is when this node started.
+	Cluster string
+	Opened  time.Time
+	Applied *applied.Publisher
+	Levels  *leadertask.Raiser
+	Memory  *memory.Monitor
+	Stager  *Stager
+}
+
+// Restore uploads b and applies it if the conditions hold. It returns the state machine's response, which may
+// be a rejection. progress may be nil.
+func (r *Restorer) Restore(ctx context.Context, b Backup, progress func(arrived, total int64), conditions []fsm.Condition) (fsm.Answer, error) {
+	if err := r.Levels.AwaitRestore(ctx, fsm.Backup{Lives: b.Lifetimes}.Level()); err != nil {
+		return fsm.Answer{}, err
+	}
+	if err := r.checkFits(b); err != nil {
+		return fsm.Answer{}, err
+	}
+	total, err := b.WriteTo(io.Discard)
+	if err != nil {
+		return fsm.Answer{}, err
+	}
+	// b must not be used after it is staged, so that its memory is free while the restore is applied.
+	origin := backupOrigin{b.Cluster, b.Time, b.Tree.Revision()}
+	report := func(arrived int64) {
+		if progress != nil {
+			progress(arrived, total)
+		}
+	}
+	parts, err := r.Stager.Stage(ctx, func(w io.Writer) error {
+		_, err := b.WriteTo(w)
+		return err
+	}, report)
+	if err != nil {
+		return fsm.Answer{}, err
+	}
+	kind, body, err := r.restoreCommand(origin, parts, conditions)
+	if err == nil && kind == fsm.KindRestoreAt {
+		err = r.Stager.Prepare(ctx, fsm.KindPrepareRestore, body, func() { report(total) })
+	}
+	if err != nil {
+		return fsm.Answer{}, err
+	}
+	return r.Stager.Commit(ctx, kind, body)
+}
+
+// checkFits returns an error if the state after restoring b would exceed the memory limit. The leased
+// items that a restore keeps have a headroom of their own, so that locks do not prevent it.
+func (r *Restorer) checkFits(b Backup) error {
+	state, backup := r.Applied.State(), fsm.Backup{Tree: b.Tree, Lives: b.Lifetimes}
+	for _, m := range r.Memory.Bounds(state) {
+		limit := r.Memory.RestoreLimitOf(m)
+		needs := m.Model.Restored(state, backup, limit+m.Headroom())
+		if needs > limit && (needs > limit+m.Headroom() || m.Model.Backup(backup) > limit) {
+			return fmt.Errorf("the backup and the leased items that a restore keeps need at least %d bytes of memory, too much for member %s: %w",
+				needs, m.LimitedBy, m.Full(needs))
+		}
+	}
+	return nil
+}
+
+// backupOrigin says where and when a backup was taken.
+type backupOrigin struct {
+	cluster  string
+	time     time.Time
+	revision uint64
+}
+
+// restoreCommand returns the command that applies the staged backup b. A new cluster
+// goes from level 0 to the highest level in one step, so only a cluster with members
+// of an earlier release gets KindRestore.
+func (r *Restorer) restoreCommand(b backupOrigin, parts fsm.Parts, conditions []fsm.Condition) (fsm.Kind, []byte, error) {
+	state := r.Applied.State()
+	if state.Level < fsm.KindRestoreAt.Level() {
+		body, err := fsm.EncodeRestore(parts, conditions)
+		return fsm.KindRestore, body, err
+	}
+	// A cluster that replaces a lost one usually has the same name and ID, but its nodes
+	// were started after the backup was taken.
+	own := b.cluster == r.Cluster && b.time.After(r.Opened) && b.revision <= state.Tree.Revision()
+	point := fsm.RestorePoint{Floor: revisionFloor(time.Now(), b.time, b.revision), Foreign: !own}
+	body, err := fsm.EncodeRestoreAt(parts, point, conditions)
+	return fsm.KindRestoreAt, body, err
+}

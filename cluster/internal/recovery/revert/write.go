@@ -1,0 +1,149 @@
+package revert
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/memory"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// Check returns the error that a limit or an item in the way would cause now. It changes nothing.
+func (p *Plan) Check(ctx context.Context) error {
+	state := p.reverter.Applied.State()
+	_, _, tooLarge := p.checkSize(state)
+	_, full := p.checkGrowth(state)
+	return cmp.Or(context.Cause(ctx), p.obstacle, tooLarge, p.checkAncestors(), state.CheckQuotas(p.target, p.Path), full)
+}
+
+// checkAncestors fails if the item would have to be created below a leaf other than null.
+func (p *Plan) checkAncestors() error {
+	for n := range p.Path {
+		if above, _ := p.reverter.Applied.Tree().Get(p.Path[:n]); p.New.Exists() && above.IsLeaf() && above.Kind() != tree.Null {
+			return fmt.Errorf("%w: %v is now a leaf; revert %[2]v instead", fsm.ErrWrongKind, p.Path[:n])
+		}
+	}
+	return nil
+}
+
+// Submit makes the planned write with the conditions of command, which must include [Plan.Guards]. It returns the
+// state machine's response, which may be a rejection, and sets the operations of command to those that it refers to.
+func (p *Plan) Submit(ctx context.Context, command *fsm.Transaction) (fsm.Answer, error) {
+	if p.obstacle != nil {
+		return fsm.Answer{}, p.obstacle
+	}
+	answer, err := p.submit(ctx, command)
+	if err == nil && answer.Code == fsm.CodeWrongKind {
+		err = p.checkAncestors()
+	}
+	return answer, err
+}
+
+// submit sends the revert in the way that its size calls for.
+func (p *Plan) submit(ctx context.Context, command *fsm.Transaction) (fsm.Answer, error) {
+	state := p.reverter.Applied.State()
+	// The leader decides, but the parts of a write that it rejects would stay in memory for an hour.
+	growth, full := p.checkGrowth(state)
+	working, prepared, err := p.checkSize(state)
+	if err != nil {
+		return fsm.Answer{}, err
+	}
+	if prepared {
+		if command.Operations = []fsm.Operation{{Kind: fsm.OpPut, Path: p.Path}}; full != nil {
+			return fsm.Answer{}, full
+		}
+		answer, err := p.submitPrepared(ctx, growth, command.Conditions)
+		if err != nil || answer.Code != fsm.CodeOK {
+			return answer, err
+		}
+		return p.submitOutside(ctx, answer)
+	}
+	ctx, job, done := p.reverter.Account.Join(ctx)
+	defer done()
+	if err := job.Reserve(ctx, account.History, working); err != nil {
+		return fsm.Answer{}, err
+	}
+	outside, added := p.outsideOperations()
+	command.Operations = append(slices.Collect(p.operations()), outside...)
+	if err := p.checkNewLeases(ctx); err != nil {
+		return fsm.Answer{}, err
+	}
+	// The leader's estimate for an ordinary write can be too high, so a revert that it would reject is staged,
+	// with its exact growth. So is one that declares a path which is not free before the write.
+	occupied := slices.ContainsFunc(p.declare, func(d fsm.Declaration) bool { return state.CheckDeclare(fsm.Declare{Declaration: d}) != nil })
+	if _, over := memory.Overflow(p.reverter.Memory.Bounds(state), state, *command); over == nil && !occupied || full != nil {
+		if answer, fits, err := p.reverter.submitIfSmall(ctx, *command); fits || err != nil {
+			return answer, err
+		}
+	}
+	if full != nil {
+		return fsm.Answer{}, full
+	}
+	return p.reverter.submitStaged(ctx, *command, min(growth+added, math.MaxInt32))
+}
+
+// submitIfSmall sends a transaction as one command, and reports false if it is too large for that.
+func (r *Reverter) submitIfSmall(ctx context.Context, command fsm.Transaction) (_ fsm.Answer, fits bool, _ error) {
+	if err := r.Applied.State().Chosen().CheckWrite(command); errors.Is(err, tree.ErrTooLarge) {
+		return fsm.Answer{}, false, nil
+	} else if err != nil {
+		return fsm.Answer{}, false, err
+	}
+	body, _ := fsm.EncodeBody(command) // checked
+	answer, err := r.Stager.Submit(ctx, fsm.KindApply, body)
+	return answer, answer.Code != fsm.CodeTooLarge, err
+}
+
+// submitStaged sends a transaction without an else branch in parts. growth is the most memory that it adds.
+func (r *Reverter) submitStaged(ctx context.Context, command fsm.Transaction, growth uint64) (fsm.Answer, error) {
+	parts, err := r.Stager.Stage(ctx, func(w io.Writer) error { return fsm.WriteStaged(w, command.Operations) }, func(int64) {})
+	if err != nil {
+		return fsm.Answer{}, err
+	}
+	body, err := fsm.EncodeApplyStaged(parts, growth, command.Conditions)
+	if err != nil {
+		return fsm.Answer{}, err
+	}
+	return r.Stager.Commit(ctx, fsm.KindApplyStaged, body)
+}
+
+// checkGrowth returns the memory that the revert adds to state, and fails if that exceeds a member's limit.
+func (p *Plan) checkGrowth(state fsm.State) (uint64, error) {
+	growth := int64(0)
+	for _, b := range p.reverter.Memory.Bounds(state) {
+		after := b.Model.Reverted(state, p.target, p.Path, p.persist, p.declare)
+		if after > max(b.State, b.Limit) {
+			return 0, b.Full(after)
+		}
+		growth = max(growth, after-b.State)
+	}
+	return uint64(min(growth, math.MaxInt32)), nil
+}
+
+// maxUnprepared is the working memory up to which a revert is applied in one step, as other writes are. That
+// is about 22,000 differences. Watches can replay such a change, and it skips no revisions.
+const maxUnprepared = 16 << 20
+
+// checkSize returns the working memory of the revert, or reports that it is large enough to be prepared in the
+// background. Below the feature level for that, it fails if the revert would take a member beyond its memory
+// budget, which has room for two copies of the state beside the state.
+func (p *Plan) checkSize(state fsm.State) (working int64, prepared bool, _ error) {
+	limit := p.reverter.Memory.Usage().Limit
+	if state.Level >= fsm.RevertLevel {
+		limit = min(limit, maxUnprepared)
+		working = p.workingMemory(limit)
+		return working, working > limit, nil
+	}
+	if working = p.workingMemory(2 * limit); working > 2*limit {
+		return 0, false, fmt.Errorf("%w: the revert needs more than %d bytes of working memory at feature level %d; revert one subtree at a time, or upgrade all nodes",
+			tree.ErrTooLarge, 2*limit, state.Level)
+	}
+	return working, false, nil
+}
