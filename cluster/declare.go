@@ -203,24 +203,10 @@ func (b Backup) Declarations() []Declaration { return fsm.Backup{Lives: b.lifeti
 // WithDeclarationsOf returns a copy of b that also has the declarations of the given class in other, and the
 // [DeleteWhenEmpty] marks within them, wherever b has an item at the declared path. Use it after copying
 // the items of recipes from other to b, so that they are still recipes once b is restored.
+//
+// Deprecated: This method served the command "gstate import". Apply [Declare] after the restore instead.
 func (b Backup) WithDeclarationsOf(other Backup, class Class) Backup {
-	copied := map[string]bool{}
-	for _, d := range other.Declarations() {
-		if _, exists := b.Tree.Get(d.Path); exists && d.Class == class {
-			copied[d.Path.String()] = true
-		}
-	}
-	b.lifetimes = slices.Clone(b.lifetimes)
-	for _, o := range other.lifetimes {
-		if o.Kind != fsm.OpDeclare && o.Kind != fsm.OpDeleteWhenEmpty {
-			continue
-		}
-		for n := range o.Path {
-			if copied[o.Path[:n+1].String()] {
-				b.lifetimes = append(b.lifetimes, o)
-			}
-		}
-	}
+	b.lifetimes = slices.Concat(b.lifetimes, owned.DeclarationsFor(b.Tree, other.lifetimes, class))
 	return b
 }
 

@@ -36,6 +36,9 @@ func (n *Node) QueueRates(path tree.Path) (rates QueueRates, ok bool) {
 
 // RecentDeclarations is like [Node.Declarations], but also yields the empty queues that this node has seen in use within
 // the last hour. An empty queue stores nothing, so one whose workers keep up is undeclared most of the time.
+//
+// Deprecated: This method exists for the metrics and listings of packages recipe and web. Use [Node.Declarations],
+// or recipe.Monitor for metrics that include empty queues.
 func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration] {
 	state := n.applied.State()
 	var empty []Declaration

@@ -5,10 +5,8 @@ package owned
 import (
 	"crypto/sha256"
 	"fmt"
-	"slices"
 	"strings"
 
-	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -109,12 +107,4 @@ func Letters(path tree.Path, item tree.Item, visit func(at tree.Path, letter tre
 			Letters(path.Child(key), child, visit)
 		}
 	}
-}
-
-// CompareDeclarations is the order of a listing.
-func CompareDeclarations(a, b fsm.Declaration) int {
-	if a.Kind != b.Kind {
-		return tree.CompareKeys(a.Kind, b.Kind)
-	}
-	return slices.CompareFunc(a.Path, b.Path, tree.CompareKeys)
 }

@@ -25,6 +25,13 @@ import (
 // confirmTimeout bounds one round of requests, in which each member lists its store.
 const confirmTimeout = 30 * time.Second
 
+// prober is the part of a backup.Archive that exists only for this agreement, and is deprecated for other callers.
+type prober interface {
+	PutProbe(ctx context.Context) (probe uint64, _ error)
+	FindProbe(ctx context.Context, probe uint64) error
+	DeleteProbe(ctx context.Context, probe uint64)
+}
+
 // storeView is the response to peer.KindEmptyStore of a member that does not object to an empty start.
 type storeView uint64
 
@@ -47,7 +54,7 @@ func (r *FirstRestore) confirmEmpty(ctx context.Context) error {
 		return nil
 	}
 	r.failure.CompareAndSwap(nil, &errUnconfirmed)
-	archive := r.archive()
+	archive := prober(r.archive())
 	probe, unwritten := archive.PutProbe(ctx)
 	defer archive.DeleteProbe(ctx, probe)
 
@@ -166,7 +173,7 @@ func (r *FirstRestore) inspect(ctx context.Context, probe uint64) error {
 		case err == nil:
 			result <- fmt.Errorf("it sees the backup %s", archive.Locate(newest.Name))
 		case errors.Is(err, backup.ErrEmpty):
-			result <- archive.FindProbe(ctx, probe)
+			result <- prober(archive).FindProbe(ctx, probe)
 		default:
 			result <- err
 		}

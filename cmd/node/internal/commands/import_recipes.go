@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/fsm"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -202,7 +204,25 @@ func keepAllRecipes(b, current cluster.Backup) (_ cluster.Backup, kept []protect
 	if b.Tree, kept, err = keepRecipes(b.Tree, permanent.Tree(), recipes); err != nil {
 		return b, nil, err
 	}
-	return b.WithDeclarationsOf(current, cluster.ClassLive), kept, nil
+	b, err = withLiveDeclarations(b, current)
+	return b, kept, err
+}
+
+// withLiveDeclarations gives b, which has no lifetimes, the declarations of the live recipes whose items it has taken
+// from current. A backup exposes its lifetimes only in its encoding, so they pass through that without the items.
+func withLiveDeclarations(b, current cluster.Backup) (cluster.Backup, error) {
+	var encoded bytes.Buffer
+	current.Tree = tree.New()
+	_, _ = current.WriteTo(&encoded) // a buffer does not fail
+	decoded, err := fsm.DecodeBackup(&encoded)
+	if err != nil {
+		return b, err
+	}
+	decoded.Lives = owned.DeclarationsFor(b.Tree, decoded.Lives, cluster.ClassLive)
+	_ = decoded.Encode(&encoded)
+	declared, err := cluster.ReadBackup(&encoded)
+	declared.Cluster, declared.Time, declared.Tree = b.Cluster, b.Time, b.Tree
+	return declared, err
 }
 
 // reportKept tells the user which recipes the import leaves alone.
