@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/cluster/internal/releases"
 	"example.com/gstate/fsm"
 )
 
@@ -96,7 +97,7 @@ func (r *Raiser) raiseLevel(ctx context.Context) error {
 	if err != nil {
 		return nil
 	}
-	highest, unreachable := r.Known, func(m memberLevel) bool { return m.err != nil }
+	highest, unreachable := r.Known, func(m releases.Response) bool { return m.Err != nil }
 	if needed := fsm.Level(r.restoreNeeds.Swap(0)); needed > 0 && r.isNew() && slices.ContainsFunc(members, unreachable) {
 		members, highest = slices.DeleteFunc(members, unreachable), min(highest, needed)
 		if !r.includeQuorum(members) {
@@ -155,38 +156,25 @@ func (r *Raiser) Await(ctx context.Context, level fsm.Level) error {
 	return fmt.Errorf("%w: the cluster stays at feature level %d until all members support level %d: %w", errs.ErrLevel, r.Applied.State().Level, level, err)
 }
 
-// memberLevel is the highest feature level that a member supports, or the error from polling it.
-type memberLevel struct {
-	id    string
-	level fsm.Level
-	err   error
-}
-
 var errUnreachable = errors.New("is unreachable")
 
 // checkLevelSupport returns an error if any member may not support level. A member with an older release
 // takes precedence over an unreachable one.
-func checkLevelSupport(members []memberLevel, level fsm.Level) error {
+func checkLevelSupport(members []releases.Response, level fsm.Level) error {
 	var unreachable error
 	for _, member := range members {
-		if member.err != nil {
-			unreachable = fmt.Errorf("member %s %w: %w; start that member, or remove it", member.id, errUnreachable, member.err)
-		} else if member.level < level {
-			return fmt.Errorf("member %s runs an older release, or one of its mirrors does", member.id)
+		if member.Err != nil {
+			unreachable = fmt.Errorf("member %s %w: %w; start that member, or remove it", member.ID, errUnreachable, member.Err)
+		} else if member.Level < level {
+			return fmt.Errorf("member %s runs an older release, or one of its mirrors does", member.ID)
 		}
 	}
 	return unreachable
 }
 
 // pollLevels polls the feature level of every member, including non-voters.
-func (r *Raiser) pollLevels(ctx context.Context) ([]memberLevel, error) {
-	return peer.All(ctx, r.Peers, membership.IDs(r.Members.Latest()), r.pollLevel)
-}
-
-func (r *Raiser) pollLevel(ctx context.Context, id string) memberLevel {
-	member := memberLevel{id: id}
-	member.err = r.Peers.CallNumbers(ctx, id, peer.KindLevel, nil, (*uint64)(&member.level))
-	return member
+func (r *Raiser) pollLevels(ctx context.Context) ([]releases.Response, error) {
+	return releases.Poll(ctx, r.Peers, membership.IDs(r.Members.Latest()))
 }
 
 // Serve responds with the highest feature level that this node and its mirrors support. Otherwise

@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/releases"
 	"example.com/gstate/fsm"
 )
 
@@ -50,10 +51,10 @@ func (r *Raiser) isNew() bool {
 }
 
 // includeQuorum reports whether a quorum of the voters is among the members.
-func (r *Raiser) includeQuorum(members []memberLevel) bool {
+func (r *Raiser) includeQuorum(members []releases.Response) bool {
 	voters, present := r.Members.Voters(), 0
 	for _, member := range members {
-		if slices.Contains(voters, member.id) {
+		if slices.Contains(voters, member.ID) {
 			present++
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"example.com/gstate/cluster/internal/component"
 	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/releases"
 	"example.com/gstate/cluster/internal/sizes"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
@@ -64,7 +65,7 @@ type Monitor struct {
 	// Budget is Config.MemoryBudget.
 	Budget   uint64
 	budgets  budgets
-	releases releases
+	releases releases.Cache
 	// excess is, for each model, the largest state that this node has held above the limit and its headroom.
 	excess [fsm.KnownLevel + 1]atomic.Int64
 }
@@ -201,7 +202,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		_, _, reconfigured := m.Members.Committed()
 		var polling sync.WaitGroup // a member that is down delays each poll
 		if leader != "" {
-			polling.Go(func() { m.pollReleases(ctx) })
+			polling.Go(func() { m.releases.Refresh(ctx, m.Env) })
 		}
 		if !m.Mirror && leader == m.Self && m.pollBudgets(ctx) {
 			m.pollBudgets(ctx) // sends the updated budgets to the members
