@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/author"
+	"example.com/gstate/cluster/internal/caller"
 	"example.com/gstate/cluster/internal/intake"
 	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/ratelimit"
@@ -115,7 +115,7 @@ var crossOrigin = http.NewCrossOriginProtection()
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "must-revalidate")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	memory, r := h.gate.Begin(w, r.WithContext(ratelimit.Open(author.Open(r.Context()))))
+	memory, r := h.gate.Begin(w, r.WithContext(caller.Open(r.Context())))
 	defer memory.End()
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		memory.Repeatable()
@@ -168,7 +168,7 @@ func (h *handler) serve(c *call) error {
 	if err := h.authorize(c); err != nil {
 		return err
 	}
-	if err := ratelimit.Of(c.ctx).Admit(); err != nil {
+	if err := caller.Limit(c.ctx).Admit(); err != nil {
 		return err
 	}
 	return c.rights.Redact(serve(h, c))

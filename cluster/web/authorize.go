@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/author"
+	"example.com/gstate/cluster/internal/caller"
 	"example.com/gstate/tree"
 )
 
@@ -90,7 +90,7 @@ func (r Rights) Redact(err error) error {
 // SetAuthor names the authenticated caller of r as the author of the request's writes. Call it from
 // [Config.Authorize], as package policy does; elsewhere it has no effect. Without it, the author is the one
 // that the request's context names (see [cluster.WithAuthor]), or else the node.
-func SetAuthor(r *http.Request, name string) { author.Set(r.Context(), name) }
+func SetAuthor(r *http.Request, name string) { caller.SetName(r.Context(), name) }
 
 // allowAll grants all permissions. It applies when Config.Authorize is nil.
 func allowAll(Right, tree.Path) bool { return true }

@@ -14,9 +14,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/author"
+	"example.com/gstate/cluster/internal/caller"
 	"example.com/gstate/cluster/internal/intake"
-	"example.com/gstate/cluster/internal/ratelimit"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -252,10 +251,10 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 		return err
 	}
 	if h.cfg.Authorize != nil {
-		r = r.WithContext(ratelimit.Open(author.Open(r.Context())))
+		r = r.WithContext(caller.Open(r.Context()))
 	}
 	c := &call{w: w, r: r, route: routeOf(escaped), path: path, head: r.Method == http.MethodHead}
-	defer func() { h.record(c, err) }()
+	defer func() { h.record(c, endpoint, err) }()
 	writes := endpoint.writes(r.Method)
 	if err := checkOrigin(r, writes); err != nil {
 		return err
@@ -284,7 +283,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(c.r.Context(), c.timeout, timeoutError(c.timeout))
 	defer cancel()
-	if err := h.limitRate(ctx, c); err != nil {
+	if err := h.limitRate(ctx, c, endpoint); err != nil {
 		return err
 	}
 	if (c.head || r.Method == http.MethodGet) && !endpoint.tagged {

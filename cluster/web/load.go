@@ -41,12 +41,8 @@ func loadRows(rows []cluster.LoadRow) []api.LoadRow {
 
 func (c *call) isProbe() bool { return c.route == "/v1/query" && string(c.body) == api.ProbeQuery }
 
-// readRoutes has the routes that count as a read of their parameter path. /v1/sizes is not among them, or
-// "top" would report itself.
-var readRoutes = []string{"/v1/children", "/v1/search", "/v1/history", "/v1/backup", "/v1/recipes", "/v1/recipe", "/v1/queue/tasks", api.LockRoot}
-
 // record attributes a finished request to its caller. The node itself counts writes and watches.
-func (h *handler) record(c *call, err error) {
+func (h *handler) record(c *call, e endpoint, err error) {
 	if c.isProbe() {
 		return
 	}
@@ -57,22 +53,13 @@ func (h *handler) record(c *call, err error) {
 			return
 		}
 	}
-	if path, ok := c.readPath(); ok {
-		h.gate.RecordRead(c.r, path)
+	if e.reads != nil {
+		h.gate.RecordRead(c.r, e.reads(c))
 	}
 }
 
-// readPath returns the path that the request has read, if it is a read.
-func (c *call) readPath() (tree.Path, bool) {
-	switch reads := c.head || c.r.Method == http.MethodGet; c.route {
-	case "/v1/query":
-		return c.path, true
-	case api.StateRoot, itemRoute:
-		return c.path, reads
-	default:
-		return c.pathOrRoot(), reads && slices.Contains(readRoutes, c.route)
-	}
-}
+// itemPath returns the path of the item or the query that a request has read.
+func itemPath(c *call) tree.Path { return c.path }
 
 // routeOf returns an escaped URL path that locate has accepted, without the part that the client chooses.
 func routeOf(escaped string) string {

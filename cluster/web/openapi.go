@@ -94,9 +94,8 @@ func describeAPI() openAPIDocument {
 }
 
 func describeOperation(method, path string, e endpoint) openAPIOperation {
-	doc := operationDocs[method+" "+path]
+	doc := e.doc
 	if strings.HasPrefix(path, api.StateRoot) {
-		doc = operationDocs[method+" "+itemRoute]
 		doc.id, doc.summary = strings.Replace(doc.id, "Item", "TopLevelItem", 1), "Like "+doc.id+", for a child of the root"
 	}
 	operation := openAPIOperation{
@@ -122,7 +121,7 @@ func describeOperation(method, path string, e endpoint) openAPIOperation {
 	add := func(in string, names ...string) {
 		for _, name := range names {
 			p := cmp.Or(e.own[name], parameterDocs[in][name])
-			required := in == "path" || name == "path" && slices.Contains([]string{itemRoute, api.LockRoot, "/v1/recipe", "/v1/queue/tasks"}, path)
+			required := in == "path" || name == "path" && doc.needsPath
 			operation.Parameters = append(operation.Parameters, openAPIParameter{Name: name, In: in, Description: p.text, Required: required, Schema: p.schema})
 		}
 	}
@@ -132,7 +131,7 @@ func describeOperation(method, path string, e endpoint) openAPIOperation {
 	add("query", e.parameters()...)
 	add("header", doc.headers...)
 	if e.writes(method) {
-		operation.Parameters = append(operation.Parameters, keyParameters(doc.id)...)
+		operation.Parameters = append(operation.Parameters, keyParameters(doc.repeat)...)
 	}
 	return operation
 }

@@ -12,7 +12,7 @@ func TestEveryRouteAndParameterIsDescribed(t *testing.T) {
 	for path, methods := range describeAPI().Paths {
 		for method, operation := range methods {
 			if operation.ID == "" || operation.Summary == "" || ids[operation.ID] {
-				t.Errorf("%s %s needs an entry with its own ID in operationDocs", method, path)
+				t.Errorf("%s %s needs a doc with a summary and its own ID", method, path)
 			}
 			ids[operation.ID] = true
 			for _, parameter := range operation.Parameters {
@@ -22,13 +22,8 @@ func TestEveryRouteAndParameterIsDescribed(t *testing.T) {
 			}
 		}
 	}
-	for id := range repetitions {
-		if !ids[id] {
-			t.Errorf("repetitions has the unknown operation %s", id)
-		}
-	}
-	if len(ids) != len(operationDocs)+len(items) {
-		t.Errorf("operationDocs has %d entries for %d operations", len(operationDocs), len(ids))
+	if defined := len(stateRoutes) + len(lockRoutes) + len(recipeRoutes) + len(clusterRoutes); defined != len(resources) {
+		t.Errorf("the tables of routes have %d entries for %d URL paths", defined, len(resources))
 	}
 }
 

@@ -15,30 +15,13 @@ var (
 	repeatedIntervention = repetition{text: "A repetition with the same key does only what the first request left undone, and returns the node's current revision."}
 )
 
-// repetitions maps the IDs of such operations to their rules.
-var repetitions = map[string]repetition{
-	"takeTask":       {ignoresKey: true, text: "A repetition takes another task. The task of a lost response is delivered again after its TTL."},
-	"extendTask":     {ignoresKey: true, text: "A repetition restarts the TTL again."},
-	"acquireLock":    {text: "A repetition with the same key keeps its place in the queue and restarts the TTL. It fails with not_found if its entry is gone."},
-	"revertItem":     {text: "A repetition with the same key changes nothing. It counts the changes that the history no longer has as omitted."},
-	"compactHistory": {text: "A repetition changes nothing, and returns the revision that is now the oldest."},
-
-	"ackTask": repeatedFinish, "failTask": repeatedFinish,
-
-	"addMember": repeatedMemberChange, "changeMember": repeatedMemberChange, "removeMember": repeatedMemberChange,
-
-	"breakLock": repeatedIntervention, "retryTasks": repeatedIntervention, "cancelTask": repeatedIntervention,
-	"purgeQueue": repeatedIntervention, "pauseQueue": repeatedIntervention, "resumeQueue": repeatedIntervention,
-	"pauseSchedule": repeatedIntervention, "resumeSchedule": repeatedIntervention, "runSchedule": repeatedIntervention,
-}
-
-// keyParameters describes the parameters with which a client repeats the write with the given operation ID.
-func keyParameters(id string) []openAPIParameter {
+// keyParameters describes the parameters with which a client repeats the write.
+func keyParameters(rule repetition) []openAPIParameter {
 	const unique = "A unique text of up to 255 bytes. "
 	since, key := parameterDocs["query"][api.RetryParameter], unique+"A repetition of the request with the same key gets the first response."
-	if rule, ok := repetitions[id]; rule.ignoresKey {
+	if rule.ignoresKey {
 		since.text, key = "Ignored.", "Ignored. "+rule.text
-	} else if ok {
+	} else if rule.text != "" {
 		key = unique + rule.text
 	}
 	return []openAPIParameter{

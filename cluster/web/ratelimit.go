@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"example.com/gstate/cluster/internal/ratelimit"
+	"example.com/gstate/cluster/internal/caller"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -17,12 +17,12 @@ import (
 const maxExemptBytes = 64 << 10
 
 // limitRate counts the request against its caller's rate limit, unless it is exempt. It never waits for the limit.
-func (h *handler) limitRate(ctx context.Context, c *call) error {
-	limit := ratelimit.Of(ctx)
+func (h *handler) limitRate(ctx context.Context, c *call, e endpoint) error {
+	limit := caller.Limit(ctx)
 	if limit == nil {
 		return nil
 	}
-	if c.checksWrite() {
+	if e.checksWrite != nil && !c.head && e.checksWrite(c) {
 		return limit.ForChecks().Admit()
 	}
 	exceeded := limit.Admit()
@@ -32,7 +32,7 @@ func (h *handler) limitRate(ctx context.Context, c *call) error {
 	if exceeded != nil && c.r.ContentLength < 0 {
 		c.r.Body = http.MaxBytesReader(c.w, c.r.Body, maxExemptBytes)
 	}
-	if !h.isExempt(ctx, c) {
+	if e.exempt == nil || !e.exempt(h, ctx, c) {
 		return exceeded
 	}
 	if exceeded == nil {
@@ -41,39 +41,40 @@ func (h *handler) limitRate(ctx context.Context, c *call) error {
 	return nil
 }
 
-// checksWrite reports whether the request is one that the CLI sends before a write, in order to warn of its effect. The
-// history before revision 1 is empty, so that response has only sizes.
-func (c *call) checksWrite() bool {
-	return c.r.Method == http.MethodGet && (c.route == "/v1/history" && c.before == 1 || c.route == "/v1/quotas")
+// always exempts every request of a route.
+func always(*handler, context.Context, *call) bool { return true }
+
+// probesQuorum reports whether a query is the probe that a client sends before it releases a lock.
+func (h *handler) probesQuorum(ctx context.Context, c *call) bool {
+	if c.r.ContentLength == int64(len(api.ProbeQuery)) {
+		_, _ = c.readBody(ctx) // the endpoint gets the same error
+	}
+	return c.isProbe()
 }
 
-func (h *handler) isExempt(ctx context.Context, c *call) bool {
-	switch c.route {
-	case "/v1/queue/extend", "/v1/queue/fail":
-		return true
-	case "/v1/queue/ack": // its operations apply at most once for each delivery, whose take was counted
-		return true
-	case "/v1/query": // a client probes before it releases a lock
-		if c.r.ContentLength == int64(len(api.ProbeQuery)) {
-			_, _ = c.readBody(ctx) // the endpoint gets the same error
-		}
-		return c.isProbe()
-	case api.LockRoot + "/refresh", api.LockRoot + "/acquire": // with a token, a waiter only keeps its place
-		_, w, err := c.readWaiter(ctx, []string{"entry", "token", "ttl"}, "value", "wait")
-		return err == nil && w.Token != 0 && h.renews(ctx, c, w.Entry)
-	case api.LockRoot + "/release":
-		_, w, err := c.readWaiter(ctx, []string{"entry", "token"})
-		return err == nil && h.releases(ctx, c, w.Entry)
-	case api.StateRoot:
-		return c.r.Method == http.MethodDelete && h.releases(ctx, c, c.path)
-	case itemRoute:
-		return c.r.Method == http.MethodDelete && h.releases(ctx, c, c.pathOrRoot())
-	case "/v1/watch": // a holder watches its entry to notice a break
-		return c.query == nil && c.text == "" && h.releases(ctx, c, c.pathOrRoot())
-	case "/v1/transaction":
-		return h.onlyKeepsLeases(ctx, c)
+// keepsLockEntry reports whether a request only keeps a lock, or a waiter's place in its queue.
+func (h *handler) keepsLockEntry(ctx context.Context, c *call) bool {
+	_, w, err := c.readWaiter(ctx, []string{"entry", "token", "ttl"}, "value", "wait")
+	return err == nil && w.Token != 0 && h.renews(ctx, c, w.Entry)
+}
+
+// releasesLockEntry reports whether the item that the body names is the entry of a lock.
+func (h *handler) releasesLockEntry(ctx context.Context, c *call) bool {
+	_, w, err := c.readWaiter(ctx, []string{"entry", "token"})
+	return err == nil && h.releases(ctx, c, w.Entry)
+}
+
+// deletesLockEntry reports whether the item that the URL names, in its path or in a parameter, is the entry of a lock.
+func (h *handler) deletesLockEntry(ctx context.Context, c *call) bool {
+	if c.options.path != nil {
+		return h.releases(ctx, c, *c.options.path)
 	}
-	return false
+	return h.releases(ctx, c, c.path)
+}
+
+// watchesLockEntry reports whether a watch is the one with which a holder notices that its lock is broken.
+func (h *handler) watchesLockEntry(ctx context.Context, c *call) bool {
+	return c.query == nil && c.text == "" && h.releases(ctx, c, c.pathOrRoot())
 }
 
 // onlyKeepsLeases reports whether each operation of a transaction renews a lease or releases a lock.

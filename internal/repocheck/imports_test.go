@@ -61,12 +61,12 @@ var allowed = map[string][]string{
 	"cluster/internal/strictjson": {},
 	"cluster/internal/nodeapi":    {"cluster", "cluster/internal/account", "fsm", "tree"},
 	"cluster/web/api":             {"tree"},
-	"cluster/web":                 {"cluster/internal/queuelayout", "cluster/internal/memory", "cluster/internal/sizes", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/nodeapi", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
+	"cluster/web":                 {"cluster/internal/caller", "cluster/internal/queuelayout", "cluster/internal/memory", "cluster/internal/sizes", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/nodeapi", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
 	"cluster/internal/lockqueue":  {"cluster/web/api", "tree"},
 	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "transport/certs", "tree"},
 	"cluster/web/page":            {"cluster/web", "tree"},
-	"cluster/web/policy":          {"cluster/internal/ratelimit", "cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
-	"cluster/couch":               {"cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/nodeapi", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
+	"cluster/web/policy":          {"cluster/internal/caller", "cluster/internal/ratelimit", "cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
+	"cluster/couch":               {"cluster/internal/caller", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/nodeapi", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
 
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
 	"cmd/node":                     {"cmd/node/internal/app"},
@@ -128,7 +128,7 @@ var allowed = map[string][]string{
 var components = []string{
 	"errs", "codec", "writes/prepare", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
-	"peer", "ratelimit", "load", "sizes", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
+	"peer", "ratelimit", "caller", "load", "sizes", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
 	"propose", "peertest", "releases", "memory", "leadertask", "outbox", "turns", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuelayout",
 	"recovery/restore", "recovery/revert", "recovery/autobackup",
 }
@@ -157,6 +157,9 @@ func init() {
 	for _, name := range []string{"cluster/recipe", "cluster/web/client", "cluster/internal/lockqueue", "cmd/node/internal/lock"} {
 		allowed[name] = append(allowed[name], "internal/lease")
 	}
+	for _, name := range []string{"cluster/web", "cluster/web/client", "cmd/node/internal/server"} {
+		allowed[name] = append(allowed[name], "internal/errtext")
+	}
 	// Neither cluster nor cluster/web may depend on a YAML library.
 	for _, name := range []string{"cluster/web/policy", "cmd/node/internal/cli"} {
 		allowed[name] = append(allowed[name], "cluster/textfile/yamljson")
@@ -168,7 +171,7 @@ func init() {
 	} {
 		allowed[name] = append(allowed[name], imports...)
 	}
-	below := []string{"tree", "fsm", "transport", "internal/fsync", "internal/shares", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
+	below := []string{"tree", "fsm", "transport", "internal/errtext", "internal/fsync", "internal/shares", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
 	for _, component := range components {
 		name := "cluster/internal/" + component
 		allowed[name] = append(allowed[name], below...)

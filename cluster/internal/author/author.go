@@ -4,44 +4,39 @@ package author
 import (
 	"context"
 	"strings"
-	"sync/atomic"
 
 	"example.com/gstate/fsm"
 )
 
 type key struct{}
 
-// slot holds an author. Only the slot of a request is open to Set.
-type slot struct {
-	name atomic.Pointer[string]
-	open bool
-}
+// Source names an author. Its result has passed Clean.
+type Source interface{ Author() string }
+
+type fixed string
+
+func (f fixed) Author() string { return string(f) }
 
 // With returns a context that names an author.
 func With(ctx context.Context, name string) context.Context {
-	s := new(slot)
-	s.name.Store(new(Clean(name)))
+	return WithSource(ctx, fixed(Clean(name)))
+}
+
+// WithSource returns a context whose author is the one that s names at the time of each write.
+func WithSource(ctx context.Context, s Source) context.Context {
 	return context.WithValue(ctx, key{}, s)
 }
 
-// Open returns a context for one request, whose author is that of ctx until Set is called.
-func Open(ctx context.Context) context.Context {
-	s := &slot{open: true}
-	s.name.Store(new(Of(ctx)))
-	return context.WithValue(ctx, key{}, s)
-}
-
-// Set names the author of a context that Open has returned. It ignores any other context.
-func Set(ctx context.Context, name string) {
-	if s, ok := ctx.Value(key{}).(*slot); ok && s.open {
-		s.name.Store(new(Clean(name)))
-	}
+// SourceOf returns the source of the author of ctx, or nil.
+func SourceOf(ctx context.Context) Source {
+	s, _ := ctx.Value(key{}).(Source)
+	return s
 }
 
 // Of returns the author that ctx names, or "".
 func Of(ctx context.Context) string {
-	if s, ok := ctx.Value(key{}).(*slot); ok {
-		return *s.name.Load()
+	if s := SourceOf(ctx); s != nil {
+		return s.Author()
 	}
 	return ""
 }

@@ -1,4 +1,4 @@
-// Package ratelimit has token buckets, and passes a caller's bucket from a policy to an HTTP handler.
+// Package ratelimit has token buckets, and the rate limits of callers.
 package ratelimit
 
 import (

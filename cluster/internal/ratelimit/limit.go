@@ -1,11 +1,9 @@
 package ratelimit
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/internal/errs"
@@ -57,26 +55,4 @@ func RetryAfter(err error) int {
 		return e.seconds
 	}
 	return 0
-}
-
-type key struct{}
-
-// Open returns a context for one request, which has no limit until Set is called.
-func Open(ctx context.Context) context.Context {
-	return context.WithValue(ctx, key{}, new(atomic.Pointer[Limit]))
-}
-
-// Set gives a limit to a context that Open has returned. It ignores any other context.
-func Set(ctx context.Context, l *Limit) {
-	if slot, ok := ctx.Value(key{}).(*atomic.Pointer[Limit]); ok {
-		slot.Store(l)
-	}
-}
-
-// Of returns the limit of ctx, or nil.
-func Of(ctx context.Context) *Limit {
-	if slot, ok := ctx.Value(key{}).(*atomic.Pointer[Limit]); ok {
-		return slot.Load()
-	}
-	return nil
 }

@@ -52,7 +52,7 @@ func parseJSON(text []byte) (*Policy, error) {
 	r := reader{strictjson.NewReader(text, func(at int64, err error) error { offset = at; return err })}
 	p := new(Policy)
 	err := r.object(func(name string) error {
-		c := caller{name: name}
+		c := policyEntry{name: name}
 		if err := r.caller(&c); err != nil {
 			return err
 		}
@@ -99,7 +99,7 @@ func (r reader) object(member func(name string) error) error {
 	})
 }
 
-func (r reader) caller(c *caller) error {
+func (r reader) caller(c *policyEntry) error {
 	var rate ratelimit.Rate
 	err := r.object(func(name string) (err error) {
 		switch name {

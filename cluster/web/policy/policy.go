@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster/internal/caller"
 	"example.com/gstate/cluster/internal/ratelimit"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/transport/certs"
@@ -25,11 +26,11 @@ import (
 // It is safe for concurrent use, and immutable except for the callers' use of their rate
 // limits, which all handlers with the same Policy share.
 type Policy struct {
-	callers []caller
+	callers []policyEntry
 }
 
-// caller is one entry of a policy.
-type caller struct {
+// policyEntry describes one caller.
+type policyEntry struct {
 	name string
 	// token is the hash of the caller's token, or zero if the caller has no token.
 	token Sum
@@ -67,13 +68,13 @@ func (p *Policy) Authorize(r *http.Request) (web.Rights, error) {
 	if err != nil {
 		return nil, err
 	}
-	web.SetAuthor(r, found.name)
-	ratelimit.Set(r.Context(), found.limit)
+	caller.SetName(r.Context(), found.name)
+	caller.SetLimit(r.Context(), found.limit)
 	return found.may, nil
 }
 
 // find identifies the caller of r. An invalid token is rejected even if the certificate is valid.
-func (p *Policy) find(r *http.Request) (*caller, error) {
+func (p *Policy) find(r *http.Request) (*policyEntry, error) {
 	if header := r.Header.Get("Authorization"); header != "" {
 		scheme, token, _ := strings.Cut(header, " ")
 		if !strings.EqualFold(scheme, "bearer") {
@@ -82,7 +83,7 @@ func (p *Policy) find(r *http.Request) (*caller, error) {
 		return p.byToken(SumOf(strings.TrimSpace(token)))
 	}
 	for _, name := range Clients(r) {
-		at := slices.IndexFunc(p.callers, func(c caller) bool { return c.certificate == name })
+		at := slices.IndexFunc(p.callers, func(c policyEntry) bool { return c.certificate == name })
 		if at >= 0 {
 			return &p.callers[at], nil
 		}
@@ -92,8 +93,8 @@ func (p *Policy) find(r *http.Request) (*caller, error) {
 
 // byToken returns the caller with the given token hash. It compares all entries in constant time, to
 // avoid a timing side channel.
-func (p *Policy) byToken(sum Sum) (*caller, error) {
-	var found *caller
+func (p *Policy) byToken(sum Sum) (*policyEntry, error) {
+	var found *policyEntry
 	for i := range p.callers {
 		if subtle.ConstantTimeCompare(p.callers[i].token[:], sum[:]) == 1 {
 			found = &p.callers[i]
@@ -109,7 +110,7 @@ func (p *Policy) byToken(sum Sum) (*caller, error) {
 var levels = []web.Right{web.Read, web.Write, web.Declare, web.Admin}
 
 // may implements web.Rights. There are no deny rules: a grant covers the whole subtree.
-func (c *caller) may(right web.Right, path tree.Path) bool {
+func (c *policyEntry) may(right web.Right, path tree.Path) bool {
 	return slices.ContainsFunc(c.grants, func(g grant) bool {
 		asked := slices.Index(levels, right)
 		included := g.right == right || asked >= 0 && slices.Index(levels, g.right) > asked

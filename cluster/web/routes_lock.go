@@ -1,0 +1,52 @@
+package web
+
+import (
+	"net/http"
+
+	"example.com/gstate/cluster/web/api"
+)
+
+// lockRoutes has the routes of locks and elections.
+var lockRoutes = map[string]resource{
+	api.LockRoot: {http.MethodGet: {
+		serve: (*handler).lockHolder, who: callers, takes: append([]string{"path"}, consistency...),
+		reads: (*call).pathOrRoot,
+		doc:   operationDoc{id: "getLockHolder", summary: "Read the holder of a lock, or the leader of an election", response: jsonNamed("Lock"), needsPath: true},
+	}},
+	api.LockRoot + "/acquire": {http.MethodPost: {
+		serve: (*handler).acquireLock, who: callers,
+		exempt: (*handler).keepsLockEntry,
+		doc: operationDoc{
+			id: "acquireLock", summary: "Wait in turn for a lock, or campaign in an election", response: jsonNamed("Lock"),
+			note: "The body has either path, the lock, or entry, a child of the lock with a new random key. After wait, by default the timeout, " +
+				"the error is locked. An entry then keeps its place for one ttl: repeat the request with the error's revision as token.",
+			request: jsonOf(requestObject(schemas{
+				"path": ref("Path"), "entry": ref("Path"), "token": integerSchema, "ttl": durationSchema, "wait": durationSchema, "value": ref("Value"),
+			}, "ttl")),
+			repeat: repetition{text: "A repetition with the same key keeps its place in the queue and restarts the TTL. It fails with not_found if its entry is gone."},
+		},
+	}},
+	api.LockRoot + "/refresh": {http.MethodPost: {
+		serve: (*handler).refreshLock, who: callers,
+		exempt: (*handler).keepsLockEntry,
+		doc: operationDoc{
+			id: "refreshLock", summary: "Restart the TTL of a lock", response: jsonNamed("WriteResult"),
+			request: jsonOf(requestObject(schemas{"entry": ref("Path"), "token": integerSchema, "ttl": durationSchema}, "entry", "token", "ttl")),
+		},
+	}},
+	api.LockRoot + "/release": {http.MethodPost: {
+		serve: (*handler).releaseLock, who: callers,
+		exempt: (*handler).releasesLockEntry,
+		doc: operationDoc{
+			id: "releaseLock", summary: "Release a lock, or leave its queue", response: jsonNamed("WriteResult"),
+			request: jsonOf(requestObject(schemas{"entry": ref("Path"), "token": integerSchema}, "entry", "token")),
+		},
+	}},
+	api.LockRoot + "/break": {http.MethodPost: {
+		serve: (*handler).breakLock, who: callers,
+		doc: operationDoc{
+			id: "breakLock", summary: "Take a lock, an election or a semaphore from its holder", note: "Without token, all present holders lose it.",
+			request: recipeRequest(schemas{"token": integerSchema}), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
+		},
+	}},
+}

@@ -1,0 +1,154 @@
+package web
+
+import (
+	"maps"
+	"net/http"
+
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web/api"
+)
+
+// recipeRoutes has the routes that list recipes, and those of queues and schedules.
+var recipeRoutes = map[string]resource{
+	"/v1/recipes": {http.MethodGet: {
+		serve: (*handler).recipes, who: callers, takes: append([]string{"path", "kind", "after", "limit"}, consistency...),
+		own:   map[string]parameterDoc{"state": {booleanSchema, "Include the state of each recipe."}},
+		reads: (*call).pathOrRoot,
+		doc:   operationDoc{id: "listRecipes", summary: "List one page of the paths that recipes have declared", response: jsonNamed("Recipes")},
+	}},
+	"/v1/recipe": {http.MethodGet: {
+		serve: (*handler).recipe, who: callers, takes: append([]string{"path", "limit"}, consistency...),
+		reads: (*call).pathOrRoot,
+		doc:   operationDoc{id: "getRecipe", summary: "Read the state of the recipe at a path in detail", response: jsonNamed("Recipe"), needsPath: true},
+	}},
+	"/v1/queue/tasks": {http.MethodGet: {
+		serve: (*handler).tasks, who: callers, takes: append([]string{"path", "limit"}, consistency...),
+		own: map[string]parameterDoc{
+			"state": {stringSchema, "List only the tasks in this state: running, waiting, delayed or dead."},
+			"after": {stringSchema, "Continue a listing. Pass the previous page's next."},
+		},
+		reads: (*call).pathOrRoot,
+		doc:   operationDoc{id: "listTasks", summary: "List one page of the tasks and dead letters of a queue", response: jsonNamed("Tasks"), needsPath: true},
+	}},
+	"/v1/queue/retry": {http.MethodPost: {
+		serve: (*handler).retryTasks, who: callers,
+		doc: operationDoc{
+			id: "retryTasks", summary: "Make a dead letter, a delayed task or all dead letters available", note: "The body has either key or all.",
+			request: recipeRequest(schemas{"key": stringSchema, "all": booleanSchema}), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
+		},
+	}},
+	"/v1/queue/cancel": {http.MethodPost: {
+		serve: (*handler).cancelTask, who: callers,
+		doc: operationDoc{
+			id: "cancelTask", summary: "Delete a task or a dead letter",
+			request: recipeRequest(schemas{"key": stringSchema}, "key"), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
+		},
+	}},
+	"/v1/queue/purge": {http.MethodPost: {
+		serve: (*handler).purgeQueue, who: callers,
+		doc: operationDoc{
+			id: "purgeQueue", summary: "Delete the tasks that are in one state", note: "The deletion is not atomic.",
+			request: recipeRequest(schemas{"state": {Type: "string", Enum: []string{api.TaskWaiting, api.TaskDelayed, api.TaskDead}}}, "state"), response: jsonNamed("Intervention"),
+			repeat: repeatedIntervention,
+		},
+	}},
+	"/v1/queue/pause": {http.MethodPost: {
+		serve: setPaused(true), who: callers,
+		doc: operationDoc{
+			id: "pauseQueue", summary: "Stop the delivery of tasks",
+			request: recipeRequest(nil), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
+		},
+	}},
+	"/v1/queue/resume": {http.MethodPost: {
+		serve: setPaused(false), who: callers,
+		doc: operationDoc{
+			id: "resumeQueue", summary: "Resume the delivery of tasks",
+			request: recipeRequest(nil), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
+		},
+	}},
+	"/v1/schedule/pause": {http.MethodPost: {
+		serve: control(recipe.Operator.PauseSchedule), who: callers,
+		doc: operationDoc{
+			id: "pauseSchedule", summary: "Stop a schedule from starting firings",
+			request: recipeRequest(nil), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
+		},
+	}},
+	"/v1/schedule/resume": {http.MethodPost: {
+		serve: control(recipe.Operator.ResumeSchedule), who: callers,
+		doc: operationDoc{
+			id: "resumeSchedule", summary: "Resume a paused schedule",
+			request: recipeRequest(nil), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
+		},
+	}},
+	"/v1/schedule/run": {http.MethodPost: {
+		serve: control(recipe.Operator.RunSchedule), who: callers,
+		doc: operationDoc{
+			id: "runSchedule", summary: "Request one extra firing of a schedule",
+			request: recipeRequest(nil), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
+		},
+	}},
+	"/v1/queue/put": {http.MethodPost: {
+		serve: (*handler).putTask, who: callers,
+		doc: operationDoc{
+			id: "putTask", summary: "Append a task to a queue", note: "The key in the response is empty if a pending task has the same unique key.",
+			request: recipeRequest(schemas{
+				"value": ref("Value"), "delay": durationSchema, "at": {Type: "string", Format: "date-time"},
+				"unique": stringSchema, "unique_while_waiting": {Type: "boolean"}, "sequence": stringSchema,
+			}, "value"), response: jsonNamed("TaskPut"),
+		},
+	}},
+	"/v1/queue/take": {http.MethodPost: {
+		serve: (*handler).takeTask, who: callers,
+		doc: operationDoc{
+			id: "takeTask", summary: "Wait for a task, and own it for one TTL", note: "After wait, by default the timeout, the response has no task.",
+			request: recipeRequest(withWorker(schemas{"wait": durationSchema})), response: jsonNamed("TaskTaken"),
+			repeat: repetition{ignoresKey: true, text: "A repetition takes another task. The task of a lost response is delivered again after its TTL."},
+		},
+	}},
+	"/v1/queue/extend": {http.MethodPost: {
+		serve: (*handler).extendTask, who: callers, exempt: always,
+		doc: operationDoc{
+			id: "extendTask", summary: "Restart the TTL of a task",
+			request: recipeRequest(withDelivery(schemas{}), "key", "token", "ttl"), response: jsonNamed("WriteResult"),
+			repeat: repetition{ignoresKey: true, text: "A repetition restarts the TTL again."},
+		},
+	}},
+	// The exemption is safe, because the operations apply at most once for each delivery, whose take was counted.
+	"/v1/queue/ack": {http.MethodPost: {
+		serve: (*handler).ackTask, who: callers, exempt: always,
+		doc: operationDoc{
+			id: "ackTask", summary: "Finish a task", note: "The operations in then are applied atomically with its deletion.",
+			request: recipeRequest(withDelivery(schemas{"then": arrayOf(ref("Operation"))}), "key", "token"), response: jsonNamed("WriteResult"),
+			repeat: repeatedFinish,
+		},
+	}},
+	"/v1/queue/fail": {http.MethodPost: {
+		serve: (*handler).failTask, who: callers, exempt: always,
+		doc: operationDoc{
+			id: "failTask", summary: "Return a task to its queue, or make it a dead letter", note: "With postpone, the delivery does not count.",
+			request: recipeRequest(withDelivery(schemas{"reason": stringSchema, "give_up": booleanSchema, "postpone": durationSchema}), "key", "token"), response: jsonNamed("WriteResult"),
+			repeat: repeatedFinish,
+		},
+	}},
+}
+
+// recipeRequest describes a body with the field "path" and the given ones.
+func recipeRequest(fields schemas, required ...string) map[string]openAPIMedia {
+	all := schemas{"path": ref("Path")}
+	maps.Copy(all, fields)
+	return jsonOf(requestObject(all, append([]string{"path"}, required...)...))
+}
+
+// withWorker adds a worker's configuration of its queue to fields.
+func withWorker(fields schemas) schemas {
+	maps.Copy(fields, schemas{
+		"ttl": durationSchema, "max_deliveries": integerSchema, "dead_letters": ref("Path"), "backoff": durationSchema, "max_backoff": durationSchema,
+	})
+	return fields
+}
+
+// withDelivery is like withWorker, and also adds the fields that identify a delivery.
+func withDelivery(fields schemas) schemas {
+	fields["key"], fields["token"] = stringSchema, integerSchema
+	return withWorker(fields)
+}

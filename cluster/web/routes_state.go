@@ -1,0 +1,163 @@
+package web
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"example.com/gstate/cluster/web/api"
+)
+
+// consistency lists the parameters of every read, treeRead those of a read that can see the past, and
+// itemRead those of reading an item.
+var (
+	consistency = []string{"read", "revision"}
+	treeRead    = []string{"read", "revision", "rev", "at"}
+	itemRead    = []string{"read", "revision", "rev", "at", "children"}
+)
+
+// lifetimeParameters lists the parameters that set an item's lifetime, and itemWrite those of storing an item.
+var (
+	lifetimeParameters = []string{"ttl", "ephemeral", "while"}
+	itemWrite          = append([]string{"if-held", "delete-empty-parent"}, lifetimeParameters...)
+)
+
+var watchParameters = []string{"query", "text", "path", "since", "every", "end-when-slow", "delta", "changes", "only-changes", "only-revisions", "pace", "progress", "require-leader"}
+
+// items is the resource for api.StateRoot and every path below it.
+var items = resource{
+	http.MethodGet: {
+		serve: (*handler).get, who: callers, takes: itemRead, tagged: true,
+		reads: itemPath,
+		doc:   operationDoc{id: "getItem", summary: "Read an item with its descendants", response: jsonNamed("Item"), headers: []string{"If-Match", "If-None-Match"}},
+	},
+	http.MethodPut: {
+		serve: (*handler).set, who: callers, takes: append([]string{"replace", "merge"}, itemWrite...),
+		doc: itemWriteDoc("setItem", "Create an item, or merge into or overwrite an existing one", http.StatusOK),
+	},
+	http.MethodPost: {
+		serve: (*handler).insert, who: callers, takes: itemWrite,
+		doc: itemWriteDoc("insertItem", "Create an item that must not exist", http.StatusCreated),
+	},
+	http.MethodPatch: {
+		serve: (*handler).update, who: callers, takes: itemWrite,
+		doc: operationDoc{
+			id: "updateItem", summary: "Merge into an item that must exist",
+			note:     "In a JSON merge patch (RFC 7396), null removes a member. In plain JSON, null is stored.",
+			request:  map[string]openAPIMedia{jsonType: {ref("Value")}, mergePatchType: {ref("Value")}},
+			response: jsonNamed("WriteResult"), headers: []string{"If-Match", "If-None-Match"},
+		},
+	},
+	http.MethodDelete: {
+		serve: (*handler).remove, who: callers, takes: []string{"if-held"},
+		exempt: (*handler).deletesLockEntry,
+		doc: operationDoc{
+			id: "removeItem", summary: "Delete an item that must exist", response: jsonNamed("WriteResult"), headers: []string{"If-Match", "If-None-Match"},
+		},
+	},
+}
+
+// itemRoute serves any item, with its path in a parameter. OpenAPI cannot describe a path parameter of
+// several segments, so a generated client escapes their slashes and names a single key.
+const itemRoute = "/v1/item"
+
+func itemsByParameter() resource {
+	all := resource{}
+	for method, e := range items {
+		serve := e.serve
+		e.takes = append([]string{"path"}, e.takes...)
+		e.doc.needsPath = true
+		e.serve = func(h *handler, ctx context.Context, c *call) error {
+			if c.options.path == nil {
+				return invalid("parameter path is missing; it is empty for the root")
+			}
+			// After a dot, the caller evidently knows the separator, and a slash is part of a key.
+			text := c.r.URL.Query().Get("path")
+			if first, _, _ := strings.Cut(text, "."); strings.Contains(first, "/") && !strings.Contains(text, `"`) {
+				return invalid("path %.40q has a slash: separate keys with dots, or put a key that has a slash in double quotes", text)
+			}
+			c.path = *c.options.path
+			return serve(h, ctx, c)
+		}
+		all[method] = e
+	}
+	return all
+}
+
+// stateRoutes has the routes that read and write the tree and its history.
+var stateRoutes = map[string]resource{
+	"/v1/transaction": {http.MethodPost: {
+		serve: (*handler).transact, who: callers,
+		exempt: (*handler).onlyKeepsLeases,
+		doc: operationDoc{
+			id: "transact", summary: "Check conditions and apply operations atomically",
+			note:    "The operations declare and consume need the permission declare on their path.",
+			request: jsonNamed("Transaction"), response: jsonNamed("TransactionResult"), headers: []string{api.ImportHeader},
+		},
+	}},
+	// This needs Write on the root: a write ID does not identify its caller, and the request may abandon
+	// the write.
+	"/v1/outcome": {http.MethodPost: {
+		serve: (*handler).outcome, who: writers, keyless: true,
+		doc: operationDoc{
+			id: "resolveOutcome", summary: "Find out whether a write that failed with outcome_unknown was applied",
+			note:    "A write that has not been applied is cancelled.",
+			request: jsonOf(requestObject(schemas{"write": stringSchema}, "write")), response: jsonNamed("TransactionResult"),
+		},
+	}},
+	"/v1/query": {http.MethodPost: {
+		serve: (*handler).query, who: callers, takes: treeRead, keyless: true,
+		reads: itemPath, exempt: (*handler).probesQuorum,
+		doc: operationDoc{
+			id: "query", summary: "Evaluate a query, or read the item at a path",
+			request: jsonOf(requestObject(schemas{"query": ref("Query"), "path": ref("Path")})), response: jsonNamed("QueryResult"),
+		},
+	}},
+	"/v1/watch": {http.MethodGet: {
+		serve: (*handler).watch, who: callers, takes: watchParameters,
+		exempt: (*handler).watchesLockEntry,
+		doc: operationDoc{
+			id: "watch", summary: "Watch a path or a query",
+			note:     "The response is a stream of server-sent events. The data is an Event in unnamed events, a Mark in synced and progress, and a Problem in error.",
+			response: eventsOf("Event", "Mark", "Problem"), headers: []string{api.IdentityHeader, api.TimeHeader, "Last-Event-ID"},
+		},
+	}},
+	"/v1/children": {http.MethodGet: {
+		serve: (*handler).children, who: callers, takes: append([]string{"path", "from", "offset", "limit", "depth"}, treeRead...),
+		reads: (*call).pathOrRoot,
+		doc:   operationDoc{id: "listChildren", summary: "List one page of an item's children", response: jsonNamed("Listing")},
+	}},
+	// This does not count as a read, or "gstate top" would report itself.
+	"/v1/sizes": {http.MethodGet: {
+		serve: (*handler).sizes, who: callers, takes: append([]string{"path", "depth", "limit"}, treeRead...),
+		doc: operationDoc{id: "getSizes", summary: "Measure the memory of an item and of its largest descendants", response: jsonNamed("Sizes")},
+	}},
+	"/v1/search": {http.MethodGet: {
+		serve: (*handler).search, who: callers, takes: append([]string{"path", "text", "limit"}, treeRead...),
+		reads: (*call).pathOrRoot,
+		doc:   operationDoc{id: "search", summary: "Find the items whose key or value contains a text", response: jsonNamed("SearchResult")},
+	}},
+	"/v1/history": {http.MethodGet: {
+		serve: (*handler).history, who: callers, own: stampParameters, takes: append([]string{"path", "before", "limit"}, consistency...),
+		reads: (*call).pathOrRoot,
+		// The history before revision 1 is empty, so that response has only sizes.
+		checksWrite: func(c *call) bool { return c.before == 1 },
+		doc:         operationDoc{id: "listHistory", summary: "List one page of an item's changes, newest first", response: jsonNamed("History")},
+	}},
+	"/v1/history/revert": {http.MethodPost: {
+		serve: (*handler).revert, who: callers, takes: []string{"path", "rev", "at", "if-unmodified", "dry-run"},
+		doc: operationDoc{
+			id: "revertItem", summary: "Make an item what it was at an earlier revision or time", note: "The request needs path, and either rev or at.", response: jsonNamed("Revert"),
+			repeat: repetition{text: "A repetition with the same key changes nothing. It counts the changes that the history no longer has as omitted."},
+		},
+	}},
+	"/v1/history/compact": {http.MethodPost: {
+		serve: (*handler).compact, who: administrators,
+		doc: operationDoc{
+			id: "compactHistory", summary: "Discard the history before a revision on all members", note: "The revision itself stays readable.",
+			request: jsonOf(requestObject(schemas{"revision": integerSchema}, "revision")), response: jsonNamed("Compaction"),
+			repeat: repetition{text: "A repetition changes nothing, and returns the revision that is now the oldest."},
+		},
+	}},
+	itemRoute: itemsByParameter(),
+}
