@@ -5,12 +5,12 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"example.com/gstate/cluster/internal/load"
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -86,9 +86,9 @@ func (n *Node) loadOf(ctx context.Context, id string) (load.Report, error) {
 	case err == nil:
 		return load.Decode(response)
 	// The errors of a relayed request arrive as text.
-	case errors.Is(err, transport.ErrNoHandler), strings.Contains(err.Error(), transport.ErrNoHandler.Error()):
+	case errors.Is(err, transport.ErrNoHandler), errtext.In(err, transport.ErrNoHandler.Error()):
 		err = errors.New("the member's release does not report its load")
-	case strings.Contains(err.Error(), "a mirror may not send"):
+	case errtext.In(err, errtext.NotRelayed):
 		err = errors.New("this mirror follows a member whose release does not report its load")
 	}
 	return load.Report{}, err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/tree"
 )
 
@@ -28,7 +29,7 @@ func (n *Node) Tree() *tree.Tree { return n.applied.Tree() }
 // fails, even without a quorum or after Close. It never blocks.
 func (n *Node) ReadLocal() (*tree.Tree, error) {
 	if n.applied.IsBehind() {
-		return nil, &Error{Operation: "read", Err: errNotCaughtUp}
+		return nil, &Error{Operation: errtext.Read, Err: errNotCaughtUp}
 	}
 	return n.Tree(), nil
 }
@@ -55,7 +56,7 @@ func (n *Node) awaitServing(ctx context.Context) error {
 // and [ErrNoLeader] if no leader was known.
 func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) {
 	if err := n.awaitServing(ctx); err != nil {
-		return nil, &Error{Operation: "read", Err: err}
+		return nil, &Error{Operation: errtext.Read, Err: err}
 	}
 	if t := n.Tree(); t.Revision() >= revision {
 		return t, nil
@@ -64,7 +65,7 @@ func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) 
 	state, err := n.applied.Await(ctx, func(s fsm.State) bool { return s.Tree.Revision() >= revision })
 	if err != nil {
 		err = fmt.Errorf("waiting for revision %d: %w", revision, n.explainUnreached(err, revision, began))
-		return nil, &Error{Operation: "read", Revision: state.Tree.Revision(), Err: err}
+		return nil, &Error{Operation: errtext.Read, Revision: state.Tree.Revision(), Err: err}
 	}
 	return state.Tree, nil
 }
@@ -78,10 +79,10 @@ func (n *Node) ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error) 
 // known.
 func (n *Node) Read(ctx context.Context) (*tree.Tree, error) {
 	if err := n.firstRestore.Await(ctx); err != nil {
-		return nil, &Error{Operation: "read", Err: err}
+		return nil, &Error{Operation: errtext.Read, Err: err}
 	}
 	if err := n.reads.Await(ctx); err != nil {
-		return nil, &Error{Operation: "read", Err: err}
+		return nil, &Error{Operation: errtext.Read, Err: err}
 	}
 	return n.Tree(), nil
 }

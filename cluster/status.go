@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/readindex"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/tree"
 )
 
@@ -185,7 +186,7 @@ func (n *memberPart) unready(s Status) error {
 	case n.applied.Withheld():
 		return n.firstRestore.Err()
 	case n.applied.IsBehind():
-		return fmt.Errorf("%w: catching up with leader %s: commit index is %d, applied index is %d",
+		return fmt.Errorf("%w: "+errtext.CatchingUp+" with leader %s: commit index is %d, applied index is %d",
 			ErrNotReady, s.Leader, s.CommitIndex, s.AppliedIndex)
 	case flush > n.commits.Limit:
 		return fmt.Errorf("%w: %w: a write to its disk takes %v", ErrNotReady, errLagging, flush.Round(time.Second))

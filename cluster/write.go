@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/cluster/internal/outbox"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
@@ -183,7 +184,7 @@ func (n *Node) checkKey(ctx context.Context, request *idempotency.Request) error
 	}
 	// Waiting for an upgrade, as other writes do, would leave a client no time to write without a key.
 	if level := n.levels.Initialized(ctx); level < fsm.KeyLevel {
-		return fmt.Errorf("%w: Idempotency-Key needs feature level %d, and the cluster is at level %d; upgrade all nodes or omit the key", ErrLevel, fsm.KeyLevel, level)
+		return fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; upgrade all nodes or omit the key", ErrLevel, errtext.IdempotencyKey, fsm.KeyLevel, level)
 	}
 	// The state machine repeats this check, but only in part below feature level 5, not for a lookup,
 	// and not for a write that the leader rejects at the memory limit.

@@ -8,6 +8,17 @@ import (
 	"strings"
 )
 
+// integerRangeError is a JSON integer outside int64. It also matches strconv.ErrRange, by which package textfile
+// recognizes it.
+type integerRangeError string
+
+func (e integerRangeError) Error() string {
+	return fmt.Sprintf("integer %.40s is out of range for int64: %v", string(e), ErrInvalid)
+}
+
+func (integerRangeError) Unwrap() error        { return ErrInvalid }
+func (integerRangeError) Is(target error) bool { return target == strconv.ErrRange }
+
 // parseNumber parses a JSON number as an Int if it has no fraction or exponent, and as a Float
 // otherwise. An integer outside int64 is an error, because converting it to a Float would silently
 // corrupt identifiers. Errors quote at most 40 bytes of text.
@@ -18,7 +29,7 @@ func parseNumber(text string) (Value, error) {
 	if !strings.ContainsAny(text, ".eE") {
 		i, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			return Value{}, fmt.Errorf("integer %.40s is out of range for int64: %w", text, ErrInvalid)
+			return Value{}, integerRangeError(strings.Clone(text[:min(len(text), 40)]))
 		}
 		return IntValue(i), nil
 	}

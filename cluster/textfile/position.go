@@ -45,7 +45,7 @@ func LocateJSONError(text []byte, err error) error {
 	}
 	if syntax, ok := errors.AsType[*tree.JSONError](err); ok {
 		located := JSONErrorAt(text, syntax.Offset, reason{syntax.Err})
-		if advice := integerAdvice(text[min(max(syntax.Offset, 0), len(text)):]); advice != "" && strings.Contains(syntax.Err.Error(), "int64") {
+		if advice := integerAdvice(text[min(max(syntax.Offset, 0), len(text)):]); advice != "" && errors.Is(syntax.Err, strconv.ErrRange) {
 			located.Err = fmt.Errorf("%w (%s)", located.Err, advice)
 		}
 		return located

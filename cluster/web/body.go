@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/strictjson"
 	"example.com/gstate/cluster/textfile"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/tree"
 )
 
@@ -266,7 +267,7 @@ func (r bodyReader) fields(known []string) (fields, error) {
 func (r bodyReader) object(known []string, field func(name string) error) error {
 	return r.Object(func(name string) error {
 		if !slices.Contains(known, name) {
-			return invalid("unknown field %.40q, expected one of %q", name, known)
+			return invalid("%s", errtext.UnknownField(name, known))
 		}
 		return field(name)
 	})

@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/tree"
 )
 
@@ -199,7 +200,7 @@ func parseOptions(rawQuery string, e endpoint) (options, error) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		_, own := e.own[name]
 		if !own && name != "timeout" && !slices.Contains(e.takes, name) {
-			return parsed, invalid("unknown parameter %.40q, expected one of %q", name, e.parameters())
+			return parsed, invalid("%s", errtext.UnknownParameter(name, e.parameters()))
 		}
 		if n := len(values[name]); n > 1 {
 			return parsed, invalid("parameter %s is given %d times", name, n)

@@ -15,6 +15,7 @@ var allowed = map[string][]string{
 	"fsm":                       {"tree", "github.com/hashicorp/raft"},
 	"transport":                 {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
 	"internal/owned":            {"fsm", "tree"},
+	"internal/errtext":          {},
 	"internal/lease":            {},
 	"internal/fsync":            {},
 	"internal/shares":           {"fsm", "tree"},

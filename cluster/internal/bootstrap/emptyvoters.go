@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport"
 )
 
@@ -90,7 +89,7 @@ func (s *Starter) findEmpty(ctx context.Context, members []string) (empty, forei
 		return err
 	})
 	for i, err := range failures {
-		if err != nil && strings.Contains(err.Error(), membership.ErrNoLog.Error()) { // only the text crosses the network
+		if errtext.In(err, errtext.NoLog) { // only the text crosses the network
 			empty = append(empty, members[i])
 		} else if errors.Is(err, transport.ErrWrongCluster) && s.hasOtherLog(ctx, members[i]) {
 			foreign = append(foreign, members[i])

@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/errs"
 	"example.com/gstate/cluster/internal/lifecycle"
 	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport"
 )
 
@@ -37,7 +38,7 @@ func (s *Starter) meetRival(ctx context.Context, from string, a announcement) {
 	}
 	reason := fmt.Errorf("%w: this member belongs to a second cluster (%q), which was bootstrapped on empty data directories although the cluster %q "+
 		"with the voters %q has a quorum; the newer cluster stops, and its writes are not in the older one; to return this member to the older cluster, "+
-		`move its data directory aside and start it again: see "Two clusters" in docs/runbooks.md`, errs.ErrWrongIdentity, s.BootID.Claim(), a.Identity, a.Voters)
+		"move its data directory aside and start it again: "+errtext.TwoClusters, errs.ErrWrongIdentity, s.BootID.Claim(), a.Identity, a.Voters)
 	recordErr := s.Identity.MarkSuperseded(reason)
 	if !a.Superseded {
 		// The older cluster may not reach, or even know, the other members of this one.
@@ -89,7 +90,7 @@ func (s *Starter) StopIfForeign(ctx context.Context) {
 		}
 		if s.anyShowsQuorum(ctx, rivals) {
 			s.Tasks.Fail(fmt.Errorf("%w: this member's data is from the bootstrap %q, but voters %q have bootstrapped another cluster; "+
-				`the data is intact, and the other cluster does not have it: see "Two clusters" in docs/runbooks.md`,
+				"the data is intact, and the other cluster does not have it: "+errtext.TwoClusters,
 				errs.ErrWrongIdentity, s.BootID.Claim(), foreign))
 		}
 	}

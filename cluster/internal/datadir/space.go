@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
+
+	"example.com/gstate/internal/errtext"
 )
 
 // A failed disk write is fatal, because the state on disk is then unknown. Three
@@ -25,7 +27,7 @@ import (
 
 // ErrDiskFull and errLogRemoved are the errors of Space.Err.
 var (
-	ErrDiskFull   = errors.New("this member's disk is full; it stores nothing until space is freed")
+	ErrDiskFull   = errors.New("this member's " + errtext.DiskFull + "; it stores nothing until space is freed")
 	errLogRemoved = errors.New("this member's Raft log was deleted from its data directory, so it cannot store entries; take a backup before stopping it")
 )
 

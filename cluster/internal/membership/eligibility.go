@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/internal/errtext"
 )
 
 // Raft is safe only if a voter never forgets a vote or an acknowledged entry. A member that starts
@@ -29,7 +30,7 @@ const (
 var ErrNotEligible = errors.New("this member has just joined and has not caught up with the log")
 
 // ErrNoLog is the response of a member that is probing, or is bootstrapping without the sender.
-var ErrNoLog = errors.New("this member does not have the cluster's Raft log")
+var ErrNoLog = errors.New(errtext.NoLog)
 
 // Eligibility decides whether this node may vote, campaign, and accept entries.
 type Eligibility struct {

@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -49,7 +50,7 @@ func (s *Server) Relay(ctx context.Context, _ string, kind transport.Kind, reque
 	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindLoad, peer.KindMirrors, peer.KindTurn, peer.KindEndTurn:
 		return s.Caller.Call(ctx, id, kind, body)
 	}
-	return nil, fmt.Errorf("a mirror may not send requests of kind %d", kind)
+	return nil, fmt.Errorf("%s requests of kind %d", errtext.NotRelayed, kind)
 }
 
 // ErrMembership rejects what only a member may do.

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/errtext"
 )
 
 // Audit returns one page of the audit trail, newest first. The page has at most limit records, from 1 to
@@ -42,7 +42,7 @@ func AsImport(source string) Option {
 
 // explainMissingFilter converts the error of a node that lacks the parameters of SinceTime and ByAuthor.
 func explainMissingFilter(err error) error {
-	if errors.Is(err, ErrInvalid) && (strings.Contains(err.Error(), `parameter "since"`) || strings.Contains(err.Error(), `parameter "author"`)) {
+	if errors.Is(err, ErrInvalid) && (errtext.IsUnknownParameter(err, "since") || errtext.IsUnknownParameter(err, "author")) {
 		return fmt.Errorf("%w: the node's release cannot filter the history by time or author; upgrade the node", ErrLevel)
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/tree"
 )
 
@@ -100,8 +101,7 @@ func (c *Client) SetQuota(ctx context.Context, path tree.Path, limits api.Usage,
 // idempotent and needs admin permission. With LeaderZones, the error is [ErrLevel] below feature level 5.
 func (c *Client) SetSettings(ctx context.Context, settings api.Settings, options ...Option) (revision uint64, err error) {
 	result, err := decode[api.WriteResult](ctx, c, request{method: http.MethodPut, path: "/v1/settings"}.with(options), nonZero(settings))
-	// Earlier releases word this differently, but all quote the unknown field and list the known ones.
-	if errors.Is(err, ErrInvalid) && strings.Contains(err.Error(), `"leader_zones"`) && strings.Contains(err.Error(), `"depth"`) {
+	if errors.Is(err, ErrInvalid) && errtext.IsUnknownField(err, "leader_zones", "depth") {
 		err = fmt.Errorf("%w: the node's release has no leader zones; upgrade all members", ErrLevel)
 	}
 	return result.Revision, err

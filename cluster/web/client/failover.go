@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/errtext"
 )
 
 const (
@@ -102,8 +103,8 @@ func (c *Client) Connect(ctx context.Context) error {
 	if IsDefinitive(found.err) || !responded && time.Now().Before(deadline) {
 		return nil
 	}
-	if responded && strings.HasPrefix(p.Detail, "read: ") { // the caller did not ask for the probe's read
-		if p.Detail = strings.TrimPrefix(p.Detail, "read: "); !errors.Is(p, ErrNotReady) {
+	if read := errtext.Read + ": "; responded && strings.HasPrefix(p.Detail, read) { // the caller did not ask for the probe's read
+		if p.Detail = strings.TrimPrefix(p.Detail, read); !errors.Is(p, ErrNotReady) {
 			p.Detail = "no node reaches the quorum: " + p.Detail
 		}
 	}
@@ -256,7 +257,7 @@ func (c *Client) write(ctx context.Context, r request, deadline time.Time) attem
 	}
 	send := func(base string) ([]byte, error) { return c.callNode(ctx, base, r, time.Until(deadline)) }
 	first := c.sendOnce(ctx, send)
-	if generate && errors.Is(first.err, ErrLevel) && strings.Contains(first.err.Error(), api.KeyHeader) {
+	if generate && errors.Is(first.err, ErrLevel) && errtext.In(first.err, errtext.IdempotencyKey) {
 		c.route.mu.Lock()
 		c.route.keyless, r.key = time.Now(), ""
 		c.route.mu.Unlock()

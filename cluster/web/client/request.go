@@ -12,12 +12,12 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/tree"
 )
 
@@ -136,8 +136,7 @@ func (c *Client) openOnce(ctx context.Context, base string, r request, budget ti
 		return nil, &lostError{base: base, write: r.write, err: err}
 	}
 	err = readProblem(base, r, response, body)
-	// A node that knows the parameter has no reason to quote it.
-	if r.query.Has(r.optional) && errors.Is(err, ErrInvalid) && strings.Contains(err.Error(), strconv.Quote(r.optional)) {
+	if r.query.Has(r.optional) && errors.Is(err, ErrInvalid) && errtext.IsUnknownParameter(err, r.optional) {
 		r.query.Del(r.optional)
 		return c.openOnce(ctx, base, r, budget)
 	}

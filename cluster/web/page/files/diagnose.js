@@ -10,6 +10,10 @@ export const maxLag = 1000;
 // The share of the memory limit at which a node logs a warning.
 const memoryWarning = 0.8;
 
+// Parts of the reason that a node is not ready. Package errtext defines them.
+const diskFullText = /disk is full/;
+const catchingUpText = /catching up/;
+
 const localReads = 'Local reads, watches and this page still work, but may show stale data.';
 const noWrites = `Writes and linearizable reads through this node fail. ${localReads}`;
 const names = (members) => new Intl.ListFormat('en').format(members.map(({ id }) => id));
@@ -39,8 +43,8 @@ export function notReady(code, reason) {
   const finding = (kind, label, title, effect) => ({ kind, label, title, effect, reason });
   if (code === 'closed') return finding('bad', 'stopped', 'This node has stopped.', 'It accepts no writes and receives no updates until it is restarted. The other nodes may still be serving clients.');
   if (code === 'no_leader') return finding('bad', 'no leader', 'This node has no leader.', `Writes and linearizable reads through this node wait for a leader, or time out. ${localReads}`);
-  if (/disk is full/.test(reason)) return finding('bad', 'disk full', "This node's disk is full.", 'It rejects writes and receives no updates until space is freed. Local reads and this page still work, but may show stale data.');
-  if (/catching up/.test(reason)) return { ...catchingUp(), reason };
+  if (diskFullText.test(reason)) return finding('bad', 'disk full', "This node's disk is full.", 'It rejects writes and receives no updates until space is freed. Local reads and this page still work, but may show stale data.');
+  if (catchingUpText.test(reason)) return { ...catchingUp(), reason };
   return finding('bad', 'not ready', 'This node is not ready.', `Send writes to another node. ${localReads}`);
 }
 
@@ -83,7 +87,7 @@ function availability(status, members) {
       effect: `${noWrites} Restart or reconnect ${names(members.filter(({ voter, error }) => voter && error))}.`,
     };
   }
-  if (!status.ready) return notReady(status.leader || /disk is full/.test(status.not_ready) ? 'not_ready' : 'no_leader', status.not_ready);
+  if (!status.ready) return notReady(status.leader || diskFullText.test(status.not_ready) ? 'not_ready' : 'no_leader', status.not_ready);
   const lag = Math.max(...members.map(({ revision }) => revision)) - status.revision;
   return lag > maxLag && { ...catchingUp(), reason: `${format(lag)} revisions behind` };
 }
@@ -111,7 +115,7 @@ function backups(backup) {
 }
 
 function disks(status, members) {
-  const low = members.filter(({ self, disk_low: isLow }) => isLow && !(self && /disk is full/.test(status.not_ready)));
+  const low = members.filter(({ self, disk_low: isLow }) => isLow && !(self && diskFullText.test(status.not_ready)));
   return low.length > 0 && {
     kind: 'warn', label: 'disk low', title: `${subject(low)} low on disk space.`,
     effect: 'A member with a full disk stops storing writes, but still serves local reads. Writes work while a quorum has space.',

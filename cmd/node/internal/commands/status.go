@@ -203,7 +203,7 @@ func printNotes(out io.Writer, reports []report) error {
 		if s.Error != "" {
 			fmt.Fprintf(&notes, "%s has stopped: %s\n", s.ID, s.Error)
 		} else if s.NotReady != "" {
-			fmt.Fprintf(&notes, "%s is not ready: %s\n", s.ID, strings.TrimPrefix(s.NotReady, "not ready: "))
+			fmt.Fprintf(&notes, "%s is not ready: %s\n", s.ID, strings.TrimPrefix(s.NotReady, cluster.ErrNotReady.Error()+": "))
 			if s.Role != mirrorRole && s.CommitIndex == 0 { // Raft does not persist the commit index
 				fmt.Fprintf(&notes, "%s has not caught up since it started, so it may show an older state than it has on disk\n", s.ID)
 			}

@@ -23,6 +23,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/internal/httpserver"
 	"example.com/gstate/transport"
 )
@@ -222,7 +223,7 @@ const wsaAddressInUse syscall.Errno = 10048
 // explainStart adds a hint to a startup error. The first match wins: cluster.ErrAddressInUse wraps
 // EADDRINUSE, which on its own refers to an HTTP address.
 func explainStart(err error, config *runConfig) error {
-	if errors.Is(err, cluster.ErrWrongIdentity) && strings.Contains(err.Error(), "docs/") {
+	if errors.Is(err, cluster.ErrWrongIdentity) && errtext.In(err, errtext.TwoClusters) {
 		return err // it has its own advice, and other flags would not help
 	}
 	denied, version := "use the same --cluster and GSTATE_JOIN_TOKEN as the existing members", "run the newer release that wrote this data directory"

@@ -1,0 +1,58 @@
+// Package errtext defines the parts of error messages that another process recognizes, because only the text
+// reaches it. Released nodes and clients send and match these texts, so they are a wire format and must not change.
+// The same holds for the messages of transport.ErrNoHandler and cluster.ErrNotReady.
+//
+// A new distinction should get an error code or a status in the response instead.
+package errtext
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Texts between nodes.
+const (
+	// NoLog is the response of a member without the cluster's log.
+	NoLog = "this member does not have the cluster's Raft log"
+	// NotRelayed is in the response to a mirror's request whose kind the member does not relay.
+	NotRelayed = "a mirror may not send"
+)
+
+// Texts for HTTP clients.
+const (
+	// Read is the operation in the error of a read, whose message begins with it and a colon.
+	Read = "read"
+	// IdempotencyKey is in an error with the code "level" if the write would succeed without its key.
+	IdempotencyKey = "Idempotency-Key"
+	// DiskFull and CatchingUp are in the reason that a node is not ready. The web UI has copies in diagnose.js.
+	DiskFull, CatchingUp = "disk is full", "catching up"
+)
+
+// TwoClusters ends the advice to a member that has met a second cluster. A superseded data directory stores it.
+const TwoClusters = `see "Two clusters" in docs/runbooks.md`
+
+// In reports whether err is not nil and its message contains text.
+func In(err error, text string) bool { return err != nil && strings.Contains(err.Error(), text) }
+
+// UnknownParameter returns the message for a URL parameter that a route does not take.
+func UnknownParameter(name string, known []string) string {
+	return fmt.Sprintf("unknown %s, expected one of %q", parameter(name), known)
+}
+
+// IsUnknownParameter reports whether err has the message of UnknownParameter for name, in the wording of any release.
+// No other message quotes the name of a parameter.
+func IsUnknownParameter(err error, name string) bool { return In(err, parameter(name)) }
+
+func parameter(name string) string { return fmt.Sprintf("parameter %.40q", name) }
+
+// UnknownField returns the message for a JSON field that an object does not have.
+func UnknownField(name string, known []string) string {
+	return fmt.Sprintf("unknown field %.40q, expected one of %q", name, known)
+}
+
+// IsUnknownField reports whether err has the message of UnknownField for name, in an object that has the field sibling
+// in every release. The releases word it differently, but all quote the unknown field and the known ones.
+func IsUnknownField(err error, name, sibling string) bool {
+	return In(err, strconv.Quote(name)) && In(err, strconv.Quote(sibling))
+}
