@@ -17,11 +17,12 @@
 //	report                  writes the HTML report and the summary
 //	nemesis                 defines and schedules faults
 //	nodes, network, disk    run real processes with their networks and disks
-//	sim, simulate, swarm    define, run and shrink simulations
+//	internal/sim/...        simulate a cluster and its scenarios
+//	sim, simulate, swarm    drive, draw and shrink simulations
 //	overlay                 patches the standard library for one build
 //	overload                sends expensive requests
 //	mutants, mutation, fake inject bugs to test the harness itself
 //
-// Only the packages sim and overload/instance import the library. The others know a node only
+// Only the simulator and overload/instance import the library. The others know a node only
 // through its HTTP API and its process.
 package main

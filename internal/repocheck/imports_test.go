@@ -142,6 +142,13 @@ var harness = []string{
 	"overlay/skew", "overload", "overload/instance", "release", "report", "scratch", "sim", "simulate", "swarm", "tier", "workload",
 }
 
+// simulator lists the packages in jepsen-like/internal/sim, from the bottom up. Each may import the
+// library, the harness and earlier ones. Only tests may import them from outside.
+var simulator = []string{
+	"world", "counter", "transactions", "leases", "watches", "ownership", "recipes", "disasters",
+	"liveness", "zones", "fairness", "service", "soak", "bugs", "catalog",
+}
+
 // fixtures may be imported only by tests.
 var fixtures = []string{"cluster/clustertest", "cluster/internal/appliedtest", "cluster/internal/storagetest", "cluster/internal/peertest", "cmd/node/internal/clitest"}
 
@@ -186,6 +193,13 @@ func init() {
 	}
 	for _, name := range packages {
 		allowed[name] = append(allowed[name], packages...)
+	}
+	packages = append(packages, "cluster", "cluster/backup", "cluster/recipe", "cluster/web", "cluster/web/api", "fsm", "transport/memnet", "tree",
+		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft")
+	for _, part := range simulator {
+		name := "jepsen-like/internal/sim/" + part
+		allowed[name] = slices.Clone(packages)
+		packages = append(packages, name)
 	}
 }
 

@@ -3,57 +3,13 @@ package sim
 import (
 	"errors"
 	"net/http"
-	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
-
-// makeClocks gives each node its own clocks, if the binary supports that. A mirror uses those of
-// its zone.
-func (f *fleet) makeClocks() {
-	f.clocks = map[string]*skew.Clock{}
-	for _, id := range slices.Concat(f.IDs(), f.Spares()) {
-		clock, err := skew.Local()
-		if err != nil {
-			f.noClocks = err
-			return
-		}
-		f.clocks[id] = clock
-	}
-	for i, id := range f.mirrors {
-		f.clocks[id] = f.clocks[nemesis.ZoneOf(i, f.IDs())]
-	}
-}
-
-// enter makes this goroutine, and those that it starts, use a node's clocks until it calls leave.
-func (f *fleet) enter(id string) (leave func()) {
-	if f.noClocks != nil {
-		return func() {}
-	}
-	return f.clocks[id].Enter()
-}
-
-// CanShift returns an error if all nodes share one clock.
-func (f *fleet) CanShift() error { return f.noClocks }
-
-// SetClock skews a node's clocks until the next call.
-func (f *fleet) SetClock(id string, to skew.Skew) error {
-	if f.noClocks != nil {
-		return f.noClocks
-	}
-	return f.clocks[id].Set(to)
-}
-
-// Looks returns how often a node has read a skewed clock.
-func (f *fleet) Looks(id string) uint64 {
-	if f.noClocks != nil {
-		return 0
-	}
-	return f.clocks[id].Looks()
-}
 
 // wallClock returns a node's wall clock from the Date header of a response.
 func wallClock(t *testing.T, clients *http.Client, id string) time.Time {
@@ -71,8 +27,21 @@ func wallClock(t *testing.T, clients *http.Client, id string) time.Time {
 }
 
 // The skew must survive restarts. Without the overlay, clock faults must return an error.
+// Package simulate also runs this test, in the binary that it builds from this package.
 func TestNodeHasOwnClocks(t *testing.T) {
-	inFleet(t, func(t *testing.T, f *fleet, clients *http.Client) {
+	synctest.Test(t, func(t *testing.T) {
+		f := world.NewFleet(testWorld(t, world.ShortRun(1), world.NoBug, nil))
+		clients := &http.Client{Transport: f.Transport()}
+		defer func() {
+			clients.CloseIdleConnections()
+			if err := f.Close(); err != nil {
+				t.Error(err)
+			}
+		}()
+		if err := f.Each(f.IDs(), f.Start); err != nil {
+			t.Fatal(err)
+		}
+		f.AwaitLeader()
 		if why := f.CanShift(); why != nil {
 			if err := f.SetClock("a", skew.Skew{}); !errors.Is(why, skew.ErrNotBuilt) || !errors.Is(err, why) || f.Looks("a") != 0 {
 				t.Errorf("no clocks: %v; one is set: %v", why, err)

@@ -1,16 +1,15 @@
-// Package sim runs gstate clusters in virtual time, injects faults while clients work, and checks
-// what the clients observed. It contains only tests, and is the only package of the harness that
-// imports the library. docs/harness.md describes the simulate command, which runs TestSimulate with
-// many seeds.
+// Package sim holds the tests that drive the simulator, which runs gstate clusters in virtual time,
+// injects faults while clients work, and checks what the clients observed. docs/harness.md describes
+// the simulate command, which runs TestSimulate with many seeds.
 //
 //	go test ./jepsen-like/sim -run Transactions -seeds 200   # seeds 1 to 200
 //	go test ./jepsen-like/sim -run Registers -seeds 1 -first 7 -log
 //	SLOW_TESTS=1 go test ./jepsen-like/sim -run Soak -soak 10h -v -timeout 1h
 //
-// A run is one testing/synctest bubble with nodes on transport/memnet (type world), into which package
-// nemesis injects faults (type fleet). In a service run, package harness drives the nodes through their
-// HTTP handler. The other kinds call the Go API, and check here what no HTTP history shows: contexts
-// of recipes, a replay of the log, and exact expiry times. Package raftcheck checks Raft's invariants.
+// The simulator is in jepsen-like/internal/sim: package world is the cluster, package catalog lists
+// the kinds of runs, and each family of scenarios has its own package. In a service run, package
+// harness drives the nodes through their HTTP handler. The other kinds call the Go API, and check what
+// no HTTP history shows: contexts of recipes, a replay of the log, and exact expiry times.
 //
 // Under plain go test, the seed decides the faults, operations, timeouts and latencies, but not
 // goroutine scheduling, so use -count to repeat a seed. Storage is then in memory, and all nodes

@@ -8,9 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	outside "example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/general"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/sim/service"
+	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/jepsen-like/tier"
 )
@@ -18,21 +20,21 @@ import (
 // playGeneral runs the general workload on one node without faults.
 func playGeneral(t *testing.T, seed uint64, length time.Duration) (events []history.Event) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(newWorld(t, swarm.Run{Seed: seed, Nodes: 1, Clients: 16}, none, nil))
-		transport := f.transport()
+		f := world.NewFleet(testWorld(t, swarm.Run{Seed: seed, Nodes: 1, Clients: 16}, world.NoBug, nil))
+		transport := f.Transport()
 		defer transport.CloseIdleConnections()
 		if err := f.Start("a"); err != nil {
 			t.Fatal(err)
 		}
-		f.awaitLeader()
+		f.AwaitLeader()
 		recorder := history.NewRecorder(io.Discard)
 		working, stop := context.WithTimeout(t.Context(), length)
 		defer stop()
 		general.New(general.Config{
-			Client: outside.New(f.Addresses(), transport), Recorder: recorder, Nodes: f.IDs(),
-			Rate: 400, Random: rand.New(rand.NewPCG(seed, 0)), Idle: func() bool { return false }, NewInspector: f.NewInspector,
+			Client: client.New(f.Addresses(), transport), Recorder: recorder, Nodes: f.IDs(),
+			Rate: 400, Random: rand.New(rand.NewPCG(seed, 0)), Idle: func() bool { return false }, NewInspector: service.InspectedFleet{Fleet: f}.NewInspector,
 		}).Run(t.Context(), working, true)
-		if err := f.close(); err != nil {
+		if err := f.Close(); err != nil {
 			t.Error(err)
 		}
 		events = recorder.Events()

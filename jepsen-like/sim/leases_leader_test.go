@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/internal/sim/leases"
+	"example.com/gstate/jepsen-like/internal/sim/soak"
+	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -17,25 +20,26 @@ import (
 // last tick. The changes happen at all offsets between two ticks.
 func TestLeaderChangeDelaysLeaseByOneSecond(t *testing.T) {
 	tier.Slow(t)
-	for name, change := range map[string]func(w *world, leader string){
-		"cut off": func(w *world, leader string) { w.net.Isolate(leader) },
-		"crash":   func(w *world, leader string) { w.net.Crash(leader); w.restart(leader, time.Second) },
-		"close":   func(w *world, leader string) { w.restart(leader, time.Second) },
+	for name, change := range map[string]func(w *world.World, leader string){
+		"cut off": func(w *world.World, leader string) { w.Net.Isolate(leader) },
+		"crash":   func(w *world.World, leader string) { w.Net.Crash(leader); w.Restart(leader, time.Second) },
+		"close":   func(w *world.World, leader string) { w.Restart(leader, time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				w := openWorld(t, shortRun(*first), none, soakConfig)
-				defer w.stopAll()
+				w := testWorld(t, world.ShortRun(*first), world.NoBug, soak.Tune)
+				w.StartAll()
+				defer w.StopAll()
 				most := time.Duration(0)
 				for i := range 3 * seedCount() {
-					late := w.leaseAcross(t, i, func(leader string) { change(w, leader) })
-					if most = max(most, late); late > time.Second+lateMax {
+					late := leaseAcross(t, w, i, func(leader string) { change(w, leader) })
+					if most = max(most, late); late > time.Second+leases.LateMax {
 						t.Errorf("change %d: the lease expired %v late", i, late)
 					}
 				}
 				t.Logf("at most %v late", most)
-				for _, finding := range w.findings() {
+				for _, finding := range w.Findings() {
 					t.Error(finding)
 				}
 			})
@@ -45,19 +49,19 @@ func TestLeaderChangeDelaysLeaseByOneSecond(t *testing.T) {
 
 // leaseAcross grants a lease, changes the leader, and returns how late the lease expires, not
 // counting the time without a leader.
-func (w *world) leaseAcross(t *testing.T, i int, change func(leader string)) time.Duration {
+func leaseAcross(t *testing.T, w *world.World, i int, change func(leader string)) time.Duration {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	w.calm()
-	leader := w.awaitLeader()
-	n := w.node(w.others(leader)[0])
+	w.HealNetwork()
+	leader := w.AwaitLeader()
+	n := w.Node(w.Others(leader)[0])
 	item, ttl := tree.Path{"leased", fmt.Sprint(i)}, 10*time.Second
 	called := time.Now()
 	if _, err := n.Apply(ctx, cluster.Insert(item, i), cluster.Expire(item, ttl)); err != nil {
 		t.Fatal(err)
 	}
 	granted := time.Now()
-	time.Sleep(time.Second + time.Duration(w.random.IntN(3000))*time.Millisecond)
+	time.Sleep(time.Second + time.Duration(w.Random.IntN(3000))*time.Millisecond)
 	changed, done := time.Now(), make(chan struct{})
 	go func() {
 		defer close(done)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/jepsen-like/internal/sim/catalog"
 	"example.com/gstate/jepsen-like/mutants"
 	"example.com/gstate/jepsen-like/swarm"
 )
@@ -15,7 +16,7 @@ func TestMutantsNameKnownWorkloadsAndFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := menu()
+	m := catalog.Menu()
 	for _, patch := range all {
 		if patch.Mode != mutants.Sim {
 			continue

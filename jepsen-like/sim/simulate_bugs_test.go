@@ -5,19 +5,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"example.com/gstate/jepsen-like/simulate"
 	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/jepsen-like/tier"
 )
-
-// playWith performs a run on nodes with an injected bug.
-func playWith(t *testing.T, bug string, run swarm.Run) simulate.Attempt {
-	s := simulation{run: run, bug: bug, trace: newTrace(nil)}
-	return simulate.Attempt{Result: s.play(t)}
-}
 
 // busy is a run that is larger than needed to find a bug.
 var busy = swarm.Run{
@@ -62,46 +55,5 @@ func TestFailedSimulationShrinks(t *testing.T) {
 	got := small.Run
 	if got.Virtual > 3*time.Second || got.Nodes != 3 || got.Clients > 4 || len(got.Workloads) != 1 || len(got.Faults()) > 0 {
 		t.Errorf("the run shrank only to\n%s", got.Command())
-	}
-}
-
-func TestLivelockEndsRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		trace := newTrace(nil)
-		for range 3 * mostAtOnce {
-			if _, err := trace.Write([]byte("busy\n")); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(time.Nanosecond)
-		}
-		defer func() {
-			if said, ok := recover().(string); !ok || !strings.HasPrefix(said, "livelock: ") {
-				t.Errorf("panic with %v", said)
-			}
-		}()
-		for range mostAtOnce + 1 {
-			if _, err := trace.Write([]byte("stuck\n")); err != nil {
-				t.Fatal(err)
-			}
-		}
-	})
-}
-
-func TestTraceHashDependsOnOrder(t *testing.T) {
-	of := func(records ...string) string {
-		trace := newTrace(nil)
-		for _, record := range records {
-			if _, err := trace.Write([]byte(record)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		_, sum := trace.sum()
-		return sum
-	}
-	if one, other := of("a", "b"), of("a", "b"); one != other {
-		t.Errorf("%s, and then %s", one, other)
-	}
-	if one, other := of("a", "b"), of("b", "a"); one == other {
-		t.Error("another order has the same hash")
 	}
 }

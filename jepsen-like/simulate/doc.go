@@ -1,7 +1,7 @@
 // Package simulate performs many simulated runs, each in its own process, and shrinks those that
 // fail.
 //
-// The runs are tests of package sim, which alone may import the library. [Build] compiles them
+// The runs are tests of package sim, because virtual time needs a test. [Build] compiles them
 // once. Each process gets its parameters as flags and writes a swarm.Result, so a run that crashes,
 // hangs or exhausts its memory fails alone. A process exits and removes its files when its parent
 // closes the pipe to it, so nothing is left behind.

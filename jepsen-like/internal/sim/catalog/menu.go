@@ -1,0 +1,75 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"example.com/gstate/jepsen-like/internal/sim/disasters"
+	"example.com/gstate/jepsen-like/internal/sim/fairness"
+	"example.com/gstate/jepsen-like/internal/sim/liveness"
+	"example.com/gstate/jepsen-like/internal/sim/world"
+	"example.com/gstate/jepsen-like/internal/sim/zones"
+	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/workload"
+)
+
+// Menu returns the choices for runs. Half of the runs are of the kind service.
+func Menu() swarm.Menu {
+	names := slices.Sorted(maps.Keys(Workloads(0)))
+	m := swarm.Menu{
+		Faults: map[string][]string{}, Longest: map[string]time.Duration{},
+		OfAll: []string{nemesis.KillAllName, nemesis.PowerCutAllName, nemesis.MoveAllName},
+		Named: []string{nemesis.NoShowsName},
+	}
+	for _, name := range names {
+		m.Kinds = append(m.Kinds, swarm.Service, name)
+		m.Faults[name] = world.BasicFaults
+		m.Longest[name] = world.LongestRun
+	}
+	m.Longest["lists"] = longestLists
+	m.Kinds = append(m.Kinds, swarm.Service)
+	liveness.AddTo(&m)
+	for _, share := range workload.All([]string{"a", "b", "c"}) {
+		m.Workloads = append(m.Workloads, share.Workload.Name())
+	}
+	f, l := new(world.Fleet), world.PlaceholderLinks()
+	for _, fault := range world.NodeAndNetworkFaults(f, l) {
+		if fault.Available() == nil {
+			m.Faults[swarm.Service] = append(m.Faults[swarm.Service], fault.Name())
+		}
+	}
+	for _, fault := range world.DiskFaults(f) {
+		m.OnFiles = append(m.OnFiles, fault.Name())
+	}
+	m.Faults[swarm.Service] = append(m.Faults[swarm.Service], m.OnFiles...)
+	for _, fault := range slices.Concat(nemesis.OfClocks(f), world.MemberFaults(f, nil)) {
+		m.Faults[swarm.Service] = append(m.Faults[swarm.Service], fault.Name())
+	}
+	for name := range recipeKinds {
+		m.Faults[name] = recipeFaults(m.Faults[swarm.Service])
+	}
+	disasters.AddTo(&m)
+	zones.AddTo(&m)
+	fairness.AddTo(&m)
+	return m
+}
+
+// longestLists is shorter, because the history keeps every read of the growing lists.
+const longestLists = 10 * time.Second
+
+// FaultAliases maps names that -nemesis accepted in earlier releases to the closest fault.
+var FaultAliases = map[string]string{
+	"crash": nemesis.KillName, "close": nemesis.RestartName, "isolate": nemesis.PartitionOneName,
+	"cut": nemesis.PartitionOneWayName, "hold": nemesis.PartitionOneWayName, "delay": nemesis.LinkSlowName,
+	"reset": nemesis.LostRepliesName, "lose-replies": nemesis.LostRepliesName, "deceive": nemesis.DeceptionName,
+}
+
+// recipeFaults returns those faults of service runs that the recipes tolerate. Their leases rely on
+// the rate of monotonic clocks.
+func recipeFaults(service []string) []string {
+	return slices.DeleteFunc(slices.Clone(service), func(name string) bool {
+		return name == nemesis.ClockDriftName || name == nemesis.ClockLeapName
+	})
+}

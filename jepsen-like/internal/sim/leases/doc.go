@@ -1,0 +1,3 @@
+// Package leases checks that leases never expire early, and expire late only within the documented
+// bounds.
+package leases

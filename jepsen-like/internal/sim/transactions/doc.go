@@ -1,0 +1,3 @@
+// Package transactions checks that transactions are strictly serializable ([Lists]) and see no
+// phantoms ([Bookings]), and that single values are linearizable ([Registers]).
+package transactions
