@@ -56,7 +56,7 @@ func (j *Jobs[T]) PutAt(ctx context.Context, when time.Time, value T, ops ...clu
 // PutWith is like [Jobs.Put], with a delay or a unique key. It returns an empty key and no error if
 // the job is dropped as a duplicate; see [Queue.PutWith].
 func (j *Jobs[T]) PutWith(ctx context.Context, value T, options PutOptions, ops ...cluster.Op) (key string, err error) {
-	encoded, err := codec.Encode(value)
+	encoded, err := codec.EncodeMessage(value)
 	if err != nil {
 		return "", wrap("put", j.path, err)
 	}
@@ -66,7 +66,7 @@ func (j *Jobs[T]) PutWith(ctx context.Context, value T, options PutOptions, ops 
 // PutOps returns the operations of [Jobs.PutWith] without blocking, so that the put can be part of another
 // write, such as a transaction, [Job.OnAck] or [Firing.Commit]; see [Queue.PutOps].
 func (j *Jobs[T]) PutOps(value T, options PutOptions) ([]cluster.Op, error) {
-	encoded, err := codec.Encode(value)
+	encoded, err := codec.EncodeMessage(value)
 	if err != nil {
 		return nil, wrap("put", j.path, err)
 	}

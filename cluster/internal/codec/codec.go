@@ -4,6 +4,7 @@ package codec
 
 import (
 	"bytes"
+	"encoding"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -39,6 +40,28 @@ func Encode[T any](value T) (tree.Value, error) {
 		return tree.Value{}, fmt.Errorf("%w: the value could not be read back: %w", tree.ErrInvalid, err)
 	}
 	return v, nil
+}
+
+// EncodeMessage is Encode for a value whose receiver may use another type, such as a job. A T that is made only for
+// sending need not read the value back: an interface, or a type that has a marshal method but no unmarshal method.
+func EncodeMessage[T any](value T) (tree.Value, error) {
+	v, err := Encode(value)
+	if err == nil {
+		return v, nil
+	}
+	t := reflect.TypeFor[T]()
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t.Kind() == reflect.Interface || (implements[json.Marshaler](t) || implements[encoding.TextMarshaler](t)) &&
+		!implements[json.Unmarshaler](t) && !implements[encoding.TextUnmarshaler](t) {
+		return tree.ValueOf(value)
+	}
+	return v, err
+}
+
+func implements[I any](t reflect.Type) bool {
+	return reflect.PointerTo(t).Implements(reflect.TypeFor[I]())
 }
 
 // Copy returns a deep copy of what a write would store of value. The copy is not stored, so it may have
