@@ -71,7 +71,7 @@ func gather[T any](mu *sync.Mutex, batch *[]T) {
 func (q *Queue) ackAll(ctx context.Context, tasks []*Task) error {
 	leases, ops := make([]*lease, len(tasks)), make([]cluster.Op, 0, len(tasks)+1)
 	for i, task := range tasks {
-		leases[i], ops = task.lease, append(ops, task.remove(task.parent())...)
+		leases[i], ops = task.lease, append(ops, task.acknowledge()...)
 	}
 	writing, cancel := beginRelease(ctx, leases...)
 	defer cancel()

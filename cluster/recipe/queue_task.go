@@ -65,6 +65,9 @@ func (t *Task) Reason() string { return t.reason }
 // time.
 func (t *Task) Deliveries() int { return int(t.deliveries) }
 
+// earlierDeliveries returns the count without this delivery. After a restore, Queue.Attach can find a count of 0.
+func (t *Task) earlierDeliveries() int64 { return max(t.deliveries-1, 0) }
+
 // Token returns this delivery's fencing token, which is greater than that of every
 // earlier delivery of the task.
 func (t *Task) Token() uint64 { return t.lease.token }
@@ -111,7 +114,8 @@ func (t *Task) removed() bool {
 // effect on the tree happens exactly once. They find the task's unique key free. Ack waits as [Held.Unlock] does, so ctx
 // may be canceled or be the task's own.
 //
-// It returns [ErrLost], and applies nothing, if the worker no longer owns the task.
+// It returns [ErrLost], and applies nothing, if the worker no longer owns the task, or if
+// a restore or a revert has rewound the task's sequence to before this delivery.
 // After any other error, including [cluster.ErrOutcomeUnknown], it is safe to call
 // Ack again with the same ops.
 //
@@ -124,13 +128,27 @@ func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
 		}
 	}
 	ack := func(mark cluster.Op) error {
-		return t.finish(ctx, "ack", slices.Concat(t.remove(t.parent()), ops, []cluster.Op{mark}))
+		return t.finish(ctx, "ack", slices.Concat(t.acknowledge(), ops, []cluster.Op{mark}))
 	}
 	err := ack(q.finished())
 	if full, ok := errors.AsType[*cluster.QuotaError](err); ok && t.paysFor(ops, full) {
 		return ack(t.lease.consume())
 	}
 	return err
+}
+
+// errRewound is the error for a delivery that the stored task does not count.
+var errRewound = fmt.Errorf("%w: a restore or a revert has rewound the task's sequence", ErrLost)
+
+// acknowledge returns the operations that delete the finished task. A claim outlives a restore or a revert, which can
+// bring back the task's predecessors in its sequence. The task must then stay, so that it runs again after them.
+func (t *Task) acknowledge() []cluster.Op {
+	ops := t.remove(t.parent())
+	if t.sequence != "" {
+		count := t.parent().Child(t.key).Child(queuelayout.FieldDeliveries)
+		ops[0] = ops[0].If(cluster.Equals(count, t.earlierDeliveries()+1).FailWith(errRewound))
+	}
+	return ops
 }
 
 // paysFor reports whether the task counts toward the limit that has rejected ops, and is at least as large as their
@@ -174,7 +192,7 @@ func (t *Task) Fail(ctx context.Context, reason error) error {
 // delivery does not count toward [QueueConfig.Deliveries]. Use it for a task that the worker gives back because it
 // is stopping. Release waits and fails as [Task.Nack] does.
 func (t *Task) Release(ctx context.Context) error {
-	return t.finish(ctx, "release", t.setDeliveries(t.deliveries-1), nil)
+	return t.finish(ctx, "release", t.setDeliveries(t.earlierDeliveries()), nil)
 }
 
 // yield is like Release, but puts the task behind those that wait now, if it can be moved. No worker waits for
@@ -186,16 +204,16 @@ func (t *Task) yield(ctx context.Context) error {
 	case !q.host().Upgraded() || !movable(t.value):
 		return t.Release(ctx)
 	case t.sequence != "":
-		fields := map[string]any{queuelayout.FieldDeliveries: t.deliveries - 1, queuelayout.FieldSince: now + 1, queuelayout.FieldDue: 0}
+		fields := map[string]any{queuelayout.FieldDeliveries: t.earlierDeliveries(), queuelayout.FieldSince: now + 1, queuelayout.FieldDue: 0}
 		ops = []cluster.Op{cluster.Update(t.parent().Child(t.key), fields)}
 	default:
-		stored := t.stored(t.deliveries-1, t.reason)
+		stored := t.stored(t.earlierDeliveries(), t.reason)
 		if t.unique != "" {
 			stored[queuelayout.FieldUnique] = t.unique
 		}
 		ops = t.carry(q.tasks, q.delayed.Child(fmt.Sprint(queuelayout.Returned, now)).Child(queuelayout.Tasks), stored)
 	}
-	return t.finish(ctx, "release", append(ops, t.spare()), t.setDeliveries(t.deliveries-1), nil)
+	return t.finish(ctx, "release", append(ops, t.spare()), t.setDeliveries(t.earlierDeliveries()), nil)
 }
 
 // Postpone is like [Task.Release], but the task gives up its position, and no worker takes it before delay has passed. Far beyond a quota or
@@ -210,7 +228,7 @@ func (t *Task) Postpone(ctx context.Context, delay time.Duration) error {
 	case !movable(t.value):
 		return wrap("postpone", t.queue.path, fmt.Errorf("%w: a delayed task may take %d bytes", cluster.ErrTooLarge, maxMovedBytes))
 	}
-	return t.finish(ctx, "postpone", t.delays(delay, t.deliveries-1, t.reason)...)
+	return t.finish(ctx, "postpone", t.delays(delay, t.earlierDeliveries(), t.reason)...)
 }
 
 // GiveUp is like [Task.Fail], but makes the task a dead letter however many deliveries it has left. If there
@@ -233,6 +251,8 @@ func (t *Task) finish(ctx context.Context, kind string, choices ...[]cluster.Op)
 	}
 	if err == nil {
 		t.queue.tidyAfter(ctx, t)
+	} else if errors.Is(err, errRewound) {
+		t.lease.leave(ctx, "drop")
 	} else if rejected(err) && !errors.Is(err, ErrLost) && t.removed() {
 		t.lease.leave(ctx, "drop")
 		err = fmt.Errorf("%w: %w", errTaskRemoved, err)
