@@ -54,7 +54,7 @@ type Inspector struct {
 	tree   *tree.Tree
 	now    time.Time
 	// letters counts the dead letters by their path and by the queue that they name. Many queues may share a path.
-	letters map[string]map[string]int
+	letters map[countedStore]map[string]int
 	visited int
 	// host is set when the first queue is inspected.
 	host *queueHost
@@ -63,7 +63,7 @@ type Inspector struct {
 // NewInspector returns an Inspector of the node's local state. It does not block; call [cluster.Node.Read] first for a
 // linearizable result. Dead letters at a path that access rejects are neither counted nor listed.
 func NewInspector(node OperatorNode, access Access) *Inspector {
-	return &Inspector{node: node, leases: nodeapi.Adapt(node), access: access, tree: node.Tree(), now: time.Now(), letters: map[string]map[string]int{}}
+	return &Inspector{node: node, leases: nodeapi.Adapt(node), access: access, tree: node.Tree(), now: time.Now(), letters: map[countedStore]map[string]int{}}
 }
 
 // Revision returns the revision that the Inspector shows.

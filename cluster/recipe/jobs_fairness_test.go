@@ -49,10 +49,10 @@ func TestInstancesShareTheJobs(t *testing.T) {
 		gap, length              time.Duration
 	}{
 		{6, 16, 60, 100 * time.Millisecond, time.Second}, {15, 16, 300, 100 * time.Millisecond, time.Second},
-		{3, 1, 100, 0, 0}, {3, 10, 600, 0, 0}, {5, 4, 100, 0, time.Second},
+		{3, 1, 100, 0, 0}, {3, 10, 600, 0, 0}, {3, 100, 3000, 0, 0}, {5, 4, 100, 0, time.Second},
 	} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {
-			if test.instances > 6 {
+			if test.instances > 6 || test.workers > 16 {
 				tier.Slow(t)
 			}
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
@@ -72,7 +72,7 @@ func TestInstancesShareTheJobs(t *testing.T) {
 					})
 				}
 				c.Advance(time.Second)
-				began := time.Now()
+				began, index := time.Now(), c.Node("a").Status().AppliedIndex
 				if test.gap == 0 {
 					putJobs(t, c.Node("a"), 0, test.jobs, noOptions)
 				}
@@ -89,7 +89,8 @@ func TestInstancesShareTheJobs(t *testing.T) {
 				for i := range ran {
 					most = max(most, int(ran[i].Load()))
 				}
-				t.Logf("in %v, one instance has run %d jobs, and %d claims were rejected", time.Since(began), most, rejected.Load())
+				t.Logf("in %v and %d log entries, one instance has run %d jobs, and %d claims were rejected",
+					time.Since(began), c.Node("a").Status().AppliedIndex-index, most, rejected.Load())
 				if most > 2*test.jobs/test.instances || rejected.Load() > int64(test.jobs/4) {
 					t.Fail()
 				}
@@ -145,20 +146,44 @@ func TestWorkOutlastsOtherUsesOfItsPath(t *testing.T) {
 	})
 }
 
+func TestIdleQueuesCauseNoWakesAndFewWrites(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, idle := c.Node("a"), &wakeCounter{Node: c.Node("a")}
+		for i := range tier.Pick(100, 1000) {
+			jobs := must(recipe.NewJobs[int](idle, queuePath[:1].Child(fmt.Sprint("idle", i)), recipe.QueueConfig{}))(t)
+			startWork(t, jobs, 1, recipe.WorkOptions{}, lasting(0))
+		}
+		startWork(t, jobsOn(t, node, recipe.QueueConfig{}), 1, recipe.WorkOptions{}, lasting(0))
+		c.Advance(5 * time.Second)
+		index, events := node.Status().AppliedIndex, idle.events.Load()
+		c.Advance(time.Minute)
+		entries := node.Status().AppliedIndex - index
+		putJobs(t, node, 0, 10, noOptions)
+		c.Advance(time.Second)
+		expectDone(t, node, 10)
+		wakes := idle.events.Load() - events
+		if t.Logf("%d log entries in a minute, and %d wakes", entries, wakes); entries > 120 || wakes > 0 {
+			t.Fail()
+		}
+	})
+}
+
 func TestPostponedJobsStarveNoOther(t *testing.T) {
-	for _, delay := range []time.Duration{0, 3 * time.Second} {
+	postponed := tier.Pick(30, 300)
+	round := time.Duration(postponed) * time.Second / 4
+	for _, delay := range []time.Duration{0, tier.Pick(3*time.Second, time.Minute)} {
 		clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-			putJobs(t, c.Node("a"), -30, 10, noOptions)
+			putJobs(t, c.Node("a"), -postponed, 10, noOptions)
 			startWork(t, jobsOn(t, c.Node("a"), recipe.QueueConfig{}), 4, recipe.WorkOptions{}, func(ctx context.Context, job *intJob) error {
 				if time.Sleep(time.Second); job.Value < 0 {
 					return recipe.Postpone(delay)
 				}
 				return lasting(0)(ctx, job)
 			})
-			c.Advance(11 * time.Second)
+			c.Advance(round + 4*time.Second)
 			expectDone(t, c.Node("a"), 10)
 			putJobs(t, c.Node("a"), 10, 11, noOptions)
-			c.Advance(10 * time.Second)
+			c.Advance(round + 3*time.Second)
 			expectDone(t, c.Node("a"), 11)
 		})
 	}
@@ -182,8 +207,16 @@ func TestInterruptedJobsStarveNoOther(t *testing.T) {
 }
 
 func TestJobThatKillsItsProcessBuriesNoOther(t *testing.T) {
+	t.Run("one instance", func(t *testing.T) { crashRepeatedly(t, 3*time.Second, "a") }) // chance cannot separate the jobs
+	t.Run("three instances", func(t *testing.T) {
+		tier.Slow(t)
+		crashRepeatedly(t, recipe.DefaultTTL, "a", "b", "c")
+	})
+}
+
+func crashRepeatedly(t *testing.T, ttl time.Duration, ids ...string) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		cfg, crashed := recipe.QueueConfig{TTL: 3 * time.Second}, make(chan string, 16)
+		cfg, crashed := recipe.QueueConfig{TTL: ttl}, make(chan string, 16)
 		putJobs(t, c.Node("a"), 0, 41, noOptions)
 		start := func(id string) {
 			startWork(t, jobsOn(t, c.Node(id), cfg), 16, recipe.WorkOptions{}, func(ctx context.Context, job *intJob) error {
@@ -193,7 +226,9 @@ func TestJobThatKillsItsProcessBuriesNoOther(t *testing.T) {
 				return lasting(time.Second)(ctx, job)
 			})
 		}
-		start("a") // with one instance, chance cannot separate the jobs
+		for _, id := range ids {
+			start(id)
+		}
 		for range recipe.DefaultDeliveries {
 			id := <-crashed
 			time.Sleep(100 * time.Millisecond)
@@ -201,7 +236,7 @@ func TestJobThatKillsItsProcessBuriesNoOther(t *testing.T) {
 			c.Restart(id)
 			start(id)
 		}
-		c.Advance(20 * time.Second)
+		c.Advance(ttl + 20*time.Second)
 		expectDone(t, c.Node("a"), 40)
 		checkLetter(t, jobsOn(t, c.Node("a"), cfg), recipe.DefaultDeliveries, "crashed")
 	})
@@ -213,10 +248,11 @@ func TestOldInstanceBuriesNoJobOfANewType(t *testing.T) {
 		for _, id := range c.Followers() {
 			startWork(t, jobsOn(t, c.Node(id), recipe.QueueConfig{}), 4, recipe.WorkOptions{}, lasting(200*time.Millisecond))
 		}
-		putJobs(t, c.Node("a"), 0, 40, noOptions)
-		_ = old.WorkWith(within(t, 3*time.Second), 4, recipe.WorkOptions{Failed: func(string, error) {}}, func(context.Context, *recipe.Job[string]) error { return nil })
-		c.Advance(6 * time.Second)
-		expectDone(t, c.Node("a"), 40)
+		count, deploy := tier.Pick(40, 200), tier.Pick(3*time.Second, 20*time.Second)
+		putJobs(t, c.Node("a"), 0, count, noOptions)
+		_ = old.WorkWith(within(t, deploy), 4, recipe.WorkOptions{Failed: func(string, error) {}}, func(context.Context, *recipe.Job[string]) error { return nil })
+		c.Advance(2 * deploy)
+		expectDone(t, c.Node("a"), count)
 	})
 }
 
@@ -287,8 +323,13 @@ func TestUniqueKeyHoldsAfterRemovalsAndReverts(t *testing.T) {
 		put(false)
 		must(node.Remove(ctx, queuePath.Child("unique")))(t)
 		put(false)
-		must(node.Remove(ctx, queuePath.Child("tasks")))(t)
-		must(node.Apply(ctx, must(q.PutOps(1, recipe.PutOptions{Unique: "u"}))(t)...))(t)
+		for _, part := range []string{"unique", "tasks"} {
+			must(node.Remove(ctx, queuePath.Child(part)))(t)
+			putJobs(t, node, 0, 2, func(int) recipe.PutOptions { return recipe.PutOptions{Unique: "u"} })
+			if waiting := must(q.Stats(ctx))(t).Waiting; waiting != 1 {
+				t.Fatalf("after the removal of %s, PutOps has left %d tasks", part, waiting)
+			}
+		}
 		put(false)
 		noError(t, must(q.Take(ctx))(t).Ack(ctx))
 		put(true)

@@ -1,8 +1,6 @@
 package recipe
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -24,7 +22,7 @@ const maxPointers = 8
 const maxPointedBytes = 4<<20 - 16<<10
 
 func (q *Queue) pointerTo(dead tree.Path) tree.Path {
-	return q.path.Child(fmt.Sprintf("%s%.6x", pointerPrefix, sha256.Sum256([]byte(dead.String()))))
+	return q.path.Child(owned.PointerKey(dead))
 }
 
 // pointToLetters returns the operations that must follow the insertion of a dead letter. An undeclared queue gets no
@@ -59,6 +57,8 @@ type letterStore struct {
 	// unnamed reports that the letters which name no queue belong to this one. It is false for the target of a pointer.
 	// Otherwise, whoever can write a pointer could make an operator purge unrelated data.
 	unnamed bool
+	// inside reports that path is the default one, where even a malformed item is a letter.
+	inside bool
 }
 
 // ownLetters returns the store of the queue's configuration. A letter that names no queue belongs to the queue in whose
@@ -66,13 +66,13 @@ type letterStore struct {
 func (q *Queue) ownLetters() letterStore {
 	last := len(q.dead) - 1
 	unnamed := q.dead.HasPrefix(q.path) || q.dead[last] != queuelayout.Dead || !q.node.hasQueueAt(q.dead[:last])
-	return letterStore{queue: q.path.String(), path: q.dead, unnamed: unnamed}
+	return letterStore{queue: q.path.String(), path: q.dead, unnamed: unnamed, inside: q.dead.Equal(q.path.Child(queuelayout.Dead))}
 }
 
 // letterStores returns the default path and the targets of the pointers, in the order of their names. It omits those that
 // access rejects, and then also returns an error.
 func (q *Queue) letterStores(t *tree.Tree, access Access) (stores []letterStore, denied error) {
-	stores = []letterStore{{queue: q.path.String(), path: q.path.Child(queuelayout.Dead), unnamed: true}}
+	stores = []letterStore{{queue: q.path.String(), path: q.path.Child(queuelayout.Dead), unnamed: true, inside: true}}
 	item, _ := t.Get(q.path)
 	examined := 0
 	for key, pointer := range item.ChildrenFrom(item.Position(pointerPrefix)) {
@@ -97,7 +97,20 @@ func (q *Queue) letterStores(t *tree.Tree, access Access) (stores []letterStore,
 // owns reports whether a child of the store belongs to the queue.
 func (s letterStore) owns(letter tree.Item) bool {
 	name := queueNamedBy(letter)
-	return name == s.queue || name == "" && s.unnamed
+	return (name == s.queue || name == "" && s.unnamed) && s.isLetter(letter)
+}
+
+// isLetter tells a letter of any queue from data, and from a path that another queue uses for its letters.
+func (s letterStore) isLetter(child tree.Item) bool {
+	if queuelayout.At(child, queuelayout.FieldDeliveries).Kind() == tree.Int {
+		return s.inside || queuelayout.At(child, queuelayout.FieldValue).Exists() || hasGeneratedKey(child) || queueNamedBy(child) != ""
+	}
+	return s.inside && !holdsLetters(child)
+}
+
+// holdsLetters reports whether a letter that names its queue is among the first descendants of item.
+func holdsLetters(item tree.Item) bool {
+	return anyOfFirst(item, func(child tree.Item) bool { return owned.QueueOf(child) != nil || holdsLetters(child) })
 }
 
 func (s letterStore) hasLetters(t *tree.Tree) bool {
@@ -115,24 +128,34 @@ func queueNamedBy(letter tree.Item) string {
 	return name.Value().Str()
 }
 
+// countedStore has the fields of a letterStore that decide which children are letters.
+type countedStore struct {
+	path   string
+	inside bool
+}
+
 // countLetters returns the number of letters that s owns.
 func (in *Inspector) countLetters(s letterStore) int {
 	letters, _ := in.tree.Get(s.path)
 	if letters.Len() == 0 {
 		return 0
 	}
-	counts, known := in.letters[s.path.String()]
+	key := countedStore{s.path.String(), s.inside}
+	counts, known := in.letters[key]
 	if !known {
 		counts = map[string]int{}
 		unnamed := 0
 		for _, letter := range letters.Children() {
+			if !s.isLetter(letter) {
+				continue
+			}
 			if name := queueNamedBy(letter); name != "" {
 				counts[name]++
 			} else {
 				unnamed++
 			}
 		}
-		counts[""], in.letters[s.path.String()] = unnamed, counts
+		counts[""], in.letters[key] = unnamed, counts
 		in.visited += letters.Len()
 	}
 	if s.unnamed {

@@ -35,6 +35,7 @@ type QueueConfig struct {
 	// Queues may share the path. A letter outside the default path names its queue in the field "queue",
 	// and only that queue lists, requeues or purges it. A letter without the field, as earlier releases
 	// store it, belongs to every queue that uses the path, unless that is the default path of a declared queue.
+	// Such a path may also hold other data, and the dead-letter paths of other queues.
 	DeadLetters tree.Path
 	// Backoff is how long a task waits after [Task.Nack] or [Task.Fail] of its first
 	// delivery. The wait doubles with each further delivery. The default is no wait.
@@ -81,7 +82,11 @@ func isClaim(item tree.Item) bool {
 
 // isTask reports whether item was meant as a task, even if it is malformed: it has a task's fields, or a generated key.
 func isTask(item tree.Item) bool {
-	return withField(queuelayout.FieldValue, queuelayout.FieldDeliveries)(item) || len(item.Key()) == generatedKeyBytes && queuelayout.PutRevision(item.Key()) > 0
+	return withField(queuelayout.FieldValue, queuelayout.FieldDeliveries)(item) || hasGeneratedKey(item)
+}
+
+func hasGeneratedKey(item tree.Item) bool {
+	return len(item.Key()) == generatedKeyBytes && queuelayout.PutRevision(item.Key()) > 0
 }
 
 // generatedKeyBytes is the length of a key that cluster.Create generates.

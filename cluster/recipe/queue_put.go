@@ -91,8 +91,14 @@ func (q *Queue) PutWith(ctx context.Context, value any, options PutOptions, ops 
 // feature level 3.
 //
 // PutOps does not block. It returns [cluster.ErrInvalid] or [cluster.ErrTooLarge] for a value or an option
-// that cannot be stored. As an exception, an option that needs feature level 6 waits until a starting node knows the level.
+// that cannot be stored. There are two exceptions. An option that needs feature level 6 waits until a starting node
+// knows the level. If a removal or a revert has damaged the record of the unique key, PutOps waits up to 1 s for its repair.
 func (q *Queue) PutOps(value any, options PutOptions) ([]cluster.Op, error) {
+	if options.Unique != "" {
+		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+		defer cancel()
+		q.repairMarker(ctx, options.Unique)
+	}
 	task, rest, err := q.putOps(context.Background(), value, options, true)
 	return append(task, rest...), wrap("put", q.path, err)
 }
