@@ -36,19 +36,23 @@ func (n *Node) QueueRates(path tree.Path) (rates QueueRates, ok bool) {
 
 // RecentDeclarations is like [Node.Declarations], but also yields the empty queues that this node has seen in use within
 // the last hour. An empty queue stores nothing, so one whose workers keep up is undeclared most of the time.
+// It omits the other empty queues, which stay declared only because data or recipes remain below their paths.
 //
 // Deprecated: This method exists for the metrics and listings of packages recipe and web. Use [Node.Declarations],
 // or recipe.Monitor for metrics that include empty queues.
 func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration] {
 	state := n.applied.State()
 	var empty []Declaration
+	active := map[string]bool{}
 	if filter.Kind == "" || filter.Kind == queuelayout.Kind {
 		for _, path := range n.queues.Active() {
 			d := Declaration{Path: path, Kind: queuelayout.Kind, Class: ClassProgress}
 			if !path.HasPrefix(filter.Prefix) || filter.After.Kind != "" && owned.CompareDeclarations(d, filter.After) <= 0 {
 				continue
 			}
-			if _, exists := state.Tree.Get(path); !exists && state.CheckDeclare(fsm.Declare{Declaration: d}) == nil {
+			if _, exists := state.Tree.Get(path); exists {
+				active[path.String()] = true
+			} else if state.CheckDeclare(fsm.Declare{Declaration: d}) == nil {
 				d.Path = slices.Clone(path)
 				empty = append(empty, d)
 			}
@@ -61,6 +65,11 @@ func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration
 			for ; len(rest) > 0 && owned.CompareDeclarations(rest[0], d) < 0; rest = rest[1:] {
 				if !yield(rest[0]) {
 					return
+				}
+			}
+			if d.Kind == queuelayout.Kind && d.Class == ClassProgress {
+				if queue, _ := state.Tree.Get(d.Path); !queuelayout.InUse(queue) && !active[d.Path.String()] {
+					continue
 				}
 			}
 			if !yield(d) {

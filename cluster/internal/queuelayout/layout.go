@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -66,6 +67,16 @@ func At(item tree.Item, keys ...string) tree.Item {
 		item, _ = item.Child(key)
 	}
 	return item
+}
+
+// InUse reports whether item has any of the children of a queue.
+func InUse(item tree.Item) bool {
+	for _, key := range [...]string{Tasks, Workers, Taken, Delayed, SequenceTasks, SequenceTaken, Dead, Unique, Times, Paused} {
+		if At(item, key).Exists() {
+			return true
+		}
+	}
+	return len(owned.Stores(item)) > 0
 }
 
 // Place is where a pending task is stored. At most one field is set, and none for a child of Tasks.

@@ -140,6 +140,23 @@ func TestQueueIsInspectedAndDrained(t *testing.T) {
 	v.said.check(t, notFound)
 }
 
+func TestQueueShowsItsWorkersAndWhereTasksRun(t *testing.T) {
+	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})
+	jobs := must(recipe.NewJobs[int](node, tree.Path{"mail"}, recipe.QueueConfig{}))
+	background(t, func(ctx context.Context) {
+		_ = jobs.Work(ctx, 7, func(_ context.Context, job *recipe.Job[int]) error { <-job.Stopping(); return nil })
+	})
+	v := openWindow(t, browser, serveWritable(t, node)+"#view=recipes&kind=queue")
+	v.see(`#listing [data-name="Workers"]`, "7")
+	v.push("#listing", "mail")
+	v.see(`#recipe [aria-label="Workers"] tr`, node.Status().ID, "7")
+	must(jobs.PutWith(t.Context(), 1, recipe.PutOptions{Sequence: hostile}))
+	v.see(`#recipe [data-name="State"]`, "running on "+node.Status().ID+" since ", "in sequence "+hostileShown)
+	v.checkHarmless()
+	picture(t, v, "queue-workers")
+	v.said.check(t)
+}
+
 // TestUnmeasuredQueueKeepsItsRow removes empty queues from the responses, as a node does that has not measured them.
 func TestUnmeasuredQueueKeepsItsRow(t *testing.T) {
 	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})

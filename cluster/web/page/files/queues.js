@@ -5,7 +5,7 @@ import { pauseAction } from './intervene.js';
 import { Plot, sparkline } from './plot.js';
 import { series } from './samples.js';
 import { Pager, Table, choices, countColumn, markChoice } from './table.js';
-import { excerpt, localTime } from './text.js';
+import { excerpt, localTime, shorten } from './text.js';
 import { duration } from './ttl.js';
 
 const pageSize = 10;
@@ -17,6 +17,11 @@ const depths = (path) => series(path, (queue) => ({ line0: queue.waiting }));
 const rates = new Intl.NumberFormat('en', { maximumSignificantDigits: 2, maximumFractionDigits: 0, roundingPriority: 'morePrecision' });
 const rate = (n) => `${rates.format(n)}/s`;
 const rateColumn = (name, field) => ({ name, style: 'number', text: ({ queue }) => queue.rates && rate(queue.rates[field]) });
+
+function stateOf({ state, due, node, started, sequence }) {
+  const where = node ? ` on ${node} since ${localTime(started)}` : '';
+  return (state === 'delayed' && due ? `due ${localTime(due)}` : state) + where + (sequence ? ` in sequence ${shorten(sequence)}` : '');
+}
 
 const taskActions = (name, { key, state }) => [
   (state === 'dead' || state === 'delayed') && {
@@ -56,14 +61,18 @@ function detail({ path, name, actions, refresh }) {
   // A revert can leave a task and a dead letter with the same key.
   const table = new Table('Tasks', (task) => `${task.state === 'dead'} ${task.key}`, [
     { name: 'Task', style: 'long key', text: (task) => task.key },
-    { name: 'State', text: (task) => (task.state === 'delayed' && task.due ? `due ${localTime(task.due)}` : task.state), tone: (task) => ({ running: 'good', dead: 'bad' })[task.state] },
+    { name: 'State', style: 'long', text: stateOf, tone: (task) => ({ running: 'good', dead: 'bad' })[task.state] },
     { name: 'Value', style: 'long key', text: (task) => ('value' in task ? excerpt(task.value) : 'too large to list'), tone: (task) => !('value' in task) && 'faint' },
     { name: 'Last failure', style: 'long reason', folded: true, text: (task) => task.reason },
     countColumn('Deliveries', (task) => task.deliveries),
     actions?.column((task) => taskActions(name, task)),
   ]);
+  const workers = new Table('Workers', ([node]) => node, [
+    { name: 'Node', style: 'long key', text: ([node]) => node },
+    countColumn('Workers', ([, n]) => n),
+  ]);
   return {
-    elements: [h('div', { class: 'plots' }, ...plots.map(([plot]) => plot.element)), h('div', { class: 'bar' }, filter, bulk), table.element, pager.element],
+    elements: [h('div', { class: 'plots' }, ...plots.map(([plot]) => plot.element)), h('div', { class: 'bar' }, filter, bulk), table.element, pager.element, workers.element],
     read: () => get('v1/queue/tasks', { path, state: state || undefined, after: pager.after, limit: pageSize }),
     show({ queue }, { tasks, next }) {
       for (const [plot, points] of plots) plot.show(points());
@@ -72,13 +81,14 @@ function detail({ path, name, actions, refresh }) {
       actions?.offer(bulk, bulkActions(name, state, queue[state]));
       table.show(tasks, `There are no ${nounOf(state)}s${next || pager.after ? ' on this page' : ''}.`);
       pager.show(next);
+      workers.show(Object.entries(queue.workers?.nodes ?? {}), 'No workers are listed. Only Jobs.Work lists its workers.');
     },
   };
 }
 
 export const queues = {
   label: 'Queues',
-  none: 'No queue has tasks',
+  none: 'No queue has tasks or workers',
   unused: { state: 'idle', queue: { waiting: 0, running: 0, delayed: 0, dead: 0, oldest_age: 0, paused: false } },
   tone: ({ queue }) => (queue.dead ? 'bad' : queue.paused && 'warn'),
   columns: [
@@ -86,6 +96,7 @@ export const queues = {
     { name: 'Depth, last 2 min', style: 'spark', draw: (cell, { path }) => sparkline(cell, 'Waiting tasks', depths(path)) },
     ...['waiting', 'running', 'delayed'].map((state) => countColumn(states[state], ({ queue }) => queue[state])),
     countColumn('Dead', ({ queue }) => queue.dead, 'bad'),
+    { name: 'Workers', style: 'number', text: ({ queue }) => queue.workers && format(queue.workers.count) },
     { name: 'Oldest', style: 'number', text: ({ queue }) => queue.oldest_age > 0 && duration(queue.oldest_age) },
     rateColumn('Put', 'put'),
     rateColumn('Done', 'done'),

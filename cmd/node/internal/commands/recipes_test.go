@@ -100,6 +100,26 @@ func TestLocksAreListedInPagesAndBroken(t *testing.T) {
 	c.expect(0, `"holding":1`, "locks", "a", "--json")
 }
 
+func TestQueueShowsItsWorkersAndWhereTasksRun(t *testing.T) {
+	c := openRecipeConsole(t)
+	jobs, _ := recipe.NewJobs[int](c.Node.Node, tree.Path{"jobs", "mail"}, recipe.QueueConfig{})
+	var working sync.WaitGroup
+	defer working.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	working.Go(func() {
+		_ = jobs.Work(ctx, 7, func(_ context.Context, job *recipe.Job[int]) error { <-job.Stopping(); return nil })
+	})
+	c.await("7 workers on 1 node", "queues")
+	node := c.expect(0, `NODE WORKERS\n(\S+) 7$`, "queues", "jobs.mail")[1]
+	c.expect(0, `(?s)^paused jobs\n.*queues below it are not paused`, "queues", "pause", "jobs")
+	c.check(jobs.PutWith(ctx, 1, recipe.PutOptions{Sequence: hostileText}))
+	c.await("running on "+node, "queues", "tasks", "jobs.mail")
+	c.expect(0, `since \d.* in sequence .*forged`, "queues", "tasks", "jobs.mail")
+	c.expect(0, `resumed jobs`, "queues", "resume", "jobs")
+	c.expect(0, `STATE\njobs.mail 0 1 .*$`, "queues")
+}
+
 func TestQueuesAreShownAndControlled(t *testing.T) {
 	c := openRecipeConsole(t)
 	q, _ := recipe.NewQueue(c.Node.Node, tree.Path{"q"}, recipe.QueueConfig{})
