@@ -73,7 +73,7 @@ type taskScan struct {
 	stores []letterStore
 }
 
-// taskGroup is a container whose children have one state. The first task of a sequence can be delayed instead.
+// taskGroup is a container whose children have one state. A task of a sequence can be delayed instead.
 type taskGroup struct {
 	section section
 	name    string
@@ -175,7 +175,7 @@ func (s taskScan) classify(g taskGroup, child tree.Item) storedTask {
 		task.item, listed = s.tree.Get(task.parent.Child(queuelayout.ClaimOf(child).Key))
 	case inSequences:
 		task.sequence = g.name
-		if tasks, _ := s.tree.Get(g.path); task.due().After(s.now) && tasks.Position(child.Key()) == 0 {
+		if task.due().After(s.now) {
 			g.state = TaskDelayed
 		}
 		listed = !q.claimOf(s.tree, task.offer).Exists() && (s.state == "" || s.state == g.state)

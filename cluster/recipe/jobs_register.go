@@ -18,7 +18,7 @@ import (
 // a limit or the feature level prevents the entry, they compete for the tasks as callers of Take do.
 func (p *pool) register(n int) error {
 	q, ctx := p.queue, p.taking
-	for ; ctx.Err() == nil; wait(ctx, q.ttl/RetriesPerTTL) {
+	for ; ctx.Err() == nil; wait(ctx, q.entryTTL()/RetriesPerTTL) {
 		if _, err := q.read(ctx); errors.Is(err, cluster.ErrWrongKind) {
 			return err
 		} else if !transient(err) {
@@ -39,22 +39,38 @@ func (p *pool) register(n int) error {
 	if sent {
 		leaving, cancel := context.WithTimeout(p.writing, leaveTimeout)
 		defer cancel()
-		if _, err := q.node.Apply(leaving, cluster.Delete(entry), q.finished()); transient(err) {
+		if transient(q.deleteEntry(leaving, entry)) {
 			go q.dropEntry(context.WithoutCancel(ctx), entry)
 		}
 	}
 	return nil
 }
 
+// entryTTL is how long a dead node stays listed. The others wait for it at each of its tasks, so a TTL that
+// was chosen for long tasks must not apply.
+func (q *Queue) entryTTL() time.Duration { return min(q.ttl, DefaultTTL) }
+
 // holdEntry writes the entry of n workers, and blocks until it has been deleted or changed.
 func (q *Queue) holdEntry(ctx context.Context, entry tree.Path, n int) error {
-	_, err := q.node.Apply(ctx, cluster.Put(entry, queuelayout.Worker{Node: q.host().ID, Count: n}.Value()), cluster.Ephemeral(entry, q.ttl),
+	_, err := q.node.Apply(ctx, cluster.Put(entry, queuelayout.Worker{Node: q.host().ID, Count: n}.Value()), cluster.Ephemeral(entry, q.entryTTL()),
 		cluster.DeleteWhenEmpty(q.workers), cluster.DeleteWhenEmpty(q.path), cluster.ConsumeSpare(q.recipe))
 	seen := q.node.Tree()
 	if _, listed := seen.Get(entry); err != nil || !listed {
 		return err
 	}
 	return awaitChange(ctx, q.node, entry, seen, time.Time{})
+}
+
+// deleteEntry deletes an entry, and the containers that a restore has left without their marks. It does not
+// call Queue.tidy, which may outlast ctx and so the time for a stop.
+func (q *Queue) deleteEntry(ctx context.Context, entry tree.Path) error {
+	if _, err := q.node.Apply(ctx, cluster.Delete(entry), q.finished()); err != nil {
+		return err
+	}
+	if ops := q.tidying(q.node.Tree(), nil); len(ops) > 0 {
+		_, _ = q.node.Apply(ctx, ops...) // the next worker tries again
+	}
+	return nil
 }
 
 // dropEntry deletes the entry of workers that have stopped during an outage, which the node would otherwise
@@ -64,9 +80,9 @@ func (q *Queue) dropEntry(ctx context.Context, entry tree.Path) {
 		select {
 		case <-q.node.Done():
 			return
-		case <-time.After(q.ttl / RetriesPerTTL):
+		case <-time.After(q.entryTTL() / RetriesPerTTL):
 		}
-		if _, err := q.node.Apply(ctx, cluster.Delete(entry), q.finished()); !transient(err) {
+		if !transient(q.deleteEntry(ctx, entry)) {
 			return
 		}
 	}

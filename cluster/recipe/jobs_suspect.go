@@ -25,7 +25,7 @@ func (q *Queue) suspect(o offer) bool {
 		return false
 	}
 	used := queuelayout.At(o.item, queuelayout.FieldDeliveries).Value().Int()
-	return used >= max(min(suspectDeliveries, q.deliveries/2), 1) && !q.doomed(o)
+	return used >= min(suspectDeliveries, q.deliveries-q.deliveries/2) && !q.doomed(o)
 }
 
 // suspectSlot is a node's permission to run a suspect.
@@ -46,6 +46,13 @@ func (s *suspectSlot) reserve(node Node) bool {
 	}
 	s.reserved = true
 	return true
+}
+
+// occupied reports whether a suspect runs.
+func (s *suspectSlot) occupied(node Node) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.claim != nil && !deleted(node, s.claim, s.token)
 }
 
 // assign gives a reserved slot to a claim, or frees it if claim is nil.

@@ -13,7 +13,7 @@ import (
 // QueueStats describes a queue at one revision.
 type QueueStats struct {
 	// Waiting counts the tasks that a worker could take now, if the queue were not paused. It includes
-	// delayed tasks that are due by this node's clock, and those that wait for an earlier task of their sequence.
+	// delayed tasks that are due by this node's clock, and those that wait only for an earlier task of their sequence.
 	Waiting int
 	// Running counts the tasks that a worker owns.
 	Running int
@@ -73,7 +73,7 @@ func pendingStats(host *queueHost, path tree.Path, queue tree.Item, now time.Tim
 		}
 	}
 	pending, delayed := host.Indexes.Count(path, queue, now)
-	stats.Waiting, stats.Delayed, stats.OldestAge = pending-delayed-stats.Running, delayed, oldestAge(host, path, queue, now)
+	stats.Waiting, stats.Delayed, stats.OldestAge = max(pending-delayed-stats.Running, 0), delayed, oldestAge(host, path, queue, now)
 	return stats
 }
 

@@ -36,7 +36,10 @@ func (q *Queue) awaitIdle(ctx context.Context, delay time.Duration) error {
 			return err
 		}
 		_, paused := t.Get(q.paused)
-		if offers, _ := q.available(t, 0, 1, func(offer) bool { return true }); (paused || len(offers) == 0) && q.claimer().unserved(ctx) {
+		c := q.claimer()
+		isolating := c.pools.Load() > 0 && c.slot.occupied(q.node)
+		claimable := func(o offer) bool { return !isolating || !q.suspect(o) }
+		if offers, _ := q.available(t, 0, 1, claimable); (paused || len(offers) == 0) && c.unserved(ctx) {
 			return nil
 		}
 	}

@@ -304,7 +304,8 @@ func (t *Task) delays(pause time.Duration, deliveries int64, reason string) [][]
 		if reason != "" {
 			fields[queuelayout.FieldReason] = reason
 		}
-		return [][]cluster.Op{{cluster.Update(path, fields), t.spare()}, {brief, t.lease.consume()}}
+		// The due time supersedes FieldSince. Taking its place keeps failed sequences from filling the room for claims.
+		return [][]cluster.Op{{cluster.Update(path, fields), t.spare()}, {brief, cluster.Delete(path.Child(queuelayout.FieldSince)), t.lease.consume()}}
 	}
 	exact, coarse := t.stored(deliveries, reason), t.stored(deliveries, t.reason)
 	if t.unique != "" {

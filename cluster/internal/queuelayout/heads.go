@@ -69,9 +69,6 @@ func (h *heads) follow(queue tree.Item) {
 	h.sequences, h.claims, h.now, h.order = sequences, claims, now, edit.Tree()
 }
 
-// delayed returns the number of heads that are not available yet.
-func (h *heads) delayed() int { return len(h.keys) - h.order.Root().Position(timePrefix(h.now+1)) }
-
 // Heads yields the heads of queue, which is the item at path, in the order of Head.From. It leaves out the first skip.
 func (x *Indexes) Heads(path tree.Path, queue tree.Item, skip int) iter.Seq[Head] {
 	return func(yield func(Head) bool) {

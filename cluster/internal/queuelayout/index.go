@@ -32,10 +32,12 @@ type index struct {
 	// places has the tasks of delayed and sequences, and holders counts all tasks by their unique key.
 	places  map[string]Place
 	holders map[string]int
-	// future is the number of the inBuckets tasks that are due after horizon.
+	// future is the number of the inBuckets and inSequences tasks that are due after horizon.
 	inBuckets, future, inSequences int
 	horizon                        int64
 	heads                          heads
+	// dues has the number of tasks of sequences with each due time, under that time. It is nil until there is one.
+	dues *tree.Tree
 }
 
 // open returns the locked index of the queue at path.
@@ -169,19 +171,50 @@ func (in *index) followDelayed(queue tree.Item) {
 
 func (in *index) followSequences(queue tree.Item) {
 	sequences := At(queue, SequenceTasks)
+	var dues *tree.Edit
+	count := func(task tree.Item, added int) {
+		due := At(task, FieldDue).Value().Int()
+		if due <= 0 {
+			return
+		}
+		if due > in.horizon {
+			in.future += added
+		}
+		if dues == nil {
+			dues = cmp.Or(in.dues, tree.New()).Edit()
+		}
+		at := tree.Path{strconv.FormatInt(due, 10)}
+		others, _ := dues.Get(at)
+		if n := others.Value().Int() + int64(added); n > 0 {
+			_ = dues.Set(at, tree.IntValue(n)) // the key is valid
+		} else {
+			_ = dues.Delete(at)
+		}
+	}
 	diffAt(in.sequences, sequences, 2, func(at tree.Path, before, after tree.Item) {
 		in.inSequences += in.replace(Place{Sequence: at[0]}, before, after)
+		count(before, -1)
+		count(after, 1)
 	})
-	in.sequences = sequences
+	if in.sequences = sequences; dues != nil {
+		dues.Commit()
+		in.dues = dues.Tree()
+	}
 }
 
-// moveHorizon visits the buckets between the horizon and a new one.
+// moveHorizon visits the due times between the horizon and a new one.
 func (in *index) moveHorizon(to int64) {
-	for key, bucket := range in.delayed.ChildrenFromKey(strconv.FormatInt(min(in.horizon, to)+1, 10)) {
-		if due, ok := DueTime(key); !ok || due > max(in.horizon, to) {
-			break
+	pass := func(times tree.Item, tasks func(tree.Item) int) {
+		for key, child := range times.ChildrenFromKey(strconv.FormatInt(min(in.horizon, to)+1, 10)) {
+			if due, ok := DueTime(key); !ok || due > max(in.horizon, to) {
+				break
+			}
+			in.future += cmp.Compare(in.horizon, to) * tasks(child)
 		}
-		in.future += cmp.Compare(in.horizon, to) * At(bucket, Tasks).Len()
+	}
+	pass(in.delayed, func(bucket tree.Item) int { return At(bucket, Tasks).Len() })
+	if in.dues != nil {
+		pass(in.dues.Root(), func(count tree.Item) int { return int(count.Value().Int()) })
 	}
 	in.horizon = to
 }
@@ -209,8 +242,7 @@ func (x *Indexes) Find(path tree.Path, queue tree.Item, key string) (tree.Item, 
 	return At(in.delayed, place.Bucket, Tasks, key), place
 }
 
-// Count returns the number of pending tasks in queue, and how many of them are delayed at the time now. Only the
-// first task of a sequence counts as delayed.
+// Count returns the number of pending tasks in queue, and how many of them are delayed at the time now.
 func (x *Indexes) Count(path tree.Path, queue tree.Item, now time.Time) (pending, delayed int) {
 	if pending = At(queue, Tasks).Len(); !At(queue, Delayed).Exists() && !At(queue, SequenceTasks).Exists() {
 		return pending, 0
@@ -220,8 +252,7 @@ func (x *Indexes) Count(path tree.Path, queue tree.Item, now time.Time) (pending
 	in.followDelayed(queue)
 	in.followSequences(queue)
 	in.moveHorizon(now.UnixMilli())
-	in.heads.follow(queue)
-	return pending + in.inBuckets + in.inSequences, in.future + in.heads.delayed()
+	return pending + in.inBuckets + in.inSequences, in.future
 }
 
 // Holders returns the number of pending tasks in queue that have the given unique key.
