@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/gstate/cluster/internal/scenarios"
 )
 
 // TestEmbeddingBringsTheseModules pins the modules and packages that cluster depends on. Every
@@ -99,7 +101,7 @@ type cost struct {
 
 // runProcesses runs three processes until all are ready, and then for idle.
 func runProcesses(b *testing.B, binary string, idle time.Duration) (average cost) {
-	addresses := []string{freeAddress(b), freeAddress(b), freeAddress(b)}
+	addresses := []string{scenarios.FreeAddress(b), scenarios.FreeAddress(b), scenarios.FreeAddress(b)}
 	type process struct {
 		*exec.Cmd
 		end   io.Closer

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/tree"
 )
 
@@ -23,7 +25,7 @@ func TestHistoryOfAnUpgradedDirectoryStartsAtItsSnapshot(t *testing.T) {
 			}
 			// The second start is from a newer snapshot, so only the stored history has the changes.
 			for _, start := range []string{"first start", "second start"} {
-				node, ctx := openDataDir(t, storage, dir), within(t, time.Minute)
+				node, ctx := openDataDir(t, storage, dir), testcluster.Within(t, time.Minute)
 				for _, revision := range []uint64{0, snapshot - 1} {
 					_, err := node.TreeAt(ctx, revision)
 					if gone, ok := errors.AsType[*cluster.CompactedError](err); !ok || !errors.Is(err, cluster.ErrCompacted) || gone.Oldest != snapshot {
@@ -38,14 +40,14 @@ func TestHistoryOfAnUpgradedDirectoryStartsAtItsSnapshot(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%s: %v", start, err)
 				}
-				got, _ := past.Get(path("snapshot"))
-				want, _ := found.Tree.Get(path("snapshot"))
+				got, _ := past.Get(tree.Path{"snapshot"})
+				want, _ := found.Tree.Get(tree.Path{"snapshot"})
 				if past.Root().Len() != 1 || !got.Value().Equal(want.Value()) {
 					t.Errorf("%s: revision %d is %v", start, snapshot, past.Root().Value())
 				}
 
 				var replayed, revisions []uint64
-				for event, err := range node.Watch(ctx, tree.Subtree(path("log")), cluster.EveryChange(), cluster.Since(snapshot)) {
+				for event, err := range node.Watch(ctx, tree.Subtree(tree.Path{"log"}), cluster.EveryChange(), cluster.Since(snapshot)) {
 					if err != nil || event.Reset {
 						t.Fatalf("%s: reset is %t, error %v", start, event.Reset, err)
 					}
@@ -60,10 +62,28 @@ func TestHistoryOfAnUpgradedDirectoryStartsAtItsSnapshot(t *testing.T) {
 				if !slices.Equal(replayed, revisions) {
 					t.Errorf("%s: a watch replays %v, want %v", start, replayed, revisions)
 				}
-				if err := errors.Join(node.TakeSnapshot(), node.Close()); err != nil {
+				if err := errors.Join(scenarios.Inside(node).TakeSnapshot(), node.Close()); err != nil {
 					t.Fatal(err)
 				}
 			}
 		})
+	}
+}
+
+func TestChangesOfAnEarlierReleaseHaveNoStampAndCanBeReverted(t *testing.T) {
+	node := openDataDir(t, logStores["bolt"], unzip(t, filepath.Join("testdata/releases/c75bdd97", "bolt.zip")))
+	ctx, old := testcluster.Within(t, time.Minute), scenarios.ListHistory(t, node, tree.Path{"log", "n"})
+	for _, change := range old {
+		if !change.Time.IsZero() || change.Author != "" {
+			t.Errorf("revision %d is by %q at %v", change.Revision, change.Author, change.Time)
+		}
+	}
+	past, err := node.TreeAt(ctx, old[0].Revision-1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	scenarios.ExpectReverted(t, node, tree.Path{"log", "n"}, past)
+	if _, err := node.RevisionAt(ctx, time.Now().Add(-time.Hour)); !errors.Is(err, cluster.ErrCompacted) {
+		t.Errorf("a time before the upgrade: %v", err)
 	}
 }

@@ -54,3 +54,6 @@ func TestJoinRecordsAdmissionAfterAStaleLogIsDeleted(t *testing.T) {
 		}
 	})
 }
+
+// member returns the part of a node that is a member.
+func (n *Node) member() *memberPart { return n.part.(*memberPart) }

@@ -5,13 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/jepsen-like/release"
 )
 
 func TestReleasedMetricsRemain(t *testing.T) {
-	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		var names []string
-		for _, metric := range v.nodes[v.leader()].Metrics() {
+		for _, metric := range v.Nodes[v.Leader()].Metrics() {
 			names = append(names, strings.TrimSpace(fmt.Sprint(metric.Name, " ", metric.Kind, " ", metric.Label)))
 			for _, sample := range metric.Samples {
 				if sample.Label != "" {

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/wal"
 	"example.com/gstate/tree"
 )
@@ -43,7 +45,7 @@ func TestDataOfEachReleaseOpens(t *testing.T) {
 	for _, release := range releases {
 		for name, storage := range logStores {
 			fixture := filepath.Join("testdata/releases", release.Name(), name)
-			want := string(mustReadFile(t, fixture+".txt"))
+			want := string(scenarios.MustReadFile(t, fixture+".txt"))
 			archives := []string{".zip", "-crashed.zip"}
 			if release.Name() == firstRelease {
 				archives = archives[:1]
@@ -58,7 +60,7 @@ func TestDataOfEachReleaseOpens(t *testing.T) {
 						t.Errorf("the snapshot or the settings are missing: %+v, %+v", status, node.Settings())
 					}
 					if release.Name() != firstRelease {
-						if got, want := describeHistory(t, node), string(mustReadFile(t, fixture+"-history.txt")); got != want {
+						if got, want := describeHistory(t, node), string(scenarios.MustReadFile(t, fixture+"-history.txt")); got != want {
 							t.Errorf("the history is\n%s\nwant\n%s", got, want)
 						}
 					}
@@ -66,7 +68,7 @@ func TestDataOfEachReleaseOpens(t *testing.T) {
 				})
 			}
 			t.Run(release.Name()+"/"+name+"/backup", func(t *testing.T) {
-				checkBackup(t, mustReadFile(t, fixture+".gstate"), want)
+				checkBackup(t, scenarios.MustReadFile(t, fixture+".gstate"), want)
 			})
 		}
 	}
@@ -77,9 +79,9 @@ func checkBackup(t *testing.T, file []byte, want string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	inVirtualTime(t, 1, nil, func(t *testing.T, v *virtual) {
-		node := v.nodes[v.leader()]
-		if _, err := node.Restore(within(t, time.Minute), backup, nil); err != nil {
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+		node := v.Nodes[v.Leader()]
+		if _, err := node.Restore(testcluster.Within(t, time.Minute), backup, nil); err != nil {
 			t.Fatal(err)
 		}
 		if got := describeTree(backup.Tree) + describeRules(node); got != want {
@@ -95,9 +97,9 @@ func checkBackup(t *testing.T, file []byte, want string) {
 // checkLifetimes verifies that the keep-while and on-leave rules of a fixture still work.
 func checkLifetimes(t *testing.T, node *cluster.Node) {
 	for _, part := range []string{"snapshot", "log"} {
-		mustApply(t, node, cluster.Remove(path(part, "owner")))
-		_, dependent := node.Tree().Get(path(part, "dependent"))
-		_, left := node.Tree().Get(path(part, "left"))
+		scenarios.MustApply(t, node, cluster.Remove(tree.Path{part, "owner"}))
+		_, dependent := node.Tree().Get(tree.Path{part, "dependent"})
+		_, left := node.Tree().Get(tree.Path{part, "left"})
 		if dependent || !left {
 			t.Errorf("%s: dependent exists: %v; on-leave has run: %v", part, dependent, left)
 		}
@@ -145,15 +147,15 @@ func fixtureWrites(part string) [][]cluster.Op {
 // writeFixture makes the same writes before and after a snapshot, so that both the
 // snapshot and the log tail hold all of them.
 func writeFixture(t *testing.T, storage *cluster.Storage, fixture string) {
-	dir, ctx := t.TempDir(), within(t, time.Minute)
+	dir, ctx := t.TempDir(), testcluster.Within(t, time.Minute)
 	node := openDataDir(t, storage, dir)
-	mustApply(t, node, cluster.SetSettings(cluster.Settings{Watches: 1234}))
+	scenarios.MustApply(t, node, cluster.SetSettings(cluster.Settings{Watches: 1234}))
 	for _, ops := range fixtureWrites("snapshot") {
-		mustApply(t, node, ops...)
+		scenarios.MustApply(t, node, ops...)
 	}
-	snapshotErr := node.TakeSnapshot()
+	snapshotErr := scenarios.Inside(node).TakeSnapshot()
 	for _, ops := range fixtureWrites("log") {
-		mustApply(t, node, ops...)
+		scenarios.MustApply(t, node, ops...)
 	}
 	var backup bytes.Buffer
 	_, backupErr := node.Backup(ctx, &backup)
@@ -179,7 +181,7 @@ func writeZip(file, dir string) error {
 func describeHistory(t *testing.T, node *cluster.Node) string {
 	var text strings.Builder
 	for revision := range node.Tree().Revision() {
-		past, err := node.TreeAt(within(t, time.Minute), revision)
+		past, err := node.TreeAt(testcluster.Within(t, time.Minute), revision)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,7 +212,7 @@ func describeRules(node *cluster.Node) string {
 		fmt.Fprintf(&text, "quota %v: %d items, %d bytes, %d children\n", use.Path, use.Quota.Items, use.Quota.Bytes, use.Quota.Children)
 	}
 	for _, part := range []string{"snapshot", "log"} {
-		left, _ := node.Lease(path(part, "leased"))
+		left, _ := node.Lease(tree.Path{part, "leased"})
 		fmt.Fprintf(&text, "lease in %s: %v\n", part, left.Round(time.Hour))
 	}
 	return text.String()
@@ -219,16 +221,7 @@ func describeRules(node *cluster.Node) string {
 func openDataDir(t *testing.T, storage *cluster.Storage, dir string) *cluster.Node {
 	t.Helper()
 	const century = 100 * 365 * 24 * time.Hour // the history of a fixture must not expire
-	return openReal(t, 1, func(cfg *cluster.Config) { cfg.Dir, cfg.Storage, cfg.HistoryAge = dir, storage, century })[0]
-}
-
-func mustReadFile(t *testing.T, file string) []byte {
-	t.Helper()
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return content
+	return scenarios.OpenReal(t, 1, func(cfg *cluster.Config) { cfg.Dir, cfg.Storage, cfg.HistoryAge = dir, storage, century })[0]
 }
 
 func unzip(t *testing.T, file string) (dir string) {

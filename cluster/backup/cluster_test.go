@@ -11,13 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/jepsen-like/tier"
-	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
 
@@ -130,8 +128,9 @@ func TestFailingStoreIsReportedAndDelaysNoWrite(t *testing.T) {
 
 // newCluster is three members with empty disks. Unlike those of clustertest, they need not become ready.
 type newCluster struct {
-	nodes   []*cluster.Node
-	network *memnet.Network
+	*testcluster.Virtual
+	// nodes holds the members in the order of their IDs.
+	nodes []*cluster.Node
 }
 
 func bootstrap(t *testing.T, configs ...cluster.BackupConfig) newCluster {
@@ -139,32 +138,17 @@ func bootstrap(t *testing.T, configs ...cluster.BackupConfig) newCluster {
 }
 
 func bootstrapNamed(t *testing.T, name string, configs ...cluster.BackupConfig) newCluster {
-	c := newCluster{network: memnet.New()}
-	peers := []cluster.Peer{{ID: "a", Address: "a:1"}, {ID: "b", Address: "b:1"}, {ID: "c", Address: "c:1"}}
-	for i, peer := range peers {
-		node := must(cluster.Open(t.Context(), cluster.Config{
-			ID: peer.ID, Peers: peers, Network: c.network.Host(peer.ID), Backups: configs[i%len(configs)],
-			Cluster: name, MirrorToken: mirrorToken,
-			Tune: func(e *cluster.Engine) {
-				e.Logs, e.Stable, e.Snapshots = raft.NewInmemStore(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-			},
-		}))
-		t.Cleanup(func() { node.Close() })
-		c.nodes = append(c.nodes, node)
-	}
-	return c
-}
-
-func (c newCluster) close() {
-	for _, node := range c.nodes {
-		node.Close()
-	}
+	v := testcluster.New(t, 3, func(cfg *cluster.Config) {
+		cfg.Cluster, cfg.MirrorToken, cfg.Backups = name, mirrorToken, configs[int(cfg.ID[0]-'a')%len(configs)]
+	})
+	t.Cleanup(v.StopAll)
+	return newCluster{v, v.StartAll()}
 }
 
 // loseCluster backs up x = value, writes more, and returns the last revision of the lost cluster.
 func loseCluster(t *testing.T, config cluster.BackupConfig, value any) uint64 {
 	c := bootstrap(t, config)
-	defer c.close()
+	defer c.StopAll()
 	check(t, c.nodes[0].WaitReady(t.Context()))
 	set(t, c.nodes[0], x, value)
 	time.Sleep(10 * time.Second)
@@ -273,17 +257,13 @@ func TestRestoreSurvivesTheCrashOfAnyMember(t *testing.T) {
 			configs[victim].RestoreFrom = archive
 			c := bootstrap(t, configs...)
 			node := c.nodes[victim]
-			for _, from := range []string{"a", "b", "c"} {
-				for _, to := range []string{"a", "b", "c"} {
-					c.network.Delay(from, to, 10*time.Millisecond)
-				}
-			}
+			c.DelayAll(10 * time.Millisecond)
 			for deadline := time.Now().Add(time.Minute); writeSeconds(node) == 0; time.Sleep(time.Millisecond) {
 				if time.Now().After(deadline) {
 					t.Fatal("no part was uploaded")
 				}
 			}
-			c.network.Crash(node.Status().ID)
+			c.Net.Crash(node.Status().ID)
 			node.Close()
 			survivors := slices.Delete(slices.Clone(c.nodes), victim, victim+1)
 			time.Sleep(10 * time.Second)
@@ -343,7 +323,7 @@ func TestAccidentalClusterDisplacesNoBackup(t *testing.T) {
 		if s := accident.nodes[0].Status().Backup; !strings.HasSuffix(s.Problem, "restore "+store.path(must(archive.List(t.Context()))[0].Name)) || s.Name != "" {
 			t.Errorf("status %+v", s)
 		}
-		accident.close()
+		accident.StopAll()
 
 		config.RestoreFrom = archive
 		c := bootstrap(t, config)

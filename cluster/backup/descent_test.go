@@ -40,7 +40,9 @@ func (h *replacements) start() {
 }
 
 func (h *replacements) stop() {
-	newCluster{nodes: h.nodes}.close()
+	for _, node := range h.nodes {
+		node.Close()
+	}
 	h.members, h.nodes = nil, nil
 }
 

@@ -199,7 +199,7 @@ func TestBackupsContinueAfterAStopAtAnyPointOfAnUploadOrTheRetention(t *testing.
 				time.Sleep(10 * time.Second)
 				lost, want := set(t, first.nodes[0], x, "second"), "second"
 				time.Sleep(time.Minute)
-				first.close()
+				first.StopAll()
 				if done == 0 {
 					want = "first"
 				}
@@ -211,7 +211,7 @@ func TestBackupsContinueAfterAStopAtAnyPointOfAnUploadOrTheRetention(t *testing.
 					if lost = c.nodes[0].Tree().Revision(); revisions(t, store)[0] != lost {
 						t.Fatalf("the store has revisions %v, want %d", revisions(t, store), lost)
 					}
-					c.close()
+					c.StopAll()
 				}
 			})
 		})

@@ -136,7 +136,7 @@ func TestMirrorServesNothingBeforeTheRestore(t *testing.T) {
 		open := func() (*cluster.Node, error) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			return cluster.Open(ctx, cluster.Config{ID: "m", Mirror: true, MirrorToken: mirrorToken, Join: []string{"a:1"}, Network: c.network.Host("m")})
+			return cluster.Open(ctx, cluster.Config{ID: "m", Mirror: true, MirrorToken: mirrorToken, Join: []string{c.Peers[0].Address}, Network: c.Net.Host("m")})
 		}
 		if mirror, err := open(); err == nil {
 			t.Errorf("the mirror is ready at revision %d", mirror.Tree().Revision())

@@ -143,13 +143,13 @@ func TestOnlyADirectoryMustBeWritableForAnEmptyStart(t *testing.T) {
 		dir := readOnlyDir{backup.Dir(t.TempDir())}
 		c := bootstrap(t, restoringFrom(dir))
 		wantWaiting(t, c, "cannot test whether they share the directory: writing a probe file")
-		c.close()
+		c.StopAll()
 		bucket := struct{ backup.Store }{dir}
 		for _, configs := range [][]cluster.BackupConfig{{restoringFrom(bucket)}, {restoringFrom(dir), {}, {}}} {
 			c = bootstrap(t, configs...)
 			time.Sleep(5 * time.Second)
 			check(t, c.nodes[0].Status().NotReady)
-			c.close()
+			c.StopAll()
 		}
 	})
 }

@@ -33,7 +33,7 @@ func TestClusterWithAnotherNameNeitherWritesNorIsRestored(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			wantProblem(t, staging.nodes[0], map[*faultyStore]string{store: `name is not "staging"`}[to])
 			wantRevisions(t, store, 1)
-			staging.close()
+			staging.StopAll()
 		}
 		check(t, os.CopyFS(string(store.Dir), os.DirFS(string(second.Dir))))
 		c := bootstrap(t, config)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/transport/memnet"
+	"example.com/gstate/cluster/internal/testcluster"
 )
 
 const (
@@ -39,7 +39,7 @@ const (
 // method calls t.Fatal.
 type Cluster struct {
 	t       testing.TB
-	network *memnet.Network
+	nodes   *testcluster.Virtual
 	tune    []func(*cluster.Config)
 	began   time.Time
 	seed    uint64
@@ -47,8 +47,6 @@ type Cluster struct {
 	members []*member
 	// watchdog fails a test that exceeds MaxWait.
 	watchdog *time.Timer
-	// closing tracks killed nodes that are still shutting down.
-	closing sync.WaitGroup
 
 	// mu guards the state of all nodes and the fields below. It is never held while blocking.
 	mu      sync.Mutex
@@ -85,10 +83,12 @@ func New(t testing.TB, n int, tune ...func(*cluster.Config)) *Cluster {
 	if !inBubble() {
 		t.Fatal("clustertest.New must be called inside testing/synctest.Test; or use clustertest.Run")
 	}
-	c := &Cluster{latency: latency, t: t, network: memnet.New(), tune: tune, began: time.Now(), seed: seed(), writes: writeLog{acknowledged: map[string]expectation{}}}
+	c := &Cluster{latency: latency, t: t, tune: tune, began: time.Now(), seed: seed(), writes: writeLog{acknowledged: map[string]expectation{}}}
 	c.random = rand.New(rand.NewPCG(c.seed, 0))
-	for i := range n {
-		c.members = append(c.members, &member{id: string(rune('a' + i)), disk: newDisk()})
+	c.nodes = testcluster.New(t, n, c.configure)
+	for _, peer := range c.nodes.Peers {
+		c.members = append(c.members, &member{id: peer.ID})
+		c.nodes.Disk(peer.ID).History = new(cluster.MemoryHistory)
 	}
 	c.watchdog = time.AfterFunc(MaxWait, c.expire)
 	t.Cleanup(func() {
@@ -153,12 +153,10 @@ func (c *Cluster) expire() {
 // close closes all nodes, and waits for those that were killed. Mirrors come first, because they
 // need a quorum to delete their ephemeral items.
 func (c *Cluster) close() {
-	for _, id := range append(c.Mirrors(), c.IDs()...) {
-		if node := c.Node(id); node != nil {
-			node.Close()
-		}
+	for _, id := range c.Mirrors() {
+		c.nodes.Stop(id)
 	}
-	c.closing.Wait()
+	c.nodes.StopAll()
 }
 
 // tailLines is how many lines of a node's log are kept.

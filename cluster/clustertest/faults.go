@@ -45,9 +45,9 @@ func (c *Cluster) split(ids []string, what string) {
 // applyPartition cuts or heals the link from one node to another. The caller must hold c.mu.
 func (c *Cluster) applyPartition(from, to *member) {
 	if from.partitioned != to.partitioned {
-		c.network.Cut(from.id, to.id)
+		c.nodes.Net.Cut(from.id, to.id)
 	} else {
-		c.network.Heal(from.id, to.id)
+		c.nodes.Net.Heal(from.id, to.id)
 	}
 }
 
@@ -55,7 +55,7 @@ func (c *Cluster) applyPartition(from, to *member) {
 func (c *Cluster) link(from, to *member) {
 	if from != to {
 		c.applyPartition(from, to)
-		c.network.Delay(from.id, to.id, c.latency+to.lag)
+		c.nodes.Net.Delay(from.id, to.id, c.latency+to.lag)
 	}
 }
 
@@ -84,10 +84,10 @@ func (c *Cluster) setPaused(id string, paused bool) {
 	case m.killed || m.paused == paused:
 		return
 	case paused:
-		c.network.Pause(id)
+		c.nodes.Net.Pause(id)
 		c.note("paused %s", id)
 	default:
-		c.network.Resume(id)
+		c.nodes.Net.Resume(id)
 		c.note("resumed %s", id)
 	}
 	m.paused = paused
@@ -101,7 +101,7 @@ func (c *Cluster) SlowDisk(id string, flush time.Duration) {
 	m := c.member(id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	m.disk.slow(cmp.Or(flush, c.flush))
+	c.nodes.Disk(m.id).SetFlush(cmp.Or(flush, c.flush))
 	c.note("set the disk flush time of %s to %v", id, flush)
 }
 
@@ -114,10 +114,10 @@ func (c *Cluster) SetLatency(roundTrip, flush time.Duration) {
 	defer c.mu.Unlock()
 	c.latency, c.flush = roundTrip/2, flush
 	for _, from := range c.all() {
-		from.disk.slow(flush)
+		c.nodes.Disk(from.id).SetFlush(flush)
 		for _, to := range c.all() {
 			if from != to {
-				c.network.Delay(from.id, to.id, c.latency+to.lag)
+				c.nodes.Net.Delay(from.id, to.id, c.latency+to.lag)
 			}
 		}
 	}
@@ -143,7 +143,7 @@ func (c *Cluster) setLag(m *member, late time.Duration) {
 	m.lag = late
 	for _, other := range c.all() {
 		if other != m {
-			c.network.Delay(other.id, m.id, c.latency+late)
+			c.nodes.Net.Delay(other.id, m.id, c.latency+late)
 		}
 	}
 }

@@ -12,18 +12,14 @@ import (
 	"example.com/gstate/transport/memnet"
 )
 
-// member is the state of a member or mirror across restarts. Cluster.mu guards all fields except id, mirror,
-// disk and history.
+// member is the state of a member or mirror across restarts. Cluster.mu guards all fields except id and mirror.
 type member struct {
-	id      string
-	mirror  bool
-	disk    *disk
-	history cluster.MemoryHistory
+	id     string
+	mirror bool
 
-	// node, mounted and log belong to the most recent run.
-	node    *cluster.Node
-	mounted *mount
-	log     *tail
+	// node and log belong to the most recent run.
+	node *cluster.Node
+	log  *tail
 
 	killed, paused bool
 	// partitioned reports whether the current Partition names this node.
@@ -90,7 +86,7 @@ func (c *Cluster) Node(id string) *cluster.Node {
 // A service that listens on a node's host is paused and disconnected along with
 // that node. The network also offers finer-grained faults, which [Cluster.Leader],
 // [Cluster.Followers] and the failure report do not take into account.
-func (c *Cluster) Network() *memnet.Network { return c.network }
+func (c *Cluster) Network() *memnet.Network { return c.nodes.Net }
 
 // Restart starts a node from the contents of its disk and returns the new node. If
 // the old node is still running, Restart first shuts it down gracefully. It does
@@ -102,52 +98,37 @@ func (c *Cluster) Network() *memnet.Network { return c.network }
 func (c *Cluster) Restart(id string) *cluster.Node {
 	c.t.Helper()
 	m := c.member(id)
-	c.shutDown(m)
-	mounted, log := m.disk.mount(), &tail{began: c.began}
-	node, err := cluster.Open(c.timeoutContext(), c.config(m, mounted, log))
+	c.Resume(id)
+	c.nodes.Stop(id)
+	node, err := c.nodes.TryStart(c.timeoutContext(), id)
 	if err != nil {
 		c.t.Fatalf("%s failed to start: %v", id, err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	m.node, m.mounted, m.log, m.killed = node, mounted, log, false
+	m.node, m.killed = node, false
 	c.note("started %s", id)
 	return node
 }
 
-// shutDown resumes the member's node and shuts it down gracefully, unless it was killed.
-func (c *Cluster) shutDown(m *member) {
-	c.Resume(m.id)
+// configure completes the configuration of a node that is starting, and begins a new log for it.
+func (c *Cluster) configure(cfg *cluster.Config) {
+	m, log := c.member(cfg.ID), &tail{began: c.began}
 	c.mu.Lock()
-	node, killed := m.node, m.killed
+	m.log = log
 	c.mu.Unlock()
-	if node != nil && !killed {
-		node.Close()
-	}
-}
-
-func (c *Cluster) config(m *member, mounted *mount, log *tail) cluster.Config {
-	cfg := cluster.Config{
-		ID: m.id, Network: c.network.Host(m.id), Mirror: m.mirror, MirrorToken: mirrorToken,
-		Logger: hclog.New(&hclog.LoggerOptions{Output: log, DisableTime: true, Level: hclog.Info}),
-		// Mirrors have a Tune too, because tune functions wrap it.
-		Tune: func(e *cluster.Engine) {
-			if !m.mirror {
-				e.Logs, e.Stable, e.Snapshots, e.History = mounted, mounted, snapshots{mounted}, &m.history
-			}
-		},
-	}
-	for _, id := range c.IDs() {
-		if address := id + ":7000"; m.mirror {
-			cfg.Join = append(cfg.Join, address)
-		} else {
-			cfg.Peers = append(cfg.Peers, cluster.Peer{ID: id, Address: address})
+	cfg.Mirror, cfg.MirrorToken = m.mirror, mirrorToken
+	cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: log, DisableTime: true, Level: hclog.Info})
+	if m.mirror {
+		for _, peer := range cfg.Peers {
+			cfg.Join = append(cfg.Join, peer.Address)
 		}
+		// Mirrors have a Tune too, because tune functions wrap it.
+		cfg.Peers, cfg.Tune = nil, func(*cluster.Engine) {}
 	}
 	for _, tune := range c.tune {
-		tune(&cfg)
+		tune(cfg)
 	}
-	return cfg
 }
 
 // Kill simulates a power failure: the node stops at once, its connections break,
@@ -164,10 +145,7 @@ func (c *Cluster) Kill(id string) {
 	m.killed, m.paused = true, false
 	c.note("killed %s", id)
 	m.log.end()
-	m.mounted.cut()
-	c.network.Crash(id)
-	node := m.node
-	c.closing.Go(func() { node.Close() })
+	c.nodes.Kill(id)
 }
 
 // Leader blocks until a quorum of nodes can reach and agree on a leader, and
@@ -236,7 +214,7 @@ const mirrorToken = "clustertest"
 func (c *Cluster) AddMirror() string {
 	c.t.Helper()
 	c.mu.Lock()
-	m := &member{id: "m" + strconv.Itoa(len(c.mirrors)+1), mirror: true, disk: newDisk()}
+	m := &member{id: "m" + strconv.Itoa(len(c.mirrors)+1), mirror: true}
 	c.mirrors = append(c.mirrors, m)
 	for _, other := range c.all() {
 		c.link(m, other)

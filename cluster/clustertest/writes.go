@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/tree"
 )
 
@@ -144,20 +145,7 @@ func (p expectation) violation(state *tree.Tree) string {
 func (c *Cluster) Converged() *tree.Tree {
 	c.t.Helper()
 	ctx := c.timeoutContext()
-	for {
-		trees, err := c.trees(ctx)
-		if err != nil {
-			c.t.Fatalf("the nodes did not converge: %v", err)
-		}
-		different := slices.ContainsFunc(trees, func(t *tree.Tree) bool { return t.Revision() != trees[0].Revision() })
-		if different {
-			continue
-		}
-		if differences := differ(trees); differences != "" {
-			c.t.Fatalf("the nodes differ at revision %d: %s", trees[0].Revision(), differences)
-		}
-		return trees[0]
-	}
+	return testcluster.Converge(c.t, func() ([]*tree.Tree, error) { return c.trees(ctx) })
 }
 
 // trees returns the tree of each running node. It uses linearizable reads, because a restarted node does
@@ -170,9 +158,6 @@ func (c *Cluster) trees(ctx context.Context) ([]*tree.Tree, error) {
 			return nil, fmt.Errorf("%s, at revision %d: %w", id, c.Node(id).Tree().Revision(), err)
 		}
 		trees = append(trees, t)
-	}
-	if len(trees) == 0 {
-		return nil, errors.New("no node is running")
 	}
 	return trees, nil
 }
@@ -188,22 +173,4 @@ func (c *Cluster) running() []string {
 		}
 	}
 	return ids
-}
-
-// differ describes where trees of the same revision differ. It returns "" if they are equal.
-func differ(trees []*tree.Tree) string {
-	for _, t := range trees[1:] {
-		if t.Digest() == trees[0].Digest() {
-			continue
-		}
-		var paths []string
-		for change := range tree.Diff(trees[0], t) {
-			paths = append(paths, change.Path.String())
-			if len(paths) == 10 {
-				break
-			}
-		}
-		return "at " + strings.Join(paths, ", ")
-	}
-	return ""
 }

@@ -1,0 +1,2 @@
+// Package history tests past states: the history, reverts, backups and restores.
+package history

@@ -1,0 +1,57 @@
+package history
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/backup"
+	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/fsm"
+)
+
+// restoringFromDirs gives each member the directory that dirs has for it when it starts.
+func restoringFromDirs(dirs map[string]string) func(*cluster.Config) {
+	return func(cfg *cluster.Config) { cfg.Backups.RestoreFrom = &backup.Archive{Store: backup.Dir(dirs[cfg.ID])} }
+}
+
+func TestMemberOfAnOlderReleaseConfirmsAnEmptyStoreByBeingReady(t *testing.T) {
+	shared := t.TempDir()
+	dirs := map[string]string{"a": shared, "b": shared, "c": filepath.Join(t.TempDir(), "missing")}
+	testcluster.Run(t, 0, restoringFromDirs(dirs), func(t *testing.T, v *testcluster.Virtual) {
+		v.Releases = map[string]fsm.Level{"c": 4}
+		v.Peers = []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}, {ID: "c", Address: "c:7000"}}
+		for _, peer := range v.Peers {
+			v.Start(peer.ID)
+		}
+		time.Sleep(10 * time.Second)
+		if err := v.Nodes["a"].Status().NotReady; err == nil || !strings.Contains(err.Error(), "member c is starting, or runs an older release") {
+			t.Fatalf("got %v", err)
+		}
+		v.Stop("c")
+		dirs["c"] = shared
+		v.Start("c")
+		if err := v.Nodes["a"].WaitReady(testcluster.Within(t, time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		v.Upgrade("c")
+	})
+}
+
+func TestMemberOfAnUnwrittenClusterRestartsWhileAnotherIsDown(t *testing.T) {
+	shared := t.TempDir()
+	testcluster.Run(t, 3, restoringFromDirs(map[string]string{"a": shared, "b": shared, "c": shared}), func(t *testing.T, v *testcluster.Virtual) {
+		time.Sleep(5 * time.Second)
+		v.Stop("c")
+		v.Stop("b")
+		if err := v.Start("b").WaitReady(testcluster.Within(t, 10*time.Second)); err != nil {
+			t.Error(err)
+		}
+		if left, err := os.ReadDir(shared); err != nil || len(left) > 0 {
+			t.Errorf("the store holds %v: %v", left, err)
+		}
+	})
+}

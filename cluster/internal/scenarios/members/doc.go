@@ -1,0 +1,3 @@
+// Package members tests membership and leadership: joins, removals, elections, transfers, zones, slow
+// disks and feature levels.
+package members

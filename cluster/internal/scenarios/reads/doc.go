@@ -1,0 +1,2 @@
+// Package reads tests linearizable reads, readiness, watches and mirrors.
+package reads

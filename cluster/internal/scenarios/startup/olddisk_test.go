@@ -1,0 +1,181 @@
+package startup
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/backup"
+	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
+)
+
+// rebuilt describes a cluster that is lost, and rebuilt from its backups with the same peer list.
+type rebuilt struct {
+	initial int
+	// lost and successor are the voters of the two clusters. The nodes in returning keep their disks.
+	lost, successor, returning string
+	// release is the highest feature level of the lost cluster's nodes that are not initial members.
+	release fsm.Level
+}
+
+// run calls test with the successor, before any old disk has returned.
+func (r rebuilt) run(t *testing.T, test func(t *testing.T, g grown)) {
+	backups := cluster.BackupConfig{To: &backup.Archive{Store: backup.Dir(t.TempDir())}, Every: time.Second}
+	releases := map[string]fsm.Level{}
+	for _, id := range letters(r.lost[r.initial:]) {
+		releases[id] = r.release
+	}
+	inGrownClusterOf(t, releases, r.initial, r.lost, func(cfg *cluster.Config) { cfg.Backups = backups }, func(t *testing.T, g grown) {
+		time.Sleep(3 * time.Second) // for a backup
+		g.StopAll()
+		g.wipe(r.successor)
+		maps.DeleteFunc(releases, func(id string, _ fsm.Level) bool { return strings.Contains(r.successor, id) })
+		backups = cluster.BackupConfig{RestoreFrom: backups.To}
+		g.startTogether(r.successor)
+		g.identity = sharedIdentity(g.Virtual)
+		g.wantWhole()
+		test(t, g)
+	})
+}
+
+// startOld starts nodes that are not members of the cluster. The caller must call stop.
+func (g grown) startOld(ids string) (old []*cluster.Node, stop func()) {
+	for _, id := range letters(ids) {
+		g.Start(id)
+		old = append(old, g.Take(id))
+	}
+	return old, func() {
+		for _, node := range old {
+			node.Close()
+		}
+	}
+}
+
+func TestOldDisksWithoutAQuorumDoNotStopARestoredCluster(t *testing.T) {
+	for _, release := range tier.Pick([]fsm.Level{fsm.KnownLevel}, []fsm.Level{4, 5, fsm.KnownLevel}) {
+		for _, r := range []rebuilt{
+			{1, "abc", "ade", "c", release},
+			{1, "abc", "a", "b", release},
+			{1, "abcde", "axy", "de", release},
+			{3, "abcdefg", "abc", "efg", release},
+		} {
+			t.Run(fmt.Sprint(r), func(t *testing.T) {
+				r.run(t, func(t *testing.T, g grown) {
+					term := g.Nodes["a"].Status().Term
+					old, stop := g.startOld(r.returning)
+					defer stop()
+					time.Sleep(20 * time.Second)
+					writeNumbered(t, g.Nodes["a"], "new", 1)
+					if now := g.Nodes["a"].Status().Term; now != term {
+						t.Errorf("the term rose from %d to %d", term, now)
+					}
+					if s := old[0].Status(); s.Ready || release == fsm.KnownLevel && !strings.Contains(s.NotReady.Error(), `"Two clusters"`) {
+						t.Errorf("the old member is not ready because: %v", s.NotReady)
+					}
+					g.StopAll()
+					g.startTogether(r.successor)
+					g.wantWhole()
+
+					stop() // and follow the old member's advice
+					g.wipe(r.returning)
+					clear(g.Releases)
+					g.startTogether(r.returning[:1])
+					sharedIdentity(g.Virtual)
+				})
+			})
+		}
+	}
+}
+
+// The old cluster has had more membership changes, so its configuration has the higher index.
+func TestOldDiskDoesNotMisleadAMemberThatLostItsDisk(t *testing.T) {
+	rebuilt{1, "abcdefg", "axy", "g", fsm.KnownLevel}.run(t, func(t *testing.T, g grown) {
+		g.wipe("a")
+		g.cut("a", "xy")
+		_, stop := g.startOld("g")
+		defer stop()
+		time.AfterFunc(5*time.Second, g.Net.HealAll)
+		g.startTogether("a")
+		g.wantWhole()
+	})
+}
+
+func TestRestoredClusterStopsOnceTheOldOneHasAQuorum(t *testing.T) {
+	for name, unreachable := range map[string]string{"all voters respond": "", "only one voter responds": "b"} {
+		t.Run(name, func(t *testing.T) {
+			rebuilt{1, "abc", "ade", "bc", fsm.KnownLevel}.run(t, func(t *testing.T, g grown) {
+				g.cut("b", "c")
+				g.startTogether("bc")
+				time.Sleep(20 * time.Second)
+				writeNumbered(t, g.Nodes["a"], "new", 1)
+				g.Net.HealAll()
+				g.cut("ade", unreachable)
+				writeNumbered(t, g.Nodes["c"], "later", 1)
+				if g.identity = g.Nodes["c"].Identity(); unreachable != "" {
+					time.Sleep(10 * time.Second)
+				}
+				g.wantSuperseded("ade")
+			})
+		})
+	}
+}
+
+// A machine that resumes from a suspension reports its former leader for a moment, as c does here.
+func TestLeaderThatHasLostItsQuorumStopsNoCluster(t *testing.T) {
+	slow := func(cfg *cluster.Config) {
+		if cfg.ID != "a" {
+			cfg.HeartbeatTimeout, cfg.ElectionTimeout = 3*time.Second, 3*time.Second
+		}
+	}
+	inGrownCluster(t, 1, "acb", slow, func(t *testing.T, g grown) {
+		g.wipe("a")
+		g.cut("a", "bc")
+		writeNumbered(t, g.Start("a"), "new", 1)
+		g.Net.HealAll()
+		g.Net.Isolate("b")
+		time.Sleep(30 * time.Second)
+		writeNumbered(t, g.Nodes["a"], "new", 2)
+	})
+}
+
+// Two machines of three boot from their old disks, which are a minority of the old cluster.
+func TestMemberWaitsBesideOldDisksWithoutAQuorum(t *testing.T) {
+	inGrownCluster(t, 3, "abcde", nil, func(t *testing.T, g grown) {
+		old := maps.Clone(g.Disks)
+		g.wipe("abcde")
+		g.startTogether("abc")
+		sharedIdentity(g.Virtual)
+		for _, disks := range []map[string]*testcluster.Disk{old, maps.Clone(g.Disks)} {
+			g.Stop("b")
+			g.Stop("c")
+			g.Disks["b"], g.Disks["c"] = disks["b"], disks["c"]
+			g.startTogether("bc")
+			time.Sleep(20 * time.Second)
+		}
+		writeNumbered(t, g.Nodes["a"], "new", 1)
+	})
+}
+
+// The peer list of a describes the old cluster, of whose five voters two return.
+func TestOldDisksWithoutAQuorumDoNotStopAMemberThatListsThem(t *testing.T) {
+	inGrownCluster(t, 3, "abcde", nil, func(t *testing.T, g grown) {
+		g.StopAll()
+		g.wipe("a")
+		listed := slices.Clone(g.Peers)
+		g.Peers = listed[:1]
+		g.startTogether("ax")
+		sharedIdentity(g.Virtual)
+		g.Stop("a")
+		g.Peers = listed
+		g.startTogether("bc")
+		g.Start("a")
+		time.Sleep(20 * time.Second)
+		writeNumbered(t, g.Nodes["a"], "new", 1)
+	})
+}

@@ -1,0 +1,3 @@
+// Package writes tests writes: conditions, outcomes, idempotency, optimistic transactions, sessions
+// and leases.
+package writes

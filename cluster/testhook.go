@@ -1,0 +1,28 @@
+package cluster
+
+import (
+	"context"
+
+	"example.com/gstate/cluster/internal/testhook"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+func init() {
+	testhook.OpenRelease = func(ctx context.Context, config any, known fsm.Level) (any, error) {
+		return openAt(ctx, config.(Config), known)
+	}
+	testhook.MeasureDiskBy = func(config any, free func() uint64) {
+		config.(*Config).freeBytes = func(string) (uint64, bool) { return free(), true }
+	}
+	testhook.ComponentsOf = func(node any) testhook.Components { return node.(*Node).components() }
+	testhook.EventResult = func(event any) *tree.Result { return event.(Event).result }
+}
+
+func (n *Node) components() testhook.Components {
+	c := testhook.Components{Env: n.env(), Account: n.account, Levels: n.levels, Router: n.router, Reads: n.reads, Watches: n.watches}
+	if m, ok := n.part.(*memberPart); ok {
+		c.Raft, c.RaftTransport, c.Transport, c.Machine, c.Reconfig = m.raft, m.raftTransport, m.transport, m.applier.Machine, m.reconfig
+	}
+	return c
+}
