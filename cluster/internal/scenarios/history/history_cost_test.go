@@ -109,8 +109,8 @@ func TestReconnectStormIsServedInTurn(t *testing.T) {
 			{"every change", true, true, all, 0},
 		} {
 			t.Run(where+"/"+s.name, func(t *testing.T) {
-				if i%2 != w {
-					tier.Slow(t) // the fast tier runs each storm on one kind of node
+				if i != 3*w {
+					tier.Slow(t) // the fast tier runs one storm on each kind of node
 				}
 				if s.treesAllocated > 0 {
 					pauseCollector(t)

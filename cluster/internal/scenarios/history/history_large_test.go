@@ -134,6 +134,9 @@ func TestLargeChangeConcernsOnlyItsOwnPaths(t *testing.T) {
 		"root set beyond the limit": {overwriteWith(cluster.Set(nil, map[string]int{"users": 1})), 128 << 10, true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "revert that skips" || name == "root set beyond the limit" {
+				tier.Slow(t)
+			}
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 				ctx, leader, late, mirror := t.Context(), c.Node(c.Leader()), c.Followers()[0], c.AddMirror()
 				for _, id := range c.IDs() {

@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -45,9 +46,10 @@ func TestWatchResumesAfterManyOtherWrites(t *testing.T) {
 }
 
 func TestWatchResumesAfterSnapshotAndRestart(t *testing.T) {
+	age := tier.Pick(2*time.Minute, cluster.DefaultSnapshotAge)
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		before, want := scenarios.WriteOrders(t, c.Node("a"))
-		c.Advance(cluster.DefaultSnapshotAge + time.Minute)
+		c.Advance(age + time.Minute)
 		for _, id := range c.IDs() {
 			if c.Node(id).Status().SnapshotIndex == 0 {
 				t.Fatalf("%s has no snapshot", id)
@@ -59,7 +61,7 @@ func TestWatchResumesAfterSnapshotAndRestart(t *testing.T) {
 		}
 		c.Converged()
 		scenarios.ExpectOrders(t, c.Node("b"), before, want)
-	}, func(cfg *cluster.Config) { cfg.HeartbeatTimeout = 10 * time.Second })
+	}, func(cfg *cluster.Config) { cfg.HeartbeatTimeout, cfg.SnapshotAge = 10*time.Second, age })
 }
 
 func TestMemberGetsMissedHistoryFromAPeer(t *testing.T) {

@@ -324,6 +324,9 @@ func TestEveryRecipeWorksAtEveryLimit(t *testing.T) {
 	}
 	for name := range limits {
 		t.Run(name, func(t *testing.T) {
+			if strings.HasPrefix(name, "lowered") {
+				tier.Slow(t)
+			}
 			atLimit(t, name, prepare, func(c *fullCluster) {
 				for _, round := range rounds {
 					round.before(c)

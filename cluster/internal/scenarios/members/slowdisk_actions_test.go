@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -91,6 +92,9 @@ func TestPromotionDoesNotMakeAFastClusterDependOnSlowDisks(t *testing.T) {
 func TestMirrorKeepsWritingWhenAllMembersAreSlow(t *testing.T) {
 	for _, flushes := range [][]int{{2000, 2000, 2000}, {3000, 3000, 3000}, {4000, 4000, 4000}, {6000, 6000, 6000}, {5000, 2000, 2000}, {2000, 3000, 4000}} {
 		t.Run(fmt.Sprint(flushes), func(t *testing.T) {
+			if flushes[0] < 5000 {
+				tier.Slow(t)
+			}
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 				m, ids := scenarios.OpenMirrorOn(t, c, "mirror"), leaderFirst(c)
 				slowDisks(c, ids, flushes...)

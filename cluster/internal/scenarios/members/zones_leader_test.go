@@ -67,6 +67,9 @@ func TestLeadershipStaysAwayFromAnUnstableZone(t *testing.T) {
 func TestPreferredZoneLeadsAgainAfterASpareReplacedItsVoter(t *testing.T) {
 	for _, spare := range []string{"south", "east", "-"} {
 		t.Run(spare, func(t *testing.T) {
+			if spare != "south" {
+				tier.Slow(t)
+			}
 			testcluster.Run(t, 3, scenarios.InZones("west east north "+spare), func(t *testing.T, v *testcluster.Virtual) {
 				v.LeadBy("a")
 				v.MustApply("c", cluster.SetSettings(cluster.Settings{LeaderZones: "west"}))

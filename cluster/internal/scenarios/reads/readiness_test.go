@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -137,8 +138,8 @@ func TestMemberWithASlowDiskIsNotReadyAndLosesItsMirror(t *testing.T) {
 					t.Error("the slow member serves a read within 3 s")
 				}
 				expectServing(t, m, time.Second)
-				expectReadiness(t, false, time.Minute, c.Node(slow))
-				expectReadiness(t, true, time.Minute, m, c.Node(healthy))
+				expectReadiness(t, false, tier.Pick(20*time.Second, time.Minute), c.Node(slow))
+				expectReadiness(t, true, tier.Pick(20*time.Second, time.Minute), m, c.Node(healthy))
 				c.SlowDisk(slow, 0)
 				c.Advance(35 * time.Second)
 				expectServing(t, c.Node(slow), time.Second)
@@ -250,7 +251,7 @@ func TestLeaderClosedOnAStalledDiskLeavesNoGoroutine(t *testing.T) {
 				_, _ = leader.Apply(testcluster.Within(t, 200*time.Millisecond), cluster.Add(tree.Path{"n"}, 1))
 			}
 			leader.Close()
-			c.Advance(10 * time.Minute)
+			c.Advance(tier.Pick(3*time.Minute, 10*time.Minute))
 		})
 	}
 }

@@ -44,7 +44,7 @@ func awaitElection(v *testcluster.Virtual) string {
 // TestEmptyMajorityNeverJoinsTheSurvivor starts two empty members and c, which has data, at seeded
 // offsets. Some seeds also restart an empty member during the bootstrap.
 func TestEmptyMajorityNeverJoinsTheSurvivor(t *testing.T) {
-	for seed := range uint64(tier.Pick(16, 40)) {
+	for seed := range uint64(tier.Pick(8, 40)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 				random := rand.New(rand.NewPCG(seed, 0))
