@@ -1,2 +1,3 @@
-// Package typed tests Go values in the tree: Put, Ref, Map, Setting, views and indexes.
+// Package typed tests Go values in the tree: Put, Ref, Map, Setting, views, indexes and the typed
+// handles of package recipe.
 package typed

@@ -1,5 +1,4 @@
-// Package typedtest tests the typed handles of packages cluster and recipe together, through their public API.
-package typedtest
+package typed
 
 import (
 	"context"
@@ -16,17 +15,11 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
-
-func must[V any](v V, err error) V {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 type hook struct {
 	Tenant string `json:"tenant"`
@@ -38,31 +31,31 @@ func TestPagesFromAnyInstanceYieldUnchangedMatchesOnce(t *testing.T) {
 		ctx, path := t.Context(), tree.Path{"hooks"}
 		nodes := []*cluster.Node{c.Node("a"), c.Node(c.AddMirror())}
 		hooks := cluster.NewMap[hook](nodes[0], path)
-		defer must(hooks.AddIndex("tenant", "rank"))()
+		defer scenarios.Must(hooks.AddIndex("tenant", "rank"))()
 		var want, got []string
 		var before uint64
 		for i := range 30 {
 			want = append(want, fmt.Sprint(i))
-			before = must(hooks.Put(ctx, want[i], hook{"acme", 1 - i/10}))
+			before = scenarios.Must(hooks.Put(ctx, want[i], hook{"acme", 1 - i/10}))
 		}
 		search := cluster.Search{Where: tree.Field("tenant").Equals("acme"), OrderBy: "rank", Descending: true, Limit: 4}
 		for i := 0; i == 0 || search.After != ""; i++ {
 			node := nodes[i%2]
-			page := must(cluster.NewMap[hook](node, path).FindFrom(must(node.Read(ctx)), search))
+			page := scenarios.Must(cluster.NewMap[hook](node, path).FindFrom(scenarios.Must(node.Read(ctx)), search))
 			for _, entry := range page.Entries {
 				got = append(got, entry.Key)
 			}
 			search.After = page.Next
-			must(hooks.Remove(ctx, got[len(got)-1]))
-			must(hooks.Put(ctx, fmt.Sprint("new", i), hook{"acme", 2}))
+			scenarios.Must(hooks.Remove(ctx, got[len(got)-1]))
+			scenarios.Must(hooks.Put(ctx, fmt.Sprint("new", i), hook{"acme", 2}))
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("the pages have %v", got)
 		}
-		if past := must(hooks.FindFrom(must(nodes[0].TreeAt(ctx, before, tree.Subtree(path))), search)); past.Entries[3].Key != "3" {
+		if past := scenarios.Must(hooks.FindFrom(scenarios.Must(nodes[0].TreeAt(ctx, before, tree.Subtree(path))), search)); past.Entries[3].Key != "3" {
 			t.Errorf("the first page was %v", past)
 		}
-		must(nodes[0].Put(ctx, tree.Path{"hooks", "new0", "rank"}, "high"))
+		scenarios.Must(nodes[0].Put(ctx, tree.Path{"hooks", "new0", "rank"}, "high"))
 		if page, err := hooks.Find(search); !errors.Is(err, cluster.ErrWrongKind) || len(page.Entries) != 3 || page.Next == "" {
 			t.Errorf("with a bad entry: %v, %v", page, err)
 		}
@@ -115,10 +108,10 @@ func TestSettingWritesAndWatchAgreeWithGet(t *testing.T) {
 			`"backup":{"rank":0}`:     func(r *retries) { r.Backup.Rank = 0 },
 		} {
 			for _, others := range []string{"", `"added":1,"attempts":8,`} {
-				if must(node.Delete(ctx, path)); others != "" {
-					must(node.Put(ctx, path, map[string]int{"added": 1, "attempts": 8}))
+				if scenarios.Must(node.Delete(ctx, path)); others != "" {
+					scenarios.Must(node.Put(ctx, path, map[string]int{"added": 1, "attempts": 8}))
 				}
-				must(s.Update(ctx, func(r retries) (retries, error) { change(&r); return r, nil }))
+				scenarios.Must(s.Update(ctx, func(r retries) (retries, error) { change(&r); return r, nil }))
 				want := defaultRetries()
 				change(&want)
 				check(want, nil)
@@ -127,20 +120,20 @@ func TestSettingWritesAndWatchAgreeWithGet(t *testing.T) {
 				}
 			}
 		}
-		must(s.Put(ctx, retries{}))
+		scenarios.Must(s.Put(ctx, retries{}))
 		check(retries{}, nil)
 		if _, err := s.Put(ctx, retries{Attempts: -1}); !errors.Is(err, cluster.ErrInvalid) {
 			t.Errorf("Put of a bad value: %v", err)
 		}
-		must(node.Put(ctx, path, "bad"))
+		scenarios.Must(node.Put(ctx, path, "bad"))
 		check(retries{}, cluster.ErrWrongKind)
-		must(s.Update(ctx, func(r retries) (retries, error) { r.Attempts++; return r, nil }))
+		scenarios.Must(s.Update(ctx, func(r retries) (retries, error) { r.Attempts++; return r, nil }))
 		check(retries{Attempts: 1}, nil)
-		must(node.Delete(ctx, path))
+		scenarios.Must(node.Delete(ctx, path))
 		check(defaultRetries(), nil)
 
 		limit := cluster.NewSetting(node, tree.Path{"limit"}, 1)
-		if must(limit.Update(ctx, func(n int) (int, error) { return n - 1, nil })); limit.Get() != 0 {
+		if scenarios.Must(limit.Update(ctx, func(n int) (int, error) { return n - 1, nil })); limit.Get() != 0 {
 			t.Errorf("the limit is %d, want 0", limit.Get())
 		}
 	})
@@ -148,7 +141,7 @@ func TestSettingWritesAndWatchAgreeWithGet(t *testing.T) {
 
 func checkAllHandles[T any](t *testing.T, node *cluster.Node, value T, want error) {
 	ctx, path := t.Context(), tree.Path{"value"}
-	jobs := must(recipe.NewJobs[T](node, tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
+	jobs := scenarios.Must(recipe.NewJobs[T](node, tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
 	second := func(_ any, err error) error { return err }
 	for name, err := range map[string]error{
 		"Ref.Put":     second(cluster.NewRef[T](node, path).Put(ctx, value)),
@@ -180,14 +173,14 @@ func TestAcknowledgementStoresARecordWithItsTTL(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		hooks := cluster.NewMap[hook](c.Node("a"), tree.Path{"hooks"}).WithTTL(time.Hour)
-		jobs := must(recipe.NewJobs[hook](c.Node("a"), tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
-		key := must(jobs.Put(ctx, hook{Tenant: "acme"}))
+		jobs := scenarios.Must(recipe.NewJobs[hook](c.Node("a"), tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
+		key := scenarios.Must(jobs.Put(ctx, hook{Tenant: "acme"}))
 		err := jobs.Work(ctx, 1, func(_ context.Context, job *recipe.Job[hook]) error {
 			job.OnAck(hooks.Ref(job.Key()).InsertOps(job.Value)...)
 			return nil
 		})
-		if left, _ := hooks.Ref(key).TTL(); left.Round(time.Minute) != time.Hour || must(hooks.Len()) != 1 {
-			t.Errorf("%d records, with a TTL of %v, after %v", must(hooks.Len()), left, err)
+		if left, _ := hooks.Ref(key).TTL(); left.Round(time.Minute) != time.Hour || scenarios.Must(hooks.Len()) != 1 {
+			t.Errorf("%d records, with a TTL of %v, after %v", scenarios.Must(hooks.Len()), left, err)
 		}
 	})
 }
@@ -195,19 +188,19 @@ func TestAcknowledgementStoresARecordWithItsTTL(t *testing.T) {
 func TestTypedOperationsCommitTogetherInFiringsAndAcknowledgements(t *testing.T) {
 	for name, commit := range map[string]func(context.Context, *cluster.Node, tree.Path, []cluster.Op) error{
 		"firing": func(ctx context.Context, node *cluster.Node, path tree.Path, ops []cluster.Op) error {
-			schedule := must(recipe.NewSchedule(node, path, recipe.ScheduleConfig{When: recipe.Every(time.Second)}))
+			schedule := scenarios.Must(recipe.NewSchedule(node, path, recipe.ScheduleConfig{When: recipe.Every(time.Second)}))
 			return schedule.Run(ctx, func(ctx context.Context, f recipe.Firing) error { return f.Commit(ctx, ops...) })
 		},
 		"acknowledgement": func(ctx context.Context, node *cluster.Node, path tree.Path, ops []cluster.Op) error {
-			jobs := must(recipe.NewJobs[int](node, path, recipe.QueueConfig{TTL: time.Minute}))
-			must(jobs.Put(ctx, 1))
+			jobs := scenarios.Must(recipe.NewJobs[int](node, path, recipe.QueueConfig{TTL: time.Minute}))
+			scenarios.Must(jobs.Put(ctx, 1))
 			return jobs.Work(ctx, 1, func(_ context.Context, job *recipe.Job[int]) error { job.OnAck(ops...); return nil })
 		},
 	} {
 		clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 			node := c.Node("a")
 			m := cluster.NewMap[json.Number](node, tree.Path{"numbers"}).WithTTL(time.Hour)
-			must(m.Put(t.Context(), "old", "1"))
+			scenarios.Must(m.Put(t.Context(), "old", "1"))
 			for i, test := range []struct {
 				insert []cluster.Op
 				want   string
@@ -267,8 +260,8 @@ func TestUniqueFieldByLookupKey(t *testing.T) {
 		if others := slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, cluster.ErrExists) }); len(others) != 1 {
 			t.Fatalf("results other than ErrExists: %v", others)
 		}
-		must(0, errors.Join(save(node, winner, User{"Bert"}), save(node, winner, User{"Bert"}), save(node, "d", User{"Anna"})))
-		must(node.Remove(ctx, tree.Path{"users", winner}))
+		scenarios.Must(0, errors.Join(save(node, winner, User{"Bert"}), save(node, winner, User{"Bert"}), save(node, "d", User{"Anna"})))
+		scenarios.Must(node.Remove(ctx, tree.Path{"users", winner}))
 		if names, _ := node.Tree().Get(tree.Path{"names"}); names.Value().String() != `{"Anna":"d"}` {
 			t.Errorf("the lookup keys are %v", names.Value())
 		}
@@ -279,9 +272,9 @@ func TestOversizedTransactionQueryPointsToLookupKeys(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		const records = 1024
 		node := c.Node("a")
-		must(node.Put(t.Context(), tree.Path{"users"}, make([]int, records)))
+		scenarios.Must(node.Put(t.Context(), tree.Path{"users"}, make([]int, records)))
 		tests := slices.Repeat([]tree.Condition{tree.Field("").Equals(1)}, fsm.MaxQueryWork/records)
-		query := must(tree.Subtree(tree.Path{"users"}).Select(tree.Count().Where(tree.Or(tests...))))
+		query := scenarios.Must(tree.Subtree(tree.Path{"users"}).Select(tree.Count().Where(tree.Or(tests...))))
 		_, err := node.Transact(t.Context(), func(tx *cluster.Tx) error { tx.Query(query); return nil })
 		if !errors.Is(err, cluster.ErrTooLarge) || !strings.Contains(err.Error(), "Unique fields") {
 			t.Errorf("got %v", err)

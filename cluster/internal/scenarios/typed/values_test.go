@@ -1,4 +1,4 @@
-package typedtest
+package typed
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/tree"
 )
@@ -23,7 +24,7 @@ func TestFloatsPrintedByOtherLibrariesAreAccepted(t *testing.T) {
 			"39.353837168557109", "0.0058970077517880099", "25331060028324427000.0"},
 	} {
 		for _, number := range numbers {
-			if v, err := tree.ValueOf(number); err != nil || v.Float() != must(number.Float64()) {
+			if v, err := tree.ValueOf(number); err != nil || v.Float() != scenarios.Must(number.Float64()) {
 				t.Errorf("%s from %s: got %v, %v", number, printer, v, err)
 			}
 		}
@@ -45,7 +46,7 @@ func TestSettingWithALongDecimalInItsDefaultFollowsTheItem(t *testing.T) {
 		node, path := c.Node("a"), tree.Path{"fees"}
 		s := cluster.NewSetting(node, path, fees{third, 1})
 		for stored, want := range map[string]fees{`{"Rate":0.5}`: {"0.5", 1}, `{"Days":2}`: {third, 2}} {
-			if must(node.Put(t.Context(), path, json.RawMessage(stored))); s.Get() != want || s.Err() != nil {
+			if scenarios.Must(node.Put(t.Context(), path, json.RawMessage(stored))); s.Get() != want || s.Err() != nil {
 				t.Errorf("with %s: got %v, %v", stored, s.Get(), s.Err())
 			}
 		}
@@ -80,8 +81,8 @@ func TestJobWithoutAValueRunsWithZero(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		jobs := must(recipe.NewJobs[hook](c.Node("a"), tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
-		must(jobs.Queue.Put(ctx, nil))
+		jobs := scenarios.Must(recipe.NewJobs[hook](c.Node("a"), tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
+		scenarios.Must(jobs.Queue.Put(ctx, nil))
 		var ran []hook
 		err := jobs.Work(ctx, 1, func(_ context.Context, job *recipe.Job[hook]) error {
 			ran = append(ran, job.Value)
@@ -110,7 +111,7 @@ func TestZeroValueThatMarshalsToNullIsReadBack(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		var ran []optionalID
-		jobs := must(recipe.NewJobs[optionalID](node, tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
+		jobs := scenarios.Must(recipe.NewJobs[optionalID](node, tree.Path{"jobs"}, recipe.QueueConfig{TTL: time.Minute}))
 		err := jobs.Work(ctx, 1, func(_ context.Context, job *recipe.Job[optionalID]) error {
 			ran = append(ran, job.Value)
 			return nil
