@@ -40,9 +40,14 @@ var allowed = map[string][]string{
 		"cluster/backup", "cluster/textfile", "github.com/minio/minio-go/v7", "github.com/minio/minio-go/v7/pkg/credentials", "github.com/minio/minio-go/v7/pkg/s3utils",
 	},
 	"cluster/internal/intake": {"cluster/internal/nodeapi", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "internal/shares", "tree"},
-	"cluster/clustertest": {
-		"cluster", "tree", "transport/memnet",
-		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
+	// Clusters for tests.
+	"cluster/clustertest": {"cluster", "cluster/internal/testcluster", "tree", "transport/memnet", "github.com/hashicorp/go-hclog"},
+	"cluster/internal/testcluster": {
+		"cluster", "cluster/internal/testhook", "fsm", "tree", "transport/memnet", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
+	},
+	"cluster/internal/scenarios": {
+		"cluster", "cluster/clustertest", "cluster/internal/account", "cluster/internal/peer", "cluster/internal/testcluster", "cluster/internal/testhook",
+		"fsm", "jepsen-like/tier", "transport", "tree", "github.com/hashicorp/raft",
 	},
 	// System calls that the standard library lacks.
 	"jepsen-like/network": {"golang.org/x/sys/unix"},
@@ -130,7 +135,7 @@ var components = []string{
 	"errs", "codec", "writes/prepare", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
 	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
 	"peer", "ratelimit", "caller", "load", "sizes", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
-	"propose", "peertest", "releases", "memory", "leadertask", "outbox", "turns", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuelayout",
+	"propose", "peertest", "releases", "memory", "leadertask", "outbox", "turns", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuelayout", "testhook",
 	"recovery/restore", "recovery/revert", "recovery/autobackup",
 }
 
@@ -150,7 +155,7 @@ var simulator = []string{
 }
 
 // fixtures may be imported only by tests.
-var fixtures = []string{"cluster/clustertest", "cluster/internal/appliedtest", "cluster/internal/storagetest", "cluster/internal/peertest", "cmd/node/internal/clitest"}
+var fixtures = []string{"cluster/clustertest", "cluster/internal/testcluster", "cluster/internal/scenarios", "cluster/internal/appliedtest", "cluster/internal/storagetest", "cluster/internal/peertest", "cmd/node/internal/clitest"}
 
 // textReaders lists the packages that read what users write.
 var textReaders = []string{"cluster/internal/intake", "cluster/web", "cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/commands"}

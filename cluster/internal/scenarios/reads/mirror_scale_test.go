@@ -264,7 +264,7 @@ func writeInTurn(t *testing.T, nodes []*cluster.Node, writers, writes int) {
 // TestLeaderTrafficDoesNotGrowWithMirrors logs what the leader and the busier follower send. The slow tier
 // gives the table for 10, 100 and 1,000 mirrors:
 //
-//	SLOW_TESTS=1 go test ./cluster -run TestLeaderTrafficDoesNotGrowWithMirrors -v
+//	SLOW_TESTS=1 go test ./cluster/internal/scenarios/reads -run TestLeaderTrafficDoesNotGrowWithMirrors -v
 func TestLeaderTrafficDoesNotGrowWithMirrors(t *testing.T) {
 	const concurrent, idleSeconds = 64, 10
 	loads := []struct {
