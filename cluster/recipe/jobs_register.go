@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -28,7 +29,7 @@ func (p *pool) register(n int) error {
 	p.started.Store(true)
 	entry, sent := q.workers.Child(rand.Text()), false
 	for pause := minRetryDelay; ctx.Err() == nil; pause = min(2*pause, maxRetryDelay) {
-		if q.host().Upgraded() {
+		if _, listed := q.node.Tree().Get(entry); q.host().Upgraded() && (listed || q.fitsQuotas(entry)) {
 			sent = true
 			if q.holdEntry(ctx, entry, n) == nil {
 				pause = minRetryDelay
@@ -58,7 +59,28 @@ func (q *Queue) holdEntry(ctx context.Context, entry tree.Path, n int) error {
 	if _, listed := seen.Get(entry); err != nil || !listed {
 		return err
 	}
+	if !q.fitsQuotas(entry) { // others have listed themselves at the same time
+		return q.deleteEntry(ctx, entry)
+	}
 	return awaitChange(ctx, q.node, entry, seen, time.Time{})
+}
+
+// fitsQuotas reports whether the list of workers, up to and with entry, takes at most a tenth of each quota on the queue.
+// A small quota bounds the number of jobs, and many idle workers must not fill it.
+func (q *Queue) fitsQuotas(entry tree.Path) bool {
+	const maxShare, bytesPerEntry = 0.1, 64 // without the node's ID
+	t, items := q.node.Tree(), uint64(2)
+	own, listed := t.Get(entry)
+	list, _ := t.Get(q.workers)
+	for _, other := range list.Children() {
+		if !listed || other.Created() < own.Created() {
+			items++
+		}
+	}
+	usage := cluster.Usage{Items: items, Bytes: items * uint64(bytesPerEntry+len(q.host().ID))}
+	return !slices.ContainsFunc(q.node.Quotas(), func(use cluster.QuotaUse) bool {
+		return q.path.HasPrefix(use.Path) && use.Quota.Share(usage) > maxShare
+	})
 }
 
 // deleteEntry deletes an entry, and the containers that a restore has left without their marks. It does not
