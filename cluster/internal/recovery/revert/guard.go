@@ -10,8 +10,8 @@ import (
 
 // A revert fails if its item has changed since it was planned. The recipes that it leaves alone must not count, or
 // the parent of a busy queue could never be reverted. The node then checks that only recipes have changed so far, and
-// the write has conditions on the subtrees that it changes. A write elsewhere that comes in between is not
-// overwritten, as if it had followed the revert.
+// the write has conditions on the subtrees that it changes, and on as many other subtrees with data as fit. No condition
+// can cover a new sibling of a recipe or of its ancestors. Such an item stays, as if its write had followed the revert.
 
 // maxGuards and maxGuardBytes bound those conditions, which must fit in one command.
 const maxGuards, maxGuardBytes = fsm.MaxOperations / 2, 256 << 10
@@ -52,7 +52,24 @@ func (p *Plan) Guards() []fsm.Condition {
 			return whole
 		}
 	}
+	active.visitData(p.Path, p.Old, guard)
 	return guards
+}
+
+// visitData calls visit with the largest subtrees of item that have data and no recipe, until visit returns false.
+func (a activeRecipes) visitData(path tree.Path, item tree.Item, visit func(tree.Path) bool) bool {
+	switch {
+	case a.explain(path, item):
+		return true
+	case !a.above.has(path) || item.IsLeaf():
+		return visit(path)
+	}
+	for key, child := range item.Children() {
+		if !a.visitData(path.Child(key), child, visit) {
+			return false
+		}
+	}
+	return true
 }
 
 // unchanged returns the condition that an item at or below the plan's path is still as planned.

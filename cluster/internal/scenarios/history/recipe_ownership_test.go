@@ -235,6 +235,25 @@ func TestRevertConflictsWithDataButNotWithABusyQueue(t *testing.T) {
 	})
 }
 
+func TestRevertBesideAQueueConflictsWithAWriteThatItsNodeHasNotSeen(t *testing.T) {
+	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
+		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.DelayAll(2 * time.Millisecond)
+		writer := recipeUser{v.Nodes[v.Leader()], t, testcluster.Within(t, time.Hour)}
+		writer.queue("app.queues.mail", "", "A")
+		for _, at := range []string{"app.other", "app.users.anna.age", "app.queues.mail.note"} {
+			writer.set(at, 1)
+			past := writer.set("app.n", 1)
+			writer.set("app.n", 2)
+			plan := scenarios.Must(v.Nodes[v.Follower()].PlanRevert(writer.ctx, dotted("app"), past))
+			writer.set(at, 2)
+			if _, err := plan.Apply(writer.ctx); !errors.Is(err, cluster.ErrConflict) {
+				t.Errorf("after a write to %s: %v", at, err)
+			}
+		}
+	})
+}
+
 func TestRevertSucceedsBesideRunningWorkers(t *testing.T) {
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.MustBeAt(uint64(fsm.KnownLevel))

@@ -95,6 +95,8 @@ func (d *disasters) drawPast(c *world.Client) (tree.Path, uint64) {
 type revertRequest struct {
 	path   tree.Path
 	target uint64
+	// since is a revision from before the request.
+	since uint64
 }
 
 func (d *disasters) revert(c *world.Client, id string) {
@@ -105,7 +107,9 @@ func (d *disasters) revert(c *world.Client, id string) {
 	w := d.withKey(func(int) client.Message {
 		return message(http.MethodPost, "/v1/history/revert", "", "path", path.String(), "rev", fmt.Sprint(target))
 	})
-	w.revert = &revertRequest{path, target}
+	d.mu.Lock()
+	w.revert = &revertRequest{path, target, d.mu.newest}
+	d.mu.Unlock()
 	d.begin(c, id, w)
 }
 
@@ -158,10 +162,36 @@ func (d *disasters) checkRevert(w *keyedWrite) string {
 		}
 	}
 	want.locks = append(want.locks, e.past.emptiedLocks(target, revision)...)
+	e.past.dropAddedBesideLocks(got, w.revert, revision)
 	if problem := got.differences(want); problem != "" {
 		return world.Violation(revertsExact, "after %v, at revision %d, %s", w, revision, problem)
 	}
 	return ""
+}
+
+// dropAddedBesideLocks deletes from got the items that other writes added during a revert, where a lock was at or below
+// their parent. A revert tolerates the work of a lock, and its conditions cannot tell those items from that work.
+func (t timeline) dropAddedBesideLocks(got content, r *revertRequest, revision uint64) {
+	var visit func(tree.Path, tree.Item)
+	visit = func(parent tree.Path, item tree.Item) {
+		if !slices.ContainsFunc(t, func(then *tree.Tree) bool {
+			return then.Revision() >= r.target && then.Revision() <= revision && len(contentOf(then, parent).entries) > 0
+		}) {
+			return
+		}
+		for key, child := range item.Children() {
+			path := parent.Child(key)
+			if len(contentOf(t.at(r.target), path).data) > 0 || child.Created() <= r.since {
+				visit(path, child)
+				continue
+			}
+			for added := range contentOf(t.at(revision), path).data {
+				delete(got.data, added)
+			}
+		}
+	}
+	item, _ := t.at(revision).Get(r.path)
+	visit(r.path, item)
 }
 
 // emptiedLocks returns the objects that are empty in target, and that the write of a revision has deleted
