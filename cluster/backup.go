@@ -6,9 +6,9 @@ import (
 	"math"
 	"time"
 
-	"example.com/gstate/cluster/internal/account"
 	"example.com/gstate/cluster/internal/audit"
 	"example.com/gstate/cluster/internal/recovery/restore"
+	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

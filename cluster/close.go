@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/fsm"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/membership"
-	"example.com/gstate/cluster/internal/memory"
+	"example.com/gstate/cluster/internal/resources/memory"
+	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/setting"
 	"example.com/gstate/internal/shares"

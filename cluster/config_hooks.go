@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/logfile"
-	"example.com/gstate/cluster/internal/outbox"
+	"example.com/gstate/cluster/internal/storage/logfile"
+	"example.com/gstate/cluster/internal/writes/outbox"
 )
 
 // Storage is a backend for the Raft log and stable state (term and vote) in the

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/internal/setting"
 )
 

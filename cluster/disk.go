@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/membership/reconfig"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 )
 
 // diskCheckInterval is how often free disk space is checked, and lowDiskCheckInterval how often while

@@ -3,8 +3,8 @@ package cluster
 import (
 	"errors"
 
-	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/history"
+	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"

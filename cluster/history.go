@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"example.com/gstate/cluster/internal/author"
-	"example.com/gstate/cluster/internal/history"
 	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/cluster/internal/writes/author"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

@@ -12,13 +12,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/bootid"
-	"example.com/gstate/cluster/internal/datadir"
-	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/history"
-	"example.com/gstate/cluster/internal/logfile"
 	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/membership/bootid"
+	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/cluster/internal/storage/datadir"
+	"example.com/gstate/cluster/internal/storage/logfile"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/memory"
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"

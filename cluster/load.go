@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"example.com/gstate/cluster/internal/load"
-	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/resources/load"
+	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport"

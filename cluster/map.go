@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"example.com/gstate/cluster/internal/codec"
-	"example.com/gstate/cluster/internal/load"
+	"example.com/gstate/cluster/internal/resources/load"
+	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/author"
-	"example.com/gstate/cluster/internal/peer"
-	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/membership/reconfig"
+	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/cluster/internal/writes/author"
 )
 
 // Member describes one member of the cluster.

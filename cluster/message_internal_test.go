@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/cluster/internal/bootstrap"
-	"example.com/gstate/cluster/internal/peer"
-	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/membership/bootstrap"
+	"example.com/gstate/cluster/internal/membership/reconfig"
+	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/memnet"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/cluster/internal/histogram"
+	"example.com/gstate/cluster/internal/shared/histogram"
 )
 
 func TestHistogramCountsEachValueAtItsBound(t *testing.T) {

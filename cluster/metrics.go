@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
-	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/histogram"
-	"example.com/gstate/cluster/internal/history"
-	"example.com/gstate/cluster/internal/mirror"
-	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/membership/mirror"
+	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/histogram"
+	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
 )

@@ -7,9 +7,9 @@ import (
 	"math"
 	"time"
 
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/turns"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/writes/prepare"
+	"example.com/gstate/cluster/internal/writes/turns"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

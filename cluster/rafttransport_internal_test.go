@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/raftfsm"
+	"example.com/gstate/cluster/internal/raft/raftfsm"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
 	"example.com/gstate/transport"

@@ -11,13 +11,13 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/gstate/cluster/internal/bootstrap"
-	"example.com/gstate/cluster/internal/datadir"
 	"example.com/gstate/cluster/internal/membership"
-	"example.com/gstate/cluster/internal/peer"
-	"example.com/gstate/cluster/internal/raftstate"
-	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/membership/bootstrap"
+	"example.com/gstate/cluster/internal/membership/reconfig"
+	"example.com/gstate/cluster/internal/raft/raftstate"
 	"example.com/gstate/cluster/internal/recovery/autobackup"
+	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/transport"
 )
 

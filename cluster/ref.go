@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"example.com/gstate/cluster/internal/codec"
-	"example.com/gstate/cluster/internal/preserve"
+	"example.com/gstate/cluster/internal/writes/codec"
+	"example.com/gstate/cluster/internal/writes/preserve"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"example.com/gstate/cluster/internal/author"
-	"example.com/gstate/cluster/internal/load"
+	"example.com/gstate/cluster/internal/resources/load"
+	"example.com/gstate/cluster/internal/writes/author"
 )
 
 // The HTTP statuses of a refusal. This package does not import net/http.

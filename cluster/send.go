@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/fsm"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"

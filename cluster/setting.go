@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/gstate/cluster/internal/codec"
+	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/tree"
 )
 

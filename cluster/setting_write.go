@@ -6,8 +6,8 @@ import (
 	"maps"
 	"reflect"
 
-	"example.com/gstate/cluster/internal/codec"
-	"example.com/gstate/cluster/internal/preserve"
+	"example.com/gstate/cluster/internal/writes/codec"
+	"example.com/gstate/cluster/internal/writes/preserve"
 	"example.com/gstate/tree"
 )
 

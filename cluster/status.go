@@ -9,9 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/datadir"
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/readindex"
+	"example.com/gstate/cluster/internal/reads/readindex"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/internal/errtext"
 	"example.com/gstate/tree"
 )

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/load"
-	"example.com/gstate/cluster/internal/watch"
+	"example.com/gstate/cluster/internal/reads/watch"
+	"example.com/gstate/cluster/internal/resources/load"
 	"example.com/gstate/tree"
 )
 

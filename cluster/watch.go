@@ -7,9 +7,9 @@ import (
 	"iter"
 	"time"
 
-	"example.com/gstate/cluster/internal/history"
-	"example.com/gstate/cluster/internal/load"
-	"example.com/gstate/cluster/internal/watch"
+	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/cluster/internal/reads/watch"
+	"example.com/gstate/cluster/internal/resources/load"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

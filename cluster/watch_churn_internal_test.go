@@ -8,12 +8,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"example.com/gstate/cluster/internal/appliedtest"
-	"example.com/gstate/cluster/internal/history"
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/load"
-	"example.com/gstate/cluster/internal/peer"
-	"example.com/gstate/cluster/internal/watch"
+	"example.com/gstate/cluster/internal/reads/appliedtest"
+	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/cluster/internal/reads/watch"
+	"example.com/gstate/cluster/internal/resources/load"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/tree"
 )
 

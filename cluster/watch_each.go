@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/watch"
+	"example.com/gstate/cluster/internal/reads/watch"
+	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/tree"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/cluster/internal/load"
+	"example.com/gstate/cluster/internal/resources/load"
 	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"

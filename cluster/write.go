@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"example.com/gstate/cluster/internal/idempotency"
-	"example.com/gstate/cluster/internal/outbox"
+	"example.com/gstate/cluster/internal/writes/idempotency"
+	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/errtext"
 	"example.com/gstate/internal/shares"

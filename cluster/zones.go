@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"example.com/gstate/cluster/internal/reconfig"
+	"example.com/gstate/cluster/internal/membership/reconfig"
 	"example.com/gstate/fsm"
 )
 

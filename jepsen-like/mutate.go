@@ -30,7 +30,7 @@ const (
 var mutatedFiles = []string{
 	"tree/*.go", "fsm/*.go",
 	"cluster/read.go", "cluster/watch*.go",
-	"cluster/internal/readindex/*.go", "cluster/internal/applied/*.go", "cluster/internal/watch/*.go",
+	"cluster/internal/reads/readindex/*.go", "cluster/internal/reads/applied/*.go", "cluster/internal/reads/watch/*.go",
 }
 
 // mutationTest holds the flags of the mutate command.

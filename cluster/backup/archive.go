@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/strictjson"
+	"example.com/gstate/cluster/internal/httpapi/strictjson"
 	"example.com/gstate/tree"
 )
 

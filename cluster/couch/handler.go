@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/caller"
-	"example.com/gstate/cluster/internal/intake"
+	"example.com/gstate/cluster/internal/httpapi/caller"
+	"example.com/gstate/cluster/internal/httpapi/intake"
 	"example.com/gstate/cluster/internal/nodeapi"
-	"example.com/gstate/cluster/internal/ratelimit"
+	"example.com/gstate/cluster/internal/resources/ratelimit"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/tree"
 )
 

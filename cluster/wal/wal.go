@@ -22,7 +22,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/errs"
+	"example.com/gstate/cluster/internal/shared/errs"
 )
 
 // logDirName is the log's subdirectory of the data directory.

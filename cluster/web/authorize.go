@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/caller"
+	"example.com/gstate/cluster/internal/httpapi/caller"
 	"example.com/gstate/tree"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/strictjson"
+	"example.com/gstate/cluster/internal/httpapi/strictjson"
 	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/internal/errtext"
 	"example.com/gstate/tree"

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/caller"
-	"example.com/gstate/cluster/internal/intake"
+	"example.com/gstate/cluster/internal/httpapi/caller"
+	"example.com/gstate/cluster/internal/httpapi/intake"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )

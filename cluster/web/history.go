@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )

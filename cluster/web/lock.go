@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/idempotency"
-	"example.com/gstate/cluster/internal/lockqueue"
+	"example.com/gstate/cluster/internal/httpapi/lockqueue"
 	"example.com/gstate/cluster/internal/nodeapi"
+	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"

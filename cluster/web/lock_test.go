@@ -11,7 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
-	"example.com/gstate/cluster/internal/lockqueue"
+	"example.com/gstate/cluster/internal/httpapi/lockqueue"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/idempotency"
-	"example.com/gstate/cluster/internal/ratelimit"
+	"example.com/gstate/cluster/internal/resources/ratelimit"
+	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/web/api"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/tree"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/author"
-	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/internal/writes/author"
+	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"

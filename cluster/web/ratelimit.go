@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"example.com/gstate/cluster/internal/caller"
+	"example.com/gstate/cluster/internal/httpapi/caller"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )

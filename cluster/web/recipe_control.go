@@ -9,8 +9,8 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/idempotency"
 	"example.com/gstate/cluster/internal/queuelayout"
+	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"

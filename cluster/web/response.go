@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/tree"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/idempotency"
+	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/memory"
-	"example.com/gstate/cluster/internal/sizes"
+	"example.com/gstate/cluster/internal/resources/memory"
+	"example.com/gstate/cluster/internal/resources/sizes"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/tree"
 )
 

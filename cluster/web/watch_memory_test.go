@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/account"
+	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"

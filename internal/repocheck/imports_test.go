@@ -24,29 +24,29 @@ var allowed = map[string][]string{
 	"cluster/textfile":          {"tree"},
 	"cluster/textfile/yamljson": {"cluster/textfile", "go.yaml.in/yaml/v4"},
 	// In addition to what init adds.
-	"cluster/internal/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
-	"cluster/recipe":           {"cluster/internal/codec", "cluster/internal/queuelayout", "cluster/internal/nodeapi", "cluster", "tree"},
+	"cluster/internal/storage/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
+	"cluster/recipe":                   {"cluster/internal/writes/codec", "cluster/internal/queuelayout", "cluster/internal/nodeapi", "cluster", "tree"},
 	"cluster/wal": {
-		"cluster", "cluster/internal/errs", "internal/fsync", "github.com/hashicorp/go-hclog",
+		"cluster", "cluster/internal/shared/errs", "internal/fsync", "github.com/hashicorp/go-hclog",
 		"github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/fs", "github.com/hashicorp/raft-wal/metadb",
 		"github.com/hashicorp/raft-wal/segment", "github.com/hashicorp/raft-wal/types",
 		"go.etcd.io/bbolt", "go.etcd.io/bbolt/errors",
 	},
 	"cluster/internal/recovery/autobackup": {"cluster/backup"},
 	// Automatic backups. Only the first is a dependency of cluster.
-	"cluster/backup":         {"cluster/internal/errs", "fsm", "internal/fsync", "tree"},
+	"cluster/backup":         {"cluster/internal/shared/errs", "fsm", "internal/fsync", "tree"},
 	"cluster/backup/agekeys": {"cluster/backup", "cluster/textfile", "filippo.io/age"},
 	"cluster/backup/s3": {
 		"cluster/backup", "cluster/textfile", "github.com/minio/minio-go/v7", "github.com/minio/minio-go/v7/pkg/credentials", "github.com/minio/minio-go/v7/pkg/s3utils",
 	},
-	"cluster/internal/intake": {"cluster/internal/nodeapi", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "internal/shares", "tree"},
+	"cluster/internal/httpapi/intake": {"cluster/internal/nodeapi", "cluster/internal/resources/ratelimit", "cluster", "cluster/internal/resources/account", "internal/shares", "tree"},
 	// Clusters for tests.
 	"cluster/clustertest": {"cluster", "cluster/internal/testcluster", "tree", "transport/memnet", "github.com/hashicorp/go-hclog"},
 	"cluster/internal/testcluster": {
 		"cluster", "cluster/internal/testhook", "fsm", "tree", "transport/memnet", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
 	},
 	"cluster/internal/scenarios": {
-		"cluster", "cluster/clustertest", "cluster/internal/account", "cluster/internal/peer", "cluster/internal/testcluster", "cluster/internal/testhook",
+		"cluster", "cluster/clustertest", "cluster/internal/resources/account", "cluster/internal/shared/peer", "cluster/internal/testcluster", "cluster/internal/testhook",
 		"fsm", "jepsen-like/tier", "transport", "tree", "github.com/hashicorp/raft",
 	},
 	// System calls that the standard library lacks.
@@ -64,15 +64,15 @@ var allowed = map[string][]string{
 	"jepsen-like/overlay/skew": {"golang.org/x/sys/unix"},
 
 	// The HTTP API. Its client must import neither cluster nor Raft.
-	"cluster/internal/strictjson": {},
-	"cluster/internal/nodeapi":    {"cluster", "cluster/internal/account", "fsm", "tree"},
-	"cluster/web/api":             {"tree"},
-	"cluster/web":                 {"cluster/internal/caller", "cluster/internal/queuelayout", "cluster/internal/memory", "cluster/internal/sizes", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/author", "cluster/internal/nodeapi", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web/api", "tree", "cluster/internal/idempotency", "cluster/internal/lockqueue", "cluster/recipe"},
-	"cluster/internal/lockqueue":  {"cluster/web/api", "tree"},
-	"cluster/web/client":          {"cluster/internal/lockqueue", "cluster/web/api", "transport/certs", "tree"},
-	"cluster/web/page":            {"cluster/web", "tree"},
-	"cluster/web/policy":          {"cluster/internal/caller", "cluster/internal/ratelimit", "cluster/internal/strictjson", "cluster/web", "transport/certs", "tree"},
-	"cluster/couch":               {"cluster/internal/caller", "cluster/internal/ratelimit", "cluster", "cluster/internal/account", "cluster/internal/nodeapi", "cluster/internal/intake", "cluster/internal/strictjson", "cluster/web", "cluster/web/api", "tree"},
+	"cluster/internal/httpapi/strictjson": {},
+	"cluster/internal/nodeapi":            {"cluster", "cluster/internal/resources/account", "fsm", "tree"},
+	"cluster/web/api":                     {"tree"},
+	"cluster/web":                         {"cluster/internal/httpapi/caller", "cluster/internal/queuelayout", "cluster/internal/resources/memory", "cluster/internal/resources/sizes", "cluster/internal/resources/ratelimit", "cluster", "cluster/internal/resources/account", "cluster/internal/writes/author", "cluster/internal/nodeapi", "cluster/internal/httpapi/intake", "cluster/internal/httpapi/strictjson", "cluster/web/api", "tree", "cluster/internal/writes/idempotency", "cluster/internal/httpapi/lockqueue", "cluster/recipe"},
+	"cluster/internal/httpapi/lockqueue":  {"cluster/web/api", "tree"},
+	"cluster/web/client":                  {"cluster/internal/httpapi/lockqueue", "cluster/web/api", "transport/certs", "tree"},
+	"cluster/web/page":                    {"cluster/web", "tree"},
+	"cluster/web/policy":                  {"cluster/internal/httpapi/caller", "cluster/internal/resources/ratelimit", "cluster/internal/httpapi/strictjson", "cluster/web", "transport/certs", "tree"},
+	"cluster/couch":                       {"cluster/internal/httpapi/caller", "cluster/internal/resources/ratelimit", "cluster", "cluster/internal/resources/account", "cluster/internal/nodeapi", "cluster/internal/httpapi/intake", "cluster/internal/httpapi/strictjson", "cluster/web", "cluster/web/api", "tree"},
 
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
 	"cmd/node":                     {"cmd/node/internal/app"},
@@ -132,10 +132,10 @@ var allowed = map[string][]string{
 // components lists the packages in cluster/internal that make up a node, from the bottom up. Each
 // may import only earlier ones, and none may import cluster.
 var components = []string{
-	"errs", "codec", "writes/prepare", "author", "idempotency", "preserve", "lifecycle", "histogram", "raftlog", "applied", "appliedtest", "account",
-	"raftstate", "datadir", "journal", "logfile", "storage", "storagetest",
-	"peer", "ratelimit", "caller", "load", "sizes", "history", "watch", "membership", "leadership", "component", "bootid", "pipeline", "raftnet", "raftfsm", "commitnotice", "readindex",
-	"propose", "peertest", "releases", "memory", "leadertask", "outbox", "turns", "audit", "zones", "reconfig", "bootstrap", "failover", "mirror", "queuelayout", "testhook",
+	"shared/errs", "writes/codec", "writes/prepare", "writes/author", "writes/idempotency", "writes/preserve", "shared/lifecycle", "shared/histogram", "raft/raftlog", "reads/applied", "reads/appliedtest", "resources/account",
+	"raft/raftstate", "storage/datadir", "storage/journal", "storage/logfile", "storage", "storage/storagetest",
+	"shared/peer", "resources/ratelimit", "httpapi/caller", "resources/load", "resources/sizes", "reads/history", "reads/watch", "membership", "leader/leadership", "shared/component", "membership/bootid", "raft/pipeline", "raft/raftnet", "raft/raftfsm", "writes/commitnotice", "reads/readindex",
+	"writes/propose", "shared/peertest", "membership/releases", "resources/memory", "leader/leadertask", "writes/outbox", "writes/turns", "audit", "membership/zones", "membership/reconfig", "membership/bootstrap", "membership/failover", "membership/mirror", "queuelayout", "testhook",
 	"recovery/restore", "recovery/revert", "recovery/autobackup",
 }
 
@@ -155,10 +155,10 @@ var simulator = []string{
 }
 
 // fixtures may be imported only by tests.
-var fixtures = []string{"cluster/clustertest", "cluster/internal/testcluster", "cluster/internal/scenarios", "cluster/internal/appliedtest", "cluster/internal/storagetest", "cluster/internal/peertest", "cmd/node/internal/clitest"}
+var fixtures = []string{"cluster/clustertest", "cluster/internal/testcluster", "cluster/internal/scenarios", "cluster/internal/reads/appliedtest", "cluster/internal/storage/storagetest", "cluster/internal/shared/peertest", "cmd/node/internal/clitest"}
 
 // textReaders lists the packages that read what users write.
-var textReaders = []string{"cluster/internal/intake", "cluster/web", "cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/commands"}
+var textReaders = []string{"cluster/internal/httpapi/intake", "cluster/web", "cluster/web/policy", "cmd/node/internal/cli", "cmd/node/internal/commands"}
 
 func init() {
 	for _, name := range textReaders {
@@ -167,7 +167,7 @@ func init() {
 	for _, name := range []string{"cluster", "cluster/recipe", "cluster/internal/nodeapi", "cluster/internal/queuelayout", "cluster/internal/recovery/revert", "cmd/node/internal/commands"} {
 		allowed[name] = append(allowed[name], "internal/owned")
 	}
-	for _, name := range []string{"cluster/recipe", "cluster/web/client", "cluster/internal/lockqueue", "cmd/node/internal/lock"} {
+	for _, name := range []string{"cluster/recipe", "cluster/web/client", "cluster/internal/httpapi/lockqueue", "cmd/node/internal/lock"} {
 		allowed[name] = append(allowed[name], "internal/lease")
 	}
 	for _, name := range []string{"cluster/web", "cluster/web/client", "cmd/node/internal/server"} {

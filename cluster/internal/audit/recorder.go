@@ -12,9 +12,9 @@ import (
 	"time"
 	"unicode"
 
-	"example.com/gstate/cluster/internal/author"
-	"example.com/gstate/cluster/internal/component"
-	"example.com/gstate/cluster/internal/outbox"
+	"example.com/gstate/cluster/internal/shared/component"
+	"example.com/gstate/cluster/internal/writes/author"
+	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/fsm"
 )
 

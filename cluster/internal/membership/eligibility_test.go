@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/storage"
-	"example.com/gstate/cluster/internal/storagetest"
+	"example.com/gstate/cluster/internal/storage/storagetest"
 	"example.com/gstate/tree"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/storage"
-	"example.com/gstate/cluster/internal/storagetest"
+	"example.com/gstate/cluster/internal/storage/storagetest"
 )
 
 // start returns the eligibility of a member whose log has the given number of entries of term 3.

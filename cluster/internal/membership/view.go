@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/raftstate"
+	"example.com/gstate/cluster/internal/raft/raftstate"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/transport"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/membership"
-	"example.com/gstate/cluster/internal/raftstate"
+	"example.com/gstate/cluster/internal/raft/raftstate"
 	"example.com/gstate/cluster/internal/storage"
 )
 

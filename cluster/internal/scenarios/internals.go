@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/testhook"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"

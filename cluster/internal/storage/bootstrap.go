@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/tree"
 )
 

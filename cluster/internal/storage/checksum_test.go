@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/logfile"
+	"example.com/gstate/cluster/internal/storage/logfile"
 	"example.com/gstate/tree"
 )
 

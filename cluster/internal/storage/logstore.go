@@ -9,9 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/histogram"
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/logfile"
+	"example.com/gstate/cluster/internal/shared/histogram"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/storage/logfile"
 	"example.com/gstate/tree"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 )
 
 // parallelLog lets a leader write commands to its own disk while the followers

@@ -17,9 +17,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/datadir"
-	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/logfile"
+	"example.com/gstate/cluster/internal/shared/errs"
+	"example.com/gstate/cluster/internal/storage/datadir"
+	"example.com/gstate/cluster/internal/storage/logfile"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/fsync"
 	"example.com/gstate/tree"

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/storage/datadir"
 )
 
 // snapshotStore wraps the snapshot store for Raft. It reports each new snapshot to the log, and

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/datadir"
+	"example.com/gstate/cluster/internal/storage/datadir"
 )
 
 // hookedSnapshotStore is a snapshot store and sink that runs a hook before each step.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 )
 
 // diskTimeout is the timeout of one storage write. Without it a leader with a hung

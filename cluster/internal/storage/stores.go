@@ -13,10 +13,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/datadir"
-	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/histogram"
-	"example.com/gstate/cluster/internal/logfile"
+	"example.com/gstate/cluster/internal/shared/errs"
+	"example.com/gstate/cluster/internal/shared/histogram"
+	"example.com/gstate/cluster/internal/storage/datadir"
+	"example.com/gstate/cluster/internal/storage/logfile"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/logfile"
+	"example.com/gstate/cluster/internal/storage/logfile"
 )
 
 // writeTimer times a sequence of writes that do not overlap.

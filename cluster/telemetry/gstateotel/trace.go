@@ -15,7 +15,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/outbox"
+	"example.com/gstate/cluster/internal/writes/outbox"
 )
 
 const scope = "example.com/gstate/cluster/telemetry/gstateotel"

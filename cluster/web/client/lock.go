@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"example.com/gstate/cluster/internal/lockqueue"
+	"example.com/gstate/cluster/internal/httpapi/lockqueue"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/gstate/cluster/internal/ratelimit"
-	"example.com/gstate/cluster/internal/strictjson"
+	"example.com/gstate/cluster/internal/httpapi/strictjson"
+	"example.com/gstate/cluster/internal/resources/ratelimit"
 	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/cluster/textfile/yamljson"
 	"example.com/gstate/cluster/web"

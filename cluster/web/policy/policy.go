@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/caller"
-	"example.com/gstate/cluster/internal/ratelimit"
+	"example.com/gstate/cluster/internal/httpapi/caller"
+	"example.com/gstate/cluster/internal/resources/ratelimit"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/transport/certs"
 	"example.com/gstate/tree"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"example.com/gstate/cluster/internal/ratelimit"
+	"example.com/gstate/cluster/internal/resources/ratelimit"
 )
 
 // maxRequests is the largest number in a rate or a burst.

@@ -9,11 +9,11 @@ import (
 	"io"
 
 	"example.com/gstate/cluster/backup"
-	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/component"
-	"example.com/gstate/cluster/internal/memory"
-	"example.com/gstate/cluster/internal/readindex"
+	"example.com/gstate/cluster/internal/reads/readindex"
 	"example.com/gstate/cluster/internal/recovery/restore"
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/resources/memory"
+	"example.com/gstate/cluster/internal/shared/component"
 )
 
 // Env is what both components need from their node.

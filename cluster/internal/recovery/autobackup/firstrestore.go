@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/backup"
-	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/leadertask"
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/cluster/internal/leader/leadertask"
 	"example.com/gstate/cluster/internal/recovery/restore"
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/errs"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
 )
 

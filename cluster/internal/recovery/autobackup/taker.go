@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/backup"
-	"example.com/gstate/cluster/internal/bootid"
-	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/peer"
+	"example.com/gstate/cluster/internal/membership/bootid"
 	"example.com/gstate/cluster/internal/recovery/restore"
+	"example.com/gstate/cluster/internal/shared/errs"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
 )
 

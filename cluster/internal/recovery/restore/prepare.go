@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/applied"
-	"example.com/gstate/cluster/internal/lifecycle"
+	"example.com/gstate/cluster/internal/reads/applied"
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

@@ -8,9 +8,9 @@ import (
 	"io"
 	"time"
 
-	"example.com/gstate/cluster/internal/applied"
-	"example.com/gstate/cluster/internal/leadertask"
-	"example.com/gstate/cluster/internal/memory"
+	"example.com/gstate/cluster/internal/leader/leadertask"
+	"example.com/gstate/cluster/internal/reads/applied"
+	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/fsm"
 )
 

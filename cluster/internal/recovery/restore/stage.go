@@ -8,9 +8,9 @@ import (
 	"math/rand/v2"
 	"sync"
 
-	"example.com/gstate/cluster/internal/applied"
-	"example.com/gstate/cluster/internal/lifecycle"
-	"example.com/gstate/cluster/internal/propose"
+	"example.com/gstate/cluster/internal/reads/applied"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/history"
+	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"

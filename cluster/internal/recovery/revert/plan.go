@@ -10,12 +10,12 @@ import (
 	"maps"
 	"slices"
 
-	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/applied"
-	"example.com/gstate/cluster/internal/errs"
-	"example.com/gstate/cluster/internal/history"
-	"example.com/gstate/cluster/internal/memory"
+	"example.com/gstate/cluster/internal/reads/applied"
+	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/recovery/restore"
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/resources/memory"
+	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"example.com/gstate/cluster/internal/history"
+	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

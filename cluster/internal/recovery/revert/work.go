@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/gstate/cluster/internal/history"
+	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"

@@ -9,8 +9,8 @@ import (
 	"math"
 	"slices"
 
-	"example.com/gstate/cluster/internal/account"
-	"example.com/gstate/cluster/internal/memory"
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )

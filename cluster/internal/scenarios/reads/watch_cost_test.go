@@ -12,7 +12,7 @@ import (
 	"weak"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/applied"
+	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/internal/testhook"

@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/journal"
 	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/storage/journal"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/tier"

@@ -1,0 +1,127 @@
+package bootstrap
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/transport"
+)
+
+// process is one run of a member. It is the request of KindDuplicate, whose sender is that member.
+type process struct {
+	ClusterID string `json:"cluster_id"`
+	Identity  string `json:"identity"`
+	Instance  string `json:"instance"`
+	Address   string `json:"address"`
+}
+
+// duplicate is the result of a search for a second process of a member, and the response to KindDuplicate.
+type duplicate struct {
+	// Address is the address that was searched. It is empty if the member is known only at its own.
+	Address string `json:"address,omitempty"`
+	// Running reports that a second process responds there.
+	Running bool `json:"running,omitempty"`
+	// Uptime is how long that process has run. Releases before feature level 6 do not report it.
+	Uptime time.Duration `json:"uptime,omitempty"`
+	// Current reports that the address comes from a member that has a leader.
+	Current bool `json:"current,omitempty"`
+}
+
+func (s *Starter) process() process {
+	return process{ClusterID: s.clusterID, Identity: s.BootID.Claim(), Instance: s.instance, Address: s.Advertise}
+}
+
+// searchTimeout bounds the wait for an address that drops packets, as that of a deleted pod does.
+// A search may be part of a dial, so it must end well before the handshake's timeout.
+func (s *Starter) searchTimeout() time.Duration {
+	return min(s.ElectionTimeout, transport.DefaultHandshakeTimeout/2)
+}
+
+// searchAt looks for a process of the member id, other than instance, at one address. A node without a
+// log does not count, and neither does a node of another cluster that has inherited the address.
+func (s *Starter) searchAt(ctx context.Context, address, id, instance string) duplicate {
+	return s.searchWithin(ctx, s.searchTimeout(), address, id, instance)
+}
+
+// searchWithin is like searchAt, with the given timeout.
+func (s *Starter) searchWithin(ctx context.Context, timeout time.Duration, address, id, instance string) duplicate {
+	if address == "" {
+		return duplicate{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	found, err := s.askOrigin(ctx, id, address)
+	hasLog := found.Bootstrapped && (found.Instance == "" || found.Identity != "")
+	running := err == nil && hasLog && found.ClusterID == s.clusterID && !s.BootID.Conflicts(found.Identity) && found.Instance != instance
+	return duplicate{Address: address, Running: running, Uptime: found.Uptime}
+}
+
+// ServeDuplicate looks for a second process of the sender, at the address that this member has for it.
+func (s *Starter) ServeDuplicate(ctx context.Context, from string, body []byte) ([]byte, error) {
+	var sender process
+	if err := json.Unmarshal(body, &sender); err != nil {
+		return nil, err
+	}
+	address, _ := s.Members.Address(from)
+	switch {
+	case sender.ClusterID != s.clusterID || s.BootID.Conflicts(sender.Identity):
+		return json.Marshal(duplicate{}) // the handshake keeps the two apart
+	case s.hasLog() && !s.Raft.Started():
+		return nil, errors.New("this member has not read its log yet")
+	case address == sender.Address:
+		return json.Marshal(duplicate{})
+	}
+	found := s.searchAt(ctx, address, from, sender.Instance)
+	found.Current = s.Raft.Leader() != ""
+	return json.Marshal(found)
+}
+
+// searchThrough has the peer at an address look for a second process of this member. The peer may know
+// a newer address than this member does, or reach a network that this member does not.
+func (s *Starter) searchThrough(ctx context.Context, peerAddress, former string) (found duplicate, err error) {
+	ctx, cancel := context.WithTimeout(ctx, transport.DefaultHandshakeTimeout+s.searchTimeout())
+	defer cancel()
+	body, err := json.Marshal(s.process())
+	if err != nil {
+		return found, err
+	}
+	asked := time.Now()
+	response, err := s.Peers.Ask(ctx, peerAddress, peer.KindDuplicate, body)
+	if errors.Is(err, transport.ErrNoHandler) {
+		// The original is probably as far away as its peer.
+		return s.searchForOlderPeer(ctx, s.searchTimeout()+time.Since(asked), peerAddress, former), nil
+	} else if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
+		// The caller of a dial would take a RemoteError for the response to its own request.
+		return found, fmt.Errorf("%w: %s: %s", transport.ErrBusy, peerAddress, remote.Text)
+	} else if err != nil {
+		return found, err
+	}
+	err = json.Unmarshal(response, &found)
+	return found, err
+}
+
+// searchForOlderPeer does the search that a peer before feature level 6 cannot do. It uses the address
+// that the peer has for this member, or former if the peer reports none.
+func (s *Starter) searchForOlderPeer(ctx context.Context, timeout time.Duration, peerAddress, former string) duplicate {
+	address, current := former, false
+	for _, id := range s.Members.Others(s.Self) {
+		if !slices.Contains(s.Members.Addresses(id), peerAddress) {
+			continue
+		}
+		found, err := s.askOrigin(ctx, id, peerAddress)
+		if err == nil && found.ClusterID == s.clusterID && found.Addresses[s.Self] != "" {
+			address, current = found.Addresses[s.Self], found.HasLeader
+		}
+	}
+	if address == s.Advertise {
+		return duplicate{}
+	}
+	found := s.searchWithin(ctx, timeout, address, s.Self, s.instance)
+	found.Current = current
+	return found
+}

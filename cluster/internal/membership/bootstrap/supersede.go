@@ -1,0 +1,104 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"example.com/gstate/cluster/internal/membership/bootid"
+	"example.com/gstate/cluster/internal/shared/errs"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/errtext"
+	"example.com/gstate/transport"
+)
+
+// Empty initial members that nothing reaches cannot tell their start from the first one, and
+// bootstrap. Two clusters with the same initial members then exist. When they meet:
+//
+//   - If the older cluster shows a live quorum, both could accept writes. The newer cluster stops.
+//   - If the newer cluster has taken so many voters that the older one can never work again, the
+//     older one's members stop (StopIfForeign).
+//   - Otherwise nobody stops. The older cluster's other voters may be gone for good, or merely down.
+
+// meetRival handles the announcement of another bootstrap by the node from, and stops this cluster if
+// it is superseded.
+func (s *Starter) meetRival(ctx context.Context, from string, a announcement) {
+	proven := a.Superseded || s.isNewerThan(a.origin) && s.showsQuorum(ctx, from, a.origin)
+	// A member of the release with feature level 5 also relays the announcement of a rival without a leader.
+	if !proven || !a.HasLeader {
+		s.reportRival(a.origin)
+		return
+	}
+	if s.superseded.Swap(true) {
+		// The first call stops this member, after it has informed the others. Two members that relay at
+		// the same time would otherwise stop each other before either has reached a third.
+		return
+	}
+	reason := fmt.Errorf("%w: this member belongs to a second cluster (%q), which was bootstrapped on empty data directories although the cluster %q "+
+		"with the voters %q has a quorum; the newer cluster stops, and its writes are not in the older one; to return this member to the older cluster, "+
+		"move its data directory aside and start it again: "+errtext.TwoClusters, errs.ErrWrongIdentity, s.BootID.Claim(), a.Identity, a.Voters)
+	recordErr := s.Identity.MarkSuperseded(reason)
+	if !a.Superseded {
+		// The older cluster may not reach, or even know, the other members of this one.
+		a.Superseded = true
+		_, _ = peer.All(s.Tasks.Context(), s.Peers, s.Members.Others(s.Self), func(ctx context.Context, id string) error {
+			relayed := a
+			relayed.To = id
+			_, err := s.announce(ctx, relayed)
+			return err
+		})
+	}
+	s.Tasks.Fail(errors.Join(reason, recordErr))
+}
+
+// isNewerThan reports whether this cluster was bootstrapped after the other one. A cluster that has
+// only its initial members and a leader holds a majority of them, which a later bootstrap would have
+// taken. That test needs no clock. In all other cases the times of the bootstraps decide.
+func (s *Starter) isNewerThan(other origin) bool {
+	if own := s.describe(); own.HasLeader && slices.Equal(own.Voters, s.initial) && !own.Changed {
+		return true
+	}
+	return bootid.Created(s.BootID.Claim()).After(bootid.Created(other.Identity))
+}
+
+// StopIfForeign stops this member once so many voters have another identity that it cannot have a
+// quorum, and their cluster has one. Fewer prove nothing: they are the ones that must stop. Each round
+// counts from zero, because a voter may have been emptied and readmitted meanwhile.
+func (s *Starter) StopIfForeign(ctx context.Context) {
+	for ; ctx.Err() == nil; lifecycle.Sleep(ctx, s.ElectionTimeout) {
+		if err := s.Leaders.AwaitLoss(ctx, s.ElectionTimeout); !errors.Is(err, errs.ErrNoLeader) || s.BootID.Claim() == "" {
+			continue
+		}
+		voters, foreign := s.Members.Voters(), []string(nil)
+		failures, _ := peer.All(ctx, s.Peers, voters, func(ctx context.Context, id string) error {
+			_, err := s.Peers.Call(ctx, id, peer.KindIdentity, nil)
+			return err
+		})
+		for i, err := range failures {
+			if errors.Is(err, transport.ErrWrongIdentity) {
+				foreign = append(foreign, voters[i])
+			}
+		}
+		if len(voters)-len(foreign) > len(voters)/2 {
+			continue
+		}
+		rivals := make(map[string]origin)
+		for i, found := range s.learnFromAll(ctx, foreign) {
+			rivals[foreign[i]] = found
+		}
+		if s.anyShowsQuorum(ctx, rivals) {
+			s.Tasks.Fail(fmt.Errorf("%w: this member's data is from the bootstrap %q, but voters %q have bootstrapped another cluster; "+
+				"the data is intact, and the other cluster does not have it: "+errtext.TwoClusters,
+				errs.ErrWrongIdentity, s.BootID.Claim(), foreign))
+		}
+	}
+}
+
+// reportRival logs that another bootstrap of this cluster is running, once for each.
+func (s *Starter) reportRival(other origin) {
+	if s.reportedRival.Swap(other.Identity) != other.Identity {
+		s.Log.Error("found a second cluster with the same initial members", "identity", s.BootID.Claim(), "other_identity", other.Identity, "other_voters", other.Voters)
+	}
+}

@@ -1,0 +1,127 @@
+// Package failover starts an election at once when the leader's process has died.
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+
+	"example.com/gstate/cluster/internal/shared/component"
+	"example.com/gstate/cluster/internal/shared/errs"
+	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/transport"
+)
+
+// A follower normally detects a dead leader by the heartbeat timeout, which is long
+// so that load does not cause elections. But if only the leader's process has died, its kernel
+// closes connections and refuses new ones immediately. So each member keeps a long poll open to the
+// leader. When the poll fails and the next connection is refused:
+//
+//  1. The member asks all voters, itself included, whether they also find the leader dead and have
+//     no newer log. A fault on one link therefore causes no election, and only one of several
+//     concurrent requesters wins.
+//  2. If a quorum agrees and no voter objects, the member starts an election as in a leadership
+//     transfer, in which the others vote although they know a leader.
+//
+// The election itself is ordinary Raft. If the leader's host is down, the heartbeat timeout
+// applies.
+
+// Raft is the part of *raftnet.Transport that a Detector uses.
+type Raft interface {
+	LastEntry(ctx context.Context) (index, term uint64, err error)
+	Campaign(ctx context.Context)
+}
+
+// Detector watches the leader's process, and takes part in the choice of its successor.
+type Detector struct {
+	component.Env
+	Raft Raft
+	// CheckDisk returns the reason that this node cannot store entries, or nil.
+	CheckDisk func() error
+}
+
+// Run keeps a long poll open to the current leader, across leader changes.
+func (d *Detector) Run(ctx context.Context) {
+	for d.Leaders.AwaitOther(ctx) == nil {
+		leader, _, _ := d.Leaders.Current()
+		d.pollLeader(ctx, leader)
+	}
+}
+
+// pollLeader keeps a long poll open to leader until the leader changes.
+func (d *Detector) pollLeader(ctx context.Context, leader string) {
+	ctx, cancel := d.Leaders.WhileLeader(ctx, leader)
+	defer cancel()
+	for attempt := 0; ctx.Err() == nil; attempt++ {
+		_, err := d.Peers.Call(ctx, leader, peer.KindLivenessPoll, nil)
+		if errors.Is(err, transport.ErrConnLost) {
+			attempt = 0 // the leader was reachable until now, so reset the backoff
+		}
+		if errors.Is(err, syscall.ECONNREFUSED) && d.requestFailover(ctx) {
+			d.Raft.Campaign(ctx)
+		}
+		d.Leaders.Backoff(ctx, attempt)
+	}
+}
+
+// ServeLivenessPoll serves the long poll. It returns when this node stops or the caller
+// cancels.
+func (d *Detector) ServeLivenessPoll(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+	<-ctx.Done()
+	return nil, context.Cause(ctx)
+}
+
+// requestFailover reports whether the voters agree that this node should campaign to replace a dead
+// leader.
+func (d *Detector) requestFailover(ctx context.Context) bool {
+	index, term, err := d.Raft.LastEntry(ctx)
+	if err != nil {
+		return false
+	}
+	voters := d.Members.Voters()
+	asking, stop := context.WithTimeout(ctx, d.HeartbeatTimeout/4) // some voters may be unreachable
+	defer stop()
+	results, _ := peer.All(asking, d.Peers, voters, func(ctx context.Context, voter string) error {
+		_, err := d.Peers.Call(ctx, voter, peer.KindFailover, peer.EncodeNumbers(index, term))
+		if _, rejected := errors.AsType[*transport.RemoteError](err); rejected {
+			stop()
+		}
+		return err
+	})
+	agreed := 0
+	for _, err := range results {
+		if err == nil {
+			agreed++
+		}
+	}
+	rejected := errors.Is(asking.Err(), context.Canceled) // also if a new leader was elected meanwhile
+	return !rejected && agreed > len(voters)/2
+}
+
+// ServeFailover returns nil if this node agrees that the sender should replace the
+// leader. Equal logs are ordered by member ID, and the lowest wins.
+func (d *Detector) ServeFailover(ctx context.Context, from string, body []byte) ([]byte, error) {
+	var index, term uint64
+	if err := peer.DecodeNumbers(body, &index, &term); err != nil {
+		return nil, err
+	}
+	leader, _, _ := d.Leaders.Current()
+	if leader == "" {
+		return nil, errs.ErrNoLeader // the heartbeat timeout has expired here; an election is running
+	}
+	if _, err := d.Peers.Call(ctx, leader, peer.KindTerm, nil); !errors.Is(err, syscall.ECONNREFUSED) {
+		return nil, fmt.Errorf("this member cannot confirm that leader %q is down", leader)
+	}
+	lastIndex, lastTerm, err := d.Raft.LastEntry(ctx)
+	if err != nil {
+		return nil, err
+	}
+	newer := cmp.Or(cmp.Compare(lastTerm, term), cmp.Compare(lastIndex, index), cmp.Compare(from, d.Self)) > 0
+	if newer && d.CheckDisk() == nil || !slices.Contains(d.Members.Voters(), from) {
+		return nil, fmt.Errorf("member %q is not a voter, or has an older log than this member", from)
+	}
+	return nil, nil
+}

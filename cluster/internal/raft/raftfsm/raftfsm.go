@@ -1,0 +1,133 @@
+// Package raftfsm adapts the state machine to hashicorp/raft, and decides when Raft takes a snapshot of it.
+package raftfsm
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/membership/bootid"
+	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/histogram"
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// Options configures an FSM.
+type Options struct {
+	Members *membership.View
+	// Committed is called with the last entry of each batch, before it is applied.
+	Committed func(*raft.Log)
+	// History, if not nil, is synced before each snapshot.
+	History *history.Store
+	// Feed gets the committed entries for mirrors.
+	Feed Feed
+	// Identity gets the committed entries too.
+	Identity *bootid.Store
+	// Account is charged for the snapshots that are written and installed.
+	Account *account.Account
+}
+
+// FSM wraps the state machine for Raft. It reports restored snapshots to the stores, and committed
+// configurations to the membership view.
+type FSM struct {
+	*fsm.Machine
+	Options
+	stores *storage.Stores
+	// machine serializes the use of Machine, so that any goroutine can take a snapshot.
+	machine sync.Mutex
+	// Applies records the time to apply each batch.
+	Applies histogram.Histogram
+}
+
+// Feed is the part of *mirror.Feed that an FSM uses.
+type Feed interface {
+	Committed(entries []*raft.Log)
+	Installed(index uint64)
+}
+
+// New wraps machine.
+func New(machine *fsm.Machine, stores *storage.Stores, opt Options) *FSM {
+	return &FSM{Machine: machine, Options: opt, stores: stores}
+}
+
+// ApplyBatch implements raft.BatchingFSM. It also records the committed configurations in the
+// batch. A leader whose disk has failed applies nothing more.
+func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
+	if err := f.stores.AwaitStored(context.Background(), logs[len(logs)-1].Index); err != nil {
+		f.machine.Lock()
+		f.Machine.Stop(err)
+		f.machine.Unlock()
+	}
+	if f.Machine.State().Err == nil {
+		f.Committed(logs[len(logs)-1])
+		f.Feed.Committed(logs)
+		f.Identity.Committed(logs)
+	}
+	// The members are recorded first. A read returns as soon as the batch is applied, and its caller may list them.
+	for _, log := range logs {
+		if log.Type == raft.LogConfiguration {
+			f.Members.SetCommitted(log.Index, raft.DecodeConfiguration(log.Data))
+		}
+	}
+	began := time.Now()
+	f.machine.Lock()
+	responses := f.Machine.ApplyBatch(logs)
+	f.machine.Unlock()
+	f.Applies.ObserveDuration(time.Since(began), 1)
+	return responses
+}
+
+// Snapshot implements raft.FSM.
+func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
+	frozen, state, err := f.Freeze()
+	if err != nil {
+		return nil, err
+	}
+	return snapshot{frozen, state.Tree, f}, nil
+}
+
+// Freeze returns a snapshot of the applied state, and that state. It is safe for concurrent use.
+func (f *FSM) Freeze() (frozen raft.FSMSnapshot, state fsm.State, err error) {
+	f.machine.Lock()
+	defer f.machine.Unlock()
+	frozen, err = f.Machine.Snapshot()
+	return frozen, f.Machine.State(), err
+}
+
+// snapshot syncs the history first, because a restart replays only the changes after the snapshot.
+type snapshot struct {
+	raft.FSMSnapshot
+	tree *tree.Tree
+	fsm  *FSM
+}
+
+// Persist implements raft.FSMSnapshot.
+func (s snapshot) Persist(sink raft.SnapshotSink) error {
+	job := s.fsm.Account.Begin()
+	defer job.End()
+	job.Keep(s.tree)
+	s.fsm.History.Sync()
+	return s.FSMSnapshot.Persist(sink)
+}
+
+// Restore implements raft.FSM.
+func (f *FSM) Restore(source io.ReadCloser) error {
+	defer f.Account.BeginInstall(f.Machine.State()).End()
+	return f.stores.Restore(source, func(meta *raft.SnapshotMeta, state fsm.Verified) error {
+		f.Members.SetCommitted(meta.ConfigurationIndex, meta.Configuration) // first, as in ApplyBatch
+		f.machine.Lock()
+		err := f.Machine.Take(state)
+		f.machine.Unlock()
+		if err == nil {
+			f.Feed.Installed(state.Index)
+		}
+		return err
+	})
+}

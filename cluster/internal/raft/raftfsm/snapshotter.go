@@ -1,0 +1,146 @@
+package raftfsm
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/reads/applied"
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/fsm"
+)
+
+// SnapshotCheck is how often the snapshot thresholds are checked.
+const SnapshotCheck = time.Second
+
+// minRemoved keeps the locks of a small state from causing a snapshot at every check of a full disk.
+const minRemoved = 1 << 20
+
+// Replaying one log entry, or one byte of the writes in a batch, takes about as long as loading this many
+// bytes of fsm.State.Memory from a snapshot. BenchmarkSnapshotInterval in package cluster shows the trade-off.
+const entryCost, byteCost = 4096, 16
+
+// Raft is the part of *raft.Raft that a Snapshotter uses.
+type Raft interface {
+	Snapshot() raft.SnapshotFuture
+	ReloadableConfig() raft.ReloadableConfig
+}
+
+// SnapshotterOptions configures a Snapshotter. The thresholds are those of cluster.Config.
+type SnapshotterOptions struct {
+	SnapshotEntries, SnapshotBytes, TrailingBytes uint64
+	SnapshotAge                                   time.Duration
+	Raft                                          Raft
+	Applied                                       *applied.Publisher
+	Stores                                        *storage.Stores
+	// ScaleEntries makes SnapshotEntries a minimum, beyond which the log may grow with the state.
+	ScaleEntries bool
+	// Reload is raftstate.Ref.Reload.
+	Reload func(change func(*raft.ReloadableConfig)) error
+	// CheckDisk returns the reason that this node cannot store entries, or nil.
+	CheckDisk func() error
+	// DiskFull reports that the disk is so full that producers are stopped.
+	DiskFull func() bool
+	Log      hclog.Logger
+}
+
+// Snapshotter takes a snapshot when the log since the last one exceeds a threshold of entries,
+// bytes or age. Raft's own trigger considers only the number of entries.
+type Snapshotter struct {
+	SnapshotterOptions
+	// index, bytes and at describe the last snapshot.
+	index, bytes uint64
+	at           time.Time
+	// peak is the largest size of the state since the last snapshot.
+	peak int64
+	// trailing is the most entries to keep in the log after a snapshot, however small they are.
+	trailing uint64
+	// retryAt is the earliest time to retry a failed snapshot.
+	retryAt time.Time
+}
+
+// NewSnapshotter returns a snapshotter.
+func NewSnapshotter(opt SnapshotterOptions) *Snapshotter {
+	return &Snapshotter{SnapshotterOptions: opt, at: time.Now(), trailing: opt.Raft.ReloadableConfig().TrailingLogs}
+}
+
+// Run checks the thresholds until ctx is done. It has its own ticker, because with
+// lifecycle.AwaitTick all members would take their snapshots at the same moment.
+func (s *Snapshotter) Run(ctx context.Context) {
+	ticker := time.NewTicker(SnapshotCheck)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			if s.due() {
+				s.Stores.WithSnapshotLock(s.take)
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// due reports whether a threshold is reached, or the newest snapshot is damaged or missing. A
+// snapshot installed from the leader counts like a local one.
+func (s *Snapshotter) due() bool {
+	state := s.Applied.State()
+	if state.Bytes < s.bytes {
+		s.bytes, s.at = 0, time.Now()
+	}
+	s.index = max(s.index, s.Stores.SnapshotIndex())
+	s.peak = max(s.peak, state.Memory())
+	switch {
+	case state.Err != nil || s.CheckDisk() != nil || time.Now().Before(s.retryAt):
+		return false
+	case s.Stores.SnapshotMissing():
+		return true
+	case state.Index <= s.index:
+		return false
+	case s.peak >= 2*state.Memory()+minRemoved && s.DiskFull():
+		return true // removed items take disk space until a snapshot replaces an older one
+	}
+	return state.Index-s.index >= s.SnapshotEntries && !s.premature(state) ||
+		// Staged parts of a restore are temporary, so they do not count toward the threshold.
+		state.Bytes-s.bytes >= s.SnapshotBytes+state.Staged() ||
+		time.Since(s.at) >= s.SnapshotAge
+}
+
+// premature reports whether the log is still too short to justify rewriting the whole state. A full disk
+// needs the log's space more than it needs fewer writes.
+func (s *Snapshotter) premature(state fsm.State) bool {
+	replay := max((state.Index-s.index)*entryCost, (state.Bytes-s.bytes)*byteCost)
+	// Keys and content are only copied, which is faster than building the items around them.
+	load := state.Memory() - int64(state.Tree.Root().Bytes())*3/4
+	return s.ScaleEntries && int64(replay) < load && !s.DiskFull()
+}
+
+// take takes a snapshot. After a failure it backs off, so that retries use at most a tenth of the
+// time. The only cost of the delay is a longer log.
+func (s *Snapshotter) take() {
+	state, began := s.Applied.State(), time.Now()
+	err := s.boundLog()
+	if err == nil {
+		err = s.Raft.Snapshot().Error()
+	}
+	switch {
+	case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
+		return
+	case err != nil:
+		s.retryAt = began.Add(10 * time.Since(began))
+		s.Log.Error("failed to take snapshot", "entry", state.Index, "error", err)
+		return
+	}
+	s.index, s.bytes, s.at, s.peak = state.Index, state.Bytes, began, state.Memory()
+	s.Log.Info("snapshot taken", "entry", state.Index, "revision", state.Tree.Revision(), "took", time.Since(began))
+}
+
+// boundLog sets Raft's TrailingLogs for the next snapshot. Raft counts only entries, so
+// Config.TrailingBytes is converted to a count.
+func (s *Snapshotter) boundLog() error {
+	trailing := s.Stores.Trailing(s.trailing, s.TrailingBytes)
+	return s.Reload(func(config *raft.ReloadableConfig) { config.TrailingLogs = trailing })
+}

@@ -1,0 +1,90 @@
+package raftfsm_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/raft/raftfsm"
+	"example.com/gstate/cluster/internal/reads/applied"
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/cluster/internal/storage/storagetest"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// fakeRaft records the seconds at which snapshots begin. Each takes a second and ends with err.
+type fakeRaft struct {
+	began time.Time
+	at    []int
+	err   error
+}
+
+func (r *fakeRaft) Snapshot() raft.SnapshotFuture {
+	r.at = append(r.at, int(time.Since(r.began).Seconds()))
+	return r
+}
+
+func (r *fakeRaft) Error() error { time.Sleep(time.Second); return r.err }
+func (*fakeRaft) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
+	return nil, nil, errors.ErrUnsupported
+}
+func (*fakeRaft) ReloadableConfig() raft.ReloadableConfig { return raft.ReloadableConfig{} }
+
+func TestSnapshotThresholds(t *testing.T) {
+	failed := errors.New("failed")
+	for _, c := range []struct {
+		name                  string
+		entries, bytes        uint64
+		state, disk, snapshot error
+		scale, large, full    bool
+		want                  []int
+	}{
+		{name: "nothing new"},
+		{name: "entries", entries: 100, want: []int{1}},
+		{name: "bytes", entries: 1, bytes: 100_000, want: []int{1}},
+		{name: "age", entries: 99, bytes: 99_999, want: []int{10}},
+		{name: "small state", scale: true, entries: 100, want: []int{1}},
+		{name: "small state, few entries", scale: true, entries: 99, want: []int{10}},
+		{name: "large state", scale: true, large: true, entries: 150, want: []int{10}},
+		{name: "large state, long log", scale: true, large: true, entries: 400, want: []int{1}},
+		{name: "large state, large batches", scale: true, large: true, entries: 100, bytes: 99_999, want: []int{1}},
+		{name: "large state, bytes", scale: true, large: true, entries: 1, bytes: 100_000, want: []int{1}},
+		{name: "large state, little space", scale: true, large: true, full: true, entries: 100, want: []int{1}},
+		{name: "large state, explicit setting", large: true, entries: 100, want: []int{1}},
+		{name: "stopped state machine", entries: 100, state: failed},
+		{name: "full disk", entries: 100, disk: failed},
+		{name: "retries use a tenth of the time", entries: 100, snapshot: failed, want: []int{1, 11, 21}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			state, r := fsm.New(func(fsm.State) {}).State(), &fakeRaft{began: time.Now(), err: c.snapshot}
+			state.Index, state.Bytes, state.Err = c.entries, c.bytes, c.state
+			if c.large {
+				edit := state.Tree.Edit()
+				blob := tree.BytesValue(make([]byte, 1<<20))
+				if err := edit.Set(tree.Path{"a"}, tree.ArrayValue(blob, blob, blob)); err != nil {
+					t.Fatal(err)
+				}
+				edit.Commit()
+				state.Tree = edit.Tree()
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+			defer cancel()
+			raftfsm.NewSnapshotter(raftfsm.SnapshotterOptions{
+				Reload:          func(func(*raft.ReloadableConfig)) error { return nil },
+				SnapshotEntries: 100, ScaleEntries: c.scale, SnapshotBytes: 100_000, SnapshotAge: 10 * time.Second, Raft: r, Applied: applied.NewPublisher(state, 0),
+				Stores: storagetest.Open(t, storage.Options{}), CheckDisk: func() error { return c.disk }, DiskFull: func() bool { return c.full }, Log: hclog.NewNullLogger(),
+			}).Run(ctx)
+			if !slices.Equal(r.at, c.want) {
+				t.Errorf("%s: snapshots at %v s, want %v", c.name, r.at, c.want)
+			}
+		})
+	}
+}

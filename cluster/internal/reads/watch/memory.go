@@ -1,0 +1,154 @@
+package watch
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"sync/atomic"
+
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/tree"
+)
+
+// Estimated heap sizes, in bytes.
+const (
+	// subscriberMemory is a Subscriber, its channel and the state of its consumer.
+	subscriberMemory = 640
+	// watchedQueryMemory is a watchedQuery or a sharedOrder, with its job and its maps.
+	watchedQueryMemory = 1024
+	// expelledMemory is one automatic deletion in a list, with a share of its path.
+	expelledMemory = 96
+)
+
+// queryMemory estimates the heap size of a parsed query with its entries in the matcher, given its
+// key and the length of its path.
+func queryMemory(key queryKey, depth int) int64 {
+	tokens := int64(1)
+	for _, separator := range []string{",", ":", "."} {
+		tokens += int64(strings.Count(key.text, separator))
+	}
+	return tokens*int64(160+8*depth) + 3*int64(len(key.text))
+}
+
+// holding is what a watched query or a shared order holds in the account. The registry's mutex
+// guards it, except for shed.
+type holding struct {
+	job   *account.Job
+	bytes int64
+	// owned counts the views and indexes that depend on it. They belong to the service and cannot
+	// resume, so their growth is only recorded.
+	owned     int
+	sheddable bool
+	// shed is the cause with which the account has shed the job, or nil.
+	shed atomic.Pointer[error]
+}
+
+// charge sets what h holds. If required is false, it fails with ErrBusy if that does not fit, and
+// otherwise lets the account shed h.
+func (r *Registry) charge(h *holding, bytes int64, required bool) error {
+	switch {
+	case bytes == h.bytes:
+	case required:
+		h.job.Record(account.Watches, bytes)
+	default:
+		if err := h.job.Retain(bytes); err != nil {
+			return err
+		}
+	}
+	h.bytes = bytes
+	if sheddable := !required && h.owned == 0; sheddable && !h.sheddable {
+		h.sheddable = true
+		h.job.OnShed(func(cause error) {
+			h.shed.Store(&cause)
+			lifecycle.Wake(r.shedding)
+		})
+	} else if !sheddable && h.sheddable {
+		h.sheddable = false
+		h.job.OnShed(nil)
+	}
+	return nil
+}
+
+// chargeQuery updates what q holds. A watch that is small on its own is never refused, however
+// many there are of its query: the waiters of a lock all watch the same one.
+func (r *Registry) chargeQuery(q *watchedQuery, required bool) error {
+	shared, value := q.last.Load().Memory()
+	if shared += watchedQueryMemory + q.memory; q.values {
+		shared += value
+	}
+	// Each consumer has its own copy of the query.
+	n := int64(len(q.subscribers))
+	private := n*(subscriberMemory+q.memory) + int64(q.expelled)*expelledMemory
+	return r.charge(&q.holding, shared+private, required || shared+private/n <= account.SmallJob)
+}
+
+// chargeOrder updates what o holds.
+func (r *Registry) chargeOrder(o *sharedOrder, required bool) error {
+	bytes := watchedQueryMemory + o.Memory()
+	return r.charge(&o.holding, bytes, required || bytes <= account.SmallJob)
+}
+
+// reserve waits for the memory that the first evaluation of query needs, and returns the tree to
+// evaluate it on. The caller must call release, even after an error.
+func (r *Registry) reserve(ctx context.Context, query tree.Query, role Role) (_ *tree.Tree, release func(), err error) {
+	current := r.states.Tree()
+	if role == View {
+		return current, func() {}, nil
+	}
+	bound := query.ResultMemory(current)
+	if bound <= account.SmallJob {
+		return current, func() {}, nil
+	}
+	ctx, cancel := lifecycle.Merge(ctx, r.running)
+	defer cancel()
+	ctx, job, done := r.account.Join(ctx)
+	var reserved int64
+	release = func() {
+		job.Release(account.Queries, reserved)
+		done()
+	}
+	// The tree can grow during the wait, which must not keep the old tree alive.
+	for reserved < bound {
+		revision, more := current.Revision(), bound+bound/16-reserved
+		if err := job.CheckBound(bound); err != nil {
+			return nil, release, err
+		}
+		if err := job.Reserve(ctx, account.Queries, more); err != nil {
+			return nil, release, err
+		}
+		if reserved, current = reserved+more, r.states.Tree(); current.Revision() != revision {
+			bound = query.ResultMemory(current)
+		}
+	}
+	return current, release, nil
+}
+
+// endShed ends the watches that depend on something that the account has shed.
+func (r *Registry) endShed() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, o := range r.mu.orders {
+		if o.err = o.takeShed(); o.err != nil {
+			r.dropOrder(o)
+		}
+	}
+	for _, q := range r.mu.queries {
+		cause := q.takeShed()
+		for _, o := range q.orders {
+			cause = cmp.Or(cause, o.err)
+		}
+		if cause != nil && q.owned == 0 {
+			r.fail(q, cause)
+		}
+	}
+}
+
+// takeShed returns the cause with which the account has shed h since the last call, unless h has
+// become exempt meanwhile.
+func (h *holding) takeShed() error {
+	if cause := h.shed.Swap(nil); cause != nil && h.sheddable && h.owned == 0 {
+		return *cause
+	}
+	return nil
+}

@@ -1,0 +1,336 @@
+package watch
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"example.com/gstate/cluster/internal/shared/errs"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/tree"
+)
+
+// Role says what a subscription is for, and so what happens to it when memory is short.
+type Role uint8
+
+const (
+	// Watch is refused if it does not fit, and ends when it no longer does. Its consumer can resume.
+	Watch Role = iota
+	// Index is refused if it does not fit, and never ends.
+	Index
+	// View is never refused, never waits and never ends.
+	View
+)
+
+// Options describe a subscription.
+type Options struct {
+	Role Role
+	// Every requests a wakeup for each change that may affect the query, not only for new results.
+	Every bool
+	// Values reports that the consumer builds the values of the results, which then keep them.
+	Values bool
+}
+
+// sharedOrder is a sorted list that the pages of several queries read. The registry's mutex guards it.
+type sharedOrder struct {
+	*tree.Order
+	holding
+	key queryKey
+	// users counts the queries that read it, including those that are being evaluated.
+	users int
+	// pass is the registry's pass that last updated it. err is set once it no longer fits.
+	pass uint64
+	err  error
+}
+
+// flight is a first evaluation in progress, for which other subscribers wait.
+type flight struct {
+	done chan struct{}
+	// err is why the result was refused. It is set before done is closed.
+	err error
+}
+
+// flightKey identifies the evaluations that would have the same outcome.
+type flightKey struct {
+	queryKey
+	order, values bool
+}
+
+// Subscribe subscribes to query. The first result includes everything that this node had applied before
+// the call. It waits for the memory to evaluate a query that is not watched yet, and fails with
+// ErrBusy if the result does not fit. The job of ctx should hold no memory: Subscribe may wait for
+// another job.
+func (r *Registry) Subscribe(ctx context.Context, query tree.Query, options Options) (*Subscriber, error) {
+	key, s := keyOf(query), &Subscriber{options: options, Wake: make(chan struct{}, 1)}
+	join := func() (bool, error) {
+		if len(r.mu.queries) > 0 {
+			r.advanceLocked()
+		}
+		q := r.mu.queries[key]
+		if q == nil {
+			return false, nil
+		}
+		return true, r.add(s, q)
+	}
+	evaluate := func() error { return r.evaluate(ctx, s, query, key) }
+	if err := r.joinOrEvaluate(ctx, flightKey{queryKey: key, values: options.Values}, options.Role, join, evaluate); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// joinOrEvaluate calls join with the mutex held. If that finds nothing to join, it calls evaluate
+// without the mutex, unless another goroutine is doing so for the same key. Then it waits and starts over.
+func (r *Registry) joinOrEvaluate(ctx context.Context, key flightKey, role Role, join func() (bool, error), evaluate func() error) error {
+	for {
+		r.mu.Lock()
+		joined, err := join()
+		f, inFlight := r.mu.flights[key]
+		if !joined && !inFlight {
+			f = &flight{done: make(chan struct{})}
+			r.mu.flights[key] = f
+		}
+		r.mu.Unlock()
+		switch {
+		case joined:
+			return err
+		case !inFlight:
+			defer r.endFlight(key, f)
+			if err = evaluate(); ctx.Err() == nil {
+				f.err = err
+			}
+			return err
+		case role == View: // the flight may be waiting for memory
+			return evaluate()
+		}
+		select {
+		case <-f.done:
+		case <-ctx.Done():
+			return fmt.Errorf("%w: another watch was still evaluating the same query; retry later: %w", errs.ErrBusy, context.Cause(ctx))
+		}
+		if f.err != nil {
+			return f.err
+		}
+	}
+}
+
+func (r *Registry) endFlight(key flightKey, f *flight) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.mu.flights, key)
+	close(f.done)
+}
+
+// evaluate evaluates query without holding the registry's lock, and adds s to it.
+func (r *Registry) evaluate(ctx context.Context, s *Subscriber, query tree.Query, key queryKey) (err error) {
+	var orders []*sharedOrder
+	query = query.Share(func(fresh *tree.Order) *tree.Order {
+		if err != nil {
+			return fresh
+		}
+		var o *sharedOrder
+		if o, err = r.useOrder(ctx, fresh, s.options.Role); err != nil {
+			return fresh
+		}
+		orders = append(orders, o)
+		return o.Order
+	})
+	if len(orders) > 0 {
+		defer func() {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.releaseOrders(orders)
+		}()
+	}
+	if err != nil {
+		return err
+	}
+	before, release, err := r.reserve(ctx, query, s.options.Role)
+	defer release()
+	if err != nil {
+		return err
+	}
+	q := &watchedQuery{query: query, key: key, orders: orders, last: NewLastResult(query.Result(before))}
+	return r.register(s, q, before)
+}
+
+// register adds s to q, whose result is that for the tree before, or to an equal query that has been
+// registered meanwhile.
+func (r *Registry) register(s *Subscriber, q *watchedQuery, before *tree.Tree) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.mu.queries) == 0 {
+		r.mu.tree = before
+	}
+	now := r.advanceLocked()
+	if registered := r.mu.queries[q.key]; registered != nil {
+		return r.add(s, registered)
+	}
+	for _, o := range q.orders {
+		if o.err != nil && s.options.Role != View {
+			r.dropIfUnwatched()
+			return o.err
+		}
+	}
+	for _, o := range q.orders {
+		o.users++
+		o.Update(now)
+	}
+	q.last.Store(q.last.Load().Next(before, now))
+	q.job, q.memory, q.subscribers = r.account.Begin(), queryMemory(q.key, len(q.query.Path())), make(map[*Subscriber]struct{})
+	q.match = r.mu.matcher.Add(q.last.Load(), q)
+	r.mu.tree, r.mu.queries[q.key] = now, q
+	return r.add(s, q)
+}
+
+// add adds a subscriber to a registered query, if the memory for it is available.
+func (r *Registry) add(s *Subscriber, q *watchedQuery) error {
+	s.query, q.subscribers[s] = q, struct{}{}
+	r.mu.watches++
+	q.addOwner(s, 1)
+	hadValues, required := q.values, s.options.Role == View
+	q.values = q.values || s.options.Values
+	if err := r.chargeQuery(q, required); err != nil {
+		q.values = hadValues
+		r.remove(s)
+		return err
+	}
+	if s.options.Role != Watch {
+		for _, o := range q.orders {
+			_ = r.chargeOrder(o, true) // withdraws it from shedding
+		}
+	}
+	lifecycle.Wake(r.watchAdded)
+	return nil
+}
+
+// addOwner counts a view or an index that starts or stops depending on q.
+func (q *watchedQuery) addOwner(s *Subscriber, n int) {
+	if s.options.Role != Watch {
+		q.owned += n
+		for _, o := range q.orders {
+			o.owned += n
+		}
+	}
+}
+
+// useOrder returns the shared order that is equal to fresh, and counts the caller as its user. If
+// there is none, fresh becomes that order.
+func (r *Registry) useOrder(ctx context.Context, fresh *tree.Order, role Role) (o *sharedOrder, err error) {
+	key := keyOf(fresh.Query())
+	join := func() (bool, error) {
+		if o = r.mu.orders[key]; o != nil {
+			o.users++
+		}
+		return o != nil, nil
+	}
+	err = r.joinOrEvaluate(ctx, flightKey{queryKey: key, order: true}, role, join, func() error {
+		current, release, err := r.reserve(ctx, fresh.Query(), role)
+		defer release()
+		if err != nil {
+			return err
+		}
+		fresh.Update(current)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if joined, _ := join(); joined {
+			return nil
+		}
+		o = &sharedOrder{Order: fresh, holding: holding{job: r.account.Begin()}, key: key, users: 1}
+		if err := r.chargeOrder(o, role == View); err != nil {
+			o.job.End()
+			return err
+		}
+		r.mu.orders[key] = o
+		return nil
+	})
+	return o, err
+}
+
+// releaseOrders removes one user from each order.
+func (r *Registry) releaseOrders(orders []*sharedOrder) {
+	for _, o := range orders {
+		if o.users--; o.users == 0 {
+			o.job.End()
+			r.dropOrder(o)
+		}
+	}
+}
+
+// noItems empties an order.
+var noItems = tree.New()
+
+// dropOrder unregisters o and frees its list, which the queries of slow consumers would keep alive.
+func (r *Registry) dropOrder(o *sharedOrder) {
+	if o.Update(noItems); r.mu.orders[o.key] == o {
+		delete(r.mu.orders, o.key)
+	}
+}
+
+// Unsubscribe removes a subscriber.
+func (r *Registry) Unsubscribe(s *Subscriber) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.remove(s)
+}
+
+func (r *Registry) remove(s *Subscriber) {
+	q := s.query
+	delete(q.subscribers, s)
+	r.mu.watches--
+	if q.err != nil {
+		return
+	}
+	q.addOwner(s, -1)
+	if q.expelled -= s.expelled; len(q.subscribers) == 0 {
+		r.unregister(q)
+	} else {
+		_ = r.chargeQuery(q, q.owned > 0) // it shrinks
+	}
+}
+
+// fail ends the watches of q, and frees its memory without waiting for their consumers.
+func (r *Registry) fail(q *watchedQuery, err error) {
+	r.unregister(q)
+	q.err, q.last, q.causes = err, nil, Causes{}
+	for s := range q.subscribers {
+		s.pending = pendingUpdate{}
+		s.WakeUp()
+	}
+}
+
+func (r *Registry) unregister(q *watchedQuery) {
+	q.job.End()
+	r.releaseOrders(q.orders)
+	r.mu.matcher.Remove(q.match)
+	delete(r.mu.queries, q.key)
+	r.dropIfUnwatched()
+}
+
+func (r *Registry) dropIfUnwatched() {
+	if len(r.mu.queries) == 0 {
+		r.mu.tree = nil                                 // release the old tree
+		r.mu.queries = make(map[queryKey]*watchedQuery) // release the map's capacity
+	}
+}
+
+// AddIndex maintains the result of an index query until remove is called. It waits and fails as
+// Subscribe does.
+func (r *Registry) AddIndex(ctx context.Context, query tree.Query) (remove func(), err error) {
+	s, err := r.Subscribe(ctx, query, Options{Role: Index})
+	if err != nil {
+		return nil, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.indexes = append(r.mu.indexes, s)
+	return sync.OnceFunc(func() { r.removeIndex(s) }), nil
+}
+
+func (r *Registry) removeIndex(s *Subscriber) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.indexes = slices.DeleteFunc(r.mu.indexes, func(other *Subscriber) bool { return other == s })
+	r.remove(s)
+}

@@ -1,0 +1,289 @@
+// Package memory keeps the state within the memory of the fullest member.
+package memory
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/membership/releases"
+	"example.com/gstate/cluster/internal/resources/sizes"
+	"example.com/gstate/cluster/internal/shared/component"
+	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/fsm"
+	"example.com/gstate/internal/shares"
+	"example.com/gstate/tree"
+)
+
+// Every member holds the whole state, so a state that outgrows one member's memory
+// kills that member again at every restart. Each node therefore has a memory budget,
+// the leader collects the voters' budgets, and it rejects writes that would grow the
+// state beyond a share of the smallest one (limiter.go). During an upgrade, each
+// release has its own limit (releases.go).
+
+const (
+	// WarningShare is the fraction of the limit from which a node logs a warning.
+	WarningShare = 0.8
+	// memoryCheck is how often the leader polls the budgets and a node checks its usage.
+	memoryCheck = 5 * time.Second
+)
+
+// Usage has the fields of cluster.Memory.
+type Usage struct {
+	Budget, State, Limit int64
+	LimitedBy            string
+	OlderRelease         bool
+	// bounds is set during an upgrade to all limits of the state, of which this one leaves the least memory.
+	bounds []Bound
+}
+
+// free is how much the state may still grow. It is negative above the limit.
+func (u Usage) free() int64 { return u.Limit - u.State }
+
+// Full returns the error for a write that would grow the state to the given size.
+func (u Usage) Full(would int64) *fsm.QuotaError {
+	return &fsm.QuotaError{What: fsm.QuotaMemory, Would: uint64(would), Limit: uint64(u.Limit), Member: u.LimitedBy, OlderRelease: u.OlderRelease}
+}
+
+// Headroom is how far a restore may exceed Limit, so that a full cluster's backup fits.
+func (u Usage) Headroom() int64 { return u.Limit / 16 }
+
+// Monitor exchanges the members' budgets, and derives the limit of the state from them.
+type Monitor struct {
+	component.Env
+	// Mirror reports that this node's budget limits only its own copy of the state.
+	Mirror bool
+	// Budget is Config.MemoryBudget.
+	Budget   uint64
+	budgets  budgets
+	releases releases.Cache
+	// excess is, for each model, the largest state that this node has held above the limit and its headroom.
+	excess [fsm.KnownLevel + 1]atomic.Int64
+}
+
+// Usage returns the size of the state and the limit that the cluster enforces, on the member that has the
+// least memory left. It does not block.
+func (m *Monitor) Usage() Usage {
+	state := m.Applied.State()
+	if state.Level >= fsm.KnownLevel {
+		return m.ownBound(state).Usage // every write comes here, and Bounds allocates
+	}
+	bounds := m.Bounds(state)
+	u := slices.MinFunc(bounds, func(a, b Bound) int { return cmp.Compare(a.free(), b.free()) }).Usage
+	u.bounds = bounds
+	return u
+}
+
+// UpgradedUsage returns what Usage would if all members ran this release.
+func (m *Monitor) UpgradedUsage() Usage { return m.ownBound(m.Applied.State()).Usage }
+
+// ownBound returns the limit of this release under the smallest budget.
+func (m *Monitor) ownBound(state fsm.State) Bound {
+	b := Bound{Model: fsm.MemoryModel(fsm.KnownLevel)}
+	b.Budget, b.State, b.LimitedBy = int64(m.Budget), b.Model.State(state), m.Self
+	smallest := b.Budget
+	if id, budget := m.budgets.smallest(); id != "" && (budget < smallest || m.Mirror) {
+		b.LimitedBy, smallest = id, budget
+	}
+	b.Limit = shares.StateLimit(smallest)
+	m.recordExcess(b)
+	return b
+}
+
+func (m *Monitor) recordExcess(b Bound) {
+	if b.State > m.RestoreLimitOf(b) {
+		m.excess[b.Model].Store(b.State) // a concurrent call may store a slightly older size
+	}
+}
+
+// RestoreLimitOf returns the size of the largest backup that may be restored under a bound. That is the limit
+// with its headroom, unless an upgrade or a lower budget has left a larger state: its backup must fit too.
+func (m *Monitor) RestoreLimitOf(b Bound) int64 {
+	return max(b.Limit+b.Headroom(), m.excess[b.Model].Load())
+}
+
+// RestoreLimit is RestoreLimitOf for the bound of this release.
+func (m *Monitor) RestoreLimit() int64 { return m.RestoreLimitOf(m.ownBound(m.Applied.State())) }
+
+// CheckUpgrade returns an error if the state exceeds the limit and its room, in which case the operator may
+// want to return to an earlier release. Any full cluster that uses recipes is within the room, under either
+// release. CheckUpgrade does not count garbage, which only a higher feature level frees. A leader first asks
+// for the budgets, because members that were just upgraded may not have reported one.
+func (m *Monitor) CheckUpgrade(ctx context.Context) error {
+	if leader, _, _ := m.Leaders.Current(); leader == m.Self && m.UpgradedUsage().State > shares.StateLimit(shares.MinBudget) {
+		m.pollBudgets(ctx)
+	}
+	u := m.UpgradedUsage()
+	if most := u.Limit + u.Room(); u.State <= most || u.State-m.Applied.State().Garbage() <= most {
+		return nil
+	}
+	return fmt.Errorf("the state takes %d bytes of memory, above the limit of %d that the budget of member %s allows; remove data or raise the memory budget",
+		u.State, u.Limit, u.LimitedBy)
+}
+
+// ReadLimit returns the size of the largest backup that this node may decode.
+func (m *Monitor) ReadLimit() int64 {
+	if own := shares.StateLimit(int64(m.Budget)); m.Mirror && own < m.UpgradedUsage().Limit {
+		return own
+	}
+	return m.RestoreLimit()
+}
+
+// OwnUsage is like Usage, but on a mirror with less memory left than the members it has the mirror's limit.
+func (m *Monitor) OwnUsage() Usage {
+	u, own := m.Usage(), m.UpgradedUsage()
+	if limit := shares.StateLimit(own.Budget); limit < own.Limit {
+		if own.Limit, own.LimitedBy = limit, m.Self; own.free() < u.free() {
+			return own
+		}
+	}
+	return u
+}
+
+// Limits returns the size of the state that this node's budget allows, and that which the given
+// budgets of the voters allow.
+func (m *Monitor) Limits(budgets map[string]int64) (own, cluster int64) {
+	smallest := int64(Unlimited)
+	for _, budget := range budgets {
+		smallest = min(smallest, budget)
+	}
+	return shares.StateLimit(int64(m.Budget)), shares.StateLimit(smallest)
+}
+
+// budgets holds the memory budgets that the voters last reported. The leader sends
+// its copy to all members, so the next leader knows the budget of a voter that is down.
+type budgets struct {
+	mu sync.Mutex
+	// byID is replaced, never modified.
+	byID map[string]int64
+}
+
+func (b *budgets) load() map[string]int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.byID
+}
+
+func (b *budgets) update(change func(byID map[string]int64)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	byID := make(map[string]int64, len(b.byID))
+	maps.Copy(byID, b.byID)
+	change(byID)
+	b.byID = byID
+}
+
+// smallest returns the voter with the smallest budget, or "" if none is known.
+func (b *budgets) smallest() (id string, budget int64) {
+	for other, otherBudget := range b.load() {
+		if id == "" || otherBudget < budget || otherBudget == budget && other < id {
+			id, budget = other, otherBudget
+		}
+	}
+	return id, budget
+}
+
+// Run polls the members' releases during an upgrade and their budgets while this node leads. It logs
+// when the state approaches its limit.
+func (m *Monitor) Run(ctx context.Context) {
+	ticker := time.NewTicker(memoryCheck)
+	defer ticker.Stop()
+	for warned, exceeded, warnedOfBudget := false, false, false; ; {
+		leader, _, elected := m.Leaders.Current()
+		_, _, reconfigured := m.Members.Committed()
+		var polling sync.WaitGroup // a member that is down delays each poll
+		if leader != "" {
+			polling.Go(func() { m.releases.Refresh(ctx, m.Env) })
+		}
+		if !m.Mirror && leader == m.Self && m.pollBudgets(ctx) {
+			m.pollBudgets(ctx) // sends the updated budgets to the members
+		}
+		polling.Wait()
+		u := m.Usage()
+		if id, budget := m.budgets.smallest(); m.Mirror && u.Budget < budget && !warnedOfBudget {
+			warnedOfBudget = true
+			m.Log.Warn("this mirror has less memory than the members; it stops following if the state exceeds twice its limit",
+				"budget", u.Budget, "limit", shares.StateLimit(u.Budget), "member", id, "member_budget", budget)
+		}
+		low := float64(u.State) >= WarningShare*float64(u.Limit)
+		if low && !warned {
+			m.Log.Warn("memory is low; writes that grow the state are rejected at the limit", "state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy, "older_release", u.OlderRelease,
+				"largest", sizes.SummaryText(m.Applied.Tree()))
+		} else if warned && !low {
+			m.Log.Info("memory has recovered", "state_bytes", u.State, "limit", u.Limit)
+		}
+		above := u.State > u.Limit+u.Headroom()
+		if above && !exceeded {
+			m.Log.Warn("the state exceeds the memory limit; writes that grow it are rejected until you remove data or raise the memory budget",
+				"state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy, "older_release", u.OlderRelease,
+				"largest", sizes.SummaryText(m.Applied.Tree()))
+		}
+		warned, exceeded = low, above
+		select {
+		case <-ticker.C:
+		case <-elected:
+		case <-reconfigured:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// pollBudgets sends the known budgets to all members and records the voters' own. It
+// reports whether anything has changed. A voter that does not respond
+// keeps its last budget or has none.
+func (m *Monitor) pollBudgets(ctx context.Context) (changed bool) {
+	before := m.budgets.load()
+	configuration, _, _ := m.Members.Committed()
+	voters := storage.Voters(configuration)
+	m.budgets.update(func(byID map[string]int64) {
+		byID[m.Self] = int64(m.Budget)
+		maps.DeleteFunc(byID, func(id string, _ int64) bool { return !slices.Contains(voters, id) })
+	})
+	request, _ := json.Marshal(m.budgets.load()) // a map of integers always marshals
+	_, _ = peer.All(ctx, m.Peers, configuration.Servers, func(ctx context.Context, server raft.Server) error {
+		if server.ID == raft.ServerID(m.Self) {
+			return nil
+		}
+		var budget uint64
+		err := m.Peers.CallNumbers(ctx, string(server.ID), peer.KindMemory, request, &budget)
+		if err == nil && server.Suffrage == raft.Voter && int64(budget) >= shares.MinBudget {
+			m.budgets.update(func(byID map[string]int64) { byID[string(server.ID)] = int64(budget) })
+		}
+		return err
+	})
+	return !maps.Equal(before, m.budgets.load())
+}
+
+// Serve adopts the leader's list of budgets and returns this node's own; see budgetFor.
+func (m *Monitor) Serve(_ context.Context, from string, body []byte) ([]byte, error) {
+	var known map[string]int64
+	if err := json.Unmarshal(body, &known); err != nil {
+		return nil, fmt.Errorf("%w: memory budgets: %w", tree.ErrCorrupt, err)
+	}
+	maps.DeleteFunc(known, func(id string, budget int64) bool { return id == m.Self || budget < shares.MinBudget })
+	if leader, _, _ := m.Leaders.Current(); leader == from || leader == "" {
+		m.SetBudgets(known)
+	}
+	return peer.EncodeNumbers(m.budgetFor(from)), nil
+}
+
+// Budgets returns the voters' budgets by ID. The caller must not modify the map.
+func (m *Monitor) Budgets() map[string]int64 { return m.budgets.load() }
+
+// SetBudgets replaces the voters' budgets. A mirror calls it, because the leader does not poll mirrors.
+func (m *Monitor) SetBudgets(budgets map[string]int64) {
+	m.budgets.update(func(byID map[string]int64) {
+		clear(byID)
+		maps.Copy(byID, budgets)
+	})
+}

@@ -1,0 +1,28 @@
+// Package component holds what the components of a node have in common.
+package component
+
+import (
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"example.com/gstate/cluster/internal/leader/leadership"
+	"example.com/gstate/cluster/internal/membership"
+	"example.com/gstate/cluster/internal/reads/applied"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/shared/peer"
+)
+
+// Env is a node's view of its cluster. The components above package leadership embed it.
+type Env struct {
+	// Self is the node's ID in the Raft configuration. It is empty on a mirror.
+	Self    string
+	Applied *applied.Publisher
+	Members *membership.View
+	Leaders *leadership.Tracker
+	Peers   *peer.Client
+	Tasks   *lifecycle.Group
+	Log     hclog.Logger
+	// The timeouts are those of cluster.Config.
+	HeartbeatTimeout, ElectionTimeout, LeaderWait time.Duration
+}

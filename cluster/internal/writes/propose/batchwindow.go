@@ -1,0 +1,124 @@
+package propose
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+)
+
+const (
+	// batchWindowCommands and batchWindowBytes are the size at which a group is worth its
+	// own fsyncs and does not wait.
+	batchWindowCommands = 512
+	batchWindowBytes    = 128 << 10
+	// writerWait is the longest wait for writers that are expected to write again. Each of them
+	// adds writerWaitEach, because its node has to apply its command and run it first.
+	writerWait     = 2 * time.Millisecond
+	writerWaitEach = 20 * time.Microsecond
+	// maxWait limits that wait, and the wait for groups in flight.
+	maxWait = 30 * time.Millisecond
+	// networkShare is the fraction of the latency, as a divisor, from which the network is the limit.
+	networkShare = 4
+	// latencySmoothing is roughly how many groups the average latency covers.
+	latencySmoothing = 8
+)
+
+// batchWindow implements group commit, and adapts it to what limits a commit.
+//
+// If that is the disk or the CPU, every group costs the others time. Clients acknowledged together
+// tend to write again together. If the first of them got its own group, the rest would wait for its
+// fsyncs and then for their own. So a small group first waits for the groups in flight, and then for
+// as many commands as the last group had, but no longer than that group took. A single client never
+// waits.
+//
+// If it is the network, waiting gains nothing, and groups follow each other as Pace allows.
+type batchWindow struct {
+	// roundTrip returns the network's share of a commit's latency.
+	roundTrip func() time.Duration
+
+	mu struct {
+		sync.Mutex
+		// inFlight holds when each group in flight was proposed, oldest first.
+		inFlight  []time.Time
+		completed lifecycle.Signal // fires when a group leaves inFlight
+		// latency is a moving average of the time that groups take.
+		latency time.Duration
+		// expected is how many more commands the next group waits for.
+		expected int
+		// until is the deadline of both waits.
+		until time.Time
+	}
+}
+
+// arrived records the arrival of commands.
+func (w *batchWindow) arrived(commands int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.expected = max(w.mu.expected-commands, 0)
+}
+
+// proposed records that a group is in flight.
+func (w *batchWindow) proposed() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	w.mu.inFlight, w.mu.until = append(w.mu.inFlight, now), now.Add(maxWait)
+}
+
+// completed records that a group has completed. It is called before the group's
+// writers get their results.
+func (w *batchWindow) completed(commands int, took time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.inFlight = slices.Delete(w.mu.inFlight, 0, 1)
+	w.mu.latency += (took - w.mu.latency) / latencySmoothing
+	w.mu.expected = commands
+	if len(w.mu.inFlight) == 0 {
+		w.mu.until = time.Now().Add(min(took, writerWait+time.Duration(commands)*writerWaitEach, maxWait))
+	}
+	w.mu.completed.Fire()
+}
+
+// wait returns two channels; a group of the given size should ask again when either
+// is ready. Both are nil if the group should be proposed now.
+func (w *batchWindow) wait(commands, bytes int) (completed <-chan struct{}, timeout <-chan time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	left := time.Until(w.deadlineLocked())
+	if commands >= batchWindowCommands || bytes >= batchWindowBytes || left <= 0 {
+		return nil, nil
+	}
+	return w.mu.completed.Wait(), time.After(left)
+}
+
+// deadlineLocked returns how long a small group waits, unless a group completes or commands arrive.
+func (w *batchWindow) deadlineLocked() time.Time {
+	inFlight, networkBound := w.mu.inFlight, networkShare*w.roundTrip() > w.mu.latency
+	switch {
+	case networkBound && len(inFlight) > 0:
+		return Pace(len(inFlight), inFlight[0], inFlight[len(inFlight)-1])
+	case networkBound, len(inFlight)+w.mu.expected == 0:
+		return time.Time{}
+	}
+	return w.mu.until
+}
+
+const (
+	// UnpacedBatches is how many batches may be in flight before Pace delays the next one.
+	UnpacedBatches = 6
+	// batchesPerRoundTrip bounds the delay: on average, a write waits for half of this fraction
+	// of its latency.
+	batchesPerRoundTrip = 16
+)
+
+// Pace returns when the next batch may be sent, given how many are in flight and when the oldest and
+// the newest of them were sent. A fixed limit alone would let a long link carry its batches in
+// bursts, and make later writes wait for a whole round trip. Pace spreads them evenly instead.
+func Pace(inFlight int, oldest, newest time.Time) time.Time {
+	if inFlight < UnpacedBatches {
+		return newest
+	}
+	return newest.Add(newest.Sub(oldest) / batchesPerRoundTrip)
+}

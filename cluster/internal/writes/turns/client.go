@@ -1,0 +1,50 @@
+package turns
+
+import (
+	"context"
+
+	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// maxRequests limits a node's waiting requests for a turn to half of the RPC slots of a mirror's connection.
+const maxRequests = 128
+
+// grant is the leader's permission for one turn. The zero value stands for a turn without permission.
+type grant struct {
+	leader string
+	id     uint64
+	// waited reports that another turn came before this one.
+	waited bool
+}
+
+// acquire waits for the leader's grant, and until this node has applied the previous turn. It returns the
+// zero grant if the leader is busy, changes or runs an older release. The node's calls then compete with
+// those of other nodes, but still not with each other.
+func (q *Queues) acquire(ctx context.Context, leader string, keys []tree.Path) grant {
+	defer q.requests.Add(-1)
+	if q.requests.Add(1) > maxRequests {
+		return grant{}
+	}
+	ctx, stop := q.env.Leaders.WhileLeader(ctx, leader)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, q.env.LeaderWait)
+	defer cancel()
+	var id, index, waited uint64
+	if q.env.Peers.CallNumbers(ctx, leader, peer.KindTurn, encodeKeys(keys), &id, &index, &waited) != nil {
+		return grant{}
+	}
+	_, _ = q.env.Applied.Await(ctx, func(s fsm.State) bool { return s.Index >= index }) // a stale tree only causes a conflict
+	return grant{leader, id, waited != 0}
+}
+
+// release ends a turn that the leader has not seen end.
+func (q *Queues) release(ctx context.Context, g grant) {
+	if g.leader == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxHold)
+	defer cancel()
+	_, _ = q.env.Peers.Call(ctx, g.leader, peer.KindEndTurn, peer.EncodeNumbers(g.id)) // otherwise the turn times out
+}

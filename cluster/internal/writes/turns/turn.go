@@ -1,0 +1,138 @@
+package turns
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"example.com/gstate/cluster/internal/writes/outbox"
+	"example.com/gstate/cluster/internal/writes/propose"
+	"example.com/gstate/tree"
+)
+
+const (
+	// maxCalls and maxBytes limit the writes of a turn, so that they fit in one log entry.
+	maxCalls, maxBytes = 512, propose.EntryBytes / 2
+	// admitFor is how long a turn starts further calls, for which the writes of the earlier ones wait.
+	admitFor = 20 * time.Millisecond
+)
+
+// Slot is one call's part of a turn.
+type Slot struct {
+	// Committed is the node's tree at the start of the turn. Tree is Committed with the writes of the
+	// turn's earlier calls, which may still fail.
+	Committed, Tree *tree.Tree
+
+	writes *outbox.Group
+	// passed receives the tree that the call's write will leave, or nil. retried receives whether the
+	// call needs another attempt. Both are buffered.
+	passed  chan *tree.Tree
+	retried chan bool
+	// reads is the argument of Write.
+	reads []tree.Path
+}
+
+// Write returns the context for the call's write, which will leave the tree next and has read the given
+// paths. The next call starts when that write reaches the outbox, which sends it with the others of the turn.
+func (s *Slot) Write(ctx context.Context, next *tree.Tree, reads []tree.Path) context.Context {
+	s.reads = reads
+	return s.writes.Join(ctx, func() { s.pass(next) })
+}
+
+// Pass lets the next call start, if this one writes nothing.
+func (s *Slot) Pass() { s.pass(nil) }
+
+func (s *Slot) pass(next *tree.Tree) {
+	select {
+	case s.passed <- next:
+	default:
+	}
+}
+
+// takeTurn runs up to limit calls and waits for their writes. It returns how many writes were sent, and
+// how many of those must be retried.
+func (q *Queues) takeTurn(ctx context.Context, own *queue, keys []tree.Path, g grant, limit int) (sent, failed int) {
+	committed := q.env.Applied.State().Tree
+	before := versionsOf(committed, keys)
+	slots := q.runCalls(ctx, q.eligible(own, keys), committed, limit)
+	// Only a key that is still read stays contended. Otherwise one conflict on a parent would make the
+	// writers of its children take turns for good.
+	contended := slices.DeleteFunc(keys, func(key tree.Path) bool {
+		reads := func(s *Slot) bool { return slices.ContainsFunc(s.reads, key.Equal) }
+		return !g.waited && len(slots) < 2 || !slices.ContainsFunc(slots, reads)
+	})
+	for _, key := range contended {
+		q.contended.Mark(key)
+	}
+	// Without a quorum the writes hang, and the other calls must get ErrNoLeader.
+	waiting, cancel := context.WithTimeout(ctx, q.env.LeaderWait)
+	defer cancel()
+	for _, s := range slots {
+		select {
+		case retried := <-s.retried:
+			if retried {
+				failed++
+			}
+		case <-waiting.Done():
+		}
+	}
+	if !before.changedIn(q.env.Applied.State().Tree) {
+		q.release(ctx, g)
+	}
+	return len(slots), failed
+}
+
+// eligible returns the oldest waiting calls that need no other keys.
+func (q *Queues) eligible(own *queue, keys []tree.Path) (calls []*Call) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	missing := func(key tree.Path) bool { return !slices.ContainsFunc(keys, key.Equal) }
+	for place := own.calls.Front(); place != nil && len(calls) < maxCalls; place = place.Next() {
+		if c := place.Value.(*Call); c.waiting && !slices.ContainsFunc(c.keys, missing) {
+			calls = append(calls, c)
+		}
+	}
+	return calls
+}
+
+// runCalls lets the calls run one at a time, sends their writes, and returns the slots of those.
+func (q *Queues) runCalls(ctx context.Context, calls []*Call, committed *tree.Tree, limit int) (written []*Slot) {
+	writes, current, began := q.outbox.NewGroup(), committed, time.Now()
+	defer writes.Send()
+	ctx, cancel := context.WithTimeout(ctx, MaxRun)
+	defer cancel()
+	for _, c := range calls {
+		s := &Slot{Committed: committed, Tree: current, writes: writes, passed: make(chan *tree.Tree, 1), retried: make(chan bool, 1)}
+		if !q.start(c, s) {
+			continue
+		}
+		select {
+		case next := <-s.passed:
+			if next != nil {
+				current, written = next, append(written, s)
+			}
+		case <-ctx.Done():
+			return written // the slow call sends its write alone
+		}
+		if len(written) == limit || writes.Bytes() >= maxBytes || time.Since(began) >= admitFor {
+			break
+		}
+	}
+	return written
+}
+
+// start gives a call its slot, unless the call has left or cannot follow another write.
+func (q *Queues) start(c *Call, s *Slot) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !c.waiting || c.first && s.Tree != s.Committed {
+		return false
+	}
+	c.offer(s)
+	return true
+}
+
+// Backoff returns a random pause after the given number of earlier failures, so that one of the writers
+// that race gets through. Its bound doubles from 1 ms to a few commit latencies.
+func Backoff(failures int) time.Duration { return rand.N(time.Millisecond << min(failures, 4)) }
