@@ -168,7 +168,9 @@ func TestLeaderThatClosesIsNotHeldUpByItsTransfer(t *testing.T) {
 		}()
 		select {
 		case <-closed:
-		case <-time.After(time.Hour):
+		// Close waits about 30 s for Raft. A transfer without a deadline would add almost 20 s, until
+		// the node reports its disk as hung.
+		case <-time.After(35 * time.Second):
 			t.Error("Close waits for the transfer of leadership")
 		}
 	})
