@@ -44,7 +44,7 @@ func (d *disasters) changeBulk(c *world.Client, id string) {
 		w = d.withKey(func(int) client.Message {
 			return message(http.MethodPost, "/v1/history/revert", "", "path", bulkPath.String(), "rev", fmt.Sprint(target))
 		})
-		w.revert = &revertRequest{bulkPath, target}
+		w.revert = &revertRequest{path: bulkPath, target: target}
 	}
 	if r := d.begin(c, id, w); r.ok() {
 		d.update(func() { d.mu.bulkTargets = append(d.mu.bulkTargets, r.Revision) })
