@@ -63,7 +63,7 @@ func (t *Ticker) tickWhileLeading(ctx context.Context) {
 // tick proposes the time elapsed since last, and returns the new value of last.
 // That time is never proposed again, even if the tick fails. tick returns once the
 // tick is applied locally, because the start of leases relies on the next tick
-// being measured after that (fsm/lease.go).
+// being measured after that (fsm/lifetime_lease.go).
 func (t *Ticker) tick(ctx context.Context, state fsm.State, last time.Time) time.Time {
 	if ctx.Err() != nil {
 		return last // this node is no longer the leader

@@ -5,50 +5,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/membership/reconfig"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 )
-
-// diskCheckInterval is how often free disk space is checked, and lowDiskCheckInterval how often while
-// it is low.
-const diskCheckInterval, lowDiskCheckInterval = time.Second, 250 * time.Millisecond
-
-// watchDisk checks the disk periodically until ctx is done.
-func (n *memberPart) watchDisk(ctx context.Context) {
-	for ctx.Err() == nil {
-		if n.checkDisk() != nil {
-			n.suspendWrites(ctx)
-		}
-		interval := diskCheckInterval
-		if _, low := n.disk.Free(); low {
-			interval = lowDiskCheckInterval
-		}
-		lifecycle.AwaitTick(ctx, interval)
-	}
-}
-
-// checkDisk examines the disk, and tells the leader if it is full. It returns the reason that this
-// node cannot store entries, or nil.
-func (n *memberPart) checkDisk() error {
-	err := n.disk.Refresh()
-	if n.disk.Full() {
-		n.tasks.Go(n.diskQuorum.Report)
-	}
-	return err
-}
-
-// suspendWrites blocks proposals for as long as this node cannot store entries.
-func (n *memberPart) suspendWrites(ctx context.Context) {
-	n.log.Error("member stopped accepting writes", "error", n.disk.Err(),
-		"folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree, "limit", n.disk.Floor())
-	release := n.proposer.Hold(ctx, 0)
-	defer release()
-	for n.checkDisk() != nil {
-		if !lifecycle.Sleep(ctx, diskCheckInterval) {
-			return
-		}
-	}
-	n.log.Info("member resumed accepting writes", "folder", n.cfg.Dir, "free_bytes", n.Status().DiskFree)
-}
 
 // runLeaderPolicy hands over this node's leadership whenever that helps, until ctx is done.
 func (n *memberPart) runLeaderPolicy(ctx context.Context) {

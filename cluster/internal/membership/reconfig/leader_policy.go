@@ -21,8 +21,8 @@ import (
 //  3. Is there a better leader: a voter that has the log, and would win an election now with a quorum that
 //     the Concern does not affect? See election.go.
 //
-// Without a Concern, the same loop moves the leadership to a better leader zone; see preference.go. Both
-// kinds of move compare the voters by their sustained timings; see speed.go.
+// Without a Concern, the same loop moves the leadership to a better leader zone; see leader_preference.go. Both
+// kinds of move compare the voters by their sustained timings; see leader_speed.go.
 
 // Concern is a reason that this node should not lead.
 type Concern struct {
