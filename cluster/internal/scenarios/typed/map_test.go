@@ -172,7 +172,7 @@ func writeUserAtRandom(ctx context.Context, node *cluster.Node, random *rand.Ran
 	at := users.Ref(key).Path()
 	switch random.IntN(24) {
 	case 0, 1, 2, 3:
-		_, err = users.Set(ctx, key, user{"name", age})
+		_, err = users.Put(ctx, key, user{"name", age})
 	case 4, 5, 6, 7:
 		_, err = users.Insert(ctx, key, user{"new", age})
 	case 8, 9, 10, 11:
@@ -271,6 +271,7 @@ func TestMapWatchResumesFromARevision(t *testing.T) {
 		v.Stop("a")
 		users = cluster.NewMap[user](v.Start("a"), tree.Path{"users"})
 		v.Leader()
+		//lint:ignore SA1019 the released name must keep working
 		if _, err := users.Set(testcluster.Within(t, time.Minute), "bert", user{"bert", 7}); err != nil {
 			t.Fatal(err)
 		}
@@ -299,7 +300,7 @@ func TestSlowMapWatchIsReset(t *testing.T) {
 			for w := range 32 {
 				all.Go(func() {
 					for i := range 300 {
-						if _, err := users.Set(testcluster.Within(t, time.Hour), fmt.Sprint(w), user{"name", i}); err != nil {
+						if _, err := users.Put(testcluster.Within(t, time.Hour), fmt.Sprint(w), user{"name", i}); err != nil {
 							t.Error(err)
 						}
 					}
@@ -321,7 +322,7 @@ func TestMapReadsItsEntries(t *testing.T) {
 		if n, err := users.Len(); n != 0 || err != nil || len(readAll(t, users, node.Tree())) != 0 {
 			t.Errorf("nothing has %d entries, %v", n, err)
 		}
-		if _, err := users.Set(ctx, "10", user{"ten", 10}); err != nil {
+		if _, err := users.Put(ctx, "10", user{"ten", 10}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := node.Set(ctx, tree.Path{"users", "9"}, "no user"); err != nil {
@@ -466,7 +467,7 @@ func TestTypedWatchesDecodeWithOnlyChanges(t *testing.T) {
 			if m.apply(event); len(m.events) == 2 {
 				break
 			}
-			if _, err := users.Set(testcluster.Within(t, time.Minute), "bert", user{"Bert", 7}); err != nil {
+			if _, err := users.Put(testcluster.Within(t, time.Minute), "bert", user{"Bert", 7}); err != nil {
 				t.Fatal(err)
 			}
 		}

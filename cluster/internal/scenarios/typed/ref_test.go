@@ -123,7 +123,7 @@ func TestUpdateKeepsFieldsThatTheTypeDoesNotKnow(t *testing.T) {
 		node := v.Nodes[v.Leader()]
 		newer, older := cluster.NewRef[release2](node, tree.Path{"anna"}), cluster.NewRef[release1](node, tree.Path{"anna"})
 		anna := release2{user: user{"Anna", 41}, Mail: "anna@x", Rooms: map[string]room2{"1": {1, true}, "2": {2, true}}}
-		if _, err := newer.Set(testcluster.Within(t, time.Minute), anna); err != nil {
+		if _, err := newer.Put(testcluster.Within(t, time.Minute), anna); err != nil {
 			t.Fatal(err)
 		}
 		_, err := older.Update(testcluster.Within(t, time.Minute), func(u release1) (release1, error) {
@@ -141,7 +141,7 @@ func TestUpdateKeepsFieldsThatTheTypeDoesNotKnow(t *testing.T) {
 		if entry, err := newer.Get(); !reflect.DeepEqual(entry.Value, want) || err != nil {
 			t.Errorf("after an update by an older release: %+v, %v", entry.Value, err)
 		}
-		if _, err := older.Set(testcluster.Within(t, time.Minute), release1{user: user{"Anna", 43}}); err != nil {
+		if _, err := older.Put(testcluster.Within(t, time.Minute), release1{user: user{"Anna", 43}}); err != nil {
 			t.Fatal(err)
 		}
 		if entry, err := newer.Get(); !reflect.DeepEqual(entry.Value, release2{user: user{"Anna", 43}}) || err != nil {
@@ -206,19 +206,19 @@ func readsBack[T any](t *testing.T, node *cluster.Node, value T) {
 		if _, err := node.Set(testcluster.Within(t, time.Minute), tree.Path{"box", "value"}, before); err != nil {
 			t.Fatal(err)
 		}
-		written, err := ref.Set(testcluster.Within(t, time.Minute), value)
+		written, err := ref.Put(testcluster.Within(t, time.Minute), value)
 		entry, got := ref.Get()
 		if err != nil || got != nil || !entry.Exists || entry.Key != "value" || !reflect.DeepEqual(entry.Value, value) {
 			t.Errorf("%T: %v over %v: reads %+v, %v, %v", value, value, before, entry, err, got)
 		}
-		if again, err := ref.Set(testcluster.Within(t, time.Minute), value); again != written || err != nil {
+		if again, err := ref.Put(testcluster.Within(t, time.Minute), value); again != written || err != nil {
 			t.Errorf("%T: %v again: revision %d after %d, %v", value, value, again, written, err)
 		}
 	}
 	if _, err := ref.Delete(testcluster.Within(t, time.Minute)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ref.Set(testcluster.Within(t, time.Minute), value); err != nil {
+	if _, err := ref.Put(testcluster.Within(t, time.Minute), value); err != nil {
 		t.Fatal(err)
 	}
 	if entry, err := ref.Get(); err != nil || !reflect.DeepEqual(entry.Value, value) {
@@ -283,6 +283,7 @@ func TestRefsTakePartInATransaction(t *testing.T) {
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		node := v.Nodes[v.Leader()]
 		from, to := cluster.NewRef[int](node, tree.Path{"accounts", "a"}), cluster.NewRef[int](node, tree.Path{"accounts", "b"})
+		//lint:ignore SA1019 the released name must keep working
 		if _, err := from.Set(testcluster.Within(t, time.Minute), 10); err != nil {
 			t.Fatal(err)
 		}
@@ -294,10 +295,11 @@ func TestRefsTakePartInATransaction(t *testing.T) {
 			if err != nil {
 				return err
 			}
+			//lint:ignore SA1019 the released name must keep working
 			return to.SetIn(tx, had+3)
 		}
 		m := &scenarios.Meanwhile{Write: func() {
-			if _, err := to.Set(testcluster.Within(t, time.Minute), 100); err != nil {
+			if _, err := to.Put(testcluster.Within(t, time.Minute), 100); err != nil {
 				t.Error(err)
 			}
 		}}
@@ -322,7 +324,7 @@ func TestWritesOfARefAreMadeUnderConditions(t *testing.T) {
 		if _, err := ref.Insert(ctx, user{"Anna", 41}, stale); !errors.Is(err, cluster.ErrNotFound) {
 			t.Errorf("insert: %v", err)
 		}
-		if _, err := ref.Set(ctx, user{"Anna", 41}, stale); !errors.Is(err, cluster.ErrNotFound) {
+		if _, err := ref.Put(ctx, user{"Anna", 41}, stale); !errors.Is(err, cluster.ErrNotFound) {
 			t.Errorf("set: %v", err)
 		}
 		if _, err := ref.Insert(ctx, user{"Anna", 41}); err != nil {
@@ -344,7 +346,7 @@ func TestWritesOfARefAreMadeUnderConditions(t *testing.T) {
 		if _, err := node.Set(ctx, tree.Path{"anna", "age"}, 42); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := ref.Set(ctx, user{"Anne", 41}, cluster.Unmodified(ref.Path(), seen.Revision)); !errors.Is(err, cluster.ErrConflict) {
+		if _, err := ref.Put(ctx, user{"Anne", 41}, cluster.Unmodified(ref.Path(), seen.Revision)); !errors.Is(err, cluster.ErrConflict) {
 			t.Errorf("set of what has changed since: %v", err)
 		}
 		own := errors.New("own")
@@ -357,13 +359,13 @@ func TestWritesOfARefAreMadeUnderConditions(t *testing.T) {
 func TestInvalidRefWrites(t *testing.T) {
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		node := v.Nodes[v.Leader()]
-		_, err := cluster.NewRef[any](node, tree.Path{"x"}).Set(testcluster.Within(t, time.Minute), func() {})
+		_, err := cluster.NewRef[any](node, tree.Path{"x"}).Put(testcluster.Within(t, time.Minute), func() {})
 		var failed *cluster.Error
 		if !errors.Is(err, cluster.ErrInvalid) || !errors.As(err, &failed) || !failed.Path.Equal(tree.Path{"x"}) {
 			t.Errorf("a function: %v", err)
 		}
 		for _, value := range []any{1, []any{1}, map[string]any{"a": 1}} {
-			if _, err := cluster.NewRef[any](node, nil).Set(testcluster.Within(t, time.Minute), value); !errors.Is(err, cluster.ErrInvalid) {
+			if _, err := cluster.NewRef[any](node, nil).Put(testcluster.Within(t, time.Minute), value); !errors.Is(err, cluster.ErrInvalid) {
 				t.Errorf("%v at the root: %v", value, err)
 			}
 		}

@@ -28,7 +28,7 @@ func BenchmarkGoValues(b *testing.B) {
 		b.Fatal(err)
 	}
 	accounts := cluster.NewMap[account](scenarios.OpenReal(b, 1, nil)[0], tree.Path{"accounts"})
-	if _, err := accounts.Set(b.Context(), "anna", record); err != nil {
+	if _, err := accounts.Put(b.Context(), "anna", record); err != nil {
 		b.Fatal(err)
 	}
 	for _, test := range []struct {

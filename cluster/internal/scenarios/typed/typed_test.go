@@ -54,7 +54,7 @@ func TestStructFieldsKeepTheirTypes(t *testing.T) {
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		node, ctx := v.Nodes[v.Leader()], testcluster.Within(t, time.Minute)
 		jobs := cluster.NewMap[job](node, tree.Path{"jobs"})
-		if _, err := jobs.Set(ctx, "a", job{10, math.MaxUint64, []string{"x", "y", "z"}}); err != nil {
+		if _, err := jobs.Put(ctx, "a", job{10, math.MaxUint64, []string{"x", "y", "z"}}); err != nil {
 			t.Fatal(err)
 		}
 		price := tree.Path{"jobs", "a", "price"}
@@ -78,11 +78,11 @@ func TestTypedWritesRejectWhatCannotBeReadBack(t *testing.T) {
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		node, ctx := v.Nodes[v.Leader()], testcluster.Within(t, time.Minute)
 		results, bad := cluster.NewMap[result](node, tree.Path{"results"}), result{errors.New("lost")}
-		revision, err := results.Set(ctx, "a", result{})
+		revision, err := results.Put(ctx, "a", result{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, set := results.Set(ctx, "b", bad)
+		_, set := results.Put(ctx, "b", bad)
 		_, insert := results.Insert(ctx, "b", bad)
 		_, _, create := results.Create(ctx, bad)
 		_, update := results.Update(ctx, "a", func(result) (result, error) { return bad, nil })
