@@ -95,7 +95,7 @@ func (d *disasters) drawPast(c *world.Client) (tree.Path, uint64) {
 type revertRequest struct {
 	path   tree.Path
 	target uint64
-	// since is a revision from before the request.
+	// since is a revision from before the request, or 0 if the path never has locks.
 	since uint64
 }
 
@@ -162,6 +162,12 @@ func (d *disasters) checkRevert(w *keyedWrite) string {
 		}
 	}
 	want.locks = append(want.locks, e.past.emptiedLocks(target, revision)...)
+	// An unlock does not make a revert conflict, so a lock that was held when the revert was planned keeps its ancestors too.
+	for _, then := range e.past {
+		if w.revert.since > 0 && then.Revision() >= w.revert.since && then.Revision() < revision {
+			got.locks = append(got.locks, contentOf(then, path).locks...)
+		}
+	}
 	e.past.dropAddedBesideLocks(got, w.revert, revision)
 	if problem := got.differences(want); problem != "" {
 		return world.Violation(revertsExact, "after %v, at revision %d, %s", w, revision, problem)
@@ -172,6 +178,9 @@ func (d *disasters) checkRevert(w *keyedWrite) string {
 // dropAddedBesideLocks deletes from got the items that other writes added during a revert, where a lock was at or below
 // their parent. A revert tolerates the work of a lock, and its conditions cannot tell those items from that work.
 func (t timeline) dropAddedBesideLocks(got content, r *revertRequest, revision uint64) {
+	if r.since == 0 {
+		return
+	}
 	var visit func(tree.Path, tree.Item)
 	visit = func(parent tree.Path, item tree.Item) {
 		if !slices.ContainsFunc(t, func(then *tree.Tree) bool {
