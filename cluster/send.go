@@ -39,7 +39,7 @@ func (n *Node) send(ctx context.Context, w *prepare.Write) (answer fsm.Answer, e
 
 // prepareAndSend repeats a write while the response shows that it was prepared for an outdated state.
 func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (fsm.Answer, error) {
-	if err := w.Validate(); err != nil {
+	if err := w.Validate(n.applied.State()); err != nil {
 		return fsm.Answer{}, err
 	}
 	if w.NeedsLevel() {
@@ -56,6 +56,9 @@ func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (fsm.Answer
 		answer = prepared.Original(answer)
 		switch full := answer.Code == fsm.CodeQuota && repeatable; {
 		case err == nil && predictions < maxOnceAttempts && w.Mispredicted(answer):
+			if err := w.Validate(n.applied.State()); err != nil { // other operations are skipped now
+				return fsm.Answer{}, err
+			}
 			predictions, attempt, w.NoAdoption = predictions+1, 0, false
 		case err != nil || attempt == maxDeclareAttempts:
 			return answer, err

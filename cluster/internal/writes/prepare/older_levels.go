@@ -20,6 +20,14 @@ func endsWithCleanup(operations []fsm.Operation) bool {
 	return len(operations) > 1 && operations[len(operations)-1].Kind == fsm.OpDeleteWhenEmpty
 }
 
+// trimCleanups drops the cleanups at the end of a branch if the given feature level lacks them.
+func trimCleanups(operations []fsm.Operation, level fsm.Level) []fsm.Operation {
+	for level < fsm.DeleteWhenEmptyLevel && endsWithCleanup(operations) {
+		operations = operations[:len(operations)-1]
+	}
+	return operations
+}
+
 func hasPut(operations []fsm.Operation) bool {
 	return slices.ContainsFunc(operations, func(o fsm.Operation) bool { return o.Kind == fsm.OpPut || hasPut(o.Leave) })
 }

@@ -26,6 +26,11 @@ func (w *Write) Mispredicted(answer fsm.Answer) bool {
 	return true
 }
 
+// placeholder replaces each operation of a duplicate. It changes nothing, and fails if the marker is missing.
+func placeholder(marker tree.Path) fsm.Operation {
+	return fsm.Operation{Kind: fsm.OpUpdate, Path: marker, Value: tree.BoolValue(true)}
+}
+
 // predictor follows the operations of one branch, and predicts which groups are duplicates.
 type predictor struct {
 	groups map[Position]Group

@@ -6,8 +6,9 @@
 package prepare
 
 import (
+	"slices"
+
 	"example.com/gstate/fsm"
-	"example.com/gstate/tree"
 )
 
 // Write is a write before its preparation, with what earlier attempts to apply it have shown.
@@ -43,13 +44,27 @@ func (w *Write) Plain(level fsm.Level) bool {
 	return len(w.Declarations) == 0 && len(w.Groups) == 0 && level >= max(fsm.PutLevel, fsm.DeleteWhenEmptyLevel)
 }
 
-// Validate checks the command as the caller wrote it, so that an error does not describe a rewritten operation. It accepts
-// a command with groups, because an operation that is dropped need not be valid. Encoding checks what is sent.
-func (w *Write) Validate() error {
-	if len(w.Groups) > 0 {
+// Validate checks the command as the caller wrote it, so that an error names the caller's operation and position.
+// Duplicates and cleanups that are skipped in the given state need not be valid. Encoding checks what is sent.
+func (w *Write) Validate(state fsm.State) error {
+	command := w.Command
+	if command.Validate() == nil {
 		return nil
 	}
-	return w.Command.Validate()
+	command.Operations, command.Else = w.withoutSkipped(&state, command.Operations, false), w.withoutSkipped(&state, command.Else, true)
+	return command.Validate()
+}
+
+// withoutSkipped returns a copy of a branch without the operations that are skipped. The others keep their positions.
+func (w *Write) withoutSkipped(state *fsm.State, operations []fsm.Operation, inElse bool) []fsm.Operation {
+	operations = slices.Clone(operations)
+	duplicates := predictor{groups: w.Groups, tree: state.Tree}
+	for i := range operations {
+		if marker, dropped := duplicates.next(Position{inElse, i}, &operations[i]); dropped {
+			operations[i] = placeholder(marker)
+		}
+	}
+	return trimCleanups(operations, state.Level)
 }
 
 // For returns the command to send in the given state. The error is that of a declaration.
@@ -95,8 +110,7 @@ func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, er
 				p.adopts = p.adopts || adopts
 			}
 		case dropped:
-			// This update changes nothing, and fails if the prediction was wrong.
-			sent.add(i, fsm.Operation{Kind: fsm.OpUpdate, Path: marker, Value: tree.BoolValue(true)})
+			sent.add(i, placeholder(marker))
 		case p.state.Level < fsm.PutLevel:
 			for _, older := range withoutPuts(operations[i : i+1]) {
 				sent.add(i, older)
@@ -105,8 +119,6 @@ func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, er
 			sent.add(i, o)
 		}
 	}
-	for p.state.Level < fsm.DeleteWhenEmptyLevel && endsWithCleanup(sent.operations) {
-		sent.operations = sent.operations[:len(sent.operations)-1]
-	}
+	sent.operations = trimCleanups(sent.operations, p.state.Level)
 	return sent, nil
 }
