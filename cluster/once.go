@@ -14,7 +14,8 @@ import (
 //
 // Pass the whole result, in order, to any write. Its first operation is that for the marker, and [Result.Value]
 // is null for operations that were dropped. Only Once may write the marker. The write fails with [ErrInvalid] if
-// one of ops has a condition, is a declaration or comes from Once.
+// one of ops has a condition, is a declaration or comes from Once. A condition that [Op.If] adds to an operation
+// of the result guards the whole write, even if that operation is dropped.
 //
 // Once works at every feature level. The writing node predicts whether the marker exists, and sends the write
 // again if the cluster finds otherwise.
