@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,6 +68,9 @@ func (k *Keeper) create(suffix string) error {
 
 func (k *Keeper) confirm(identity string) error {
 	if err := k.Store.Adopt(identity); err != nil {
+		if errors.Is(err, errs.ErrWrongIdentity) { // otherwise this node would lead forever and serve nothing
+			k.Tasks.Fail(fmt.Errorf("the log has lost committed entries, which can happen if disks ignore flushes: %w", err))
+		}
 		return err
 	}
 	return k.Raft.Apply(entry{confirms, identity}.encode(), 0).Error()

@@ -488,3 +488,21 @@ func TestNoMemberStoresASnapshotBeforeTheIdentity(t *testing.T) {
 		}
 	})
 }
+
+// Disks that ignore flushes can lose the log of a new cluster and keep its identity. The leader can then serve nothing.
+func TestLeaderWhoseLogHasLostItsIdentityStopsWithTheCause(t *testing.T) {
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+		id := v.Leader()
+		writeNumbered(t, v.Node(id), "old", 1)
+		v.Kill(id)
+		logs := v.Disk(id).Logs
+		last, _ := logs.LastIndex()
+		if err := logs.DeleteRange(2, last); err != nil {
+			t.Fatal(err)
+		}
+		v.Start(id)
+		node := v.Take(id)
+		defer node.Close()
+		wantForeign(t, node)
+	})
+}
