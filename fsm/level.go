@@ -51,8 +51,9 @@ type Level uint64
 //	        Settings.LeaderZones;
 //	        OpDeclare, which replaces the recognition of recipes by their shapes
 //	6       members look for a second process with their ID;
-//	        event IDs and CouchDB sequences have a time
-//	        declarations nest, and a live one ends with its last entry; a restore keeps pauses
+//	        event IDs and CouchDB sequences have a time;
+//	        the history keeps the outline of a change that is too large;
+//	        declarations nest, and a live one ends with its last entry; a restore keeps pauses;
 //	        queues have sequences, list their workers, and name the node in each claim
 const KnownLevel Level = 6
 

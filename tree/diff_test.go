@@ -76,7 +76,7 @@ func TestDiffListsWhatChanged(t *testing.T) {
 			[]string{`~ a.c {"d":[1,2]} -> {}`, `- a.c.d [1,2]`, `- a.c.d.0 1`, `- a.c.d.1 2`}},
 		{"a leaf in the place of a parent", []string{`set a.c.d 1`},
 			[]string{`~ a.c.d [1,2] -> 1`, `- a.c.d.0 1`, `- a.c.d.1 2`}},
-		{"made anew with an equal value", []string{`remove a.c.d.1`, `insert a.c.d.1 2`}, []string{`~ a.c.d [1,2] -> [1,2]`, `~ a.c.d.1 2 -> 2`}},
+		{"recreated with an equal value", []string{`remove a.c.d.1`, `insert a.c.d.1 2`}, []string{`~ a.c.d [1,2] -> [1,2]`, `~ a.c.d.1 2 -> 2`}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			old := treeOf(t, content)

@@ -97,7 +97,7 @@ const encodedItemBytes = 8
 
 // Overlaps reports whether the write's path is p, an ancestor of p or a descendant of p.
 // Other writes cannot affect the item at p. Overlaps does not allocate. It returns true for a
-// malformed path, so that the caller goes on to find the error.
+// malformed path, so that the caller continues and finds the error.
 func (w EncodedWrite) Overlaps(p Path) bool {
 	s := scanner{src: w}
 	for _, key := range p[:min(s.uvarint(), uint64(len(p)))] {

@@ -70,7 +70,7 @@ func TestParseJSONErrors(t *testing.T) {
 		{"hexadecimal", `0x10`, ErrInvalid},
 		{"NaN", `NaN`, ErrInvalid},
 		{"a capital literal", `True`, ErrInvalid},
-		{"a literal that goes on", `nulls`, ErrInvalid},
+		{"a literal with trailing letters", `nulls`, ErrInvalid},
 		{"a key that appears twice", `{"a":1,"b":2,"a":1}`, ErrInvalid},
 		{"a key that appears twice in other spelling", `{"a":1,"\u0061":1}`, ErrInvalid},
 		{"the map key", `{"_":1}`, ErrInvalid},

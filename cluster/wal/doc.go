@@ -5,7 +5,7 @@
 //	node, err := cluster.Open(ctx, cfg)
 //
 // An append takes one fsync, as in the default store, which detects more kinds of
-// corruption. BenchmarkWrites in package cluster measures both.
+// corruption. BenchmarkWrites in cluster/internal/scenarios/writes measures both.
 //
 // # Durability
 //

@@ -292,6 +292,6 @@ func TestUnreadableMetaStoreStopsTheNodeNotTheProcess(t *testing.T) {
 		_, err = node.Set(t.Context(), tree.Path{"large"}, strings.Repeat("x", tree.MaxValueBytes))
 	}
 	if node.Err() == nil {
-		t.Errorf("it goes on, and the last write has the error %v", err)
+		t.Errorf("the node is still running, and the last write has the error %v", err)
 	}
 }

@@ -163,11 +163,11 @@ func TestIdleWatchDoesNotLeakALinkTarget(t *testing.T) {
 			w.expect("id: 6\ndata: {\"revision\":6,\"result\":[],\"exists\":true,\"synced\":true}\n")
 			apply(t, node, cluster.Set(tree.Path{"mine", "own", "x"}, tree.LinkValue(tree.Path{"secret"})))
 			if frame := w.frame(); !strings.HasPrefix(frame, forbidden) {
-				t.Errorf("with %q the watch goes on: %q", parameters, frame)
+				t.Errorf("with %q the watch continues: %q", parameters, frame)
 			}
 			apply(t, node, cluster.Delete(tree.Path{"mine", "own"}))
 			if later := watch(t, client, query+parameters+"&since=7", asGuest); later.response.StatusCode != http.StatusForbidden {
-				t.Errorf("with %q it goes on from there: %s", parameters, later.response.Status)
+				t.Errorf("with %q the watch resumes from there: %s", parameters, later.response.Status)
 			}
 		})
 	}

@@ -51,8 +51,8 @@ type Patch struct {
 	// Other, if not empty, is the commit of the release that the nodes of a real run start with.
 	Other string
 	// Test names a library test that must fail with the bug, such as
-	// cluster.TestStorageErrorIsSticky. It is set for a bug that removes a guard around Raft, and
-	// is otherwise optional.
+	// cluster/internal/storage.TestStorageErrorIsSticky. It is set for a bug that removes a guard
+	// around Raft, and is otherwise optional.
 	Test string
 	// Note holds optional remarks.
 	Note string

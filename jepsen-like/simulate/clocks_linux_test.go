@@ -10,7 +10,7 @@ import (
 	"example.com/gstate/jepsen-like/tier"
 )
 
-// TestSimulatedNodesHaveOwnClocks runs that test of package sim with the overlay. A node
+// TestSimulatedNodesHaveOwnClocks runs TestNodeHasOwnClocks of package sim with the overlay. A node
 // that trusts its wall clock must then be detected under a clock fault, and under no other.
 func TestSimulatedNodesHaveOwnClocks(t *testing.T) {
 	tier.Slow(t)

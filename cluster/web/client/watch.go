@@ -45,7 +45,7 @@ const (
 // event, so are unreachable nodes, and busy ones with a growing delay: a node that is short of
 // memory ends watches. To continue after an error, pass the last revision to [Since].
 //
-// If the cluster was created anew meanwhile, so that it has another [api.Status].Identity, the
+// If the cluster was bootstrapped again meanwhile, so that it has another [api.Status].Identity, the
 // next event has Reset set, and its revision may be lower. If the cluster's history was rolled
 // back, as when all members restart from older copies of their disks, RolledBack is set too.
 func (c *Client) Watch(ctx context.Context, path tree.Path, options ...Option) iter.Seq2[api.Event, error] {

@@ -240,7 +240,7 @@ func TestMirrorStopsIfItsDigestDiffers(t *testing.T) {
 		other.Digest[0]++
 		m.Feed.Committed([]*raft.Log{{Index: other.Index + 1, Type: raft.LogCommand, Data: fsm.EncodeEntry([][]byte{fsm.EncodeCheckpoint(other)})}})
 		if time.Sleep(time.Second); !errors.Is(f.Machine.State().Err, fsm.ErrDiverged) {
-			t.Errorf("the mirror goes on: %v", f.Machine.State().Err)
+			t.Errorf("the mirror keeps running: %v", f.Machine.State().Err)
 		}
 	})
 }

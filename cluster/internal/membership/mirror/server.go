@@ -162,7 +162,7 @@ func (s *Server) ServeFeed(ctx context.Context, id string, conn net.Conn) {
 var errOtherHistory = errors.New("the mirror's state is not from this cluster's log")
 
 // checkHistory returns errOtherHistory if the mirror's state cannot be a prefix of this cluster's log.
-// That happens when a cluster is rolled back, recovered or created anew under a running mirror.
+// That happens when a cluster is rolled back, recovered or bootstrapped again under a running mirror.
 func (s *Server) checkHistory(ctx context.Context, status Status, sub subscription) error {
 	if sub.Index == 0 {
 		return nil

@@ -20,7 +20,7 @@ const SnapshotCheck = time.Second
 const minRemoved = 1 << 20
 
 // Replaying one log entry, or one byte of the writes in a batch, takes about as long as loading this many
-// bytes of fsm.State.Memory from a snapshot. BenchmarkSnapshotInterval in package cluster shows the trade-off.
+// bytes of fsm.State.Memory from a snapshot. BenchmarkSnapshotInterval in scenarios/storage shows the trade-off.
 const entryCost, byteCost = 4096, 16
 
 // Raft is the part of *raft.Raft that a Snapshotter uses.

@@ -108,7 +108,7 @@ type Memory struct {
 }
 
 // Mount returns the files for one run of a node. The previous run, which may still be
-// stopping, goes on with a copy that no later run sees.
+// stopping, continues with a copy that no later run sees.
 func (m *Memory) Mount() Files {
 	next := &memoryFiles{Memory: m, files: make(map[string][]byte)}
 	m.mu.Lock()

@@ -131,7 +131,7 @@ func TestMemberIsRemovedWhileItRuns(t *testing.T) {
 			select {
 			case <-v.Nodes[remove].Done():
 			case <-time.After(time.Minute):
-				t.Fatalf("%s goes on", remove)
+				t.Fatalf("%s is still running", remove)
 			}
 			if err := v.Nodes[remove].Err(); !errors.Is(err, cluster.ErrRemoved) {
 				t.Errorf("%s ended with %v", remove, err)
@@ -178,7 +178,7 @@ func mustLearnOfItsRemoval(v *testcluster.Virtual, node *cluster.Node) {
 	select {
 	case <-node.Done():
 	case <-time.After(time.Minute):
-		v.T.Fatal("it goes on")
+		v.T.Fatal("the node is still running")
 	}
 	if err := node.Err(); !errors.Is(err, cluster.ErrRemoved) {
 		v.T.Errorf("it ended with %v", err)

@@ -168,7 +168,7 @@ func TestWatchThatMustMissNothingEndsWhenItsReaderIsSlow(t *testing.T) {
 			t.Errorf("after the ring has lost a change: %v, %v", event, err)
 		}
 		if _, _, more := slow.next(); more {
-			t.Error("it goes on after its end")
+			t.Error("the watch continues after its end")
 		}
 	})
 }

@@ -124,7 +124,7 @@ func TestChangeThatIsTakenBackBeforeTheReaderLooksIsNone(t *testing.T) {
 			t.Errorf("a write of a, b, a gave %s", got)
 		}
 		if got := fmt.Sprint(all.Results()); got != `[1: {"n":1}]` {
-			t.Errorf("a subtree in which an item was made anew gave %s", got)
+			t.Errorf("a subtree in which an item was recreated gave %s", got)
 		}
 	})
 }

@@ -208,7 +208,7 @@ func (l *layout) overflowing() int {
 			return at
 		}
 	}
-	panic("no page goes on")
+	panic("no page has an overflow page")
 }
 
 // copyKey overwrites one element's key with that of another on the same page.

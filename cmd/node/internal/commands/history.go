@@ -130,7 +130,8 @@ func newRevertCommand() *cobra.Command {
 		Long: `revert makes the item at PATH and its descendants what they were at --rev or
 --at, in one new write of any size. To undo the change with revision N, revert
 to N-1. Leased and ephemeral items, such as locks, are neither brought back
-nor removed. An item that a later write gave a TTL becomes permanent again.
+nor removed. If one later write both changed an item and gave it a TTL, the
+item becomes permanent again.
 
 Recipes below PATH, such as queues and schedules, are left alone and listed.
 Revert a recipe's own path to take it back. IDs never go backwards.

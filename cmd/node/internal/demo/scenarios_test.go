@@ -97,7 +97,7 @@ func TestDemoWaitsForTheFirstWriteAfterASlowElection(t *testing.T) {
 		written, want time.Duration
 	}{
 		{"and not when it was early", time.Second, 2 * time.Second},
-		{"and goes on at once when it was late", 7 * time.Second, 7 * time.Second},
+		{"and continues at once when it was late", 7 * time.Second, 7 * time.Second},
 		{"and not for ever", time.Hour, callTimeout},
 	}
 	for _, test := range tests {

@@ -45,7 +45,7 @@ type Hold struct {
 	// Token is the fencing token, and Condition fences the owner's writes.
 	Token     uint64
 	Condition cluster.Condition
-	// Ctx is done once the owner has been told to stop. Busy is set while the recipe must wait for
+	// Ctx is done once the owner has been signaled to stop. Busy is set while the recipe must wait for
 	// the owner nevertheless.
 	Ctx  context.Context
 	Busy atomic.Bool
@@ -66,7 +66,7 @@ func (h *Hold) String() string {
 	return fmt.Sprintf("token %d of client %d from %v", h.Token, h.By, h.At.Round(time.Millisecond))
 }
 
-// Ended reports whether the owner has been told to stop. Unlike Err, Done does not check the clock,
+// Ended reports whether the owner has been signaled to stop. Unlike Err, Done does not check the clock,
 // so this also tests the lease's timer.
 func (h *Hold) Ended() bool {
 	select {

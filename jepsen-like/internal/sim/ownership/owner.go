@@ -41,7 +41,7 @@ func (o *Checker) TryFormer(c *world.Client, n world.Node, resource string) {
 	}
 }
 
-// Current returns the last grant of a resource if its owner has not been told to stop, or else nil.
+// Current returns the last grant of a resource if its owner has not been signaled to stop, or else nil.
 func (o *Checker) Current(resource string) *Hold {
 	o.mu.Lock()
 	defer o.mu.Unlock()
