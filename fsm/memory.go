@@ -2,7 +2,7 @@ package fsm
 
 import "example.com/gstate/tree"
 
-// The estimates in this file measure a state, and those in price.go what a command adds. They let
+// The estimates in this file measure a state, and those in memory_price.go what a command adds. They let
 // a leader reject a command before proposing it. They play no part in applying commands, but other
 // releases rely on those in this file; see MemoryModel.
 

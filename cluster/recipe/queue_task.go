@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/bits"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -294,36 +292,6 @@ func (t *Task) burials(reason string) [][]cluster.Op {
 	return [][]cluster.Op{bury(reason, t.spare()), bury(t.reason, t.lease.consume())}
 }
 
-// delays returns the ways to delay a claimed task: exactly and with the reason, and in less space by sharing
-// its due time with other tasks.
-func (t *Task) delays(pause time.Duration, deliveries int64, reason string) [][]cluster.Op {
-	q, due := t.queue, time.Now().Add(pause)
-	if t.sequence != "" { // the task stays, and so blocks its sequence
-		path, fields := t.parent().Child(t.key), map[string]any{queuelayout.FieldDeliveries: deliveries, queuelayout.FieldDue: dueAt(due)}
-		brief := cluster.Update(path, fields)
-		if reason != "" {
-			fields[queuelayout.FieldReason] = reason
-		}
-		// The due time supersedes FieldSince. Taking its place keeps failed sequences from filling the room for claims.
-		return [][]cluster.Op{{cluster.Update(path, fields), t.spare()}, {brief, cluster.Delete(path.Child(queuelayout.FieldSince)), t.lease.consume()}}
-	}
-	exact, coarse := t.stored(deliveries, reason), t.stored(deliveries, t.reason)
-	if t.unique != "" {
-		exact[queuelayout.FieldUnique], coarse[queuelayout.FieldUnique] = t.unique, t.unique
-	}
-	// The steps are powers of two, so that pauses of different lengths share times too.
-	step := time.Millisecond << max(bits.Len64(uint64(pause/4/time.Millisecond))-1, 0)
-	shared := q.delayedUntil(due.Add(step - 1).Truncate(step))
-	choices := [][]cluster.Op{
-		append(t.carry(q.tasks, q.delayedUntil(due), exact), t.spare()),
-		append(t.carry(q.tasks, shared, coarse), t.lease.consume()),
-	}
-	if t.unique != "" && !q.host().Upgraded() { // below feature level 5, only the plain move gets room at a limit
-		choices = append(choices, append(move(t.key, t.deliveries, q.tasks, shared, t.stored(deliveries, t.reason)), t.lease.consume()))
-	}
-	return choices
-}
-
 // carry is like move for a task that stays pending, and so keeps its unique key.
 func (t *Task) carry(from, to tree.Path, value any) []cluster.Op {
 	return t.keepUnique(from, to, move(t.key, t.deliveries, from, to, value))
@@ -337,13 +305,4 @@ func (t *Task) remove(parent tree.Path) []cluster.Op {
 		return []cluster.Op{cluster.Remove(path)}
 	}
 	return append([]cluster.Op{cluster.OnLeave(path), cluster.Remove(path)}, t.freeUnique()...)
-}
-
-// pauseAfter returns how long a task waits after the given delivery has failed.
-func (q *Queue) pauseAfter(delivery int64) time.Duration {
-	pause := q.maxBackoff
-	if doublings := max(delivery-1, 0); q.backoff <= pause>>doublings {
-		pause = q.backoff << doublings
-	}
-	return pause - time.Duration(float64(pause)*q.jitter*rand.Float64())
 }

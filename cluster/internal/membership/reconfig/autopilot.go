@@ -12,7 +12,7 @@ import (
 
 // The leader maintains the number of voters: it promotes eligible non-voters while
 // voters are missing, and replaces a voter that has been unreachable for long. Otherwise
-// it spreads the voters over the zones (spread.go). It
+// it spreads the voters over the zones (zone_spread.go). It
 // makes one change at a time, subject to the rules in step.go. This follows
 // hashicorp/raft-autopilot, which is not used because it changes the Raft
 // configuration directly, bypassing those rules and operators' requests.

@@ -5,7 +5,7 @@ import "example.com/gstate/tree"
 // This file is the price list: the most that one operation adds to State.Memory, in any state. A price
 // depends only on an operationSize, so it serves both estimates of a command:
 //
-//   - CommandGrowth (estimate.go) measures the encoded operations, and adds up their prices.
+//   - CommandGrowth (memory_estimate.go) measures the encoded operations, and adds up their prices.
 //   - State.MemoryDelta (memory_delta.go) measures the decoded operations. Its Gross is the sum of
 //     their prices, and its Net leaves out what the state already contains.
 //

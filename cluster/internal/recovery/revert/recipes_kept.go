@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/fsm"
@@ -72,13 +71,6 @@ func partsOf(d fsm.Declaration, item tree.Item) (parts []tree.Path) {
 
 func (w *recipeWork) isBelow(path tree.Path) bool {
 	return len(path) > len(w.path) && path.HasPrefix(w.path)
-}
-
-func isPointer(path tree.Path) bool { return strings.HasPrefix(path[len(path)-1], owned.PointerPrefix) }
-
-// losesPointer reports whether a change has removed a path with dead letters, and so a queue's pointer to it.
-func losesPointer(c fsm.Change) bool {
-	return slices.ContainsFunc(c.Expelled, func(e fsm.Expelled) bool { return isPointer(e.Path) })
 }
 
 // note records the work that a change has destroyed. Later changes must come first.
@@ -161,40 +153,10 @@ func (w *recipeWork) trace(ctx context.Context, session *history.Session, past *
 	})
 }
 
-// noteLetters records the dead letters that a change has removed, unless a later change has decided their fate.
-// A queue removes its letters one by one, so any other removal has destroyed them.
-func (w *recipeWork) noteLetters(step history.Step, decided pathSet) {
-	var written, temporary pathSet
-	w.lettersOnlyIn(step.Before, step.After, func(at tree.Path, letter tree.Item, _ tree.Path) {
-		if written == nil {
-			written, temporary = newPathSet(step.WrittenPaths()), newPathSet(step.AllTemporary())
-		}
-		switch {
-		case decided.has(at):
-		case !written.has(at) && !temporary.covers(at):
-			w.noteDestroyed(destroyedUnit{path: at, value: letter.Value(), revision: step.Revision})
-		case w.isBelow(at[:len(at)-1]): // a revert of the letters' own path undoes a purge
-			w.finished = append(w.finished, at)
-		}
-		decided.add(at)
-	})
-}
-
 func (w *recipeWork) diff(from, to *tree.Tree) func(func(tree.Change) bool) {
 	old, _ := from.Get(w.path)
 	next, _ := to.Get(w.path)
 	return tree.DiffValues(old, next, w.path)
-}
-
-// lettersOnlyIn visits the dead letters that t has below the path and other lacks, unless the revert names their queue.
-func (w *recipeWork) lettersOnlyIn(t, other *tree.Tree, visit func(at tree.Path, letter tree.Item, queue tree.Path)) {
-	for change := range w.diff(other, t) {
-		owned.Letters(change.Path, change.New, func(at tree.Path, letter tree.Item, queue tree.Path) {
-			if w.isBelow(at) && !queue.Equal(w.path) {
-				visit(slices.Clone(at), letter, queue)
-			}
-		})
-	}
 }
 
 // replacePast removes the recipes' own items from past, and adds the destroyed ones. It returns the recipes of those.
