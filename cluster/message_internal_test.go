@@ -58,7 +58,9 @@ func FuzzRequestOfAMember(f *testing.F) {
 	} {
 		f.Add(byte(kind), body)
 	}
-	node, err := Open(f.Context(), inMemory(memnet.New(), Peer{"a", "a:7000"}))
+	cfg := inMemory(memnet.New(), Peer{"a", "a:7000"})
+	cfg.HeartbeatTimeout, cfg.ElectionTimeout = 100*time.Millisecond, 100*time.Millisecond
+	node, err := Open(f.Context(), cfg)
 	if err != nil {
 		f.Fatal(err)
 	}

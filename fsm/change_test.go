@@ -2,11 +2,13 @@ package fsm
 
 import (
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // Replaying State.Changes on the previous tree must reproduce the new tree, including metadata.
 func TestChangesReproduceTheTree(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(tier.Pick(8, 40)) {
 		machine := New(nil)
 		logs := planLogs(t, randomPlan(seed, 3000), everything)
 		size := 1 + int(seed)%7

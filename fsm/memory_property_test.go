@@ -251,11 +251,12 @@ func (w memoryWorkload) shapes() []func(path tree.Path) []Operation {
 // endangers the node. One that is too high only wastes memory, and is expected while on-leave operations
 // have yet to run, and for lifetimes, which count as unpacked.
 func TestEstimateFollowsTheHeap(t *testing.T) {
+	tier.Slow(t)
 	const noise = 128 << 10
 	// All members must reach the same estimate, so it assumes 64-bit pointers on every platform.
 	const excess = 2 * 64 / strconv.IntSize
-	kinds, target := len(memoryWorkload{}.shapes()), tier.Pick[int64](2<<20, 16<<20)
-	for seed := range kinds + tier.Pick(2, 30) {
+	kinds, target := len(memoryWorkload{}.shapes()), int64(16<<20)
+	for seed := range kinds + 30 {
 		w := memoryWorkload{rand.New(rand.NewPCG(uint64(seed), 3))}
 		shapes := w.shapes()
 		if seed < kinds {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -399,7 +400,7 @@ func (m *model) compareStamps(t *testing.T, path tree.Path, item tree.Item) {
 
 func TestMachineMatchesTheModel(t *testing.T) {
 	for name, words := range map[string]vocabulary{"plain": plain, "living": living} {
-		for seed := range uint64(60) {
+		for seed := range uint64(tier.Pick(12, 60)) {
 			t.Run(fmt.Sprintf("%s, seed %d", name, seed), func(t *testing.T) {
 				machine, want := New(nil), newModel()
 				for _, log := range planLogs(t, randomPlan(1000+seed, 1500), words) {

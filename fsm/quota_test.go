@@ -61,7 +61,7 @@ func TestGrowthPerByteIsAnUpperBound(t *testing.T) {
 	if peak < growthPerByte/4 {
 		t.Errorf("a list grows by %.1f for each byte of its command", peak)
 	}
-	for seed := range uint64(50) {
+	for seed := range uint64(tier.Pick(10, 50)) {
 		m := New(nil)
 		for _, log := range planLogs(t, randomPlan(seed, 300), everything) {
 			if growth := grownBy(m, log); !hasAutoRemoval(m.State().Changes) {
@@ -87,7 +87,7 @@ func grownBy(m *Machine, log *raft.Log) float64 {
 // After each of many random commands, no subtree may have grown beyond its quota.
 func TestQuotasHoldForAnyWrites(t *testing.T) {
 	rejected := map[string]int{}
-	for seed := range uint64(20) {
+	for seed := range uint64(tier.Pick(4, 20)) {
 		m := raised(t, New(nil))
 		before := m.State()
 		for _, log := range planLogs(t, randomPlan(seed, 5000), bounded) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -62,7 +63,7 @@ func TestRestoreMergesQuotas(t *testing.T) {
 // A backup of a restored state equals the original backup except for revisions. The test uses no
 // ephemeral items or on-leave operations.
 func TestBackupOfARestoredStateHasTheSameContent(t *testing.T) {
-	for seed := range uint64(50) {
+	for seed := range uint64(tier.Pick(10, 50)) {
 		m, again := New(nil), New(nil)
 		m.ApplyBatch(planLogs(t, randomPlan(seed, 2000), everything))
 		items := m.State().Tree

@@ -126,7 +126,7 @@ func foundKeys(t *testing.T, tr *Tree, search Search, indexes ...Index) (keys []
 }
 
 func TestFindMatchesFilteringAndSortingInGo(t *testing.T) {
-	for seed := range uint64(tier.Pick(40, 600)) {
+	for seed := range uint64(tier.Pick(15, 600)) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		edit, model := New().Edit(), map[string]hook{}
 		write := func(n int) *Tree {

@@ -5,12 +5,14 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestDiffAndOutlineCoverWhatAChangeModifies checks each way in which a reader may skip a large change.
 func TestDiffAndOutlineCoverWhatAChangeModifies(t *testing.T) {
 	paths := append(slices.Clone(narrowingPaths), nil, Path{"untouched"})
-	for seed := range uint64(60) {
+	for seed := range uint64(tier.Pick(12, 60)) {
 		changes, _ := randomPast(t, seed)
 		for _, change := range changes {
 			edit := change.before.Edit()

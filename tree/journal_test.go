@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"unsafe"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // Rollback restores the journal to any mark in any order, and does not modify a journal returned
@@ -15,7 +17,7 @@ func TestJournalAfterRollbacks(t *testing.T) {
 		mark  Mark
 		paths []string
 	}
-	for seed := range uint64(200) {
+	for seed := range uint64(tier.Pick(40, 200)) {
 		random := rand.New(rand.NewPCG(seed, 3))
 		e := New().Edit()
 		e.KeepJournal()
@@ -57,7 +59,7 @@ func writtenPaths(journal []Write) (paths []string) {
 
 // Replaying a whole journal reproduces every tree of the draft, including metadata.
 func TestRedoReproducesTheTrees(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range uint64(tier.Pick(60, 300)) {
 		w := resultGenerator{rand.New(rand.NewPCG(seed, 4)), seed%3 == 0}
 		first := New().Edit()
 		must(t, first.Set(nil, ObjectValue(map[string]Value{"a": w.value(3), "b": w.value(3)})))

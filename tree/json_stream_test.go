@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // longestWrite records what it is given, and the longest single write.
@@ -21,7 +23,7 @@ func (p *longestWrite) Write(piece []byte) (int, error) {
 
 func TestLongLeavesAreWrittenInPieces(t *testing.T) {
 	characters := []string{"a", "\"", "\x00", "é", "€", "😀", "\x80", "\xf0\x9f"}
-	for seed := range uint64(20) {
+	for seed := range uint64(tier.Pick(4, 20)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var built strings.Builder
 		for built.Len() < 200_000 {

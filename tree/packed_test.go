@@ -7,11 +7,13 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // Random writes take records across each limit of packing, within one draft and across drafts.
 func TestPackingDependsOnlyOnTheContent(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(tier.Pick(4, 20)) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		value := func() Value {
 			switch r.IntN(40) {
@@ -93,7 +95,7 @@ func TestPackedLeavesBehaveLikeOthers(t *testing.T) {
 // A draft modifies its own records in place, while packing and unpacking replace them with copies.
 // The reference sets a mark before each operation, so it owns no earlier record.
 func TestWritesInPlaceSurvivePackingAndUnpacking(t *testing.T) {
-	for seed := range uint64(3000) {
+	for seed := range uint64(tier.Pick(600, 3000)) {
 		r := rand.New(rand.NewPCG(seed, 7))
 		element := func() Value {
 			leaf := IntValue(r.Int64N(3))
@@ -126,7 +128,7 @@ func TestWritesInPlaceSurvivePackingAndUnpacking(t *testing.T) {
 
 func TestPackingOnlyLeavesChangesNoDigest(t *testing.T) {
 	unpacked := 0
-	for seed := range uint64(20) {
+	for seed := range uint64(tier.Pick(4, 20)) {
 		flat, nested := New().Edit(), New().Edit()
 		flat.PackOnlyLeaves()
 		w, same := nestedWrites{rand.New(rand.NewPCG(seed, 12))}, nestedWrites{rand.New(rand.NewPCG(seed, 12))}

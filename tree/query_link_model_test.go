@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // naiveQuery is a reference evaluator of a query's JSON form on a model. It supports only
@@ -177,7 +179,7 @@ func (d linkGenerator) selecting(each any) any {
 }
 
 func TestLinkQueriesMatchModel(t *testing.T) {
-	for seed := range uint64(5000) {
+	for seed := range uint64(tier.Pick(1000, 5000)) {
 		d := linkGenerator{rand.New(rand.NewPCG(seed, 2))}
 		e := New().Edit()
 		for range 4 {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // forest is the main fixture of this file.
@@ -235,7 +237,7 @@ func randomForest(random *rand.Rand, depth int) map[string]any {
 // TestPatternsMatchModel checks order, pagination and incremental results against
 // naiveMatches.
 func TestPatternsMatchModel(t *testing.T) {
-	for seed := range uint64(4000) {
+	for seed := range uint64(tier.Pick(800, 4000)) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		v, err := ValueOf(randomForest(random, 4))
 		must(t, err)

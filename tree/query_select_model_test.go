@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // naiveChild is a child for naiveSelection, with its existing fields as Go data.
@@ -142,7 +144,7 @@ func randomSelection(random *rand.Rand) naiveSelection {
 // TestSelectionsMatchModel checks random selections, and each of their pages, against
 // naiveSelection.
 func TestSelectionsMatchModel(t *testing.T) {
-	for seed := range uint64(3000) {
+	for seed := range uint64(tier.Pick(600, 3000)) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		e := New().Edit()
 		var children []naiveChild

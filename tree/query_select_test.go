@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // team is the main fixture of this file.
@@ -242,7 +244,7 @@ func TestNumbersOfBothKindsAreComparedExactly(t *testing.T) {
 
 // For random values, "in" holds exactly if "=" holds for one of the elements.
 func TestInMatchesEqualityForRandomValues(t *testing.T) {
-	for seed := range uint64(500) {
+	for seed := range uint64(tier.Pick(100, 500)) {
 		w := resultGenerator{rand.New(rand.NewPCG(seed, 5)), true}
 		e := New().Edit()
 		for i := range 12 {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // mutate makes random writes that add and remove children, pack and unpack them, and change kinds.
@@ -26,7 +28,7 @@ func mutate(r *rand.Rand, t *Tree, width, writes int) *Tree {
 }
 
 func TestPreparedRestoreEqualsAnUnpreparedOne(t *testing.T) {
-	for seed := range uint64(3000) {
+	for seed := range uint64(tier.Pick(600, 3000)) {
 		r := rand.New(rand.NewPCG(seed, 9))
 		width := []int{2, 2, 3, 20, 90}[r.IntN(5)]
 		common := mutate(r, New(), width, 4*width)

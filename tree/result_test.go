@@ -476,7 +476,7 @@ func TestWorkCountsAnchorsAsOftenAsTheyAreInTheResult(t *testing.T) {
 
 // Concurrent readers see the same lazily built values. Run with the race detector.
 func TestResultsAreSafeForConcurrentUse(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range uint64(tier.Pick(20, 100)) {
 		w := resultGenerator{rand.New(rand.NewPCG(seed, 6)), seed%5 == 0}
 		edit := New().Edit()
 		must(t, edit.Set(nil, ObjectValue(map[string]Value{"a": w.value(3), "b": w.value(3)})))

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"math/rand/v2"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestSpliceEqualsSettingTheWholeArray(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range uint64(tier.Pick(40, 200)) {
 		w := resultGenerator{rand.New(rand.NewPCG(seed, 5)), false}
 		draw := func(n int) (elements []Value) {
 			for range n {
@@ -98,7 +100,7 @@ func TestMoveKeepsContentAndMetadata(t *testing.T) {
 }
 
 func TestMeasuresAndEncodersAgreeWithTheTree(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range uint64(tier.Pick(40, 200)) {
 		w := resultGenerator{rand.New(rand.NewPCG(seed, 6)), false}
 		v := ArrayValue(w.value(3), ArrayValue(make([]Value, w.IntN(120))...), BytesValue(make([]byte, w.IntN(50_000))), w.value(2))
 		e := New().Edit()

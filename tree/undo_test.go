@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // pastChange is a change with the tree before it.
@@ -71,7 +73,7 @@ func randomPast(t testing.TB, seed uint64) (changes []pastChange, last *Tree) {
 }
 
 func TestUndoReproducesEveryEarlierTree(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range uint64(tier.Pick(60, 300)) {
 		changes, last := randomPast(t, seed)
 		stepwise, direct := last.Edit(), last.Edit()
 		for _, change := range slices.Backward(changes) {
@@ -112,7 +114,7 @@ func wantSameItem(t *testing.T, what string, got, want *Tree, p Path) {
 
 func TestUndoOfNarrowedWritesReproducesTheItem(t *testing.T) {
 	replaced := 0
-	for seed := range uint64(150) {
+	for seed := range uint64(tier.Pick(30, 150)) {
 		changes, last := randomPast(t, seed)
 		for _, path := range narrowingPaths {
 			edit := last.Extract(last.Revision(), path).Edit()
@@ -135,7 +137,7 @@ func TestUndoOfNarrowedWritesReproducesTheItem(t *testing.T) {
 }
 
 func TestRedoOfNarrowedWritesReproducesTheItem(t *testing.T) {
-	for seed := range uint64(150) {
+	for seed := range uint64(tier.Pick(30, 150)) {
 		changes, _ := randomPast(t, seed)
 		for _, path := range narrowingPaths {
 			encodedFirst, decodedFirst := New().Edit(), New().Edit()
@@ -182,7 +184,7 @@ func TestItemIsRestoredAfterASiblingRecreatedItsParent(t *testing.T) {
 }
 
 func TestDiffValuesEqualsTheDeltasOfASubtree(t *testing.T) {
-	for seed := range uint64(50) {
+	for seed := range uint64(tier.Pick(10, 50)) {
 		changes, last := randomPast(t, seed)
 		for _, change := range changes {
 			for _, path := range append(narrowingPaths[:4:4], nil) {

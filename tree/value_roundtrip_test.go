@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // pairJSON has JSON methods with pointer receivers.
@@ -212,7 +214,7 @@ func TestGoValuesAreReadBackEqualOrRejectedByName(t *testing.T) {
 func TestDecodeAgreesWithEncodingJSON(t *testing.T) {
 	inputs := []string{`null`, `true`, `7`, `-7`, `300`, `1.5`, `1e+300`, `""`, `"7"`, `"1.5"`, `"true"`, `"null"`, `"YQ=="`, `"grade 3"`, `"\"a\""`,
 		`"2026-01-02T03:04:05+01:00"`, `[]`, `[null]`, `[1,2,3]`, `["a"]`, `{}`, `{"F0":1}`, `{"1":1,"f0":null}`, `{"_":"$bytes","base64":"YQ=="}`, `{"_":"$ref","path":"a.b"}`}
-	for seed := range uint64(300) {
+	for seed := range uint64(tier.Pick(60, 300)) {
 		g := &goGenerator{Rand: rand.New(rand.NewPCG(seed, 1))}
 		field := drawOne(g, g.typ(0), g.typ(1), g.typ(2), reflect.TypeOf(drawOne[any](g, json.Number(""), json.RawMessage(nil), Path(nil), new(any), new(error))))
 		tag := drawOne[reflect.StructTag](g, "", "", `json:",string"`)

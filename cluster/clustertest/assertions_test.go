@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -148,6 +149,7 @@ func TestPassingTestLogsNothing(t *testing.T) {
 }
 
 func TestBlockedCallIsCancelledWithTheTest(t *testing.T) {
+	tier.Slow(t)
 	outcome(t, func(t testing.TB, c *clustertest.Cluster) {
 		c.Advance(2 * clustertest.MaxWait)
 		if t.Failed() {

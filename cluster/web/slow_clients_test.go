@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -50,6 +51,7 @@ func smallServer(t *testing.T, test func(t *testing.T, node *cluster.Node, dial 
 
 // TestStalledReadersDoNotKeepOldTrees rewrites the whole state after each client has asked for it.
 func TestStalledReadersDoNotKeepOldTrees(t *testing.T) {
+	tier.Slow(t)
 	for _, request := range []string{
 		"GET /v1/state/db", "GET /v1/backup", "GET /v1/watch?path=db", "POST /v1/query",
 		"GET /db/_all_docs?include_docs=true", "GET /db/_changes?feed=continuous&include_docs=true",

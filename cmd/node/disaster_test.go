@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 var rcloneProgram = flag.String("rclone", "", "run the tests with the S3 server of the rclone in this `file`, as .ci/s3 does")
@@ -151,6 +152,7 @@ func (d *disaster) checkRestored(want string, lost uint64) {
 }
 
 func TestClusterSurvivesTheLossOfEveryDisk(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip(err)

@@ -74,6 +74,7 @@ func TestMembershipChangesWithRealProcesses(t *testing.T) {
 // TestTwoLostDisksOfFiveDoNotSplitTheCluster wipes a majority of the initial members, which is a
 // minority of the voters, while a member that joined later leads and holds a lock.
 func TestTwoLostDisksOfFiveDoNotSplitTheCluster(t *testing.T) {
+	tier.Slow(t)
 	t.Setenv("GSTATE_JOIN_TOKEN", "secret")
 	y := startChangingCluster(t, "a", "b", "c")
 	y.run("settings", "--voters", "5")

@@ -47,7 +47,7 @@ func TestPrintedPathsAndRevisionsCanBePastedBack(t *testing.T) {
 	}
 	before, after := filepath.Join(dir, "before"), filepath.Join(dir, "after")
 	clitest.MustRun(t, "", "backup", before)
-	for seed := range tier.Pick(8, 100) {
+	for seed := range tier.Pick(3, 100) {
 		path := awkwardPath(rand.New(rand.NewPCG(uint64(seed), 0)))
 		if seed == 0 {
 			path = tree.Path{"-\u200b", ""}

@@ -93,6 +93,7 @@ var allowed = map[string][]string{
 		"github.com/spf13/cobra", "github.com/spf13/pflag",
 	},
 	"cmd/node/internal/clitest": {
+		"jepsen-like/tier",
 		"cluster", "cluster/web", "cmd/node/internal/app", "cmd/node/internal/cli", "transport/memnet", "tree", "github.com/hashicorp/go-hclog",
 		"cmd/node/internal/proc", "golang.org/x/sys/unix",
 	},

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
 )
 
 var (
@@ -29,7 +31,10 @@ func TestMain(m *testing.M) {
 	if err := limitMemory(*memory); err != nil {
 		panic(err)
 	}
-	os.Exit(m.Run())
+	if *resultTo != "" { // package simulate has started this process, and controls its garbage collector
+		os.Exit(m.Run())
+	}
+	tier.Main(m)
 }
 
 // endWithParent waits for the end of input, removes dir on behalf of the parent, and exits.

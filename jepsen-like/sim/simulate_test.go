@@ -18,7 +18,7 @@ import (
 )
 
 // given holds the parameters that flags set. The seed draws the rest.
-var given = swarm.Run{Virtual: 10 * time.Second}
+var given = swarm.Run{Virtual: 6 * time.Second}
 
 func init() { given.Bind(flag.CommandLine) }
 

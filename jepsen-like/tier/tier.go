@@ -9,7 +9,7 @@
 //
 //	SLOW_TESTS=1 go test -timeout 1h ./...
 //
-// Only test files import this package.
+// Only tests and their fixtures import this package.
 package tier
 
 import (

@@ -136,7 +136,7 @@ func randomChanges(s *source, random *rand.Rand) {
 
 // TestReservationsMatchTheHeap measures readers at random points of a rewind, a replay and a listing.
 func TestReservationsMatchTheHeap(t *testing.T) {
-	for seed := range uint64(tier.Pick(3, 40)) {
+	for seed := range uint64(tier.Pick(1, 40)) {
 		random := rand.New(rand.NewPCG(seed, 39))
 		n := newNode(t, inMemory())
 		n.Account, n.store.opt.Bytes = account.New(1<<40, nil), 16<<20

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -191,6 +192,7 @@ func TestRevertOfALargeSubtreeIsOneWriteWithinQuotas(t *testing.T) {
 
 // The memory budget is small, so the history is on disk, and the revert exceeds the journal.
 func TestLargeRemovalIsRevertedWithinTheMemoryLimit(t *testing.T) {
+	tier.Slow(t)
 	dir, ctx := t.TempDir(), testcluster.Within(t, 5*time.Minute)
 	open := func() *cluster.Node {
 		cfg := cluster.Config{ID: "a", Dir: dir, Network: memnet.New().Host("a"), Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}}, MemoryBudget: 128 << 20}

@@ -46,6 +46,9 @@ func TestSlowDisksOnAllMembersKeepTheLeader(t *testing.T) {
 		{5000, 2000, 2000, 2000, 2000}, {8000, 0, 0, 2000, 4000}, {0, 0, 5000, 5000, 5000}, {5000, 1000},
 	} {
 		t.Run(fmt.Sprint(flushes), func(t *testing.T) {
+			if len(flushes) > 3 {
+				tier.Slow(t)
+			}
 			clustertest.Run(t, len(flushes), func(t *testing.T, c *clustertest.Cluster) {
 				ids := leaderFirst(c)
 				node := c.Node(ids[0])

@@ -203,6 +203,7 @@ func TestFirstStartIsNotDelayedByOthers(t *testing.T) {
 // TestMemberThatRunsElsewhereIsNotReplaced checks that a node with an empty data directory cannot
 // take a member's ID until the member's host is gone.
 func TestMemberThatRunsElsewhereIsNotReplaced(t *testing.T) {
+	t.Parallel()
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.Set(v.Leader(), 1)
 		cfg := cluster.Config{ID: "c", Peers: v.Peers, Dir: t.TempDir(), Network: v.Net.Host("x"), Advertise: "x:7000", Logger: testcluster.Logger(t, "x")}

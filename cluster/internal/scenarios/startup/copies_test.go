@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/transport/memnet"
 )
 
@@ -130,6 +131,7 @@ func (s *site) undisturbed() func() {
 }
 
 func TestCopiesDoNotStartBesideTheirOriginals(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		release fsm.Level
 		grown   bool
@@ -158,6 +160,7 @@ func TestCopiesDoNotStartBesideTheirOriginals(t *testing.T) {
 }
 
 func TestCopyOfOneMemberStops(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		release fsm.Level
 		prepare func(staging *site)
@@ -188,6 +191,7 @@ func TestCopyOfOneMemberStops(t *testing.T) {
 
 // The copies of a and b keep dialing the production's c, and have the higher term.
 func TestCopiesThatStartedBehindAPartitionDoNoHarmWhenItHeals(t *testing.T) {
+	t.Parallel()
 	for _, restarted := range []bool{false, true} {
 		t.Run(fmt.Sprint("restarted=", restarted), func(t *testing.T) {
 			withCopies(t, fsm.KnownLevel, true, func(t *testing.T, production, staging *site) {
@@ -234,6 +238,7 @@ func (s *site) startReady(id string) {
 }
 
 func TestOldDiskOfAMovedMemberStops(t *testing.T) {
+	t.Parallel()
 	withCopies(t, fsm.KnownLevel, true, func(t *testing.T, old, moved *site) {
 		old.Stop("a")
 		moved.copyFrom(old, "a")
@@ -252,6 +257,7 @@ func TestOldDiskOfAMovedMemberStops(t *testing.T) {
 }
 
 func TestMovedMemberStopsIfItsOldDiskHasTakenItsPlace(t *testing.T) {
+	t.Parallel()
 	for _, release := range []fsm.Level{5, fsm.KnownLevel} {
 		withCopies(t, release, true, func(t *testing.T, old, moved *site) {
 			old.Stop("a")
@@ -271,6 +277,8 @@ func TestMovedMemberStopsIfItsOldDiskHasTakenItsPlace(t *testing.T) {
 }
 
 func TestAllMembersMoveWhateverRunsAtTheirOldAddresses(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
 	for name, c := range map[string]struct {
 		grown         bool
 		before, after func(old, moved *site)

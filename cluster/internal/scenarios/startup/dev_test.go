@@ -25,6 +25,7 @@ func openUntilCleanup(t *testing.T, cfg cluster.Config) *cluster.Node {
 }
 
 func TestDevNodeIsReadyAndKeepsDataOnlyInADirectory(t *testing.T) {
+	t.Parallel()
 	for name, cfg := range map[string]cluster.Config{
 		"memory": {}, "directory": {Dir: t.TempDir()}, "wal with an ID": {ID: "mine", Dir: t.TempDir(), Storage: wal.Storage},
 	} {
@@ -86,6 +87,7 @@ func TestDevNamesConflictingFields(t *testing.T) {
 }
 
 func TestDevDirectoryGrowsIntoACluster(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		dev, path, network := cluster.Config{Dev: true, ID: "a", Dir: t.TempDir()}, tree.Path{"kept"}, memnet.New()
 		a := openUntilCleanup(t, dev)

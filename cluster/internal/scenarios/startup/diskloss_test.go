@@ -357,6 +357,7 @@ func TestNewerClusterStopsWhenItMeetsTheOlder(t *testing.T) {
 }
 
 func TestSupersededMemberDoesNotStartAgain(t *testing.T) {
+	t.Parallel()
 	root := t.TempDir()
 	onDisk := func(cfg *cluster.Config) {
 		if cfg.ID == "a" {
@@ -456,6 +457,7 @@ func TestFirstStartWaitsOnlyAFewSeconds(t *testing.T) {
 
 // TestRecoverRefusesWhileUnknownVotersHaveAQuorum recovers from a member that has missed the growth.
 func TestRecoverRefusesWhileUnknownVotersHaveAQuorum(t *testing.T) {
+	t.Parallel()
 	root := t.TempDir()
 	var stale cluster.Config
 	tune := func(cfg *cluster.Config) {

@@ -373,6 +373,7 @@ func TestNoBootstrapKeepsAnEmptyMajorityWaiting(t *testing.T) {
 }
 
 func TestIdentityInADataDirectory(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	run := func(cfg cluster.Config) (string, error) {
 		cfg.Dev = true
@@ -409,6 +410,7 @@ func TestIdentityInADataDirectory(t *testing.T) {
 }
 
 func TestRecoveryOfAForeignMembersDirectoryCreatesAnIdentity(t *testing.T) {
+	t.Parallel()
 	root := t.TempDir()
 	configs := map[string]cluster.Config{}
 	testcluster.Run(t, 3, func(cfg *cluster.Config) {

@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 
@@ -64,6 +65,8 @@ func inserters(v *testcluster.Virtual) (writable string, inserted int) {
 }
 
 func TestChangedPeerListNeverMakesTwoWritableClusters(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
 	for _, c := range []struct {
 		founders int
 		// kept keep running with the original list. order is started with the new one.
@@ -109,6 +112,7 @@ func TestChangedPeerListNeverMakesTwoWritableClusters(t *testing.T) {
 // The new nodes start while a is about to refuse. They must not bootstrap, even after a
 // has gone, and the advice in the error must work with their data directories.
 func TestNodesThatRefusedToBootstrapCanJoin(t *testing.T) {
+	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 1, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg) }, func(t *testing.T, v *testcluster.Virtual) {
 		v.Set("a", 1)
@@ -149,6 +153,7 @@ func TestNodesThatRefusedToBootstrapCanJoin(t *testing.T) {
 
 // b never reaches a, so nothing tells it that its peer list is wrong.
 func TestNodeThatNeverTookPartInItsPeerListCanJoin(t *testing.T) {
+	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 1, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg) }, func(t *testing.T, v *testcluster.Virtual) {
 		v.Set("a", 1)
@@ -167,6 +172,7 @@ func TestNodeThatNeverTookPartInItsPeerListCanJoin(t *testing.T) {
 }
 
 func TestOutdatedPeerListWorksUntilItsNodesRunAnotherCluster(t *testing.T) {
+	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 1, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg) }, func(t *testing.T, v *testcluster.Virtual) {
 		v.Set("a", 1)
@@ -203,6 +209,7 @@ func TestOutdatedPeerListWorksUntilItsNodesRunAnotherCluster(t *testing.T) {
 }
 
 func TestNewNodeWithAWrongPeerListDoesNotBlockTheBootstrap(t *testing.T) {
+	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 0, tune, func(t *testing.T, v *testcluster.Virtual) {
 		listPeers(v, "abcx")

@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/fsm"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // replacements are the ways in which a cluster is replaced by another that has its data.
@@ -114,7 +115,7 @@ func keyedAdd(query string, args ...any) string {
 
 func TestRepeatedWriteIsNotAppliedAgainByAReplacedCluster(t *testing.T) {
 	for _, how := range replacements {
-		for _, level := range []fsm.Level{fsm.KeyLevel, fsm.KnownLevel} {
+		for _, level := range []fsm.Level{fsm.KnownLevel, fsm.KeyLevel}[:tier.Pick(1, 2)] {
 			t.Run(fmt.Sprint(how, " at level ", level), func(t *testing.T) {
 				withReplaceable(t, level, func(cluster.WriteTrace) {}, func(t *testing.T, r *replaceable) {
 					requests := []string{

@@ -122,6 +122,7 @@ func TestLateMemberOfAnOldReleaseWorksOnceUpgraded(t *testing.T) {
 }
 
 func TestAdviceOfANewClusterWithAnEmptyStoreWorks(t *testing.T) {
+	t.Parallel()
 	for advice, follow := range map[string]func(*totalLoss){
 		"member c does not respond; start it": func(l *totalLoss) { l.Start("c") },
 		"restore a backup by hand":            (*totalLoss).restoreByHand,

@@ -112,6 +112,7 @@ func TestFullVoterIsNoPartOfAMajorityAndIsReplaced(t *testing.T) {
 }
 
 func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
+	t.Parallel()
 	useDirs, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, useDirs, func(t *testing.T, v *testcluster.Virtual) {
 		v.Set("a", 1)
@@ -132,6 +133,7 @@ func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
 }
 
 func TestSnapshotLeavesDiskSpaceForTheLog(t *testing.T) {
+	t.Parallel()
 	useDirs, dir := scenarios.OnDisk(t)
 	var free atomic.Uint64
 	free.Store(1 << 40)

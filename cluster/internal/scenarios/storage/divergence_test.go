@@ -152,6 +152,7 @@ func TestClusterAtRestWritesNothing(t *testing.T) {
 // state, because its own snapshot is wrong too. It keeps the dump, and starts once a majority of
 // the others responds.
 func TestDivergedMemberRequiresRejoin(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	withDir := func(cfg *cluster.Config) {
 		if cfg.ID == "c" {

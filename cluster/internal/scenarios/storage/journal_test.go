@@ -26,6 +26,7 @@ func crashCopy(t *testing.T, dir string) string {
 }
 
 func TestEntriesInTheJournalSurviveACrash(t *testing.T) {
+	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 		v.Set("a", 7)
@@ -71,6 +72,7 @@ func TestEntriesInTheJournalSurviveACrash(t *testing.T) {
 }
 
 func TestDamagedJournalPreventsTheStart(t *testing.T) {
+	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 		const text = "xxxxxxxxxxxxxxxx"
@@ -106,6 +108,7 @@ func TestDamagedJournalPreventsTheStart(t *testing.T) {
 }
 
 func TestDeletedJournalStopsWritesAndACleanStopSavesItsEntries(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("an open file cannot be deleted")
 	}

@@ -35,6 +35,7 @@ func mustHaveRecovered(v *testcluster.Virtual) {
 
 // A directory that is never renamed, and whose lost+found stays, may be a mount point.
 func TestRecoveryLeavesTheDataDirectoryInPlace(t *testing.T) {
+	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	volume := filepath.Join(t.TempDir(), "volume")
 	mustSucceed(t, os.MkdirAll(filepath.Join(volume, "lost+found"), 0o700), os.Symlink(volume, dir("a")))
@@ -68,6 +69,7 @@ func TestRecoveryLeavesTheDataDirectoryInPlace(t *testing.T) {
 
 // The renames of a recovery are undone one by one, which gives the states after a crash.
 func TestRecoveryResumesAfterEveryRename(t *testing.T) {
+	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 2, tune, func(t *testing.T, v *testcluster.Virtual) {
 		ctx, cfg := testcluster.Within(t, time.Hour), v.ConfigOf("a")

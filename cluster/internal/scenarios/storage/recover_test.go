@@ -22,6 +22,7 @@ import (
 )
 
 func TestRecoverFromOneOfThreeMembers(t *testing.T) {
+	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 		ctx := testcluster.Within(t, time.Hour)
@@ -110,6 +111,7 @@ func oldMembersDoNoHarm(v *testcluster.Virtual, node *cluster.Node) {
 
 // A member that has joined has no peer list, so the voters and their addresses come from its log.
 func TestMemberThatHasJoinedBecomesTheClusterThatIsLeft(t *testing.T) {
+	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 2, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg) }, func(t *testing.T, v *testcluster.Virtual) {
 		ctx := testcluster.Within(t, time.Hour)
@@ -139,6 +141,7 @@ func TestMemberThatHasJoinedBecomesTheClusterThatIsLeft(t *testing.T) {
 
 // A recovery that is interrupted between its steps can be repeated.
 func TestInterruptedRecoveryIsRepeated(t *testing.T) {
+	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 		ctx := testcluster.Within(t, time.Hour)
@@ -168,6 +171,7 @@ func TestInterruptedRecoveryIsRepeated(t *testing.T) {
 
 // Members that were waiting for readmission wait in vain once the survivor has been recovered.
 func TestWipedMembersAreToldToJoinTheRecoveredCluster(t *testing.T) {
+	t.Parallel()
 	tune, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 		v.Set("a", 1)
@@ -194,6 +198,7 @@ func TestWipedMembersAreToldToJoinTheRecoveredCluster(t *testing.T) {
 }
 
 func TestSoleInitialMemberIsRecoveredUnderANewName(t *testing.T) {
+	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	name := "first"
 	testcluster.Run(t, 1, func(cfg *cluster.Config) { tune(cfg); testcluster.WithToken(cfg); cfg.Cluster = name }, func(t *testing.T, v *testcluster.Virtual) {
@@ -220,6 +225,7 @@ func TestSoleInitialMemberIsRecoveredUnderANewName(t *testing.T) {
 }
 
 func TestExpiredCertificateMakesNoSecondClusterBesideALivingOne(t *testing.T) {
+	t.Parallel()
 	for name, expired := range map[string][]string{"its own": {"a"}, "those of the others": {"b", "c"}} {
 		t.Run(name, func(t *testing.T) {
 			useDirs, _ := scenarios.OnDisk(t)
@@ -260,6 +266,7 @@ func withCertificates(t *testing.T, brief []string) func(*cluster.Config) {
 }
 
 func TestRecoveredClusterContinuesItsBackups(t *testing.T) {
+	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	archive := &backup.Archive{Store: backup.Dir(t.TempDir())}
 	testcluster.Run(t, 3, func(cfg *cluster.Config) { tune(cfg); cfg.Backups.To = archive }, func(t *testing.T, v *testcluster.Virtual) {

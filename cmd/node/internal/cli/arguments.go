@@ -114,6 +114,9 @@ func NewInvocations(root *cobra.Command) Invocations {
 
 // Replace replaces the program's name in text with name.
 func (i Invocations) Replace(name, text string) string {
+	if name == sourceName {
+		return text
+	}
 	return i.pattern.ReplaceAllStringFunc(text, func(call string) string {
 		return name + strings.TrimPrefix(call, sourceName)
 	})

@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 // AsProgram is the environment variable that makes the test binary act as the program, so that
@@ -40,7 +41,7 @@ func Main(m *testing.M) {
 	if err := flag.Set("test.parallel", "20"); err != nil {
 		panic(err)
 	}
-	os.Exit(m.Run())
+	tier.Main(m)
 }
 
 // Process is a child process that runs this program.

@@ -110,6 +110,7 @@ func TestSlowReleaseIsNotALostLock(t *testing.T) {
 }
 
 func TestInsertThatNobodyAnswersLeavesNothing(t *testing.T) {
+	t.Parallel()
 	withEachRelease(t, func(t *testing.T, node *lockNode) {
 		server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
 			if isInsert(r) {

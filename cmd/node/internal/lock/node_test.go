@@ -38,8 +38,8 @@ func openEarlierLockNode(t *testing.T) *lockNode {
 
 // withEachRelease runs a test with and without the lock routes.
 func withEachRelease(t *testing.T, test func(t *testing.T, node *lockNode)) {
-	t.Run("lock routes", func(t *testing.T) { test(t, openLockNode(t)) })
-	t.Run("earlier release", func(t *testing.T) { test(t, openEarlierLockNode(t)) })
+	t.Run("lock routes", func(t *testing.T) { t.Parallel(); test(t, openLockNode(t)) })
+	t.Run("earlier release", func(t *testing.T) { t.Parallel(); test(t, openEarlierLockNode(t)) })
 }
 
 // openLockNode opens a node that is closed at the end of the test.

@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/server"
+	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestGracefulShutdownOnSIGTERM(t *testing.T) {
@@ -71,7 +72,7 @@ func TestGracefulShutdownOnSIGHUP(t *testing.T) {
 }
 
 func TestLoneMemberOfThreeNamesThoseItWaitsFor(t *testing.T) {
-	clitest.SkipIfShort(t)
+	tier.Slow(t)
 	t.Parallel()
 	addresses, err := proc.FreeAddresses(3)
 	if err != nil {

@@ -1,0 +1,9 @@
+package clustertest_test
+
+import (
+	"testing"
+
+	"example.com/gstate/jepsen-like/tier"
+)
+
+func TestMain(m *testing.M) { tier.Main(m) }
