@@ -1,7 +1,7 @@
 // Package bootid gives each bootstrap of a cluster a random identity.
 //
 // The members agree on it through two log entries, which the first leader commits before
-// it serves anything (keeper.go). The first proposes the identity. The second is written only once
+// it serves anything (establish.go). The first proposes the identity. The second is written only once
 // the first is committed, so a member may persist the identity as soon as it sees the second. No
 // member therefore stores a write before it has the identity. The transport then keeps nodes with
 // different identities from connecting.

@@ -50,7 +50,7 @@ type FollowerOptions struct {
 	Load    *load.Meter
 }
 
-// Follower is the mirror's side. It follows one member at a time. seek.go chooses the member,
+// Follower is the mirror's side. It follows one member at a time. upstream_switch.go chooses the member,
 // and upstream.go applies its feed.
 type Follower struct {
 	FollowerOptions

@@ -19,7 +19,7 @@ import (
 //  1. Is there a Concern about this leader?
 //  2. Did this node's last hand-over help, or is it long ago? See handovers.
 //  3. Is there a better leader: a voter that has the log, and would win an election now with a quorum that
-//     the Concern does not affect? See election.go.
+//     the Concern does not affect? See transfer_precheck.go.
 //
 // Without a Concern, the same loop moves the leadership to a better leader zone; see leader_preference.go. Both
 // kinds of move compare the voters by their sustained timings; see leader_speed.go.

@@ -15,7 +15,7 @@ import (
 // A leader transfers leadership in these steps (Ongaro's dissertation, 3.10):
 //
 //  1. It finds a reachable voter that keeps up with the log, and that would win an
-//     election (see election.go). Writes continue meanwhile.
+//     election (see transfer_precheck.go). Writes continue meanwhile.
 //  2. It stops accepting writes, and waits until that voter has the whole log.
 //  3. It tells the voter to start an election immediately.
 //

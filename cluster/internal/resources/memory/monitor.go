@@ -27,7 +27,7 @@ import (
 // Every member holds the whole state, so a state that outgrows one member's memory
 // kills that member again at every restart. Each node therefore has a memory budget,
 // the leader collects the voters' budgets, and it rejects writes that would grow the
-// state beyond a share of the smallest one (limiter.go). During an upgrade, each
+// state beyond a share of the smallest one (write_admission.go). During an upgrade, each
 // release has its own limit (releases.go).
 
 const (

@@ -18,7 +18,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Each mirror follows the first ready member in its own order (order.go). A mirror regularly looks for a
+// Each mirror follows the first ready member in its own order (upstream_ranking.go). A mirror regularly looks for a
 // better member, because a rolling restart would otherwise leave them all on the last one. It connects
 // to the new member before it leaves the old, so such a move is not visible. All delays are random,
 // because hundreds of mirrors lose their member at the same moment.
