@@ -61,7 +61,7 @@ func TestStopUsesNoDelivery(t *testing.T) {
 				// The successor has another number of workers, and need not wait for a lease.
 				w = startWork(t, jobs, 5, recipe.WorkOptions{}, lasting(0))
 				checkDrained(t, c, `{"done":3}`)
-				if took := w.stop(); took > 0 {
+				if took := w.stop(); took > 10*time.Millisecond { // they leave the list of workers with one write
 					t.Errorf("idle workers took %v to stop", took)
 				}
 			})
