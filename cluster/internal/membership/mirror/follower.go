@@ -51,7 +51,7 @@ type FollowerOptions struct {
 }
 
 // Follower is the mirror's side. It follows one member at a time. upstream_switch.go chooses the member,
-// and upstream.go applies its feed.
+// and upstream_receive.go applies its feed.
 type Follower struct {
 	FollowerOptions
 	// Applies records the time to apply each batch.

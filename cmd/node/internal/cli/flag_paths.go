@@ -1,12 +1,8 @@
 package cli
 
 import (
-	"os"
-	"strings"
-
 	"github.com/spf13/pflag"
 
-	"example.com/gstate/cluster/service/full"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/internal/nodeflags"
 )
@@ -20,13 +16,4 @@ func AcceptTypedForms(flags *pflag.FlagSet) {
 			nodeflags.Translate(flag, func(text string) (string, error) { return term.QuoteEscapedKeys(text), nil })
 		}
 	})
-}
-
-// Extensions has every optional part of a node's configuration.
-func Extensions() nodeflags.Extensions { return nodeflags.Extensions(full.Extensions()) }
-
-// IsStore reports whether location is a URL or a directory, rather than a file.
-func IsStore(location string) bool {
-	info, err := os.Stat(location)
-	return strings.Contains(location, "://") || err == nil && info.IsDir()
 }

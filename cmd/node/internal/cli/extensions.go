@@ -1,0 +1,9 @@
+package cli
+
+import (
+	"example.com/gstate/cluster/service/full"
+	"example.com/gstate/internal/nodeflags"
+)
+
+// Extensions has every optional part of a node's configuration.
+func Extensions() nodeflags.Extensions { return nodeflags.Extensions(full.Extensions()) }
