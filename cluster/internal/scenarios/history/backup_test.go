@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/raft/raftfsm"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/tree"
 )
@@ -267,6 +268,9 @@ func TestRestoreInProgressCausesNoSnapshots(t *testing.T) {
 				t.Errorf("there are %d snapshots, want %d", len(taken), snapshots)
 			}
 		}
+		// The restores run between two checks. A check during the second one would rightly take a
+		// snapshot, to compact the parts that the first one abandoned.
+		time.Sleep(raftfsm.SnapshotCheck / 2)
 		backup := manyItems(t, "x", 20_000)
 		ctx, stop := context.WithCancel(t.Context())
 		halt := func(arrived, total int64) {
