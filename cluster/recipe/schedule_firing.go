@@ -46,7 +46,8 @@ func (f Firing) Condition() cluster.Condition { return f.lease.held() }
 // Call it last, and return its error. It waits as [Held.Unlock] does.
 //
 // It returns [ErrLost], and applies nothing, if this attempt has lost its lease. If the cluster
-// could not be reached, the time is fired again, unless the write was applied.
+// could not be reached, the time is fired again, unless the write was applied. At a quota or the memory
+// limit, a commit with ops can fail with [cluster.ErrQuota], even if the ops themselves add no data.
 func (f Firing) Commit(ctx context.Context, ops ...cluster.Op) error {
 	err := f.finish(ctx, "commit", nil, ops...)
 	f.inDoubt.Store(transient(err))

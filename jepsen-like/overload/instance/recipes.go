@@ -174,7 +174,11 @@ func (in instance) schedule(ctx context.Context, at tree.Path) error {
 	return in.runUntil(ctx, func() bool { return count() >= first+3 }, func(ctx context.Context, fail func(error)) error {
 		job, _ := recipe.NewSchedule(in.node, at, recipe.ScheduleConfig{When: recipe.Every(time.Second), Failed: func(_ time.Time, err error) { fail(err) }})
 		return job.Run(ctx, func(ctx context.Context, f recipe.Firing) error {
-			return f.Commit(ctx, cluster.Add(in.root.Child("count"), 1))
+			// A commit gets room beyond the limit only if it has no operations of the caller.
+			if _, err := in.node.Apply(ctx, cluster.Add(in.root.Child("count"), 1)); err != nil {
+				return err
+			}
+			return f.Commit(ctx)
 		})
 	})
 }
