@@ -111,8 +111,9 @@ var (
 	ErrAddressInUse = transport.ErrAddressInUse
 	// ErrWrongIdentity means that the data directory belongs to another member ID or
 	// another cluster. Node.Err returns it for a member or mirror whose state is from another
-	// bootstrap than the running cluster (see Node.Identity), and for a member of the newer of
-	// two clusters that have met. Such a node keeps its data.
+	// bootstrap than the running cluster (see Node.Identity), for a member of the newer of
+	// two clusters that have met, and for a leader whose log has lost the cluster's first
+	// entries. Such a node keeps its data.
 	ErrWrongIdentity = errs.ErrWrongIdentity
 	// ErrPeersMismatch means that Config.Peers describes a different cluster than
 	// the existing one, so that using it could create two clusters. Add members with
