@@ -269,29 +269,6 @@ func (a *Archive) candidates(ctx context.Context) ([]Entry, error) {
 	return entries, nil
 }
 
-// Prune deletes the backups of latest's source that the retention no longer needs, and the remnants
-// of its failed uploads. It continues past a backup that cannot be deleted, and returns the last error.
-func (a *Archive) Prune(ctx context.Context, latest Entry) error {
-	entries, err := a.List(ctx)
-	for _, e := range expired(entries, latest, cmp.Or(a.Recent, DefaultRecent), cmp.Or(a.Daily, DefaultDaily)) {
-		if ctx.Err() == nil && !errors.Is(err, errStalled) {
-			err = cmp.Or(a.delete(ctx, e), err)
-		}
-	}
-	return err
-}
-
-func (a *Archive) delete(ctx context.Context, e Entry) error {
-	t := newTransfer(ctx)
-	defer t.end()
-	for _, name := range e.objects {
-		if err := a.Store.Delete(t.ctx, name); err != nil {
-			return t.explain("deleting "+name, err)
-		}
-	}
-	return nil
-}
-
 // transfer is one operation on a store. It hashes the bytes that pass, and cancels its context if
 // none do for stallTimeout.
 type transfer struct {
