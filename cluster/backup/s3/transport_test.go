@@ -49,6 +49,7 @@ func bucketWith(key string) http.HandlerFunc {
 }
 
 func TestOnlyAnEmptyPrefixOfABucketIsEmpty(t *testing.T) {
+	t.Parallel()
 	const name = "20000101T000000.000Z-r1-n1-0000000000000001-0000000000000002-0000000000000003.gstate"
 	for _, test := range []struct {
 		server http.HandlerFunc
@@ -72,6 +73,7 @@ func TestOnlyAnEmptyPrefixOfABucketIsEmpty(t *testing.T) {
 }
 
 func TestCABundle(t *testing.T) {
+	t.Parallel()
 	server := httptest.NewUnstartedServer(bucketWith("other"))
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()

@@ -190,6 +190,7 @@ func TestRevertExplainsAConcurrentChange(t *testing.T) {
 }
 
 func TestDryRunThatTimesOutSaysSo(t *testing.T) {
+	t.Parallel()
 	stalled := clitest.Script(t, func(_ http.ResponseWriter, r *http.Request) { clitest.Hang(r) }).URL
 	got := clitest.Run(t.Context(), "", "revert", "x", "--rev", "1", "--dry-run", "--timeout", "10ms", "--addr", stalled)
 	got.Check(t, cli.ExitUnavailable, "", "timed out waiting for the response; try again, or increase --timeout")

@@ -59,6 +59,7 @@ func TestInspectShowsDataDirAndCorruption(t *testing.T) {
 }
 
 func TestInspectOnlyWarnsOfDamagedHistory(t *testing.T) {
+	t.Parallel()
 	var dir string
 	node := clitest.OpenNode(t, func(cfg *cluster.Config) { dir, cfg.SnapshotEntries = cfg.Dir, 1 })
 	if _, err := node.Set(clitest.Context(t), tree.Path{"users", "anna"}, 1); err != nil {
