@@ -82,10 +82,19 @@ func TestAllMembersMoveAtOnce(t *testing.T) {
 		}
 		began := time.Now()
 		v.Join("d", at("d:9000"), silent)
-		v.Joined("e", at("e:9000"), silent)
-		if took := time.Since(began); took > 10*time.Second {
-			t.Errorf("it took %v to find each other beside addresses that are silent", took)
+		v.Join("e", at("e:9000"), silent)
+		readyWithin := func(id string, limit time.Duration) {
+			t.Helper()
+			if err := v.Nodes[id].WaitReady(testcluster.Within(t, limit-time.Since(began))); err != nil {
+				t.Fatalf("%s is not ready after %v beside addresses that are silent: %v", id, limit, err)
+			}
 		}
+		// Asking the silent addresses in turn would delay the quorum by two dial timeouts.
+		readyWithin("a", 10*time.Second)
+		// Node a may respond to d or e before it has heard from the other. If that node becomes the leader,
+		// the other reports to it only after a second exchange of addresses.
+		readyWithin("d", 20*time.Second)
+		readyWithin("e", 20*time.Second)
 		v.Set("e", 2)
 		v.Converged()
 		time.Sleep(10 * time.Second)
