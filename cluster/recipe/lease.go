@@ -90,6 +90,8 @@ func newLease(ctx context.Context, node Node, r cluster.Recipe, path tree.Path, 
 	deadline := leasing.NewDeadline(context.WithoutCancel(ctx), ttl, sent, func() error {
 		return fmt.Errorf("%w: not refreshed before its deadline", ErrLost)
 	})
+	// After a late response, the next owner may already run, so the context must not wait for the timer.
+	deadline.Check()
 	return &lease{
 		Deadline: deadline, ctx: deadline.Context(), ttl: ttl,
 		node: node, recipe: r, path: path, token: token, refreshDone: make(chan struct{}),

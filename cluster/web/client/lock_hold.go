@@ -24,6 +24,10 @@ const watchAfter = 100 * time.Millisecond
 // The caller must call stop, which ends the context and waits for Hold's goroutines, and then [Client.Release].
 func (c *Client) Hold(ctx context.Context, lock Lock) (held context.Context, stop func()) {
 	held, cancel := context.WithCancelCause(ctx)
+	if time.Since(lock.Start) >= lease.Reliable(lock.TTL) { // the next holder may already run
+		cancel(fmt.Errorf("%w: it was not refreshed in time: %w", ErrLockLost, context.DeadlineExceeded))
+		return held, func() {}
+	}
 	var running sync.WaitGroup
 	running.Go(func() {
 		if c.AwaitLoss(held, lock) == nil {
