@@ -91,10 +91,10 @@ func TestAllMembersMoveAtOnce(t *testing.T) {
 		}
 		// Asking the silent addresses in turn would delay the quorum by two dial timeouts.
 		readyWithin("a", 10*time.Second)
-		// Node a may respond to d or e before it has heard from the other. If that node becomes the leader,
-		// the other reports to it only after a second exchange of addresses.
-		readyWithin("d", 20*time.Second)
-		readyWithin("e", 20*time.Second)
+		// If d or e leads, the other learns the leader's address only after the election. It then reports
+		// its own address every 5 s, and the first report does not always reach the leader.
+		readyWithin("d", 30*time.Second)
+		readyWithin("e", 30*time.Second)
 		v.Set("e", 2)
 		v.Converged()
 		time.Sleep(10 * time.Second)
