@@ -268,9 +268,13 @@ func SortedKeys[V any](m map[string]V) []string { return slices.SortedFunc(maps.
 // The generator draws no timestamps and no unsigned integers above the int64 range, so the functions
 // below omit their rules.
 
-// isArrayWithAnyGaps reports whether the item was written as an array and has only indexes as keys.
+// isArrayWithAnyGaps reports whether the item was written as an array and has only indexes below
+// 2^62 as keys.
 func (i *Item) isArrayWithAnyGaps() bool {
-	return i != nil && i.array && !slices.ContainsFunc(i.Keys(), func(key string) bool { return !isIndex(key) })
+	return i != nil && i.array && !slices.ContainsFunc(i.Keys(), func(key string) bool {
+		_, err := strconv.ParseUint(key, 10, 62)
+		return err != nil || !isIndex(key)
+	})
 }
 
 // elements returns the children in order.
