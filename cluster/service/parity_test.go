@@ -92,7 +92,6 @@ var parityHandlers = map[string]http.HandlerFunc{
 type closeNotifier interface{ CloseNotify() <-chan bool }
 
 func TestHandlersBehaveAsUnderAPlainServer(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
 	for name, handler := range parityHandlers {
 		for _, http2 := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ",http2=", http2), func(t *testing.T) {
@@ -108,6 +107,8 @@ func TestHandlersBehaveAsUnderAPlainServer(t *testing.T) {
 
 // exchange sends one request to handler, and describes all that the client and a middleware have seen.
 func exchange(t *testing.T, handler http.Handler, http2, underRun bool) string {
+	// The HTTP/2 server of Go 1.27.3 leaves uploaded files behind, which the next exchange must not count.
+	t.Setenv("TMPDIR", t.TempDir())
 	network, protocols := memnet.New(), new(http.Protocols)
 	protocols.SetHTTP1(!http2)
 	protocols.SetUnencryptedHTTP2(http2)
