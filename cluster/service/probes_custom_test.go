@@ -1,6 +1,7 @@
 package service_test
 
 import (
+	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -120,6 +121,9 @@ func TestProbeTakesTheMethodsAndParametersOfTheOwnRoute(t *testing.T) {
 			if err != nil {
 				r.t.Fatal(err)
 			}
+			// From Go 1.27 on, an unread body can make the client dial a connection that it never
+			// uses, and http.Server.Shutdown waits 5 s for such a connection.
+			io.Copy(io.Discard, response.Body)
 			if response.Body.Close(); response.StatusCode != want {
 				r.t.Errorf("%s: status %d, want %d", line, response.StatusCode, want)
 			}
