@@ -31,6 +31,9 @@ type Term struct{ deadline *leasing.Deadline }
 // context, which is derived from ctx, is canceled with the result of late as its
 // cause. late must not be nil or call the Term's methods, and may be called more
 // than once. Call [Term.End] to release the Term's timer.
+//
+// If the deadline has already passed, the context may not be canceled yet when NewTerm
+// returns. Call [Term.Check] before you start the protected work.
 func NewTerm(ctx context.Context, ttl time.Duration, sent time.Time, late func() error) *Term {
 	return &Term{leasing.NewDeadline(ctx, ttl, sent, late)}
 }
