@@ -18,9 +18,20 @@
 //	anna, err := users.Get("anna") // a local read; anna.Value is a User
 //
 // For development and tests, Config{Dev: true} alone opens a single node in memory.
+// A production service usually starts with [example.com/gstate/cluster/service],
+// which configures and opens the node, serves the health probes and shuts down
+// gracefully.
 //
 // The whole state is in memory on every member, as an immutable [tree.Tree]. Each
 // write that changes it creates the next revision.
+//
+// # Typed data
+//
+//   - A [Ref] reads and writes one Go value, and a [Map] a collection of them by key.
+//   - [Map.Find] filters, orders and pages the records of a Map, and [Map.AddIndex]
+//     speeds up such searches.
+//   - A [Setting] is a configuration value with a default, which operators can change
+//     while the service runs.
 //
 // # Writes
 //

@@ -41,6 +41,26 @@
 // another goroutine while entries are being applied. The package starts no
 // goroutines.
 //
+// # Files
+//
+// Files with the same prefix belong together. Start with machine and batch, which
+// apply entries and publish the [State].
+//
+//   - entry, command, answer and decoder define and encode commands and their
+//     results. text prints commands.
+//   - transaction, condition, operation, atomic and array_set apply a write, and
+//     savepoint rolls it back.
+//   - session and idempotency_key recognize a repeated write.
+//   - lifetime has leases, ephemeral items, owners and on-leave operations.
+//   - cost, memory and quota enforce the limits.
+//   - declaration records the paths of recipes, and coordination gives their writes
+//     room beyond the limits. DESIGN.md explains that room.
+//   - settings, level and audit hold the cluster's settings, feature level and audit
+//     trail.
+//   - change and stamp describe a revision, and history has cursors and compaction.
+//   - snapshot and backup save the state, restore and revert bring back an earlier
+//     one, and checkpoint compares the replicas.
+//
 // In the repository, docs/formats.md describes the encodings and feature levels,
 // and docs/limits.md the limits.
 package fsm

@@ -43,7 +43,7 @@
 //
 // # Files
 //
-// record, children, page and packed store items. edit, merge, splice and restore change them, and
+// record, children, btree and packed store items. edit, graft, splice and restore change them, and
 // journal and undo record the changes. value holds values and converts Go types, and json their
 // text. query parses and evaluates queries, and result maintains their results. codec and digest
 // are the binary encoding, and memory the estimates of heap size.

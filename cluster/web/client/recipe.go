@@ -23,7 +23,8 @@ type Recipe struct {
 
 // Declare declares the path of r until the item there is deleted. Add it to each transaction that may create
 // that item. It needs the permission "declare" on the path. The transaction fails with [ErrWrongKind] if
-// the path holds undeclared data and r.Adopt is false, or if it overlaps with another recipe.
+// the path holds undeclared data and r.Adopt is false, if it has another kind, or if it lies among
+// another recipe's own items.
 func Declare(r Recipe) Op { return r.op("declare") }
 
 // Consume is like [Declare], and also gives the transaction the bounded room that consumers have beyond
