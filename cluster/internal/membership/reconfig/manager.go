@@ -1,4 +1,5 @@
 // Package reconfig changes the membership and transfers leadership, on request or by itself.
+// DESIGN.md has the thresholds for leader zones.
 package reconfig
 
 import (
