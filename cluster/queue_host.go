@@ -9,10 +9,10 @@ import (
 	"example.com/gstate/tree"
 )
 
-// hostQueues offers the queues of package recipe what they need from the node.
+// hostQueues offers the queues and locks of package recipe what they need from the node.
 func (n *Node) hostQueues() {
 	host := &n.queues
-	host.ID, host.Stores = n.cfg.ID, storedMemory
+	host.Node, host.ID, host.Stores = n, n.cfg.ID, storedMemory
 	host.Upgraded = func() bool { return n.applied.Level() >= fsm.QueueLevel }
 	host.RequireUpgrade = func(ctx context.Context) error {
 		if level := n.levels.Initialized(ctx); level < fsm.QueueLevel {

@@ -37,6 +37,7 @@ func LockAt(path tree.Path) cluster.Recipe { return lockAt(path, true) }
 // Those of other locks are leaves, which tells a lock from a collection of sessions.
 func lockAt(path tree.Path, records bool) cluster.Recipe {
 	return declaration(path, KindLock, cluster.ClassLive, func(e cluster.Existing) bool {
+		// This decides only whether the path may be used as a lock; owned.IsEntry decides who holds it.
 		// Even a declared lock is examined, because a field that never expires would block an earlier release for good.
 		for key, child := range e.Item.Children() {
 			random := isRandomKey(key) && (records || child.IsLeaf())
@@ -44,7 +45,9 @@ func lockAt(path tree.Path, records bool) cluster.Recipe {
 				continue
 			}
 			if !e.Leased(key) {
-				if !isNested(e, child) {
+				// A copy of an entry outlives the declaration, and keeps the lock's marked container in place.
+				copied := owned.LooksLikeEntry(key, child.IsLeaf()) && e.DeletedWhenEmpty()
+				if !copied && !isNested(e, child) {
 					return false
 				}
 			} else if !random && child.Kind() != tree.Bool && !e.Declared && !e.DeletedWhenEmpty() {

@@ -27,9 +27,13 @@
 //	// The cluster rejects this write if the lock has been lost.
 //	_, err = node.Set(held.Context(), tree.Path{"report"}, text, held.Condition())
 //
-// Each recipe stores ordinary items below the path that you give it. Store nothing
-// else there. The recipe declares that path to the cluster (see [cluster.Declare]), and its calls fail with
-// [cluster.ErrWrongKind] if the path holds other data or another kind of recipe. A lock, election, barrier, queue, registry or set of partitions that is not in use leaves
+// Each recipe stores ordinary items below the path that you give it, and all but [Counter] declare
+// that path to the cluster (see [cluster.Declare]). Recipes may nest. A recipe's calls fail with
+// [cluster.ErrWrongKind] if the path is that of another kind of recipe, or has other data under the
+// recipe's own keys. Locks, elections and registries also refuse a path that holds permanent data.
+// Replacing an item deletes the recipes within it, so keep a lock outside the record that it guards.
+//
+// A lock, election, barrier, queue, registry or set of partitions that is not in use leaves
 // no items behind. All recipes are safe for concurrent use.
 //
 // Locks are leases: if the holder crashes or loses contact with the quorum, the
@@ -39,7 +43,9 @@
 //
 // A full cluster can be drained. At the memory limit, at a quota and on full disks, all
 // recipes keep working within a bounded room, except for [Queue.Put], [Queue.PutAt]
-// and [Counter.Add]. The operations that you add to [Task.Ack] or [Firing.Commit] count as an ordinary write.
+// and [Counter.Add]. The operations that you add to [Task.Ack] get that room too, if their values are
+// no larger than the task and the task counts toward the same limit. Otherwise they count as an
+// ordinary write, as those of [Firing.Commit] do.
 //
 // Errors wrap [ErrLost], [ErrLocked], [ErrReplaced] or an error of package cluster;
 // test them with [errors.Is]. See docs/recipes.md for each recipe's guarantees,

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -49,7 +48,7 @@ type State struct {
 // tree as it was when the Inspector was created, so use one for each listing. It is not safe for concurrent use.
 type Inspector struct {
 	node   OperatorNode
-	leases *nodeapi.Adapter
+	leases *nodeState
 	access Access
 	tree   *tree.Tree
 	now    time.Time
@@ -63,7 +62,7 @@ type Inspector struct {
 // NewInspector returns an Inspector of the node's local state. It does not block; call [cluster.Node.Read] first for a
 // linearizable result. Dead letters at a path that access rejects are neither counted nor listed.
 func NewInspector(node OperatorNode, access Access) *Inspector {
-	return &Inspector{node: node, leases: nodeapi.Adapt(node), access: access, tree: node.Tree(), now: time.Now(), letters: map[countedStore]map[string]int{}}
+	return &Inspector{node: node, leases: &nodeState{node: node}, access: access, tree: node.Tree(), now: time.Now(), letters: map[countedStore]map[string]int{}}
 }
 
 // Revision returns the revision that the Inspector shows.

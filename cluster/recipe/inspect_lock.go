@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/tree"
 )
 
@@ -53,7 +52,7 @@ type lockLine struct {
 }
 
 // lineOf reads the item of a declared lock or semaphore.
-func lineOf(leases *nodeapi.Adapter, d cluster.Declaration, item tree.Item) lockLine {
+func lineOf(leases *nodeState, d cluster.Declaration, item tree.Item) lockLine {
 	l := lockLine{path: d.Path, parent: item}
 	if d.Kind == KindSemaphore {
 		limit, _ := item.Child("limit")

@@ -82,7 +82,7 @@ func (j *Jobs[T]) WorkWith(ctx context.Context, n int, options WorkOptions, run 
 	}
 	options.Timeout, options.Grace = cmp.Or(options.Timeout, DefaultJobTimeout), cmp.Or(options.Grace, DefaultJobGrace)
 	if options.Failed == nil {
-		options.Failed = func(key string, err error) { j.node.logFailure("job failed", j.path, err, "key", key) }
+		options.Failed = func(key string, err error) { logFailure(j.node, "job failed", j.path, err, "key", key) }
 	}
 	p := &pool{queue: j.Queue, options: options}
 	p.handle = func(ctx context.Context, task *Task) ([]cluster.Op, error) {

@@ -20,6 +20,9 @@ type Mutex struct{ queue waitQueue }
 // else. If a holder crashes, the lock is released after about ttl; zero means
 // [DefaultTTL].
 //
+// Keep the lock outside the data that it guards: lock orders.x at locks.orders.x. A write
+// that replaces or deletes an item above the lock deletes the lock, and another caller can then take it.
+//
 // NewMutex does not contact the cluster. It returns an error if node is nil, path
 // is empty or invalid, or ttl is below [MinTTL].
 func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
@@ -37,7 +40,7 @@ func NewMutex(node Node, path tree.Path, ttl time.Duration) (*Mutex, error) {
 // ctx bounds only the wait. Once acquired, the lock is held until [Held.Unlock] or
 // until its lease is lost; do the protected work under [Held.Context].
 //
-// Lock returns [cluster.ErrWrongKind] if the path holds other data or another recipe.
+// Lock returns [cluster.ErrWrongKind] if the path holds permanent data or is that of another kind of recipe.
 //
 // On any error, such as that of ctx, [cluster.ErrClosed] or
 // [cluster.ErrOutcomeUnknown], the caller does not hold the lock. Lock waits up to 1 s
@@ -58,8 +61,7 @@ func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
 		if err := tx.Do(cluster.Consume(l.recipe)); err != nil {
 			return err
 		}
-		// The transaction fails if the keys have changed, so it does not matter that the local tree may be newer.
-		if len(tx.Keys(l.path)) > 0 && l.occupied() {
+		if l.occupied(tx) {
 			return ErrLocked
 		}
 		return tx.Do(append(leased(path, true, l.ttl), l.cleanup...)...)

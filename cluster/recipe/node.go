@@ -17,7 +17,8 @@ import (
 
 // Node is the subset of [cluster.Node] that the recipes use. Each method must
 // behave like the [cluster.Node] method of the same name and be safe for concurrent
-// use. What a recipe stores depends on no other method. A wrapper should embed *cluster.Node or this
+// use. Watch must pass on its options, even if its context is done. What a recipe stores or waits
+// for then depends on no other method. A wrapper should embed *cluster.Node or this
 // interface, so that recipes find the node's logger; otherwise they use its Logger method, or slog.Default().
 type Node interface {
 	// Apply commits ops atomically.

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/tree"
 )
 
@@ -20,14 +19,14 @@ import (
 // [cluster.ErrWrongKind] and changes nothing. The other errors are those of [cluster.Node.Apply].
 type Operator struct {
 	node   OperatorNode
-	leases *nodeapi.Adapter
+	leases *nodeState
 	access Access
 	upTo   uint64
 }
 
 // NewOperator returns an Operator. An action that needs dead letters at a path that access rejects fails with its error.
 func NewOperator(node OperatorNode, access Access) Operator {
-	return Operator{node: node, leases: nodeapi.Adapt(node), access: access, upTo: math.MaxUint64}
+	return Operator{node: node, leases: &nodeState{node: node}, access: access, upTo: math.MaxUint64}
 }
 
 // Cutoff returns the revision that separates the present holders or tasks of the recipe at path from all later ones.
@@ -87,7 +86,7 @@ func (o Operator) BreakLock(ctx context.Context, path tree.Path, token uint64) (
 		item, _ := o.node.Tree().Get(path)
 		l := lineOf(o.leases, d, item)
 		holders := slices.DeleteFunc(l.entries[:l.holding], func(e tree.Item) bool {
-			return e.Created() > o.upTo || token != 0 && e.Created() != token || !o.leases.IsTemporary(l.path.Child(e.Key()))
+			return e.Created() > o.upTo || token != 0 && e.Created() != token || !o.leases.IsEntry(l.path, e)
 		})
 		if broken, err = o.removeHolders(ctx, d, l.path, holders); broken > 0 || err != nil {
 			return broken, wrap("break", path, err)

@@ -153,8 +153,7 @@ func NewPartitions(node Node, path tree.Path, cfg PartitionsConfig) (*Partitions
 	}
 	path, cfg.Grace = slices.Clone(path), max(cmp.Or(cfg.Grace, DefaultGrace), 0)
 	if cfg.Failed == nil {
-		full := complete(node)
-		cfg.Failed = func(p int, err error) { full.logFailure("partition failed", path, err, "partition", p) }
+		cfg.Failed = func(p int, err error) { logFailure(node, "partition failed", path, err, "partition", p) }
 	}
 	r := declaration(path, KindPartitions, cluster.ClassLive, partitionsLayout.acceptsAs(KindPartitions))
 	return &Partitions{node: node, recipe: r, path: path, instances: path.Child("instances"), owners: path.Child("owners"), cfg: cfg}, nil

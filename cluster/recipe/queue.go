@@ -55,7 +55,8 @@ type QueueConfig struct {
 // turn in a sequence. A task that is returned without a delay keeps its position. Nodes divide the first tasks among
 // themselves, so workers on different nodes can take tasks slightly out of order. A Queue is safe for concurrent use.
 type Queue struct {
-	node   *fullNode
+	node   Node
+	state  *nodeState
 	recipe cluster.Recipe
 	path   tree.Path
 	// Package queuelayout describes these children of path. Only dead can be elsewhere.
@@ -113,7 +114,7 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 		return nil, wrap("new queue", path, err)
 	}
 	q := &Queue{
-		node: complete(node), path: slices.Clone(path), ttl: ttl,
+		node: node, state: &nodeState{node: node}, path: slices.Clone(path), ttl: ttl,
 		tasks: path.Child(queuelayout.Tasks), taken: path.Child(queuelayout.Taken), dead: path.Child(queuelayout.Dead),
 		delayed: path.Child(queuelayout.Delayed), deliveries: int64(cmp.Or(cfg.Deliveries, DefaultDeliveries)),
 		unique: path.Child(queuelayout.Unique), paused: path.Child(queuelayout.Paused), times: path.Child(queuelayout.Times), jitter: cfg.Jitter,

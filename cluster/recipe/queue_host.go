@@ -23,7 +23,7 @@ func sharedOn[K comparable, V any](node Node, path tree.Path, key K, fresh *V) *
 	return fresh
 }
 
-// hostOf returns what the node provides to its queues. A Node that is not built on a cluster.Node counts as not upgraded.
+// hostOf returns what the node provides to its recipes. A Node that is not built on a cluster.Node counts as not upgraded.
 func hostOf(node Node, path tree.Path) *queueHost {
 	return sharedOn(node, path, queuelayout.HostKey{}, &queueHost{
 		Upgraded: func() bool { return false },

@@ -59,9 +59,8 @@ func NewReaction(node Node, path tree.Path, query tree.Query, cfg ReactionConfig
 		cursor: path.Child("cursor"), failed: cfg.Failed,
 	}
 	if r.failed == nil {
-		full := complete(node)
 		r.failed = func(c Change, err error) {
-			full.logFailure("reaction failed", r.path, err, "revision", c.Revision)
+			logFailure(node, "reaction failed", r.path, err, "revision", c.Revision)
 		}
 	}
 	return r, nil

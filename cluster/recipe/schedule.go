@@ -103,8 +103,7 @@ func newSchedule(node Node, path tree.Path, cfg ScheduleConfig) *Schedule {
 	path = slices.Clone(path)
 	cfg.Attempts = cmp.Or(cfg.Attempts, DefaultScheduleAttempts)
 	if cfg.Failed == nil {
-		full := complete(node)
-		cfg.Failed = func(at time.Time, err error) { full.logFailure("firing failed", path, err, "firing", at) }
+		cfg.Failed = func(at time.Time, err error) { logFailure(node, "firing failed", path, err, "firing", at) }
 	}
 	return &Schedule{
 		node: node, recipe: declaration(path, KindSchedule, cluster.ClassProgress, scheduleLayout.acceptsAs(KindSchedule)), path: path, cfg: cfg,

@@ -78,8 +78,7 @@ func NewSupervisor[T any](node Node, path tree.Path, entries cluster.Map[T], cfg
 		return nil, wrap("new supervisor", s.entries, err)
 	}
 	if s.failed == nil {
-		full := complete(node)
-		s.failed = func(key string, err error) { full.logFailure("entry failed", s.entries, err, "key", key) }
+		s.failed = func(key string, err error) { logFailure(node, "entry failed", s.entries, err, "key", key) }
 	}
 	return s, nil
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -19,7 +19,7 @@ import (
 type waitQueue struct {
 	node Node
 	// leases tells the entries from other children of path.
-	leases *nodeapi.Adapter
+	leases *nodeState
 	// recipe describes the recipe, whose path is path or its parent.
 	recipe cluster.Recipe
 	path   tree.Path
@@ -48,7 +48,7 @@ func (e queueEntry) isIn(queue tree.Item) bool {
 func newWaitQueue(node Node, r cluster.Recipe, ttl time.Duration, op string) (waitQueue, error) {
 	path := r.Path
 	ttl, err := validateLeased(node, path, ttl)
-	l := waitQueue{node: node, leases: nodeapi.Adapt(node), recipe: r, path: path, ttl: ttl, operation: op, cleanup: deleteWhenEmpty(path)}
+	l := waitQueue{node: node, leases: &nodeState{node: node}, recipe: r, path: path, ttl: ttl, operation: op, cleanup: deleteWhenEmpty(path)}
 	l.readers, l.others = new(localWaiters), new(localWaiters)
 	return l, wrap("new "+op, path, err)
 }
@@ -135,13 +135,14 @@ func (l waitQueue) oldest(t *tree.Tree) (first tree.Item) {
 	return first
 }
 
-// occupied reports whether the local tree has an entry.
-func (l waitQueue) occupied() bool {
-	item, _ := l.node.Tree().Get(l.path)
-	for _, child := range item.Children() {
-		if l.leases.IsEntry(l.path, child) {
-			return true
+// occupied reports whether the queue has an entry in the view of tx, so that the commit validates the result.
+// The local tree, which may be newer, only serves to look up lifetimes.
+func (l waitQueue) occupied(tx *cluster.Tx) bool {
+	return slices.ContainsFunc(tx.Keys(l.path), func(key string) bool {
+		if child, exists := l.node.Tree().Get(l.path.Child(key)); exists {
+			return l.leases.IsEntry(l.path, child)
 		}
-	}
-	return false
+		value, _ := tx.Get(l.path.Child(key))
+		return owned.MayHaveBeenEntry(key, value.Kind() != tree.Object && value.Kind() != tree.Array)
+	})
 }

@@ -99,7 +99,7 @@ type Adapter struct {
 	load
 
 	// Has reports which methods are real, for callers that must tell "none" from "unknown".
-	Has struct{ Leases, Declared, Recipes, Memory, Undo bool }
+	Has struct{ Leases, Recipes, Memory, Undo bool }
 
 	missing []reflect.Type
 	logged  sync.Once
@@ -120,7 +120,7 @@ func Adapt(node any) *Adapter {
 	choose[origins](a, &a.origins, all, f)
 	choose[recording](a, &a.recording, all, f)
 	a.Has.Leases = choose[leases](a, &a.leases, all, f)
-	a.Has.Declared = choose[declared](a, &a.declared, all, f)
+	choose[declared](a, &a.declared, all, f)
 	a.Has.Recipes = choose[recipes](a, &a.recipes, all, f)
 
 	own := all[:1]

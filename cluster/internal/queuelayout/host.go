@@ -6,11 +6,13 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// Host is what a node provides to its queues. The node shares it under HostKey (see cluster.Share), so that it passes
+// Host is what a node provides to its queues and locks. The node shares it under HostKey (see cluster.Share), so that it passes
 // through every wrapper. Op is cluster.Op.
 type Host[Op any] struct {
 	Meter
 	Indexes Indexes
+	// Node is the *cluster.Node, for its leases, owners, declarations and quotas. Reads and writes go through the wrapper.
+	Node any
 	// ID is that of the node.
 	ID string
 	// Upgraded reports whether the node has applied fsm.QueueLevel.

@@ -87,7 +87,7 @@ func (r protectedRecipe) itemsIn(next tree.Item) []tree.Path {
 	items := slices.Clip(r.entries)
 	for key, child := range next.Children() {
 		// An exported entry would never expire.
-		if owned.IsPart(r.kind, key) || r.kind == recipe.KindLock && owned.IsRandomKey(key) && child.IsLeaf() {
+		if owned.IsPart(r.kind, key) || r.kind == recipe.KindLock && owned.LooksLikeEntry(key, child.IsLeaf()) {
 			items = append(items, r.path.Child(key))
 		}
 	}

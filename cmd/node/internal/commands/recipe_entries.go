@@ -97,5 +97,6 @@ func (r protectedRecipe) hasEntryAt(ctx context.Context, nodes *client.Client, p
 	if errors.Is(err, client.ErrNotFound) {
 		return false, nil
 	}
-	return item.TTL > 0 || r.kind == recipe.KindLock && owned.IsRandomKey(path[len(path)-1]) && string(item.Value) == "true", err
+	// A read shows neither an owner nor a lease that is about to expire, so the entry of a mutex is also known by its form.
+	return item.TTL > 0 || r.kind == recipe.KindLock && owned.LooksLikeEntry(path[len(path)-1], string(item.Value) == "true"), err
 }

@@ -46,8 +46,12 @@ func NewCommand() *cobra.Command {
 		Short: "Run a command while holding a lock",
 		Long: `lock acquires the lock at PATH, runs COMMAND, and releases the lock when
 COMMAND exits. Waiters acquire the lock in order of arrival. It is the same
-lock as a recipe.Mutex at that path. PATH must be used for nothing else: if
-it holds other data or another recipe, lock exits with status 8.
+lock as a recipe.Mutex at that path. If PATH holds permanent data or is that
+of another kind of recipe, lock exits with status 8. Locks may nest: db and
+db.users are independent.
+
+Keep the lock outside the data that it guards: lock orders.x at
+locks.orders.x. Replacing an item deletes any lock within it.
 
 COMMAND gets GSTATE_LOCK_PATH and the fencing token GSTATE_LOCK_TOKEN in its
 environment. A write with --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN" is
