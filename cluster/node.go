@@ -174,7 +174,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine {
 	machine := fsm.NewAt(known, publish)
 	shares := n.cfg.shares()
-	machine.OnConflict(n.contended.Mark)
+	machine.OnFailedCondition(func(c fsm.Condition) { n.contended.Mark(turns.KeyOf(c)) })
 	machine.LimitChanges(shares.AppliedChanges)
 	if !n.cfg.NoHistory && !n.cfg.Mirror {
 		machine.DeferTemporary() // to the history store

@@ -15,15 +15,17 @@ import (
 )
 
 // Transact runs an optimistic, strictly serializable transaction, like etcd's STM.
-// It calls run on this node's local state, and submits the operations as one atomic
+// It calls run on this node's committed state, and submits the operations as one atomic
 // write, conditional on everything that run has read being unchanged. After a
 // conflict it calls run again on a newer state, so run must be safe to repeat. A
 // transaction can read at most 4,096 items and queries.
 //
-// Transactions that compete for an item take turns, on whichever nodes they run. During a turn,
-// tx may show writes of this node's other calls that are not committed yet, and the attempt counts
-// only if the cluster arrives at the same values. So run must read the state only through tx. A
-// run that takes longer than 250 ms loses its turn.
+// Only reads through tx are validated. Any other read of the node also shows committed data, which
+// may be newer than that of tx.
+//
+// Transactions that compete for an item take turns, on whichever nodes they run, and each needs a
+// commit of its own. A run that takes longer than 250 ms loses its turn. To change a single item
+// that many callers compete for, [Ref.Update] is several times faster.
 //
 // If run returns an error, nothing is written. Transact confirms with a
 // linearizable read that run saw current data, retrying if it did not, and then
@@ -34,7 +36,18 @@ import (
 // [Node.Apply] does. If ctx is done between attempts, nothing was applied, and the
 // error matches both [ErrConflict] and the cause of ctx.
 func (n *Node) Transact(ctx context.Context, run func(tx *Tx) error) (Result, error) {
-	call := optimisticCall{node: n, run: run, current: unknownRevision}
+	return n.transact(ctx, optimisticCall{run: run})
+}
+
+// updateItem is like Transact for a function that reads and writes only the item at path, and evaluates
+// its conditions before it writes. That function may see the result of this node's pending calls of
+// updateItem for the same path, so that they all share one commit.
+func (n *Node) updateItem(ctx context.Context, path tree.Path, run func(tx *Tx) error) (Result, error) {
+	return n.transact(ctx, optimisticCall{run: run, next: turns.Attempt{Update: true, Item: path}})
+}
+
+func (n *Node) transact(ctx context.Context, call optimisticCall) (Result, error) {
+	call.node, call.current = n, unknownRevision
 	defer call.leave()
 	for {
 		if result, done, err := call.attempt(ctx); done {
@@ -64,47 +77,70 @@ type optimisticCall struct {
 	// current is a revision that the cluster had during the call, or unknownRevision. A tree from that
 	// revision on has all writes that were acknowledged before the call began.
 	current uint64
-	// first reports that the call must run on committed data.
-	first bool
+	// next says which writes of a turn the next attempt can follow.
+	next turns.Attempt
 	// slow reports that the last run took too long for a turn.
 	slow bool
 }
 
 // attempt runs the transaction once. Unless it reports that the call is done, the caller must await and retry.
 func (c *optimisticCall) attempt(ctx context.Context) (_ Result, done bool, _ error) {
+	if tx := c.unsent; tx != nil {
+		c.unsent = nil
+		if after, ok := tx.applyTo(c.expected()); ok {
+			return c.submit(ctx, tx, after)
+		}
+		if c.next.Reads = tx.readKeys(); c.slot != nil && !c.slot.Admits(c.next) {
+			return Result{}, false, nil
+		}
+	}
 	tx, failure := c.execute(ctx)
 	writes := failure == nil && len(tx.ops) > 0
 	switch {
 	case tx.needsCommitted, !writes && tx.followsPending():
-		c.first = true
+		c.next.First = true
 		return Result{}, false, nil
 	case !writes:
 		return c.confirm(ctx, tx, failure)
 	}
 	for i := range tx.ops {
 		if o := &tx.ops[i]; o.Kind != fsm.OpDeclare && !o.OfWritten() {
-			if _, found := c.node.contended.Find(o.Path); found {
-				c.contended = append(c.contended, o.Path)
-			}
+			c.contended = c.node.contended.AppendChanged(c.contended, o.Path, tx.base, tx.draft)
 		}
 	}
 	if len(c.contended) > 0 && c.place == nil && !c.slow {
-		c.unsent = tx
+		c.unsent, c.next.Reads = tx, nil
 		return Result{}, false, nil
 	}
-	return c.submit(ctx, tx)
+	if c.slot == nil {
+		return c.submit(ctx, tx, tx.draft)
+	}
+	after, ok := tx.applyTo(c.slot.Expected)
+	if !ok {
+		c.next.First = true
+		return Result{}, false, nil
+	}
+	return c.submit(ctx, tx, after)
+}
+
+// expected returns the tree to which the cluster would probably apply a write of the current attempt.
+func (c *optimisticCall) expected() *tree.Tree {
+	if c.slot != nil {
+		return c.slot.Expected
+	}
+	return c.node.Tree()
 }
 
 // execute calls the transaction's function, and returns its error.
 func (c *optimisticCall) execute(ctx context.Context) (*Tx, error) {
-	n, unsent := c.node, c.unsent
-	base := n.Tree()
-	committed := base
+	n := c.node
+	committed := n.Tree()
 	if c.slot != nil {
-		base, committed = c.slot.Tree, c.slot.Committed
+		committed = c.slot.Committed
 	}
-	if c.unsent = nil; unsent != nil && unsent.moveTo(base) {
-		return unsent, nil
+	base := committed
+	if c.slot != nil && c.slot.FollowsUpdates(c.next) {
+		base = c.slot.Expected
 	}
 	tx := newTx(base, committed.Revision(), n.applied.State, func() fsm.Level { return n.levels.Initialized(ctx) })
 	began := time.Now()
@@ -115,15 +151,15 @@ func (c *optimisticCall) execute(ctx context.Context) (*Tx, error) {
 	return tx, failure
 }
 
-// submit sends the transaction's operations, conditional on its reads.
-func (c *optimisticCall) submit(ctx context.Context, tx *Tx) (_ Result, done bool, _ error) {
+// submit sends the transaction's operations, conditional on its reads. after is their expected result.
+func (c *optimisticCall) submit(ctx context.Context, tx *Tx, after *fsm.Draft) (_ Result, done bool, _ error) {
 	if c.slot != nil {
-		ctx = c.slot.Write(ctx, tx.draft.Tree(), tx.readPaths())
+		ctx = c.slot.Write(ctx, after.Tree(), tx.readKeys())
 	}
 	command := fsm.Transaction{Conditions: tx.conditions(), Operations: tx.ops}
 	answer, err := c.node.send(ctx, &prepare.Write{Command: command, Declarations: tx.declared})
 	if tx.followsPending() && isRefusal(err) {
-		c.first = true // the write may be invalid only because of data that is never committed
+		c.next.First = true // the write may be invalid only because of data that is never committed
 		return Result{}, false, nil
 	} else if err != nil {
 		return Result{}, true, &Error{Operation: "transaction", Err: err}
@@ -138,12 +174,12 @@ func (c *optimisticCall) submit(ctx context.Context, tx *Tx) (_ Result, done boo
 	switch stale := at >= 0 && !overLimit; {
 	case answer.Code == fsm.CodeOK:
 	case stale && (tx.followsPending() || c.node.Tree().Revision() != tx.committed):
-		if at < len(command.Conditions) {
-			c.contended = append(c.contended, tx.readPaths()[at])
+		if c.next.Reads = tx.readKeys(); at < len(command.Conditions) {
+			c.contended = append(c.contended, c.next.Reads[at])
 		}
 		return Result{}, false, nil
 	case tx.followsPending():
-		c.first = true
+		c.next.First = true
 		return Result{}, false, nil
 	}
 	result, err := resultOf(answer, command)
@@ -165,7 +201,7 @@ func (c *optimisticCall) confirm(ctx context.Context, tx *Tx, failure error) (_ 
 		if err != nil {
 			return Result{}, true, err
 		}
-		if c.current, revision = now.Revision(), now.Revision(); !tx.readsHold(now) {
+		if c.current, revision = now.Revision(), now.Revision(); !tx.repeatsOn(now) {
 			return Result{}, false, nil
 		}
 	}
@@ -183,7 +219,7 @@ func (c *optimisticCall) await(ctx context.Context) error {
 		c.place = c.node.turns.NewCall()
 	}
 	if c.place != nil {
-		c.slot = c.place.Await(ctx, c.contended, c.first)
+		c.slot = c.place.Await(ctx, c.contended, c.next)
 	}
 	if c.slot == nil {
 		lifecycle.Sleep(ctx, turns.Backoff(c.waits))

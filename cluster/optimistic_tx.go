@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"example.com/gstate/cluster/internal/writes/prepare"
+	"example.com/gstate/cluster/internal/writes/readset"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -19,13 +19,13 @@ import (
 type Tx struct {
 	base  *tree.Tree
 	draft *fsm.Draft
-	// committed is the last revision of base that is committed. During a turn, base also has the writes of
-	// earlier calls, whose real revisions are not known yet.
+	// committed is the last revision of base that is committed. Only in Node.updateItem can base have later
+	// writes, whose real revisions are not known yet.
 	committed uint64
-	// needsCommitted reports that the attempt depends on such a revision, and so cannot be submitted.
+	// needsCommitted reports that no condition can validate a read of such a write.
 	needsCommitted bool
-	// comparedWork is the work of the reads that readPending has recorded.
-	comparedWork int
+	// sawFuture reports that a condition has named a revision that base has not reached.
+	sawFuture bool
 	// level returns the cluster's feature level, the same one on every call.
 	level func() fsm.Level
 	// state returns the node's current state, which unlike base has the declarations.
@@ -37,6 +37,8 @@ type Tx struct {
 	written tree.Path
 	reads   map[readKey]fsm.Condition
 	order   []readKey
+	// changes has the operations with the paths to which they applied in the view.
+	changes []readset.Write
 	// moving lists the arrays whose elements the transaction has shifted. A read
 	// inside one depends on the whole original array.
 	moving []tree.Path
@@ -44,22 +46,12 @@ type Tx struct {
 	err error
 }
 
-// readKey deduplicates the read set.
-type readKey struct {
-	kind  fsm.ConditionKind
-	where string
-}
-
 func newTx(base *tree.Tree, committed uint64, state func() fsm.State, level func() fsm.Level) *Tx {
 	return &Tx{base: base, committed: committed, state: state, level: sync.OnceValue(level), draft: fsm.NewView(base), reads: make(map[readKey]fsm.Condition)}
 }
 
-// Revision returns the revision of the tree on which this attempt started. A transaction that calls it
-// commits only an attempt that has run on committed data, so under contention it needs a commit of its own.
-func (tx *Tx) Revision() uint64 {
-	tx.needsCommitted = tx.followsPending()
-	return tx.committed
-}
+// Revision returns the revision of the tree on which this attempt started.
+func (tx *Tx) Revision() uint64 { return tx.committed }
 
 // followsPending reports whether the view has uncommitted writes of other calls.
 func (tx *Tx) followsPending() bool { return tx.base.Revision() != tx.committed }
@@ -86,7 +78,10 @@ func (tx *Tx) Keys(path tree.Path) []string {
 }
 
 // Query evaluates query and adds its result to the read set. Any change to the
-// result conflicts, including a new element; other changes do not.
+// result conflicts, including a new element; other changes do not. If the transaction has
+// written among the queried items, a change to a child that it wrote, or to one that could take such
+// a child's place in the result, conflicts too. If such a query has a pattern, follows links or uses "#",
+// any change to the subtrees that it reads conflicts.
 //
 // A query that visits more than [fsm.MaxQueryWork] items returns nothing, and the
 // transaction fails with [ErrTooLarge]. The transaction also fails if all its
@@ -100,19 +95,16 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	for _, array := range tx.moving {
 		tx.readBase(array, fsm.CondUnmodified)
 	}
-	// The members validate the result by the rules of their level, so it is computed by the same.
-	base := fsm.NewView(tx.base)
-	base.SetQueryLevel(tx.level())
-	tx.draft.SetQueryLevel(tx.level())
-	was, existed, err := base.EvalWithin(query, fsm.MaxQueryWork)
-	if err != nil {
+	if err := tx.readResult(query.String(), query); err != nil {
 		const advice = `a transaction uses no index, so read a lookup key instead; see "Unique fields" in docs/writes.md`
 		tx.err = errors.Join(tx.err, fmt.Errorf("%w; %s", err, advice))
 		return tree.Value{}, false
 	}
-	tx.remember(query.String(), fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(was, existed)})
+	tx.readQueryInputs(query)
 	// The transaction's own writes, such as links, can make the query far more expensive.
-	if value, exists, err = tx.draft.EvalWithin(query, tree.MaxAfreshWork); err != nil {
+	tx.draft.SetQueryLevel(tx.level())
+	value, exists, err := tx.draft.EvalWithin(query, tree.MaxAfreshWork)
+	if err != nil {
 		tx.err = errors.Join(tx.err, err)
 	}
 	return value, exists
@@ -178,10 +170,7 @@ func (tx *Tx) do(op Op) error {
 	}
 	result, err := step.result(tx.draft.Apply(command), command)
 	if err != nil {
-		tx.readItem(resolved.operation.Path, fsm.CondUnmodified)
-		if errors.Is(err, ErrWrongKind) {
-			tx.readItem(tx.firstLeaf(resolved.operation.Path), fsm.CondUnmodified)
-		}
+		tx.readFailure(resolved.operation, err)
 		return err
 	}
 	if op.declaration != nil {
@@ -203,16 +192,6 @@ func (tx *Tx) declare(op Op) error {
 	return nil
 }
 
-// firstLeaf returns the prefix of path at which the view has a leaf, or else path.
-func (tx *Tx) firstLeaf(path tree.Path) tree.Path {
-	for n := range path {
-		if item, _ := tx.draft.Get(path[:n]); item.IsLeaf() {
-			return path[:n]
-		}
-	}
-	return path
-}
-
 // note records the effect of an applied operation on later reads and on Written.
 func (tx *Tx) note(operation fsm.Operation, result Result) {
 	tx.written = operation.Path
@@ -222,120 +201,5 @@ func (tx *Tx) note(operation fsm.Operation, result Result) {
 	case fsm.OpAppend, fsm.OpUnion, fsm.OpDifference, fsm.OpRemoveAt:
 		tx.moving = append(tx.moving, operation.Path)
 	}
-}
-
-// readCondition adds what an operation's condition examines to the read set.
-func (tx *Tx) readCondition(c fsm.Condition) {
-	if c.Kind == fsm.CondResult {
-		tx.Query(c.Query)
-		return
-	}
-	if c.Kind.CarriesRevision() && tx.followsPending() {
-		item, _ := tx.draft.Get(c.Path)
-		tx.needsCommitted = tx.needsCommitted || max(item.Newest(), c.Revision) > tx.committed
-	}
-	tx.readItem(c.Path, fsm.CondUnmodified)
-}
-
-// readItem adds the item at path, or its absence, to the read set.
-func (tx *Tx) readItem(path tree.Path, kind fsm.ConditionKind) {
-	for _, array := range tx.moving {
-		if path.HasPrefix(array) {
-			tx.readBase(array, fsm.CondUnmodified)
-		}
-	}
-	tx.readBase(path, kind)
-}
-
-// readBase adds one item of the base tree to the read set.
-func (tx *Tx) readBase(path tree.Path, kind fsm.ConditionKind) {
-	path = slices.Clone(path)
-	c := fsm.Condition{Kind: kind, Path: path, Revision: tx.committed}
-	switch item, exists := tx.base.Get(path); {
-	case !exists:
-		c = fsm.Condition{Kind: fsm.CondMissing, Path: path}
-	case !tx.followsPending():
-	case kind == fsm.CondUnmodified && item.Newest() > tx.committed, item.Modified() > tx.committed:
-		tx.readPending(path, item)
-		return
-	}
-	tx.remember(path.String(), c)
-}
-
-// maxComparedWork limits what every replica hashes for the pending reads of one transaction.
-const maxComparedWork = fsm.MaxQueryWork / 64
-
-// readPending adds an item that an uncommitted write has changed to the read set. The item's revision is not
-// known yet, so the condition compares its value. That is as serializable: the transaction commits only
-// where it would have read the same.
-func (tx *Tx) readPending(path tree.Path, item tree.Item) {
-	query := tree.Subtree(path)
-	where := query.String()
-	if _, known := tx.reads[readKey{fsm.CondResult, where}]; known {
-		return
-	}
-	left := maxComparedWork - tx.comparedWork
-	value, exists, err := tx.base.Edit().EvalBounded(query, &left)
-	// A query differs from the item if it follows a link.
-	if tx.comparedWork = maxComparedWork - left; err != nil || !exists || !value.Equal(item.Value()) {
-		tx.needsCommitted = true
-		return
-	}
-	tx.remember(where, fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(value, true)})
-}
-
-func (tx *Tx) remember(where string, c fsm.Condition) {
-	if err := c.Validate(); err != nil {
-		tx.err = errors.Join(tx.err, err)
-		return
-	}
-	key := readKey{c.Kind, where}
-	if _, known := tx.reads[key]; !known {
-		tx.reads[key] = c
-		tx.order = append(tx.order, key)
-	}
-}
-
-// readsHold reports whether the read set is unchanged in now.
-func (tx *Tx) readsHold(now *tree.Tree) bool {
-	draft := fsm.NewDraft(now)
-	if slices.ContainsFunc(tx.order, func(key readKey) bool { return key.kind == fsm.CondResult }) {
-		draft.SetQueryLevel(tx.level())
-	}
-	return draft.Hold(tx.conditions())
-}
-
-// moveTo makes the view of a finished attempt a later tree plus the attempt's writes, and reports false if the attempt
-// would fail there. The read set stays as it is. A call can wait for a turn only because another has read a common
-// ancestor, and running all such calls again, one at a time, would add up the times of their functions.
-func (tx *Tx) moveTo(later *tree.Tree) bool {
-	if later == tx.base {
-		return true
-	}
-	view, writes := fsm.NewView(later), fsm.Transaction{Operations: tx.ops}
-	if !tx.readsHold(later) || writes.Validate() != nil || view.Apply(writes).Code != fsm.CodeOK {
-		return false
-	}
-	tx.draft = view
-	return true
-}
-
-// conditions returns the read set as conditions, in order.
-func (tx *Tx) conditions() []fsm.Condition {
-	conditions := make([]fsm.Condition, len(tx.order))
-	for i, key := range tx.order {
-		conditions[i] = tx.reads[key]
-	}
-	return conditions
-}
-
-// readPaths returns the paths of the read set, in the order of its conditions.
-func (tx *Tx) readPaths() []tree.Path {
-	paths := make([]tree.Path, len(tx.order))
-	for i, key := range tx.order {
-		if paths[i] = tx.reads[key].Path; key.kind == fsm.CondResult {
-			paths[i] = tx.reads[key].Query.Path()
-		}
-	}
-	return paths
+	tx.changes = append(tx.changes, readset.Write{Kind: operation.Kind, Path: tx.written, Value: operation.Value})
 }

@@ -211,9 +211,13 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // recognized by its content, then by a string or ID that no other element has, such as a name,
 // and then by its position.
 //
+// Concurrent calls of Update and [Ref.Upsert] for one item share a commit: change may get the result of
+// such a call on this node before it is committed. The attempt then counts only if that value does get
+// committed. If change depends on anything but its argument, use [Node.Transact] and [Ref.UpdateIn].
+//
 // Update blocks and fails as [Node.Transact] does.
 func (r Ref[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...Condition) (uint64, error) {
-	result, err := r.node.Transact(ctx, func(tx *Tx) error { return r.UpdateIn(tx, change, conditions...) })
+	result, err := r.node.updateItem(ctx, r.path, func(tx *Tx) error { return r.UpdateIn(tx, change, conditions...) })
 	return result.Revision, err
 }
 
@@ -250,7 +254,7 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 // the zero value and false. Of several concurrent calls, one creates the item and the others
 // update it.
 func (r Ref[T]) Upsert(ctx context.Context, change func(value T, exists bool) (T, error), conditions ...Condition) (uint64, error) {
-	result, err := r.node.Transact(ctx, func(tx *Tx) error { return r.UpsertIn(tx, change, conditions...) })
+	result, err := r.node.updateItem(ctx, r.path, func(tx *Tx) error { return r.UpsertIn(tx, change, conditions...) })
 	return result.Revision, err
 }
 

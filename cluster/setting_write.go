@@ -30,7 +30,7 @@ func (s *Setting[T]) Put(ctx context.Context, value T, conditions ...Condition) 
 // Update fails with [ErrInvalid] if the result is a bad value. Otherwise it retries, blocks and
 // returns as [Ref.Upsert] does.
 func (s *Setting[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...Condition) (uint64, error) {
-	result, err := s.ref.node.Transact(ctx, func(tx *Tx) error {
+	result, err := s.ref.node.updateItem(ctx, s.ref.path, func(tx *Tx) error {
 		if err := tx.checkFirst(conditions); err != nil {
 			return err
 		}

@@ -21,8 +21,8 @@ type batch struct {
 	decoder  commandDecoder
 	// term is that of the current entry.
 	term uint64
-	// onConflict is nil unless Machine.OnConflict has set it.
-	onConflict func(tree.Path)
+	// onConflict is nil unless Machine.OnFailedCondition has set it.
+	onConflict func(Condition)
 }
 
 // run applies entries until the journal is large or a restore invalidates it,
@@ -234,7 +234,7 @@ func (b *batch) write(command Command) Answer {
 	}
 	answer := b.draft.apply(command.Transaction)
 	if at := int(answer.At) - 1; answer.Code != CodeOK && b.onConflict != nil && at >= 0 && at < len(command.Conditions) {
-		b.onConflict(command.Conditions[at].at())
+		b.onConflict(command.Conditions[at])
 	}
 	return answer
 }

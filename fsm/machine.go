@@ -90,8 +90,8 @@ type Machine struct {
 	journalLimit int64
 	// deferTemporary is set by DeferTemporary.
 	deferTemporary bool
-	// onConflict is set by OnConflict.
-	onConflict func(tree.Path)
+	// onConflict is set by OnFailedCondition.
+	onConflict func(Condition)
 }
 
 var _ raft.BatchingFSM = (*Machine)(nil)
@@ -121,9 +121,16 @@ func (m *Machine) LimitChanges(bytes int64) { m.journalLimit = max(bytes, journa
 // because until then such a change retains an old version of all lifetimes. Replicas may differ in this setting.
 func (m *Machine) DeferTemporary() { m.deferTemporary = true }
 
-// OnConflict makes the machine call report with the path of each condition that rejects a write. The call is
-// on the goroutine that applies entries, so report must not block, and must not retain the path.
-func (m *Machine) OnConflict(report func(tree.Path)) { m.onConflict = report }
+// OnFailedCondition makes the machine call report with each condition that rejects a write. The call is
+// on the goroutine that applies entries, so report must not block, and must not retain the condition.
+func (m *Machine) OnFailedCondition(report func(Condition)) { m.onConflict = report }
+
+// OnConflict is like [Machine.OnFailedCondition], whose function it replaces, but reports only the condition's path.
+func (m *Machine) OnConflict(report func(tree.Path)) {
+	if m.onConflict = nil; report != nil {
+		m.onConflict = func(c Condition) { report(c.at()) }
+	}
+}
 
 // State returns the most recently published state. It never blocks and is safe for
 // concurrent use.

@@ -156,7 +156,7 @@ func decodeKeys(body []byte) (names []string, keys []tree.Path, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		key := keyOf(path)
+		key := boundedCopy(path)
 		if name := key.String(); !slices.Contains(names, name) {
 			names, keys = append(names, name), append(keys, key)
 		}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -39,7 +40,7 @@ type mark struct {
 
 // Mark records a conflict at a path. It does not block or retain the path.
 func (c *Contended) Mark(path tree.Path) {
-	key, now := keyOf(path), time.Now()
+	key, now := boundedCopy(path), time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.marks == nil || len(c.marks) >= maxMarks || now.After(c.until) {
@@ -75,6 +76,42 @@ func (c *Contended) Find(path tree.Path) (key tree.Path, found bool) {
 	return nil, false
 }
 
+// AppendChanged appends the contended keys that a write to path has changed from before to after.
+func (c *Contended) AppendChanged(keys []tree.Path, path tree.Path, before *tree.Tree, after *fsm.Draft) []tree.Path {
+	if !c.used.Load() {
+		return keys
+	}
+	if key, found := c.Find(path); found {
+		keys = append(keys, key)
+	}
+	for depth := range path {
+		_, existed := before.Get(path[:depth+1])
+		if _, exists := after.Get(path[:depth+1]); exists != existed {
+			if key, found := c.Find(path[:depth].Child(childList)); found {
+				keys = append(keys, key)
+			}
+			break
+		}
+	}
+	return keys
+}
+
+// childList names an imaginary child that stands for the list of an item's children. Readers of that list
+// compete with writes that add or remove a child, and with no others. The leader never sees this
+// key change, so the node ends such a turn itself. A real child of this name only costs needless turns.
+const childList = "(list of children)"
+
+// KeyOf returns the key whose writers can make a condition fail.
+func KeyOf(c fsm.Condition) tree.Path {
+	switch c.Kind {
+	case fsm.CondResult:
+		return c.Query.Path()
+	case fsm.CondItemUnmodified:
+		return c.Path.Child(childList)
+	}
+	return c.Path
+}
+
 // prefixHash returns the hash of path[:depth]. The caller must count depth up from 0, and hold c.mu.
 func (c *Contended) prefixHash(path tree.Path, depth int) uint64 {
 	if depth == 0 {
@@ -86,9 +123,9 @@ func (c *Contended) prefixHash(path tree.Path, depth int) uint64 {
 	return c.hash.Sum64()
 }
 
-// keyOf returns a copy of path, or of its longest prefix within maxKeyBytes. The keys of a decoded path
+// boundedCopy returns a copy of path, or of its longest prefix within maxKeyBytes. The keys of a decoded path
 // would keep their whole log entry in memory.
-func keyOf(path tree.Path) tree.Path {
+func boundedCopy(path tree.Path) tree.Path {
 	key, bytes := make(tree.Path, 0, len(path)), 0
 	for _, part := range path {
 		if bytes += len(part) + 1; bytes > maxKeyBytes {

@@ -10,8 +10,9 @@
 //     those keys (queue.go).
 //  3. The node asks the leader for one turn for all those calls (client.go). The leader grants all keys
 //     of a request at once, in the order of arrival, so turns cannot deadlock (arbiter.go).
-//  4. During the turn, each call runs on the tree that the previous call will leave, and the node sends
-//     their commands in one batch (turn.go).
+//  4. During the turn, the calls run one at a time on committed data, and the node sends their commands in one
+//     batch (turn.go). A call whose reads an earlier call will invalidate waits for the next turn. The exception
+//     is an update of a single item, which runs on the result of earlier updates of that item (slot.go).
 //  5. The leader ends the turn as soon as it applies a change to one of the keys. That change has either
 //     completed the turn or invalidated it, and waiting for a release would add a round trip.
 package turns

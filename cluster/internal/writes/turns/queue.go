@@ -56,20 +56,21 @@ type Call struct {
 	place *list.Element
 	names []string
 	keys  []tree.Path
-	// waiting reports that the call is blocked in Await, and first is the argument of that.
-	waiting, first bool
+	// waiting reports that the call is blocked in Await, and attempt is the argument of that.
+	waiting bool
+	attempt Attempt
 }
 
 // NewCall returns a call that has no keys yet. The caller must call Leave.
 func (q *Queues) NewCall() *Call { return &Call{queues: q, slots: make(chan *Slot, 1)} }
 
 // Await ends the previous attempt, and blocks until the call may make the next one. It adds the contended keys
-// of the given paths to the call's keys. If first is set, the call gets a slot that follows no other write.
+// of the given paths to the call's keys. The call gets a slot that admits the attempt.
 //
 // Await returns nil if ctx is done, or if there is no turn to wait for because no key is contended, no
 // leader is known or the node is closing.
-func (c *Call) Await(ctx context.Context, paths []tree.Path, first bool) *Slot {
-	queued := c.enter(paths, first)
+func (c *Call) Await(ctx context.Context, paths []tree.Path, attempt Attempt) *Slot {
+	queued := c.enter(paths, attempt)
 	if c.endAttempt(true); !queued {
 		return nil
 	}
@@ -81,7 +82,7 @@ func (c *Call) Await(ctx context.Context, paths []tree.Path, first bool) *Slot {
 	return c.slot
 }
 
-func (c *Call) enter(paths []tree.Path, first bool) bool {
+func (c *Call) enter(paths []tree.Path, attempt Attempt) bool {
 	q := c.queues
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -107,7 +108,7 @@ func (c *Call) enter(paths []tree.Path, first bool) bool {
 	if own := c.queue; !own.running {
 		own.running = q.env.Tasks.Go(func(ctx context.Context) { q.run(ctx, own) })
 	}
-	c.waiting, c.first = c.queue.running, first
+	c.waiting, c.attempt = c.queue.running, attempt
 	return c.waiting
 }
 

@@ -18,49 +18,18 @@ const (
 	admitFor = 20 * time.Millisecond
 )
 
-// Slot is one call's part of a turn.
-type Slot struct {
-	// Committed is the node's tree at the start of the turn. Tree is Committed with the writes of the
-	// turn's earlier calls, which may still fail.
-	Committed, Tree *tree.Tree
-
-	writes *outbox.Group
-	// passed receives the tree that the call's write will leave, or nil. retried receives whether the
-	// call needs another attempt. Both are buffered.
-	passed  chan *tree.Tree
-	retried chan bool
-	// reads is the argument of Write.
-	reads []tree.Path
-}
-
-// Write returns the context for the call's write, which will leave the tree next and has read the given
-// paths. The next call starts when that write reaches the outbox, which sends it with the others of the turn.
-func (s *Slot) Write(ctx context.Context, next *tree.Tree, reads []tree.Path) context.Context {
-	s.reads = reads
-	return s.writes.Join(ctx, func() { s.pass(next) })
-}
-
-// Pass lets the next call start, if this one writes nothing.
-func (s *Slot) Pass() { s.pass(nil) }
-
-func (s *Slot) pass(next *tree.Tree) {
-	select {
-	case s.passed <- next:
-	default:
-	}
-}
-
 // takeTurn runs up to limit calls and waits for their writes. It returns how many writes were sent, and
 // how many of those must be retried.
 func (q *Queues) takeTurn(ctx context.Context, own *queue, keys []tree.Path, g grant, limit int) (sent, failed int) {
-	committed := q.env.Applied.State().Tree
+	calls := q.eligible(own, keys)
+	committed := q.env.Applied.State().Tree // not older than the tree of any of their attempts
 	before := versionsOf(committed, keys)
-	slots := q.runCalls(ctx, q.eligible(own, keys), committed, limit)
+	slots := q.runCalls(ctx, calls, committed, limit)
 	// Only a key that is still read stays contended. Otherwise one conflict on a parent would make the
 	// writers of its children take turns for good.
 	contended := slices.DeleteFunc(keys, func(key tree.Path) bool {
 		reads := func(s *Slot) bool { return slices.ContainsFunc(s.reads, key.Equal) }
-		return !g.waited && len(slots) < 2 || !slices.ContainsFunc(slots, reads)
+		return !g.waited && len(calls) < 2 || !slices.ContainsFunc(slots, reads)
 	})
 	for _, key := range contended {
 		q.contended.Mark(key)
@@ -98,19 +67,19 @@ func (q *Queues) eligible(own *queue, keys []tree.Path) (calls []*Call) {
 
 // runCalls lets the calls run one at a time, sends their writes, and returns the slots of those.
 func (q *Queues) runCalls(ctx context.Context, calls []*Call, committed *tree.Tree, limit int) (written []*Slot) {
-	writes, current, began := q.outbox.NewGroup(), committed, time.Now()
+	writes, current, began := q.outbox.NewGroup(), Forecast{Committed: committed, Expected: committed}, time.Now()
 	defer writes.Send()
 	ctx, cancel := context.WithTimeout(ctx, MaxRun)
 	defer cancel()
 	for _, c := range calls {
-		s := &Slot{Committed: committed, Tree: current, writes: writes, passed: make(chan *tree.Tree, 1), retried: make(chan bool, 1)}
-		if !q.start(c, s) {
+		s := q.start(c, current, writes)
+		if s == nil {
 			continue
 		}
 		select {
 		case next := <-s.passed:
 			if next != nil {
-				current, written = next, append(written, s)
+				current, written = current.after(s.attempt, next), append(written, s)
 			}
 		case <-ctx.Done():
 			return written // the slow call sends its write alone
@@ -122,15 +91,16 @@ func (q *Queues) runCalls(ctx context.Context, calls []*Call, committed *tree.Tr
 	return written
 }
 
-// start gives a call its slot, unless the call has left or cannot follow another write.
-func (q *Queues) start(c *Call, s *Slot) bool {
+// start gives a call its slot. It returns nil if the call has left or must wait for the next turn.
+func (q *Queues) start(c *Call, f Forecast, writes *outbox.Group) *Slot {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !c.waiting || c.first && s.Tree != s.Committed {
-		return false
+	if !c.waiting || !f.Admits(c.attempt) {
+		return nil
 	}
+	s := &Slot{Forecast: f, attempt: c.attempt, writes: writes, passed: make(chan *tree.Tree, 1), retried: make(chan bool, 1)}
 	c.offer(s)
-	return true
+	return s
 }
 
 // Backoff returns a random pause after the given number of earlier failures, so that one of the writers

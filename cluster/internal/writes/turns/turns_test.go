@@ -187,7 +187,7 @@ func TestSteadyUpdatesOfOneKeyAreFastOnEveryNode(t *testing.T) {
 		took := make([]time.Duration, 400*tier.Pick(2, 10))
 		together(len(took), func(i int) {
 			time.Sleep(time.Duration(i) * time.Second / 400)
-			took[i] = together(1, func(int) { must(t, nodes[i%4], add(hot)) })
+			took[i] = together(1, func(int) { increment(t, nodes[i%4]) })
 		})
 		slices.Sort(took)
 		p99 := took[len(took)*99/100]
@@ -234,7 +234,6 @@ func TestTroubledCallerDelaysTheOthersBriefly(t *testing.T) {
 	}
 }
 
-// The calls of a turn run on revisions that are only guesses, because other writes come between.
 func TestRevisionsInATurnAreReal(t *testing.T) {
 	inRegion(t, func(t *testing.T, _ *clustertest.Cluster, nodes []*cluster.Node) {
 		loop(9, 300*ms, func(i int) {

@@ -1,0 +1,172 @@
+// Package readset works out what a query depends on when a transaction evaluates it after its own writes.
+//
+// Members evaluate conditions before a command's operations, so they can compare only results on the tree
+// without those writes. The query's own result there is not enough: once a transaction has booked the first
+// free seat, the same query returns a seat that the first result did not contain. Requiring the whole
+// collection to be unchanged would be enough, but then unrelated writes could starve the transaction.
+package readset
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// maxSubtrees leaves most of a command's conditions to the transaction's other reads.
+const maxSubtrees = 1024
+
+// Write is an operation of a transaction. For a Create, Path is that of the new child.
+type Write struct {
+	Kind  fsm.OperationKind
+	Path  tree.Path
+	Value tree.Value
+}
+
+// Inputs is what must be unchanged in the tree before the writes, in addition to the query's own result.
+type Inputs struct {
+	Subtrees []tree.Path
+	Windows  []Window
+}
+
+// Window is a selection of children. The result of Wider determines that of Of, and also has each child
+// that can take the place of a written one.
+type Window struct{ Of, Wider tree.Query }
+
+// Of returns the inputs of query on the tree after, which the writes have made of before. It does not cover
+// operations that shift the elements of an array.
+func Of(query tree.Query, before, after *tree.Tree, writes []Write) Inputs {
+	var in Inputs
+	if len(query.Reads(tree.New(), 0)) > 1 || query.MayFollowLinks(before) || query.MayFollowLinks(after) {
+		reads := slices.Concat(query.Reads(before, fsm.MaxQueryWork), query.Reads(after, tree.MaxAfreshWork))
+		if reads = fewest(reads); slices.ContainsFunc(reads, func(p tree.Path) bool { return touches(writes, p) }) {
+			in.Subtrees = reads
+		}
+		return in
+	}
+	// Package tree keeps shapes private, and their JSON form is a stable format.
+	if text, err := query.At(nil).MarshalJSON(); err != nil || in.add(query.Path(), text, writes) != nil {
+		return Inputs{Subtrees: []tree.Path{query.Path()}}
+	}
+	in.Subtrees = fewest(in.Subtrees)
+	return in
+}
+
+// shape is the JSON form of a shape that names children or selects them.
+type shape map[string]json.RawMessage
+
+// add adds the inputs of the shape with the given JSON form at a path.
+func (in *Inputs) add(at tree.Path, text []byte, writes []Write) error {
+	var s shape
+	if json.Unmarshal(text, &s) != nil || string(s["_"]) == `"$at"` {
+		return nil // the result has whole values or leaves, which are all that a write depends on
+	}
+	children := writtenChildren(writes, at)
+	if len(children) == 0 {
+		return nil
+	}
+	if s["match"] != nil && s["_"] != nil {
+		in.Subtrees = append(in.Subtrees, at)
+		return nil
+	}
+	for _, key := range slices.Sorted(maps.Keys(children)) {
+		if s["_"] == nil {
+			if err := in.add(at.Child(key), s[key], writes); err != nil {
+				return err
+			}
+		} else if children[key] {
+			in.Subtrees = append(in.Subtrees, at.Child(key))
+		}
+	}
+	if s["_"] == nil {
+		return nil
+	}
+	selection, err := tree.ParseQuery(text)
+	if err != nil {
+		return err
+	}
+	wider, err := s.widen(len(children))
+	in.Windows = append(in.Windows, Window{selection.At(at), wider.At(at)})
+	return err
+}
+
+// widen makes a selection start at its first child, extends it by spare children, and makes it return
+// all that decides a child's position.
+func (s shape) widen(spare int) (tree.Query, error) {
+	inner, order := string(s["_"]), string(s["order"])
+	switch {
+	case inner == `"$count"`:
+	case order != "" && order != `["$key"]` && order != `[{"desc":"$key"}]`:
+		s["_"], s["keyed"] = []byte(`"$value"`), []byte("true")
+	case inner != `"$key"`:
+		s["keyed"] = []byte("true")
+	}
+	offset, _ := strconv.Atoi(string(s["offset"]))
+	delete(s, "offset")
+	if limit, err := strconv.Atoi(string(s["limit"])); err == nil {
+		s["limit"] = []byte(strconv.Itoa(offset + limit + spare))
+	}
+	text, err := json.Marshal(s)
+	if err != nil {
+		return tree.Query{}, err
+	}
+	return tree.ParseQuery(text)
+}
+
+// writtenChildren returns the keys of the children of at that the writes change one by one. The value is false for
+// a provisional key, which has no earlier state. A write that replaces the item as a whole makes the result
+// independent of its earlier state, and adds no key.
+func writtenChildren(writes []Write, at tree.Path) map[string]bool {
+	children := map[string]bool{}
+	for _, w := range writes {
+		switch {
+		case !w.changesTree():
+		case len(w.Path) > len(at) && w.Path.HasPrefix(at):
+			key := w.Path[len(at)]
+			if _, known := children[key]; !known {
+				children[key] = w.Kind != fsm.OpCreate || len(w.Path) > len(at)+1
+			}
+		case at.HasPrefix(w.Path) && (w.Kind == fsm.OpSet || w.Kind == fsm.OpUpdate):
+			merged := w.Value
+			for _, key := range at[len(w.Path):] {
+				merged, _ = merged.Get(key)
+			}
+			for key := range merged.Members() {
+				children[key] = true
+			}
+		}
+	}
+	return children
+}
+
+// changesTree reports false for the operations that only set lifetimes, limits or settings.
+func (w Write) changesTree() bool {
+	switch w.Kind {
+	case fsm.OpExpire, fsm.OpPersist, fsm.OpKeepWhile, fsm.OpEphemeral, fsm.OpOnLeave, fsm.OpDeleteWhenEmpty,
+		fsm.OpQuota, fsm.OpSettings, fsm.OpHoldHistory, fsm.OpCompactHistory:
+		return false
+	}
+	return true
+}
+
+func touches(writes []Write, subtree tree.Path) bool {
+	return slices.ContainsFunc(writes, func(w Write) bool {
+		return w.changesTree() && (w.Path.HasPrefix(subtree) || subtree.HasPrefix(w.Path))
+	})
+}
+
+// fewest returns at most maxSubtrees distinct subtrees that cover the given ones. It reuses the slice.
+func fewest(paths []tree.Path) []tree.Path {
+	slices.SortFunc(paths, slices.Compare)
+	for depth := tree.MaxDepth; ; depth-- {
+		if paths = slices.CompactFunc(paths, tree.Path.Equal); len(paths) <= maxSubtrees {
+			return paths
+		}
+		for i, path := range paths {
+			paths[i] = path[:min(len(path), depth)]
+		}
+	}
+}

@@ -1,0 +1,185 @@
+package cluster
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+
+	"example.com/gstate/cluster/internal/writes/readset"
+	"example.com/gstate/cluster/internal/writes/turns"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// This file keeps the read set of a Tx: conditions on the base tree under which the transaction's
+// function would learn the same again.
+
+// readKey deduplicates the read set.
+type readKey struct {
+	kind  fsm.ConditionKind
+	where string
+}
+
+// readCondition adds what an operation's condition examines to the read set.
+func (tx *Tx) readCondition(c fsm.Condition) {
+	switch {
+	case tx.followsPending():
+		// Such an attempt counts only if it writes, and its conditions precede its writes. So the cluster can
+		// evaluate the condition itself, with the real revisions.
+		tx.remember(readKey{where: strconv.Itoa(len(tx.order))}, c)
+	case c.Kind == fsm.CondResult:
+		tx.Query(c.Query)
+	default:
+		tx.sawFuture = tx.sawFuture || c.Revision > tx.committed
+		tx.readItem(c.Path, fsm.CondUnmodified)
+	}
+}
+
+// readFailure adds what can have made an operation fail to the read set.
+func (tx *Tx) readFailure(o fsm.Operation, err error) {
+	tx.readItem(o.Path, fsm.CondUnmodified)
+	if o.Kind == fsm.OpKeepWhile {
+		tx.readItem(o.Keeper, fsm.CondItemUnmodified)
+	}
+	if !errors.Is(err, ErrWrongKind) && !errors.Is(err, ErrInvalid) {
+		return
+	}
+	for n := range o.Path {
+		if ancestor, exists := tx.draft.Get(o.Path[:n]); exists && ancestor.Kind() != tree.Object {
+			tx.readItem(o.Path[:n], fsm.CondUnmodified)
+			return
+		}
+	}
+}
+
+// readItem adds the item at path, or its absence, to the read set.
+func (tx *Tx) readItem(path tree.Path, kind fsm.ConditionKind) {
+	for _, array := range tx.moving {
+		if path.HasPrefix(array) {
+			tx.readBase(array, fsm.CondUnmodified)
+		}
+	}
+	tx.readBase(path, kind)
+}
+
+// readBase adds one item of the base tree to the read set.
+func (tx *Tx) readBase(path tree.Path, kind fsm.ConditionKind) {
+	path = slices.Clone(path)
+	c := fsm.Condition{Kind: kind, Path: path, Revision: tx.committed}
+	if item, exists := tx.base.Get(path); !exists {
+		c = fsm.Condition{Kind: fsm.CondMissing, Path: path}
+	} else if tx.followsPending() {
+		tx.readPending(path, item)
+		return
+	}
+	tx.remember(readKey{c.Kind, path.String()}, c)
+}
+
+// maxComparedWork limits what every replica hashes for an update that follows a pending one.
+const maxComparedWork = fsm.MaxQueryWork / 64
+
+// readPending adds an item that a pending update has changed to the read set. The item's revision is not
+// known yet, so the condition compares its value.
+func (tx *Tx) readPending(path tree.Path, item tree.Item) {
+	query := tree.Subtree(path)
+	key := readKey{fsm.CondResult, query.String()}
+	if _, known := tx.reads[key]; known {
+		return
+	}
+	value, exists, err := tx.base.Edit().EvalBounded(query, new(maxComparedWork))
+	if err != nil || !exists || !value.Equal(item.Value()) {
+		tx.needsCommitted = true
+		return
+	}
+	tx.remember(key, fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(value, true)})
+}
+
+// readResult adds the result of query on the base tree to the read set, unless that has an entry of this name.
+func (tx *Tx) readResult(name string, query tree.Query) error {
+	if _, known := tx.reads[readKey{fsm.CondResult, name}]; known {
+		return nil
+	}
+	return tx.replaceResult(name, query)
+}
+
+// replaceResult is like readResult, but replaces the entry.
+func (tx *Tx) replaceResult(name string, query tree.Query) error {
+	// The members validate the result by the rules of their level, so it is computed by the same.
+	base := fsm.NewView(tx.base)
+	base.SetQueryLevel(tx.level())
+	value, exists, err := base.EvalWithin(query, fsm.MaxQueryWork)
+	if err == nil {
+		tx.remember(readKey{fsm.CondResult, name}, fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(value, exists)})
+	}
+	return err
+}
+
+// readQueryInputs adds what else the result of query depends on after the transaction's own writes.
+func (tx *Tx) readQueryInputs(query tree.Query) {
+	if len(tx.changes) == 0 {
+		return
+	}
+	inputs := readset.Of(query, tx.base, tx.draft.Tree(), tx.changes)
+	for _, path := range inputs.Subtrees {
+		tx.readBase(path, fsm.CondUnmodified)
+	}
+	for _, w := range inputs.Windows {
+		// The wider result determines the narrower ones, so a query in a loop costs the members one evaluation.
+		if tx.replaceResult(w.Of.String(), w.Wider) != nil {
+			tx.readBase(w.Of.Path(), fsm.CondUnmodified)
+		}
+	}
+}
+
+func (tx *Tx) remember(key readKey, c fsm.Condition) {
+	if err := c.Validate(); err != nil {
+		tx.err = errors.Join(tx.err, err)
+		return
+	}
+	if _, known := tx.reads[key]; !known {
+		tx.order = append(tx.order, key)
+	}
+	tx.reads[key] = c
+}
+
+// applyTo returns a later tree with the writes of a finished attempt, and reports false if a read or an operation
+// would fail there. A call can wait for a turn only because another has read a common ancestor, and running
+// all such calls again, one at a time, would add up the times of their functions.
+func (tx *Tx) applyTo(later *tree.Tree) (*fsm.Draft, bool) {
+	if later == tx.base {
+		return tx.draft, true
+	}
+	view, writes := fsm.NewView(later), fsm.Transaction{Operations: tx.ops}
+	if slices.ContainsFunc(tx.order, func(key readKey) bool { return key.kind == fsm.CondResult }) {
+		view.SetQueryLevel(tx.level())
+	}
+	return view, view.Hold(tx.conditions()) && (len(tx.ops) == 0 || writes.Validate() == nil && view.Apply(writes).Code == fsm.CodeOK)
+}
+
+// repeatsOn reports whether an attempt that writes nothing would have learned the same from now. That includes
+// the success of the operations that it has discarded, which no member evaluates.
+func (tx *Tx) repeatsOn(now *tree.Tree) bool {
+	if now.Revision() == tx.committed {
+		return true
+	}
+	_, same := tx.applyTo(now)
+	return same && !tx.sawFuture && len(tx.declared) == 0 // a tree does not show declarations
+}
+
+// conditions returns the read set as conditions, in order.
+func (tx *Tx) conditions() []fsm.Condition {
+	conditions := make([]fsm.Condition, len(tx.order))
+	for i, key := range tx.order {
+		conditions[i] = tx.reads[key]
+	}
+	return conditions
+}
+
+// readKeys returns the key for which each of the conditions competes.
+func (tx *Tx) readKeys() []tree.Path {
+	keys := make([]tree.Path, len(tx.order))
+	for i, key := range tx.order {
+		keys[i] = turns.KeyOf(tx.reads[key])
+	}
+	return keys
+}
