@@ -27,12 +27,19 @@ type Search struct {
 // Find returns a page of the children of the item at p, which [ValueOf] has made of values of type T, and the
 // cursor of the next page, or "" if no further child matches. It evaluates search as a query would, except:
 //
-//   - Fields and values are checked against T. Nothing is checked inside an interface, a [Value] or a
-//     type with a MarshalJSON method.
+//   - Fields and values are checked against T. Nothing is checked inside an interface or a [Value].
 //   - A field that is missing or null has its zero value. Empty slices and maps equal nil ones.
 //     [Operand.Exists] is true for a field that is stored and not null.
 //   - A nil pointer equals only nil, sorts before all values, and is neither below nor above any.
 //   - Numbers, durations and bytes that are stored as strings are ordered by their Go values.
+//   - A string type, or a non-numeric type with a marshal method, is ordered by its method Compare, Cmp, Less or
+//     LessThan. Without one, it is ordered as a number if its zero value is stored as a quoted number, and otherwise
+//     by its stored form. That order also decides whether two quoted numbers are equal.
+//
+// If a struct has a MarshalJSON method, Find calls it on sample values to learn which fields it stores unchanged.
+// The rules above apply to those. Fields that the method converts or adds are compared in their stored form, and equal
+// false, 0 or "" where the method omits them. A name that no sample and no child has is an error if it is within
+// one letter of a known name, if the method renames that field, or if it is tested for equality with a zero value.
 //
 // The indexes may belong to another version of t, which costs time in proportion to the differences. The error
 // wraps [ErrInvalid], or [ErrTooLarge] for an oversized field or value.
@@ -42,9 +49,20 @@ func Find[T any](t *Tree, p Path, search Search, indexes ...Index) (page []Item,
 
 func (search Search) run(e *evaluation, of *typePlan, p Path, indexes []Index) (page []Item, next string, err error) {
 	s, err := search.selection(of, p)
-	r := e.root.descend(p)
-	if err != nil || r == nil || r.isLeaf() {
+	if err != nil {
 		return nil, "", err
+	}
+	r, operands := e.root.descend(p), s.where.appendOperands(nil)
+	for _, o := range s.order {
+		operands = append(operands, o.by)
+	}
+	for _, o := range operands {
+		if err := o.checkStored(e, r); err != nil {
+			return nil, "", err
+		}
+	}
+	if r == nil || r.isLeaf() {
+		return nil, "", nil
 	}
 	for _, x := range indexes {
 		if x.record != nil && x.query.at.Equal(p) && x.mayServe(s) {
@@ -54,11 +72,30 @@ func (search Search) run(e *evaluation, of *typePlan, p Path, indexes []Index) (
 	for child := range s.of(e, r) {
 		if len(page) == s.limit-1 {
 			s.resume(s.candidate(e, nil, page[len(page)-1].rec))
-			return page, s.sealCursor(p, []byte(arrayOf(s.after).String())), nil
+			next = s.sealCursor(p, []byte(arrayOf(s.after).String()))
+			break
 		}
 		page = append(page, Item{rec: child})
 	}
-	return page, "", nil
+	for _, o := range operands {
+		if own := o.ownOrder(); own != nil && own.err != nil {
+			return nil, "", own.err
+		}
+	}
+	return page, next, nil
+}
+
+// appendOperands appends the operands of all tests in c.
+func (c condition) appendOperands(operands []operand) []operand {
+	for _, t := range c {
+		if t.tests != nil {
+			operands = append(operands, t.operand)
+		}
+		for _, inner := range t.of {
+			operands = inner.appendOperands(operands)
+		}
+	}
+	return operands
 }
 
 // selection translates search. The result selects one child more than the page has, to detect the end.
@@ -144,6 +181,9 @@ func (c Condition) typed(of *typePlan) (all condition, err error) {
 	f, err := fieldOf(of, c.field)
 	if err != nil {
 		return nil, err
+	}
+	if f.marshaled != nil {
+		return f.marshaledCondition(c.operator, c.values)
 	}
 	return f.condition(c.operator, c.values)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -13,6 +14,21 @@ type fieldView struct {
 	zero Value // the stored form that replaces a missing or null field
 	// convert returns what a stored string stands for. It is nil if strings stand for themselves.
 	convert func(Value) Value
+	order   *typeOrder // nil unless the type has its own order
+
+	// unlessStored fails the search unless a record has the field, with the kindRank kind if that is not 0.
+	// If there are no records, it does so only if mistaken is set.
+	unlessStored error
+	kind         int
+	mistaken     bool
+}
+
+// ownOrder returns the order of the operand's Go type, or nil if the operand is compared as in a query.
+func (o operand) ownOrder() *typeOrder {
+	if o.view == nil {
+		return nil
+	}
+	return o.view.order
 }
 
 func (f *fieldView) of(stored Value) Value {
@@ -28,7 +44,16 @@ func (f *fieldView) of(stored Value) Value {
 // typedField is an operand with the Go type that it has in a record.
 type typedField struct {
 	fieldPlan
-	stored operand
+	stored    operand
+	marshaled *marshaledField // nil unless the field is inside a struct with a MarshalJSON method
+}
+
+func untypedField() fieldPlan { return fieldPlan{plan: planOf(reflect.TypeFor[any]())} }
+
+// zeroOf returns the stored form of a field's zero value, or null if it has none.
+func zeroOf(f *fieldPlan) Value {
+	zero, _ := goEncoder{}.emptyField(f, reflect.New(f.plan.typ).Elem(), 0)
+	return zero
 }
 
 // fieldOf resolves the text of an operand in the type of a record.
@@ -43,14 +68,20 @@ func fieldOf(of *typePlan, text string) (f typedField, err error) {
 		p := f.plan.pointee()
 		i, named := p.byName[key]
 		switch plain := p.marshal == byKind; {
+		case p.marshal == byJSONMethod && p.kind == reflect.Struct:
+			f.enterMarshaled(p, depth)
 		case p.isDynamic() || p.marshal == byJSONMethod:
-			f.fieldPlan = fieldPlan{plan: planOf(reflect.TypeFor[any]())}
+			f.fieldPlan = untypedField()
 		case plain && named:
 			f.fieldPlan = p.fields[i]
 		case plain && (p.kind == reflect.Map || p.isList() && !p.isBytes() && isIndex(key)):
 			f.fieldPlan = fieldPlan{plan: p.elem}
 		default:
-			return f, fmt.Errorf("%v has no field %q; %s: %w", of.typ, text, p.spelling(f.stored.path[:depth], key), ErrInvalid)
+			unknown := fmt.Errorf("%v has no field %q; %s: %w", of.typ, text, p.spelling(f.stored.path[:depth], key), ErrInvalid)
+			if f.marshaled == nil {
+				return f, unknown
+			}
+			f.fieldPlan, f.marshaled = untypedField(), &marshaledField{unknown: unknown, mistaken: true}
 		}
 	}
 	return f, nil
@@ -94,8 +125,12 @@ func (f typedField) errorf(format string, args ...any) error {
 // operand returns the operand that reads an absent field as zero.
 func (f typedField) operand(convert bool) operand {
 	o := f.stored
-	o.view = new(fieldView)
-	o.view.zero, _ = goEncoder{}.emptyField(&f.fieldPlan, reflect.New(f.plan.typ).Elem(), 0)
+	o.view = &fieldView{zero: zeroOf(&f.fieldPlan)}
+	if m := f.marshaled; m != nil && m.mistaken {
+		o.view.unlessStored, o.view.mistaken = m.unknown, true
+	} else if m != nil && m.absent.Kind() != Null {
+		o.view.zero = m.absent
+	}
 	if convert {
 		o.view.convert = f.underlying
 		if f.plan.isBytes() {
@@ -111,7 +146,9 @@ func (f typedField) ordered() (operand, error) {
 	if p.marshal == byKind && !p.isScalar() && !p.isBytes() && !p.isDynamic() {
 		return operand{}, f.errorf("which has no order; name a field inside it")
 	}
-	return f.operand(f.quoted || p.duration || p.isBytes() || p.isNumeric() && p.unmarshal != byKind), nil
+	o := f.operand(f.quoted || p.duration || p.isBytes() || p.isNumeric() && p.unmarshal != byKind)
+	o.view.order = f.ownOrder()
+	return o, nil
 }
 
 // underlying returns the scalar or the bytes that a stored string decodes to, or else the string.
@@ -137,7 +174,8 @@ func (f typedField) underlying(stored Value) Value {
 func (f typedField) condition(operator string, given []any) (condition, error) {
 	switch p := f.plan.pointee(); operator {
 	case "exists":
-		f.stored.view = new(fieldView)
+		f.stored = f.operand(false)
+		f.stored.view.zero = Value{}
 		if given[0] == true {
 			return f.test(f.stored, "!=", Value{})
 		}
@@ -195,6 +233,11 @@ func (f typedField) oneOf(given []any) (condition, error) {
 			values = append(values, o.view.of(value))
 		}
 	}
+	// A number has several spellings. Other values are equal only if they are stored alike, because a
+	// comparison may tie distinct values, and because any index can then serve the search.
+	if slices.ContainsFunc(values, isDecimal) {
+		o.view.order = f.ownOrder()
+	}
 	if len(values) == 1 {
 		return f.test(o, "=", values[0])
 	}
@@ -205,6 +248,9 @@ func (f typedField) test(o operand, operator string, value Value) (condition, er
 	t, err := newTest(operator, value)
 	if err != nil {
 		return nil, fmt.Errorf("field %q: %w", f.stored, err)
+	}
+	if own := o.ownOrder(); own != nil {
+		slices.SortFunc(t.sorted, own.compare)
 	}
 	return condition{{word: o.String(), operand: o, tests: []test{t}}}, nil
 }

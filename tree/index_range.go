@@ -47,6 +47,9 @@ func (x indexRange) narrow(where condition) (parts []indexRange) {
 	for _, t := range where {
 		for _, test := range t.tests {
 			low, high := x.testBounds(test)
+			if own := t.operand.ownOrder(); own != nil {
+				low, high = own.testBounds(x, test)
+			}
 			from, to = max(from, low), min(to, high)
 		}
 	}
@@ -55,11 +58,15 @@ func (x indexRange) narrow(where condition) (parts []indexRange) {
 			parts = append(parts, part)
 		}
 	}
-	values, equality := where.equality()
+	values, own, equality := where.equality()
 	if !equality {
 		add(from, to)
 	}
 	for _, v := range values {
+		if own != nil {
+			add(own.span(x, v))
+			continue
+		}
 		add(x.first(atLeast(v)), x.first(greaterThan(v)))
 		if other, ok := otherForm(v); ok {
 			add(x.first(atLeast(other)), x.first(greaterThan(other)))
@@ -69,19 +76,20 @@ func (x indexRange) narrow(where condition) (parts []indexRange) {
 	return slices.Compact(parts)
 }
 
-// equality returns the values of the first "=" or "in" of c, and whether there is one.
-func (c condition) equality() (values []Value, found bool) {
+// equality returns the values of the first "=" or "in" of c, the order that compares them if their type
+// has its own, and whether there is such a test.
+func (c condition) equality() (values []Value, own *typeOrder, found bool) {
 	for _, t := range c {
 		for _, test := range t.tests {
 			switch test.operator {
 			case "=":
-				return []Value{test.value}, true
+				return []Value{test.value}, t.operand.ownOrder(), true
 			case "in":
-				return test.sorted, true
+				return test.sorted, t.operand.ownOrder(), true
 			}
 		}
 	}
-	return nil, false
+	return nil, nil, false
 }
 
 // hasStrings reports whether the field is a string in any child.

@@ -59,6 +59,9 @@ type operandValue struct {
 func (o operand) find(e *evaluation, child *record) (f operandValue) {
 	if o.view != nil {
 		f = operand{key: o.key, path: o.path}.find(e, child)
+		if o.view.order != nil && f.unbuilt != nil {
+			f.value = Item{rec: f.unbuilt}.Value()
+		}
 		f.value, f.exists = o.view.of(f.value), true
 		return f
 	}

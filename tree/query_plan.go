@@ -94,14 +94,17 @@ func (s *selection) resume(c candidate) {
 // ranges, and the tests of the next field narrow those. If each range is in the order of s, they are merged.
 func (x Index) scan(e *evaluation, s *selection) scan {
 	ranges := []indexRange{{list: x.state.list, to: x.state.list.length()}}
+	fields, order := x.fields(), s.order
 	// The index is sorted by stored values, which says nothing about strings that a typed search converts.
 	unordered := func(o operand) bool {
+		if own := o.ownOrder(); own != nil {
+			return !own.sorts(x.state.list.root, len(x.fields())-len(fields))
+		}
 		return o.view != nil && o.view.convert != nil && slices.ContainsFunc(ranges, indexRange.hasStrings)
 	}
-	fields, order := x.fields(), s.order
 	for len(fields) > 0 {
 		where := slices.DeleteFunc(s.where.about(fields[0].by), func(t conjunct) bool { return unordered(t.operand) })
-		values, equality := where.equality()
+		values, _, equality := where.equality()
 		if len(ranges) > 1 && len(values) > x.state.list.length()/len(ranges) {
 			where, equality = nil, false // more searches than children
 		}

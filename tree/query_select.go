@@ -213,6 +213,9 @@ func (s *selection) compareFields(a, b candidate, order stringOrder) int {
 // compare orders field i of a and field j of b. A missing field sorts first.
 func (o ordering) compare(a candidate, i int, b candidate, j int, order stringOrder) int {
 	by := cmp.Or(boolOrder(a.has[i])-boolOrder(b.has[j]), order.compareValues(a.by[i], b.by[j]))
+	if own := o.by.ownOrder(); own != nil {
+		by = own.compare(a.by[i], b.by[j])
+	}
 	if o.descending {
 		return -by
 	}

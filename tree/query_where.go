@@ -37,7 +37,7 @@ type operand struct {
 type test struct {
 	operator      string
 	value         Value
-	sorted        []Value // for "in": the elements of the value, sorted by compareLiterally
+	sorted        []Value // for "in": the elements of the value, sorted by compareLiterally or the typeOrder
 	links, others keySet  // for "in": the elements that are links, and the rest
 	items         int     // in the value, or in the largest element for "in"
 	steps         int     // upper bound on the steps for one comparison with the value
@@ -145,6 +145,9 @@ func (t conjunct) holds(e *evaluation, child *record) bool {
 		return e.step(1) && !holds(t.of[0])
 	}
 	found := t.operand.find(e, child)
+	if own := t.operand.ownOrder(); own != nil {
+		return own.holds(found, t.tests[0]) // a typed conjunct has one test
+	}
 	for i, test := range t.tests {
 		// The charge for finding the value covers its first comparison.
 		if i > 0 && !(e.spend(1) && e.step(min(test.steps, found.steps))) {

@@ -26,7 +26,8 @@ type chunk struct {
 	owner   *owner // the edit that may still change it in place
 	entries []*listEntry
 	chunks  []*chunk
-	size    int // entries in and below it
+	size    int                          // entries in and below it
+	orders  atomic.Pointer[checkedOrder] // set by searches, after the edit has ended
 }
 
 const (
@@ -169,7 +170,7 @@ func (e *listEdit) remove(one *listEntry) {
 // change returns c with the entry put or removed. The result may be empty or too wide.
 func (e *listEdit) change(c *chunk, one *listEntry, put bool) *chunk {
 	if c.owner != e.owner {
-		c = &chunk{e.owner, slices.Clone(c.entries), slices.Clone(c.chunks), c.size}
+		c = &chunk{owner: e.owner, entries: slices.Clone(c.entries), chunks: slices.Clone(c.chunks), size: c.size}
 	}
 	if c.isLeaf() {
 		switch position, found := slices.BinarySearchFunc(c.entries, one, e.compare); {

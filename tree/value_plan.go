@@ -5,10 +5,11 @@ import (
 	"encoding/json"
 	"reflect"
 	"sync"
+	"sync/atomic"
 )
 
 // typePlan holds what the conversions need to know about a Go type, so that method sets and struct
-// tags are inspected once. It is immutable after planOf has returned it.
+// tags are inspected once. Except for form, it is immutable after planOf has returned it.
 type typePlan struct {
 	typ                reflect.Type
 	kind               reflect.Kind
@@ -20,6 +21,8 @@ type typePlan struct {
 	values    reflect.Type   // of a map: a slice of its elements
 	fields    []fieldPlan    // of a struct, in CompareKeys order
 	byName    map[string]int // indexes into fields
+
+	form atomic.Pointer[marshaledForm] // set by the first search that needs it
 }
 
 // conversion selects how a type is converted in one direction.
