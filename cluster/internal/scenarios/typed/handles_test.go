@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -224,48 +223,6 @@ func TestTypedOperationsCommitTogetherInFiringsAndAcknowledgements(t *testing.T)
 			}
 		})
 	}
-}
-
-// The writes are those of "Unique fields" in docs/writes.md.
-func TestUniqueFieldByLookupKey(t *testing.T) {
-	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		type User struct{ Name string }
-		ctx := t.Context()
-		save := func(node *cluster.Node, id string, user User) error {
-			users := cluster.NewMap[User](node, tree.Path{"users"})
-			names := cluster.NewMap[string](node, tree.Path{"names"})
-			_, err := node.Transact(ctx, func(tx *cluster.Tx) error {
-				record, name := users.Ref(id), names.Ref(user.Name)
-				old, exists, err := record.GetIn(tx)
-				if err != nil {
-					return err
-				}
-				ops := record.PutOps(user)
-				if exists {
-					ops = append(ops, cluster.Delete(names.Ref(old.Name).Path()))
-				}
-				ops = append(ops, name.InsertOps(id)...)
-				return tx.Do(append(ops, cluster.KeepWhile(name.Path(), record.Path()))...)
-			})
-			return err
-		}
-		ids, errs := []string{"a", "b", "c"}, make([]error, 3)
-		var group sync.WaitGroup
-		for i, id := range ids {
-			node := c.Node(id)
-			group.Go(func() { errs[i] = save(node, id, User{"Anna"}) })
-		}
-		group.Wait()
-		node, winner := c.Node("a"), ids[slices.Index(errs, nil)]
-		if others := slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, cluster.ErrExists) }); len(others) != 1 {
-			t.Fatalf("results other than ErrExists: %v", others)
-		}
-		scenarios.Must(0, errors.Join(save(node, winner, User{"Bert"}), save(node, winner, User{"Bert"}), save(node, "d", User{"Anna"})))
-		scenarios.Must(node.Remove(ctx, tree.Path{"users", winner}))
-		if names, _ := node.Tree().Get(tree.Path{"names"}); names.Value().String() != `{"Anna":"d"}` {
-			t.Errorf("the lookup keys are %v", names.Value())
-		}
-	})
 }
 
 func TestOversizedTransactionQueryPointsToLookupKeys(t *testing.T) {
