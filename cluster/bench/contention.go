@@ -35,7 +35,7 @@ func locks(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	return done.figuresWithShare(fmt.Sprintf("lock handovers, %d contenders", contenders)), checkTokens(done.Acquisitions)
 }
 
-// hotKey measures successful read-modify-write transactions on one key.
+// hotKey measures successful read-modify-write calls on one key: first transactions, then single-key updates.
 func hotKey(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	if !system.Coordinates(f.system) {
 		return nil, nil
@@ -44,11 +44,18 @@ func hotKey(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	if err != nil {
 		return nil, err
 	}
+	updated, err := f.contend(ctx, Updates, o)
+	if err != nil {
+		return nil, err
+	}
 	var counter string
 	if err := f.call(ctx, 0, "Read", contendedKey, &counter); err != nil {
 		return nil, err
 	}
-	return done.figuresWithShare(fmt.Sprintf("increments of one key, %d clients", contenders)), checkCounter(counter, done.Operations)
+	return slices.Concat(
+		done.figuresWithShare(fmt.Sprintf("increments of one key, %d clients", contenders)),
+		updated.figuresWithShare(fmt.Sprintf("updates of one key, %d clients", contenders)),
+	), checkCounter(counter, done.Operations+updated.Operations)
 }
 
 // figuresWithShare is like figures, and adds the share of the node that completed the fewest operations.
@@ -110,14 +117,18 @@ func checkCounter(counter string, increments int) error {
 	return nil
 }
 
-// Contend is Run for Locks and Increments. A build without these kinds would mistake them for Locals in Run.
+// Contend is Run for Locks, Increments and Updates. A build without these kinds would mistake them for Locals in Run.
 func (w *Worker) Contend(load Load, done *LoadResult) (err error) {
 	coordinator, ok := w.member.(system.Coordinator)
 	if !ok {
 		return errors.New("the system has no locks or transactions")
 	}
-	if load.Kind == Increments {
-		*done = runClients(load, func(ctx context.Context, _ int, _ string) error { return coordinator.Increment(ctx, contendedKey) })
+	if load.Kind != Locks {
+		increment := coordinator.Increment
+		if load.Kind == Updates {
+			increment = coordinator.Update
+		}
+		*done = runClients(load, func(ctx context.Context, _ int, _ string) error { return increment(ctx, contendedKey) })
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), load.Lasts+readyTimeout)

@@ -4,7 +4,7 @@ import "testing"
 
 func TestContentionIsMeasuredForSystemsThatCoordinate(t *testing.T) {
 	r := bench(t, "-systems", "gstate,etcd,dragonboat", "-experiments", "locks,hot key,delayed locks")
-	for _, name := range []string{"lock handovers, 16 contenders", "increments of one key, 16 clients", "at 2ms RTT, lock handovers, 16 contenders share of the slowest node"} {
+	for _, name := range []string{"lock handovers, 16 contenders", "increments of one key, 16 clients", "updates of one key, 16 clients", "at 2ms RTT, lock handovers, 16 contenders share of the slowest node"} {
 		for system, want := range map[string]bool{"gstate": true, "etcd": true, "dragonboat": false} {
 			if value := r.figure(name, system); (value > 0) != want {
 				t.Errorf("%q is %v for %s", name, value, system)

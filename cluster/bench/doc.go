@@ -35,7 +35,7 @@
 //	ttl           the same for existing and new leaves, with and without a TTL
 //	api           the same for writes and linearizable reads through each system's network client
 //	locks         handovers of one lock among 16 contenders on all nodes, for gstate and etcd
-//	hot key       transactions that increment one key, by 16 clients on all nodes, likewise
+//	hot key       transactions, then updates, that increment one key, by 16 clients on all nodes, likewise
 //	delayed locks, delayed hot key
 //	              the same two with a round-trip time of -rtt; all four report the share of the
 //	              node that completes the fewest operations

@@ -108,7 +108,7 @@ func (f *fleet) roles(ctx context.Context) (leader int, followers []int, err err
 // load spreads the clients of a load evenly over the given nodes, and returns their combined result.
 func (f *fleet) load(ctx context.Context, numbers []int, load Load) (LoadResult, error) {
 	method := "Run"
-	if load.Kind == Locks || load.Kind == Increments {
+	if load.Kind == Locks || load.Kind == Increments || load.Kind == Updates {
 		method = "Contend"
 	}
 	var all sync.WaitGroup

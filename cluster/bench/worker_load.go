@@ -36,9 +36,10 @@ const (
 	Writes Kind = "writes"
 	Reads  Kind = "reads"
 	Locals Kind = "locals"
-	// Locks and Increments are served by [Worker.Contend], the others by [Worker.Run].
+	// Locks, Increments and Updates are served by [Worker.Contend], the others by [Worker.Run].
 	Locks      Kind = "locks"
 	Increments Kind = "increments"
+	Updates    Kind = "updates"
 )
 
 // LoadResult is the outcome of a load.

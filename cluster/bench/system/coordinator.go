@@ -19,6 +19,8 @@ type Coordinator interface {
 	// Increment adds 1 to the decimal value of a key in an optimistic transaction, which it
 	// repeats after a conflict until ctx is done. A missing key counts as 0.
 	Increment(ctx context.Context, key string) error
+	// Update is like Increment, but uses the system's call for changing a single key, if it has one.
+	Update(ctx context.Context, key string) error
 }
 
 // Lock is one contender for a distributed lock. It is not safe for concurrent use.
@@ -54,6 +56,13 @@ func (g gstate) Increment(ctx context.Context, key string) error {
 	})
 	return err
 }
+
+func (g gstate) Update(ctx context.Context, key string) error {
+	_, err := cluster.NewRef[string](g.node, keyPath(key)).Upsert(ctx, func(text string, _ bool) (string, error) { return incremented(text) })
+	return err
+}
+
+func (e *etcd) Update(ctx context.Context, key string) error { return e.Increment(ctx, key) }
 
 func (e *etcd) Increment(ctx context.Context, key string) error {
 	_, err := concurrency.NewSTM(e.client, func(stm concurrency.STM) error {
