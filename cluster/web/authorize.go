@@ -66,7 +66,7 @@ func (r Rights) Redact(err error) error {
 		if r(Read, failed.Path[:min(len(failed.Path), 1)]) {
 			return err
 		}
-		redacted := fmt.Errorf("%w: the path holds other data or another recipe, or lies within one of those; choose another path", cluster.ErrWrongKind)
+		redacted := fmt.Errorf("%w: the path holds other data, belongs to another kind of recipe or lies among a recipe's own items; choose another path", cluster.ErrWrongKind)
 		return &cluster.Error{Operation: failed.Operation, Path: failed.Path, Revision: failed.Revision, Err: redacted}
 	}
 	if !errors.Is(err, cluster.ErrQuota) || errors.Is(err, cluster.ErrOutcomeUnknown) {

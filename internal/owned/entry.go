@@ -16,20 +16,22 @@ type Lifetimes interface {
 // IsEntry reports whether child, a present or former child of lock, is a holder or a waiter. An entry is a child
 // with a lease or an owner. Any other child is data, a nested recipe or a copy of an entry.
 func IsEntry(node Lifetimes, lock tree.Path, child tree.Item) bool {
-	path := lock.Child(child.Key())
+	path, before := lock.Child(child.Key()), node.Tree()
 	if _, leased := node.Lease(path); leased {
 		return true
 	}
 	if ephemeral, dependent := node.Owners(path); ephemeral || dependent {
 		return true
 	}
-	// The tree is read last, so that it shows a deletion that has just ended the lifetime.
-	t := node.Tree()
-	if t == nil {
-		return LooksLikeEntry(child.Key(), child.IsLeaf())
+	if before == nil {
+		return LooksLikeEntry(child.Key(), child.Kind() == tree.Bool)
 	}
-	now, _ := t.Get(path)
-	return now.Created() != child.Created() && MayHaveBeenEntry(child.Key(), child.IsLeaf())
+	// The lack of a lifetime counts only if the node had the child throughout. It may have just deleted the child,
+	// or lag behind the node from which a wrapper has read it.
+	first, _ := before.Get(path)
+	last, _ := node.Tree().Get(path)
+	permanent := first.Created() == child.Created() && last.Created() == child.Created()
+	return !permanent && MayHaveBeenEntry(child.Key(), child.IsLeaf())
 }
 
 // MayHaveBeenEntry replaces [IsEntry] for a deleted child, whose lifetime is gone. It errs toward true, because

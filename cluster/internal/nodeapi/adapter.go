@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -101,6 +102,8 @@ type Adapter struct {
 	// Has reports which methods are real, for callers that must tell "none" from "unknown".
 	Has struct{ Leases, Recipes, Memory, Undo bool }
 
+	lifetimes owned.Lifetimes
+
 	missing []reflect.Type
 	logged  sync.Once
 }
@@ -134,6 +137,7 @@ func Adapt(node any) *Adapter {
 	choose[load](a, &a.load, own, f)
 	a.Has.Memory = choose[memory](a, &a.memory, own, f)
 	a.Has.Undo = choose[undo](a, &a.undo, own, f)
+	a.lifetimes = a.lifetimesOf(all)
 	return a
 }
 
