@@ -38,8 +38,9 @@ type Search struct {
 //
 // If a struct has a MarshalJSON method, Find calls it on sample values to learn which fields it stores unchanged.
 // The rules above apply to those. Fields that the method converts or adds are compared in their stored form, and equal
-// false, 0 or "" where the method omits them. A name that no sample and no child has is an error if it is within
-// one letter of a known name, if the method renames that field, or if it is tested for equality with a zero value.
+// false, 0 or "" where the method omits them. A name that no sample and no child has is an error if it names a
+// declared field that is stored under another name, or if it is tested for equality with a zero value. Any other
+// such name counts as null, even if it is misspelled, because the method may add that field to later children.
 //
 // The indexes may belong to another version of t, which costs time in proportion to the differences. The error
 // wraps [ErrInvalid], or [ErrTooLarge] for an oversized field or value.

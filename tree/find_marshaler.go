@@ -128,7 +128,7 @@ type marshaledField struct {
 	// unknown is set if no sample has the field. A method can add a field to only some records, so unknown
 	// fails a search only if no record has the field either, and if mistaken is set or the search needs the zero value.
 	unknown  error
-	mistaken bool
+	mistaken bool // the name contradicts how the samples store a declared field
 }
 
 // enterMarshaled moves f to the field at the given depth of its path, inside the struct p.
@@ -160,7 +160,7 @@ func (f *typedField) enterMarshaled(p *typePlan, depth int) {
 	advice := "check the name, or use Missing"
 	f.marshaled.mistaken = renamed
 	for _, name := range m.names {
-		if kept, ok := m.kept[name]; isTypo(foldName(key), foldName(name)) || ok && key == p.typ.FieldByIndex(kept.index).Name {
+		if kept, ok := m.kept[name]; ok && key == p.typ.FieldByIndex(kept.index).Name {
 			advice, f.marshaled.mistaken = fmt.Sprintf("use %q", f.stored.path[:depth].Child(name).String()), true
 		}
 	}
@@ -168,21 +168,6 @@ func (f *typedField) enterMarshaled(p *typePlan, depth int) {
 }
 
 func foldName(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
-
-// isTypo reports whether a and b differ by at most one letter, or by one swap of adjacent letters.
-// A different last letter does not count, because it makes related names, such as "expires" and "expired".
-func isTypo(a, b string) bool {
-	for a != "" && b != "" && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	if len(a) == 1 && len(b) == 1 {
-		return false
-	}
-	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
-	}
-	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
-}
 
 // marshaledCondition is like condition, for a field inside a struct with a MarshalJSON method. Such a field
 // can also be compared with nil, and with any value of its stored kind, such as a date for a time.Time.

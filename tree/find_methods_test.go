@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,6 +151,13 @@ func TestIndexServesATypeWhileItsTextSortsCorrectly(t *testing.T) {
 	}
 }
 
+// Every watch and index has chunks, and one more word would put them in the next size class.
+func TestCheckedOrdersDoNotEnlargeChunks(t *testing.T) {
+	if size := reflect.TypeFor[chunk]().Size(); size > 64 {
+		t.Errorf("a chunk has %d bytes, but mapMemory counts 64", size)
+	}
+}
+
 // marshaledHook keeps, converts, renames and adds fields.
 type marshaledHook struct {
 	Tenant   string       `json:"tenant"`
@@ -172,7 +180,8 @@ func (h marshaledHook) MarshalJSON() ([]byte, error) {
 		Visible bool  `json:"visible"`
 		Tried   bool  `json:"tried,omitempty"`
 		Broken  bool  `json:"broken,omitempty"`
-	}{plain(h), max(h.Created.Unix(), 0), visible, h.Tries > 5, h.Tries > 100})
+		Tenants bool  `json:"tenants,omitempty"` // close to "tenant", and in no sample or record
+	}{plain(h), max(h.Created.Unix(), 0), visible, h.Tries > 5, h.Tries > 100, h.Tries > 50})
 }
 
 func TestFindInRecordsWithMarshalJSON(t *testing.T) {
@@ -187,8 +196,8 @@ func TestFindInRecordsWithMarshalJSON(t *testing.T) {
 			Field("tries").In([]int{0, 1}), Field("visible").Equals(true), Field("tried").Equals(false), Field("quota").Equals(nil)},
 		"b": {Field("disabled").Differs(false), Field("quota").Equals(0), Field("total").AtLeast(quotedAmount{500}), Field("created").Equals(7),
 			Field("seen").Above("2001-01-01"), Field("tried").Equals(true), Field("visible").Equals(false)},
-		"": {Field("broken").Equals(true)},
-		"invalid": {Field("disabeld").Equals(true), Not(Field("Tenant").Equals("x")), Field("tennant").Equals("x"), Field("visble").Exists(),
+		"": {Field("broken").Equals(true), Field("tenants").Equals(true), Field("tenants").Exists()},
+		"invalid": {Field("disabeld").Equals(false), Not(Field("Tenant").Equals("x")),
 			Field("hidden").Equals(true), Field("nothing").Equals(false), Field("disabled").Equals("false"), Field("total").AtLeast(500), Field("created").Above(time.Unix(1, 0))},
 	} {
 		for _, c := range conditions {
@@ -199,7 +208,7 @@ func TestFindInRecordsWithMarshalJSON(t *testing.T) {
 			}
 		}
 	}
-	for field, want := range map[string]string{"created": "ab", "total": "ab", "visible": "ba", "craeted": "invalid"} {
+	for field, want := range map[string]string{"created": "ab", "total": "ab", "visible": "ba", "tenants": "ab", "Tenant": "invalid"} {
 		if got := pagedKeys[*marshaledHook](t, tr, Search{OrderBy: field}); got != want {
 			t.Errorf("order by %s: got %q, want %q", field, got, want)
 		}

@@ -188,7 +188,11 @@ func (o *typeOrder) sorts(c *chunk, column int) bool {
 	if c == nil {
 		return true
 	}
-	for known := c.orders.Load(); known != nil; known = known.next {
+	var checked *checkedOrder
+	if mark := c.mark.Load(); mark != nil {
+		checked = mark.orders
+	}
+	for known := checked; known != nil; known = known.next {
 		if known.typ == o.plan.typ && known.column == column {
 			return known.sorts
 		}
@@ -201,7 +205,7 @@ func (o *typeOrder) sorts(c *chunk, column int) bool {
 	for i, inner := range c.chunks {
 		sorts = sorts && o.sorts(inner, column) && (i == 0 || o.agrees(entryList{c.chunks[i-1]}.at(c.chunks[i-1].size-1), inner.first(), column))
 	}
-	c.orders.Store(&checkedOrder{o.plan.typ, column, sorts, c.orders.Load()})
+	c.mark.Store(&chunkMark{&checkedOrder{o.plan.typ, column, sorts, checked}})
 	return sorts
 }
 

@@ -23,11 +23,16 @@ type entryList struct {
 // chunk is a node of an entryList. It is not empty, and has either entries or chunks.
 // All entries are at the same depth.
 type chunk struct {
-	owner   *owner // the edit that may still change it in place
+	mark    atomic.Pointer[chunkMark]
 	entries []*listEntry
 	chunks  []*chunk
-	size    int                          // entries in and below it
-	orders  atomic.Pointer[checkedOrder] // set by searches, after the edit has ended
+	size    int // entries in and below it
+}
+
+// chunkMark identifies, by its address, the edit that may change a chunk in place. After that edit has ended, a search
+// may replace the chunk's mark with one that has orders. Sharing one field keeps a chunk at 64 bytes. A mark is immutable.
+type chunkMark struct {
+	orders *checkedOrder
 }
 
 const (
@@ -36,8 +41,9 @@ const (
 )
 
 // newChunk returns a chunk with copies of entries and chunks, of which one is empty.
-func newChunk(o *owner, entries []*listEntry, chunks []*chunk) *chunk {
-	c := &chunk{owner: o, entries: slices.Clone(entries), chunks: slices.Clone(chunks), size: len(entries)}
+func newChunk(owner *chunkMark, entries []*listEntry, chunks []*chunk) *chunk {
+	c := &chunk{entries: slices.Clone(entries), chunks: slices.Clone(chunks), size: len(entries)}
+	c.mark.Store(owner)
 	for _, inner := range chunks {
 		c.size += inner.size
 	}
@@ -131,11 +137,11 @@ func (l entryList) search(is func(*listEntry) bool) (position int) {
 type listEdit struct {
 	entryList
 	compare func(a, b *listEntry) int
-	owner   *owner
+	owner   *chunkMark
 }
 
 func (l entryList) edit(compare func(a, b *listEntry) int) *listEdit {
-	return &listEdit{l, compare, new(owner)}
+	return &listEdit{l, compare, new(chunkMark)}
 }
 
 // list returns the changed list and ends the edit.
@@ -149,7 +155,7 @@ func (e *listEdit) find(one *listEntry) *listEntry {
 // put adds an entry, or replaces the one that compares as equal.
 func (e *listEdit) put(one *listEntry) {
 	if e.root == nil {
-		e.root = &chunk{owner: e.owner}
+		e.root = newChunk(e.owner, nil, nil)
 	}
 	if e.root = e.change(e.root, one, true); e.root.width() > maxChunk {
 		e.root = newChunk(e.owner, nil, e.halves(e.root))
@@ -169,8 +175,9 @@ func (e *listEdit) remove(one *listEntry) {
 
 // change returns c with the entry put or removed. The result may be empty or too wide.
 func (e *listEdit) change(c *chunk, one *listEntry, put bool) *chunk {
-	if c.owner != e.owner {
-		c = &chunk{owner: e.owner, entries: slices.Clone(c.entries), chunks: slices.Clone(c.chunks), size: c.size}
+	if c.mark.Load() != e.owner {
+		c = &chunk{entries: slices.Clone(c.entries), chunks: slices.Clone(c.chunks), size: c.size}
+		c.mark.Store(e.owner)
 	}
 	if c.isLeaf() {
 		switch position, found := slices.BinarySearchFunc(c.entries, one, e.compare); {

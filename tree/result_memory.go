@@ -10,7 +10,7 @@ const (
 	recordMemory   = 96
 	childrenMemory = 64
 	partMemory     = 64
-	mapMemory      = 64 + 80 // a mapState and its first chunk
+	mapMemory      = 64 + 64 // a mapState and its first chunk
 	entryMemory    = 96 + 16 // a listEntry and its share of the chunks
 	// followedMemory includes what a Matcher keeps for the target of a link.
 	followedMemory = 512
