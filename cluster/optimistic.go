@@ -90,7 +90,7 @@ func (c *optimisticCall) attempt(ctx context.Context) (_ Result, done bool, _ er
 		if after, ok := tx.applyTo(c.expected()); ok {
 			return c.submit(ctx, tx, after)
 		}
-		if c.next.Reads = tx.readKeys(); c.slot != nil && !c.slot.Admits(c.next) {
+		if c.next.Reads = tx.conflictKeys(); c.slot != nil && !c.slot.Admits(c.next) {
 			return Result{}, false, nil
 		}
 	}
@@ -174,8 +174,8 @@ func (c *optimisticCall) submit(ctx context.Context, tx *Tx, after *fsm.Draft) (
 	switch stale := at >= 0 && !overLimit; {
 	case answer.Code == fsm.CodeOK:
 	case stale && (tx.followsPending() || c.node.Tree().Revision() != tx.committed):
-		if c.next.Reads = tx.readKeys(); at < len(command.Conditions) {
-			c.contended = append(c.contended, c.next.Reads[at])
+		if c.next.Reads = tx.conflictKeys(); at < len(command.Conditions) {
+			c.contended = append(c.contended, turns.KeyOf(command.Conditions[at]))
 		}
 		return Result{}, false, nil
 	case tx.followsPending():

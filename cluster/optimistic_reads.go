@@ -183,3 +183,14 @@ func (tx *Tx) readKeys() []tree.Path {
 	}
 	return keys
 }
+
+// conflictKeys returns the keys at which any change fails a condition. It omits the function's queries,
+// because most writes among the queried items leave a result unchanged.
+func (tx *Tx) conflictKeys() (keys []tree.Path) {
+	for _, key := range tx.order {
+		if key.kind != fsm.CondResult || tx.followsPending() {
+			keys = append(keys, turns.KeyOf(tx.reads[key]))
+		}
+	}
+	return keys
+}

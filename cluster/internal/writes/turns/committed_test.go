@@ -164,7 +164,39 @@ func TestConditionMayNameARevisionThatTheNodeLacks(t *testing.T) {
 	})
 }
 
+func parseQuery(t *testing.T, text string) tree.Query {
+	t.Helper()
+	query, err := tree.ParseQueryText(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return query
+}
+
+// The first sign-up creates the collection, which conflicts with all others once.
+func TestQueriesThatNoLongerConflictShareACommit(t *testing.T) {
+	inRegion(t, func(t *testing.T, _ *clustertest.Cluster, nodes []*cluster.Node) {
+		took := together(40, func(i int) {
+			must(t, nodes[1], func(tx *cluster.Tx) error {
+				tx.Query(parseQuery(t, fmt.Sprintf("users[. = %d] $count", i)))
+				return tx.Put(tree.Path{"users", fmt.Sprint("user-", i)}, i)
+			})
+		})
+		if t.Log(took); took > 60*ms {
+			t.Errorf("40 sign-ups took %v", took)
+		}
+	})
+}
+
 func TestReadersOfKeysDoNotDelayUpdatesOfChildren(t *testing.T) {
+	signUpBesideUpdates(t, func(tx *cluster.Tx) { tx.Keys(tree.Path{"users"}) })
+	for _, text := range []string{"users[] $count", "users[] $key"} {
+		query := parseQuery(t, text)
+		t.Run(text, func(t *testing.T) { signUpBesideUpdates(t, func(tx *cluster.Tx) { tx.Query(query) }) })
+	}
+}
+
+func signUpBesideUpdates(t *testing.T, read func(*cluster.Tx)) {
 	inRegion(t, func(t *testing.T, _ *clustertest.Cluster, nodes []*cluster.Node) {
 		users := tree.Path{"users"}
 		update := func(i int) { must(t, nodes[i], add(users.Child(fmt.Sprint("old-", i)))) }
@@ -179,7 +211,8 @@ func TestReadersOfKeysDoNotDelayUpdatesOfChildren(t *testing.T) {
 			counts, _ := loop(12, 2*time.Second, func(i int) {
 				must(t, nodes[i%4], func(tx *cluster.Tx) error {
 					time.Sleep(80 * ms)
-					return tx.Do(cluster.Insert(users.Child(fmt.Sprint("new-", len(tx.Keys(users)))), 0))
+					read(tx)
+					return tx.Do(cluster.Insert(users.Child(fmt.Sprint("new-", tx.Revision())), 0))
 				})
 			})
 			if t.Log(counts); slices.Min(counts) < 2 {

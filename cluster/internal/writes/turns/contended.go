@@ -105,6 +105,9 @@ const childList = "(list of children)"
 func KeyOf(c fsm.Condition) tree.Path {
 	switch c.Kind {
 	case fsm.CondResult:
+		if shape := c.Query.At(nil).String(); shape == `{"_":"$count"}` || shape == `{"_":"$key"}` {
+			return c.Query.Path().Child(childList) // the query only counts or lists the children
+		}
 		return c.Query.Path()
 	case fsm.CondItemUnmodified:
 		return c.Path.Child(childList)
