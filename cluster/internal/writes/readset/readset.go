@@ -9,6 +9,7 @@ package readset
 import (
 	"encoding/json"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -100,7 +101,7 @@ func (s shape) widen(spare int) (tree.Query, error) {
 	switch {
 	case inner == `"$count"`:
 	case order != "" && order != `["$key"]` && order != `[{"desc":"$key"}]`:
-		s["_"], s["keyed"] = []byte(`"$value"`), []byte("true")
+		s["_"], s["keyed"] = s.withSortFields(), []byte("true")
 	case inner != `"$key"`:
 		s["keyed"] = []byte("true")
 	}
@@ -114,6 +115,31 @@ func (s shape) widen(spare int) (tree.Query, error) {
 		return tree.Query{}, err
 	}
 	return tree.ParseQuery(text)
+}
+
+// sortField matches a term of an order that names a direct field of a child.
+var sortField = regexp.MustCompile(`^(?:\{"desc":)?"([A-Za-z][\w-]*)"\}?$`)
+
+// withSortFields returns a shape for the selected children that also has the fields by which they are sorted.
+// Whole values always do, but would make a change to any other field a conflict.
+func (s shape) withSortFields() json.RawMessage {
+	whole, fields := []byte(`"$value"`), shape{}
+	if string(s["_"]) != `"$key"` && (json.Unmarshal(s["_"], &fields) != nil || len(fields) == 0 || fields["_"] != nil) {
+		return whole
+	}
+	var terms []json.RawMessage
+	if json.Unmarshal(s["order"], &terms) != nil {
+		return whole
+	}
+	for _, term := range terms {
+		name := sortField.FindSubmatch(term)
+		if name == nil {
+			return whole
+		}
+		fields[string(name[1])] = whole
+	}
+	text, _ := json.Marshal(fields) // all members are valid JSON
+	return text
 }
 
 // writtenChildren returns the keys of the children of at that the writes change one by one. The value is false for

@@ -221,3 +221,25 @@ func signUpBesideUpdates(t *testing.T, read func(*cluster.Tx)) {
 		})
 	})
 }
+
+func TestSortedQueryAfterOwnWriteIgnoresOtherFields(t *testing.T) {
+	inRegion(t, func(t *testing.T, _ *clustertest.Cluster, nodes []*cluster.Node) {
+		for _, text := range []string{"players[order score] $key", "players[order -score limit 3] {name}"} {
+			for field, want := range map[string]int{"seen": 1, "score": 2} {
+				must(t, nodes[0], add(tree.Path{"players", "a", "score"}))
+				runs := 0
+				must(t, nodes[0], func(tx *cluster.Tx) error {
+					if runs++; runs == 1 {
+						must(t, nodes[0], add(tree.Path{"players", "a", field}))
+					}
+					err := tx.Put(tree.Path{"players", "b", "score"}, 0)
+					tx.Query(parseQuery(t, text))
+					return err
+				})
+				if runs != want {
+					t.Errorf("%s ran %d times beside a change of %s, want %d", text, runs, field, want)
+				}
+			}
+		}
+	})
+}
