@@ -96,7 +96,7 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 		tx.readBase(array, fsm.CondUnmodified)
 	}
 	if err := tx.readResult(query.String(), query); err != nil {
-		const advice = `a transaction uses no index, so read a lookup key instead; see "Unique fields" in docs/writes.md`
+		const advice = `a transaction uses no index, so read a lookup key instead; see "Unique fields" in docs/typed-data.md`
 		tx.err = errors.Join(tx.err, fmt.Errorf("%w; %s", err, advice))
 		return tree.Value{}, false
 	}

@@ -95,7 +95,15 @@ func (b *Barrier) enter(tx *cluster.Tx, key string) error {
 	if err := tx.Do(cluster.Consume(b.recipe)); err != nil {
 		return err
 	}
-	keys := slices.DeleteFunc(tx.Keys(b.waiting), func(other string) bool { return other == key })
+	// Until the group lacks only one party, arrivals leave this count at 0, and so can share a commit.
+	last, err := tree.ParseQuery(fmt.Appendf(nil, `{"_":"$count","offset":%d,"limit":1}`, max(b.n-2, 0)))
+	if err != nil {
+		return err
+	}
+	var keys []string
+	if count, _ := tx.Query(last.At(b.waiting)); count.Int() > 0 {
+		keys = slices.DeleteFunc(tx.Keys(b.waiting), func(other string) bool { return other == key })
+	}
 	if len(keys)+1 < b.n {
 		own := b.waiting.Child(key)
 		return tx.Do(slices.Concat([]cluster.Op{cluster.Delete(own)}, leased(own, true, b.ttl), deleteWhenEmpty(b.waiting, b.path))...)

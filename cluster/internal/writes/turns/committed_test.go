@@ -243,3 +243,20 @@ func TestSortedQueryAfterOwnWriteIgnoresOtherFields(t *testing.T) {
 		}
 	})
 }
+
+func TestArrivalsAtABarrierShareCommits(t *testing.T) {
+	inRegion(t, func(t *testing.T, _ *clustertest.Cluster, nodes []*cluster.Node) {
+		took := together(60, func(i int) {
+			barrier, err := recipe.NewBarrier(nodes[i%4], tree.Path{"start"}, 60, 0)
+			if err == nil {
+				err = barrier.Wait(t.Context())
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		})
+		if took > 150*ms {
+			t.Errorf("60 parties took %v to meet", took)
+		}
+	})
+}
