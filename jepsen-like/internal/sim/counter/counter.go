@@ -68,7 +68,7 @@ func (a *add) operations() []cluster.Op {
 
 // Step implements world.Workload.
 func (k *Workload) Step(c *world.Client, n world.Node) {
-	a := k.begin(c.Random.IntN(10) == 0)
+	a := k.begin(c.Choose("doomed", 1, 9) == 0)
 	ctx, cancel := c.Timeout()
 	result, err := n.Apply(a.withAudit(ctx, n), a.operations()...)
 	cancel()

@@ -156,24 +156,24 @@ func (d *disasters) era() *era {
 }
 
 func (d *disasters) Step(c *world.Client, n world.Node) {
-	switch id, draw := n.Status().ID, c.Random.IntN(24); {
-	case draw < 3:
+	switch id, call := n.Status().ID, c.Choose("call", 3, 5, 2, 3, 3, 1, 2, 1, 3, 1); {
+	case call == 0:
 		d.increment(c, id)
-	case draw < 8:
+	case call == 1:
 		d.repeat(c, id)
-	case draw < 10:
+	case call == 2:
 		d.readCounter(c, id)
-	case draw < 13:
+	case call == 3:
 		d.useLock(c, id)
-	case draw < 16:
+	case call == 4:
 		d.writeDocument(c, id)
-	case draw == 16 && d.hasBulk() && c.Random.IntN(8) == 0:
+	case call == 5 && d.hasBulk() && c.Random.IntN(8) == 0:
 		d.changeBulk(c, id)
-	case draw < 19:
+	case call == 5, call == 6:
 		d.revert(c, id)
-	case draw == 19:
+	case call == 7:
 		d.readPast(c, id)
-	case draw < 23:
+	case call == 8:
 		d.takeID(c, n)
 	default:
 		d.revertIDs(c, id)

@@ -96,24 +96,24 @@ func (x *leased) in(state *tree.Tree) bool {
 func (l *Workload) Step(c *world.Client, n world.Node) {
 	l.leaders.look(c.World)
 	defer l.leaders.look(c.World)
-	slot := c.Random.IntN(leaseSlots)
+	slot := c.Pick("slot", leaseSlots)
 	ctx, cancel := c.Timeout()
 	defer cancel()
-	x, draw := l.at(slot), c.Random.IntN(100)
+	x, call := l.at(slot), c.Choose("call", 25, 15, 35, 8, 7, 5, 5)
 	switch {
-	case draw < 25:
+	case call == 0:
 		l.read(ctx, c, n)
-	case draw < 40:
+	case call == 1:
 		l.look(c, n)
 	case x == nil:
 		l.insert(ctx, c, n, slot, l.ttl(c))
-	case draw < 75:
+	case call == 2:
 		l.refresh(ctx, c, n, x, l.ttl(c))
-	case draw < 83:
+	case call == 3:
 		l.persist(ctx, c, n, x)
-	case draw < 90:
+	case call == 4:
 		l.touch(ctx, c, n, x)
-	case draw < 95:
+	case call == 5:
 		l.remove(ctx, c, n, x)
 	default:
 		l.replace(ctx, c, n, x)

@@ -27,7 +27,7 @@ func newElection(by recipe.Node) (*recipe.Election, error) {
 
 // Step implements world.Workload.
 func (e *Elections) Step(c *world.Client, n world.Node) {
-	if c.Process%3 == 2 {
+	if c.Role(3) == 2 {
 		live(c, n, e.observe)
 	} else {
 		live(c, n, e.campaign(n))

@@ -50,7 +50,7 @@ func (s *IDs) generatorOn(c *world.Client, n world.Node, size int) (*generator, 
 func (s *IDs) Step(c *world.Client, n world.Node) {
 	ctx, cancel := c.Timeout()
 	defer cancel()
-	if _, err := s.next(ctx, c, n, max(0, c.Random.IntN(50)-44)); err != nil && !world.Expected(err) {
+	if _, err := s.next(ctx, c, n, c.Choose("block size", 45, 1, 1, 1, 1, 1)); err != nil && !world.Expected(err) {
 		c.Find("Next failed unexpectedly: %v", err)
 	}
 	time.Sleep(c.UpTo(200 * time.Millisecond))

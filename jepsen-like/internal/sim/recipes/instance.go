@@ -110,11 +110,11 @@ func (i *instance) wait(d time.Duration) bool {
 func live(c *world.Client, n world.Node, run runner) {
 	i := launch(c, n, run)
 	defer i.stop()
-	if i.wait(c.UpTo(3*ownership.TTL)) || c.Random.IntN(2) == 0 {
+	if i.wait(c.UpTo(3*ownership.TTL)) || c.Pick("stall", 2) == 0 {
 		return
 	}
 	i.close()
-	if c.Random.IntN(2) == 0 {
+	if c.Pick("stop", 2) == 0 {
 		i.cancel()
 	}
 	i.wait(c.UpTo(2 * ownership.TTL))

@@ -103,7 +103,7 @@ func (q *Tasks) intervene(ctx context.Context, c *world.Client) error {
 	o, chosen, deleted := recipe.NewOperator(by, nil).UpTo(in.Revision()), listed[c.Random.IntN(len(listed))], 0
 	isChosen := func(info recipe.TaskInfo) bool { return info.Key == chosen.Key }
 	isDead := func(info recipe.TaskInfo) bool { return info.State == recipe.TaskDead }
-	switch action := c.Random.IntN(6); {
+	switch action := c.Pick("intervention", 6); {
 	case action == 0:
 		err := o.PauseQueue(ctx, tasksPath)
 		time.Sleep(c.UpTo(100 * time.Millisecond))

@@ -21,8 +21,10 @@ import (
 type Locks struct {
 	ownership.Checker
 	// ways lists for each lock how it can be taken. There are few locks, so that some clients always
-	// wait. The first way blocks, and admits the most holders.
+	// wait. All these ways block, and the first admits the most holders.
 	ways [][]way
+	// tries has the way that does not wait, for the locks that have one.
+	tries map[int]way
 }
 
 // way is one way to take a lock. shares is as in ownership.Hold.
@@ -45,7 +47,7 @@ func taking[R any](shares int, create func(recipe.Node, tree.Path, time.Duration
 // NewMutexes returns the workload of recipe.Mutex, and of recipe.Election used as one.
 func NewMutexes() *Locks {
 	lock := taking(0, recipe.NewMutex, (*recipe.Mutex).Lock)
-	mutex := []way{lock, lock, lock, taking(0, recipe.NewMutex, (*recipe.Mutex).TryLock)}
+	mutex, try := []way{lock}, taking(0, recipe.NewMutex, (*recipe.Mutex).TryLock)
 	election := []way{taking(0, recipe.NewElection, func(e *recipe.Election, ctx context.Context) (*recipe.Held, error) {
 		leadership, err := e.Campaign(ctx, true)
 		if err != nil {
@@ -53,7 +55,7 @@ func NewMutexes() *Locks {
 		}
 		return leadership.Held, nil
 	})}
-	return &Locks{ways: [][]way{election, election, mutex, mutex, mutex}}
+	return &Locks{ways: [][]way{election, election, mutex, mutex, mutex}, tries: map[int]way{2: try, 3: try, 4: try}}
 }
 
 // NewSemaphores returns the workload of recipe.Semaphore.
@@ -98,23 +100,23 @@ func (l *Locks) take(ctx context.Context, c *world.Client, n world.Node, by reci
 
 // Step implements world.Workload.
 func (l *Locks) Step(c *world.Client, n world.Node) {
-	lock := c.Random.IntN(len(l.ways))
+	lock := c.Pick("lock", len(l.ways))
 	gate := &gate{Node: n.Recipes()}
 	ctx, cancel := c.Timeout()
 	defer cancel()
-	h, err := l.take(ctx, c, n, gate, lock, l.ways[lock][c.Random.IntN(len(l.ways[lock]))])
+	h, err := l.take(ctx, c, n, gate, lock, l.chooseWay(c, lock))
 	if err != nil {
 		if !world.Expected(err) && !errors.Is(err, recipe.ErrLocked) {
 			c.Find("acquiring a lock failed unexpectedly: %v", err)
 		}
 		return
 	}
-	switch c.Random.IntN(10) {
-	case 0, 1, 2, 3:
+	switch c.Choose("hold", 4, 1, 1, 4) {
+	case 0:
 		l.pause(c, n, gate, h.Hold)
-	case 4:
+	case 1:
 		l.work(c, n, h.Hold, ownership.TTL+time.Duration(c.Random.IntN(1000))*time.Millisecond)
-	case 5:
+	case 2:
 		l.breakHold(c, n, lock, h)
 	default:
 		l.work(c, n, h.Hold, time.Duration(c.Random.IntN(100))*time.Millisecond)
@@ -122,6 +124,14 @@ func (l *Locks) Step(c *world.Client, n world.Node) {
 	ctx, cancel = c.Timeout()
 	defer cancel()
 	h.unlock(ctx, c)
+}
+
+func (l *Locks) chooseWay(c *world.Client, lock int) way {
+	ways := l.ways[lock]
+	if try, ok := l.tries[lock]; ok {
+		return []way{ways[0], try}[c.Choose("try", 3, 1)]
+	}
+	return ways[c.Pick("way", len(ways))]
 }
 
 // work writes for a while, as long as the lock is held.
@@ -234,7 +244,7 @@ func (l *Locks) handOver(c *world.Client, n world.Node, lock int) error {
 	var waiters sync.WaitGroup
 	problems := make([]error, 6)
 	for i := range problems {
-		w := l.ways[lock][c.Random.IntN(min(2, len(l.ways[lock])))]
+		w := l.ways[lock][c.Random.IntN(len(l.ways[lock]))]
 		waiters.Go(func() {
 			h, err := l.take(ctx, c, n, n.Recipes(), lock, w)
 			if problems[i] = err; err == nil {

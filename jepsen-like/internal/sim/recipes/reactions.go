@@ -33,7 +33,7 @@ const (
 
 // Step implements world.Workload.
 func (r *Reactions) Step(c *world.Client, n world.Node) {
-	if c.Process%3 != 0 {
+	if c.Role(3) != 0 {
 		live(c, n, r.react(n))
 		r.TryFormer(c, n, reactionName)
 		return

@@ -76,7 +76,7 @@ func NewSchedules() *Schedules {
 
 // Step implements world.Workload.
 func (s *Schedules) Step(c *world.Client, n world.Node) {
-	id := scheduleID{int(c.Clock() / scheduleAge), []recipe.Missed{recipe.RunLatest, recipe.RunAll}[c.Random.IntN(2)], c.Random.IntN(2) == 0}
+	id := scheduleID{int(c.Clock() / scheduleAge), []recipe.Missed{recipe.RunLatest, recipe.RunAll}[c.Pick("missed", 2)], c.Pick("schedule", 2) == 0}
 	s.firings.Lock()
 	s.firings.generation = max(s.firings.generation, id.generation)
 	s.firings.Unlock()

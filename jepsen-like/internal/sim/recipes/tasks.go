@@ -21,6 +21,8 @@ const (
 	taskBackoff, taskMaxBackoff = 200 * time.Millisecond, 500 * time.Millisecond
 	// taskDelayMax is the longest delay of a task.
 	taskDelayMax = 2 * time.Second
+	// indexedTasks is enough for a node to keep and update a queue's index. That of a small queue is rebuilt for each use.
+	indexedTasks = 64
 
 	neverEarly  = "a delayed task is never early, and delays no other"
 	tasksFinish = "a task is delivered until it is acknowledged once or becomes a dead letter"
@@ -69,7 +71,7 @@ func queueOn(c *world.Client, n world.Node) *recipe.Queue {
 
 // Step implements world.Workload.
 func (q *Tasks) Step(c *world.Client, n world.Node) {
-	if c.Random.IntN(8) == 0 {
+	if c.Choose("jobs", 1, 7) == 0 {
 		q.jobs.step(c, n, &q.Checker)
 		return
 	}
@@ -78,10 +80,10 @@ func (q *Tasks) Step(c *world.Client, n world.Node) {
 	var err error
 	if _, paused := n.Tree().Get(tasksPath.Child("paused")); paused && c.Random.IntN(2) == 0 {
 		err = queueOn(c, n).Resume(ctx) // the operator's call may have failed
-	} else if c.Random.IntN(10) == 0 {
+	} else if c.Choose("intervene", 1, 9) == 0 {
 		err = q.intervene(ctx, c)
-	} else if c.Random.IntN(5) < 2 {
-		_, err = q.put(ctx, c, n, time.Duration(c.Random.IntN(2))*c.UpTo(taskDelayMax))
+	} else if c.Choose("put", 2, 3) == 0 {
+		_, err = q.put(ctx, c, n, time.Duration(c.Pick("delay", 2))*c.UpTo(taskDelayMax))
 		time.Sleep(c.UpTo(500 * time.Millisecond))
 	} else if d, failed := q.take(ctx, c, n); failed == nil {
 		err = q.work(c, n, d)
@@ -140,7 +142,7 @@ func (q *Tasks) take(ctx context.Context, c *world.Client, n world.Node) (takenT
 
 // work finishes a delivery, sometimes only after its lease has expired.
 func (q *Tasks) work(c *world.Client, n world.Node, d takenTask) error {
-	switch c.Random.IntN(8) {
+	switch c.Choose("work", 1, 1, 6) {
 	case 0:
 		time.Sleep(ownership.TTL + c.UpTo(ownership.TTL))
 	case 1:
@@ -154,7 +156,7 @@ func (q *Tasks) work(c *world.Client, n world.Node, d takenTask) error {
 	q.Try(c, n, d.hold)
 	ctx, cancel := c.Timeout()
 	defer cancel()
-	if c.Random.IntN(3) == 0 {
+	if c.Choose("fail", 1, 2) == 0 {
 		return d.Fail(ctx, errInjected)
 	}
 	return q.ack(ctx, d)
@@ -182,6 +184,9 @@ func (q *Tasks) ReadBack(c *world.Client, n world.Node) {
 	}
 	if c.IsLast() {
 		q.jobs.readBack(ctx, c, n, &q.Checker)
+		if err := abandonSequence(ctx, n); err != nil {
+			c.Violate("a sequence continues when its claim expires", "on %s, %v; want the abandoned task again", c.Home, err)
+		}
 	}
 	q.ReadEnd(ctx, c, n)
 }
@@ -268,6 +273,31 @@ func (q *Tasks) follow(ctx context.Context, c *world.Client, n world.Node) error
 		return err
 	}
 	return q.ack(ctx, d)
+}
+
+// abandonSequence lets the claim of a sequence expire while Take waits. Unlike Ack and Fail, the expiry leaves the task
+// unchanged, so the node's index must notice the removal of the claim itself.
+func abandonSequence(ctx context.Context, n world.Node) error {
+	queue, err := recipe.NewQueue(n.Recipes(), tree.Path{"abandoned"}, recipe.QueueConfig{TTL: ownership.TTL, Deliveries: taskDeliveries})
+	if err != nil {
+		return err
+	}
+	for range indexedTasks {
+		if _, err := queue.PutWith(ctx, true, recipe.PutOptions{Sequence: "s"}); errors.Is(err, cluster.ErrLevel) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	waiting, cancel := context.WithTimeout(ctx, takeoverMax)
+	defer cancel()
+	var taken *recipe.Task
+	for i := range 2 {
+		if taken, err = queue.Take(waiting); err != nil {
+			return fmt.Errorf("delivery %d failed: %w", i+1, err)
+		}
+	}
+	return taken.Ack(ctx)
 }
 
 // Check requires that each task that was put has been acknowledged once, or deleted by an operator.

@@ -17,7 +17,7 @@ const (
 
 // Bookings tests transactions for phantoms. A guest books a place under a unique key if the room's
 // list is short enough. Two transactions that see the same list conflict only through the list
-// itself.
+// itself. Other guests book numbered seats, several in one transaction.
 type Bookings struct {
 	mu           sync.Mutex
 	guests, done int
@@ -28,15 +28,23 @@ func roomPath(room int) tree.Path { return tree.Path{"rooms", fmt.Sprint(room)} 
 
 // Step implements world.Workload.
 func (b *Bookings) Step(c *world.Client, n world.Node) {
-	room := c.Random.IntN(rooms)
+	room := c.Pick("room", rooms)
 	ctx, cancel := c.Timeout()
 	defer cancel()
-	if c.Random.IntN(4) == 0 {
+	var err error
+	switch c.Choose("call", 2, 4, 1, 4) {
+	case 0:
 		b.look(ctx, c, n)
 		return
+	case 1:
+		guest, byQuery := b.next(), c.Pick("listing", 2) == 0
+		_, err = n.Transact(ctx, func(v world.View) error { return book(v, room, guest, byQuery) })
+	case 2:
+		guest := b.next()
+		_, err = n.Transact(ctx, func(v world.View) error { return bookByTree(v, n, room, guest) })
+	default:
+		err = changeSeats(ctx, c, n)
 	}
-	guest, byQuery := b.next(), c.Random.IntN(2) == 0
-	_, err := n.Transact(ctx, func(v world.View) error { return book(v, room, guest, byQuery) })
 	if err == nil {
 		b.made()
 	} else if !world.Expected(err) {
@@ -49,6 +57,17 @@ func book(v world.View, room int, guest string, byQuery bool) error {
 	path := roomPath(room)
 	there := v.Keys(path, byQuery)
 	if len(there) < places {
+		return v.Insert(path.Child(guest))
+	}
+	return v.Remove(path.Child(there[0]))
+}
+
+// bookByTree is like book, but counts the guests in the node's tree. That is safe because the transaction
+// has listed them, on committed data that is no newer than that tree.
+func bookByTree(v world.View, n world.Node, room int, guest string) error {
+	path := roomPath(room)
+	there := v.Keys(path, false)
+	if item, _ := n.Tree().Get(path); item.Len() < places || len(there) == 0 {
 		return v.Insert(path.Child(guest))
 	}
 	return v.Remove(path.Child(there[0]))

@@ -40,11 +40,11 @@ func listPath(key string) tree.Path { return tree.Path{"lists", key} }
 
 // Step implements world.Workload.
 func (l *Lists) Step(c *world.Client, n world.Node) {
-	if c.Random.IntN(10) == 0 {
+	if c.Choose("call", 1, 9) == 0 {
 		l.snapshot(c, n)
 		return
 	}
-	micros, abort := l.draw(c), c.Random.IntN(10) == 0
+	micros, abort := l.draw(c), c.Choose("abort", 1, 9) == 0
 	var made []cycles.Op
 	tx := cycles.Transaction{Process: c.Process, Call: c.Now()}
 	ctx, cancel := c.Timeout()
@@ -71,18 +71,18 @@ func (l *Lists) Step(c *world.Client, n world.Node) {
 func (l *Lists) draw(c *world.Client) []micro {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	reads := []int{0, 100, 50, 50}[c.Random.IntN(4)]
+	reads := []int{0, 100, 50, 50}[c.Pick("reads", 4)]
 	var micros []micro
 	used := map[string]bool{}
 	for range 1 + c.Random.IntN(5) {
-		m := micro{key: fmt.Sprint("k", c.Random.IntN(hotKeys))}
+		m := micro{key: fmt.Sprint("k", c.Pick("key", hotKeys))}
 		if l.Once && used[m.key] {
 			continue
 		}
 		used[m.key] = true
 		if c.Random.IntN(100) >= reads {
 			l.last++
-			m.element, m.whole = l.last, c.Random.IntN(3) == 0
+			m.element, m.whole = l.last, c.Choose("append", 1, 2) == 0
 		}
 		micros = append(micros, m)
 	}

@@ -59,10 +59,10 @@ func registerPath(name string) tree.Path { return tree.Path{"registers", name} }
 
 // Step implements world.Workload.
 func (r *Registers) Step(c *world.Client, n world.Node) {
-	slot := c.Random.IntN(registersInUse)
+	slot := c.Pick("register", registersInUse)
 	ctx, cancel := c.Timeout()
 	defer cancel()
-	if c.Random.IntN(3) == 0 {
+	if c.Choose("call", 1, 2) == 0 {
 		r.read(ctx, c, n, r.takeForRead(slot))
 		return
 	}
@@ -135,7 +135,7 @@ func (r *Registers) read(ctx context.Context, c *world.Client, n world.Node, nam
 // linearizable read.
 func (r *Registers) draw(ctx context.Context, c *world.Client, n world.Node, name string, value int64) (history.Request, cluster.Op) {
 	state, path := n.Tree(), registerPath(name)
-	if c.Random.IntN(2) == 0 {
+	if c.Pick("read", 2) == 0 {
 		if newer, err := n.Read(ctx); err == nil {
 			state = newer
 		}
@@ -144,7 +144,7 @@ func (r *Registers) draw(ctx context.Context, c *world.Client, n world.Node, nam
 		return history.Request{Number: value, Function: function, Item: name, IfMatch: ifMatch}
 	}
 	old, found := state.Get(path)
-	switch choice := c.Random.IntN(6); {
+	switch choice := c.Pick("write", 6); {
 	case choice == 0:
 		return request(history.Put, 0), cluster.Set(path, value)
 	case choice == 1:

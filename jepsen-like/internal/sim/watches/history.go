@@ -86,18 +86,18 @@ func (p *History) Step(c *world.Client, n world.Node) {
 	// The absence should end while the faults last. It begins some revisions into the run.
 	goal := p.absence + p.absence/8
 	due := min(goal, uint64(float64(goal)*1.5*c.Clock().Seconds()/c.World.Run.Virtual.Seconds()))
-	switch draw := c.Random.IntN(16); {
-	case draw == 0:
+	switch call := c.Choose("call", 1, 2, 7, 4, 2); {
+	case call == 0:
 		ctx, cancel := c.Timeout()
 		defer cancel()
 		p.readPast(ctx, c, n)
-	case draw > 13:
+	case call == 4:
 		ctx, cancel := c.Timeout()
 		defer cancel()
 		p.changeOrRevert(ctx, c, n)
-	case draw < 3:
+	case call == 1:
 		p.visit(c, n, p.absentees[c.Random.IntN(len(p.absentees))])
-	case draw < 10 && n.Tree().Revision() < due:
+	case call == 2 && n.Tree().Revision() < due:
 		p.burst(c, n)
 	default:
 		p.Workload.Step(c, n)
@@ -143,7 +143,7 @@ func (p *History) setBusy(a *absentee, busy bool) (changed bool) {
 func (p *History) readPast(ctx context.Context, c *world.Client, n world.Node) {
 	newest := n.Tree().Revision()
 	revision := newest - c.Random.Uint64N(newest>>c.Random.IntN(6)+1)
-	if c.Random.IntN(3) == 0 {
+	if c.Choose("read", 1, 2) == 0 {
 		p.list(ctx, c, n, watchedPath(c.Random.IntN(itemsWatched)), revision+1)
 	} else {
 		p.readTree(ctx, c, n, revision, max(-1, c.Random.IntN(2*len(watchedQueries))-len(watchedQueries)))

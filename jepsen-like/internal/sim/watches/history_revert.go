@@ -28,7 +28,7 @@ type revert struct {
 // changeOrRevert writes below revertedPath, or reverts it to an earlier revision.
 func (p *History) changeOrRevert(ctx context.Context, c *world.Client, n world.Node) {
 	var err error
-	switch lock := revertedPath.Child(fmt.Sprint(lockPrefix, c.Random.Uint64())); c.Random.IntN(8) {
+	switch lock := revertedPath.Child(fmt.Sprint(lockPrefix, c.Random.Uint64())); c.Pick("change", 8) {
 	case 0:
 		_, err = n.Apply(ctx, cluster.Delete(revertedPath))
 	case 1, 2:

@@ -112,11 +112,14 @@ func (w *Workload) Tune(cfg *cluster.Config) {
 
 // Step implements world.Workload.
 func (w *Workload) Step(c *world.Client, n world.Node) {
-	if c.Random.IntN(8) > 0 {
+	if c.Choose("watch", 1, 7) > 0 {
 		w.write(c, n)
 		return
 	}
 	s := w.take(c)
+	if s == nil {
+		return
+	}
 	defer w.put(s)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.Random.IntN(1000))*time.Millisecond)
 	defer cancel()
@@ -130,10 +133,13 @@ func (w *Workload) Step(c *world.Client, n world.Node) {
 	})
 }
 
-// take returns a stream that no client is reading.
+// take returns a stream that no client is reading, or nil if there is none.
 func (w *Workload) take(c *world.Client) *stream {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if len(w.free) == 0 {
+		return nil
+	}
 	i, last := c.Random.IntN(len(w.free)), len(w.free)-1
 	s := w.free[i]
 	w.free[i] = w.free[last]
@@ -201,15 +207,15 @@ func (s *stream) options(c *world.Client, n world.Node, fresh bool) (options []c
 // write sends a write of one operation, of several, or one that undoes its own change.
 func (w *Workload) write(c *world.Client, n world.Node) {
 	var ops []cluster.Op
-	item := watchedPath(c.Random.IntN(itemsWatched))
-	switch draw := c.Random.IntN(10); {
-	case draw < 6:
+	item := watchedPath(c.Pick("item", itemsWatched))
+	switch c.Choose("write", 6, 2, 1, 1) {
+	case 0:
 		ops = w.ops(c)
-	case draw < 8:
+	case 1:
 		for range 2 + c.Random.IntN(3) {
 			ops = append(ops, w.ops(c)...)
 		}
-	case draw < 9:
+	case 2:
 		ops = []cluster.Op{cluster.Set(item, w.value(c)), cluster.Remove(item), cluster.Set(item, w.value(c))}
 	default:
 		ops = []cluster.Op{cluster.Set(tree.Path{"beside", fmt.Sprint(c.Random.IntN(3))}, c.Random.IntN(3))}
@@ -224,9 +230,9 @@ func (w *Workload) write(c *world.Client, n world.Node) {
 
 // ops draws operations on one item. There are few values, so some change nothing.
 func (w *Workload) ops(c *world.Client) []cluster.Op {
-	i := c.Random.IntN(itemsWatched)
+	i := c.Pick("item", itemsWatched)
 	item, other := watchedPath(i), watchedPath((i+1)%itemsWatched)
-	switch c.Random.IntN(11) {
+	switch c.Pick("operation", 11) {
 	case 0:
 		return []cluster.Op{cluster.Insert(item, w.value(c))}
 	case 1:

@@ -16,6 +16,8 @@ type Client struct {
 	Home string
 	// Random is the client's own source. See Fork for concurrent use.
 	Random *rand.Rand
+	// round is nil unless the client is a caller of a round.
+	round *round
 }
 
 // work runs the workload's operations until ctx is done.

@@ -15,7 +15,7 @@ import (
 // Workload generates and checks the operations of one run. If it also has a method
 // Tune(*cluster.Config), that method adjusts the configuration of each node.
 type Workload interface {
-	// Step performs one operation of a client.
+	// Step performs one operation of a client. It selects its calls with [Client.Choose], so that a round can restrict them.
 	Step(c *Client, n Node)
 	// ReadBack reads one node's final state, after healing and after the last write.
 	ReadBack(c *Client, n Node)
@@ -39,6 +39,9 @@ func (w *World) startClients(load Workload) (stop func()) {
 	for i := range w.Run.Clients {
 		c := w.NewClient(i)
 		clients.Go(func() { c.work(ctx, load) })
+	}
+	if w.Run.Seed%4 == 0 { // the other seeds keep their few clients, which some bugs need
+		clients.Go(func() { w.playRounds(ctx, load, maxRounds, w.Run.Virtual/(2*maxRounds)) })
 	}
 	return func() {
 		cancel()
@@ -88,7 +91,7 @@ func (f *Fleet) equipFor(load Workload, transport http.RoundTripper) ([]nemesis.
 	return nil, f.StoreFor(DiskFaults(f))
 }
 
-// RunWorkload starts the nodes, runs a workload of the Go API under the run's faults, and stops them.
+// RunWorkload starts the nodes, runs a workload of the Go API under the run's faults and then in rounds, and stops the nodes.
 // Violations become findings. An error means that the harness failed.
 func (f *Fleet) RunWorkload(load Workload) (err error) {
 	defer func() { err = errors.Join(err, f.Close()) }()
@@ -116,7 +119,11 @@ func (f *Fleet) RunWorkload(load Workload) (err error) {
 	err = f.schedule(append(faults, nemesis.OfMirrors(f, l.ZonedLinks)...)).Run(ctx)
 	ready := err == nil && f.AwaitAllReady()
 	time.Sleep(time.Second)
-	stopClients()
+	if stopClients(); ready {
+		ctx, cancel := context.WithTimeout(context.Background(), f.Run.Virtual)
+		defer cancel()
+		f.playRounds(ctx, onOwnClocks{load, f}, 0, 0)
+	}
 	if f.ReportCrashes(); ready {
 		f.readBack(load)
 	}
