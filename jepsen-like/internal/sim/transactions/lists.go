@@ -3,6 +3,7 @@ package transactions
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"example.com/gstate/cluster"
@@ -40,10 +41,35 @@ func listPath(key string) tree.Path { return tree.Path{"lists", key} }
 
 // Step implements world.Workload.
 func (l *Lists) Step(c *world.Client, n world.Node) {
-	if c.Choose("call", 1, 9) == 0 {
+	switch c.Choose("call", 1, 8, 1) {
+	case 0:
 		l.snapshot(c, n)
-		return
+	case 1:
+		l.transact(c, n)
+	default:
+		l.upsert(c, n)
 	}
+}
+
+// upsert appends to one list with Ref.Upsert, which unlike Transact may follow the node's pending writes.
+func (l *Lists) upsert(c *world.Client, n world.Node) {
+	l.mu.Lock()
+	l.last++
+	key, element := fmt.Sprint("k", c.Pick("key", hotKeys)), l.last
+	l.mu.Unlock()
+	var made []cycles.Op
+	tx := cycles.Transaction{Process: c.Process, Call: c.Now()}
+	ctx, cancel := c.Timeout()
+	defer cancel()
+	_, err := cluster.NewRef[[]int](n.Recipes().(*cluster.Node), listPath(key)).Upsert(ctx, func(list []int, _ bool) ([]int, error) {
+		made = []cycles.Op{cycles.Read(key, list...), cycles.Append(key, element)}
+		return append(slices.Clone(list), element), nil
+	})
+	tx.Return = c.Now()
+	l.record(c, tx, made, err)
+}
+
+func (l *Lists) transact(c *world.Client, n world.Node) {
 	micros, abort := l.draw(c), c.Choose("abort", 1, 9) == 0
 	var made []cycles.Op
 	tx := cycles.Transaction{Process: c.Process, Call: c.Now()}
