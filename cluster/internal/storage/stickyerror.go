@@ -62,9 +62,9 @@ func (s *stickyError) run(change func() error) error {
 // Writing reports whether a write to the log or the stable store is in progress, even one that has timed out.
 func (s *Stores) Writing() bool { return s.stable.sticky.writes.Load() > 0 }
 
-// watchdog returns a timer that fails the store with errDiskHangs unless it is stopped in time.
-func (s *stickyError) watchdog(timeout time.Duration) *time.Timer {
-	return time.AfterFunc(timeout, func() { s.fail(errDiskHangs) })
+// watchdog fails the store with errDiskHangs unless its result is stopped in time.
+func (s *stickyError) watchdog(timeout time.Duration) *watchdog {
+	return startWatchdog(timeout, func() { s.fail(errDiskHangs) })
 }
 
 func (s *stickyError) fail(cause error) error {
