@@ -88,6 +88,7 @@ func (o *opener) assemble() {
 	}
 	if n.copies != nil {
 		n.tasks.Go(n.copies.Run)
+		n.tasks.Go(n.copies.WatchSuccessor)
 	}
 	n.backups.Start()
 	if n.applied.Withheld() {

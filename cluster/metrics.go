@@ -96,6 +96,7 @@ func (n *Node) clusterMetrics(status Status) []Metric {
 		silence.Samples = append(silence.Samples, Sample{Label: member.ID, Value: silent.Seconds()})
 	}
 	return []Metric{
+		boolGauge("gstate_conflict", "1 if this node has recently met a second cluster or a second process with its ID, otherwise 0.", status.Conflict != ""),
 		boolGauge("gstate_ready", "1 if this node can serve writes and linearizable reads, otherwise 0.", status.Ready),
 		boolGauge("gstate_leading", "1 if this node is the leader, otherwise 0.", status.Role == RoleLeader),
 		gauge("gstate_leaderless_seconds", "Time for which this node has had no leader, or 0 if it has one.", n.leaders.Leaderless().Seconds()),

@@ -85,6 +85,9 @@ type Status struct {
 	Staleness time.Duration
 	// Backup describes the automatic backups.
 	Backup BackupStatus
+	// Conflict describes a second cluster, or a second process with this node's ID, that the node has
+	// met in about the last 30 s. It is empty otherwise. The node keeps running, but an operator must act.
+	Conflict string
 	// Err is the error that stopped the node, or nil; see Node.Err.
 	Err error
 }
@@ -140,6 +143,7 @@ func (n *memberPart) addStatus(s *Status) {
 	s.Role = cmp.Or(raftRoles[n.raft.State()], RoleStopped)
 	s.Term, s.CommitIndex, s.SnapshotIndex = n.raft.CurrentTerm(), n.stores.DurableCommitIndex(n.raft.CommitIndex()), n.stores.SnapshotIndex()
 	s.DiskFree, s.DiskLow = n.disk.Free()
+	s.Conflict = n.starter.Conflict()
 	s.NotReady = n.unready(*s)
 }
 

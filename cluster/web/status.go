@@ -45,6 +45,7 @@ func (h *handler) status(_ context.Context, c *call) error {
 		SnapshotIndex: s.SnapshotIndex,
 		DiskFree:      s.DiskFree,
 		DiskLow:       s.DiskLow,
+		Conflict:      s.Conflict,
 		Upstream:      s.Upstream,
 		Staleness:     s.Staleness.Seconds(),
 	}

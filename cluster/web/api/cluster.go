@@ -38,6 +38,8 @@ type Status struct {
 	Error string `json:"error"`
 	// NotReady is why Ready is false, as GET /readyz reports it, or empty.
 	NotReady string `json:"not_ready,omitempty"`
+	// Conflict describes a second cluster, or a second process with the node's ID, that the node has met recently.
+	Conflict string `json:"conflict,omitempty"`
 	// Memory is zero for a node of the first release.
 	Memory Memory `json:"memory,omitzero"`
 	// WorkMemory is zero for a node of the first two releases.

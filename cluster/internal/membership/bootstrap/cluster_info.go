@@ -33,6 +33,8 @@ type origin struct {
 	// feature level 6 set neither.
 	Instance string        `json:"instance,omitempty"`
 	Uptime   time.Duration `json:"uptime,omitempty"`
+	// Accepted is nil until the process has caught up. Releases up to feature level 6 may omit it.
+	Accepted *acceptance `json:"accepted,omitempty"`
 	roster
 }
 
@@ -54,7 +56,7 @@ func (s *Starter) describe() origin {
 	return origin{
 		ClusterID: s.clusterID, Bootstrapped: s.hasLog() || s.Voting.MayVote(), HasLeader: s.Raft.Leader() != "",
 		Identity: s.BootID.Claim(), Admitted: s.Voting.WasAdmitted(), roster: s.roster(),
-		Instance: s.instance, Uptime: max(time.Since(s.started), 1),
+		Instance: s.instance, Uptime: max(time.Since(s.started), 1), Accepted: s.acceptance(),
 	}
 }
 

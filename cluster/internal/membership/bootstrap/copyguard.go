@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/membership"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
@@ -116,7 +115,11 @@ func (g *CopyGuard) CheckStart(ctx context.Context) error {
 
 // CaughtUp records that the member has caught up with a leader at its present address. It does not block.
 func (g *CopyGuard) CaughtUp() {
-	if !g.caughtUp.Swap(true) && g.moving {
+	if g.caughtUp.Swap(true) {
+		return
+	}
+	g.starter.accepted.Store(&acceptance{Index: g.starter.Applied.State().Index, Former: g.former})
+	if g.moving {
 		g.starter.Tasks.GoOnRaft(func(context.Context) {
 			g.store(func(l *location) { l.Address, l.Former = g.starter.Advertise, g.former })
 		})
@@ -129,22 +132,29 @@ const maxSearchInterval = 10 * time.Second
 // Run looks for a second process until the member has caught up. A member that has moved keeps looking at
 // its former address until ctx is done, because its original may be paused or behind a partition.
 func (g *CopyGuard) Run(ctx context.Context) {
-	s, reported := g.starter, false
+	s := g.starter
 	for pause := s.searchTimeout(); g.restarted; pause = min(2*pause, maxSearchInterval) {
 		if !g.caughtUp.Load() {
 			g.searchEverywhere(ctx)
 		}
-		if g.moving && g.former != "" {
+		if g.former != "" {
 			found := s.searchAt(ctx, g.former, s.Self, s.instance)
-			if found.Running && !reported {
-				s.Log.Error("another process of this member runs at its former address, and may be part of a second cluster; stop one of the two", "address", g.former)
+			if g.judge(found); found.Running && g.caughtUp.Load() {
+				s.reportConflict("another process of this member runs at its former address " + g.former)
+				_, _ = s.searchThrough(ctx, g.former, "") // gives that process this address; the next round retries
 			}
-			reported = found.Running
-			g.judge(found)
 		} else if g.caughtUp.Load() {
 			return
 		}
-		if !lifecycle.Sleep(ctx, pause) {
+		// An election is when an old process can do harm, so the loss of the leader ends the pause.
+		leader, _, changed := s.Leaders.Current()
+		if leader == "" {
+			pause = s.searchTimeout()
+		}
+		select {
+		case <-time.After(pause):
+		case <-changed:
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -164,7 +174,7 @@ func (g *CopyGuard) searchEverywhere(ctx context.Context) {
 		if address != s.Advertise {
 			return g.checkPeer(ctx, address) // the next round repeats a failed check
 		}
-		if s.searchAt(ctx, address, s.Self, s.instance).Running {
+		if s.searchAt(ctx, address, s.Self, s.instance).Running && !g.caughtUp.Load() {
 			s.Tasks.Fail(g.errRunning("is", address))
 		}
 		return nil
@@ -195,28 +205,26 @@ func (g *CopyGuard) stopIfReplaced(replacements map[string]string) {
 	}
 }
 
-// judge acts on the result of a search. Of two processes, the one that started later stops, so an
-// old disk that boots never stops the member that has replaced it. judge does not block.
+// judge acts on the result of a search. It stops only a process that has not caught up; WatchSuccessor
+// covers the others. judge does not block.
 func (g *CopyGuard) judge(found duplicate) {
 	if !found.Running {
 		return
 	}
 	s, caughtUp := g.starter, g.caughtUp.Load()
-	startedLater := found.Uptime > time.Since(s.started) || found.Uptime == 0 && !caughtUp
-	leftBehind := !caughtUp && found.Address != g.former // the member has moved on from this directory
+	latecomer := !caughtUp && (found.Uptime > time.Since(s.started) || found.Uptime == 0)
+	atFormer := found.Address == g.former
 	switch {
-	case g.moving && found.Address == g.former && (startedLater || !caughtUp), (g.moving || leftBehind) && startedLater && found.Current:
+	case g.moving && atFormer && !caughtUp, !atFormer && latecomer && found.Current:
 		g.original.Store(found.Address)
 		s.Tasks.GoOnRaft(func(context.Context) { s.Tasks.Fail(g.markCopy(found.Address)) })
 	case !found.Current:
 		// The peer may be an old disk too.
-	case found.Address == g.former:
+	case atFormer:
 		if g.original.Swap(found.Address) != found.Address {
 			s.Log.Error("a second cluster runs from copies of this cluster's data directories; not connecting to its members", "address", found.Address)
 			s.Tasks.GoOnRaft(func(context.Context) { g.store(func(l *location) { l.Original = found.Address }) })
 		}
-	case startedLater:
-		s.Tasks.Fail(g.errRunning("is", found.Address))
 	}
 }
 
@@ -239,12 +247,14 @@ func (g *CopyGuard) store(change func(*location)) {
 }
 
 func (g *CopyGuard) errCopy(verb, original string) error {
-	return fmt.Errorf("%w: member %q %s already running at %s, so this data directory is an outdated copy and cannot be started; "+
-		`to move the member, stop it, and either empty this directory or copy its directory again; to make a separate cluster, see "Staging cluster from volume snapshots" in docs/runbooks.md`,
+	return fmt.Errorf("%w: member %q %s already running at %s, so this data directory is a second copy and cannot be started; "+
+		`keep it until the cluster is known to have all writes; to run the member here, move this directory aside, stop the member and copy its directory again;`+
+		` to make a separate cluster, see "Staging cluster from volume snapshots" in docs/runbooks.md`,
 		tree.ErrExists, g.starter.Self, verb, original)
 }
 
 func (g *CopyGuard) errRunning(verb, address string) error {
 	return fmt.Errorf("%w: member %q %s already running at %s, from another copy of this data directory; "+
-		"keep this node stopped, or stop the other one and start this one with an empty directory", tree.ErrExists, g.starter.Self, verb, address)
+		"keep this node stopped, and keep its directory, which may have writes that the other copy lacks: "+
+		`see "Copied data directories" in docs/operations.md`, tree.ErrExists, g.starter.Self, verb, address)
 }

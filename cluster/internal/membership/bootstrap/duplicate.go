@@ -62,6 +62,7 @@ func (s *Starter) searchWithin(ctx context.Context, timeout time.Duration, addre
 }
 
 // ServeDuplicate looks for a second process of the sender, at the address that this member has for it.
+// A sender with this member's own ID may be its successor.
 func (s *Starter) ServeDuplicate(ctx context.Context, from string, body []byte) ([]byte, error) {
 	var sender process
 	if err := json.Unmarshal(body, &sender); err != nil {
@@ -71,6 +72,12 @@ func (s *Starter) ServeDuplicate(ctx context.Context, from string, body []byte) 
 	switch {
 	case sender.ClusterID != s.clusterID || s.BootID.Conflicts(sender.Identity):
 		return json.Marshal(duplicate{}) // the handshake keeps the two apart
+	case from == s.Self:
+		select {
+		case s.claims <- sender.Address:
+		default: // the sender repeats its request
+		}
+		return json.Marshal(duplicate{})
 	case s.hasLog() && !s.Raft.Started():
 		return nil, errors.New("this member has not read its log yet")
 	case address == sender.Address:

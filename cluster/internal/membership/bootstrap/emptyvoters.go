@@ -71,7 +71,7 @@ func (s *Starter) explainEmpty(ctx context.Context) error {
 		return fmt.Errorf("members %q have no Raft log, and wait for the cluster's leader to readmit them; if this lasts, check the network between them and the leader", empty)
 	case len(foreign) > 0:
 		return fmt.Errorf("members %q have no Raft log, and members %q now belong to another cluster, as they do after a recovery; "+
-			"to add a node to that cluster, empty its data directory and replace --peers with --join: "+
+			"to add a node to that cluster, move its data directory aside and replace --peers with --join: "+
 			`see step 5 of "Recovering from quorum loss" in docs/runbooks.md`, empty, foreign)
 	case len(lost) > 0 && voters-len(lost) <= voters/2:
 		return fmt.Errorf("voters %q have no Raft log, and the rest of the voters %q are too few to readmit them; "+

@@ -25,7 +25,8 @@ import (
 //  2. A member does not start if its list would let new nodes bootstrap without it,
 //     and the membership has never changed (CheckPeers). This needs no network.
 //  3. After a membership change, such a list may merely be outdated. The member then
-//     runs, unless it finds the cluster that the list describes (findRival).
+//     starts, unless it finds the cluster that the list describes (findRival). If it
+//     finds that cluster later, it only reports the conflict.
 
 // origins asks all peers but this node. An unreachable peer has the zero origin.
 func (s *Starter) origins(ctx context.Context) []origin {
@@ -128,13 +129,13 @@ func (s *Starter) findRival(ctx context.Context, found []origin) error {
 		return nil
 	}
 	return fmt.Errorf("%w: peers %q run a separate cluster, which does not have this node's data; "+
-		"stop them, export what was written there and empty their data directories; %s", errs.ErrPeersMismatch, slices.Sorted(maps.Keys(rivals)), growthAdvice)
+		"stop them, export what was written there and move their data directories aside; %s", errs.ErrPeersMismatch, slices.Sorted(maps.Keys(rivals)), growthAdvice)
 }
 
 // rivalCheckInterval is how often a running member repeats check 3.
 const rivalCheckInterval = 5 * time.Second
 
-// WatchRival stops this node if it finds a rival that was unreachable at the start.
+// WatchRival reports a rival that was unreachable at the start.
 func (s *Starter) WatchRival(ctx context.Context) {
 	if s.Joins || s.listedClusterID == s.clusterID {
 		return
@@ -147,8 +148,7 @@ func (s *Starter) WatchRival(ctx context.Context) {
 			continue
 		}
 		if err := s.findRival(ctx, s.origins(ctx)); err != nil {
-			s.Tasks.Fail(err)
-			return
+			s.reportConflict(err.Error())
 		}
 	}
 }

@@ -77,7 +77,7 @@ func (s *Starter) AwaitReadmission(ctx context.Context) (reconfig.Result, error)
 
 // readmissionHint covers an operator who is rebuilding a lost cluster while one of its members still runs.
 const readmissionHint = "start the voters that are down; to replace that cluster instead, stop all its members, " +
-	"and restart this node with an empty data directory"
+	"move this node's data directory aside and restart it"
 
 // readmissionResponse is one member's response to a readmission request. Only the leader's can succeed.
 type readmissionResponse struct {

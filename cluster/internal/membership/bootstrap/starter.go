@@ -1,6 +1,6 @@
 // Package bootstrap decides how a node enters its cluster. It finds out whether a member without a
 // log is bootstrapping or must be readmitted, keeps a changed peer list from creating a second
-// cluster, and stops the newer of two clusters that meet. It also adds a node to a running cluster,
+// cluster, and stops one that was bootstrapped by accident. It also adds a node to a running cluster,
 // announces a member's new address, and notices its removal. DESIGN.md explains the rules.
 package bootstrap
 
@@ -60,9 +60,12 @@ type Starter struct {
 	started time.Time
 	// emptyVoters is the last result of WatchEmpty.
 	emptyVoters atomic.Pointer[error]
-	// reportedRival is the identity of the last other cluster that was logged.
-	reportedRival atomic.Value
-	rivalLeaders  leaderReports
+	// accepted is set once this process has caught up with a leader.
+	accepted atomic.Pointer[acceptance]
+	// claims passes WatchSuccessor the address of another process of this member that has made contact.
+	claims       chan string
+	conflicts    conflicts
+	rivalLeaders leaderReports
 	// superseded is set once this member has begun to stop for an older cluster.
 	superseded atomic.Bool
 }
@@ -73,6 +76,7 @@ func New(opt Options) *Starter {
 	return &Starter{
 		Options: opt, initial: identity.Members, listed: listed, clusterID: identity.ClusterID, listedClusterID: identity.WithMembers(listed).ClusterID,
 		instance: rand.Text(), probe: newProbe(identity.Members), started: time.Now(),
+		claims: make(chan string, 1), conflicts: conflicts{expiry: make(map[string]time.Time)},
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 
 	"example.com/gstate/cluster/internal/membership/bootid"
 	"example.com/gstate/cluster/internal/shared/errs"
@@ -17,7 +17,8 @@ import (
 // Empty initial members that nothing reaches cannot tell their start from the first one, and
 // bootstrap. Two clusters with the same initial members then exist. When they meet:
 //
-//   - If the older cluster shows a live quorum, both could accept writes. The newer cluster stops.
+//   - If the older cluster shows a live quorum, and the newer one is an accident of its own
+//     members (isAccidentOf), the newer cluster stops.
 //   - If the newer cluster has taken so many voters that the older one can never work again, the
 //     older one's members stop (StopIfForeign).
 //   - Otherwise nobody stops. The older cluster's other voters may be gone for good, or merely down.
@@ -25,7 +26,9 @@ import (
 // meetRival handles the announcement of another bootstrap by the node from, and stops this cluster if
 // it is superseded.
 func (s *Starter) meetRival(ctx context.Context, from string, a announcement) {
-	proven := a.Superseded || s.isNewerThan(a.origin) && s.showsQuorum(ctx, from, a.origin)
+	// A member that has not caught up may not have applied its cluster's restore yet.
+	behind := s.Applied.IsBehind()
+	proven := s.isAccidentOf(a.origin) && (a.Superseded || !behind && s.showsQuorum(ctx, from, a.origin))
 	// A member of the release with feature level 5 also relays the announcement of a rival without a leader.
 	if !proven || !a.HasLeader {
 		s.reportRival(a.origin)
@@ -53,13 +56,16 @@ func (s *Starter) meetRival(ctx context.Context, from string, a announcement) {
 	s.Tasks.Fail(errors.Join(reason, recordErr))
 }
 
-// isNewerThan reports whether this cluster was bootstrapped after the other one. A cluster that has
-// only its initial members and a leader holds a majority of them, which a later bootstrap would have
-// taken. That test needs no clock. In all other cases the times of the bootstraps decide.
+// isAccidentOf reports whether members of the other cluster have bootstrapped this one after they lost
+// their disks. Unrelated clusters often have the same IDs, so the addresses must match too. A restore
+// shows that an operator wants this cluster.
+func (s *Starter) isAccidentOf(other origin) bool {
+	own := s.roster()
+	return s.isNewerThan(other) && own.votersSharedWith(other.roster) > len(own.Voters)/2 && s.Applied.State().Restored() == 0
+}
+
+// isNewerThan reports whether this cluster was bootstrapped after the other one, by their leaders' clocks.
 func (s *Starter) isNewerThan(other origin) bool {
-	if own := s.describe(); own.HasLeader && slices.Equal(own.Voters, s.initial) && !own.Changed {
-		return true
-	}
 	return bootid.Created(s.BootID.Claim()).After(bootid.Created(other.Identity))
 }
 
@@ -86,7 +92,10 @@ func (s *Starter) StopIfForeign(ctx context.Context) {
 		}
 		rivals := make(map[string]origin)
 		for i, found := range s.learnFromAll(ctx, foreign) {
-			rivals[foreign[i]] = found
+			// Old disks have not replaced this cluster, and neither has a cluster that has this ID elsewhere.
+			if address := found.Addresses[s.Self]; !s.isNewerThan(found) && (address == "" || address == s.Advertise) {
+				rivals[foreign[i]] = found
+			}
 		}
 		if s.anyShowsQuorum(ctx, rivals) {
 			s.Tasks.Fail(fmt.Errorf("%w: this member's data is from the bootstrap %q, but voters %q have bootstrapped another cluster; "+
@@ -96,9 +105,8 @@ func (s *Starter) StopIfForeign(ctx context.Context) {
 	}
 }
 
-// reportRival logs that another bootstrap of this cluster is running, once for each.
+// reportRival reports that another bootstrap of this cluster is running.
 func (s *Starter) reportRival(other origin) {
-	if s.reportedRival.Swap(other.Identity) != other.Identity {
-		s.Log.Error("found a second cluster with the same initial members", "identity", s.BootID.Claim(), "other_identity", other.Identity, "other_voters", other.Voters)
-	}
+	s.reportConflict(fmt.Sprintf("found a second cluster with the same initial members, which has the identity %.64q and the addresses %.512s",
+		other.Identity, strings.TrimPrefix(fmt.Sprint(other.Addresses), "map")))
 }

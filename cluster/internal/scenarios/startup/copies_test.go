@@ -110,6 +110,14 @@ func (s *site) mustStop(id, address string) {
 	}
 }
 
+// wantConflict requires that a node runs, and checks whether it reports a conflict.
+func wantConflict(t *testing.T, node *cluster.Node, want bool) {
+	t.Helper()
+	if s := node.Status(); s.Err != nil || (s.Conflict != "") != want {
+		t.Errorf("%s has the error %v and the conflict %q, want a conflict: %v", s.ID, s.Err, s.Conflict, want)
+	}
+}
+
 // undisturbed returns a function that requires that the running nodes still have their terms, members and trees.
 func (s *site) undisturbed() func() {
 	describe := func() string {
@@ -206,8 +214,10 @@ func TestCopiesThatStartedBehindAPartitionDoNoHarmWhenItHeals(t *testing.T) {
 				}
 				if !restarted {
 					staging.Net.HealAll()
-					staging.mustStop("a", "a:7000")
-					staging.mustStop("b", "b:7000")
+					time.Sleep(12 * time.Second)
+					staging.Set("a", 20)
+					wantConflict(t, staging.Nodes["a"], true)
+					wantConflict(t, staging.Nodes["b"], true)
 					check()
 					return
 				}

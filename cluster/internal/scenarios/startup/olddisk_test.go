@@ -1,6 +1,7 @@
 package startup
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -106,24 +107,59 @@ func TestOldDiskDoesNotMisleadAMemberThatLostItsDisk(t *testing.T) {
 	})
 }
 
-func TestRestoredClusterStopsOnceTheOldOneHasAQuorum(t *testing.T) {
-	for name, unreachable := range map[string]string{"all voters respond": "", "only one voter responds": "b"} {
-		t.Run(name, func(t *testing.T) {
-			rebuilt{1, "abc", "ade", "bc", fsm.KnownLevel}.run(t, func(t *testing.T, g grown) {
-				g.cut("b", "c")
-				g.startTogether("bc")
-				time.Sleep(20 * time.Second)
-				writeNumbered(t, g.Nodes["a"], "new", 1)
-				g.Net.HealAll()
-				g.cut("ade", unreachable)
-				writeNumbered(t, g.Nodes["c"], "later", 1)
-				if g.identity = g.Nodes["c"].Identity(); unreachable != "" {
-					time.Sleep(10 * time.Second)
-				}
-				g.wantSuperseded("ade")
+func TestRestoredClusterKeepsRunningBesideTheOldQuorum(t *testing.T) {
+	for _, r := range []rebuilt{{1, "abc", "ade", "bc", fsm.KnownLevel}, {1, "abc", "a", "bc", fsm.KnownLevel}, {3, "abcdefg", "abc", "defg", fsm.KnownLevel}} {
+		t.Run(fmt.Sprint(r), func(t *testing.T) {
+			r.run(t, func(t *testing.T, g grown) {
+				old, stop := g.startOld(r.returning)
+				defer stop()
+				time.Sleep(15 * time.Second)
+				writeNumbered(t, old[0], "later", 1)
+				wantConflict(t, g.Nodes["a"], true)
+				g.StopAll()
+				g.startTogether("a") // without a quorum, it cannot apply the restore
+				time.Sleep(15 * time.Second)
+				g.startTogether(r.successor[1:])
+				g.wantWhole()
 			})
 		})
 	}
+}
+
+func TestClusterThatAQuorumHasRestoredKeepsRunning(t *testing.T) {
+	inGrownCluster(t, 3, "abefd", nil, func(t *testing.T, g grown) {
+		ctx, saved := testcluster.Within(t, time.Hour), new(bytes.Buffer)
+		if _, err := g.Nodes["a"].Backup(ctx, saved); err != nil {
+			t.Fatal(err)
+		}
+		g.StopAll()
+		g.wipe("ab")
+		g.startTogether("ab")
+		g.Leader()
+		b, err := g.Nodes["a"].ReadBackup(saved)
+		if err == nil {
+			_, err = g.Nodes["a"].Restore(ctx, b, nil)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, stop := g.startOld("def")
+		defer stop()
+		time.Sleep(20 * time.Second)
+		wantConflict(t, g.Nodes["a"], true)
+	})
+}
+
+func TestNewerClusterStopsForAQuorumThatItCannotReach(t *testing.T) {
+	inGrownCluster(t, 1, "abc", nil, func(t *testing.T, g grown) {
+		g.wipe("a")
+		g.cut("a", "bc")
+		writeNumbered(t, g.Start("a"), "new", 1)
+		g.Net.HealAll()
+		g.cut("a", "b")
+		time.Sleep(10 * time.Second)
+		g.wantSuperseded("a")
+	})
 }
 
 // A machine that resumes from a suspension reports its former leader for a moment, as c does here.

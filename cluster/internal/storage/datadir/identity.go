@@ -146,7 +146,7 @@ func (i Identity) check(dir string, want Identity) error {
 		return fmt.Errorf("%w: %s belongs to member %q of cluster %q, but the configuration is for %q of %q", errs.ErrWrongIdentity, dir, i.ID, i.Cluster, want.ID, want.Cluster)
 	}
 	if i.Removed {
-		return fmt.Errorf("%w: %s belongs to %q, which is no longer a member; to add it again, join with an empty data directory", errs.ErrRemoved, dir, i.ID)
+		return fmt.Errorf("%w: %s belongs to %q, which is no longer a member; to add it again, move that directory aside and join with an empty data directory", errs.ErrRemoved, dir, i.ID)
 	}
 	if i.Bootstrapped && i.ClusterID != i.WithMembers(i.Members).ClusterID {
 		return fmt.Errorf("%w: %s: cluster_id %q does not match the initial members", tree.ErrCorrupt, filepath.Join(dir, identityFile), i.ClusterID)

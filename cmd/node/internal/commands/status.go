@@ -212,6 +212,9 @@ func printNotes(out io.Writer, reports []report) error {
 		if note := mirrorNote(s); note != "" {
 			notes.WriteString(note + "\n")
 		}
+		if s.Conflict != "" {
+			fmt.Fprintf(&notes, "Node %q has a conflict: %q. See \"Two clusters\" in docs/runbooks.md.\n", s.ID, s.Conflict)
+		}
 		work.WriteString(workText(s))
 		if m := s.Memory; isSmallMirror(s) {
 			notes.WriteString(smallMirrorText(s))
