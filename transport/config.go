@@ -74,7 +74,8 @@ type Config struct {
 
 	// Resolve returns the current address of the node with the given ID. It is
 	// required. It is called for every dial, and a host name in the address is also
-	// looked up every time, so nodes can move.
+	// looked up every time, so nodes can move. A pending dial calls Resolve and
+	// Alternatives again every 250 ms, and also tries the addresses that they then return.
 	Resolve func(id string) (address string, ok bool)
 
 	// Alternatives optionally returns other addresses at which the node may be

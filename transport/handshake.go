@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"example.com/gstate/transport/certs"
@@ -14,82 +12,6 @@ import (
 
 // longAgo is a deadline in the past, which interrupts blocked reads and writes.
 var longAgo = time.Unix(1, 0)
-
-// dial connects to a node and performs the handshake. It blocks until ctx is done, for at most
-// Config.HandshakeTimeout. If it fails, nothing but the handshake request has been sent.
-func (t *Transport) dial(ctx context.Context, id string, stream streamType) (*conn, serverLimits, error) {
-	ctx, cancel := context.WithTimeout(ctx, t.cfg.HandshakeTimeout)
-	defer cancel()
-	address, ok := t.cfg.Resolve(id)
-	if !ok {
-		err := fmt.Errorf("%w: %q", ErrNoAddress, id)
-		t.stateLog.record(stateKey{eventDial, stream, id}, err)
-		return nil, serverLimits{}, err
-	}
-	c, limits, err := t.dialFirst(ctx, t.addresses(id, address), handshakeRequest{
-		stream:  stream,
-		maxBody: t.cfg.MaxBodyBytes,
-		cluster: t.cfg.Cluster,
-		from:    t.cfg.ID,
-		to:      id,
-	})
-	t.stateLog.record(stateKey{eventDial, stream, id}, err, "address", address)
-	return c, limits, err
-}
-
-// addresses returns a node's distinct addresses, starting with the one from Config.Resolve.
-func (t *Transport) addresses(id, first string) []string {
-	all := []string{first}
-	if t.cfg.Alternatives != nil {
-		for _, address := range t.cfg.Alternatives(id) {
-			if !slices.Contains(all, address) {
-				all = append(all, address)
-			}
-		}
-	}
-	return all
-}
-
-// dialFirst dials all addresses concurrently, because a stale one may block until
-// ctx is done, and returns the first connection that completes its handshake. It
-// waits for every dial to return.
-func (t *Transport) dialFirst(ctx context.Context, addresses []string, p handshakeRequest) (*conn, serverLimits, error) {
-	if len(addresses) == 1 {
-		return t.dialAt(ctx, addresses[0], p.to, p)
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var first struct {
-		sync.Mutex
-		c      *conn
-		limits serverLimits
-		err    error
-	}
-	var dials sync.WaitGroup
-	for _, address := range addresses {
-		dials.Go(func() {
-			c, limits, err := t.dialAt(ctx, address, p.to, p)
-			first.Lock()
-			defer first.Unlock()
-			switch {
-			case err != nil && first.err != nil:
-				first.err = fmt.Errorf("%w; %w", first.err, err)
-			case err != nil:
-				first.err = err
-			case first.c != nil:
-				c.Close()
-			default:
-				first.c, first.limits = c, limits
-				cancel()
-			}
-		})
-	}
-	dials.Wait()
-	if first.c == nil {
-		return nil, serverLimits{}, first.err
-	}
-	return first.c, first.limits, nil
-}
 
 // dialAt connects to address and performs the handshake. It registers the connection first, so that
 // Close interrupts the handshake. Disconnect finds it by peer.
