@@ -53,6 +53,8 @@ type JoinResponse struct {
 	// Members maps member IDs to addresses, which the new member needs until it has
 	// the log. It includes the initial members that were removed; see Starter.Announce.
 	Members map[string]string `json:"members,omitempty"`
+	// From is the ID of the member that responds. Earlier releases omit it.
+	From string `json:"from,omitempty"`
 }
 
 // retryInterval is the delay between two rounds of join requests, probes or readmission requests.
@@ -158,27 +160,6 @@ func (s *JoinService) RunAdvertiser(ctx context.Context) {
 	}
 }
 
-// exchangeAddresses exchanges member addresses with all join addresses. It asks them
-// concurrently, because stale addresses may time out.
-func (s *JoinService) exchangeAddresses(ctx context.Context) {
-	addresses, _ := s.Client.FindAddresses(ctx)
-	responses, _ := peer.All(ctx, s.Peers, addresses, func(ctx context.Context, address string) JoinResponse {
-		response, _ := s.Client.requestJoin(ctx, address, true) // a failed request yields no members
-		return response
-	})
-	own := s.Identity.Initial()
-	for i, response := range responses {
-		if len(response.InitialMembers) == 0 {
-			continue
-		}
-		if found := own.WithMembers(response.InitialMembers).ClusterID; found != own.ClusterID {
-			s.Log.Error("join address belongs to a different cluster than the data directory", "address", addresses[i], "cluster", found, "folder", own.ClusterID)
-			continue
-		}
-		s.Members.LearnAddresses(response.Members)
-	}
-}
-
 // JoinService handles join requests, and looks after this node's own membership.
 type JoinService struct {
 	component.Env
@@ -245,7 +226,7 @@ func (s *JoinService) hasLostItsDisk(ctx context.Context, request JoinRequest) b
 // accepted returns the response to an accepted request, with the known addresses of all members.
 func (s *JoinService) accepted(result reconfig.Result) JoinResponse {
 	initial := s.Identity.Initial().Members
-	return JoinResponse{Result: result, InitialMembers: initial, Members: knownAddresses(s.Members, initial, s.Self, s.Client.Advertise)}
+	return JoinResponse{Result: result, From: s.Self, InitialMembers: initial, Members: knownAddresses(s.Members, initial, s.Self, s.Client.Advertise)}
 }
 
 // checkJoinRequest validates a join request. It compares the tokens in constant
