@@ -30,7 +30,7 @@ func (m *Manager) nextStep(ctx context.Context, configuration raft.Configuration
 	case !known:
 		return nil, fmt.Errorf("%w: the cluster has no member %q", tree.ErrNotFound, c.Member)
 	case c.Action == Move:
-		return m.stepToMove(configuration, server, c.Address)
+		return m.stepToMove(ctx, configuration, server, c.Address)
 	case c.Action == Remove:
 		remove := func(r Raft, index uint64) raft.IndexFuture { return r.RemoveServer(server.ID, index, 0) }
 		return remove, m.canLose(ctx, configuration, c.Member)
@@ -87,19 +87,53 @@ func moveTo(id raft.ServerID, address string) configStep {
 	}
 }
 
-func (m *Manager) stepToMove(configuration raft.Configuration, server raft.Server, address string) (configStep, error) {
+// stepToMove first frees the address if another member is registered there. Raft changes one member at a
+// time and rejects duplicate addresses, so members that have swapped would otherwise wait for each other.
+func (m *Manager) stepToMove(ctx context.Context, configuration raft.Configuration, server raft.Server, address string) (configStep, error) {
 	if err := membership.CheckAddress(address); err != nil {
 		return nil, fmt.Errorf("%w: %w", tree.ErrInvalid, err)
 	}
 	if known, _ := m.Members.Address(string(server.ID)); known == address {
 		return nil, nil
 	}
-	for _, other := range configuration.Servers {
-		if string(other.Address) == address {
-			return nil, fmt.Errorf("member %q is still registered at %s, the new address of %q", other.ID, address, server.ID)
+	other, taken := registeredAt(configuration, address)
+	if !taken || other == server.ID {
+		return moveTo(server.ID, address), nil
+	}
+	// A wrong Config.Advertise must not cost the other member its address.
+	if !m.respondsAt(ctx, server.ID, address) {
+		return nil, fmt.Errorf("member %q is registered at %s, and %q does not respond there", other, address, server.ID)
+	}
+	return moveTo(other, unknownAddress(configuration)), nil
+}
+
+// registeredAt returns the member that has an address in the configuration.
+func registeredAt(configuration raft.Configuration, address string) (raft.ServerID, bool) {
+	for _, server := range configuration.Servers {
+		if string(server.Address) == address {
+			return server.ID, true
 		}
 	}
-	return moveTo(server.ID, address), nil
+	return "", false
+}
+
+// respondsAt reports whether a process of the member id responds at an address.
+func (m *Manager) respondsAt(ctx context.Context, id raft.ServerID, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
+	defer cancel()
+	instance, err := m.Peers.Ask(ctx, address, peer.KindInstance, []byte(id))
+	return err == nil && len(instance) > 0
+}
+
+// unknownAddress returns an unused address with an invalid host name. Every release treats it as an outdated
+// address, which its member replaces. The member's ID would not do, because that means "see Config.Peers".
+func unknownAddress(configuration raft.Configuration) string {
+	for port := 1; ; port++ {
+		address := fmt.Sprint("(unknown):", port)
+		if _, taken := registeredAt(configuration, address); !taken {
+			return address
+		}
+	}
 }
 
 // canLose returns an error if the cluster cannot spare a member's vote. If the
