@@ -161,6 +161,19 @@ tests:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations: { summary: 'The disk of a is nearly full. When it is full, the node stops storing writes.' }
 
+  - name: a conflict lasts on one node and passes on another
+    interval: 1m
+    input_series:
+      - { series: 'gstate_conflict{instance="a"}', values: '0 1x5' }
+      - { series: 'gstate_conflict{instance="b"}', values: '0 1 0x4' }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: GstateConflict }
+      - eval_time: 3m
+        alertname: GstateConflict
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: 'Node a has met a second cluster or a second process with its ID. Both may accept writes.' }
+
   - name: the state approaches its memory limit
     interval: 1m
     input_series:

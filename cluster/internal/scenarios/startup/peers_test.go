@@ -198,9 +198,7 @@ func TestOutdatedPeerListWorksUntilItsNodesRunAnotherCluster(t *testing.T) {
 		startOrRefuse(v, "bc")
 		v.Net.HealAll()
 		time.Sleep(10 * time.Second)
-		if err := v.Nodes["a"].Err(); !errors.Is(err, cluster.ErrPeersMismatch) {
-			t.Errorf("Err = %v, want ErrPeersMismatch", err)
-		}
+		wantConflict(t, v.Nodes["a"], true)
 		v.Stop("a")
 		if rejected := startOrRefuse(v, "a"); rejected != "a" {
 			t.Error("a has started beside the other cluster")
