@@ -29,7 +29,7 @@ func openBolt(path string, snapshot uint64, bootstrapped bool, log hclog.Logger)
 	if err != nil {
 		return nil, err
 	}
-	unlock, err := shrinkLog(path, shrinkThreshold)
+	unlock, err := shrinkLog(path, shrinkFrom(datadir.FreeBytes(filepath.Dir(path))))
 	if err != nil {
 		log.Warn("failed to compact the log file", "error", err)
 	}

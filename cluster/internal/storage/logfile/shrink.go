@@ -15,9 +15,20 @@ const (
 	// shrinkThreshold is the size from which a log file is compacted. A smaller file keeps its free
 	// pages for reuse.
 	shrinkThreshold = 128 << 20
+	// tightShrinkThreshold replaces shrinkThreshold on a volume that has less than that free. There, the
+	// free pages of a smaller file can keep the disk full forever.
+	tightShrinkThreshold = 4 << 20
 	// compactTxBytes is how many bytes the compaction copies per bbolt transaction.
 	compactTxBytes = 16 << 20
 )
+
+// shrinkFrom returns the size from which a log file is compacted, given its volume's free space.
+func shrinkFrom(free uint64, known bool) int64 {
+	if known && free < shrinkThreshold {
+		return tightShrinkThreshold
+	}
+	return shrinkThreshold
+}
 
 // shrinkLog replaces a log file of at least from bytes with a compacted copy, if half or more of
 // the file is free pages. bbolt reuses free pages but never returns them to the file system.

@@ -61,6 +61,22 @@ func TestShrinkLogFreesDiskSpace(t *testing.T) {
 	}
 }
 
+func TestSmallLogShrinksOnlyOnANearlyFullVolume(t *testing.T) {
+	path, size := longLog(t, 2401)
+	for _, c := range []struct {
+		free           uint64
+		known, shrinks bool
+	}{{1 << 30, true, false}, {0, false, false}, {30 << 20, true, true}} {
+		unlock, err := shrinkLog(path, shrinkFrom(c.free, c.known))
+		if err := errors.Join(err, unlock()); err != nil {
+			t.Fatal(err)
+		}
+		if now := sizeOf(t, path); (now < size) != c.shrinks {
+			t.Errorf("%+v: of %d bytes %d are left", c, size, now)
+		}
+	}
+}
+
 func TestLogKeepsItsSize(t *testing.T) {
 	for name, test := range map[string]struct {
 		first uint64
