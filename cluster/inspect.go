@@ -42,7 +42,7 @@ type Folder struct {
 	Snapshots []FolderSnapshot
 	// First and Last are the first and last log indexes, or 0 if the log is empty.
 	First, Last uint64
-	// Tree is the newest readable snapshot with the following log entries applied.
+	// Tree is the newest readable snapshot with the following log entries applied, up to any damage.
 	// The last of those entries may never have been committed.
 	Tree *tree.Tree
 	// Applied is the index of the last entry applied to Tree.
@@ -66,7 +66,8 @@ type Folder struct {
 
 // Backup returns the directory's state as a backup, dated now, which [Node.Restore] can load into another
 // cluster. Like Folder.Tree, it may include writes that were never committed. The error matches [ErrCorrupt]
-// if the directory is damaged.
+// if Damage is not empty. To save the readable state of a damaged directory, set Damage to nil first.
+// That backup lacks all writes after the revision of Folder.Tree, even acknowledged ones.
 func (f Folder) Backup() (Backup, error) {
 	if len(f.Damage) > 0 {
 		return Backup{}, fmt.Errorf("%w: %w", ErrCorrupt, errors.Join(f.Damage...))
@@ -189,6 +190,12 @@ func (f *Folder) readLog(dir string, backend *logfile.Backend, machine *fsm.Mach
 	}
 	f.addDamage(logfile.CatchFaults(func() error {
 		store, err := backend.OpenReadOnly(dir)
+		if damage := (*logfile.DamageError)(nil); errors.As(err, &damage) {
+			f.addDamage(err)
+			if store, err = damage.ViewReadable(); errors.Is(err, ErrCorrupt) {
+				return nil // nothing is readable, and the damage is recorded
+			}
+		}
 		if errors.Is(err, ErrCorrupt) || errors.Is(err, ErrVersion) {
 			return err
 		}
@@ -223,7 +230,7 @@ func (f *Folder) readEntries(store raft.LogStore, machine *fsm.Machine, entry fu
 		entry(read)
 		if read.Err != nil {
 			f.addDamage(fmt.Errorf("entry %d: %w", index, read.Err))
-			gapless = false
+			gapless = gapless && index <= f.snapshotEnd()
 		}
 		if read.Err == nil && log.Type == raft.LogConfiguration {
 			f.setConfiguration(raft.DecodeConfiguration(log.Data))

@@ -106,7 +106,7 @@ func (r *Recovery) read(cfg Config) (err error) {
 		return err
 	}
 	if len(r.Folder.Damage) > 0 {
-		return fmt.Errorf("%w: %w", ErrCorrupt, errors.Join(r.Folder.Damage...))
+		return fmt.Errorf(`%w: %w; if no member has an intact directory, see "Every directory is damaged" in docs/runbooks.md`, ErrCorrupt, errors.Join(r.Folder.Damage...))
 	}
 	// The new cluster needs its own ID, or members of the two clusters would accept each other.
 	mustRename := r.Folder.ClusterID == datadir.NewIdentity(cfg.ID, r.Folder.Cluster, []string{cfg.ID}).ClusterID

@@ -23,6 +23,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/shared/errs"
+	"example.com/gstate/cluster/internal/storage/logfile"
 )
 
 // logDirName is the log's subdirectory of the data directory.
@@ -114,7 +115,10 @@ var errReadOnly = errors.New("the log is open read-only")
 
 // view opens the log in dir without modifying it. raft-wal has no read-only mode, and repairs any log
 // that it opens, so it gets a file system and a metadata store that discard those repairs.
-func view(dir string) (log cluster.LogStore, err error) {
+func view(dir string) (cluster.LogStore, error) { return viewLog(dir, true) }
+
+// viewLog implements view. Without checkTail, damage to the last segment may silently end the log.
+func viewLog(dir string, checkTail bool) (log cluster.LogStore, err error) {
 	db, err := openMeta(dir)
 	if err != nil {
 		return nil, err
@@ -124,8 +128,13 @@ func view(dir string) (log cluster.LogStore, err error) {
 			db.Close()
 		}
 	}()
-	if _, _, err := readTail(dir); err != nil {
-		return nil, err
+	if checkTail {
+		if _, _, err = readTail(dir); errors.Is(err, cluster.ErrCorrupt) {
+			err = &logfile.DamageError{Err: err, ViewReadable: func() (logfile.Store, error) { return viewLog(dir, false) }}
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	wal, err := raftwal.Open(dir, raftwal.WithLogger(hclog.NewNullLogger()), raftwal.WithMetaStore(readOnlyMeta{db}),
 		raftwal.WithSegmentFiler(segment.NewFiler(dir, readOnlyFS{fs.New()})))

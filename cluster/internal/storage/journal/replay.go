@@ -13,7 +13,7 @@ import (
 
 // replay returns the entries that the journal at path has and base lacks, and the checkpoint that
 // follows them. That is nil if base has no checkpoint: base then has the whole log, and any file
-// at path is a leftover.
+// at path is a leftover. If the journal is damaged, replay returns the error with the entries before the damage.
 func replay(path string, base Base) (entries []*raft.Log, next []byte, err error) {
 	stored, err := base.Checkpoint()
 	if err != nil || stored == nil {
@@ -31,11 +31,11 @@ func replay(path string, base Base) (entries []*raft.Log, next []byte, err error
 	if err == nil {
 		entries, c.tail, err = c.scan(content)
 	}
-	if err == nil {
-		err = checkContinues(last, entries)
+	if gap := checkContinues(last, entries); gap != nil {
+		entries, err = nil, gap
 	}
 	if err != nil {
-		return nil, nil, errs.Corrupt(fmt.Errorf("journal %s: %w", path, err))
+		return entries, nil, errs.Corrupt(fmt.Errorf("journal %s: %w", path, err))
 	}
 	return entries, c.encode(), nil
 }
@@ -85,6 +85,7 @@ func (c checkpoint) sector(content []byte, position uint64) sector {
 var errIncomplete = errors.New("incomplete commit")
 
 // scan returns the entries of the complete commits from c.tail on, and the position after them.
+// With an error, it returns the entries of the commits before the damage.
 func (c checkpoint) scan(content []byte) (entries []*raft.Log, head uint64, err error) {
 	for head = c.tail; ; {
 		payload, err := c.readCommit(content, head)
@@ -92,18 +93,19 @@ func (c checkpoint) scan(content []byte) (entries []*raft.Log, head uint64, err 
 			break
 		}
 		if err != nil {
-			return nil, 0, err
+			return entries, 0, err
 		}
-		var ok bool
-		if entries, ok = decodeEntries(entries, payload); !ok {
-			return nil, 0, fmt.Errorf("the commit at byte %d is malformed", c.offset(head))
+		extended, ok := decodeEntries(entries, payload)
+		if !ok {
+			return entries, 0, fmt.Errorf("the commit at byte %d is malformed", c.offset(head))
 		}
+		entries = extended
 		head += sectorsFor(uint64(len(payload)))
 	}
 	// A commit begins only when the previous one is durable, so a later one proves a lost write.
 	for position := range uint64(c.sectors) {
 		if s := c.sector(content, position); s.valid && s.start > head {
-			return nil, 0, fmt.Errorf("the commit at byte %d is missing, but a later one is at byte %d", c.offset(head), c.offset(position))
+			return entries, 0, fmt.Errorf("the commit at byte %d is missing, but a later one is at byte %d", c.offset(head), c.offset(position))
 		}
 	}
 	return entries, head, nil

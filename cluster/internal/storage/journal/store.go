@@ -26,6 +26,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/storage/datadir"
+
+	"example.com/gstate/cluster/internal/shared/errs"
 )
 
 // Base is the store behind a journal. Each of its writes is atomic and durable.
@@ -131,6 +133,20 @@ func View(base Base, path string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	return readOnlyStore(base, entries)
+}
+
+// ViewReadable is like View, but the log ends before any damage to the journal.
+func ViewReadable(base Base, path string) (*Store, error) {
+	entries, _, err := replay(path, base)
+	if errs.IsEnvironment(err) {
+		return nil, err
+	}
+	return readOnlyStore(base, entries)
+}
+
+// readOnlyStore returns the log that consists of base and then entries.
+func readOnlyStore(base Base, entries []*raft.Log) (*Store, error) {
 	s, err := newStore(base)
 	if err != nil {
 		return nil, err

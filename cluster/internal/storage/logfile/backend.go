@@ -22,6 +22,17 @@ type Store interface {
 	io.Closer
 }
 
+// DamageError reports a damaged log of which a part may still be readable.
+type DamageError struct {
+	Err error
+	// ViewReadable opens that part read-only. It may lack acknowledged entries, so Raft must never run on it.
+	ViewReadable func() (Store, error)
+}
+
+func (e *DamageError) Error() string { return e.Err.Error() }
+
+func (e *DamageError) Unwrap() error { return e.Err }
+
 // Guard runs a write that a store makes on its own, and stops the node if it fails or hangs.
 type Guard func(write func() error) error
 

@@ -45,7 +45,15 @@ func openBolt(path string, snapshot uint64, bootstrapped bool, log hclog.Logger)
 }
 
 // viewBolt opens the bbolt file and its journal read-only.
-func viewBolt(path string) (store Store, err error) {
+func viewBolt(path string) (Store, error) {
+	store, err := viewBoltWith(path, journal.View)
+	if errors.Is(err, tree.ErrCorrupt) {
+		err = &DamageError{Err: err, ViewReadable: func() (Store, error) { return viewBoltWith(path, journal.ViewReadable) }}
+	}
+	return store, err
+}
+
+func viewBoltWith(path string, view func(journal.Base, string) (*journal.Store, error)) (store Store, err error) {
 	// It is unsafe to open a file with a corrupt page structure; see boltcheck.go.
 	if err := CatchFaults(func() error { return checkPages(path) }); err != nil {
 		return nil, boltError(path, err)
@@ -55,7 +63,7 @@ func viewBolt(path string) (store Store, err error) {
 		return nil, boltError(path, err)
 	}
 	err = CatchFaults(func() (err error) {
-		store, err = journal.View(boltBase{bolt}, journalPath(path))
+		store, err = view(boltBase{bolt}, journalPath(path))
 		return err
 	})
 	if err != nil {

@@ -27,7 +27,10 @@ func newInspectCommand() *cobra.Command {
 last log entries with their writes. It changes nothing. Stop the node first,
 or inspect a copy of DIR. If anything is corrupt, inspect reports it and
 exits with status 1. Damage to the history of changes is only a warning: the
-node starts nevertheless, and fetches those changes from another member.`,
+node starts nevertheless, and fetches those changes from another member.
+
+Of a corrupt directory, --save saves the state up to the damage, and warns that
+later writes are missing. The exit status is still 1.`,
 		Example: `  node inspect data/a
   node inspect data/a --entries -1 --json | jq .entries
   node inspect snapshot/data --save state.gstate`,
@@ -47,6 +50,9 @@ node starts nevertheless, and fetches those changes from another member.`,
 		})
 		if err != nil {
 			return err
+		}
+		if saveTo != "" && len(found.Damage) > 0 {
+			return saveDamagedDataDir(cmd, found, saveTo)
 		}
 		if saveTo != "" {
 			return saveDataDir(cmd, found, saveTo)
@@ -77,10 +83,32 @@ func saveDataDir(cmd *cobra.Command, found cluster.Folder, name string) error {
 		_, err := saved.WriteTo(w)
 		return err
 	})
+	if err == nil && found.Last == 0 && found.Term > 0 {
+		// A lost segment of the WAL cannot be told from a log that a snapshot has just replaced.
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the log is empty; if it was lost, any writes after revision %d are missing\n", saved.Tree.Revision())
+	}
 	if err == nil && !isStdout(name) {
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), backupSummary(saved))
 	}
 	return err
+}
+
+// saveDamagedDataDir saves the readable state of a damaged directory. It returns an error even then, so that
+// a script cannot take the file for a complete backup.
+func saveDamagedDataDir(cmd *cobra.Command, found cluster.Folder, name string) error {
+	revision := found.Tree.Revision()
+	if revision == 0 {
+		return fmt.Errorf("nothing was saved: the directory is corrupt, and no write is readable: %v", found.Damage[0])
+	}
+	if old, err := os.Stat(name); err == nil && !isStdout(name) && old.Mode().IsRegular() && old.Size() > 0 {
+		return fmt.Errorf("nothing was saved: the directory is corrupt, and %s already exists and may be a better backup; choose a new name", name)
+	}
+	found.Damage = nil
+	if err := saveDataDir(cmd, found, name); err != nil {
+		return err
+	}
+	return fmt.Errorf("the backup was saved and can be restored, but the directory is corrupt: "+
+		"any writes after revision %d (log entry %d) are missing, even acknowledged ones; inspect without --save lists the damage", revision, found.Applied)
 }
 
 func dataDirText(f cluster.Folder, entries []cluster.FolderEntry) string {
