@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 // Client runs operations sequentially.
@@ -16,8 +18,8 @@ type Client struct {
 	Home string
 	// Random is the client's own source. See Fork for concurrent use.
 	Random *rand.Rand
-	// round is nil unless the client is a caller of a round.
-	round *round
+	// subset is zero unless the client is a caller of a round.
+	subset swarm.Subset
 }
 
 // work runs the workload's operations until ctx is done.

@@ -25,7 +25,7 @@ func TestRoundsReachEverySubsetWithOneAndManyCallers(t *testing.T) {
 		r := drawRound(random, []string{"a", "b", "c"})
 		s := shape{many: len(r.homes) == maxCallers, together: r.together}
 		for range 30 {
-			s.calls[(&Client{Random: random, round: r}).Choose("call", 1000, 1)] = true
+			s.calls[(&Client{Random: random, subset: r.subset}).Choose("call", 1000, 1)] = true
 		}
 		if len(r.homes) == 1 || s.many && len(slices.Compact(r.homes)) == 1 {
 			seen[s] = true

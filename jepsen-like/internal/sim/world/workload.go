@@ -120,14 +120,22 @@ func (f *Fleet) RunWorkload(load Workload) (err error) {
 	ready := err == nil && f.AwaitAllReady()
 	time.Sleep(time.Second)
 	if stopClients(); ready {
-		ctx, cancel := context.WithTimeout(context.Background(), f.Run.Virtual)
-		defer cancel()
-		f.playRounds(ctx, onOwnClocks{load, f}, 0, 0)
+		f.playHealed(onOwnClocks{load, f})
 	}
 	if f.ReportCrashes(); ready {
 		f.readBack(load)
 	}
 	return err
+}
+
+// playHealed plays the rounds after the faults. It first compares the replicas, because a round could overwrite a difference.
+func (w *World) playHealed(load Workload) {
+	comparing, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	w.compare(comparing, 0)
+	playing, cancel := context.WithTimeout(context.Background(), w.Run.Virtual)
+	defer cancel()
+	w.playRounds(playing, load, 0, 0)
 }
 
 // ReportCrashes turns the unexpected stops of nodes into findings.
