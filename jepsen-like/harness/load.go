@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/internal/wait"
 	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/jepsen-like/workload"
 )
 
@@ -34,6 +35,8 @@ type load struct {
 	stop    context.CancelFunc
 	// left is the number of writes that may still be invoked.
 	left atomic.Int64
+	// calm is set after the faults.
+	calm bool
 }
 
 // worker is one client.
@@ -86,12 +89,24 @@ func (l *load) serve(ctx context.Context, w *worker) {
 	}
 }
 
+// roundTime is the duration of a round, and of the full mix between two rounds. It divides no usual period of the faults.
+const roundTime = 300 * time.Millisecond
+
+// subset returns the restriction of the clients' calls at a time of the run. Most seeds keep the full mix during the faults.
+func (c Config) subset(elapsed time.Duration, calm bool) swarm.Subset {
+	number := uint64(elapsed / roundTime)
+	if !c.Rounds || number%2 == 0 || !calm && c.Seed%4 != 0 {
+		return 0
+	}
+	return swarm.Subset(rand.NewPCG(c.Seed, number).Uint64())
+}
+
 // next chooses an operation. An idle period has only cleanup operations. They go to any node,
 // because an ephemeral item's node may be down for a long time.
 func (l *load) next(w *worker) (workload.Workload, history.Request, bool) {
 	if !l.idle() {
-		task := workload.Draw(w.random, l.shares)
-		return task, task.Next(w.random, w.node), true
+		task, request := workload.Next(l.config.subset(time.Since(l.began), l.calm), w.random, l.shares, w.node)
+		return task, request, true
 	}
 	for _, share := range l.shares {
 		if tidier, ok := share.Workload.(workload.Tidier); ok {
@@ -163,6 +178,7 @@ func (h *Harness) work(ctx, working context.Context, stop context.CancelFunc, wr
 	if h.general != nil {
 		beside.Go(func() { h.general.Run(ctx, working, calm) })
 	}
+	h.load.calm = calm
 	h.load.work(ctx, working, stop, writes)
 	stop()
 	beside.Wait()

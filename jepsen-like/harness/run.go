@@ -284,6 +284,8 @@ type Config struct {
 	OlderRelease bool `json:"older_release,omitempty"`
 	// Command is the command line that repeats the run, for the report.
 	Command string `json:"command"`
+	// Rounds makes the clients alternate between the full mix of calls and subsets that the seed chooses.
+	Rounds bool `json:"rounds,omitempty"`
 }
 
 // ClientOf returns the client that a process number belongs to, or false for one of the harness's

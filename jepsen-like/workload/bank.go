@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -39,6 +40,10 @@ func (w *Bank) Needs() []string { return []string{history.Conflict} }
 
 // Next returns a transfer or a read of all accounts, or the write that creates the accounts.
 func (w *Bank) Next(random *rand.Rand, node string) history.Request {
+	return w.nextIn(0, random, node)
+}
+
+func (w *Bank) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	request := history.Request{Workload: w.Name(), Function: history.Transact, Node: node, Item: bankItem}
@@ -46,10 +51,10 @@ func (w *Bank) Next(random *rand.Rand, node string) history.Request {
 	case !w.mu.open:
 		request.If = []history.Clause{{Function: history.Missing, Item: bankItem}}
 		request.Then = []history.Clause{{Function: history.Set, Item: bankItem, Value: opening()}}
-	case random.IntN(10) < readsOfBankInTen:
-		request.Function, request.Linearizable = history.Get, random.IntN(2) == 0
+	case subset.Choose(random, "read", readsOfBankInTen, 10-readsOfBankInTen) == 0:
+		request.Function, request.Linearizable = history.Get, subset.Pick(random, "linearizable", 2) == 0
 	default:
-		from := random.IntN(accounts)
+		from := subset.Pick(random, "account", accounts)
 		to := (from + 1 + random.IntN(accounts-1)) % accounts
 		request.If, request.Then = transfer(from, to, 1+random.IntN(deposit))
 	}

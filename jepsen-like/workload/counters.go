@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -48,6 +49,10 @@ func (w *Counters) Needs() []string { return []string{history.OutcomeUnknown} }
 
 // Next returns a queued lookup if there is one, and otherwise a read or an increment.
 func (w *Counters) Next(random *rand.Rand, node string) history.Request {
+	return w.nextIn(0, random, node)
+}
+
+func (w *Counters) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.mu.open) > 0 {
@@ -56,8 +61,8 @@ func (w *Counters) Next(random *rand.Rand, node string) history.Request {
 		request.Node = node
 		return request
 	}
-	request := history.Request{Workload: w.Name(), Node: node, Item: fmt.Sprintf("counters/c%d", 1+random.IntN(counters))}
-	if random.IntN(10) < countsInTen {
+	request := history.Request{Workload: w.Name(), Node: node, Item: fmt.Sprintf("counters/c%d", 1+subset.Pick(random, "counter", counters))}
+	if subset.Choose(random, "read", countsInTen, 10-countsInTen) == 0 {
 		request.Function, request.Linearizable = history.Get, true
 		return request
 	}
@@ -66,7 +71,7 @@ func (w *Counters) Next(random *rand.Rand, node string) history.Request {
 	if random.IntN(shortTimeoutEvery) == 0 {
 		request.Timeout = shortTimeout
 	}
-	request.Keyed = random.IntN(keyedEvery) == 0
+	request.Keyed = subset.Choose(random, "keyed", 1, keyedEvery-1) == 0
 	return request
 }
 

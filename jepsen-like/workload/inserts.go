@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -46,14 +47,18 @@ func (w *Inserts) Needs() []string { return []string{history.Exists} }
 
 // Next returns an insert of a new or an acknowledged item, or a read of the current set.
 func (w *Inserts) Next(random *rand.Rand, node string) history.Request {
+	return w.nextIn(0, random, node)
+}
+
+func (w *Inserts) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	request := history.Request{Workload: w.Name(), Function: history.Insert, Node: node}
-	if random.IntN(readSetEvery) == 0 {
+	if subset.Choose(random, "read", 1, readSetEvery-1) == 0 {
 		request.Function, request.Item, request.Linearizable = history.Get, w.setLocked(), true
 		return request
 	}
-	if len(w.mu.kept) > 0 && random.IntN(duplicateEvery) == 0 {
+	if len(w.mu.kept) > 0 && subset.Choose(random, "duplicate", 1, duplicateEvery-1) == 0 {
 		request.Item = w.mu.kept[random.IntN(len(w.mu.kept))]
 		return request
 	}

@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -76,6 +77,10 @@ func (w *Leases) Needs() []string { return []string{history.NotFound} }
 
 // Next returns the insert of a new item, or a read or write of an existing one.
 func (w *Leases) Next(random *rand.Rand, node string) history.Request {
+	return w.nextIn(0, random, node)
+}
+
+func (w *Leases) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	request := history.Request{Workload: w.Name(), Node: node}
@@ -86,13 +91,13 @@ func (w *Leases) Next(random *rand.Rand, node string) history.Request {
 	}
 	x := w.mu.open[random.IntN(len(w.mu.open))]
 	request.Item = x.item
-	switch draw := random.IntN(100); {
-	case draw < 60:
-		request.Function, request.Linearizable = history.Get, draw < 40
-	case draw < 80 && x.grants > 0:
+	switch call := subset.Choose(random, "call", 40, 20, 20, 18, 2); {
+	case call <= 1:
+		request.Function, request.Linearizable = history.Get, call == 0
+	case call == 2 && x.grants > 0:
 		x.grants--
 		request.Function, request.TTL = history.Update, drawLease(random)
-	case draw < 98 || !x.leases:
+	case call <= 3 || !x.leases:
 		request.Function = history.Update
 	default:
 		request.Function = history.Remove

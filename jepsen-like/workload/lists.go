@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -40,11 +41,15 @@ func (w *Lists) Needs() []string { return []string{history.Conflict} }
 
 // Next returns a transaction with at least one append, or a linearizable read of all lists.
 func (w *Lists) Next(random *rand.Rand, node string) history.Request {
+	return w.nextIn(0, random, node)
+}
+
+func (w *Lists) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	parent := fmt.Sprintf("lists%d", 1+w.mu.appends/listAppends)
 	request := history.Request{Workload: w.Name(), Function: history.Transact, Node: node, Item: parent}
-	readsInTen := []int{0, 10, 5, 5}[random.IntN(4)]
+	readsInTen := []int{0, 10, 5, 5}[subset.Pick(random, "reads", 4)]
 	if readsInTen == 10 {
 		request.Function, request.Linearizable = history.Get, true
 		return request
@@ -52,7 +57,7 @@ func (w *Lists) Next(random *rand.Rand, node string) history.Request {
 	count := 1 + random.IntN(microOperations)
 	always := random.IntN(count)
 	for i := range count {
-		clause := history.Clause{Function: history.Get, Item: fmt.Sprintf("%s/k%d", parent, random.IntN(hotLists))}
+		clause := history.Clause{Function: history.Get, Item: fmt.Sprintf("%s/k%d", parent, subset.Pick(random, "list", hotLists))}
 		if i == always || random.IntN(10) >= readsInTen {
 			w.mu.appends++
 			clause.Function, clause.Value = history.Append, json.RawMessage(strconv.Itoa(w.mu.appends))

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -74,27 +75,31 @@ func (w *Locks) Needs() []string {
 
 // Next returns an attempt to acquire a lock, or an operation of a holder.
 func (w *Locks) Next(random *rand.Rand, node string) history.Request {
+	return w.nextIn(0, random, node)
+}
+
+func (w *Locks) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	g := w.mu.locks[random.IntN(locksInUse)]
+	g := w.mu.locks[subset.Pick(random, "lock", locksInUse)]
 	request := history.Request{Workload: w.Name(), Node: node, Item: g.lock}
-	draw := random.IntN(100)
-	if len(g.tokens) == 0 || draw < 35 {
+	call := subset.Choose(random, "call", 35, 35, 10, 10, 10)
+	if len(g.tokens) == 0 || call == 0 {
 		request.Function = history.Insert
 		g.last(&request)
 		return request
 	}
 	request.Held, request.Token = g.lock, g.tokens[len(g.tokens)-1]
-	switch {
-	case draw < 70:
+	switch call {
+	case 1:
 		request.Function, request.Item = history.Put, g.use()
 		if random.IntN(3) == 0 {
 			request.Token = g.tokens[random.IntN(len(g.tokens))]
 		}
-	case draw < 80:
+	case 2:
 		request.Function = history.Update
 		g.last(&request)
-	case draw < 90:
+	case 3:
 		request.Function = history.Remove
 	default:
 		request = history.Request{Workload: w.Name(), Node: node, Item: g.use(), Function: history.Get, Linearizable: true}

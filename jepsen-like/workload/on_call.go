@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -35,9 +36,13 @@ func (w *OnCall) Needs() []string { return []string{history.Conflict} }
 
 // Next returns a write that puts a doctor on or off call, or a read of all doctors.
 func (w *OnCall) Next(random *rand.Rand, node string) history.Request {
+	return w.nextIn(0, random, node)
+}
+
+func (w *OnCall) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
 	request := history.Request{Workload: w.Name(), Function: history.Transact, Node: node, Item: onCallItem}
-	doctor, leaves := fmt.Sprint("d", random.IntN(doctors)), random.IntN(3) > 0
-	if random.IntN(10) < readsOfOnCallInTen {
+	doctor, leaves := fmt.Sprint("d", random.IntN(doctors)), subset.Choose(random, "leave", 1, 2) > 0
+	if subset.Choose(random, "read", readsOfOnCallInTen, 10-readsOfOnCallInTen) == 0 {
 		request.Function, request.Linearizable = history.Get, true
 		return request
 	}

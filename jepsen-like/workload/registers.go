@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -65,15 +66,19 @@ func (w *Registers) Needs() []string { return []string{history.Conflict} }
 
 // Next returns a read or a conditional write of a register, or the insert that creates it.
 func (w *Registers) Next(random *rand.Rand, node string) history.Request {
+	return w.nextIn(0, random, node)
+}
+
+func (w *Registers) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	r := w.registerLocked(random.IntN(openRegisters))
+	r := w.registerLocked(subset.Pick(random, "register", openRegisters))
 	r.calls++
 	request := history.Request{Workload: w.Name(), Node: node, Item: r.item}
 	switch {
 	case r.seen == 0:
 		request.Function = history.Insert
-	case random.IntN(10) < readsInTen:
+	case subset.Choose(random, "read", readsInTen, 10-readsInTen) == 0:
 		request.Function, request.Linearizable = history.Get, true
 	case r.calls%staleEvery == 0 && r.previous > 0:
 		request.Function, request.IfMatch = history.Put, r.previous

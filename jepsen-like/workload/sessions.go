@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -56,18 +57,22 @@ func (w *Sessions) Needs() []string { return []string{history.Exists} }
 
 // Next returns an operation of a session that is on the node or moves to it.
 func (w *Sessions) Next(random *rand.Rand, node string) history.Request {
+	return w.nextIn(0, random, node)
+}
+
+func (w *Sessions) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.takeLocked(random, node)
 	s.moved = s.moved || s.node != node
 	s.node = node
 	request := history.Request{Workload: w.Name(), Node: node, Item: s.item, Function: history.Get}
-	switch draw := random.IntN(10); {
-	case s.calls == 0 || draw == 0:
+	switch call := subset.Choose(random, "call", 1, 3, 6); {
+	case s.calls == 0 || call == 0:
 		request.Function = history.Insert
 	case s.moved:
 		request.AtLeast = s.seen
-	case draw < 4:
+	case call == 1:
 		request.Function = history.Put
 	}
 	s.calls++

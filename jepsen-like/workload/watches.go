@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/internal/wait"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -59,6 +60,10 @@ func (w *Watches) Needs() []string { return []string{history.Exists, history.Not
 
 // Next returns the removal of an abandoned item if there is one, and otherwise a random write.
 func (w *Watches) Next(random *rand.Rand, node string) history.Request {
+	return w.nextIn(0, random, node)
+}
+
+func (w *Watches) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if last := len(w.mu.abandoned) - 1; last >= 0 {
@@ -66,11 +71,11 @@ func (w *Watches) Next(random *rand.Rand, node string) history.Request {
 		w.mu.abandoned = w.mu.abandoned[:last]
 		return history.Request{Workload: w.Name(), Node: node, Item: item, Function: history.Remove}
 	}
-	place := random.IntN(itemsWatched)
+	place := subset.Pick(random, "item", itemsWatched)
 	functions := []history.Function{history.Insert, history.Put, history.Put, history.Update, history.Update, history.Remove}
 	request := history.Request{
 		Workload: w.Name(), Node: node, Item: w.nameLocked(place),
-		Function: functions[random.IntN(len(functions))], Field: fieldOn,
+		Function: functions[subset.Pick(random, "call", len(functions))], Field: fieldOn,
 	}
 	if place%2 == 1 {
 		request.Field = fieldOff

@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/swarm"
 )
 
 // Client performs one operation on the request's node and returns its outcome. It has its own
@@ -95,17 +96,28 @@ func Choose(all []Share, names []string) ([]Share, error) {
 	return slices.DeleteFunc(all, func(s Share) bool { return !slices.Contains(names, s.Workload.Name()) }), nil
 }
 
+// mixed is a workload whose calls have no fixed order.
+type mixed interface {
+	// nextIn is like Next, but chooses within the subset. It still creates the items that those calls need.
+	nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request
+}
+
+// Next picks one of the workloads and its next operation for a client of the given node, both within the subset.
+func Next(subset swarm.Subset, random *rand.Rand, shares []Share, node string) (Workload, history.Request) {
+	w := drawIn(subset, random, shares)
+	if m, ok := w.(mixed); ok {
+		return w, m.nextIn(subset, random, node)
+	}
+	return w, w.Next(random, node)
+}
+
 // Draw picks one of the workloads by weight.
-func Draw(random *rand.Rand, shares []Share) Workload {
-	total := 0
-	for _, share := range shares {
-		total += share.Weight
+func Draw(random *rand.Rand, shares []Share) Workload { return drawIn(0, random, shares) }
+
+func drawIn(subset swarm.Subset, random *rand.Rand, shares []Share) Workload {
+	weights := make([]int, len(shares))
+	for i, share := range shares {
+		weights[i] = share.Weight
 	}
-	at := random.IntN(total)
-	for _, share := range shares {
-		if at -= share.Weight; at < 0 {
-			return share.Workload
-		}
-	}
-	panic("workload: draw exceeds the sum of the weights")
+	return shares[subset.Choose(random, "workload", weights...)].Workload
 }

@@ -38,51 +38,53 @@ func AddTo(m *swarm.Menu) {
 }
 
 // contestCall is one call of a client, which competes with the calls of all other clients.
-type contestCall func(ctx context.Context, client int) error
+type contestCall func(ctx context.Context) error
 
-// contests lists what clients compete for. The clients of one node share the result of open.
+// contests lists what clients compete for. open returns the alternative calls, which the clients of one node share.
 var contests = []struct {
 	name string
-	open func(*cluster.Node, tree.Path) (contestCall, error)
+	open func(*cluster.Node, tree.Path) ([]contestCall, error)
 }{
-	{"one-key", func(n *cluster.Node, path tree.Path) (contestCall, error) {
-		return func(ctx context.Context, _ int) error { return incrementAll(ctx, n, path) }, nil
+	{"one-key", func(n *cluster.Node, path tree.Path) ([]contestCall, error) {
+		return []contestCall{incrementAll(n, path)}, nil
 	}},
-	{"two-keys", func(n *cluster.Node, path tree.Path) (contestCall, error) {
-		key := func(i int) tree.Path { return path.Child(fmt.Sprint("k", i%3)) } // any two pairs overlap
-		return func(ctx context.Context, client int) error { return incrementAll(ctx, n, key(client), key(client+1)) }, nil
+	{"two-keys", func(n *cluster.Node, path tree.Path) ([]contestCall, error) {
+		a, b, c := path.Child("k0"), path.Child("k1"), path.Child("k2") // any two pairs overlap
+		return []contestCall{incrementAll(n, a, b), incrementAll(n, b, c), incrementAll(n, c, a)}, nil
 	}},
-	{"mutex", func(n *cluster.Node, path tree.Path) (contestCall, error) {
+	{"mutex", func(n *cluster.Node, path tree.Path) ([]contestCall, error) {
 		m, err := recipe.NewMutex(n, path, 0)
-		return holdBriefly(m.Lock), err
+		return []contestCall{holdBriefly(m.Lock)}, err
 	}},
-	{"rwmutex", func(n *cluster.Node, path tree.Path) (contestCall, error) {
+	{"rwmutex", func(n *cluster.Node, path tree.Path) ([]contestCall, error) {
 		m, err := recipe.NewRWMutex(n, path, 0)
-		return holdBriefly(m.Lock, m.RLock, m.RLock), err
+		return []contestCall{holdBriefly(m.Lock), holdBriefly(m.RLock), holdBriefly(m.RLock)}, err
 	}},
-	{"semaphore", func(n *cluster.Node, path tree.Path) (contestCall, error) {
+	{"semaphore", func(n *cluster.Node, path tree.Path) ([]contestCall, error) {
 		s, err := recipe.NewSemaphore(n, path, 2, 0)
-		return holdBriefly(s.Acquire), err
+		return []contestCall{holdBriefly(s.Acquire)}, err
 	}},
 }
 
-// incrementAll reads and writes each path in one transaction.
-func incrementAll(ctx context.Context, n *cluster.Node, paths ...tree.Path) error {
-	_, err := n.Transact(ctx, func(tx *cluster.Tx) error {
-		var ops []cluster.Op
-		for _, path := range paths {
-			value, _ := tx.Get(path)
-			ops = append(ops, cluster.Set(path, value.Int()+1))
-		}
-		return tx.Do(ops...)
-	})
-	return err
+// incrementAll returns a call that reads and writes each path in one transaction.
+func incrementAll(n *cluster.Node, paths ...tree.Path) contestCall {
+	return func(ctx context.Context) error {
+		_, err := n.Transact(ctx, func(tx *cluster.Tx) error {
+			var ops []cluster.Op
+			for _, path := range paths {
+				value, _ := tx.Get(path)
+				ops = append(ops, cluster.Set(path, value.Int()+1))
+			}
+			return tx.Do(ops...)
+		})
+		return err
+	}
 }
 
-// holdBriefly returns a call that acquires and releases a lock. Each client always uses the same one of the methods.
-func holdBriefly(methods ...func(context.Context) (*recipe.Held, error)) contestCall {
-	return func(ctx context.Context, client int) error {
-		held, err := methods[client%len(methods)](ctx)
+// holdBriefly returns a call that acquires and releases a lock.
+func holdBriefly(acquire func(context.Context) (*recipe.Held, error)) contestCall {
+	return func(ctx context.Context) error {
+		held, err := acquire(ctx)
 		if err != nil {
 			return err
 		}
@@ -112,15 +114,20 @@ func Play(t *testing.T, s *world.Simulation) {
 			t.Fatal("the harness failed: a node did not become ready")
 		}
 		for _, contest := range contests {
-			var calls []contestCall
+			var calls [][]contestCall
 			for _, id := range w.NodeIDs() {
-				call, err := contest.open(w.Node(id), tree.Path{contest.name})
+				own, err := contest.open(w.Node(id), tree.Path{contest.name})
 				if err != nil {
 					t.Fatalf("the harness failed: %v", err)
 				}
-				calls = append(calls, call)
+				calls = append(calls, own)
 			}
-			compete(w, contest.name, calls, max(run.Virtual/time.Duration(len(contests)), leastContest))
+			count, lasts := len(calls[0]), max(run.Virtual/time.Duration(len(contests)), leastContest)
+			compete(w, contest.name, calls, lasts, func(client int) int { return client % count })
+			if count > 1 {
+				subset := swarm.Subset(w.Random.Uint64())
+				compete(w, contest.name+" with a subset", calls, leastContest, func(int) int { return subset.Pick(w.Random, "call", count) })
+			}
 		}
 		shareJobs(w)
 		w.CheckRecovery()
@@ -137,16 +144,17 @@ func allReady(w *world.World) bool {
 	})
 }
 
-// compete lets every client repeat the call of its node without a pause, and checks the progress of each.
-func compete(w *world.World, name string, calls []contestCall, lasts time.Duration) {
+// compete lets every client repeat one call of its node, which choose selects, without a pause, and checks the progress of each.
+func compete(w *world.World, name string, calls [][]contestCall, lasts time.Duration, choose func(client int) int) {
 	ids, completed := w.NodeIDs(), make([]int, w.Run.Clients)
 	end, limit := time.Now().Add(lasts), time.Duration(w.Run.Clients)*turnMax
 	var clients sync.WaitGroup
 	for i := range completed {
+		call := calls[i%len(ids)][choose(i)]
 		clients.Go(func() {
 			for ; time.Now().Before(end); completed[i]++ {
 				ctx, cancel := context.WithTimeout(w.T.Context(), limit)
-				err := calls[i%len(ids)](ctx, i)
+				err := call(ctx)
 				if cancel(); err != nil {
 					w.Violate("no client starves", "%s: client %d on %s got %v; want success within %v", name, i, ids[i%len(ids)], err, limit)
 					return

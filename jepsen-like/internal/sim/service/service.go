@@ -81,6 +81,7 @@ func serve(ctx context.Context, s *world.Simulation, f *world.Fleet) (harness.Re
 	config := harness.Config{
 		Time: s.Run.Virtual, Quiet: s.Run.Quiet, Calm: calm, Seed: s.Run.Seed, Clients: s.Run.Clients, Rate: s.Run.Rate, Period: s.Run.Period,
 		General: harness.DefaultGeneral, Workloads: s.Run.Workloads, Nemeses: f.Possible(faults), Command: s.Run.Command(),
+		Rounds: true,
 	}
 	h, err := harness.New(config, InspectedFleet{f}, faults, transport, s.Trace, s.Trace)
 	if err != nil {
