@@ -92,8 +92,7 @@ func TestAllMembersMoveAtOnce(t *testing.T) {
 		// Asking the silent addresses in turn would delay the quorum by two dial timeouts.
 		readyWithin("a", 10*time.Second)
 		// If d or e leads, the other learns the leader's address only after the election. It then reports
-		// its own address every 5 s. The first report fails if it shares a dial that began before the
-		// leader's address was known, so the limit allows two reports.
+		// its own address every 5 s. The limit allows two reports.
 		readyWithin("d", 15*time.Second)
 		readyWithin("e", 15*time.Second)
 		v.Set("e", 2)

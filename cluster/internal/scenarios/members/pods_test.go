@@ -128,8 +128,13 @@ func TestMemberCannotTakeTheAddressOfARunningMember(t *testing.T) {
 
 // The outage lasts from the first start until every member is ready. The test logs it, in virtual time.
 func TestOutageWhenAllOldAddressesDropPackets(t *testing.T) {
-	for _, n := range []int{3, 5} {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
+	for _, c := range []struct {
+		members int
+		// gap is the time between two starts.
+		gap time.Duration
+	}{{3, 0}, {3, 100 * time.Millisecond}, {5, 0}} {
+		t.Run(fmt.Sprint(c.members, "-", c.gap), func(t *testing.T) {
+			n := c.members
 			withPods(t, n, func(t *testing.T, p *pods) {
 				p.StopAll()
 				for i := range n {
@@ -141,7 +146,7 @@ func TestOutageWhenAllOldAddressesDropPackets(t *testing.T) {
 				began, ready := time.Now(), make(chan error, n)
 				for i, id := range p.ids {
 					go func() {
-						time.Sleep(time.Duration(i) * 100 * time.Millisecond)
+						time.Sleep(time.Duration(i) * c.gap)
 						ctx := testcluster.Within(t, 3*time.Minute)
 						node, err := p.TryStart(ctx, id)
 						if err == nil {
@@ -156,7 +161,7 @@ func TestOutageWhenAllOldAddressesDropPackets(t *testing.T) {
 					}
 				}
 				outage := time.Since(began)
-				if t.Logf("outage of %d members: %.1f s", n, outage.Seconds()); outage > 10*time.Second {
+				if t.Logf("outage of %d members, %v apart: %.1f s", n, c.gap, outage.Seconds()); outage > 10*time.Second {
 					t.Fatal("want at most 10 s")
 				}
 				p.mustWork()
