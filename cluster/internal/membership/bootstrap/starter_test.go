@@ -162,8 +162,8 @@ func TestCheckPeersPreventsASecondCluster(t *testing.T) {
 				t.Errorf("%s: CheckPeers = %v, want %v", c.name, err, c.want)
 			}
 			n.Tasks.Go(s.WatchRival)
-			if time.Sleep(12 * time.Second); (n.Tasks.Err() != nil) != (c.rivals == "bc") {
-				t.Errorf("%s: WatchRival stopped the node with %v", c.name, n.Tasks.Err())
+			if time.Sleep(12 * time.Second); n.Tasks.Err() != nil || (s.Conflict() != "") != (c.rivals == "bc") {
+				t.Errorf("%s: the node has the error %v and the conflict %q", c.name, n.Tasks.Err(), s.Conflict())
 			}
 		})
 	}
