@@ -23,7 +23,7 @@ type Queues struct {
 
 	// mu guards byKey, each queue, and the fields of a Call that say so.
 	mu sync.Mutex
-	// byKey has the queue of each key that a call waits for.
+	// byKey has, for each key that calls wait for, the queue of the latest of them.
 	byKey map[string]*keyEntry
 }
 
@@ -101,8 +101,9 @@ func (c *Call) enter(paths []tree.Path, attempt Attempt) bool {
 	}
 	for _, name := range c.names[known:] {
 		if q.byKey[name] == nil {
-			q.byKey[name] = &keyEntry{queue: c.queue}
+			q.byKey[name] = new(keyEntry)
 		}
+		q.byKey[name].queue = c.queue
 		q.byKey[name].calls++
 	}
 	if own := c.queue; !own.running {
@@ -112,15 +113,18 @@ func (c *Call) enter(paths []tree.Path, attempt Attempt) bool {
 	return c.waiting
 }
 
-// queueOf returns the queue of the first key that has one, or a new queue. The arbiter orders the turns of
-// queues that share another key.
-func (q *Queues) queueOf(names []string) *queue {
+// queueOf returns the longest queue of the keys, or a new queue. Each queue gets its own turns, so calls with
+// overlapping keys must gather in one to get equal shares. Until they have, the arbiter orders their turns.
+func (q *Queues) queueOf(names []string) (longest *queue) {
 	for _, name := range names {
-		if entry := q.byKey[name]; entry != nil {
-			return entry.queue
+		if entry := q.byKey[name]; entry != nil && (longest == nil || entry.queue.calls.Len() > longest.calls.Len()) {
+			longest = entry.queue
 		}
 	}
-	return new(queue)
+	if longest == nil {
+		return new(queue)
+	}
+	return longest
 }
 
 // Leave ends the current attempt and gives up the call's place. It does not block, and may be called repeatedly.
