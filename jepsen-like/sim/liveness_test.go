@@ -49,6 +49,13 @@ func TestCopiesStopBesideALiveCluster(t *testing.T) {
 	}
 }
 
+func TestMembersKeepRunningWhenAddressesAreReused(t *testing.T) {
+	for i := range uint64(seedCount()) {
+		faults := []string{liveness.NeighborName, liveness.AddressSwapName}
+		mustPass(t, swarm.Run{Seed: *first + i, Kind: liveness.Kind, Virtual: time.Second, Nodes: 3, Nemeses: faults})
+	}
+}
+
 func TestOldDisksReturnBesideARestoredCluster(t *testing.T) {
 	for i := range uint64(seedCount()) {
 		run := swarm.Run{Seed: *first + i, Kind: liveness.Kind, Virtual: time.Second, Nodes: 3, Nemeses: []string{liveness.OldDisksName, nemesis.DiskLossName}}

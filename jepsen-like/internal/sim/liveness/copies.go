@@ -18,14 +18,13 @@ const CopiesName = "copies"
 const copyMax = 12 * time.Second
 
 // startCopies starts copies of some members on other hosts, in half of the runs behind a partition that
-// heals later. The copies must stop, and their writes must not reach the cluster. It copies only disks
-// that are in memory.
+// heals later. The copies must stop, or report the conflict if they had their own quorum. Their writes
+// must not reach the cluster. It copies only disks that are in memory.
 func (l *Scenario) startCopies(ctx context.Context) error {
 	if !l.Has(CopiesName) || l.Stores != nil || !l.AwaitAllReady() {
 		return nil
 	}
-	ids := l.IDs()
-	l.Random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+	ids := l.shuffledIDs()
 	ids, partitioned := ids[:1+l.Random.IntN(len(ids))], l.Random.IntN(2) == 0
 	l.Record("%s of %v, partitioned: %v", CopiesName, ids, partitioned)
 	across := func(change func(from, to string)) {
@@ -55,13 +54,21 @@ func (l *Scenario) startCopies(ctx context.Context) error {
 		cancel()
 	}
 	across(l.Net.Heal)
-	runs := func(node *cluster.Node) bool { return !errors.Is(node.Err(), cluster.ErrExists) }
+	ownQuorum := partitioned && len(ids) > len(l.Peers)/2
+	runs := func(node *cluster.Node) bool {
+		if ownQuorum && node.Err() == nil {
+			return node.Status().Conflict == ""
+		}
+		return !errors.Is(node.Err(), cluster.ErrExists)
+	}
 	if !world.Eventually(copyMax, func() bool { return !slices.ContainsFunc(copies, runs) }) {
-		l.Violate("a copy stops beside its original", "a copy of %v has not stopped with %q after %v", ids, cluster.ErrExists, copyMax)
+		l.Violate("a copy stops beside its original", "a copy of %v has not stopped with %q, or reported a conflict of two quorums, after %v", ids, cluster.ErrExists, copyMax)
 	}
 	for _, id := range l.IDs() {
-		if _, found := l.Node(id).Tree().Get(written); found {
-			l.Violate("a copy never disturbs its original", "%s has a write that was sent to a copy", id)
+		if node := l.Node(id); node != nil {
+			if _, found := node.Tree().Get(written); found {
+				l.Violate("a copy never disturbs its original", "%s has a write that was sent to a copy", id)
+			}
 		}
 	}
 	return nil
@@ -77,7 +84,8 @@ func (l *Scenario) openCopy(ctx context.Context, id string, copied []string) (*c
 		return nil, err
 	}
 	cfg := l.Config(id)
-	cfg.Network, cfg.Advertise, cfg.Peers, cfg.Join = l.Net.Host(copyOf(id)), copyOf(id+":7000"), nil, nil
+	cfg.Peers, cfg.Join = nil, nil
+	l.place(&cfg, copyOf(id))
 	for _, other := range copied {
 		cfg.Peers = append(cfg.Peers, cluster.Peer{ID: other, Address: copyOf(other + ":7000")})
 	}

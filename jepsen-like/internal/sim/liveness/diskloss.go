@@ -27,7 +27,7 @@ func (l *Scenario) regrow(ctx context.Context) error {
 	initial := slices.Sorted(slices.Values(nodes[:1+l.Random.IntN(3)]))
 	l.Record("%s from %v", RegrowthName, initial)
 	l.SetInitial(initial)
-	if err := l.losePredecessor(ctx, initial); err != nil {
+	if err := errors.Join(l.losePredecessor(ctx, initial), l.startOlderNeighbor(ctx)); err != nil {
 		return err
 	}
 	if err := errors.Join(l.Each(l.Spares(), l.EmptyDisk), l.Each(initial, l.Start), l.Each(l.IDs(), l.Start)); err != nil {
@@ -58,8 +58,7 @@ func (l *Scenario) loseDisks(ctx context.Context) error {
 		if !l.AwaitAllReady() {
 			return nil
 		}
-		ids := l.IDs()
-		l.Random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+		ids := l.shuffledIDs()
 		transferring, cancel := context.WithTimeout(ctx, ProgressMax)
 		_ = l.Node(ids[0]).TransferLeadership(transferring, ids[l.Random.IntN(len(ids))]) // any leader will do
 		cancel()
@@ -118,7 +117,8 @@ func (l *Scenario) splitOff(ctx context.Context) error {
 	acrossPartition(l.Net.Hold)
 	safety := l.Safety
 	l.Safety = nil // their logs are not of this cluster
-	err = errors.Join(err, l.Each(split, l.Dismiss), l.Each(split, l.Start))
+	l.AllowStop(world.ForeignData, split...)
+	err = errors.Join(err, l.Each(split, l.Start))
 	l.Safety = safety
 	world.Sleep(ctx, 5*time.Second+time.Duration(l.Random.IntN(5000))*time.Millisecond)
 	newer := map[string]*cluster.Node{}

@@ -29,7 +29,8 @@ const (
 // times, so that about half of the seeds have it, and the faults that matter most together twice.
 func livenessFaults() []string {
 	names := []string{BalancerName, BalancerName, BalancerName, RecreateName, UpstreamRestartName,
-		RegrowthName, RegrowthName, nemesis.DiskLossName, nemesis.DiskLossName, OldDisksName, CopiesName}
+		RegrowthName, RegrowthName, nemesis.DiskLossName, nemesis.DiskLossName, OldDisksName, CopiesName,
+		ThawName, AddressSwapName, NeighborName}
 	f := &world.Fleet{World: &world.World{MirrorIDs: []string{"m1"}}}
 	for _, fault := range lastingFaults(f, world.PlaceholderLinks().ZonedLinks) {
 		if fault.Kind() != nemesis.Network || fault.Available() == nil {
@@ -65,7 +66,8 @@ func (d crawlingDisk) Name() string { return crawlingDiskName }
 func (d crawlingDisk) Start(target nemesis.Target) (string, error) {
 	delay := time.Duration(2+target.Random.IntN(14)) * time.Second
 	// A write that needs several syncs can exceed the timeout, so the node may stop.
-	return fmt.Sprint(delay), errors.Join(d.fleet.Dismiss(target.Node), d.fleet.SetDisk(target.Node, nemesis.Disk{Delay: delay}))
+	d.fleet.AllowStop(world.BadStorage, target.Node)
+	return fmt.Sprint(delay), d.fleet.SetDisk(target.Node, nemesis.Disk{Delay: delay})
 }
 
 // unequalDisks names the fault of Scenario.slowAllDisks. It needs the same disks as the fault that it embeds.
@@ -101,8 +103,7 @@ func (l *Scenario) slowAllDisks() error {
 // one fault of a node hides the others. Half of the cores exclude the leader.
 func (l *Scenario) inject() (started []nemesis.Nemesis, err error) {
 	time.Sleep(time.Duration(500+l.Random.IntN(1000)) * time.Millisecond)
-	ids := l.IDs()
-	l.Random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+	ids := l.shuffledIDs()
 	leader, _ := l.Leader()
 	if at, last := slices.Index(ids, leader), len(ids)-1; at >= 0 && l.Random.IntN(4) == 0 {
 		ids[at], ids[last] = ids[last], ids[at]
@@ -254,7 +255,7 @@ func (l *Scenario) recreate(ctx context.Context) (survivors []string, err error)
 	survivors = slices.Concat(ids[len(emptied):], l.MirrorIDs)
 	l.Record("%s on %v", RecreateName, emptied)
 	for _, id := range survivors {
-		l.setForeign(id, true)
+		l.setExempt(id, true)
 	}
 	for _, mirror := range l.MirrorIDs {
 		l.Net.Pause(mirror)
@@ -274,11 +275,12 @@ func (l *Scenario) returnSurvivors(ctx context.Context, survivors []string) (err
 	}
 	world.Sleep(ctx, time.Duration(500+l.Random.IntN(5000))*time.Millisecond)
 	l.Record("%v return", survivors)
+	l.AllowStop(world.ForeignData, survivors...)
 	returned, safety := map[string]*cluster.Node{}, l.Safety
 	l.Safety = nil // their logs are not of this cluster
 	for _, id := range survivors {
 		l.Net.Resume(id)
-		err = errors.Join(err, l.Dismiss(id), l.Start(id))
+		err = errors.Join(err, l.Start(id))
 		returned[id] = l.Node(id)
 	}
 	l.Safety = safety
@@ -303,19 +305,19 @@ func (l *Scenario) returnSurvivors(ctx context.Context, survivors []string) (err
 	err = errors.Join(err, l.Each(survivors, l.Start))
 	l.AwaitAllReady()
 	for _, id := range survivors {
-		l.setForeign(id, false)
+		l.setExempt(id, false)
 	}
 	return err
 }
 
-func (l *Scenario) setForeign(id string, foreign bool) {
+func (l *Scenario) setExempt(id string, exempt bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.foreign[id] = foreign
+	l.mu.exempt[id] = exempt
 }
 
-func (l *Scenario) isForeign(id string) bool {
+func (l *Scenario) isExempt(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.foreign[id]
+	return l.mu.exempt[id]
 }

@@ -46,11 +46,14 @@ type Scenario struct {
 	Slowdown int
 	// predecessor is nil unless the run has the fault OldDisksName.
 	predecessor *predecessor
+	// neighbor is nil until the fault NeighborName has started it.
+	neighbor  *world.World
+	addresses addressTable
 
 	mu struct {
 		sync.Mutex
-		// foreign holds the nodes that still have the state of an earlier cluster.
-		foreign map[string]bool
+		// exempt holds the nodes that need not serve: they have the state of an earlier cluster, or are being replaced.
+		exempt map[string]bool
 	}
 }
 
@@ -73,7 +76,7 @@ func (l *Scenario) PlayProbed(t *testing.T, s *world.Simulation, run swarm.Run, 
 		s.AddRaftViolations(l.World)
 	})
 	checked, done := l.counter.Check()
-	findings := append(l.Findings(), checked...)
+	findings := world.DistinctFirst(append(l.Findings(), checked...))
 	fmt.Fprintln(s.Trace, l.injected, findings, done)
 	if err != nil {
 		t.Fatalf("the harness failed: %v\n%s", err, strings.Join(findings, "\n"))
@@ -89,6 +92,7 @@ func (l *Scenario) PlayProbed(t *testing.T, s *world.Simulation, run swarm.Run, 
 // play starts the nodes, injects the faults, probes for the run's time, and then heals everything
 // to compare the nodes' states.
 func (l *Scenario) play(ctx context.Context) error {
+	defer l.stopNeighbor()
 	if err := l.Prepare(ctx); err != nil {
 		return err
 	}
@@ -113,6 +117,10 @@ func (l *Scenario) play(ctx context.Context) error {
 	if err := errors.Join(l.returnSurvivors(ctx, survivors), l.restartUpstream(ctx), l.loseDisks(ctx), l.startCopies(ctx)); err != nil {
 		return err
 	}
+	// The addresses change last, because a member that has joined and loses its disk is readmitted only at its old one.
+	if err := errors.Join(l.thawReplaced(ctx), l.meetNeighbor(ctx), l.swapAddresses(ctx)); err != nil {
+		return err
+	}
 	lasting, err := l.inject()
 	if err == nil {
 		time.Sleep(l.Run.Virtual)
@@ -127,7 +135,7 @@ func (l *Scenario) play(ctx context.Context) error {
 
 // Prepare sets up the disks and the network, and starts all nodes.
 func (l *Scenario) Prepare(ctx context.Context) (err error) {
-	l.mu.foreign = map[string]bool{}
+	l.mu.exempt = map[string]bool{}
 	if err := l.StoreFor(lastingDiskFaults(l.Fleet)); err != nil {
 		return err
 	}
@@ -144,8 +152,10 @@ func (l *Scenario) Prepare(ctx context.Context) (err error) {
 			}
 		}
 	}
-	if l.regrows() {
+	if l.routeAddresses(); l.regrows() {
 		err = l.regrow(ctx)
+	} else {
+		err = l.startOlderNeighbor(ctx)
 	}
 	if err := errors.Join(err, l.Each(l.NodeIDs(), l.Start)); err != nil {
 		return err

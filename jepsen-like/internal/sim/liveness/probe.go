@@ -274,14 +274,14 @@ func (l *Scenario) reachesCore(id string) bool {
 	if !l.IsMirror(id) {
 		return l.mustServe(id)
 	}
-	return !l.isForeign(id) && slices.ContainsFunc(l.IDs(), func(member string) bool { return l.mustServe(member) && l.links.sound(id, member) })
+	return !l.isExempt(id) && slices.ContainsFunc(l.IDs(), func(member string) bool { return l.mustServe(member) && l.links.sound(id, member) })
 }
 
 // mustServe reports whether a member must serve: it is in the core. The exception is a member
 // with a faulty link to a leader that another quorum keeps in office, because Raft replicates
 // only from the leader. That quorum intersects the core, so another member of the core is then ready.
 func (l *Scenario) mustServe(id string) bool {
-	if !l.links.inCore(id) || l.isForeign(id) {
+	if !l.links.inCore(id) || l.isExempt(id) {
 		return false
 	}
 	for _, other := range l.links.core() {

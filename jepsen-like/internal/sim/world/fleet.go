@@ -3,7 +3,6 @@ package world
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -49,10 +48,11 @@ type Fleet struct {
 		paused  map[string]bool
 		starts  map[string]int
 		crashes []nodes.Crash
-		// disks holds each disk's behavior. Nodes with an excuse may stop, and gaveUp counts those
-		// that did.
+		// disks holds each disk's behavior. Nodes with an excuse may stop for BadStorage, and those
+		// in allowed for the given cause. gaveUp counts the justified stops.
 		disks   map[string]nemesis.Disk
 		excuses map[string]nodes.Excuse
+		allowed map[string]Cause
 		gaveUp  uint64
 		members membership
 		// originals are the nodes' files from before they were damaged.
@@ -65,7 +65,7 @@ func NewFleet(w *World) *Fleet {
 	f := &Fleet{World: w, Plant: func(n *cluster.Node) web.Node { return n }}
 	f.state.servers, f.state.paused = map[string]*http.Server{}, map[string]bool{}
 	f.state.starts, f.state.members = map[string]int{}, newMembership()
-	f.state.originals = map[string]files.Contents{}
+	f.state.originals, f.state.allowed = map[string]files.Contents{}, map[string]Cause{}
 	tune := w.Tune
 	w.Tune = func(cfg *cluster.Config) {
 		if f.ConfigurePeers(cfg); tune != nil {
@@ -147,7 +147,7 @@ func (f *Fleet) Start(id string) error {
 	}
 	f.state.Lock()
 	joins := f.state.members.joins[id]
-	f.state.excuses[id] = nodes.NewExcuse(f.state.originals[id] != nil || f.state.members.dismissed[id], fails(f.state.disks[id]))
+	f.state.excuses[id] = nodes.NewExcuse(f.state.originals[id] != nil, fails(f.state.disks[id]))
 	f.state.Unlock()
 	if joins || f.IsMirror(id) {
 		return f.admit(id)
@@ -216,17 +216,6 @@ func (f *Fleet) awaitStop(id string, node *cluster.Node, server *http.Server) {
 		f.crashed(id, node.Err())
 		_ = f.Kill(id)
 	}
-}
-
-// crashed records that a node stopped by itself.
-func (f *Fleet) crashed(id string, err error) {
-	f.state.Lock()
-	defer f.state.Unlock()
-	if f.state.excuses[id].Holds() {
-		f.state.gaveUp++
-		return
-	}
-	f.state.crashes = append(f.state.crashes, nodes.Crash{Node: id, Status: fmt.Sprint("stopped with the error: ", err), Log: "none"})
 }
 
 // Kill stops a node as if its process died. It also waits for a kill that is already in progress,

@@ -13,7 +13,6 @@ import (
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/files"
 	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/nodes"
 )
 
 // spares is the number of nodes that can join the initial members.
@@ -106,20 +105,12 @@ func (f *Fleet) Move(id string) error {
 	return nil
 }
 
-// Dismiss allows a node to stop by itself until Join.
+// Dismiss allows a node to stop because of its removal, until Join.
 func (f *Fleet) Dismiss(id string) error {
 	f.state.Lock()
 	defer f.state.Unlock()
 	f.state.members.dismissed[id] = true
-	f.state.excuses[id] = nodes.NewExcuse(true, fails(f.state.disks[id]))
 	return nil
-}
-
-// Readmit undoes Dismiss from a node's next start on.
-func (f *Fleet) Readmit(id string) {
-	f.state.Lock()
-	defer f.state.Unlock()
-	f.state.members.dismissed[id] = false
 }
 
 // Join kills a node and restarts it with empty storage.

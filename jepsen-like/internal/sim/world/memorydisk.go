@@ -30,6 +30,15 @@ func (w *World) Disk(id string) MemoryDisk {
 	return w.mu.disks[id]
 }
 
+// ForkDisk gives a member a clone of its disk for its next start. A running process keeps the original.
+func (w *World) ForkDisk(id string) error {
+	logs, snapshots, err := w.Disk(id).Clone()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.disks[id] = MemoryDisk{logs, snapshots, new(cluster.MemoryHistory)}
+	return err
+}
+
 // stableKeys are the keys of the stable store that a restart reads. raft.InmemStore cannot list its keys.
 var stableKeys = []string{
 	"CurrentTerm", "LastVoteTerm", "LastVoteCand", "AdmittedTerm", "AdmittedIndex", "Identity", "BootstrapIdentity", "InitialAddresses", "Location",

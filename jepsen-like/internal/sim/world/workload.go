@@ -141,7 +141,7 @@ func (w *World) playHealed(load Workload) {
 // ReportCrashes turns the unexpected stops of nodes into findings.
 func (f *Fleet) ReportCrashes() {
 	for _, crash := range f.Crashes() {
-		f.Violate("no node stops without a reason", "%s %s; want it to keep running", crash.Node, crash.Status)
+		f.reportStop(crash.Node, crash.Status)
 	}
 }
 
