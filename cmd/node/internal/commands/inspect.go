@@ -55,7 +55,12 @@ later writes are missing. The exit status is still 1.`,
 			return saveDamagedDataDir(cmd, found, saveTo)
 		}
 		if saveTo != "" {
-			return saveDataDir(cmd, found, saveTo)
+			if err = saveDataDir(cmd, found, saveTo); err == nil && storageOf(args[0]) == wal.Storage {
+				// A lost last segment or a damaged last write looks like the result of an ordinary crash.
+				fmt.Fprintf(cmd.ErrOrStderr(), "note: the wal storage cannot detect damage to the end of its log; "+
+					"if the disk has failed, writes after revision %d may be missing\n", found.Tree.Revision())
+			}
+			return err
 		}
 		if entries >= 0 {
 			last = last[max(len(last)-entries, 0):]
@@ -83,10 +88,6 @@ func saveDataDir(cmd *cobra.Command, found cluster.Folder, name string) error {
 		_, err := saved.WriteTo(w)
 		return err
 	})
-	if err == nil && found.Last == 0 && found.Term > 0 {
-		// A lost segment of the WAL cannot be told from a log that a snapshot has just replaced.
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the log is empty; if it was lost, any writes after revision %d are missing\n", saved.Tree.Revision())
-	}
 	if err == nil && !isStdout(name) {
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), backupSummary(saved))
 	}

@@ -115,15 +115,15 @@ func TestInspectSavesTheReadablePartOfADamagedDataDir(t *testing.T) {
 	}
 }
 
-func TestInspectWarnsWhenItSavesWithoutALog(t *testing.T) {
+func TestInspectWarnsThatTheEndOfAWALMayBeLost(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the WAL does not run on Windows")
 	}
 	dir, _ := crashedDataDir(t, wal.Storage)
-	for _, damage := range []string{"all", "missing"} {
-		damageFiles(t, filepath.Join(dir, "raft.wal/*.wal"), damage)
-		if r := clitest.Run(t.Context(), "", "inspect", dir, "--save", "-"); r.Code != cli.ExitOK || !strings.Contains(r.Stderr, "writes after revision 2") {
-			t.Errorf("%s: status %d, %s", damage, r.Code, r.Stderr)
+	for _, c := range []struct{ damage, revision string }{{"value-6", "5"}, {"all", "2"}, {"missing", "2"}} {
+		damageFiles(t, filepath.Join(dir, "raft.wal/*.wal"), c.damage)
+		if r := clitest.Run(t.Context(), "", "inspect", dir, "--save", "-"); r.Code != cli.ExitOK || !strings.Contains(r.Stderr, "writes after revision "+c.revision) {
+			t.Errorf("%s: status %d, %s", c.damage, r.Code, r.Stderr)
 		}
 	}
 }
