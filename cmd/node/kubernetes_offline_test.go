@@ -63,8 +63,15 @@ func TestOfflineScriptGivesTheVolumeOnlyToTheCLI(t *testing.T) {
 			t.Errorf("%+v: the pods are\n%s", c, patches)
 		}
 		for decoder := json.NewDecoder(strings.NewReader(patches)); decoder.More(); {
-			if err := decoder.Decode(new(any)); err != nil {
+			var patch json.RawMessage
+			if err := decoder.Decode(&patch); err != nil {
 				t.Fatalf("%v in\n%s", err, patches)
+			}
+			// Mounts and init containers may need the member's name or variables, which only its own pod has.
+			for _, field := range []string{"env", "volumeMounts", "initContainers"} {
+				if strings.Contains(string(patch), `"`+field+`": null`) == strings.Contains(string(patch), `"data-gstate-1"`) {
+					t.Errorf("only the pod with the volume must keep %s: %s", field, patch)
+				}
 			}
 		}
 		if _, err := os.Stat(filepath.Join(script.Dir, "pod")); err == nil {

@@ -24,12 +24,12 @@ pod=
 trap '[ -z "$pod" ] || kubectl delete pod "$pod" >&2' EXIT
 trap 'exit 1' INT TERM
 
-# start NAME CONTAINER_FIELDS DATA_VOLUME creates a pod from the members' template, and sets $pod.
+# start NAME CONTAINER_FIELDS DATA_VOLUME [POD_FIELDS] creates a pod from the members' template, and sets $pod.
 # The pod has no labels, so that neither the StatefulSet nor a Service selects it.
 start() {
 	printf '{"apiVersion":"v1","kind":"Pod","metadata":{"name":"%s"},"spec":%s}' "$1" "$spec" |
 		kubectl patch --local -f - -o json -p '{"spec": {
-			"restartPolicy": "Never",
+			"restartPolicy": "Never", '"${4:+$4,}"'
 			"containers": [{"name": "gstate", '"$image $2"',
 				"lifecycle": null, "livenessProbe": null, "readinessProbe": null, "startupProbe": null}],
 			"volumes": [{"name": "data", '"$3"'}]}}' |
@@ -59,8 +59,10 @@ await() {
 }
 
 # A service would ignore the command and start on the volume. So the image first has to show the CLI's
-# help, without the member's data or variables.
-start "$member-check" '"args": ["recover", "--help"], "env": null, "envFrom": null' '"emptyDir": {}'
+# help, without the member's data or variables. Mounts and init containers may depend on those variables
+# or on the pod's name, so this pod has none.
+start "$member-check" '"args": ["recover", "--help"], "env": null, "envFrom": null, "volumeMounts": null' \
+	'"emptyDir": {}' '"initContainers": null'
 await 20
 help=$(kubectl logs "$pod" -c gstate)
 case $succeeded:$help in
