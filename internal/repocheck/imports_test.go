@@ -26,7 +26,7 @@ var allowed = map[string][]string{
 	// In addition to what init adds.
 	"cluster/internal/storage/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
 	"cluster/recipe":                   {"cluster/internal/writes/codec", "cluster/internal/queuelayout", "cluster/internal/nodeapi", "cluster", "tree"},
-	"cluster/wal": {
+	"cluster/wal": {"cluster/internal/storage/logfile", 
 		"cluster", "cluster/internal/shared/errs", "internal/fsync", "github.com/hashicorp/go-hclog",
 		"github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/fs", "github.com/hashicorp/raft-wal/metadb",
 		"github.com/hashicorp/raft-wal/segment", "github.com/hashicorp/raft-wal/types",
