@@ -66,7 +66,7 @@ func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64) (*
 	ctx, session := r.History.Begin(ctx)
 	defer session.End()
 	recipes := &lostRecipes{
-		recipeWork: recipeWork{state: &state, path: path, revision: revision, destroyed: map[string]destroyedUnit{}, lostPointer: pathSet{}},
+		recipeWork: recipeWork{state: &state, path: path, revision: revision, destroyed: map[string]destroyedUnit{}, lostPointer: pathSet{}, restored: map[unitID]restoredUnit{}},
 		seen:       map[string]fsm.Declaration{}, byPath: map[string]lostRecipe{},
 	}
 	temporary, permanent, err := pastLifetimes(ctx, session, recipes.note, path, revision, plan.Revision)
@@ -130,7 +130,7 @@ func pastLifetimes(ctx context.Context, session *history.Session, note func(hist
 	// Rebuilding the tree of each change takes seconds after a large mistake, and most changes have nothing to
 	// report. If the search fails, the walk below finds the same error and names the right revision.
 	reports := func(c fsm.Change) bool {
-		return len(c.Leased)+len(c.AllTemporary())+len(c.Recipes) > 0 || c.Time == 0 || losesPointer(c)
+		return len(c.Leased)+len(c.AllTemporary())+len(c.Recipes) > 0 || c.Time == 0 || losesPointer(c) || c.Reasons.Has(fsm.ReasonRestore)
 	}
 	if found, err := session.Any(ctx, after, last, history.Scope{path}, reports); !found && err == nil {
 		return removed, permanent, nil
@@ -146,6 +146,9 @@ func pastLifetimes(ctx context.Context, session *history.Session, note func(hist
 		for _, at := range step.AllTemporary() {
 			key := at.String()
 			if path.HasPrefix(at) {
+				if emptiesRecipe(step, at) { // the revert names the recipe, and so rewinds it
+					continue
+				}
 				at = path
 			}
 			if item, _ := step.Before.Get(at); existed(item) && at.HasPrefix(path) {

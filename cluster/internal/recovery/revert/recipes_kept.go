@@ -14,6 +14,7 @@ import (
 
 // recipeWork keeps the work of the recipes below a reverted path. Their own items do not come from the past. They are
 // the current ones, and those that a write has destroyed since, as they were just before that write.
+// Tasks that exist only because of a restore since then are left out.
 type recipeWork struct {
 	state *fsm.State
 	// path and revision are those of the revert.
@@ -23,6 +24,8 @@ type recipeWork struct {
 	former []fsm.Declaration
 	// destroyed has the last loss of each task or other unit, under the text of its path.
 	destroyed map[string]destroyedUnit
+	// restored has the units that a restore has added to a queue, unless an earlier change had destroyed them.
+	restored map[unitID]restoredUnit
 	// finished lists the dead letters outside their queues that were retried or purged.
 	finished []tree.Path
 	// lettersLost reports that such letters may have been removed.
@@ -119,6 +122,7 @@ func (w *recipeWork) note(step history.Step) {
 }
 
 func (w *recipeWork) noteDestroyed(unit destroyedUnit) {
+	w.notePending(unit)
 	if key := unit.path.String(); unit.revision > w.destroyed[key].revision {
 		w.destroyed[key] = unit
 	}
@@ -144,6 +148,7 @@ func (w *recipeWork) trace(ctx context.Context, session *history.Session, past *
 		for change := range w.diff(step.Before, step.After) {
 			owned.Walk(change.Path, change.New, func(at tree.Path, _ tree.Item) bool {
 				if key := at.String(); w.destroyed[key].revision < step.Revision {
+					w.noteReturned(w.destroyed[key])
 					delete(w.destroyed, key)
 				}
 				return len(w.destroyed) > 0
@@ -179,7 +184,7 @@ func (w *recipeWork) replacePast(past *tree.Edit) (revived []fsm.Declaration) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(w.destroyed)) {
 		unit := w.destroyed[key]
-		if w.hasPlaceFor(past, unit.path) && past.Set(unit.path, unit.value) == nil && unit.recipe.Kind != "" {
+		if !w.isRestored(unit.recipe, unit.path) && w.hasPlaceFor(past, unit.path) && past.Set(unit.path, unit.value) == nil && unit.recipe.Kind != "" {
 			revived = append(revived, unit.recipe)
 		}
 	}
@@ -211,10 +216,11 @@ func (w *recipeWork) removeEmptyAbove(past *tree.Edit, removed tree.Path) {
 
 // keepCurrent adds the current items of the recipes to target, and lists those that differ from past in its Kept.
 func (w *recipeWork) keepCurrent(target *fsm.RevertTarget, past *tree.Tree) {
-	edit := target.Tree.Edit()
+	edit, state := target.Tree.Edit(), *w.state
+	state.Tree = w.withoutRestored()
 	changed := func(at tree.Path) bool {
 		old, _ := past.Get(at)
-		now, _ := w.state.Tree.Get(at)
+		now, _ := state.Tree.Get(at)
 		for range tree.DiffValues(old, now, nil) {
 			return true
 		}
@@ -225,10 +231,10 @@ func (w *recipeWork) keepCurrent(target *fsm.RevertTarget, past *tree.Tree) {
 			continue
 		}
 		old, _ := past.Get(d.Path)
-		now, _ := w.state.Tree.Get(d.Path)
+		now, _ := state.Tree.Get(d.Path)
 		parts := partsOf(d, now)
 		for _, at := range parts {
-			target.Obstacle = cmp.Or(target.Obstacle, w.state.Keep(edit, d, at))
+			target.Obstacle = cmp.Or(target.Obstacle, state.Keep(edit, d, at))
 		}
 		if d.Class == fsm.ClassLive {
 			parts = append(parts, w.state.Temporary(d.Path)...)

@@ -31,6 +31,9 @@ type lostRecipe struct {
 
 // note records the recipes of a change. Later changes must come first.
 func (l *lostRecipes) note(step history.Step) {
+	if step.Reasons.Has(fsm.ReasonRestore) {
+		l.noteRestored(step, slices.AppendSeq(slices.Collect(maps.Values(l.seen)), l.state.Declarations(fsm.DeclarationFilter{Prefix: l.path})))
+	}
 	l.recipeWork.note(step)
 	written := step.Reasons.Has(fsm.ReasonWrite) || step.Reasons.Has(fsm.ReasonTransaction)
 	for _, d := range step.Recipes {
@@ -53,6 +56,14 @@ func (l *lostRecipes) note(step history.Step) {
 				drained: d.Class == fsm.ClassProgress && written && len(partsOf(d, item)) == item.Len()}
 		}
 	}
+}
+
+// emptiesRecipe reports whether a change has removed the last items of a recipe at path that records progress.
+// Such a change lists the path as temporary, although it had no lease.
+func emptiesRecipe(step history.Step, path tree.Path) bool {
+	return (step.Reasons.Has(fsm.ReasonWrite) || step.Reasons.Has(fsm.ReasonTransaction)) &&
+		slices.ContainsFunc(step.Recipes, func(d fsm.Declaration) bool { return d.Class == fsm.ClassProgress && d.Path.Equal(path) }) &&
+		slices.ContainsFunc(step.WrittenPaths(), func(at tree.Path) bool { return len(at) > len(path) && at.HasPrefix(path) })
 }
 
 // raiseSequences gives each sequence its highest number in past, unless its path has another use.

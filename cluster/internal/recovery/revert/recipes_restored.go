@@ -1,0 +1,114 @@
+package revert
+
+import (
+	"example.com/gstate/cluster/internal/queuelayout"
+	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/fsm"
+	"example.com/gstate/internal/owned"
+	"example.com/gstate/tree"
+)
+
+// A restore brings back the tasks that have finished since its backup. They are not new work, so a revert
+// that undoes the restore removes them.
+
+// unitID identifies a unit of a queue. part is empty for a task, which keeps its key when it moves between parts.
+type unitID struct{ queue, part, key string }
+
+// restoredUnit says where and when a restore has added a unit.
+type restoredUnit struct {
+	path     tree.Path
+	revision uint64
+	// moved reports that the queue had the task at another path, to which the revert returns it.
+	moved bool
+}
+
+// restoredParts has the parts from which a revert removes restored units, and whether those units are tasks.
+var restoredParts = map[string]bool{
+	queuelayout.Tasks: true, queuelayout.Delayed: true, queuelayout.SequenceTasks: true, queuelayout.Dead: true,
+	queuelayout.Unique: false, queuelayout.Times: false,
+}
+
+func isQueue(d fsm.Declaration) bool { return d.Kind == queuelayout.Kind && hasParts(d) }
+
+// idOf identifies the unit at a path below the recipe d. The result is zero unless d is a queue.
+func idOf(d fsm.Declaration, at tree.Path) unitID {
+	if !isQueue(d) {
+		return unitID{}
+	}
+	id := unitID{d.Path.String(), at[len(d.Path)], at[len(at)-1]}
+	if restoredParts[id.part] {
+		id.part = ""
+	}
+	return id
+}
+
+// visitUnits visits the units that t has in the restoredParts of d, if d is a queue below the reverted path.
+func (w *recipeWork) visitUnits(t *tree.Tree, d fsm.Declaration, visit func(at tree.Path)) {
+	if !isQueue(d) || !w.isBelow(d.Path) {
+		return
+	}
+	for key := range restoredParts {
+		part := d.Path.Child(key)
+		root, _ := t.Get(part)
+		owned.Walk(part, root, func(at tree.Path, _ tree.Item) bool {
+			if len(at) < len(part)+owned.UnitDepth(d.Kind, key) {
+				return true
+			}
+			visit(at)
+			return false
+		})
+	}
+}
+
+// noteRestored records the units that a restore has added to the given recipes. Later changes must come first.
+func (w *recipeWork) noteRestored(step history.Step, recipes []fsm.Declaration) {
+	for _, d := range recipes {
+		w.visitUnits(step.After, d, func(at tree.Path) {
+			if _, existed := step.Before.Get(at); !existed {
+				w.restored[idOf(d, at)] = restoredUnit{path: at, revision: step.Revision}
+			}
+		})
+	}
+}
+
+// notePending records that a unit was destroyed instead of finished, so the revert must keep one copy of it.
+func (w *recipeWork) notePending(unit destroyedUnit) {
+	id := idOf(unit.recipe, unit.path)
+	if r := w.restored[id]; r.revision == unit.revision {
+		r.moved = true
+		w.restored[id] = r
+	} else {
+		delete(w.restored, id)
+	}
+}
+
+// noteReturned records that the revert will not bring back a destroyed unit, so a restored copy has to stay.
+func (w *recipeWork) noteReturned(unit destroyedUnit) {
+	if id := idOf(unit.recipe, unit.path); w.restored[id].moved {
+		delete(w.restored, id)
+	}
+}
+
+// isRestored reports whether the unit at a path below the recipe d exists only because of a restore.
+func (w *recipeWork) isRestored(d fsm.Declaration, at tree.Path) bool {
+	r, ok := w.restored[idOf(d, at)]
+	return ok && (!r.moved || r.path.Equal(at))
+}
+
+// withoutRestored returns the current tree without the restored units, and without the parts that they leave empty.
+func (w *recipeWork) withoutRestored() *tree.Tree {
+	if len(w.restored) == 0 {
+		return w.state.Tree
+	}
+	edit := w.state.Tree.Edit()
+	for d := range w.state.Declarations(fsm.DeclarationFilter{Prefix: w.path}) {
+		w.visitUnits(w.state.Tree, d, func(at tree.Path) {
+			for remove := w.isRestored(d, at); remove && len(at) > len(d.Path); at = at[:len(at)-1] {
+				_ = edit.Delete(at) // the path is valid
+				parent, _ := edit.Get(at[:len(at)-1])
+				remove = parent.Len() == 0
+			}
+		})
+	}
+	return edit.Tree()
+}
