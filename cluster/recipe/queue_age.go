@@ -10,8 +10,9 @@ import (
 
 // A task does not store when it was put, because one more item for each task would lower the capacity of a queue
 // under a quota by a quarter. Its key starts with the revision of its put instead, and each node remembers the times
-// of the puts that it applies. For a node that starts from a snapshot, the leaf Queue.times has samples too. That leaf is
-// deleted with Queue.tasks. Puts overwrite it without a condition, so a lost update only makes an age less exact.
+// of the puts that it applies. The leaf Queue.times has samples too, which order the tasks against delayed ones, and
+// give ages to a node that starts from a snapshot. That leaf is deleted with Queue.tasks. Puts overwrite it without
+// a condition, so a lost update only makes a time less exact.
 
 const (
 	// sampleEvery is the least time between two stored samples.
@@ -21,13 +22,16 @@ const (
 )
 
 // recordTime returns the operations that store a sample for a task that is put now. They must follow its Create.
-// Unless always is set, there are none if the last sample is recent, or if the workers keep up.
+// Unless always is set, there are none if the last sample is recent and no bucket has become due since, or if the
+// workers keep up and no task can be delayed.
 func (q *Queue) recordTime(always bool) []cluster.Op {
 	t, now, host := q.node.Tree(), time.Now(), q.host()
 	index, exists := t.Get(q.times)
 	if exists && index.Kind() != tree.Bytes {
 		return nil // a program has stored its own item beside the tasks
 	}
+	queue, _ := t.Get(q.path)
+	mixed := queuelayout.At(queue, queuelayout.Delayed).Exists() || queuelayout.At(queue, queuelayout.SequenceTasks).Exists()
 	tasks, _ := t.Get(q.tasks)
 	taken, _ := t.Get(q.taken)
 	samples, first := queuelayout.SamplesOf(index), childAt(tasks, 0).Key()
@@ -35,11 +39,11 @@ func (q *Queue) recordTime(always bool) []cluster.Op {
 	if len(samples) == 0 && host.Upgraded() {
 		if oldest := host.PutTime(first, nil); tasks.Len() > 0 && oldest != 0 && !recent(oldest) {
 			samples = queuelayout.Samples{{Revision: queuelayout.PutRevision(first), UnixMilli: oldest}}
-		} else if !always && recent(host.LastDone(q.path).UnixMilli()) {
+		} else if !always && !mixed && recent(host.LastDone(q.path).UnixMilli()) {
 			return nil
 		}
 	}
-	if n := len(samples); n == 0 || !recent(samples[n-1].UnixMilli) {
+	if n := len(samples); n == 0 || !recent(samples[n-1].UnixMilli) || samples[n-1].UnixMilli < lastDue(queue, now) {
 		samples = append(samples[max(samples.Before(first), 0):], queuelayout.Sample{Revision: int64(t.Revision()) + 1, UnixMilli: now.UnixMilli()})
 	} else if !always && (host.Upgraded() || tasks.Len()-taken.Len() >= longBacklog) { // earlier releases have only the leaf
 		return nil
@@ -47,7 +51,7 @@ func (q *Queue) recordTime(always bool) []cluster.Op {
 	return []cluster.Op{cluster.Set(q.times, samples.Value()), cluster.KeepWhile(q.times, q.tasks)}
 }
 
-// oldestAge returns how long the oldest available task of queue, which is the item at path, has waited.
+// oldestAge returns how long the oldest waiting task of queue, which is the item at path, has waited.
 func oldestAge(host *queueHost, path tree.Path, queue tree.Item, now time.Time) (age time.Duration) {
 	include := func(unixMilli int64) {
 		if unixMilli != 0 && unixMilli < now.UnixMilli() {
@@ -76,10 +80,7 @@ func oldestAge(host *queueHost, path tree.Path, queue tree.Item, now time.Time) 
 		}
 	}
 	if queuelayout.At(queue, queuelayout.SequenceTasks).Exists() {
-		for head := range host.Indexes.Heads(path, queue, 0) {
-			include(head.From)
-			break
-		}
+		include(host.OldestInSequences(path, queue))
 	}
 	return age
 }

@@ -123,7 +123,7 @@ func fieldsOf(task tree.Item) map[string]any {
 // there are fewer, next is when the first delayed task is due, or zero.
 //
 // The ready tasks, the delayed ones, the returned ones and the heads of the sequences are lists in the order in which their
-// tasks became available, and are merged by that time. The first skip tasks of each are left out.
+// tasks became available, and are merged by offer.before. The first skip tasks of each are left out.
 func (q *Queue) available(t *tree.Tree, skip, limit int, accept func(offer) bool) (offers []offer, next time.Time) {
 	queue, _ := t.Get(q.path)
 	tasks := queuelayout.At(queue, queuelayout.Tasks)
@@ -153,24 +153,47 @@ func (q *Queue) available(t *tree.Tree, skip, limit int, accept func(offer) bool
 	if len(due)+len(heads) == 0 {
 		return ready, next
 	}
-	samples, now := queuelayout.SamplesOf(queuelayout.At(queue, queuelayout.Times)), time.Now().UnixMilli()
-	for i := range ready {
-		if ready[i].from = q.host().PutTime(ready[i].key(), samples); ready[i].from > now { // the producer's clock is ahead
-			ready[i].from = q.host().PutTime(ready[i].key(), nil)
+	samples := queuelayout.SamplesOf(queuelayout.At(queue, queuelayout.Times))
+	for i, o := range ready {
+		if k := samples.Before(o.key()); k >= 0 {
+			ready[i].from = samples[k].UnixMilli
 		}
-	}
-	for i, o := range due { // a time in the past must not let new tasks overtake the others
-		due[i].from = max(o.from, q.host().PutTime(o.key(), nil))
 	}
 	offers = mergeOffers(ready, mergeOffers(due, heads))
 	return offers[:min(limit, len(offers))], next
 }
 
-// mergeOffers merges two lists by time. Where that is equal or unknown, the order of the puts decides.
+// queued returns the revision at which the task got its position, and whether the task then had to wait for a time.
+func (o offer) queued() (revision uint64, delayed bool) {
+	due := queuelayout.At(o.item, queuelayout.FieldDue)
+	switch {
+	case o.sequence != "":
+		since := queuelayout.At(o.item, queuelayout.FieldSince)
+		return max(o.item.Created(), since.Newest(), due.Newest()), due.Value().Int() > since.Value().Int()
+	case o.bucket != "":
+		return o.item.Created(), !strings.HasPrefix(o.bucket, queuelayout.Returned)
+	case due.Exists(): // a claim or a retry has moved the task to the position of its key
+		return uint64(queuelayout.PutRevision(o.key())), false
+	}
+	return o.item.Created(), false
+}
+
+// before reports whether o became available before other. It uses only what the tree stores, so that all nodes agree.
+// Revisions are exact, so times decide only if the task that was queued first had a delay.
+func (o offer) before(other offer) bool {
+	a, delayed := o.queued()
+	b, otherDelayed := other.queued()
+	if (a <= b && delayed || b <= a && otherDelayed) && o.from != other.from && o.from != 0 && other.from != 0 {
+		return o.from < other.from
+	}
+	return a < b || a == b && o.key() < other.key()
+}
+
+// mergeOffers merges two lists, and keeps the order within each.
 func mergeOffers(a, b []offer) []offer {
 	merged := make([]offer, 0, len(a)+len(b))
 	for len(a) > 0 && len(b) > 0 {
-		if timed := a[0].from != b[0].from && a[0].from != 0 && b[0].from != 0; timed && b[0].from < a[0].from || !timed && b[0].key() < a[0].key() {
+		if b[0].before(a[0]) {
 			a, b = b, a
 		}
 		merged, a = append(merged, a[0]), a[1:]
@@ -212,6 +235,11 @@ func dueTasks(queue tree.Item, skip, limit int, accept func(offer) bool) (offers
 		return offers
 	}
 	return mergeOffers(list(timed, delayed.Len(), skip), list(0, later, skip)), next
+}
+
+// lastDue returns the time of the last bucket of queue that is due at now, in Unix milliseconds, or 0.
+func lastDue(queue tree.Item, now time.Time) (unixMilli int64) {
+	return queuelayout.LastTime(queuelayout.At(queue, queuelayout.Delayed), now)
 }
 
 // offersIn yields the tasks of a bucket. If it has none but is not empty, it yields the bucket itself.

@@ -22,11 +22,12 @@ type QueueStats struct {
 	// Dead counts the dead letters.
 	Dead int
 	// OldestAge is the time since the oldest waiting task was put, became due or was requeued. It is 0 if no
-	// task waits. In a sequence only the next task counts, from when its predecessor started.
+	// task waits. A task that waits for an earlier one of its sequence counts too.
 	//
 	// For a task that was put without a delay, it is an estimate from the clocks of the producers. It can be
 	// too high by 1 s, or by 3% of the longest wait since the queue was empty. It can be too low for a task of an
-	// earlier release or another program, which record no times.
+	// earlier release or another program, which record no times. The next task of a sequence can count from as late as
+	// the start of its predecessor, if it was delayed or requeued, or if the node has restarted since the put.
 	OldestAge time.Duration
 	// Paused reports whether the queue is paused.
 	Paused bool

@@ -49,7 +49,8 @@ func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key stri
 
 // PutAt is like [Queue.Put], but unless when is zero, no worker takes the task before
 // its own wall clock has reached when. Until then the task delays no other and causes no
-// writes. Delayed tasks that are due are offered in order of time.
+// writes. Delayed tasks that are due are offered in order of time, but a time in the past does not
+// let a task overtake those that already wait.
 //
 // Workers of releases without PutAt do not see a delayed task. Its value may take 3 MiB when
 // encoded; a larger one fails with [cluster.ErrTooLarge].
@@ -132,7 +133,7 @@ func (q *Queue) putOps(ctx context.Context, value any, options PutOptions, timed
 			stored[queuelayout.FieldDue] = dueAt(when)
 		}
 	case delayed:
-		parent, containers = q.delayedUntil(when), containers[1:] // the write that removes the task marks the others
+		parent, containers = q.delayedUntil(q.behindDueTasks(when)), containers[1:] // the write that removes the task marks the others
 	case timed:
 		containers = append(q.recordTime(false), containers...)
 	}
@@ -167,6 +168,17 @@ func (q *Queue) checkOptions(ctx context.Context, options PutOptions) error {
 		return fmt.Errorf("the sequence: %w", err)
 	}
 	return q.host().RequireUpgrade(ctx)
+}
+
+// behindDueTasks raises a time in the past to that of the last task that is already due. Raising it to the present
+// would cost a bucket for each put, and would always delay the task if this node's clock is ahead.
+func (q *Queue) behindDueTasks(when time.Time) time.Time {
+	now := time.Now()
+	if when.After(now) {
+		return when
+	}
+	queue, _ := q.node.Tree().Get(q.path)
+	return time.UnixMilli(max(dueAt(when), lastDue(queue, now), q.host().Indexes.LastDueInSequences(q.path, queue, now)))
 }
 
 // delayedUntil returns the parent of the tasks that are due at when, rounded up to a millisecond.

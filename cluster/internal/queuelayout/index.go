@@ -36,8 +36,8 @@ type index struct {
 	inBuckets, future, inSequences int
 	horizon                        int64
 	heads                          heads
-	// dues has the number of tasks of sequences with each due time, under that time. It is nil until there is one.
-	dues *tree.Tree
+	// These count the tasks of sequences by their due times, and by the two results of waitsFrom.
+	dues, waits, puts tally
 }
 
 // open returns the locked index of the queue at path.
@@ -171,35 +171,25 @@ func (in *index) followDelayed(queue tree.Item) {
 
 func (in *index) followSequences(queue tree.Item) {
 	sequences := At(queue, SequenceTasks)
-	var dues *tree.Edit
 	count := func(task tree.Item, added int) {
 		due := At(task, FieldDue).Value().Int()
-		if due <= 0 {
-			return
-		}
 		if due > in.horizon {
 			in.future += added
 		}
-		if dues == nil {
-			dues = cmp.Or(in.dues, tree.New()).Edit()
-		}
-		at := tree.Path{strconv.FormatInt(due, 10)}
-		others, _ := dues.Get(at)
-		if n := others.Value().Int() + int64(added); n > 0 {
-			_ = dues.Set(at, tree.IntValue(n)) // the key is valid
-		} else {
-			_ = dues.Delete(at)
-		}
+		from, put := waitsFrom(task)
+		in.dues.add(due, added)
+		in.waits.add(from, added)
+		in.puts.add(put, added)
 	}
 	diffAt(in.sequences, sequences, 2, func(at tree.Path, before, after tree.Item) {
 		in.inSequences += in.replace(Place{Sequence: at[0]}, before, after)
 		count(before, -1)
 		count(after, 1)
 	})
-	if in.sequences = sequences; dues != nil {
-		dues.Commit()
-		in.dues = dues.Tree()
-	}
+	in.sequences = sequences
+	in.dues.commit()
+	in.waits.commit()
+	in.puts.commit()
 }
 
 // moveHorizon visits the due times between the horizon and a new one.
@@ -213,9 +203,7 @@ func (in *index) moveHorizon(to int64) {
 		}
 	}
 	pass(in.delayed, func(bucket tree.Item) int { return At(bucket, Tasks).Len() })
-	if in.dues != nil {
-		pass(in.dues.Root(), func(count tree.Item) int { return int(count.Value().Int()) })
-	}
+	pass(in.dues.counts(), func(count tree.Item) int { return int(count.Value().Int()) })
 	in.horizon = to
 }
 
