@@ -169,7 +169,10 @@ func (o offer) queued() (revision uint64, delayed bool) {
 	switch {
 	case o.sequence != "":
 		since := queuelayout.At(o.item, queuelayout.FieldSince)
-		return max(o.item.Created(), since.Newest(), due.Newest()), due.Value().Int() > since.Value().Int()
+		if due.Value().Int() > since.Value().Int() {
+			return due.Newest(), true
+		}
+		return max(o.item.Created(), since.Newest()), false
 	case o.bucket != "":
 		return o.item.Created(), !strings.HasPrefix(o.bucket, queuelayout.Returned)
 	case due.Exists(): // a claim or a retry has moved the task to the position of its key

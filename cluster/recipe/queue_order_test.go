@@ -60,6 +60,19 @@ func TestDueTimeDividesThePutsOfOneSecond(t *testing.T) {
 	})
 }
 
+func TestRetriedHeadHoldsUpNoOtherSequence(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, q := t.Context(), queueOn(t, c.Node("a"), recipe.QueueConfig{})
+		key := must(q.PutWith(ctx, 0, recipe.PutOptions{Sequence: "s", Delay: time.Hour}))(t)
+		must(q.PutWith(ctx, 1, recipe.PutOptions{Sequence: "t"}))(t)
+		must(q.Put(ctx, 2))(t)
+		noError(t, recipe.NewOperator(c.Node("a"), nil).RetryTask(ctx, queuePath, key))
+		if got := finishAll(t, q); !slices.Equal(got, []int64{0, 1, 2}) {
+			t.Errorf("the order is %v", got)
+		}
+	})
+}
+
 func TestAgeIncludesTasksBehindOthersOfTheirSequence(t *testing.T) {
 	for _, tasks := range []int{2, 40} { // the node keeps the index of the larger queue
 		clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
