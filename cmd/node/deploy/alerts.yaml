@@ -43,13 +43,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Member {{ $labels.member }} is {{ $value }} log entries behind and is not catching up.
-      # A node that is not ready may have an outdated member list. The delay outlasts an exchange of voters.
       - alert: GstateConflict
         expr: gstate_conflict == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.instance }} has met a second cluster or a second process with its ID. Both may accept writes.
+      # A node that is not ready may have an outdated member list. The delay outlasts an exchange of voters.
       - alert: GstateZoneCritical
         expr: max by (job, zone) (gstate_zone_critical and on (job, instance) gstate_ready == 1 unless on (job, instance) gstate_mirroring == 1) == 1
         for: 15m

@@ -45,6 +45,27 @@ func TestThawedProcessYieldsToItsSuccessor(t *testing.T) {
 	}
 }
 
+// The old process cannot tell a quorum at new addresses from a cluster of copies, so an operator must stop it.
+func TestSuccessorReportsAThawedProcessAfterAQuorumHasMoved(t *testing.T) {
+	t.Parallel()
+	withCopies(t, fsm.KnownLevel, false, func(t *testing.T, old, moved *site) {
+		old.LeadBy("b")
+		time.Sleep(3 * time.Second)
+		old.Net.Pause("a")
+		moved.Peers[1] = old.Peers[1]
+		moved.copyFrom(old, "a")
+		moved.startReady("a")
+		old.Stop("c")
+		moved.copyFrom(old, "c")
+		moved.startReady("c")
+		old.Net.Resume("a")
+		time.Sleep(12 * time.Second)
+		wantConflict(t, moved.Nodes["a"], true)
+		old.Stop("a")
+		moved.Set("a", 2)
+	})
+}
+
 func TestClusterThatInheritsAnAddressOfAnotherKeepsRunning(t *testing.T) {
 	t.Parallel()
 	for _, younger := range []string{"staging", "production"} {
