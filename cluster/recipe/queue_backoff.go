@@ -29,7 +29,10 @@ func (t *Task) delays(pause time.Duration, deliveries int64, reason string) [][]
 			fields[queuelayout.FieldReason] = reason
 		}
 		// The due time supersedes FieldSince. Taking its place keeps failed sequences from filling the room for claims.
-		return [][]cluster.Op{{cluster.Update(path, fields), t.spare()}, {brief, cluster.Delete(path.Child(queuelayout.FieldSince)), t.lease.consume()}}
+		return [][]cluster.Op{
+			append(t.resetUnreported(), cluster.Update(path, fields), t.spare()),
+			append(t.resetUnreported(), brief, cluster.Delete(path.Child(queuelayout.FieldSince)), t.lease.consume()),
+		}
 	}
 	exact, coarse := t.stored(deliveries, reason), t.stored(deliveries, t.reason)
 	if t.unique != "" {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -126,8 +127,12 @@ func (d *dispatcher) choose(q *Queue, now *tree.Tree) (offers []offer, next time
 		limit = 1
 	}
 	isolates, deferred := d.pools.Load() > 0, false
+	needed := sync.OnceValue(q.neededForQuorum)
 	accept := func(o offer) bool {
 		if d.claiming[o.key()] || d.skipped[o.key()] != nil || d.deadFull != nil && q.doomed(o) {
+			return false
+		} else if isolates && q.inBackoff(o, needed) {
+			deferred = true
 			return false
 		} else if !isolates || !q.suspect(o) {
 			return true
@@ -234,12 +239,18 @@ func (c *claimer) claim(ctx context.Context, b *batch) {
 		tasks[i].sequence = o.sequence
 	}
 	sent := time.Now()
-	result, err := q.applyClaim(ctx, q.claimOps(b.offers, tasks, true))
+	count := c.pools.Load() > 0 && slices.ContainsFunc(tasks, func(t *Task) bool { return t.deliveries > 0 })
+	result, err := q.applyClaim(ctx, q.claimOps(b.offers, tasks, true, count))
+	if atLimit(err) && count {
+		count = false
+		result, err = q.applyClaim(ctx, q.claimOps(b.offers, tasks, true, count))
+	}
 	if atLimit(err) && !q.host().Upgraded() && len(tasks) == 1 && tasks[0].unique != "" && b.offers[0].bucket != "" {
-		result, err = q.applyClaim(ctx, q.claimOps(b.offers, tasks, false)) // the shape that gets room below feature level 5
+		result, err = q.applyClaim(ctx, q.claimOps(b.offers, tasks, false, count)) // the shape that gets room below feature level 5
 	}
 	if err == nil {
 		for i, task := range tasks {
+			task.counted = task.counted || count && task.deliveries > 0
 			if task.deliveries++; withField(queuelayout.FieldWhileWaiting)(b.offers[i].item) {
 				task.unique = ""
 			}
@@ -305,8 +316,8 @@ func (q *Queue) raced(offers []offer, rejection error) bool {
 var errOutdated = errors.New("the queue has changed")
 
 // claimOps returns the write that claims the offers, whose tasks are given. Unless keepUnique is set,
-// a delayed task frees its unique key.
-func (q *Queue) claimOps(offers []offer, tasks []*Task, keepUnique bool) []cluster.Op {
+// a delayed task frees its unique key. If count is set, the write stores what Queue.suspect needs.
+func (q *Queue) claimOps(offers []offer, tasks []*Task, keepUnique, count bool) []cluster.Op {
 	ops, containers := make([]cluster.Op, 0, 3*len(offers)+2), make([]tree.Path, 0, 1)
 	mark := func(paths ...tree.Path) {
 		for _, path := range paths {
@@ -340,6 +351,11 @@ func (q *Queue) claimOps(offers []offer, tasks []*Task, keepUnique bool) []clust
 		}
 		path := task.parent().Child(task.key)
 		ops = append(ops, cluster.Set(path.Child(queuelayout.FieldDeliveries), task.deliveries+1).If(o.unchanged(from)))
+		if count && task.deliveries > 0 {
+			ops = append(ops, task.countUnreported(o)...)
+		} else if task.counted && o.unreported() == 0 {
+			ops = append(ops, task.resetUnreported()...)
+		}
 		if withField(queuelayout.FieldWhileWaiting)(o.item) {
 			ops = append(append(ops, task.freeUnique()...), cluster.Delete(path.Child(queuelayout.FieldUnique)), cluster.Delete(path.Child(queuelayout.FieldWhileWaiting)))
 		}

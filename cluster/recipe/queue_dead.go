@@ -30,7 +30,10 @@ const fieldQueue = owned.QueueField
 
 // letter converts the fields of a task to those of its dead letter.
 func (q *Queue) letter(fields map[string]any, sequence string) map[string]any {
-	for _, name := range [...]string{queuelayout.FieldUnique, queuelayout.FieldWhileWaiting, queuelayout.FieldDue, queuelayout.FieldSince, fieldQueue} {
+	for _, name := range [...]string{
+		queuelayout.FieldUnique, queuelayout.FieldWhileWaiting, queuelayout.FieldDue, queuelayout.FieldSince,
+		queuelayout.FieldReported, queuelayout.FieldStarted, fieldQueue,
+	} {
 		delete(fields, name)
 	}
 	if sequence != "" {

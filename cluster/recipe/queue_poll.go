@@ -3,6 +3,7 @@ package recipe
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -37,8 +38,8 @@ func (q *Queue) awaitIdle(ctx context.Context, delay time.Duration) error {
 		}
 		_, paused := t.Get(q.paused)
 		c := q.claimer()
-		isolating := c.pools.Load() > 0 && c.slot.occupied(q.node)
-		claimable := func(o offer) bool { return !isolating || !q.suspect(o) }
+		isolates, occupied, needed := c.pools.Load() > 0, c.slot.occupied(q.node), sync.OnceValue(q.neededForQuorum)
+		claimable := func(o offer) bool { return !isolates || !(occupied && q.suspect(o)) && !q.inBackoff(o, needed) }
 		if offers, _ := q.available(t, 0, 1, claimable); (paused || len(offers) == 0) && c.unserved(ctx) {
 			return nil
 		}

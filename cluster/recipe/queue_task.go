@@ -25,6 +25,8 @@ type Task struct {
 	// unique is the task's unique key, and sequence the name of its sequence. Either may be "".
 	unique, sequence string
 	lease            *lease
+	// counted reports whether the stored task has queuelayout.FieldReported.
+	counted bool
 }
 
 // taskOf converts an item to an unclaimed Task.
@@ -38,7 +40,7 @@ func taskOf(q *Queue, item tree.Item) *Task {
 	}
 	return &Task{
 		queue: q, key: item.Key(), value: value.Value(), deliveries: deliveries.Value().Int(),
-		reason: reason.Value().Str(), unique: unique.Value().Str(),
+		reason: reason.Value().Str(), unique: unique.Value().Str(), counted: withField(queuelayout.FieldReported)(item),
 	}
 }
 
@@ -130,7 +132,7 @@ func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
 	}
 	err := ack(q.finished())
 	if full, ok := errors.AsType[*cluster.QuotaError](err); ok && t.paysFor(ops, full) {
-		return ack(t.lease.consume())
+		return ack(t.spare()) // the results stay, so they must leave room for locks and claims
 	}
 	return err
 }
@@ -174,16 +176,20 @@ func (t *Task) Fail(ctx context.Context, reason error) error {
 		reason = fmt.Errorf("the task was not finished or extended within its TTL of %v: %w", t.lease.ttl, reason)
 	}
 	q, last := t.queue, cmp.Or(reasonOf(reason), t.reason)
+	var choices [][]cluster.Op
 	switch {
 	case !movable(t.value): // a later move, with the reason or from the delayed tasks, might not fit
 	case t.deliveries >= q.deliveries:
-		return t.finish(ctx, "nack", append(t.burials(last), nil)...)
+		choices = t.burials(last)
 	case q.backoff > 0:
-		return t.finish(ctx, "nack", append(t.delays(q.pauseAfter(t.deliveries), t.deliveries, last), nil)...)
+		choices = t.delays(q.pauseAfter(t.deliveries), t.deliveries, last)
 	case last != t.reason:
-		return t.finish(ctx, "nack", []cluster.Op{cluster.Update(t.parent().Child(t.key), map[string]any{queuelayout.FieldReason: last}), t.spare()}, nil)
+		choices = append(choices, append(t.resetUnreported(), cluster.Update(t.parent().Child(t.key), map[string]any{queuelayout.FieldReason: last}), t.spare()))
 	}
-	return t.finish(ctx, "nack", nil)
+	if t.counted {
+		choices = append(choices, t.resetUnreported())
+	}
+	return t.finish(ctx, "nack", append(choices, nil)...)
 }
 
 // Release cancels the task's context and makes the task available again at once, in its old position. The
