@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/membership/bootid"
 	"example.com/gstate/cluster/internal/membership/bootstrap"
 	"example.com/gstate/cluster/internal/membership/failover"
+	"example.com/gstate/cluster/internal/membership/presence"
 	"example.com/gstate/cluster/internal/membership/reconfig"
 	"example.com/gstate/cluster/internal/membership/zones"
 	"example.com/gstate/cluster/internal/raft/raftfsm"
@@ -48,6 +49,7 @@ func (o *opener) assemble() {
 	notices := commitnotice.NewReceiver(o.stores, o.raftTransport.InjectCommit)
 	o.assembleWritePath(notices)
 	o.assembleMembership()
+	o.assembleWorkers()
 	o.assembleHistory()
 	o.assembleRecovery(cfg.Backups)
 	o.serveMirrors()
@@ -85,6 +87,9 @@ func (o *opener) assemble() {
 	}
 	if o.known >= fsm.ZoneLevel {
 		n.tasks.Go(n.zoneReports.Run)
+	}
+	if o.known >= fsm.QueueLevel {
+		n.tasks.Go(n.workers.Run)
 	}
 	if n.copies != nil {
 		n.tasks.Go(n.copies.Run)
@@ -135,6 +140,12 @@ func (n *Node) assembleOutbox(checkApply func() error) {
 	n.turns = turns.NewQueues(n.env(), &n.contended, n.outbox)
 	n.audit = audit.NewRecorder(n.env(), n.router, cfg.ID)
 	n.keepalive = &outbox.Keepalive{Env: n.env(), Session: n.outbox.Session, Router: n.router}
+}
+
+// assembleWorkers builds the list of the queues' workers.
+func (n *Node) assembleWorkers() {
+	n.workers = presence.New(n.env(), n.cfg.ID)
+	n.queues.Workers = n.workers
 }
 
 // assembleHistory builds the reader of the history, and starts the store if the node has one.
@@ -227,6 +238,10 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 	}
 	if o.known >= fsm.EmptyStoreLevel {
 		o.transport.Handle(peer.KindEmptyStore, only(o.firstRestore.Serve))
+	}
+	if o.known >= fsm.QueueLevel {
+		o.transport.Handle(peer.KindOwnWorkers, only(o.workers.ServeAnnouncement))
+		o.transport.Handle(peer.KindWorkers, only(o.workers.ServePoll))
 	}
 	if o.known >= turns.Level {
 		arbiter := turns.NewArbiter(o.env())

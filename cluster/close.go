@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"example.com/gstate/cluster/internal/storage/datadir"
@@ -40,7 +41,10 @@ func (n *Node) Shutdown(ctx context.Context) error {
 // until the node has stopped.
 func (n *Node) Close() error {
 	n.outbox.Close(ErrClosed)
+	var withdrawing sync.WaitGroup // both calls can take an election timeout
+	withdrawing.Go(func() { n.workers.Withdraw(n.tasks.Context()) })
 	n.keepalive.TryRevoke()
+	withdrawing.Wait()
 	n.part.stepDown()
 	_ = n.tasks.Stop() // logs its error
 	return nil

@@ -151,7 +151,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	if err := n.keepalive.Revoke(ctx); err != nil {
 		return &Error{Operation: "leave", Err: err}
 	}
+	n.workers.Withdraw(ctx)
 	if err := n.part.leave(ctx); err != nil {
+		n.workers.Relist()
 		return err
 	}
 	return n.Close()

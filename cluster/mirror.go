@@ -154,6 +154,7 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.levels = leadertask.NewRaiser(n.env(), known)
 	n.levels.Check = n.memory.CheckUpgrade
 	n.assembleOutbox(n.follower.Outgrown)
+	n.assembleWorkers()
 	n.assembleRecovery(BackupConfig{}) // a mirror ignores Config.Backups
 }
 
@@ -168,6 +169,7 @@ func (n *mirrorPart) run() {
 	n.tasks.Go(n.load.Run)
 	n.tasks.Go(n.runAccount)
 	n.tasks.Go(n.memory.Run)
+	n.tasks.Go(n.workers.Run)
 	n.tasks.Go(func(ctx context.Context) {
 		// The keeper wakes for every entry, which a mirror that never writes need not pay for.
 		select {

@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/membership/bootid"
 	"example.com/gstate/cluster/internal/membership/bootstrap"
+	"example.com/gstate/cluster/internal/membership/presence"
 	"example.com/gstate/cluster/internal/membership/reconfig"
 	"example.com/gstate/cluster/internal/membership/zones"
 	"example.com/gstate/cluster/internal/queuelayout"
@@ -67,7 +68,8 @@ type Node struct {
 	history *history.Reader
 	shared  *sharedValues
 
-	queues queuelayout.Host[Op]
+	queues  queuelayout.Host[Op]
+	workers *presence.Directory
 
 	// The use of the node by path and caller.
 	load     *load.Meter

@@ -135,7 +135,7 @@ func (o *opener) serveMirrors() {
 	n.mirrors = mirror.NewServer(mirror.ServerOptions{
 		Env: n.env(), Feed: o.feed, Account: n.account, Logs: n.stores.Logs(), Freeze: n.applier.Freeze, SharedBytes: int(cfg.shares().MirrorSnapshot),
 		Status: n.statusForMirrors, Heartbeat: cfg.HeartbeatTimeout, Router: n.router, Reads: n.reads, Caller: n.history.Relay(),
-		Reissued: n.reissued,
+		Reissued: n.reissued, ServeWorkers: n.workers.ServePoll,
 	})
 	n.transport.ServeMirrors(transport.MirrorService{
 		Cluster: cfg.Cluster, Tokens: []string{cfg.MirrorToken, cfg.JoinToken}, Feed: n.mirrors.ServeFeed, Call: n.mirrors.Relay,

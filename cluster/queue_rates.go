@@ -34,8 +34,8 @@ func (n *Node) QueueRates(path tree.Path) (rates QueueRates, ok bool) {
 	return QueueRates(measured), ok
 }
 
-// RecentDeclarations is like [Node.Declarations], but also yields the empty queues that this node has seen in use within
-// the last hour. An empty queue stores nothing, so one whose workers keep up is undeclared most of the time.
+// RecentDeclarations is like [Node.Declarations], but also yields the empty queues that have workers, or that this node
+// has seen in use within the last hour. An empty queue stores nothing, so it is not declared.
 // It omits the other empty queues, which stay declared only because data or recipes remain below their paths.
 //
 // Deprecated: This method exists for the metrics and listings of packages recipe and web. Use [Node.Declarations],
@@ -45,14 +45,22 @@ func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration
 	var empty []Declaration
 	active := map[string]bool{}
 	if filter.Kind == "" || filter.Kind == queuelayout.Kind {
-		for _, path := range n.queues.Active() {
+		served := n.workers.Queues()
+		paths := slices.DeleteFunc(n.queues.Active(), func(path tree.Path) bool { return served[path.String()] })
+		for text := range served {
+			if path, err := tree.ParsePath(text); err == nil {
+				paths = append(paths, path)
+			}
+		}
+		for _, path := range paths {
 			d := Declaration{Path: path, Kind: queuelayout.Kind, Class: ClassProgress}
 			if !path.HasPrefix(filter.Prefix) || filter.After.Kind != "" && owned.CompareDeclarations(d, filter.After) <= 0 {
 				continue
 			}
-			if _, exists := state.Tree.Get(path); exists {
+			item, exists := state.Tree.Get(path)
+			if stored, _ := state.Declared(path); stored.Path.Equal(path) {
 				active[path.String()] = true
-			} else if state.CheckDeclare(fsm.Declare{Declaration: d}) == nil {
+			} else if item.Kind() == tree.Object && served[path.String()] || !exists && state.CheckDeclare(fsm.Declare{Declaration: d}) == nil {
 				d.Path = slices.Clone(path)
 				empty = append(empty, d)
 			}

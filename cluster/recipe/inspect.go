@@ -72,7 +72,8 @@ func (in *Inspector) Revision() uint64 { return in.tree.Revision() }
 func (in *Inspector) Visited() int { return in.visited }
 
 // Find returns the declaration of exactly path. The error is [cluster.ErrNotFound] if nothing is stored there, as for
-// a free lock or an unused queue, and [cluster.ErrWrongKind] if the path is no recipe. Below feature level 5 no path is.
+// a free lock or a queue without tasks and workers, and [cluster.ErrWrongKind] if the path is no recipe.
+// Below feature level 5 no path is.
 func (in *Inspector) Find(path tree.Path) (cluster.Declaration, error) {
 	d, err := findRecipe(in.node, path)
 	return d, wrap("inspect", path, err)
@@ -90,6 +91,8 @@ func findRecipe(node OperatorNode, path tree.Path) (cluster.Declaration, error) 
 	switch {
 	case declared && len(d.Path) == len(path):
 		return d, nil
+	case (!exists || before.Kind() == tree.Object) && len(hostOf(node, path).Listed(path)) > 0:
+		return cluster.Declaration{Path: slices.Clone(path), Kind: KindQueue, Class: cluster.ClassProgress}, nil
 	case declared && (d.Class == cluster.ClassSequence || owned.IsPart(d.Kind, path[len(d.Path)])), exists && before.Created() == after.Created():
 		return cluster.Declaration{}, fmt.Errorf("%w: the path is not declared as a recipe", cluster.ErrWrongKind)
 	}

@@ -55,15 +55,24 @@ type QueueWorkers struct {
 
 // Workers returns the nodes on which [Jobs.Work] serves the queue at path, ordered by ID. A crashed node stays for one
 // TTL. Callers of [Queue.Take] are not listed, and neither is any node below feature level 6. Workers does not block.
+// The list is not part of the tree, so it can lag by a moment even after a linearizable read.
 func (in *Inspector) Workers(path tree.Path) (workers []QueueWorkers) {
 	queue, _ := in.tree.Get(path)
-	for _, w := range queuelayout.WorkersOf(queue) {
+	for _, w := range queuelayout.WorkersOf(queue, in.hostFor(path).Listed(path)) {
 		workers = append(workers, QueueWorkers(w))
 	}
 	return workers
 }
 
-// onlyWorkers reports whether item exists only because idle queues at or below it list their workers.
+// hostFor returns the node's host. A wrapper may see a watch of path.
+func (in *Inspector) hostFor(path tree.Path) *queueHost {
+	if in.host == nil {
+		in.host = hostOf(in.node, path)
+	}
+	return in.host
+}
+
+// onlyWorkers reports whether item exists only because idle queues at or below it store entries of workers.
 func onlyWorkers(item tree.Item) bool {
 	for key, child := range item.Children() {
 		if key != queuelayout.Workers && !onlyWorkers(child) {
@@ -105,10 +114,7 @@ func isUndeclaredQueue(node OperatorNode, path tree.Path) bool {
 
 func (in *Inspector) queueStats(path tree.Path) QueueStats {
 	queue, _ := in.tree.Get(path)
-	if in.host == nil {
-		in.host = hostOf(in.node, path)
-	}
-	stats := pendingStats(in.host, path, queue, in.now)
+	stats := pendingStats(in.hostFor(path), path, queue, in.now)
 	in.visited += stats.Running
 	if !strings.HasPrefix(childAt(queue, queue.Position(queuelayout.Dead)).Key(), queuelayout.Dead) {
 		return stats // it has neither letters nor a pointer to them

@@ -15,7 +15,6 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
-	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/jepsen-like/tier"
 )
@@ -295,23 +294,4 @@ func TestWorkLeavesNothingAfterARestore(t *testing.T) {
 			t.Errorf("%v is left", queue.Value())
 		}
 	})
-}
-
-func TestWorkersLeaveASmallQuotaToTheJobs(t *testing.T) {
-	for items, want := range map[uint64]int{12: 0, 50: 4, 1000: 10} {
-		clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-			node := c.Node("a")
-			must(node.Apply(t.Context(), cluster.SetQuota(queuePath, cluster.Quota{Items: items})))(t)
-			for range 10 {
-				startWork(t, jobsOn(t, node, recipe.QueueConfig{}), 1, recipe.WorkOptions{}, lasting(0))
-			}
-			c.Advance(time.Second)
-			putJobs(t, node, 0, 1, func(int) recipe.PutOptions { return recipe.PutOptions{} })
-			c.Advance(time.Second)
-			expectDone(t, node, 1)
-			if list, _ := node.Tree().Get(queuePath.Child(queuelayout.Workers)); list.Len() != want {
-				t.Errorf("under a quota of %d items, %d calls of Work are listed, want %d", items, list.Len(), want)
-			}
-		})
-	}
 }

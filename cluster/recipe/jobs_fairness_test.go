@@ -139,6 +139,8 @@ func TestWorkOutlastsOtherUsesOfItsPath(t *testing.T) {
 			c.Advance(3 * time.Second)
 			expectDone(t, node, i+1)
 		}
+		must(node.Apply(ctx, cluster.Delete(parent)))(t)
+		c.Advance(time.Second)
 		noError(t, recipe.NewOperator(node, nil).PauseQueue(ctx, parent))
 		must(jobs.Put(ctx, 3))(t)
 		c.Advance(time.Second)
@@ -162,7 +164,7 @@ func TestIdleQueuesCauseNoWakesAndFewWrites(t *testing.T) {
 		c.Advance(time.Second)
 		expectDone(t, node, 10)
 		wakes := idle.events.Load() - events
-		if t.Logf("%d log entries in a minute, and %d wakes", entries, wakes); entries > 120 || wakes > 0 {
+		if t.Logf("%d log entries in a minute, and %d wakes", entries, wakes); entries > 4 || wakes > 0 {
 			t.Fail()
 		}
 	})
@@ -296,7 +298,7 @@ func TestAcknowledgementThatIsLostInAStopIsReported(t *testing.T) {
 		}
 		c.Heal()
 		c.Advance(5 * time.Second)
-		if n := children(c.Node("a"), queuePath.Child("queue-workers")); n != 0 {
+		if len(recipe.NewInspector(c.Node("a"), nil).Workers(queuePath)) != 0 {
 			t.Error("the stopped worker is still listed")
 		}
 	})

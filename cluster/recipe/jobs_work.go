@@ -37,8 +37,8 @@ type WorkOptions struct {
 }
 
 // Work calls run for each job that this instance takes, for up to n jobs at a time. It extends each job's
-// lease while run is running. Any number of instances can call Work, each with its own n. The queue lists
-// them, and they share the jobs.
+// lease while run is running. Any number of instances can call Work, each with its own n. They share
+// the jobs, and [Inspector.Workers] lists them. Idle workers write nothing.
 //
 // The result of run decides what happens to the job:
 //

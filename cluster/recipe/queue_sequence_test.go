@@ -171,7 +171,7 @@ func TestListOfWorkersIsTrueAfterRestoresAndReverts(t *testing.T) {
 		backup, before := must(node.Backup(ctx, io.Discard))(t), node.Tree().Revision()
 		for i, undo := range []func(){
 			func() { must(node.Revert(ctx, queuePath, before))(t) },
-			func() { must(node.Remove(ctx, queuePath))(t); must(node.Revert(ctx, queuePath[:1], before))(t) },
+			func() { must(node.Revert(ctx, queuePath[:1], before))(t) },
 			func() { must(node.Restore(ctx, backup, nil))(t) },
 		} {
 			w.stop()

@@ -3,6 +3,7 @@ package recipe
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/internal/queuelayout"
@@ -17,15 +18,23 @@ import (
 // collide, and a slow node holds back a bounded number of tasks. The others take those after a time that grows with
 // their rank.
 type roster struct {
-	// nodes is decoded from the entries as of revision. self is the position of this node, or -1.
-	nodes    []rosterNode
-	revision uint64
-	self     int
+	// source is nil until Work has listed this node.
+	source atomic.Pointer[rosterSource]
+	// nodes has the queue's entries as of revision, and the directory as of version. self is the position of this node, or -1.
+	nodes             []rosterNode
+	revision, version uint64
+	self              int
 	// passed has the time at which this node first left each task to another, under the task's hash.
 	passed map[uint64]time.Time
 	// lastClaim is how long the last claim took, and lost counts the races that were lost in a row.
 	lastClaim time.Duration
 	lost      int
+}
+
+// rosterSource is a directory of workers, and the queue's name in it.
+type rosterSource struct {
+	queuelayout.Directory
+	queue string
 }
 
 type rosterNode struct {
@@ -63,9 +72,13 @@ func (n rosterNode) distance(task uint64) float64 {
 
 // load reads the workers of a queue.
 func (r *roster) load(queue tree.Item, self string) {
-	if revision := queuelayout.At(queue, queuelayout.Workers).Newest(); revision != r.revision {
-		r.nodes, r.revision = nil, revision
-		for _, w := range queuelayout.WorkersOf(queue) {
+	source := r.source.Load()
+	if source == nil {
+		return
+	}
+	if revision, version := queuelayout.At(queue, queuelayout.Workers).Newest(), source.Version(); revision != r.revision || version != r.version {
+		r.nodes, r.revision, r.version = nil, revision, version
+		for _, w := range queuelayout.WorkersOf(queue, source.Counts(source.queue)) {
 			r.nodes = append(r.nodes, rosterNode{w, hashText(w.Node, 0)})
 		}
 		r.self = slices.IndexFunc(r.nodes, func(n rosterNode) bool { return n.Node == self })

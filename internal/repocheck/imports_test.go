@@ -136,7 +136,7 @@ var components = []string{
 	"shared/errs", "writes/codec", "writes/prepare", "writes/author", "writes/idempotency", "writes/preserve", "shared/lifecycle", "shared/histogram", "raft/raftlog", "reads/applied", "reads/appliedtest", "resources/account",
 	"raft/raftstate", "storage/datadir", "storage/journal", "storage/logfile", "storage", "storage/storagetest",
 	"shared/peer", "resources/ratelimit", "httpapi/caller", "resources/load", "resources/sizes", "reads/history", "reads/watch", "membership", "leader/leadership", "shared/component", "membership/bootid", "raft/pipeline", "raft/raftnet", "raft/raftfsm", "writes/commitnotice", "reads/readindex",
-	"writes/propose", "shared/peertest", "membership/releases", "resources/memory", "leader/leadertask", "writes/outbox", "writes/readset", "writes/turns", "audit", "membership/zones", "membership/reconfig", "membership/bootstrap", "membership/failover", "membership/mirror", "queuelayout", "testhook",
+	"writes/propose", "shared/peertest", "membership/releases", "resources/memory", "leader/leadertask", "writes/outbox", "writes/readset", "writes/turns", "audit", "membership/zones", "membership/presence", "membership/reconfig", "membership/bootstrap", "membership/failover", "membership/mirror", "queuelayout", "testhook",
 	"recovery/restore", "recovery/revert", "recovery/autobackup",
 }
 

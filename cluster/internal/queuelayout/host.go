@@ -11,6 +11,8 @@ import (
 type Host[Op any] struct {
 	Meter
 	Indexes Indexes
+	// Workers is nil if the node is a fake.
+	Workers Directory
 	// Node is the *cluster.Node, for its leases, owners, declarations and quotas. Reads and writes go through the wrapper.
 	Node any
 	// ID is that of the node.

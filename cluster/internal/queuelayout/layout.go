@@ -9,7 +9,7 @@
 //	sequence-taken.NAME      the leased Claim of one of those, so that no two can run
 //	dead.KEY                 a dead letter
 //	unique.NAME              the marker on which concurrent puts with one unique key collide
-//	queue-workers.RANDOM     the ephemeral Worker entry of one call of Work
+//	queue-workers.RANDOM     the ephemeral Worker entry of one call of Work, only beside release be5a3c65
 //	times                    Samples of the times of puts
 //	paused                   an integer, while the queue is paused
 //
@@ -18,7 +18,6 @@
 package queuelayout
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -128,30 +127,4 @@ func ClaimOf(item tree.Item) Claim {
 		}
 	}
 	return Claim{}
-}
-
-// Worker says how many jobs a node runs at a time.
-type Worker struct {
-	Node  string
-	Count int
-}
-
-// Value returns the stored form of w.
-func (w Worker) Value() tree.Value { return tree.StringValue(strconv.Itoa(w.Count) + "|" + w.Node) }
-
-// WorkersOf returns the workers of a queue with one element for each node, ordered by node.
-func WorkersOf(queue tree.Item) (workers []Worker) {
-	for _, entry := range At(queue, Workers).Children() {
-		digits, node, _ := strings.Cut(entry.Value().Str(), "|")
-		count, err := strconv.ParseUint(digits, 10, 16)
-		if err != nil || count == 0 {
-			continue
-		}
-		i, found := slices.BinarySearchFunc(workers, node, func(w Worker, node string) int { return strings.Compare(w.Node, node) })
-		if !found {
-			workers = slices.Insert(workers, i, Worker{Node: node})
-		}
-		workers[i].Count += int(count)
-	}
-	return workers
 }

@@ -27,7 +27,7 @@ func addressed(id string, body []byte) []byte {
 }
 
 // Relay serves a request of a mirror.
-func (s *Server) Relay(ctx context.Context, _ string, kind transport.Kind, request []byte) ([]byte, error) {
+func (s *Server) Relay(ctx context.Context, from string, kind transport.Kind, request []byte) ([]byte, error) {
 	if len(request) == 0 || len(request) <= int(request[0]) {
 		return nil, fmt.Errorf("%w: a mirror's request lacks the member's ID", tree.ErrCorrupt)
 	}
@@ -47,7 +47,9 @@ func (s *Server) Relay(ctx context.Context, _ string, kind transport.Kind, reque
 			return s.Reads.RelayLast()
 		}
 		return s.Reads.Relay(ctx)
-	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindLoad, peer.KindMirrors, peer.KindTurn, peer.KindEndTurn:
+	case peer.KindWorkers:
+		return s.ServeWorkers(ctx, from, body)
+	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindLoad, peer.KindMirrors, peer.KindTurn, peer.KindEndTurn, peer.KindOwnWorkers:
 		return s.Caller.Call(ctx, id, kind, body)
 	}
 	return nil, fmt.Errorf("%s requests of kind %d", errtext.NotRelayed, kind)

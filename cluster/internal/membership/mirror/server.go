@@ -40,6 +40,8 @@ type ServerOptions struct {
 	Caller peer.Caller
 	// Reissued reports whether a revision that this member has reached was created after the given fsm.State.Time.
 	Reissued func(ctx context.Context, revision uint64, seen int64) (bool, error)
+	// ServeWorkers serves peer.KindWorkers from this member's copy, so that the polls of mirrors do not reach the leader.
+	ServeWorkers func(ctx context.Context, from string, request []byte) ([]byte, error)
 }
 
 // Server is a member's side of its mirrors. It streams the feed, sends snapshots and relays requests.

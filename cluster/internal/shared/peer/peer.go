@@ -178,6 +178,8 @@ func Reachable(ctx context.Context, t Caller, id string) bool {
 //	KindDuplicate *   the sender's process, JSON a second process with the sender's ID, as JSON; see package bootstrap
 //	KindTurn          paths (fsm.AppendList)     when the turn begins: its ID, the applied index, whether it has waited
 //	KindEndTurn       the turn's ID              empty
+//	KindOwnWorkers    a node's workers, as JSON  empty; see package presence
+//	KindWorkers       instance, version          when the list of workers has changed: the changes, as JSON
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
@@ -216,6 +218,8 @@ const (
 	KindEndTurn      transport.Kind = 72
 	KindTiming       transport.Kind = 76
 	KindSlowElection transport.Kind = 77
+	KindOwnWorkers   transport.Kind = 84
+	KindWorkers      transport.Kind = 85
 )
 
 // EncodeNumbers encodes the numbers as consecutive uvarints.

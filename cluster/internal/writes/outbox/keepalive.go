@@ -38,6 +38,10 @@ func (k *Keepalive) Run(ctx context.Context) {
 		sending, cancel := context.WithTimeout(ctx, pause)
 		if err := k.commandSession(sending, fsm.KindRefresh); err != nil {
 			pause = ttl / retriesPerTTL
+		} else {
+			// All nodes renew at multiples of the interval on the wall clock, so that their keepalives share log entries.
+			now := time.Now()
+			pause -= now.Sub(now.Truncate(pause))
 		}
 		cancel()
 		pausing, cancel := context.WithTimeout(ctx, pause)

@@ -45,7 +45,7 @@ func TestKeepalivesAreSentWhileTheSessionHasALease(t *testing.T) {
 		lifetime fsm.OperationKind
 		lost     int
 		want     []int
-	}{{fsm.OpExpire, 0, nil}, {fsm.OpEphemeral, 0, []int{0, 20, 40}}, {fsm.OpEphemeral, 2, []int{0, 3, 6, 26, 46}}} {
+	}{{fsm.OpExpire, 0, nil}, {fsm.OpEphemeral, 0, []int{0, 20, 40}}, {fsm.OpEphemeral, 2, []int{0, 3, 6, 20, 40}}} {
 		synctest.Test(t, func(t *testing.T) {
 			k, r := newKeepalive(t, c.lifetime, c.lost)
 			r.Elect("b")

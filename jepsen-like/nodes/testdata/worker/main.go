@@ -78,7 +78,7 @@ func drain(ctx context.Context, node *cluster.Node, jobs *recipe.Jobs[int]) stri
 			must(0, jobs.Requeue(ctx, letter.Key))
 		}
 		left, _ := node.Tree().Get(queue)
-		if workers, _ := left.Child("queue-workers"); left.Len() == 1 && workers.Len() == len(os.Args[3:]) {
+		if workers, _ := left.Child("queue-workers"); left.Len() == min(workers.Len(), 1) && workers.Len() <= len(os.Args[3:]) {
 			break
 		} else if time.Now().After(deadline) {
 			return fmt.Sprint("the queue holds ", left.Value())
