@@ -257,6 +257,7 @@ func TestRelayPassesOnlyHarmlessRequests(t *testing.T) {
 	m := newMember(t, 0)
 	var passed []transport.Kind
 	m.Caller = callerFunc(func(kind transport.Kind) { passed = append(passed, kind) })
+	m.ServeWorkers = func(context.Context, string, []byte) ([]byte, error) { return nil, nil }
 	for kind := range 256 {
 		if kind := transport.Kind(kind); kind != peer.KindForward && kind != peer.KindReadIndex {
 			for _, request := range [][]byte{addressed("a", nil), addressed("host:1", nil), nil, {9, 'a'}} {
@@ -264,7 +265,7 @@ func TestRelayPassesOnlyHarmlessRequests(t *testing.T) {
 			}
 		}
 	}
-	if want := []transport.Kind{peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindMirrors, peer.KindLoad, peer.KindTurn, peer.KindEndTurn}; !slices.Equal(passed, want) {
+	if want := []transport.Kind{peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindMirrors, peer.KindLoad, peer.KindTurn, peer.KindEndTurn, peer.KindOwnWorkers}; !slices.Equal(passed, want) {
 		t.Errorf("passed %v, want %v", passed, want)
 	}
 	for want, operation := range map[error]fsm.Operation{
