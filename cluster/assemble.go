@@ -94,6 +94,8 @@ func (o *opener) assemble() {
 	if n.copies != nil {
 		n.tasks.Go(n.copies.Run)
 		n.tasks.Go(n.copies.WatchSuccessor)
+		n.tasks.Go(n.starter.FindSwapped)
+		n.tasks.Go(func(ctx context.Context) { n.starter.FollowMoves(ctx, n.transport.DisconnectAt) })
 	}
 	n.backups.Start()
 	if n.applied.Withheld() {

@@ -19,6 +19,8 @@ type conn struct {
 	// both are zero until the handshake succeeds. Guarded by Transport.mu.
 	peer   string
 	stream streamType
+	// dialed is the address of an outgoing connection, or "".
+	dialed string
 	// accepted is set if the connection counts towards Config.MaxConns. Guarded by Transport.mu.
 	accepted bool
 	// identity is what the peer claimed in the handshake, or nil.
@@ -39,8 +41,8 @@ func (c *conn) Close() error {
 
 // track registers a connection so that Close can find it. If the transport is
 // already closed, it closes the connection.
-func (t *Transport) track(raw net.Conn, peer string, stream streamType) (*conn, error) {
-	c := &conn{Conn: raw, t: t, peer: peer, stream: stream}
+func (t *Transport) track(raw net.Conn, dialed, peer string, stream streamType) (*conn, error) {
+	c := &conn{Conn: raw, t: t, dialed: dialed, peer: peer, stream: stream}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.mu.closed {
@@ -174,7 +176,7 @@ func (t *Transport) accept() {
 
 // startConn registers an accepted connection and starts a goroutine to serve it.
 func (t *Transport) startConn(raw net.Conn) {
-	c, err := t.track(raw, "", 0)
+	c, err := t.track(raw, "", "", 0)
 	if err != nil {
 		return
 	}

@@ -20,7 +20,7 @@ func (t *Transport) dialAt(ctx context.Context, address, peer string, p handshak
 	if err != nil {
 		return nil, serverLimits{}, causeOr(ctx, withPOSIXErrno(err))
 	}
-	c, err := t.track(raw, peer, p.stream)
+	c, err := t.track(raw, address, peer, p.stream)
 	if err != nil {
 		return nil, serverLimits{}, err
 	}

@@ -147,6 +147,12 @@ func (t *Transport) Disconnect(id string) {
 	t.closeWhere(func(c *conn) bool { return c.peer == id })
 }
 
+// DisconnectAt is like [Transport.Disconnect], but closes only the connections that this
+// transport has dialed at one address of the node.
+func (t *Transport) DisconnectAt(id, address string) {
+	t.closeWhere(func(c *conn) bool { return c.peer == id && c.dialed != "" && c.dialed == address })
+}
+
 // Close stops listening, closes every connection, and blocks until all goroutines
 // and handlers have returned. Calls in flight fail with [ErrClosed]. Close may be
 // called repeatedly and concurrently, and every call waits. The first call returns

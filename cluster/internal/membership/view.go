@@ -42,7 +42,8 @@ type View struct {
 		changed   lifecycle.Signal // fires when committed changes
 		// learned holds addresses learned outside the log, such as those that members report while
 		// there is no leader to commit them.
-		learned map[string]string
+		learned   map[string]string
+		relearned lifecycle.Signal // fires when learned is written
 	}
 }
 
@@ -58,6 +59,14 @@ func (v *View) LearnAddresses(addresses map[string]string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	maps.Copy(v.mu.learned, addresses)
+	v.mu.relearned.Fire()
+}
+
+// Learned returns the addresses learned outside the log, and a channel that is closed when they may have changed.
+func (v *View) Learned() (addresses map[string]string, changed <-chan struct{}) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return maps.Clone(v.mu.learned), v.mu.relearned.Wait()
 }
 
 // Others returns the IDs of all known members except self. It includes those learned outside the

@@ -96,6 +96,25 @@ func TestMembersTakeEachOthersAddresses(t *testing.T) {
 	}
 }
 
+// The member b has no address for the others except those in its log, and they do not discover it.
+func TestMemberFindsTheOthersAfterARotationWithoutDiscovery(t *testing.T) {
+	withPods(t, 3, func(t *testing.T, p *pods) {
+		p.StopAll()
+		p.hosts = []int{1, 2, 0}
+		p.Start("c")
+		p.Start("d")
+		p.mustWork()
+		p.Tune = func(cfg *cluster.Config) {
+			p.configure(cfg)
+			cfg.Discover = func(context.Context) ([]string, error) { return nil, nil }
+		}
+		if err := p.Start("b").WaitReady(testcluster.Within(t, time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		p.mustWork()
+	})
+}
+
 func TestMemberTakesTheAddressOfAStoppedMember(t *testing.T) {
 	withPods(t, 3, func(t *testing.T, p *pods) {
 		p.Stop("b")

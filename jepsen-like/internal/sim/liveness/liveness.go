@@ -52,7 +52,7 @@ type Scenario struct {
 
 	mu struct {
 		sync.Mutex
-		// exempt holds the nodes that need not serve: they have the state of an earlier cluster, or are being replaced.
+		// exempt holds the nodes that need not serve: they have the state of an earlier cluster.
 		exempt map[string]bool
 	}
 }

@@ -24,9 +24,6 @@ func (l *Scenario) thawReplaced(ctx context.Context) error {
 		return nil
 	}
 	id := l.shuffledIDs()[0]
-	// The leader waits 10 s on each pooled connection to the frozen process, so the successor may need
-	// longer than ProgressMax to catch up. AwaitAllReady bounds that time instead.
-	l.setExempt(id, true)
 	old, err := l.restartOutsideFleet(ctx, id)
 	if err != nil {
 		return err
@@ -49,7 +46,6 @@ func (l *Scenario) thawReplaced(ctx context.Context) error {
 	if err := errors.Join(l.ForkDisk(id), l.Start(id)); err != nil || !l.AwaitAllReady() {
 		return err
 	}
-	l.setExempt(id, false)
 	world.Sleep(ctx, time.Duration(l.Random.IntN(5000))*time.Millisecond)
 
 	l.Record("%s of the old process of %s", ThawName, id)
