@@ -126,6 +126,10 @@ func (g *CopyGuard) CaughtUp() {
 	}
 }
 
+// hasCaughtUp reports whether this process has caught up. A caller's request can make the node ready
+// before the node's own first read has returned and led to CaughtUp.
+func (g *CopyGuard) hasCaughtUp() bool { return g.caughtUp.Load() || !g.starter.Applied.IsBehind() }
+
 // maxSearchInterval is the longest pause between two searches at the address that a member has left.
 const maxSearchInterval = 10 * time.Second
 
@@ -174,7 +178,7 @@ func (g *CopyGuard) searchEverywhere(ctx context.Context) {
 		if address != s.Advertise {
 			return g.checkPeer(ctx, address) // the next round repeats a failed check
 		}
-		if s.searchAt(ctx, address, s.Self, s.instance).Running && !g.caughtUp.Load() {
+		if s.searchAt(ctx, address, s.Self, s.instance).Running && !g.hasCaughtUp() {
 			s.Tasks.Fail(g.errRunning("is", address))
 		}
 		return nil
@@ -200,7 +204,7 @@ func (g *CopyGuard) stopIfReplaced(replacements map[string]string) {
 			lost++
 		}
 	}
-	if original != "" && lost > len(voters)/2 && !g.caughtUp.Load() {
+	if original != "" && lost > len(voters)/2 && !g.hasCaughtUp() {
 		s.Tasks.Fail(g.errRunning("was", original))
 	}
 }
@@ -211,7 +215,7 @@ func (g *CopyGuard) judge(found duplicate) {
 	if !found.Running {
 		return
 	}
-	s, caughtUp := g.starter, g.caughtUp.Load()
+	s, caughtUp := g.starter, g.hasCaughtUp()
 	latecomer := !caughtUp && (found.Uptime > time.Since(s.started) || found.Uptime == 0)
 	atFormer := found.Address == g.former
 	switch {

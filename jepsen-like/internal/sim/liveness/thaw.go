@@ -46,7 +46,11 @@ func (l *Scenario) thawReplaced(ctx context.Context) error {
 	if err := errors.Join(l.ForkDisk(id), l.Start(id)); err != nil || !l.AwaitAllReady() {
 		return err
 	}
-	world.Sleep(ctx, time.Duration(l.Random.IntN(5000))*time.Millisecond)
+	latest := 5000
+	if l.Run.Seed%3 == 1 {
+		latest = 50 // the thaw races with the successor's first requests
+	}
+	world.Sleep(ctx, time.Duration(l.Random.IntN(latest))*time.Millisecond)
 
 	l.Record("%s of the old process of %s", ThawName, id)
 	l.Net.Resume(frozenHost)
