@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm"
 )
 
@@ -20,7 +21,9 @@ func TestLeaderLeavesAFrozenProcessForItsSuccessor(t *testing.T) {
 				frozen := time.Now()
 				moved.copyFrom(old, "a")
 				copy(moved.Peers[1:], old.Peers[1:])
-				moved.startReady("a")
+				if err := moved.Start("a").WaitReady(testcluster.Within(t, time.Minute)); err != nil {
+					t.Fatal(err)
+				}
 				if took := time.Since(frozen); took >= 10*time.Second {
 					t.Errorf("the successor is ready after %v, want less than 10 s", took)
 				}
