@@ -2,6 +2,7 @@ package recipe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"time"
@@ -127,6 +128,10 @@ func (e *Election) Condition(token uint64) cluster.Condition {
 // 1 s for that, and returns run's result. If ctx is done, it resigns and returns an
 // error that wraps the cause of ctx. It also returns any error from
 // [Election.Campaign].
+//
+// A call on the node can fail before an outage has ended the lease. RunWhileLeader therefore
+// also campaigns again, and logs run's error, if that error matches [cluster.ErrNoLeader], or if
+// it is a temporary [*cluster.Error], such as a timeout, and the resignation fails too.
 func (e *Election) RunWhileLeader(
 	ctx context.Context, value any, run func(ctx context.Context, token uint64) error,
 ) error {
@@ -135,10 +140,24 @@ func (e *Election) RunWhileLeader(
 		if err != nil {
 			return err
 		}
-		if finished, err := leadership.run(ctx, run); finished {
+		finished, err := leadership.run(ctx, run)
+		if !finished {
+			continue
+		}
+		if errors.Is(err, context.Cause(ctx)) || !leadership.endedByOutage(err) {
 			return err
 		}
+		logFailure(e.queue.node, "leader is cut off from the quorum; campaigning again", e.queue.path, err)
+		leadership.lease.abandon() // after a short outage, the next leader need not wait for the lease to expire
+		wait(ctx, e.queue.ttl/RetriesPerTTL)
 	}
+}
+
+// endedByOutage reports whether err, the result of Leadership.run, is due to an outage. A timeout can also occur
+// in a healthy cluster, but the resignation has then deleted the entry.
+func (l *Leadership) endedByOutage(err error) bool {
+	_, ofNode := errors.AsType[*cluster.Error](err)
+	return errors.Is(err, cluster.ErrNoLeader) || ofNode && transient(err) && !deleted(l.lease.node, l.lease.path, l.Token())
 }
 
 // run calls the function once and then resigns. finished is false if the leadership was lost, in which case

@@ -24,7 +24,8 @@ func ExampleElection_runOneCleaner() {
 		log.Fatal(err)
 	}
 	// If the instance loses the leadership, ctx is canceled, and the function is called again when
-	// the instance is next elected. Returning while ctx is live resigns and ends RunWhileLeader.
+	// the instance is next elected. The same happens if the function returns the error of a call that an
+	// outage has failed. Any other result resigns and ends RunWhileLeader.
 	err = election.RunWhileLeader(ctx, "instance-a", func(ctx context.Context, token uint64) error {
 		leader, _, err := election.Leader(ctx)
 		if err != nil {
