@@ -50,7 +50,10 @@ func (r Ref[T]) Path() tree.Path { return slices.Clone(r.path) }
 // applies to Put, Insert, Update, Upsert and their In and Ops forms, which fail with
 // [ErrInvalid] if ttl is not positive. See [Expire] for the precision of a TTL.
 //
-//	session.WithTTL(30*time.Minute).Put(ctx, value)
+//	draft.WithTTL(30*time.Minute).Put(ctx, value)
+//
+// A TTL pauses while the cluster has no leader. For a login session or a token, also store
+// an expiry time in the value, and check it on every use.
 func (r Ref[T]) WithTTL(ttl time.Duration) Ref[T] {
 	r.lease = []Op{Expire(Written, ttl)}
 	return r

@@ -98,3 +98,22 @@ func TestServiceKeepsItsFlagsWhenOthersWriteNonsense(t *testing.T) {
 		}
 	})
 }
+
+func TestFlagsAreFollowedAfterAnOutage(t *testing.T) {
+	clustertest.Run(t, 2, func(t *testing.T, c *clustertest.Cluster) {
+		running := start(t, c, "a")
+		c.Advance(time.Second)
+		c.Partition("a")
+		starting := start(t, c, "b")
+		c.Advance(20 * time.Second)
+		c.Heal()
+		c.Converged()
+		send(t, starting, "PATCH", "/flags", `{"greeting": "Welcome"}`)
+		c.Advance(5 * time.Second)
+		for _, s := range []*service{running, starting} {
+			if f := s.live.Load(); f.Greeting != "Welcome" {
+				t.Errorf("instance %s has the flags %+v", s.id, f)
+			}
+		}
+	})
+}

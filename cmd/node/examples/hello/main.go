@@ -14,7 +14,7 @@ func main() {
 	if err := run(context.Background()); err != nil {
 		log.Fatal(err)
 	}
-	log.Print("the session has expired")
+	log.Print("the value has expired")
 }
 
 func run(ctx context.Context) error {
@@ -23,15 +23,15 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer node.Close()
-	session := cluster.NewRef[string](node, tree.Path{"sessions", "s1"})
-	if _, err := session.WithTTL(2*time.Second).Put(ctx, "anna"); err != nil {
+	typing := cluster.NewRef[string](node, tree.Path{"chat", "typing"})
+	if _, err := typing.WithTTL(2*time.Second).Put(ctx, "anna"); err != nil {
 		return err
 	}
-	for event, err := range session.Watch(ctx) { // the current value, then each change
-		if err != nil || !event.Exists { // the session expires after 2 s
+	for event, err := range typing.Watch(ctx) { // the current value, then each change
+		if err != nil || !event.Exists { // the value expires after 2 s
 			return err
 		}
-		log.Print("logged in: ", event.Value)
+		log.Print("typing: ", event.Value)
 	}
 	return nil
 }

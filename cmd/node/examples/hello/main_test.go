@@ -26,12 +26,12 @@ func TestReadmeShowsThisProgram(t *testing.T) {
 	}
 }
 
-func TestSessionAppearsAndExpires(t *testing.T) {
+func TestValueAppearsAndExpires(t *testing.T) {
 	var logged strings.Builder
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&logged)
 	synctest.Test(t, func(*testing.T) { main() })
-	if want := regexp.MustCompile(`^.* logged in: anna\n.* the session has expired\n$`); !want.MatchString(logged.String()) {
+	if want := regexp.MustCompile(`^.* typing: anna\n.* the value has expired\n$`); !want.MatchString(logged.String()) {
 		t.Errorf("the program logged %q, want a match of %q", &logged, want)
 	}
 }

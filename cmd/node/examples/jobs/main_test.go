@@ -83,3 +83,20 @@ func TestReportsArePurgedAtNightInBerlin(t *testing.T) {
 		}
 	})
 }
+
+func TestWorkResumesAfterAnOutage(t *testing.T) {
+	clustertest.Run(t, 2, func(t *testing.T, c *clustertest.Cluster) {
+		s := start(t, c)[0]
+		c.Advance(10 * time.Second)
+		c.Partition("a")
+		c.Advance(20 * time.Second)
+		c.Heal()
+		before := list(s)
+		c.Advance(time.Minute)
+		for _, by := range []string{"made by a", "made by b"} {
+			if made := strings.Count(list(s), by) - strings.Count(before, by); made < 5 {
+				t.Errorf("%d reports were %s after the outage", made, by)
+			}
+		}
+	})
+}

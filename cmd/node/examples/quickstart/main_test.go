@@ -30,9 +30,17 @@ func TestServesOnThreeNodes(t *testing.T) {
 	})
 }
 
+func TestOutlastsAnOutage(t *testing.T) {
+	clustertest.Run(t, 2, func(t *testing.T, c *clustertest.Cluster) {
+		time.AfterFunc(time.Second, func() { c.Partition("a") })
+		time.AfterFunc(21*time.Second, c.Heal)
+		checkJobsAppearAndExpire(t, c.Node("a"), c.Node("b"))
+	})
+}
+
 // checkJobsAppearAndExpire runs the service on all nodes, each of which must see every node's job.
 func checkJobsAppearAndExpire(t *testing.T, nodes ...*cluster.Node) {
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var instances sync.WaitGroup
 	for _, node := range nodes {

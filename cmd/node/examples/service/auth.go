@@ -29,6 +29,8 @@ func (s settings) Validate() error {
 
 type session struct {
 	User string `json:"user"`
+	// Expires ends the session. The TTL only removes it, because TTLs pause during an outage.
+	Expires time.Time `json:"expires"`
 }
 
 // login responds with the token of a new session. It accepts any name: a real service checks a password here.
@@ -38,7 +40,8 @@ func (a *app) login(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "user is missing", http.StatusBadRequest)
 		return
 	}
-	_, err := a.sessions.WithTTL(a.settings.Get().SessionTTL).Put(r.Context(), hash(token), session{user})
+	ttl := a.settings.Get().SessionTTL
+	_, err := a.sessions.WithTTL(ttl).Put(r.Context(), hash(token), session{user, time.Now().Add(ttl)})
 	a.respond(w, token, err)
 }
 
@@ -49,7 +52,7 @@ func (a *app) withSession(next func(http.ResponseWriter, *http.Request, session)
 		switch found, err := a.sessions.Read(r.Context(), hash(bearer(r))); {
 		case err != nil:
 			a.respond(w, "", err)
-		case !found.Exists:
+		case !found.Exists || time.Now().After(found.Value.Expires):
 			http.Error(w, "log in first", http.StatusUnauthorized)
 		default:
 			next(w, r, found.Value)

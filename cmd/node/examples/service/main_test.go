@@ -150,3 +150,25 @@ func TestPlumbingIsShortAndIsWhatTheManualShows(t *testing.T) {
 		t.Error("docs/service.md does not show the function run of main.go")
 	}
 }
+
+func TestWorkersOutlastAnOutageAndSessionsDoNot(t *testing.T) {
+	clustertest.Run(t, 2, func(t *testing.T, c *clustertest.Cluster) {
+		h, _ := start(t, c.Node("a"))
+		call(t, h, "PUT /admin/v1/state/settings/session_ttl", adminToken, `"1m"`, 200)
+		call(t, h, "PUT /admin/v1/state/feeds/f", adminToken, `{"every": "1s"}`, 200)
+		c.Advance(20 * time.Second)
+		old := call(t, h, "POST /login?user=anna", "", "", 200)
+		show := "GET /reports/" + call(t, h, "POST /reports", old, "", 200)
+		c.Partition("a")
+		c.Advance(time.Minute)
+		c.Heal()
+		c.Advance(30 * time.Second)
+		call(t, h, show, old, "", 401)
+		call(t, h, show, call(t, h, "POST /login?user=anna", "", "", 200), "", 200)
+		polled := func() string { return call(t, h, "GET /admin/v1/state/polled", adminToken, "", 200) }
+		before := polled()
+		if c.Advance(2 * time.Second); polled() == before {
+			t.Errorf("the poller has stopped at %s", before)
+		}
+	})
+}

@@ -95,3 +95,16 @@ func TestWithoutAMajorityUsersAreStillKnown(t *testing.T) {
 		}
 	})
 }
+
+func TestSessionExpiresDuringAnOutage(t *testing.T) {
+	clustertest.Run(t, 2, func(t *testing.T, c *clustertest.Cluster) {
+		anna := &browser{t: t}
+		anna.send(c, "a", "POST", "/login?user=anna")
+		c.Kill("b")
+		c.Advance(idle)
+		anna.wantPage(c, "a", http.StatusServiceUnavailable)
+		c.Restart("b")
+		c.Converged()
+		anna.wantPage(c, "a", http.StatusUnauthorized)
+	})
+}

@@ -21,6 +21,8 @@ const quorumWait = 3 * time.Second
 // session is the shared state of one login.
 type session struct {
 	User string `json:"user"`
+	// Expires ends the session. The TTL only removes it, because TTLs pause during an outage.
+	Expires time.Time `json:"expires"`
 }
 
 // store holds the sessions of all instances. An unused session expires after at
@@ -34,14 +36,13 @@ type store struct {
 // reading the state does not reveal tokens.
 func (s store) at(token string) cluster.Ref[session] {
 	sum := sha256.Sum256([]byte(token))
-	return cluster.NewRef[session](s.node, tree.Path{"sessions", hex.EncodeToString(sum[:])})
+	return cluster.NewRef[session](s.node, tree.Path{"sessions", hex.EncodeToString(sum[:])}).WithTTL(s.idle)
 }
 
 // open creates a session and returns its token.
 func (s store) open(ctx context.Context, user string) (token string, err error) {
 	token = rand.Text()
-	path := s.at(token).Path()
-	_, err = s.node.Apply(ctx, cluster.Insert(path, session{User: user}), cluster.Expire(path, s.idle))
+	_, err = s.at(token).Insert(ctx, session{User: user, Expires: time.Now().Add(s.idle)})
 	return token, err
 }
 
@@ -56,28 +57,35 @@ func (s store) find(ctx context.Context, token string) (session, error) {
 	// Get could miss a login or a logout that another instance handled a moment ago.
 	found, err := ref.Read(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
-		// Without a quorum, known users stay logged in, at the risk of missing a logout.
-		if local, _ := ref.Get(); local.Exists {
+		// Without a quorum, known users stay logged in until their sessions expire, at the risk of missing a logout.
+		if local, _ := ref.Get(); isValid(local) {
 			return local.Value, nil
 		}
 	}
 	if err != nil {
 		return session{}, err
 	}
-	if !found.Exists || !s.renew(ctx, ref.Path()) {
+	if !isValid(found) || !s.renew(ctx, ref, found.Value) {
 		return session{}, errNoSession
 	}
 	return found.Value, nil
 }
 
-// renew resets the session's TTL once half of it has passed, so most requests
-// write nothing. It reports false if the session has just expired. After any other
-// error, the session keeps its current TTL.
-func (s store) renew(ctx context.Context, path tree.Path) bool {
-	if left, _ := s.node.Lease(path); left > s.idle/2 {
+func isValid(found cluster.Entry[session]) bool {
+	return found.Exists && time.Now().Before(found.Value.Expires)
+}
+
+// renew extends the session once half of the idle time has passed, so most requests
+// write nothing. It reports false if the session has just been deleted. After any other
+// error, the session keeps its expiry time.
+func (s store) renew(ctx context.Context, ref cluster.Ref[session], found session) bool {
+	if time.Until(found.Expires) > s.idle/2 {
 		return true
 	}
-	_, err := s.node.Apply(ctx, cluster.Expire(path, s.idle))
+	_, err := ref.Update(ctx, func(current session) (session, error) {
+		current.Expires = time.Now().Add(s.idle)
+		return current, nil
+	})
 	return !errors.Is(err, cluster.ErrNotFound)
 }
 
