@@ -22,6 +22,7 @@ import (
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/reads/readindex"
 	"example.com/gstate/cluster/internal/resources/memory"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/fsm"
@@ -121,6 +122,7 @@ func startMirror(ctx context.Context, n *Node, known fsm.Level) error {
 	m := &mirrorPart{Node: n, link: link}
 	n.part = m
 	m.assemble(known)
+	lifecycle.LoadingWhile(ctx, n.leaders.HasLeader)
 	if err = m.follower.Start(ctx); err == nil {
 		m.run()
 		n.tasks.MarkStarted()

@@ -21,6 +21,7 @@ import (
 	"example.com/gstate/cluster/internal/raft/raftnet"
 	"example.com/gstate/cluster/internal/raft/raftstate"
 	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/storage/datadir"
@@ -61,6 +62,7 @@ func newOpener(n *Node, known fsm.Level) *opener {
 
 // open opens and starts all components. After an error, teardown closes those that were opened.
 func (o *opener) open(ctx context.Context) error {
+	lifecycle.SetLoading(ctx, true)
 	engine := o.tunedEngine()
 	identity, err := o.openStorage(engine)
 	if err != nil {
@@ -69,6 +71,7 @@ func (o *opener) open(ctx context.Context) error {
 	o.disk.LogOpened()
 	_ = o.disk.Refresh() // a full disk does not prevent the start
 	o.openHistory(engine)
+	lifecycle.SetLoading(ctx, false)
 
 	// admission is the entry with which a leader admits this node now, if it joins or rejoins.
 	var admission *reconfig.Result
@@ -101,6 +104,7 @@ func (o *opener) open(ctx context.Context) error {
 		err = o.starter.CheckPeers(ctx)
 	}
 	if err == nil {
+		lifecycle.SetLoading(ctx, true)
 		err = o.survivingGoexit(func() error { return o.startRaft(engine.Config, admission) })
 	}
 	if err == nil {

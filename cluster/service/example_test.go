@@ -25,10 +25,12 @@ func ExampleRun_existingService() {
 	var node atomic.Pointer[cluster.Node]
 	router.HandleFunc("GET /revision", func(w http.ResponseWriter, _ *http.Request) {
 		if n := node.Load(); n != nil {
-			fmt.Fprintln(w, n.Tree().Revision())
-		} else {
-			http.Error(w, "starting", http.StatusServiceUnavailable)
+			if local, err := n.ReadLocal(); err == nil { // fails on a member that has no state yet
+				fmt.Fprintln(w, local.Revision())
+				return
+			}
 		}
+		http.Error(w, "starting", http.StatusServiceUnavailable)
 	})
 	cfg, err := service.ConfigFromEnv()
 	if err != nil {
@@ -38,13 +40,7 @@ func ExampleRun_existingService() {
 	defer stop()
 	options := service.Options{Server: server, Ready: pingDatabase, ServeWithoutQuorum: true}
 	err = service.Run(ctx, cfg, options, func(s *service.Service) error {
-		s.Go(func(ctx context.Context) error {
-			err := s.Node.WaitReady(ctx) // until then, the local tree may be empty or old
-			if err == nil {
-				node.Store(s.Node)
-			}
-			return err
-		})
+		node.Store(s.Node) // the node has caught up, unless there is no quorum
 		return nil
 	})
 	if err != nil {

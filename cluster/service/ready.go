@@ -30,7 +30,7 @@ const (
 // Ready returns nil if the service should get requests, and otherwise the reason. It makes the checks of /readyz,
 // except that it calls no HTTP handler. It blocks only in [Options].Ready.
 func (s *Service) Ready(ctx context.Context) error {
-	if !s.options.ServeWithoutQuorum || !s.servesRoutes() || s.accepting.Err() != nil {
+	if !s.options.ServeWithoutQuorum || !isClosed(s.ready) && !s.readyEarly.Load() || s.accepting.Err() != nil {
 		if err := s.nodeReady(); err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (s *Service) nodeReady() error {
 }
 
 // servesRoutes reports whether the service's own routes are served. Even with ServeWithoutQuorum they wait for an
-// ordinary start, so that a deploy sends no request to an instance that is about to get its node.
+// ordinary start, so that they rarely run before the setup.
 func (s *Service) servesRoutes() bool {
 	return isClosed(s.ready) || s.options.ServeWithoutQuorum && time.Since(s.began) >= httpserver.StartWait
 }

@@ -54,16 +54,31 @@ func (s *Service) serveUntracked(w http.ResponseWriter, r *http.Request) {
 	s.requests.serve(s, w, &tracked)
 }
 
-// serveEarly serves r with the routes that exist before the setup has finished, and reports whether there was one.
+// serveEarly serves r with the routes that exist before the setup has finished, and reports whether it has responded.
 func (s *Service) serveEarly(w http.ResponseWriter, r *http.Request) bool {
 	if httpserver.AwaitStart(r, s.began, s.ready); s.serveAdmin(w, r) {
 		return true
 	}
+	settingUp := s.hasSetup && !isClosed(s.ready)
 	handler := s.handlerFor(r)
+	if handler != nil && handler != s.Mux && settingUp {
+		if !s.serveIfRouted(w, r) {
+			respondReadiness(w, s.startReason())
+		}
+		return true
+	}
 	if handler != nil {
 		handler.ServeHTTP(w, r)
 	}
 	return handler != nil
+}
+
+// startReason returns why the routes of the setup are not served yet.
+func (s *Service) startReason() error {
+	if isClosed(s.opened) {
+		return errSettingUp
+	}
+	return unreadyError(httpserver.StartDetail(s.mirror))
 }
 
 // handlerFor returns Mux if it has a route for r, and otherwise the fallback, which may be nil.

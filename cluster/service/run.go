@@ -47,12 +47,14 @@ type Options struct {
 	// Ready, if not nil, is a further condition of readiness, such as a ping of a database. It is called for each probe
 	// that would otherwise succeed, possibly concurrently. The response includes the text of its error.
 	Ready func(context.Context) error
-	// ServeWithoutQuorum makes the service's routes and /readyz independent of the node's readiness, which /readyz/node
-	// then reports. A rolling deploy must wait for that probe.
+	// ServeWithoutQuorum keeps the service's routes and /readyz up while the node is not ready, which /readyz/node then
+	// reports. A rolling deploy must wait for that probe.
 	//
-	// The setup function is called as soon as the node is open, so it should leave writes and linearizable reads to
-	// handlers and workers. A mirror or a joining member does not even open without a quorum. If the setup has not finished
-	// 2 s after the start, the service therefore turns ready with the routes that it has: those of Server and Starting.
+	// A starting service stays unready while its node loads its state or catches up from a leader. After 3 s without a
+	// leader, Run calls the setup function anyway, which should therefore leave writes and linearizable reads to handlers
+	// and workers. A mirror or a joining member does not even open without a quorum, so it then turns ready with the routes
+	// of Server and Starting. Any instance serves those routes from 2 s after its start, even before the setup. Until the
+	// setup has finished, other paths get status 503, unless a catch-all route or a custom 404 handler responds to them.
 	ServeWithoutQuorum bool
 	// Starting, if not nil, is called before the node opens, while [Service].Node is nil. It can add routes and servers
 	// that do not need the node. It must not block. If it returns an error, the service shuts down.
@@ -108,7 +110,7 @@ func Run(ctx context.Context, cfg cluster.Config, options Options, setup func(*S
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	s := newService(ctx, options, fail)
-	if s.mirror = cfg.Mirror; !options.NoHTTP {
+	if s.mirror, s.hasSetup = cfg.Mirror, setup != nil; !options.NoHTTP {
 		s.serveHTTPPort()
 	}
 	err = s.run(running, cfg, options, setup)
@@ -181,7 +183,10 @@ func (s *Service) run(ctx context.Context, cfg cluster.Config, options Options, 
 			return err
 		}
 	}
-	node, err := openUntil(ctx, options.ShutdownTimeout, func(ctx context.Context) (*cluster.Node, error) { return cluster.Open(ctx, cfg) })
+	if options.ServeWithoutQuorum {
+		s.Go(s.turnReadyInOutage)
+	}
+	node, err := openUntil(s.opening.Observe(ctx), options.ShutdownTimeout, func(ctx context.Context) (*cluster.Node, error) { return cluster.Open(ctx, cfg) })
 	if node == nil {
 		return err
 	}
@@ -190,15 +195,12 @@ func (s *Service) run(ctx context.Context, cfg cluster.Config, options Options, 
 			return err
 		}
 	}
-	if setup == nil {
+	if setup == nil && !options.ServeWithoutQuorum {
 		close(s.ready)
 	} else {
 		s.Go(func(ctx context.Context) error {
-			var err error
-			if !options.ServeWithoutQuorum {
-				err = node.WaitReady(ctx)
-			}
-			if err == nil {
+			err := s.awaitNode(ctx)
+			if err == nil && setup != nil {
 				err = setup(s)
 			}
 			if err == nil {

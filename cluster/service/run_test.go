@@ -46,7 +46,7 @@ func run(t *testing.T, cfg cluster.Config, options service.Options, setup func(*
 	r := &running{t: t, client: &http.Client{Transport: &http.Transport{DialContext: dial}}, done: make(chan error, 1)}
 	t.Cleanup(r.client.CloseIdleConnections)
 	options.Listener, cfg.Logger = listener, cmp.Or(cfg.Logger, hclog.NewNullLogger())
-	if !cfg.Dev {
+	if !cfg.Dev && cfg.Network == nil {
 		cfg.Network = network.Host("app")
 	}
 	var ctx context.Context

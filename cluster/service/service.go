@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/web"
 )
 
@@ -29,6 +30,12 @@ type Service struct {
 	abandoned atomic.Int32
 	// mirror selects the reason that a starting service gives.
 	mirror bool
+	// hasSetup reports that Run has a setup function, which may add routes.
+	hasSetup bool
+	// opening follows the node until it is open.
+	opening lifecycle.Opening
+	// readyEarly reports that an outage has made the service ready before its setup has finished.
+	readyEarly atomic.Bool
 	// opened is closed when Node is set and Options.Opened has returned, and ready when the setup function has.
 	opened, ready chan struct{}
 	// accepting is canceled when the shutdown begins, and draining is set after the drain delay.

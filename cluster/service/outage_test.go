@@ -1,0 +1,159 @@
+package service_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/service"
+	"example.com/gstate/transport/memnet"
+	"example.com/gstate/tree"
+)
+
+var paymentsPath = tree.Path{"payments"}
+
+// servePayments serves a setting whose default is true.
+func servePayments(s *service.Service) error {
+	payments := cluster.NewSetting(s.Node, paymentsPath, true)
+	s.Mux.HandleFunc("/payments", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, payments.Get()) })
+	return nil
+}
+
+// members is a cluster of a, b and c, whose data directories a service can take over.
+type members struct {
+	network *memnet.Network
+	configs map[string]cluster.Config
+	nodes   map[string]*cluster.Node
+}
+
+func startMembers(t *testing.T) *members {
+	m := &members{memnet.New(), make(map[string]cluster.Config), make(map[string]*cluster.Node)}
+	peers := []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}, {ID: "c", Address: "c:7000"}}
+	for _, p := range peers {
+		m.configs[p.ID] = cluster.Config{ID: p.ID, Dir: t.TempDir(), Peers: peers, MirrorToken: "secret", Network: m.network.Host(p.ID), Logger: hclog.NewNullLogger()}
+		m.open(t, p.ID)
+	}
+	time.Sleep(10 * time.Second)
+	return m
+}
+
+func (m *members) open(t *testing.T, id string) {
+	node, err := cluster.Open(t.Context(), m.configs[id])
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.nodes[id] = node
+	t.Cleanup(func() { node.Close() })
+}
+
+func (m *members) put(t *testing.T, path tree.Path, value any) {
+	if _, err := m.nodes["a"].Put(t.Context(), path, value); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestInstanceIsUnreadyWhileItCatchesUp(t *testing.T) {
+	for _, id := range []string{"c", "mirror"} {
+		synctest.Test(t, func(t *testing.T) {
+			m := startMembers(t)
+			m.configs["mirror"] = cluster.Config{Mirror: true, Join: []string{"a:7000"}, MirrorToken: "secret", Network: m.network.Host("mirror")}
+			m.nodes["c"].Close()
+			m.put(t, tree.Path{"large"}, strings.Repeat("x", 100_000))
+			m.put(t, paymentsPath, false)
+			began := time.Now()
+			for _, from := range []string{"a", "b"} {
+				m.network.Latency(from, id, func(size int) time.Duration {
+					if size < 10_000 {
+						return 0
+					}
+					return max(0, 6*time.Second-time.Since(began))
+				})
+			}
+			r := run(t, m.configs[id], service.Options{ServeWithoutQuorum: true}, servePayments)
+			r.expect("/payments", "503 starting")
+			time.Sleep(5500*time.Millisecond - time.Since(began))
+			r.expect("/readyz", "503 not_ready")
+			time.Sleep(5 * time.Second)
+			r.expect("/readyz", "200 ready")
+			r.expect("/payments", "200 false")
+			r.stopWithin(time.Minute)
+		})
+	}
+}
+
+func TestWaitingMirrorDoesNotDenyTheRoutesOfItsSetup(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/version", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "v1") })
+	mux.HandleFunc("/users/", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no such user", http.StatusNotFound) })
+	mux.HandleFunc("/empty", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) })
+	mux.HandleFunc("/flushed", func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusNotFound)
+		w.(http.Flusher).Flush()
+	})
+	for _, router := range []http.Handler{mux, http.HandlerFunc(mux.ServeHTTP)} {
+		for want, setup := range map[string]func(*service.Service) error{"503 the mirror is starting": servePayments, "404 not found": nil} {
+			synctest.Test(t, func(t *testing.T) {
+				cfg := cluster.Config{Mirror: true, Join: []string{"nobody:7000"}, MirrorToken: "secret"}
+				r := run(t, cfg, service.Options{ServeWithoutQuorum: true, Server: &http.Server{Handler: router}}, setup)
+				time.Sleep(4 * time.Second)
+				for path, want := range map[string]string{
+					"/readyz": "200 ready", "/payments": want, "/version": "200 v1", "/users/x": "404 no such user", "/empty": "404", "/flushed": "404",
+				} {
+					r.expect(path, want)
+				}
+				r.stopWithin(time.Minute)
+			})
+		}
+	}
+}
+
+func TestServiceTurnsReadyAlthoughItsSetupWaitsForAQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := cluster.Config{ID: "app", Dir: t.TempDir(), Peers: []cluster.Peer{{ID: "app", Address: "app:7000"}, {ID: "b", Address: "b:7000"}}}
+		r := run(t, cfg, service.Options{ServeWithoutQuorum: true}, func(s *service.Service) error { return s.Node.WaitReady(s.Context()) })
+		time.Sleep(4 * time.Second)
+		r.expect("/readyz", "503 not_ready")
+		time.Sleep(2 * time.Second)
+		r.expect("/readyz", "200 ready")
+		r.stopWithin(time.Minute)
+	})
+}
+
+func TestElectedWorkerOutlastsAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startMembers(t)
+		m.nodes["c"].Close()
+		r := run(t, m.configs["c"], service.Options{}, func(s *service.Service) error {
+			election, err := recipe.NewElection(s.Node, tree.Path{"cleaner"}, 0)
+			if err != nil {
+				return err
+			}
+			s.Go(func(ctx context.Context) error {
+				cut := false
+				return election.RunWhileLeader(ctx, "c", func(ctx context.Context, token uint64) error {
+					if !cut {
+						cut = true
+						m.network.Isolate("c")
+						time.AfterFunc(20*time.Second, m.network.HealAll)
+						time.Sleep(4 * time.Second)
+					}
+					_, err := s.Node.Put(ctx, paymentsPath, false, election.Condition(token))
+					return err
+				})
+			})
+			return servePayments(s)
+		})
+		time.Sleep(time.Minute)
+		r.expect("/payments", "200 false")
+		r.stopWithin(time.Minute)
+	})
+}
