@@ -22,10 +22,10 @@ import (
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/reads/readindex"
 	"example.com/gstate/cluster/internal/resources/memory"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/opening"
 	"example.com/gstate/internal/setting"
 	"example.com/gstate/transport"
 )
@@ -122,7 +122,7 @@ func startMirror(ctx context.Context, n *Node, known fsm.Level) error {
 	m := &mirrorPart{Node: n, link: link}
 	n.part = m
 	m.assemble(known)
-	lifecycle.LoadingWhile(ctx, n.leaders.HasLeader)
+	opening.LoadingWhile(ctx, n.leaders.HasLeader)
 	if err = m.follower.Start(ctx); err == nil {
 		m.run()
 		n.tasks.MarkStarted()

@@ -21,13 +21,13 @@ import (
 	"example.com/gstate/cluster/internal/raft/raftnet"
 	"example.com/gstate/cluster/internal/raft/raftstate"
 	"example.com/gstate/cluster/internal/reads/history"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/storage/logfile"
 	"example.com/gstate/cluster/internal/writes/commitnotice"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/opening"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/transport"
 )
@@ -62,7 +62,7 @@ func newOpener(n *Node, known fsm.Level) *opener {
 
 // open opens and starts all components. After an error, teardown closes those that were opened.
 func (o *opener) open(ctx context.Context) error {
-	lifecycle.SetLoading(ctx, true)
+	opening.SetLoading(ctx, true)
 	engine := o.tunedEngine()
 	identity, err := o.openStorage(engine)
 	if err != nil {
@@ -71,7 +71,7 @@ func (o *opener) open(ctx context.Context) error {
 	o.disk.LogOpened()
 	_ = o.disk.Refresh() // a full disk does not prevent the start
 	o.openHistory(engine)
-	lifecycle.SetLoading(ctx, false)
+	opening.SetLoading(ctx, false)
 
 	// admission is the entry with which a leader admits this node now, if it joins or rejoins.
 	var admission *reconfig.Result
@@ -104,7 +104,7 @@ func (o *opener) open(ctx context.Context) error {
 		err = o.starter.CheckPeers(ctx)
 	}
 	if err == nil {
-		lifecycle.SetLoading(ctx, true)
+		opening.SetLoading(ctx, true)
 		err = o.survivingGoexit(func() error { return o.startRaft(engine.Config, admission) })
 	}
 	if err == nil {

@@ -2,10 +2,10 @@ package service
 
 import (
 	"context"
-	"errors"
+	"strings"
 	"time"
 
-	"example.com/gstate/cluster/internal/storage/datadir"
+	"example.com/gstate/internal/errtext"
 	"example.com/gstate/internal/httpserver"
 )
 
@@ -22,7 +22,7 @@ func (s *Service) canCatchUp() bool {
 		return s.opening.Loading()
 	}
 	status := s.Node.Status()
-	return status.Leader != "" && !errors.Is(status.NotReady, datadir.ErrDiskFull)
+	return status.Leader != "" && (status.Ready || !strings.Contains(status.NotReady.Error(), errtext.DiskFull))
 }
 
 // awaitOutage returns true once the node has been unable to catch up for outageWait. It returns false if ctx is done

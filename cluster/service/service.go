@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/internal/opening"
 )
 
 // Service is a running node with the routes and workers that use it. It is safe for concurrent use.
@@ -33,7 +33,7 @@ type Service struct {
 	// hasSetup reports that Run has a setup function, which may add routes.
 	hasSetup bool
 	// opening follows the node until it is open.
-	opening lifecycle.Opening
+	opening opening.Observer
 	// readyEarly reports that an outage has made the service ready before its setup has finished.
 	readyEarly atomic.Bool
 	// opened is closed when Node is set and Options.Opened has returned, and ready when the setup function has.

@@ -16,6 +16,7 @@ var allowed = map[string][]string{
 	"transport":                 {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
 	"internal/owned":            {"fsm", "tree"},
 	"internal/errtext":          {},
+	"internal/opening":          {},
 	"internal/lease":            {},
 	"internal/fsync":            {},
 	"internal/shares":           {"fsm", "tree"},
@@ -26,7 +27,7 @@ var allowed = map[string][]string{
 	// In addition to what init adds.
 	"cluster/internal/storage/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
 	"cluster/recipe":                   {"cluster/internal/writes/codec", "cluster/internal/queuelayout", "cluster/internal/nodeapi", "cluster", "tree"},
-	"cluster/wal": {"cluster/internal/storage/logfile", 
+	"cluster/wal": {"cluster/internal/storage/logfile",
 		"cluster", "cluster/internal/shared/errs", "internal/fsync", "github.com/hashicorp/go-hclog",
 		"github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/fs", "github.com/hashicorp/raft-wal/metadb",
 		"github.com/hashicorp/raft-wal/segment", "github.com/hashicorp/raft-wal/types",
@@ -114,7 +115,7 @@ var allowed = map[string][]string{
 	},
 	"cluster/service": {
 		"cluster", "cluster/backup", "cluster/web", "cluster/web/api", "cluster/web/page", "internal/heaplimit", "internal/nodeflags", "internal/httpserver",
-		"tree", "github.com/spf13/pflag",
+		"internal/errtext", "internal/opening", "tree", "github.com/spf13/pflag",
 	},
 	"cluster/service/full":   {"cluster/backup", "cluster/backup/agekeys", "cluster/backup/s3", "cluster/service", "cluster/wal"},
 	"internal/heaplimit":     {},
@@ -179,7 +180,7 @@ func init() {
 		allowed[name] = append(allowed[name], "cluster/textfile/yamljson")
 	}
 	for name, imports := range map[string][]string{
-		"cluster":                    {"cluster/backup", "internal/setting"},
+		"cluster":                    {"cluster/backup", "internal/opening", "internal/setting"},
 		"cmd/node/internal/cli":      {"cluster/service/full", "internal/nodeflags"},
 		"cmd/node/internal/commands": {"cluster/backup/agekeys", "cluster/recipe", "internal/nodeflags"},
 	} {
