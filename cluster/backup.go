@@ -61,7 +61,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (written Backup, _ error
 func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.State, restore.Backup) error) error {
 	waiting, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
 	defer cancel()
-	if err := n.awaitServing(waiting); err != nil {
+	if err := n.awaitStart(waiting, n.isCaughtUp); err != nil {
 		return err
 	}
 	_, job, done := n.account.Join(ctx)

@@ -98,6 +98,7 @@ func (n *memberPart) stopRaft() error {
 		if n.raft != nil {
 			n.awaitRaftFutures()
 			problems = append(problems, n.raft.Shutdown().Error())
+			n.applier.Mark.Save()
 		}
 		if n.stores != nil {
 			problems = append(problems, n.stores.Close())

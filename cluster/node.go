@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -84,6 +85,9 @@ type Node struct {
 	audit *audit.Recorder
 	// audited signals that the audit trail may have new records. It has capacity 1.
 	audited chan struct{}
+
+	// hasStoredState is set before Open returns, if Config.ServeWithoutQuorum has found a state to serve.
+	hasStoredState atomic.Bool
 }
 
 // part is all that differs between a member (memberPart) and a mirror (mirrorPart).
@@ -115,7 +119,7 @@ type part interface {
 // because the other members may be waiting for this one; use [Node.WaitReady] for
 // that. The same call bootstraps a new cluster from [Config].Peers, joins an
 // existing one through Config.Join, and restarts a member. Until the node has
-// caught up, local reads wait or fail with [ErrNotReady]; see [Node.ReadLocal].
+// caught up, local reads wait or fail with [ErrNotReady]; see [Node.ReadLocal] and Config.ServeWithoutQuorum.
 //
 // With [Config].Dev, Open needs no other setting and blocks until the node is ready:
 //

@@ -80,7 +80,7 @@ func (n *memberPart) awaitSoleVoter(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
 	defer cancel()
-	_ = n.awaitServing(ctx) // after a timeout, reads report ErrNotReady as on any node
+	_ = n.awaitStart(ctx, n.isCaughtUp) // after a timeout, reads report ErrNotReady as on any node
 }
 
 func (n *memberPart) isSoleVoter() bool {

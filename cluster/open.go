@@ -110,10 +110,26 @@ func (o *opener) open(ctx context.Context) error {
 	if err == nil {
 		err = o.checkDevDir() // again, now that Raft has read the stored configuration
 	}
-	if err == nil {
-		o.assemble()
+	if err != nil {
+		return err
 	}
-	return err
+	// A member that has just been admitted has at most a part of the state.
+	restarted := o.voting.MayVote() && max(o.applier.ReplayTo, o.stores.SnapshotIndex()) > storage.BootstrapIndex
+	o.assemble()
+	if o.cfg.ServeWithoutQuorum && restarted {
+		return o.loadStoredState()
+	}
+	return nil
+}
+
+// loadStoredState applies the entries that the member knew to be committed, and lets local reads serve the result.
+func (o *opener) loadStoredState() error {
+	if err := o.survivingGoexit(o.applier.Replay); err != nil {
+		return fmt.Errorf("replaying the log: %w", err)
+	}
+	o.hasStoredState.Store(true)
+	o.log.Info("serving the stored state until this member has caught up", "revision", o.Tree().Revision())
+	return nil
 }
 
 // lostSoleMembersLog reports whether the only initial member has no log although its cluster exists.
@@ -313,7 +329,11 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 	o.notifier = &commitnotice.Notifier{Env: o.env(), Raft: o.raftState, Pipeline: o.raftTransport.NotifyCommit}
 	o.applier = raftfsm.New(o.machine, o.stores, raftfsm.Options{
 		Members: o.members, Committed: o.notifier.Notify, History: o.recorded, Feed: o.feed, Identity: o.bootID, Account: o.account,
+		Mark: o.stores.OpenCommitMark(o.cfg.Dir, o.cfg.ServeWithoutQuorum, o.log),
 	})
+	if o.cfg.ServeWithoutQuorum {
+		o.applier.ReplayTo = o.applier.Mark.Found()
+	}
 	err = logfile.CatchFaults(func() (err error) {
 		o.raft, err = raft.NewRaft(cfg, o.applier, o.members.ObserveStartup(o.stores.Logs()), o.stores.Stable(), o.stores.Snapshots(), o.raftTransport)
 		return err

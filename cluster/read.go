@@ -27,8 +27,11 @@ func (n *Node) Tree() *tree.Tree { return n.applied.Tree() }
 // Catching up needs a quorum once. It has happened when [Node.WaitReady],
 // [Node.Read] or a write has succeeded on this node. From then on ReadLocal never
 // fails, even without a quorum or after Close. It never blocks.
+//
+// With [Config].ServeWithoutQuorum, a restarted member does not have to catch up first. ReadLocal, the
+// other local reads and watches then start from its stored state, which may be old.
 func (n *Node) ReadLocal() (*tree.Tree, error) {
-	if n.applied.IsBehind() {
+	if !n.serving() {
 		return nil, &Error{Operation: errtext.Read, Err: errNotCaughtUp}
 	}
 	return n.Tree(), nil
@@ -36,12 +39,22 @@ func (n *Node) ReadLocal() (*tree.Tree, error) {
 
 var errNotCaughtUp = fmt.Errorf("%w: this node has not caught up with the cluster since it started", ErrNotReady)
 
-// awaitServing waits until this node has caught up and may serve local reads.
-func (n *Node) awaitServing(ctx context.Context) error {
-	if !n.applied.IsBehind() {
+// serving reports whether this node may serve local reads.
+func (n *Node) serving() bool {
+	return n.isCaughtUp() || n.hasStoredState.Load() && !n.applied.Withheld()
+}
+
+func (n *Node) isCaughtUp() bool { return !n.applied.IsBehind() }
+
+// awaitServing waits until this node may serve local reads.
+func (n *Node) awaitServing(ctx context.Context) error { return n.awaitStart(ctx, n.serving) }
+
+// awaitStart waits for a condition that is true at the latest when this node has caught up.
+func (n *Node) awaitStart(ctx context.Context, done func() bool) error {
+	if done() {
 		return nil
 	}
-	_, err := n.applied.Await(ctx, func(fsm.State) bool { return !n.applied.IsBehind() })
+	_, err := n.applied.Await(ctx, func(fsm.State) bool { return done() })
 	if err == nil || errors.Is(err, ErrClosed) {
 		return err
 	}

@@ -66,7 +66,8 @@ func NewSetting[T any](node *Node, path tree.Path, fallback T) *Setting[T] {
 
 // Get returns the last good value in this node's local state, which can be stale: it may lack a
 // write that another node has acknowledged. Until the node has caught up since it started, Get
-// returns the default. Callers share the value, and must not modify its maps, slices or pointers.
+// returns the default, unless [Config].ServeWithoutQuorum provides the stored value.
+// Callers share the value, and must not modify its maps, slices or pointers.
 //
 // Get decodes the item only after a change, and otherwise takes no lock and does not allocate. It
 // blocks only when it first meets a bad value, for at most 1 s, while it searches the history.

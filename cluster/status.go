@@ -83,6 +83,9 @@ type Status struct {
 	// reported as 0. Before the node has caught up, it is the time since Open. Node.ReadWithin
 	// enforces a bound.
 	Staleness time.Duration
+	// ServesStoredState reports that the node has not caught up since it started, and serves local reads because
+	// of Config.ServeWithoutQuorum. Its state may be old, and Staleness does not bound the age.
+	ServesStoredState bool
 	// Backup describes the automatic backups.
 	Backup BackupStatus
 	// Conflict describes a second cluster, or a second process with this node's ID, that the node has
@@ -144,6 +147,7 @@ func (n *memberPart) addStatus(s *Status) {
 	s.Term, s.CommitIndex, s.SnapshotIndex = n.raft.CurrentTerm(), n.stores.DurableCommitIndex(n.raft.CommitIndex()), n.stores.SnapshotIndex()
 	s.DiskFree, s.DiskLow = n.disk.Free()
 	s.Conflict = n.starter.Conflict()
+	s.ServesStoredState = n.serving() && !n.isCaughtUp()
 	s.NotReady = n.unready(*s)
 }
 

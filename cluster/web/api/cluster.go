@@ -50,6 +50,8 @@ type Status struct {
 	Upstream string `json:"upstream,omitempty"`
 	// Staleness bounds the age of the node's state in seconds. It is 0 while the state is current.
 	Staleness float64 `json:"staleness,omitempty"`
+	// ServesStoredState reports that the node serves local reads although it has not caught up since it started. Its state may be old.
+	ServesStoredState bool `json:"serves_stored_state,omitempty"`
 	// Mirrors describes the mirrors that follow this member. It is zero if there are none.
 	Mirrors MirrorSummary `json:"mirrors,omitzero"`
 	// Backup is zero on a mirror, and without automatic backups.

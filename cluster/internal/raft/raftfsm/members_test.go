@@ -21,7 +21,7 @@ func TestMembersAreKnownWhenTheirEntryIsPublished(t *testing.T) {
 	if err := stores.Logs().StoreLog(entry); err != nil {
 		t.Fatal(err)
 	}
-	New(machine, stores, Options{Members: members, Feed: noFeed{}, Committed: func(*raft.Log) {}}).ApplyBatch([]*raft.Log{entry})
+	New(machine, stores, Options{Members: members, Feed: noFeed{}, Mark: stores.OpenCommitMark("", false, nil), Committed: func(*raft.Log) {}}).ApplyBatch([]*raft.Log{entry})
 	if known != entry.Index {
 		t.Errorf("entry %d was published with the configuration of entry %d", entry.Index, known)
 	}

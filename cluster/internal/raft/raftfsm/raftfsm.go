@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -32,6 +33,10 @@ type Options struct {
 	Identity *bootid.Store
 	// Account is charged for the snapshots that are written and installed.
 	Account *account.Account
+	// Mark gets the last applied entry.
+	Mark *storage.CommitMark
+	// ReplayTo is Mark.Found() if Replay will be called, and otherwise 0.
+	ReplayTo uint64
 }
 
 // FSM wraps the state machine for Raft. It reports restored snapshots to the stores, and committed
@@ -42,6 +47,13 @@ type FSM struct {
 	stores *storage.Stores
 	// machine serializes the use of Machine, so that any goroutine can take a snapshot.
 	machine sync.Mutex
+	// turn holds a token during ApplyBatch, Restore and Replay. It is not a mutex, because the holder waits for
+	// the disk, and testing/synctest does not advance time while a goroutine waits for a mutex.
+	turn chan struct{}
+	// applied is the last index that the state includes. turn guards it.
+	applied uint64
+	// delivered is the last index that Raft has passed to ApplyBatch or Restore.
+	delivered atomic.Uint64
 	// Applies records the time to apply each batch.
 	Applies histogram.Histogram
 }
@@ -54,16 +66,35 @@ type Feed interface {
 
 // New wraps machine.
 func New(machine *fsm.Machine, stores *storage.Stores, opt Options) *FSM {
-	return &FSM{Machine: machine, Options: opt, stores: stores}
+	return &FSM{Machine: machine, Options: opt, stores: stores, turn: make(chan struct{}, 1)}
 }
 
 // ApplyBatch implements raft.BatchingFSM. It also records the committed configurations in the
 // batch. A leader whose disk has failed applies nothing more.
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
+	f.turn <- struct{}{}
+	defer func() { <-f.turn }()
+	replayed := f.countReplayed(logs)
+	f.delivered.Store(logs[len(logs)-1].Index)
+	if replayed == 0 {
+		return f.apply(logs)
+	}
+	return append(make([]any, replayed), f.apply(logs[replayed:])...) // no caller waits for an entry of an earlier process
+}
+
+func (f *FSM) stop(cause error) {
+	f.machine.Lock()
+	defer f.machine.Unlock()
+	f.Machine.Stop(cause)
+}
+
+// apply applies committed entries. The caller holds turn.
+func (f *FSM) apply(logs []*raft.Log) []any {
+	if len(logs) == 0 {
+		return nil
+	}
 	if err := f.stores.AwaitStored(context.Background(), logs[len(logs)-1].Index); err != nil {
-		f.machine.Lock()
-		f.Machine.Stop(err)
-		f.machine.Unlock()
+		f.stop(err)
 	}
 	if f.Machine.State().Err == nil {
 		f.Committed(logs[len(logs)-1])
@@ -81,11 +112,18 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	responses := f.Machine.ApplyBatch(logs)
 	f.machine.Unlock()
 	f.Applies.ObserveDuration(time.Since(began), 1)
+	if last := logs[len(logs)-1]; f.Machine.State().Err == nil {
+		f.applied = last.Index
+		f.Mark.Advance(last)
+	}
 	return responses
 }
 
 // Snapshot implements raft.FSM.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
+	if f.AheadOfRaft() {
+		return nil, raft.ErrNothingNewToSnapshot
+	}
 	frozen, state, err := f.Freeze()
 	if err != nil {
 		return nil, err
@@ -119,6 +157,8 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 
 // Restore implements raft.FSM.
 func (f *FSM) Restore(source io.ReadCloser) error {
+	f.turn <- struct{}{}
+	defer func() { <-f.turn }()
 	defer f.Account.BeginInstall(f.Machine.State()).End()
 	return f.stores.Restore(source, func(meta *raft.SnapshotMeta, state fsm.Verified) error {
 		f.Members.SetCommitted(meta.ConfigurationIndex, meta.Configuration) // first, as in ApplyBatch
@@ -126,6 +166,8 @@ func (f *FSM) Restore(source io.ReadCloser) error {
 		err := f.Machine.Take(state)
 		f.machine.Unlock()
 		if err == nil {
+			f.applied = meta.Index
+			f.delivered.Store(meta.Index)
 			f.Feed.Installed(state.Index)
 		}
 		return err

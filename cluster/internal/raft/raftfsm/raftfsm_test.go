@@ -24,7 +24,7 @@ func TestEntryIsAppliedAndAnnouncedOnlyOnceTheLeaderHasStoredIt(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			stores, entry, finish := storagetest.Queued(t)
 			var announced atomic.Uint64
-			machine := New(fsm.New(nil), stores, Options{Feed: noFeed{}, Committed: func(entry *raft.Log) { announced.Store(entry.Index) }})
+			machine := New(fsm.New(nil), stores, Options{Feed: noFeed{}, Mark: stores.OpenCommitMark("", false, nil), Committed: func(entry *raft.Log) { announced.Store(entry.Index) }})
 			go machine.ApplyBatch([]*raft.Log{entry})
 			if synctest.Wait(); announced.Load() != 0 || machine.State().Index != 0 {
 				t.Error("the entry was announced or applied before it was stored")

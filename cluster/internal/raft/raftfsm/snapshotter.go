@@ -42,6 +42,8 @@ type SnapshotterOptions struct {
 	Reload func(change func(*raft.ReloadableConfig)) error
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
+	// AheadOfRaft, if not nil, is FSM.AheadOfRaft.
+	AheadOfRaft func() bool
 	// DiskFull reports that the disk is so full that producers are stopped.
 	DiskFull func() bool
 	Log      hclog.Logger
@@ -95,6 +97,8 @@ func (s *Snapshotter) due() bool {
 	s.peak = max(s.peak, state.Memory())
 	switch {
 	case state.Err != nil || s.CheckDisk() != nil || time.Now().Before(s.retryAt):
+		return false
+	case s.AheadOfRaft != nil && s.AheadOfRaft():
 		return false
 	case s.Stores.SnapshotMissing():
 		return true

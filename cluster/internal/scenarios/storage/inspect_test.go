@@ -98,6 +98,9 @@ func TestInspectDescribesCorruptDataDir(t *testing.T) {
 		if err != nil || len(content) == 0 {
 			continue // a directory
 		}
+		if filepath.Base(name) == "commit.mark" {
+			continue // it holds no data, and a node ignores a damaged one
+		}
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			for _, damage := range []func() []byte{
 				func() []byte { return nil },

@@ -23,6 +23,8 @@ const (
 	BoltFile = "raft.db"
 	// JournalFile holds the entries that have not moved to BoltFile yet. A clean stop removes it.
 	JournalFile = "raft.journal"
+	// CommitFile identifies the last entry that the member has applied.
+	CommitFile = "commit.mark"
 	// SnapshotsDir is where Raft's file store keeps snapshots.
 	SnapshotsDir = "snapshots"
 	// HistoryDir holds the segments of the history.

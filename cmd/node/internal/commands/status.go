@@ -204,7 +204,9 @@ func printNotes(out io.Writer, reports []report) error {
 			fmt.Fprintf(&notes, "%s has stopped: %s\n", s.ID, s.Error)
 		} else if s.NotReady != "" {
 			fmt.Fprintf(&notes, "%s is not ready: %s\n", s.ID, strings.TrimPrefix(s.NotReady, cluster.ErrNotReady.Error()+": "))
-			if s.Role != mirrorRole && s.CommitIndex == 0 { // Raft does not persist the commit index
+			if s.ServesStoredState {
+				fmt.Fprintf(&notes, "%s has not caught up since it started, and serves its stored state, which may be old\n", s.ID)
+			} else if s.Role != mirrorRole && s.CommitIndex == 0 { // Raft does not persist the commit index
 				fmt.Fprintf(&notes, "%s has not caught up since it started, so it may show an older state than it has on disk\n", s.ID)
 			}
 		}
