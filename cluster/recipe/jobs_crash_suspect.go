@@ -1,8 +1,6 @@
 package recipe
 
 import (
-	"cmp"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,17 +11,10 @@ import (
 
 // A job that kills its process uses a delivery of every job that runs beside it. Their claims expire together, so they
 // would meet again until all are dead letters. A node therefore runs only one suspect at a time, of all its queues.
-//
-// Such jobs on several voters also keep a quorum from forming, because a supervisor waits longer after each crash.
-// A voter that the quorum needs, and that has just started, therefore leaves them to other nodes for a time.
 
 const (
 	// suspectDeliveries is high enough that the jobs of an instance that has crashed for another reason stay concurrent.
 	suspectDeliveries = 3
-	// backoffDeliveries is lower, because a few jobs with three crashes each already cause restart delays of minutes.
-	backoffDeliveries = 2
-	// crashBackoff is the time without a crash after which the kubelet resets a container's restart delay.
-	crashBackoff = 10 * time.Minute
 	// suspectCheck is how often a node checks whether a waiting suspect can start.
 	suspectCheck = 250 * time.Millisecond
 )
@@ -42,24 +33,18 @@ func (o offer) unreported() int64 {
 	return 1 // a first claim stores no count
 }
 
-// countUnreported returns the operations by which a claim of the task keeps offer.unreported correct. Each result
-// deletes the fields again. A first delivery needs none.
-func (t *Task) countUnreported(o offer) []cluster.Op {
-	unreported := o.unreported()
-	fields := map[string]any{queuelayout.FieldReported: t.deliveries - unreported}
-	if unreported+1 >= backoffDeliveries {
-		fields[queuelayout.FieldStarted] = time.Now().UnixMilli()
-	}
-	return []cluster.Op{cluster.Update(t.parent().Child(t.key), fields)}
+// countUnreported returns the operation by which a claim of the task keeps offer.unreported correct. Each result
+// deletes the field again. A first delivery needs none.
+func (t *Task) countUnreported(o offer) cluster.Op {
+	return cluster.Update(t.parent().Child(t.key), map[string]any{queuelayout.FieldReported: t.deliveries - o.unreported()})
 }
 
-// resetUnreported returns the operations that delete the fields of countUnreported, if the task has them.
+// resetUnreported returns the operations that delete the field of countUnreported, if the task has it.
 func (t *Task) resetUnreported() []cluster.Op {
 	if !t.counted {
 		return nil
 	}
-	path := t.parent().Child(t.key)
-	return []cluster.Op{cluster.Delete(path.Child(queuelayout.FieldReported)), cluster.Delete(path.Child(queuelayout.FieldStarted))}
+	return []cluster.Op{cluster.Delete(t.parent().Child(t.key).Child(queuelayout.FieldReported))}
 }
 
 // suspect reports whether several deliveries of a task in a row have left no result, or as many as the task has left.
@@ -68,32 +53,11 @@ func (q *Queue) suspect(o offer) bool {
 	return o.unreported() >= min(suspectDeliveries, left) && !q.doomed(o)
 }
 
-// inBackoff reports whether this node must leave a task to other nodes for now. needed returns Queue.neededForQuorum.
-func (q *Queue) inBackoff(o offer, needed func() bool) bool {
-	if o.unreported() < backoffDeliveries || q.doomed(o) || time.Since(q.claimer().slot.created) >= crashBackoff {
-		return false
-	}
-	started := time.UnixMilli(queuelayout.At(o.item, queuelayout.FieldStarted).Value().Int())
-	return time.Since(started).Abs() < crashBackoff && needed() // a clock may be far ahead
-}
-
-// neededForQuorum reports whether this node is in the quorum of the voters with the last IDs. With fewer than
-// three voters, every crash costs the quorum, so no node is spared.
-func (q *Queue) neededForQuorum() bool {
-	node, ok := q.host().Node.(*cluster.Node)
-	if !ok {
-		return false
-	}
-	voters := slices.DeleteFunc(node.Members(), func(m cluster.Member) bool { return !m.Voter })
-	slices.SortFunc(voters, func(a, b cluster.Member) int { return cmp.Compare(a.ID, b.ID) })
-	minority := (len(voters) - 1) / 2
-	return minority > 0 && slices.ContainsFunc(voters[minority:], func(m cluster.Member) bool { return m.Self })
-}
-
 // suspectSlot is a node's permission to run a suspect.
 type suspectSlot struct {
 	// created is when the node began to take tasks. The process has not crashed since.
 	created time.Time
+	members memberHealth
 
 	mu sync.Mutex
 	// reserved is set while a claim is in flight. Afterwards the slot is occupied for as long as that claim exists.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -104,6 +105,9 @@ func TestJobsThatKillTheirProcessesLeaveAQuorum(t *testing.T) {
 					start(id)
 				}
 				c.Advance(time.Second)
+				for i := range rand.N(100) { // the revision of a job decides which node takes it
+					must(c.Node("a").Put(t.Context(), tree.Path{"filler"}, i))(t)
+				}
 				putJobs(t, c.Node("a"), 0, 3, func(i int) recipe.PutOptions { return recipe.PutOptions{Delay: time.Duration(i) * gap} })
 				restarts, crashes, outage := map[string]time.Time{}, map[string]int{}, time.Duration(0)
 				for range 600 {
@@ -126,8 +130,7 @@ func TestJobsThatKillTheirProcessesLeaveAQuorum(t *testing.T) {
 					}
 				}
 				t.Logf("%v without a quorum, crashes: %v", outage, crashes)
-				// With a gap, the outage depends on how the first two deliveries of each job fall on the voters.
-				if crashes["b"]+crashes["c"] > 2*3 || gap == 0 && outage > 2*time.Minute {
+				if outage > 2*time.Minute {
 					t.Fail()
 				}
 			})
@@ -136,41 +139,66 @@ func TestJobsThatKillTheirProcessesLeaveAQuorum(t *testing.T) {
 }
 
 func TestJobOutlastsUnrelatedKills(t *testing.T) {
-	for role, wait := range map[string]time.Duration{"a": 0, "mirror": 0, "c": 10 * time.Minute} {
+	for _, role := range []string{"a", "c", "mirror"} {
 		t.Run(role, func(t *testing.T) {
-			if wait > 0 {
-				tier.Slow(t)
-			}
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-				id, started := role, make(chan struct{}, 1)
+				id := role
 				if role == "mirror" {
 					id = c.AddMirror()
 				}
-				putJobs(t, c.Node("a"), 0, 1, noOptions)
-				for delivery := 1; delivery <= 4; delivery++ {
-					if delivery > 1 {
-						c.Kill(id)
-						c.Restart(id)
-					}
-					jobs := jobsOn(t, c.Node(id), recipe.QueueConfig{TTL: 2 * time.Second, Deliveries: 4})
-					startWork(t, jobs, 1, recipe.WorkOptions{}, func(ctx context.Context, job *intJob) error {
-						started <- struct{}{}
-						return lasting(time.Second)(ctx, job)
-					})
-					if wait > 0 && delivery > 2 {
-						c.Advance(10 * time.Second)
-						if must(jobs.Poll(within(t, time.Second), 0))(t) != nil || len(started) > 0 {
-							t.Fatal("the job has started during its backoff")
-						}
-					}
-					select {
-					case <-started:
-					case <-time.After(wait + 15*time.Second):
-						t.Fatalf("delivery %d has not started", delivery)
-					}
+				startWork(t, interruptJob(t, c, id, 3), 1, recipe.WorkOptions{}, lasting(time.Second))
+				c.Advance(10 * time.Second)
+				expectDone(t, c.Node(id), 1)
+			})
+		})
+	}
+}
+
+// interruptJob puts a job, kills a node during each of its first deliveries, and returns the queue on the restarted node.
+func interruptJob(t *testing.T, c *clustertest.Cluster, id string, kills int) *recipe.Jobs[int] {
+	t.Helper()
+	cfg, started := recipe.QueueConfig{TTL: 2 * time.Second, Deliveries: 4}, make(chan struct{}, 1)
+	putJobs(t, c.Node(id), 0, 1, noOptions)
+	for i := range kills {
+		startWork(t, jobsOn(t, c.Node(id), cfg), 1, recipe.WorkOptions{}, func(ctx context.Context, job *intJob) error {
+			started <- struct{}{}
+			return lasting(time.Second)(ctx, job)
+		})
+		select {
+		case <-started:
+		case <-time.After(15 * time.Second):
+			t.Fatalf("delivery %d has not started", i+1)
+		}
+		c.Kill(id)
+		c.Restart(id)
+	}
+	return jobsOn(t, c.Node(id), cfg)
+}
+
+func TestInterruptedJobWaitsWhileAVoterIsDown(t *testing.T) {
+	for _, returns := range []bool{true, false} {
+		t.Run(fmt.Sprint("returns=", returns), func(t *testing.T) {
+			worker, down := "a", "c"
+			if !returns {
+				tier.Slow(t)
+				worker, down = down, worker
+			}
+			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+				jobs := interruptJob(t, c, worker, 2)
+				c.Kill(down)
+				startWork(t, jobs, 1, recipe.WorkOptions{}, lasting(time.Second))
+				c.Advance(15 * time.Second)
+				if must(jobs.Poll(within(t, time.Second), 0))(t) != nil {
+					t.Fatal("Poll has taken the job")
 				}
-				c.Advance(2 * time.Second)
-				expectDone(t, c.Node("a"), 1)
+				expectDone(t, c.Node(worker), 0)
+				if returns {
+					c.Restart(down)
+					c.Advance(10 * time.Second)
+				} else {
+					c.Advance(10 * time.Minute)
+				}
+				expectDone(t, c.Node(worker), 1)
 			})
 		})
 	}

@@ -352,7 +352,7 @@ func (q *Queue) claimOps(offers []offer, tasks []*Task, keepUnique, count bool) 
 		path := task.parent().Child(task.key)
 		ops = append(ops, cluster.Set(path.Child(queuelayout.FieldDeliveries), task.deliveries+1).If(o.unchanged(from)))
 		if count && task.deliveries > 0 {
-			ops = append(ops, task.countUnreported(o)...)
+			ops = append(ops, task.countUnreported(o))
 		} else if task.counted && o.unreported() == 0 {
 			ops = append(ops, task.resetUnreported()...)
 		}

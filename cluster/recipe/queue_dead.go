@@ -32,7 +32,7 @@ const fieldQueue = owned.QueueField
 func (q *Queue) letter(fields map[string]any, sequence string) map[string]any {
 	for _, name := range [...]string{
 		queuelayout.FieldUnique, queuelayout.FieldWhileWaiting, queuelayout.FieldDue, queuelayout.FieldSince,
-		queuelayout.FieldReported, queuelayout.FieldStarted, fieldQueue,
+		queuelayout.FieldReported, fieldQueue,
 	} {
 		delete(fields, name)
 	}

@@ -58,8 +58,6 @@ const (
 	FieldSince = "since"
 	// FieldReported is the number of the last delivery that had a result, in a task that Work has claimed again.
 	FieldReported = "reported"
-	// FieldStarted is the time of the last claim of a task whose deliveries keep ending without a result.
-	FieldStarted = "started"
 	// FieldSequence names the sequence of a dead letter.
 	FieldSequence = "sequence"
 )

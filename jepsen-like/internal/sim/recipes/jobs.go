@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -153,7 +152,7 @@ func work(n world.Node, o *ownership.Checker, q jobQueue, workers int) runner {
 
 // readBack finishes the chains of the faulty phase, and then runs others through a series of deploys.
 func (j *jobs) readBack(ctx context.Context, c *world.Client, n world.Node, o *ownership.Checker) {
-	finishJobs(ctx, c, firstVoter(c, n), o, faultyJobs)
+	finishJobs(ctx, c, n, o, faultyJobs)
 	for i := range 8 {
 		if err := j.start(ctx, c, n, deployedJobs, jobMax>>i); err != nil {
 			c.Violate(jobsOnce, "the put of a job failed: %v; want no error without faults", err)
@@ -183,16 +182,6 @@ func (j *jobs) readBack(ctx context.Context, c *world.Client, n world.Node, o *o
 		}
 	}
 	finishJobs(ctx, c, n, o, deployedJobs)
-}
-
-// firstVoter returns the voter that takes a job without a backoff after repeated crashes, or n if no voter runs.
-func firstVoter(c *world.Client, n world.Node) world.Node {
-	for _, id := range slices.Sorted(slices.Values(c.NodeIDs())) {
-		if node := c.Node(id); node != nil && slices.ContainsFunc(node.Members(), func(m cluster.Member) bool { return m.Self && m.Voter }) {
-			return c.Wrap(node)
-		}
-	}
-	return n
 }
 
 // finishJobs runs an instance until the queue is empty, and requires that it leaves nothing behind.
