@@ -72,7 +72,7 @@ func (o *opener) assemble() {
 	}).Run)
 	for _, run := range []func(context.Context){
 		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run, n.reads.Run, n.probeCommits, n.load.Run,
-		n.levels.Run, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, n.starter.StopIfForeign,
+		n.levels.Run, n.levels.Report, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, n.starter.StopIfForeign,
 		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
 		n.runLeaderPolicy, (&leadertask.Ticker{Env: n.env(), Propose: n.proposer.Propose}).Run, o.notifier.Run, n.starter.WatchEmpty,
 		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },
@@ -111,7 +111,7 @@ func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 	o.proposer.Level = o.applied.Level
 	o.memory = &memory.Monitor{Env: o.env(), Budget: o.cfg.MemoryBudget}
 	o.levels = leadertask.NewRaiser(o.env(), o.known)
-	o.levels.Check, o.levels.Propose = o.memory.CheckUpgrade, o.proposer.Propose
+	o.levels.Check, o.levels.Propose, o.levels.CatchUp = o.memory.CheckUpgrade, o.proposer.Propose, o.reads.Await
 	o.levels.Mirrors = func() fsm.Level { return o.mirrors.KnownLevel() } // the server needs the router, which needs the raiser
 	limiter := memory.NewLimiter(o.memory.Usage, o.applied, o.leaders, o.proposer.Propose)
 	limiter.RestoreLimit = o.memory.RestoreLimit

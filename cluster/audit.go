@@ -40,7 +40,7 @@ func (n *Node) Audit(before uint64) (iter.Seq[AuditRecord], error) {
 		return nil, err
 	}
 	state := n.applied.State()
-	if state.Level < fsm.AuditLevel {
+	if isNew := state.Level == 0 && state.Tree.Revision() == 0; state.Level < fsm.AuditLevel && !isNew { // a new cluster is about to get its level
 		return nil, &Error{Operation: "audit", Err: fmt.Errorf("%w: the audit trail needs feature level %d, and the cluster is at level %d; upgrade all nodes", ErrLevel, fsm.AuditLevel, state.Level)}
 	}
 	records := state.AuditTrail(0, before-1)

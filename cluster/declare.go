@@ -123,11 +123,13 @@ func ConsumeSpare(r Recipe) Op { return declareOp(r, fsm.NeedSpare) }
 type declaration struct {
 	fsm.Declare
 	accepts func(Existing) bool
+	// needsQueueLevel makes the write fail below fsm.QueueLevel.
+	needsQueueLevel bool
 }
 
 func declareOp(r Recipe, need fsm.Need) Op {
 	path := slices.Clone(r.Path)
-	d := &declaration{fsm.Declare{Declaration: Declaration{Path: path, Kind: r.Kind, Class: r.Class}, Optional: r.Optional, Need: need}, r.Accepts}
+	d := &declaration{Declare: fsm.Declare{Declaration: Declaration{Path: path, Kind: r.Kind, Class: r.Class}, Optional: r.Optional, Need: need}, accepts: r.Accepts}
 	// The operation must be valid until Node.send replaces it, or drops it because the path is too deep.
 	valid := d.Declare
 	valid.Path = path[:min(len(path), fsm.MaxDeclaredDepth)]

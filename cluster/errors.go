@@ -40,7 +40,8 @@ var (
 	ErrQuota = fsm.ErrQuota
 	// ErrLevel means that the call needs a higher feature level than the cluster
 	// has, because a member runs an older release or is unreachable. The message
-	// names the member.
+	// or Status.LevelHeldBack names the member. A write that cannot learn the level
+	// for lack of a quorum fails with ErrNoLeader instead.
 	ErrLevel = errs.ErrLevel
 	// ErrBusy means that this node cannot accept a write: it has no memory to queue one
 	// that stores more than 32 KiB, its disk or those of too many voters are full (see

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/fsm"
@@ -14,16 +13,23 @@ func (n *Node) hostQueues() {
 	host := &n.queues
 	host.Node, host.ID, host.Stores = n, n.cfg.ID, storedMemory
 	host.Upgraded = func() bool { return n.applied.Level() >= fsm.QueueLevel }
-	host.RequireUpgrade = func(ctx context.Context) error {
-		if level := n.levels.Initialized(ctx); level < fsm.QueueLevel {
-			return fmt.Errorf("%w: a sequence, or a key that is unique while waiting, needs feature level %d, and this node is at level %d; upgrade all members",
-				ErrLevel, fsm.QueueLevel, level)
-		}
-		return nil
+	host.HasLeader = func() bool { return n.leaders.HasLeader() }
+	host.RequireUpgrade = n.requireQueueLevel
+	host.RequireUpgradeFor = func(declare Op) (Op, error) {
+		marked := *declare.declaration
+		marked.needsQueueLevel, declare.declaration = true, &marked
+		return declare, n.levels.Precheck(fsm.QueueLevel, queueFeatures)
 	}
 	var options watchOptions
 	Share(queuelayout.HostKey{}, &host)(&options)
 	options.share(n.shared)
+}
+
+// queueFeatures names, in an error, the options of a put that need fsm.QueueLevel.
+const queueFeatures = "a sequence, or a key that is unique while waiting,"
+
+func (n *Node) requireQueueLevel(ctx context.Context) error {
+	return n.levels.Require(ctx, fsm.QueueLevel, queueFeatures)
 }
 
 // storedMemory implements queuelayout.Host.Stores.

@@ -42,6 +42,13 @@ func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (fsm.Answer
 	if err := w.Validate(n.applied.State()); err != nil {
 		return fsm.Answer{}, err
 	}
+	for _, d := range w.Declarations {
+		if d.(*declaration).needsQueueLevel {
+			if err := n.requireQueueLevel(ctx); err != nil {
+				return fsm.Answer{}, err
+			}
+		}
+	}
 	if w.NeedsLevel() {
 		n.levels.Initialized(ctx)
 	}

@@ -64,6 +64,9 @@ type Status struct {
 	// this release supports. The leader raises Level, irreversibly, once all members
 	// support a higher one.
 	Level, KnownLevel uint64
+	// LevelHeldBack says why Level is below KnownLevel, and names the members that are the cause. It is
+	// a few seconds old at most. It is empty on a mirror, and on a member that has no leader or has not caught up.
+	LevelHeldBack string
 	// Items is the number of items in the tree.
 	Items int
 	// CommitIndex and AppliedIndex are the Raft log indexes of the last committed
@@ -148,6 +151,7 @@ func (n *memberPart) addStatus(s *Status) {
 	s.DiskFree, s.DiskLow = n.disk.Free()
 	s.Conflict = n.starter.Conflict()
 	s.ServesStoredState = n.serving() && !n.isCaughtUp()
+	s.LevelHeldBack = n.levels.HeldBack()
 	s.NotReady = n.unready(*s)
 }
 

@@ -183,8 +183,8 @@ func (n *Node) checkKey(ctx context.Context, request *idempotency.Request) error
 		return cmp.Or(errors.Unwrap(err), err)
 	}
 	// Waiting for an upgrade, as other writes do, would leave a client no time to write without a key.
-	if level := n.levels.Initialized(ctx); level < fsm.KeyLevel {
-		return fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; upgrade all nodes or omit the key", ErrLevel, errtext.IdempotencyKey, fsm.KeyLevel, level)
+	if err := n.levels.Require(ctx, fsm.KeyLevel, errtext.IdempotencyKey); err != nil {
+		return err
 	}
 	// The state machine repeats this check, but only in part below feature level 5, not for a lookup,
 	// and not for a write that the leader rejects at the memory limit.

@@ -116,7 +116,7 @@ func New(t testing.TB, n int, tune ...func(*cluster.Config)) *Cluster {
 // level, and then switches each follower to pipelined replication. A fault injected before that
 // would meet a cluster that behaves as no running one does.
 func (c *Cluster) finishStart() {
-	// The level never rises if a tune function has added a member that does not run.
+	// The wait is bounded, because a tune function can delay the raise.
 	deadline := time.Now().Add(2 * time.Second)
 	for slices.ContainsFunc(c.IDs(), c.belowKnownLevel) && time.Now().Before(deadline) {
 		time.Sleep(10 * latency)

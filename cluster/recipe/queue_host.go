@@ -23,13 +23,15 @@ func sharedOn[K comparable, V any](node Node, path tree.Path, key K, fresh *V) *
 	return fresh
 }
 
+var errNoHost = fmt.Errorf("%w: the node's Watch must pass its options to a cluster.Node", cluster.ErrLevel)
+
 // hostOf returns what the node provides to its recipes. A Node that is not built on a cluster.Node counts as not upgraded.
 func hostOf(node Node, path tree.Path) *queueHost {
 	return sharedOn(node, path, queuelayout.HostKey{}, &queueHost{
-		Upgraded: func() bool { return false },
-		RequireUpgrade: func(context.Context) error {
-			return fmt.Errorf("%w: the node's Watch must pass its options to a cluster.Node", cluster.ErrLevel)
-		},
-		Stores: func([]cluster.Op) int64 { return math.MaxInt64 },
+		Upgraded:          func() bool { return false },
+		RequireUpgrade:    func(context.Context) error { return errNoHost },
+		RequireUpgradeFor: func(declare cluster.Op) (cluster.Op, error) { return declare, errNoHost },
+		HasLeader:         func() bool { return true },
+		Stores:            func([]cluster.Op) int64 { return math.MaxInt64 },
 	})
 }

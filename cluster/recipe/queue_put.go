@@ -37,6 +37,9 @@ type PutOptions struct {
 	Sequence string
 }
 
+// needUpgrade reports whether a worker below feature level 6 would ignore one of the options.
+func (o PutOptions) needUpgrade() bool { return o.Sequence != "" || o.UniqueWhileWaiting }
+
 // Put appends a task with the given value and returns its key. Any ops are
 // committed atomically with the task, as in the outbox pattern. Put blocks until
 // the write is committed or ctx is done.
@@ -61,10 +64,15 @@ func (q *Queue) PutAt(ctx context.Context, when time.Time, value any, ops ...clu
 // PutWith is like [Queue.Put] with options. If the task is dropped as a duplicate, PutWith still commits
 // ops, and returns an empty key and no error.
 func (q *Queue) PutWith(ctx context.Context, value any, options PutOptions, ops ...cluster.Op) (key string, err error) {
+	if options.needUpgrade() && q.checkOptions(options) == nil {
+		if err := q.host().RequireUpgrade(ctx); err != nil {
+			return "", wrap("put", q.path, err)
+		}
+	}
 	if options.Unique != "" {
 		q.repairMarker(ctx, options.Unique)
 	}
-	task, rest, err := q.putOps(ctx, value, options, true)
+	task, rest, err := q.putOps(value, options, true)
 	if err != nil {
 		return "", wrap("put", q.path, err)
 	}
@@ -72,7 +80,7 @@ func (q *Queue) PutWith(ctx context.Context, value any, options PutOptions, ops 
 	// The index of times must not be the reason that a task is refused.
 	if quota, ok := errors.AsType[*cluster.QuotaError](err); ok && quota.Would == quota.Limit+1 || errors.Is(err, cluster.ErrTooLarge) {
 		index := q.recordTime(true)
-		task, rest, _ = q.putOps(ctx, value, options, false)
+		task, rest, _ = q.putOps(value, options, false)
 		if ok && index != nil {
 			rest = append([]cluster.Op{cluster.Delete(q.times)}, rest...)
 		}
@@ -91,25 +99,28 @@ func (q *Queue) PutWith(ctx context.Context, value any, options PutOptions, ops 
 // and call PutOps again for the next. A duplicate is dropped without failing that write. The operations need
 // feature level 3.
 //
-// PutOps does not block. It returns [cluster.ErrInvalid] or [cluster.ErrTooLarge] for a value or an option
-// that cannot be stored. There are two exceptions. An option that needs feature level 6 waits until a starting node
-// knows the level. If a removal or a revert has damaged the record of the unique key, PutOps waits up to 1 s for its repair.
+// PutOps returns [cluster.ErrInvalid] or [cluster.ErrTooLarge] for a value or an option that cannot be stored, and
+// [cluster.ErrLevel] for an option that the cluster's feature level lacks. On a node that has not caught up, the write
+// checks the level instead.
+//
+// PutOps does not block, with one exception. If a removal or a revert has damaged the record of the unique key,
+// and the node has a leader, PutOps waits up to 1 s for the repair.
 func (q *Queue) PutOps(value any, options PutOptions) ([]cluster.Op, error) {
-	if options.Unique != "" {
+	if options.Unique != "" && q.host().HasLeader() {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		defer cancel()
 		q.repairMarker(ctx, options.Unique)
 	}
-	task, rest, err := q.putOps(context.Background(), value, options, true)
+	task, rest, err := q.putOps(value, options, true)
 	return append(task, rest...), wrap("put", q.path, err)
 }
 
 // putOps returns the operations of a put in two parts. Without a unique key, the first ends with the task, to which
 // the caller's operations can then refer as cluster.Written. If timed is set, they update the index of times.
-func (q *Queue) putOps(ctx context.Context, value any, options PutOptions, timed bool) (task, rest []cluster.Op, err error) {
+func (q *Queue) putOps(value any, options PutOptions, timed bool) (task, rest []cluster.Op, err error) {
 	converted, err := tree.ValueOf(value)
 	if err == nil {
-		err = q.checkOptions(ctx, options)
+		err = q.checkOptions(options)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -123,6 +134,11 @@ func (q *Queue) putOps(ctx context.Context, value any, options PutOptions, timed
 	}
 	parent, containers := q.tasks, deleteWhenEmpty(q.tasks, q.path)
 	stored, declare := map[string]any{queuelayout.FieldValue: converted, queuelayout.FieldDeliveries: 0}, cluster.Declare(q.recipe)
+	if options.needUpgrade() && !q.host().Upgraded() {
+		if declare, err = q.host().RequireUpgradeFor(declare); err != nil {
+			return nil, nil, err
+		}
+	}
 	switch delayed := !when.IsZero(); { // even if the time has passed here, because the worker's clock decides
 	case (delayed || options.Sequence != "") && !movable(converted):
 		return nil, nil, fmt.Errorf("%w: a delayed task or one in a sequence may take %d bytes", cluster.ErrTooLarge, maxMovedBytes)
@@ -144,7 +160,11 @@ func (q *Queue) putOps(ctx context.Context, value any, options PutOptions, timed
 		stored[queuelayout.FieldWhileWaiting] = true
 	}
 	marker := q.unique.Child(options.Unique)
-	task = slices.Concat([]cluster.Op{cluster.Create(parent, stored)}, q.holdUnique(cluster.Written, options.Unique), containers, deleteWhenEmpty(q.unique))
+	var hold []cluster.Op
+	if !options.needUpgrade() { // otherwise only an upgraded cluster gets the write, whatever this node's level is now
+		hold = q.holdUnique(cluster.Written, options.Unique)
+	}
+	task = slices.Concat([]cluster.Op{cluster.Create(parent, stored)}, hold, containers, deleteWhenEmpty(q.unique))
 	task = cluster.Once(marker, task...)
 	if holders, marked := q.uniqueState(q.node.Tree(), options.Unique); marked && holders == 0 {
 		task = slices.Insert(task, 0, cluster.Delete(marker))
@@ -152,8 +172,8 @@ func (q *Queue) putOps(ctx context.Context, value any, options PutOptions, timed
 	return task, []cluster.Op{declare}, nil
 }
 
-// checkOptions fails if the options are invalid, or if a worker might ignore one.
-func (q *Queue) checkOptions(ctx context.Context, options PutOptions) error {
+// checkOptions fails if the options are invalid.
+func (q *Queue) checkOptions(options PutOptions) error {
 	if options.Unique != "" {
 		if err := q.unique.Child(options.Unique).Validate(); err != nil {
 			return fmt.Errorf("the unique key: %w", err)
@@ -161,13 +181,13 @@ func (q *Queue) checkOptions(ctx context.Context, options PutOptions) error {
 	} else if options.UniqueWhileWaiting {
 		return fmt.Errorf("%w: a task that is unique while waiting needs a unique key", cluster.ErrInvalid)
 	}
-	if options.Sequence == "" && !options.UniqueWhileWaiting {
+	if !options.needUpgrade() {
 		return nil
 	}
 	if err := q.sequences.Child(options.Sequence).Validate(); err != nil {
 		return fmt.Errorf("the sequence: %w", err)
 	}
-	return q.host().RequireUpgrade(ctx)
+	return nil
 }
 
 // behindDueTasks raises a time in the past to that of the last task that is already due. Raising it to the present

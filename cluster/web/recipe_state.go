@@ -35,9 +35,10 @@ func (h *handler) operatorNode(ctx context.Context) (recipe.OperatorNode, error)
 	if _, err := h.node.Read(ctx); err != nil {
 		return nil, err
 	}
-	if level := h.node.Status().Level; level < nodeapi.DeclareLevel {
+	s := h.node.Status()
+	if isNew := s.Level == 0 && s.Revision == 0; s.Level < nodeapi.DeclareLevel && !isNew { // a new cluster is about to get its level
 		return nil, fmt.Errorf("%w: the state of recipes and interventions need feature level %d, and the cluster is at level %d; upgrade all members",
-			cluster.ErrLevel, nodeapi.DeclareLevel, level)
+			cluster.ErrLevel, nodeapi.DeclareLevel, s.Level)
 	}
 	return node, nil
 }

@@ -40,6 +40,7 @@ func (h *handler) status(_ context.Context, c *call) error {
 		Items:         s.Items,
 		Level:         s.Level,
 		KnownLevel:    s.KnownLevel,
+		LevelHeldBack: s.LevelHeldBack,
 		CommitIndex:   s.CommitIndex,
 		AppliedIndex:  s.AppliedIndex,
 		SnapshotIndex: s.SnapshotIndex,

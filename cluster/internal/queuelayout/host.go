@@ -19,8 +19,13 @@ type Host[Op any] struct {
 	ID string
 	// Upgraded reports whether the node has applied fsm.QueueLevel.
 	Upgraded func() bool
-	// RequireUpgrade returns an error unless the cluster has that level. It waits only on a node that knows no level yet.
+	// RequireUpgrade returns an error unless the cluster has that level. A node without it first asks the leader.
 	RequireUpgrade func(context.Context) error
+	// RequireUpgradeFor marks a declaration, so that its write calls RequireUpgrade. It does not block,
+	// and fails only if the node has caught up with a cluster below that level.
+	RequireUpgradeFor func(declare Op) (Op, error)
+	// HasLeader reports whether the node knows a leader.
+	HasLeader func() bool
 	// Stores returns the unpacked memory of the values that operations store, without Times.
 	Stores func([]Op) int64
 }

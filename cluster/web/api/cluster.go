@@ -27,6 +27,8 @@ type Status struct {
 	// Level is the cluster's feature level, and KnownLevel the highest that the node supports.
 	Level      uint64 `json:"level"`
 	KnownLevel uint64 `json:"known_level"`
+	// LevelHeldBack says why Level is below KnownLevel, and names the members that are the cause. A mirror omits it.
+	LevelHeldBack string `json:"level_held_back,omitempty"`
 	// These are indexes in the Raft log.
 	CommitIndex   uint64 `json:"commit_index"`
 	AppliedIndex  uint64 `json:"applied_index"`

@@ -7,7 +7,7 @@
 // different identities from connecting.
 //
 // The identity is not part of the replicated state. That would need a feature level, and a cluster
-// that is bootstrapped while a member is down cannot raise its level.
+// needs its identity before its first raise.
 package bootid
 
 import (

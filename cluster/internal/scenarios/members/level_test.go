@@ -29,7 +29,7 @@ func TestFeatureLevelRisesWhenTheLastMemberIsUpgraded(t *testing.T) {
 
 func TestWriteThatNeedsALevelNamesTheMemberThatDoesNotKnowIt(t *testing.T) {
 	testcluster.RunUpgrade(t, "b", func(t *testing.T, v *testcluster.Virtual) {
-		v.Leader()
+		v.Set(v.Leader(), 1)
 		began := time.Now()
 		err := scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), 1)
 		if !errors.Is(err, cluster.ErrLevel) || !strings.HasSuffix(err.Error(), "member b runs an older release, or one of its mirrors does") || time.Since(began) > time.Second {
@@ -45,6 +45,30 @@ func TestWriteThatNeedsALevelNamesTheMemberThatDoesNotKnowIt(t *testing.T) {
 		if err := scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), 1); err != nil {
 			t.Errorf("after the upgrade: %v", err)
 		}
+	})
+}
+
+func TestStatusNamesTheMembersThatHoldTheLevelBack(t *testing.T) {
+	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
+		expect := func(ids string, level fsm.Level, want string) {
+			t.Helper()
+			v.MustBeAt(uint64(level))
+			for _, id := range ids {
+				if got := v.Nodes[string(id)].Status().LevelHeldBack; got != want {
+					t.Errorf("%c: got %q, want %q", id, got, want)
+				}
+			}
+		}
+		const down = "member c is unreachable (start it, or remove it)"
+		v.StartAt(5)
+		v.Upgrade("a")
+		v.Stop("c")
+		expect("a", 5, "member b runs an older release, or one of its mirrors does; "+down)
+		v.Upgrade("b")
+		expect("ab", 5, down)
+		clear(v.Releases)
+		v.Start("c")
+		expect("abc", fsm.KnownLevel, "")
 	})
 }
 

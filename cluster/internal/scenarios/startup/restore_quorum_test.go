@@ -89,7 +89,7 @@ func TestQuorumRestoresANewCluster(t *testing.T) {
 				l.restoreByHand()
 			}
 			l.wantRestored()
-			l.Releases = map[string]fsm.Level{"c": 5}
+			l.MustBeAt(uint64(fsm.KnownLevel))
 			l.Start("c")
 			l.wantRestored()
 		})
@@ -160,8 +160,10 @@ func TestAdviceOfAMemberThatMayNotBootstrapWorks(t *testing.T) {
 func TestAdviceOfARestoreThatNeedsAllMembersWorks(t *testing.T) {
 	for _, starts := range []bool{true, false} {
 		afterTotalLoss(t, func(t *testing.T, l *totalLoss) {
+			l.Releases = map[string]fsm.Level{"b": 0}
 			l.startTogether("ab")
 			writeNumbered(t, l.Nodes["a"], "new", 1)
+			l.Upgrade("b")
 			_, err := l.Nodes["a"].Restore(testcluster.Within(t, 10*time.Second), l.saved, nil)
 			if !errors.Is(err, cluster.ErrLevel) || !strings.Contains(err.Error(), "start that member, or remove it") {
 				t.Fatalf("got %v", err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
@@ -17,7 +18,7 @@ import (
 
 func TestClientWritesWithoutKeysUntilTheUpgradeEnds(t *testing.T) {
 	testcluster.RunUpgrade(t, "c", func(t *testing.T, v *testcluster.Virtual) {
-		v.Leader()
+		v.MustApply(v.Leader(), cluster.Put(tree.Path{"data"}, true))
 		v.Stop("c") // the level cannot rise, and nobody can tell when it will
 		v.Leader()
 		nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(web.Handler(v.Nodes["a"], web.Config{}).ServeHTTP)})

@@ -224,9 +224,19 @@ func printNotes(out io.Writer, reports []report) error {
 			fullest = m
 		}
 	}
-	notes.WriteString(zoneText(reports) + oldestText(reports) + backupText(reports) + memoryText(fullest) + largestText(reports) + work.String())
+	notes.WriteString(levelText(reports) + zoneText(reports) + oldestText(reports) + backupText(reports) + memoryText(fullest) + largestText(reports) + work.String())
 	_, err := io.WriteString(out, notes.String())
 	return err
+}
+
+// levelText returns a line about what holds the feature level back, preferably as the leader reports it, or "".
+func levelText(reports []report) (text string) {
+	for _, r := range reports {
+		if s := r.status; s.LevelHeldBack != "" && (text == "" || s.Role == string(cluster.RoleLeader)) {
+			text = fmt.Sprintf("the feature level is %d instead of %d: %s\n", s.Level, s.KnownLevel, s.LevelHeldBack)
+		}
+	}
+	return text
 }
 
 // backupText returns a line about the last good backup and one about a failure, preferably as the

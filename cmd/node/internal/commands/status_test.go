@@ -184,3 +184,11 @@ func TestStatusAsJSONHasEveryAnswer(t *testing.T) {
 func host(url string) string { return strings.TrimPrefix(url, "http://") }
 
 func equalLines(a, b []string) bool { return strings.Join(a, "\n") == strings.Join(b, "\n") }
+
+func TestStatusSaysWhatHoldsTheLevelBack(t *testing.T) {
+	node := statusOf(t, `{"id":"a","role":"follower","level":5,"known_level":6,"level_held_back":"member c is unreachable"}`)
+	got := clitest.Run(t.Context(), "", "status", "--addr", node.URL)
+	if want := "the feature level is 5 instead of 6: member c is unreachable\n"; got.Code != cli.ExitOK || !strings.Contains(got.Stdout, want) {
+		t.Errorf("got %+v, want the line %q", got, want)
+	}
+}

@@ -1,0 +1,59 @@
+package leadertask
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"example.com/gstate/cluster/internal/membership/releases"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+)
+
+// reportInterval is the interval at which a member checks what holds the feature level back.
+const reportInterval = 2 * time.Second
+
+// Report updates HeldBack and logs its changes, until the cluster has this node's highest level or ctx is done.
+// Every member runs it, because a leader with an older release does not know that a higher level exists.
+func (r *Raiser) Report(ctx context.Context) {
+	for lifecycle.Sleep(ctx, reportInterval) && r.Applied.Level() < r.Known {
+		reason := ""
+		if r.knowsLevel() && r.Leaders.HasLeader() {
+			members, err := r.pollLevels(ctx)
+			if err != nil || ctx.Err() != nil || r.Applied.Level() >= r.Known {
+				return
+			}
+			if reason = r.describeHolders(members); reason == "" {
+				if err := r.check(ctx); err != nil {
+					reason = err.Error() // Run logs it
+				}
+			} else if reason != r.HeldBack() {
+				r.Log.Warn("feature level held back", "feature_level", uint64(r.Applied.Level()), "known_level", uint64(r.Known), "reason", reason)
+			}
+		}
+		r.heldBack.Store(reason)
+	}
+}
+
+// HeldBack returns why the cluster is below this node's highest level, or "" if it is not or the reason is unknown.
+func (r *Raiser) HeldBack() string {
+	if r.Applied.Level() >= r.Known {
+		return ""
+	}
+	reason, _ := r.heldBack.Load().(string)
+	return reason
+}
+
+// describeHolders names the members that may not support this node's highest level. It omits the
+// network errors, whose text can change with every poll.
+func (r *Raiser) describeHolders(members []releases.Response) string {
+	var reasons []string
+	for _, member := range members {
+		if member.Err != nil {
+			reasons = append(reasons, fmt.Sprintf("member %s is unreachable (start it, or remove it)", member.ID))
+		} else if member.Level < r.Known {
+			reasons = append(reasons, olderRelease(member.ID).Error())
+		}
+	}
+	return strings.Join(reasons, "; ")
+}
