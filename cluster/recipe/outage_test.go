@@ -16,10 +16,18 @@ import (
 // fencedWork is the function of a long-running recipe.
 type fencedWork func(ctx context.Context, fence ...cluster.Condition) error
 
+// putInputs stores the entry that the recipes of longRunning work on, and a job in each of the first queues.
+func putInputs(t *testing.T, node *cluster.Node, queues int) {
+	must(node.Put(t.Context(), tree.Path{"in", "x"}, 1))(t)
+	for i := range queues {
+		jobs := must(recipe.NewJobs[int](node, tree.Path{fmt.Sprint("jobs", i)}, recipe.QueueConfig{}))(t)
+		must(jobs.Put(t.Context(), 1))(t)
+	}
+}
+
 // longRunning returns a call of each recipe that runs until its context is done.
 func longRunning(t *testing.T, node *cluster.Node) map[string]func(context.Context, tree.Path, fencedWork) error {
 	entries := cluster.NewMap[int](node, tree.Path{"in"})
-	must(entries.Put(t.Context(), "x", 1))(t)
 	return map[string]func(context.Context, tree.Path, fencedWork) error{
 		"election": func(ctx context.Context, path tree.Path, do fencedWork) error {
 			e := must(recipe.NewElection(node, path, 0))(t)
@@ -43,7 +51,6 @@ func longRunning(t *testing.T, node *cluster.Node) map[string]func(context.Conte
 		},
 		"jobs": func(ctx context.Context, path tree.Path, do fencedWork) error {
 			jobs := must(recipe.NewJobs[int](node, path, recipe.QueueConfig{}))(t)
-			must(jobs.Put(ctx, 1))(t)
 			return jobs.WorkWith(ctx, 1, recipe.WorkOptions{Grace: -1}, func(ctx context.Context, _ *recipe.Job[int]) error { return do(ctx) })
 		},
 	}
@@ -54,6 +61,7 @@ func longRunning(t *testing.T, node *cluster.Node) map[string]func(context.Conte
 func TestLongRunningRecipesOutlastAnOutage(t *testing.T) {
 	onBothFast(t, 3, func(t *testing.T, c *testCluster) {
 		id := c.Followers()[0]
+		putInputs(t, c.Node(id), 4)
 		node, cut := c.Node(id), make(chan struct{})
 		for kind, run := range longRunning(t, node) {
 			for i, write := range []struct{ delay, timeout time.Duration }{{0, time.Second / 2}, {0, time.Hour}, {3 * time.Second, time.Second}, {3 * time.Second, time.Hour}} {
@@ -85,6 +93,41 @@ func TestLongRunningRecipesOutlastAnOutage(t *testing.T) {
 		c.Heal()
 		time.Sleep(time.Minute)
 	})
+}
+
+func TestLongRunningRecipesWaitAfterARestartWithoutAQuorum(t *testing.T) {
+	for _, stored := range []bool{false, true} {
+		onMembers(t, 2, func(t *testing.T, c *testCluster) {
+			putInputs(t, c.Node("a"), 1)
+			c.Kill("b")
+			c.Restart("a")
+			var calls atomic.Int32
+			for kind, run := range longRunning(t, c.Node("a")) {
+				var called atomic.Bool
+				stop := background(t, func(ctx context.Context) error {
+					return run(ctx, tree.Path{kind + "0"}, func(ctx context.Context, _ ...cluster.Condition) error {
+						calls.Add(1)
+						called.Store(true)
+						<-ctx.Done()
+						return nil
+					})
+				})
+				defer func() {
+					if err := stop(); !errors.Is(err, context.Canceled) || !called.Load() {
+						t.Errorf("%s with ServeWithoutQuorum %v returned %v; it has run: %v", kind, stored, err, called.Load())
+					}
+				}()
+			}
+			if _, err := c.Node("a").Set(t.Context(), tree.Path{"out"}, 1); !errors.Is(err, cluster.ErrNoLeader) {
+				t.Errorf("a write: %v", err)
+			}
+			if time.Sleep(20 * time.Second); calls.Load() > 0 {
+				t.Errorf("%d functions ran without a quorum", calls.Load())
+			}
+			c.Restart("b")
+			time.Sleep(30 * time.Second)
+		}, func(cfg *cluster.Config) { cfg.ServeWithoutQuorum = stored })
+	}
 }
 
 func TestRunWhileLeaderReturnsErrorsThatNoOutageHasCaused(t *testing.T) {

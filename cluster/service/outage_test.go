@@ -157,3 +157,30 @@ func TestElectedWorkerOutlastsAnOutage(t *testing.T) {
 		r.stopWithin(time.Minute)
 	})
 }
+
+func TestRestartedMemberServesItsStoredSetting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startMembers(t)
+		m.put(t, paymentsPath, false)
+		time.Sleep(time.Second)
+		for _, node := range m.nodes {
+			node.Close()
+		}
+		r := run(t, m.configs["c"], service.Options{ServeWithoutQuorum: true}, servePayments)
+		r.expect("/readyz", "503 not_ready")
+		time.Sleep(4 * time.Second)
+		r.expect("/readyz/node", "503 no leader")
+		r.expect("/payments", "200 false")
+		m.open(t, "a")
+		for range 40 { // the service stays up while the quorum returns
+			r.expect("/readyz", "200 ready")
+			r.expect("/payments", "200 false")
+			time.Sleep(time.Second / 4)
+		}
+		m.put(t, paymentsPath, true)
+		time.Sleep(time.Second)
+		r.expect("/readyz/node", "200 ready")
+		r.expect("/payments", "200 true")
+		r.stopWithin(time.Minute)
+	})
+}

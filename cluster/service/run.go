@@ -48,7 +48,8 @@ type Options struct {
 	// that would otherwise succeed, possibly concurrently. The response includes the text of its error.
 	Ready func(context.Context) error
 	// ServeWithoutQuorum keeps the service's routes and /readyz up while the node is not ready, which /readyz/node then
-	// reports. A rolling deploy must wait for that probe.
+	// reports. A rolling deploy must wait for that probe. The option also sets [cluster.Config].ServeWithoutQuorum, so that
+	// a restarted member serves local reads, settings and watches from its stored state.
 	//
 	// A starting service stays unready while its node loads its state or catches up from a leader. After 3 s without a
 	// leader, Run calls the setup function anyway, which should therefore leave writes and linearizable reads to handlers
@@ -184,6 +185,7 @@ func (s *Service) run(ctx context.Context, cfg cluster.Config, options Options, 
 		}
 	}
 	if options.ServeWithoutQuorum {
+		cfg.ServeWithoutQuorum = true
 		s.Go(s.turnReadyInOutage)
 	}
 	node, err := openUntil(s.opening.Observe(ctx), options.ShutdownTimeout, func(ctx context.Context) (*cluster.Node, error) { return cluster.Open(ctx, cfg) })
