@@ -153,7 +153,7 @@ var harness = []string{
 // library, the harness and earlier ones. Only tests may import them from outside.
 var simulator = []string{
 	"world", "counter", "transactions", "leases", "watches", "ownership", "recipes", "disasters",
-	"liveness", "zones", "fairness", "service", "soak", "bugs", "catalog",
+	"liveness", "zones", "fairness", "outages", "service", "soak", "bugs", "catalog",
 }
 
 // fixtures may be imported only by tests.

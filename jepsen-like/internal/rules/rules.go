@@ -62,6 +62,9 @@ var guarantees = map[string]string{
 	"zones": "Writes continue through the loss of one zone in three, the voters are spread, " +
 		"and the leadership reaches the best zone after a bounded number of changes.",
 
+	// The kind of simulated run that restarts members without a quorum.
+	"outages": "A member that restarts without a quorum serves what it had applied, and only committed writes.",
+
 	// The kind of simulated run without faults.
 	"fairness": "No caller of a transaction, lock or semaphore starves, on whichever node it runs.",
 

@@ -8,6 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/internal/sim/disasters"
 	"example.com/gstate/jepsen-like/internal/sim/fairness"
 	"example.com/gstate/jepsen-like/internal/sim/liveness"
+	"example.com/gstate/jepsen-like/internal/sim/outages"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/internal/sim/zones"
 	"example.com/gstate/jepsen-like/nemesis"
@@ -53,6 +54,7 @@ func Menu() swarm.Menu {
 	disasters.AddTo(&m)
 	zones.AddTo(&m)
 	fairness.AddTo(&m)
+	outages.AddTo(&m)
 	return m
 }
 

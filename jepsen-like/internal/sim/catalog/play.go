@@ -8,6 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/internal/sim/disasters"
 	"example.com/gstate/jepsen-like/internal/sim/fairness"
 	"example.com/gstate/jepsen-like/internal/sim/liveness"
+	"example.com/gstate/jepsen-like/internal/sim/outages"
 	"example.com/gstate/jepsen-like/internal/sim/service"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/internal/sim/zones"
@@ -41,6 +42,8 @@ func Play(t *testing.T, run swarm.Run, o Options) swarm.Result {
 		zones.Play(t, s)
 	case fairness.Kind:
 		fairness.Play(t, s)
+	case outages.Kind:
+		outages.Play(t, s)
 	case disasters.Kind:
 		disasters.Play(t, s)
 	default:
