@@ -12,7 +12,7 @@ import (
 const (
 	// maxTTL is the longest time for which a dead node stays listed.
 	maxTTL = 15 * time.Second
-	// maxBytes bounds all records, and maxRecordBytes the encoding of one. Workers beyond them stay unlisted, and compete for jobs.
+	// maxBytes bounds all records, and maxRecordBytes an announcement. Workers beyond them stay unlisted, and compete for jobs.
 	maxBytes, maxRecordBytes = 16 << 20, 2 << 20
 	// gatherTime is the least time between two requests of a loop, so that a burst of changes takes few messages.
 	gatherTime = 10 * time.Millisecond
@@ -95,12 +95,20 @@ func (d *Directory) own() (record, signal) {
 // announce keeps the node's record current on a leader until ctx is done.
 func (d *Directory) announce(ctx context.Context, leader string) {
 	const renewalsPerTTL, retriesPerTTL = 3, 20
+	var accepted *record
 	for ctx.Err() == nil {
 		r, changed := d.own()
-		request, _ := json.Marshal(r) // a record always encodes
+		message := r
+		if accepted != nil && len(r.Queues) > 0 && len(accepted.Queues) > 0 { // an empty record is not renewed, and expires
+			message.Queues, message.Partial, message.Base = difference(accepted.Queues, r.Queues), true, accepted.Version
+		}
+		request, _ := json.Marshal(message) // a record always encodes
 		sending, cancel := context.WithTimeout(ctx, r.TTL/renewalsPerTTL)
 		_, err := d.env.Peers.Call(sending, leader, peer.KindOwnWorkers, request)
 		cancel()
+		if accepted = &r; err != nil {
+			accepted = nil
+		}
 		d.mu.Lock()
 		d.sentVersion = r.Version
 		d.sent.notify()
@@ -134,7 +142,16 @@ func (d *Directory) ServeAnnouncement(_ context.Context, _ string, request []byt
 	if leader, _, _ := d.env.Leaders.Leader(); leader != d.env.Self {
 		return nil, errors.New("only the leader lists workers")
 	}
-	if d.bytes+r.size()-d.records[r.Instance].size() > maxBytes {
+	old := d.records[r.Instance]
+	switch {
+	case old != nil && old.Version > r.Version:
+		return nil, nil // a later announcement has overtaken this one
+	case r.Partial && (old == nil || old.Version != r.Base):
+		return nil, errors.New("the leader needs the whole record")
+	case r.Partial:
+		r.complete(old)
+	}
+	if d.bytes+r.size()-old.size() > maxBytes {
 		return nil, errors.New("the list of workers is full")
 	}
 	d.store(r)

@@ -5,6 +5,8 @@
 //  2. The leader drops a record that has not been announced for its TTL.
 //  3. Members copy the leader's records with a long poll, and mirrors copy those of their members.
 //  4. A new leader keeps its copy, and gives each record a full TTL.
+//
+// A node can serve thousands of queues, so messages omit the counts that the receiver already has.
 package presence
 
 import (
@@ -17,35 +19,6 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/component"
 )
-
-// record describes the workers of one node. Its exported fields are sent as JSON, and are immutable.
-type record struct {
-	// Instance is random, because a node's ID survives a restart and need not be unique among mirrors.
-	Instance uint64 `json:"instance"`
-	// Version orders the records of an instance.
-	Version uint64        `json:"version"`
-	Node    string        `json:"node"`
-	TTL     time.Duration `json:"ttl"`
-	// Queues has the number of workers by the text of the queue's path.
-	Queues map[string]int `json:"queues"`
-
-	// stored is the directory's version that has added the record. renewed matters only on the leader.
-	stored  uint64
-	renewed time.Time
-}
-
-// size estimates the memory of r, which may be nil.
-func (r *record) size() int {
-	if r == nil {
-		return 0
-	}
-	const recordBytes, queueBytes = 256, 40
-	size := recordBytes + len(r.Node)
-	for queue := range r.Queues {
-		size += queueBytes + len(queue)
-	}
-	return size
-}
 
 // Directory is a node's copy of the records, and the node's own workers. It is safe for concurrent use.
 type Directory struct {
@@ -138,10 +111,11 @@ func (d *Directory) advance() uint64 {
 	return d.version
 }
 
-// store adds or renews a record, unless a later one is known. d.mu must be held.
+// store adds or renews a whole record. d.mu must be held.
 func (d *Directory) store(r record) {
-	if old := d.records[r.Instance]; old == nil || old.Version < r.Version {
+	if old := d.records[r.Instance]; old == nil || old.Version != r.Version {
 		r.stored = d.advance()
+		r.inheritChanges(old)
 		d.records[r.Instance], d.bytes = &r, d.bytes+r.size()-old.size()
 	}
 	d.records[r.Instance].renewed = time.Now()

@@ -4,8 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
+	"math/rand/v2"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,7 +54,7 @@ func TestOnlyAnOlderReleaseEndsTheSupport(t *testing.T) {
 			n := peertest.New(t, "b", "a", "b")
 			n.Script[peer.KindWorkers] = func(context.Context, string, []byte) ([]byte, error) { return nil, cause }
 			d := start(n, "a")
-			if got := d.Supported().Err() == nil; got != want || d.changesAfter(0).Unsupported == want {
+			if got := d.Supported().Err() == nil; got != want || d.changesAfter(0, 0).Unsupported == want {
 				t.Errorf("after %q, the node or its mirrors do not have supported = %v", cause, want)
 			}
 			if n.Elect("b"); d.Supported().Err() != nil {
@@ -59,4 +62,55 @@ func TestOnlyAnOlderReleaseEndsTheSupport(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCopiesConvergeAndMessagesOmitUnchangedQueues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		type handler = func(context.Context, string, []byte) ([]byte, error)
+		var bytes atomic.Int64
+		var reliable atomic.Bool
+		link := func(serve handler) handler {
+			return func(ctx context.Context, from string, request []byte) ([]byte, error) {
+				response, err := serve(ctx, from, request)
+				if bytes.Add(int64(len(request) + len(response))); !reliable.Load() && rand.N(10) == 0 {
+					return nil, transport.ErrConnLost
+				}
+				return response, err
+			}
+		}
+		// Each node copies the one before it, as a mirror copies its member.
+		nodes := []*Directory{start(peertest.New(t, "a", "a"), "a")}
+		join := func(id string) {
+			n := peertest.New(t, id, "a", id)
+			n.Script[peer.KindWorkers], n.Script[peer.KindOwnWorkers] = link(nodes[len(nodes)-1].ServePoll), link(nodes[0].ServeAnnouncement)
+			nodes = append(nodes, start(n, "a"))
+		}
+		join("b")
+		join("c")
+		const nameBytes = pageBytes / 8
+		want, removes := map[string]bool{}, map[string]func(context.Context){}
+		for range 100 {
+			if queue := strings.Repeat("q", nameBytes) + strconv.Itoa(rand.N(50)); want[queue] {
+				removes[queue](t.Context())
+				delete(want, queue)
+			} else {
+				want[queue], removes[queue] = true, nodes[1+rand.N(2)].Add(queue, 1, maxTTL)
+			}
+			time.Sleep(rand.N(200 * time.Millisecond))
+		}
+		reliable.Store(true)
+		join("d")
+		time.Sleep(maxTTL)
+		bytes.Store(0)
+		want["new"] = true
+		nodes[1].Add("new", 1, maxTTL)
+		if time.Sleep(2 * maxTTL); bytes.Load() > nameBytes {
+			t.Errorf("one more queue and the renewals took %d bytes", bytes.Load())
+		}
+		for _, d := range nodes {
+			if got := d.Queues(); !maps.Equal(got, want) {
+				t.Errorf("the %d queues of %s differ from the %d that have workers", len(got), d.node, len(want))
+			}
+		}
+	})
 }

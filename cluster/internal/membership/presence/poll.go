@@ -28,6 +28,8 @@ type update struct {
 	Instance uint64   `json:"instance"`
 	Version  uint64   `json:"version"`
 	Records  []record `json:"records,omitempty"`
+	// More reports that the page has ended early.
+	More bool `json:"more,omitempty"`
 	// Prune tells the receiver to drop the records whose instances are not in Live, which is sorted.
 	Prune bool     `json:"prune,omitempty"`
 	Live  []uint64 `json:"live,omitempty"`
@@ -48,10 +50,11 @@ func (d *Directory) Run(ctx context.Context) {
 
 // follow copies the records of a leader until ctx is done. The member of a mirror responds in the leader's place.
 func (d *Directory) follow(ctx context.Context, leader string) {
-	var instance, version uint64
+	// complete is the last version of which this node has copied all pages.
+	var instance, version, complete uint64
 	for ctx.Err() == nil {
 		polling, cancel := context.WithTimeout(ctx, pollTime+d.env.ElectionTimeout)
-		response, err := d.env.Peers.Call(polling, leader, peer.KindWorkers, peer.EncodeNumbers(instance, version))
+		response, err := d.env.Peers.Call(polling, leader, peer.KindWorkers, peer.EncodeNumbers(instance, version, complete))
 		cancel()
 		u, delay := update{}, gatherTime
 		if err != nil && (errors.Is(err, transport.ErrNoHandler) || strings.Contains(err.Error(), errtext.NotRelayed)) {
@@ -61,6 +64,11 @@ func (d *Directory) follow(ctx context.Context, leader string) {
 			continue
 		}
 		d.apply(u)
+		if !u.More {
+			complete = u.Version
+		} else if u.Instance != instance {
+			complete = 0
+		}
 		instance, version = u.Instance, u.Version
 		pause(ctx, delay, nil)
 	}
@@ -71,6 +79,9 @@ func (d *Directory) apply(u update) {
 	defer d.mu.Unlock()
 	d.setSupported(!u.Unsupported)
 	for _, r := range u.Records {
+		if r.Partial {
+			r.complete(cmp.Or(d.records[r.Instance], &record{}))
+		}
 		d.store(r)
 	}
 	if !u.Prune {
@@ -85,23 +96,24 @@ func (d *Directory) apply(u update) {
 
 // ServePoll serves peer.KindWorkers. It waits for a change if the sender is up to date.
 func (d *Directory) ServePoll(ctx context.Context, _ string, request []byte) ([]byte, error) {
-	var instance, version uint64
-	if err := peer.DecodeNumbers(request, &instance, &version); err != nil {
+	var instance, version, complete uint64
+	if err := peer.DecodeNumbers(request, &instance, &version, &complete); err != nil {
 		return nil, err
 	}
 	d.mu.Lock()
 	current, changed := d.version, d.changed
 	d.mu.Unlock()
 	if instance != d.instance {
-		version = 0
+		version, complete = 0, 0
 	} else if version == current {
 		pause(ctx, pollTime, changed)
 	}
-	return json.Marshal(d.changesAfter(version))
+	return json.Marshal(d.changesAfter(version, complete))
 }
 
 // changesAfter returns the first page of the changes after a version. Version 0 stands for a copy with any content.
-func (d *Directory) changesAfter(version uint64) update {
+// Partial records are relative to complete, because earlier pages have skipped the records that changed again later.
+func (d *Directory) changesAfter(version, complete uint64) update {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	u := update{Instance: d.instance, Version: d.version, Prune: version == 0 || version < d.dropped, Unsupported: d.supported.Err() != nil}
@@ -110,14 +122,14 @@ func (d *Directory) changesAfter(version uint64) update {
 	}
 	for _, r := range d.records {
 		if r.stored > version {
-			u.Records = append(u.Records, *r)
+			u.Records = append(u.Records, r.after(complete))
 		}
 	}
 	slices.SortFunc(u.Records, func(a, b record) int { return cmp.Compare(a.stored, b.stored) })
 	bytes := 0
 	for i, r := range u.Records {
-		if bytes += r.size(); bytes >= pageBytes {
-			u.Records, u.Version = u.Records[:i+1], r.stored
+		if bytes += r.size(); bytes >= pageBytes && i+1 < len(u.Records) {
+			u.Records, u.Version, u.More = u.Records[:i+1], r.stored, true
 			break
 		}
 	}

@@ -179,7 +179,7 @@ func Reachable(ctx context.Context, t Caller, id string) bool {
 //	KindTurn          paths (fsm.AppendList)     when the turn begins: its ID, the applied index, whether it has waited
 //	KindEndTurn       the turn's ID              empty
 //	KindOwnWorkers    a node's workers, as JSON  empty; see package presence
-//	KindWorkers       instance, version          when the list of workers has changed: the changes, as JSON
+//	KindWorkers       instance, two versions     when the list of workers has changed: the changes, as JSON
 //
 // cluster/assemble.go assigns each kind its handler.
 const (
