@@ -18,7 +18,13 @@ import (
 // Waiting, delayed, unique, failed, dead and running jobs pass between the workers of two releases.
 func TestQueueDrainsThroughARollingUpgrade(t *testing.T) {
 	tier.Slow(t)
-	const source, release, members = "jepsen-like/nodes/testdata/worker", "ee5953f2", 3
+	for _, release := range []string{"ee5953f2", "be5a3c65"} {
+		t.Run(release, func(t *testing.T) { drainThroughAnUpgrade(t, release) })
+	}
+}
+
+func drainThroughAnUpgrade(t *testing.T, release string) {
+	const source, members = "jepsen-like/nodes/testdata/worker", 3
 	check := func(errs ...error) {
 		t.Helper()
 		if err := errors.Join(errs...); err != nil {

@@ -71,14 +71,13 @@ func main() {
 	}
 }
 
-// drain returns "ok" once the queue holds nothing but its workers, and each job has taken effect once.
+// drain returns "ok" once the queue holds nothing, and each job has taken effect once.
 func drain(ctx context.Context, node *cluster.Node, jobs *recipe.Jobs[int]) string {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
 		for _, letter := range must(jobs.DeadLetters(ctx)) {
 			must(0, jobs.Requeue(ctx, letter.Key))
 		}
-		left, _ := node.Tree().Get(queue)
-		if workers, _ := left.Child("queue-workers"); left.Len() == min(workers.Len(), 1) && workers.Len() <= len(os.Args[3:]) {
+		if left, _ := node.Tree().Get(queue); left.Len() == 0 {
 			break
 		} else if time.Now().After(deadline) {
 			return fmt.Sprint("the queue holds ", left.Value())
