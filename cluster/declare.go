@@ -190,13 +190,29 @@ type DeclarationFilter = fsm.DeclarationFilter
 // Declarations yields the declared paths that filter selects, ordered by kind and then by path. It reads
 // the node's local state at the time of the call, and does not block; call [Node.Read] first for a
 // linearizable result. It takes time proportional to what it yields. Below feature level 5 it yields nothing.
+//
+// An empty queue of package recipe counts as declared while it has workers. The list of workers can lag by a moment
+// even after Read, and a filter that admits queues takes additional time proportional to that list.
 func (n *Node) Declarations(filter DeclarationFilter) iter.Seq[Declaration] {
-	return n.applied.State().Declarations(filter)
+	state := n.applied.State()
+	if !selectsQueues(filter) {
+		return state.Declarations(filter)
+	}
+	return declarationsWith(state, filter, idleQueues(state, n.workers.Queues()))
 }
 
 // Declared returns the innermost declaration at or above path in the node's local state, and reports whether there
-// is one. It does not block.
-func (n *Node) Declared(path tree.Path) (Declaration, bool) { return n.applied.State().Declared(path) }
+// is one. It does not block. An empty queue counts as declared while it has workers.
+func (n *Node) Declared(path tree.Path) (Declaration, bool) {
+	state := n.applied.State()
+	d, declared := state.Declared(path)
+	for depth := min(len(path), fsm.MaxDeclaredDepth); depth > len(d.Path); depth-- {
+		if at := path[:depth]; len(n.queues.Listed(at)) > 0 && admitsIdleQueue(state, at) {
+			return queueDeclaration(at), true
+		}
+	}
+	return d, declared
+}
 
 // Declarations returns the declared paths in the backup, ordered by kind and then by path. A backup that
 // was taken below feature level 5 has none.

@@ -2,12 +2,10 @@ package cluster
 
 import (
 	"iter"
-	"slices"
 	"time"
 
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/fsm"
-	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -34,47 +32,28 @@ func (n *Node) QueueRates(path tree.Path) (rates QueueRates, ok bool) {
 	return QueueRates(measured), ok
 }
 
-// RecentDeclarations is like [Node.Declarations], but also yields the empty queues that have workers, or that this node
-// has seen in use within the last hour. An empty queue stores nothing, so it is not declared.
-// It omits the other empty queues, which stay declared only because data or recipes remain below their paths.
+// RecentDeclarations is like [Node.Declarations], but also yields the empty queues that this node has seen in use within
+// the last hour. An empty queue stores nothing, so it is not declared.
+// It omits the other empty queues without workers, which stay declared only because data or recipes remain below their paths.
 //
 // Deprecated: This method exists for the metrics and listings of packages recipe and web. Use [Node.Declarations],
 // or recipe.Monitor for metrics that include empty queues.
 func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration] {
 	state := n.applied.State()
-	var empty []Declaration
-	active := map[string]bool{}
-	if filter.Kind == "" || filter.Kind == queuelayout.Kind {
-		served := n.workers.Queues()
-		paths := slices.DeleteFunc(n.queues.Active(), func(path tree.Path) bool { return served[path.String()] })
-		for text := range served {
-			if path, err := tree.ParsePath(text); err == nil {
-				paths = append(paths, path)
-			}
-		}
-		for _, path := range paths {
-			d := Declaration{Path: path, Kind: queuelayout.Kind, Class: ClassProgress}
-			if !path.HasPrefix(filter.Prefix) || filter.After.Kind != "" && owned.CompareDeclarations(d, filter.After) <= 0 {
-				continue
-			}
-			item, exists := state.Tree.Get(path)
-			if stored, _ := state.Declared(path); stored.Path.Equal(path) {
-				active[path.String()] = true
-			} else if item.Kind() == tree.Object && served[path.String()] || !exists && state.CheckDeclare(fsm.Declare{Declaration: d}) == nil {
-				d.Path = slices.Clone(path)
-				empty = append(empty, d)
-			}
-		}
-		slices.SortFunc(empty, owned.CompareDeclarations)
+	if !selectsQueues(filter) {
+		return state.Declarations(filter)
 	}
+	active := n.workers.Queues()
+	empty := idleQueues(state, active)
+	for _, path := range n.queues.Active() {
+		if _, exists := state.Tree.Get(path); !exists && !active[path.String()] && admitsIdleQueue(state, path) {
+			empty = append(empty, queueDeclaration(path))
+		}
+		active[path.String()] = true
+	}
+	all := declarationsWith(state, filter, empty)
 	return func(yield func(Declaration) bool) {
-		rest := empty
-		for d := range state.Declarations(filter) {
-			for ; len(rest) > 0 && owned.CompareDeclarations(rest[0], d) < 0; rest = rest[1:] {
-				if !yield(rest[0]) {
-					return
-				}
-			}
+		for d := range all {
 			if d.Kind == queuelayout.Kind && d.Class == ClassProgress {
 				if queue, _ := state.Tree.Get(d.Path); !queuelayout.InUse(queue) && !active[d.Path.String()] {
 					continue
@@ -84,6 +63,5 @@ func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration
 				return
 			}
 		}
-		slices.Values(rest)(yield)
 	}
 }

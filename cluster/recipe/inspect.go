@@ -91,8 +91,6 @@ func findRecipe(node OperatorNode, path tree.Path) (cluster.Declaration, error) 
 	switch {
 	case declared && len(d.Path) == len(path):
 		return d, nil
-	case (!exists || before.Kind() == tree.Object) && len(hostOf(node, path).Listed(path)) > 0:
-		return cluster.Declaration{Path: slices.Clone(path), Kind: KindQueue, Class: cluster.ClassProgress}, nil
 	case declared && (d.Class == cluster.ClassSequence || owned.IsPart(d.Kind, path[len(d.Path)])), exists && before.Created() == after.Created():
 		return cluster.Declaration{}, fmt.Errorf("%w: the path is not declared as a recipe", cluster.ErrWrongKind)
 	}

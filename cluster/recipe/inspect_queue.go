@@ -72,11 +72,16 @@ func (in *Inspector) hostFor(path tree.Path) *queueHost {
 	return in.host
 }
 
-// onlyWorkers reports whether item exists only because idle queues at or below it store entries of workers.
-func onlyWorkers(item tree.Item) bool {
+// onlyWorkers reports whether item, which is at path, holds nothing but idle queues and their ancestors.
+func onlyWorkers(state *nodeState, path tree.Path, item tree.Item) bool {
 	for key, child := range item.Children() {
-		if key != queuelayout.Workers && !onlyWorkers(child) {
+		if key != queuelayout.Workers && !onlyWorkers(state, path.Child(key), child) {
 			return false
+		}
+	}
+	if emptyObject(item) {
+		for range state.source(path).Declarations(cluster.DeclarationFilter{Kind: KindQueue, Prefix: path}) {
+			return true
 		}
 	}
 	return item.Len() > 0
@@ -89,7 +94,7 @@ func queueAt(node OperatorNode, path tree.Path) (*Queue, error) {
 	switch d, err := findRecipe(node, path); {
 	case err == nil && d.Kind != KindQueue:
 		return nil, otherKind(d, KindQueue)
-	case err != nil && !errors.Is(err, cluster.ErrNotFound) && !isUndeclaredQueue(node, path) && !onlyWorkers(item):
+	case err != nil && !errors.Is(err, cluster.ErrNotFound) && !isUndeclaredQueue(node, path) && !onlyWorkers(&nodeState{node: node}, path, item):
 		return nil, err
 	}
 	return NewQueue(node, path, QueueConfig{})

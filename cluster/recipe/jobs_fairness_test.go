@@ -139,8 +139,6 @@ func TestWorkOutlastsOtherUsesOfItsPath(t *testing.T) {
 			c.Advance(3 * time.Second)
 			expectDone(t, node, i+1)
 		}
-		must(node.Apply(ctx, cluster.Delete(parent)))(t)
-		c.Advance(time.Second)
 		noError(t, recipe.NewOperator(node, nil).PauseQueue(ctx, parent))
 		must(jobs.Put(ctx, 3))(t)
 		c.Advance(time.Second)

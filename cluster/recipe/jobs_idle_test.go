@@ -1,6 +1,7 @@
 package recipe_test
 
 import (
+	"errors"
 	"io"
 	"slices"
 	"testing"
@@ -33,6 +34,10 @@ func expectWorkers(t *testing.T, node *cluster.Node, ids ...string) {
 		t.Errorf("the workers are %v, want %v", got, want)
 	}
 	inspected(t, node, queuePath, "idle")
+	within, _ := node.Declared(queuePath.Child(queuelayout.Tasks))
+	if listed := slices.Collect(node.Declarations(cluster.DeclarationFilter{})); len(listed) != 1 || !listed[0].Path.Equal(queuePath) || !within.Path.Equal(queuePath) {
+		t.Errorf("the declarations are %v, and the tasks lie within %v", listed, within)
+	}
 	if listed := slices.Collect(recipe.MonitorNode(node).RecentDeclarations(cluster.DeclarationFilter{})); len(listed) != 1 || !listed[0].Path.Equal(queuePath) {
 		t.Errorf("the recipes are %v", listed)
 	}
@@ -71,6 +76,22 @@ func TestIdleWorkersFillNoQuota(t *testing.T) {
 		putJobs(t, node, 0, 1, noOptions)
 		c.Advance(time.Second)
 		expectDone(t, node, 1)
+	})
+}
+
+func TestOperatorPausesAnIdleQueueAtAFullQuota(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, node, tenant := t.Context(), c.Node("a"), queuePath[:1]
+		startIdle(t, c, "a")
+		operator := recipe.NewOperator(node, nil)
+		if err := operator.PauseQueue(ctx, queuePath.Child(queuelayout.Tasks)); !errors.Is(err, cluster.ErrWrongKind) {
+			t.Errorf("pausing a part of the queue: %v", err)
+		}
+		must(node.Put(ctx, tenant.Child("data"), make([]int, 100)))(t)
+		must(node.Apply(ctx, cluster.SetQuota(tenant, cluster.Quota{Items: 100})))(t)
+		noError(t, operator.PauseQueue(ctx, queuePath))
+		noError(t, operator.ResumeQueue(ctx, queuePath))
+		expectWorkers(t, node, "a")
 	})
 }
 
