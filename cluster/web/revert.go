@@ -77,6 +77,12 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 	result.Summaries, result.Persisted, result.Leased = differences.Summaries, plan.Persisted, plan.Leased
 	result.Kept, result.KeptOmitted = keptRecipes(plan.Kept)
 	result.Missing = !plan.Old.Exists() && !plan.New.Exists() && plan.Skipped == 0
+	if result.Missing {
+		for range h.node.Declarations(cluster.DeclarationFilter{Prefix: path}) {
+			result.Missing = false // an idle queue has no item, but its path is no mistake
+			break
+		}
+	}
 	if request := idempotency.FromContext(ctx); request != nil {
 		result.note = idempotency.Note{int64(plan.Revision) + 1, int64(c.revision), int64(len(result.Changes) + result.Omitted),
 			int64(plan.Skipped), int64(plan.Persisted), int64(plan.Leased)}
