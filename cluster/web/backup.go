@@ -26,7 +26,10 @@ const MaxBackupBytes = 1 << 30
 // backup streams a backup that is at least as recent as the read options require. It disconnects a client
 // that takes longer than Config.EventTimeout to accept a chunk.
 func (h *handler) backup(ctx context.Context, c *call) error {
-	if _, err := h.read(ctx, c.options); err != nil {
+	// Unlike a local read, a backup needs a node that has caught up. Only this read is subject to the request's timeout.
+	read := c.options
+	read.linearizable = read.linearizable || h.node.Status().ServesStoredState
+	if _, err := h.read(ctx, read); err != nil {
 		return err
 	}
 	c.w.Header().Set("Content-Type", backupType)
