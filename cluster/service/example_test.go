@@ -40,7 +40,7 @@ func ExampleRun_existingService() {
 	defer stop()
 	options := service.Options{Server: server, Ready: pingDatabase, ServeWithoutQuorum: true}
 	err = service.Run(ctx, cfg, options, func(s *service.Service) error {
-		node.Store(s.Node) // the node has caught up, unless there is no quorum
+		node.Store(s.Node) // the node may not have caught up yet
 		return nil
 	})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -79,9 +80,9 @@ func TestInstanceIsUnreadyWhileItCatchesUp(t *testing.T) {
 				})
 			}
 			r := run(t, m.configs[id], service.Options{ServeWithoutQuorum: true}, servePayments)
-			r.expect("/payments", "503 starting")
-			time.Sleep(5500*time.Millisecond - time.Since(began))
-			r.expect("/readyz", "503 not_ready")
+			for ; time.Since(began) < 5500*time.Millisecond; time.Sleep(time.Second / 2) {
+				r.expect("/readyz", "503 not_ready")
+			}
 			time.Sleep(5 * time.Second)
 			r.expect("/readyz", "200 ready")
 			r.expect("/payments", "200 false")
@@ -93,39 +94,80 @@ func TestInstanceIsUnreadyWhileItCatchesUp(t *testing.T) {
 func TestWaitingMirrorDoesNotDenyTheRoutesOfItsSetup(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/version", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "v1") })
-	mux.HandleFunc("/users/", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no such user", http.StatusNotFound) })
-	mux.HandleFunc("/empty", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) })
-	mux.HandleFunc("/flushed", func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusNotFound)
-		w.(http.Flusher).Flush()
-	})
-	for _, router := range []http.Handler{mux, http.HandlerFunc(mux.ServeHTTP)} {
-		for want, setup := range map[string]func(*service.Service) error{"503 the mirror is starting": servePayments, "404 not found": nil} {
-			synctest.Test(t, func(t *testing.T) {
-				cfg := cluster.Config{Mirror: true, Join: []string{"nobody:7000"}, MirrorToken: "secret"}
-				r := run(t, cfg, service.Options{ServeWithoutQuorum: true, Server: &http.Server{Handler: router}}, setup)
-				time.Sleep(4 * time.Second)
-				for path, want := range map[string]string{
-					"/readyz": "200 ready", "/payments": want, "/version": "200 v1", "/users/x": "404 no such user", "/empty": "404", "/flushed": "404",
-				} {
-					r.expect(path, want)
-				}
-				r.stopWithin(time.Minute)
-			})
-		}
+	mux.HandleFunc("/users/", http.NotFound) // a missing record
+	for _, c := range []struct {
+		router http.Handler
+		setup  func(*service.Service) error
+		want   string
+	}{
+		{mux, servePayments, "503 the mirror is starting"},
+		{mux, nil, "404 not found"},
+		{http.HandlerFunc(mux.ServeHTTP), servePayments, "404 not found"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := cluster.Config{Mirror: true, Join: []string{"nobody:7000"}, MirrorToken: "secret"}
+			r := run(t, cfg, service.Options{ServeWithoutQuorum: true, Server: &http.Server{Handler: c.router}}, c.setup)
+			time.Sleep(4 * time.Second)
+			r.expect("/readyz", "200 ready")
+			r.expect("/version", "200 v1")
+			r.expect("/users/x", "404 not found")
+			r.expect("/payments", c.want)
+			r.stopWithin(time.Minute)
+		})
 	}
 }
 
-func TestServiceTurnsReadyAlthoughItsSetupWaitsForAQuorum(t *testing.T) {
+// withoutQuorum returns the configuration of a member whose only peer never starts.
+func withoutQuorum(t *testing.T) cluster.Config {
+	return cluster.Config{ID: "app", Dir: t.TempDir(), Peers: []cluster.Peer{{ID: "app", Address: "app:7000"}, {ID: "b", Address: "b:7000"}}}
+}
+
+func TestMemberRunsItsSetupBeforeItsRoutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := cluster.Config{ID: "app", Dir: t.TempDir(), Peers: []cluster.Peer{{ID: "app", Address: "app:7000"}, {ID: "b", Address: "b:7000"}}}
-		r := run(t, cfg, service.Options{ServeWithoutQuorum: true}, func(s *service.Service) error { return s.Node.WaitReady(s.Context()) })
-		time.Sleep(4 * time.Second)
-		r.expect("/readyz", "503 not_ready")
-		time.Sleep(2 * time.Second)
-		r.expect("/readyz", "200 ready")
+		var setUp atomic.Bool
+		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, setUp.Load()) })}
+		r := run(t, withoutQuorum(t), service.Options{ServeWithoutQuorum: true, Server: server}, func(*service.Service) error {
+			setUp.Store(true)
+			return nil
+		})
+		r.expect("/orders", "200 true")
 		r.stopWithin(time.Minute)
 	})
+}
+
+func TestServiceTurnsReadyAlthoughItsStartWaitsForAQuorum(t *testing.T) {
+	wait := func(s *service.Service) error {
+		ctx, cancel := context.WithTimeout(s.Context(), 10*time.Second)
+		defer cancel()
+		_ = s.Node.WaitReady(ctx)
+		return nil
+	}
+	for _, opened := range []func(*service.Service) error{nil, wait} {
+		synctest.Test(t, func(t *testing.T) {
+			r := run(t, withoutQuorum(t), service.Options{ServeWithoutQuorum: true, Opened: opened}, wait)
+			time.Sleep(6 * time.Second)
+			r.expect("/readyz", "200 ready")
+			r.stopWithin(time.Minute)
+		})
+	}
+}
+
+func TestServiceThatHasCaughtUpStaysReady(t *testing.T) {
+	for _, setup := range []func(*service.Service) error{nil, servePayments} {
+		synctest.Test(t, func(t *testing.T) {
+			m := startMembers(t)
+			m.nodes["c"].Close()
+			r := run(t, m.configs["c"], service.Options{ServeWithoutQuorum: true}, setup)
+			time.Sleep(5 * time.Second)
+			m.network.Isolate("c")
+			for range 10 {
+				time.Sleep(time.Second)
+				r.expect("/readyz", "200 ready")
+			}
+			r.expect("/readyz/node", "503 not_ready")
+			r.stopWithin(time.Minute)
+		})
+	}
 }
 
 func TestElectedWorkerOutlastsAnOutage(t *testing.T) {
@@ -181,6 +223,21 @@ func TestRestartedMemberServesItsStoredSetting(t *testing.T) {
 		time.Sleep(time.Second)
 		r.expect("/readyz/node", "200 ready")
 		r.expect("/payments", "200 true")
+		r.stopWithin(time.Minute)
+	})
+}
+
+func TestSlowSetupDoesNotKeepTheOtherRoutesUnready(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := run(t, cluster.Config{Dev: true}, service.Options{ServeWithoutQuorum: true}, func(s *service.Service) error {
+			<-s.Context().Done()
+			return nil
+		})
+		time.Sleep(time.Second)
+		r.expect("/readyz", "503 not_ready")
+		time.Sleep(3 * time.Second)
+		r.expect("/readyz", "200 ready")
+		r.expect("/readyz/node", "503 not_ready")
 		r.stopWithin(time.Minute)
 	})
 }

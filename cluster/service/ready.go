@@ -30,7 +30,7 @@ const (
 // Ready returns nil if the service should get requests, and otherwise the reason. It makes the checks of /readyz,
 // except that it calls no HTTP handler. It blocks only in [Options].Ready.
 func (s *Service) Ready(ctx context.Context) error {
-	if !s.options.ServeWithoutQuorum || !isClosed(s.ready) && !s.readyEarly.Load() || s.accepting.Err() != nil {
+	if !s.options.ServeWithoutQuorum || !s.started.Load() || s.accepting.Err() != nil {
 		if err := s.nodeReady(); err != nil {
 			return err
 		}

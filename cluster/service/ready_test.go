@@ -71,7 +71,7 @@ func TestServeWithoutQuorum(t *testing.T) {
 			ping := func(context.Context) error { return context.Cause(database) }
 			r := run(t, c.cfg, service.Options{ServeWithoutQuorum: true, Starting: route("/version"), Ready: ping, DrainDelay: time.Second}, route("/orders"))
 			r.expect("/version", "200 v1")
-			time.Sleep(2 * time.Second)
+			time.Sleep(4 * time.Second)
 			r.expect("/readyz", "200 ready")
 			r.expect("/orders", c.ofSetup)
 			fail(errors.New("the database is down"))

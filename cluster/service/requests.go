@@ -106,7 +106,7 @@ func (all *requests) serve(handler http.Handler, w http.ResponseWriter, r *http.
 	*r = *r.WithContext(&q.passed)
 	all.add(q)
 	defer all.remove(q)
-	handler.ServeHTTP(observe(q.writer, q, r), r)
+	handler.ServeHTTP(observe(q, r), r)
 	// Only a server recovers from the panic of abort.
 	if kind, cut := q.wasCut(); cut && q.ctx.Value(http.ServerContextKey) != nil {
 		abort(w, r, kind == stream)

@@ -18,8 +18,8 @@ import (
 // observe returns a writer that records in q what becomes of the response. net/http offers no other way to learn that
 // a response is a stream, and a shutdown that did not know would have to wait for each one until its time limit.
 // The writer has exactly the exported methods of the server's own writer for the protocol of r, and Unwrap.
-func observe(writer http.ResponseWriter, q *request, r *http.Request) http.ResponseWriter {
-	w := &response{ResponseWriter: writer, q: q, r: r}
+func observe(q *request, r *http.Request) http.ResponseWriter {
+	w := &response{ResponseWriter: q.writer, q: q, r: r}
 	if r.ProtoMajor == 2 {
 		return http2Response{w}
 	}

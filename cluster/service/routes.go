@@ -61,11 +61,12 @@ func (s *Service) serveEarly(w http.ResponseWriter, r *http.Request) bool {
 	}
 	settingUp := s.hasSetup && !isClosed(s.ready)
 	handler := s.handlerFor(r)
-	if handler != nil && handler != s.Mux && settingUp {
-		if !s.serveIfRouted(w, r) {
+	// Only a ServeMux can say that it has no route. Status 404 from another router may be about a missing record.
+	if mux, ok := handler.(*http.ServeMux); ok && settingUp {
+		if _, pattern := mux.Handler(r); pattern == "" {
 			respondReadiness(w, s.startReason())
+			return true
 		}
-		return true
 	}
 	if handler != nil {
 		handler.ServeHTTP(w, r)

@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/internal/heaplimit"
 	"example.com/gstate/internal/httpserver"
 	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/opening"
 )
 
 // Defaults of [Options].
@@ -51,11 +52,13 @@ type Options struct {
 	// reports. A rolling deploy must wait for that probe. The option also sets [cluster.Config].ServeWithoutQuorum, so that
 	// a restarted member serves local reads, settings and watches from its stored state.
 	//
-	// A starting service stays unready while its node loads its state or catches up from a leader. After 3 s without a
-	// leader, Run calls the setup function anyway, which should therefore leave writes and linearizable reads to handlers
-	// and workers. A mirror or a joining member does not even open without a quorum, so it then turns ready with the routes
-	// of Server and Starting. Any instance serves those routes from 2 s after its start, even before the setup. Until the
-	// setup has finished, other paths get status 503, unless a catch-all route or a custom 404 handler responds to them.
+	// The setup function is called as soon as the node is open, so it should leave writes and linearizable reads to
+	// handlers and workers. The service turns ready once the node has caught up, or after 3 s without a leader. In the
+	// first case, it waits up to 2 s more for the setup.
+	//
+	// A mirror or a joining member does not even open without a quorum. If the setup has not finished 2 s after the start,
+	// the service therefore serves the routes that it has: those of Server and Starting. Other paths get status 503, unless
+	// there is a catch-all route. A Server.Handler other than an [http.ServeMux] counts as one.
 	ServeWithoutQuorum bool
 	// Starting, if not nil, is called before the node opens, while [Service].Node is nil. It can add routes and servers
 	// that do not need the node. It must not block. If it returns an error, the service shuts down.
@@ -188,21 +191,29 @@ func (s *Service) run(ctx context.Context, cfg cluster.Config, options Options, 
 		cfg.ServeWithoutQuorum = true
 		s.Go(s.turnReadyInOutage)
 	}
-	node, err := openUntil(s.opening.Observe(ctx), options.ShutdownTimeout, func(ctx context.Context) (*cluster.Node, error) { return cluster.Open(ctx, cfg) })
+	ctx = s.opening.Observe(ctx)
+	node, err := openUntil(ctx, options.ShutdownTimeout, func(ctx context.Context) (*cluster.Node, error) { return cluster.Open(ctx, cfg) })
 	if node == nil {
 		return err
 	}
-	if s.setNode(node); options.Opened != nil {
+	if s.setNode(node); options.ServeWithoutQuorum {
+		opening.LoadingWhile(ctx, s.canCatchUp)
+		s.Go(s.turnReadyWithNode)
+	}
+	if options.Opened != nil {
 		if err := options.Opened(s); err != nil {
 			return err
 		}
 	}
-	if setup == nil && !options.ServeWithoutQuorum {
+	if setup == nil {
 		close(s.ready)
 	} else {
 		s.Go(func(ctx context.Context) error {
-			err := s.awaitNode(ctx)
-			if err == nil && setup != nil {
+			var err error
+			if !options.ServeWithoutQuorum {
+				err = node.WaitReady(ctx)
+			}
+			if err == nil {
 				err = setup(s)
 			}
 			if err == nil {

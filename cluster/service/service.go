@@ -32,10 +32,10 @@ type Service struct {
 	mirror bool
 	// hasSetup reports that Run has a setup function, which may add routes.
 	hasSetup bool
-	// opening follows the node until it is open.
+	// opening reports whether the node is loading its state or catching up.
 	opening opening.Observer
-	// readyEarly reports that an outage has made the service ready before its setup has finished.
-	readyEarly atomic.Bool
+	// started reports, with ServeWithoutQuorum, that readiness no longer depends on the node or the setup.
+	started atomic.Bool
 	// opened is closed when Node is set and Options.Opened has returned, and ready when the setup function has.
 	opened, ready chan struct{}
 	// accepting is canceled when the shutdown begins, and draining is set after the drain delay.
