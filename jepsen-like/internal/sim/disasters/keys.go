@@ -49,7 +49,6 @@ func (r response) ok() bool { return r.status == http.StatusOK }
 func (r response) open() bool {
 	return r.status == 0 || slices.Contains([]api.Code{
 		api.CodeOutcomeUnknown, api.CodeNoLeader, api.CodeNotReady, api.CodeTimeout, api.CodeBusy, api.CodeClosed,
-		api.CodeLevel, // a new cluster has no keys until it has reached all members
 	}, r.Code)
 }
 
