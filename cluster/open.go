@@ -113,8 +113,9 @@ func (o *opener) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A member that has just been admitted has at most a part of the state.
-	restarted := o.voting.MayVote() && max(o.applier.ReplayTo, o.stores.SnapshotIndex()) > storage.BootstrapIndex
+	// A member that has not applied its own admission has only the beginning of the log, which can be of any age.
+	stored := max(o.applier.ReplayTo, o.stores.SnapshotIndex())
+	restarted := o.voting.MayVote() && stored > storage.BootstrapIndex && o.voting.IncludesAdmission(stored)
 	o.assemble()
 	if o.cfg.ServeWithoutQuorum && restarted {
 		return o.loadStoredState()

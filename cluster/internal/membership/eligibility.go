@@ -118,6 +118,12 @@ func (e *Eligibility) RecordAdmission(leader string, term, index uint64) error {
 // WasAdmitted reports whether a leader has admitted or readmitted this member.
 func (e *Eligibility) WasAdmitted() bool { return e.precedesAdmission(0, 0) }
 
+// IncludesAdmission reports whether the committed entries up to index include the one that admitted this member, if any.
+func (e *Eligibility) IncludesAdmission(index uint64) bool {
+	admitted, err := e.stores.Stable().GetUint64(keyAdmittedIndex)
+	return err == nil && index >= admitted
+}
+
 // precedesAdmission reports whether a log that ends at the given entry lacks the entry that admitted
 // this member. Such a log might have an outdated set of voters, and so an outdated quorum.
 func (e *Eligibility) precedesAdmission(term, index uint64) bool {
