@@ -144,7 +144,7 @@ var components = []string{
 // harness lists the packages below jepsen-like. They may import each other.
 var harness = []string{
 	"checker", "client", "cycles", "disk", "fake", "fakehttp", "files", "general", "harness", "history",
-	"internal/raftcheck", "internal/rules", "internal/thread", "internal/wait", "model",
+	"internal/mix", "internal/raftcheck", "internal/rules", "internal/thread", "internal/wait", "model",
 	"mutants", "mutation", "nemesis", "network", "nodes", "oracle", "overlay", "overlay/disk", "overlay/seeded",
 	"overlay/skew", "overload", "overload/instance", "release", "report", "scratch", "sim", "simulate", "swarm", "tier", "workload",
 }

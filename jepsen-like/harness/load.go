@@ -12,9 +12,9 @@ import (
 
 	"example.com/gstate/jepsen-like/general"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/mix"
 	"example.com/gstate/jepsen-like/internal/wait"
 	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/jepsen-like/workload"
 )
 
@@ -93,19 +93,19 @@ func (l *load) serve(ctx context.Context, w *worker) {
 const roundTime = 300 * time.Millisecond
 
 // subset returns the restriction of the clients' calls at a time of the run. Most seeds keep the full mix during the faults.
-func (c Config) subset(elapsed time.Duration, calm bool) swarm.Subset {
+func (c Config) subset(elapsed time.Duration, calm bool) mix.Subset {
 	number := uint64(elapsed / roundTime)
 	if !c.Rounds || number%2 == 0 || !calm && c.Seed%4 != 0 {
 		return 0
 	}
-	return swarm.Subset(rand.NewPCG(c.Seed, number).Uint64())
+	return mix.Subset(rand.NewPCG(c.Seed, number).Uint64())
 }
 
 // next chooses an operation. An idle period has only cleanup operations. They go to any node,
 // because an ephemeral item's node may be down for a long time.
 func (l *load) next(w *worker) (workload.Workload, history.Request, bool) {
 	if !l.idle() {
-		task, request := workload.Next(l.config.subset(time.Since(l.began), l.calm), w.random, l.shares, w.node)
+		task, request := workload.Next(uint64(l.config.subset(time.Since(l.began), l.calm)), w.random, l.shares, w.node)
 		return task, request, true
 	}
 	for _, share := range l.shares {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 func TestRoundsAlternateWithTheFullMix(t *testing.T) {
@@ -13,7 +13,7 @@ func TestRoundsAlternateWithTheFullMix(t *testing.T) {
 		rounds, calm bool
 		want         int
 	}{{4, false, true, 0}, {1, true, false, 0}, {1, true, true, 5}, {4, true, false, 5}} {
-		seen := map[swarm.Subset]bool{}
+		seen := map[mix.Subset]bool{}
 		for at := time.Duration(0); at < 10*roundTime; at += roundTime / 3 {
 			seen[Config{Seed: c.seed, Rounds: c.rounds}.subset(at, c.calm)] = true
 		}

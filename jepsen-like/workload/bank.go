@@ -9,7 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 const (
@@ -43,7 +43,7 @@ func (w *Bank) Next(random *rand.Rand, node string) history.Request {
 	return w.nextIn(0, random, node)
 }
 
-func (w *Bank) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
+func (w *Bank) nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	request := history.Request{Workload: w.Name(), Function: history.Transact, Node: node, Item: bankItem}

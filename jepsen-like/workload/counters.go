@@ -10,7 +10,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 const (
@@ -52,7 +52,7 @@ func (w *Counters) Next(random *rand.Rand, node string) history.Request {
 	return w.nextIn(0, random, node)
 }
 
-func (w *Counters) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
+func (w *Counters) nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.mu.open) > 0 {

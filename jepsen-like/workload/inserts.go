@@ -9,7 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 const (
@@ -50,7 +50,7 @@ func (w *Inserts) Next(random *rand.Rand, node string) history.Request {
 	return w.nextIn(0, random, node)
 }
 
-func (w *Inserts) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
+func (w *Inserts) nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	request := history.Request{Workload: w.Name(), Function: history.Insert, Node: node}

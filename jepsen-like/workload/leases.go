@@ -10,7 +10,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 const (
@@ -80,7 +80,7 @@ func (w *Leases) Next(random *rand.Rand, node string) history.Request {
 	return w.nextIn(0, random, node)
 }
 
-func (w *Leases) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
+func (w *Leases) nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	request := history.Request{Workload: w.Name(), Node: node}

@@ -11,7 +11,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 const (
@@ -44,7 +44,7 @@ func (w *Lists) Next(random *rand.Rand, node string) history.Request {
 	return w.nextIn(0, random, node)
 }
 
-func (w *Lists) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
+func (w *Lists) nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	parent := fmt.Sprintf("lists%d", 1+w.mu.appends/listAppends)

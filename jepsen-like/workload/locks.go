@@ -9,7 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 const (
@@ -78,7 +78,7 @@ func (w *Locks) Next(random *rand.Rand, node string) history.Request {
 	return w.nextIn(0, random, node)
 }
 
-func (w *Locks) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
+func (w *Locks) nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	g := w.mu.locks[subset.Pick(random, "lock", locksInUse)]

@@ -8,7 +8,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 const (
@@ -39,7 +39,7 @@ func (w *OnCall) Next(random *rand.Rand, node string) history.Request {
 	return w.nextIn(0, random, node)
 }
 
-func (w *OnCall) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
+func (w *OnCall) nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request {
 	request := history.Request{Workload: w.Name(), Function: history.Transact, Node: node, Item: onCallItem}
 	doctor, leaves := fmt.Sprint("d", random.IntN(doctors)), subset.Choose(random, "leave", 1, 2) > 0
 	if subset.Choose(random, "read", readsOfOnCallInTen, 10-readsOfOnCallInTen) == 0 {

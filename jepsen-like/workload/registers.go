@@ -9,7 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 const (
@@ -69,7 +69,7 @@ func (w *Registers) Next(random *rand.Rand, node string) history.Request {
 	return w.nextIn(0, random, node)
 }
 
-func (w *Registers) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
+func (w *Registers) nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r := w.registerLocked(subset.Pick(random, "register", openRegisters))

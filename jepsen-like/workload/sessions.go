@@ -9,7 +9,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 const (
@@ -60,7 +60,7 @@ func (w *Sessions) Next(random *rand.Rand, node string) history.Request {
 	return w.nextIn(0, random, node)
 }
 
-func (w *Sessions) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
+func (w *Sessions) nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.takeLocked(random, node)

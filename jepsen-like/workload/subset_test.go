@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 	"example.com/gstate/jepsen-like/workload"
 )
 
@@ -14,11 +14,11 @@ func TestSomeSubsetLeavesASingleCall(t *testing.T) {
 			continue
 		}
 		// functions counts the functions in use once the workload has created its items.
-		functions := func(subset swarm.Subset) int {
+		functions := func(subset mix.Subset) int {
 			source, shares, client := random(), workload.All(nodes)[i:i+1], acknowledge()
 			used := map[history.Function]bool{}
 			for step := range 190 {
-				task, request := workload.Next(subset, source, shares, nodes[0])
+				task, request := workload.Next(uint64(subset), source, shares, nodes[0])
 				if task.Run(t.Context(), client, request); step >= 40 {
 					used[request.Function] = true
 				}
@@ -27,7 +27,7 @@ func TestSomeSubsetLeavesASingleCall(t *testing.T) {
 		}
 		full := functions(0)
 		fewest := full
-		for subset := swarm.Subset(1); subset <= 10; subset++ {
+		for subset := mix.Subset(1); subset <= 10; subset++ {
 			fewest = min(fewest, functions(subset))
 		}
 		if full < 2 || fewest != 1 {

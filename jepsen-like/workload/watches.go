@@ -14,8 +14,8 @@ import (
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/mix"
 	"example.com/gstate/jepsen-like/internal/wait"
-	"example.com/gstate/jepsen-like/swarm"
 )
 
 const (
@@ -63,7 +63,7 @@ func (w *Watches) Next(random *rand.Rand, node string) history.Request {
 	return w.nextIn(0, random, node)
 }
 
-func (w *Watches) nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request {
+func (w *Watches) nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if last := len(w.mu.abandoned) - 1; last >= 0 {

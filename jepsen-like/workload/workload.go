@@ -10,7 +10,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 // Client performs one operation on the request's node and returns its outcome. It has its own
@@ -99,11 +99,13 @@ func Choose(all []Share, names []string) ([]Share, error) {
 // mixed is a workload whose calls have no fixed order.
 type mixed interface {
 	// nextIn is like Next, but chooses within the subset. It still creates the items that those calls need.
-	nextIn(subset swarm.Subset, random *rand.Rand, node string) history.Request
+	nextIn(subset mix.Subset, random *rand.Rand, node string) history.Request
 }
 
-// Next picks one of the workloads and its next operation for a client of the given node, both within the subset.
-func Next(subset swarm.Subset, random *rand.Rand, shares []Share, node string) (Workload, history.Request) {
+// Next picks one of the workloads and its next operation for a client of the given node, within the subset that seed chooses.
+// The seed 0 allows every call.
+func Next(seed uint64, random *rand.Rand, shares []Share, node string) (Workload, history.Request) {
+	subset := mix.Subset(seed)
 	w := drawIn(subset, random, shares)
 	if m, ok := w.(mixed); ok {
 		return w, m.nextIn(subset, random, node)
@@ -114,7 +116,7 @@ func Next(subset swarm.Subset, random *rand.Rand, shares []Share, node string) (
 // Draw picks one of the workloads by weight.
 func Draw(random *rand.Rand, shares []Share) Workload { return drawIn(0, random, shares) }
 
-func drawIn(subset swarm.Subset, random *rand.Rand, shares []Share) Workload {
+func drawIn(subset mix.Subset, random *rand.Rand, shares []Share) Workload {
 	weights := make([]int, len(shares))
 	for i, share := range shares {
 		weights[i] = share.Weight

@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/jepsen-like/internal/mix"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/tree"
@@ -125,7 +126,7 @@ func Play(t *testing.T, s *world.Simulation) {
 			count, lasts := len(calls[0]), max(run.Virtual/time.Duration(len(contests)), leastContest)
 			compete(w, contest.name, calls, lasts, func(client int) int { return client % count })
 			if count > 1 {
-				subset := swarm.Subset(w.Random.Uint64())
+				subset := mix.Subset(w.Random.Uint64())
 				compete(w, contest.name+" with a subset", calls, leastContest, func(int) int { return subset.Pick(w.Random, "call", count) })
 			}
 		}

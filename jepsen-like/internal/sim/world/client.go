@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 // Client runs operations sequentially.
@@ -19,7 +19,7 @@ type Client struct {
 	// Random is the client's own source. See Fork for concurrent use.
 	Random *rand.Rand
 	// subset is zero unless the client is a caller of a round.
-	subset swarm.Subset
+	subset mix.Subset
 }
 
 // work runs the workload's operations until ctx is done.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/mix"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 // round is a short period in which some callers use only a subset of a workload's calls. The full mix hides bugs,
 // because one call prevents the state that another needs: while callers wait in Lock, TryLock never finds a free lock.
 type round struct {
-	subset swarm.Subset
+	subset mix.Subset
 	// homes has the node of each caller.
 	homes []string
 	// together makes all callers start each step at the same instant.
@@ -28,7 +28,7 @@ type round struct {
 
 // drawRound returns a round whose callers share one node, or sometimes two.
 func drawRound(random *rand.Rand, ids []string) *round {
-	r := &round{subset: swarm.Subset(random.Uint64()), together: random.IntN(3) > 0}
+	r := &round{subset: mix.Subset(random.Uint64()), together: random.IntN(3) > 0}
 	first, nodes := random.IntN(len(ids)), 1+random.IntN(3)/2
 	callers := []int{1, 2, 3, 4, 6, maxCallers}
 	for i := range callers[random.IntN(len(callers))] {

@@ -1,4 +1,5 @@
-package swarm
+// Package mix restricts the calls of a workload to a subset that a seed chooses.
+package mix
 
 import (
 	"hash/fnv"
