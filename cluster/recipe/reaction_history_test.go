@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/tree"
 )
 
@@ -198,38 +199,41 @@ func TestRemovingAReactionReleasesTheHistory(t *testing.T) {
 	}, shortHistory)
 }
 
-// TestReactionWorksBelowFeatureLevel3 keeps the level down with a member that never starts. An attempt
+// TestReactionWorksBelowFeatureLevel3 keeps the level down with a stopped member of an older release. An attempt
 // to register the cursor then waits for that member, which must not stall the reaction for long.
 func TestReactionWorksBelowFeatureLevel3(t *testing.T) {
-	onMembers(t, 3, func(t *testing.T, c *testCluster) {
+	testcluster.Run(t, 0, nil, func(t *testing.T, c *testcluster.Virtual) {
+		c.StartAt(2)
+		c.Upgrade("a")
+		c.Upgrade("b")
+		c.Stop("c")
+		c.Leader()
 		var r recorder
 		node := c.Node("b")
 		first := react(t, c, "a", r.on("a"))
-		c.Advance(time.Second)
+		time.Sleep(time.Second)
 		order(t, node, 1)
-		c.Advance(2 * time.Second)
+		time.Sleep(2 * time.Second)
 		r.want(t, "a nothing synced", "a 1")
 		first.end(t)
 		order(t, node, 2)
 		second := react(t, c, "b", r.on("b"))
-		c.Advance(2 * time.Second)
+		time.Sleep(2 * time.Second)
 		r.want(t, "b 2")
 		if level, cursors := node.Status().Level, metric(node, "gstate_history_cursor_lag_revisions"); level >= 3 || len(cursors) != 0 {
 			t.Fatalf("the feature level is %d, and the cursors are %v", level, cursors)
 		}
 
-		if err := node.RemoveMember(t.Context(), "absent"); err != nil {
+		if err := node.RemoveMember(t.Context(), "c"); err != nil {
 			t.Fatal(err)
 		}
-		c.Advance(time.Minute)
+		time.Sleep(time.Minute)
 		order(t, node, 3)
-		c.Advance(time.Second)
+		time.Sleep(time.Second)
 		r.want(t, "b 3")
 		if cursors := metric(node, "gstate_history_cursor_lag_revisions"); len(cursors) != 1 {
 			t.Errorf("after the level has risen, the cursors are %v", cursors)
 		}
 		second.end(t)
-	}, func(cfg *cluster.Config) {
-		cfg.Peers = append(slices.Clone(cfg.Peers), cluster.Peer{ID: "absent", Address: "absent:7000"})
 	})
 }

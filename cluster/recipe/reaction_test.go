@@ -30,7 +30,7 @@ func reactionOn(t *testing.T, node recipe.Node, cfg recipe.ReactionConfig) *reci
 }
 
 // react runs the reaction on a node until the test ends it.
-func react(t *testing.T, c *testCluster, id string, react func(ctx context.Context, change recipe.Change) error) *reacting {
+func react(t *testing.T, c interface{ Node(string) *cluster.Node }, id string, react func(ctx context.Context, change recipe.Change) error) *reacting {
 	r := &reacting{ended: make(chan error, 1)}
 	reaction := reactionOn(t, c.Node(id), recipe.ReactionConfig{})
 	var ctx context.Context

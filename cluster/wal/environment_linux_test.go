@@ -95,7 +95,8 @@ func TestInaccessibleFileIsNotCorruption(t *testing.T) {
 					if err := errors.Join(os.CopyFS(cfg.Dir, os.DirFS(intact.Dir)), os.Remove(file), os.Symlink(file, file)); err != nil {
 						t.Fatal(err)
 					}
-					if checkNotCorrupt(t, cfg, file, syscall.ELOOP) == 0 {
+					// A member needs no commit mark, so it only warns of an unreadable one.
+					if checkNotCorrupt(t, cfg, file, syscall.ELOOP) == 0 && filepath.Base(file) != "commit.mark" {
 						t.Errorf("%s: no call fails", file)
 					}
 				}
