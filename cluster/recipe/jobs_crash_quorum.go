@@ -18,7 +18,7 @@ const (
 	backoffDeliveries = 2
 	// crashBackoff is the time without a crash after which the kubelet resets a container's restart delay.
 	crashBackoff = 10 * time.Minute
-	// surveyGap is how long a member that has just become ready gets to call Work, and how long a survey is valid.
+	// surveyGap is the time between two surveys, which a member that has just become ready gets to call Work.
 	surveyGap = time.Second
 )
 
@@ -43,50 +43,47 @@ func (q *Queue) neededForQuorum() bool {
 	}
 	queue, _ := q.node.Tree().Get(q.path)
 	workers := queuelayout.WorkersOf(queue, host.Listed(q.path))
+	slot := q.claimer().slot
 	safe := func(m cluster.Member) bool {
 		precedes := m.ID < host.ID && slices.ContainsFunc(workers, func(w queuelayout.Worker) bool { return w.Node == m.ID })
-		return m.Self || !precedes && q.claimer().slot.members.ready(node, m.ID)
+		return m.Self || !precedes && slot.members.ready(node, m.ID, slot.created.Add(crashBackoff))
 	}
 	return len(slices.DeleteFunc(voters, safe)) >= spare
 }
 
 // memberHealth distinguishes a member that does not call Work from one that has crashed. Neither is listed as a worker.
 type memberHealth struct {
-	mu      sync.Mutex
-	polling bool
-	// confirmed has the time at which each member was last ready in two surveys in a row.
-	confirmed map[string]time.Time
+	polling sync.Once
+
+	mu sync.Mutex
+	// confirmed has the members that were ready in both of the last two surveys.
+	confirmed map[string]bool
 }
 
-// ready reports whether a member is known to be ready. If not, it starts a poll for later calls.
-func (h *memberHealth) ready(node *cluster.Node, id string) bool {
+// ready reports whether a member is known to be ready. The first call starts a poll that lasts until end. A poll on
+// demand would starve the job, because a busy node asks only between two jobs, when the last result is too old.
+func (h *memberHealth) ready(node *cluster.Node, id string, end time.Time) bool {
+	h.polling.Do(func() { go h.poll(node, end) })
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	ready := time.Since(h.confirmed[id]) < surveyGap
-	if !ready && !h.polling {
-		h.polling = true
-		go h.poll(node)
-	}
-	return ready
+	return h.confirmed[id]
 }
 
-// poll takes at most surveyGap and two election timeouts, and ends when the node stops.
-func (h *memberHealth) poll(node *cluster.Node) {
-	wasReady, confirmed := map[string]bool{}, map[string]time.Time{}
-	for _, m := range node.Survey(context.Background()) {
-		wasReady[m.ID] = m.Ready
-	}
-	select {
-	case <-time.After(surveyGap):
-	case <-node.Done():
-		return
-	}
-	for _, m := range node.Survey(context.Background()) {
-		if m.Ready && wasReady[m.ID] {
-			confirmed[m.ID] = time.Now()
+// poll keeps confirmed current until end, or until the node stops.
+func (h *memberHealth) poll(node *cluster.Node, end time.Time) {
+	wasReady := map[string]bool{}
+	for time.Now().Before(end) {
+		confirmed := map[string]bool{}
+		for _, m := range node.Survey(context.Background()) {
+			confirmed[m.ID], wasReady[m.ID] = m.Ready && wasReady[m.ID], m.Ready
+		}
+		h.mu.Lock()
+		h.confirmed = confirmed
+		h.mu.Unlock()
+		select {
+		case <-time.After(surveyGap):
+		case <-node.Done():
+			return
 		}
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.polling, h.confirmed = false, confirmed
 }

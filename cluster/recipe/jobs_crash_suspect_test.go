@@ -204,6 +204,29 @@ func TestInterruptedJobWaitsWhileAVoterIsDown(t *testing.T) {
 	}
 }
 
+func TestInterruptedJobDoesNotWaitForABacklog(t *testing.T) {
+	for _, workers := range []string{"a", "abc"} {
+		t.Run(workers, func(t *testing.T) {
+			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+				interruptJob(t, c, "a", 2)
+				putJobs(t, c.Node("a"), 1, 50, noOptions)
+				var started atomic.Bool
+				for _, id := range workers {
+					startWork(t, jobsOn(t, c.Node(string(id)), recipe.QueueConfig{}), 1, recipe.WorkOptions{}, func(ctx context.Context, job *intJob) error {
+						if job.Value == 0 {
+							started.Store(true)
+						}
+						return lasting(3*time.Second)(ctx, job)
+					})
+				}
+				if c.Advance(20 * time.Second); !started.Load() {
+					t.Error("the interrupted job still waits behind later ones")
+				}
+			})
+		})
+	}
+}
+
 func TestResultsOfJobsLeaveRoomForCoordination(t *testing.T) {
 	tier.Slow(t)
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
