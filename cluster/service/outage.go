@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"example.com/gstate/internal/errtext"
@@ -16,10 +15,11 @@ const (
 	outageInterval = 100 * time.Millisecond
 )
 
-// canCatchUp reports whether the open node has a leader whose entries it can store.
+// canCatchUp reports whether the open node has a leader whose entries it can store, and no obstacle to its
+// first restore. That obstacle may be a member that starts only once this service is ready.
 func (s *Service) canCatchUp() bool {
 	status := s.Node.Status()
-	return status.Leader != "" && (status.Ready || !strings.Contains(status.NotReady.Error(), errtext.DiskFull))
+	return status.Leader != "" && !errtext.In(status.NotReady, errtext.DiskFull) && !errtext.In(status.NotReady, errtext.RestorePending+":")
 }
 
 // turnReadyWithNode ends the start once the node is ready, and the setup has finished or has had httpserver.StartWait since.

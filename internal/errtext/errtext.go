@@ -27,6 +27,8 @@ const (
 	IdempotencyKey = "Idempotency-Key"
 	// DiskFull and CatchingUp are in the reason that a node is not ready. The web UI has copies in diagnose.js.
 	DiskFull, CatchingUp = "disk is full", "catching up"
+	// RestorePending is in that reason before a new cluster's restore. A colon and the obstacle follow, if there is one.
+	RestorePending = "the cluster is new, and has yet to restore its backup"
 )
 
 // TwoClusters ends the advice to a member that has met a second cluster. A superseded data directory stores it.

@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/errtext"
 )
 
 // FirstRestoreOptions are the dependencies of a [FirstRestore].
@@ -144,11 +145,10 @@ func (r *FirstRestore) attempt(ctx context.Context) error {
 
 // Err returns why the node withholds its state.
 func (r *FirstRestore) Err() error {
-	const waiting = "the cluster is new, and has yet to restore its backup"
 	if failure := r.failure.Load(); failure != nil {
-		return fmt.Errorf("%w: %s: %v", errs.ErrNotReady, waiting, *failure)
+		return fmt.Errorf("%w: %s: %v", errs.ErrNotReady, errtext.RestorePending, *failure)
 	}
-	return fmt.Errorf("%w: %s", errs.ErrNotReady, waiting)
+	return fmt.Errorf("%w: %s", errs.ErrNotReady, errtext.RestorePending)
 }
 
 // Await blocks while the node withholds its state.
