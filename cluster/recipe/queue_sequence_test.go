@@ -54,7 +54,7 @@ func TestSequenceRunsOneTaskAtATimeInOrder(t *testing.T) {
 			return task
 		}
 		noError(t, take(0).Fail(ctx, io.EOF))
-		if stats := must(q.Stats(ctx))(t); stats != (recipe.QueueStats{Waiting: 29, Delayed: 1}) {
+		if stats := must(q.Stats(ctx))(t); stats != (recipe.QueueStats{Waiting: 29, Delayed: 1, OldestAge: stats.OldestAge}) {
 			t.Errorf("%+v", stats)
 		}
 		must(q.PutWith(ctx, -1, recipe.PutOptions{Sequence: "other"}))(t)
