@@ -14,7 +14,8 @@
 //     batch (turn.go). A call whose reads an earlier call will invalidate waits for the next turn. The exception
 //     is an update of a single item, which runs on the result of earlier updates of that item (slot.go).
 //  5. The leader ends the turn as soon as it applies a change to one of the keys. That change has either
-//     completed the turn or invalidated it, and waiting for a release would add a round trip.
+//     completed the turn or invalidated it, and waiting for a release would add a round trip. The node releases
+//     any other turn, such as one for a list of children.
 package turns
 
 import "time"
