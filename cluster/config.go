@@ -217,6 +217,7 @@ type Config struct {
 	// HeapLimit, if not 0, makes the node also watch the live heap of the whole process,
 	// because its own figures are estimates. As the heap nears this many bytes, the node admits
 	// less work, and ends the watches and HTTP requests that clients can repeat with ErrBusy.
+	// The size of an object does not end a watch of that whole object, such as Map.Watch.
 	// Set it somewhat below GOMEMLIMIT, unless the service's own heap varies widely.
 	HeapLimit uint64
 	// HistoryAge and HistoryBytes limit the history of changes, from which watches resume

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
+	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/internal/heaplimit"
 	"example.com/gstate/internal/nodeflags"
 )
@@ -34,7 +35,7 @@ type Extensions struct {
 //
 // The node logs to [slog.Default], whose handler decides the level and the format. ConfigFromEnv logs a
 // warning there for each variable that has no effect, such as GSTATE_POLICY or a misspelled one. HeapLimit follows
-// from the memory that the process may use.
+// from the memory that the process may use, and is at most seven eighths of GOMEMLIMIT.
 //
 // The error matches [cluster.ErrInvalid], and names the variable that is wrong or missing. Misspelled names and values
 // with quotes are logged in that case too.
@@ -61,7 +62,7 @@ func ConfigFromEnv(extensions ...Extensions) (cluster.Config, error) {
 		return cluster.Config{}, invalidError{err}
 	}
 	node.Warn(warn)
-	node.Config.HeapLimit = heaplimit.Live(max(cluster.ProcessMemoryLimit(), cluster.MinMemoryBudget))
+	node.Config.HeapLimit = heaplimit.LiveWithin(max(memory.HardLimit(), cluster.MinMemoryBudget))
 	return node.Config, nil
 }
 

@@ -110,6 +110,10 @@ func Run(ctx context.Context, cfg cluster.Config, options Options, setup func(*S
 	if err != nil {
 		return err
 	}
+	// Open would take the soft limit for the available memory. That is right only if the program has chosen a lower one.
+	if available := max(cluster.ProcessMemoryLimit(), cluster.MinMemoryBudget); cfg.HeapLimit >= heaplimit.Live(available) {
+		cfg.MemoryBudget = cmp.Or(cfg.MemoryBudget, available)
+	}
 	defer heaplimit.Set(heaplimit.SoftFor(cfg.HeapLimit))()
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

@@ -14,6 +14,12 @@ func Soft(memory, available uint64) uint64 { return softLimit(memory, DataLimit(
 // Live returns cluster.Config.HeapLimit for a process to which the given memory is available.
 func Live(available uint64) uint64 { return Soft(available, available) / 8 * 7 }
 
+// LiveWithin is like Live, given memory that ignores the garbage collector's current limit. That limit is soft
+// already, so it does not lose the margin of Soft.
+func LiveWithin(available uint64) uint64 {
+	return min(Live(available), uint64(debug.SetMemoryLimit(-1))/8*7) // -1 only reads
+}
+
 // SoftFor is the inverse of the step from Soft to Live.
 func SoftFor(live uint64) uint64 { return min(live, math.MaxInt64/8*7) / 7 * 8 }
 

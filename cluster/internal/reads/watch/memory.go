@@ -34,8 +34,9 @@ func queryMemory(key queryKey, depth int) int64 {
 // holding is what a watched query or a shared order holds in the account. The registry's mutex
 // guards it, except for shed.
 type holding struct {
-	job   *account.Job
-	bytes int64
+	job *account.Job
+	// promised is the part of bytes that the heap need not contain; see account.Job.Promise.
+	bytes, promised int64
 	// owned counts the views and indexes that depend on it. They belong to the service and cannot
 	// resume, so their growth is only recorded.
 	owned     int
@@ -46,17 +47,20 @@ type holding struct {
 
 // charge sets what h holds. If required is false, it fails with ErrBusy if that does not fit, and
 // otherwise lets the account shed h.
-func (r *Registry) charge(h *holding, bytes int64, required bool) error {
+func (r *Registry) charge(h *holding, bytes, promised int64, required bool) error {
+	if required {
+		promised = 0
+	}
 	switch {
-	case bytes == h.bytes:
+	case bytes == h.bytes && promised == h.promised:
 	case required:
 		h.job.Record(account.Watches, bytes)
 	default:
-		if err := h.job.Retain(bytes); err != nil {
+		if err := h.job.Promise(bytes, promised); err != nil {
 			return err
 		}
 	}
-	h.bytes = bytes
+	h.bytes, h.promised = bytes, promised
 	if sheddable := !required && h.owned == 0; sheddable && !h.sheddable {
 		h.sheddable = true
 		h.job.OnShed(func(cause error) {
@@ -73,20 +77,29 @@ func (r *Registry) charge(h *holding, bytes int64, required bool) error {
 // chargeQuery updates what q holds. A watch that is small on its own is never refused, however
 // many there are of its query: the waiters of a lock all watch the same one.
 func (r *Registry) chargeQuery(q *watchedQuery, required bool) error {
-	shared, value := q.last.Load().Memory()
-	if shared += watchedQueryMemory + q.memory; q.values {
-		shared += value
+	result := q.last.Load()
+	shared, value := result.Memory()
+	if shared += watchedQueryMemory + q.memory; !q.values {
+		value = 0
 	}
 	// Each consumer has its own copy of the query.
 	n := int64(len(q.subscribers))
 	private := n*(subscriberMemory+q.memory) + int64(q.expelled)*expelledMemory
-	return r.charge(&q.holding, shared+private, required || shared+private/n <= account.SmallJob)
+	bytes, promised := shared+value+private, int64(0)
+	// The value of a large object is built only if the service reads it; see tree.Result.LazyValue. The heap limit
+	// therefore treats the watch like one without values, and spares all of it if that one would be small.
+	if result.Item().Kind() == tree.Object {
+		if promised = value; shared+private/n <= account.SmallJob {
+			promised = bytes
+		}
+	}
+	return r.charge(&q.holding, bytes, promised, required || shared+value+private/n <= account.SmallJob)
 }
 
 // chargeOrder updates what o holds.
 func (r *Registry) chargeOrder(o *sharedOrder, required bool) error {
 	bytes := watchedQueryMemory + o.Memory()
-	return r.charge(&o.holding, bytes, required || bytes <= account.SmallJob)
+	return r.charge(&o.holding, bytes, 0, required || bytes <= account.SmallJob)
 }
 
 // reserve waits for the memory that the first evaluation of query needs, and returns the tree to

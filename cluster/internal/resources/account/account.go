@@ -5,7 +5,7 @@
 //
 //   - Work that ends by itself calls [Job.Reserve], which waits its turn. Older jobs go first.
 //   - Watches stay until their clients leave, so waiting for their memory is futile. They call
-//     [Job.Retain], which fails at once beyond their share of the capacity.
+//     [Job.Retain] or [Job.Promise], which fail at once beyond their share of the capacity.
 //   - Work that cannot wait, such as a committed restore, calls [Job.Record].
 //
 // Invariant: the reservations exceed the capacity by at most what one job, the overdrawn one, has
@@ -95,6 +95,8 @@ type Account struct {
 		ceiling int64
 		heap    heapWatch
 		used    Usage
+		// promised is the part of used[Watches] that the heap need not contain; see Job.Promise.
+		promised int64
 		// jobs lists the jobs that hold memory, keep a tree or can be shed.
 		jobs list.List
 		// queue has the reservations that wait, ordered by the age of their jobs.
@@ -124,7 +126,7 @@ type waiter struct {
 // New returns an account with the given capacity in bytes. states may be nil if Run is not called.
 func New(capacity int64, states *applied.Publisher) *Account {
 	a := &Account{fullCapacity: capacity, states: states, wake: make(chan struct{}, 1)}
-	a.mu.capacity, a.mu.ceiling, a.mu.heap.read = capacity, capacity, readHeap
+	a.mu.capacity, a.mu.ceiling, a.mu.heap.room, a.mu.heap.read = capacity, capacity, noHeapLimit, readHeap
 	return a
 }
 
@@ -145,8 +147,13 @@ func (a *Account) Stats() Stats {
 	return Stats{a.mu.capacity, a.mu.used, len(a.mu.queue), a.mu.rejected, a.mu.shed}
 }
 
-// watchShare is the most that watches may retain. The rest is always left to requests.
-func (a *Account) watchShare() int64 { return (a.mu.capacity - a.mu.used[Keys]) / 3 * 2 }
+// watchShare is the most that watches may retain of a capacity. The rest is always left to requests.
+func (a *Account) watchShare(capacity int64) int64 {
+	return (max(capacity, a.leastCapacity()) - a.mu.used[Keys]) / 3 * 2
+}
+
+// leastCapacity keeps some work possible, or a node could not even be backed up or drained.
+func (a *Account) leastCapacity() int64 { return a.fullCapacity/8 + a.mu.used[Keys] }
 
 // bodyShare is what request bodies may hold without waiting, so that ordinary writes do not queue
 // behind a storm of expensive reads.

@@ -32,7 +32,12 @@ type heapWatch struct {
 	// unaccounted is the part of the live heap that the account does not explain: the state, the
 	// caches, the rest of the process, and whatever the estimates have missed.
 	unaccounted int64
+	// room is what the limit leaves for work, or noHeapLimit.
+	room int64
 }
+
+// noHeapLimit exceeds any capacity, and does not overflow in a sum.
+const noHeapLimit = 1 << 62
 
 // staleHeap is the age from which a measurement is not trusted to refuse work.
 const staleHeap = 5 * time.Second
@@ -63,17 +68,30 @@ func (a *Account) refusedSinceCollection() bool { return a.mu.rejected+a.mu.shed
 
 // updateCapacity derives the capacity from the ceiling and the heap. mu must be held.
 func (a *Account) updateCapacity() {
-	capacity := a.mu.ceiling
 	if h := &a.mu.heap; h.limit > 0 {
 		if live, collections := h.read(); collections != h.collections {
 			h.collections, h.at, h.refused = collections, h.readAt, a.mu.rejected+a.mu.shed
-			h.unaccounted = max(live-a.mu.used.Total(), 0)
+			h.unaccounted = max(live-(a.mu.used.Total()-a.mu.promised), 0)
 		}
 		h.readAt = time.Now()
-		capacity = min(capacity, h.limit-h.unaccounted-a.buffered())
+		h.room = h.limit - h.unaccounted - a.buffered()
 	}
-	// Some work must always be possible, or a node could not even be backed up or drained.
-	a.mu.capacity = max(capacity, a.fullCapacity/8+a.mu.used[Keys])
+	a.setCapacity()
+}
+
+// setCapacity is like updateCapacity, but does not read the heap. Promises take none of the heap's room.
+func (a *Account) setCapacity() {
+	least := a.leastCapacity()
+	a.mu.capacity = min(max(a.mu.ceiling, least), max(a.mu.heap.room, least)+a.mu.promised)
+}
+
+// setPromised sets the part of what j holds that is only promised. mu must be held.
+func (a *Account) setPromised(j *Job, bytes int64) {
+	if bytes != j.promised && !j.ended {
+		a.mu.promised += bytes - j.promised
+		j.promised = bytes
+		a.setCapacity()
+	}
 }
 
 func readHeap() (live int64, collections uint64) {

@@ -1,6 +1,7 @@
 package account
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -97,6 +98,55 @@ func TestGrowingHeapShedsAnIdleWatch(t *testing.T) {
 		heap.resize(130 * mib)
 		if time.Sleep(checkInterval + 1); watch.Err() == nil {
 			t.Error("the watch was not shed within one round")
+		}
+	})
+}
+
+func TestFullHeapNeitherRefusesNorShedsAPromise(t *testing.T) {
+	withHeapLimit(t, func(t *testing.T, a *Account, heap *fakeHeap) {
+		promise, retained := a.Begin(), a.Begin()
+		if err := errors.Join(promise.Promise(20*mib, 20*mib), retained.Promise(20*mib, 5*mib)); err != nil {
+			t.Fatal(err)
+		}
+		promised, watch := sheddable(promise), sheddable(retained)
+		heap.resize(130 * mib)
+		if time.Sleep(time.Minute); promised.Err() != nil || watch.Err() == nil {
+			t.Fatalf("the promise has %v, and the other watch %v", promised.Err(), watch.Err())
+		}
+		for _, test := range []struct {
+			name string
+			err  error
+			fits bool
+		}{
+			{"a larger promise", promise.Promise(40*mib, 40*mib), true},
+			{"a promise beyond the share of watches", promise.Promise(60*mib, 60*mib), false},
+			{"the use of the promised memory", promise.Retain(40 * mib), false},
+			{"a watch within the least capacity", a.Begin().Retain(6 * mib), true},
+			{"a watch beyond it", a.Begin().Retain(mib), false},
+		} {
+			if (test.err == nil) != test.fits {
+				t.Errorf("%s: %v", test.name, test.err)
+			}
+		}
+		if request := a.Begin(); !request.TryReserve(Queries, 4*mib) || request.TryReserve(Queries, 1) {
+			t.Errorf("the promise has changed the room for requests: %+v", a.Stats())
+		}
+		if promise.End(); a.Stats().Capacity != 10*mib {
+			t.Errorf("after the promise: %+v", a.Stats())
+		}
+	})
+}
+
+func TestPromiseIsShedWhenTheEstimatesExceedTheCapacity(t *testing.T) {
+	withHeapLimit(t, func(t *testing.T, a *Account, heap *fakeHeap) {
+		j := a.Begin()
+		if err := j.Promise(40*mib, 40*mib); err != nil {
+			t.Fatal(err)
+		}
+		watch := sheddable(j)
+		a.Begin().Record(Snapshots, 60*mib)
+		if time.Sleep(time.Second); watch.Err() == nil {
+			t.Errorf("the watch was not shed: %+v", a.Stats())
 		}
 	})
 }

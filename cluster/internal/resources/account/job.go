@@ -23,9 +23,11 @@ type Job struct {
 	listed atomic.Bool
 
 	// The account's mutex guards these fields.
-	held    Usage
-	element *list.Element
-	shed    func(cause error)
+	held Usage
+	// promised is a part of held[Watches]; see Promise.
+	promised int64
+	element  *list.Element
+	shed     func(cause error)
 	// reservedAt is when the job last grew, and shedAt is when it was shed.
 	reservedAt, shedAt time.Time
 	ended              bool
@@ -113,7 +115,11 @@ func (j *Job) Release(kind Kind, bytes int64) {
 
 // Retain sets what the job holds as Watches to total bytes. It does not block. It fails with ErrBusy,
 // and changes nothing, if the job would grow beyond SmallJob and all watches beyond their share.
-func (j *Job) Retain(total int64) error {
+func (j *Job) Retain(total int64) error { return j.Promise(total, 0) }
+
+// Promise is like Retain, but the promised part of total is allocated only if the embedding service asks for it.
+// The heap limit ignores that part, because refusing or shedding the job for it might free nothing.
+func (j *Job) Promise(total, promised int64) error {
 	if j == nil {
 		return nil
 	}
@@ -121,11 +127,17 @@ func (j *Job) Retain(total int64) error {
 	a.lock()
 	defer a.mu.Unlock()
 	more := total - j.held[Watches]
-	if more > 0 && total > SmallJob && a.mu.used[Watches]+more > a.watchShare() {
-		a.mu.rejected++
-		return fmt.Errorf("%w: the watch needs %d bytes of memory, and this node's watches use %d of %d; use another node, or watch less",
-			errs.ErrBusy, total, a.mu.used[Watches], a.watchShare())
+	for _, check := range [...]struct{ total, more, used, share int64 }{
+		{total - promised, more - promised + j.promised, a.mu.used[Watches] - a.mu.promised, a.watchShare(min(a.mu.ceiling, a.mu.heap.room))},
+		{total, more, a.mu.used[Watches], a.watchShare(a.mu.ceiling)},
+	} {
+		if check.more > 0 && check.total > SmallJob && check.used+check.more > check.share {
+			a.mu.rejected++
+			return fmt.Errorf("%w: the watch needs %d bytes of memory, and this node's watches use %d of %d; use another node, or watch less",
+				errs.ErrBusy, check.total, check.used, check.share)
+		}
 	}
+	a.setPromised(j, promised)
 	a.add(j, Watches, more)
 	return nil
 }
@@ -138,6 +150,9 @@ func (j *Job) Record(kind Kind, total int64) {
 	a := j.account
 	a.lock()
 	defer a.mu.Unlock()
+	if kind == Watches {
+		a.setPromised(j, 0)
+	}
 	if more := total - j.held[kind]; more != 0 {
 		a.add(j, kind, more)
 		lifecycle.Wake(a.wake)
@@ -200,6 +215,7 @@ func (j *Job) End() {
 		return
 	}
 	a.noteFinished(j, j.reserved())
+	a.setPromised(j, 0)
 	for kind, bytes := range j.held {
 		a.mu.used[kind] -= bytes
 		a.noteRelease(Kind(kind), bytes)

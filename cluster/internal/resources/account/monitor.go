@@ -137,10 +137,10 @@ func (a *Account) scanJobs() (kept map[*tree.Tree]int, sheddable bool) {
 
 var errShed = fmt.Errorf("%w: this node is short of memory, and has ended the request; retry it", errs.ErrBusy)
 
-// candidate is a job that can be shed, and the bytes that this would free.
+// candidate is a job that can be shed, and the bytes that this would free, in all and of the kind Watches.
 type candidate struct {
 	*Job
-	bytes int64
+	bytes, watches int64
 }
 
 // shedJobs ends the jobs that have had their turn, and then the largest ones until the rest fits. It
@@ -169,7 +169,10 @@ func (a *Account) shedJobs(treeCosts map[*tree.Tree]int64) (shed int) {
 	var overdue []*Job
 	for e := a.mu.jobs.Front(); e != nil; e = e.Next() {
 		j := e.Value.(*Job)
-		c := candidate{j, j.held.Total() + treeCosts[j.kept.Load()]}
+		c := candidate{j, j.held.Total() + treeCosts[j.kept.Load()], j.held[Watches]}
+		if a.mu.capacity < a.mu.ceiling {
+			c.bytes, c.watches = c.bytes-j.promised, c.watches-j.promised // the heap sets the capacity, which would fall by as much
+		}
 		switch {
 		case time.Since(j.shedAt) < shedTime:
 			excess -= c.bytes
@@ -187,7 +190,7 @@ func (a *Account) shedJobs(treeCosts map[*tree.Tree]int64) (shed int) {
 	}
 	// Watches go last, because all subscribers of one would come back at once.
 	slices.SortStableFunc(candidates, func(x, y candidate) int {
-		return cmp.Or(cmp.Compare(y.bytes-y.held[Watches], x.bytes-x.held[Watches]), cmp.Compare(y.bytes, x.bytes))
+		return cmp.Or(cmp.Compare(y.bytes-y.watches, x.bytes-x.watches), cmp.Compare(y.bytes, x.bytes))
 	})
 	for _, c := range candidates {
 		if excess > 0 {

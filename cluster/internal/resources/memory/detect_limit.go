@@ -87,5 +87,8 @@ const addressSpace = math.MaxInt
 
 // ProcessLimit is cluster.ProcessMemoryLimit.
 func ProcessLimit() uint64 {
-	return min(uint64(debug.SetMemoryLimit(-1)), systemMemoryLimit(), addressSpace, Unlimited) // -1 only reads
+	return min(uint64(debug.SetMemoryLimit(-1)), HardLimit()) // -1 only reads
 }
+
+// HardLimit is like [ProcessLimit], but ignores the Go runtime's soft limit.
+func HardLimit() uint64 { return min(systemMemoryLimit(), addressSpace, Unlimited) }
