@@ -20,4 +20,8 @@
 // A data directory keeps the storage type that it was created with, and opening it
 // with the other type fails. The members of a cluster can use different types. The
 // log occupies at least 8 MiB. The node owns the log and closes it when it stops.
+//
+// The log needs a new file for every 8 MiB, and reserves 8 file descriptors for that. It can
+// therefore grow by about 64 MiB while the process has no free descriptor. The node then
+// stops with the error "too many open files". The default store needs no new descriptors.
 package wal

@@ -10,9 +10,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 	raftwal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
@@ -57,26 +60,63 @@ func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
 	if err := recoverTail(dir); err != nil {
 		return nil, err
 	}
-	meta := new(metaStore)
-	wal, err := raftwal.Open(dir, raftwal.WithLogger(log), raftwal.WithMetaStore(meta), raftwal.WithSegmentSize(segmentBytes))
+	s := new(store)
+	files, err := openSegmentFiles(dir, s.noteFailure)
+	if err != nil {
+		return nil, err
+	}
+	meta := &metaStore{failed: s.noteFailure}
+	s.WAL, err = raftwal.Open(dir, raftwal.WithLogger(log), raftwal.WithMetaStore(meta), raftwal.WithSegmentSize(segmentBytes),
+		raftwal.WithSegmentFiler(segment.NewFiler(dir, files)))
 	if errors.Is(err, raftwal.ErrCorrupt) {
 		err = fmt.Errorf("%w: %w", cluster.ErrCorrupt, err)
 	}
 	if err != nil {
-		return nil, errors.Join(err, meta.Close())
+		return nil, errors.Join(err, meta.Close(), files.close())
 	}
-	return wal, nil
+	files.reserve()
+	s.closeFiles = sync.OnceValue(files.close)
+	return s, nil
 }
+
+// store is an open log. raft-wal only logs why it could not begin a segment, and fails the next append with
+// ErrSealed. That error stops the node, so store replaces it with the cause.
+type store struct {
+	*raftwal.WAL
+	closeFiles func() error
+	failure    atomic.Pointer[error]
+}
+
+func (s *store) noteFailure(err error) { s.failure.Store(&err) }
+
+func (s *store) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
+
+func (s *store) StoreLogs(entries []*raft.Log) error {
+	err := s.WAL.StoreLogs(entries)
+	if cause := s.failure.Load(); cause != nil && errors.Is(err, raftwal.ErrSealed) {
+		return *cause
+	}
+	return err
+}
+
+func (s *store) Close() error { return errors.Join(s.WAL.Close(), s.closeFiles()) }
 
 // metaStore wraps raft-wal's memory-mapped metadata store to turn memory faults into errors. The node
 // does that for its own calls, but raft-wal rotates segments on a separate goroutine.
-type metaStore struct{ metadb.BoltMetaDB }
+type metaStore struct {
+	metadb.BoltMetaDB
+	// failed is called with an error of CommitState.
+	failed func(error)
+}
 
 func (l *metaStore) CommitState(state types.PersistentState) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("%w: %s cannot be read: %v", cluster.ErrCorrupt, metadb.FileName, cause)
+		}
+		if err != nil {
+			l.failed(fmt.Errorf("cannot record the log's segments: %w", err))
 		}
 	}()
 	return l.BoltMetaDB.CommitState(state)

@@ -58,6 +58,7 @@ type Shares struct {
 	// RecentChanges that for the changes which watches have yet to read.
 	AppliedChanges, RecentChanges int64
 	// History is the buffer for the history of a node without a data directory, including what cursors hold.
+	// A node with a directory uses it for the segments for which it has had no file descriptor.
 	History int64
 	// MirrorSnapshot is the buffer for a snapshot that is encoded once for several mirrors.
 	MirrorSnapshot int64

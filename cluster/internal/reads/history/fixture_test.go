@@ -43,7 +43,7 @@ func newNode(t *testing.T, files Files) *node {
 		t.Fatal(err)
 	}
 	n.store = Open(Options{
-		Files: files, Applied: published, Age: testAge, Bytes: testBytes, ChangeBytes: 16 << 20,
+		Files: files, Applied: published, Age: testAge, Bytes: testBytes, ChangeBytes: 16 << 20, UnwrittenBytes: 4 << 20,
 		Shortage: func() int64 { return n.shortage }, Log: hclog.NewNullLogger(),
 	})
 	var tasks *lifecycle.Group

@@ -64,7 +64,7 @@ func (s *Store) noteOutlines(seg segment) {
 func (s *Store) findLastOutline() {
 	for _, f := range slices.Backward(s.mu.files) {
 		if f.last == f.after+1 && f.size <= maxOutlineFile && s.queue.outlined.Load() == 0 {
-			if seg, err := f.read(s.opt.Files, nil); err == nil { // Repair reports damage
+			if seg, err := f.read(&s.files, nil); err == nil { // Repair reports damage
 				s.noteOutlines(seg)
 			}
 		}

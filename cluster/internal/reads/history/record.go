@@ -214,7 +214,7 @@ func (s *Store) start() {
 		if s.mu.files[i].after >= snapshot {
 			s.remove(i)
 		} else {
-			s.narrow(i, 0, snapshot)
+			s.narrow(i, 0, snapshot, false)
 		}
 	}
 }

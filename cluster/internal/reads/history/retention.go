@@ -10,7 +10,7 @@ import (
 // the hard limit.
 const HoldFactor = 4
 
-// trim drops the history that is beyond its limits or was compacted. mu must be held.
+// trim drops the history that is beyond its limits or was compacted, and writes what is left in memory. mu must be held.
 func (s *Store) trim() {
 	// Until the node has replayed its log, the state may lack cursors, so only the hard limits apply.
 	behind := s.opt.Applied.IsBehind()
@@ -42,6 +42,7 @@ func (s *Store) trim() {
 			s.remove(0)
 		}
 	}
+	s.writeUnwritten()
 	if !behind {
 		s.reportOverruns(cursors, state.Compacted())
 	}
@@ -84,7 +85,7 @@ func (s *Store) dropUpTo(revision uint64) {
 		s.remove(0)
 	}
 	if len(s.mu.files) > 0 && s.mu.files[0].after < revision {
-		s.narrow(0, revision, math.MaxUint64)
+		s.narrow(0, revision, math.MaxUint64, true) // trim comes here again
 	}
 }
 

@@ -29,6 +29,8 @@ type Options struct {
 	// ChangeBytes limits one encoded change, as does Bytes unless there are cursors. A larger change ends the
 	// history of its paths; see outline.go.
 	ChangeBytes int
+	// UnwrittenBytes limits the segments that wait in memory while the process has no free file descriptor.
+	UnwrittenBytes int64
 	// Account, if not nil, is charged for a large change until it is written.
 	Account *account.Account
 	// Shortage returns by how many bytes the free disk space is below its low watermark.
@@ -40,6 +42,7 @@ type Options struct {
 // This file has the segments, record.go adds changes, and retention.go drops them.
 type Store struct {
 	opt   Options
+	files bufferedFiles
 	queue queue
 	// stats is replaced after each change of mu, so that reading it never waits for the disk.
 	stats atomic.Pointer[Stats]
@@ -94,6 +97,7 @@ type Stats struct {
 // Open returns a store with the segments in opt.Files. The node's state must still be empty.
 func Open(opt Options) *Store {
 	s := &Store{opt: opt, gaps: make(chan struct{}, 1)}
+	s.files.Files, s.files.limit, s.files.unwritten = opt.Files, opt.UnwrittenBytes, make(map[string][]byte)
 	s.queue.wake = make(chan struct{}, 1)
 	s.mu.Lock()
 	defer s.unlock()
@@ -172,17 +176,28 @@ func (s *Store) write(seg segment) bool {
 
 // writeFile is like write, for a segment whose body of the given size need not be in memory.
 func (s *Store) writeFile(seg span, size int64, body func(io.Writer)) bool {
-	if err := s.opt.Files.Write(seg.name(), func(w io.Writer) error { return seg.writeFile(w, body) }); err != nil {
+	size += int64(headerBytes + checksumBytes)
+	content, first := func(w io.Writer) error { return seg.writeFile(w, body) }, s.files.bytes == 0
+	switch err := s.files.Write(seg.name(), content); {
+	case err == nil:
+		s.mu.unsynced, s.mu.failing = append(s.mu.unsynced, seg.name()), false
+	case errs.IsOutOfDescriptors(err) && s.files.hold(seg.name(), size, content):
+		if first {
+			s.opt.Log.Warn("cannot write the history for now; the changes wait in memory", "limit_bytes", s.files.limit, "error", err)
+		}
+	default:
 		if s.mu.damaged++; !s.mu.failing {
 			s.opt.Log.Error("cannot write the history; the node continues without these changes", "file", seg.name(), "error", err)
 		}
 		s.mu.failing = true
 		return false
 	}
-	s.insert(file{seg, size + int64(headerBytes+checksumBytes)})
-	s.mu.unsynced, s.mu.failing = append(s.mu.unsynced, seg.name()), false
+	s.insert(file{seg, size})
 	return true
 }
+
+// writeUnwritten retries the segments that wait in memory. mu must be held.
+func (s *Store) writeUnwritten() { s.mu.unsynced = append(s.mu.unsynced, s.files.retry()...) }
 
 // remove deletes the file at position i.
 func (s *Store) remove(i int) {
@@ -193,20 +208,25 @@ func (s *Store) remove(i int) {
 
 func (s *Store) removeFile(name string) {
 	s.mu.unsynced = slices.DeleteFunc(s.mu.unsynced, func(other string) bool { return other == name })
-	if err := s.opt.Files.Remove(name); err != nil {
+	if err := s.files.Remove(name); err != nil {
 		s.opt.Log.Warn("cannot remove a file of the history", "file", name, "error", err)
 	}
 }
 
 // narrow reduces the file at position i to its changes from after+1 to last. The replacement is
-// durable before the original is removed.
-func (s *Store) narrow(i int, after, last uint64) {
+// durable before the original is removed. If the caller will retry, a lack of file descriptors changes nothing.
+func (s *Store) narrow(i int, after, last uint64, willRetry bool) {
 	old := s.mu.files[i]
+	seg, err := old.read(&s.files, nil)
+	if willRetry && errs.IsOutOfDescriptors(err) {
+		return
+	}
 	s.mu.files, s.mu.bytes = slices.Delete(s.mu.files, i, i+1), s.mu.bytes-old.space()
-	seg, err := old.read(s.opt.Files, nil)
 	if err == nil {
 		if seg = seg.within(after, last); s.write(seg) {
-			err = s.opt.Files.Sync([]string{seg.name()})
+			if err = s.files.Sync([]string{seg.name()}); errs.IsOutOfDescriptors(err) {
+				err = nil // left to the next Sync
+			}
 		}
 	}
 	if err != nil {
@@ -255,7 +275,7 @@ func (s *Store) load(revision uint64, buffer []byte) (seg segment, found bool, e
 		if f.last == 0 {
 			return open, found, nil
 		}
-		if seg, err = f.read(s.opt.Files, buffer); err == nil || errs.IsEnvironment(err) {
+		if seg, err = f.read(&s.files, buffer); err == nil || errs.IsEnvironment(err) {
 			return seg, err == nil, err
 		}
 		s.discard(f, err)
@@ -292,7 +312,7 @@ func (s *Store) chunk(revision uint64, offset, size int64) (data []byte, total i
 		s.unlock()
 		return s.chunk(revision, offset, size)
 	}
-	data, err = s.opt.Files.Read(f.name(), offset, make([]byte, min(size, max(f.size-offset, 0))))
+	data, err = s.files.Read(f.name(), offset, make([]byte, min(size, max(f.size-offset, 0))))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, false, nil
 	}
@@ -326,14 +346,20 @@ func (s *Store) Sync() {
 	s.mu.Lock()
 	s.flush()
 	s.seal()
+	s.writeUnwritten()
 	names := s.mu.unsynced
 	s.mu.unsynced = nil
 	s.unlock()
 	if len(names) == 0 {
 		return
 	}
-	if err := s.opt.Files.Sync(names); err != nil {
+	if err := s.files.Sync(names); err != nil {
 		s.opt.Log.Error("cannot sync the history; a power failure may damage it", "error", err)
+		if errs.IsOutOfDescriptors(err) {
+			s.mu.Lock()
+			defer s.unlock()
+			s.mu.unsynced = append(s.mu.unsynced, names...)
+		}
 	}
 }
 

@@ -2,10 +2,12 @@ package history
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -332,4 +334,68 @@ func FuzzSegment(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func (f failingFiles) Sync(names []string) error { return cmp.Or(*f.err, f.Files.Sync(names)) }
+
+func TestHistorySurvivesALackOfDescriptors(t *testing.T) {
+	for _, cause := range []error{syscall.EMFILE, syscall.ENFILE} {
+		var failure error
+		disk := inMemory()
+		n := newNode(t, failingFiles{disk, &failure})
+		n.store.opt.Bytes = 16 << 20
+		s := newSource(t, n)
+		s.write(20)
+		n.store.Sync()
+		failure = &fs.PathError{Op: "open", Path: partialName, Err: cause}
+		s.write(20)
+		n.store.Sync()
+		for i := range 2 { // the second change has a segment of its own
+			s.do(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"large"}, Value: tree.StringValue(strings.Repeat(fmt.Sprint(i), 600<<10))})
+		}
+		n.tick()
+		n.has(s, 20)
+		failure = nil
+		n.has(s, 0)
+		if n.tick(); n.store.Stats().Damaged > 0 || n.store.files.bytes > 0 {
+			t.Errorf("%v: %d bytes are still in memory: %+v", cause, n.store.files.bytes, n.store.Stats())
+		}
+		restarted := newNode(t, disk)
+		restarted.store.opt.Bytes = n.store.opt.Bytes
+		restarted.install(s.Machine.State())
+		restarted.has(s, 0)
+	}
+}
+
+func TestUnwrittenSegmentsAreBounded(t *testing.T) {
+	failure := error(syscall.EMFILE)
+	n := newNode(t, failingFiles{inMemory(), &failure})
+	n.store.files.limit = 50 << 10
+	s := newSource(t, n)
+	s.write(60)
+	if n.store.Sync(); n.store.files.bytes == 0 || n.store.files.bytes > n.store.files.limit || n.store.Stats().Damaged == 0 {
+		t.Errorf("%d bytes are in memory: %+v", n.store.files.bytes, n.store.Stats())
+	}
+	failure = nil
+	s.write(20)
+	n.beginsAt(s, 60)
+	if n.store.giveUp(60); n.store.files.bytes > 0 {
+		t.Errorf("%d bytes of dropped segments are in memory", n.store.files.bytes)
+	}
+}
+
+func TestCompactionAndSyncWaitForDescriptors(t *testing.T) {
+	var failure error
+	n := newNode(t, failingFiles{inMemory(), &failure})
+	s := newSource(t, n)
+	s.write(20)
+	n.tick()
+	failure = syscall.EMFILE
+	n.store.giveUp(3) // within the first file
+	if n.store.Sync(); len(n.store.mu.unsynced) == 0 {
+		t.Error("the next Sync would skip the files")
+	}
+	failure = nil
+	n.tick()
+	n.beginsAt(s, 3)
 }

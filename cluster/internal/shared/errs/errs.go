@@ -44,6 +44,11 @@ func IsEnvironment(err error) bool {
 	return !errors.Is(errno, fs.ErrNotExist)
 }
 
+// IsOutOfDescriptors reports whether err says that the process or the system has no free file descriptor.
+func IsOutOfDescriptors(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
+
 // Corrupt wraps an error from reading stored data in tree.ErrCorrupt, unless it is an environment
 // error. An operator who reads of corruption replaces the member, and would discard intact data.
 func Corrupt(err error) error {

@@ -1,0 +1,110 @@
+package wal
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/types"
+
+	"example.com/gstate/cluster/internal/shared/errs"
+)
+
+// spareDescriptors is the number of segments that the log can add while the process has no free file descriptor.
+// Each segment stays open until a snapshot covers it, and a snapshot needs descriptors too.
+const spareDescriptors = 8
+
+// segmentFiles is a types.VFS for one directory that reserves the file descriptors it will need. The embedding
+// service can use up all others at any time, and raft-wal cannot continue once it has failed to create a segment.
+type segmentFiles struct {
+	*fs.FS
+	// dir stays open, so that syncing it takes no descriptor.
+	dir *os.File
+	// failed is called with an error of Create.
+	failed func(error)
+
+	mu    sync.Mutex
+	spare []*os.File
+}
+
+func openSegmentFiles(path string, failed func(error)) (*segmentFiles, error) {
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	return &segmentFiles{FS: fs.New(), dir: dir, failed: failed}, nil
+}
+
+// reserve replaces the spare descriptors that were used, as far as the process has any.
+func (f *segmentFiles) reserve() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for len(f.spare) < spareDescriptors {
+		file, err := os.Open(f.dir.Name())
+		if err != nil {
+			return
+		}
+		f.spare = append(f.spare, file)
+	}
+}
+
+// releaseSpare closes a spare descriptor, and reports whether there was one.
+func (f *segmentFiles) releaseSpare() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.spare) == 0 {
+		return false
+	}
+	f.spare[0].Close()
+	f.spare = f.spare[1:]
+	return true
+}
+
+func (f *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	file, err := f.FS.Create(dir, name, size)
+	for errs.IsOutOfDescriptors(err) && f.releaseSpare() { // the service may take the released one first
+		file, err = f.FS.Create(dir, name, size)
+	}
+	if err != nil {
+		f.failed(fmt.Errorf("cannot create a segment of the log: %w", err))
+		return nil, err
+	}
+	f.reserve()
+	if created, ok := file.(*fs.File); ok { // its Sync would open the directory
+		return &newSegment{File: &created.File, dir: f.dir}, nil
+	}
+	return file, nil
+}
+
+func (f *segmentFiles) Delete(dir, name string) error {
+	if err := os.Remove(filepath.Join(dir, name)); err != nil {
+		return err
+	}
+	return f.dir.Sync()
+}
+
+func (f *segmentFiles) close() error {
+	for f.releaseSpare() {
+	}
+	return f.dir.Close()
+}
+
+// newSegment is a file whose first Sync also makes its name durable.
+type newSegment struct {
+	*os.File
+	// dir is nil once it has been synced. raft-wal has one writer.
+	dir *os.File
+}
+
+func (s *newSegment) Sync() error {
+	if err := s.File.Sync(); err != nil || s.dir == nil {
+		return err
+	}
+	if err := s.dir.Sync(); err != nil {
+		return err
+	}
+	s.dir = nil
+	return nil
+}
