@@ -8,11 +8,15 @@ import (
 	"example.com/gstate/internal/httpserver"
 )
 
-const livenessPath, readinessPath, nodeReadinessPath = "/healthz", "/readyz", "/readyz/node"
+const (
+	livenessPath, readinessPath = "/healthz", "/readyz"
+	// The service's own routes have no part in these probes.
+	nodeLivenessPath, nodeReadinessPath = "/healthz/node", "/readyz/node"
+)
 
 func (s *Service) serveLiveness(w http.ResponseWriter, r *http.Request) {
 	open, own := isClosed(s.opened), ownNoObjection
-	if !open || !isClosed(s.Node.Done()) {
+	if r.URL.Path == livenessPath && (!open || !isClosed(s.Node.Done())) {
 		own = s.serveOwnProbe(w, r)
 	}
 	switch {

@@ -44,20 +44,29 @@ func (s *Service) serveOwnProbe(w http.ResponseWriter, r *http.Request) ownOutco
 		return ownNoObjection
 	}
 	marked := r.WithContext(context.WithValue(r.Context(), ownProbeKey{s}, true))
-	router, pattern := s.handlerFor(r), ""
-	mux, _ := router.(*http.ServeMux)
-	if mux != nil {
-		_, pattern = mux.Handler(r)
-	}
-	switch isParameter := strings.HasSuffix(pattern, "}") && !strings.HasSuffix(pattern, "...}"); {
-	case router == nil || isParameter:
-		return ownNoRoute
-	case mux == s.Mux && strings.HasSuffix(pattern, r.URL.Path):
+	setUp, router := isClosed(s.ready), s.handlerFor(r)
+	mux, pattern := findPattern(router, r)
+	isExact := strings.HasSuffix(pattern, r.URL.Path)
+	isParameter := strings.HasSuffix(pattern, "}") && !strings.HasSuffix(pattern, "...}")
+	probe := probeIdentity{r.Method, r.Host, r.URL.Path, r.URL.RawQuery, pattern, setUp}
+	var own *trialResponse
+	switch {
+	case isExact && mux == s.Mux:
 		r.Pattern = pattern // for the middleware
 		mux.ServeHTTP(w, marked)
 		return ownResponded
+	case isExact:
+		own = try(router, marked, r.URL.Path)
+		defer own.cancel()
+		<-own.done
+	case router == nil || isParameter || mux != nil && pattern == "" || s.known.lacksRoute(probe):
+		return ownNoRoute
+	default:
+		// A handler whose client has left may respond with anything.
+		if own = s.probeResponse(router, marked); own != nil && r.Context().Err() == nil {
+			s.known.record(probe, own.status)
+		}
 	}
-	own := s.probeResponse(router, marked)
 	switch {
 	case own == nil || own.status < http.StatusMultipleChoices:
 		return ownNoObjection
@@ -68,6 +77,19 @@ func (s *Service) serveOwnProbe(w http.ResponseWriter, r *http.Request) ownOutco
 	w.WriteHeader(own.status)
 	_, _ = own.body.WriteTo(w) // fails only if the client is gone
 	return ownResponded
+}
+
+// findPattern returns the innermost ServeMux that router visibly passes r to, and the pattern that matches there.
+// If router is no ServeMux, it returns nil.
+func findPattern(router http.Handler, r *http.Request) (mux *http.ServeMux, pattern string) {
+	for {
+		inner, ok := router.(*http.ServeMux)
+		if !ok || strings.HasSuffix(pattern, r.URL.Path) {
+			return mux, pattern
+		}
+		mux = inner
+		router, pattern = mux.Handler(r)
+	}
 }
 
 // probeResponse returns router's response to the probe r, or nil if that does not count.

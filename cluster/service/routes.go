@@ -7,8 +7,8 @@ import (
 	"example.com/gstate/internal/httpserver"
 )
 
-// ServeHTTP serves the probes /healthz and /readyz, the admin API if it is mounted, and the service's routes. A
-// request that cannot be served yet waits for up to 2 s, and then gets status 503.
+// ServeHTTP serves the probes /healthz, /healthz/node, /readyz and /readyz/node, the admin API if it is mounted, and
+// the service's routes. A request that cannot be served yet waits for up to 2 s, and then gets status 503.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !s.requests.canCancel(r) {
 		s.serveUntracked(w, r)
@@ -19,11 +19,11 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 	}
 	switch arrived := time.Now(); {
-	case r.URL.Path == livenessPath:
+	case r.URL.Path == livenessPath || r.URL.Path == nodeLivenessPath:
 		s.serveLiveness(w, r)
 	case r.URL.Path == readinessPath:
 		s.serveReadiness(w, r)
-	case r.URL.Path == nodeReadinessPath && s.options.ServeWithoutQuorum:
+	case r.URL.Path == nodeReadinessPath:
 		respondReadiness(w, s.nodeReady())
 	case s.options.ServeWithoutQuorum && !isClosed(s.ready) && s.serveEarly(w, r):
 	case !httpserver.AwaitStart(r, arrived, s.opened):

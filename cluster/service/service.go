@@ -28,6 +28,8 @@ type Service struct {
 	probes http.Handler
 	// abandoned counts the handlers that still run for a probe that no longer waits for them.
 	abandoned atomic.Int32
+	// known keeps probes from a router that has no route for them.
+	known *knownProbes
 	// mirror selects the reason that a starting service gives.
 	mirror bool
 	// hasSetup reports that Run has a setup function, which may add routes.
@@ -59,7 +61,7 @@ type Service struct {
 }
 
 func newService(ctx context.Context, options Options, fail context.CancelCauseFunc) *Service {
-	s := &Service{Mux: http.NewServeMux(), opened: make(chan struct{}), ready: make(chan struct{}), fail: fail}
+	s := &Service{Mux: http.NewServeMux(), opened: make(chan struct{}), ready: make(chan struct{}), known: newKnownProbes(), fail: fail}
 	s.options, s.began, s.requests = options, time.Now(), &requests{running: make(map[*request]struct{})}
 	s.working, s.stopWorking = context.WithCancel(context.WithoutCancel(ctx))
 	s.accepting, s.turnUnready = context.WithCancel(s.working)

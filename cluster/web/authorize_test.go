@@ -130,8 +130,10 @@ func TestUnauthenticatedCallerGetsOnlyProbes(t *testing.T) {
 				t.Errorf("%s: header %v", r.name, header)
 			}
 		}
-		exchange{request: "GET /healthz", status: 200, want: `{"status":"ok"}`}.check(t, handler)
-		exchange{request: "GET /readyz", status: 200, want: `{"status":"ready"}`}.check(t, handler)
+		for _, suffix := range []string{"", "/node"} {
+			exchange{request: "GET /healthz" + suffix, status: 200, want: `{"status":"ok"}`}.check(t, handler)
+			exchange{request: "GET /readyz" + suffix, status: 200, want: `{"status":"ready"}`}.check(t, handler)
+		}
 	})
 }
 

@@ -115,8 +115,8 @@ type Config struct {
 	// error also get status 401. If Authorize is nil,
 	// every caller has full access. It may name the caller with [SetAuthor].
 	//
-	// Authorize is called for every request except /healthz, /readyz and
-	// /v1/openapi.json, and again before each event of a watch. It must be safe for
+	// Authorize is called for every request except /healthz, /healthz/node, /readyz,
+	// /readyz/node and /v1/openapi.json, and again before each event of a watch. It must be safe for
 	// concurrent use, and must not block or read the request body. Package policy
 	// has implementations.
 	Authorize func(r *http.Request) (Rights, error)
@@ -145,7 +145,8 @@ type Config struct {
 }
 
 // Handler returns an [http.Handler] that serves node's HTTP API under /v1/, and
-// /metrics, /healthz and /readyz. To serve them below a prefix, wrap the handler in
+// /metrics, /healthz and /readyz. /healthz/node and /readyz/node are the same probes
+// under other names. To serve the routes below a prefix, wrap the handler in
 // [http.StripPrefix].
 //
 // The handler is safe for concurrent use and does not need to be closed. No

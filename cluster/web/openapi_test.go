@@ -200,6 +200,7 @@ func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 			"/v1/state/users/anna?children=true", "/v1/state/", "/v1/children?depth=3", "/v1/children?path=nothing", "/v1/search?text=a",
 			"/v1/search?text=nothing", "/v1/status", "/v1/survey", "/v1/mirrors", "/v1/members", "/v1/quotas", "/v1/settings", "/v1/openapi.json",
 			"/v1/history?path=users&limit=2", "/v1/history?path=nothing", "/v1/audit?since=1h", "/v1/state/users?rev=1", "/metrics", "/healthz", "/readyz",
+			"/healthz/node", "/readyz/node",
 		} {
 			d.send(200, "GET", target, "")
 		}

@@ -118,4 +118,13 @@ var clusterRoutes = map[string]resource{
 		serve: (*handler).ready, who: anybody,
 		doc: operationDoc{id: "checkReadiness", summary: "Check that the node can serve writes and linearizable reads", response: jsonNamed("Health")},
 	}},
+	// In package service, only these two probes are independent of the service's own checks.
+	"/healthz/node": {http.MethodGet: {
+		serve: (*handler).health, who: anybody,
+		doc: operationDoc{id: "checkNodeHealth", summary: "Check that the node is running, without the checks of a service that embeds it", response: jsonNamed("Health")},
+	}},
+	"/readyz/node": {http.MethodGet: {
+		serve: (*handler).ready, who: anybody,
+		doc: operationDoc{id: "checkNodeReadiness", summary: "Check that the node is ready, without the checks of a service that embeds it", response: jsonNamed("Health")},
+	}},
 }

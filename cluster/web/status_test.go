@@ -57,8 +57,11 @@ func TestHealthAndReadiness(t *testing.T) {
 			node := populated(t)
 			test.change(node)
 			handler := web.Handler(node, web.Config{})
-			test.health.check(t, handler)
-			test.ready.check(t, handler)
+			for _, probe := range []exchange{test.health, test.ready} {
+				probe.check(t, handler)
+				probe.request += "/node"
+				probe.check(t, handler)
+			}
 		})
 	}
 }

@@ -82,6 +82,7 @@ func TestPageOfAnAllowedOriginCanReadThatANodeIsStarting(t *testing.T) {
 		status                        int
 	}{
 		{"GET", "/healthz", origin, origin, http.StatusOK},
+		{"GET", "/healthz/node", origin, origin, http.StatusOK},
 		{"GET", "/readyz", origin, origin, http.StatusServiceUnavailable},
 		{"PUT", "/v1/state/x?timeout=1ms", origin, origin, http.StatusServiceUnavailable},
 		{"OPTIONS", "/v1/state/x", origin, origin, http.StatusNoContent},

@@ -56,7 +56,7 @@ func limitConnections(server *http.Server, limit int) *connectionLimiter {
 func (l *connectionLimiter) serve(next http.Handler, w http.ResponseWriter, r *http.Request) {
 	conn := r.Context().Value(connectionKey{}).(net.Conn)
 	expectHeader(conn, false)
-	if l.saturated(r.Method == http.MethodGet) && r.URL.Path != "/healthz" && r.URL.Path != "/readyz" {
+	if l.saturated(r.Method == http.MethodGet) && !isProbe(r.URL.Path) {
 		w.Header().Set("Connection", "close")
 		web.RejectBusy(w, "the node is serving too many requests")
 		return
@@ -74,6 +74,10 @@ func (l *connectionLimiter) serve(next http.Handler, w http.ResponseWriter, r *h
 		r = &tracked
 	}
 	next.ServeHTTP(w, r)
+}
+
+func isProbe(path string) bool {
+	return path == "/healthz" || path == "/healthz/node" || path == "/readyz" || path == "/readyz/node"
 }
 
 // trackedBody reports the progress of a request body to the limiter.

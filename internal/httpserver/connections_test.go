@@ -83,7 +83,9 @@ func probeBeside(t *testing.T, sent string, other int) {
 		_, _ = io.WriteString(c, sent)
 	}
 	time.Sleep(time.Millisecond)
-	get("/healthz", 200)
+	for _, probe := range []string{"/healthz", "/healthz/node", "/readyz", "/readyz/node"} {
+		get(probe, 200)
+	}
 	get("/", other)
 	if strings.HasPrefix(sent, "GET") {
 		if response, err := client.Post("http://server/", "", nil); err != nil || response.StatusCode != http.StatusOK {

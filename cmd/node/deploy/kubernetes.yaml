@@ -106,9 +106,10 @@ spec:
             preStop:
               sleep: { seconds: 10 }
           # Fails only if this node has stopped, never because other nodes are
-          # down.
+          # down. An image of v0.5.0 or earlier needs /healthz instead, here and in
+          # the startup probe.
           livenessProbe:
-            httpGet: { path: /healthz, port: http, scheme: HTTPS }
+            httpGet: { path: /healthz/node, port: http, scheme: HTTPS }
             periodSeconds: 10
             failureThreshold: 6
           # Succeeds when the node can serve writes and linearizable reads.
@@ -118,7 +119,7 @@ spec:
           # Reading the log after a crash can take longer than the liveness probe
           # allows.
           startupProbe:
-            httpGet: { path: /healthz, port: http, scheme: HTTPS }
+            httpGet: { path: /healthz/node, port: http, scheme: HTTPS }
             periodSeconds: 5
             failureThreshold: 120
           resources:

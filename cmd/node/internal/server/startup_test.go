@@ -33,7 +33,10 @@ func TestNodeThatWaitsToJoinIsHealthyAndExitsCleanly(t *testing.T) {
 	defer joining.Close()
 
 	client := http.Client{Timeout: clitest.Timeout}
-	for target, want := range map[string]int{"/healthz": http.StatusOK, "/readyz": http.StatusServiceUnavailable} {
+	for target, want := range map[string]int{
+		"/healthz": http.StatusOK, "/healthz/node": http.StatusOK,
+		"/readyz": http.StatusServiceUnavailable, "/readyz/node": http.StatusServiceUnavailable,
+	} {
 		response, err := client.Get("http://" + addresses[1] + target)
 		if err != nil {
 			t.Fatal(err)
