@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/internal/longpoll"
 	"example.com/gstate/tree"
 )
 
@@ -322,6 +323,7 @@ func (f *feed) follow(first listing) error {
 	if f.send(first) != nil || f.flush() != nil {
 		return nil
 	}
+	longpoll.Mark(ctx)
 	for event, err := range f.handler.node.Watch(ctx, tree.Subtree(f.call.db.path), options...) {
 		if err != nil || f.advance(ctx, event.Revision) != nil {
 			return nil

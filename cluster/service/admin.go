@@ -85,7 +85,7 @@ func (m mount) kindOf(route string) requestKind {
 	case m.prefix == "":
 		return adminRoot
 	case route == "/v1/queue/take" || route == "/v1/lock/acquire":
-		return adminPoll
+		return longPoll
 	}
 	return adminCall
 }

@@ -5,12 +5,14 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/internal/httpserver"
+	"example.com/gstate/internal/longpoll"
 )
 
 const (
@@ -34,9 +36,9 @@ const (
 	stream
 	// hijacked requests are canceled once the others have drained.
 	hijacked
-	// adminWatch is like hijacked, and adminPoll like stream. Their protocols report the cancellation to the client.
+	// adminWatch is like hijacked, and longPoll like stream. Their protocols report the cancellation to the client.
 	adminWatch
-	adminPoll
+	longPoll
 	// adminCall is drained, but not canceled: the closing node finishes its writes and fails what still waits.
 	adminCall
 	// adminRoot is like adminCall, but not drained, so that clients move on at once.
@@ -60,14 +62,33 @@ type request struct {
 	status int
 	// conn is the connection of a hijacked request.
 	conn net.Conn
+	// idleSince is when an h2c connection finished its last request, or zero if it has requests.
+	idleSince time.Time
+	// written counts the bytes of the body, and content is when they first had more than white space.
+	written int64
+	content contentStart
 	// interruption is set when a shutdown cancels the request.
 	interruption *time.Timer
-	returned     bool
+	// interrupted is set when that timer has taken the connection from the handler.
+	interrupted bool
+	returned    bool
 }
+
+// contentStart is when a handler began to write content.
+type contentStart int
+
+const (
+	noContent contentStart = iota
+	beforeCancel
+	afterCancel
+)
 
 // requests tracks the requests of a service. http.Server.Shutdown cannot drain them by itself: it would wait
 // for streams, which never finish, and would not wait for the handlers of hijacked connections.
 type requests struct {
+	// server is the server of Run, or nil.
+	server *http.Server
+
 	mu      sync.Mutex
 	running map[*request]struct{}
 	ended   bool
@@ -89,7 +110,19 @@ func (all *requests) canCancel(r *http.Request) bool {
 // observedContext records calls of Done. Without one, no other context can have inherited its cancellation.
 type observedContext struct {
 	context.Context
+	q        *request
 	observed atomic.Bool
+}
+
+// Value supplies the function of package longpoll. Unlike context.WithValue, it costs other requests no allocation.
+func (c *observedContext) Value(key any) any {
+	if key == (longpoll.Key{}) {
+		return func() {
+			c.q.markLongPoll()
+			longpoll.Mark(c.Context) // the request may be tracked twice
+		}
+	}
+	return c.Context.Value(key)
 }
 
 func (c *observedContext) Done() <-chan struct{} {
@@ -102,11 +135,11 @@ func (c *observedContext) Done() <-chan struct{} {
 func (all *requests) serve(handler http.Handler, w http.ResponseWriter, r *http.Request) {
 	q := &request{writer: w}
 	q.ctx, q.cancel = context.WithCancelCause(context.WithValue(r.Context(), all, q))
-	q.passed.Context = q.ctx
+	q.passed.Context, q.passed.q = q.ctx, q
 	*r = *r.WithContext(&q.passed)
 	all.add(q)
 	defer all.remove(q)
-	handler.ServeHTTP(observe(q, r), r)
+	handler.ServeHTTP(all.observe(q, r), r)
 	// Only a server recovers from the panic of abort.
 	if kind, cut := q.wasCut(); cut && q.ctx.Value(http.ServerContextKey) != nil {
 		abort(w, r, kind == stream)
@@ -116,8 +149,8 @@ func (all *requests) serve(handler http.Handler, w http.ResponseWriter, r *http.
 func (all *requests) add(q *request) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if all.running[q] = struct{}{}; all.ended {
-		q.end()
+	if all.running[q] = struct{}{}; all.ended && q.markEnded() {
+		q.cancel(cluster.ErrClosed)
 	}
 }
 
@@ -137,7 +170,10 @@ func (all *requests) remove(q *request) {
 func (all *requests) drain(ctx context.Context) (left int) {
 	began := time.Now()
 	return all.await(ctx, func(q *request) bool {
-		if q.kind == stream || q.kind == adminPoll {
+		if q.isIdleLocked() {
+			return false
+		}
+		if q.kind == stream || q.kind == longPoll {
 			return time.Since(q.active) < streamIdle && time.Since(began) < streamGrace
 		}
 		return q.kind == ordinary || q.kind == adminCall
@@ -149,8 +185,15 @@ func (all *requests) end() {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	all.ended = true
+	// A request that is tracked twice must have both marks before its handler reacts.
+	var ending []*request
 	for q := range all.running {
-		q.end()
+		if q.markEnded() {
+			ending = append(ending, q)
+		}
+	}
+	for _, q := range ending {
+		q.cancel(cluster.ErrClosed)
 	}
 }
 
@@ -187,19 +230,37 @@ func (q *request) setKind(kind requestKind) {
 	}
 }
 
-func (q *request) end() {
+// markLongPoll leaves an h2c connection as it is, because that has other requests too.
+func (q *request) markLongPoll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.kind != adminCall && q.kind != adminRoot && q.interruption == nil {
-		q.interruption = time.AfterFunc(lastWrite, q.interrupt)
-		q.cancel(cluster.ErrClosed)
+	if q.kind == ordinary && q.conn == nil {
+		q.kind, q.active = longPoll, time.Now()
 	}
+}
+
+// markEnded schedules the interruption of q, and reports whether the caller must cancel q.
+func (q *request) markEnded() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	delay := lastWrite
+	switch {
+	case q.interruption != nil:
+		return false
+	case q.isIdleLocked():
+		delay = 0
+	case q.kind == adminCall || q.kind == adminRoot:
+		return false
+	}
+	q.interruption = time.AfterFunc(delay, q.interrupt)
+	return true
 }
 
 // interrupt unblocks a handler that waits for its client, and not for its context.
 func (q *request) interrupt() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.interrupted = true
 	switch control := http.NewResponseController(q.writer); {
 	case q.returned:
 	case q.conn != nil:
@@ -210,12 +271,28 @@ func (q *request) interrupt() {
 	}
 }
 
-// wasCut reports whether a shutdown has canceled a response whose status says that it has the requested content.
+// wasCut reports whether a shutdown has canceled a response whose status says that it has the requested content, and
+// that may lack some of it. The handler must have returned.
 func (q *request) wasCut() (requestKind, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	hasContent := q.status == 0 || q.status == http.StatusOK || q.status == http.StatusPartialContent
-	return q.kind, q.interruption != nil && (q.kind == stream || q.kind == ordinary && hasContent)
+	canceled := q.interruption != nil && q.conn == nil
+	return q.kind, canceled && (q.kind == stream || q.kind == ordinary && hasContent && !q.isCompleteLocked())
+}
+
+// isCompleteLocked reports whether a canceled response is known to be whole. What a handler adds to a body that it has
+// begun shows nothing: an export that was cut also empties its buffers and closes its brackets.
+func (q *request) isCompleteLocked() bool {
+	if q.interrupted {
+		return false
+	}
+	header := q.writer.Header()
+	if length, err := strconv.ParseInt(header.Get("Content-Length"), 10, 64); err == nil {
+		return q.written == length
+	}
+	// A compressor writes bytes even if the handler has written none, and a download may have been in a buffer.
+	return q.content == afterCancel && header.Get("Content-Encoding") == "" && !isAttachment(header)
 }
 
 // abort ends a response so that its client gets an error. If flush is set, the client first gets all that was written.

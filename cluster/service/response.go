@@ -2,6 +2,8 @@ package service
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -18,9 +20,12 @@ import (
 // observe returns a writer that records in q what becomes of the response. net/http offers no other way to learn that
 // a response is a stream, and a shutdown that did not know would have to wait for each one until its time limit.
 // The writer has exactly the exported methods of the server's own writer for the protocol of r, and Unwrap.
-func observe(q *request, r *http.Request) http.ResponseWriter {
+func (all *requests) observe(q *request, r *http.Request) http.ResponseWriter {
 	w := &response{ResponseWriter: q.writer, q: q, r: r}
-	if r.ProtoMajor == 2 {
+	if isPreface(r) {
+		// A wrapper would hide the encryption from package h2c.
+		w.reportsIdle = r.TLS == nil && r.Context().Value(http.ServerContextKey) == all.server
+	} else if r.ProtoMajor == 2 {
 		return http2Response{w}
 	}
 	return http1Response{w}
@@ -31,6 +36,8 @@ type response struct {
 	http.ResponseWriter
 	q *request
 	r *http.Request
+	// reportsIdle is set for an HTTP/2 preface on a server that has the hook of observeH2C.
+	reportsIdle bool
 
 	notify sync.Once
 	gone   chan bool
@@ -55,6 +62,20 @@ func (w *response) recordStatus(status int) {
 	}
 }
 
+// recordBody notes that the handler writes n bytes of the body. White space is no content, because a long poll
+// sends it to keep its connection open.
+func (w *response) recordBody(n int64, isContent bool) {
+	q := w.q
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.status, q.written = cmp.Or(q.status, http.StatusOK), q.written+n
+	if isContent && q.content == noContent {
+		if q.content = beforeCancel; q.interruption != nil {
+			q.content = afterCancel
+		}
+	}
+}
+
 var limitedBody = reflect.TypeOf(http.MaxBytesReader(nil, nil, 0))
 
 func (w *response) WriteHeader(status int) {
@@ -67,12 +88,12 @@ func (w *response) WriteHeader(status int) {
 }
 
 func (w *response) Write(p []byte) (int, error) {
-	w.recordStatus(http.StatusOK)
+	w.recordBody(int64(len(p)), len(bytes.TrimSpace(p)) > 0)
 	return w.ResponseWriter.Write(p)
 }
 
 func (w *response) WriteString(text string) (int, error) {
-	w.recordStatus(http.StatusOK)
+	w.recordBody(int64(len(text)), strings.TrimSpace(text) != "")
 	return io.WriteString(w.ResponseWriter, text)
 }
 
@@ -86,7 +107,11 @@ func (w *response) FlushError() error {
 func mayBeEndless(header http.Header) bool {
 	kind := header.Get("Content-Type")
 	return (strings.HasPrefix(kind, api.EventStreamType) || strings.HasPrefix(kind, "application/x-ndjson")) &&
-		header.Get("Content-Length") == "" && !strings.HasPrefix(header.Get("Content-Disposition"), "attachment")
+		header.Get("Content-Length") == "" && !isAttachment(header)
+}
+
+func isAttachment(header http.Header) bool {
+	return strings.HasPrefix(header.Get("Content-Disposition"), "attachment")
 }
 
 // CloseNotify also reports the cancellation by a shutdown, because the streams of Gin watch nothing else.
@@ -107,21 +132,36 @@ func (w *response) CloseNotify() <-chan bool {
 type http1Response struct{ *response }
 
 func (w http1Response) ReadFrom(r io.Reader) (int64, error) {
+	q := w.q
+	q.mu.Lock()
+	canceled := q.interruption != nil
+	q.mu.Unlock()
 	n, err := io.Copy(w.ResponseWriter, r)
 	if n > 0 {
-		w.recordStatus(http.StatusOK)
+		w.recordBody(n, true)
+		if !canceled { // the cancellation may have ended the copy
+			q.mu.Lock()
+			defer q.mu.Unlock()
+			q.content = beforeCancel
+		}
 	}
 	return n, err
 }
 
 func (w http1Response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, buffered, err := w.control().Hijack()
-	if err == nil {
-		w.q.mu.Lock()
-		defer w.q.mu.Unlock()
-		w.q.kind, w.q.conn = hijacked, conn
+	if err != nil {
+		return nil, nil, err
 	}
-	return httpserver.Unwrap(conn), buffered, err
+	w.q.mu.Lock()
+	defer w.q.mu.Unlock()
+	if w.q.conn = conn; !isPreface(w.r) {
+		w.q.kind = hijacked
+	}
+	if conn = httpserver.Unwrap(conn); w.reportsIdle {
+		conn = &h2cConn{conn, w.q}
+	}
+	return conn, buffered, nil
 }
 
 type http2Response struct{ *response }

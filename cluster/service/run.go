@@ -30,7 +30,8 @@ const (
 // Options configures [Run]. The zero value is valid.
 type Options struct {
 	// Server serves the service's requests. Run replaces its Handler, which then serves only the requests that match no
-	// pattern of [Service].Mux. It serves HTTPS if it has a TLSConfig, which must have the certificate. Without an
+	// pattern of [Service].Mux. A nil Handler serves nothing: to keep the routes of [http.DefaultServeMux], name it.
+	// The server serves HTTPS if it has a TLSConfig, which must have the certificate. Without an
 	// ErrorLog, it logs to the node's logger. Run adds no timeouts or limits to it. The default server limits the number of
 	// idle connections, and closes them after 2 minutes.
 	//
@@ -80,16 +81,21 @@ type Options struct {
 //
 // From the first moment, /healthz responds with status 200. /readyz and all other routes respond with 503 until
 // setup has returned. After that, /readyz reports whether the node is ready. A probe also fails if the service's own
-// route for it does. [Options].Ready and [Options].ServeWithoutQuorum change these conditions.
+// route for it does. [Options].Ready and [Options].ServeWithoutQuorum change these conditions. Neither they nor the
+// service's routes affect /healthz/node, which fails only if the node has stopped, or /readyz/node, which fails while the
+// node is not ready or the service is starting or shutting down. Use /healthz/node for liveness.
 //
 // When ctx is done, Run turns unready, drains the requests, ends the watches and other event streams, stops the
 // workers so that they release their locks and partitions, hands over the leadership, and closes the node. It then
 // returns nil. If the node, the server, setup or a worker fails, Run shuts down in the same way and returns the cause.
 //
-// Hijacked connections are not drained. A response that is flushed as text/event-stream or application/x-ndjson, and is
-// neither an attachment nor of a declared length, is drained for at most 2 s, or until it has been idle for 1 s. Run then
-// cancels the remaining requests, and keeps the node open for their handlers. It aborts a canceled stream, and any other
-// canceled response with status 200 or 206, so that the client does not take it for complete.
+// Hijacked connections are not drained, except for the requests of h2c with prior knowledge. A response that is flushed as
+// text/event-stream or application/x-ndjson, and is neither an attachment nor of a declared length, is drained for at most
+// 2 s, or until it has been idle for 1 s. Run then cancels the remaining requests, and keeps the node open for their handlers.
+//
+// Run aborts a canceled stream, and any other canceled response with status 200 or 206 that may have been cut, so that the
+// client does not take it for complete. A response is complete if it has its declared Content-Length, or if the handler
+// begins its body only after the cancellation and it is neither compressed nor an attachment.
 //
 // If cfg has no Logger, the node logs to [slog.Default]. If cfg has a HeapLimit and the process has no GOMEMLIMIT, Run
 // gives the garbage collector a matching limit until it returns.
@@ -133,6 +139,7 @@ func (s *Service) serveHTTPPort() {
 		handler = s.options.Middleware(s)
 	}
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.requests.serve(handler, w, r) })
+	s.requests.server, server.ConnState = server, observeH2C(server.ConnState)
 	s.Serve(s.options.Listener, httpserver.NewPort(server))
 }
 

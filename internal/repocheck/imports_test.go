@@ -17,6 +17,7 @@ var allowed = map[string][]string{
 	"internal/owned":            {"fsm", "tree"},
 	"internal/errtext":          {},
 	"internal/opening":          {},
+	"internal/longpoll":         {},
 	"internal/lease":            {},
 	"internal/fsync":            {},
 	"internal/shares":           {"fsm", "tree"},
@@ -115,7 +116,7 @@ var allowed = map[string][]string{
 	},
 	"cluster/service": {
 		"cluster", "cluster/backup", "cluster/web", "cluster/web/api", "cluster/web/page", "internal/heaplimit", "internal/nodeflags", "internal/httpserver",
-		"internal/errtext", "internal/opening", "tree", "github.com/spf13/pflag",
+		"internal/errtext", "internal/longpoll", "internal/opening", "tree", "github.com/spf13/pflag",
 	},
 	"cluster/service/full":   {"cluster/backup", "cluster/backup/agekeys", "cluster/backup/s3", "cluster/service", "cluster/wal"},
 	"internal/heaplimit":     {},
@@ -181,6 +182,7 @@ func init() {
 	}
 	for name, imports := range map[string][]string{
 		"cluster":                    {"cluster/backup", "internal/opening", "internal/setting"},
+		"cluster/couch":              {"internal/longpoll"},
 		"cmd/node/internal/cli":      {"cluster/service/full", "internal/nodeflags"},
 		"cmd/node/internal/commands": {"cluster/backup/agekeys", "cluster/recipe", "internal/nodeflags"},
 	} {

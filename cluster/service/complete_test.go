@@ -1,0 +1,127 @@
+package service_test
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/couch"
+	"example.com/gstate/cluster/service"
+	"example.com/gstate/tree"
+)
+
+func TestShutdownAbortsOnlyAResponseThatWasCut(t *testing.T) {
+	const aborted = "aborted"
+	for name, c := range map[string]struct {
+		header        http.Header
+		before, after string
+		want          string
+	}{
+		"an empty result":                  {nil, "", "[]", "[]"},
+		"a result after keep-alives":       {nil, "\n \n", "[]", "\n \n[]"},
+		"all of the declared length":       {http.Header{"Content-Length": {"4"}}, "1\n", "2\n", "1\n2\n"},
+		"the declared length beforehand":   {http.Header{"Content-Length": {"2"}}, "1\n", "", "1\n"},
+		"a declared length of 0":           {http.Header{"Content-Length": {"0"}}, "", "", ""},
+		"a part of the declared length":    {http.Header{"Content-Length": {"4"}}, "", "1\n", aborted},
+		"nothing":                          {nil, "", "", aborted},
+		"only keep-alives":                 {nil, "\n", "\n", aborted},
+		"an export with one more row":      {nil, "1\n", "2\n", aborted},
+		"an export that closes its array":  {http.Header{"Content-Type": {"application/json"}}, "[1", "]", aborted},
+		"the frame of a compressor":        {http.Header{"Content-Encoding": {"br"}}, "", ";", aborted},
+		"a download that empties a buffer": {http.Header{"Content-Disposition": {"attachment"}}, "", "1\n", aborted},
+	} {
+		for method, write := range map[string]func(io.Writer, string){
+			"Write":       func(w io.Writer, text string) { w.Write([]byte(text)) },
+			"WriteString": func(w io.Writer, text string) { io.WriteString(w, text) },
+			"ReadFrom":    func(w io.Writer, text string) { w.(io.ReaderFrom).ReadFrom(strings.NewReader(text)) },
+		} {
+			if method == "ReadFrom" && strings.Contains(name, "keep-alives") {
+				continue // the service does not see these bytes
+			}
+			synctest.Test(t, func(t *testing.T) {
+				handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					for key, values := range c.header {
+						w.Header()[key] = values
+					}
+					write(w, c.before)
+					<-r.Context().Done()
+					write(w, c.after)
+				})
+				r := run(t, cluster.Config{Dev: true}, service.Options{Server: &http.Server{Handler: handler}}, nil)
+				time.AfterFunc(time.Second, r.stop)
+				got := r.get("/")
+				if complete := strings.HasSuffix(got, "<nil>"); complete != (c.want != aborted) || complete && got != "200 "+c.want+"<nil>" {
+					t.Errorf("%s, by %s: got %q, want %q", name, method, got, c.want)
+				}
+				<-r.done
+			})
+		}
+	}
+}
+
+func TestShutdownAbortsACopyThatItHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			rows, source := io.Pipe()
+			go io.WriteString(source, "1\n")
+			context.AfterFunc(r.Context(), func() { source.Close() })
+			io.Copy(w, rows)
+		})
+		r := run(t, cluster.Config{Dev: true}, service.Options{Server: &http.Server{Handler: handler}}, nil)
+		time.AfterFunc(time.Second, r.stop)
+		if got := r.get("/"); !strings.HasSuffix(got, "EOF") {
+			t.Errorf("got %q, want an error", got)
+		}
+		<-r.done
+	})
+}
+
+func TestShutdownCompletesCouchDBFeeds(t *testing.T) {
+	detach := func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			next.ServeHTTP(w, r.WithContext(context.WithoutCancel(r.Context())))
+		})
+	}
+	for _, feed := range []string{"longpoll", "longpoll&heartbeat=1000", "continuous"} {
+		for _, middleware := range []func(http.Handler) http.Handler{nil, detach} {
+			synctest.Test(t, func(t *testing.T) {
+				r := run(t, cluster.Config{Dev: true}, service.Options{Middleware: middleware}, func(s *service.Service) error {
+					s.Mux.Handle("/couch/", http.StripPrefix("/couch", couch.Handler(s.Node, couch.Config{})))
+					_, err := s.Node.Put(s.Context(), tree.Path{"db", "a"}, map[string]int{"n": 1})
+					return err
+				})
+				response := make(chan string, 1)
+				go func() { response <- r.get("/couch/db/_changes?since=now&feed=" + feed) }()
+				time.Sleep(5 * time.Second)
+				r.stopWithin(100 * time.Millisecond)
+				got := <-response
+				var end struct {
+					Sequence any `json:"last_seq"`
+				}
+				body, complete := strings.CutSuffix(strings.TrimPrefix(got, "200 "), "<nil>")
+				if err := json.Unmarshal([]byte(body), &end); !complete || err != nil || end.Sequence == nil {
+					t.Errorf("feed=%s: %q", feed, got)
+				}
+			})
+		}
+	}
+}
+
+func TestDefaultServeMuxIsNotServed(t *testing.T) {
+	defer func(original *http.ServeMux) { http.DefaultServeMux = original }(http.DefaultServeMux)
+	http.DefaultServeMux = http.NewServeMux()
+	http.Handle("/debug/secret", respondAfter(0, 200))
+	synctest.Test(t, func(t *testing.T) {
+		for handler, want := range map[http.Handler]string{nil: "404", http.DefaultServeMux: "200 own"} {
+			r := run(t, cluster.Config{Dev: true}, service.Options{Server: &http.Server{Handler: handler}}, nil)
+			r.expect("/debug/secret", want)
+			r.stopWithin(time.Second)
+		}
+	})
+}
