@@ -74,7 +74,7 @@ func (o *opener) assemble() {
 		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run, n.reads.Run, n.probeCommits, n.load.Run,
 		n.levels.Run, n.levels.Report, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, n.starter.StopIfForeign,
 		n.joins.WatchRemoval, n.joins.RunAdvertiser, n.starter.WatchRival, n.reconfig.RunAutopilot, n.watchQuotas, n.watchDisk,
-		n.runLeaderPolicy, (&leadertask.Ticker{Env: n.env(), Propose: n.proposer.Propose}).Run, o.notifier.Run, n.starter.WatchEmpty,
+		n.measureScheduling, n.runLeaderPolicy, (&leadertask.Ticker{Env: n.env(), Propose: n.proposer.Propose}).Run, o.notifier.Run, n.starter.WatchEmpty,
 		func(ctx context.Context) { n.outbox.Run(ctx, n.tasks.Go) },
 		func(ctx context.Context) { n.starter.Probe(ctx, n.raftTransport.InjectCommit) },
 		func(ctx context.Context) { n.audit.Log(ctx, n.audited, n.opened) },
@@ -191,6 +191,7 @@ func (o *opener) assembleMembership() {
 	o.reconfig = reconfig.New(reconfig.Options{
 		Env: o.env(), Raft: o.raft, Proposer: o.proposer, Followers: o.raftTransport, Voting: o.voting, Identity: o.bootID, Zones: &o.zones, Record: o.audit.Record,
 		ConfirmLeadership: o.reads.ConfirmLeadership, CheckDisk: o.disk.Err, Disk: storage.NewProber(o.stores, o.tasks.GoOnRaft),
+		SchedulingDelay: o.scheduling.Delay, RunsLeaderWork: func() bool { return o.leaderWork.Load() > 0 },
 		OwnWrites: o.router.Originated, ExpectElection: o.raftTransport.ExpectElection,
 		WantedVoters: func() int { return o.Settings().Voters }, Nonvoter: o.cfg.Nonvoter, ReplaceAfter: o.cfg.ReplaceAfter,
 	})

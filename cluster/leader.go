@@ -69,8 +69,10 @@ func (n *Node) ObserveLeader(ctx context.Context) iter.Seq2[Leader, error] {
 // fencing token: they must reject a term lower than the highest they have seen.
 //
 // The Raft leader is the busiest node, and changes whenever the cluster needs it
-// to. To elect a leader among the service's own candidates, with a lease and a
-// fencing token for writes, use recipe.Election.
+// to. A leader whose process is short of CPU normally hands over, but not while run
+// is running, because run may be the cause. All members are then slow. To elect a
+// leader among the service's own candidates, with a lease and a fencing token for
+// writes, use recipe.Election.
 func (n *Node) WhileLeading(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
 	for leader, err := range n.ObserveLeader(ctx) {
 		if err != nil {
@@ -95,6 +97,8 @@ func (n *Node) runInTerm(ctx context.Context, own Leader, run func(context.Conte
 	if now, _ := n.leader(); now != own {
 		return false, nil // ctx may belong to a later term
 	}
+	n.leaderWork.Add(1)
+	defer n.leaderWork.Add(-1)
 	err = run(ctx, own.Term)
 	return ctx.Err() == nil, err
 }

@@ -139,6 +139,7 @@ func (n *Node) ReplaceMember(ctx context.Context, old, successor string) error {
 // until leadership has moved or ctx is done. See [Node.AddMember] for other errors.
 //
 // The new leader then ignores Settings.LeaderZones for [ManualLeaderTime], or until that setting changes.
+// In that time, it yields to a faster voter only if its own disk or CPU becomes much slower than it was.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	return n.requestChange(ctx, "transfer leadership", reconfig.Change{Action: reconfig.Transfer, Member: id})
 }

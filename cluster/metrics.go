@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"io/fs"
 	"math"
 	"path/filepath"
@@ -25,7 +26,7 @@ func (n *Node) Metrics() []Metric {
 	status, part := n.Status(), n.part.stats()
 	return slices.Concat(n.writeMetrics(part), n.clusterMetrics(status), n.zoneMetrics(), n.stateMetrics(part), n.memoryMetrics(),
 		diskMetrics(status, part), n.historyMetrics(part.history), n.backupMetrics(status.Backup), mirrorMetrics(status, part),
-		n.networkMetrics(part.network), n.refusalMetrics(), runtimeMetrics())
+		n.networkMetrics(part.network), n.refusalMetrics(), n.runtimeMetrics())
 }
 
 // partStats has the figures that come from a node's part. Those that it lacks are zero or nil.
@@ -324,7 +325,10 @@ func distribution(name, help string, counted Sample) Metric {
 }
 
 // runtimeMetrics returns the Go runtime's metrics, which cover the whole process.
-func runtimeMetrics() []Metric {
+// measureScheduling measures the scheduling delay until ctx is done.
+func (n *Node) measureScheduling(ctx context.Context) { n.scheduling.Run(ctx, n.cfg.stall) }
+
+func (n *Node) runtimeMetrics() []Metric {
 	samples := []metrics.Sample{
 		{Name: "/sched/goroutines:goroutines"},
 		{Name: "/memory/classes/heap/objects:bytes"},
@@ -337,6 +341,7 @@ func runtimeMetrics() []Metric {
 		gauge("gstate_go_heap_bytes", "Heap memory held by live objects and by dead objects not yet collected.", samples[1].Value.Uint64()),
 		gauge("gstate_go_memory_bytes", "Memory that the Go runtime has mapped from the operating system.", samples[2].Value.Uint64()),
 		counter("gstate_go_gc_cycles_total", "Completed garbage collection cycles.", samples[3].Value.Uint64()),
+		distribution("gstate_scheduling_delay_seconds", "Time for which a goroutine of this node waits for a CPU, measured four times a second.", durations(&n.scheduling.Delays)),
 	}
 }
 

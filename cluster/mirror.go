@@ -169,6 +169,7 @@ func (n *mirrorPart) Call(ctx context.Context, id string, kind transport.Kind, b
 func (n *mirrorPart) run() {
 	n.tasks.Go(n.watches.Run)
 	n.tasks.Go(n.load.Run)
+	n.tasks.Go(n.measureScheduling)
 	n.tasks.Go(n.runAccount)
 	n.tasks.Go(n.memory.Run)
 	n.tasks.Go(n.workers.Run)

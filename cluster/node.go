@@ -31,6 +31,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/cluster/internal/shared/scheduling"
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/cluster/internal/writes/turns"
 	"example.com/gstate/fsm"
@@ -51,6 +52,9 @@ type Node struct {
 	leaders *leadership.Tracker
 	bootID  *bootid.Store
 	zones   zones.Table
+	// leaderWork counts the running functions of WhileLeading.
+	leaderWork atomic.Int32
+	scheduling scheduling.Monitor
 
 	// Writes, in the order in which they pass.
 	contended turns.Contended

@@ -15,6 +15,7 @@ func init() {
 	testhook.MeasureDiskBy = func(config any, free func() uint64) {
 		config.(*Config).freeBytes = func(string) (uint64, bool) { return free(), true }
 	}
+	testhook.StallBy = func(config any, stall func()) { config.(*Config).stall = stall }
 	testhook.ComponentsOf = func(node any) testhook.Components { return node.(*Node).components() }
 	testhook.EventResult = func(event any) *tree.Result { return event.(Event).result }
 }

@@ -26,6 +26,8 @@ var (
 	OpenRelease func(ctx context.Context, config any, known fsm.Level) (node any, err error)
 	// MeasureDiskBy replaces the measurement of free disk space in a *cluster.Config.
 	MeasureDiskBy func(config any, free func() uint64)
+	// StallBy makes the node of a *cluster.Config measure the duration of stall as its scheduling delay.
+	StallBy func(config any, stall func())
 	// ComponentsOf returns the components of a *cluster.Node.
 	ComponentsOf func(node any) Components
 	// EventResult returns the query result from which the value of a cluster.Event was built.

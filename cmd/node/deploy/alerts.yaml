@@ -73,6 +73,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The p99 log fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}.
+      - alert: GstateBusyLeader
+        expr: rate(gstate_scheduling_delay_seconds_sum[5m]) / rate(gstate_scheduling_delay_seconds_count[5m]) > 0.025 and on (job, instance) gstate_leading == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The leader {{ $labels.instance }} waits {{ $value | humanizeDuration }} for a CPU, which delays all members.
       - alert: GstateDiskLow
         expr: gstate_disk_low == 1
         for: 1m

@@ -129,6 +129,22 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: The p99 log fsync latency on a is 521.7ms. }
 
+  - name: a busy leader alerts, but a busy follower does not
+    interval: 1m
+    input_series:
+      - { series: 'gstate_scheduling_delay_seconds_sum{instance="a"}', values: '0+24x30' }
+      - { series: 'gstate_scheduling_delay_seconds_count{instance="a"}', values: '0+240x30' }
+      - { series: 'gstate_leading{instance="a"}', values: '1x30' }
+      - { series: 'gstate_scheduling_delay_seconds_sum{instance="b"}', values: '0+24x30' }
+      - { series: 'gstate_scheduling_delay_seconds_count{instance="b"}', values: '0+240x30' }
+      - { series: 'gstate_leading{instance="b"}', values: '0x30' }
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: GstateBusyLeader
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: 'The leader a waits 100ms for a CPU, which delays all members.' }
+
   - name: failed writes alert, but ordinary rejections do not
     interval: 1m
     input_series:

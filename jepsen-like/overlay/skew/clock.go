@@ -27,6 +27,8 @@ type Skew struct {
 	Leap time.Duration
 	// Rate is how much faster both clocks run: 0.1 is 10%.
 	Rate float64
+	// Late is added to every timer, as on a host that is short of CPU.
+	Late time.Duration
 }
 
 // The range of Rate: from twice the real speed to half of it.
@@ -44,6 +46,7 @@ type state struct {
 	// wall and monotonic are the offsets at that time, and rate holds the bits of the drift since.
 	wall, monotonic atomic.Int64
 	rate            atomic.Uint64
+	late            atomic.Int64
 	// reads counts the reads of a skewed clock.
 	reads atomic.Uint64
 }
@@ -63,8 +66,8 @@ type Clock struct {
 // Set replaces the clock's skew. The wall clock is corrected at once, but the monotonic clock keeps
 // what it has gained and never goes back. Calls of Set must not overlap.
 func (c *Clock) Set(skew Skew) error {
-	if skew.Leap < 0 || skew.Rate < slowest || skew.Rate > fastest {
-		return fmt.Errorf("%w: leap %v, rate %v", ErrSkew, skew.Leap, skew.Rate)
+	if skew.Leap < 0 || skew.Late < 0 || skew.Rate < slowest || skew.Rate > fastest {
+		return fmt.Errorf("%w: leap %v, rate %v, lateness %v", ErrSkew, skew.Leap, skew.Rate, skew.Late)
 	}
 	now, err := c.now()
 	if err != nil {
@@ -76,6 +79,7 @@ func (c *Clock) Set(skew Skew) error {
 	c.state.wall.Store(int64(skew.Wall))
 	c.state.monotonic.Store(gained + int64(skew.Leap))
 	c.state.rate.Store(math.Float64bits(skew.Rate))
+	c.state.late.Store(int64(skew.Late))
 	c.state.changes.Add(1)
 	return nil
 }
@@ -103,8 +107,11 @@ func (c *Clock) ahead(mono int64) (wall, monotonic int64) {
 	}
 }
 
-// Span returns the system time in which d passes on the clock.
+// Span returns the system time after which a timer of d fires.
 func (c *Clock) Span(d int64) int64 {
+	if late := c.state.late.Load(); d <= math.MaxInt64-late {
+		d += late
+	}
 	rate := math.Float64frombits(c.state.rate.Load())
 	if rate == 0 {
 		return d

@@ -21,7 +21,8 @@ import (
 //  3. Is there a better leader: a voter that has the log, and would win an election now with a quorum that
 //     the Concern does not affect? See transfer_precheck.go.
 //
-// Without a Concern, the same loop moves the leadership to a better leader zone; see leader_preference.go. Both
+// It is also a Concern that other voters would be faster; see leader_outrun.go. Without a Concern, the same loop
+// moves the leadership to a better leader zone; see leader_preference.go. All
 // kinds of move compare the voters by their sustained timings; see leader_speed.go.
 
 // Concern is a reason that this node should not lead.
@@ -75,6 +76,9 @@ func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
 		}
 		err := m.handOver(ctx, concern)
 		if leader, _, _ := m.Leaders.Current(); leader != m.Self {
+			if concern.faster != nil && !m.listed() {
+				m.pause.begin(time.Now())
+			}
 			past.record(time.Now())
 			m.preference.gaveUp(time.Since(elected), time.Now())
 		}
@@ -116,18 +120,6 @@ func (m *Manager) handOver(ctx context.Context, concern *Concern) error {
 	})
 }
 
-// outrun returns a Concern if this node leads term in a leader zone, and other voters would be clearly faster.
-func (m *Manager) outrun(term uint64) *Concern {
-	w := m.samples()
-	faster := slices.DeleteFunc(m.preference.substitutes(term, time.Now()), func(id string) bool {
-		return !w.outruns(id, m.Self) || !w.holdsLease(id, m.HeartbeatTimeout)
-	})
-	if len(faster) == 0 {
-		return nil
-	}
-	return &Concern{Reason: "other voters would commit faster", faster: faster}
-}
-
 // leastObservation is for how long the leader samples a preferred voter before it compares their speeds.
 const leastObservation = 10 * time.Second
 
@@ -143,7 +135,7 @@ func (m *Manager) bestZone(at time.Time) (zone string, voters []string, objectio
 		case !w.holdsLease(h.id, m.HeartbeatTimeout):
 			objection = fmt.Errorf("%q is too far from a quorum for the heartbeat timeout of %v", h.id, m.HeartbeatTimeout)
 		case !w.keepsUp(h.id, m.Self):
-			objection = fmt.Errorf("the disk or the links of %q would make writes slower", h.id)
+			objection = fmt.Errorf("the disk, the CPU or the links of %q would make writes slower", h.id)
 		default:
 			return true
 		}

@@ -52,9 +52,11 @@ type preference struct {
 	// leading is the zone of the last known leader, which has had the leadership since the given time.
 	leading string
 	since   time.Time
-	// An operator has chosen this node as the leader of chosenTerm, at the time chosen.
-	chosenTerm uint64
-	chosen     time.Time
+	// An operator has chosen this node as the leader of chosenTerm, at the time chosen. Its timing.overhead
+	// was chosenOverhead then.
+	chosenTerm     uint64
+	chosen         time.Time
+	chosenOverhead time.Duration
 	// This node declines the leadership for the duration declining, which began at the time declined.
 	declining time.Duration
 	declined  time.Time
@@ -102,12 +104,22 @@ func (p *preference) observe(setting leaderZones, zone string, now time.Time) (l
 	return lost, stable
 }
 
-// choose records that an operator wants this node to lead in term.
-func (p *preference) choose(setting leaderZones, term uint64, now time.Time) {
+// choose records that an operator wants this node to lead in term, although it has the given overhead.
+func (p *preference) choose(setting leaderZones, term uint64, overhead time.Duration, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.configure(setting)
-	p.chosenTerm, p.chosen = term, now
+	p.chosenTerm, p.chosen, p.chosenOverhead = term, now, overhead
+}
+
+// accepted returns the overhead with which an operator has chosen this node for term, while that choice holds.
+func (p *preference) accepted(term uint64, now time.Time) (overhead time.Duration, chosen bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.manual(term, now) {
+		return 0, false
+	}
+	return p.chosenOverhead, true
 }
 
 // polled stores a copy of the autopilot's poll.
@@ -183,14 +195,10 @@ func (p *preference) outranked() bool {
 	})
 }
 
-// substitutes returns the voters that may replace the leader of term, which is this node, if it is slow. There
-// are none unless the preference is what keeps the leadership here.
-func (p *preference) substitutes(term uint64, now time.Time) (voters []string) {
+// substitutes returns the voters that may replace this leader if it is slow.
+func (p *preference) substitutes(now time.Time) (voters []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.manual(term, now) || rankOf(p.setting, p.leading) == unranked {
-		return nil
-	}
 	for _, h := range p.members {
 		if p.fitToLead(h, zoneRecord{}, now, true) {
 			voters = append(voters, h.id)
@@ -211,7 +219,7 @@ func (p *preference) gaveUp(led time.Duration, now time.Time) {
 	}
 }
 
-// declines reports whether the preference must not move the leadership to this node.
+// declines reports whether the leadership must not move to this node for its zone or its speed.
 func (p *preference) declines(setting leaderZones, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 )
 
 // The leader compares itself with other voters by one model. A commit waits for the leader's flush, and for
-// the round trip and flush of each follower in the fastest quorum. A write also travels from its member to
+// the round trip and flush of each follower in the fastest quorum. Each of them also waits for a CPU. A write also travels from its member to
 // the leader and back. The model is evaluated for each sample of a window, and the resulting rates are
 // averaged. A disk that stalls for half of the time thus counts as half as fast, and one stall counts little.
 
@@ -18,13 +18,24 @@ const never = time.Duration(math.MaxInt64 / 16)
 type timing struct {
 	// Flush is the duration of the member's latest disk write.
 	Flush time.Duration `json:"flush"`
+	// Delay is the member's recent scheduling delay, if HasDelay is set. In a sample, it is zero unless all voters have one.
+	Delay    time.Duration `json:"delay,omitempty"`
+	HasDelay bool          `json:"has_delay,omitempty"`
 	// RoundTrips has the round-trip time to each of the requested voters that responded.
 	RoundTrips map[string]time.Duration `json:"round_trips"`
 	// Writes counts the commands of the member and its mirrors since the member's start.
 	Writes uint64 `json:"writes"`
 	// Declines reports that the member has recently been a slow leader; see preference.gaveUp.
 	Declines bool `json:"declines,omitempty"`
+	// Pause is the member's copy of the cluster's pause.
+	Pause pauseReport `json:"pause,omitzero"`
 }
+
+// leaderWakeUps is how often a leader waits for a CPU in one commit, apart from the round trip to a follower.
+const leaderWakeUps = 2
+
+// overhead returns what the member's own disk and CPU add to each commit that it leads.
+func (t timing) overhead() time.Duration { return t.Flush + leaderWakeUps*t.Delay }
 
 // sample holds the timings of the members that responded to one poll.
 type sample struct {
@@ -67,7 +78,9 @@ func (s sample) quorum(leader string, flushes time.Duration) time.Duration {
 }
 
 // commit returns the duration of a commit under leader.
-func (s sample) commit(leader string) time.Duration { return s.quorum(leader, 1) }
+func (s sample) commit(leader string) time.Duration {
+	return s.quorum(leader, 1) + leaderWakeUps*s.members[leader].Delay
+}
 
 // write returns the mean duration of a write under leader, if the clients stay where they have been.
 func (s sample) write(leader string) time.Duration {
@@ -99,9 +112,14 @@ func (w window) count(match func(sample) bool) (n int) {
 }
 
 // rate returns the writes per second of a client on the member writer that pauses between its writes.
-func (w window) rate(leader, writer string, pause time.Duration) (mean float64) {
+func (w window) rate(leader, writer string, pause time.Duration) float64 {
+	return w.mean(func(s sample) float64 { return 1 / (s.commit(leader) + s.roundTrip(writer, leader) + pause).Seconds() })
+}
+
+// mean returns the mean of a figure over the samples.
+func (w window) mean(figure func(sample) float64) (mean float64) {
 	for _, s := range w {
-		mean += 1 / (s.commit(leader) + s.roundTrip(writer, leader) + pause).Seconds() / float64(len(w))
+		mean += figure(s) / float64(len(w))
 	}
 	return mean
 }
@@ -164,12 +182,41 @@ func (w window) keepsUp(candidate, leader string) bool {
 	return !w.complete() || w.relativeSpeed(candidate, leader, takePause) >= takeSpeed && w.clientSpeed(candidate, leader, clientPause) >= leastClientSpeed
 }
 
-// outruns reports whether candidate has been clearly faster than the preferred leader for long, and still is.
+// jitterWeight scales the pause of a comparison with the scheduling delay. If even the candidate is busy, all
+// timings scatter by several times that delay, and a difference of that size means nothing.
+const jitterWeight = 20
+
+// clearlyShorter reports whether a leader whose commits take d is too slow to keep the leadership against
+// one whose commits take other.
+func clearlyShorter(other, d, pause time.Duration) bool {
+	return float64(other+pause) < keepSpeed*float64(d+pause)
+}
+
+// sustained reports whether the latest sample and enough others match.
+func (w window) sustained(match func(sample) bool) bool {
+	return w.complete() && match(w[len(w)-1]) && w.count(match) >= leastSamples
+}
+
+// outruns reports whether candidate has been clearly faster than the leader for long, and still is.
 func (w window) outruns(candidate, leader string) bool {
-	faster := func(s sample) bool {
-		return float64(s.commit(candidate)+keepPause) < keepSpeed*float64(s.commit(leader)+keepPause)
+	pause := keepPause + time.Duration(jitterWeight*w.mean(func(s sample) float64 { return float64(s.members[candidate].Delay) }))
+	faster := func(s sample) bool { return clearlyShorter(s.commit(candidate), s.commit(leader), pause) }
+	return w.sustained(faster) && w.relativeSpeed(leader, candidate, pause) < keepSpeed
+}
+
+// overloadFactor is by how much the overheads of two members may differ by chance, if both are under load.
+const overloadFactor = 3
+
+// overloaded reports whether the leader's own overhead has been far above both the candidate's and accepted.
+func (w window) overloaded(leader, candidate string, accepted time.Duration) bool {
+	above := func(own, other time.Duration) bool {
+		return clearlyShorter(overloadFactor*max(other, accepted), own, keepPause)
 	}
-	return w.complete() && faster(w[len(w)-1]) && w.count(faster) >= leastSamples && w.relativeSpeed(leader, candidate, keepPause) < keepSpeed
+	mean := func(id string) time.Duration {
+		return time.Duration(w.mean(func(s sample) float64 { return float64(s.members[id].overhead()) }))
+	}
+	return above(mean(leader), mean(candidate)) &&
+		w.sustained(func(s sample) bool { return above(s.members[leader].overhead(), s.members[candidate].overhead()) })
 }
 
 // nearClients returns those candidates under which a write would now take about as long as under the best.

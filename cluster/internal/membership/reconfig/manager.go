@@ -1,5 +1,5 @@
 // Package reconfig changes the membership and transfers leadership, on request or by itself.
-// DESIGN.md has the thresholds for leader zones.
+// DESIGN.md has the thresholds for moving the leadership.
 package reconfig
 
 import (
@@ -73,10 +73,14 @@ type Options struct {
 	ConfirmLeadership func(ctx context.Context) (readIndex uint64, err error)
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
+	// SchedulingDelay is scheduling.Monitor.Delay.
+	SchedulingDelay func() time.Duration
+	// RunsLeaderWork reports whether a function of the service is running because this node leads.
+	RunsLeaderWork func() bool
 	// OwnWrites is outbox.Forwarder.Originated.
 	OwnWrites func() uint64
 	// ExpectElection is raftnet.Transport.ExpectElection.
-	ExpectElection func(d time.Duration, candidate bool) error
+	ExpectElection func(d time.Duration, candidate bool, needed func(context.Context) time.Duration) error
 	// Record is audit.Recorder.Record.
 	Record func(context.Context, fsm.Action)
 	// WantedVoters returns the number of voters that the autopilot maintains.
@@ -91,6 +95,7 @@ type Manager struct {
 	// changing is a semaphore that limits the leader to one change at a time.
 	changing   chan struct{}
 	preference preference
+	pause      pause
 	// window is written only by runSampler.
 	window atomic.Pointer[window]
 }

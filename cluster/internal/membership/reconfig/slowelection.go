@@ -12,7 +12,8 @@ import (
 
 // If no quorum stores its votes within the election timeout, a necessary transfer gives one election more
 // time. The leader measures how long the votes will take, and announces that to the voters. The successor then
-// waits that long for its votes, and the others do not campaign meanwhile.
+// waits that long for its votes, and the others do not campaign meanwhile. If the disks have become slower and
+// that time is not enough, each voter keeps an election timeout that suits the disks until there is a leader.
 
 const (
 	// slowestFlushTimeouts is the flush time, in election timeouts, from which a voter takes no part in such an
@@ -84,5 +85,21 @@ func (m *Manager) ServeSlowElection(_ context.Context, from string, request []by
 		m.prepareToLead(nil)
 	}
 	milliseconds = min(milliseconds, uint64(longestElectionTimeouts*m.ElectionTimeout.Milliseconds()))
-	return nil, m.ExpectElection(time.Duration(milliseconds)*time.Millisecond, candidate == 1)
+	return nil, m.ExpectElection(time.Duration(milliseconds)*time.Millisecond, candidate == 1, m.electionTime)
+}
+
+// electionTime returns how long this node's election would take on the voters' disks. It returns 0 if the
+// election timeout is enough, or if no quorum responds. It blocks for several election timeouts at most.
+func (m *Manager) electionTime(ctx context.Context) time.Duration {
+	// The other voters time a write at about the same moment, so their responses are current.
+	if _, err := m.Disk.TimeWrite(ctx, slowestFlushTimeouts*m.ElectionTimeout); err != nil {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout)
+	defer cancel()
+	s := m.poll(ctx, m.Members.Voters(), timingRequest{})
+	if vote := s.quorum(m.Self, voteWrites); vote <= m.ElectionTimeout || vote >= never {
+		return 0
+	}
+	return min(s.quorum(m.Self, electionWrites)+spareTimeouts*m.ElectionTimeout, longestElectionTimeouts*m.ElectionTimeout)
 }

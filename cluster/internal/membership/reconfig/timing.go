@@ -21,6 +21,8 @@ const (
 	sampleInterval, windowLength = time.Second, 30 * time.Second
 	// slowFlushShare is the part of the election timeout from which a flush makes the leader take samples.
 	slowFlushShare = 3
+	// pollWakeUps bounds how often a poll waits for the leader's CPU.
+	pollWakeUps = 8
 )
 
 // timingRequest is the request of peer.KindTiming.
@@ -45,33 +47,76 @@ func (m *Manager) samples() window {
 // so a healthy cluster without leader zones, or an idle one, has no further traffic.
 func (m *Manager) runSampler(ctx context.Context) {
 	var previous uint64
+	// slowAt is when this leader was last slow enough to be outrun. Polling continues for a window's length
+	// after that, so that the window also has the times in which the leader was fast.
+	var slowAt time.Time
+	var shortage cpuShortage
 	for lifecycle.AwaitTick(ctx, sampleInterval) {
 		if leader, _, changed := m.Leaders.Current(); leader != m.Self {
 			m.window.Store(nil)
+			slowAt, shortage.samples = time.Time{}, 0
 			select {
 			case <-changed:
 			case <-ctx.Done():
 			}
 			continue
 		}
-		last, listed := m.Raft.LastIndex(), rankOf(m.leaderZones(), m.Zones.Of(m.Self)) < unranked
-		probe := m.preference.outranked() || m.Disk.LatestWrite(false) > m.ElectionTimeout/slowFlushShare
-		if probe || listed && last != previous {
-			polling, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout)
+		last, flush, delay := m.Raft.LastIndex(), m.Disk.LatestWrite(false), m.SchedulingDelay()
+		writing := last != previous
+		previous = last
+		if len(m.Members.Voters()) < 2 {
+			continue
+		}
+		if shortage.observe(delay, time.Now()) {
+			m.Log.Warn("the leader's process is short of CPU, which delays all members", "scheduling_delay", delay.Round(time.Millisecond))
+		}
+		slowDisk, busy := clearlyShorter(0, flush, keepPause), clearlyShorter(0, leaderWakeUps*delay, keepPause)
+		if busy || writing && slowDisk {
+			slowAt = time.Now()
+		}
+		// Without writes, a slow flush may be long past.
+		probe := m.preference.outranked() || flush > m.ElectionTimeout/slowFlushShare || busy && slowDisk
+		if probe || writing && m.listed() || time.Since(slowAt) < windowLength && (writing || !slowDisk) {
+			polling, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout+min(pollWakeUps*delay, 3*m.HeartbeatTimeout))
 			w := append(slices.Clip(m.samples()), m.takeSample(polling, membership.IDs(m.Members.Latest()), timingRequest{Probe: probe}))
 			cancel()
 			m.window.Store(&w)
 		}
-		previous = last
 	}
+}
+
+// cpuShortage decides when a leader warns of its scheduling delay.
+type cpuShortage struct {
+	// samples counts the consecutive delays of warnDelay or more.
+	samples int
+	warned  time.Time
+}
+
+// warnDelay is the scheduling delay from which a leader warns.
+const warnDelay = 25 * time.Millisecond
+
+// observe records a delay, and reports whether a warning is due.
+func (c *cpuShortage) observe(delay time.Duration, now time.Time) bool {
+	if c.samples++; delay < warnDelay {
+		c.samples = 0
+	}
+	due := c.samples >= leastSamples && now.Sub(c.warned) >= explainInterval
+	if due {
+		c.warned = now
+	}
+	return due
 }
 
 // takeSample polls those of the members that respond to heartbeats, until all have responded or ctx is done.
 func (m *Manager) takeSample(ctx context.Context, members []string, request timingRequest) sample {
-	s := sample{at: time.Now(), voters: m.Members.Voters(), members: map[string]timing{}}
-	members = slices.DeleteFunc(slices.Clone(members), func(id string) bool {
+	return m.poll(ctx, slices.DeleteFunc(slices.Clone(members), func(id string) bool {
 		return id != m.Self && time.Since(m.Followers.LastContact(id)) > m.HeartbeatTimeout
-	})
+	}), request)
+}
+
+// poll asks the members for their timings, until all have responded or ctx is done.
+func (m *Manager) poll(ctx context.Context, members []string, request timingRequest) sample {
+	s := sample{at: time.Now(), voters: m.Members.Voters(), members: map[string]timing{}}
 	request.Voters = slices.DeleteFunc(slices.Clone(s.voters), func(id string) bool { return !slices.Contains(members, id) })
 	body, _ := json.Marshal(request) // strings and booleans always marshal
 	var mu sync.Mutex
@@ -84,16 +129,40 @@ func (m *Manager) takeSample(ctx context.Context, members []string, request timi
 			defer mu.Unlock()
 			if err == nil && json.Unmarshal(response, &t) == nil {
 				s.members[id] = t
+				m.pause.adopt(t.Pause, time.Now())
 			} else if errors.Is(err, transport.ErrNoHandler) && slices.Contains(s.voters, id) {
 				s.partial = true
 			}
 		})
 	}
 	polls.Wait()
+	s.dropPartialDelays()
 	return s
 }
 
-// ServeTiming responds with this node's flush and round-trip times. It fails if this node cannot store entries.
+// dropPartialDelays clears the delays unless every voter that responded has one. A missing delay is not a short one.
+func (s sample) dropPartialDelays() {
+	if !slices.ContainsFunc(s.voters, func(id string) bool { t, responded := s.members[id]; return responded && !t.HasDelay }) {
+		return
+	}
+	for id, t := range s.members {
+		t.Delay = 0
+		s.members[id] = t
+	}
+}
+
+// ownTiming returns this node's timing without the round trips. See timingRequest for probe.
+func (m *Manager) ownTiming(probe bool) timing {
+	now := time.Now()
+	return timing{
+		Flush: m.Disk.LatestWrite(probe), Writes: m.OwnWrites(), Declines: m.preference.declines(m.leaderZones(), now), Pause: m.pause.get(now),
+		// The service's work for the leader may be what takes the CPU. A transfer would cancel that work and start
+		// it again on the successor, so it might never finish.
+		Delay: m.SchedulingDelay(), HasDelay: !m.RunsLeaderWork(),
+	}
+}
+
+// ServeTiming responds with this node's timing. It fails if this node cannot store entries.
 func (m *Manager) ServeTiming(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	var request timingRequest
 	if err := json.Unmarshal(body, &request); err != nil {
@@ -102,7 +171,7 @@ func (m *Manager) ServeTiming(ctx context.Context, _ string, body []byte) ([]byt
 	if err := m.CheckDisk(); err != nil {
 		return nil, err
 	}
-	own := timing{Flush: m.Disk.LatestWrite(request.Probe), Writes: m.OwnWrites(), Declines: m.preference.declines(m.leaderZones(), time.Now())}
+	own := m.ownTiming(request.Probe)
 	if request.Fresh {
 		limit := slowestFlushTimeouts * m.ElectionTimeout
 		var err error

@@ -40,8 +40,9 @@ func (m *Manager) StepDown() {
 // transfer transfers leadership to the voter c.Member, or to any other voter if that is empty.
 func (m *Manager) transfer(ctx context.Context, c Change) error {
 	if c.Member == m.Self {
-		if setting := m.leaderZones(); setting.list != "" {
-			m.preference.choose(setting, m.Raft.CurrentTerm(), time.Now())
+		setting := m.leaderZones()
+		m.preference.choose(setting, m.Raft.CurrentTerm(), m.ownTiming(false).overhead(), time.Now())
+		if setting.list != "" {
 			m.Log.Info("a manual transfer overrides the preferred zones", "duration", ManualLeaderTime)
 		}
 		return nil
@@ -65,13 +66,10 @@ func (m *Manager) transfer(ctx context.Context, c Change) error {
 	return m.retrySlowly(ctx, err, voters, nil, func(string, time.Duration) bool { return true })
 }
 
-// finishManualTransfer records a transfer that a caller has requested. If there are leader zones, it repeats the
-// request to the new leader, which otherwise could not tell the transfer from an election.
+// finishManualTransfer records a transfer that a caller has requested. It repeats the request to the new
+// leader, which otherwise could not tell the transfer from an election.
 func (m *Manager) finishManualTransfer(ctx context.Context, author, from, to string) {
 	m.recordTransfer(ctx, author, from, to, "")
-	if m.leaderZones().list == "" {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, forcedTimeouts*m.ElectionTimeout)
 	defer cancel()
 	for attempt := 0; ctx.Err() == nil; attempt++ {

@@ -88,7 +88,7 @@ func (t *Transport) ObserveLeader(leader string) { t.abstention.observe(leader) 
 
 // checkAbstention returns an error while this node leaves an election to the other voters.
 func (t *Transport) checkAbstention() error {
-	if expected := t.abstention.expected.Load(); expected != nil && !expected.candidate {
+	if expected := t.abstention.expected.Load(); expected != nil && expected.abstain {
 		return errAwaitingSuccessor
 	}
 	voters, running := t.opt.Members.Voters(), 0

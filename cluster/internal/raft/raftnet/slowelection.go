@@ -14,23 +14,58 @@ var errAwaitingSuccessor = errors.New("this node waits for the election of the l
 
 // ExpectElection gives the next election up to d. The candidate waits that long for its votes, and any other
 // node does not campaign. Both end early once a later term has a leader. A call replaces the previous one.
-func (t *Transport) ExpectElection(d time.Duration, candidate bool) error {
-	expected, term := &expectedElection{candidate: candidate, timeout: d}, t.opt.Raft.CurrentTerm()
+//
+// The announced election deposes a leader that Raft may be unable to replace by itself. So until a leader has
+// lasted for steadyTimeouts, each further election gets the timeout that needed returns.
+func (t *Transport) ExpectElection(d time.Duration, candidate bool, needed func(context.Context) time.Duration) error {
+	expected, term := &expectedElection{abstain: !candidate}, t.opt.Raft.CurrentTerm()
+	if candidate {
+		expected.timeout = d
+	}
 	t.abstention.expected.Store(expected)
 	t.opt.Tasks.Go(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, d)
-		defer cancel()
-		for lifecycle.Sleep(ctx, t.opt.ElectionTimeout/4) {
-			if t.opt.Raft.CurrentTerm() > term && t.opt.Raft.Leader() != "" {
-				break
+		// replace fails if a later announcement has taken over.
+		replace := func(next *expectedElection) bool {
+			replaced := t.abstention.expected.CompareAndSwap(expected, next)
+			if err := t.updateElectionTimeout(); err != nil {
+				t.opt.Log.Warn("failed to change the election timeout", "error", err)
 			}
+			expected = next
+			return replaced
 		}
-		t.abstention.expected.CompareAndSwap(expected, nil)
-		if err := t.updateElectionTimeout(); err != nil {
-			t.opt.Log.Warn("failed to restore the election timeout", "error", err)
+		defer replace(nil)
+		leaderless := func() bool { return t.opt.Raft.Leader() == "" }
+		elected := func() bool { return !leaderless() }
+		overdue := !t.await(ctx, d, func() bool { return t.opt.Raft.CurrentTerm() > term && elected() })
+		for ctx.Err() == nil {
+			if elected() && !(replace(new(expectedElection)) && t.await(ctx, steadyTimeouts*t.opt.ElectionTimeout, leaderless)) {
+				return
+			}
+			timeout := needed(ctx)
+			// If d was too short, the candidate gets a second attempt alone, because a split vote would take as long.
+			if !replace(&expectedElection{timeout: timeout, abstain: !candidate && overdue && timeout > d+t.opt.ElectionTimeout}) {
+				return
+			}
+			overdue = false
+			t.await(ctx, max(timeout, d), elected)
 		}
 	})
 	return t.updateElectionTimeout()
+}
+
+// steadyTimeouts is for how many election timeouts a candidate on a slow disk may still depose a new leader.
+const steadyTimeouts = 16
+
+// await reports whether condition has become true within timeout.
+func (t *Transport) await(ctx context.Context, timeout time.Duration, condition func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for lifecycle.Sleep(ctx, t.opt.ElectionTimeout/4) {
+		if condition() {
+			return true
+		}
+	}
+	return false
 }
 
 // OpenConnections fills Raft's pool of connections to each voter, in the background. A new leader's first
@@ -48,17 +83,19 @@ func (t *Transport) OpenConnections(voters []string) {
 	}
 }
 
-// expectedElection holds the arguments of ExpectElection.
+// expectedElection is this node's part in an announced election.
 type expectedElection struct {
-	candidate bool
-	timeout   time.Duration
+	// abstain keeps the node from campaigning.
+	abstain bool
+	// timeout lengthens Raft's election timeout.
+	timeout time.Duration
 }
 
 // updateElectionTimeout makes Raft's election timeout match the expected election, if any.
 func (t *Transport) updateElectionTimeout() error {
 	return t.opt.Raft.Reload(func(config *raft.ReloadableConfig) {
 		config.ElectionTimeout = t.opt.Raft.ElectionTimeout()
-		if expected := t.abstention.expected.Load(); expected != nil && expected.candidate {
+		if expected := t.abstention.expected.Load(); expected != nil {
 			config.ElectionTimeout = max(config.ElectionTimeout, expected.timeout)
 		}
 	})

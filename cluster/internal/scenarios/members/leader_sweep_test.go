@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"reflect"
 	"sync"
 	"testing"
@@ -25,10 +26,23 @@ type speedPoint struct {
 	flushes func(second int, leader string) [3]int
 	// far is the one-way latency between a and the others, and near that between b and c.
 	far, near int
+	// away, if set, is the latency between c and the others instead.
+	away int
 	// writer is the member of the client. The default is b.
 	writer string
 	// prefer compares a preference for a with no preference. leads requires that a leads in the end.
 	prefer, leads bool
+	// zones, if set, replaces a in the preference.
+	zones string
+	// busy returns the scheduling delays of a, b and c at a second of the run, and stall applies them.
+	busy  func(second int, leader string) [3]int
+	stall func(cfg *cluster.Config, stall func())
+	// stays requires that c leads throughout, and yields that it hands over once. Otherwise there may be
+	// up to mostElections, by default 6.
+	stays, yields bool
+	mostElections uint64
+	// least is the number of writes that the point must reach, apart from those of the releases.
+	least int
 	// fast includes the point in the fast tier.
 	fast bool
 }
@@ -59,6 +73,22 @@ func speedPoints() (points []speedPoint) {
 	} {
 		add(speedPoint{flushes: steadyFlushes(f[1], f[1], f[0]), fast: f == [2]int{10000, 350}}, "leader=%d,followers=%d", f[0], f[1])
 	}
+	for _, f := range [][2]int{{2000, 2}, {500, 2}, {60, 2}, {35, 2}, {500, 100}, {2000, 400}} {
+		least := 8 * 180_000 / (200 + f[1] + 8) / 10
+		add(speedPoint{flushes: steadyFlushes(f[1], f[1], f[0]), yields: true, least: least, fast: f == [2]int{2000, 2}}, "leader=%d,followers=%d", f[0], f[1])
+	}
+	for _, f := range [][2]int{{20, 2}, {100, 40}, {300, 300}, {2000, 900}} {
+		add(speedPoint{flushes: steadyFlushes(f[1], f[1], f[0]), stays: true, fast: f[0] == 100}, "leader=%d,followers=%d", f[0], f[1])
+	}
+	add(speedPoint{flushes: func(second int, _ string) (flushes [3]int) {
+		if second%40 < 3 {
+			flushes[2] = 300
+		}
+		return flushes
+	}, stays: true}, "leader=300,during=3,of=40")
+	// The links alone never move a leader without a preference, even while slow disks make it take samples.
+	add(speedPoint{away: 60, stays: true}, "leader-away=60")
+	add(speedPoint{flushes: steadyFlushes(40, 40, 40), away: 60, stays: true, fast: true}, "leader-away=60,disks=40")
 	for _, link := range []int{40, 60, 120, 160} {
 		add(speedPoint{flushes: steadyFlushes(300, 300, 10000), far: link, near: link, fast: link == 120}, "leader=10000,followers=300,links=%d", link)
 	}
@@ -99,9 +129,30 @@ func setIfKnown(target any, name, value string) bool {
 	return field.IsValid()
 }
 
+// cpuLoad holds the mean scheduling delays of a, b and c in milliseconds.
+type cpuLoad struct {
+	mu     sync.Mutex
+	means  [3]int
+	random rand.PCG
+}
+
+func (l *cpuLoad) set(means [3]int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.means = means
+}
+
+// delay returns one wait of a member for a CPU, from nothing to twice the mean.
+func (l *cpuLoad) delay(id string) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Duration(l.means[id[0]-'a']) * time.Millisecond * time.Duration(l.random.Uint64()%201) / 100
+}
+
 // run writes for three minutes, with a pause of 200 ms after each write.
 func (p speedPoint) run(t *testing.T, prefer bool) (writes int, elections uint64, leader string) {
 	duration := func(ms int) time.Duration { return time.Duration(max(ms, 2)) * time.Millisecond }
+	var load cpuLoad
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node(cmp.Or(p.writer, "b"))
 		if err := node.TransferLeadership(t.Context(), "c"); err != nil {
@@ -109,14 +160,15 @@ func (p speedPoint) run(t *testing.T, prefer bool) (writes int, elections uint64
 		}
 		c.Advance(2 * time.Second)
 		var settings cluster.Settings
-		if prefer && setIfKnown(&settings, "LeaderZones", "a") {
+		if prefer && setIfKnown(&settings, "LeaderZones", cmp.Or(p.zones, "a")) {
 			if _, err := node.Apply(t.Context(), cluster.SetSettings(settings)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		for link, ms := range map[[2]string]int{{"a", "b"}: p.far, {"a", "c"}: p.far, {"b", "c"}: p.near} {
-			c.Network().Delay(link[0], link[1], duration(ms))
-			c.Network().Delay(link[1], link[0], duration(ms))
+		for link, ms := range map[[2]string]int{{"a", "b"}: p.far, {"a", "c"}: max(p.far, p.away), {"b", "c"}: max(p.near, p.away)} {
+			// The receiver of a message waits for a CPU before it reads and before it responds.
+			c.Network().Latency(link[0], link[1], func(int) time.Duration { return duration(ms) + 2*load.delay(link[1]) })
+			c.Network().Latency(link[1], link[0], func(int) time.Duration { return duration(ms) + 2*load.delay(link[0]) })
 		}
 		term := node.Status().Term
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -134,6 +186,9 @@ func (p speedPoint) run(t *testing.T, prefer bool) (writes int, elections uint64
 			if leader, _ = node.Leader(); p.flushes != nil {
 				flushes = p.flushes(second, leader)
 			}
+			if p.busy != nil {
+				load.set(p.busy(second, leader))
+			}
 			for i, id := range c.IDs() {
 				c.SlowDisk(id, duration(flushes[i]))
 			}
@@ -141,12 +196,19 @@ func (p speedPoint) run(t *testing.T, prefer bool) (writes int, elections uint64
 		}
 		client.Wait()
 		elections = node.Status().Term - term
-	}, func(cfg *cluster.Config) { setIfKnown(cfg, "Zone", cfg.ID) })
+	}, func(cfg *cluster.Config) {
+		if setIfKnown(cfg, "Zone", cfg.ID); p.stall != nil {
+			id := cfg.ID
+			p.stall(cfg, func() { time.Sleep(load.delay(id)) })
+		}
+	})
 	return writes, elections, leader
 }
 
-func TestLeadershipPolicyCostsFewWritesAtAnySpeed(t *testing.T) {
-	for _, p := range speedPoints() {
+func TestLeadershipPolicyCostsFewWritesAtAnySpeed(t *testing.T) { sweep(t, speedPoints()) }
+
+func sweep(t *testing.T, points []speedPoint) {
+	for _, p := range points {
 		if !tier.Pick(p.fast, true) {
 			continue
 		}
@@ -160,7 +222,10 @@ func TestLeadershipPolicyCostsFewWritesAtAnySpeed(t *testing.T) {
 			if best := max(plain, released[0], released[1]); 10*writes < 8*best {
 				t.Errorf("%d writes are less than 80%% of %d", writes, best)
 			}
-			if elections > 6 || p.leads && leader != "a" {
+			if writes < p.least {
+				t.Errorf("%d writes, want at least %d", writes, p.least)
+			}
+			if elections > cmp.Or(p.mostElections, 6) || p.leads && leader != "a" || p.stays && elections > 0 || p.yields && elections != 1 {
 				t.Errorf("%q leads after %d elections", leader, elections)
 			}
 		})

@@ -209,3 +209,21 @@ func TestLeaderHandsOverWhileRaftWaitsForItsDisk(t *testing.T) {
 		c.Advance(20 * time.Second)
 	})
 }
+
+// The hand-over begins after about 4.5 s, and its election takes 3 s if the followers stay as fast.
+func TestLeaderIsElectedIfDisksBecomeSlowerDuringAHandOver(t *testing.T) {
+	for at := 4500 * time.Millisecond; at <= tier.Pick(5*time.Second, 8*time.Second); at += 250 * time.Millisecond {
+		t.Run(fmt.Sprint(at), func(t *testing.T) {
+			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+				ids := leaderFirst(c)
+				node := c.Node(ids[1])
+				scenarios.MustApply(t, node, cluster.Add(tree.Path{"n"}, 1))
+				slowDisks(c, ids, 4000, 500, 500)
+				time.AfterFunc(at, func() { slowDisks(c, ids, 4000, 2000, 2000) })
+				if writes := countWrites(t, node, 2*time.Minute); writes < 15 {
+					t.Errorf("%d writes in two minutes, and the leader is %q", writes, node.Status().Leader)
+				}
+			})
+		})
+	}
+}

@@ -172,7 +172,7 @@ func Reachable(ctx context.Context, t Caller, id string) bool {
 //	KindAnnounce *    the sender's cluster, JSON as for KindOrigin
 //	KindLoad          empty                      the load of the receiver and its mirrors (load.Report), as JSON
 //	KindZones         the known zones, as JSON   the same of the receiver; see package zones
-//	KindTiming        voters and flags, as JSON  the receiver's flush and round-trip times, as JSON; see package reconfig
+//	KindTiming        voters and flags, as JSON  the receiver's disk, CPU and round-trip times, as JSON; see package reconfig
 //	KindSlowElection  milliseconds, whether the  empty
 //	                  receiver is the candidate
 //	KindDuplicate *   the sender's process, JSON a second process with the sender's ID, as JSON; see package bootstrap

@@ -45,7 +45,7 @@ func lastingFaults(f *world.Fleet, links *nemesis.ZonedLinks) []nemesis.Nemesis 
 	ofMirrors := slices.DeleteFunc(nemesis.OfMirrors(f, links), func(fault nemesis.Nemesis) bool {
 		return fault.Name() != nemesis.MirrorPartitionName
 	})
-	return slices.Concat(nemesis.OfNetwork(links), lastingDiskFaults(f), ofMirrors, []nemesis.Nemesis{nemesis.NewKill(f)})
+	return slices.Concat(nemesis.OfNetwork(links), lastingDiskFaults(f), ofMirrors, []nemesis.Nemesis{nemesis.NewKill(f), &busyHost{fleet: f, links: links}})
 }
 
 func lastingDiskFaults(f *world.Fleet) []nemesis.Nemesis {

@@ -124,6 +124,7 @@ func (l *Scenario) play(ctx context.Context) error {
 	lasting, err := l.inject()
 	if err == nil {
 		time.Sleep(l.Run.Virtual)
+		l.checkBusyHost(lasting)
 	}
 	stop()
 	probes.Wait()

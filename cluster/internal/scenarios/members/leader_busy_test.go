@@ -1,0 +1,139 @@
+package members
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/cluster/internal/testhook"
+	"example.com/gstate/jepsen-like/tier"
+)
+
+func stallBy(cfg *cluster.Config, stall func()) { testhook.StallBy(cfg, stall) }
+
+// busyPoints returns points of the sweep at which the members' processes are short of CPU.
+func busyPoints() (points []speedPoint) {
+	add := func(p speedPoint, busy func(second int, leader string) [3]int, format string, args ...any) {
+		p.name, p.busy, p.stall = fmt.Sprintf(format, args...), busy, stallBy
+		points = append(points, p)
+	}
+	for _, delay := range []int{20, 32, 100} {
+		add(speedPoint{yields: true, least: 780, fast: delay == 100}, steadyFlushes(0, 0, delay), "leader=%d", delay)
+	}
+	add(speedPoint{yields: true, writer: "c"}, steadyFlushes(0, 0, 100), "leader=100,writer=c")
+	add(speedPoint{stays: true}, steadyFlushes(0, 0, 4), "leader=4")
+	add(speedPoint{stays: true, least: 840}, steadyFlushes(100, 0, 0), "follower=100")
+	add(speedPoint{stays: true}, steadyFlushes(30, 30, 50), "leader=50,followers=30")
+	add(speedPoint{prefer: true, stays: true}, steadyFlushes(50, 0, 0), "preferred=50")
+	for _, delay := range []int{10, 30, 50} {
+		add(speedPoint{stays: true, fast: delay == 30}, steadyFlushes(delay, delay, delay), "all=%d", delay)
+		add(speedPoint{prefer: true, mostElections: 1}, steadyFlushes(delay, delay, delay), "all=%d,preferred", delay)
+	}
+	for _, burst := range [][2]int{{1, 10}, {3, 40}} {
+		add(speedPoint{stays: true, fast: burst[0] == 3}, func(second int, _ string) (delays [3]int) {
+			if second%burst[1] < burst[0] {
+				delays[2] = 100
+			}
+			return delays
+		}, "leader=100,during=%d,of=%d", burst[0], burst[1])
+	}
+	add(speedPoint{mostElections: 2, fast: true}, followingTheLeader, "while-leading=100")
+	add(speedPoint{prefer: true}, followingTheLeader, "while-leading=100,preferred")
+	add(speedPoint{prefer: true, zones: "c,b,a", mostElections: 9}, followingTheLeader, "while-leading=100,all-listed")
+	add(speedPoint{prefer: true, zones: "c,b,a", stays: true}, steadyFlushes(50, 50, 50), "all=50,all-listed")
+	return points
+}
+
+func followingTheLeader(_ int, leader string) (delays [3]int) {
+	if leader != "" {
+		delays[leader[0]-'a'] = 100
+	}
+	return delays
+}
+
+func TestLeaderYieldsOnlyIfItsProcessIsMuchBusierThanAnother(t *testing.T) { sweep(t, busyPoints()) }
+
+// withBusyMember runs a test on three members. The one that the test stores in busy waits 100 ms for a CPU.
+func withBusyMember(t *testing.T, test func(t *testing.T, c *clustertest.Cluster, busy *atomic.Value)) {
+	var busy atomic.Value
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) { test(t, c, &busy) }, func(cfg *cluster.Config) {
+		id := cfg.ID
+		stallBy(cfg, func() {
+			if busy.Load() == id {
+				time.Sleep(100 * time.Millisecond)
+			}
+		})
+	})
+}
+
+// Readers wait for the leader too.
+func TestBusyLeaderYieldsWithoutWritesAndReportsItsDelay(t *testing.T) {
+	withBusyMember(t, func(t *testing.T, c *clustertest.Cluster, busy *atomic.Value) {
+		leader := c.Leader()
+		busy.Store(leader)
+		if c.Advance(10 * time.Second); c.Leader() == leader {
+			t.Errorf("%q still leads", leader)
+		}
+		for _, id := range c.IDs() {
+			if sum := scenarios.MetricValue(c.Node(id), "gstate_scheduling_delay_seconds"); sum > 3 != (id == leader) {
+				t.Errorf("%q has waited for %v s, and %q is busy", id, sum, leader)
+			}
+		}
+	})
+}
+
+func TestLoadThatFollowsTheLeaderMovesItEverMoreRarely(t *testing.T) {
+	withBusyMember(t, func(t *testing.T, c *clustertest.Cluster, busy *atomic.Value) {
+		node := c.Node(c.Leader())
+		term := node.Status().Term
+		d, want := tier.Pick(5*time.Minute, 25*time.Minute), tier.Pick[uint64](2, 3)
+		for began := time.Now(); time.Since(began) < d; time.Sleep(time.Second) {
+			busy.Store(node.Status().Leader)
+		}
+		if elections := node.Status().Term - term; elections != want {
+			t.Errorf("%d elections in %v, want %d", elections, d, want)
+		}
+	})
+}
+
+func TestWorkOfWhileLeadingIsNotCancelledForTheCPUThatItTakes(t *testing.T) {
+	withBusyMember(t, func(t *testing.T, c *clustertest.Cluster, busy *atomic.Value) {
+		leader := c.Leader()
+		err := c.Node(leader).WhileLeading(testcluster.Within(t, 2*time.Minute), func(ctx context.Context, _ uint64) error {
+			busy.Store(leader)
+			time.Sleep(time.Minute)
+			return ctx.Err()
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.Advance(10 * time.Second); c.Leader() == leader {
+			t.Errorf("%q is still busy after the work, and still leads", leader)
+		}
+	})
+}
+
+func TestManualTransferToASlowMemberIsRespectedUntilItGetsSlower(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		ids := leaderFirst(c)
+		node := c.Node(ids[0])
+		slowDisks(c, ids, 2, 60, 2)
+		defer scenarios.KeepWriting(t, node)()
+		if err := node.TransferLeadership(testcluster.Within(t, time.Minute), ids[1]); err != nil {
+			t.Fatal(err)
+		}
+		if c.Advance(40 * time.Second); c.Leader() != ids[1] {
+			t.Fatalf("the leadership has moved on to %q", c.Leader())
+		}
+		slowDisks(c, ids, 2, 1500, 2)
+		if c.Advance(15 * time.Second); c.Leader() == ids[1] {
+			t.Errorf("%q still leads", ids[1])
+		}
+	})
+}
