@@ -253,8 +253,9 @@ func (s *Store) record(change fsm.Change, now time.Time) {
 
 // recordAlone stores the next revisions in a file of their own.
 func (s *Store) recordAlone(seg span, size int64, body func(io.Writer)) {
-	s.seal()
-	s.writeFile(seg, size, body)
+	if s.seal(); s.makeSpace(seg, size) {
+		s.writeFile(seg, size, body)
+	}
 	s.mu.open.span = span{after: seg.last, last: seg.last}
 }
 

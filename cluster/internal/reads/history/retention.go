@@ -49,6 +49,21 @@ func (s *Store) trim() {
 	s.mu.held = s.heldBytes(cursors)
 }
 
+// makeSpace drops the oldest files until a large segment fits on the disk, and otherwise gives that segment up.
+// trim would drop as much afterwards, but meanwhile a full disk could fail a write of the log, which stops the node.
+func (s *Store) makeSpace(seg span, size int64) bool {
+	for size > segmentBytes && s.opt.HasSpace != nil && !s.opt.HasSpace(size) {
+		if len(s.mu.files) == 0 || s.mu.files[0].last > seg.after {
+			s.opt.Log.Warn("the disk has no space for a change, so the history now begins after it", "revision", seg.last, "bytes", size)
+			s.mu.floor = max(s.mu.floor, seg.last)
+			return false
+		}
+		s.mu.floor = max(s.mu.floor, s.mu.files[0].last)
+		s.remove(0)
+	}
+	return true
+}
+
 // slowest returns the lowest revision of the cursors. One below floor has lost its changes already,
 // and holds nothing.
 func slowest(cursors []fsm.Cursor, floor uint64) uint64 {

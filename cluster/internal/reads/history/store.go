@@ -35,6 +35,8 @@ type Options struct {
 	Account *account.Account
 	// Shortage returns by how many bytes the free disk space is below its low watermark.
 	Shortage func() int64
+	// HasSpace, if not nil, reports whether a file of the given size leaves the Raft log its space.
+	HasSpace func(bytes int64) bool
 	Log      hclog.Logger
 }
 
@@ -333,7 +335,8 @@ func (s *Store) fill(seg segment, revision uint64) bool {
 	}
 	defer s.trim()
 	s.noteOutlines(seg)
-	return s.write(seg.within(after, revision))
+	seg = seg.within(after, revision)
+	return s.makeSpace(seg.span, int64(len(seg.body))) && s.write(seg)
 }
 
 // Sync makes all changes that were added so far durable. It blocks on the disk.

@@ -399,3 +399,50 @@ func TestCompactionAndSyncWaitForDescriptors(t *testing.T) {
 	n.tick()
 	n.beginsAt(s, 3)
 }
+
+// smallDisk records the least free space that its files have left.
+type smallDisk struct {
+	Files
+	capacity, leastFree int64
+}
+
+func (d *smallDisk) free() int64 {
+	free := d.capacity
+	sizes, _ := d.List()
+	for _, size := range sizes {
+		free -= size
+	}
+	return free
+}
+
+func (d *smallDisk) Write(name string, content func(io.Writer) error) error {
+	defer func() { d.leastFree = min(d.leastFree, d.free()) }()
+	return d.Files.Write(name, content)
+}
+
+func TestLargeChangeDoesNotFillTheDisk(t *testing.T) {
+	// Each value is stored once when it is written. The removal stores all of them again, in one change.
+	const values, valueBytes = 8, 500 << 10
+	for _, test := range []struct{ free, oldest int64 }{
+		{(values + 1) * valueBytes, 0},
+		{(values - 1) * valueBytes, 2},
+		{-1 << 20, values + 1}, // another program has filled the disk
+	} {
+		disk := &smallDisk{Files: inMemory(), capacity: 1 << 30}
+		n := newNode(t, disk)
+		n.store.opt.Bytes = 64 << 20
+		n.store.opt.HasSpace = func(bytes int64) bool { return bytes <= disk.free() }
+		s := newSource(t, n)
+		for i := range values {
+			s.do(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"large", fmt.Sprint(i)}, Value: tree.StringValue(strings.Repeat("x", valueBytes))})
+			n.store.Sync()
+		}
+		disk.capacity += test.free - disk.free()
+		s.do(fsm.Operation{Kind: fsm.OpRemove, Path: tree.Path{"large"}})
+		n.tick()
+		if stats := n.store.Stats(); disk.leastFree < 0 || stats.Floor != uint64(test.oldest) || stats.Damaged > 0 {
+			t.Errorf("%+v: %d bytes were left: %+v", test, disk.leastFree, stats)
+		}
+		n.has(s, uint64(test.oldest))
+	}
+}
