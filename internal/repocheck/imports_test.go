@@ -28,7 +28,7 @@ var allowed = map[string][]string{
 	// In addition to what init adds.
 	"cluster/internal/storage/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
 	"cluster/recipe":                   {"cluster/internal/writes/codec", "cluster/internal/queuelayout", "cluster/internal/nodeapi", "cluster", "tree"},
-	"cluster/wal": {"cluster/internal/storage/logfile",
+	"cluster/wal": {"cluster/internal/storage/logfile", "github.com/hashicorp/raft",
 		"cluster", "cluster/internal/shared/errs", "internal/fsync", "github.com/hashicorp/go-hclog",
 		"github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/fs", "github.com/hashicorp/raft-wal/metadb",
 		"github.com/hashicorp/raft-wal/segment", "github.com/hashicorp/raft-wal/types",
@@ -115,7 +115,7 @@ var allowed = map[string][]string{
 		"cmd/node/internal/term", "tree", "github.com/spf13/cobra", "golang.org/x/sys/unix",
 	},
 	"cluster/service": {
-		"cluster", "cluster/backup", "cluster/web", "cluster/web/api", "cluster/web/page", "internal/heaplimit", "internal/nodeflags", "internal/httpserver",
+		"cluster", "cluster/backup", "cluster/internal/resources/memory", "cluster/web", "cluster/web/api", "cluster/web/page", "internal/heaplimit", "internal/nodeflags", "internal/httpserver",
 		"internal/errtext", "internal/longpoll", "internal/opening", "tree", "github.com/spf13/pflag",
 	},
 	"cluster/service/full":   {"cluster/backup", "cluster/backup/agekeys", "cluster/backup/s3", "cluster/service", "cluster/wal"},

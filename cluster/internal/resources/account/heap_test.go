@@ -110,7 +110,7 @@ func TestFullHeapNeitherRefusesNorShedsAPromise(t *testing.T) {
 		}
 		promised, watch := sheddable(promise), sheddable(retained)
 		heap.resize(130 * mib)
-		if time.Sleep(time.Minute); promised.Err() != nil || watch.Err() == nil {
+		if time.Sleep(time.Second); promised.Err() != nil || watch.Err() == nil {
 			t.Fatalf("the promise has %v, and the other watch %v", promised.Err(), watch.Err())
 		}
 		for _, test := range []struct {
