@@ -323,7 +323,7 @@ func (f *feed) follow(first listing) error {
 	if f.send(first) != nil || f.flush() != nil {
 		return nil
 	}
-	longpoll.Mark(ctx)
+	longpoll.SetWaiting(ctx, true)
 	for event, err := range f.handler.node.Watch(ctx, tree.Subtree(f.call.db.path), options...) {
 		if err != nil || f.advance(ctx, event.Revision) != nil {
 			return nil
@@ -352,6 +352,9 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 		if made.err != nil {
 			return made.err
 		}
+	}
+	if f.options.feed == "longpoll" && len(changed) > 0 {
+		longpoll.SetWaiting(ctx, false) // an array that is canceled halfway is no valid JSON
 	}
 	if err := f.send(listingOf(changed)); err != nil {
 		return err

@@ -3,8 +3,10 @@ package service_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -110,6 +112,57 @@ func TestShutdownCompletesCouchDBFeeds(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// slowWriter stands for a client on a slow link.
+type slowWriter struct{ http.ResponseWriter }
+
+func (w slowWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w slowWriter) Write(p []byte) (int, error) {
+	time.Sleep(time.Duration(len(p)) * 10 * time.Microsecond)
+	return w.ResponseWriter.Write(p)
+}
+
+func TestShutdownDrainsACouchDBLongPollThatIsSendingItsResult(t *testing.T) {
+	for _, detached := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			slow := func(next http.Handler) http.Handler {
+				return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					if detached {
+						r = r.WithContext(context.WithoutCancel(r.Context()))
+					}
+					next.ServeHTTP(slowWriter{w}, r)
+				})
+			}
+			nodes := make(chan *cluster.Node, 1)
+			r := run(t, cluster.Config{Dev: true}, service.Options{Middleware: slow}, func(s *service.Service) error {
+				s.Mux.Handle("/couch/", http.StripPrefix("/couch", couch.Handler(s.Node, couch.Config{})))
+				_, err := s.Node.Put(s.Context(), tree.Path{"db", "a"}, map[string]int{"n": 1})
+				nodes <- s.Node
+				return err
+			})
+			node, response := <-nodes, make(chan string, 1)
+			go func() { response <- r.get("/couch/db/_changes?since=now&feed=longpoll&include_docs=true") }()
+			time.Sleep(5 * time.Second)
+			var documents []string
+			for i := range 300 { // 3 s on that link
+				documents = append(documents, fmt.Sprintf(`{"_id":"%d","text":"%0900d"}`, i, 0))
+			}
+			write, written := httptest.NewRequest("POST", "/db/_bulk_docs", strings.NewReader(`{"docs":[`+strings.Join(documents, ",")+`]}`)), httptest.NewRecorder()
+			write.Header.Set("Content-Type", "application/json")
+			if couch.Handler(node, couch.Config{}).ServeHTTP(written, write); written.Code != http.StatusCreated {
+				t.Fatal(written.Body)
+			}
+			time.Sleep(100 * time.Millisecond)
+			r.stopWithin(5 * time.Second)
+			var feed struct{ Results []any }
+			body, complete := strings.CutSuffix(strings.TrimPrefix(<-response, "200 "), "<nil>")
+			if err := json.Unmarshal([]byte(body), &feed); !complete || err != nil || len(feed.Results) != len(documents) {
+				t.Errorf("got %d changes and the error %v; the response ends with %q", len(feed.Results), err, body[max(0, len(body)-100):])
+			}
+		})
 	}
 }
 

@@ -117,9 +117,9 @@ type observedContext struct {
 // Value supplies the function of package longpoll. Unlike context.WithValue, it costs other requests no allocation.
 func (c *observedContext) Value(key any) any {
 	if key == (longpoll.Key{}) {
-		return func() {
-			c.q.markLongPoll()
-			longpoll.Mark(c.Context) // the request may be tracked twice
+		return func(waiting bool) {
+			c.q.setWaiting(waiting)
+			longpoll.SetWaiting(c.Context, waiting) // the request may be tracked twice
 		}
 	}
 	return c.Context.Value(key)
@@ -230,12 +230,16 @@ func (q *request) setKind(kind requestKind) {
 	}
 }
 
-// markLongPoll leaves an h2c connection as it is, because that has other requests too.
-func (q *request) markLongPoll() {
+// setWaiting leaves an h2c connection as it is, because that has other requests too.
+func (q *request) setWaiting(waiting bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.kind == ordinary && q.conn == nil {
+	switch {
+	case q.conn != nil:
+	case waiting && q.kind == ordinary:
 		q.kind, q.active = longPoll, time.Now()
+	case !waiting && q.kind == longPoll:
+		q.kind = ordinary
 	}
 }
 

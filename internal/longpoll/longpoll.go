@@ -4,13 +4,13 @@ package longpoll
 
 import "context"
 
-// Key is the key of a func() in the context of a request. [Mark] calls it.
+// Key is the key of a func(waiting bool) in the context of a request. [SetWaiting] calls it.
 type Key struct{}
 
-// Mark declares that the request with the context ctx now only waits for events, and that its handler
-// completes the response if ctx is canceled.
-func Mark(ctx context.Context) {
-	if mark, ok := ctx.Value(Key{}).(func()); ok {
-		mark()
+// SetWaiting declares whether the request with the context ctx now only waits for events. While it does, its
+// handler must complete the response if ctx is canceled.
+func SetWaiting(ctx context.Context, waiting bool) {
+	if set, ok := ctx.Value(Key{}).(func(bool)); ok {
+		set(waiting)
 	}
 }
