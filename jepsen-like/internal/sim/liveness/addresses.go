@@ -119,8 +119,19 @@ func (l *Scenario) swapAddresses(ctx context.Context) error {
 		l.addresses.assign(ids[(i+1)%len(ids)], address)
 	}
 	world.Sleep(ctx, time.Duration(l.Random.IntN(1000))*time.Millisecond)
-	err = errors.Join(err, l.Each(ids, l.Start))
+	err = errors.Join(err, l.Each(ids, l.Start), l.updatePeerLists(ids))
 	l.awaitAddresses()
+	return err
+}
+
+// updatePeerLists restarts the members that have not moved, one at a time, unless the log has the addresses. A leader
+// whose own peer list is current records no address, so the manual requires the new list on every member.
+func (l *Scenario) updatePeerLists(moved []string) (err error) {
+	for _, id := range l.IDs() {
+		if !l.regrows() && !slices.Contains(moved, id) {
+			err = errors.Join(err, l.Kill(id), l.Start(id))
+		}
+	}
 	return err
 }
 
