@@ -172,7 +172,12 @@ func (n *Node) assembleRecovery(cfg BackupConfig) {
 
 	env := autobackup.Env{Env: n.env(), Cluster: n.cfg.Cluster, Account: n.account, Memory: n.memory, Reads: n.reads}
 	n.backups = &autobackup.Taker{
-		Env: env, Archive: cfg.To, Every: cmp.Or(cfg.Every, DefaultBackupEvery), Opened: n.opened, Identity: n.bootID, WithBackup: n.withBackup,
+		Env: env, Archive: cfg.To, Every: cmp.Or(cfg.Every, DefaultBackupEvery), Opened: n.opened, Identity: n.bootID,
+		WithBackup: func(ctx context.Context, buffers int64, write func(fsm.State, restore.Backup) error) error {
+			n.leaderWork.Add(1)
+			defer n.leaderWork.Add(-1)
+			return n.withBackup(ctx, buffers, write)
+		},
 	}
 	n.firstRestore = autobackup.NewFirstRestore(autobackup.FirstRestoreOptions{
 		Env: env, RestoreFrom: cfg.RestoreFrom, Levels: n.levels,

@@ -69,8 +69,8 @@ func (n *Node) ObserveLeader(ctx context.Context) iter.Seq2[Leader, error] {
 // fencing token: they must reject a term lower than the highest they have seen.
 //
 // The Raft leader is the busiest node, and changes whenever the cluster needs it
-// to. A leader whose process is short of CPU normally hands over, but not while run
-// is running, because run may be the cause. All members are then slow. To elect a
+// to. A leader whose CPU or disk is much slower than another voter's normally hands
+// over, but not while run is running, because run may be the cause. To elect a
 // leader among the service's own candidates, with a lease and a fencing token for
 // writes, use recipe.Election.
 func (n *Node) WhileLeading(ctx context.Context, run func(ctx context.Context, term uint64) error) error {

@@ -324,10 +324,10 @@ func distribution(name, help string, counted Sample) Metric {
 	return Metric{Name: name, Help: help, Kind: Histogram, Samples: []Sample{counted}}
 }
 
-// runtimeMetrics returns the Go runtime's metrics, which cover the whole process.
 // measureScheduling measures the scheduling delay until ctx is done.
 func (n *Node) measureScheduling(ctx context.Context) { n.scheduling.Run(ctx, n.cfg.stall) }
 
+// runtimeMetrics returns the Go runtime's metrics, which cover the whole process.
 func (n *Node) runtimeMetrics() []Metric {
 	samples := []metrics.Sample{
 		{Name: "/sched/goroutines:goroutines"},

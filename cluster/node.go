@@ -52,7 +52,7 @@ type Node struct {
 	leaders *leadership.Tracker
 	bootID  *bootid.Store
 	zones   zones.Table
-	// leaderWork counts the running functions of WhileLeading.
+	// leaderWork counts the running functions of WhileLeading and the running automatic backups.
 	leaderWork atomic.Int32
 	scheduling scheduling.Monitor
 

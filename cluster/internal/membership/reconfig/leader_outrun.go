@@ -6,34 +6,45 @@ import (
 	"time"
 )
 
-// A leader yields to a voter that has been clearly faster for long enough; see window.outruns. Three things
-// keep the leadership from moving without a gain:
+// A leader yields to a voter that has been clearly faster for long enough; see window.outruns. What counts as a
+// reason depends on who wants the leadership here:
 //
-//   - Only the leader zones say where the leader should be. Any other leader yields only if its own disk or CPU is
-//     the cause, and never because of its links; see window.overloaded.
-//   - A voter that was slow when it last led does not take over; see preference.gaveUp.
-//   - Moves between voters outside the leader zones are spaced across the cluster; see pause.
+//   - Any leader yields if its own disk or CPU is the cause; see window.overloaded. It does not while it runs work
+//     that the transfer would cancel, because that work may be the load and would never finish. These transfers
+//     are spaced across the cluster; see pause.
+//   - A leader that the leader zones keep in office also yields to faster disks and links without those conditions,
+//     because the preference brings the leadership back.
+//
+// A voter that was slow when it last led does not take over; see preference.gaveUp.
 
 // outrun returns a Concern if this node leads term, and other voters would be clearly faster.
 func (m *Manager) outrun(term uint64) *Concern {
-	w := m.samples()
+	w, now := m.samples(), time.Now()
+	if m.RunsLeaderWork() {
+		m.worked = now
+	}
 	if !w.complete() {
 		return nil
 	}
-	now := time.Now()
-	accepted, chosen := m.preference.accepted(term, now)
-	listed := m.listed()
-	if !listed && m.pause.get(now).Left > 0 {
-		return nil
-	}
-	faster := slices.DeleteFunc(m.preference.substitutes(now), func(id string) bool {
-		return w[len(w)-1].members[id].Declines || !w.outruns(id, m.Self) || !w.holdsLease(id, m.HeartbeatTimeout) ||
-			(chosen || !listed) && !w.overloaded(m.Self, id, accepted)
+	substitutes := slices.DeleteFunc(m.preference.substitutes(now), func(id string) bool {
+		return w[len(w)-1].members[id].Declines || !w.holdsLease(id, m.HeartbeatTimeout)
 	})
-	if len(faster) == 0 {
+	concern := &Concern{Reason: "other voters would commit faster"}
+	accepted, chosen := m.preference.accepted(term, now)
+	if m.listed() && !chosen {
+		idle := w.withoutDelay(m.Self)
+		concern.faster = slices.DeleteFunc(slices.Clone(substitutes), func(id string) bool { return !idle.outruns(id, m.Self, 1) })
+	}
+	if w = w.since(m.worked); len(concern.faster) == 0 && len(w) > 0 && m.pause.get(now).Left <= 0 {
+		concern.overloaded = true
+		concern.faster = slices.DeleteFunc(substitutes, func(id string) bool {
+			return !w.overloaded(m.Self, id, accepted) || !w.outruns(id, m.Self, w.coverage())
+		})
+	}
+	if len(concern.faster) == 0 {
 		return nil
 	}
-	return &Concern{Reason: "other voters would commit faster", faster: faster}
+	return concern
 }
 
 // listed reports whether this node is in a leader zone.
@@ -42,7 +53,7 @@ func (m *Manager) listed() bool { return rankOf(m.leaderZones(), m.Zones.Of(m.Se
 // The pause lasts for leastPause, and grows by pauseGrowth up to mostPause if the next move comes before it is forgotten.
 const leastPause, pauseGrowth, mostPause = time.Minute, 5, time.Hour
 
-// pause is the cluster's pause after a leader outside the leader zones has yielded to a faster voter. If the load
+// pause is the cluster's pause after an overloaded leader has yielded to a faster voter. If the load
 // follows the leadership, each leader is slow in turn, so a pause that each node kept for itself would let the
 // leadership circle. A leader therefore adopts the latest pause that a member reports. The zero value is no
 // pause, and is ready for concurrent use.

@@ -35,6 +35,8 @@ type Concern struct {
 	Suspects []string
 	// faster, if not nil, lists the only voters that may take over.
 	faster []string
+	// overloaded makes the transfer begin a pause.
+	overloaded bool
 }
 
 // policyChecks is how often per election timeout the leader looks for a Concern.
@@ -76,7 +78,7 @@ func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
 		}
 		err := m.handOver(ctx, concern)
 		if leader, _, _ := m.Leaders.Current(); leader != m.Self {
-			if concern.faster != nil && !m.listed() {
+			if concern.overloaded {
 				m.pause.begin(time.Now())
 			}
 			past.record(time.Now())

@@ -1,6 +1,7 @@
 package reconfig
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -192,22 +193,42 @@ func clearlyShorter(other, d, pause time.Duration) bool {
 	return float64(other+pause) < keepSpeed*float64(d+pause)
 }
 
-// sustained reports whether the latest sample and enough others match.
-func (w window) sustained(match func(sample) bool) bool {
-	return w.complete() && match(w[len(w)-1]) && w.count(match) >= leastSamples
-}
-
-// outruns reports whether candidate has been clearly faster than the leader for long, and still is.
-func (w window) outruns(candidate, leader string) bool {
+// outruns reports whether candidate has been clearly faster than the leader for long, and still is. The samples
+// stand for the given share of the time, and the two count as equally fast in the rest.
+func (w window) outruns(candidate, leader string, share float64) bool {
 	pause := keepPause + time.Duration(jitterWeight*w.mean(func(s sample) float64 { return float64(s.members[candidate].Delay) }))
 	faster := func(s sample) bool { return clearlyShorter(s.commit(candidate), s.commit(leader), pause) }
-	return w.sustained(faster) && w.relativeSpeed(leader, candidate, pause) < keepSpeed
+	return w.complete() && faster(w[len(w)-1]) && w.count(faster) >= leastSamples &&
+		share*w.relativeSpeed(leader, candidate, pause)+1-share < keepSpeed
+}
+
+// coverage returns the share of windowLength for which there are samples. A leader samples from the moment at which
+// it becomes slow, so it was fast in the rest. A busy leader may miss a few polls.
+func (w window) coverage() float64 {
+	covered := sampleInterval
+	for i := 1; i < len(w); i++ {
+		covered += min(w[i].at.Sub(w[i-1].at), 3*sampleInterval)
+	}
+	return min(float64(covered)/float64(windowLength), 1)
+}
+
+// withoutDelay returns a copy of the window in which a member has no scheduling delay.
+func (w window) withoutDelay(id string) window {
+	w = slices.Clone(w)
+	for i, s := range w {
+		if t := s.members[id]; t.Delay > 0 {
+			w[i].members, t.Delay = maps.Clone(s.members), 0
+			w[i].members[id] = t
+		}
+	}
+	return w
 }
 
 // overloadFactor is by how much the overheads of two members may differ by chance, if both are under load.
 const overloadFactor = 3
 
-// overloaded reports whether the leader's own overhead has been far above both the candidate's and accepted.
+// overloaded reports whether the leader's own overhead has been far above both the candidate's and accepted,
+// on average and in each of the latest samples.
 func (w window) overloaded(leader, candidate string, accepted time.Duration) bool {
 	above := func(own, other time.Duration) bool {
 		return clearlyShorter(overloadFactor*max(other, accepted), own, keepPause)
@@ -215,8 +236,9 @@ func (w window) overloaded(leader, candidate string, accepted time.Duration) boo
 	mean := func(id string) time.Duration {
 		return time.Duration(w.mean(func(s sample) float64 { return float64(s.members[id].overhead()) }))
 	}
+	latest := w[max(len(w)-leastSamples, 0):]
 	return above(mean(leader), mean(candidate)) &&
-		w.sustained(func(s sample) bool { return above(s.members[leader].overhead(), s.members[candidate].overhead()) })
+		latest.count(func(s sample) bool { return above(s.members[leader].overhead(), s.members[candidate].overhead()) }) == leastSamples
 }
 
 // nearClients returns those candidates under which a write would now take about as long as under the best.

@@ -75,7 +75,7 @@ type Options struct {
 	CheckDisk func() error
 	// SchedulingDelay is scheduling.Monitor.Delay.
 	SchedulingDelay func() time.Duration
-	// RunsLeaderWork reports whether a function of the service is running because this node leads.
+	// RunsLeaderWork reports whether this node is doing work that the loss of its leadership would cancel.
 	RunsLeaderWork func() bool
 	// OwnWrites is outbox.Forwarder.Originated.
 	OwnWrites func() uint64
@@ -96,6 +96,8 @@ type Manager struct {
 	changing   chan struct{}
 	preference preference
 	pause      pause
+	// worked is when RunsLeaderWork last returned true. Only RunLeaderPolicy uses it.
+	worked time.Time
 	// window is written only by runSampler.
 	window atomic.Pointer[window]
 }

@@ -156,9 +156,7 @@ func (m *Manager) ownTiming(probe bool) timing {
 	now := time.Now()
 	return timing{
 		Flush: m.Disk.LatestWrite(probe), Writes: m.OwnWrites(), Declines: m.preference.declines(m.leaderZones(), now), Pause: m.pause.get(now),
-		// The service's work for the leader may be what takes the CPU. A transfer would cancel that work and start
-		// it again on the successor, so it might never finish.
-		Delay: m.SchedulingDelay(), HasDelay: !m.RunsLeaderWork(),
+		Delay: m.SchedulingDelay(), HasDelay: true,
 	}
 }
 

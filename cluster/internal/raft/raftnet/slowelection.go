@@ -37,24 +37,29 @@ func (t *Transport) ExpectElection(d time.Duration, candidate bool, needed func(
 		leaderless := func() bool { return t.opt.Raft.Leader() == "" }
 		elected := func() bool { return !leaderless() }
 		overdue := !t.await(ctx, d, func() bool { return t.opt.Raft.CurrentTerm() > term && elected() })
-		for ctx.Err() == nil {
-			if elected() && !(replace(new(expectedElection)) && t.await(ctx, steadyTimeouts*t.opt.ElectionTimeout, leaderless)) {
-				return
+		// If d was too short, the candidate gets a second attempt alone, because a split vote would take as long.
+		for second := time.Now(); ctx.Err() == nil; t.await(ctx, measureTimeouts*t.opt.ElectionTimeout, elected) {
+			if elected() {
+				if overdue = false; !replace(new(expectedElection)) || !t.await(ctx, steadyTimeouts*t.opt.ElectionTimeout, leaderless) {
+					return
+				}
 			}
 			timeout := needed(ctx)
-			// If d was too short, the candidate gets a second attempt alone, because a split vote would take as long.
-			if !replace(&expectedElection{timeout: timeout, abstain: !candidate && overdue && timeout > d+t.opt.ElectionTimeout}) {
+			overdue = overdue && timeout > d+t.opt.ElectionTimeout && time.Since(second) < timeout
+			if !replace(&expectedElection{timeout: timeout, abstain: overdue && !candidate}) {
 				return
 			}
-			overdue = false
-			t.await(ctx, max(timeout, d), elected)
 		}
 	})
 	return t.updateElectionTimeout()
 }
 
-// steadyTimeouts is for how many election timeouts a candidate on a slow disk may still depose a new leader.
-const steadyTimeouts = 16
+const (
+	// steadyTimeouts is for how many election timeouts a candidate on a slow disk may still depose a new leader.
+	steadyTimeouts = 16
+	// measureTimeouts is the pause between two calls of needed, in election timeouts.
+	measureTimeouts = 2
+)
 
 // await reports whether condition has become true within timeout.
 func (t *Transport) await(ctx context.Context, timeout time.Duration, condition func() bool) bool {
@@ -93,10 +98,28 @@ type expectedElection struct {
 
 // updateElectionTimeout makes Raft's election timeout match the expected election, if any.
 func (t *Transport) updateElectionTimeout() error {
-	return t.opt.Raft.Reload(func(config *raft.ReloadableConfig) {
-		config.ElectionTimeout = t.opt.Raft.ElectionTimeout()
-		if expected := t.abstention.expected.Load(); expected != nil {
-			config.ElectionTimeout = max(config.ElectionTimeout, expected.timeout)
+	var nudge time.Duration
+	err := t.opt.Raft.Reload(func(config *raft.ReloadableConfig) {
+		before, usual := config.ElectionTimeout, t.opt.Raft.ElectionTimeout()
+		config.ElectionTimeout = t.electionTimeout()
+		// A candidate abandons its long timer only when the heartbeat timeout is shortened, so lengthen that first.
+		if before > usual && config.ElectionTimeout == usual && t.opt.Raft.State() == raft.Candidate {
+			nudge = 1
+			config.HeartbeatTimeout, config.ElectionTimeout = config.HeartbeatTimeout+nudge, usual+nudge
 		}
 	})
+	if err != nil || nudge == 0 {
+		return err
+	}
+	return t.opt.Raft.Reload(func(config *raft.ReloadableConfig) {
+		config.HeartbeatTimeout, config.ElectionTimeout = config.HeartbeatTimeout-nudge, t.electionTimeout()
+	})
+}
+
+// electionTimeout returns the timeout of the expected election, or else the usual one.
+func (t *Transport) electionTimeout() time.Duration {
+	if expected := t.abstention.expected.Load(); expected != nil {
+		return max(t.opt.Raft.ElectionTimeout(), expected.timeout)
+	}
+	return t.opt.Raft.ElectionTimeout()
 }

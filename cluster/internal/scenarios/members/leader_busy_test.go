@@ -24,7 +24,7 @@ func busyPoints() (points []speedPoint) {
 		points = append(points, p)
 	}
 	for _, delay := range []int{20, 32, 100} {
-		add(speedPoint{yields: true, least: 780, fast: delay == 100}, steadyFlushes(0, 0, delay), "leader=%d", delay)
+		add(speedPoint{yields: true, least: 760, fast: delay == 100}, steadyFlushes(0, 0, delay), "leader=%d", delay)
 	}
 	add(speedPoint{yields: true, writer: "c"}, steadyFlushes(0, 0, 100), "leader=100,writer=c")
 	add(speedPoint{stays: true}, steadyFlushes(0, 0, 4), "leader=4")
@@ -45,7 +45,7 @@ func busyPoints() (points []speedPoint) {
 	}
 	add(speedPoint{mostElections: 2, fast: true}, followingTheLeader, "while-leading=100")
 	add(speedPoint{prefer: true}, followingTheLeader, "while-leading=100,preferred")
-	add(speedPoint{prefer: true, zones: "c,b,a", mostElections: 9}, followingTheLeader, "while-leading=100,all-listed")
+	add(speedPoint{prefer: true, zones: "c,b,a", mostElections: 6}, followingTheLeader, "while-leading=100,all-listed")
 	add(speedPoint{prefer: true, zones: "c,b,a", stays: true}, steadyFlushes(50, 50, 50), "all=50,all-listed")
 	return points
 }
@@ -64,6 +64,7 @@ func withBusyMember(t *testing.T, test func(t *testing.T, c *clustertest.Cluster
 	var busy atomic.Value
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) { test(t, c, &busy) }, func(cfg *cluster.Config) {
 		id := cfg.ID
+		cfg.Zone = "shared"
 		stallBy(cfg, func() {
 			if busy.Load() == id {
 				time.Sleep(100 * time.Millisecond)
@@ -77,7 +78,7 @@ func TestBusyLeaderYieldsWithoutWritesAndReportsItsDelay(t *testing.T) {
 	withBusyMember(t, func(t *testing.T, c *clustertest.Cluster, busy *atomic.Value) {
 		leader := c.Leader()
 		busy.Store(leader)
-		if c.Advance(10 * time.Second); c.Leader() == leader {
+		if c.Advance(12 * time.Second); c.Leader() == leader {
 			t.Errorf("%q still leads", leader)
 		}
 		for _, id := range c.IDs() {
@@ -89,8 +90,15 @@ func TestBusyLeaderYieldsWithoutWritesAndReportsItsDelay(t *testing.T) {
 }
 
 func TestLoadThatFollowsTheLeaderMovesItEverMoreRarely(t *testing.T) {
+	for _, zones := range []string{cluster.NoLeaderZones, "shared"} {
+		t.Run(zones, func(t *testing.T) { testLoadThatFollowsTheLeader(t, zones) })
+	}
+}
+
+func testLoadThatFollowsTheLeader(t *testing.T, zones string) {
 	withBusyMember(t, func(t *testing.T, c *clustertest.Cluster, busy *atomic.Value) {
 		node := c.Node(c.Leader())
+		scenarios.MustApply(t, node, cluster.SetSettings(cluster.Settings{LeaderZones: zones}))
 		term := node.Status().Term
 		d, want := tier.Pick(5*time.Minute, 25*time.Minute), tier.Pick[uint64](2, 3)
 		for began := time.Now(); time.Since(began) < d; time.Sleep(time.Second) {
@@ -113,7 +121,7 @@ func TestWorkOfWhileLeadingIsNotCancelledForTheCPUThatItTakes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c.Advance(10 * time.Second); c.Leader() == leader {
+		if c.Advance(12 * time.Second); c.Leader() == leader {
 			t.Errorf("%q is still busy after the work, and still leads", leader)
 		}
 	})

@@ -13,7 +13,7 @@ import (
 const busyHostName = "busy-host"
 
 // yieldMax is how long a leader on a busy host may stay in office if all other members are healthy.
-const yieldMax = 15 * time.Second
+const yieldMax = 20 * time.Second
 
 // busyHost makes a member wait for a CPU, as beside a service under load. Its timers fire late, and it reads
 // each message late.
