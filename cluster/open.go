@@ -225,8 +225,7 @@ func (o *opener) openHistory(engine *Engine) {
 	}
 	if engine.History == nil && cfg.Dir != "" {
 		opt.Files, opt.Shortage = history.Dir(filepath.Join(cfg.Dir, datadir.HistoryDir)), o.disk.Shortage
-		opt.HasSpace = func(bytes int64) bool { return o.disk.CheckSnapshot(uint64(bytes)) == nil }
-		opt.UnwrittenBytes = cfg.shares().History
+		opt.ShortageFor, opt.UnwrittenBytes = o.disk.ShortageFor, cfg.shares().History
 	} else {
 		opt.Files = cmp.Or(engine.History, new(MemoryHistory)).files.Mount()
 		opt.Bytes = min(opt.Bytes, cfg.shares().History/history.HoldFactor)

@@ -52,13 +52,17 @@ func (s *Store) trim() {
 // makeSpace drops the oldest files until a large segment fits on the disk, and otherwise gives that segment up.
 // trim would drop as much afterwards, but meanwhile a full disk could fail a write of the log, which stops the node.
 func (s *Store) makeSpace(seg span, size int64) bool {
-	for size > segmentBytes && s.opt.HasSpace != nil && !s.opt.HasSpace(size) {
+	if size <= segmentBytes || s.opt.ShortageFor == nil {
+		return true
+	}
+	// The disk is measured once, because some file systems report the space of a removed file only seconds later.
+	for shortage := s.opt.ShortageFor(size); shortage > 0; {
 		if len(s.mu.files) == 0 || s.mu.files[0].last > seg.after {
 			s.opt.Log.Warn("the disk has no space for a change, so the history now begins after it", "revision", seg.last, "bytes", size)
 			s.mu.floor = max(s.mu.floor, seg.last)
 			return false
 		}
-		s.mu.floor = max(s.mu.floor, s.mu.files[0].last)
+		s.mu.floor, shortage = max(s.mu.floor, s.mu.files[0].last), shortage-s.mu.files[0].space()
 		s.remove(0)
 	}
 	return true

@@ -35,9 +35,9 @@ type Options struct {
 	Account *account.Account
 	// Shortage returns by how many bytes the free disk space is below its low watermark.
 	Shortage func() int64
-	// HasSpace, if not nil, reports whether a file of the given size leaves the Raft log its space.
-	HasSpace func(bytes int64) bool
-	Log      hclog.Logger
+	// ShortageFor, if not nil, returns how many bytes must be freed so that a file of the given size leaves the Raft log its space.
+	ShortageFor func(bytes int64) int64
+	Log         hclog.Logger
 }
 
 // Store holds this node's history. A failure of its files loses history, but is not fatal.

@@ -431,7 +431,7 @@ func TestLargeChangeDoesNotFillTheDisk(t *testing.T) {
 		disk := &smallDisk{Files: inMemory(), capacity: 1 << 30}
 		n := newNode(t, disk)
 		n.store.opt.Bytes = 64 << 20
-		n.store.opt.HasSpace = func(bytes int64) bool { return bytes <= disk.free() }
+		n.store.opt.ShortageFor = func(bytes int64) int64 { return bytes - disk.free() }
 		s := newSource(t, n)
 		for i := range values {
 			s.do(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"large", fmt.Sprint(i)}, Value: tree.StringValue(strings.Repeat("x", valueBytes))})
@@ -445,4 +445,21 @@ func TestLargeChangeDoesNotFillTheDisk(t *testing.T) {
 		}
 		n.has(s, uint64(test.oldest))
 	}
+}
+
+func TestDiskThatReportsFreedSpaceLateKeepsItsHistory(t *testing.T) {
+	const values, valueBytes = 8, 500 << 10
+	n := newNode(t, inMemory())
+	n.store.opt.Bytes = 64 << 20
+	n.store.opt.ShortageFor = func(int64) int64 { return valueBytes / 2 }
+	s := newSource(t, n)
+	for i := range values {
+		s.do(fsm.Operation{Kind: fsm.OpPut, Path: tree.Path{"large", fmt.Sprint(i)}, Value: tree.StringValue(strings.Repeat("x", valueBytes))})
+		n.store.Sync()
+	}
+	s.do(fsm.Operation{Kind: fsm.OpRemove, Path: tree.Path{"large"}})
+	if n.tick(); n.store.Stats().Oldest != 1 {
+		t.Fatalf("want only the first file dropped: %+v", n.store.Stats())
+	}
+	n.has(s, 1)
 }

@@ -80,12 +80,23 @@ func (s *Space) Full() bool { return s.full.Load() }
 func (s *Space) Floor() uint64 { return s.opt.Full / 2 }
 
 // Shortage measures by how many bytes the free space is below the low threshold, or returns 0.
-func (s *Space) Shortage() int64 {
-	if free, ok := s.opt.Measure(s.opt.Dir); ok && free < s.opt.Low {
-		return int64(min(s.opt.Low-free, math.MaxInt64))
+func (s *Space) Shortage() int64 { return s.shortOf(s.opt.Low) }
+
+// ShortageFor measures how many bytes must be freed so that a file of the given size leaves the log its
+// space. That is never more than the Shortage after the file is written, even if Full exceeds Low.
+func (s *Space) ShortageFor(bytes int64) int64 {
+	return s.shortOf(min(s.reserved(), s.opt.Low) + uint64(bytes))
+}
+
+func (s *Space) shortOf(wanted uint64) int64 {
+	if free, ok := s.opt.Measure(s.opt.Dir); ok && free < wanted {
+		return int64(min(wanted-free, math.MaxInt64))
 	}
 	return 0
 }
+
+// reserved returns the free space that only the log may use; see CheckSnapshot.
+func (s *Space) reserved() uint64 { return s.opt.Full - s.Floor()/2 }
 
 // Err returns the reason that this member cannot store entries, or nil.
 func (s *Space) Err() error {
@@ -127,7 +138,7 @@ func (s *Space) Refresh() error {
 // reserved for the log. A snapshot may use half of the space between DiskFull and the floor, because
 // only a snapshot turns removals into free space.
 func (s *Space) CheckSnapshot(bytes uint64) error {
-	reserved := s.opt.Full - s.Floor()/2
+	reserved := s.reserved()
 	if free, ok := s.opt.Measure(s.opt.Dir); ok && free < reserved+bytes {
 		return fmt.Errorf("not enough disk space for the snapshot: %d bytes are free, and %d are reserved for the log", free, reserved)
 	}

@@ -24,3 +24,20 @@ func TestLowDiskSpaceIsLoggedOnce(t *testing.T) {
 		t.Errorf("the log is\n%s", log)
 	}
 }
+
+func TestHighFullThresholdTakesNoHistoryAboveTheLowOne(t *testing.T) {
+	for _, test := range []struct {
+		low, full, free uint64
+		want            int64
+	}{
+		{256, 32, 224, 0},
+		{256, 32, 100, 124},
+		{256, 1024, 900, 0},
+		{256, 1024, 400, 56},
+	} {
+		s := NewSpace(SpaceOptions{Low: test.low, Full: test.full, Measure: func(string) (uint64, bool) { return test.free, true }})
+		if got := s.ShortageFor(200); got != test.want {
+			t.Errorf("%+v: the shortage is %d", test, got)
+		}
+	}
+}
