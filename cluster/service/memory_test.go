@@ -165,3 +165,37 @@ func TestRunDoesNotTakeItsOwnSoftLimitForTheAvailableMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestWatchThatSharesAViewsQueryTakesNoRoomOfAFullHeap(t *testing.T) {
+	cfg, inside := inOwnProcess(t, "256MiB")
+	if !inside {
+		return
+	}
+	node, customers := openWithRecords(t, cfg)
+	for i := range 500 {
+		if _, err := node.Set(t.Context(), tree.Path{"staff", strconv.Itoa(i)}, customer{Balance: i}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	query, err := tree.ParseQueryText("staff[order Balance]")
+	if err != nil {
+		t.Fatal(err)
+	}
+	view := cluster.NewChangeView(node, tree.Subtree(tree.Path{"customers"}), func(events int, _ cluster.Event) int { return events + 1 })
+	defer view.Close()
+	whole, stop := iter.Pull2(customers.Watch(t.Context()))
+	defer stop()
+	whole()
+	holdHeap(t, 230)
+	if _, err := customers.Put(t.Context(), "new", customer{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err, _ := whole(); err != nil {
+		t.Fatal(err)
+	}
+	sorted, stop := iter.Pull2(node.Watch(t.Context(), query))
+	defer stop()
+	if _, err, _ := sorted(); err != nil {
+		t.Errorf("%v: %+v", err, node.WorkMemory())
+	}
+}

@@ -48,13 +48,10 @@ type holding struct {
 // charge sets what h holds. If required is false, it fails with ErrBusy if that does not fit, and
 // otherwise lets the account shed h.
 func (r *Registry) charge(h *holding, bytes, promised int64, required bool) error {
-	if required {
-		promised = 0
-	}
 	switch {
 	case bytes == h.bytes && promised == h.promised:
 	case required:
-		h.job.Record(account.Watches, bytes)
+		h.job.RecordPromise(bytes, promised)
 	default:
 		if err := h.job.Promise(bytes, promised); err != nil {
 			return err
@@ -88,12 +85,13 @@ func (r *Registry) chargeQuery(q *watchedQuery, required bool) error {
 	bytes, promised := shared+value+private, int64(0)
 	// The value of a large object is built only if the service reads it; see tree.Result.LazyValue. The heap limit
 	// therefore treats the watch like one without values, and spares all of it if that one would be small.
-	if result.Item().Kind() == tree.Object {
+	small := shared+value+private/n <= account.SmallJob
+	if !small && result.Item().Kind() == tree.Object {
 		if promised = value; shared+private/n <= account.SmallJob {
 			promised = bytes
 		}
 	}
-	return r.charge(&q.holding, bytes, promised, required || shared+value+private/n <= account.SmallJob)
+	return r.charge(&q.holding, bytes, promised, required || small)
 }
 
 // chargeOrder updates what o holds.

@@ -150,9 +150,22 @@ func (j *Job) Record(kind Kind, total int64) {
 	a := j.account
 	a.lock()
 	defer a.mu.Unlock()
-	if kind == Watches {
-		a.setPromised(j, 0)
+	a.record(j, kind, total)
+}
+
+// RecordPromise is like Promise, but succeeds whether or not the bytes fit.
+func (j *Job) RecordPromise(total, promised int64) {
+	if j == nil {
+		return
 	}
+	a := j.account
+	a.lock()
+	defer a.mu.Unlock()
+	a.setPromised(j, promised)
+	a.record(j, Watches, total)
+}
+
+func (a *Account) record(j *Job, kind Kind, total int64) {
 	if more := total - j.held[kind]; more != 0 {
 		a.add(j, kind, more)
 		lifecycle.Wake(a.wake)
