@@ -84,6 +84,28 @@ func TestShutdownAbortsACopyThatItHasEnded(t *testing.T) {
 	})
 }
 
+func TestLongPollThatEndsWithTheServerDoesNotDelayTheShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		closing := make(chan struct{})
+		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			select {
+			case <-closing:
+				io.WriteString(w, "[]")
+			case <-r.Context().Done():
+			}
+		})}
+		server.RegisterOnShutdown(func() { close(closing) })
+		r := run(t, cluster.Config{Dev: true}, service.Options{Server: server}, nil)
+		response := make(chan string, 1)
+		go func() { response <- r.get("/") }()
+		time.Sleep(5 * time.Second)
+		r.stopWithin(100 * time.Millisecond)
+		if got := <-response; got != "200 []<nil>" {
+			t.Errorf("got %q, want an empty result", got)
+		}
+	})
+}
+
 func TestShutdownCompletesCouchDBFeeds(t *testing.T) {
 	detach := func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
