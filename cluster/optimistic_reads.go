@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/cluster/internal/writes/readset"
 	"example.com/gstate/cluster/internal/writes/turns"
 	"example.com/gstate/fsm"
@@ -163,7 +164,14 @@ func (tx *Tx) repeatsOn(now *tree.Tree) bool {
 		return true
 	}
 	_, same := tx.applyTo(now)
-	return same && !tx.sawFuture && len(tx.declared) == 0 // a tree does not show declarations
+	return same && !tx.sawFuture && !slices.ContainsFunc(tx.declared, tx.refuses)
+}
+
+// refuses reports whether a declaration would fail now. It uses the node's state, because a tree does not show declarations.
+func (tx *Tx) refuses(d prepare.Declaration) bool {
+	state := tx.state()
+	_, _, err := d.Complete(&state)
+	return err != nil
 }
 
 // conditions returns the read set as conditions, in order.

@@ -1,6 +1,7 @@
 package turns_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -150,6 +151,30 @@ func TestDiscardedWriteIsValidated(t *testing.T) {
 		})
 		if !errors.Is(err, cluster.ErrExists) {
 			t.Errorf("an insert after an acknowledged put: %v", err)
+		}
+	})
+}
+
+// A TryLock that finds its lock held is such a transaction.
+func TestDiscardedDeclarationRunsAgainOnlyIfItsPathIsTaken(t *testing.T) {
+	inRegion(t, func(t *testing.T, _ *clustertest.Cluster, nodes []*cluster.Node) {
+		lock, declined := tree.Path{"lock"}, errors.New("declined")
+		for _, want := range []struct {
+			written tree.Path
+			runs    int
+			err     error
+		}{{tree.Path{"other"}, 1, declined}, {lock, 2, cluster.ErrWrongKind}} {
+			runs := 0
+			_, err := nodes[0].Transact(t.Context(), func(tx *cluster.Tx) error {
+				err := tx.Do(cluster.Declare(recipe.LockAt(lock)))
+				if runs++; runs == 1 {
+					must(t, nodes[0], add(want.written.Child("field")))
+				}
+				return cmp.Or(err, declined)
+			})
+			if runs != want.runs || !errors.Is(err, want.err) {
+				t.Errorf("beside a write to %v, got %v after %d runs, want %v after %d", want.written, err, runs, want.err, want.runs)
+			}
 		}
 	})
 }
