@@ -77,6 +77,11 @@ func TestNoFalseDivergence(t *testing.T) {
 				v.Stop("b")
 				v.Releases = map[string]fsm.Level{"b": 0}
 				v.Start("b")
+				// Only a cluster with data waits for an unreachable member before it raises its level.
+				if _, err := v.Nodes["a"].Set(testcluster.Within(t, time.Minute), tree.Path{"first"}, 1); err != nil {
+					t.Fatal(err)
+				}
+				v.MustBeAt(0)
 				for round := range tier.Pick(16, 60) {
 					if round == 10 {
 						v.Upgrade("b")
