@@ -38,7 +38,7 @@ func (m *Manager) outrun(term uint64) *Concern {
 	if w = w.since(m.worked); len(concern.faster) == 0 && len(w) > 0 && m.pause.get(now).Left <= 0 {
 		concern.overloaded = true
 		concern.faster = slices.DeleteFunc(substitutes, func(id string) bool {
-			return !w.overloaded(m.Self, id, accepted) || !w.outruns(id, m.Self, w.coverage())
+			return !w.overloaded(m.Self, id, accepted) || !w.outruns(id, m.Self, w.coverage()) || !w.relieves(id, m.Self)
 		})
 	}
 	if len(concern.faster) == 0 {

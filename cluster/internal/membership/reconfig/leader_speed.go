@@ -241,6 +241,22 @@ func (w window) overloaded(leader, candidate string, accepted time.Duration) boo
 		latest.count(func(s sample) bool { return above(s.members[leader].overhead(), s.members[candidate].overhead()) }) == leastSamples
 }
 
+// relieves reports whether the present clients would write faster under candidate at all. A write returns only
+// once its own member has stored it, so the clients of a slow disk gain nothing from another leader.
+func (w window) relieves(candidate, leader string) bool {
+	rate := func(leader, writer string) float64 {
+		return w.mean(func(s sample) float64 {
+			return 1 / (max(s.commit(leader), s.members[writer].Flush) + s.roundTrip(writer, leader) + keepPause).Seconds()
+		})
+	}
+	// speed is that under leader, as a multiple of that under candidate. It is 0 without clients.
+	var speed float64
+	for id, share := range w.writers() {
+		speed += share * rate(leader, id) / rate(candidate, id)
+	}
+	return speed < 1
+}
+
 // nearClients returns those candidates under which a write would now take about as long as under the best.
 func (w window) nearClients(candidates []string) []string {
 	if !w.complete() {

@@ -55,6 +55,25 @@ func TestBriefSlowDiskDoesNotLeaveTheLeaderFarFromItsClients(t *testing.T) {
 	})
 }
 
+// A write waits for the disk of its own member, whichever member leads.
+func TestSlowDiskDoesNotMoveTheLeaderAwayFromItsOnlyClients(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		c.SetLatency(60*ms, 2*ms)
+		l := c.Leader()
+		c.SlowDisk(l, 300*ms)
+		_, stop := writeSteadily(t, c.Node(l), 20*ms)
+		defer stop()
+		if c.Advance(45 * time.Second); c.Leader() != l {
+			t.Fatalf("the leadership has moved from %q to %q", l, c.Leader())
+		}
+		_, stop = writeSteadily(t, c.Node(c.Followers()[0]), 20*ms)
+		defer stop()
+		if c.Advance(45 * time.Second); c.Leader() == l {
+			t.Error("the slow leader stays although it delays another member's clients")
+		}
+	})
+}
+
 // Each disk is slow for length seconds, about once in every seconds.
 func TestEqualNoisyDisksKeepTheLeader(t *testing.T) {
 	tier.Slow(t)
