@@ -36,8 +36,9 @@ type index struct {
 	inBuckets, future, inSequences int
 	horizon                        int64
 	heads                          heads
-	// These count the tasks of sequences by their due times, and by the two results of waitsFrom.
-	dues, waits, puts tally
+	// dues counts the tasks of sequences by their due times.
+	dues tally
+	ages ages
 }
 
 // open returns the locked index of the queue at path.
@@ -91,6 +92,7 @@ func (x *Indexes) refresh(t *tree.Tree, replaced bool) {
 		follow(in.delayed, in.followDelayed)
 		follow(in.sequences, in.followSequences)
 		follow(in.heads.sequences, in.heads.follow)
+		follow(in.ages.sequences, in.ages.follow)
 		if in.mu.Unlock(); queue.Count() < minIndexed {
 			delete(x.queues, name)
 		}
@@ -176,10 +178,7 @@ func (in *index) followSequences(queue tree.Item) {
 		if due > in.horizon {
 			in.future += added
 		}
-		from, put := waitsFrom(task)
 		in.dues.add(due, added)
-		in.waits.add(from, added)
-		in.puts.add(put, added)
 	}
 	diffAt(in.sequences, sequences, 2, func(at tree.Path, before, after tree.Item) {
 		in.inSequences += in.replace(Place{Sequence: at[0]}, before, after)
@@ -188,8 +187,6 @@ func (in *index) followSequences(queue tree.Item) {
 	})
 	in.sequences = sequences
 	in.dues.commit()
-	in.waits.commit()
-	in.puts.commit()
 }
 
 // moveHorizon visits the due times between the horizon and a new one.

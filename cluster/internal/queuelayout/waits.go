@@ -17,6 +17,30 @@ func waitsFrom(task tree.Item) (unixMilli, put int64) {
 	return max(At(task, FieldSince).Value().Int(), due.Value().Int()), put
 }
 
+// ages counts the tasks of sequences by the two results of waitsFrom. It is followed apart from the rest of
+// the index, because it is large, and only statistics need it.
+type ages struct {
+	// sequences is the item that the tallies describe.
+	sequences   tree.Item
+	waits, puts tally
+}
+
+func (a *ages) follow(queue tree.Item) {
+	sequences := At(queue, SequenceTasks)
+	count := func(task tree.Item, added int) {
+		from, put := waitsFrom(task)
+		a.waits.add(from, added)
+		a.puts.add(put, added)
+	}
+	diffAt(a.sequences, sequences, 2, func(_ tree.Path, before, after tree.Item) {
+		count(before, -1)
+		count(after, 1)
+	})
+	a.sequences = sequences
+	a.waits.commit()
+	a.puts.commit()
+}
+
 // OldestInSequences returns the earliest time from which an unclaimed task in the sequences of queue waits, or 0.
 // The time is in the future if all those tasks are delayed. queue is the item at path.
 func (h *Host[Op]) OldestInSequences(path tree.Path, queue tree.Item) (unixMilli int64) {
@@ -27,8 +51,8 @@ func (h *Host[Op]) OldestInSequences(path tree.Path, queue tree.Item) (unixMilli
 		runningPuts[put]++
 	}
 	in := h.Indexes.open(path, queue)
-	in.followSequences(queue)
-	unixMilli, put := in.waits.least(runningFrom), in.puts.least(runningPuts)
+	in.ages.follow(queue)
+	unixMilli, put := in.ages.waits.least(runningFrom), in.ages.puts.least(runningPuts)
 	in.mu.Unlock()
 	if put == 0 {
 		return unixMilli
