@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/fsm"
@@ -11,7 +12,7 @@ import (
 // hostQueues offers the queues and locks of package recipe what they need from the node.
 func (n *Node) hostQueues() {
 	host := &n.queues
-	host.Node, host.ID, host.Stores = n, n.cfg.ID, storedMemory
+	host.Node, host.ID, host.Stores, host.PutsTask = n, n.cfg.ID, storedMemory, putsTask
 	host.Upgraded = func() bool { return n.applied.Level() >= fsm.QueueLevel }
 	host.HasLeader = func() bool { return n.leaders.HasLeader() }
 	host.RequireUpgrade = n.requireQueueLevel
@@ -42,4 +43,21 @@ func storedMemory(ops []Op) (memory int64) {
 		}
 	}
 	return memory
+}
+
+// putsTask implements queuelayout.Host.PutsTask.
+func putsTask(ops []Op) bool {
+	for _, declare := range ops {
+		d := declare.declaration
+		if d == nil || d.Kind != queuelayout.Kind {
+			continue
+		}
+		tasks, sequences := d.Path.Child(queuelayout.Tasks), d.Path.Child(queuelayout.SequenceTasks)
+		if slices.ContainsFunc(ops, func(op Op) bool {
+			return op.operation.Kind == fsm.OpCreate && (op.operation.Path.Equal(tasks) || op.operation.Path.HasPrefix(sequences))
+		}) {
+			return true
+		}
+	}
+	return false
 }

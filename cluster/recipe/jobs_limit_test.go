@@ -2,12 +2,14 @@ package recipe_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/tree"
 )
@@ -64,4 +66,37 @@ func (n unmovingNode) Apply(ctx context.Context, ops ...cluster.Op) (cluster.Res
 		}
 	}
 	return n.Node.Apply(ctx, ops...)
+}
+
+func TestChainDrainsBesideFailedJobsAtAQuota(t *testing.T) {
+	for name, test := range map[string]struct {
+		next recipe.PutOptions
+		want int
+	}{
+		"plain":    {want: 1},
+		"unique":   {recipe.PutOptions{Unique: "u"}, 1},
+		"sequence": {recipe.PutOptions{Sequence: "s"}, 1},
+		"delayed":  {next: recipe.PutOptions{Delay: time.Hour}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				const failing = 500
+				ctx, node, app := t.Context(), c.Node("a"), queuePath[:1]
+				next := must(recipe.NewJobs[int](node, app.Child("next"), recipe.QueueConfig{}))(t)
+				putJobs(t, node, 0, failing, noOptions)
+				large := must(recipe.NewJobs[string](node, queuePath, recipe.QueueConfig{}))(t)
+				must(large.Put(ctx, strings.Repeat("x", 1000)))(t)
+				item, _ := node.Tree().Get(app)
+				noError(t, node.SetQuota(ctx, app, cluster.Quota{Items: uint64(item.Count())}))
+				q := queueOn(t, node, recipe.QueueConfig{Backoff: time.Hour, MaxBackoff: time.Hour, Jitter: 0.2})
+				for range failing {
+					noError(t, must(q.Take(ctx))(t).Fail(ctx, errors.New("the server is down")))
+				}
+				err := must(q.Take(ctx))(t).Ack(ctx, must(next.PutOps(1, test.next))(t)...)
+				if stats := must(next.Stats(ctx))(t); stats.Waiting+stats.Delayed != test.want {
+					t.Errorf("the next queue has %+v after the error %v, want %d jobs", stats, err, test.want)
+				}
+			})
+		})
+	}
 }

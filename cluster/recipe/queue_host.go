@@ -33,5 +33,6 @@ func hostOf(node Node, path tree.Path) *queueHost {
 		RequireUpgradeFor: func(declare cluster.Op) (cluster.Op, error) { return declare, errNoHost },
 		HasLeader:         func() bool { return true },
 		Stores:            func([]cluster.Op) int64 { return math.MaxInt64 },
+		PutsTask:          func([]cluster.Op) bool { return false },
 	})
 }

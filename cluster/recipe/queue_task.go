@@ -132,7 +132,10 @@ func (t *Task) Ack(ctx context.Context, ops ...cluster.Op) error {
 	}
 	err := ack(q.finished())
 	if full, ok := errors.AsType[*cluster.QuotaError](err); ok && t.paysFor(ops, full) {
-		return ack(t.spare()) // the results stay, so they must leave room for locks and claims
+		if q.host().PutsTask(ops) { // a chain must drain even if failed tasks have filled their share of the room
+			return ack(t.lease.consume())
+		}
+		return ack(t.spare()) // results and the buckets of delayed tasks stay, so they must leave room for locks and claims
 	}
 	return err
 }

@@ -28,6 +28,8 @@ type Host[Op any] struct {
 	HasLeader func() bool
 	// Stores returns the unpacked memory of the values that operations store, without Times.
 	Stores func([]Op) int64
+	// PutsTask reports whether operations put a task into a queue, other than into a child of Delayed.
+	PutsTask func([]Op) bool
 }
 
 // HostKey is the key under which a node shares its Host.
