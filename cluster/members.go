@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster/internal/membership/reconfig"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/author"
+	"example.com/gstate/internal/version"
 )
 
 // Member describes one member of the cluster.
@@ -189,10 +190,10 @@ type MemberReport struct {
 	// WriteTime is the total latency of those writes. The difference between two
 	// reports gives the mean latency over the interval.
 	WriteTime time.Duration
-	// Version is the version of the gstate module in the member's program, or "(devel)"
-	// if its build recorded none. KnownLevel is the highest feature level that the
-	// member supports. Both are zero if the member did not report them, as is the case
-	// for the first release.
+	// Version is the version of the gstate module in the member's program. If its build
+	// recorded none, it is the version of the sources, or "(devel)" up to v0.5.0.
+	// KnownLevel is the highest feature level that the member supports. Both are zero
+	// if the member did not report them, as is the case for the first release.
 	Version    string
 	KnownLevel uint64
 }
@@ -237,7 +238,7 @@ func (n *Node) askReport(ctx context.Context, member Member) MemberReport {
 
 // serveVersion returns this member's version.
 func (n *Node) serveVersion(context.Context, string, []byte) ([]byte, error) {
-	return peer.EncodeVersion(uint64(n.levels.Known), peer.ModuleVersion()), nil
+	return peer.EncodeVersion(uint64(n.levels.Known), version.String()), nil
 }
 
 // serveReport returns this member's health report.
@@ -251,7 +252,7 @@ func (n *Node) serveReport(context.Context, string, []byte) ([]byte, error) {
 func (r *MemberReport) fill(n *Node) {
 	s := n.Status()
 	r.Role, r.Term, r.Ready, r.Revision, r.Items, r.DiskLow = s.Role, s.Term, s.Ready, s.Revision, s.Items, s.DiskLow
-	r.Version, r.KnownLevel = peer.ModuleVersion(), s.KnownLevel
+	r.Version, r.KnownLevel = version.String(), s.KnownLevel
 	writes, microseconds := n.outbox.All.Totals()
 	r.Writes, r.WriteTime = writes, time.Duration(microseconds)*time.Microsecond
 }

@@ -20,6 +20,7 @@ var allowed = map[string][]string{
 	"internal/longpoll":         {},
 	"internal/lease":            {},
 	"internal/fsync":            {},
+	"internal/version":          {},
 	"internal/shares":           {"fsm", "tree"},
 	"transport/certs":           {"internal/fsync"},
 	"transport/memnet":          {},
@@ -175,6 +176,9 @@ func init() {
 	}
 	for _, name := range []string{"cluster/web", "cluster/web/client", "cmd/node/internal/server"} {
 		allowed[name] = append(allowed[name], "internal/errtext")
+	}
+	for _, name := range []string{"cluster", "cluster/internal/membership/mirror", "cmd/node/internal/app"} {
+		allowed[name] = append(allowed[name], "internal/version")
 	}
 	// Neither cluster nor cluster/web may depend on a YAML library.
 	for _, name := range []string{"cluster/web/policy", "cmd/node/internal/cli"} {

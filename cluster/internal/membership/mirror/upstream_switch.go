@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/version"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -316,7 +317,7 @@ func (f *Follower) subscribe(up *upstream, clusterID string, orLagging bool, out
 	} else if err = f.checkFits(up.status.Budgets, up.status.State, reload); err != nil {
 		outcome.hope = true
 	} else if err = up.wire.send(encodeJSON(msgSubscribe, subscription{
-		ClusterID: clusterID, Index: state.Index, Term: state.Term, Revision: state.Tree.Revision(), KnownLevel: f.Known, Version: peer.ModuleVersion(),
+		ClusterID: clusterID, Index: state.Index, Term: state.Term, Revision: state.Tree.Revision(), KnownLevel: f.Known, Version: version.String(),
 		Reload: reload, Zone: f.Zone, Time: state.Time, Checksum: f.checksumAt(state.Index),
 	})); err == nil {
 		verdict, err = up.wire.expect(msgVerdict)

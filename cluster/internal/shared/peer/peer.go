@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -260,38 +259,8 @@ func Flag(is bool) uint64 {
 	return 0
 }
 
-const (
-	modulePath = "example.com/gstate"
-	// unversioned is what the Go toolchain records for a build outside version control.
-	unversioned = "(devel)"
-	// maxVersionBytes bounds the text that a peer can put into a health report.
-	maxVersionBytes = 256
-)
-
-// ModuleVersion returns the version of the gstate module in this program.
-var ModuleVersion = sync.OnceValue(func() string {
-	build, ok := debug.ReadBuildInfo()
-	if !ok {
-		return unversioned
-	}
-	return moduleVersion(build)
-})
-
-// moduleVersion finds gstate in a build, either as the main module or as a dependency of a service.
-func moduleVersion(build *debug.BuildInfo) string {
-	for _, module := range append([]*debug.Module{&build.Main}, build.Deps...) {
-		if module.Path != modulePath {
-			continue
-		}
-		if module.Replace != nil {
-			module = module.Replace
-		}
-		if module.Version != "" {
-			return module.Version
-		}
-	}
-	return unversioned
-}
+// maxVersionBytes bounds the text that a peer can put into a health report.
+const maxVersionBytes = 256
 
 // EncodeVersion returns the response to KindVersion.
 func EncodeVersion(knownLevel uint64, version string) []byte {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"runtime/debug"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,6 +21,7 @@ import (
 	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/server"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/version"
 )
 
 // NewRootCommand returns the command tree for a program with the given name. It prints neither
@@ -133,12 +133,7 @@ func Main() {
 	os.Exit(Run(ctx, os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
 
-// buildVersion returns the module version, Go release and platform. The module version includes the
-// commit unless that is a release, and is "(devel)" for a build outside version control.
+// buildVersion returns the version of gstate, the Go release and the platform.
 func buildVersion() string {
-	version := "(devel)"
-	if build, ok := debug.ReadBuildInfo(); ok && build.Main.Version != "" {
-		version = build.Main.Version
-	}
-	return version + " (" + runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH + ")"
+	return version.String() + " (" + runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH + ")"
 }
