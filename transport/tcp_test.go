@@ -112,7 +112,7 @@ func ownGoroutines() []string {
 	var own []string
 	for stack := range strings.SplitSeq(string(stacks), "\n\n") {
 		code, _, _ := strings.Cut(stack, "\ncreated by ")
-		if strings.Contains(code, "gstate/transport.(*") && !strings.Contains(code, "gstate/transport.Test") {
+		if strings.Contains(code, "example.com/gstate/transport.(*") && !strings.Contains(code, "example.com/gstate/transport.Test") {
 			own = append(own, stack)
 		}
 	}

@@ -55,7 +55,7 @@ func Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, er
 func BuildCommit(ctx context.Context, dir, commit string) (path string, err error) {
 	path = filepath.Join(dir, "other-node")
 	return path, inCommit(ctx, dir, commit, func(_, sources string) error {
-		_, err := output(ctx, "go", "build", "-C", sources, "-o", path, nodePackage)
+		_, err := output(ctx, "go", "build", "-C", sources, "-o", path, "./cmd/node") // the commit may have another module path
 		return err
 	})
 }
@@ -75,9 +75,39 @@ func BuildClient(ctx context.Context, dir, source, commit string) (path string, 
 		if err := errors.Join(os.RemoveAll(target), os.CopyFS(target, os.DirFS(filepath.Join(root, source)))); err != nil {
 			return err
 		}
+		if err := adaptImports(ctx, target); err != nil {
+			return err
+		}
 		_, err := output(ctx, "go", "build", "-C", target, "-o", path, ".")
 		return err
 	})
+}
+
+// adaptImports makes the package in dir import the library by the path of the module that contains dir.
+// A release keeps the module path that it was made with.
+func adaptImports(ctx context.Context, dir string) error {
+	former, err := output(ctx, "go", "list", "-C", dir, "-m")
+	if err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) != ".go" {
+			continue
+		}
+		file := filepath.Join(dir, entry.Name())
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, bytes.ReplaceAll(text, []byte(`"`+module+"/"), []byte(`"`+former+"/")), 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // inCommit unpacks a commit below dir, and calls use with the roots of the working tree and of that copy.
