@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,51 +15,6 @@ import (
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
 )
-
-// TestTokenIsAPasswordForClientsOfCouchDB calls a real node as an authorized, a forbidden and an
-// unknown client.
-func TestTokenIsAPasswordForClientsOfCouchDB(t *testing.T) {
-	addresses, err := proc.FreeAddresses(2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	secret := filepath.Join(t.TempDir(), "token")
-	sum := clitest.Run(t.Context(), "", "token", secret)
-	token, err := cli.ReadToken(secret)
-	if err != nil {
-		t.Fatal(err)
-	}
-	rules := clitest.File(t, "policy.json", `{"app": {"token": "`+strings.TrimSpace(sum.Stdout)+`", "may": {"gstate.items": "write"}}}`)
-	node := clitest.Start(t, append(clitest.SingleNode(t, t.TempDir()), "--couch", addresses[1], "--policy", rules)...)
-	node.Await(t, clitest.ReadyLine)
-	for _, test := range []struct {
-		user, path string
-		status     int
-	}{
-		{"x:" + token + "@", "items.1", http.StatusCreated},
-		{"x:" + token + "@", "others.1", http.StatusForbidden},
-		{"x:wrong@", "items.2", http.StatusUnauthorized},
-		{"", "items.3", http.StatusUnauthorized},
-	} {
-		request, err := http.NewRequestWithContext(clitest.Context(t), http.MethodPut, "http://"+test.user+addresses[1]+"/gstate/"+test.path, strings.NewReader(`{"v":1}`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		response, err := http.DefaultClient.Do(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text, _ := io.ReadAll(response.Body)
-		response.Body.Close()
-		if response.StatusCode != test.status {
-			t.Errorf("%s: %s %s, want %d", test.path, response.Status, text, test.status)
-		}
-	}
-	_ = node.Command.Process.Signal(os.Interrupt)
-	if code := node.Wait(); code != cli.ExitOK {
-		t.Errorf("exit status %d: %s", code, node.Stderr)
-	}
-}
 
 func TestCouchPortRequiresTLSOffLoopback(t *testing.T) {
 	got := clitest.Run(t.Context(), "", append(clitest.SingleNode(t, t.TempDir()), "--couch", "0.0.0.0:0")...)

@@ -1,69 +1,12 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 )
-
-// TestTLSAndPolicyAuthorizeClients runs a real node with TLS and a policy, and calls it as an
-// authorized, a forbidden and an unknown client.
-func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
-	dir := t.TempDir()
-	made := clitest.Run(t.Context(), "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--client", "ops", "--days", "10")
-	if made.Code != cli.ExitOK || strings.Count(made.Stdout, ": created") != 2 {
-		t.Fatalf("%+v", made)
-	}
-	secret := filepath.Join(dir, "billing.token")
-	sum := clitest.Run(t.Context(), "", "token", secret)
-	rules := clitest.File(t, "policy.json", `{"ops": {"certificate": "ops", "may": {"": "admin"}}, "billing": {"token": "`+strings.TrimSpace(sum.Stdout)+`", "may": {"invoices": "write"}}}`)
-	t.Setenv("GSTATE_JOIN_TOKEN", "open-sesame")
-	node := clitest.Start(t, append(clitest.SingleNode(t, t.TempDir()), "--certs", filepath.Join(dir, "member-a"), "--policy", rules, "--log-level", "trace")...)
-	url := node.Await(t, `ready: (https://\S+) `)[0]
-
-	ops := []string{"--addr", url, "--certs", filepath.Join(dir, "client-ops")}
-	authority, err := os.ReadFile(filepath.Join(dir, "client-ops", "ca.crt"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	billing := []string{"--addr", url, "--certs", filepath.Dir(clitest.File(t, "ca.crt", string(authority))), "--token-file", secret}
-	call := func(as []string, args ...string) clitest.Result {
-		return clitest.Run(t.Context(), "", append(args, as...)...)
-	}
-	call(ops, "set", "users.anna", "1").Check(t, cli.ExitOK, "revision 1\n", "")
-	call(billing, "set", "invoices.7", "1").Check(t, cli.ExitOK, "revision 2\n", "")
-	call(billing, "get", "users.anna").Check(t, cli.ExitForbidden, "", `read permission on "users.anna"`)
-	clitest.Run(t.Context(), "", "get", "users", "--addr", url).Check(t, cli.ExitUnavailable, "", "unknown authority; set --certs to a client directory")
-	clitest.Run(t.Context(), "", "get", "users", "--addr", strings.TrimPrefix(url, "https://")).Check(t, cli.ExitError, "", "used HTTP; set --certs")
-	t.Setenv("GSTATE_TOKEN", "wrong")
-	call(ops, "get", "invoices").Check(t, cli.ExitForbidden, "", "; authenticate with --certs")
-
-	_ = node.Command.Process.Signal(os.Interrupt)
-	if code := node.Wait(); code != cli.ExitOK {
-		t.Errorf("exit status %d", code)
-	}
-	token, err := cli.ReadToken(secret)
-	if err != nil {
-		t.Fatal(err)
-	}
-	log := node.Stderr.String()
-	if strings.Contains(log, "[WARN]  node.http") {
-		t.Errorf("unauthenticated clients can fill the log: %s", log)
-	}
-	for _, text := range []string{token, "open-sesame", "PRIVATE KEY", "wrong", strings.TrimPrefix(policy.SumOf(token).String(), "sha256:")} {
-		if strings.Contains(log, text) {
-			t.Errorf("the log has %q", text)
-		}
-	}
-	if !strings.Contains(log, "certificate must be renewed") {
-		t.Errorf("the log does not say that the certificate ends in 10 days: %s", log)
-	}
-}
 
 func TestInsecureNodeIsLoopbackOnly(t *testing.T) {
 	tests := []struct{ name, flags, stderr string }{

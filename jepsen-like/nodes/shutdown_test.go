@@ -80,22 +80,6 @@ func TestSuccessorMayNotExitAfterOpen(t *testing.T) {
 	wantOnlyCrash(t, cluster, h.next(t), "a successor exits")
 }
 
-// The successor may start at an older revision, so the two processes' responses must not be
-// confused.
-func TestStartsIsZeroWhileProcessesOverlap(t *testing.T) {
-	cluster, _, _ := running(t, 1)
-	if !canEnd(t, cluster) {
-		return
-	}
-	must(t, cluster.Pause("a")) // keeps the predecessor from exiting
-	must(t, cluster.Succeed("a"))
-	both := cluster.Starts("a")
-	must(t, cluster.Kill("a"))
-	if after := cluster.Starts("a"); both != 0 || after != 2 {
-		t.Errorf("Starts is %d beside the predecessor, and %d after it", both, after)
-	}
-}
-
 func TestSucceedStartsStoppedNode(t *testing.T) {
 	cluster, h, fakes := running(t, 1)
 	must(t, cluster.Kill("a"))

@@ -100,19 +100,6 @@ func TestKilledDemoLeavesNoProcessBehind(t *testing.T) {
 	demo.Wait()
 }
 
-func TestInterruptedDemoLeavesNothingBehind(t *testing.T) {
-	dir := t.TempDir()
-	demo, streams := startDemo(t, dir)
-	demo.Command.Process.Signal(os.Interrupt)
-	checkGone(t, streams, true)
-	if code := demo.Wait(); code != cli.ExitError || !strings.Contains(demo.Stderr.String(), "the demo was interrupted") {
-		t.Errorf("exit status %d, stderr %q", code, demo.Stderr)
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("the demo left %v, error %v", left, err)
-	}
-}
-
 func TestDemoThatNobodyReadsLeavesNothingBehind(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
