@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/tree"
 )
 
 var (
@@ -32,8 +34,10 @@ func TestArm64MemberKeepsTheSameState(t *testing.T) {
 		t.Fatal(err)
 	}
 	y := &changingCluster{t: t, http: map[string]string{}, dirs: map[string]string{}, running: map[string]*clitest.Process{}}
+	clients := map[string]*client.Client{}
 	for i, id := range ids {
 		y.http[id], y.dirs[id] = addresses[len(ids)+i], t.TempDir()
+		clients[id] = y.client(y.http[id])
 	}
 	const life = 10 * time.Minute
 	ctx, cancel := context.WithTimeout(t.Context(), life)
@@ -41,7 +45,7 @@ func TestArm64MemberKeepsTheSameState(t *testing.T) {
 	launch := func(id string, arm64 bool) {
 		args := []string{"run", "--until-input-ends", "--id", id, "--data", y.dirs[id], "--http", y.http[id],
 			"--peers", fmt.Sprintf("a=%s,b=%s,c=%s", addresses[0], addresses[1], addresses[2]),
-			"--heartbeat", "2s", "--election", "2s", "--snapshot-entries", "20", "--trailing-logs", "10"}
+			"--heartbeat", "2s", "--election", "2s", "--snapshot-entries", "20", "--trailing-logs", "10", "--log-level", "debug"}
 		if arm64 {
 			y.running[id] = clitest.StartCommand(t, exec.CommandContext(ctx, *qemuProgram, append([]string{*arm64Program}, args...)...))
 		} else {
@@ -54,7 +58,7 @@ func TestArm64MemberKeepsTheSameState(t *testing.T) {
 	}
 	status := func(id string) api.Status {
 		t.Helper()
-		s, err := y.client(y.http[id]).Status(ctx)
+		s, err := clients[id].Status(ctx)
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", id, err, y.running[id].Stderr)
 		}
@@ -74,7 +78,10 @@ func TestArm64MemberKeepsTheSameState(t *testing.T) {
 			written++
 			run(id, "put", fmt.Sprint("records.r", written), fmt.Sprintf(
 				`{"float":%v,"huge":1e300,"tiny":5e-324,"int":-9007199254740993,"text":"größe","list":[%d,true]}`, float64(written)/7, i))
-			run(id, "add", "sum", fmt.Sprint(0.1*float64(written)))
+			add := client.Transaction{Then: []client.Op{client.Add(tree.Path{"sum"}, 0.1*float64(written))}}
+			if _, err := clients[id].Transact(ctx, add); err != nil {
+				t.Fatal(err)
+			}
 			run(id, "put", fmt.Sprint("leased.k", i%7), "true", "--ttl", "1h")
 			if i%5 == 0 {
 				run(id, "remove", fmt.Sprint("records.r", written))
