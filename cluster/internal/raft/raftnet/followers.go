@@ -17,7 +17,7 @@ import (
 )
 
 // streamRetryInterval is how long a member is sent single RPCs after a stream to it could not be
-// opened, and how long an open stream waits for Raft. Raft asks at least every half second.
+// opened, and how long an open stream waits for Raft after the member's last response.
 const streamRetryInterval = time.Second
 
 // pipelines holds the leader's pipeline to each member.
@@ -64,17 +64,23 @@ func (t *Transport) dialPipeline(ctx context.Context, id raft.ServerID, opened c
 		delete(t.pipelines.dialing, id)
 	}()
 	conn, err := t.opt.DialPipeline(ctx, string(id))
-	ctx, cancel := context.WithTimeout(ctx, streamRetryInterval)
-	defer cancel()
 	if err != nil {
-		<-ctx.Done() // package transport logs the cause
+		lifecycle.Sleep(ctx, streamRetryInterval) // package transport logs the cause
 		return
 	}
-	select {
-	case opened <- conn:
-	case <-ctx.Done():
-		conn.Close()
+	// Raft asks again only after it has sent its backlog, which takes long if the member's disk is slow. Without the
+	// stream, such a member stores few entries with each flush, and may never catch up.
+	for waiting := true; waiting; {
+		select {
+		case opened <- conn:
+			return
+		case <-time.After(streamRetryInterval):
+			waiting = time.Since(t.LastContact(string(id))) < streamRetryInterval
+		case <-ctx.Done():
+			waiting = false
+		}
 	}
+	conn.Close()
 }
 
 // registeredSender leaves pipelines.open when Raft closes it.

@@ -26,6 +26,7 @@ func TestOpeningAPipelineNeverBlocksReplication(t *testing.T) {
 		dials := make(chan net.Conn)
 		leader := &Transport{
 			pipelines: pipelines{open: map[raft.ServerID]*pipeline.Sender{}, dialing: map[raft.ServerID]chan net.Conn{}},
+			peers:     new(peerTracker),
 			opt: Options{
 				Stores: storagetest.Open(t, storage.Options{}), Tasks: tasks, MayPipeline: func() bool { return true },
 				DialPipeline: func(context.Context, string) (net.Conn, error) {

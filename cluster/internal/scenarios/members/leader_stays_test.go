@@ -74,6 +74,25 @@ func TestSlowDiskDoesNotMoveTheLeaderAwayFromItsOnlyClients(t *testing.T) {
 	})
 }
 
+// Without a pipeline, the former leader would store only a few entries with each flush, and fall ever further behind.
+func TestSlowLeaderStillServesItsClientsAfterItHasYielded(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		l := c.Leader()
+		c.SlowDisk(l, 300*ms)
+		n, stop := writeSteadily(t, c.Node(l), 20*ms)
+		defer stop()
+		_, stop = writeSteadily(t, c.Node(c.Followers()[0]), 10*ms)
+		defer stop()
+		if c.Advance(25 * time.Second); c.Leader() == l {
+			t.Fatal("the slow leader stays")
+		}
+		n.Store(0)
+		if c.Advance(10 * time.Second); n.Load() < 12 {
+			t.Errorf("%d writes in 10 s on the former leader, want one for about two flushes", n.Load())
+		}
+	})
+}
+
 // Each disk is slow for length seconds, about once in every seconds.
 func TestEqualNoisyDisksKeepTheLeader(t *testing.T) {
 	tier.Slow(t)
