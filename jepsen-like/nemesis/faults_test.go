@@ -35,11 +35,11 @@ func TestFaultSteps(t *testing.T) {
 		"slow-disk":          {"256ms", "slow b; sound b", "1 disk operations affected"},
 		"hung-disk":          {"", "hung b; sound b", "1 disk operations affected"},
 		"long-hung-disk":     {"", "hung b; sound b; kill b; start b", "1 disk operations affected"},
-		"clock-jump-forward": {"17m4s", "{Wall:17m4s Leap:0s Rate:0} b; right b", "1 skewed clock reads"},
-		"clock-jump-back":    {"17m4s", "{Wall:-17m4s Leap:0s Rate:0} b; right b", "1 skewed clock reads"},
-		"clock-strobe":       {"17m4s", "{Wall:17m4s Leap:0s Rate:0} b; right b; {Wall:17m4s Leap:0s Rate:0} b; right b", "2 skewed clock reads"},
-		"clock-drift":        {"-0.390", "{Wall:0s Leap:0s Rate:-0.39} b; right b", "1 skewed clock reads"},
-		"clock-leap":         {"6.336s", "{Wall:0s Leap:6.336s Rate:0} b; right b", "1 skewed clock reads"},
+		"clock-jump-forward": {"17m4s", "{Wall:17m4s Leap:0s Rate:0 Late:0s} b; right b", "1 skewed clock reads"},
+		"clock-jump-back":    {"17m4s", "{Wall:-17m4s Leap:0s Rate:0 Late:0s} b; right b", "1 skewed clock reads"},
+		"clock-strobe":       {"17m4s", "{Wall:17m4s Leap:0s Rate:0 Late:0s} b; right b; {Wall:17m4s Leap:0s Rate:0 Late:0s} b; right b", "2 skewed clock reads"},
+		"clock-drift":        {"-0.390", "{Wall:0s Leap:0s Rate:-0.39 Late:0s} b; right b", "1 skewed clock reads"},
+		"clock-leap":         {"6.336s", "{Wall:0s Leap:6.336s Rate:0 Late:0s} b; right b", "1 skewed clock reads"},
 	}
 	for _, fault := range ofAll(newMachines()) {
 		t.Run(fault.Name(), func(t *testing.T) {
