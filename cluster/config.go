@@ -235,7 +235,7 @@ type Config struct {
 	Backups BackupConfig
 	// freeBytes returns the free space in a directory. Tests replace it.
 	freeBytes func(dir string) (free uint64, ok bool)
-	// stall is nil except in tests, where it stands in for the wait for a CPU.
+	// stall is nil except in tests, where it simulates the wait for a CPU.
 	stall func()
 
 	// Network provides the connections between members. Nil means plaintext TCP,
