@@ -51,6 +51,12 @@ func TestNodeHasOwnClocks(t *testing.T) {
 		if err := f.SetClock("a", skew.Skew{Wall: time.Hour}); err != nil {
 			t.Fatal(err)
 		}
+		outside, leave := f.Clock(), f.Enter("a")
+		inside := f.Clock()
+		leave()
+		if inside != outside {
+			t.Errorf("the run has lasted %v for a client of a, want %v", inside, outside)
+		}
 		for _, restart := range []func(string) error{f.Start, f.Succeed, f.Kill, f.Start} {
 			if err := restart("a"); err != nil {
 				t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/jepsen-like/internal/raftcheck"
+	"example.com/gstate/jepsen-like/overlay/skew"
 	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
@@ -279,8 +280,9 @@ func (w *World) AwaitLeader() (leader string) {
 	return cmp.Or(leader, w.Peers[0].ID)
 }
 
-// Clock returns the virtual time since the start of the run.
-func (w *World) Clock() time.Duration { return time.Since(w.began) }
+// Clock returns the virtual time since the start of the run. Clock faults do not affect it, even in
+// a goroutine that uses a node's clocks.
+func (w *World) Clock() time.Duration { return skew.SystemNow().Sub(w.began) }
 
 // Find records a violation.
 func (w *World) Find(format string, args ...any) {
