@@ -90,6 +90,10 @@ func TestBreakReachesOnlyTheHolderThatWasShown(t *testing.T) {
 	v.press(kb.Escape) // must not repeat the previous answer
 	v.await(`!document.querySelector('#confirm').open && document.activeElement.textContent === 'Break…'`)
 	v.push("#recipe", "Break")
+	// A dialog's close event is asynchronous, so it can arrive while the next confirmation is open.
+	v.run(`window.dialog = document.querySelector('#confirm'); dialog.addEventListener('close', () => { window.lateClose = dialog.open; }); dialog.close(); ` +
+		having("#recipe button", "Break") + `.click()`)
+	v.await(`window.lateClose`)
 	v.confirm(fmt.Sprint("Removed the holder with token ", second.Token()))
 	<-second.Context().Done()
 	v.see("#recipe", "free", "no holders or waiters")

@@ -12,7 +12,10 @@ function confirmed({ question, effect, verb }) {
   write(dialog.querySelector('[value="yes"]'), verb);
   dialog.returnValue = '';
   dialog.showModal();
-  return new Promise((resolve) => dialog.addEventListener('close', () => resolve(dialog.returnValue === 'yes'), { once: true }));
+  // The close event of the previous confirmation can arrive after this one has opened. Neither may take the other's answer.
+  return new Promise((resolve) => {
+    dialog.onclose = () => dialog.open || resolve(dialog.returnValue === 'yes');
+  });
 }
 
 /**
