@@ -12,7 +12,8 @@ function confirmed({ question, effect, verb }) {
   write(dialog.querySelector('[value="yes"]'), verb);
   dialog.returnValue = '';
   dialog.showModal();
-  // The close event of the previous confirmation can arrive after this one has opened. Neither may take the other's answer.
+  // The close event of the previous confirmation can arrive after this one has opened. That event is ignored,
+  // so the previous confirmation stays unresolved and its action does not run.
   return new Promise((resolve) => {
     dialog.onclose = () => dialog.open || resolve(dialog.returnValue === 'yes');
   });
