@@ -17,42 +17,51 @@ import (
 
 func stallBy(cfg *cluster.Config, stall func()) { testhook.StallBy(cfg, stall) }
 
+// A round trip takes up to four times the sum of both members' mean delays, and Raft pauses for up to 200 ms
+// between heartbeats. If the total exceeds the lease of 500 ms, Raft may hold an election that the policy has not
+// asked for. leaderDelay stays below the lease with idle followers, and half of it does if all members are equally
+// busy. newLeaderDelay leaves a margin for a new leader's connections. The points with a leader at 50 ms and busy
+// followers can exceed the lease, but only if the delays at both ends are near their maximum.
+const leaderDelay, newLeaderDelay = 70, 50
+
 // busyPoints returns points of the sweep at which the members' processes are short of CPU.
 func busyPoints() (points []speedPoint) {
 	add := func(p speedPoint, busy func(second int, leader string) [3]int, format string, args ...any) {
 		p.name, p.busy, p.stall = fmt.Sprintf(format, args...), busy, stallBy
 		points = append(points, p)
 	}
-	for _, delay := range []int{20, 32, 100} {
-		add(speedPoint{yields: true, least: 760, fast: delay == 100}, steadyFlushes(0, 0, delay), "leader=%d", delay)
+	for _, delay := range []int{20, 32, leaderDelay} {
+		add(speedPoint{yields: true, least: 760, fast: delay == leaderDelay}, steadyFlushes(0, 0, delay), "leader=%d", delay)
 	}
-	add(speedPoint{yields: true, writer: "c"}, steadyFlushes(0, 0, 100), "leader=100,writer=c")
+	add(speedPoint{yields: true, writer: "c"}, steadyFlushes(0, 0, leaderDelay), "leader=%d,writer=c", leaderDelay)
 	add(speedPoint{stays: true}, steadyFlushes(0, 0, 4), "leader=4")
 	add(speedPoint{stays: true, least: 840}, steadyFlushes(100, 0, 0), "follower=100")
 	add(speedPoint{stays: true}, steadyFlushes(30, 30, 50), "leader=50,followers=30")
 	add(speedPoint{prefer: true, stays: true}, steadyFlushes(50, 0, 0), "preferred=50")
 	for _, delay := range []int{10, 30, 50} {
 		add(speedPoint{stays: true, fast: delay == 30}, steadyFlushes(delay, delay, delay), "all=%d", delay)
+	}
+	for _, delay := range []int{10, leaderDelay / 2} {
 		add(speedPoint{prefer: true, mostElections: 1}, steadyFlushes(delay, delay, delay), "all=%d,preferred", delay)
 	}
 	for _, burst := range [][2]int{{1, 10}, {3, 40}} {
 		add(speedPoint{stays: true, fast: burst[0] == 3}, func(second int, _ string) (delays [3]int) {
 			if second%burst[1] < burst[0] {
-				delays[2] = 100
+				delays[2] = leaderDelay
 			}
 			return delays
-		}, "leader=100,during=%d,of=%d", burst[0], burst[1])
+		}, "leader=%d,during=%d,of=%d", leaderDelay, burst[0], burst[1])
 	}
-	add(speedPoint{mostElections: 2, fast: true}, followingTheLeader, "while-leading=100")
-	add(speedPoint{prefer: true}, followingTheLeader, "while-leading=100,preferred")
-	add(speedPoint{prefer: true, zones: "c,b,a", mostElections: 6}, followingTheLeader, "while-leading=100,all-listed")
+	add(speedPoint{mostElections: 2, fast: true}, followingTheLeader, "while-leading")
+	add(speedPoint{prefer: true}, followingTheLeader, "while-leading,preferred")
+	add(speedPoint{prefer: true, zones: "c,b,a", mostElections: 6}, followingTheLeader, "while-leading,all-listed")
 	add(speedPoint{prefer: true, zones: "c,b,a", stays: true}, steadyFlushes(50, 50, 50), "all=50,all-listed")
 	return points
 }
 
 func followingTheLeader(_ int, leader string) (delays [3]int) {
 	if leader != "" {
-		delays[leader[0]-'a'] = 100
+		delays[leader[0]-'a'] = newLeaderDelay
 	}
 	return delays
 }
