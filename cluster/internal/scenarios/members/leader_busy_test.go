@@ -17,12 +17,16 @@ import (
 
 func stallBy(cfg *cluster.Config, stall func()) { testhook.StallBy(cfg, stall) }
 
-// A round trip takes up to four times the sum of both members' mean delays, and Raft pauses for up to 200 ms
-// between heartbeats. If the total exceeds the lease of 500 ms, Raft may hold an election that the policy has not
-// asked for. leaderDelay stays below the lease with idle followers, and half of it does if all members are equally
-// busy. newLeaderDelay leaves a margin for a new leader's connections. The points with a leader at 50 ms and busy
-// followers can exceed the lease, but only if the delays at both ends are near their maximum.
-const leaderDelay, newLeaderDelay = 70, 50
+// A round trip between two members takes up to four times the sum of their mean scheduling delays, and Raft pauses
+// for up to 200 ms between heartbeats. If the total exceeds the leader's lease of 500 ms for both followers at once,
+// Raft holds an election that is not a transfer. The constants below are mean delays, in milliseconds, that keep
+// the total within the lease. The points with a leader at 50 ms and busy followers can exceed it, but very rarely.
+const (
+	// leaderDelay is about the largest sum of the leader's and a follower's delay that fits in the lease.
+	leaderDelay = 70
+	// newLeaderDelay is lower, because a new leader must also open its connections.
+	newLeaderDelay = 50
+)
 
 // busyPoints returns points of the sweep at which the members' processes are short of CPU.
 func busyPoints() (points []speedPoint) {
@@ -41,7 +45,7 @@ func busyPoints() (points []speedPoint) {
 	for _, delay := range []int{10, 30, 50} {
 		add(speedPoint{stays: true, fast: delay == 30}, steadyFlushes(delay, delay, delay), "all=%d", delay)
 	}
-	for _, delay := range []int{10, leaderDelay / 2} {
+	for _, delay := range []int{10, leaderDelay / 2} { // both ends are busy, so each gets half
 		add(speedPoint{prefer: true, mostElections: 1}, steadyFlushes(delay, delay, delay), "all=%d,preferred", delay)
 	}
 	for _, burst := range [][2]int{{1, 10}, {3, 40}} {
@@ -52,18 +56,23 @@ func busyPoints() (points []speedPoint) {
 			return delays
 		}, "leader=%d,during=%d,of=%d", leaderDelay, burst[0], burst[1])
 	}
-	add(speedPoint{mostElections: 2, fast: true}, followingTheLeader, "while-leading")
-	add(speedPoint{prefer: true}, followingTheLeader, "while-leading,preferred")
-	add(speedPoint{prefer: true, zones: "c,b,a", mostElections: 6}, followingTheLeader, "while-leading,all-listed")
+	add(speedPoint{mostElections: 2, fast: true}, followingTheLeader(newLeaderDelay), "while-leading")
+	add(speedPoint{prefer: true}, followingTheLeader(newLeaderDelay), "while-leading,preferred")
+	add(speedPoint{prefer: true, zones: "c,b,a", mostElections: 6}, followingTheLeader(newLeaderDelay), "while-leading,all-listed")
+	// At 100 ms, a leader sometimes loses its lease. Writes must continue despite those elections.
+	add(speedPoint{least: 250, mostElections: 6}, followingTheLeader(100), "while-leading=100")
 	add(speedPoint{prefer: true, zones: "c,b,a", stays: true}, steadyFlushes(50, 50, 50), "all=50,all-listed")
 	return points
 }
 
-func followingTheLeader(_ int, leader string) (delays [3]int) {
-	if leader != "" {
-		delays[leader[0]-'a'] = newLeaderDelay
+// followingTheLeader returns a load that delays whichever member leads.
+func followingTheLeader(delay int) func(int, string) [3]int {
+	return func(_ int, leader string) (delays [3]int) {
+		if leader != "" {
+			delays[leader[0]-'a'] = delay
+		}
+		return delays
 	}
-	return delays
 }
 
 func TestLeaderYieldsOnlyIfItsProcessIsMuchBusierThanAnother(t *testing.T) { sweep(t, busyPoints()) }
