@@ -137,7 +137,7 @@ func (o *opener) assembleWritePath(notices *commitnotice.Receiver) {
 func (n *Node) assembleOutbox(checkApply func() error) {
 	cfg := n.cfg
 	n.outbox = outbox.New(outbox.Options{
-		Author: author.Clean(cfg.ID), Level: n.applied.Level, Account: n.account,
+		Author: author.Clean(cfg.ID), Level: n.applied.Level, Unconfirmed: n.applied.Unconfirmed, Account: n.account,
 		Leaders: n.leaders, Router: n.router, LeaderWait: cfg.LeaderWait, CheckApply: checkApply, Trace: cfg.tracer(),
 		UnknownOutcome: func(id outbox.ID, cause error) error { return &UnknownOutcome{ID: WriteID(id), Err: cause} },
 	})

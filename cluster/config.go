@@ -102,8 +102,9 @@ type Config struct {
 	// it. If it is the only entry of Peers and finds no cluster, Open fails with ErrInvalid. Joining and Recover
 	// are not affected.
 	NoBootstrap bool
-	// ServeWithoutQuorum lets a restarted member serve local reads, settings and watches from its stored
-	// state as soon as [Open] returns, before it has caught up. That state has only committed writes: after a
+	// ServeWithoutQuorum lets a restarted member that cannot catch up serve local reads, settings and watches from its
+	// stored state. [Open] first waits for the member to catch up: for ElectionTimeout without a leader, and for up to
+	// LeaderWait with one. The stored state has only committed writes: after a
 	// clean stop, all that the member had applied, and after a crash, all but about the last second of them.
 	// It lacks whatever was written while the member was down; see Status.ServesStoredState. Readiness,
 	// writes, linearizable reads, locks and leadership still need a quorum. The option has no effect on a

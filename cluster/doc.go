@@ -56,6 +56,7 @@
 //   - [Node.Tree] is local and never blocks, but may be stale.
 //   - After [Open], a node must catch up once, which needs a quorum. Until then,
 //     local reads wait or fail with [ErrNotReady], except Tree; see [Node.ReadLocal].
+//     With [Config].ServeWithoutQuorum, a restarted member serves its stored state instead.
 //   - [Node.Read] is linearizable on any node.
 //   - [Node.ReadAt] waits for a revision, and [Node.ReadWithin] bounds staleness.
 //   - [Node.Watch] yields the result of a query whenever it changes. [View] and

@@ -114,22 +114,12 @@ func (o *opener) open(ctx context.Context) error {
 		return err
 	}
 	// A member that has not applied its own admission has only the beginning of the log, which can be of any age.
-	stored := max(o.applier.ReplayTo, o.stores.SnapshotIndex())
+	stored := max(o.applier.Mark.Found(), o.stores.SnapshotIndex())
 	restarted := o.voting.MayVote() && stored > storage.BootstrapIndex && o.voting.IncludesAdmission(stored)
 	o.assemble()
 	if o.cfg.ServeWithoutQuorum && restarted {
-		return o.loadStoredState()
+		return o.catchUpOrReplay(ctx)
 	}
-	return nil
-}
-
-// loadStoredState applies the entries that the member knew to be committed, and lets local reads serve the result.
-func (o *opener) loadStoredState() error {
-	if err := o.survivingGoexit(o.applier.Replay); err != nil {
-		return fmt.Errorf("replaying the log: %w", err)
-	}
-	o.hasStoredState.Store(true)
-	o.log.Info("serving the stored state until this member has caught up", "revision", o.Tree().Revision())
 	return nil
 }
 
@@ -331,11 +321,8 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 	o.notifier = &commitnotice.Notifier{Env: o.env(), Raft: o.raftState, Pipeline: o.raftTransport.NotifyCommit}
 	o.applier = raftfsm.New(o.machine, o.stores, raftfsm.Options{
 		Members: o.members, Committed: o.notifier.Notify, History: o.recorded, Feed: o.feed, Identity: o.bootID, Account: o.account,
-		Mark: o.stores.OpenCommitMark(o.cfg.Dir, o.cfg.ServeWithoutQuorum, o.log),
+		Mark: o.stores.OpenCommitMark(o.cfg.Dir, o.cfg.ServeWithoutQuorum, o.log), SetUnconfirmed: o.applied.SetUnconfirmed,
 	})
-	if o.cfg.ServeWithoutQuorum {
-		o.applier.ReplayTo = o.applier.Mark.Found()
-	}
 	err = logfile.CatchFaults(func() (err error) {
 		o.raft, err = raft.NewRaft(cfg, o.applier, o.members.ObserveStartup(o.stores.Logs()), o.stores.Stable(), o.stores.Snapshots(), o.raftTransport)
 		return err

@@ -94,9 +94,13 @@ func (c *optimisticCall) attempt(ctx context.Context) (_ Result, done bool, _ er
 			return Result{}, false, nil
 		}
 	}
+	unconfirmed := c.node.applied.Unconfirmed()
 	tx, failure := c.execute(ctx)
 	writes := failure == nil && len(tx.ops) > 0
 	switch {
+	case unconfirmed: // the revisions that the function has read may mean other data in the cluster
+		err := c.node.awaitConfirmed(ctx, writes)
+		return Result{}, err != nil, err
 	case tx.needsCommitted, !writes && tx.followsPending():
 		c.next.First = true
 		return Result{}, false, nil

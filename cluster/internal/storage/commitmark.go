@@ -86,7 +86,8 @@ func (m *CommitMark) InLog() bool {
 
 // Advance records that entry has been applied. It does not block.
 func (m *CommitMark) Advance(entry *raft.Log) {
-	if entry.Index > m.found.index { // a replay must not move the mark back
+	// A replay must not move the mark back. An earlier entry of a later term has replaced the marked one.
+	if entry.Index > m.found.index || entry.Term > m.found.term {
 		m.unsaved.Store(entry)
 	}
 }

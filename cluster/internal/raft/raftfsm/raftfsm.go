@@ -35,8 +35,8 @@ type Options struct {
 	Account *account.Account
 	// Mark gets the last applied entry.
 	Mark *storage.CommitMark
-	// ReplayTo is Mark.Found() if Replay will be called, and otherwise 0.
-	ReplayTo uint64
+	// SetUnconfirmed is called whenever the result of AheadOfRaft changes.
+	SetUnconfirmed func(bool)
 }
 
 // FSM wraps the state machine for Raft. It reports restored snapshots to the stores, and committed
@@ -52,8 +52,8 @@ type FSM struct {
 	turn chan struct{}
 	// applied is the last index that the state includes. turn guards it.
 	applied uint64
-	// delivered is the last index that Raft has passed to ApplyBatch or Restore.
-	delivered atomic.Uint64
+	// ahead is the result of AheadOfRaft. Only the holder of turn changes it.
+	ahead atomic.Bool
 	// Applies records the time to apply each batch.
 	Applies histogram.Histogram
 }
@@ -74,8 +74,7 @@ func New(machine *fsm.Machine, stores *storage.Stores, opt Options) *FSM {
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	f.turn <- struct{}{}
 	defer func() { <-f.turn }()
-	replayed := f.countReplayed(logs)
-	f.delivered.Store(logs[len(logs)-1].Index)
+	replayed := f.confirmReplayed(logs)
 	if replayed == 0 {
 		return f.apply(logs)
 	}
@@ -121,10 +120,10 @@ func (f *FSM) apply(logs []*raft.Log) []any {
 
 // Snapshot implements raft.FSM.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	if f.AheadOfRaft() {
+	frozen, state, err := f.Freeze()
+	if f.AheadOfRaft() { // after Freeze, because a replay can begin at any time
 		return nil, raft.ErrNothingNewToSnapshot
 	}
-	frozen, state, err := f.Freeze()
 	if err != nil {
 		return nil, err
 	}
@@ -161,14 +160,17 @@ func (f *FSM) Restore(source io.ReadCloser) error {
 	defer func() { <-f.turn }()
 	defer f.Account.BeginInstall(f.Machine.State()).End()
 	return f.stores.Restore(source, func(meta *raft.SnapshotMeta, state fsm.Verified) error {
+		if err := f.checkFollowsReplay(state.State); err != nil {
+			return err
+		}
 		f.Members.SetCommitted(meta.ConfigurationIndex, meta.Configuration) // first, as in ApplyBatch
 		f.machine.Lock()
 		err := f.Machine.Take(state)
 		f.machine.Unlock()
 		if err == nil {
 			f.applied = meta.Index
-			f.delivered.Store(meta.Index)
 			f.Feed.Installed(state.Index)
+			f.setAhead(false)
 		}
 		return err
 	})

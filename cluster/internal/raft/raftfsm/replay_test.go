@@ -32,17 +32,24 @@ func TestRaftCatchesUpWithAReplay(t *testing.T) {
 	mark.Save()
 
 	mark = stores.OpenCommitMark("", true, log)
-	f := New(fsm.New(nil), stores, Options{Feed: noFeed{}, Committed: func(*raft.Log) {}, Mark: mark, ReplayTo: mark.Found()})
+	var unconfirmed bool
+	f := New(fsm.New(nil), stores, Options{Feed: noFeed{}, Committed: func(*raft.Log) {}, Mark: mark, SetUnconfirmed: func(is bool) { unconfirmed = is }})
 	f.ApplyBatch(entries[:10]) // a leader can be faster than the replay
-	if err := f.Replay(); err != nil {
-		t.Fatal(err)
+	if complete, err := f.Replay(); !complete || err != nil {
+		t.Fatal(complete, err)
 	}
 	f.ApplyBatch(entries[10:50])
+	if !unconfirmed {
+		t.Error("entry 50 has confirmed the state of entry 80")
+	}
 	if _, err := f.Snapshot(); f.State().Index != 80 || !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		t.Errorf("ahead of Raft: entry %d, snapshot error %v; want entry 80 and no snapshot", f.State().Index, err)
 	}
 	if responses := f.ApplyBatch(entries[50:]); len(responses) != 50 || responses[29] != nil || responses[30].(fsm.Applied).Index != 81 {
 		t.Errorf("responses %v; want 50, of which the first 30 are nil", responses)
+	}
+	if unconfirmed {
+		t.Error("the state is still unconfirmed")
 	}
 	if _, err := f.Snapshot(); f.State().Index != 100 || err != nil {
 		t.Errorf("entry %d, snapshot error %v; want entry 100 and a snapshot", f.State().Index, err)

@@ -26,6 +26,8 @@ type Publisher struct {
 	floor, barrier atomic.Uint64
 	// withhold is set between Withhold and Release.
 	withhold atomic.Bool
+	// unconfirmed is stored under mu, and read without it.
+	unconfirmed atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -51,7 +53,25 @@ func NewPublisher(initial fsm.State, historyBytes int) *Publisher {
 func (p *Publisher) Tree() *tree.Tree { return p.state.Load().Tree }
 
 // IsBehind reports whether the state may still lack writes that were acknowledged before Open.
-func (p *Publisher) IsBehind() bool { return p.behind.Load() || p.Withheld() }
+func (p *Publisher) IsBehind() bool { return p.behind.Load() || p.Unconfirmed() || p.Withheld() }
+
+// Unconfirmed reports whether the state has replayed entries that Raft has not delivered yet. The cluster may have
+// lost them, so the state's index and revisions must not be compared with the cluster's. Once Open has
+// returned, the result can only change to false.
+func (p *Publisher) Unconfirmed() bool { return p.unconfirmed.Load() }
+
+// SetUnconfirmed sets the result of Unconfirmed, and wakes the readers that wait for it.
+func (p *Publisher) SetUnconfirmed(unconfirmed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.unconfirmed.Store(unconfirmed)
+	p.mu.changed.Fire()
+}
+
+// Reached reports whether the state includes the cluster's entry with this index. It does not block.
+func (p *Publisher) Reached(index uint64) bool {
+	return p.state.Load().Index >= index && !p.Unconfirmed()
+}
 
 // Withhold makes a state at revision 0 count as behind, because a backup may have to replace it.
 func (p *Publisher) Withhold() { p.withhold.Store(true) }
@@ -169,13 +189,13 @@ func (p *Publisher) Await(ctx context.Context, done func(fsm.State) bool) (fsm.S
 	}
 }
 
-// AwaitIndex waits until the entry with this index is applied here. The index must
+// AwaitIndex waits until the entry with this index is applied here and confirmed. The index must
 // be a read index or that of a write, obtained since Open. Both cover all earlier
 // acknowledged writes, so reaching either means that this node has caught up.
 func (p *Publisher) AwaitIndex(ctx context.Context, index uint64) (err error) {
 	// The first check avoids the lock, at which all readers of a round would queue.
-	if p.state.Load().Index < index {
-		_, err = p.Await(ctx, func(s fsm.State) bool { return s.Index >= index })
+	if !p.Reached(index) {
+		_, err = p.Await(ctx, func(fsm.State) bool { return p.Reached(index) })
 	}
 	if err == nil {
 		p.markCaughtUp()

@@ -34,7 +34,7 @@ func (r *Reader) Serve(_ context.Context, _ string, body []byte) ([]byte, error)
 	if err := peer.DecodeNumbers(body, &revision, &offset, &size); err != nil {
 		return nil, err
 	}
-	if r.Applied.Tree().Revision() < revision {
+	if r.Applied.Unconfirmed() || r.Applied.Tree().Revision() < revision {
 		return nil, fmt.Errorf("this member has not applied revision %d yet", revision)
 	}
 	job := r.Account.Begin()

@@ -86,11 +86,10 @@ func (r *Reader) Await(ctx context.Context) error {
 // acknowledged more than staleness ago. It does not block.
 func (r *Reader) Recent(staleness time.Duration) (state fsm.State, ok bool) {
 	proof := r.rounds.confirmed.Load()
-	if proof == nil || time.Since(proof.at) >= staleness {
+	if proof == nil || time.Since(proof.at) >= staleness || !r.Applied.Reached(proof.index) {
 		return state, false
 	}
-	state = r.Applied.State()
-	return state, state.Index >= proof.index && r.Tasks.Context().Err() == nil
+	return r.Applied.State(), r.Tasks.Context().Err() == nil
 }
 
 // Overdue reports whether the request for a read index that is in progress began more than Freshness.Limit ago.

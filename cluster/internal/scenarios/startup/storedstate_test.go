@@ -174,34 +174,3 @@ func TestStoredStateIsLostWithTheDisk(t *testing.T) {
 		wantCount(t, v.Start("a"), 4)
 	})
 }
-
-func TestStoredStateThatALeaderOverwritesStopsTheMember(t *testing.T) {
-	testcluster.Run(t, 3, serveWithoutQuorum, func(t *testing.T, v *testcluster.Virtual) {
-		countUp(v, 3)
-		kept, _ := v.Disk("a").Logs.LastIndex()
-		countUp(v, 5)
-		v.StopAll()
-		for _, id := range []string{"b", "c"} { // their disks have ignored flushes
-			last, _ := v.Disk(id).Logs.LastIndex()
-			if err := v.Disk(id).Logs.DeleteRange(kept+1, last); err != nil {
-				t.Fatal(err)
-			}
-			v.Start(id)
-		}
-		countUp(v, 1)
-		node, err := v.TryStart(t.Context(), "a")
-		if time.Sleep(5 * time.Second); err == nil {
-			err = node.Err()
-			if item, _ := node.Tree().Get(storedCount); item.Value().Int() > 8 {
-				t.Errorf("the member has mixed both logs: %v", item.Value())
-			}
-		}
-		if err == nil || !strings.Contains(err.Error(), "lacks committed entries") {
-			t.Fatalf("the member's error is %v", err)
-		}
-		v.Stop("a")
-		v.Start("a")
-		v.Converged()
-		wantCount(t, v.Nodes["a"], 4)
-	})
-}

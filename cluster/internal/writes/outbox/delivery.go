@@ -227,7 +227,7 @@ func (o *Outbox) openSession(ctx context.Context, since time.Time) error {
 	open, opened := o.mu.session.session != 0, o.mu.session.opened
 	o.mu.Unlock()
 	if o.opt.Leaders.HasLeader() {
-		if open && o.recordsAuthors() {
+		if open && !o.mustCatchUp() {
 			return context.Cause(ctx) // the usual case needs no timer
 		}
 		since = time.Now() // the write has waited for earlier batches, not for a leader
@@ -243,11 +243,17 @@ func (o *Outbox) openSession(ctx context.Context, since time.Time) error {
 			o.mu.Unlock()
 		}
 	}
-	if err == nil && o.opt.Level != nil && o.opt.Level() < fsm.StampLevel {
-		// A node that has just started does not know the level yet, and its first writes would have no author.
+	if err == nil && o.mustCatchUp() {
 		err = o.opt.Router.AwaitApplied(waiting, opened)
 	}
 	return err
+}
+
+// mustCatchUp reports whether writes must wait until this node has applied the opening of its session. A node that has just
+// started does not know the level yet, so its writes would have no author. The conditions of a write may also come from
+// replayed entries that the cluster has lost, and hold there by accident.
+func (o *Outbox) mustCatchUp() bool {
+	return o.opt.Level != nil && !o.recordsAuthors() || o.opt.Unconfirmed != nil && o.opt.Unconfirmed()
 }
 
 // recordsAuthors reports whether the cluster is known to accept commands that name their authors.

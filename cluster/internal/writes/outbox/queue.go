@@ -83,6 +83,8 @@ type Options struct {
 	// feature level, which determines whether authors are sent.
 	Author string
 	Level  func() fsm.Level
+	// Unconfirmed, if not nil, is applied.Publisher.Unconfirmed. No write is sent while it returns true.
+	Unconfirmed func() bool
 	// LeaderWait is how long an unsent write may wait for a leader.
 	LeaderWait time.Duration
 	// Account is charged with the queued writes.

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/fsm"
+	"example.com/gstate/internal/opening"
+)
+
+// catchUpPoll is how often tryCatchUp checks whether to give up.
+const catchUpPoll = 10 * time.Millisecond
+
+// catchUpOrReplay implements Config.ServeWithoutQuorum. Unless the member catches up, it applies the entries
+// that the member knew to be committed, and lets local reads serve the result.
+func (o *opener) catchUpOrReplay(ctx context.Context) error {
+	opening.LoadingWhile(ctx, o.leaders.HasLeader)
+	caughtUp := o.tryCatchUp(ctx)
+	opening.SetLoading(ctx, true)
+	if caughtUp || o.Err() != nil { // Node.Err reports a failure, as it does without the option
+		return nil
+	}
+	var complete bool
+	err := o.survivingGoexit(func() (err error) {
+		complete, err = o.applier.Replay()
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("replaying the log: %w", err)
+	}
+	if complete {
+		o.hasStoredState.Store(true)
+		o.log.Info("serving the stored state until this member has caught up", "revision", o.Tree().Revision())
+	}
+	return nil
+}
+
+// tryCatchUp reports whether the member has caught up. It gives up after an election timeout without a leader.
+// A leader's entries can take longer to arrive, so the limit with a leader is LeaderWait.
+func (o *opener) tryCatchUp(ctx context.Context) bool {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, cancel := context.WithTimeout(ctx, max(o.cfg.LeaderWait, o.cfg.ElectionTimeout))
+	defer cancel()
+	watcher.Go(func() {
+		defer cancel()
+		for lifecycle.Sleep(ctx, catchUpPoll) {
+			// A member that has failed stops only when Open returns.
+			if o.Err() != nil || o.leaders.Leaderless() >= o.cfg.ElectionTimeout {
+				return
+			}
+		}
+	})
+	return o.reads.Await(ctx) == nil
+}
+
+// awaitConfirmed waits until Raft has confirmed or replaced the replayed state. Without a quorum, it fails as an
+// unsent write does if forWrite is set, and otherwise as Read does.
+func (n *Node) awaitConfirmed(ctx context.Context, forWrite bool) error {
+	if !forWrite {
+		_, err := n.Read(ctx)
+		return err
+	}
+	waiting, cancel := context.WithTimeoutCause(ctx, n.cfg.LeaderWait, fmt.Errorf("%w for %v", ErrNoLeader, n.cfg.LeaderWait))
+	defer cancel()
+	_, err := n.applied.Await(waiting, func(fsm.State) bool { return !n.applied.Unconfirmed() })
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() != nil {
+		err = n.leaders.ExplainWait(err)
+	}
+	return &Error{Operation: "transaction", Err: err}
+}
