@@ -37,7 +37,8 @@ lose the quorum. The warning does not affect the exit status.
 
 One address is enough to see every member's health: that node polls the
 members that are not in --addr, and their rows say "via" and its ID. Those
-rows do not affect the exit status.
+rows do not affect the exit status, and have "-" for what the poll does not
+report. A node that knows no leader has "none" in the column LEADER.
 
 It exits with status 6 if an address does not respond. It exits with status 1
 if nodes disagree about the cluster name, the members, the leader of a term
@@ -315,7 +316,7 @@ func (r report) row() string {
 		return "?\tunknown\t\t\t\t\t\t\t" + address
 	}
 	return fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%d\t%s\t%d\t%s",
-		s.ID, s.Role, cmp.Or(s.Leader, "-"), s.Term, yesNo[s.Ready], s.Revision, term.ShortDigest(s.Digest), s.Items, address)
+		s.ID, s.Role, cmp.Or(s.Leader, "none"), s.Term, yesNo[s.Ready], s.Revision, term.ShortDigest(s.Digest), s.Items, address)
 }
 
 // unreportedMembers returns the IDs of known members without a report, in order of first mention, and the

@@ -48,7 +48,7 @@ func TestStatusShowsEachMembersReport(t *testing.T) {
 	want := []string{
 		"MEMBER ROLE LEADER TERM READY REVISION DIGEST ITEMS ADDRESS",
 		"a leader a 3 yes 17 0123456 4 " + host(a.URL),
-		"b stopped - 3 no 9 fedcba9 2 " + host(b.URL),
+		"b stopped none 3 no 9 fedcba9 2 " + host(b.URL),
 		"no status from c: list all nodes in --addr to see them",
 		"b has stopped: disk is full",
 	}
@@ -190,5 +190,15 @@ func TestStatusSaysWhatHoldsTheLevelBack(t *testing.T) {
 	got := clitest.Run(t.Context(), "", "status", "--addr", node.URL)
 	if want := "the feature level is 5 instead of 6: member c is unreachable\n"; got.Code != cli.ExitOK || !strings.Contains(got.Stdout, want) {
 		t.Errorf("got %+v, want the line %q", got, want)
+	}
+}
+
+func TestAddressWithoutItsPrefixGetsAHint(t *testing.T) {
+	for status, hinted := range map[int]bool{http.StatusNotFound: true, http.StatusMethodNotAllowed: true, http.StatusTeapot: false} {
+		service := clitest.Script(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+		got := clitest.Run(t.Context(), "", "get", "a", "--addr", service.URL)
+		if strings.Contains(got.Stderr, "/admin") != hinted {
+			t.Errorf("status %d: stderr %q", status, got.Stderr)
+		}
 	}
 }
