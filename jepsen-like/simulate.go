@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type simulation struct {
 	Traces string
 	Keep   string
 	Plant  string
+	Binary string
 }
 
 // runSimulations runs the simulate command and returns the exit status.
@@ -58,7 +60,7 @@ func worst(summary simulate.Summary) int {
 }
 
 // run builds the program, runs all seeds, prints the summary and returns the exit
-// status. It leaves no files except those that -traces and -keep ask for.
+// status. It leaves no files except those that -traces, -keep and -binary ask for.
 func (s simulation) run(ctx context.Context, out io.Writer) (status int, err error) {
 	if err := errors.Join(makeDir("traces", s.Traces), makeDir("keep", s.Keep)); err != nil {
 		return exitBroken, err
@@ -68,7 +70,11 @@ func (s simulation) run(ctx context.Context, out io.Writer) (status int, err err
 		return exitBroken, err
 	}
 	defer func() { err = errors.Join(err, dir.Remove()) }()
-	program, err := simulate.Build(ctx, dir.Path())
+	binary, err := filepath.Abs(cmp.Or(s.Binary, filepath.Join(dir.Path(), "sim.test")))
+	if err != nil {
+		return exitBroken, err
+	}
+	program, err := simulate.BuildAt(ctx, binary, dir.Path())
 	if err != nil {
 		return exitBroken, err
 	}
@@ -125,6 +131,7 @@ func parseSimulation(args []string, out io.Writer) (simulation, error) {
 	flags.StringVar(&s.Traces, "traces", s.Traces, "write the trace of each run to this `directory`")
 	flags.StringVar(&s.Keep, "keep", s.Keep, "keep failed runs of -kind service, with their reports, in this `directory`")
 	flags.StringVar(&s.Plant, "plant", s.Plant, "inject this `bug` into the nodes, to test the checkers")
+	flags.StringVar(&s.Binary, "binary", s.Binary, "keep the compiled simulator in this `file`, so that later runs link it again only after a change")
 	s.Given.Bind(flags)
 	if err := flags.Parse(args); err != nil {
 		return simulation{}, err

@@ -29,7 +29,11 @@ jobs:
   night:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
-    timeout-minutes: 360 # the most that GitHub allows; the night takes about four hours on two cores
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [simulations, processes, tests, races, integrations, repetition]
     # The scripts install Debian's packages, and some faults need root. --init reaps orphaned processes.
     container:
       image: golang:1.27-trixie
@@ -45,3 +49,5 @@ jobs:
         with:
           init-shell: none
       - run: .ci/night
+        env:
+          GROUP: ${{ matrix.group }}

@@ -30,7 +30,7 @@ func eachMode(t *testing.T, test func(t *testing.T, n Network)) {
 				if !errors.Is(err, ErrUnavailable) || !strings.HasPrefix(err.Error(), "namespaces: not available here: ") {
 					t.Errorf("the error of what is not available is %v", err)
 				}
-				return
+				t.Skip(err)
 			}
 			if err != nil {
 				t.Fatal(err)

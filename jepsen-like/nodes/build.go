@@ -55,7 +55,7 @@ func Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, er
 func BuildCommit(ctx context.Context, dir, commit string) (path string, err error) {
 	path = filepath.Join(dir, "other-node")
 	return path, inCommit(ctx, dir, commit, func(_, sources string) error {
-		_, err := output(ctx, "go", "build", "-C", sources, "-o", path, "./cmd/node") // the commit may have another module path
+		_, err := output(ctx, "go", "build", "-C", sources, "-trimpath", "-o", path, "./cmd/node") // the commit may have another module path
 		return err
 	})
 }
@@ -78,7 +78,7 @@ func BuildClient(ctx context.Context, dir, source, commit string) (path string, 
 		if err := adaptImports(ctx, target); err != nil {
 			return err
 		}
-		_, err := output(ctx, "go", "build", "-C", target, "-o", path, ".")
+		_, err := output(ctx, "go", "build", "-C", target, "-trimpath", "-o", path, ".")
 		return err
 	})
 }
@@ -111,6 +111,7 @@ func adaptImports(ctx context.Context, dir string) error {
 }
 
 // inCommit unpacks a commit below dir, and calls use with the roots of the working tree and of that copy.
+// The copy has a new path each time, so a build needs -trimpath to find the commit in the build cache.
 func inCommit(ctx context.Context, dir, commit string, use func(root, sources string) error) error {
 	sources, packed := filepath.Join(dir, "other"), filepath.Join(dir, "other.zip")
 	root, err := output(ctx, "git", "rev-parse", "--show-toplevel")

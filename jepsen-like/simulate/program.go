@@ -55,7 +55,13 @@ type Program struct {
 // it and sets Program.WhyNot. Runs of such a program are not deterministic, and
 // have no disk, file or clock faults.
 func Build(ctx context.Context, dir string, changes ...overlay.Set) (Program, error) {
-	p := Program{Path: filepath.Join(dir, "sim.test"), Dir: dir, Limit: time.Hour, runs: new(atomic.Int64)}
+	return BuildAt(ctx, filepath.Join(dir, "sim.test"), dir, changes...)
+}
+
+// BuildAt is like [Build], but writes the binary to an absolute path. The go command does not link
+// a binary again that is up to date.
+func BuildAt(ctx context.Context, path, dir string, changes ...overlay.Set) (Program, error) {
+	p := Program{Path: path, Dir: dir, Limit: time.Hour, runs: new(atomic.Int64)}
 	changed, err := overlay.New(ctx, dir, append(slices.Clip(changes), overlay.Seeded(), overlay.Disks(), overlay.LocalClocks())...)
 	if errors.Is(err, overlay.ErrAnchor) {
 		p.WhyNot = err
