@@ -23,7 +23,8 @@ import (
 //
 // A revert leaves the recipes below path alone, so that it repeats no finished task or firing; see [Class].
 // To take a queue, a schedule or a reaction back to the past, revert its own path. A removed recipe comes back
-// as it was before its removal, and a queue loses the finished tasks that a later restore has brought back.
+// as it was before its removal. A queue loses the tasks that a later restore has brought back, unless it had them at
+// some time between the earlier revision and that restore.
 // Data beside the items of a recipe is reverted like any other.
 // A queue and its dead letters at another path stay consistent; see [RevertPlan].Elsewhere.
 // An ID generator gets the highest number that it has had since the earlier revision.

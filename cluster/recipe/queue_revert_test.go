@@ -3,6 +3,7 @@ package recipe_test
 import (
 	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -91,4 +92,67 @@ func TestRevertOfAnEmptiedQueueBringsItsTasksBack(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRevertKeepsTheTasksThatARestoreHasRescued(t *testing.T) {
+	for _, steps := range []string{
+		"put backup target purge restore",
+		"target put backup purge restore",
+		"put backup target cancel restore",
+		"put backup postpone target purge restore",
+		"put backup target postpone restore",
+		"put backup target purge restore postpone",
+		"put backup target purge restore remove",
+		"put backup target purge restore purge restore",
+		"put backup finish target purge restore",
+		"put backup finish target restore purge restore",
+	} {
+		t.Run(steps, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				ctx, node := t.Context(), c.Node("a")
+				q, target := queueOn(t, node, recipe.QueueConfig{}), uint64(0)
+				backup := must(node.Backup(ctx, io.Discard))(t)
+				var keys []string
+				var want []int64
+				for step := range strings.FieldsSeq(steps) {
+					switch step {
+					case "put":
+						for i := range 14 {
+							options := recipe.PutOptions{Delay: time.Second}
+							if i < 4 {
+								options = mixedOptions(i)
+							}
+							keys, want = append(keys, must(q.PutWith(ctx, i, options))(t)), append(want, int64(i))
+						}
+					case "backup":
+						backup = must(node.Backup(ctx, io.Discard))(t)
+					case "target":
+						target = must(node.Put(ctx, tree.Path{"data"}, 1))(t)
+					case "purge":
+						must(recipe.NewOperator(node, nil).PurgeQueue(ctx, queuePath, recipe.TaskDelayed))(t)
+						must(recipe.NewOperator(node, nil).PurgeQueue(ctx, queuePath, recipe.TaskWaiting))(t)
+					case "cancel":
+						noError(t, q.Cancel(ctx, keys[3]))
+					case "postpone":
+						noError(t, must(q.Take(ctx))(t).Postpone(ctx, time.Second))
+					case "finish":
+						noError(t, must(q.Take(ctx))(t).Ack(ctx))
+						want = want[1:]
+					case "remove":
+						must(node.Remove(ctx, queuePath))(t)
+					case "restore":
+						must(node.Restore(ctx, backup, nil))(t)
+					}
+				}
+				must(node.Revert(ctx, nil, target))(t)
+				if _, marked := node.Tree().Get(queuePath.Child("unique").Child("u")); !marked {
+					t.Error("the unique key has lost its marker")
+				}
+				c.Advance(2 * time.Second)
+				if got := slices.Sorted(slices.Values(finishAll(t, q))); !slices.Equal(got, want) {
+					t.Errorf("the tasks %v ran, want %v", got, want)
+				}
+			})
+		})
+	}
 }

@@ -24,7 +24,7 @@ type recipeWork struct {
 	former []fsm.Declaration
 	// destroyed has the last loss of each task or other unit, under the text of its path.
 	destroyed map[string]destroyedUnit
-	// restored has the units that a restore has added to a queue, unless an earlier change had destroyed them.
+	// restored has the units that a restore has added to a queue, unless an earlier change had removed them.
 	restored map[unitID]restoredUnit
 	// finished lists the dead letters outside their queues that were retried or purged.
 	finished []tree.Path

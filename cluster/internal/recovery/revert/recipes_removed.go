@@ -35,6 +35,7 @@ func (l *lostRecipes) note(step history.Step) {
 		l.noteRestored(step, slices.AppendSeq(slices.Collect(maps.Values(l.seen)), l.state.Declarations(fsm.DeclarationFilter{Prefix: l.path})))
 	}
 	l.recipeWork.note(step)
+	l.noteRescued(step)
 	written := step.Reasons.Has(fsm.ReasonWrite) || step.Reasons.Has(fsm.ReasonTransaction)
 	for _, d := range step.Recipes {
 		item, exists := step.Before.Get(d.Path)

@@ -9,7 +9,8 @@ import (
 )
 
 // A restore brings back the tasks that have finished since its backup. They are not new work, so a revert
-// that undoes the restore removes them.
+// that undoes the restore removes them. A restore also rescues tasks that were purged or canceled by mistake, and a repeated
+// task is better than a lost one. A task therefore stays if its queue had it between the revert's revision and the restore.
 
 // unitID identifies a unit of a queue. part is empty for a task, which keeps its key when it moves between parts.
 type unitID struct{ queue, part, key string }
@@ -20,6 +21,8 @@ type restoredUnit struct {
 	revision uint64
 	// moved reports that the queue had the task at another path, to which the revert returns it.
 	moved bool
+	// unique is the unique key of a task, or "".
+	unique string
 }
 
 // restoredParts has the parts from which a revert removes restored units, and whether those units are tasks.
@@ -65,8 +68,33 @@ func (w *recipeWork) noteRestored(step history.Step, recipes []fsm.Declaration) 
 	for _, d := range recipes {
 		w.visitUnits(step.After, d, func(at tree.Path) {
 			if _, existed := step.Before.Get(at); !existed {
-				w.restored[idOf(d, at)] = restoredUnit{path: at, revision: step.Revision}
+				unique, _ := step.After.Get(at.Child(queuelayout.FieldUnique))
+				w.restored[idOf(d, at)] = restoredUnit{path: at, revision: step.Revision, unique: unique.Value().Str()}
 			}
+		})
+	}
+}
+
+// noteRescued keeps the tasks that a change has removed and a later restore has brought back, with the markers of their
+// unique keys and their queue's times. Later changes must come first.
+func (w *recipeWork) noteRescued(step history.Step) {
+	if len(w.restored) == 0 {
+		return
+	}
+	for change := range w.diff(step.After, step.Before) {
+		owned.Walk(change.Path, change.New, func(at tree.Path, _ tree.Item) bool {
+			for n, part := range at {
+				if !restoredParts[part] || len(at) != n+1+owned.UnitDepth(queuelayout.Kind, part) {
+					continue
+				}
+				id := idOf(queueAt(at[:n]), at)
+				if r, ok := w.restored[id]; ok && !r.moved {
+					delete(w.restored, id)
+					delete(w.restored, unitID{id.queue, queuelayout.Unique, r.unique})
+					delete(w.restored, unitID{id.queue, queuelayout.Times, queuelayout.Times})
+				}
+			}
+			return true
 		})
 	}
 }
