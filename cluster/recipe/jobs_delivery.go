@@ -117,18 +117,24 @@ func (p *pool) settle(task *Task, result jobResult) {
 		return // the job was canceled
 	}
 	if delay, postponed := errors.AsType[postponement](err); err == nil || postponed {
-		err = p.write(task, p.untilFull(task, func(ctx context.Context) error {
+		store := p.untilFull(task, func(ctx context.Context) error {
 			if postponed {
 				return task.Postpone(ctx, time.Duration(delay))
 			}
 			return task.Ack(ctx, result.ops...)
-		}))
+		})
+		err = p.write(task, store)
+		waited := false
+		if !postponed && task.lacksSharedRoom(result.ops, err) {
+			err = p.waitWithResult(task, result.ops, store, err)
+			waited = p.taking.Err() == nil
+		}
 		unknown := errors.Is(err, cluster.ErrOutcomeUnknown)
 		if err == nil || unknown && !postponed && task.removed() {
 			return
 		}
 		if errors.Is(err, errNoRoom) { // a full cluster is not the job's fault
-			pause := max(time.Duration(delay), p.limited.reject(task))
+			pause := max(time.Duration(delay), p.limited.reject(task, waited))
 			_ = p.write(task, func(ctx context.Context) error { return task.awaitRoom(ctx, pause, err) })
 			p.options.Failed(task.key, err)
 			return

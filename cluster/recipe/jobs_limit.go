@@ -43,8 +43,9 @@ type limitedJobs struct {
 	expiry time.Time
 }
 
-// reject counts a rejection, and returns how long the job has to wait.
-func (l *limitedJobs) reject(task *Task) time.Duration {
+// reject counts a rejection, and returns how long the job has to wait. If the workers have already waited for room
+// in vain, the doubling starts at maxResultWait.
+func (l *limitedJobs) reject(task *Task, waited bool) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, pause := time.Now(), uncountedWait
@@ -54,6 +55,9 @@ func (l *limitedJobs) reject(task *Task) time.Duration {
 	if count := l.rejections[task.key]; count > 0 || len(l.rejections) < maxLimitedJobs {
 		l.rejections[task.key] = count + 1
 		pause = max(task.queue.pauseAfter(count+1), minLimitWait)
+		if waited {
+			pause = max(pause, task.queue.doubled(maxResultWait, count))
+		}
 	}
 	if expiry := now.Add(pause).Add(time.Hour); expiry.After(l.expiry) {
 		l.expiry = expiry

@@ -30,9 +30,10 @@ type WorkOptions struct {
 	// Grace is how long running jobs may continue once the context of Work is done. The default is
 	// [DefaultJobGrace], and a negative value means that their contexts are canceled at once.
 	Grace time.Duration
-	// Failed is called with a job's key when a delivery fails or its lease is lost. The error of a panic holds
-	// the stack trace. The key is empty for an error that prevents taking jobs, such as a quota that
-	// leaves no room for a dead letter. Calls can be concurrent, and each blocks a worker. The default logs to [cluster.Node.Logger].
+	// Failed is called with a job's key when a delivery fails, its lease is lost, or its result begins to wait for room
+	// (see [Job.OnAck]). The error of a panic holds the stack trace. The key is empty for an error that prevents
+	// taking jobs, such as a quota that leaves no room for a dead letter. Calls can be concurrent, and each
+	// blocks a worker. The default logs to [cluster.Node.Logger].
 	Failed func(key string, err error)
 }
 
@@ -43,7 +44,7 @@ type WorkOptions struct {
 // The result of run decides what happens to the job:
 //
 //   - nil acknowledges the job, together with the operations of [Job.OnAck]. If a limit leaves no room for
-//     those, the job runs again after a backoff, without using a delivery.
+//     those, the job waits for room or runs again after a backoff, without using a delivery.
 //   - An error, a panic or [runtime.Goexit] fails the delivery. The job is delivered again after a backoff,
 //     and becomes a dead letter after its last delivery. So does a value that does not decode into T, which
 //     another version of the program may be able to run.
@@ -112,6 +113,7 @@ type pool struct {
 	// reported is when an error of Take was last reported, in Unix nanoseconds.
 	reported atomic.Int64
 	limited  limitedJobs
+	shortage shortage
 	// started reports that the path was usable once. Any other use of it is then waited out.
 	started atomic.Bool
 }

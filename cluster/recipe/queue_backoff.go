@@ -11,9 +11,14 @@ import (
 
 // pauseAfter returns how long a task waits after the given delivery has failed.
 func (q *Queue) pauseAfter(delivery int64) time.Duration {
+	return q.doubled(q.backoff, max(delivery-1, 0))
+}
+
+// doubled returns a backoff that began at first, after the given number of doublings and with jitter.
+func (q *Queue) doubled(first time.Duration, doublings int64) time.Duration {
 	pause := q.maxBackoff
-	if doublings := max(delivery-1, 0); q.backoff <= pause>>doublings {
-		pause = q.backoff << doublings
+	if first <= pause>>doublings {
+		pause = first << doublings
 	}
 	return pause - time.Duration(float64(pause)*q.jitter*rand.Float64())
 }

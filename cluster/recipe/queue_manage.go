@@ -102,6 +102,9 @@ func (q *Queue) find(t *tree.Tree, key string) (o offer, ok bool) {
 // Pause stops the delivery of tasks on all nodes until [Queue.Resume]. No task is claimed after Pause has returned.
 // Running tasks continue, and puts are accepted. Workers of releases without Pause ignore it.
 //
+// Pause may exceed a quota, but returns [cluster.ErrQuota] if the room beyond the quota is used up, for example by jobs that
+// store a result and also put a next job. Remove the quota, call Pause, and set the quota again.
+//
 // Pause blocks until the write is committed or ctx is done. It is safe to call again after any error.
 func (q *Queue) Pause(ctx context.Context) error {
 	_, err := q.node.Apply(ctx, cluster.Set(q.paused, 1), cluster.DeleteWhenEmpty(q.path), cluster.Consume(q.recipe))
