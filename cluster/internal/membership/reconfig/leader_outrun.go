@@ -70,11 +70,12 @@ type pauseReport struct {
 	Left time.Duration `json:"left"`
 }
 
-// get returns the pause, or zero if it is forgotten: it has been over for as long again.
+// get returns the pause, or zero if it is forgotten: it has been over for mostPause. A shorter memory would
+// let a job that loads the leader every few minutes cause an election each time.
 func (p *pause) get(now time.Time) pauseReport {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.length == 0 || now.Sub(p.ends) >= p.length {
+	if p.length == 0 || now.Sub(p.ends) >= mostPause {
 		return pauseReport{}
 	}
 	return pauseReport{Length: p.length, Left: p.ends.Sub(now)}

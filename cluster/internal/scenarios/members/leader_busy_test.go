@@ -3,6 +3,7 @@ package members
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -10,9 +11,12 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/internal/testhook"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/tree"
 )
 
 func stallBy(cfg *cluster.Config, stall func()) { testhook.StallBy(cfg, stall) }
@@ -124,6 +128,80 @@ func testLoadThatFollowsTheLeader(t *testing.T, zones string) {
 		}
 		if elections := node.Status().Term - term; elections != want {
 			t.Errorf("%d elections in %v, want %d", elections, d, want)
+		}
+	})
+}
+
+// jobInterval is longer than twice the first pause between transfers.
+const jobInterval = 3 * time.Minute
+
+// A jobRunner calls job at each multiple of jobInterval at which it is the node's turn, until ctx is done.
+type jobRunner func(ctx context.Context, node *cluster.Node, job func(context.Context) error)
+
+func runOnSchedule(ctx context.Context, node *cluster.Node, job func(context.Context) error) {
+	schedule := scenarios.Must(recipe.NewSchedule(node, tree.Path{"job"}, recipe.ScheduleConfig{When: recipe.Every(jobInterval)}))
+	_ = schedule.Run(ctx, func(ctx context.Context, _ recipe.Firing) error { return job(ctx) })
+}
+
+// runOnLeader cancels the job when the leader changes.
+func runOnLeader(ctx context.Context, node *cluster.Node, job func(context.Context) error) {
+	var observers sync.WaitGroup
+	defer observers.Wait()
+	for self := node.Status().ID; ctx.Err() == nil; {
+		lifecycle.Sleep(ctx, time.Until(recipe.Every(jobInterval).Next(time.Now())))
+		if leader, _ := node.Leader(); leader != self {
+			continue
+		}
+		leading, cancel := context.WithCancel(ctx)
+		observers.Go(func() {
+			defer cancel()
+			for leader, err := range node.ObserveLeader(leading) {
+				if err != nil || leader.ID != self {
+					return
+				}
+			}
+		})
+		_ = job(leading)
+		cancel()
+	}
+}
+
+func TestPeriodicJobMovesTheLeaderEverMoreRarely(t *testing.T) {
+	t.Run("ObserveLeader", func(t *testing.T) { testPeriodicJob(t, runOnLeader) })
+	t.Run("schedule", func(t *testing.T) {
+		tier.Slow(t)
+		testPeriodicJob(t, runOnSchedule)
+	})
+}
+
+func testPeriodicJob(t *testing.T, run jobRunner) {
+	withBusyMember(t, func(t *testing.T, c *clustertest.Cluster, busy *atomic.Value) {
+		jobs, mostElections := tier.Pick[uint64](3, 10), tier.Pick[uint64](2, 3)
+		node := c.Node(c.Leader())
+		term := node.Status().Term
+		ctx, cancel := context.WithCancel(t.Context())
+		var finished atomic.Uint64
+		var runners sync.WaitGroup
+		for _, id := range c.IDs() {
+			runners.Go(func() {
+				run(ctx, c.Node(id), func(ctx context.Context) error {
+					busy.Store(id)
+					defer busy.Store("")
+					lifecycle.Sleep(ctx, 25*time.Second)
+					if ctx.Err() == nil {
+						finished.Add(1)
+					}
+					return ctx.Err()
+				})
+			})
+		}
+		c.Advance(time.Duration(jobs)*jobInterval + time.Minute)
+		cancel()
+		runners.Wait()
+		elections := node.Status().Term - term
+		t.Logf("%d elections, and %d of %d jobs finished", elections, finished.Load(), jobs)
+		if elections > mostElections || finished.Load() < jobs-mostElections {
+			t.Errorf("want at most %d elections and unfinished jobs", mostElections)
 		}
 	})
 }
