@@ -26,9 +26,7 @@ import (
 // meetRival handles the announcement of another bootstrap by the node from, and stops this cluster if
 // it is superseded.
 func (s *Starter) meetRival(ctx context.Context, from string, a announcement) {
-	// A member that has not caught up may not have applied its cluster's restore yet.
-	behind := s.Applied.IsBehind()
-	proven := s.isAccidentOf(a.origin) && (a.Superseded || !behind && s.showsQuorum(ctx, from, a.origin))
+	proven := s.isAccidentOf(a.origin) && (a.Superseded || s.showsQuorum(ctx, from, a.origin))
 	// A member of the release with feature level 5 also relays the announcement of a rival without a leader.
 	if !proven || !a.HasLeader {
 		s.reportRival(a.origin)
@@ -57,11 +55,12 @@ func (s *Starter) meetRival(ctx context.Context, from string, a announcement) {
 }
 
 // isAccidentOf reports whether members of the other cluster have bootstrapped this one after they lost
-// their disks. Unrelated clusters often have the same IDs, so the addresses must match too. A restore
-// shows that an operator wants this cluster.
+// their disks. Unrelated clusters often have the same IDs, so the addresses must match too. That also
+// excludes a quorum of old copies that runs beside this cluster's voters, at other addresses.
+// A restore is no sign of intent, because an empty member with Backups.RestoreFrom restores by itself.
 func (s *Starter) isAccidentOf(other origin) bool {
 	own := s.roster()
-	return s.isNewerThan(other) && own.votersSharedWith(other.roster) > len(own.Voters)/2 && s.Applied.State().Restored() == 0
+	return s.isNewerThan(other) && own.votersSharedWith(other.roster) > len(own.Voters)/2
 }
 
 // isNewerThan reports whether this cluster was bootstrapped after the other one, by their leaders' clocks.

@@ -2,6 +2,7 @@ package startup
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,9 +12,12 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
+	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/tree"
 )
 
 // rebuilt describes a cluster that is lost, and rebuilt from its backups with the same peer list.
@@ -107,26 +111,100 @@ func TestOldDiskDoesNotMisleadAMemberThatLostItsDisk(t *testing.T) {
 	})
 }
 
-func TestRestoredClusterKeepsRunningBesideTheOldQuorum(t *testing.T) {
-	for _, r := range []rebuilt{{1, "abc", "ade", "bc", fsm.KnownLevel}, {1, "abc", "a", "bc", fsm.KnownLevel}, {3, "abcdefg", "abc", "defg", fsm.KnownLevel}} {
-		t.Run(fmt.Sprint(r), func(t *testing.T) {
-			r.run(t, func(t *testing.T, g grown) {
-				old, stop := g.startOld(r.returning)
-				defer stop()
-				time.Sleep(15 * time.Second)
-				writeNumbered(t, old[0], "later", 1)
-				wantConflict(t, g.Nodes["a"], true)
+func TestMemberThatRestoresByItselfStopsForItsCluster(t *testing.T) {
+	store := &backup.Archive{Store: backup.Dir(t.TempDir())}
+	inGrownCluster(t, 1, "abc", func(cfg *cluster.Config) {
+		cfg.Backups = cluster.BackupConfig{To: store, RestoreFrom: store, Every: time.Second}
+	}, func(t *testing.T, g grown) {
+		tryLock := func(node *cluster.Node) error {
+			_, err := scenarios.Must(recipe.NewMutex(node, tree.Path{"lock"}, 0)).TryLock(testcluster.Within(t, time.Minute))
+			return err
+		}
+		time.Sleep(3 * time.Second) // for a backup
+		g.StopAll()
+		g.wipe("a")
+		a := g.Start("a")
+		time.Sleep(5 * time.Second)
+		if n := childCount(a.Tree(), "old"); n != 3 {
+			t.Fatalf("a has restored %d of the 3 items", n)
+		}
+		g.startTogether("bc")
+		if err := tryLock(g.Nodes["b"]); err != nil {
+			t.Fatal(err)
+		}
+		g.wantSuperseded("a")
+
+		g.wipe("a")
+		g.startTogether("a")
+		g.wantWhole()
+		if err := tryLock(g.Nodes["a"]); !errors.Is(err, recipe.ErrLocked) {
+			t.Errorf("TryLock on a returns %v while b holds the lock", err)
+		}
+	})
+}
+
+func TestRestoredClusterStopsForTheOldQuorum(t *testing.T) {
+	for name, running := range map[string]string{"with a quorum": "abc", "before it has caught up": "a"} {
+		t.Run(name, func(t *testing.T) {
+			rebuilt{3, "abcdefg", "abc", "defg", fsm.KnownLevel}.run(t, func(t *testing.T, g grown) {
 				g.StopAll()
-				g.startTogether("a") // without a quorum, it cannot apply the restore
-				time.Sleep(15 * time.Second)
-				g.startTogether(r.successor[1:])
-				g.wantWhole()
+				g.startTogether(running)
+				old, stop := g.startOld("defg")
+				defer stop()
+				time.Sleep(10 * time.Second)
+				writeNumbered(t, old[0], "later", 1)
+				g.identity = old[0].Identity()
+				g.wantSuperseded(running)
 			})
 		})
 	}
 }
 
-func TestClusterThatAQuorumHasRestoredKeepsRunning(t *testing.T) {
+func TestRestoredClusterOfMostlyNewVotersKeepsRunningBesideTheOldQuorum(t *testing.T) {
+	rebuilt{1, "abc", "ade", "bc", fsm.KnownLevel}.run(t, func(t *testing.T, g grown) {
+		old, stop := g.startOld("bc")
+		defer stop()
+		time.Sleep(15 * time.Second)
+		writeNumbered(t, old[0], "later", 1)
+		wantConflict(t, g.Nodes["a"], true)
+		g.StopAll()
+		g.startTogether("a")
+		time.Sleep(15 * time.Second)
+		g.startTogether("de")
+		g.wantWhole()
+	})
+}
+
+// The copies of b and c are a quorum of the old cluster, and still know a at its address.
+func TestRestoredClusterSurvivesOldCopiesOfItsRunningMembers(t *testing.T) {
+	t.Parallel()
+	withCopies(t, fsm.KnownLevel, true, func(t *testing.T, restored, copies *site) {
+		ctx, saved := testcluster.Within(t, time.Hour), new(bytes.Buffer)
+		scenarios.Must(restored.Nodes["a"].Backup(ctx, saved))
+		restored.StopAll()
+		clear(restored.dirs)
+		restored.startEach(siteMembers...)
+		leader := restored.Nodes[restored.Leader()]
+		scenarios.Must(leader.Restore(ctx, scenarios.Must(leader.ReadBackup(saved)), nil))
+
+		check := restored.undisturbed()
+		copies.Peers[0] = restored.Peers[0]
+		copies.startEach("b", "c")
+		time.Sleep(20 * time.Second)
+		copies.Set("b", 2)
+		check()
+		wantConflict(t, restored.Nodes["a"], true)
+
+		restored.StopAll()
+		restored.Start("a")
+		time.Sleep(15 * time.Second)
+		restored.startEach("b", "c")
+		restored.Leader()
+		restored.Set("a", 3)
+	})
+}
+
+func TestClusterThatWasRestoredByHandStopsForTheOldQuorum(t *testing.T) {
 	inGrownCluster(t, 3, "abefd", nil, func(t *testing.T, g grown) {
 		ctx, saved := testcluster.Within(t, time.Hour), new(bytes.Buffer)
 		if _, err := g.Nodes["a"].Backup(ctx, saved); err != nil {
@@ -145,8 +223,8 @@ func TestClusterThatAQuorumHasRestoredKeepsRunning(t *testing.T) {
 		}
 		_, stop := g.startOld("def")
 		defer stop()
-		time.Sleep(20 * time.Second)
-		wantConflict(t, g.Nodes["a"], true)
+		time.Sleep(10 * time.Second)
+		g.wantSuperseded("ab")
 	})
 }
 

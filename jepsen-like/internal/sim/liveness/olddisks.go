@@ -10,13 +10,13 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/tree"
 )
 
 // OldDisksName is the fault of a liveness run whose cluster was restored from the backup of a lost
-// one with the same peer list. Some of the lost cluster's voters then return with their disks.
+// one with the same peer list. A minority of the lost cluster's voters then returns with its disks.
+// A quorum of them could rightly stop the cluster; splitOff tests that stop.
 const OldDisksName = "old-disks"
 
 // predecessor is the lost cluster. It shares the network with its successor, but not the disks.
@@ -62,10 +62,6 @@ func (l *Scenario) losePredecessor(ctx context.Context, initial []string) error 
 
 	l.Random.Shuffle(len(joined), func(i, j int) { joined[i], joined[j] = joined[j], joined[i] })
 	l.predecessor = &predecessor{old, joined[:1+l.Random.IntN(len(initial))]}
-	// A quorum returns only if no disk is lost, because an empty member could rightly join either cluster.
-	if !l.Has(nemesis.DiskLossName) && l.Random.IntN(2) == 0 {
-		l.predecessor.returning = joined
-	}
 	tune := l.Tune
 	l.Tune = func(cfg *cluster.Config) {
 		if tune(cfg); !l.IsMirror(cfg.ID) {
@@ -96,7 +92,7 @@ func (l *Scenario) returnOldDisks() (stop func()) {
 	return func() {
 		for _, id := range old.returning {
 			l.CheckStop(id, old.Node(id).Err(), world.ForeignData)
-			if old.Node(id).Status().Ready && len(old.returning) <= len(old.Peers)/2 {
+			if old.Node(id).Status().Ready {
 				l.Violate("the remains of a lost cluster serve nothing", "%s is ready", id)
 			}
 		}
