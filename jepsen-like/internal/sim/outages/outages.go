@@ -44,6 +44,8 @@ type scenario struct {
 	numbers atomic.Int64
 	// tails counts the writes that an isolated leader has accepted.
 	tails int
+	// noSnapshots keeps the members that start from now on from taking snapshots.
+	noSnapshots atomic.Bool
 }
 
 // Play performs a run of Kind. It has no mirrors, because they store nothing.
@@ -51,8 +53,9 @@ func Play(t *testing.T, s *world.Simulation) {
 	run := s.Run
 	run.Mirrors = 0
 	s.InBubble(t, func(t *testing.T) {
-		w := s.NewWorld(t, run, s.Bug, func(cfg *cluster.Config) { cfg.ServeWithoutQuorum = true })
-		o := &scenario{Fleet: world.NewFleet(w)}
+		o := new(scenario)
+		w := s.NewWorld(t, run, s.Bug, o.configure)
+		o.Fleet = world.NewFleet(w)
 		if err := errors.Join(o.play(), o.Close()); err != nil {
 			t.Errorf("the harness failed: %v", err)
 		}
@@ -64,6 +67,13 @@ func Play(t *testing.T, s *world.Simulation) {
 			s.Void("no leader was left with an uncommitted entry")
 		}
 	})
+}
+
+func (o *scenario) configure(cfg *cluster.Config) {
+	cfg.ServeWithoutQuorum = true
+	if o.noSnapshots.Load() {
+		cfg.SnapshotEntries = 1 << 30
+	}
 }
 
 func (o *scenario) play() error {
@@ -81,7 +91,10 @@ func (o *scenario) play() error {
 			return err
 		}
 	}
-	return nil
+	if len(o.Findings()) > 0 || len(o.IDs()) < 3 { // the older volumes must form a quorum
+		return nil
+	}
+	return o.restoreVolumes()
 }
 
 // outage writes, restarts each member in isolation, and reconnects the members.
