@@ -82,9 +82,7 @@ func TestOverwrittenStoredStateServesNothingThatNeedsAQuorum(t *testing.T) {
 					"Backup":                func() error { return errorOf(node.Backup(ctx, new(strings.Builder))) },
 					"read-only transaction": func() error { return errorOf(node.Transact(ctx, func(*cluster.Tx) error { return nil })) },
 					"transaction":           func() error { return copyCount(ctx, node) },
-					"conditional write": func() error {
-						return errorOf(node.Put(ctx, copiedCount, 83, cluster.Unmodified(storedCount, node.Tree().Revision())))
-					},
+					"write":                 func() error { return errorOf(node.Put(ctx, copiedCount, 83)) },
 				} {
 					calls.Go(func() {
 						for ; node.Err() == nil && ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
@@ -110,6 +108,25 @@ func TestOverwrittenStoredStateServesNothingThatNeedsAQuorum(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestConditionFromAnOverwrittenStoredStateIsNotSent(t *testing.T) {
+	testcluster.Run(t, 3, serveWithoutQuorum, func(t *testing.T, v *testcluster.Virtual) {
+		loseWrites(t, v)
+		for range 79 { // the count gets the revision that it has on "a"
+			v.MustApply("b", cluster.Add(storedCount, 2))
+		}
+		node := replayLostWrites(t, v)
+		unmodified := cluster.Unmodified(storedCount, node.Tree().Revision())
+		v.Net.HealAll()
+		_, err := node.Put(testcluster.Within(t, time.Minute), storedCount, 84, unmodified)
+		if err == nil || errors.Is(err, cluster.ErrOutcomeUnknown) {
+			t.Errorf("the write was sent, and returned %v", err)
+		}
+		v.Stop("a")
+		v.Converged()
+		wantCount(t, v.Nodes["b"], 162)
+	})
 }
 
 // A snapshot from far enough ahead does not show whether it continues the replayed entries.

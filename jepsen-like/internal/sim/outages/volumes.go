@@ -15,7 +15,7 @@ import (
 // needsQuorum is the guarantee that the findings of restoreVolumes name.
 const needsQuorum = "nothing that needs a quorum relies on replayed entries"
 
-// stalePath is written on the condition that the list is still the one that the cluster has lost.
+// stalePath is written by a member that serves a list that the cluster has lost.
 var stalePath = tree.Path{"stale"}
 
 // restoreVolumes gives all members but the leader older copies of their volumes, and lets them continue without it.
@@ -96,21 +96,21 @@ func (o *scenario) readmit(id string, want []int) error {
 	}
 	o.checkReturned(id, o.Node(id), want)
 	if _, exists := o.Node(id).Tree().Get(stalePath); exists {
-		o.Violate(needsQuorum, "the cluster has applied a write of %s whose condition came from lost entries", id)
+		o.Violate(needsQuorum, "the cluster has applied a write that %s accepted while it served lost entries", id)
 	}
 	o.CheckTrees()
 	return nil
 }
 
 // checkReturned requires that a linearizable read returns the cluster's list, unless the node stops.
-// If the node serves another list, it also tries a write that depends on that list.
+// If the node serves another list, it also tries a write, which the node must not send.
 func (o *scenario) checkReturned(id string, node *cluster.Node, want []int) {
 	ctx, cancel := context.WithTimeout(o.T.Context(), time.Minute)
 	defer cancel()
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	if local, err := node.ReadLocal(); err == nil && !hasPrefix(want, listIn(local)) {
-		writer.Go(func() { _, _ = node.Put(ctx, stalePath, true, cluster.Unmodified(listPath, local.Revision())) })
+		writer.Go(func() { _, _ = node.Put(ctx, stalePath, true) })
 	}
 	switch state, err := node.Read(ctx); {
 	case err == nil && !slices.Equal(listIn(state), want):
