@@ -1,7 +1,9 @@
 package service_test
 
 import (
+	"bytes"
 	"context"
+	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -25,8 +27,8 @@ func TestShutdownAbortsOnlyAResponseThatWasCut(t *testing.T) {
 		before, after string
 		want          string
 	}{
-		"an empty result":                  {nil, "", "[]", "[]"},
-		"a result after keep-alives":       {nil, "\n \n", "[]", "\n \n[]"},
+		"an empty result":                  {nil, "", "[]", aborted},
+		"a result after keep-alives":       {nil, "\n \n", "[]", aborted},
 		"all of the declared length":       {http.Header{"Content-Length": {"4"}}, "1\n", "2\n", "1\n2\n"},
 		"the declared length beforehand":   {http.Header{"Content-Length": {"2"}}, "1\n", "", "1\n"},
 		"a declared length of 0":           {http.Header{"Content-Length": {"0"}}, "", "", ""},
@@ -43,9 +45,6 @@ func TestShutdownAbortsOnlyAResponseThatWasCut(t *testing.T) {
 			"WriteString": func(w io.Writer, text string) { io.WriteString(w, text) },
 			"ReadFrom":    func(w io.Writer, text string) { w.(io.ReaderFrom).ReadFrom(strings.NewReader(text)) },
 		} {
-			if method == "ReadFrom" && strings.Contains(name, "keep-alives") {
-				continue // the service does not see these bytes
-			}
 			synctest.Test(t, func(t *testing.T) {
 				handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 					for key, values := range c.header {
@@ -60,6 +59,45 @@ func TestShutdownAbortsOnlyAResponseThatWasCut(t *testing.T) {
 				got := r.get("/")
 				if complete := strings.HasSuffix(got, "<nil>"); complete != (c.want != aborted) || complete && got != "200 "+c.want+"<nil>" {
 					t.Errorf("%s, by %s: got %q, want %q", name, method, got, c.want)
+				}
+				<-r.done
+			})
+		}
+	}
+}
+
+func TestShutdownAbortsAPartialExportFromABuffer(t *testing.T) {
+	export := func(w io.Writer, r *http.Request, width int) {
+		rows := csv.NewWriter(w)
+		defer rows.Flush()
+		for i := 0; i < 100 && r.Context().Err() == nil; i++ {
+			rows.Write([]string{strings.Repeat("x", width)})
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+	measured := func(w http.ResponseWriter, r *http.Request, width int) []byte {
+		var body bytes.Buffer
+		export(&body, r, width)
+		w.Header().Set("Content-Length", fmt.Sprint(body.Len()))
+		return body.Bytes()
+	}
+	for _, width := range []int{1, 1000} { // the larger body bypasses the server's buffers
+		for name, handler := range map[string]http.HandlerFunc{
+			"no length": func(w http.ResponseWriter, r *http.Request) { export(w, r, width) },
+			"Write":     func(w http.ResponseWriter, r *http.Request) { w.Write(measured(w, r, width)) },
+			"ReadFrom and Flush": func(w http.ResponseWriter, r *http.Request) {
+				w.(io.ReaderFrom).ReadFrom(bytes.NewReader(measured(w, r, width)))
+				w.(http.Flusher).Flush()
+			},
+			"ServeContent": func(w http.ResponseWriter, r *http.Request) {
+				http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(measured(w, r, width)))
+			},
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				r := run(t, cluster.Config{Dev: true}, service.Options{Server: &http.Server{Handler: handler}}, nil)
+				time.AfterFunc(time.Second, r.stop)
+				if got := r.get("/"); strings.HasSuffix(got, "<nil>") {
+					t.Errorf("%s, width %d: got %d of 100 rows and no error", name, width, strings.Count(got, "\n"))
 				}
 				<-r.done
 			})

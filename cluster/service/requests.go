@@ -62,26 +62,18 @@ type request struct {
 	status int
 	// conn is the connection of a hijacked request.
 	conn net.Conn
-	// idleSince is when an h2c connection finished its last request, or zero if it has requests.
-	idleSince time.Time
-	// written counts the bytes of the body, and content is when they first had more than white space.
+	// h2c is the wrapper of conn if the request is an HTTP/2 preface whose connection reports when it is idle.
+	h2c *h2cConn
+	// written counts the bytes of the body.
 	written int64
-	content contentStart
+	// length is the Content-Length of a response that began before the cancellation, or empty.
+	length string
 	// interruption is set when a shutdown cancels the request.
 	interruption *time.Timer
 	// interrupted is set when that timer has taken the connection from the handler.
 	interrupted bool
 	returned    bool
 }
-
-// contentStart is when a handler began to write content.
-type contentStart int
-
-const (
-	noContent contentStart = iota
-	beforeCancel
-	afterCancel
-)
 
 // requests tracks the requests of a service. http.Server.Shutdown cannot drain them by itself: it would wait
 // for streams, which never finish, and would not wait for the handlers of hijacked connections.
@@ -171,7 +163,7 @@ func (all *requests) drain(ctx context.Context) (left int) {
 	began := time.Now()
 	return all.await(ctx, func(q *request) bool {
 		if q.isIdleLocked() {
-			return false
+			return q.h2c.drainLocked()
 		}
 		if q.kind == stream || q.kind == longPoll {
 			return time.Since(q.active) < streamIdle && time.Since(began) < streamGrace
@@ -255,6 +247,8 @@ func (q *request) markEnded() bool {
 		delay = 0
 	case q.kind == adminCall || q.kind == adminRoot:
 		return false
+	case q.h2c != nil && q.kind == ordinary:
+		q.h2c.abortLocked()
 	}
 	q.interruption = time.AfterFunc(delay, q.interrupt)
 	return true
@@ -280,23 +274,19 @@ func (q *request) interrupt() {
 func (q *request) wasCut() (requestKind, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	hasContent := q.status == 0 || q.status == http.StatusOK || q.status == http.StatusPartialContent
 	canceled := q.interruption != nil && q.conn == nil
-	return q.kind, canceled && (q.kind == stream || q.kind == ordinary && hasContent && !q.isCompleteLocked())
+	return q.kind, canceled && (q.kind == stream || q.kind == ordinary && hasContent(q.status) && !q.isCompleteLocked())
 }
 
-// isCompleteLocked reports whether a canceled response is known to be whole. What a handler adds to a body that it has
-// begun shows nothing: an export that was cut also empties its buffers and closes its brackets.
+func hasContent(status int) bool {
+	return status == 0 || status == http.StatusOK || status == http.StatusPartialContent
+}
+
+// isCompleteLocked reports whether a canceled response is known to be whole. Only a length from before the cancellation
+// shows that: an export that was cut also empties its buffers, closes its brackets and measures what it has.
 func (q *request) isCompleteLocked() bool {
-	if q.interrupted {
-		return false
-	}
-	header := q.writer.Header()
-	if length, err := strconv.ParseInt(header.Get("Content-Length"), 10, 64); err == nil {
-		return q.written == length
-	}
-	// A compressor writes bytes even if the handler has written none, and a download may have been in a buffer.
-	return q.content == afterCancel && header.Get("Content-Encoding") == "" && !isAttachment(header)
+	length, err := strconv.ParseInt(q.length, 10, 64)
+	return err == nil && q.written == length && !q.interrupted
 }
 
 // abort ends a response so that its client gets an error. If flush is set, the client first gets all that was written.

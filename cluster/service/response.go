@@ -2,7 +2,6 @@ package service
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"io"
@@ -58,22 +57,34 @@ func (w *response) recordStatus(status int) {
 	w.q.mu.Lock()
 	defer w.q.mu.Unlock()
 	if w.q.status == 0 && status >= http.StatusOK {
+		w.beginLocked(status)
 		w.q.status = status
 	}
 }
 
-// recordBody notes that the handler writes n bytes of the body. White space is no content, because a long poll
-// sends it to keep its connection open.
-func (w *response) recordBody(n int64, isContent bool) {
+// beginLocked examines the header before the server gets it. A response that will be aborted loses its Content-Length,
+// because a client that has received that many bytes would not notice the abort.
+func (w *response) beginLocked(status int) {
+	switch q := w.q; {
+	case q.status != 0:
+	case q.interruption == nil:
+		q.length = w.Header().Get("Content-Length")
+	case q.kind == ordinary && hasContent(status):
+		w.Header().Del("Content-Length")
+	}
+}
+
+// recordBody notes that the handler is about to write n bytes of the body.
+func (w *response) recordBody(n int) {
 	q := w.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	w.beginLocked(http.StatusOK)
+	q.countLocked(int64(n))
+}
+
+func (q *request) countLocked(n int64) {
 	q.status, q.written = cmp.Or(q.status, http.StatusOK), q.written+n
-	if isContent && q.content == noContent {
-		if q.content = beforeCancel; q.interruption != nil {
-			q.content = afterCancel
-		}
-	}
 }
 
 var limitedBody = reflect.TypeOf(http.MaxBytesReader(nil, nil, 0))
@@ -88,12 +99,12 @@ func (w *response) WriteHeader(status int) {
 }
 
 func (w *response) Write(p []byte) (int, error) {
-	w.recordBody(int64(len(p)), len(bytes.TrimSpace(p)) > 0)
+	w.recordBody(len(p))
 	return w.ResponseWriter.Write(p)
 }
 
 func (w *response) WriteString(text string) (int, error) {
-	w.recordBody(int64(len(text)), strings.TrimSpace(text) != "")
+	w.recordBody(len(text))
 	return io.WriteString(w.ResponseWriter, text)
 }
 
@@ -134,16 +145,13 @@ type http1Response struct{ *response }
 func (w http1Response) ReadFrom(r io.Reader) (int64, error) {
 	q := w.q
 	q.mu.Lock()
-	canceled := q.interruption != nil
+	w.beginLocked(http.StatusOK)
 	q.mu.Unlock()
 	n, err := io.Copy(w.ResponseWriter, r)
-	if n > 0 {
-		w.recordBody(n, true)
-		if !canceled { // the cancellation may have ended the copy
-			q.mu.Lock()
-			defer q.mu.Unlock()
-			q.content = beforeCancel
-		}
+	if n > 0 { // an empty copy sets no status
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.countLocked(n)
 	}
 	return n, err
 }
@@ -155,11 +163,14 @@ func (w http1Response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	}
 	w.q.mu.Lock()
 	defer w.q.mu.Unlock()
-	if w.q.conn = conn; !isPreface(w.r) {
+	w.q.conn = conn
+	if !isPreface(w.r) {
 		w.q.kind = hijacked
 	}
-	if conn = httpserver.Unwrap(conn); w.reportsIdle {
-		conn = &h2cConn{conn, w.q}
+	conn = httpserver.Unwrap(conn)
+	if w.reportsIdle {
+		w.q.h2c = &h2cConn{Conn: conn, q: w.q}
+		conn = w.q.h2c
 	}
 	return conn, buffered, nil
 }

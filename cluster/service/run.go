@@ -94,8 +94,9 @@ type Options struct {
 // 2 s, or until it has been idle for 1 s. Run then cancels the remaining requests, and keeps the node open for their handlers.
 //
 // Run aborts a canceled stream, and any other canceled response with status 200 or 206 that may have been cut, so that the
-// client does not take it for complete. A response is complete if it has its declared Content-Length, or if the handler
-// begins its body only after the cancellation and it is neither compressed nor an attachment.
+// client does not take it for complete. Such a response is delivered only if it began before the cancellation, with a
+// Content-Length, and has reached that length. On a connection of package h2c with prior knowledge, Run aborts all
+// responses that are unfinished at the time limit.
 //
 // If cfg has no Logger, the node logs to [slog.Default]. If cfg has a HeapLimit and the process has no GOMEMLIMIT, Run
 // gives the garbage collector a matching limit until it returns.

@@ -29,7 +29,7 @@ func TestShutdownDrainsAnH2CConnectionOnlyWhileItIsBusy(t *testing.T) {
 	}{
 		{0, 50 * time.Millisecond, "done<nil>"},
 		{4 * time.Second, 3500 * time.Millisecond, "done<nil>"},
-		{time.Hour, 8 * time.Second, "canceled<nil>"},
+		{time.Hour, 8 * time.Second, "aborted"},
 	} {
 		for _, place := range []string{"handler", "middleware", "handler with a detached context"} {
 			t.Run(fmt.Sprint(c.request, ",", place), func(t *testing.T) {
@@ -91,7 +91,7 @@ func TestShutdownDrainsAnH2CConnectionOnlyWhileItIsBusy(t *testing.T) {
 					go func() {
 						got, err := client.Get("http://app/")
 						if err != nil {
-							response <- err.Error()
+							response <- "aborted"
 							return
 						}
 						defer got.Body.Close()
@@ -110,5 +110,70 @@ func TestShutdownDrainsAnH2CConnectionOnlyWhileItIsBusy(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// slowConn reads at most 1.6 MB a second.
+type slowConn struct{ net.Conn }
+
+func (c slowConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	time.Sleep(time.Duration(n) * 625 * time.Nanosecond)
+	return n, err
+}
+
+// Only real TCP has a send buffer that a reset discards.
+func TestShutdownDeliversAFinishedH2CResponseToASlowClient(t *testing.T) {
+	const size = 1 << 20
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Write(make([]byte, size))
+		stop()
+	})
+	ready, done := make(chan struct{}), make(chan error, 1)
+	options := service.Options{
+		Server:          &http.Server{Handler: h2c.NewHandler(handler, new(http2.Server))},
+		Listener:        listener,
+		ShutdownTimeout: time.Minute,
+	}
+	go func() {
+		done <- service.Run(ctx, cluster.Config{Dev: true, Logger: hclog.NewNullLogger()}, options, func(s *service.Service) error {
+			s.Go(func(ctx context.Context) error {
+				defer close(ready)
+				for s.Ready(ctx) != nil && ctx.Err() == nil {
+					time.Sleep(time.Millisecond)
+				}
+				return nil
+			})
+			return nil
+		})
+	}()
+	select {
+	case <-ready:
+	case err := <-done:
+		t.Fatal(err)
+	}
+	var protocols http.Protocols
+	protocols.SetUnencryptedHTTP2(true)
+	client := http.Client{Transport: &http.Transport{Protocols: &protocols, DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return slowConn{conn}, err
+	}}}
+	defer client.CloseIdleConnections()
+	response, err := client.Get("http://" + listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if n, err := io.Copy(io.Discard, response.Body); n != size || err != nil {
+		t.Errorf("got %d of %d bytes and the error %v", n, size, err)
+	}
+	if err := <-done; err != nil {
+		t.Error(err)
 	}
 }

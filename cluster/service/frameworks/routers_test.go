@@ -126,14 +126,14 @@ func TestRouteWithAParameterGetsOneProbe(t *testing.T) {
 	}
 }
 
-func TestShutdownDeliversTheResponseOfACanceledLongPoll(t *testing.T) {
+func TestCanceledLongPollCanRespondWithNoContent(t *testing.T) {
 	withEachRouter(t, "/poll", func() http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			<-r.Context().Done()
-			io.WriteString(w, "[]")
+			w.WriteHeader(http.StatusNoContent)
 		}
 	}, func(r *routed) {
 		time.AfterFunc(time.Second, r.stop)
-		r.expect("GET", "/poll", "200 []")
+		r.expect("GET", "/poll", "204")
 	})
 }
