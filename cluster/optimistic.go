@@ -21,7 +21,7 @@ import (
 // transaction can read at most 4,096 items and queries.
 //
 // Only reads through tx are validated. Any other read of the node also shows committed data, which
-// may be newer than that of tx.
+// may be newer than that of tx, even at a path that run has also read through tx.
 //
 // Transactions that compete for an item take turns, on whichever nodes they run, and each needs a
 // commit of its own. A run that takes longer than 250 ms loses its turn. To change a single item
@@ -61,7 +61,24 @@ func (n *Node) transact(ctx context.Context, call optimisticCall) (Result, error
 
 const unknownRevision = math.MaxUint64
 
-// optimisticCall is the state of one call of Transact.
+// optimisticCall is the state of one call of Transact or updateItem. Only the caller's goroutine uses it.
+// The call alternates between attempt and await, and makes each attempt in one of three states:
+//
+//   - Unqueued (place == nil, slot == nil). The attempt runs on the node's tree. A call begins in this state,
+//     and returns to it after a run that was slow, or that has no writes and must be confirmed.
+//   - In a turn (place != nil, slot != nil). The turn's later calls wait until this one writes, awaits or leaves.
+//   - Without a turn (place != nil, slot == nil), because no key is contended, no leader is known or the node is
+//     closing. The attempt runs on the node's tree after a back-off.
+//
+// Invariants:
+//
+//   - At most one write is in flight, and another attempt follows only if that write was certainly not applied.
+//   - Each write is conditional on all reads of the run that produced it, so no result depends on a turn.
+//   - A run sees pending writes only if slot != nil && next.Update. Neither the error of such a run nor the state
+//     machine's rejection of its write reaches the caller: the call runs again instead.
+//   - next.First is never cleared. Once it is set, each run sees only committed data.
+//   - unsent != nil only between an unqueued attempt and the next attempt. It ran on committed data, and has writes.
+//   - contended is empty when an attempt begins. place keeps the keys of earlier attempts.
 type optimisticCall struct {
 	node *Node
 	run  func(tx *Tx) error
@@ -77,11 +94,12 @@ type optimisticCall struct {
 	// current is a revision that the cluster had during the call, or unknownRevision. A tree from that
 	// revision on has all writes that were acknowledged before the call began.
 	current uint64
-	// next says which writes of a turn the next attempt can follow.
+	// next says which turn the next attempt needs, and which writes of that turn it can follow.
 	next turns.Attempt
-	// slow reports that the last run took too long for a turn.
-	slow bool
 }
+
+// slow reports whether the last run took too long for a turn.
+func (c *optimisticCall) slow() bool { return c.next.Took > turns.MaxRun }
 
 // attempt runs the transaction once. Unless it reports that the call is done, the caller must await and retry.
 func (c *optimisticCall) attempt(ctx context.Context) (_ Result, done bool, _ error) {
@@ -112,7 +130,7 @@ func (c *optimisticCall) attempt(ctx context.Context) (_ Result, done bool, _ er
 			c.contended = c.node.contended.AppendChanged(c.contended, o.Path, tx.base, tx.draft)
 		}
 	}
-	if len(c.contended) > 0 && c.place == nil && !c.slow {
+	if len(c.contended) > 0 && c.place == nil && !c.slow() {
 		c.unsent, c.next.Reads = tx, nil
 		return Result{}, false, nil
 	}
@@ -149,7 +167,8 @@ func (c *optimisticCall) execute(ctx context.Context) (*Tx, error) {
 	tx := newTx(base, committed.Revision(), n.applied.State, func() fsm.Level { return n.levels.Initialized(ctx) })
 	began := time.Now()
 	failure := c.run(tx)
-	if c.slow = time.Since(began) > turns.MaxRun; failure == nil && tx.err != nil { // an invalid read
+	c.next.Took = time.Since(began)
+	if failure == nil && tx.err != nil { // an invalid read
 		failure = &Error{Operation: "transaction", Err: tx.err}
 	}
 	return tx, failure
@@ -217,7 +236,7 @@ func (c *optimisticCall) confirm(ctx context.Context, tx *Tx, failure error) (_ 
 
 // await blocks until the next attempt may start, or returns the cause of ctx.
 func (c *optimisticCall) await(ctx context.Context) error {
-	if c.slow {
+	if c.slow() {
 		c.leave() // its turns would only delay the others
 	} else if c.place == nil && len(c.contended) > 0 {
 		c.place = c.node.turns.NewCall()

@@ -81,7 +81,9 @@ func (tx *Tx) Keys(path tree.Path) []string {
 // result conflicts, including a new element; other changes do not. If the transaction has
 // written among the queried items, a change to a child that it wrote, or to one that could take such
 // a child's place in the result, conflicts too. If such a query has a pattern, follows links or uses "#",
-// any change to the subtrees that it reads conflicts.
+// any change to the subtrees that it reads conflicts. After writes to more than 1,024 of the queried items,
+// the query depends on their whole parent, such as a [Map], so any change there conflicts. To avoid that, query
+// before you write, or divide the transaction.
 //
 // A query that visits more than [fsm.MaxQueryWork] items returns nothing, and the
 // transaction fails with [ErrTooLarge]. The transaction also fails if all its

@@ -8,8 +8,9 @@
 //     time (contended.go). That is how a node that always wins learns that others lose.
 //  2. A transaction that writes a contended key, or has had a conflict, waits in its node's queue for
 //     those keys (queue.go).
-//  3. The node asks the leader for one turn for all those calls (client.go). The leader grants all keys
-//     of a request at once, in the order of arrival, so turns cannot deadlock (arbiter.go).
+//  3. The node asks the leader for one turn for all quick calls of a queue, and for separate turns for the keys of
+//     slower calls (schedule.go, client.go). The leader grants all keys of a request at once, in the order of
+//     arrival, so turns cannot deadlock (arbiter.go).
 //  4. During the turn, the calls run one at a time on committed data, and the node sends their commands in one
 //     batch (turn.go). A call whose reads an earlier call will invalidate waits for the next turn. The exception
 //     is an update of a single item, which runs on the result of earlier updates of that item (slot.go).

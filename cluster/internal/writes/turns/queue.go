@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"example.com/gstate/cluster/internal/shared/component"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/tree"
 )
@@ -32,11 +31,16 @@ type keyEntry struct {
 	calls int
 }
 
-// queue holds calls whose keys overlap. A goroutine runs its turns for as long as a call waits.
+// queue holds calls whose keys overlap. While one of them waits, at least one turn is in progress.
 type queue struct {
 	// calls lists each *Call, oldest first. A call keeps its place across its attempts.
-	calls   list.List
-	running bool
+	calls list.List
+	// busy has the keys of the turns in progress, no two of which have a key in common.
+	busy keySet
+	// sharing reports that one of those is the shared turn of the quick calls.
+	sharing bool
+	// limit is the most writes of the next turn. failures counts the consecutive turns in which most writes failed.
+	limit, failures int
 }
 
 // NewQueues returns empty queues that send their writes through out.
@@ -106,11 +110,11 @@ func (c *Call) enter(paths []tree.Path, attempt Attempt) bool {
 		q.byKey[name].queue = c.queue
 		q.byKey[name].calls++
 	}
-	if own := c.queue; !own.running {
-		own.running = q.env.Tasks.Go(func(ctx context.Context) { q.run(ctx, own) })
+	c.waiting, c.attempt = true, attempt
+	if c.queue.canStart(c) {
+		q.startTurns(c.queue)
 	}
-	c.waiting, c.attempt = c.queue.running, attempt
-	return c.waiting
+	return true
 }
 
 // queueOf returns the longest queue of the keys, or a new queue. Each queue gets its own turns, so calls with
@@ -122,7 +126,7 @@ func (q *Queues) queueOf(names []string) (longest *queue) {
 		}
 	}
 	if longest == nil {
-		return new(queue)
+		return &queue{busy: keySet{}, limit: maxCalls}
 	}
 	return longest
 }
@@ -154,49 +158,6 @@ func (c *Call) endAttempt(retries bool) {
 		s.retried <- retries
 		c.slot = nil
 	}
-}
-
-// run takes turns for a queue until no call waits.
-func (q *Queues) run(ctx context.Context, own *queue) {
-	limit, failures := maxCalls, 0
-	for {
-		leader, _, _ := q.env.Leaders.Current()
-		keys := q.wantedKeys(own, leader == "" || ctx.Err() != nil)
-		if len(keys) == 0 {
-			return
-		}
-		sent, failed := q.takeTurn(ctx, own, keys, q.acquire(ctx, leader, keys), limit)
-		if 2*failed <= sent {
-			limit, failures = min(2*limit, maxCalls), 0
-			continue
-		}
-		// Some writer takes no turns. Shorter turns waste less work on it.
-		limit = max(sent/2, 1)
-		lifecycle.Sleep(ctx, Backoff(failures))
-		failures++
-	}
-}
-
-// wantedKeys returns the keys of the oldest waiting calls. If dismiss is set, it lets all calls proceed without
-// a turn instead. When it returns no keys, the queue's goroutine must end.
-func (q *Queues) wantedKeys(own *queue, dismiss bool) (keys []tree.Path) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for place := own.calls.Front(); place != nil && len(keys) < maxKeys; place = place.Next() {
-		switch c := place.Value.(*Call); {
-		case !c.waiting:
-		case dismiss:
-			c.offer(nil)
-		default:
-			for _, key := range c.keys {
-				if len(keys) < maxKeys && !slices.ContainsFunc(keys, key.Equal) {
-					keys = append(keys, key)
-				}
-			}
-		}
-	}
-	own.running = len(keys) > 0
-	return keys
 }
 
 // offer wakes a waiting call. The caller must hold Queues.mu.

@@ -3,6 +3,7 @@ package turns
 import (
 	"context"
 	"slices"
+	"time"
 
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/tree"
@@ -17,6 +18,8 @@ type Attempt struct {
 	// Update reports that the call reads and writes only Item.
 	Update bool
 	Item   tree.Path
+	// Took is how long the call's function ran the last time.
+	Took time.Duration
 }
 
 // Forecast is what a turn's earlier calls will make of the tree, unless their writes fail. It is immutable.
