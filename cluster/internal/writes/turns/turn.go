@@ -21,7 +21,7 @@ const (
 // takeTurn runs up to limit calls and waits for their writes. It returns how many writes were sent, and
 // how many of those must be retried.
 func (q *Queues) takeTurn(ctx context.Context, own *queue, keys []tree.Path, g grant, limit int) (sent, failed int) {
-	calls := q.eligible(own, keys)
+	calls, queued := q.eligible(own, keys)
 	committed := q.env.Applied.State().Tree // not older than the tree of any of their attempts
 	before := versionsOf(committed, keys)
 	slots := q.runCalls(ctx, calls, committed, limit)
@@ -29,7 +29,7 @@ func (q *Queues) takeTurn(ctx context.Context, own *queue, keys []tree.Path, g g
 	// writers of its children take turns for good.
 	contended := slices.DeleteFunc(keys, func(key tree.Path) bool {
 		reads := func(s *Slot) bool { return slices.ContainsFunc(s.reads, key.Equal) }
-		return !g.waited && len(calls) < 2 || !slices.ContainsFunc(slots, reads)
+		return !g.waited && queued < 2 || !slices.ContainsFunc(slots, reads)
 	})
 	for _, key := range contended {
 		q.contended.Mark(key)
@@ -52,17 +52,22 @@ func (q *Queues) takeTurn(ctx context.Context, own *queue, keys []tree.Path, g g
 	return len(slots), failed
 }
 
-// eligible returns the oldest waiting calls that need no other keys.
-func (q *Queues) eligible(own *queue, keys []tree.Path) (calls []*Call) {
+// eligible returns the oldest waiting calls that need no other keys, and how many waiting calls it has examined.
+func (q *Queues) eligible(own *queue, keys []tree.Path) (calls []*Call, queued int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	missing := func(key tree.Path) bool { return !slices.ContainsFunc(keys, key.Equal) }
 	for place := own.calls.Front(); place != nil && len(calls) < maxCalls; place = place.Next() {
-		if c := place.Value.(*Call); c.waiting && !slices.ContainsFunc(c.keys, missing) {
+		c := place.Value.(*Call)
+		if !c.waiting {
+			continue
+		}
+		queued++
+		if !slices.ContainsFunc(c.keys, missing) {
 			calls = append(calls, c)
 		}
 	}
-	return calls
+	return calls, queued
 }
 
 // runCalls lets the calls run one at a time, sends their writes, and returns the slots of those.
