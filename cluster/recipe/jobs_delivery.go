@@ -123,11 +123,11 @@ func (p *pool) settle(task *Task, result jobResult) {
 			}
 			return task.Ack(ctx, result.ops...)
 		})
-		err = p.write(task, store)
-		waited := false
-		if !postponed && task.lacksSharedRoom(result.ops, err) {
-			err = p.waitWithResult(task, result.ops, store, err)
-			waited = p.taking.Err() == nil
+		var waited time.Duration
+		if postponed {
+			err = p.write(task, store)
+		} else {
+			waited, err = p.storeResult(task, result.ops, store)
 		}
 		unknown := errors.Is(err, cluster.ErrOutcomeUnknown)
 		if err == nil || unknown && !postponed && task.removed() {

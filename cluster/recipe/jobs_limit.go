@@ -43,9 +43,16 @@ type limitedJobs struct {
 	expiry time.Time
 }
 
+// has reports whether a rejection of the job is counted.
+func (l *limitedJobs) has(task *Task) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.rejections[task.key] > 0
+}
+
 // reject counts a rejection, and returns how long the job has to wait. If the workers have already waited for room
-// in vain, the doubling starts at maxResultWait.
-func (l *limitedJobs) reject(task *Task, waited bool) time.Duration {
+// in vain, the doubling starts at the length of that wait.
+func (l *limitedJobs) reject(task *Task, waited time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, pause := time.Now(), uncountedWait
@@ -54,10 +61,7 @@ func (l *limitedJobs) reject(task *Task, waited bool) time.Duration {
 	}
 	if count := l.rejections[task.key]; count > 0 || len(l.rejections) < maxLimitedJobs {
 		l.rejections[task.key] = count + 1
-		pause = max(task.queue.pauseAfter(count+1), minLimitWait)
-		if waited {
-			pause = max(pause, task.queue.doubled(maxResultWait, count))
-		}
+		pause = max(task.queue.pauseAfter(count+1), task.queue.doubled(waited, count), minLimitWait)
 	}
 	if expiry := now.Add(pause).Add(time.Hour); expiry.After(l.expiry) {
 		l.expiry = expiry

@@ -16,17 +16,46 @@ const (
 	maxResultWait = time.Minute
 	// maxResultRetryDelay is the longest time between two attempts to store such a result.
 	maxResultRetryDelay = 2 * time.Second
+	// stuckAfter is how many jobs in a row must lack room to show that the cause is not a few large results.
+	stuckAfter = 16
 )
 
-// lacksSharedRoom reports whether err has rejected ops although they may use the room beyond the limit. That room
-// is then full for other jobs too, so running those would only produce more results to discard.
-func (t *Task) lacksSharedRoom(ops []cluster.Op, err error) bool {
-	full, ok := errors.AsType[*cluster.QuotaError](err)
-	return ok && errors.Is(err, cluster.ErrQuota) && t.paysFor(ops, full)
+// storeResult acknowledges a task with ops by calling store, and waits for room if other jobs would lack it too. If that
+// wait is in vain, it also returns for how long no result has had room, up to maxResultWait.
+func (p *pool) storeResult(task *Task, ops []cluster.Op, store func(context.Context) error) (waited time.Duration, err error) {
+	err = p.write(task, store)
+	if task.sharedLimit(err) != nil {
+		p.shortage.rejected(!p.limited.has(task))
+	}
+	if p.lacksSharedRoom(task, ops, err) {
+		err = p.waitWithResult(task, ops, store, err)
+	}
+	if err == nil {
+		p.shortage.acknowledged(len(ops) > 0)
+	} else if p.taking.Err() == nil && p.lacksSharedRoom(task, ops, err) {
+		waited = p.shortage.fullFor()
+	}
+	return waited, err
+}
+
+// sharedLimit returns the limit that has caused err, if that is the memory limit or a quota that includes the task.
+func (t *Task) sharedLimit(err error) *cluster.QuotaError {
+	if full, ok := errors.AsType[*cluster.QuotaError](err); ok && errors.Is(err, cluster.ErrQuota) && t.parent().HasPrefix(full.Path) {
+		return full
+	}
+	return nil
+}
+
+// lacksSharedRoom reports whether err shows that running other jobs would only produce more results to discard: either
+// the room beyond the limit is full too, or no job finishes any more.
+func (p *pool) lacksSharedRoom(task *Task, ops []cluster.Op, err error) bool {
+	full := task.sharedLimit(err)
+	return full != nil && (task.paysFor(ops, full) || p.shortage.stuck())
 }
 
 // waitWithResult keeps the claim of a task whose ops were rejected with err, and repeats store for as long as they lack
-// room. It gives up at the deadline of the shortage, or when the pool begins to stop. It returns the last result of store.
+// room. It gives up at the deadline of the shortage, or when the pool begins to stop. It returns the last result of store,
+// and marks a rejection with errNoRoom, because the wait may have made ops stale.
 func (p *pool) waitWithResult(task *Task, ops []cluster.Op, store func(context.Context) error, err error) error {
 	var keeper sync.WaitGroup
 	defer keeper.Wait()
@@ -41,13 +70,13 @@ func (p *pool) waitWithResult(task *Task, ops []cluster.Op, store func(context.C
 	full, _ := errors.AsType[*cluster.QuotaError](err)
 	p.options.Failed(task.key, fmt.Errorf("the job has finished, and its result waits for room: %w", full))
 
-	for pause := minRetryDelay; waiting.Err() == nil && task.lacksSharedRoom(ops, err); pause = min(2*pause, maxResultRetryDelay) {
+	for pause := minRetryDelay; waiting.Err() == nil && p.lacksSharedRoom(task, ops, err); pause = min(2*pause, maxResultRetryDelay) {
 		p.shortage.observe()
 		wait(waiting, pause)
 		err = p.write(task, store)
 	}
-	if err == nil {
-		p.shortage.end()
+	if rejected(err) && !errors.Is(err, ErrLost) && !errors.Is(err, errNoRoom) {
+		return fmt.Errorf("%w, and was rejected after waiting: %w", errNoRoom, err)
 	}
 	return err
 }
@@ -58,6 +87,10 @@ type shortage struct {
 	mu sync.Mutex
 	// first and last are the times of the period's first and latest rejection.
 	first, last time.Time
+	// fullSince is the time of the first rejection since a result was stored, or zero.
+	fullSince time.Time
+	// jobs counts the jobs that were rejected for the first time since the last acknowledgement.
+	jobs int
 }
 
 // observe records a rejection, and returns until when workers wait for room.
@@ -72,9 +105,41 @@ func (s *shortage) observe() (deadline time.Time) {
 	return s.first.Add(maxResultWait)
 }
 
-// end records that a wait has succeeded, so that the next rejection begins a new period.
-func (s *shortage) end() {
+// rejected records that the result of a run had no room.
+func (s *shortage) rejected(firstOfJob bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last = time.Time{}
+	if s.fullSince.IsZero() {
+		s.fullSince = time.Now()
+	}
+	if firstOfJob {
+		s.jobs++
+	}
+}
+
+// acknowledged records that a job has finished. The deadline stays, or a trickle of room would postpone it for ever.
+func (s *shortage) acknowledged(withResult bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.jobs = 0
+	if withResult {
+		s.fullSince = time.Time{}
+	}
+}
+
+// stuck reports whether the last stuckAfter jobs have all lacked room.
+func (s *shortage) stuck() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.jobs >= stuckAfter
+}
+
+// fullFor returns for how long no result has had room, up to maxResultWait.
+func (s *shortage) fullFor() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.fullSince.IsZero() {
+		return 0
+	}
+	return min(time.Since(s.fullSince), maxResultWait)
 }

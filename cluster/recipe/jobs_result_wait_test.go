@@ -157,3 +157,88 @@ func TestRemovingAQuotaMakesRoomForAPause(t *testing.T) {
 		}
 	})
 }
+
+func TestResultsThatAreLargerThanTheirJobsAtAQuota(t *testing.T) {
+	const count = 60
+	for name, test := range map[string]struct {
+		every, workers int
+		quota          tree.Path
+		waits          bool
+	}{
+		"all jobs have one":            {1, 2, queuePath[:1], true},
+		"one job has one":              {count, 1, queuePath[:1], false},
+		"half of the jobs have one":    {2, 2, queuePath[:1], false},
+		"the quota excludes the queue": {1, 2, tree.Path{"tenant"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				ctx, node := t.Context(), c.Node("a")
+				jobs := jobsOn(t, node, recipe.QueueConfig{Deliveries: 1})
+				putJobs(t, node, 0, count, noOptions)
+				noError(t, node.SetQuota(ctx, test.quota, cluster.Quota{Bytes: 1000}))
+				var runs atomic.Int64
+				startWork(t, jobs, test.workers, recipe.WorkOptions{}, func(_ context.Context, job *intJob) error {
+					if runs.Add(1); job.Value%test.every == 0 {
+						job.OnAck(cluster.Put(test.quota.Child("result"), strings.Repeat("x", 2000)))
+					}
+					return nil
+				})
+				c.Advance(2 * time.Second)
+				if s := must(jobs.Stats(ctx))(t); test.waits != (runs.Load() < count/2) || test.waits != (s.Running > 0) || s.Waiting+s.Delayed+s.Running != count/test.every {
+					t.Errorf("%d runs and %+v", runs.Load(), s)
+				}
+				noError(t, node.SetQuota(ctx, test.quota, cluster.Quota{}))
+				c.Advance(3 * time.Second)
+				if s := must(jobs.Stats(ctx))(t); s != (recipe.QueueStats{}) || test.waits && runs.Load() > count+15 {
+					t.Errorf("with room: %d runs and %+v", runs.Load(), s)
+				}
+			})
+		})
+	}
+}
+
+func TestResultThatBecomesStaleWhileItWaitsUsesNoDelivery(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, node, price := t.Context(), c.Node("a"), tree.Path{"price"}
+		jobs := jobsOn(t, node, recipe.QueueConfig{Deliveries: 1})
+		must(jobs.Put(ctx, 0))(t)
+		must(node.Put(ctx, price, 1))(t)
+		fillQuota(t, node, 600)
+		startWork(t, jobs, 1, recipe.WorkOptions{}, func(_ context.Context, job *intJob) error {
+			read, _ := node.Tree().Get(price)
+			job.OnAck(smallResult(job.Key()).If(cluster.Equals(price, read.Value().Int())))
+			return nil
+		})
+		c.Advance(2 * time.Second)
+		must(node.Put(ctx, price, 2))(t)
+		noError(t, node.SetQuota(ctx, queuePath[:1], cluster.Quota{}))
+		c.Advance(5 * time.Second)
+		if s := must(jobs.Stats(ctx))(t); s != (recipe.QueueStats{}) {
+			t.Errorf("the queue has %+v", s)
+		}
+	})
+}
+
+func TestTrickleOfRoomDoesNotProlongTheWaitOfOtherJobs(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		const results = 40
+		ctx, node := t.Context(), c.Node("a")
+		putJobs(t, node, 0, results+1, noOptions)
+		fillQuota(t, node, 490)
+		var reached atomic.Bool
+		startWork(t, jobsOn(t, node, recipe.QueueConfig{}), 1, recipe.WorkOptions{}, func(_ context.Context, job *intJob) error {
+			if job.Value < results {
+				job.OnAck(smallResult(job.Key()))
+			} else {
+				reached.Store(true)
+			}
+			return nil
+		})
+		c.Advance(30 * time.Second)
+		must(node.Remove(ctx, tree.Path{queuePath[0], "results"}))(t)
+		c.Advance(32 * time.Second)
+		if !reached.Load() {
+			t.Error("the job that needs no room has not run")
+		}
+	})
+}
