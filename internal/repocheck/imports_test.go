@@ -146,7 +146,7 @@ var components = []string{
 // harness lists the packages below jepsen-like. They may import each other.
 var harness = []string{
 	"checker", "client", "cycles", "disk", "fake", "fakehttp", "files", "general", "harness", "history",
-	"internal/mix", "internal/raftcheck", "internal/rules", "internal/thread", "internal/wait", "model",
+	"internal/mix", "internal/names", "internal/progress", "internal/raftcheck", "internal/rules", "internal/thread", "internal/wait", "model",
 	"mutants", "mutation", "nemesis", "network", "nodes", "oracle", "overlay", "overlay/disk", "overlay/seeded",
 	"overlay/skew", "overload", "overload/instance", "release", "report", "scratch", "sim", "simulate", "swarm", "tier", "workload",
 }
@@ -155,7 +155,7 @@ var harness = []string{
 // library, the harness and earlier ones. Only tests may import them from outside.
 var simulator = []string{
 	"world", "counter", "transactions", "leases", "watches", "ownership", "recipes", "disasters",
-	"liveness", "zones", "fairness", "outages", "service", "soak", "bugs", "catalog",
+	"liveness", "zones", "fairness", "outages", "networks", "service", "soak", "bugs", "catalog",
 }
 
 // fixtures may be imported only by tests.
@@ -208,7 +208,7 @@ func init() {
 		allowed[name] = append(allowed[name], packages...)
 	}
 	packages = append(packages, "cluster", "cluster/backup", "cluster/recipe", "cluster/web", "cluster/web/api", "fsm", "transport/memnet", "tree",
-		"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft")
+		"transport", "transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft")
 	for _, part := range simulator {
 		name := "jepsen-like/internal/sim/" + part
 		allowed[name] = slices.Clone(packages)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -38,6 +39,8 @@ type Cluster struct {
 	connected string
 	// launcher starts all processes. The kernel kills a child when the thread that started it exits.
 	launcher *thread.Thread
+	// adjust, if not nil, changes each command before it starts. It must be set before the first start.
+	adjust func(id string, command *exec.Cmd)
 	// room is the mount namespace of the nodes' disks. If it is nil, noDisks says why.
 	room    *disk.Room
 	noDisks error

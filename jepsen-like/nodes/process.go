@@ -58,6 +58,9 @@ func (c *Cluster) spawn(n *node) (*process, error) {
 	command.Env = slices.Concat(n.clockVariables(), c.environment(n), []string{"GOTRACEBACK=all"})
 	command.Stdout, command.Stderr = output, output
 	command.SysProcAttr = attributes()
+	if c.adjust != nil {
+		c.adjust(n.id, command)
+	}
 	enter := func() error { return c.network.Enter(n.id, command.Start) }
 	if err := c.launcher.Do(enter); err != nil {
 		return nil, err

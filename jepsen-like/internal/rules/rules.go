@@ -65,6 +65,9 @@ var guarantees = map[string]string{
 	// The kind of simulated run that restarts members without a quorum.
 	"outages": "A member that restarts without a quorum serves what it had applied, and only committed writes.",
 
+	// The kind of simulated run with failing names, distant links and machines that vanish.
+	"networks": "Every member and mirror catches up under continuing writes, within a time that follows from the bytes and the link.",
+
 	// The kind of simulated run without faults.
 	"fairness": "No caller of a transaction, lock or semaphore starves, on whichever node it runs.",
 

@@ -8,6 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/internal/sim/disasters"
 	"example.com/gstate/jepsen-like/internal/sim/fairness"
 	"example.com/gstate/jepsen-like/internal/sim/liveness"
+	"example.com/gstate/jepsen-like/internal/sim/networks"
 	"example.com/gstate/jepsen-like/internal/sim/outages"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/internal/sim/zones"
@@ -55,6 +56,7 @@ func Menu() swarm.Menu {
 	zones.AddTo(&m)
 	fairness.AddTo(&m)
 	outages.AddTo(&m)
+	networks.AddTo(&m)
 	return m
 }
 

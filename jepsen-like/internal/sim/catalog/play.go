@@ -8,6 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/internal/sim/disasters"
 	"example.com/gstate/jepsen-like/internal/sim/fairness"
 	"example.com/gstate/jepsen-like/internal/sim/liveness"
+	"example.com/gstate/jepsen-like/internal/sim/networks"
 	"example.com/gstate/jepsen-like/internal/sim/outages"
 	"example.com/gstate/jepsen-like/internal/sim/service"
 	"example.com/gstate/jepsen-like/internal/sim/world"
@@ -44,6 +45,8 @@ func Play(t *testing.T, run swarm.Run, o Options) swarm.Result {
 		fairness.Play(t, s)
 	case outages.Kind:
 		outages.Play(t, s)
+	case networks.Kind:
+		networks.Play(t, s)
 	case disasters.Kind:
 		disasters.Play(t, s)
 	default:

@@ -41,9 +41,22 @@ type wires struct {
 
 // NewLinks returns a fleet's network with healthy links.
 func NewLinks(f *Fleet) (*Links, error) {
+	w, err := newWires(f.Net, f.NodeIDs(), f.Run.Seed)
+	if err != nil {
+		return nil, err
+	}
+	return w.between(f.IDs(), f.MirrorIDs), nil
+}
+
+// LinkHosts returns healthy links between any hosts.
+func (w *World) LinkHosts(hosts []string) (nemesis.Links, error) {
+	return newWires(w.Net, hosts, w.Run.Seed)
+}
+
+func newWires(net *memnet.Network, hosts []string, seed uint64) (*wires, error) {
 	w := &wires{
-		net: f.Net, ids: f.NodeIDs(), correct: map[[2]string]time.Duration{},
-		random: rand.New(rand.NewPCG(f.Run.Seed, 6)),
+		net: net, ids: hosts, correct: map[[2]string]time.Duration{},
+		random: rand.New(rand.NewPCG(seed, 6)),
 	}
 	for _, from := range w.ids {
 		for _, to := range w.ids {
@@ -56,7 +69,7 @@ func NewLinks(f *Fleet) (*Links, error) {
 			}
 		}
 	}
-	return w.between(f.IDs(), f.MirrorIDs), nil
+	return w, nil
 }
 
 // PlaceholderLinks returns links between five members without a network. They serve only to list the faults.

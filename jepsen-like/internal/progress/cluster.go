@@ -1,0 +1,35 @@
+package progress
+
+import (
+	"context"
+	"time"
+
+	"example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/nemesis"
+)
+
+// Cluster is a new cluster of at least three members with the default timeouts, whose nodes are down. The nodes
+// address each other by the names of package names, and start on the machines that a [Site] assigns.
+type Cluster interface {
+	// IDs returns the members.
+	IDs() []string
+	Mirrors() []string
+	Start(id string) error
+	Kill(id string) error
+	// Lead transfers the leadership to a member.
+	Lead(ctx context.Context, id string) error
+	// Put writes a top-level item through a node, and returns the revision.
+	Put(ctx context.Context, id, key, value string) (uint64, error)
+	// Status fails if the node does not respond.
+	Status(ctx context.Context, id string) (client.Status, error)
+	// Received returns a counter of the bytes that a node's machine has received from other machines.
+	Received(id string) int
+}
+
+// DiskCluster is the Cluster for a scenario with NeedsDisks.
+type DiskCluster interface {
+	Cluster
+	SetDisk(id string, disk nemesis.Disk) error
+	// Expire sets or renews the lease of an item through a node. It fails if the item is gone.
+	Expire(ctx context.Context, id, key string, ttl time.Duration) error
+}
