@@ -18,7 +18,8 @@ import (
 // bootstrap. Two clusters with the same initial members then exist. When they meet:
 //
 //   - If the older cluster shows a live quorum, and the newer one is an accident of its own
-//     members (isAccidentOf), the newer cluster stops.
+//     members (isAccidentOf), the newer cluster stops. A restored cluster does not stop for a
+//     quorum that needs old copies of its running members (hasReplaced).
 //   - If the newer cluster has taken so many voters that the older one can never work again, the
 //     older one's members stop (StopIfForeign).
 //   - Otherwise nobody stops. The older cluster's other voters may be gone for good, or merely down.
@@ -26,7 +27,7 @@ import (
 // meetRival handles the announcement of another bootstrap by the node from, and stops this cluster if
 // it is superseded.
 func (s *Starter) meetRival(ctx context.Context, from string, a announcement) {
-	proven := s.isAccidentOf(a.origin) && (a.Superseded || s.showsQuorum(ctx, from, a.origin))
+	proven := s.isAccidentOf(a.origin) && (a.Superseded || s.showsQuorum(ctx, from, a.origin) && !s.hasReplaced(a.origin))
 	// A member of the release with feature level 5 also relays the announcement of a rival without a leader.
 	if !proven || !a.HasLeader {
 		s.reportRival(a.origin)
@@ -61,6 +62,33 @@ func (s *Starter) meetRival(ctx context.Context, from string, a announcement) {
 func (s *Starter) isAccidentOf(other origin) bool {
 	own := s.roster()
 	return s.isNewerThan(other) && own.votersSharedWith(other.roster) > len(own.Voters)/2
+}
+
+// hasReplaced reports whether this cluster was restored, and so many of the other's voters are running in
+// it that the rest are no quorum. The other cluster then runs on old copies of those members, which
+// have lost their addresses to this one. hasReplaced blocks for up to the election timeout.
+func (s *Starter) hasReplaced(other origin) bool {
+	if s.Applied.State().Restored() == 0 {
+		return false
+	}
+	// Not the announcement's context: if its sender gave up, running members would count as absent.
+	ctx, cancel := context.WithTimeout(s.Tasks.Context(), s.ElectionTimeout)
+	defer cancel()
+	running, _ := peer.All(ctx, s.Peers, other.Voters, func(ctx context.Context, id string) bool {
+		if id == s.Self || !s.Members.Has(id) {
+			return id == s.Self
+		}
+		identity, err := s.Peers.Call(ctx, id, peer.KindIdentity, nil)
+		return err == nil && string(identity) == s.BootID.Claim()
+	})
+	rest := len(other.Voters)
+	for _, replaced := range running {
+		if replaced {
+			rest--
+		}
+	}
+	// A node that is closing reaches no member, and must not mark its directory for that.
+	return rest <= len(other.Voters)/2 || s.Tasks.Context().Err() != nil
 }
 
 // isNewerThan reports whether this cluster was bootstrapped after the other one, by their leaders' clocks.

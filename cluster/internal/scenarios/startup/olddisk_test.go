@@ -2,9 +2,11 @@ package startup
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +19,7 @@ import (
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
 
@@ -175,18 +178,22 @@ func TestRestoredClusterOfMostlyNewVotersKeepsRunningBesideTheOldQuorum(t *testi
 	})
 }
 
+// rebuild replaces the cluster with one that is restored from its backup.
+func (s *site) rebuild() {
+	ctx, saved := testcluster.Within(s.T, time.Hour), new(bytes.Buffer)
+	scenarios.Must(s.Nodes["a"].Backup(ctx, saved))
+	s.StopAll()
+	clear(s.dirs)
+	s.startEach(siteMembers...)
+	leader := s.Nodes[s.Leader()]
+	scenarios.Must(leader.Restore(ctx, scenarios.Must(leader.ReadBackup(saved)), nil))
+}
+
 // The copies of b and c are a quorum of the old cluster, and still know a at its address.
 func TestRestoredClusterSurvivesOldCopiesOfItsRunningMembers(t *testing.T) {
 	t.Parallel()
 	withCopies(t, fsm.KnownLevel, true, func(t *testing.T, restored, copies *site) {
-		ctx, saved := testcluster.Within(t, time.Hour), new(bytes.Buffer)
-		scenarios.Must(restored.Nodes["a"].Backup(ctx, saved))
-		restored.StopAll()
-		clear(restored.dirs)
-		restored.startEach(siteMembers...)
-		leader := restored.Nodes[restored.Leader()]
-		scenarios.Must(leader.Restore(ctx, scenarios.Must(leader.ReadBackup(saved)), nil))
-
+		restored.rebuild()
 		check := restored.undisturbed()
 		copies.Peers[0] = restored.Peers[0]
 		copies.startEach("b", "c")
@@ -201,6 +208,49 @@ func TestRestoredClusterSurvivesOldCopiesOfItsRunningMembers(t *testing.T) {
 		restored.startEach("b", "c")
 		restored.Leader()
 		restored.Set("a", 3)
+	})
+}
+
+// staleNames is a network on which the names of b and c lead to their copies.
+type staleNames struct{ transport.Network }
+
+func (n staleNames) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if address == "b:7000" || address == "c:7000" {
+		address = "staging-" + address
+	}
+	return n.Network.Dial(ctx, address)
+}
+
+// The names have moved to the restored cluster, but the old b and c still reach each other.
+func TestRestoredClusterSurvivesOldCopiesThatClaimItsAddresses(t *testing.T) {
+	t.Parallel()
+	withCopies(t, fsm.KnownLevel, true, func(t *testing.T, restored, copies *site) {
+		restored.rebuild()
+		check, tune := restored.undisturbed(), copies.Tune
+		copies.Peers = restored.Peers
+		copies.Tune = func(cfg *cluster.Config) {
+			tune(cfg)
+			cfg.Advertise, cfg.Listen, cfg.Network = cfg.ID+":7000", "staging-"+cfg.ID+":7000", staleNames{cfg.Network}
+		}
+		copies.startEach("b", "c")
+		time.Sleep(20 * time.Second)
+		copies.Set("b", 2)
+		check()
+		wantConflict(t, restored.Nodes["a"], true)
+
+		restored.Stop("a")
+		restored.Start("a")
+		restored.Net.Isolate("b")
+		time.Sleep(20 * time.Second)
+		restored.Set("a", 3)
+
+		restored.Stop("c") // nothing shows any longer that the old b and c are copies
+		time.Sleep(5 * time.Second)
+		a := restored.Take("a")
+		defer a.Close()
+		if err := a.Err(); !errors.Is(err, cluster.ErrWrongIdentity) {
+			t.Errorf("a has the error %v, want ErrWrongIdentity", err)
+		}
 	})
 }
 
