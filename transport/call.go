@@ -2,7 +2,10 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"fmt"
+
+	"example.com/gstate/internal/names"
 )
 
 // Call sends a request to the node with the ID to and returns the response of its
@@ -33,6 +36,9 @@ func (t *Transport) call(ctx context.Context, to string, kind Kind, body []byte)
 		return t.callSelf(ctx, kind, body)
 	}
 	l, err := t.connect(ctx, to)
+	for errors.Is(err, names.ErrPending) { // only ctx limits the wait for a slow lookup
+		l, err = t.connect(ctx, to)
+	}
 	if err != nil {
 		return outcome{err: err}
 	}

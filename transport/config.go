@@ -98,6 +98,7 @@ type Config struct {
 
 	// HandshakeTimeout limits an outgoing dial including its handshake, and the
 	// handshake of an incoming connection. The default is [DefaultHandshakeTimeout].
+	// The lookup of a name outlives its dial, and [Transport.Call] waits for it.
 	HandshakeTimeout time.Duration
 
 	// SilenceTimeout is the idle timeout: an RPC connection is closed if a read or

@@ -18,7 +18,8 @@
 //     unauthenticated and only catch misconfiguration. Plaintext is limited to
 //     loopback addresses unless [Plaintext] is chosen.
 //   - Nodes are addressed by ID. The address is resolved at every dial, so nodes
-//     can move.
+//     can move. While DNS fails, a name's last answer is dialed; see [Network]. If that
+//     address refuses or belongs to another node, the error says so only in its text.
 //   - Call returns no later than when its context is done, never sends a request
 //     twice, and reports whether the request may have been sent.
 //   - Every RPC frame has a checksum. A corrupt frame closes the connection.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 // A guest is a node that has not joined. It knows an address, but not the node ID
@@ -39,14 +41,21 @@ func Ask(ctx context.Context, network Network, from, address string, kind Kind, 
 	if err := validName("from", from); err != nil {
 		return nil, wrapConfig(err)
 	}
-	c, err := network.Dial(ctx, address)
+	d := newDialer(network, hclog.NewNullLogger())
+	defer d.close()
+	var c net.Conn
+	err := d.connect(ctx, address, func(ctx context.Context, dialed net.Conn) error {
+		if _, err := sendHandshake(ctx, dialed, handshakeRequest{stream: streamGuest, maxBody: maxGuestBytes, from: from}); err != nil {
+			dialed.Close()
+			return fmt.Errorf("handshake at %s: %w", address, err)
+		}
+		c = dialed
+		return nil
+	})
 	if err != nil {
-		return nil, causeOr(ctx, err)
+		return nil, err
 	}
 	defer c.Close()
-	if _, err := sendHandshake(ctx, c, handshakeRequest{stream: streamGuest, maxBody: maxGuestBytes, from: from}); err != nil {
-		return nil, fmt.Errorf("handshake at %s: %w", address, err)
-	}
 	defer context.AfterFunc(ctx, func() { c.SetDeadline(longAgo) })()
 	response, err := exchange(c, frame{typ: frameRequest, kind: kind, id: 1, body: body})
 	return response, causeOr(ctx, err)

@@ -2,24 +2,35 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
 	"time"
 
+	"example.com/gstate/internal/names"
 	"example.com/gstate/transport/certs"
 )
 
 // longAgo is a deadline in the past, which interrupts blocked reads and writes.
 var longAgo = time.Unix(1, 0)
 
-// dialAt connects to address and performs the handshake. It registers the connection first, so that
-// Close interrupts the handshake. Disconnect finds it by peer.
-func (t *Transport) dialAt(ctx context.Context, address, peer string, p handshakeRequest) (*conn, serverLimits, error) {
-	raw, err := t.cfg.Network.Dial(ctx, address)
-	if err != nil {
-		return nil, serverLimits{}, causeOr(ctx, withPOSIXErrno(err))
-	}
+// dialAt connects to address and performs the handshake. Disconnect finds the connection by peer.
+func (t *Transport) dialAt(ctx context.Context, address, peer string, p handshakeRequest) (c *conn, limits serverLimits, err error) {
+	err = t.dialer.connect(ctx, address, func(ctx context.Context, raw net.Conn) (err error) {
+		c, limits, err = t.handshake(ctx, raw, address, peer, p)
+		// A member concludes from these rejections only that its peer is running. A mirror gives up at the last two.
+		if errors.Is(err, ErrBusy) || !p.stream.isMirror() && (errors.Is(err, ErrUnknownPeer) || errors.Is(err, ErrVersion)) {
+			return names.Conclusive(err)
+		}
+		return err
+	})
+	return c, limits, err
+}
+
+// handshake performs the dialing side of the handshake, and closes raw if that fails. It registers the
+// connection first, so that Close interrupts the handshake.
+func (t *Transport) handshake(ctx context.Context, raw net.Conn, address, peer string, p handshakeRequest) (*conn, serverLimits, error) {
 	c, err := t.track(raw, address, peer, p.stream)
 	if err != nil {
 		return nil, serverLimits{}, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"example.com/gstate/internal/names"
 	"example.com/gstate/transport/certs"
 )
 
@@ -143,6 +144,9 @@ func (m *Mirror) dial(ctx context.Context, address, peer string, stream streamTy
 // mirrors. The caller must close the connection.
 func (m *Mirror) Subscribe(ctx context.Context, address string) (net.Conn, error) {
 	c, _, err := m.dial(ctx, address, "", streamMirrorFeed)
+	for errors.Is(err, names.ErrPending) && ctx.Err() == nil && m.t.ctx.Err() == nil {
+		c, _, err = m.dial(ctx, address, "", streamMirrorFeed)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -79,7 +79,7 @@ func TestMirrorCertificateOpensOnlyMirrorConnections(t *testing.T) {
 		}
 		m, _ := OpenMirror(MirrorConfig{ID: "b", Cluster: "c", Token: "token"})
 		defer m.Close()
-		m.t.cfg.Network = as(name) // skips the mirror's own check
+		m.t.dialer = newDialer(as(name), m.t.log) // skips the mirror's own check
 		if _, err := m.Subscribe(t.Context(), address); !errors.Is(err, ErrUnknownPeer) {
 			t.Errorf("%v subscribes: %v", name, err)
 		}

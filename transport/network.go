@@ -19,6 +19,14 @@ import (
 // Network creates the transport's connections. Implementations include [TLS],
 // [Plaintext], [Loopback] and the hosts of package memnet. Connections must support
 // deadlines, and Close must interrupt blocked reads and writes.
+//
+// A Network, or the one below [TLS], may also have this method, as Plaintext and Loopback do:
+//
+//	LookupHost(ctx context.Context, host string) ([]string, error)
+//
+// The transport then resolves host names with it, and passes Dial an answer with the port. It dials the
+// last answer if a lookup fails or takes more than 200 ms. LookupHost is called concurrently, and must
+// return when ctx is done. Without the method, Dial gets the name, as a proxy requires.
 type Network interface {
 	// Listen starts listening at address. The context applies only to the setup, not to
 	// the returned listener.
@@ -71,6 +79,17 @@ func (n tcp) Listen(ctx context.Context, address string) (net.Listener, error) {
 func (n tcp) Dial(ctx context.Context, address string) (net.Conn, error) {
 	dialer := net.Dialer{KeepAliveConfig: keepAlive, Control: n.control}
 	return dialer.DialContext(ctx, "tcp", address)
+}
+
+// LookupHost returns the IP addresses of host. Unlike the resolver's own LookupHost, LookupIPAddr
+// returns as soon as ctx is cancelled.
+func (tcp) LookupHost(ctx context.Context, host string) ([]string, error) {
+	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	answer := make([]string, len(found))
+	for i, address := range found {
+		answer[i] = address.String()
+	}
+	return answer, err
 }
 
 // Winsock's error numbers. On Windows, syscall.ECONNREFUSED and syscall.EADDRINUSE are values that
@@ -149,6 +168,11 @@ func (n TLS) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	return n.handshake(ctx, raw)
+}
+
+// handshake runs the client's side of the TLS handshake. It closes raw if that fails.
+func (n TLS) handshake(ctx context.Context, raw net.Conn) (net.Conn, error) {
 	c := tls.Client(raw, n.clientConfig())
 	if err := c.HandshakeContext(ctx); err != nil {
 		raw.Close()

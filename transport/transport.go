@@ -39,6 +39,7 @@ type Transport struct {
 	log      hclog.Logger
 	stateLog *stateLog
 	listener net.Listener
+	dialer   dialer
 	// handlers holds the handler for each kind, or nil.
 	handlers [kinds]atomic.Pointer[Handler]
 	// guestHandlers holds the handlers for guests. The channel is a semaphore that limits
@@ -112,6 +113,7 @@ func newTransport(cfg Config) *Transport {
 		cfg:         cfg,
 		log:         cfg.Logger,
 		stateLog:    newStateLog(cfg.Logger),
+		dialer:      newDialer(cfg.Network, cfg.Logger),
 		localWindow: newWindow(cfg.MaxRequests, cfg.MaxRequestBytes),
 		guests:      make(chan struct{}, maxGuests),
 	}
@@ -158,6 +160,7 @@ func (t *Transport) DisconnectAt(id, address string) {
 // called repeatedly and concurrently, and every call waits. The first call returns
 // any error from closing the listener; later calls return nil.
 func (t *Transport) Close() error {
+	defer t.dialer.close()
 	defer t.running.Wait()
 	if !t.markClosed() {
 		return nil

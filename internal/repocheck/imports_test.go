@@ -13,9 +13,10 @@ import (
 var allowed = map[string][]string{
 	"tree":                      {},
 	"fsm":                       {"tree", "github.com/hashicorp/raft"},
-	"transport":                 {"transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
+	"transport":                 {"internal/names", "transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
 	"internal/owned":            {"fsm", "tree"},
 	"internal/errtext":          {},
+	"internal/names":            {},
 	"internal/opening":          {},
 	"internal/longpoll":         {},
 	"internal/lease":            {},
@@ -192,7 +193,7 @@ func init() {
 	} {
 		allowed[name] = append(allowed[name], imports...)
 	}
-	below := []string{"tree", "fsm", "transport", "internal/errtext", "internal/fsync", "internal/shares", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
+	below := []string{"tree", "fsm", "transport", "internal/errtext", "internal/fsync", "internal/names", "internal/shares", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
 	for _, component := range components {
 		name := "cluster/internal/" + component
 		allowed[name] = append(allowed[name], below...)
