@@ -12,6 +12,7 @@ import (
 	"net/textproto"
 	"net/url"
 	"strings"
+	"time"
 
 	"example.com/gstate/cluster/web/api"
 )
@@ -28,19 +29,18 @@ func (c *Client) Backup(ctx context.Context, options ...Option) (io.ReadCloser, 
 	if err := c.prepare(ctx, r, !r.allowStale); err != nil {
 		return nil, err
 	}
-	var failed unreachableError
-	for _, index := range c.order() {
+	var body io.ReadCloser
+	opened := c.inTurn(ctx, time.Now().Add(c.timeout), func(base string) ([]byte, error) {
 		idle, timer, release := withIdleTimer(ctx, c.timeout+responseGrace)
-		response, err := c.open(idle, c.bases[index], r, c.timeout)
-		if err == nil {
-			return &download{idleTimeoutReader{response.Body, timer, c.timeout + responseGrace}, response.Body, c.bases[index], release}, nil
-		}
-		if release(); ctx.Err() != nil || IsDefinitive(err) {
+		response, err := c.open(idle, base, r, c.timeout)
+		if err != nil {
+			release()
 			return nil, err
 		}
-		failed = append(failed, err)
-	}
-	return nil, failed.mostInformative()
+		body = &download{idleTimeoutReader{response.Body, timer, c.timeout + responseGrace}, response.Body, base, release}
+		return nil, nil
+	}, IsDefinitive)
+	return body, opened.err
 }
 
 // download is the body of a backup from the node at base.
@@ -75,7 +75,7 @@ func (c *Client) Restore(ctx context.Context, backup io.ReaderAt, size int64, op
 		return 0, err
 	}
 	r.accept = "application/json, " + api.EventStreamType
-	body, err := c.finish(r, c.sendOnce(ctx, func(base string) ([]byte, error) {
+	body, err := c.finish(r, c.sendOnce(ctx, time.Now().Add(c.timeout), func(base string) ([]byte, error) {
 		return c.restoreAt(ctx, base, r, io.NewSectionReader(backup, 0, size))
 	}))
 	var result api.WriteResult

@@ -45,7 +45,7 @@ type Config struct {
 }
 
 // Client calls the nodes of one cluster. It is safe for concurrent use, and has no
-// goroutines between calls other than those of idle connections.
+// goroutines between calls other than those of idle connections and unfinished dials.
 type Client struct {
 	// bases are the node URLs, without trailing slashes. It is never empty.
 	bases   []string

@@ -21,6 +21,12 @@
 // be established. Either way the client never applies a write twice. A watch resumes at the
 // next address without repeating a result.
 //
+// A write that takes more than 2 seconds is also repeated, at another node that reaches the quorum,
+// while its first attempt continues. That excludes [Queue.Take] and an operator's requests, such as
+// a revert or a membership change. If neither attempt has a known outcome, the error has no write ID.
+//
+// A slow DNS lookup may use the whole timeout, and does not keep a call from the other addresses.
+//
 // A node that is partitioned from its peers still accepts requests. A client with
 // several addresses therefore looks for a node that reaches the quorum before its
 // first call, and again before a write that follows a failure or an idle period.

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// hedgeDelay is how long to wait for a read before also sending it to the next node. A
+	// hedgeDelay is how long to wait for a response before also asking the next node. A
 	// healthy node takes longer only if the request makes it wait, and then both nodes wait.
 	hedgeDelay = 2 * time.Second
 	// probeDelay is the same for a probe.
@@ -90,8 +90,7 @@ func (c *Client) Connect(ctx context.Context) error {
 		return nil
 	}
 	deadline := time.Now().Add(c.timeout)
-	r := request{method: http.MethodPost, path: "/v1/query", query: url.Values{"read": {"linearizable"}}, body: []byte(probeQuery)}
-	found := c.hedge(ctx, r, deadline, probeDelay)
+	found := c.hedge(ctx, probeRequest(), deadline, probeDelay)
 	c.route.record(found, true)
 	c.route.mu.Lock()
 	c.route.probed = true
@@ -109,6 +108,11 @@ func (c *Client) Connect(ctx context.Context) error {
 		}
 	}
 	return found.err
+}
+
+// probeRequest returns a read that only a node with a quorum can serve.
+func probeRequest() request {
+	return request{method: http.MethodPost, path: "/v1/query", query: url.Values{"read": {"linearizable"}}, body: []byte(probeQuery)}
 }
 
 // prepare probes the nodes if r needs it. It fails if r is invalid, or requires a quorum
@@ -160,14 +164,23 @@ type attempt struct {
 }
 
 // sendOnce calls try for each address in order, until the request may have arrived.
-func (c *Client) sendOnce(ctx context.Context, try func(base string) ([]byte, error)) attempt {
+func (c *Client) sendOnce(ctx context.Context, deadline time.Time, try func(base string) ([]byte, error)) attempt {
+	return c.inTurn(ctx, deadline, try, func(err error) bool { return !errors.Is(err, ErrNotSent) })
+}
+
+// inTurn calls try for each address in order, until it succeeds or its error is final. Before the
+// deadline, an address with a slow lookup gets another turn after the others.
+func (c *Client) inTurn(ctx context.Context, deadline time.Time, try func(base string) ([]byte, error), final func(error) bool) attempt {
 	var failed unreachableError
-	for _, index := range c.order() {
-		body, err := try(c.bases[index])
-		if !errors.Is(err, ErrNotSent) || ctx.Err() != nil {
-			return attempt{index, body, err}
+	for queue := c.order(); len(queue) > 0; queue = queue[1:] {
+		switch body, err := try(c.bases[queue[0]]); {
+		case err == nil || final(err) || ctx.Err() != nil:
+			return attempt{queue[0], body, err}
+		case errors.Is(err, errResolving) && time.Now().Before(deadline):
+			queue = append(queue, queue[0])
+		default:
+			failed = append(failed, err)
 		}
-		failed = append(failed, err)
 	}
 	return attempt{err: failed.mostInformative()}
 }
@@ -176,6 +189,7 @@ func (c *Client) sendOnce(ctx context.Context, try func(base string) ([]byte, er
 // adds the next address when all earlier attempts have failed or the latest has taken
 // longer than delay. Slow attempts run on, because they may be waiting for a revision.
 func (c *Client) hedge(ctx context.Context, r request, deadline time.Time, delay time.Duration) attempt {
+	r.hedged = true
 	order := c.order()
 	try := func(ctx context.Context, index int) attempt {
 		body, err := c.callNode(ctx, c.bases[index], r, time.Until(deadline))
@@ -244,7 +258,7 @@ const (
 	keylessPeriod = time.Minute
 )
 
-// write sends a write with an idempotency key, and repeats it if the response is lost.
+// write sends a write with an idempotency key, and repeats it if the response is late or lost.
 //
 // A repetition has api.RetryParameter. A node of an earlier release, which has ignored the key, rejects
 // that parameter. Any other node fails the repetition if the key may have been ignored or discarded.
@@ -255,33 +269,38 @@ func (c *Client) write(ctx context.Context, r request, deadline time.Time) attem
 	if generate {
 		r.key = rand.Text()
 	}
-	send := func(base string) ([]byte, error) { return c.callNode(ctx, base, r, time.Until(deadline)) }
-	first := c.sendOnce(ctx, send)
+	first := c.hedgeWrite(ctx, r, since, deadline)
 	if generate && errors.Is(first.err, ErrLevel) && errtext.In(first.err, errtext.IdempotencyKey) {
 		c.route.mu.Lock()
 		c.route.keyless, r.key = time.Now(), ""
 		c.route.mu.Unlock()
-		return c.sendOnce(ctx, send)
+		return c.hedgeWrite(ctx, r, since, deadline)
 	}
 	// A node's own ErrOutcomeUnknown names a write, which would not be the only one after a repetition.
 	if r.key == "" || !errors.Is(first.err, ErrResponseLost) {
 		return first
 	}
-	r.set(api.RetryParameter, strconv.FormatUint(since, 10))
+	r = r.repetition(since)
 	for n := range time.Duration(writeRetries) {
 		if time.Until(deadline) <= n*retryDelay || !pause(ctx, n*retryDelay) {
 			break
 		}
 		again := c.hedge(ctx, r, deadline, hedgeDelay)
-		// Only these results are certainly those that are stored under the key.
 		switch code, _ := errors.AsType[api.Code](again.err); {
-		case again.err == nil, code == api.CodeNotFound, code == api.CodeExists, code == api.CodeConflict, code == api.CodeWrongKind:
+		case again.isStored():
 			return again
 		case IsDefinitive(again.err), code == api.CodeLevel, code == api.CodeQuota, retryAfter(again.err) > 0:
 			return first
 		}
 	}
 	return first
+}
+
+// repetition returns r as the repetition of a write that was first sent after the revision since.
+func (r request) repetition(since uint64) request {
+	r.set(api.RetryParameter, strconv.FormatUint(since, 10))
+	r.hedged = true
+	return r
 }
 
 // pause waits for d, and returns false if ctx is done.

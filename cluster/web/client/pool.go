@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"crypto/tls"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -12,9 +11,6 @@ import (
 	"example.com/gstate/transport/certs"
 )
 
-// dialTimeout allows for one lost packet, and leaves time for the next address.
-const dialTimeout = 2 * time.Second
-
 // maxIdleConnections is the largest burst of calls to one node whose connections are all kept for the next
 // burst. A TLS handshake costs about ten writes. A node at its connection limit closes idle ones first.
 const maxIdleConnections = 1024
@@ -22,7 +18,7 @@ const maxIdleConnections = 1024
 // newPool returns a connection pool. net/http resends only GET requests, and requests of which it has written nothing.
 func newPool(config *tls.Config) *http.Transport {
 	return &http.Transport{
-		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSHandshakeTimeout: dialTimeout, TLSClientConfig: config,
+		DialContext: dial, TLSHandshakeTimeout: dialTimeout, TLSClientConfig: config,
 		MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: time.Minute, // a node closes idle connections after 2 minutes
 	}
 }

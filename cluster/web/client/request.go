@@ -10,10 +10,8 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/web/api"
@@ -56,6 +54,8 @@ type request struct {
 	importSource string
 	// hold is how long a healthy node may keep the request waiting.
 	hold time.Duration
+	// hedged reports that the other addresses do not wait for this attempt.
+	hedged bool
 
 	// The remaining fields are set by the options of the same names.
 	allowStale  bool
@@ -146,8 +146,8 @@ func (c *Client) openOnce(ctx context.Context, base string, r request, budget ti
 // send sends r and waits for the response headers. The error is a *dialError if no part
 // of the request left this process, and otherwise a *lostError.
 func (c *Client) send(ctx context.Context, base string, r request) (*http.Response, error) {
-	var connected atomic.Bool // set, possibly by a net/http goroutine, before anything is sent
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	var trace dialTrace
+	ctx = trace.attach(ctx, len(c.bases) > 1 && !r.hedged && !c.untraced)
 	out, err := http.NewRequestWithContext(ctx, r.method, base+r.path+"?"+r.query.Encode(), cmp.Or[io.Reader](r.file, bytes.NewReader(r.body)))
 	if err != nil {
 		return nil, err
@@ -185,8 +185,11 @@ func (c *Client) send(ctx context.Context, base string, r request) (*http.Respon
 		err = wrapped.Err // the message would repeat the URL
 	}
 	op, _ := errors.AsType[*net.OpError](err)
-	if connected.Load() || c.untraced && (op == nil || op.Op != "dial") {
+	if trace.connected.Load() || c.untraced && (op == nil || op.Op != "dial") {
 		return nil, &lostError{base: base, write: r.write, err: err}
+	}
+	if trace.resolving.Load() && !errors.Is(err, errResolving) {
+		err = fmt.Errorf("%w: %w", errResolving, err)
 	}
 	return nil, &dialError{base: base, err: err}
 }

@@ -101,7 +101,7 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 				// The jitter spreads out the watches that a node has ended together.
 				backoff = min(2*backoff, maxBusyDelay)
 				failed, delay = nil, max(backoff/2+rand.N(backoff/2), retryAfter(failed))
-			case at.since != nil, errors.Is(failed, ErrNoLeader):
+			case at.since != nil, errors.Is(failed, ErrNoLeader), errors.Is(failed, errResolving):
 				failed = nil
 			}
 			pause(ctx, delay)

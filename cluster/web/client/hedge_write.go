@@ -1,0 +1,103 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"example.com/gstate/cluster/web/api"
+)
+
+// largeWriteBytes is the size above which a slow write may still be uploading. A second upload would
+// take half of its bandwidth.
+const largeWriteBytes = 64 << 10
+
+// isOneCommand reports whether one log command decides the result of r, so that concurrent attempts
+// with the same key agree even on a rejection.
+func (r request) isOneCommand() bool {
+	return r.path == "/v1/transaction" || r.path == "/v1/item" || strings.HasPrefix(r.path+"/", api.StateRoot+"/")
+}
+
+// mayOverlap reports whether two attempts of the write r may run at once. A queue's take ignores
+// its key, and the operator's requests take several steps.
+func (r request) mayOverlap() bool {
+	switch r.path {
+	case "/v1/queue/put", "/v1/queue/ack", "/v1/queue/fail", api.LockRoot + "/release":
+		return r.key != ""
+	}
+	return r.key != "" && r.isOneCommand()
+}
+
+// isStored reports whether the result is of a kind that the cluster stores under a write's key.
+func (a attempt) isStored() bool {
+	code, _ := errors.AsType[api.Code](a.err)
+	return a.err == nil || code == api.CodeNotFound || code == api.CodeExists || code == api.CodeConflict || code == api.CodeWrongKind
+}
+
+// hedgeWrite sends the write r, and repeats it at another node if it is slow. The first attempt keeps
+// running, because it may need the whole timeout. since is the revision for the repetition.
+func (c *Client) hedgeWrite(ctx context.Context, r request, since uint64, deadline time.Time) attempt {
+	var current atomic.Int64 // the index of the first attempt's address
+	send := func(ctx context.Context) attempt {
+		return c.sendOnce(ctx, deadline, func(base string) ([]byte, error) {
+			current.Store(int64(slices.Index(c.bases, base)))
+			return c.callNode(ctx, base, r, time.Until(deadline))
+		})
+	}
+	if len(c.bases) == 1 || !r.mayOverlap() {
+		return send(ctx)
+	}
+	decides := func(a attempt) bool { return a.err == nil || a.isStored() && r.isOneCommand() }
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	probing, stopProbing := context.WithCancel(ctx)
+	defer stopProbing()
+	repeated := make(chan attempt, 1)
+	timer := time.AfterFunc(min(hedgeDelay, c.timeout/time.Duration(len(c.bases))), func() {
+		a := attempt{err: ErrNotSent}
+		if index, ok := c.findOther(probing, int(current.Load()), len(r.body) > largeWriteBytes, deadline); ok {
+			a.index = index
+			if a.body, a.err = c.callNode(ctx, c.bases[index], r.repetition(since), time.Until(deadline)); decides(a) {
+				cancel()
+			}
+		}
+		repeated <- a
+	})
+	first := send(ctx)
+	if timer.Stop() {
+		return first
+	}
+	if stopProbing(); decides(first) {
+		cancel()
+	}
+	again, lost := <-repeated, errors.Is(first.err, ErrResponseLost)
+	switch {
+	case decides(first):
+	case decides(again), lost && again.isStored():
+		return again
+	case !lost && errors.Is(again.err, ErrOutcomeUnknown):
+		// The first error would claim that nothing was applied, or name only one of two writes.
+		again.err = &lostError{base: c.bases[again.index], write: true, err: errors.Join(
+			fmt.Errorf("the write was repeated there, and its first attempt failed: %v", first.err), context.Cause(ctx))}
+		return again
+	}
+	return first
+}
+
+// findOther returns the index of a node other than slow that reaches the quorum. Without a quorum, a
+// repetition could only make the outcome less certain. If unlessAlive is set, findOther fails if the
+// slow node is the first to respond.
+func (c *Client) findOther(ctx context.Context, slow int, unlessAlive bool, deadline time.Time) (index int, ok bool) {
+	others := *c
+	others.bases, others.route = slices.Concat(c.bases[slow:], c.bases[:slow]), new(route)
+	if !unlessAlive {
+		others.bases = others.bases[1:]
+	}
+	found := others.hedge(ctx, probeRequest(), deadline, probeDelay)
+	index = slices.Index(c.bases, others.bases[found.index])
+	return index, index != slow && (found.err == nil || IsDefinitive(found.err)) && ctx.Err() == nil
+}
