@@ -103,7 +103,7 @@ type Config struct {
 	// are not affected.
 	NoBootstrap bool
 	// ServeWithoutQuorum lets a restarted member that cannot catch up serve local reads, settings and watches from its
-	// stored state. [Open] first waits for the member to catch up: for ElectionTimeout without a leader, and for up to
+	// stored state. [Open] first waits for the member to catch up: for up to 1 s without a leader, and for up to
 	// LeaderWait with one. The stored state has only committed writes: after a
 	// clean stop, all that the member had applied, and after a crash, all but about the last second of them.
 	// It lacks whatever was written while the member was down; see Status.ServesStoredState. Readiness,

@@ -28,8 +28,8 @@ func (n *Node) Tree() *tree.Tree { return n.applied.Tree() }
 // [Node.Read] or a write has succeeded on this node. From then on ReadLocal never
 // fails, even without a quorum or after Close. It never blocks.
 //
-// With [Config].ServeWithoutQuorum, a restarted member does not have to catch up first. ReadLocal, the
-// other local reads and watches then start from its stored state, which may be old.
+// With [Config].ServeWithoutQuorum, if a restarted member cannot catch up during Open, ReadLocal, the
+// other local reads and watches start from its stored state, which may be old.
 func (n *Node) ReadLocal() (*tree.Tree, error) {
 	if !n.serving() {
 		return nil, &Error{Operation: errtext.Read, Err: errNotCaughtUp}

@@ -11,8 +11,13 @@ import (
 	"example.com/gstate/internal/opening"
 )
 
-// catchUpPoll is how often tryCatchUp checks whether to give up.
-const catchUpPoll = 10 * time.Millisecond
+const (
+	// catchUpPoll is how often tryCatchUp checks whether to give up.
+	catchUpPoll = 10 * time.Millisecond
+	// maxLeaderlessWait limits the wait of tryCatchUp for a leader. A working leader reaches a restarted member sooner,
+	// even with long timeouts, and package service serves requests after 2 s whether or not Open has returned.
+	maxLeaderlessWait = time.Second
+)
 
 // catchUpOrReplay implements Config.ServeWithoutQuorum. Unless the member catches up, it applies the entries
 // that the member knew to be committed, and lets local reads serve the result.
@@ -38,18 +43,19 @@ func (o *opener) catchUpOrReplay(ctx context.Context) error {
 	return nil
 }
 
-// tryCatchUp reports whether the member has caught up. It gives up after an election timeout without a leader.
+// tryCatchUp reports whether the member has caught up. It gives up soon without a leader, or if the disk is full.
 // A leader's entries can take longer to arrive, so the limit with a leader is LeaderWait.
 func (o *opener) tryCatchUp(ctx context.Context) bool {
+	leaderless := min(o.cfg.ElectionTimeout, maxLeaderlessWait)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
-	ctx, cancel := context.WithTimeout(ctx, max(o.cfg.LeaderWait, o.cfg.ElectionTimeout))
+	ctx, cancel := context.WithTimeout(ctx, max(o.cfg.LeaderWait, leaderless))
 	defer cancel()
 	watcher.Go(func() {
 		defer cancel()
 		for lifecycle.Sleep(ctx, catchUpPoll) {
 			// A member that has failed stops only when Open returns.
-			if o.Err() != nil || o.leaders.Leaderless() >= o.cfg.ElectionTimeout {
+			if o.Err() != nil || o.disk.Err() != nil || o.leaders.Leaderless() >= leaderless {
 				return
 			}
 		}

@@ -210,7 +210,7 @@ func TestRestartedMemberServesItsStoredSetting(t *testing.T) {
 		}
 		r := run(t, m.configs["c"], service.Options{ServeWithoutQuorum: true}, servePayments)
 		r.expect("/readyz", "503 not_ready")
-		time.Sleep(4 * time.Second)
+		time.Sleep(4500 * time.Millisecond)
 		r.expect("/readyz/node", "503 no leader")
 		r.expect("/payments", "200 false")
 		m.open(t, "a")

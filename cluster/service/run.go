@@ -54,7 +54,7 @@ type Options struct {
 	// a restarted member serves local reads, settings and watches from its stored state.
 	//
 	// The setup function is called as soon as the node is open, so it should leave writes and linearizable reads to
-	// handlers and workers. The service turns ready once the node has caught up, or after 3 s without a leader. In the
+	// handlers and workers. The service turns ready once the node has caught up, or after 3 to 4 s without a leader. In the
 	// first case, it waits up to 2 s more for the setup.
 	//
 	// A mirror or a joining member does not even open without a quorum. If the setup has not finished 2 s after the start,
