@@ -26,6 +26,7 @@ func (s *Service) shutdown(cfg cluster.Config) error {
 
 	servers := s.drainServers()
 	defer closeServers(ctx, servers)
+	awaitLastRequests(forRequests, servers)
 	if left := s.requests.drain(forRequests); left > 0 {
 		cfg.Logger.Warn("canceling the requests that have not finished in time for the shutdown", "requests", left)
 	}
@@ -37,6 +38,19 @@ func (s *Service) shutdown(cfg cluster.Config) error {
 		err = errors.Join(err, s.Node.Shutdown(ctx))
 	}
 	return err
+}
+
+// lastRequests is how long a server may take to stop accepting requests.
+const lastRequests = 50 * time.Millisecond
+
+// awaitLastRequests waits until the servers have no connections left, or for lastRequests. They stop asynchronously,
+// and a request that began after the drain would run with a canceled context, and lose its response.
+func awaitLastRequests(ctx context.Context, servers []*runningServer) {
+	ctx, cancel := context.WithTimeout(ctx, lastRequests)
+	defer cancel()
+	for _, server := range servers {
+		await(ctx, server.served)
+	}
 }
 
 // endRequests cancels the HTTP requests, and those of each server that has not drained when ctx is done. It
