@@ -184,7 +184,7 @@ func (o *opener) openStorage(engine *Engine) (identity datadir.Identity, err err
 	o.stores, err = storage.Open(storage.Options{
 		Dir: dir, Backend: backend, Logs: engine.Logs, Stable: engine.Stable, Snapshots: engine.Snapshots,
 		Identity: identity, CachedEntries: shares.Entries(o.cfg.shares().LogCache),
-		IsLeader: o.raftState.IsLeader, OnFailure: o.tasks.Fail, CheckSpace: o.disk.CheckSnapshot,
+		IsLeader: o.raftState.IsLeader, OnFailure: o.tasks.Fail, CheckSpace: o.disk.CheckSnapshot, SpareBytes: o.cfg.DiskFull,
 		Log: o.log, RaftLogger: o.raftLogger,
 	})
 	switch {

@@ -158,7 +158,17 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 			return err
 		}
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.sizes.compact(last)
 	return nil
+}
+
+// bytesBetween returns the size of the entries from first to last, accurate to logSizeMarkInterval.
+func (s *logStore) bytesBetween(first, last uint64) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.sizes.before(last+1) - s.mu.sizes.before(first)
 }
 
 // truncate records that the entries from first onward were deleted.
@@ -200,7 +210,7 @@ func (x *logSizeIndex) cut(index uint64) {
 }
 
 // within returns the first index of the log suffix that fits in bytes, or 0 if all counted entries
-// fit. It discards the marks before that index.
+// fit.
 func (x *logSizeIndex) within(bytes uint64) (first uint64) {
 	if x.total <= bytes {
 		return 0
@@ -209,6 +219,20 @@ func (x *logSizeIndex) within(bytes uint64) (first uint64) {
 	if kept < 0 {
 		kept = len(x.marks) - 1 // always keep the entries from the last mark on
 	}
-	x.marks = slices.Delete(x.marks, 0, kept)
-	return x.marks[0].index
+	return x.marks[kept].index
+}
+
+// before returns the total before the first mark at or after index.
+func (x *logSizeIndex) before(index uint64) uint64 {
+	if i := slices.IndexFunc(x.marks, func(m logSizeMark) bool { return m.index >= index }); i >= 0 {
+		return x.marks[i].before
+	}
+	return x.total
+}
+
+// compact drops the marks that cover only deleted entries, after the log was compacted through last.
+func (x *logSizeIndex) compact(last uint64) {
+	for len(x.marks) > 1 && x.marks[1].index <= last+1 {
+		x.marks = x.marks[1:]
+	}
 }

@@ -39,6 +39,7 @@ type snapshotLog struct {
 	// were the older local one, Raft would later send the other to a follower
 	// forever, not knowing what precedes its log.
 	snapshotMu sync.Mutex
+	retention  retention
 
 	mu struct {
 		sync.Mutex
@@ -236,6 +237,16 @@ type snapshotSource struct {
 	meta *raft.SnapshotMeta
 	// verified is the content, if it was verified before Raft started.
 	verified *fsm.Verified
+	closed   bool
+}
+
+// Close is idempotent, because the transport closes a snapshot before Raft does if a transfer fails.
+func (s *snapshotSource) Close() error {
+	if s.closed {
+		return nil
+	}
+	s.closed = true
+	return s.ReadCloser.Close()
 }
 
 // verify returns the verified content, reading it if necessary.

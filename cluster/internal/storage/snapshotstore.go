@@ -73,12 +73,12 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 // content that was already verified. The underlying store would read the whole snapshot again.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if known := s.verified.Swap(nil); known != nil && known.meta.ID == id {
-		return known.meta, &snapshotSource{io.NopCloser(new(bytes.Buffer)), known.meta, &known.Verified}, nil
+		return known.meta, &snapshotSource{ReadCloser: io.NopCloser(new(bytes.Buffer)), meta: known.meta, verified: &known.Verified}, nil
 	}
 	meta, source, err := s.SnapshotStore.Open(id)
 	if err == nil {
 		if err = s.recheck(meta); err == nil {
-			return meta, &snapshotSource{source, meta, nil}, nil
+			return meta, &snapshotSource{ReadCloser: source, meta: meta}, nil
 		}
 		err = errors.Join(err, source.Close())
 	}

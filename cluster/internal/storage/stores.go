@@ -37,7 +37,9 @@ type Options struct {
 	// OnFailure is called once, when a store has failed for good. It must not block.
 	OnFailure func(error)
 	// CheckSpace returns an error if a snapshot may not grow by the given bytes.
-	CheckSpace      func(bytes uint64) error
+	CheckSpace func(bytes uint64) error
+	// SpareBytes is the disk space that RetainFor leaves free, beyond what CheckSpace requires.
+	SpareBytes      uint64
 	Log, RaftLogger hclog.Logger
 }
 
@@ -109,6 +111,8 @@ func (s *Stores) wrap(opt Options, from startupSnapshots, snapshotDir string, st
 	if s.log, err = newSnapshotLog(cache, from); err != nil {
 		return err
 	}
+	s.log.retention.stored = s.stored
+	s.log.retention.hasSpace = func(bytes uint64) bool { return opt.CheckSpace(bytes+opt.SpareBytes) == nil }
 	s.snapshots = &snapshotStore{
 		SnapshotStore: opt.Snapshots, log: s.log, sticky: sticky, checkSpace: opt.CheckSpace,
 		damaged: from.damaged, initialMembers: from.initialMembers, dir: snapshotDir,
