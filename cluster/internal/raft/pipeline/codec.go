@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// MessageBytes limits the entry data in a message that has more than one entry. A member can
-	// catch up over any link that carries one message within the timeout.
+	// MessageBytes limits the entry data in a message that has more than one entry. If a link does
+	// not carry one message within the timeout, Raft falls back to RPCs, which have no fixed timeout.
 	MessageBytes = 1 << 20
 	// messageEntries limits the number of entries in a message.
 	messageEntries = 1024

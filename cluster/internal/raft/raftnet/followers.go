@@ -40,6 +40,9 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAddress
 		p.dialing[id] = opened
 		t.opt.Tasks.Go(func(ctx context.Context) { t.dialPipeline(ctx, id, opened) })
 	}
+	if t.backlogs.get(id).tooSlowForPipeline() {
+		return nil, raft.ErrPipelineReplicationNotSupported
+	}
 	var conn net.Conn
 	select {
 	case conn = <-p.dialing[id]:
@@ -68,8 +71,7 @@ func (t *Transport) dialPipeline(ctx context.Context, id raft.ServerID, opened c
 		lifecycle.Sleep(ctx, streamRetryInterval) // package transport logs the cause
 		return
 	}
-	// Raft asks again only after it has sent its backlog, which takes long if the member's disk is slow. Without the
-	// stream, such a member stores few entries with each flush, and may never catch up.
+	// Raft asks again only after it has sent its backlog, which takes long if the member's disk is slow.
 	for waiting := true; waiting; {
 		select {
 		case opened <- conn:
@@ -171,7 +173,7 @@ type peerState struct {
 }
 
 // failureExpiry is how long after the last failed RPC a failure is stale, because this node has stopped
-// sending RPCs under another leader. It must exceed the duration of one RPC.
+// sending RPCs under another leader. It must exceed the duration of one heartbeat.
 const failureExpiry = 3 * raftIOTimeout
 
 // record records the outcome of an RPC to a member. index is 0 if the RPC did not reveal one.
@@ -213,6 +215,22 @@ func (p *peerTracker) recordFailure(id raft.ServerID, member *peerState, err err
 		member.logged = true
 		p.log.Warn("member is unreachable", "member", string(id), "error", err)
 	}
+}
+
+// responding reports whether a member has responded recently enough that no heartbeat is overdue.
+func (p *peerTracker) responding(id raft.ServerID) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	member := p.mu.of[id]
+	return member != nil && time.Since(member.lastResponse) < max(raftIOTimeout, p.warnAfter)
+}
+
+// failedAfter reports whether an RPC to a member has failed after the given time.
+func (p *peerTracker) failedAfter(id raft.ServerID, at time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	member := p.mu.of[id]
+	return member != nil && member.lastFailure.After(at)
 }
 
 // roundTripSamples is how many heartbeats are remembered: about two heartbeat timeouts.

@@ -125,13 +125,6 @@ func (t *Transport) logCoversSnapshot(ctx context.Context, snapshot *raft.Instal
 	return ok && response.Success
 }
 
-func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, state io.Reader) error {
-	if t.termEnded(args.Term) {
-		return raft.ErrLeadershipLost
-	}
-	return t.NetworkTransport.InstallSnapshot(id, target, args, resp, state)
-}
-
 // InjectCommit passes Raft an empty AppendEntries request from leader, which states that the entry
 // with the given index and term is committed. With index 0 it is a heartbeat. It blocks until Raft
 // has handled the request or ctx is done.

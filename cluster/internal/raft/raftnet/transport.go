@@ -54,6 +54,7 @@ type Transport struct {
 	opt        Options
 	requests   chan raft.RPC
 	peers      *peerTracker
+	backlogs   backlogs
 	abstention *abstention
 	// pipelines are this node's as a leader. pipelined carries the requests from another leader's.
 	pipelines pipelines
@@ -68,16 +69,16 @@ const (
 	// raftConns is how many idle connections Raft keeps per member: one for votes and one for
 	// entries outside the pipeline.
 	raftConns = 2
-	// raftIOTimeout bounds one Raft RPC. It is Raft's default, which Raft scales by size for
-	// snapshots.
+	// raftIOTimeout is how long a Raft RPC may make no progress; see progressConn.
 	raftIOTimeout = 10 * time.Second
 )
 
 // New returns a transport that passes nothing to Raft until Run is called.
 func New(opt Options) *Transport {
-	return &Transport{
+	peers := &peerTracker{log: opt.Log, warnAfter: opt.HeartbeatTimeout}
+	t := &Transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-			Stream:                opt.Stream,
+			Stream:                progressDialer{opt.Stream, peers},
 			ServerAddressProvider: byID{},
 			MaxPool:               raftConns,
 			Timeout:               raftIOTimeout,
@@ -85,13 +86,15 @@ func New(opt Options) *Transport {
 		}),
 		opt:        opt,
 		requests:   make(chan raft.RPC),
-		peers:      &peerTracker{log: opt.Log, warnAfter: opt.HeartbeatTimeout},
+		peers:      peers,
 		abstention: &abstention{self: opt.Self, heartbeatTimeout: opt.HeartbeatTimeout, electionTimeout: opt.ElectionTimeout},
 		pipelines:  pipelines{open: make(map[raft.ServerID]*pipeline.Sender), dialing: make(map[raft.ServerID]chan net.Conn)},
 		pipelined:  make(chan raft.RPC),
 		heartbeats: make(chan raft.RPC, 1),
 		newerTerms: make(chan uint64, 1),
 	}
+	opt.Stores.RetainFor(t.catchUpPositions)
+	return t
 }
 
 // byID makes Raft use member IDs as addresses.
@@ -211,13 +214,17 @@ const redialInterval = 100 * time.Millisecond
 // leading or the member is removed. Given the error, Raft would back off for up to 10 s, and a
 // member that has returned would be unusable for that long.
 //
-// It sends only the entries that fit in one message, because raftIOTimeout does not scale with
-// their size. It truncates args.Entries to match, from which Raft derives the member's next index.
+// It sends more or fewer entries than Raft asks for, depending on their size; see batchTime. It sets
+// args.Entries to match, from which Raft derives the member's next index.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if t.termEnded(args.Term) {
+	message, end := t.bounded(args), t.opt.Raft.LastIndex()
+	unfilled := message.Entries
+	if len(unfilled) > 0 {
+		message.Entries = fill(t.opt.Stores.Logs(), unfilled, end, t.backlogIn(args.Term, id).batchBytes)
+	}
+	if t.termEnded(args.Term) { // checked after the log was read
 		return raft.ErrLeadershipLost
 	}
-	message := t.bounded(args)
 	for {
 		sent := time.Now()
 		err := t.checkReceiver(id)
@@ -230,12 +237,21 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 				t.peers.recordRoundTrip(id, time.Since(sent), t.opt.Raft.Configuration())
 			}
 		}
+		if len(message.Entries) > 0 {
+			t.recordBatch(id, &message, end, time.Since(sent), resp, err)
+		}
 		t.recordContact(id, matchIndexAfter(&message, resp), err)
-		if err == nil || !t.opt.Raft.LeadsIn(args.Term) || !t.opt.Members.Has(string(id)) || t.IsShutdown() {
+		if err == nil || !t.replicatesTo(id, args.Term) {
 			return err
 		}
+		message.Entries = unfilled // a member with a full disk reads and rejects every attempt
 		time.Sleep(redialInterval)
 	}
+}
+
+// replicatesTo reports whether this node still leads in term, and id is still a member.
+func (t *Transport) replicatesTo(id raft.ServerID, term uint64) bool {
+	return t.opt.Raft.LeadsIn(term) && t.opt.Members.Has(string(id)) && !t.IsShutdown()
 }
 
 // bounded returns a copy of message with its entries limited to one message, and its commit index
@@ -255,5 +271,6 @@ func (t *Transport) termEnded(term uint64) bool { return t.opt.Raft.CurrentTerm(
 func (t *Transport) recordContact(id raft.ServerID, index uint64, err error) {
 	if !t.IsShutdown() && t.opt.Members.Has(string(id)) {
 		t.peers.record(id, index, err)
+		t.recordStored(id, index)
 	}
 }
