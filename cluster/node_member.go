@@ -137,6 +137,7 @@ func (o *opener) serveMirrors() {
 		Status: n.statusForMirrors, Heartbeat: cfg.HeartbeatTimeout, Router: n.router, Reads: n.reads, Caller: n.history.Relay(),
 		Reissued: n.reissued, ServeWorkers: n.workers.ServePoll,
 	})
+	n.stores.RetainFor(n.mirrors.Positions)
 	n.transport.ServeMirrors(transport.MirrorService{
 		Cluster: cfg.Cluster, Tokens: []string{cfg.MirrorToken, cfg.JoinToken}, Feed: n.mirrors.ServeFeed, Call: n.mirrors.Relay,
 	})

@@ -15,6 +15,7 @@ import (
 	"hash/crc32"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -47,8 +48,10 @@ const (
 	// maxFeedBytes limits a payload from a member, and maxReplyBytes one from a mirror, beside its load.
 	maxFeedBytes  = 64 << 20
 	maxReplyBytes = 4 << 10
-	// writeTimeout ends a feed whose peer has stopped reading.
-	writeTimeout = 10 * time.Second
+	// writeTimeout ends a feed whose peer has stopped reading. It applies to each writeChunkBytes, so
+	// that a large message can cross a slow link.
+	writeTimeout    = 10 * time.Second
+	writeChunkBytes = 32 << 10
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -172,10 +175,12 @@ type wire struct {
 	// limit is the largest payload to accept. silence is the timeout of a read, or 0 for none.
 	limit   uint32
 	silence time.Duration
+	// writeTimeout belongs to the goroutine that sends.
+	writeTimeout time.Duration
 }
 
 func newWire(conn net.Conn, limit uint32, readBytes, writeBytes int) *wire {
-	w := &wire{conn: conn, limit: limit}
+	w := &wire{conn: conn, limit: limit, writeTimeout: writeTimeout}
 	w.in, w.out = bufio.NewReaderSize(timedConn{w}, readBytes), bufio.NewWriterSize(timedConn{w}, writeBytes)
 	return w
 }
@@ -192,9 +197,16 @@ func (c timedConn) Read(p []byte) (int, error) {
 	return c.conn.Read(p)
 }
 
-func (c timedConn) Write(p []byte) (int, error) {
-	_ = c.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
-	return c.conn.Write(p)
+func (c timedConn) Write(p []byte) (written int, err error) {
+	for chunk := range slices.Chunk(p, writeChunkBytes) {
+		_ = c.conn.SetWriteDeadline(time.Now().Add(c.writeTimeout))
+		n, err := c.conn.Write(chunk)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
 }
 
 // send writes encoded messages and flushes them.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/fsm"
@@ -35,11 +36,13 @@ type registry struct {
 	mirrors map[*subscriber]struct{}
 }
 
-// subscriber is one mirror. The registry's mutex guards it.
+// subscriber is one mirror. The registry's mutex guards report and heard.
 type subscriber struct {
 	report Report
 	// heard is the time of the last acknowledgement or completed snapshot.
 	heard time.Time
+	// position is the index that the mirror has once the data that is being sent has arrived.
+	position atomic.Uint64
 }
 
 func (r *registry) add(report Report) *subscriber {
@@ -48,7 +51,7 @@ func (r *registry) add(report Report) *subscriber {
 	if fsm.CheckZone(report.Zone) != nil {
 		report.Zone = "" // it is only displayed, so the mirror is still served
 	}
-	s := &subscriber{report, time.Now()}
+	s := &subscriber{report: report, heard: time.Now()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mirrors[s] = struct{}{}
@@ -92,6 +95,18 @@ func (s *Server) Reports() (reports []Report) {
 	}
 	slices.SortFunc(reports, func(a, b Report) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Address, b.Address)) })
 	return reports
+}
+
+// Positions returns the index after which each mirror needs the log.
+func (s *Server) Positions() (positions []uint64) {
+	s.registry.mu.Lock()
+	defer s.registry.mu.Unlock()
+	for mirror := range s.registry.mirrors {
+		if index := mirror.position.Load(); index > 0 {
+			positions = append(positions, index)
+		}
+	}
+	return positions
 }
 
 // ServeReports responds to peer.KindMirrors.

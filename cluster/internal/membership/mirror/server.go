@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -158,6 +159,9 @@ func (s *Server) ServeFeed(ctx context.Context, id string, conn net.Conn) {
 	}
 	_ = conn.Close()
 	acks.Wait()
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		s.Log.Warn("transfer to mirror has stalled", "mirror", id, "error", err)
+	}
 	s.Log.Debug("mirror disconnected", "mirror", id, "error", err)
 }
 
@@ -230,19 +234,27 @@ var errSilent = errors.New("the mirror does not acknowledge heartbeats")
 // stream sends everything after a position.
 func (s *Server) stream(ctx context.Context, w *wire, mirror *subscriber, at position) error {
 	var n news
-	var sent time.Time
+	// A heartbeat waits behind a large entry on a slow link. A send that blocked and then finished shows
+	// as well as an acknowledgement that the mirror is reading. unblocked is when the last one did.
+	var sent, unblocked time.Time
+	w.writeTimeout = ackTimeout
 	for ctx.Err() == nil {
 		n = s.Feed.since(at, n.messages)
-		if n.next.beats != at.beats && s.registry.silence(mirror) > s.Heartbeat+ackTimeout {
+		if n.next.beats != at.beats && min(s.registry.silence(mirror), time.Since(unblocked)) > s.Heartbeat+ackTimeout {
 			return errSilent
 		}
 		// A new mirror always loads a snapshot, which is cheaper than a long log.
 		reload := at.index == 0 || n.behind && !s.readLog(&n)
 		if at = n.next; len(n.messages) > 0 {
+			mirror.position.Store(at.index)
+			began := time.Now()
 			if err := w.send(n.messages...); err != nil {
 				return err
 			}
 			sent = time.Now()
+			if sent.Sub(began) > s.Heartbeat {
+				unblocked = sent
+			}
 		}
 		var slots chan<- struct{}
 		if reload {
@@ -252,7 +264,7 @@ func (s *Server) stream(ctx context.Context, w *wire, mirror *subscriber, at pos
 		}
 		select {
 		case slots <- struct{}{}:
-			index, err := s.sendSnapshot(ctx, w, at.index)
+			index, err := s.sendSnapshot(ctx, w, mirror, at.index)
 			if <-s.snapshots.slots; err != nil {
 				return err
 			}

@@ -99,7 +99,7 @@ func (s *Server) releaseSnapshot() {
 }
 
 // sendSnapshot sends a snapshot that goes beyond index, and returns the index that the mirror then has.
-func (s *Server) sendSnapshot(ctx context.Context, w *wire, index uint64) (uint64, error) {
+func (s *Server) sendSnapshot(ctx context.Context, w *wire, mirror *subscriber, index uint64) (uint64, error) {
 	snap, err := s.snapshotAfter(index)
 	if err != nil {
 		return 0, err
@@ -124,6 +124,9 @@ func (s *Server) sendSnapshot(ctx context.Context, w *wire, index uint64) (uint6
 		job.OnShed(shed)
 	}
 	s.snapshots.sent.Add(1)
+	mirror.position.Store(snap.index)
+	w.writeTimeout = writeTimeout // other mirrors may be waiting for this transfer's slot
+	defer func() { w.writeTimeout = ackTimeout }()
 	if err = w.send(encode(msgSnapshot)); err != nil {
 		return 0, err
 	}
@@ -171,7 +174,7 @@ func (r *snapshotReader) Read(p []byte) (n int, err error) {
 		if r.part, err = r.wire.expect(msgSnapshot); err != nil {
 			return 0, fmt.Errorf("receiving a snapshot: %v", err) // an EOF here is not the end of the snapshot
 		}
-		r.ended = len(r.part) == 0
+		r.ended, r.wire.silence = len(r.part) == 0, partSilence
 	}
 	if r.ended {
 		return 0, io.EOF

@@ -20,8 +20,10 @@ import (
 const (
 	// missedHeartbeats is how many heartbeat intervals of silence end a feed.
 	missedHeartbeats = 3
-	// snapshotSilence replaces that limit during a snapshot, which the member may encode first.
+	// snapshotSilence replaces that limit before the first part of a snapshot, which the member may encode
+	// first, and partSilence after it.
 	snapshotSilence = 30 * time.Second
+	partSilence     = 15 * time.Second
 	// batchEntries and batchBytes limit the entries that are applied together.
 	batchEntries = 64
 	batchBytes   = 1 << 20
@@ -40,6 +42,18 @@ type upstream struct {
 	// since is when the mirror began to follow the feed. loading reports that a snapshot is arriving.
 	since   time.Time
 	loading atomic.Bool
+	// firstLoad is the time.Duration that the feed's first snapshot took, or 0.
+	firstLoad atomic.Int64
+}
+
+// catchUpFactor times firstLoad covers a snapshot and the writes that were made meanwhile, if writes
+// take up to three quarters of the link.
+const catchUpFactor = 4
+
+// catchUpTime returns how long the mirror is expected to lag because of its first snapshot. Only this
+// member retains the entries after that snapshot, so a move would start over.
+func (u *upstream) catchUpTime() time.Duration {
+	return catchUpFactor * time.Duration(u.firstLoad.Load())
 }
 
 func (u *upstream) ended() bool { return u.done.Err() != nil }
@@ -183,6 +197,7 @@ func (r *receiver) load() error {
 		return err
 	}
 	r.setCommitted(verified.Index)
+	r.up.firstLoad.CompareAndSwap(0, int64(time.Since(began)))
 	r.Log.Info("snapshot loaded", "entry", verified.Index, "revision", verified.Tree.Revision(), "took", time.Since(began))
 	return nil
 }

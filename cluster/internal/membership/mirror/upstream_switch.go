@@ -125,7 +125,7 @@ func (f *Follower) stalled(current *upstream) bool {
 	if !lagging && time.Since(f.stalledAt) > rebalanceInterval {
 		f.stalls = 0
 	}
-	return lagging && min(age, time.Since(current.since)) > f.Freshness.Limit<<f.stalls && !current.loading.Load()
+	return lagging && !current.loading.Load() && min(age, time.Since(current.since)-current.catchUpTime()) > f.Freshness.Limit<<f.stalls
 }
 
 // seek subscribes to the best member that is ready, or only lagging if orLagging is set. It returns nil if
