@@ -188,6 +188,8 @@ type Config struct {
 	SnapshotAge time.Duration
 	// TrailingLogs is the most entries kept in the log after a snapshot, so that
 	// lagging members can catch up from the log. The default is DefaultTrailingLogs.
+	// For a member or mirror that is catching up, the log may exceed this limit and
+	// TrailingBytes by up to twice the snapshot's size plus 8 MiB.
 	TrailingLogs uint64
 	// TrailingBytes limits the size of those trailing entries, but never to less
 	// than the last megabyte. The default is DefaultTrailingBytes.
