@@ -52,6 +52,7 @@ func (n *Node) Close() error {
 
 // teardown rejects new work, and then closes whatever was opened.
 func (n *Node) teardown() error {
+	defer n.network.names.Close()
 	n.applied.Close(ErrClosed)
 	if n.outbox != nil { // nil if Open failed early
 		n.outbox.Close(ErrClosed)

@@ -113,7 +113,7 @@ func startMirror(ctx context.Context, n *Node, known fsm.Level) error {
 	cfg := n.cfg
 	n.tasks.Subject, n.bootID = "mirror", new(bootid.Store)
 	link, err := transport.OpenMirror(transport.MirrorConfig{
-		Network: cfg.Network, Cluster: cfg.Cluster, ID: cfg.ID, Token: cmp.Or(cfg.MirrorToken, cfg.JoinToken),
+		Network: n.network.direct(), Cluster: cfg.Cluster, ID: cfg.ID, Token: cmp.Or(cfg.MirrorToken, cfg.JoinToken),
 		Identity: n.bootID, Logger: n.log.Named("transport"),
 	})
 	if err != nil {
@@ -169,6 +169,7 @@ func (n *mirrorPart) Call(ctx context.Context, id string, kind transport.Kind, b
 func (n *mirrorPart) run() {
 	n.tasks.Go(n.watches.Run)
 	n.tasks.Go(n.load.Run)
+	n.tasks.Go(n.refreshNames)
 	n.tasks.Go(n.measureScheduling)
 	n.tasks.Go(n.runAccount)
 	n.tasks.Go(n.memory.Run)

@@ -48,6 +48,7 @@ type Node struct {
 	part   part
 
 	peers   *peer.Client
+	network peerNetwork
 	members *membership.View
 	leaders *leadership.Tracker
 	bootID  *bootid.Store
@@ -167,6 +168,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger.Named("gstate"), opened: time.Now(), shared: newSharedValues()}
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
+	n.network = newPeerNetwork(cfg.Network, n.log.Named("transport"))
 	n.audited = make(chan struct{}, 1)
 	n.load = load.NewMeter(cfg.ID)
 	n.hostQueues()
@@ -203,7 +205,7 @@ func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine
 // env returns what the components share. Its Leaders field is nil until Raft has started.
 func (n *Node) env() component.Env {
 	return component.Env{
-		Self: n.part.memberID(), Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers, Tasks: n.tasks, Log: n.log,
+		Self: n.part.memberID(), Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers, Names: n.network.names, Tasks: n.tasks, Log: n.log,
 		HeartbeatTimeout: n.cfg.HeartbeatTimeout, ElectionTimeout: n.cfg.ElectionTimeout, LeaderWait: n.cfg.LeaderWait,
 	}
 }
@@ -232,7 +234,7 @@ func (n *Node) newJoinClient() *bootstrap.JoinClient {
 	cfg := n.cfg
 	return &bootstrap.JoinClient{
 		Self: cfg.ID, Cluster: cfg.Cluster, Advertise: cfg.Advertise, Listen: cfg.Listen, JoinToken: cfg.JoinToken,
-		Addresses: cfg.Join, Discover: cfg.Discover, Network: cfg.Network, Log: n.log,
+		Addresses: cfg.Join, Discover: cfg.Discover, Network: n.network.direct(), Names: n.network.names, Log: n.log,
 	}
 }
 

@@ -62,6 +62,7 @@ func startMember(ctx context.Context, n *Node, known fsm.Level) error {
 	if err := o.open(ctx); err != nil {
 		return errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.tasks.Stop())
 	}
+	o.tasks.Go(n.refreshNames)
 	o.tasks.MarkStarted()
 	o.log.Info("member started", "id", cfg.ID, "cluster", o.identity.Initial().ClusterID, "address", o.transport.Addr())
 	if !cfg.Dev {

@@ -231,6 +231,7 @@ func (o *opener) openHistory(engine *Engine) {
 // openTransport listens, and serves the RPCs that other nodes need while this one starts.
 func (o *opener) openTransport(ctx context.Context, ownsLog bool) (err error) {
 	cfg := o.cfg
+	cfg.Network = o.network.direct()
 	var identity transport.Identity
 	if o.known >= fsm.IdentityLevel {
 		if o.bootID, err = bootid.Open(o.stores, func() { o.transport.CloseConflicting() }); err != nil {
@@ -250,7 +251,7 @@ func (o *opener) openTransport(ctx context.Context, ownsLog bool) (err error) {
 		if err := o.survivingGoexit(func() error { return o.copies.CheckStart(ctx) }); err != nil {
 			return err
 		}
-		cfg.Network = o.copies.Network(cfg.Network)
+		cfg.Network = o.network.guarded(o.copies.CheckDial)
 		o.joiner.Network = cfg.Network
 	}
 	o.transport, err = transport.Open(ctx, transport.Config{

@@ -126,6 +126,16 @@ func (r *Recovery) probeVoters(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
+	network := newPeerNetwork(cfg.Network, cfg.Logger)
+	defer network.names.Close()
+	cfg.Network = network.direct()
+	var addresses []string
+	for _, id := range members.Voters() {
+		if id != cfg.ID {
+			addresses = append(addresses, members.Addresses(id)...)
+		}
+	}
+	network.names.Await(ctx, addresses...) // a slow lookup must not make a running voter look dead
 	t, err := transport.Open(ctx, transport.Config{
 		Network: cfg.Network, Listen: cfg.Listen, Cluster: r.Folder.ClusterID, ID: cfg.ID, Logger: cfg.Logger,
 		Resolve: members.Address, Alternatives: members.Addresses,

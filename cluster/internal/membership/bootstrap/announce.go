@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/names"
 )
 
 // A member that has lost its disk knows only the addresses in its configuration, and the cluster may
@@ -98,7 +99,8 @@ func (s *Starter) announce(ctx context.Context, a announcement) (origin, error) 
 	if err != nil {
 		return origin{}, err
 	}
-	return s.atAnyAddress(ctx, a.To, peer.KindAnnounce, body)
+	// An announcement can stop its receiver.
+	return s.atAnyAddress(names.RequireFresh(ctx), a.To, peer.KindAnnounce, body)
 }
 
 // ServeAnnouncement handles an announcement.

@@ -3,42 +3,17 @@ package bootstrap
 import (
 	"context"
 	"fmt"
-	"net"
 
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/transport"
 )
 
-// Network returns the network on which the member dials its peers. If the member has ever moved, that
-// network calls checkPeer before it connects. A periodic search would be too late: when a partition
-// heals, a single Raft request from a copy can depose the original's leader.
-func (g *CopyGuard) Network(network transport.Network) transport.Network {
+// CheckDial runs before each dial of a peer, and calls checkPeer if the member has ever moved. A periodic search
+// would be too late: when a partition heals, a single Raft request from a copy can depose the original's leader.
+func (g *CopyGuard) CheckDial(ctx context.Context, address string) error {
 	if !g.moving && g.former == "" {
-		return network
+		return nil
 	}
-	switch secure, ok := network.(transport.TLS); {
-	case ok: // the transport recognizes TLS by its type
-		if secure.Network == nil {
-			secure.Network = transport.Plaintext
-		}
-		secure.Network = guardedNetwork{secure.Network, g}
-		return secure
-	case network == nil:
-		network = transport.Loopback
-	}
-	return guardedNetwork{network, g}
-}
-
-type guardedNetwork struct {
-	transport.Network
-	guard *CopyGuard
-}
-
-func (n guardedNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
-	if err := n.guard.checkPeer(ctx, address); err != nil {
-		return nil, err
-	}
-	return n.Network.Dial(ctx, address)
+	return g.checkPeer(ctx, address)
 }
 
 // checkPeer fails if the peer at an address is unreachable, or works with another process of this

@@ -21,6 +21,7 @@ import (
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/names"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -32,6 +33,7 @@ type JoinClient struct {
 	Addresses                                   []string
 	Discover                                    func(ctx context.Context) ([]string, error)
 	Network                                     transport.Network
+	Names                                       *names.Cache // of Network
 	Log                                         hclog.Logger
 }
 
@@ -69,6 +71,7 @@ func (c *JoinClient) Join(ctx context.Context) (JoinResponse, error) {
 		addresses, err := c.FindAddresses(ctx)
 		addresses = listener.addTo(addresses)
 		for _, address := range addresses {
+			c.Names.Refresh(retryInterval, addresses...) // slow lookups run side by side
 			var admitted JoinResponse
 			if admitted, err = c.requestJoin(ctx, address, false); err == nil {
 				return admitted, admitted.Check()
@@ -106,7 +109,8 @@ func (c *JoinClient) requestJoin(ctx context.Context, address string, member boo
 	if err != nil {
 		return JoinResponse{}, err
 	}
-	encoded, err := transport.Ask(ctx, c.Network, c.Self, address, peer.KindJoin, body)
+	// An unrelated node would see the token, and its rejection would be final.
+	encoded, err := transport.Ask(names.RequireFresh(ctx), c.Network, c.Self, address, peer.KindJoin, body)
 	if err != nil {
 		return JoinResponse{}, err
 	}

@@ -68,6 +68,9 @@ func (s *Starter) CheckPeers(ctx context.Context) error {
 	if err != nil || initialMembers == nil && !s.mayHaveRival() {
 		return err
 	}
+	if initialMembers != nil { // a slow lookup must not cause a refusal
+		s.Names.Await(ctx, slices.Collect(maps.Values(s.PeerList))...)
+	}
 	found := s.origins(ctx)
 	own := s.Identity.Initial().WithMembers(initialMembers).ClusterID
 	for i, other := range found {

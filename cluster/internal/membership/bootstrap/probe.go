@@ -46,15 +46,22 @@ func (s *Starter) decide(ctx context.Context) error {
 	if err := s.loadExists(); err != nil {
 		return err
 	}
-	for blocked := false; ctx.Err() == nil; s.probe.pause(ctx, retryInterval) {
+	for blocked, warned := false, false; ctx.Err() == nil; s.probe.pause(ctx, retryInterval) {
+		hidden := s.hiddenByDNS() // an answer during the round may come too late for its question
 		_, _ = peer.All(ctx, s.Peers, s.Members.Others(s.Self), s.askHasLog)
+		empty := s.probe.seenEmpty(s.Self)
+		hidden = slices.DeleteFunc(append(hidden, s.hiddenByDNS()...), func(id string) bool { return slices.Contains(empty, id) })
+		if len(hidden) > 0 && s.listenLeft() <= 0 && !warned {
+			warned = true
+			s.Log.Warn("waiting for DNS before a bootstrap, because a peer may have the cluster's log", "peer", hidden[0])
+		}
 		if mismatch := s.probe.mismatch(); blocked != (mismatch != nil) {
 			blocked = !blocked
 			if err := s.recordPeersMismatch(mismatch); err != nil {
 				return err
 			}
 		}
-		agrees := s.probe.state().quorumEmpty && !blocked && !s.NoBootstrap && s.finishListening(ctx)
+		agrees := s.probe.state().quorumEmpty && !blocked && len(hidden) == 0 && !s.NoBootstrap && s.finishListening(ctx)
 		switch {
 		case s.probe.state().exists:
 			return nil
@@ -67,6 +74,13 @@ func (s *Starter) decide(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// hiddenByDNS returns the other members that may be unreachable only because DNS is slow or has failed.
+func (s *Starter) hiddenByDNS() []string {
+	return slices.DeleteFunc(s.Members.Others(s.Self), func(id string) bool {
+		return !slices.ContainsFunc(s.Members.Addresses(id), s.Names.Uncertain)
+	})
 }
 
 // listenTime is how long a member without a log listens for an existing cluster before it

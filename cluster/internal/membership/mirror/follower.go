@@ -61,6 +61,8 @@ type Follower struct {
 	order     order
 	stalls    int
 	stalledAt time.Time
+	// discovery is the last call of Addresses, or nil. The same goroutine uses it.
+	discovery *discovery
 
 	mu struct {
 		sync.Mutex

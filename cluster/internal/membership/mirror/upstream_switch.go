@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/names"
 	"example.com/gstate/internal/version"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
@@ -89,6 +90,10 @@ func (f *Follower) run(ctx context.Context, current *upstream) {
 		}
 		// A lagging member is better than none, or than one that has no leader.
 		next, err := f.seek(ctx, current, attempt > 0 && !f.Leaders.HasLeader())
+		if errors.Is(err, errs.ErrWrongIdentity) {
+			// Another cluster may have inherited a remembered address.
+			next, err = f.seek(names.RequireFresh(ctx), current, true)
+		}
 		switch {
 		case next != nil:
 			current.leave()
@@ -244,9 +249,10 @@ func (f *Follower) greetEach(ctx context.Context, addresses iter.Seq[string], ou
 
 // addresses returns the configured addresses that have not been tried, in random order.
 func (f *Follower) addresses(ctx context.Context, outcome *attempts) []string {
-	found, err := f.Addresses(ctx)
+	found, err := f.discover(ctx)
 	if err != nil {
 		outcome.problems = append(outcome.problems, err)
+		outcome.hope = outcome.hope || errors.Is(err, errDiscovering) // the cluster may have moved
 	}
 	found = slices.DeleteFunc(slices.Clone(found), func(address string) bool { return slices.Contains(outcome.failed, address) })
 	rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })

@@ -187,8 +187,10 @@ func (m *Manager) Serve(ctx context.Context, from string, body []byte) ([]byte, 
 	if err := json.Unmarshal(body, &c); err != nil {
 		return nil, err
 	}
-	if err := m.checkInstance(ctx, c); err != nil {
+	if err := m.checkInstance(ctx, c); errors.Is(err, tree.ErrExists) {
 		return json.Marshal(Rejected(err))
+	} else if err != nil {
+		return nil, err
 	}
 	result, err := m.changeAsLeader(ctx, c)
 	if err != nil {
@@ -349,6 +351,9 @@ func (m *Manager) checkInstance(ctx context.Context, c Change) error {
 	})
 	for i, instance := range instances {
 		if instance != "" && instance != c.Instance {
+			if m.Names.Stale(addresses[i]) { // the process may belong to another cluster, so the requester retries
+				return fmt.Errorf("waiting for DNS: a node with the ID %q responds at the last known address of %s", c.Member, addresses[i])
+			}
 			return fmt.Errorf("%w: member %q is already running at %s; stop it first, or give this node a different ID", tree.ErrExists, c.Member, addresses[i])
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/names"
 )
 
 // Env is a node's view of its cluster. The components above package leadership embed it.
@@ -21,8 +22,10 @@ type Env struct {
 	Members *membership.View
 	Leaders *leadership.Tracker
 	Peers   *peer.Client
-	Tasks   *lifecycle.Group
-	Log     hclog.Logger
+	// Names has the DNS answers of the node's dials. It may be nil.
+	Names *names.Cache
+	Tasks *lifecycle.Group
+	Log   hclog.Logger
 	// The timeouts are those of cluster.Config.
 	HeartbeatTimeout, ElectionTimeout, LeaderWait time.Duration
 }
