@@ -33,6 +33,7 @@ type Page[T any] struct {
 // Find returns a page of the matching entries in this node's local state, which can be stale. It does not
 // contact other members. Following [Page.Next] yields each match exactly once, unless that entry is
 // written meanwhile. A field that is not stored counts as its zero value; [tree.Find] has the exact rules.
+// A transaction does not validate Find; use [Map.FindIn] there.
 //
 // In key order, Find visits entries until the page is full. For another order it visits all entries,
 // unless an index serves the search; see [Map.AddIndex].

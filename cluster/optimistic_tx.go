@@ -42,6 +42,8 @@ type Tx struct {
 	// moving lists the arrays whose elements the transaction has shifted. A read
 	// inside one depends on the whole original array.
 	moving []tree.Path
+	// searchWork is the query work that Map.FindIn has spent.
+	searchWork int
 	// err collects the errors of invalid reads.
 	err error
 }

@@ -43,7 +43,7 @@ func Of(query tree.Query, before, after *tree.Tree, writes []Write) Inputs {
 	var in Inputs
 	if len(query.Reads(tree.New(), 0)) > 1 || query.MayFollowLinks(before) || query.MayFollowLinks(after) {
 		reads := slices.Concat(query.Reads(before, fsm.MaxQueryWork), query.Reads(after, tree.MaxAfreshWork))
-		if reads = fewest(reads); slices.ContainsFunc(reads, func(p tree.Path) bool { return touches(writes, p) }) {
+		if reads = Fewest(reads); slices.ContainsFunc(reads, func(p tree.Path) bool { return touches(writes, p) }) {
 			in.Subtrees = reads
 		}
 		return in
@@ -52,7 +52,7 @@ func Of(query tree.Query, before, after *tree.Tree, writes []Write) Inputs {
 	if text, err := query.At(nil).MarshalJSON(); err != nil || in.add(query.Path(), text, writes) != nil {
 		return Inputs{Subtrees: []tree.Path{query.Path()}}
 	}
-	in.Subtrees = fewest(in.Subtrees)
+	in.Subtrees = Fewest(in.Subtrees)
 	return in
 }
 
@@ -184,8 +184,8 @@ func touches(writes []Write, subtree tree.Path) bool {
 	})
 }
 
-// fewest returns at most maxSubtrees distinct subtrees that cover the given ones. It reuses the slice.
-func fewest(paths []tree.Path) []tree.Path {
+// Fewest returns at most maxSubtrees distinct subtrees that cover the given ones. It reuses the slice.
+func Fewest(paths []tree.Path) []tree.Path {
 	slices.SortFunc(paths, slices.Compare)
 	for depth := tree.MaxDepth; ; depth-- {
 		if paths = slices.CompactFunc(paths, tree.Path.Equal); len(paths) <= maxSubtrees {

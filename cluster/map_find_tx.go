@@ -1,0 +1,85 @@
+package cluster
+
+import (
+	"example.com/gstate/cluster/internal/writes/readset"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// FindIn is like [Map.Find], but searches the transaction's view, which includes its own writes. The transaction
+// commits only if the page still has the same keys and values, so it can enforce a rule such as "at most three
+// cards in a column". An entry that the transaction has written has the Revision 0. FindIn fails as Find does.
+//
+// A write to an entry that matches neither before nor afterwards does not conflict, except in these cases:
+//
+//   - The transaction has written that entry before the search.
+//   - Only T can tell that the entry does not match, as for a duration or a type with a Compare method.
+//   - The search follows a link, or the transaction's searches together visit more than half of
+//     [fsm.MaxQueryWork] items. Any change to the map then conflicts.
+//
+// Every member repeats the filter at the commit, without an index. For a large map that changes often, keep a
+// count or a lookup key instead. On a node that has just started, FindIn may wait to learn the feature level.
+func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
+	view := tx.draft.Tree()
+	var indexes []tree.Index
+	if m.node != nil && len(tx.changes) == 0 { // indexes follow committed trees only
+		_, indexes = m.node.watches.Indexed()
+	}
+	query, subtrees := tree.FindReads[T](view, m.path, tree.Search(search), indexes...)
+	if len(subtrees) == 0 && !tx.readSearch(query, view) {
+		subtrees = []tree.Path{m.path}
+	}
+	for _, path := range readset.Fewest(subtrees) {
+		tx.readItem(path, fsm.CondUnmodified)
+	}
+	page, err := m.find(view, search, indexes)
+	for i := range page.Entries {
+		if entry := &page.Entries[i]; entry.Revision > tx.committed {
+			entry.Revision = 0 // the cluster may give the view's revision to another write
+		}
+	}
+	return page, err
+}
+
+const (
+	// maxSearchWork leaves the rest of a command's work to Tx.Query, which has no other way to be validated.
+	maxSearchWork = fsm.MaxQueryWork / 2
+	// searchLevel is the feature level from which the members compare values as a search does.
+	searchLevel fsm.Level = 3
+)
+
+// readSearch adds the result that a query from tree.FindReads has on view to the read set. It adds nothing
+// and reports false if the members cannot validate that result.
+func (tx *Tx) readSearch(query tree.Query, view *tree.Tree) bool {
+	if tx.level() < searchLevel {
+		return false
+	}
+	for _, array := range tx.moving {
+		if query.Path().HasPrefix(array) {
+			return false
+		}
+	}
+	var inputs readset.Inputs
+	if len(tx.changes) > 0 {
+		inputs = readset.Of(query, tx.base, view, tx.changes)
+	}
+	if len(inputs.Windows) > 0 {
+		query = inputs.Windows[0].Wider // the query has one selection
+	}
+	// The name differs from those of Tx.Query, which replaces its entries.
+	key := readKey{fsm.CondResult, "find " + query.String()}
+	if _, known := tx.reads[key]; !known {
+		left := maxSearchWork - tx.searchWork
+		value, exists, err := tx.base.Edit().EvalBounded(query, &left)
+		tx.searchWork = maxSearchWork - left
+		c := fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(value, exists)}
+		if err != nil || c.Validate() != nil {
+			return false
+		}
+		tx.remember(key, c)
+	}
+	for _, path := range inputs.Subtrees {
+		tx.readBase(path, fsm.CondUnmodified)
+	}
+	return true
+}
