@@ -43,7 +43,11 @@
 //	fan-out       the same, until all of 1,000 watchers on the other nodes have the event
 //	idle watches  writes per second with and without 100,000 watches of other keys
 //	failover      longest time without an acknowledged write when the leader is killed
+//	vanish        the same when the leader stops responding, and no connection is reset
 //	closing       the same when the leader shuts down gracefully
+//	catch-up 40ms, catch-up 150ms
+//	              time until a restarted follower has applied 4,000 entries that it missed, with
+//	              that round-trip time between the nodes
 //	idle          CPU use of a cluster without clients
 //	memory        bytes per item for -items items, the time a killed node takes to recover
 //	              them, and how many of 20,000 offered writes per second succeed meanwhile
@@ -69,5 +73,6 @@
 // their standard input closes, and proxy.go delays the traffic between them. worker.go and
 // worker_*.go serve the parent's requests inside a process, and profile.go profiles it. The
 // experiments are in experiment.go, delay.go, workloads.go, contention.go, watch.go, failover.go,
-// resources.go and mirrors.go. results.go writes the output, and compares it with an earlier run.
+// catchup.go, resources.go and mirrors.go. results.go writes the output, and
+// compares it with an earlier run.
 package main

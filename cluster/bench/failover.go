@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"example.com/gstate/cluster/bench/system"
@@ -21,6 +22,14 @@ const (
 // nodes.
 func failover(ctx context.Context, f *fleet, _ Options) ([]Figure, error) {
 	return f.gap(ctx, "gap when the leader is killed", f.kill)
+}
+
+// vanish is like failover, but suspends the leader's process. As when a machine vanishes, the other nodes
+// get no response, no reset and no refusal. Closing the fleet kills the process.
+func vanish(ctx context.Context, f *fleet, _ Options) ([]Figure, error) {
+	return f.gap(ctx, "gap when the leader vanishes", func(leader int) error {
+		return f.processes[leader].command.Process.Signal(syscall.SIGSTOP)
+	})
 }
 
 // closing is like failover, but shuts the leader down gracefully.

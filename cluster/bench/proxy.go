@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,7 +15,7 @@ import (
 type delayProxy struct {
 	listener net.Listener
 	target   string
-	oneWay   time.Duration
+	oneWay   atomic.Int64 // a time.Duration
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 }
@@ -26,7 +27,8 @@ func newDelayProxy(address, target string, roundTrip time.Duration) (*delayProxy
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &delayProxy{listener: listener, target: target, oneWay: roundTrip / 2, cancel: cancel}
+	p := &delayProxy{listener: listener, target: target, cancel: cancel}
+	p.setRoundTrip(roundTrip)
 	p.running.Go(func() {
 		for {
 			conn, err := listener.Accept()
@@ -38,6 +40,11 @@ func newDelayProxy(address, target string, roundTrip time.Duration) (*delayProxy
 	})
 	return p, nil
 }
+
+// setRoundTrip sets the delay of the data that arrives from now on, also on open connections.
+func (p *delayProxy) setRoundTrip(roundTrip time.Duration) { p.oneWay.Store(int64(roundTrip / 2)) }
+
+func (p *delayProxy) delay() time.Duration { return time.Duration(p.oneWay.Load()) }
 
 // close closes all connections and waits for the proxy's goroutines.
 func (p *delayProxy) close() {
@@ -61,7 +68,7 @@ func (p *delayProxy) serve(ctx context.Context, client net.Conn) {
 	var directions sync.WaitGroup
 	for _, pair := range [][2]net.Conn{{client, server}, {server, client}} {
 		line := &delayLine{wake: make(chan struct{}, 1)}
-		directions.Go(func() { line.receive(pair[0], p.oneWay) })
+		directions.Go(func() { line.receive(pair[0], p.delay) })
 		directions.Go(func() {
 			if line.deliver(pair[1].(*net.TCPConn)) != nil {
 				closeBoth()
@@ -86,13 +93,13 @@ type chunk struct {
 }
 
 // receive queues data until from ends.
-func (l *delayLine) receive(from net.Conn, delay time.Duration) {
+func (l *delayLine) receive(from net.Conn, delay func() time.Duration) {
 	defer close(l.wake)
 	buffer := make([]byte, 256<<10)
 	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
-			next := chunk{due: time.Now().Add(delay), data: bytes.Clone(buffer[:n])}
+			next := chunk{due: time.Now().Add(delay()), data: bytes.Clone(buffer[:n])}
 			l.mu.Lock()
 			l.chunks = append(l.chunks, next)
 			l.mu.Unlock()

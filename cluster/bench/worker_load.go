@@ -217,9 +217,10 @@ func (w *Worker) Gap(load Load, gap *time.Duration) error {
 	return nil
 }
 
-// attemptTimeout limits one write while the leader may be down. retryPause follows a failed write.
+// attemptTimeout limits one write while the leader may be down. It is short because etcd does not resend a write
+// that the old leader has lost, so a long one would be measured in place of the election. retryPause follows a failed write.
 const (
-	attemptTimeout = 10 * time.Second
+	attemptTimeout = 100 * time.Millisecond
 	retryPause     = time.Millisecond
 )
 

@@ -74,3 +74,13 @@ func TestLostOperationNeitherStallsNorLengthensALoad(t *testing.T) {
 		}
 	})
 }
+
+func TestLostWriteAddsLittleToAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := Worker{member: new(lossyMember)}
+		var gap time.Duration
+		if err := w.Gap(Load{Clients: 1, Lasts: time.Second, Keys: 1}, &gap); err != nil || gap > 110*time.Millisecond {
+			t.Errorf("gap = %v, %v; want at most 110 ms", gap, err)
+		}
+	})
+}
