@@ -239,6 +239,7 @@ func (o *opener) handleRPCs(notices *commitnotice.Receiver, detector *failover.D
 		peer.KindMember:       o.joins.ServeMember,
 		peer.KindLivenessPoll: detector.ServeLivenessPoll,
 		peer.KindFailover:     detector.ServeFailover,
+		peer.KindLeaderSilent: only(detector.ServeLeaderSilent),
 		peer.KindHasLog:       o.starter.ServeHasLog,
 	} {
 		o.transport.Handle(kind, serve)

@@ -25,7 +25,7 @@ func TestBytesOfMessages(t *testing.T) {
 			[]byte{3, 2, 1, 0xac, 0x02, 5, 0, 4, 9}},
 		"kinds":      {[]byte{byte(peer.KindForward), byte(peer.KindReadIndex), byte(peer.KindTerm), byte(peer.KindCommitted)}, []byte{1, 2, 3, 4}},
 		"membership": {[]byte{byte(peer.KindJoin), byte(peer.KindChange), byte(peer.KindProgress), byte(peer.KindMember)}, []byte{8, 9, 10, 11}},
-		"succession": {[]byte{byte(peer.KindLivenessPoll), byte(peer.KindFailover)}, []byte{13, 14}},
+		"succession": {[]byte{byte(peer.KindLivenessPoll), byte(peer.KindFailover), byte(peer.KindLeaderSilent)}, []byte{13, 14, 79}},
 		"change":     {encoded(t, reconfig.Change{Action: reconfig.Move, Member: "a", Address: "b:1"}), []byte(`{"action":"move","member":"a","address":"b:1"}`)},
 		"changed":    {encoded(t, reconfig.Result{Leader: "a", Term: 7}), []byte(`{"leader":"a","term":7}`)},
 		"refusal":    {encoded(t, reconfig.Result{Rejection: "majority", Text: "no"}), []byte(`{"refusal":"majority","text":"no"}`)},
@@ -53,7 +53,7 @@ func FuzzRequestOfAMember(f *testing.F) {
 	for kind, body := range map[transport.Kind][]byte{
 		peer.KindForward: fsm.AppendList(nil, [][]byte{fsm.EncodeTick(1)}), peer.KindReadIndex: nil, peer.KindTerm: nil, peer.KindCommitted: peer.EncodeNumbers(1, 1),
 		peer.KindLevel: nil, peer.KindCheckpoint: nil, peer.KindProgress: nil, peer.KindMember: []byte("a:1"), peer.KindReport: nil, peer.KindHasLog: nil,
-		peer.KindChange: []byte(`{"action":"add","member":"b","address":"b:1","empty":true}`), peer.KindInstance: []byte("a"),
+		peer.KindChange: []byte(`{"action":"add","member":"b","address":"b:1","empty":true}`), peer.KindInstance: []byte("a"), peer.KindLeaderSilent: peer.EncodeNumbers(2, 1, 1),
 		peer.KindReadInTerm: peer.EncodeNumbers(2), peer.KindFailover: peer.EncodeNumbers(1, 1), peer.KindJoin: []byte(`{"cluster":"gstate","id":"b","address":"b:1","token":"t"}`),
 	} {
 		f.Add(byte(kind), body)

@@ -1,4 +1,5 @@
-// Package failover starts an election at once when the leader's process has died.
+// Package failover starts an election at once when the leader's process has died, or when a quorum has had
+// no contact with the leader for the heartbeat timeout.
 package failover
 
 import (
@@ -7,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"syscall"
+	"time"
 
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/errs"
@@ -27,34 +30,43 @@ import (
 //     transfer, in which the others vote although they know a leader.
 //
 // The election itself is ordinary Raft. If the leader's host is down, the heartbeat timeout
-// applies.
+// applies; see silence.go.
 
 // Raft is the part of *raftnet.Transport that a Detector uses.
 type Raft interface {
 	LastEntry(ctx context.Context) (index, term uint64, err error)
+	CurrentTerm() uint64
+	UntilSilent() time.Duration
+	CanCampaign() bool
 	Campaign(ctx context.Context)
 }
 
-// Detector watches the leader's process, and takes part in the choice of its successor.
+// Detector watches the leader, and takes part in the choice of its successor.
 type Detector struct {
 	component.Env
 	Raft Raft
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
+
+	// lastStall is when a silent leader last responded to a probe. Only replaceIfUnreachable uses it.
+	lastStall time.Time
 }
 
-// Run keeps a long poll open to the current leader, across leader changes.
+// Run watches the current leader, across leader changes.
 func (d *Detector) Run(ctx context.Context) {
 	for d.Leaders.AwaitOther(ctx) == nil {
 		leader, _, _ := d.Leaders.Current()
-		d.pollLeader(ctx, leader)
+		following, cancel := d.Leaders.WhileLeader(ctx, leader)
+		var watching sync.WaitGroup
+		watching.Go(func() { d.watchSilence(following, leader) })
+		d.pollLeader(following, leader)
+		watching.Wait()
+		cancel()
 	}
 }
 
-// pollLeader keeps a long poll open to leader until the leader changes.
+// pollLeader keeps a long poll open to leader until ctx is done.
 func (d *Detector) pollLeader(ctx context.Context, leader string) {
-	ctx, cancel := d.Leaders.WhileLeader(ctx, leader)
-	defer cancel()
 	for attempt := 0; ctx.Err() == nil; attempt++ {
 		_, err := d.Peers.Call(ctx, leader, peer.KindLivenessPoll, nil)
 		if errors.Is(err, transport.ErrConnLost) {
@@ -82,23 +94,31 @@ func (d *Detector) requestFailover(ctx context.Context) bool {
 		return false
 	}
 	voters := d.Members.Voters()
+	return d.countAgreement(ctx, voters, peer.KindFailover, peer.EncodeNumbers(index, term)) > len(voters)/2
+}
+
+// countAgreement sends a request to voters, and returns how many agree, or 0 if one objects. A voter of
+// an earlier release, which lacks KindLeaderSilent, counts as objecting because it may have a newer log.
+func (d *Detector) countAgreement(ctx context.Context, voters []string, kind transport.Kind, body []byte) int {
 	asking, stop := context.WithTimeout(ctx, d.HeartbeatTimeout/4) // some voters may be unreachable
 	defer stop()
 	results, _ := peer.All(asking, d.Peers, voters, func(ctx context.Context, voter string) error {
-		_, err := d.Peers.Call(ctx, voter, peer.KindFailover, peer.EncodeNumbers(index, term))
-		if _, rejected := errors.AsType[*transport.RemoteError](err); rejected {
+		_, err := d.Peers.Call(ctx, voter, kind, body)
+		if _, rejected := errors.AsType[*transport.RemoteError](err); rejected || kind == peer.KindLeaderSilent && errors.Is(err, transport.ErrNoHandler) {
 			stop()
 		}
 		return err
 	})
+	if errors.Is(asking.Err(), context.Canceled) { // also if a new leader was elected meanwhile
+		return 0
+	}
 	agreed := 0
 	for _, err := range results {
 		if err == nil {
 			agreed++
 		}
 	}
-	rejected := errors.Is(asking.Err(), context.Canceled) // also if a new leader was elected meanwhile
-	return !rejected && agreed > len(voters)/2
+	return agreed
 }
 
 // ServeFailover returns nil if this node agrees that the sender should replace the

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"example.com/gstate/cluster/internal/membership/failover"
 	"example.com/gstate/cluster/internal/shared/peer"
@@ -15,7 +16,16 @@ import (
 )
 
 // fakeRaft has a log that ends at index 10 of term 2.
-type fakeRaft struct{ campaigned atomic.Bool }
+type fakeRaft struct {
+	campaigned atomic.Bool
+	// silentAt is when the heartbeat timeout expires.
+	silentAt time.Time
+	unfit    bool
+}
+
+func (*fakeRaft) CurrentTerm() uint64          { return 2 }
+func (r *fakeRaft) UntilSilent() time.Duration { return time.Until(r.silentAt) }
+func (r *fakeRaft) CanCampaign() bool          { return !r.unfit }
 
 func (*fakeRaft) LastEntry(context.Context) (index, term uint64, err error) { return 10, 2, nil }
 func (r *fakeRaft) Campaign(context.Context)                                { r.campaigned.Store(true) }
@@ -41,7 +51,7 @@ func TestCampaignNeedsADeadLeaderAQuorumAndNoObjection(t *testing.T) {
 		{"only the connection is lost", transport.ErrConnLost, nil, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r := new(fakeRaft)
+			r := &fakeRaft{silentAt: time.Now().Add(time.Second)}
 			detector, n := newDetector(t, r, nil)
 			n.Script[peer.KindLivenessPoll] = func(context.Context, string, []byte) ([]byte, error) { return nil, c.poll }
 			n.Script[peer.KindFailover] = func(_ context.Context, id string, _ []byte) ([]byte, error) { return nil, c.responses[id] }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -75,6 +76,7 @@ func (t *Transport) handleHeartbeat(request raft.RPC) {
 	}
 	current := leaderTerm >= term
 	if current {
+		t.lastHeartbeat.Store(new(time.Now()))
 		select {
 		case t.heartbeats <- raft.RPC{Command: request.Command, RespChan: make(chan raft.RPCResponse, 1)}:
 		default: // a heartbeat is already queued, and more will follow
@@ -146,7 +148,12 @@ func (t *Transport) LastEntry(ctx context.Context) (index, term uint64, err erro
 }
 
 // Campaign makes this node start an election in which the others vote even though they know a leader.
-func (t *Transport) Campaign(ctx context.Context) { t.inject(ctx, timeoutNow()) }
+func (t *Transport) Campaign(ctx context.Context) {
+	t.lastCampaign.Store(&campaign{term: t.opt.Raft.CurrentTerm() + 1, began: time.Now()})
+	if response, _ := t.ask(ctx, raft.RPC{Command: timeoutNow()}); response.Error != nil {
+		t.lastCampaign.Store(nil)
+	}
+}
 
 // AskToCampaign makes another voter do as Campaign does. It blocks until the voter responds.
 func (t *Transport) AskToCampaign(id string) error {

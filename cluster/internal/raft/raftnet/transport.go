@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -61,6 +62,10 @@ type Transport struct {
 	pipelined chan raft.RPC
 	// heartbeats buffers one heartbeat that has been acknowledged but not yet passed to Raft.
 	heartbeats chan raft.RPC
+	// lastHeartbeat is when the last heartbeat of a current leader arrived, or nil.
+	lastHeartbeat atomic.Pointer[time.Time]
+	// lastCampaign is the last election that Campaign has started, or nil.
+	lastCampaign atomic.Pointer[campaign]
 	// newerTerms buffers the term of one heartbeat, if that term is newer than Raft's.
 	newerTerms chan uint64
 }
@@ -181,7 +186,7 @@ func (t *Transport) checkRPC(ctx context.Context, message any) error {
 	case *raft.RequestVoteRequest:
 		return cmp.Or(t.checkCandidate(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex), t.checkRepeated(message))
 	case *raft.RequestPreVoteRequest:
-		return t.checkCandidate(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex)
+		return cmp.Or(t.checkCandidate(&message.RPCHeader, message.LastLogTerm, message.LastLogIndex), t.checkRival(message))
 	case *raft.TimeoutNowRequest:
 		if t.opt.Raft.State() != raft.Follower {
 			// A candidate would store new configurations, but still count votes by the old one.

@@ -73,6 +73,22 @@ func (t *Transport) checkRepeated(request *raft.RequestVoteRequest) error {
 	return err
 }
 
+// campaign is an election for which the voters have chosen this node as the only candidate.
+type campaign struct {
+	term  uint64
+	began time.Time
+}
+
+// checkRival rejects a pre-vote for the term of this node's campaign. Raft would grant it although this node votes for
+// itself, and the sender would then split the vote. The rejection ends with Raft's longest election timer, because a
+// sender that has missed the campaign needs the pre-vote to reach that term.
+func (t *Transport) checkRival(request *raft.RequestPreVoteRequest) error {
+	if own := t.lastCampaign.Load(); own != nil && own.term == request.Term && time.Since(own.began) < 2*t.opt.ElectionTimeout {
+		return errors.New("this member is already a candidate in that term")
+	}
+	return nil
+}
+
 // checkCandidate returns nil if this member may vote for a candidate with the given last log entry.
 func (t *Transport) checkCandidate(candidate *raft.RPCHeader, term, index uint64) error {
 	if err := t.opt.Voting.CheckVote(term, index); err != nil {

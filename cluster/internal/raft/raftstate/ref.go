@@ -46,6 +46,14 @@ func (ref *Ref) ElectionTimeout() time.Duration {
 	return read(ref, func(*raft.Raft) time.Duration { return ref.electionTimeout })
 }
 
+// HeartbeatTimeout returns Raft's heartbeat timeout, which Config.Tune may have changed.
+func (ref *Ref) HeartbeatTimeout() time.Duration {
+	return read(ref, (*raft.Raft).ReloadableConfig).HeartbeatTimeout
+}
+
+// LastContact returns when Raft last accepted a leader's request, granted a vote or stepped down.
+func (ref *Ref) LastContact() time.Time { return read(ref, (*raft.Raft).LastContact) }
+
 // Started reports whether Set was called.
 func (ref *Ref) Started() bool { return ref.raft.Load() != nil }
 

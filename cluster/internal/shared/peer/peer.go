@@ -152,6 +152,8 @@ func Reachable(ctx context.Context, t Caller, id string) bool {
 //	                                             writes, write time in microseconds
 //	KindLivenessPoll  empty                      none until the receiver stops
 //	KindFailover      last log index and term    empty to agree, or an error with the objection
+//	KindLeaderSilent  current term, last log     as for KindFailover
+//	                  index and term
 //	KindHasLog        empty (sender has no log)  whether any member is known to have a log
 //	KindInstance *    member ID                  a random token; empty if the receiver has another ID
 //	KindReadInTerm    the sender's term          read index
@@ -217,6 +219,7 @@ const (
 	KindEndTurn      transport.Kind = 72
 	KindTiming       transport.Kind = 76
 	KindSlowElection transport.Kind = 77
+	KindLeaderSilent transport.Kind = 79
 	KindOwnWorkers   transport.Kind = 84
 	KindWorkers      transport.Kind = 85
 )
