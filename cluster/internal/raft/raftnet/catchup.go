@@ -19,6 +19,9 @@ const (
 	minBatchBytes = 256 << 10
 	// maxBatchBytes fits every member's memory budget, which must allow for one command of that size.
 	maxBatchBytes = fsm.MaxCommandBytes
+	// maxGrowth limits a request to a multiple of the last one. A rate limiter lets a small request pass
+	// at once, so its duration says little about the link.
+	maxGrowth = maxBatchBytes / minBatchBytes
 	// entryOverhead is about the memory that an entry takes beyond its data while a member decodes and stores it.
 	entryOverhead = 256
 )
@@ -94,7 +97,7 @@ func (t *Transport) recordBatch(id raft.ServerID, message *raft.AppendEntriesReq
 	switch last := message.PrevLogEntry + uint64(len(message.Entries)); {
 	case err != nil:
 	case response.Success:
-		possible := int64(batchSize(message.Entries...)) * int64(batchTime) / int64(max(took, 1))
+		possible := int64(batchSize(message.Entries...)) * int64(batchTime) / int64(max(took, batchTime/maxGrowth))
 		next.batchBytes, next.remaining = int(min(max(possible, minBatchBytes), maxBatchBytes)), last < end
 		next.position = t.backlogIn(message.Term, id).position
 		if next.remaining {

@@ -29,8 +29,8 @@ func TestBatchFollowsTheLinkAndFitsTheSmallestBudget(t *testing.T) {
 		response raft.AppendEntriesResponse
 		want     int
 	}{
-		"instant":         {0, raft.AppendEntriesResponse{Success: true}, 64},
-		"distant":         {batchTime / 20, raft.AppendEntriesResponse{Success: true}, 20},
+		"instant":         {0, raft.AppendEntriesResponse{Success: true}, 16},
+		"distant":         {batchTime / 10, raft.AppendEntriesResponse{Success: true}, 10},
 		"slow":            {time.Minute, raft.AppendEntriesResponse{Success: true}, 4},
 		"short log":       {0, raft.AppendEntriesResponse{}, 4},
 		"conflicting log": {0, raft.AppendEntriesResponse{LastLog: 1}, 1},
