@@ -212,7 +212,7 @@ func (x *logSizeIndex) cut(index uint64) {
 // within returns the first index of the log suffix that fits in bytes, or 0 if all counted entries
 // fit.
 func (x *logSizeIndex) within(bytes uint64) (first uint64) {
-	if x.total <= bytes {
+	if x.total <= bytes || len(x.marks) == 0 {
 		return 0
 	}
 	kept := slices.IndexFunc(x.marks, func(m logSizeMark) bool { return x.total-m.before <= bytes })

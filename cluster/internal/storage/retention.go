@@ -53,6 +53,11 @@ func (s *snapshotLog) DeleteRange(first, last uint64) error {
 	}
 	if last < end {
 		kept := s.retention.firstKept(first, last, uint64(s.lastSnapshot.Load().Bytes))
+		// A member may get this snapshot later. Raft reads the term of its last entry from the log
+		// if there is a newer snapshot by the end of the transfer.
+		if last == s.newest() {
+			kept = min(kept, last)
+		}
 		if kept <= first {
 			return nil
 		}

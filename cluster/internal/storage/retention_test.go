@@ -43,3 +43,15 @@ func TestCompactionRetainsEntriesWithinLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptiedLogFitsAnySize(t *testing.T) {
+	var sizes logSizeIndex
+	for index := range uint64(4) {
+		sizes.add(index+1, logSizeMarkInterval)
+	}
+	sizes.compact(2)
+	sizes.cut(3) // a snapshot from the leader replaces the log
+	if first := sizes.within(logSizeMarkInterval); first != 0 {
+		t.Errorf("the entries from %d on fit, want all", first)
+	}
+}
