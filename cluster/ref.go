@@ -214,6 +214,10 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // recognized by its content, then by a string or ID that no other element has, such as a name,
 // and then by its position.
 //
+// A conversion that T's marshal methods make is not a change; [Map.Migrate] stores it. Update stores
+// it only if the result would otherwise read back differently. For the same reason, Update deletes
+// a stored field with which UnmarshalJSON would override the result, such as a former name.
+//
 // Concurrent calls of Update and [Ref.Upsert] for one item share a commit: change may get the result of
 // such a call on this node before it is committed. The attempt then counts only if that value does get
 // committed. If change depends on anything but its argument, use [Node.Transact] and [Ref.UpdateIn].
@@ -347,9 +351,5 @@ func newEntry[T any](key string, item tree.Item) (Entry[T], error) {
 // keepUnchanged returns stored with the differences between known and written applied to it.
 // known is stored after a round trip through T.
 func keepUnchanged[T any](stored, known, written tree.Value) tree.Value {
-	return preserve.Merge(stored, known, written, func(merged tree.Value) bool {
-		value, err := codec.Decode[T](merged)
-		again, failed := tree.ValueOf(value)
-		return errors.Join(err, failed) == nil && again.Equal(written)
-	})
+	return preserve.Merge(stored, known, written, preserve.ReadsAs[T](written))
 }

@@ -110,7 +110,7 @@ func (s *Setting[T]) keepUnchanged(stored, known, written tree.Value) tree.Value
 	if stored.Kind() == tree.Null && known.Kind() == tree.Object {
 		stored = tree.ObjectValue(nil)
 	}
-	if merged := preserve.Merge(stored, known, written, readsBack); !merged.Equal(written) {
+	if merged, ok := preserve.Differences(stored, known, written, readsBack); ok {
 		return merged
 	}
 	// A stored map replaces the default's, so a change to one of its entries has to store them all.

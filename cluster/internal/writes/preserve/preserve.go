@@ -16,15 +16,28 @@ import (
 )
 
 // Merge returns stored with the differences between known and written applied to it. readsBack
-// reports whether the type decodes a value as written. If no merged value passes that check, which
-// takes a type with unusual marshal methods, Merge returns written.
+// reports whether the type decodes a value as it decodes written.
+//
+// The differences alone may fail that check, for example if an unmarshal method would upgrade the
+// record again and undo the change. Merge then returns the result of Rewrite, without the absent
+// fields that the check does not need.
 func Merge(stored, known, written tree.Value, readsBack func(tree.Value) bool) tree.Value {
+	if merged, ok := Differences(stored, known, written, readsBack); ok {
+		return merged
+	}
+	r := rewriter{stored: stored, known: known, written: written, readsBack: readsBack}
+	r.maximize(&r.keep)
+	return r.maximize(&r.omit)
+}
+
+// Differences is like Merge, but returns false if the differences alone fail readsBack.
+func Differences(stored, known, written tree.Value, readsBack func(tree.Value) bool) (tree.Value, bool) {
 	for _, m := range []merger{{keepOmitted: true}, {}} {
 		if merged := m.value(stored, known, written); readsBack(merged) {
-			return merged
+			return merged, true
 		}
 	}
-	return written
+	return tree.Value{}, false
 }
 
 type merger struct {

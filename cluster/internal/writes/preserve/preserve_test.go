@@ -14,6 +14,13 @@ import (
 // update does what Ref.Update does, for a type that is known only at run time.
 func update(t *testing.T, stored tree.Value, typ reflect.Type, change func(reflect.Value)) tree.Value {
 	t.Helper()
+	return updateBy(t, preserve.Merge, stored, typ, change)
+}
+
+type mergeFunc func(stored, known, written tree.Value, readsBack func(tree.Value) bool) tree.Value
+
+func updateBy(t *testing.T, merge mergeFunc, stored tree.Value, typ reflect.Type, change func(reflect.Value)) tree.Value {
+	t.Helper()
 	read := func(v tree.Value) reflect.Value {
 		value := reflect.New(typ)
 		if err := v.Decode(value.Interface()); err != nil {
@@ -25,7 +32,7 @@ func update(t *testing.T, stored tree.Value, typ reflect.Type, change func(refle
 	known := valueOf(t, value)
 	change(value)
 	written := valueOf(t, value)
-	return preserve.Merge(stored, known, written, func(v tree.Value) bool { return valueOf(t, read(v)).Equal(written) })
+	return merge(stored, known, written, func(v tree.Value) bool { return valueOf(t, read(v)).Equal(written) })
 }
 
 func valueOf(t *testing.T, value reflect.Value) tree.Value {
@@ -122,6 +129,14 @@ func TestMergeChangesOnlyWhatTheFunctionChanged(t *testing.T) {
 		}
 		if got, want := valueOf(t, got.Elem()), valueOf(t, want.Elem()); !got.Equal(want) {
 			t.Fatalf("seed %d: %v on %v\n got %v\nwant %v", seed, updater, stored, got, want)
+		}
+		rewritten := updateBy(t, preserve.Rewrite, stored, updater, edit)
+		got = reflect.New(both)
+		if err := rewritten.Decode(got.Interface()); err != nil || !valueOf(t, got.Elem()).Equal(valueOf(t, want.Elem())) {
+			t.Fatalf("seed %d: Rewrite made %v of %v, and Merge made %v; error %v", seed, rewritten, stored, merged, err)
+		}
+		if again := updateBy(t, preserve.Rewrite, rewritten, updater, func(reflect.Value) {}); !again.Equal(rewritten) {
+			t.Fatalf("seed %d: a second Rewrite made %v of %v", seed, again, rewritten)
 		}
 		if same := update(t, stored, updater, func(v reflect.Value) { v.Field(0).SetString("x") }); same.Len() != stored.Len() {
 			t.Fatalf("seed %d: a new ID added or removed fields of %v: %v", seed, stored, same)
