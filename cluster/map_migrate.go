@@ -1,0 +1,281 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"example.com/gstate/cluster/internal/writes/codec"
+	"example.com/gstate/cluster/internal/writes/preserve"
+	"example.com/gstate/tree"
+)
+
+// MigrateResult reports what a call of [Map.Migrate] has done.
+type MigrateResult struct {
+	// Changed is the number of entries that the call has rewritten. It excludes the
+	// entries of a last write that failed with ErrOutcomeUnknown.
+	Changed int
+	// Unreadable is the number of entries that could not be decoded, and were left as they are.
+	Unreadable int
+	// UnreadableKeys has the keys of up to 1,000 of those entries. Map.All reports them all.
+	UnreadableKeys []string
+}
+
+const (
+	// A batch ends at either bound, so that it delays other writes only briefly.
+	migrateBatchEntries = 256
+	migrateBatchBytes   = 128 << 10
+
+	maxUnreadableKeys = 1000
+)
+
+// Migrate applies change to every entry, and rewrites each entry whose stored form differs from
+// that of the result. Unlike [Map.Update], it stores the whole result, including fields that
+// were absent and conversions that only T's marshal methods have made. Like Update, it keeps
+// the stored fields that T lacks. It neither starts nor renews a TTL, even after [Map.WithTTL].
+//
+// change must be idempotent: given its own result, it must change nothing. It runs on the
+// caller's goroutine, and may run several times for an entry. Migrate can then be interrupted
+// and called again, also on every instance at once.
+//
+// Migrate is safe beside other writers: it loses no edit and recreates no deleted entry. It is
+// not atomic, but makes one pass in key order, in small batches, so its memory does not grow
+// with the map. The pass covers every entry that exists throughout the call. A concurrent or
+// later write can still store the old form, so call Migrate once no instance writes that form.
+//
+// An entry that cannot be decoded as a T is skipped and reported in the result. Migrate
+// finishes the others, and then fails with [ErrWrongKind]. An error from change stops the
+// pass, and is returned in an [*Error] with the entry's path. Otherwise Migrate blocks and
+// fails as [Node.Read] and [Map.Update] do. After any error, the entries that were rewritten
+// stay so, and the result counts them.
+func (m Map[T]) Migrate(ctx context.Context, change func(T) (T, error)) (MigrateResult, error) {
+	pass := migration[T]{entries: m, change: change}
+	err := pass.run(ctx)
+	if err == nil && pass.decodeErr != nil {
+		err = fmt.Errorf("could not decode %d of the entries, such as: %w", pass.result.Unreadable, pass.decodeErr)
+	}
+	return pass.result, err
+}
+
+// migration is the state of one call of Migrate. It takes the node's current tree for each batch,
+// because one tree for the whole pass would keep the old form of every entry in memory.
+type migration[T any] struct {
+	entries Map[T]
+	change  func(T) (T, error)
+	result  MigrateResult
+	// decodeErr is the error of the first unreadable entry.
+	decodeErr error
+}
+
+func (p *migration[T]) run(ctx context.Context) error {
+	node := p.entries.node
+	node.RecordRead(ctx, p.entries.path)
+	t, err := node.Read(ctx)
+	if err != nil {
+		return err
+	}
+	parent, err := p.entries.item(t)
+	if err != nil || parent.Len() == 0 {
+		return err
+	}
+	// The pass ends at the key that is now the last, so that a busy producer cannot prolong it.
+	last := childKeys(parent, parent.Len()-1, parent.Len())[0]
+	for from := 0; ; {
+		keys := childKeys(parent, from, min(from+migrateBatchEntries, positionAfter(parent, last)))
+		if len(keys) == 0 {
+			return nil
+		}
+		if err := p.migrate(ctx, keys); err != nil {
+			return err
+		}
+		if parent, err = p.current(); err != nil {
+			return err
+		}
+		from = positionAfter(parent, keys[len(keys)-1])
+	}
+}
+
+// current returns the map's item in the node's local state.
+func (p *migration[T]) current() (tree.Item, error) {
+	t, err := p.entries.node.ReadLocal()
+	if err != nil {
+		return tree.Item{}, err
+	}
+	return p.entries.item(t)
+}
+
+// childKeys returns the keys of the children at the positions in [from, to).
+func childKeys(parent tree.Item, from, to int) (keys []string) {
+	for key := range parent.ChildrenFrom(from) {
+		if from+len(keys) >= to {
+			break
+		}
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+// positionAfter returns the position of the first child whose key sorts after key.
+func positionAfter(parent tree.Item, key string) int {
+	if _, exists := parent.Child(key); exists {
+		return parent.Position(key) + 1
+	}
+	return parent.Position(key)
+}
+
+// migrate rewrites the entries with the given keys.
+func (p *migration[T]) migrate(ctx context.Context, keys []string) error {
+	for len(keys) > 0 {
+		batch, rest, err := p.plan(ctx, keys)
+		if err != nil {
+			return err
+		}
+		if err := p.write(ctx, batch); err != nil {
+			return err
+		}
+		keys = rest
+	}
+	return nil
+}
+
+// migrationBatch has a conditional operation for each key.
+type migrationBatch struct {
+	keys []string
+	ops  []Op
+}
+
+// plan returns a batch for the first keys, and the keys that did not fit.
+func (p *migration[T]) plan(ctx context.Context, keys []string) (batch migrationBatch, rest []string, err error) {
+	parent, err := p.current()
+	if err != nil {
+		return batch, nil, err
+	}
+	size := 0
+	for i, key := range keys {
+		if size >= migrateBatchBytes {
+			return batch, keys[i:], nil
+		}
+		if ctx.Err() != nil {
+			return batch, nil, p.failed(key, context.Cause(ctx))
+		}
+		item, exists := parent.Child(key)
+		if !exists {
+			continue
+		}
+		stored := item.Value()
+		value, err := codec.Decode[T](stored)
+		if err != nil {
+			p.skip(key, err)
+			continue
+		}
+		rewritten, err := p.rewrite(stored, value)
+		if err != nil {
+			return batch, nil, p.failed(key, err)
+		}
+		if !rewritten.Equal(stored) {
+			path := p.entries.path.Child(key)
+			batch.keys = append(batch.keys, key)
+			batch.ops = append(batch.ops, Put(path, rewritten).If(Unmodified(path, item.Newest())))
+			size += rewritten.Size().Bytes
+		}
+	}
+	return batch, nil, nil
+}
+
+// rewrite returns the new form of stored, which has been decoded as value.
+func (p *migration[T]) rewrite(stored tree.Value, value T) (tree.Value, error) {
+	known, err := tree.ValueOf(value) // before change, which may modify what value points to
+	if err != nil {
+		return tree.Value{}, err
+	}
+	if value, err = p.change(value); err != nil {
+		return tree.Value{}, err
+	}
+	written, err := codec.Encode(value)
+	if err != nil {
+		return tree.Value{}, err
+	}
+	return preserve.Rewrite(stored, known, written, preserve.ReadsAs[T](written)), nil
+}
+
+// write applies a batch. After a conflict or at a limit it migrates each half anew, so it needs a
+// bounded number of writes to isolate the entries that are the cause.
+func (p *migration[T]) write(ctx context.Context, batch migrationBatch) error {
+	switch len(batch.keys) {
+	case 0:
+		return nil
+	case 1:
+		return p.writeOne(ctx, batch.keys[0])
+	}
+	_, err := p.entries.node.Apply(ctx, batch.ops...)
+	if err == nil {
+		p.result.Changed += len(batch.keys)
+		return nil
+	}
+	if !smallerBatchMayPass(err) {
+		return err
+	}
+	half := len(batch.keys) / 2
+	if err := p.migrate(ctx, batch.keys[:half]); err != nil {
+		return err
+	}
+	return p.migrate(ctx, batch.keys[half:])
+}
+
+func smallerBatchMayPass(err error) bool {
+	for _, cause := range []error{ErrConflict, ErrNotFound, ErrTooLarge, ErrQuota, ErrBusy} {
+		if errors.Is(err, cause) {
+			return !errors.Is(err, ErrOutcomeUnknown)
+		}
+	}
+	return false
+}
+
+// writeOne rewrites one entry as Update would, taking turns with the entry's other writers.
+func (p *migration[T]) writeOne(ctx context.Context, key string) error {
+	path := p.entries.path.Child(key)
+	var changed bool
+	var decodeErr error
+	_, err := p.entries.node.updateItem(ctx, path, func(tx *Tx) error {
+		changed, decodeErr = false, nil
+		stored, exists := tx.Get(path)
+		if !exists {
+			return nil
+		}
+		value, err := codec.Decode[T](stored)
+		if err != nil {
+			decodeErr = err
+			return nil
+		}
+		rewritten, err := p.rewrite(stored, value)
+		if err != nil || rewritten.Equal(stored) {
+			return err
+		}
+		changed = true
+		return tx.Put(path, rewritten)
+	})
+	switch {
+	case err != nil:
+		return p.failed(key, err)
+	case decodeErr != nil:
+		p.skip(key, decodeErr)
+	case changed:
+		p.result.Changed++
+	}
+	return nil
+}
+
+// skip records an unreadable entry.
+func (p *migration[T]) skip(key string, cause error) {
+	if p.decodeErr == nil {
+		p.decodeErr = p.failed(key, cause)
+	}
+	p.result.Unreadable++
+	if len(p.result.UnreadableKeys) < maxUnreadableKeys {
+		p.result.UnreadableKeys = append(p.result.UnreadableKeys, key)
+	}
+}
+
+func (p *migration[T]) failed(key string, cause error) error {
+	return p.entries.Ref(key).failed("migrate", p.entries.node.Tree().Revision(), cause)
+}
