@@ -23,10 +23,13 @@ func Menu() swarm.Menu {
 	m := swarm.Menu{
 		Faults: map[string][]string{}, Longest: map[string]time.Duration{},
 		OfAll: []string{nemesis.KillAllName, nemesis.PowerCutAllName, nemesis.MoveAllName},
-		Named: []string{nemesis.NoShowsName},
+		Named: []string{nemesis.NoShowsName, migrationsKind},
 	}
 	for _, name := range names {
-		m.Kinds = append(m.Kinds, swarm.Service, name)
+		if !slices.Contains(m.Named, name) {
+			m.Kinds = append(m.Kinds, swarm.Service)
+		}
+		m.Kinds = append(m.Kinds, name)
 		m.Faults[name] = world.BasicFaults
 		m.Longest[name] = world.LongestRun
 	}

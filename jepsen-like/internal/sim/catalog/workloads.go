@@ -24,12 +24,16 @@ func Workloads(absence int) map[string]world.WorkloadKind {
 		"history":   {Load: func() world.Workload { return watches.NewHistory(uint64(cmp.Or(absence, watches.UsualAbsence))) }, Enough: 300},
 		"watches":   {Load: func() world.Workload { return watches.New() }, Enough: 300},
 	}
+	all[migrationsKind] = world.WorkloadKind{Load: func() world.Workload { return &transactions.Migrations{} }, Enough: 100}
 	for name, kind := range recipeKinds {
 		kind.Period = recipePeriod
 		all[name] = kind
 	}
 	return all
 }
+
+// migrationsKind runs only if -kind names it.
+const migrationsKind = "migrations"
 
 // recipePeriod lets a cluster that stopped entirely restart between two faults, and its leases expire.
 const recipePeriod = 2 * time.Second
