@@ -170,6 +170,10 @@ func (n *Node) submitWithKey(ctx context.Context, kind fsm.Kind, body []byte, re
 		return fsm.Answer{}, err
 	}
 	answer, err := n.submitAudited(ctx, kind, body)
+	if request.FirstSince != nil && errors.Is(err, fsm.ErrAnswered) {
+		// The session retains every pending result, so the key is the cause. Only the client knows whether it has sent a repetition.
+		return fsm.Answer{}, fmt.Errorf("%w: the cluster may have discarded this Idempotency-Key since revision %d", ErrGivenUp, *request.FirstSince)
+	}
 	request.Learn(answer)
 	return answer, err
 }

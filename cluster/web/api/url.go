@@ -39,6 +39,9 @@ const KeyHeader, RetryParameter = "Idempotency-Key", "retry-since"
 
 // RequireKeyHeader, with any value, makes a write fail with [CodeLevel] if the cluster's feature level
 // is too low for [KeyHeader]. Without it, the key is then ignored, as earlier releases do.
+//
+// The value "since=N" is for a first attempt that may be repeated before it has ended. That attempt fails
+// with [CodeGivenUp] if its key is unknown, and may have been discarded since the revision N.
 const RequireKeyHeader = "Gstate-Require-Key"
 
 // LockRoot is the URL path of a lock's holder. The routes acquire, refresh and release are below it.

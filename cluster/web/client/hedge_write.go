@@ -38,19 +38,29 @@ func (a attempt) isStored() bool {
 	return a.err == nil || code == api.CodeNotFound || code == api.CodeExists || code == api.CodeConflict || code == api.CodeWrongKind
 }
 
-// hedgeWrite sends the write r, and repeats it at another node if it is slow. The first attempt keeps
-// running, because it may need the whole timeout. since is the revision for the repetition.
+// mayApply reports whether this attempt itself has an unknown outcome. With the write ID 0-0, a node
+// has rejected a repetition because the outcome of an earlier attempt is unknown.
+func (a attempt) mayApply() bool {
+	p, responded := errors.AsType[*api.Problem](a.err)
+	return errors.Is(a.err, ErrOutcomeUnknown) && (!responded || p.Write != "0-0")
+}
+
+// hedgeWrite sends the write r, with overlapping attempts if that is safe. since is an earlier revision, or 0.
 func (c *Client) hedgeWrite(ctx context.Context, r request, since uint64, deadline time.Time) attempt {
+	if len(c.bases) > 1 && r.mayOverlap() {
+		if a := c.overlap(ctx, r, since, deadline); !errors.Is(a.err, ErrGivenUp) {
+			return a
+		}
+	}
+	return c.sendOnce(ctx, deadline, func(base string) ([]byte, error) { return c.callNode(ctx, base, r, time.Until(deadline)) })
+}
+
+// overlap sends the write r, and repeats it at another node if it is slow. The first attempt keeps
+// running, because it may need the whole timeout. It can reach the log long after the repetition, when
+// their key has been discarded, so both attempts carry since. The error is ErrGivenUp if nothing was
+// applied because the cluster's keys do not reach back that far.
+func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline time.Time) attempt {
 	var current atomic.Int64 // the index of the first attempt's address
-	send := func(ctx context.Context) attempt {
-		return c.sendOnce(ctx, deadline, func(base string) ([]byte, error) {
-			current.Store(int64(slices.Index(c.bases, base)))
-			return c.callNode(ctx, base, r, time.Until(deadline))
-		})
-	}
-	if len(c.bases) == 1 || !r.mayOverlap() {
-		return send(ctx)
-	}
 	decides := func(a attempt) bool { return a.err == nil || a.isStored() && r.isOneCommand() }
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -67,7 +77,12 @@ func (c *Client) hedgeWrite(ctx context.Context, r request, since uint64, deadli
 		}
 		repeated <- a
 	})
-	first := send(ctx)
+	bounded := r
+	bounded.firstSince = since
+	first := c.sendOnce(ctx, deadline, func(base string) ([]byte, error) {
+		current.Store(int64(slices.Index(c.bases, base)))
+		return c.callNode(ctx, base, bounded, time.Until(deadline))
+	})
 	if timer.Stop() {
 		return first
 	}
@@ -77,10 +92,10 @@ func (c *Client) hedgeWrite(ctx context.Context, r request, since uint64, deadli
 	again, lost := <-repeated, errors.Is(first.err, ErrResponseLost)
 	switch {
 	case decides(first):
-	case decides(again), lost && again.isStored():
+	case decides(again), lost && again.isStored(), !first.mayApply() && again.mayApply():
 		return again
-	case !lost && errors.Is(again.err, ErrOutcomeUnknown):
-		// The first error would claim that nothing was applied, or name only one of two writes.
+	case !lost && again.mayApply():
+		// Either error would name only one of two writes.
 		again.err = &lostError{base: c.bases[again.index], write: true, err: errors.Join(
 			fmt.Errorf("the write was repeated there, and its first attempt failed: %v", first.err), context.Cause(ctx))}
 		return again

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -10,9 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/shares"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
@@ -93,4 +96,140 @@ func TestResultOfOverlappingWrites(t *testing.T) {
 			})
 		})
 	}
+}
+
+func smallestBudget(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget }
+
+// displaceKeys writes until a cluster with the smallest budget has discarded all earlier keys.
+func displaceKeys(t *testing.T, node http.RoundTripper) {
+	t.Helper()
+	other, _ := New(Config{Addresses: []string{"other"}, Transport: node})
+	const keyBytes = 400 // less than a key takes
+	for i := range shares.KeyLimit(shares.StateLimit(cluster.MinMemoryBudget)) / keyBytes {
+		if _, err := other.Put(t.Context(), tree.Path{"other"}, i); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// The first node's machine returns after a few seconds, with the write still on its way to the leader.
+func TestLateFirstAttemptIsNotAppliedAfterItsKeyIsGone(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		follower, leader, counter := c.Followers()[0], c.Leader(), tree.Path{"n"}
+		first, second := web.Handler(c.Node(follower), web.Config{}), fakehttp.Handler(web.Handler(c.Node(leader), web.Config{}).ServeHTTP)
+		vanished := false
+		nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+			if r.Host == "second" {
+				return second.RoundTrip(r)
+			} else if !vanished {
+				return fakehttp.Handler(first.ServeHTTP).RoundTrip(r)
+			}
+			go first.ServeHTTP(httptest.NewRecorder(), r.WithContext(t.Context())) // the cancellation does not arrive
+			<-r.Context().Done()
+			return nil, r.Context().Err()
+		})})
+		if _, err := nodes.Put(t.Context(), counter, 0); err != nil {
+			t.Fatal(err)
+		}
+		vanished = true
+		c.Partition(follower)
+		_, err := nodes.Transact(t.Context(), Transaction{Then: []Op{Add(counter, 1)}})
+		displaceKeys(t, second)
+		c.Heal()
+		time.Sleep(10 * time.Second)
+		if item, _ := c.Converged().Get(counter); err != nil || item.Value().Int() != 1 {
+			t.Errorf("counter %d after one increment, error %v", item.Value().Int(), err)
+		}
+	}, smallestBudget)
+}
+
+func TestWriteSucceedsAlthoughKeysWereDiscardedMeanwhile(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, delay, requests := fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP), time.Duration(0), 0
+		nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+			if r.Host == "first" {
+				requests++
+				time.Sleep(delay)
+			}
+			return node.RoundTrip(r)
+		})})
+		counter := tree.Path{"n"}
+		if _, err := nodes.Put(t.Context(), counter, 0); err != nil {
+			t.Fatal(err)
+		}
+		for i, takes := range []time.Duration{0, hedgeDelay + time.Second} {
+			displaceKeys(t, node)
+			delay, requests = takes, 0
+			_, err := nodes.Transact(t.Context(), Transaction{Then: []Op{Add(counter, 1)}})
+			if item, _ := c.Node("a").Tree().Get(counter); err != nil || item.Value().Int() != int64(i+1) || requests != 2 {
+				t.Errorf("delay %v: counter %d after %d requests, error %v", takes, item.Value().Int(), requests, err)
+			}
+		}
+	}, smallestBudget)
+}
+
+func TestErrorNamesTheOnlyAttemptThatMayApply(t *testing.T) {
+	const busy = `{"code":"busy"}`
+	unknown := func(id string) string { return fmt.Sprintf(`{"code":"outcome_unknown","write":%q}`, id) }
+	for _, test := range []struct{ first, again, want string }{
+		{unknown("1-1"), busy, "1-1"},
+		{busy, unknown("2-1"), "2-1"},
+		{unknown("1-1"), unknown("0-0"), "1-1"},
+		{unknown("1-1"), unknown("2-1"), ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+				status, body := http.StatusGatewayTimeout, test.again
+				if r.URL.Path == "/v1/query" {
+					status, body = http.StatusOK, "{}"
+				} else if !r.URL.Query().Has(api.RetryParameter) {
+					time.Sleep(5 * time.Second)
+					body = test.first
+				}
+				return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
+			})})
+			_, err := nodes.Put(t.Context(), tree.Path{"a"}, 1)
+			problem := new(api.Problem)
+			if errors.As(err, &problem); !errors.Is(err, ErrOutcomeUnknown) || problem.Write != test.want {
+				t.Errorf("%+v: ID %q in %v", test, problem.Write, err)
+			}
+		})
+	}
+}
+
+// A revision that the cluster has not reached has the same effect as a discarded key.
+func TestRecipeWritesAreSentAgainAfterGivenUp(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, rejected := fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP), 0
+		nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+			response, err := node.RoundTrip(r)
+			if err == nil && response.StatusCode == http.StatusGone {
+				rejected++
+			}
+			return response, err
+		})})
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			nodes.route.revision = 1 << 40
+		}
+		must(nodes.Connect(t.Context()))
+		queue := nodes.Queue(tree.Path{"q"}, QueueConfig{})
+		_, err := queue.Put(t.Context(), 1, PutOptions{})
+		must(err)
+		task, err := queue.Take(t.Context())
+		must(err)
+		must(queue.Postpone(t.Context(), task, time.Millisecond))
+		task, err = queue.Take(t.Context())
+		must(err)
+		must(queue.Ack(t.Context(), task, nil))
+		lock, err := nodes.Acquire(t.Context(), tree.Path{"lock"}, time.Minute, nil)
+		must(err)
+		must(nodes.Release(t.Context(), lock))
+		if rejected != 4 {
+			t.Errorf("%d first attempts were rejected, want 4", rejected)
+		}
+	})
 }

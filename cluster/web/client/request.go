@@ -50,6 +50,8 @@ type request struct {
 	optional string
 	// key, if not empty, is the idempotency key.
 	key string
+	// firstSince, if not 0, is a revision from before a first attempt that its repetition may overtake.
+	firstSince uint64
 	// importSource is set by AsImport.
 	importSource string
 	// hold is how long a healthy node may keep the request waiting.
@@ -158,6 +160,9 @@ func (c *Client) send(ctx context.Context, base string, r request) (*http.Respon
 		// earlier release ignores the header.
 		out.Header.Set(api.KeyHeader, r.key)
 		out.Header.Set(api.RequireKeyHeader, "true")
+		if r.firstSince != 0 {
+			out.Header.Set(api.RequireKeyHeader, fmt.Sprint("since=", r.firstSince))
+		}
 		out.GetBody = nil
 		if out.Body == http.NoBody {
 			out.Body = io.NopCloser(strings.NewReader(""))
@@ -188,7 +193,11 @@ func (c *Client) send(ctx context.Context, base string, r request) (*http.Respon
 	if trace.connected.Load() || c.untraced && (op == nil || op.Op != "dial") {
 		return nil, &lostError{base: base, write: r.write, err: err}
 	}
-	if trace.resolving.Load() && !errors.Is(err, errResolving) {
+	switch {
+	case !trace.resolving.Load():
+	case errors.Is(err, errResolving), errors.Is(err, errIdleTimeout): // the latter's text blames the node
+		err = errResolving
+	default:
 		err = fmt.Errorf("%w: %w", errResolving, err)
 	}
 	return nil, &dialError{base: base, err: err}

@@ -3,6 +3,7 @@
 package idempotency
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -31,6 +32,8 @@ type Request struct {
 	// Since is a revision from before the first attempt, or nil unless the client has marked the
 	// request as a repetition.
 	Since *uint64
+	// FirstSince, if not nil, is such a revision for a first attempt that its repetition may overtake.
+	FirstSince *uint64
 	// Note is fsm.Key.Note, for writes that have no results of their own. See Learn.
 	Note   fsm.Note
 	writes int
@@ -65,14 +68,16 @@ func (r *Request) ID() [16]byte {
 // key returns the key of the next write, as if it were no lookup.
 func (r *Request) key() fsm.Key {
 	key := fsm.Key{Caller: sha256.Sum256([]byte(r.Caller))[0], ID: r.ID(), Request: [16]byte(r.Content.Sum(nil)), Earliest: math.MaxUint64, Note: r.Note}
-	if r.Since != nil {
-		key.Earliest = min(*r.Since, math.MaxUint64-2) + 1 // the highest number marks a first attempt
+	if since := cmp.Or(r.Since, r.FirstSince); since != nil {
+		key.Earliest = min(*since, math.MaxUint64-2) + 1 // the highest number marks a first attempt
 	}
 	return key
 }
 
 // MayBeLost reports whether an earlier attempt may have made the next write although state lacks its key.
-func (r *Request) MayBeLost(state fsm.State) bool { return state.KeyMayBeLost(r.key()) }
+func (r *Request) MayBeLost(state fsm.State) bool {
+	return r.Since != nil && state.KeyMayBeLost(r.key())
+}
 
 // Next returns the key of the next write, without a capacity.
 func (r *Request) Next() fsm.Key {
