@@ -41,7 +41,8 @@ const KeyHeader, RetryParameter = "Idempotency-Key", "retry-since"
 // is too low for [KeyHeader]. Without it, the key is then ignored, as earlier releases do.
 //
 // The value "since=N" is for a first attempt that may be repeated before it has ended. That attempt fails
-// with [CodeGivenUp] if its key is unknown, and may have been discarded since the revision N.
+// with [CodeGivenUp] if its key is unknown, and may have been discarded since the revision N. A node that
+// supports this value has the header, with the value "since", in its responses.
 const RequireKeyHeader = "Gstate-Require-Key"
 
 // LockRoot is the URL path of a lock's holder. The routes acquire, refresh and release are below it.

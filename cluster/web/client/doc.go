@@ -24,8 +24,7 @@
 // A write that takes more than 2 seconds is also repeated, at another node that reaches the quorum,
 // while its first attempt continues. That excludes [Queue.Take] and an operator's requests, such as
 // a revert or a membership change. If neither attempt has a known outcome, the error has no write ID.
-// Upgrade the nodes first: a node of v0.6.0 or earlier can apply a delayed first attempt as well, if newer
-// keys have displaced its key by then.
+// A write at a node of v0.6.0 or earlier is not repeated while it runs.
 //
 // A slow DNS lookup may use the whole timeout, and does not keep a call from the other addresses.
 //

@@ -61,10 +61,10 @@ func TestCallsHaveTheWholeTimeoutHoweverManyAddressesThereAre(t *testing.T) {
 		took    time.Duration
 		asked   []string
 	}{
-		{"a write", true, 20 * time.Second, []slowNode{{19 * time.Second, first}, never, never},
-			first, 19 * time.Second, []string{"a at 0s for 20s", "b at 2s for 18s", "c at 2.2s for 17.8s"}},
+		{"a write", true, 20 * time.Second, []slowNode{{19 * time.Second, first}, {0, second}, {0, second}},
+			first, 19 * time.Second, []string{"a at 0s for 20s"}},
 		{"a write after an address where nobody is", true, 20 * time.Second, []slowNode{{time.Second, ""}, {18 * time.Second, second}},
-			second, 19 * time.Second, []string{"a at 0s for 20s", "b at 1s for 19s", "a at 2s for 18s"}},
+			second, 19 * time.Second, []string{"a at 0s for 20s", "b at 1s for 19s"}},
 		{"a read that waits, with others beside it", false, 20 * time.Second,
 			[]slowNode{{19 * time.Second, first}, never, {time.Minute, second}},
 			first, 19 * time.Second, []string{"a at 0s for 20s", "b at 2s for 18s", "c at 4s for 16s"}},

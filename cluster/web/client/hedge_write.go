@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -45,6 +46,24 @@ func (a attempt) mayApply() bool {
 	return errors.Is(a.err, ErrOutcomeUnknown) && (!responded || p.Write != "0-0")
 }
 
+// recordSupport notes whether the node at base supports request.firstSince.
+func (r *route) recordSupport(base string, response http.Header) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.checksSince == nil {
+		r.checksSince = make(map[string]bool)
+	}
+	r.checksSince[base] = response.Get(api.RequireKeyHeader) == "since"
+}
+
+// mayOvertake reports whether a repetition may overtake a first attempt at base. A node of v0.6.0
+// would apply that attempt too, if it arrived after their key had been discarded.
+func (r *route) mayOvertake(base string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.checksSince[base]
+}
+
 // hedgeWrite sends the write r, with overlapping attempts if that is safe. since is an earlier revision, or 0.
 func (c *Client) hedgeWrite(ctx context.Context, r request, since uint64, deadline time.Time) attempt {
 	if len(c.bases) > 1 && r.mayOverlap() {
@@ -68,8 +87,12 @@ func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline 
 	defer stopProbing()
 	repeated := make(chan attempt, 1)
 	timer := time.AfterFunc(min(hedgeDelay, c.timeout/time.Duration(len(c.bases))), func() {
-		a := attempt{err: ErrNotSent}
-		if index, ok := c.findOther(probing, int(current.Load()), len(r.body) > largeWriteBytes, deadline); ok {
+		a, slow := attempt{err: ErrNotSent}, int(current.Load())
+		if !c.route.mayOvertake(c.bases[slow]) {
+			repeated <- a
+			return
+		}
+		if index, ok := c.findOther(probing, slow, len(r.body) > largeWriteBytes, deadline); ok {
 			a.index = index
 			if a.body, a.err = c.callNode(ctx, c.bases[index], r.repetition(since), time.Until(deadline)); decides(a) {
 				cancel()
@@ -78,7 +101,7 @@ func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline 
 		repeated <- a
 	})
 	bounded := r
-	bounded.firstSince = since
+	bounded.firstSince = &since
 	first := c.sendOnce(ctx, deadline, func(base string) ([]byte, error) {
 		current.Store(int64(slices.Index(c.bases, base)))
 		return c.callNode(ctx, base, bounded, time.Until(deadline))

@@ -47,6 +47,8 @@ func TestWriteLeavesAVanishedNodeAndAppliesOnce(t *testing.T) {
 	})
 }
 
+var supportsSince = http.Header{api.RequireKeyHeader: {"since"}}
+
 // The first attempt ends after 5 s. The repetition begins after 2 s.
 func TestResultOfOverlappingWrites(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -82,10 +84,11 @@ func TestResultOfOverlappingWrites(t *testing.T) {
 					if code != "" {
 						status, body = http.StatusConflict, `{"code":"`+string(code)+`"}`
 					}
-					return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
+					return &http.Response{StatusCode: status, Header: supportsSince, Body: io.NopCloser(strings.NewReader(body))}, nil
 				})})
 				began := time.Now()
 				nodes.route.probed, nodes.route.confirmed = true, began
+				nodes.route.recordSupport(nodes.bases[0], supportsSince)
 				if test.path == "" {
 					test.path = "/v1/state/a"
 				}
@@ -114,6 +117,12 @@ func displaceKeys(t *testing.T, node http.RoundTripper) {
 
 // The first node's machine returns after a few seconds, with the write still on its way to the leader.
 func TestLateFirstAttemptIsNotAppliedAfterItsKeyIsGone(t *testing.T) {
+	t.Run("after a write", func(t *testing.T) { testLateFirstAttempt(t, true, false) })
+	t.Run("without a known revision", func(t *testing.T) { testLateFirstAttempt(t, false, false) })
+	t.Run("at a node of v0.6.0", func(t *testing.T) { testLateFirstAttempt(t, true, true) })
+}
+
+func testLateFirstAttempt(t *testing.T, knowsRevision, oldNode bool) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		follower, leader, counter := c.Followers()[0], c.Leader(), tree.Path{"n"}
 		first, second := web.Handler(c.Node(follower), web.Config{}), fakehttp.Handler(web.Handler(c.Node(leader), web.Config{}).ServeHTTP)
@@ -121,8 +130,16 @@ func TestLateFirstAttemptIsNotAppliedAfterItsKeyIsGone(t *testing.T) {
 		nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 			if r.Host == "second" {
 				return second.RoundTrip(r)
-			} else if !vanished {
-				return fakehttp.Handler(first.ServeHTTP).RoundTrip(r)
+			}
+			if oldNode {
+				r.Header.Del(api.RequireKeyHeader)
+			}
+			if !vanished {
+				response, err := fakehttp.Handler(first.ServeHTTP).RoundTrip(r)
+				if oldNode && err == nil {
+					response.Header.Del(api.RequireKeyHeader)
+				}
+				return response, err
 			}
 			go first.ServeHTTP(httptest.NewRecorder(), r.WithContext(t.Context())) // the cancellation does not arrive
 			<-r.Context().Done()
@@ -131,13 +148,21 @@ func TestLateFirstAttemptIsNotAppliedAfterItsKeyIsGone(t *testing.T) {
 		if _, err := nodes.Put(t.Context(), counter, 0); err != nil {
 			t.Fatal(err)
 		}
+		if !knowsRevision {
+			nodes.route.revision = 0
+		}
 		vanished = true
 		c.Partition(follower)
 		_, err := nodes.Transact(t.Context(), Transaction{Then: []Op{Add(counter, 1)}})
 		displaceKeys(t, second)
 		c.Heal()
 		time.Sleep(10 * time.Second)
-		if item, _ := c.Converged().Get(counter); err != nil || item.Value().Int() != 1 {
+		item, _ := c.Converged().Get(counter)
+		ok := err == nil && item.Value().Int() == 1
+		if oldNode {
+			ok = errors.Is(err, ErrOutcomeUnknown) && item.Value().Int() <= 1
+		}
+		if !ok {
 			t.Errorf("counter %d after one increment, error %v", item.Value().Int(), err)
 		}
 	}, smallestBudget)
@@ -186,7 +211,7 @@ func TestErrorNamesTheOnlyAttemptThatMayApply(t *testing.T) {
 					time.Sleep(5 * time.Second)
 					body = test.first
 				}
-				return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
+				return &http.Response{StatusCode: status, Header: supportsSince, Body: io.NopCloser(strings.NewReader(body))}, nil
 			})})
 			_, err := nodes.Put(t.Context(), tree.Path{"a"}, 1)
 			problem := new(api.Problem)

@@ -50,8 +50,8 @@ type request struct {
 	optional string
 	// key, if not empty, is the idempotency key.
 	key string
-	// firstSince, if not 0, is a revision from before a first attempt that its repetition may overtake.
-	firstSince uint64
+	// firstSince, if not nil, is a revision from before a first attempt that its repetition may overtake.
+	firstSince *uint64
 	// importSource is set by AsImport.
 	importSource string
 	// hold is how long a healthy node may keep the request waiting.
@@ -160,8 +160,8 @@ func (c *Client) send(ctx context.Context, base string, r request) (*http.Respon
 		// earlier release ignores the header.
 		out.Header.Set(api.KeyHeader, r.key)
 		out.Header.Set(api.RequireKeyHeader, "true")
-		if r.firstSince != 0 {
-			out.Header.Set(api.RequireKeyHeader, fmt.Sprint("since=", r.firstSince))
+		if r.firstSince != nil {
+			out.Header.Set(api.RequireKeyHeader, fmt.Sprint("since=", *r.firstSince))
 		}
 		out.GetBody = nil
 		if out.Body == http.NoBody {
@@ -184,6 +184,7 @@ func (c *Client) send(ctx context.Context, base string, r request) (*http.Respon
 	}
 	response, err := c.http.Do(out)
 	if err == nil {
+		c.route.recordSupport(base, response.Header)
 		return response, nil
 	}
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
