@@ -208,6 +208,10 @@ func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 			d.watch("path=users&since=1&every=true&progress=1s&" + parameters)
 		}
 		d.send(200, "POST", "/v1/history/revert?path=users&rev=2&dry-run=true", "")
+		d.send(200, "PUT", "/v1/state/original", `1`)
+		d.send(200, "POST", "/v1/copy", `{"from": "original", "to": "copied"}`)
+		d.send(200, "POST", "/v1/move", `{"from": "copied", "to": ["moved"]}`)
+		d.send(400, "POST", "/v1/move", `{"from": "moved"}`)
 		d.send(200, "POST", "/v1/history/compact", `{"revision": 2}`)
 		d.send(400, "POST", "/v1/history/compact", `{}`)
 		d.send(410, "GET", "/v1/state/users?rev=1", "")

@@ -159,5 +159,7 @@ var stateRoutes = map[string]resource{
 			repeat: repetition{text: "A repetition changes nothing, and returns the revision that is now the oldest."},
 		},
 	}},
-	itemRoute: itemsByParameter(),
+	"/v1/move": relocationRoute(true, "moveItem", "Move an item to a path that must not exist"),
+	"/v1/copy": relocationRoute(false, "copyItem", "Copy an item to a path that must not exist"),
+	itemRoute:  itemsByParameter(),
 }

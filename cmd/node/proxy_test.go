@@ -319,6 +319,8 @@ func (p proxied) checkCommands() {
 		{`settings --watches 200`, cli.ExitOK, ""},
 		{`audit --since 1h`, cli.ExitOK, "data.import"},
 		{`du users`, cli.ExitOK, "anna"},
+		{`copy users copied`, cli.ExitOK, "revision"},
+		{`move copied moved`, cli.ExitOK, "revision"},
 		{`queues pause mail`, cli.ExitOK, "mail"},
 		{`recipes`, cli.ExitOK, "paused"},
 		{`queues resume mail`, cli.ExitOK, "mail"},

@@ -71,7 +71,7 @@ var allowed = map[string][]string{
 	"cluster/internal/httpapi/strictjson": {},
 	"cluster/internal/nodeapi":            {"cluster", "cluster/internal/resources/account", "fsm", "tree"},
 	"cluster/web/api":                     {"tree"},
-	"cluster/web":                         {"cluster/internal/httpapi/caller", "cluster/internal/queuelayout", "cluster/internal/resources/memory", "cluster/internal/resources/sizes", "cluster/internal/resources/ratelimit", "cluster", "cluster/internal/resources/account", "cluster/internal/writes/author", "cluster/internal/nodeapi", "cluster/internal/httpapi/intake", "cluster/internal/httpapi/strictjson", "cluster/web/api", "tree", "cluster/internal/writes/idempotency", "cluster/internal/httpapi/lockqueue", "cluster/recipe"},
+	"cluster/web":                         {"cluster/internal/httpapi/caller", "cluster/internal/queuelayout", "cluster/internal/resources/memory", "cluster/internal/resources/sizes", "cluster/internal/resources/ratelimit", "cluster", "cluster/internal/resources/account", "cluster/internal/writes/author", "cluster/internal/nodeapi", "cluster/internal/httpapi/intake", "cluster/internal/httpapi/strictjson", "cluster/web/api", "internal/owned", "tree", "cluster/internal/writes/idempotency", "cluster/internal/httpapi/lockqueue", "cluster/recipe"},
 	"cluster/internal/httpapi/lockqueue":  {"cluster/web/api", "tree"},
 	"cluster/web/client":                  {"cluster/internal/httpapi/lockqueue", "cluster/web/api", "transport/certs", "tree"},
 	"cluster/web/page":                    {"cluster/web", "tree"},

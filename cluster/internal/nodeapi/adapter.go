@@ -71,6 +71,9 @@ type (
 	audit interface {
 		Audit(before uint64) (iter.Seq[cluster.AuditRecord], error)
 	}
+	lifetimeCheck interface {
+		CheckNoLifetimes(tree.Path) error
+	}
 	load interface {
 		Load(context.Context) (cluster.Load, error)
 	}
@@ -97,6 +100,7 @@ type Adapter struct {
 	history
 	undo
 	audit
+	lifetimeCheck
 	load
 
 	// Has reports which methods are real, for callers that must tell "none" from "unknown".
@@ -134,6 +138,7 @@ func Adapt(node any) *Adapter {
 	choose[backups](a, &a.backups, own, f)
 	choose[history](a, &a.history, own, f)
 	choose[audit](a, &a.audit, own, f)
+	choose[lifetimeCheck](a, &a.lifetimeCheck, own, f)
 	choose[load](a, &a.load, own, f)
 	a.Has.Memory = choose[memory](a, &a.memory, own, f)
 	a.Has.Undo = choose[undo](a, &a.undo, own, f)

@@ -225,6 +225,15 @@ func tooManyValues(maxValues int64) error {
 	return fmt.Errorf("%w: body has more than the %d JSON values that this node's memory budget allows; split it into several requests", cluster.ErrTooLarge, maxValues)
 }
 
+// ReserveValue reserves the memory for writing a stored value of the given size and number of items, as if that value
+// were the request's body. It fails as [Request.ReadBody] does.
+func (q *Request) ReserveValue(ctx context.Context, bytes, items int64) error {
+	if most := q.gate.maxValues(); items > most {
+		return fmt.Errorf("%w: the value has %d items, and this node's memory budget allows %d in one write", cluster.ErrTooLarge, items, most)
+	}
+	return q.reserveBody(ctx, textCopies*bytes+valueBytes*items)
+}
+
 // reserveBody raises the body's reservation to total bytes.
 func (q *Request) reserveBody(ctx context.Context, total int64) error {
 	err := q.Reserve(ctx, account.Bodies, total-q.body)

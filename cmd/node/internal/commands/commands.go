@@ -35,6 +35,7 @@ func DataCommands() []*cobra.Command {
 	}
 	watch.PreRun = cli.NoteSlashes
 	commands := append(writes,
+		newMoveCommand(), newCopyCommand(),
 		newGetCommand(), newListCommand(), newTreeCommand(), newQueryCommand(), newHistoryCommand(), newRevertCommand(), watch, newEditCommand(), newTransactionCommand(), newOutcomeCommand(), newQuotasCommand(), newSettingsCommand())
 	for _, command := range commands {
 		command.Aliases = append(command.Aliases, aliases[command.Name()]...)
@@ -43,7 +44,7 @@ func DataCommands() []*cobra.Command {
 }
 
 // aliases maps data commands to the names that etcdctl, consul and the shell have for them.
-var aliases = map[string][]string{"remove": {"rm", "delete", "del"}, "transaction": {"txn"}}
+var aliases = map[string][]string{"remove": {"rm", "delete", "del"}, "move": {"mv"}, "copy": {"cp"}, "transaction": {"txn"}}
 
 // BackupCommands returns the commands that save, compare and restore the whole state.
 func BackupCommands() []*cobra.Command {

@@ -1,0 +1,103 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cmd/node/internal/cli"
+	"example.com/gstate/tree"
+)
+
+func newMoveCommand() *cobra.Command {
+	return relocationCommand(true, &cobra.Command{
+		Use:   "move FROM TO",
+		Short: "Move or rename an item",
+		Long: `move stores the item at FROM, with its descendants, at TO, and removes FROM in
+the same write. It exits with status 8 if a link leads to FROM or into it, or
+if there is a quota at or below FROM.`,
+		Example: `  node move drafts.d1 posts.hello
+  node mv config.database config.db`,
+	})
+}
+
+func newCopyCommand() *cobra.Command {
+	return relocationCommand(false, &cobra.Command{
+		Use:   "copy FROM TO",
+		Short: "Copy an item to a new path",
+		Long: `copy stores the item at FROM, with its descendants, at TO, in one write. Links
+in the copy keep their targets, and quotas are not copied.`,
+		Example: `  node copy config.staging config.production`,
+	})
+}
+
+const relocationHelp = `
+
+TO is the item's whole new path, not its parent. Nothing is changed if
+
+  TO is inside FROM, or one write cannot hold the item   status 2
+  FROM does not exist                                    status 3
+  TO exists                                              status 4
+  FROM changes meanwhile                                 status 5
+  either path overlaps a recipe                          status 8
+  an item has more than its value: a TTL, an owner,      status 8
+  dependents, on-leave operations, delete-when-empty,
+  or gaps in an array
+
+`
+
+// relocationHints replaces, by exit status, the hints that suit only a write to one path.
+var relocationHints = map[int]string{
+	cli.ExitExists:    "TO is the item's whole new path: choose another one, or remove that item first",
+	cli.ExitConflict:  "the source changed meanwhile, so nothing was written: try again",
+	cli.ExitWrongKind: "nothing was changed; to copy only the value: 'node get FROM | node insert TO -'",
+}
+
+// relocationCommand completes cmd as the command that moves an item, or that copies it.
+func relocationCommand(move bool, cmd *cobra.Command) *cobra.Command {
+	var flags cli.ClientFlags
+	cmd.Long += relocationHelp + writeHelp
+	cmd.Args = cli.Arguments("FROM", "TO")
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		return flags.CompletePath(cmd, args[min(len(args), 1):], typed) // both arguments are paths
+	}
+	cmd.PostRun = func(cmd *cobra.Command, args []string) { cli.NoteSlashes(cmd, args[1:]) }
+	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation on a terminal")
+	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
+		from, err := cli.ParsePath(args[0])
+		if err != nil {
+			return "", cli.Usagef(cmd, "FROM: %w", err)
+		}
+		to, err := cli.ParsePath(args[1])
+		if err != nil {
+			return "", cli.Usagef(cmd, "TO: %w", err)
+		}
+		send, replaced := nodes.Copy, to
+		if move {
+			send, replaced = nodes.Move, from
+		}
+		if warnOfLostHistory(cmd, &flags, replaced, historyBytes(ctx, nodes, from), false) && !*yes && isInteractive(cmd) {
+			nodes.Close() // the connection could go stale during the question
+			if err := askToProceed(cmd, fmt.Sprintf("Proceed with %s %v?", cmd.Name(), from)); err != nil {
+				return "", err
+			}
+		}
+		revision, err := send(ctx, from, to, raw)
+		if err != nil && !flags.JSON {
+			if code := cli.OutcomeOf(err).Code; relocationHints[code] != "" {
+				err = &cli.HintedError{Err: err, Hint: relocationHints[code], Code: code}
+			}
+		}
+		return revisionText(revision, err)
+	})
+}
+
+// historyBytes returns about how much history a write of the item at path takes, or 0 if no node says so in time.
+func historyBytes(ctx context.Context, nodes *client.Client, path tree.Path) int {
+	ctx, cancel := context.WithTimeout(ctx, historyCheckTimeout)
+	defer cancel()
+	page, _ := nodes.History(ctx, path, 1, 1)
+	return int(page.ItemBytes)
+}
