@@ -30,7 +30,11 @@ func (r *run) slowLeader(ctx context.Context) {
 		began := time.Now()
 		renewing, cancel := context.WithTimeout(ctx, longestRenewal)
 		defer cancel()
-		if err := disks.Expire(renewing, r.leader, "lease", leaseTTL); err != nil {
+		var err error
+		if !eventually(renewing, longestRenewal, func() bool { // a recipe also retries
+			err = disks.Expire(renewing, r.leader, "lease", leaseTTL)
+			return err == nil
+		}) {
 			r.violate("a leader that yields keeps its leases", "a renewal on %s has failed after %v: %v", r.leader, time.Since(began), err)
 		}
 		longest = max(longest, time.Since(began))
