@@ -25,6 +25,9 @@ const (
 // timeFor returns the time in which a node must catch up if it lacks so many bytes. Half of the bandwidth
 // is left to the continuing writes and to TCP.
 func (r *run) timeFor(bytes int) time.Duration {
+	if r.FormerLeader {
+		return setupTime // round trips and flushes limit an older release
+	}
 	return allowance + roundTrips*2*r.link.Delay + 2*time.Duration(bytes)*time.Second/time.Duration(r.link.BytesPerSecond)
 }
 

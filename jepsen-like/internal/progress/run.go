@@ -42,7 +42,8 @@ var Scenarios = []Scenario{
 type Options struct {
 	// Seed chooses the link and the variant of the fault.
 	Seed uint64
-	// FormerLeader is set if the leader runs an older release. The link is then fast, and a snapshot may be repeated.
+	// FormerLeader is set if the leader runs an older release. The link is then fast, the limit is a minute, and a
+	// snapshot may be repeated.
 	FormerLeader bool
 	// Logf receives the steps and the measured times. It is required.
 	Logf func(format string, args ...any)
