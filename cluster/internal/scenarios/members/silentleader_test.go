@@ -1,11 +1,16 @@
 package members
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/cluster/internal/testhook"
 	"example.com/gstate/jepsen-like/tier"
 )
 
@@ -80,5 +85,60 @@ func TestSilenceIsMeasuredWithTheTimeoutThatTuneSets(t *testing.T) {
 			t.Errorf("the leader is %q after %q was silent for half of the timeout", now, leader)
 		}
 		v.Net.Resume(leader)
+	})
+}
+
+func TestFollowerThatWaitsForItsDiskDoesNotFindTheLeaderSilent(t *testing.T) {
+	tune, disks := scenarios.OnFailingDisks()
+	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
+		follower := v.Follower()
+		letGo := scenarios.HangDisk(v, disks[follower])
+		defer letGo()
+		time.Sleep(2 * time.Second)
+		if left := testhook.ComponentsOf(v.Nodes[follower]).RaftTransport.UntilSilent(); left <= 0 {
+			t.Errorf("the heartbeat timeout expired %v ago, although heartbeats arrive", -left)
+		}
+	})
+}
+
+func TestFollowerWithAFullDiskLeavesTheCandidacyToOthers(t *testing.T) {
+	var fullID atomic.Value
+	tune := func(cfg *cluster.Config) {
+		scenarios.MeasureDiskBy(cfg, func() uint64 {
+			if fullID.Load() == cfg.ID {
+				return 0
+			}
+			return 1 << 40
+		})
+	}
+	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
+		leader, full := v.Leader(), v.Follower()
+		v.Set(full, 1)
+		fullID.Store(full)
+		time.Sleep(2 * time.Second)
+		for id, node := range v.Nodes {
+			if got, want := testhook.ComponentsOf(node).RaftTransport.CanCampaign(), id != leader && id != full; got != want {
+				t.Errorf("%q leads and %q has a full disk: CanCampaign on %q = %v", leader, full, id, got)
+			}
+		}
+	})
+}
+
+func TestChosenCandidateRejectsARivalOnlyInItsOwnTerm(t *testing.T) {
+	testcluster.Run(t, 2, nil, func(t *testing.T, v *testcluster.Virtual) {
+		rival, candidate := testhook.ComponentsOf(v.Nodes[v.Leader()]), testhook.ComponentsOf(v.Nodes[v.Follower()])
+		v.Set(candidate.Self, 1)
+		v.Disk(rival.Self).SetFlush(100 * time.Millisecond) // the election lasts until the rival has stored its vote
+		own := candidate.Raft.CurrentTerm() + 1
+		candidate.RaftTransport.Campaign(t.Context())
+		for _, term := range []uint64{own, own + 1} {
+			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(rival.Self), Addr: []byte(rival.Self)}
+			request := raft.RequestPreVoteRequest{RPCHeader: header, Term: term, LastLogTerm: own - 1, LastLogIndex: rival.Raft.LastIndex()}
+			var response raft.RequestPreVoteResponse
+			err := rival.RaftTransport.RequestPreVote(raft.ServerID(candidate.Self), raft.ServerAddress(candidate.Self), &request, &response)
+			if response.Granted != (term != own) {
+				t.Errorf("candidate in term %d, pre-vote for term %d: granted = %v, error %v", own, term, response.Granted, err)
+			}
+		}
 	})
 }
