@@ -18,8 +18,9 @@ import (
 // has expired asks the other voters at once whether theirs has expired too, and they choose one candidate as they do
 // for a dead process.
 //
-// This deposes no leader that Raft would keep: a leader steps down when it has had no response from a quorum for its
-// lease, which is at most the heartbeat timeout. After an objection, Raft's own timers still apply.
+// If the members have the same timeouts, this deposes no leader that Raft would keep: a leader steps down when it has had
+// no response from a quorum for its lease, which is at most its heartbeat timeout. After an objection, Raft's own timers
+// still apply.
 //
 // They also apply for a while after a silent leader has responded to a probe. Silence then probably means load or
 // packet loss, from which a successor would suffer too, so faster elections would only be more frequent.
