@@ -33,6 +33,27 @@ func firstFreeSeat(tx *cluster.Tx) (string, bool) {
 	return "", false
 }
 
+// searchFreeSeat returns a finder that uses Map.FindIn. Each order is validated in another way.
+func searchFreeSeat(c *world.Client) seatFinder {
+	type seat struct {
+		Holders int `json:"holders"`
+	}
+	search := cluster.Search{
+		Where:   tree.Field("holders").Equals(0),
+		OrderBy: []string{"", "holders"}[c.Random.IntN(2)], Descending: c.Random.IntN(2) == 0, Limit: 1,
+	}
+	return func(tx *cluster.Tx) (string, bool) {
+		page, err := cluster.NewMap[seat](nil, seatsPath).FindIn(tx, search) // a node would only supply indexes
+		if err != nil {
+			c.Find("a search for a seat failed: %v", err)
+		}
+		if len(page.Entries) == 0 {
+			return "", false
+		}
+		return page.Entries[0].Key, true
+	}
+}
+
 // onlySeat returns a finder that reads one seat.
 func onlySeat(seat string) seatFinder {
 	return func(tx *cluster.Tx) (string, bool) {
@@ -43,7 +64,7 @@ func onlySeat(seat string) seatFinder {
 
 // changeSeats frees all seats, books a random one, or books the first few that are free.
 func changeSeats(ctx context.Context, c *world.Client, n world.Node) error {
-	switch c.Choose("seats", 1, 2, 2) {
+	switch c.Choose("seats", 2, 3, 3, 2) {
 	case 0:
 		var ops []cluster.Op
 		for seat := range seats {
@@ -53,6 +74,8 @@ func changeSeats(ctx context.Context, c *world.Client, n world.Node) error {
 		return err
 	case 1:
 		return bookSeats(ctx, c, n, 1, onlySeat(fmt.Sprint(c.Random.IntN(seats))))
+	case 3:
+		return bookSeats(ctx, c, n, 1+c.Random.IntN(3), searchFreeSeat(c))
 	}
 	return bookSeats(ctx, c, n, 2+c.Random.IntN(2), firstFreeSeat)
 }
