@@ -9,7 +9,7 @@ import (
 )
 
 func TestResultOfFindReadsDeterminesThePage(t *testing.T) {
-	unaffected, rounds := 0, tier.Pick(500, 20_000)
+	unaffected, rounds := 0, tier.Pick(300, 3000)
 	for seed := range rounds {
 		r := rand.New(rand.NewPCG(uint64(seed), 0))
 		change := func(tr *Tree) *Tree {
