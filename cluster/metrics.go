@@ -144,6 +144,7 @@ func (n *Node) stateMetrics(part partStats) []Metric {
 		gauge("gstate_state_bytes", "Size of all keys and values, as counted by quotas. Excludes the memory overhead of each item.", state.Tree.Root().Bytes()),
 		gauge("gstate_feature_level", "Feature level of the cluster. It increases when all members run a release that supports a higher level.", uint64(state.Level)),
 		gauge("gstate_quota_taken_ratio", "Highest usage of any quota, as a fraction of its limit. 1 means full.", taken),
+		n.settingMetric(),
 		gauge("gstate_sessions", "Client sessions in the replicated state.", state.Sessions),
 		gauge("gstate_watches", "Active watches, views and indexes on this node.", watches),
 		gauge("gstate_watched_queries", "Distinct queries among the watches, views and indexes on this node.", queries),

@@ -74,6 +74,8 @@ type Node struct {
 	history *history.Reader
 	shared  *sharedValues
 
+	settingChecks settingChecks
+
 	queues  queuelayout.Host[Op]
 	workers *presence.Directory
 

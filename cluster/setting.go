@@ -38,6 +38,9 @@ const (
 // The last good value is looked up in the node's history, so an instance that starts while a bad
 // value is stored gets the same value as the others. If the history does not have it among the last 16
 // values, the Setting keeps the value that it last returned, which at first is the default.
+//
+// While the stored value is bad, the metric gstate_setting_invalid names its path, even if the service no longer
+// reads the Setting. [Node.Metrics] decodes and validates the first 1,024 distinct settings of a node for that purpose.
 type Setting[T any] struct {
 	ref      Ref[T]
 	fallback T
@@ -61,6 +64,9 @@ type settingState[T any] struct {
 func NewSetting[T any](node *Node, path tree.Path, fallback T) *Setting[T] {
 	s := &Setting[T]{ref: NewRef[T](node, path), fallback: fallback, updating: make(chan struct{}, 1)}
 	s.state.Store(&settingState[T]{value: fallback})
+	if node != nil {
+		s.addCheck()
+	}
 	return s
 }
 

@@ -102,6 +102,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A quota is {{ $value | humanizePercentage }} used. Writes that exceed it are rejected.
+      - alert: GstateSettingInvalid
+        expr: max by (job, path) (gstate_setting_invalid) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The setting {{ $labels.path }} has a bad value. An instance that restarts may use the default.
       - alert: GstateNoSnapshot
         expr: time() - gstate_snapshot_timestamp_seconds > 3 * 3600 and gstate_applied_index > gstate_snapshot_index unless on (job, instance) gstate_mirroring == 1
         labels: { severity: warning }

@@ -525,3 +525,17 @@ tests:
       - { series: 'gstate_recipe_grouped_paths{job="gstate", instance="a", kind="partitions"}', values: '5x30' }
     alert_rule_test:
       - { eval_time: 20m, alertname: GstatePartitionsUnowned }
+
+  - name: a setting has a bad value for ten minutes
+    interval: 1m
+    input_series:
+      - { series: 'gstate_setting_invalid{job="gstate", instance="a", path="config.db"}', values: '1x10 stale' }
+      - { series: 'gstate_setting_invalid{job="gstate", instance="b", path="config.db"}', values: '1x10 stale' }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: GstateSettingInvalid }
+      - eval_time: 5m
+        alertname: GstateSettingInvalid
+        exp_alerts:
+          - exp_labels: { severity: warning, job: gstate, path: config.db }
+            exp_annotations: { summary: 'The setting config.db has a bad value. An instance that restarts may use the default.' }
+      - { eval_time: 12m, alertname: GstateSettingInvalid }

@@ -144,3 +144,34 @@ func TestSettingFillsInAndValidatesAStruct(t *testing.T) {
 		}
 	})
 }
+
+func TestMetricNamesABadSettingThatNobodyReads(t *testing.T) {
+	type database struct{ Port int }
+	testcluster.Run(t, 1, scenarios.NoHistory, func(t *testing.T, v *testcluster.Virtual) {
+		node := v.Node(v.Leader())
+		expect := func(want ...cluster.Sample) {
+			t.Helper()
+			metrics := node.Metrics()
+			i := slices.IndexFunc(metrics, func(m cluster.Metric) bool { return m.Name == "gstate_setting_invalid" })
+			if i < 0 {
+				t.Fatal("the metric is missing")
+			} else if got := metrics[i].Samples; !reflect.DeepEqual(got, want) {
+				t.Errorf("samples %v, want %v", got, want)
+			}
+		}
+		bad := cluster.Sample{Label: "setting", Value: 1}
+		cluster.NewSetting(node, tree.Path{"setting"}, database{5432})
+		cluster.NewSetting(node, tree.Path{"setting"}, &database{5432})
+		expect()
+		scenarios.StoreSetting(t, node, `{"Port":"5433"}`)
+		expect(bad)
+
+		v.Stop("a")
+		node = v.Start("a")
+		scenarios.Must(node.Read(testcluster.Within(t, time.Minute)))
+		cluster.NewSetting(node, tree.Path{"setting"}, database{5432})
+		expect(bad)
+		scenarios.StoreSetting(t, node, `{"Port":5433}`)
+		expect()
+	})
+}
