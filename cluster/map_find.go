@@ -92,13 +92,13 @@ func (m Map[T]) find(t *tree.Tree, search Search, indexes []tree.Index) (Page[T]
 // [Node.AddIndex] does. The error also matches [ErrInvalid] if T lacks a field.
 func (m Map[T]) AddIndex(fields ...string) (remove func(), err error) {
 	query, err := tree.IndexQueryFor[T](m.path, fields...)
-	if err == nil {
-		ctx, cancel := context.WithTimeout(context.Background(), indexTimeout)
-		defer cancel()
-		remove, err = m.node.watches.AddIndex(ctx, query)
-	}
 	if err != nil {
 		return nil, &Error{Operation: "add index", Path: m.Path(), Err: err}
+	}
+	remove = m.node.watches.AddIndex(query)
+	if used, share := m.node.account.WatchUsage(); used > share {
+		m.node.log.Warn("indexes leave no memory for large watches; raise the memory budget or remove an index",
+			"path", m.path.String(), "used_bytes", used, "limit", share)
 	}
 	return remove, nil
 }

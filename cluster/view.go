@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"sync"
-	"time"
 
 	"example.com/gstate/cluster/internal/reads/watch"
 	"example.com/gstate/cluster/internal/resources/load"
@@ -149,14 +148,11 @@ func (v *View[S]) Close() {
 // remove, which is idempotent, to drop it.
 //
 // The error matches [ErrInvalid] or [ErrTooLarge] if path or field is not a valid
-// path, and [ErrBusy] if the node has no memory for the index, for which AddIndex waits up
-// to 10 s. An existing index may grow without limit, and leaves less memory for watches.
+// path. An index is never refused for lack of memory, and may grow without limit. It leaves less
+// memory for watches, and AddIndex logs a warning if none is left; see [Node.WorkMemory].
 func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error) {
 	return NewMap[any](n, path).AddIndex(field)
 }
-
-// indexTimeout is how long AddIndex waits for the memory to build an index.
-const indexTimeout = 10 * time.Second
 
 // Eval evaluates query on this node's current state, like query.Eval(n.Tree()), but
 // uses the indexes from [Node.AddIndex]. exists is false if the query finds

@@ -25,8 +25,10 @@ func TestConsumersWorkWhenWatchesHaveFilledTheirShare(t *testing.T) {
 			query := must(tree.ParseQueryText(fmt.Sprintf("queues.mail.tasks[order f%d]", i)))(t)
 			views = append(views, cluster.NewView(node, query, func(int, cluster.Event) int { return 0 }))
 		}
-		if _, err := node.AddIndex(queuePath.Child("tasks"), "value"); !errors.Is(err, cluster.ErrBusy) {
-			t.Fatalf("a new index: %v", err)
+		for _, err := range node.Watch(t.Context(), must(tree.ParseQueryText("queues.mail.tasks[order value]"))(t)) {
+			if !errors.Is(err, cluster.ErrBusy) {
+				t.Fatalf("a new watch: %v", err)
+			}
 		}
 
 		time.AfterFunc(time.Second, func() { _, _ = node.Delete(t.Context(), queuePath.Child("taken").Child("t7")) })

@@ -90,7 +90,6 @@ func TestWatchThatDoesNotFitIsRefused(t *testing.T) {
 		{`users[order score offset 7 limit 20]`, Options{Values: true}, false},
 		{`users[order name limit 1]`, Options{}, true},
 		{`users[order name]`, Options{}, true},
-		{`users[order name] $key`, Options{Role: Index}, true},
 		{`users`, Options{Values: true}, true},
 		{`users`, Options{}, false},
 		{`users`, Options{Values: true}, true},
@@ -129,7 +128,7 @@ func TestWatchThatOutgrowsTheAccountEnds(t *testing.T) {
 		{`users[] $key`, Options{}, false},
 		{`users[order score limit 1]`, Options{Role: View}, false},
 		{`users[order score limit 2]`, Options{}, false}, // reads the view's list
-		{`users[order -score] $key`, Options{Role: Index}, false},
+		{`users[order -score] $key`, Options{Role: View}, false},
 	} {
 		s := h.subscribe(h.query("%s", test.query), test.options)
 		defer func() {

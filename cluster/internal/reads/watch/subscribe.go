@@ -17,9 +17,8 @@ type Role uint8
 const (
 	// Watch is refused if it does not fit, and ends when it no longer does. Its consumer can resume.
 	Watch Role = iota
-	// Index is refused if it does not fit, and never ends.
-	Index
-	// View is never refused, never waits and never ends.
+	// View is never refused, never waits and never ends. An index has this role too, because what has
+	// grown while a service ran must not prevent its next start.
 	View
 )
 
@@ -315,17 +314,13 @@ func (r *Registry) dropIfUnwatched() {
 	}
 }
 
-// AddIndex maintains the result of an index query until remove is called. It waits and fails as
-// Subscribe does.
-func (r *Registry) AddIndex(ctx context.Context, query tree.Query) (remove func(), err error) {
-	s, err := r.Subscribe(ctx, query, Options{Role: Index})
-	if err != nil {
-		return nil, err
-	}
+// AddIndex maintains the result of an index query until remove is called.
+func (r *Registry) AddIndex(query tree.Query) (remove func()) {
+	s, _ := r.Subscribe(context.Background(), query, Options{Role: View}) // never refused
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.indexes = append(r.mu.indexes, s)
-	return sync.OnceFunc(func() { r.removeIndex(s) }), nil
+	return sync.OnceFunc(func() { r.removeIndex(s) })
 }
 
 func (r *Registry) removeIndex(s *Subscriber) {

@@ -152,6 +152,13 @@ func (a *Account) watchShare(capacity int64) int64 {
 	return (max(capacity, a.leastCapacity()) - a.mu.used[Keys]) / 3 * 2
 }
 
+// WatchUsage returns what watches, views and indexes hold, and the share beyond which a watch is refused.
+func (a *Account) WatchUsage() (used, share int64) {
+	a.lock()
+	defer a.mu.Unlock()
+	return a.mu.used[Watches], min(a.watchShare(a.mu.ceiling), a.watchShare(min(a.mu.ceiling, a.mu.heap.room))+a.mu.promised)
+}
+
 // leastCapacity keeps some work possible, or a node could not even be backed up or drained.
 func (a *Account) leastCapacity() int64 { return a.fullCapacity/8 + a.mu.used[Keys] }
 

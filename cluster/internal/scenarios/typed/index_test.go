@@ -3,7 +3,9 @@ package typed
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,6 +64,44 @@ func TestInvalidIndexIsRejected(t *testing.T) {
 		_, err := v.Nodes["a"].AddIndex(tree.Path{"users"}, "a..b")
 		if !errors.Is(err, cluster.ErrInvalid) || !errors.As(err, &typed) {
 			t.Errorf("error %v", err)
+		}
+	})
+}
+
+func TestIndexesThatHaveGrownCanBeAddedAfterARestart(t *testing.T) {
+	var log scenarios.LogRecorder
+	tune := func(cfg *cluster.Config) {
+		cfg.MemoryBudget, cfg.Logger = cluster.MinMemoryBudget, cluster.Slog(slog.New(slog.NewJSONHandler(&log, nil)))
+	}
+	testcluster.Run(t, 1, tune, func(t *testing.T, v *testcluster.Virtual) {
+		path, node := tree.Path{"users"}, v.Node(v.Leader())
+		setUp := func(wantWarning bool) {
+			t.Helper()
+			for i := range 16 {
+				if _, err := node.AddIndex(path, fmt.Sprint("f", i)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if warned := strings.Contains(fmt.Sprint(log.Take()), "WARN indexes"); warned != wantWarning {
+				t.Errorf("warned: %t, want %t", warned, wantWarning)
+			}
+		}
+		setUp(false)
+		query := scenarios.ParseQuery(t, `{"users":{"_":"$key","where":{"f15":7}}}`)
+		for n := 0; node.WorkMemory().Watches < node.WorkMemory().Limit*3/4; {
+			users := map[string]any{}
+			for ; len(users) < 500; n++ {
+				users[fmt.Sprint("u", n)] = map[string]int{"f15": n}
+			}
+			scenarios.MustApply(t, node, cluster.Set(path, users))
+			node.Eval(query) // updates the indexes
+		}
+		v.Stop("a")
+		node = v.Start("a")
+		scenarios.Must(node.Read(testcluster.Within(t, time.Minute)))
+		setUp(true)
+		if got, _ := node.Eval(query); got.String() != `["u7"]` {
+			t.Errorf("found %v", got)
 		}
 	})
 }
