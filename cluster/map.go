@@ -14,8 +14,8 @@ import (
 )
 
 // Map is a typed handle for the object at a path, whose children are each decoded
-// as a T. A missing item is an empty map, and an item that is not an object gives
-// [ErrWrongKind]. A Map holds no data and is safe for concurrent use. Entries are
+// as a T. A missing item is an empty map, and so is null, as which a nil Go map is stored. Any other item that is not
+// an object gives [ErrWrongKind]. A Map holds no data and is safe for concurrent use. Entries are
 // encoded and decoded as described for [Ref].
 //
 // Methods that write take optional conditions, block until the write is applied on
@@ -133,7 +133,7 @@ func (m Map[T]) Delete(ctx context.Context, key string, conditions ...Condition)
 
 // Len returns the number of entries in this node's local state, including any that
 // cannot be decoded as a T. It does not block. The error matches [ErrWrongKind] if
-// the item is not an object, and [ErrNotReady] as for [Node.ReadLocal].
+// the item is neither an object nor null, and [ErrNotReady] as for [Node.ReadLocal].
 func (m Map[T]) Len() (int, error) {
 	m.node.RecordRead(context.Background(), m.path)
 	t, err := m.node.ReadLocal()
@@ -175,13 +175,13 @@ func (m Map[T]) AllFrom(t *tree.Tree) iter.Seq2[Entry[T], error] {
 	}
 }
 
-// item returns the object at the map's path, or the zero Item if it is missing or on error.
+// item returns the object at the map's path, or the zero Item if it is missing or null, or on error.
 func (m Map[T]) item(t *tree.Tree) (tree.Item, error) {
 	item, exists := t.Get(m.path)
-	if exists && item.Kind() != tree.Object {
+	if exists && item.Kind() != tree.Object && item.Kind() != tree.Null {
 		return tree.Item{}, m.wrongKind("read", t.Revision(), item.Kind())
 	}
-	return item, nil
+	return objectOnly(item), nil
 }
 
 func (m Map[T]) wrongKind(operation string, revision uint64, kind tree.Kind) error {
@@ -227,7 +227,7 @@ type MapChange[T any] struct {
 // An entry that cannot be decoded as a T is treated as absent. The iterator first
 // yields an error that matches [ErrWrongKind] and names the entry, together with
 // the event without Changes, and then yields the event itself. The same happens if
-// the item is not an object. These errors do not end the watch, so that one bad
+// the item is neither an object nor null. These errors do not end the watch, so that one bad
 // write cannot stop it. Any other error is final.
 func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
 	return func(yield func(MapEvent[T], error) bool) {
@@ -258,7 +258,7 @@ func (m Map[T]) event(e Event) (typed MapEvent[T], failures []error) {
 	if !typed.Whole {
 		old, deltas = e.before.Item(), e.Changes()
 	}
-	if kind := now.Kind(); e.Exists && kind != tree.Object && m.wholeChanged(deltas) {
+	if kind := now.Kind(); e.Exists && kind != tree.Object && kind != tree.Null && m.wholeChanged(deltas) {
 		failures = append(failures, m.wrongKind("watch", e.Revision, kind))
 	}
 	old, now = objectOnly(old), objectOnly(now)

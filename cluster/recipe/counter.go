@@ -19,7 +19,7 @@ type Counter struct {
 	path tree.Path
 }
 
-// NewCounter returns the counter stored at path. A missing item counts as zero.
+// NewCounter returns the counter stored at path. A missing or null item counts as zero.
 // NewCounter does not contact the cluster. It returns an error if node is nil or
 // path is empty or invalid.
 func NewCounter(node Node, path tree.Path) (*Counter, error) {
@@ -55,7 +55,7 @@ func (c *Counter) Get(ctx context.Context) (int64, error) {
 	}
 	item, ok := now.Get(c.path)
 	value := item.Value()
-	if ok && value.Kind() != tree.Int {
+	if ok && value.Kind() != tree.Int && value.Kind() != tree.Null {
 		return 0, wrap("counter", c.path, fmt.Errorf("%w: expected an integer, got %v", cluster.ErrWrongKind, value.Kind()))
 	}
 	return value.Int(), nil

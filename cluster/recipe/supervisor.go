@@ -166,7 +166,9 @@ type entryTask struct {
 func (r *supervisorRun[T]) observe(event cluster.Event) {
 	result, previous := event.Results()
 	now := result.Item()
-	if event.Exists && now.Kind() != tree.Object {
+	if now.Kind() == tree.Null { // a nil Go map
+		now = tree.Item{}
+	} else if event.Exists && now.Kind() != tree.Object {
 		r.failed("", fmt.Errorf("%w: a Map requires an object, found %v", cluster.ErrWrongKind, now.Kind()))
 		now = tree.Item{}
 	}

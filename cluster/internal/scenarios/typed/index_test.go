@@ -100,7 +100,7 @@ func TestIndexesThatHaveGrownCanBeAddedAfterARestart(t *testing.T) {
 		node = v.Start("a")
 		scenarios.Must(node.Read(testcluster.Within(t, time.Minute)))
 		setUp(true)
-		if got, _ := node.Eval(query); got.String() != `["u7"]` {
+		if got, _ := node.Eval(query); got.String() != `{"users":["u7"]}` {
 			t.Errorf("found %v", got)
 		}
 	})

@@ -387,7 +387,7 @@ func TestMapOverWhatIsNoObjectIsAnError(t *testing.T) {
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		node := v.Nodes[v.Leader()]
 		users := cluster.NewMap[user](node, tree.Path{"users"})
-		for _, stored := range []any{1, nil, []any{user{"Anna", 41}}} {
+		for _, stored := range []any{1, []any{user{"Anna", 41}}} {
 			revision, err := node.Set(testcluster.Within(t, time.Minute), tree.Path{"users"}, stored)
 			if err != nil {
 				t.Fatal(err)
