@@ -80,6 +80,7 @@ var allowed = map[string][]string{
 
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
 	"cmd/node":                     {"cmd/node/internal/app"},
+	"cmd/node/examples/board":      {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree"},
 	"cmd/node/examples/flags":      {"cluster", "cmd/node/examples/local", "tree"},
 	"cmd/node/examples/hello":      {"cluster", "tree"},
 	"cmd/node/examples/jobs":       {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree", "github.com/robfig/cron/v3"},

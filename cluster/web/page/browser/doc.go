@@ -6,6 +6,7 @@
 //
 // The tests cover live updates across a leader failure, keys and values that look
 // like markup, keyboard navigation of a million items, the token prompt, the health
-// banner, the path in the URL, the charts, and the recipes with their actions. They
+// banner, the path in the URL, the charts, and the recipes with their actions. One test
+// runs the example board, and its screenshot board.png is the README's picture. The tests
 // are skipped if Chromium is not installed.
 package browser

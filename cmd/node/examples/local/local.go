@@ -1,9 +1,11 @@
 // Package local runs the instances of an example on this machine: all three in one
 // process, or only those named on the command line. The names m1 to m9 start mirrors,
-// which run the same service without being members.
+// which run the same service without being members. The environment variable PORT_OFFSET
+// is added to every port.
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +15,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -27,11 +30,23 @@ type Service struct {
 	Work func(ctx context.Context)
 }
 
+var portOffset, errPortOffset = strconv.ParseUint(cmp.Or(os.Getenv("PORT_OFFSET"), "0"), 10, 15)
+
+func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port+int(portOffset)) }
+
+// URLs returns the base URL of each member's service.
+func URLs() (urls []string) {
+	for i := range peers {
+		urls = append(urls, "http://"+loopback(8001+i))
+	}
+	return urls
+}
+
 // peers are the cluster's initial members. Every instance uses the same list.
 var peers = []cluster.Peer{
-	{ID: "a", Address: "127.0.0.1:7001"},
-	{ID: "b", Address: "127.0.0.1:7002"},
-	{ID: "c", Address: "127.0.0.1:7003"},
+	{ID: "a", Address: loopback(7001)},
+	{ID: "b", Address: loopback(7002)},
+	{ID: "c", Address: loopback(7003)},
 }
 
 // mirrorToken admits mirrors. A real service reads it from its secret store, or uses TLS.
@@ -40,10 +55,15 @@ const mirrorToken = "example"
 // configure returns the configuration and the HTTP address of an instance. The configuration is
 // the only difference between a member and a mirror.
 func configure(name, id string) (cfg cluster.Config, address string, err error) {
+	if errPortOffset != nil {
+		return cfg, "", fmt.Errorf("PORT_OFFSET must be a number from 0 to 32767: %w", errPortOffset)
+	} else if portOffset > 0 {
+		name = fmt.Sprint(name, "-", portOffset) // a data directory records the members' addresses
+	}
 	cfg = cluster.Config{ID: id, MirrorToken: mirrorToken}
 	if i := slices.IndexFunc(peers, func(p cluster.Peer) bool { return p.ID == id }); i >= 0 {
 		cfg.Peers, cfg.Dir = peers, filepath.Join(os.TempDir(), "gstate-"+name, id)
-		return cfg, fmt.Sprintf("127.0.0.1:%d", 8001+i), nil
+		return cfg, loopback(8001 + i), nil
 	}
 	if len(id) != 2 || id < "m1" || id > "m9" {
 		return cfg, "", errors.New("unknown instance: want a, b or c for a member, or m1 to m9 for a mirror")
@@ -52,7 +72,7 @@ func configure(name, id string) (cfg cluster.Config, address string, err error) 
 	for _, peer := range peers {
 		cfg.Join = append(cfg.Join, peer.Address)
 	}
-	return cfg, "127.0.0.1:801" + id[1:], nil
+	return cfg, loopback(8010 + int(id[1]-'0')), nil
 }
 
 // Main is the main function of the named example. It creates a service for each

@@ -1,0 +1,121 @@
+const $ = (selector, parent = document) => parent.querySelector(selector);
+const element = (tag, properties) => Object.assign(document.createElement(tag), properties);
+
+const tab = crypto.randomUUID();
+const name = new URLSearchParams(location.search).get("name") || `Guest ${tab.slice(0, 2)}`;
+const { instances, columns } = await (await fetch("/config")).json();
+const state = {}; // Only events change the state, so the page shows nothing that is not committed.
+let instance = location.origin;
+let dragged;
+
+// connect follows the events of one instance, and moves to the next if the stream ends or has no heartbeat.
+function connect() {
+  const events = new EventSource(`${instance}/events?${new URLSearchParams({ tab, name })}`);
+  const moveOn = () => {
+    events.close();
+    clearTimeout(timer);
+    Object.assign($("#status"), { className: "", textContent: "Reconnecting…" });
+    instance = instances[(instances.indexOf(instance) + 1) % instances.length];
+    timer = setTimeout(connect, 300);
+  };
+  let timer = setTimeout(moveOn, 6000);
+  events.onerror = moveOn;
+  window.onpagehide = moveOn; // A page that is kept for the Back button would otherwise stay a viewer.
+  events.onmessage = ({ data }) => {
+    clearTimeout(timer);
+    timer = setTimeout(moveOn, 6000);
+    const event = JSON.parse(data);
+    Object.assign(state, event);
+    if (event.viewers) $("#viewers").replaceChildren(...event.viewers.sort().map(person));
+    if (event.instance) {
+      Object.assign($("#status"), { className: "live", textContent: `Live on instance ${event.instance}` });
+      render();
+    }
+  };
+}
+
+// send repeats a change under one key until it has a definite result, and reports whether the change was made.
+async function send(change, notice = $("#notice")) {
+  const key = crypto.randomUUID();
+  for (const deadline = Date.now() + 60000; Date.now() < deadline; ) {
+    const request = { method: "PUT", body: JSON.stringify(change), signal: AbortSignal.timeout(6000) };
+    const response = await fetch(`${instance}/changes/${key}`, request).catch(() => null);
+    if (response && response.status < 500) {
+      notice.textContent = response.ok ? "" : `Not saved: ${await response.text()}`;
+      return response.ok;
+    }
+    notice.textContent = "Saving…";
+    await new Promise((resolve) => setTimeout(resolve, 300));
+  }
+  notice.textContent = "The board is unavailable. Check later whether your change was saved.";
+  return false;
+}
+
+const save = (card, before) => ({ action: "save", id: card.id, card: { ...card, editor: name }, before });
+
+const cardsIn = (column) => Object.entries(state.cards ?? {})
+  .map(([id, card]) => ({ id, ...card }))
+  .filter((card) => card.column === column)
+  .sort((a, b) => a.rank - b.rank);
+
+function person(name) {
+  const hue = [...name].reduce((sum, letter) => (sum * 113 + letter.codePointAt(0)) % 360, 0);
+  return element("span", { className: "person", textContent: name, style: `--hue: ${hue}` });
+}
+
+function render() {
+  $("main").hidden = !state.exists;
+  Object.assign($("#toggle"), { hidden: false, textContent: state.exists ? "Delete board" : "Create board" });
+  const focused = document.activeElement.id;
+  for (const { name, limit, section } of columns) {
+    const cards = cardsIn(name);
+    Object.assign($("output", section), { value: `${cards.length} / ${limit}`, className: cards.length < limit ? "" : "full" });
+    $(".cards", section).replaceChildren(...cards.map((card) => {
+      const view = element("article", { id: `card-${card.id}`, cardID: card.id, role: "button", tabIndex: 0, draggable: true });
+      view.append(element("p", { textContent: card.text }), person(card.editor));
+      view.ondragstart = () => { dragged = card; };
+      view.ondragend = () => { dragged = null; };
+      view.onclick = () => edit(card);
+      view.onkeydown = (e) => { if (e.key === "Enter") { e.preventDefault(); edit(card); } };
+      return view;
+    }));
+  }
+  document.getElementById(focused)?.focus({ preventScroll: true });
+}
+
+// edit keeps the version that the user saw, so the server rejects the edit if the card changes meanwhile.
+function edit(card) {
+  const form = $("#editor");
+  [form.text.value, form.column.value, $("p", form).textContent] = [card.text, card.column, ""];
+  form.onsubmit = async (e) => {
+    e.preventDefault();
+    const action = e.submitter.value, neighbors = cardsIn(card.column).map(({ id }) => id);
+    const change = save({ ...card, text: form.text.value, column: form.column.value }, neighbors[neighbors.indexOf(card.id) + 1]);
+    if (action === "cancel" || await send({ ...change, action }, $("p", form))) $("dialog").close();
+  };
+  $("dialog").showModal();
+}
+
+for (const column of columns) {
+  const section = column.section = $("main").appendChild($("section", $("template").content).cloneNode(true));
+  $("h2", section).textContent = column.name;
+  $("select").append(new Option(column.name));
+  section.ondragover = (e) => { if (dragged) e.preventDefault(); };
+  section.ondrop = (e) => {
+    if (!dragged) return;
+    const isBelow = (view) => view.cardID !== dragged.id && e.pageY < view.offsetTop + view.offsetHeight / 2;
+    send(save({ ...dragged, column: column.name }, [...section.querySelectorAll("article")].find(isBelow)?.cardID));
+    dragged = null;
+  };
+  section.onsubmit = async (e) => {
+    e.preventDefault();
+    const input = e.target.text, text = input.value;
+    input.value = "";
+    if (!await send(save({ id: crypto.randomUUID(), text, column: column.name }))) input.value ||= text;
+  };
+}
+$("#toggle").onclick = () => {
+  if (!state.exists) send({ action: "create-board" });
+  else if (confirm("Delete the board for everybody?")) send({ action: "delete-board" });
+};
+connect();
