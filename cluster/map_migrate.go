@@ -27,6 +27,7 @@ const (
 	migrateBatchBytes   = 128 << 10
 
 	maxUnreadableKeys = 1000
+	maxPostponedKeys  = 1000
 )
 
 // Migrate applies change to every entry, and rewrites each entry whose stored form differs from
@@ -42,6 +43,10 @@ const (
 // not atomic, but makes one pass in key order, in small batches, so its memory does not grow
 // with the map. The pass covers every entry that exists throughout the call. A concurrent or
 // later write can still store the old form, so call Migrate once no instance writes that form.
+//
+// A loop of Put or Add on an entry can keep Migrate from rewriting it until ctx is done, and an
+// entry that exceeds one write gives [ErrTooLarge]. Migrate leaves up to 1,000 contended or
+// oversized entries until the end, so that they do not hold up the others.
 //
 // An entry that cannot be decoded as a T is skipped and reported in the result. Migrate
 // finishes the others, and then fails with [ErrWrongKind]. An error from change stops the
@@ -65,6 +70,8 @@ type migration[T any] struct {
 	result  MigrateResult
 	// decodeErr is the error of the first unreadable entry.
 	decodeErr error
+	// postponed has the keys of the entries that were contended or too large in a batch of their own.
+	postponed []string
 }
 
 func (p *migration[T]) run(ctx context.Context) error {
@@ -83,7 +90,7 @@ func (p *migration[T]) run(ctx context.Context) error {
 	for from := 0; ; {
 		keys := childKeys(parent, from, min(from+migrateBatchEntries, positionAfter(parent, last)))
 		if len(keys) == 0 {
-			return nil
+			return p.writePostponed(ctx)
 		}
 		if err := p.migrate(ctx, keys); err != nil {
 			return err
@@ -195,17 +202,14 @@ func (p *migration[T]) rewrite(stored tree.Value, value T) (tree.Value, error) {
 	if err != nil {
 		return tree.Value{}, err
 	}
-	return preserve.Rewrite(stored, known, written, preserve.ReadsAs[T](written)), nil
+	return preserve.Rewrite(stored, known, written, preserve.ReadsAs[T](written))
 }
 
 // write applies a batch. After a conflict or at a limit it migrates each half anew, so it needs a
 // bounded number of writes to isolate the entries that are the cause.
 func (p *migration[T]) write(ctx context.Context, batch migrationBatch) error {
-	switch len(batch.keys) {
-	case 0:
+	if len(batch.keys) == 0 {
 		return nil
-	case 1:
-		return p.writeOne(ctx, batch.keys[0])
 	}
 	_, err := p.entries.node.Apply(ctx, batch.ops...)
 	if err == nil {
@@ -214,6 +218,16 @@ func (p *migration[T]) write(ctx context.Context, batch migrationBatch) error {
 	}
 	if !smallerBatchMayPass(err) {
 		return err
+	}
+	if len(batch.keys) == 1 {
+		if errors.Is(err, ErrQuota) || errors.Is(err, ErrBusy) {
+			return p.failed(batch.keys[0], err) // the next entries would meet the same limit
+		}
+		p.postponed = append(p.postponed, batch.keys[0])
+		if len(p.postponed) > maxPostponedKeys {
+			return p.writePostponed(ctx)
+		}
+		return nil
 	}
 	half := len(batch.keys) / 2
 	if err := p.migrate(ctx, batch.keys[:half]); err != nil {
@@ -229,6 +243,16 @@ func smallerBatchMayPass(err error) bool {
 		}
 	}
 	return false
+}
+
+func (p *migration[T]) writePostponed(ctx context.Context) error {
+	for _, key := range p.postponed {
+		if err := p.writeOne(ctx, key); err != nil {
+			return err
+		}
+	}
+	p.postponed = nil
+	return nil
 }
 
 // writeOne rewrites one entry as Update would, taking turns with the entry's other writers.

@@ -216,7 +216,8 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 //
 // A conversion that T's marshal methods make is not a change; [Map.Migrate] stores it. Update stores
 // it only if the result would otherwise read back differently. For the same reason, Update deletes
-// a stored field with which UnmarshalJSON would override the result, such as a former name.
+// a stored field with which UnmarshalJSON would override the result, such as a former name. If one
+// call meets too many of those to tell them from the fields to keep, it fails with [ErrTooLarge].
 //
 // Concurrent calls of Update and [Ref.Upsert] for one item share a commit: change may get the result of
 // such a call on this node before it is committed. The attempt then counts only if that value does get
@@ -251,10 +252,13 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 		return err
 	}
 	written, err := codec.Encode(value)
+	if err == nil {
+		written, err = preserve.Merge(stored, known, written, preserve.ReadsAs[T](written))
+	}
 	if err != nil {
 		return r.failed("update", tx.committed, err)
 	}
-	return tx.Do(r.withLease(Put(r.path, keepUnchanged[T](stored, known, written)).If(conditions...))...)
+	return tx.Do(r.withLease(Put(r.path, written).If(conditions...))...)
 }
 
 // Upsert is like [Ref.Update], but creates the item if it is missing. In that case change gets
@@ -346,10 +350,4 @@ func newEntry[T any](key string, item tree.Item) (Entry[T], error) {
 		entry.Value, err = codec.Decode[T](item)
 	}
 	return entry, err
-}
-
-// keepUnchanged returns stored with the differences between known and written applied to it.
-// known is stored after a round trip through T.
-func keepUnchanged[T any](stored, known, written tree.Value) tree.Value {
-	return preserve.Merge(stored, known, written, preserve.ReadsAs[T](written))
 }

@@ -50,11 +50,11 @@ func (s *Setting[T]) Update(ctx context.Context, change func(T) (T, error), cond
 			return err
 		}
 		written, err := s.encode(value)
+		if err == nil && bad == nil {
+			written, err = s.keepUnchanged(stored, known, written)
+		}
 		if err != nil {
 			return s.ref.failed("update", tx.committed, err)
-		}
-		if bad == nil {
-			written = s.keepUnchanged(stored, known, written)
 		}
 		return tx.Put(s.ref.path, written, conditions...)
 	})
@@ -105,13 +105,13 @@ func firstDifference(at tree.Path, got, want tree.Value) tree.Path {
 }
 
 // keepUnchanged returns stored, which is null if missing, with the differences between known and written.
-func (s *Setting[T]) keepUnchanged(stored, known, written tree.Value) tree.Value {
+func (s *Setting[T]) keepUnchanged(stored, known, written tree.Value) (tree.Value, error) {
 	readsBack := func(merged tree.Value) bool { return s.readsAs(merged, written) == nil }
 	if stored.Kind() == tree.Null && known.Kind() == tree.Object {
 		stored = tree.ObjectValue(nil)
 	}
 	if merged, ok := preserve.Differences(stored, known, written, readsBack); ok {
-		return merged
+		return merged, nil
 	}
 	// A stored map replaces the default's, so a change to one of its entries has to store them all.
 	return preserve.Merge(withChangedDefaults(stored, known, written), known, written, readsBack)

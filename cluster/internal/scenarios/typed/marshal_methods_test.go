@@ -2,6 +2,7 @@ package typed
 
 import (
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -32,6 +33,7 @@ func (u *upgrading) UnmarshalJSON(data []byte) error {
 	old := struct {
 		*plain
 		Name, Caption string
+		Meta          struct{ Title string }
 	}{plain: (*plain)(u)}
 	u.V = 0
 	err := json.Unmarshal(data, &old)
@@ -40,6 +42,9 @@ func (u *upgrading) UnmarshalJSON(data []byte) error {
 	}
 	if old.Caption != "" {
 		u.Title = old.Caption
+	}
+	if u.Title == "" {
+		u.Title = old.Meta.Title
 	}
 	if u.Rank == 0 {
 		u.Rank = 3
@@ -53,6 +58,23 @@ type salted struct{ upgrading }
 
 func (s salted) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string]any{"v": s.V, "title": s.Title, "salt": rand.Int64()})
+}
+
+// encrypted stores its title with a nonce, and prefers the plain text of an old record.
+type encrypted struct{ title string }
+
+func (e encrypted) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]string{"cipher": fmt.Sprintf("%d:%s", rand.Int64(), e.title)})
+}
+
+func (e *encrypted) UnmarshalJSON(data []byte) error {
+	var stored struct{ Cipher, Plain string }
+	err := json.Unmarshal(data, &stored)
+	_, e.title, _ = strings.Cut(stored.Cipher, ":")
+	if stored.Plain != "" {
+		e.title = stored.Plain
+	}
+	return err
 }
 
 func storeText(t *testing.T, node *cluster.Node, path tree.Path, text string) {
@@ -81,7 +103,10 @@ func TestUpdateKeepsUnknownFieldsDespiteMarshalMethods(t *testing.T) {
 			{"default", `{"rank":1,"v":2,"x":1}`, func(u *upgrading) { u.Rank = 0 }, `{"rank":0,"v":2,"x":1}`},
 			{"overriding name", `{"a":1,"caption":"a","v":2,"x":1}`, retitle, `{"a":1,"title":"b","v":2,"x":1}`},
 			{"sorted", `{"steps":[{"name":"q","x":1},{"name":"p","x":2}]}`, retitle,
-				`{"steps":[{"name":"p","x":2},{"name":"q","x":1}],"title":"b","v":2}`},
+				`{"steps":[{"name":"q","x":1},{"name":"p","x":2}],"title":"b","v":2}`},
+			{"sorted and edited", `{"steps":[{"name":"q","x":1},{"name":"p","x":2}]}`, func(u *upgrading) { u.Steps[0].Name = "o" },
+				`{"steps":[{"name":"o","x":2},{"name":"q","x":1}]}`},
+			{"moved", `{"meta":{"title":"a","x":1},"v":2}`, func(u *upgrading) { u.Title = "" }, `{"meta":{"x":1},"title":"","v":2}`},
 		} {
 			path := tree.Path{test.name}
 			change := func(u upgrading) (upgrading, error) { test.change(&u); return u, nil }
@@ -100,5 +125,13 @@ func TestUpdateKeepsUnknownFieldsDespiteMarshalMethods(t *testing.T) {
 		scenarios.Must(cluster.NewRef[salted](node, path).Update(ctx, func(s salted) (salted, error) { s.Title = "b"; return s, nil }))
 		scenarios.Must(node.Remove(ctx, path.Child("salt")))
 		expectText(t, node, path, `{"title":"b","v":2,"x":1}`)
+
+		storeText(t, node, path, `{"plain":"a","x":1}`)
+		secret := cluster.NewRef[encrypted](node, path)
+		scenarios.Must(secret.Update(ctx, func(encrypted) (encrypted, error) { return encrypted{"b"}, nil }))
+		if got := scenarios.Must(secret.Get()).Value.title; got != "b" {
+			t.Errorf("the encrypted title reads as %q, want b", got)
+		}
+		expectText(t, node, path.Child("x"), `1`)
 	})
 }

@@ -136,6 +136,49 @@ func TestMigrateRespectsWritesAfterItsRead(t *testing.T) {
 	})
 }
 
+func TestMigrateFinishesTheOthersBeforeARecordThatItCannotWrite(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, long := c.Node(c.Leader()), strings.Repeat("x", 900_000)
+		for want, obstruct := range map[error]func() []string{
+			cluster.ErrTooLarge: func() []string { return slices.Repeat([]string{long}, 5) },
+			context.DeadlineExceeded: func() []string {
+				scenarios.MustApply(t, node, cluster.Add(migratedPath.Child("b").Child("edits"), 1))
+				time.Sleep(50 * time.Millisecond)
+				return nil
+			},
+		} {
+			type record struct {
+				Obstructed bool
+				Texts      []string
+			}
+			storeText(t, node, migratedPath, `{"a":{},"b":{"Obstructed":true,"edits":0},"c":{},"d":{}}`)
+			result, err := cluster.NewMap[record](node, migratedPath).Migrate(testcluster.Within(t, time.Second), func(r record) (record, error) {
+				if r.Obstructed {
+					r.Texts = obstruct()
+				}
+				return r, nil
+			})
+			if !errors.Is(err, want) || !strings.Contains(err.Error(), "records.b") || result.Changed != 3 {
+				t.Errorf("got %+v, %v, want 3 changed and %v for records.b", result, err, want)
+			}
+		}
+	})
+}
+
+func TestMigrateStopsAtAQuotaAndContinuesLater(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node(c.Leader())
+		records := cluster.NewMap[upgrading](node, migratedPath)
+		storeOldRecords(t, node, 10) // each grows from 3 items to 6
+		scenarios.MustApply(t, node, cluster.SetQuota(migratedPath, cluster.Quota{Items: 42}))
+		if result, err := records.Migrate(testcluster.Within(t, time.Minute), asDecoded); !errors.Is(err, cluster.ErrQuota) || result.Changed != 4 {
+			t.Errorf("got %+v, %v, want 4 changed and ErrQuota", result, err)
+		}
+		scenarios.MustApply(t, node, cluster.SetQuota(migratedPath, cluster.Quota{}))
+		expectMigrated(t, records, asDecoded, 6)
+	})
+}
+
 // The slow tier logs the figures of docs/performance.md.
 func TestMigrateBesideWriters(t *testing.T) {
 	n := tier.Pick(300, 5000)

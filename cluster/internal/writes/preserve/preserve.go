@@ -19,15 +19,18 @@ import (
 // reports whether the type decodes a value as it decodes written.
 //
 // The differences alone may fail that check, for example if an unmarshal method would upgrade the
-// record again and undo the change. Merge then returns the result of Rewrite, without the absent
-// fields that the check does not need.
-func Merge(stored, known, written tree.Value, readsBack func(tree.Value) bool) tree.Value {
+// record again and undo the change. Merge then returns the result or the error of Rewrite, without
+// the conversions and absent fields that the check does not need.
+func Merge(stored, known, written tree.Value, readsBack func(tree.Value) bool) (tree.Value, error) {
 	if merged, ok := Differences(stored, known, written, readsBack); ok {
-		return merged
+		return merged, nil
 	}
 	r := rewriter{stored: stored, known: known, written: written, readsBack: readsBack}
-	r.maximize(&r.keep)
-	return r.maximize(&r.omit)
+	if err := r.keepUnknown(); err != nil {
+		return tree.Value{}, err
+	}
+	r.maximize(&r.leave, baseTrials)
+	return r.best, nil
 }
 
 // Differences is like Merge, but returns false if the differences alone fail readsBack.

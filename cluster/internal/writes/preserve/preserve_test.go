@@ -17,7 +17,7 @@ func update(t *testing.T, stored tree.Value, typ reflect.Type, change func(refle
 	return updateBy(t, preserve.Merge, stored, typ, change)
 }
 
-type mergeFunc func(stored, known, written tree.Value, readsBack func(tree.Value) bool) tree.Value
+type mergeFunc func(stored, known, written tree.Value, readsBack func(tree.Value) bool) (tree.Value, error)
 
 func updateBy(t *testing.T, merge mergeFunc, stored tree.Value, typ reflect.Type, change func(reflect.Value)) tree.Value {
 	t.Helper()
@@ -32,7 +32,11 @@ func updateBy(t *testing.T, merge mergeFunc, stored tree.Value, typ reflect.Type
 	known := valueOf(t, value)
 	change(value)
 	written := valueOf(t, value)
-	return merge(stored, known, written, func(v tree.Value) bool { return valueOf(t, read(v)).Equal(written) })
+	merged, err := merge(stored, known, written, func(v tree.Value) bool { return valueOf(t, read(v)).Equal(written) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return merged
 }
 
 func valueOf(t *testing.T, value reflect.Value) tree.Value {

@@ -1,6 +1,8 @@
 package preserve
 
 import (
+	"reflect"
+
 	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/tree"
 )
@@ -8,26 +10,34 @@ import (
 // ReadsAs returns a function that reports whether a T reads a value as it would read written.
 func ReadsAs[T any](written tree.Value) func(tree.Value) bool {
 	return func(candidate tree.Value) bool {
-		got, ok := roundTrip[T](candidate)
+		_, got, ok := roundTrip[T](candidate)
 		if !ok || got.Equal(written) {
 			return ok
 		}
 		// A round trip can change written too: a method may fill in a default, the time or a nonce.
 		// The candidate is read between two samples, so a clock that ticks makes the samples differ.
-		before, _ := roundTrip[T](written)
-		got, _ = roundTrip[T](candidate)
-		after, _ := roundTrip[T](written)
+		first, before, _ := roundTrip[T](written)
+		if before.Equal(written) {
+			return false
+		}
+		value, got, _ := roundTrip[T](candidate)
+		second, after, _ := roundTrip[T](written)
+		if !before.Equal(after) && reflect.DeepEqual(first, second) {
+			// Only the encoding varies. It may be a ciphertext, which hides whether the content is right.
+			return reflect.DeepEqual(value, first)
+		}
 		return agrees(got, before, after)
 	}
 }
 
-func roundTrip[T any](v tree.Value) (_ tree.Value, ok bool) {
+// roundTrip returns v as a T, and the stored form of that T.
+func roundTrip[T any](v tree.Value) (_ T, _ tree.Value, ok bool) {
 	value, err := codec.Decode[T](v)
 	if err != nil {
-		return tree.Value{}, false
+		return value, tree.Value{}, false
 	}
 	v, err = tree.ValueOf(value)
-	return v, err == nil
+	return value, v, err == nil
 }
 
 // agrees reports whether got equals the samples a and b wherever they equal each other.

@@ -2,7 +2,7 @@ package preserve
 
 import (
 	"bytes"
-	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,109 +15,109 @@ import (
 //
 // It drops a stored field with which the result would fail readsBack. The type does read such a
 // field: it is, for example, a former name that an unmarshal method prefers to the current one.
-func Rewrite(stored, known, written tree.Value, readsBack func(tree.Value) bool) tree.Value {
+// It fails with tree.ErrTooLarge if there are too many such fields to tell them from the others.
+func Rewrite(stored, known, written tree.Value, readsBack func(tree.Value) bool) (tree.Value, error) {
 	if stored.Equal(written) {
-		return stored
+		return stored, nil
 	}
 	r := rewriter{stored: stored, known: known, written: written, readsBack: readsBack}
-	return r.maximize(&r.keep)
+	err := r.keepUnknown()
+	return r.best, err
 }
 
 // rewriter builds a value from written and a set of choices. Marshal methods are opaque, so only a
 // trial shows whether a choice changes what the type reads. With no choice taken, the value is written.
+//
+// The lists of choices are decided in the order below. Which choices a list has may depend on earlier lists only.
 type rewriter struct {
 	stored, known, written tree.Value
 	readsBack              func(tree.Value) bool
-	// keep has a choice for each part of stored that written lacks.
+	// best is the value for the choices that have passed a trial.
+	best tree.Value
+	// keep has a choice for each part of stored that the type does not write.
 	keep choices
-	// omit has a choice for each unchanged field that stored lacks.
-	omit choices
+	// salvage has a choice for each part of a removed object that the type may not have read.
+	salvage choices
+	// leave has a choice for each unchanged field that stored lacks or has in another form.
+	leave choices
 }
 
-// choices lists decisions in the order in which a build meets them, which is the same in each build.
+// choices lists decisions in the order in which a build meets them.
 type choices struct {
-	list []*choice
-	next int
+	list []bool
+	// met is the number of choices that the latest build has met.
+	met int
 }
 
-type choice struct {
-	group group
-	taken bool
+// taken reports whether the next choice is taken.
+func (c *choices) taken() bool {
+	c.met++
+	return c.met <= len(c.list) && c.list[c.met-1]
 }
 
-// group identifies the same field in all elements of an array or a map.
-type group struct {
-	depth int
-	key   string
-}
+// Each trial decodes the whole value, so a field that conflicts in every element of a long array takes
+// quadratic time. A search gets baseTrials. The search whose failure is an error gets as many more as decode extraItems.
+const (
+	baseTrials = 128
+	extraItems = 1 << 19
+)
 
-// taken reports whether the next choice is taken. The first build creates the choices.
-func (c *choices) taken(g group) bool {
-	if c.next == len(c.list) {
-		c.list = append(c.list, &choice{group: g})
+// keepUnknown sets best to written with the stored parts that readsBack allows.
+func (r *rewriter) keepUnknown() error {
+	r.best = r.build()
+	if !r.maximize(&r.keep, baseTrials+extraItems/r.stored.Size().Items) {
+		return fmt.Errorf("%w: too many stored fields would override the result in an unmarshal method; "+
+			"let the method prefer the new field, or change fewer elements at once", tree.ErrTooLarge)
 	}
-	c.next++
-	return c.list[c.next-1].taken
+	r.maximize(&r.salvage, baseTrials)
+	return nil
 }
 
-// maxSplits bounds the search within one group. Each trial decodes the whole value, so a field that
-// conflicts in every element of a long array would otherwise take quadratic time.
-const maxSplits = 64
-
-// maximize takes as many of the choices as readsBack allows, by bisection, and returns the value.
-func (r *rewriter) maximize(c *choices) tree.Value {
-	best := r.build()
-	splits := make(map[group]int)
-	var try func(list []*choice)
-	try = func(list []*choice) {
-		setTaken(list, true)
+// maximize takes as many of the choices as readsBack allows, by bisection, and reports whether the
+// trials sufficed to decide them all. Before and after the call, the latest build is that of best.
+func (r *rewriter) maximize(c *choices, trials int) bool {
+	rejected := false
+	var try func(list []bool) bool
+	try = func(list []bool) bool {
+		if trials == 0 {
+			return false
+		}
+		trials--
+		for i := range list {
+			list[i] = true
+		}
 		if value := r.build(); r.readsBack(value) {
-			best = value
-			return
+			r.best = value
+			return true
 		}
-		setTaken(list, false)
-		if len(list) == 1 {
-			return
-		}
-		if g := list[0].group; g == list[len(list)-1].group {
-			if splits[g] == maxSplits {
-				return
-			}
-			splits[g]++
-		}
-		try(list[:len(list)/2])
-		try(list[len(list)/2:])
+		rejected = true
+		clear(list)
+		return len(list) == 1 || try(list[:len(list)/2]) && try(list[len(list)/2:])
 	}
-	if len(c.list) > 0 {
-		try(slices.SortedStableFunc(slices.Values(c.list), func(a, b *choice) int {
-			return cmp.Or(a.group.depth-b.group.depth, strings.Compare(a.group.key, b.group.key))
-		}))
+	c.list = make([]bool, c.met)
+	decided := c.met == 0 || try(c.list)
+	if rejected {
+		r.best = r.build()
 	}
-	return best
-}
-
-func setTaken(list []*choice, taken bool) {
-	for _, c := range list {
-		c.taken = taken
-	}
+	return decided
 }
 
 func (r *rewriter) build() tree.Value {
-	r.keep.next, r.omit.next = 0, 0
-	return r.value(r.stored, r.known, r.written, group{})
+	r.keep.met, r.salvage.met, r.leave.met = 0, 0, 0
+	return r.value(r.stored, r.known, r.written)
 }
 
 // value builds one value. An absent stored or known value is null.
-func (r *rewriter) value(stored, known, written tree.Value, at group) tree.Value {
+func (r *rewriter) value(stored, known, written tree.Value) tree.Value {
 	switch {
 	case isOtherForm(stored, written) && written.Equal(known):
-		if r.keep.taken(at) {
+		if r.keep.taken() {
 			return stored
 		}
 	case written.Kind() == tree.Object:
-		return r.object(stored, known, written, at.depth+1)
+		return r.object(stored, known, written)
 	case written.Kind() == tree.Array && known.Kind() == tree.Array:
-		return r.array(stored, known, written, at)
+		return r.array(stored, known, written)
 	}
 	return written
 }
@@ -129,7 +129,7 @@ func isOtherForm(stored, written tree.Value) bool {
 		(stored.Kind() == tree.Link || bytes.Equal(stored.AppendEquivalenceKey(nil), written.AppendEquivalenceKey(nil)))
 }
 
-func (r *rewriter) object(stored, known, written tree.Value, depth int) tree.Value {
+func (r *rewriter) object(stored, known, written tree.Value) tree.Value {
 	members := make(map[string]tree.Value, max(stored.Len(), written.Len()))
 	// Field names match regardless of case, so a stored key may be a written field in another spelling.
 	absent := make(map[string]string)
@@ -149,13 +149,15 @@ func (r *rewriter) object(stored, known, written tree.Value, depth int) tree.Val
 				continue
 			}
 			rest := merger{keepOmitted: true}.object(was, old, tree.Value{})
-			if rest.Len() > 0 && r.keep.taken(group{depth: depth}) {
+			if rest.Len() > 0 && r.salvage.taken() {
 				members[key] = rest
 			}
 		} else if field, ok := absent[strings.ToLower(key)]; ok {
 			respelled[field] = was
-		} else if r.keep.taken(group{depth, key}) {
+		} else if r.keep.taken() {
 			members[key] = was
+		} else if rest, ok := r.salvaged(was); ok {
+			members[key] = rest
 		}
 	}
 	for key, value := range written.Members() {
@@ -163,31 +165,52 @@ func (r *rewriter) object(stored, known, written tree.Value, depth int) tree.Val
 		if !exists {
 			was, exists = respelled[key]
 		}
-		if old, knows := known.Get(key); exists || !knows || !value.Equal(old) {
-			members[key] = r.value(was, old, value, group{depth, key})
-		} else if !r.omit.taken(group{}) {
-			members[key] = value
+		old, knows := known.Get(key)
+		unchanged := knows && value.Equal(old)
+		if unchanged && !exists {
+			if !r.leave.taken() {
+				members[key] = value
+			}
+			continue
+		}
+		members[key] = r.value(was, old, value) // in every build, so that each meets the same choices
+		if unchanged && !was.Equal(value) && r.leave.taken() {
+			members[key] = was
 		}
 	}
 	return tree.ObjectValue(members)
 }
 
-func (r *rewriter) array(stored, known, written tree.Value, at group) tree.Value {
+// salvaged returns the chosen fields of an object that cannot stay as a whole, and false if there are none.
+func (r *rewriter) salvaged(stored tree.Value) (tree.Value, bool) {
+	members := make(map[string]tree.Value)
+	for key, was := range stored.Members() {
+		rest, ok := r.salvaged(was)
+		if r.salvage.taken() {
+			members[key] = was
+		} else if ok {
+			members[key] = rest
+		}
+	}
+	return tree.ObjectValue(members), len(members) > 0
+}
+
+func (r *rewriter) array(stored, known, written tree.Value) tree.Value {
 	was, old, elements := children(stored), children(known), children(written)
 	// An unmarshal method may have sorted or filtered the elements.
 	sources := origins(was, old)
 	for i, origin := range origins(old, elements) {
 		if origin != none && sources[origin] != none {
-			elements[i] = r.value(was[sources[origin]], old[origin], elements[i], group{at.depth + 1, at.key})
+			elements[i] = r.value(was[sources[origin]], old[origin], elements[i])
 		}
 	}
 	// A Go array that is too short has not seen the last elements.
 	unseen := len(was) > len(old) && !slices.ContainsFunc(sources, func(i int) bool { return i >= len(old) })
-	if unseen && r.keep.taken(at) {
+	if unseen && r.keep.taken() {
 		elements = append(elements, was[len(old):]...)
 	}
 	// Closing the gaps of an unchanged array would separate its elements from their TTLs.
-	if hasGaps(stored) && len(was) == len(old) && written.Equal(known) && r.keep.taken(at) {
+	if hasGaps(stored) && len(was) == len(old) && written.Equal(known) && r.keep.taken() {
 		members := make(map[string]tree.Value, len(elements))
 		for key := range stored.Members() {
 			members[key] = elements[len(members)]

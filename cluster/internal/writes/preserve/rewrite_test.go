@@ -1,35 +1,41 @@
 package preserve_test
 
 import (
+	"errors"
 	"reflect"
+	"slices"
 	"testing"
 
 	"example.com/gstate/cluster/internal/writes/preserve"
 	"example.com/gstate/tree"
 )
 
-func TestRewriteDropsAFieldOfEveryElementInFewTrials(t *testing.T) {
-	list := func(fields ...string) tree.Value {
-		elements := make([]map[string]int, 200)
-		for i := range elements {
-			elements[i] = map[string]int{"id": i + 1}
-			for _, field := range fields {
-				elements[i][field] = 1
-			}
-		}
-		return valueOf(t, reflect.ValueOf(elements))
+func TestRewriteDropsOnlyOverridingFieldsOrFails(t *testing.T) {
+	const overriding, harmless = 100, 30
+	// An element's former name overrides the result if it is true.
+	elements := func(n int, element map[string]bool) []map[string]bool {
+		return slices.Repeat([]map[string]bool{element}, n)
 	}
-	trials := 0
-	got := preserve.Rewrite(list("a", "former", "z"), list(), list("new"), func(v tree.Value) bool {
-		trials++
-		for _, element := range v.Elements() {
-			if _, overrides := element.Get("former"); overrides {
+	readsBack := func(v tree.Value) bool {
+		list, _ := v.Get("list")
+		for _, element := range list.Elements() {
+			if former, _ := element.Get("former"); former.Bool() {
 				return false
 			}
 		}
 		return true
-	})
-	if !got.Equal(list("a", "new", "z")) || trials >= 200 {
-		t.Errorf("after %d trials, got %.200s", trials, got)
+	}
+	// The padding makes a trial count as expensive.
+	for padding, wantErr := range map[int]error{1: nil, 20_000: tree.ErrTooLarge} {
+		record := func(first, last map[string]bool) tree.Value {
+			return valueOf(t, reflect.ValueOf(map[string]any{
+				"list": slices.Concat(elements(overriding, first), elements(harmless, last)), "padding": make([]int, padding)}))
+		}
+		none, kept := map[string]bool{}, map[string]bool{"former": false}
+		known := valueOf(t, reflect.ValueOf(map[string]any{"list": elements(overriding+harmless, none)}))
+		got, err := preserve.Rewrite(record(map[string]bool{"former": true}, kept), known, known, readsBack)
+		if !errors.Is(err, wantErr) || err == nil && !got.Equal(record(none, kept)) {
+			t.Errorf("padding %d: got %.200s and error %v, want error %v", padding, got, err, wantErr)
+		}
 	}
 }
