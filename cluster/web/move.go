@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -44,7 +45,7 @@ func (h *handler) relocate(ctx context.Context, c *call, move bool) error {
 	} else if request := idempotency.FromContext(ctx); request != nil {
 		// The plan of a repetition fails precisely because the first attempt was applied.
 		first, lookupErr := h.node.Decide(idempotency.NewContext(ctx, request.Lookup()), cluster.Transaction{})
-		if lookupErr == nil || c.retrySince != nil && isInconclusive(lookupErr) {
+		if lookupErr == nil || errors.Is(lookupErr, idempotency.ErrReused) || c.retrySince != nil && isInconclusive(lookupErr) {
 			result, err = first, lookupErr
 		}
 	}
@@ -100,5 +101,5 @@ func (h *handler) planRelocation(ctx context.Context, c *call, r relocation) (wr
 	if r.move {
 		write.Then = append(write.Then, cluster.Remove(r.from))
 	}
-	return write, h.checkRelocation(c, r, t, item)
+	return write, h.checkRelocation(ctx, c, r, t, item)
 }

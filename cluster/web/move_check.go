@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 
 	"example.com/gstate/cluster"
@@ -12,14 +13,14 @@ import (
 )
 
 // checkRelocation fails if r would lose or break something, given that it writes only the value of source.
-func (h *handler) checkRelocation(c *call, r relocation, t *tree.Tree, source tree.Item) error {
+func (h *handler) checkRelocation(ctx context.Context, c *call, r relocation, t *tree.Tree, source tree.Item) error {
 	if level := h.node.Status().Level; level < nodeapi.DeclareLevel {
 		return fmt.Errorf("%w: telling recipes from data needs feature level %d, and the cluster is at level %d; upgrade all members",
 			cluster.ErrLevel, nodeapi.DeclareLevel, level)
 	}
 	err := cmp.Or(h.checkNoRecipe(c, t, r.from), h.checkNoRecipe(c, t, r.to), checkNoGaps(r.from, source))
 	if err == nil && r.move {
-		err = cmp.Or(h.checkNoQuota(r.from), c.checkNoLinksTo(t, r.from))
+		err = cmp.Or(h.checkNoQuota(r.from), c.checkNoLinksTo(ctx, t, r.from))
 	}
 	// A new lifetime changes no revision, so no condition can detect it. This check therefore comes last.
 	return cmp.Or(err, h.node.CheckNoLifetimes(r.from))
@@ -81,17 +82,36 @@ func (h *handler) checkNoQuota(path tree.Path) error {
 }
 
 // checkNoLinksTo fails if a link anywhere in t leads to an item at or below path.
-func (c *call) checkNoLinksTo(t *tree.Tree, path tree.Path) (err error) {
-	owned.Walk(nil, t.Root(), func(at tree.Path, item tree.Item) bool {
-		if err != nil || item.Kind() != tree.Link {
-			return err == nil && item.HasLinks()
-		}
-		if target := item.Value().Link(); target.HasPrefix(path) {
-			if _, exists := t.Get(target); exists {
-				err = notPlain("%s links to %v or into it, and would dangle", c.describe("item", at), path)
+func (c *call) checkNoLinksTo(ctx context.Context, t *tree.Tree, path tree.Path) error {
+	link := findLink(ctx, t, t.Root(), path)
+	switch {
+	case ctx.Err() != nil:
+		return fmt.Errorf("looking for links to %v: %w", path, context.Cause(ctx))
+	case link != nil:
+		return notPlain("%s links to %v or into it, and would dangle", c.describe("item", link), path)
+	}
+	return nil
+}
+
+// findLink returns the path, relative to parent, of a link to an item of t at or below path. It returns nil if there
+// is none, or if ctx is done. It builds no other path, because every record of a large state may have a link.
+func findLink(ctx context.Context, t *tree.Tree, parent tree.Item, path tree.Path) tree.Path {
+	for key, child := range parent.Children() {
+		switch {
+		case !child.HasLinks():
+		case ctx.Err() != nil:
+			return nil
+		case child.IsLeaf():
+			if target := child.Value().Link(); target.HasPrefix(path) {
+				if _, exists := t.Get(target); exists {
+					return tree.Path{key}
+				}
+			}
+		default:
+			if rest := findLink(ctx, t, child, path); rest != nil {
+				return append(tree.Path{key}, rest...)
 			}
 		}
-		return false
-	})
-	return err
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -88,6 +89,8 @@ func relocationCommand(move bool, cmd *cobra.Command) *cobra.Command {
 		if err != nil && !flags.JSON {
 			if code := cli.OutcomeOf(err).Code; relocationHints[code] != "" {
 				err = &cli.HintedError{Err: err, Hint: relocationHints[code], Code: code}
+			} else if errors.Is(err, client.ErrTooLarge) {
+				err = &cli.HintedError{Err: err, Hint: "nothing was changed; if the item is large, " + cmd.Name() + " its children one at a time", Code: code}
 			}
 		}
 		return revisionText(revision, err)

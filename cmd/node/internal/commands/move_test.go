@@ -3,6 +3,7 @@ package commands_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"net/http"
 	"net/http/httptest"
@@ -150,7 +151,7 @@ func TestMoveIsLimitedToOneWrite(t *testing.T) {
 		m.apply(cluster.Put(dotted(path), []any{mebibyte, mebibyte, mebibyte}))
 	}
 	m.want("mv a z", cli.ExitUsage, "more than one write can hold")
-	m.want("mv a.b z", cli.ExitUsage, "too large")
+	m.want("mv a.b z", cli.ExitUsage, "move its children one at a time")
 	m.want("mv a.b.c z", cli.ExitOK, "")
 }
 
@@ -211,4 +212,50 @@ func TestMoveSucceedsIfItsResponseIsLost(t *testing.T) {
 func TestMoveOnAnOlderNodeAsksForAnUpgrade(t *testing.T) {
 	node := clitest.RespondWith(t, http.StatusNotFound, `{"status":404,"code":"invalid","detail":"no such route"}`)
 	clitest.Run(t.Context(), "", "mv", "a", "z", "--addr", node.URL).Check(t, cli.ExitUnavailable, "", "upgrade all members")
+}
+
+// post sends a request to move an item, with an idempotency key unless key is empty.
+func (m mover) post(ctx context.Context, handler http.Handler, key, from, to string) *httptest.ResponseRecorder {
+	request := httptest.NewRequestWithContext(ctx, http.MethodPost, m.URL+"/v1/move", strings.NewReader(fmt.Sprintf(`{"from":%q,"to":%q}`, from, to)))
+	if key != "" {
+		request.Header.Set("Idempotency-Key", key)
+	}
+	response := httptest.NewRecorder()
+	handler.ServeHTTP(response, request)
+	return response
+}
+
+func TestMoveReportsAReusedKey(t *testing.T) {
+	m := mover{clitest.OpenNode(t), t}
+	m.apply(cluster.Put(dotted("a"), 1))
+	for _, step := range []struct {
+		key, from, to string
+		status        int
+	}{{"k", "a", "b", 200}, {"k", "a", "b", 200}, {"k", "a", "c", 422}, {"k", "b", "c", 422}, {"other", "a", "c", 404}} {
+		if got := m.post(t.Context(), m.Handler, step.key, step.from, step.to); got.Code != step.status {
+			t.Errorf("%+v: %s", step, got.Body)
+		}
+	}
+}
+
+// abandoned cancels the request after the handler's read.
+type abandoned struct {
+	*cluster.Node
+	cancel func()
+}
+
+func (n abandoned) Read(ctx context.Context) (*tree.Tree, error) {
+	defer n.cancel()
+	return n.Node.Read(ctx)
+}
+
+func TestMoveStopsLookingForLinksWhenItsRequestEnds(t *testing.T) {
+	m := mover{clitest.OpenNode(t), t}
+	m.apply(cluster.Put(dotted("a"), 1), cluster.Put(dotted("x.link"), dotted("a")))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	got := m.post(ctx, web.Handler(abandoned{m.Node.Node, cancel}, web.Config{}), "", "a", "b")
+	if !strings.Contains(got.Body.String(), "looking for links") || strings.Contains(got.Body.String(), "outcome_unknown") {
+		t.Errorf("the response is %s", got.Body)
+	}
 }
