@@ -160,13 +160,6 @@ func (n *Node) Owners(path tree.Path) (ephemeral, dependent bool) {
 	return n.applied.State().Owners(path)
 }
 
-// CheckNoLifetimes returns an error that matches [ErrWrongKind] if an item at or below path has a TTL, an owner,
-// dependents, [OnLeave] operations or the mark of [DeleteWhenEmpty], or is [Ephemeral]. A copy of the value would lack
-// those. The error names one such item. CheckNoLifetimes reads this node's state, and does not block.
-func (n *Node) CheckNoLifetimes(path tree.Path) error {
-	return n.applied.State().CheckNoLifetimes(path)
-}
-
 // DeleteWhenEmpty returns an operation that marks the object at path to be deleted
 // as soon as a write or an expiry leaves it without children, in the same revision.
 // Use it for a container of short-lived items:

@@ -69,7 +69,7 @@ var allowed = map[string][]string{
 
 	// The HTTP API. Its client must import neither cluster nor Raft.
 	"cluster/internal/httpapi/strictjson": {},
-	"cluster/internal/nodeapi":            {"cluster", "cluster/internal/resources/account", "fsm", "tree"},
+	"cluster/internal/nodeapi":            {"cluster", "cluster/internal/shared/nodehook", "cluster/internal/resources/account", "fsm", "tree"},
 	"cluster/web/api":                     {"tree"},
 	"cluster/web":                         {"cluster/internal/httpapi/caller", "cluster/internal/queuelayout", "cluster/internal/resources/memory", "cluster/internal/resources/sizes", "cluster/internal/resources/ratelimit", "cluster", "cluster/internal/resources/account", "cluster/internal/writes/author", "cluster/internal/nodeapi", "cluster/internal/httpapi/intake", "cluster/internal/httpapi/strictjson", "cluster/web/api", "internal/owned", "tree", "cluster/internal/writes/idempotency", "cluster/internal/httpapi/lockqueue", "cluster/recipe"},
 	"cluster/internal/httpapi/lockqueue":  {"cluster/web/api", "tree"},
@@ -79,16 +79,17 @@ var allowed = map[string][]string{
 	"cluster/couch":                       {"cluster/internal/httpapi/caller", "cluster/internal/resources/ratelimit", "cluster", "cluster/internal/resources/account", "cluster/internal/nodeapi", "cluster/internal/httpapi/intake", "cluster/internal/httpapi/strictjson", "cluster/web", "cluster/web/api", "tree"},
 
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.
-	"cmd/node":                     {"cmd/node/internal/app"},
-	"cmd/node/examples/board":      {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree"},
-	"cmd/node/examples/flags":      {"cluster", "cmd/node/examples/local", "tree"},
-	"cmd/node/examples/hello":      {"cluster", "tree"},
-	"cmd/node/examples/jobs":       {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree", "github.com/robfig/cron/v3"},
-	"cmd/node/examples/local":      {"cluster"},
-	"cmd/node/examples/quickstart": {"cluster", "cluster/recipe", "tree"},
-	"cmd/node/examples/service":    {"cluster", "cluster/recipe", "cluster/service", "cluster/web", "tree"},
-	"cmd/node/examples/sessions":   {"cluster", "cmd/node/examples/local", "tree"},
-	"cmd/node/gstate":              {"cmd/node/internal/app"},
+	"cmd/node":                         {"cmd/node/internal/app"},
+	"cmd/node/examples/board":          {"cluster", "cmd/node/examples/internal/ports", "cluster/recipe", "cmd/node/examples/local", "tree"},
+	"cmd/node/examples/flags":          {"cluster", "cmd/node/examples/local", "tree"},
+	"cmd/node/examples/hello":          {"cluster", "tree"},
+	"cmd/node/examples/internal/ports": {},
+	"cmd/node/examples/jobs":           {"cluster", "cluster/recipe", "cmd/node/examples/local", "tree", "github.com/robfig/cron/v3"},
+	"cmd/node/examples/local":          {"cluster", "cmd/node/examples/internal/ports"},
+	"cmd/node/examples/quickstart":     {"cluster", "cluster/recipe", "tree"},
+	"cmd/node/examples/service":        {"cluster", "cluster/recipe", "cluster/service", "cluster/web", "tree"},
+	"cmd/node/examples/sessions":       {"cluster", "cmd/node/examples/local", "tree"},
+	"cmd/node/gstate":                  {"cmd/node/internal/app"},
 	"cmd/node/internal/app": {
 		"cmd/node/internal/cli", "cmd/node/internal/commands", "cmd/node/internal/demo", "cmd/node/internal/lock",
 		"cmd/node/internal/proc", "cmd/node/internal/server", "cmd/node/internal/term", "github.com/spf13/cobra",
@@ -138,7 +139,7 @@ var allowed = map[string][]string{
 // components lists the packages in cluster/internal that make up a node, from the bottom up. Each
 // may import only earlier ones, and none may import cluster.
 var components = []string{
-	"shared/errs", "writes/codec", "writes/prepare", "writes/author", "writes/idempotency", "writes/preserve", "shared/lifecycle", "shared/histogram", "shared/scheduling", "raft/raftlog", "reads/applied", "reads/appliedtest", "resources/account",
+	"shared/errs", "shared/nodehook", "writes/codec", "writes/prepare", "writes/author", "writes/idempotency", "writes/preserve", "shared/lifecycle", "shared/histogram", "shared/scheduling", "raft/raftlog", "reads/applied", "reads/appliedtest", "resources/account",
 	"raft/raftstate", "storage/datadir", "storage/journal", "storage/logfile", "storage", "storage/storagetest",
 	"shared/peer", "resources/ratelimit", "httpapi/caller", "resources/load", "resources/sizes", "reads/history", "reads/watch", "membership", "leader/leadership", "shared/component", "membership/bootid", "raft/pipeline", "raft/raftnet", "raft/raftfsm", "writes/commitnotice", "reads/readindex",
 	"writes/propose", "shared/peertest", "membership/releases", "resources/memory", "leader/leadertask", "writes/outbox", "writes/readset", "writes/turns", "audit", "membership/zones", "membership/presence", "membership/reconfig", "membership/bootstrap", "membership/failover", "membership/mirror", "queuelayout", "testhook",

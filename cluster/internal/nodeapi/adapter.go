@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -71,10 +72,8 @@ type (
 	audit interface {
 		Audit(before uint64) (iter.Seq[cluster.AuditRecord], error)
 	}
-	lifetimeCheck interface {
-		CheckNoLifetimes(tree.Path) error
-	}
-	load interface {
+	unexported interface{ nodehook.Methods }
+	load       interface {
 		Load(context.Context) (cluster.Load, error)
 	}
 )
@@ -100,7 +99,7 @@ type Adapter struct {
 	history
 	undo
 	audit
-	lifetimeCheck
+	unexported
 	load
 
 	// Has reports which methods are real, for callers that must tell "none" from "unknown".
@@ -138,7 +137,7 @@ func Adapt(node any) *Adapter {
 	choose[backups](a, &a.backups, own, f)
 	choose[history](a, &a.history, own, f)
 	choose[audit](a, &a.audit, own, f)
-	choose[lifetimeCheck](a, &a.lifetimeCheck, own, f)
+	choose[unexported](a, &a.unexported, []any{nodehook.Of(node)}, f)
 	choose[load](a, &a.load, own, f)
 	a.Has.Memory = choose[memory](a, &a.memory, own, f)
 	a.Has.Undo = choose[undo](a, &a.undo, own, f)

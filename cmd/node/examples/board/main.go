@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cmd/node/examples/internal/ports"
 	"example.com/gstate/cmd/node/examples/local"
 )
 
@@ -31,7 +32,7 @@ var page embed.FS
 func main() {
 	local.Main("board", func(id string, node *cluster.Node) local.Service {
 		b := newBoard(node)
-		return local.Service{Handler: b.handler(local.URLs()), Work: func(ctx context.Context) {
+		return local.Service{Handler: b.handler(ports.URLs()), Work: func(ctx context.Context) {
 			if err := b.seed(ctx); err != nil && ctx.Err() == nil {
 				log.Printf("%s: creating the first board: %v", id, err)
 			}

@@ -5,7 +5,6 @@
 package local
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,12 +14,12 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cmd/node/examples/internal/ports"
 )
 
 // Service is the application that an instance runs on its node.
@@ -30,23 +29,11 @@ type Service struct {
 	Work func(ctx context.Context)
 }
 
-var portOffset, errPortOffset = strconv.ParseUint(cmp.Or(os.Getenv("PORT_OFFSET"), "0"), 10, 15)
-
-func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port+int(portOffset)) }
-
-// URLs returns the base URL of each member's service.
-func URLs() (urls []string) {
-	for i := range peers {
-		urls = append(urls, "http://"+loopback(8001+i))
-	}
-	return urls
-}
-
 // peers are the cluster's initial members. Every instance uses the same list.
 var peers = []cluster.Peer{
-	{ID: "a", Address: loopback(7001)},
-	{ID: "b", Address: loopback(7002)},
-	{ID: "c", Address: loopback(7003)},
+	{ID: "a", Address: ports.Loopback(7001)},
+	{ID: "b", Address: ports.Loopback(7002)},
+	{ID: "c", Address: ports.Loopback(7003)},
 }
 
 // mirrorToken admits mirrors. A real service reads it from its secret store, or uses TLS.
@@ -55,15 +42,15 @@ const mirrorToken = "example"
 // configure returns the configuration and the HTTP address of an instance. The configuration is
 // the only difference between a member and a mirror.
 func configure(name, id string) (cfg cluster.Config, address string, err error) {
-	if errPortOffset != nil {
-		return cfg, "", fmt.Errorf("PORT_OFFSET must be a number from 0 to 32767: %w", errPortOffset)
-	} else if portOffset > 0 {
-		name = fmt.Sprint(name, "-", portOffset) // a data directory records the members' addresses
+	if ports.ErrOffset != nil {
+		return cfg, "", fmt.Errorf("PORT_OFFSET must be a number from 0 to 32767: %w", ports.ErrOffset)
+	} else if ports.Offset > 0 {
+		name = fmt.Sprint(name, "-", ports.Offset) // a data directory records the members' addresses
 	}
 	cfg = cluster.Config{ID: id, MirrorToken: mirrorToken}
 	if i := slices.IndexFunc(peers, func(p cluster.Peer) bool { return p.ID == id }); i >= 0 {
 		cfg.Peers, cfg.Dir = peers, filepath.Join(os.TempDir(), "gstate-"+name, id)
-		return cfg, loopback(8001 + i), nil
+		return cfg, ports.Service(i), nil
 	}
 	if len(id) != 2 || id < "m1" || id > "m9" {
 		return cfg, "", errors.New("unknown instance: want a, b or c for a member, or m1 to m9 for a mirror")
@@ -72,7 +59,7 @@ func configure(name, id string) (cfg cluster.Config, address string, err error) 
 	for _, peer := range peers {
 		cfg.Join = append(cfg.Join, peer.Address)
 	}
-	return cfg, loopback(8010 + int(id[1]-'0')), nil
+	return cfg, ports.Loopback(8010 + int(id[1]-'0')), nil
 }
 
 // Main is the main function of the named example. It creates a service for each

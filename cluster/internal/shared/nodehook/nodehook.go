@@ -1,0 +1,14 @@
+// Package nodehook gives package nodeapi the methods of a node that are not part of the public API.
+package nodehook
+
+import "example.com/gstate/tree"
+
+// Of returns the Methods of a *cluster.Node or of a wrapper that embeds one, and nil for any other value.
+// It does not call node. Package cluster sets it once, during initialization.
+var Of func(node any) Methods
+
+// Methods has the internal methods of a node.
+type Methods interface {
+	// CheckNoLifetimes is the method of that name of the node's current state.
+	CheckNoLifetimes(tree.Path) error
+}
