@@ -17,9 +17,9 @@ func recipeMetricsOf(node recipe.MonitorNode) func() []cluster.Metric {
 	return func() []cluster.Metric { return nil }
 }
 
-// withReadableCursors returns m without the samples that name a cursor which the caller may not read.
-func (c *call) withReadableCursors(m cluster.Metric) cluster.Metric {
-	if m.Label == "cursor" {
+// withReadablePaths returns m without the samples that name a path which the caller may not read.
+func (c *call) withReadablePaths(m cluster.Metric) cluster.Metric {
+	if m.Label == "cursor" || m.Label == "path" {
 		m.Samples = slices.DeleteFunc(slices.Clone(m.Samples), func(s cluster.Sample) bool {
 			path, err := tree.ParsePath(s.Label)
 			return err != nil || !c.rights(Read, path)

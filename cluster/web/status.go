@@ -107,7 +107,7 @@ func (h *handler) metrics(_ context.Context, c *call) error {
 		if all {
 			writeMetric(&text, metric)
 		} else if !revealsSize(metric.Name) {
-			writeMetric(&text, c.withReadableCursors(metric))
+			writeMetric(&text, c.withReadablePaths(metric))
 		}
 	}
 	if all { // even their totals describe the recipes of other callers
