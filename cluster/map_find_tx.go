@@ -17,12 +17,13 @@ import (
 //   - The search follows a link, or the transaction's searches together visit more than half of
 //     [fsm.MaxQueryWork] items. Any change to the map then conflicts.
 //
-// Every member repeats the filter at the commit, without an index. For a large map that changes often, keep a
+// Every member repeats the filter at the commit, without an index, while other writes wait. For a large map, keep a
 // count or a lookup key instead. On a node that has just started, FindIn may wait to learn the feature level.
 func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
 	view := tx.draft.Tree()
 	var indexes []tree.Index
-	if m.node != nil && len(tx.changes) == 0 { // indexes follow committed trees only
+	committed, _ := tx.base.Get(m.path)
+	if item, _ := view.Get(m.path); m.node != nil && item == committed { // indexes follow committed items only
 		_, indexes = m.node.watches.Indexed()
 	}
 	query, subtrees := tree.FindReads[T](view, m.path, tree.Search(search), indexes...)
