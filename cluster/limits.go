@@ -188,8 +188,9 @@ type WorkMemory struct {
 	// new or growing watches fail with ErrBusy. Limit is about three eighths of the node's
 	// budget, and less if the state or the heap is too large; see Config.HeapLimit.
 	Used, Limit int64
-	// Watches covers watches, views and indexes, which may use two thirds of Limit. Queries
-	// covers the results that are being computed or sent.
+	// Watches covers watches, views and indexes. Watches may use two thirds of what views and indexes
+	// leave of Limit, which grows if they would leave less than an eighth.
+	// Queries covers the results that are being computed or sent.
 	Watches, Queries int64
 	// History covers rebuilt past trees. OldTrees is what backups, snapshots and slow HTTP
 	// clients keep alive of earlier revisions. Trees that the service itself keeps are not counted.

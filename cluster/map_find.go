@@ -96,9 +96,9 @@ func (m Map[T]) AddIndex(fields ...string) (remove func(), err error) {
 		return nil, &Error{Operation: "add index", Path: m.Path(), Err: err}
 	}
 	remove = m.node.watches.AddIndex(query)
-	if used, share := m.node.account.WatchUsage(); used > share {
-		m.node.log.Warn("indexes leave no memory for large watches; raise the memory budget or remove an index",
-			"path", m.path.String(), "used_bytes", used, "limit", share)
+	if used, limit := m.node.account.Pinned(); used > limit/3*2 {
+		m.node.log.Warn("indexes and views leave little memory for watches and queries; raise the memory budget or remove an index",
+			"path", m.path.String(), "used_bytes", used, "limit", limit)
 	}
 	return remove, nil
 }

@@ -149,7 +149,7 @@ func (v *View[S]) Close() {
 //
 // The error matches [ErrInvalid] or [ErrTooLarge] if path or field is not a valid
 // path. An index is never refused for lack of memory, and may grow without limit. It leaves less
-// memory for watches, and AddIndex logs a warning if none is left; see [Node.WorkMemory].
+// memory for watches, and AddIndex logs a warning if little is left; see [Node.WorkMemory].
 func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error) {
 	return NewMap[any](n, path).AddIndex(field)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"testing"
 	"time"
 
@@ -20,15 +21,16 @@ func TestConsumersWorkWhenWatchesHaveFilledTheirShare(t *testing.T) {
 			tasks[fmt.Sprint("t", i)], taken[fmt.Sprint("t", i)] = map[string]any{"value": i, "deliveries": 1}, true
 		}
 		must(node.Set(t.Context(), queuePath, map[string]any{"tasks": tasks, "taken": taken}))(t)
-		var views []*cluster.View[int]
-		for i := 0; node.WorkMemory().Watches < node.WorkMemory().Limit*2/3; i++ {
-			query := must(tree.ParseQueryText(fmt.Sprintf("queues.mail.tasks[order f%d]", i)))(t)
-			views = append(views, cluster.NewView(node, query, func(int, cluster.Event) int { return 0 }))
+		var stops []func()
+		var refusal error
+		for refusal == nil {
+			query := must(tree.ParseQueryText(fmt.Sprintf("queues.mail.tasks[order f%d]", len(stops))))(t)
+			next, stop := iter.Pull2(node.Watch(t.Context(), query, cluster.OnlyChanges()))
+			stops = append(stops, stop)
+			_, refusal, _ = next()
 		}
-		for _, err := range node.Watch(t.Context(), must(tree.ParseQueryText("queues.mail.tasks[order value]"))(t)) {
-			if !errors.Is(err, cluster.ErrBusy) {
-				t.Fatalf("a new watch: %v", err)
-			}
+		if !errors.Is(refusal, cluster.ErrBusy) {
+			t.Errorf("a new watch: %v", refusal)
 		}
 
 		time.AfterFunc(time.Second, func() { _, _ = node.Delete(t.Context(), queuePath.Child("taken").Child("t7")) })
@@ -39,15 +41,15 @@ func TestConsumersWorkWhenWatchesHaveFilledTheirShare(t *testing.T) {
 
 		// A reaction needs the value of its query, so it waits for room.
 		time.AfterFunc(time.Minute, func() {
-			for _, view := range views {
-				view.Close()
+			for _, stop := range stops {
+				stop()
 			}
 		})
 		ctx, cancel := context.WithCancel(within(t, time.Hour))
 		defer cancel()
 		reaction := must(recipe.NewReaction(node, tree.Path{"reaction"}, tree.Subtree(queuePath), recipe.ReactionConfig{}))(t)
-		if err := reaction.OnLeader(ctx, func(context.Context, recipe.Change) error { cancel(); return nil }); !errors.Is(err, context.Canceled) {
-			t.Errorf("the reaction has ended with %v", err)
+		if err := reaction.OnLeader(ctx, func(context.Context, recipe.Change) error { cancel(); return nil }); !errors.Is(err, context.Canceled) || time.Since(began) < time.Minute {
+			t.Errorf("the reaction has ended with %v after %v", err, time.Since(began))
 		}
 	}, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget })
 }

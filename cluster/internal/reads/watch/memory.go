@@ -45,11 +45,18 @@ type holding struct {
 	shed atomic.Pointer[error]
 }
 
+// addOwners changes owned by n.
+func (h *holding) addOwners(n int) {
+	h.owned += n
+	h.job.Pin(h.owned > 0)
+}
+
 // charge sets what h holds. If required is false, it fails with ErrBusy if that does not fit, and
 // otherwise lets the account shed h.
 func (r *Registry) charge(h *holding, bytes, promised int64, required bool) error {
+	changed := bytes != h.bytes || promised != h.promised
 	switch {
-	case bytes == h.bytes && promised == h.promised:
+	case !changed:
 	case required:
 		h.job.RecordPromise(bytes, promised)
 	default:
@@ -58,6 +65,9 @@ func (r *Registry) charge(h *holding, bytes, promised int64, required bool) erro
 		}
 	}
 	h.bytes, h.promised = bytes, promised
+	if changed && h.owned > 0 {
+		h.job.Pin(true)
+	}
 	if sheddable := !required && h.owned == 0; sheddable && !h.sheddable {
 		h.sheddable = true
 		h.job.OnShed(func(cause error) {

@@ -114,6 +114,29 @@ func TestWatchThatDoesNotFitIsRefused(t *testing.T) {
 	}
 }
 
+func TestViewsLeaveABoundedShareToWatches(t *testing.T) {
+	const capacity = 1 << 20
+	for _, query := range []string{`users[order name]`, `users[order name limit 1]`, `users`} {
+		h := newFixtureWithin(t, capacity)
+		view := h.subscribe(h.query("%s", query), Options{Role: View, Values: true})
+		for n := 0; h.used() < capacity; n += 4000 {
+			h.addUsers(n, n+4000)
+			h.registry.Advance()
+		}
+		if err := h.account.Begin().Retain(capacity / 16); err != nil {
+			t.Errorf("%s: the first watch: %v", query, err)
+		}
+		if err := h.account.Begin().Retain(capacity / 16); !errors.Is(err, errs.ErrBusy) {
+			t.Errorf("%s: the second watch: %v", query, err)
+		}
+		h.subscribe(h.query("%s", query), Options{}) // outlives the view
+		h.registry.Unsubscribe(view)
+		if got := h.account.Stats().Capacity; got != capacity {
+			t.Errorf("%s: the capacity is %d without the view, want %d", query, got, capacity)
+		}
+	}
+}
+
 func TestWatchThatOutgrowsTheAccountEnds(t *testing.T) {
 	h := newFixtureWithin(t, 1<<20)
 	h.addUsers(0, 10)

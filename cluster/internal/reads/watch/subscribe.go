@@ -207,9 +207,9 @@ func (r *Registry) add(s *Subscriber, q *watchedQuery) error {
 // addOwner counts a view or an index that starts or stops depending on q.
 func (q *watchedQuery) addOwner(s *Subscriber, n int) {
 	if s.options.Role != Watch {
-		q.owned += n
+		q.addOwners(n)
 		for _, o := range q.orders {
-			o.owned += n
+			o.addOwners(n)
 		}
 	}
 }

@@ -97,6 +97,8 @@ type Account struct {
 		used    Usage
 		// promised is the part of used[Watches] that the heap need not contain; see Job.Promise.
 		promised int64
+		// pinned is the part of used[Watches] that views and indexes hold; see Job.Pin.
+		pinned pinnedBytes
 		// jobs lists the jobs that hold memory, keep a tree or can be shed.
 		jobs list.List
 		// queue has the reservations that wait, ordered by the age of their jobs.
@@ -147,20 +149,23 @@ func (a *Account) Stats() Stats {
 	return Stats{a.mu.capacity, a.mu.used, len(a.mu.queue), a.mu.rejected, a.mu.shed}
 }
 
-// watchShare is the most that watches may retain of a capacity. The rest is always left to requests.
-func (a *Account) watchShare(capacity int64) int64 {
-	return (max(capacity, a.leastCapacity()) - a.mu.used[Keys]) / 3 * 2
+// watchShare is the most that the kind Watches may hold of a capacity: the pinned bytes, and two thirds of what
+// they and the keys leave. The rest is always left to requests.
+func (a *Account) watchShare(capacity, pinned int64) int64 {
+	return pinned + (max(capacity, a.leastCapacity(pinned))-a.mu.used[Keys]-pinned)/3*2
 }
 
-// WatchUsage returns what watches, views and indexes hold, and the share beyond which a watch is refused.
-func (a *Account) WatchUsage() (used, share int64) {
+// Pinned returns what views and indexes hold, and the current capacity.
+func (a *Account) Pinned() (bytes, capacity int64) {
 	a.lock()
 	defer a.mu.Unlock()
-	return a.mu.used[Watches], min(a.watchShare(a.mu.ceiling), a.watchShare(min(a.mu.ceiling, a.mu.heap.room))+a.mu.promised)
+	return a.mu.pinned.total, a.mu.capacity
 }
 
-// leastCapacity keeps some work possible, or a node could not even be backed up or drained.
-func (a *Account) leastCapacity() int64 { return a.fullCapacity/8 + a.mu.used[Keys] }
+// leastCapacity keeps some work possible beside what cannot be shed, or a node could not even be backed up or drained.
+func (a *Account) leastCapacity(pinned int64) int64 {
+	return a.fullCapacity/8 + a.mu.used[Keys] + pinned
+}
 
 // bodyShare is what request bodies may hold without waiting, so that ordinary writes do not queue
 // behind a storm of expensive reads.

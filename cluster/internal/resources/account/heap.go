@@ -81,8 +81,9 @@ func (a *Account) updateCapacity() {
 
 // setCapacity is like updateCapacity, but does not read the heap. Promises take none of the heap's room.
 func (a *Account) setCapacity() {
-	least := a.leastCapacity()
-	a.mu.capacity = min(max(a.mu.ceiling, least), max(a.mu.heap.room, least)+a.mu.promised)
+	byBudget := max(a.mu.ceiling, a.leastCapacity(a.mu.pinned.total))
+	byHeap := max(a.mu.heap.room, a.leastCapacity(a.mu.pinned.inHeap)) + a.mu.promised
+	a.mu.capacity = min(byBudget, byHeap)
 }
 
 // setPromised sets the part of what j holds that is only promised. mu must be held.

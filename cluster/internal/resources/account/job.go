@@ -26,6 +26,7 @@ type Job struct {
 	held Usage
 	// promised is a part of held[Watches]; see Promise.
 	promised int64
+	pinned   pinnedBytes
 	element  *list.Element
 	shed     func(cause error)
 	// reservedAt is when the job last grew, and shedAt is when it was shed.
@@ -128,8 +129,8 @@ func (j *Job) Promise(total, promised int64) error {
 	defer a.mu.Unlock()
 	more := total - j.held[Watches]
 	for _, check := range [...]struct{ total, more, used, share int64 }{
-		{total - promised, more - promised + j.promised, a.mu.used[Watches] - a.mu.promised, a.watchShare(min(a.mu.ceiling, a.mu.heap.room))},
-		{total, more, a.mu.used[Watches], a.watchShare(a.mu.ceiling)},
+		{total - promised, more - promised + j.promised, a.mu.used[Watches] - a.mu.promised, a.watchShare(min(a.mu.ceiling, a.mu.heap.room), a.mu.pinned.inHeap)},
+		{total, more, a.mu.used[Watches], a.watchShare(a.mu.ceiling, a.mu.pinned.total)},
 	} {
 		if check.more > 0 && check.total > SmallJob && check.used+check.more > check.share {
 			a.mu.rejected++
@@ -229,6 +230,7 @@ func (j *Job) End() {
 	}
 	a.noteFinished(j, j.reserved())
 	a.setPromised(j, 0)
+	a.setPinned(j, pinnedBytes{})
 	for kind, bytes := range j.held {
 		a.mu.used[kind] -= bytes
 		a.noteRelease(Kind(kind), bytes)

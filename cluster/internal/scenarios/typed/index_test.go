@@ -75,6 +75,11 @@ func TestIndexesThatHaveGrownCanBeAddedAfterARestart(t *testing.T) {
 	}
 	testcluster.Run(t, 1, tune, func(t *testing.T, v *testcluster.Virtual) {
 		path, node := tree.Path{"users"}, v.Node(v.Leader())
+		names := map[string]int{} // their watch is too large to be exempt from the limit
+		for i := range 2000 {
+			names[fmt.Sprint("n", i)] = i
+		}
+		scenarios.MustApply(t, node, cluster.Put(tree.Path{"names"}, names))
 		setUp := func(wantWarning bool) {
 			t.Helper()
 			for i := range 16 {
@@ -84,6 +89,11 @@ func TestIndexesThatHaveGrownCanBeAddedAfterARestart(t *testing.T) {
 			}
 			if warned := strings.Contains(fmt.Sprint(log.Take()), "WARN indexes"); warned != wantWarning {
 				t.Errorf("warned: %t, want %t", warned, wantWarning)
+			}
+			for _, err := range cluster.NewSetting(node, tree.Path{"names"}, names).Watch(testcluster.Within(t, time.Second)) {
+				if errors.Is(err, cluster.ErrBusy) {
+					t.Errorf("the service's watch: %v", err)
+				}
 			}
 		}
 		setUp(false)
