@@ -13,12 +13,16 @@ import (
 // A write to an entry that matches neither before nor afterwards does not conflict, except in these cases:
 //
 //   - The transaction has written that entry before the search.
-//   - Only T can tell that the entry does not match, as for a duration or a type with a Compare method.
+//   - The entry fails only a comparison that needs the field's Go type, such as a duration or a type with a
+//     Compare method. The members check the commit without that comparison.
 //   - The search follows a link, or the transaction's searches together visit more than half of
 //     [fsm.MaxQueryWork] items. Any change to the map then conflicts.
 //
+// With a Limit, a write to a match beyond the page can conflict too, because [Page.Next] depends on the next match.
+//
 // Every member repeats the filter at the commit, without an index, while other writes wait. For a large map, keep a
-// count or a lookup key instead. On a node that has just started, FindIn may wait to learn the feature level.
+// count or a lookup key instead. On a node that has just started, FindIn may wait for a leader,
+// for up to [Config.LeaderWait].
 func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
 	view := tx.draft.Tree()
 	var indexes []tree.Index
