@@ -16,6 +16,8 @@ const (
 	// With these settings and a write in each steadyLoad, the leader compacts its log more than once during a transfer.
 	snapshotEntries, trailingLogs = 100, 25
 	steadyLoad                    = 20 * time.Millisecond
+	// One in leastWritesDivisor of those writes must succeed. They are sequential, so a slow machine skips some.
+	leastWritesDivisor = 5
 	// stateBytes takes 4 or 8 s on the links of drawLink.
 	stateBytes, valueBytes = 4 << 20, 64 << 10
 )
@@ -80,11 +82,21 @@ func (r *run) returnFarAway(ctx context.Context) (received func(id string) int) 
 	return func(id string) int { return r.Received(id) - before[id] }
 }
 
+// requireCatchUp requires that all nodes catch up in the time for so many bytes, and that the writes continue meanwhile.
+// Without the latter, a leader that stalls its writes during a transfer would pass.
+func (r *run) requireCatchUp(ctx context.Context, guarantee string, bytes int) {
+	began, before := time.Now(), r.writes.Load()
+	r.requireProgress(ctx, guarantee, r.timeFor(bytes), r.all())
+	if writes, due := r.writes.Load()-before, int64(time.Since(began)/steadyLoad); writes < due/leastWritesDivisor && !r.FormerLeader {
+		r.violate("writes continue during a catch-up", "%d of %d writes have succeeded", writes, due)
+	}
+}
+
 func (r *run) distantLog(ctx context.Context) {
 	r.begin(ctx)
 	r.miss(ctx, missedEntries)
 	r.returnFarAway(ctx)
-	r.requireProgress(ctx, "bandwidth limits a catch-up by log", r.timeFor(missedEntries*entryBytes), r.all())
+	r.requireCatchUp(ctx, "bandwidth limits a catch-up by log", missedEntries*entryBytes)
 	if status, err := r.Status(ctx, r.follower); err == nil && status.SnapshotIndex >= missedEntries {
 		r.fail(fmt.Errorf("%s has caught up by a snapshot, so the log was not tested", r.follower))
 	}
@@ -94,7 +106,7 @@ func (r *run) slowSnapshot(ctx context.Context) {
 	r.begin(ctx)
 	r.missSnapshot(ctx)
 	received := r.returnFarAway(ctx)
-	r.requireProgress(ctx, "bandwidth limits a catch-up by snapshot", r.timeFor(stateBytes), r.all())
+	r.requireCatchUp(ctx, "bandwidth limits a catch-up by snapshot", stateBytes)
 	for _, id := range r.behind() {
 		switch bytes := received(id); {
 		case bytes < stateBytes/2:

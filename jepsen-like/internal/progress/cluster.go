@@ -30,6 +30,7 @@ type Cluster interface {
 type DiskCluster interface {
 	Cluster
 	SetDisk(id string, disk nemesis.Disk) error
-	// Expire sets or renews the lease of an item through a node. It fails if the item is gone.
-	Expire(ctx context.Context, id, key string, ttl time.Duration) error
+	// Hold takes a lock and writes an ephemeral item on a node, which renews both until it stops. The function
+	// check returns an error if the node has lost either.
+	Hold(ctx context.Context, id, key string, ttl time.Duration) (check func() error, err error)
 }

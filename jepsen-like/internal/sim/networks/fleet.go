@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/internal/names"
 	"example.com/gstate/jepsen-like/internal/progress"
@@ -114,21 +115,36 @@ func (f *fleet) Lead(ctx context.Context, id string) error {
 }
 
 func (f *fleet) Put(ctx context.Context, id, key, value string) (uint64, error) {
-	return f.apply(ctx, id, cluster.Set(tree.Path{key}, value))
-}
-
-func (f *fleet) Expire(ctx context.Context, id, key string, ttl time.Duration) error {
-	_, err := f.apply(ctx, id, cluster.Expire(tree.Path{key}, ttl))
-	return err
-}
-
-func (f *fleet) apply(ctx context.Context, id string, op cluster.Op) (uint64, error) {
 	node := f.Node(id)
 	if node == nil {
 		return 0, errNotOpen
 	}
-	result, err := node.Apply(ctx, op)
+	result, err := node.Apply(ctx, cluster.Set(tree.Path{key}, value))
 	return result.Revision, err
+}
+
+func (f *fleet) Hold(ctx context.Context, id, key string, ttl time.Duration) (check func() error, err error) {
+	node, item := f.Node(id), tree.Path{"ephemeral", key}
+	if node == nil {
+		return nil, errNotOpen
+	}
+	if _, err := node.Apply(ctx, cluster.Set(item, id), cluster.Ephemeral(item, ttl)); err != nil {
+		return nil, err
+	}
+	mutex, err := recipe.NewMutex(node, tree.Path{"locks", key}, ttl)
+	if err != nil {
+		return nil, err
+	}
+	held, err := mutex.TryLock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return func() error {
+		if ephemeral, _ := node.Owners(item); !ephemeral {
+			return fmt.Errorf("%v has expired", item)
+		}
+		return context.Cause(held.Context())
+	}, nil
 }
 
 func (f *fleet) Status(_ context.Context, id string) (client.Status, error) {

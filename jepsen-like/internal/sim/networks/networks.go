@@ -26,8 +26,6 @@ func AddTo(m *swarm.Menu) {
 	for _, scenario := range progress.Scenarios {
 		m.Faults[Kind] = append(m.Faults[Kind], scenario.Name)
 	}
-	// A leader that yields stores the new term and its vote in six flushes, so some seeds exceed the limit of a renewal.
-	m.Named = append(m.Named, "slow-leader")
 }
 
 // Play performs a run of Kind: each of its faults in turn, on a new cluster.
