@@ -325,7 +325,7 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 		Mark: o.stores.OpenCommitMark(o.cfg.Dir, o.cfg.ServeWithoutQuorum, o.log), SetUnconfirmed: o.applied.SetUnconfirmed,
 	})
 	err = logfile.CatchFaults(func() (err error) {
-		o.raft, err = raft.NewRaft(cfg, o.applier, o.members.ObserveStartup(o.stores.Logs()), o.stores.Stable(), o.stores.Snapshots(), o.raftTransport)
+		o.raft, err = raft.NewRaft(cfg, o.applier, o.members.ObserveStartup(o.stores.Logs()), o.raftTransport.StableStore(), o.stores.Snapshots(), o.raftTransport)
 		return err
 	})
 	if err != nil {

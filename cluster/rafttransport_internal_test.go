@@ -171,6 +171,27 @@ func TestTornVoteElectsNoCandidateWithAnOlderLog(t *testing.T) {
 	})
 }
 
+// The heartbeat arrives while the member stores term 3. Only one of that term shows that the election is decided.
+func TestVoteIsNotStoredOnceItsTermHasALeader(t *testing.T) {
+	for _, p := range []struct{ heartbeat, voted uint64 }{{2, 3}, {3, 0}} {
+		withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
+			granted := make(chan bool)
+			go func() { granted <- b.elected(3, 1) }()
+			time.Sleep(flushTime / 2)
+			b.send(raft.AppendEntriesRequest{Term: p.heartbeat})
+			got, stable := <-granted, a.member().stores.Stable()
+			term, _ := stable.GetUint64(storage.KeyTerm)
+			voted, _ := stable.GetUint64(storage.KeyVoteTerm)
+			if got != (p.voted > 0) || term != 3 || voted != p.voted {
+				t.Errorf("%+v: granted %v, stored term %d and a vote in term %d", p, got, term, voted)
+			}
+			if !b.elected(4, 1) {
+				t.Errorf("%+v: no vote in the next term", p)
+			}
+		})
+	}
+}
+
 func TestLateSnapshotTakesNoChangeOfTheMembersBack(t *testing.T) {
 	withFakePeer(t, func(t *testing.T, a *Node, b fakePeer) {
 		tick := &raft.Log{Index: 2, Term: 9, Data: fsm.EncodeEntry([][]byte{fsm.EncodeTick(1)})}

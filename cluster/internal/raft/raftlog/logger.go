@@ -42,6 +42,8 @@ var routineRaftMessages = map[string]bool{
 	"rejecting pre-vote request since we have a leader":          true,
 	"rejecting pre-vote request since our last term is greater":  true,
 	"rejecting pre-vote request since our last index is greater": true,
+	// Package raftnet refuses late votes. A failure of the disk stops the node, and never reaches Raft.
+	"failed to persist vote": true,
 }
 
 // Logger is the logger given to Raft. It passes warnings and errors through, and demotes info

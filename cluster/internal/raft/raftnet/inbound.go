@@ -77,6 +77,7 @@ func (t *Transport) handleHeartbeat(request raft.RPC) {
 	current := leaderTerm >= term
 	if current {
 		t.lastHeartbeat.Store(new(time.Now()))
+		t.heartbeatTerm.Store(leaderTerm)
 		select {
 		case t.heartbeats <- raft.RPC{Command: request.Command, RespChan: make(chan raft.RPCResponse, 1)}:
 		default: // a heartbeat is already queued, and more will follow

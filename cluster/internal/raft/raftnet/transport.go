@@ -64,6 +64,8 @@ type Transport struct {
 	heartbeats chan raft.RPC
 	// lastHeartbeat is when the last heartbeat of a current leader arrived, or nil.
 	lastHeartbeat atomic.Pointer[time.Time]
+	// heartbeatTerm is the term of that heartbeat.
+	heartbeatTerm atomic.Uint64
 	// lastCampaign is the last election that Campaign has started, or nil.
 	lastCampaign atomic.Pointer[campaign]
 	// newerTerms buffers the term of one heartbeat, if that term is newer than Raft's.
