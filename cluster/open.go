@@ -294,10 +294,11 @@ func (o *opener) survivingGoexit(f func() error) error {
 // startRaft bootstraps the cluster if this member has no log yet, and starts Raft. All initial
 // members bootstrap from the same list, so their first log entries are identical.
 func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
+	_, secure := o.cfg.Network.(transport.TLS)
 	o.raftTransport = raftnet.New(raftnet.Options{
 		Self: o.cfg.ID, Stream: o.transport.StreamLayer(), Raft: o.raftState, Stores: o.stores, Members: o.members, Voting: o.voting,
 		MayPipeline:  func() bool { return o.applied.State().Level >= fsm.PipelineLevel },
-		DialPipeline: o.transport.DialReplication, Identity: o.bootID, Peers: o.peers, Tasks: o.tasks,
+		DialPipeline: o.transport.DialReplication, TLS: secure, Identity: o.bootID, Peers: o.peers, Tasks: o.tasks,
 		CheckDisk: o.disk.Err, HeartbeatTimeout: o.cfg.HeartbeatTimeout, ElectionTimeout: o.cfg.ElectionTimeout, Log: o.log, RaftLogger: o.raftLogger,
 	})
 	o.transport.HandleReplication(o.raftTransport.ServePipeline)

@@ -122,6 +122,10 @@ func (t *Transport) NotifyCommit(ctx context.Context, id string, index, term uin
 // ServePipeline passes a leader's pipelined requests to Raft, until conn fails or ctx is done. They
 // go through Run like RPCs, so that none is checked while a snapshot is being installed.
 func (t *Transport) ServePipeline(ctx context.Context, leader string, conn net.Conn) {
+	if t.opt.TLS {
+		conn = pipeline.ReadAhead(conn)
+		defer conn.Close()
+	}
 	responses := make(chan raft.RPCResponse, 1)
 	err := pipeline.Serve(conn, leader, func(request *raft.AppendEntriesRequest) (*raft.AppendEntriesResponse, error) {
 		select {

@@ -37,6 +37,8 @@ type Options struct {
 	// MayPipeline reports whether all members accept the streams that DialPipeline opens.
 	MayPipeline  func() bool
 	DialPipeline func(ctx context.Context, id string) (net.Conn, error)
+	// TLS is set if the connections use TLS.
+	TLS bool
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
 	// A member that is unreachable for HeartbeatTimeout is logged.
