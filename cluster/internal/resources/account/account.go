@@ -157,6 +157,9 @@ func (a *Account) watchShare(capacity, pinned int64) int64 {
 
 // Pinned returns what views and indexes hold, and the current capacity.
 func (a *Account) Pinned() (bytes, capacity int64) {
+	if a == nil {
+		return 0, 0
+	}
 	a.lock()
 	defer a.mu.Unlock()
 	return a.mu.pinned.total, a.mu.capacity

@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,15 +13,22 @@ import (
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/tree"
 )
 
 // The beginning of the log can be far older than anything that the member served before it lost its disk.
 func TestStoredStateOfAnInterruptedReadmissionIsNotServed(t *testing.T) {
 	testcluster.Run(t, 3, serveWithoutQuorum, func(t *testing.T, v *testcluster.Virtual) {
-		countUp(v, 300)
+		// The log is too large for one request, and the links are too slow for the rest to arrive before the outage.
+		for range 10 {
+			countUp(v, 30)
+			v.MustApply(v.Leader(), cluster.Set(tree.Path{"padding"}, strings.Repeat("x", 100<<10)))
+		}
 		v.Stop("a")
 		delete(v.Disks, "a")
-		v.Disk("a").SetFlush(50 * time.Millisecond)
+		for _, id := range []string{"b", "c"} {
+			v.Net.Latency(id, "a", func(size int) time.Duration { return time.Duration(size) * 2 * time.Microsecond })
+		}
 		node := v.Start("a")
 		for node.Tree().Revision() == 0 {
 			time.Sleep(10 * time.Millisecond)

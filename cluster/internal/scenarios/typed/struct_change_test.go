@@ -33,15 +33,15 @@ type (
 	}
 )
 
-func (c cardV1) read() (string, int) { n, _ := strconv.Atoi(c.Size); return c.Name, n }
-func (c cardV2) read() (string, int) { return c.cardV1.read() }
-func (c cardV3) read() (string, int) { return c.cardV4.read() }
-func (c cardV4) read() (string, int) { return c.Title, c.Points }
+func (c cardV1) Read() (string, int) { n, _ := strconv.Atoi(c.Size); return c.Name, n }
+func (c cardV2) Read() (string, int) { return c.cardV1.Read() }
+func (c cardV3) Read() (string, int) { return c.cardV4.Read() }
+func (c cardV4) Read() (string, int) { return c.Title, c.Points }
 
-func (cardV1) with(s string, n int) cardV1   { return cardV1{s, strconv.Itoa(n)} }
-func (c cardV2) with(s string, n int) cardV2 { return cardV2{c.cardV1.with(s, n), c.cardV4.with(s, n)} }
-func (c cardV3) with(s string, n int) cardV3 { return cardV3(cardV2(c).with(s, n)) }
-func (cardV4) with(s string, n int) cardV4   { return cardV4{s, n} }
+func (cardV1) With(s string, n int) cardV1   { return cardV1{s, strconv.Itoa(n)} }
+func (c cardV2) With(s string, n int) cardV2 { return cardV2{c.cardV1.With(s, n), c.cardV4.With(s, n)} }
+func (c cardV3) With(s string, n int) cardV3 { return cardV3(cardV2(c).With(s, n)) }
+func (cardV4) With(s string, n int) cardV4   { return cardV4{s, n} }
 
 // cardService is one version of a service.
 type cardService struct {
@@ -51,22 +51,22 @@ type cardService struct {
 }
 
 func newCardService[T interface {
-	read() (string, int)
-	with(string, int) T
+	Read() (string, int)
+	With(string, int) T
 }](ctx context.Context) cardService {
 	cards := func(node *cluster.Node) cluster.Map[T] { return cluster.NewMap[T](node, migratedPath) }
 	return cardService{
 		edit: func(node *cluster.Node, key string) {
 			scenarios.Must(cards(node).Upsert(ctx, key, func(c T, _ bool) (T, error) {
-				text, n := c.read()
-				return c.with(text+"x", n+1), nil
+				text, n := c.Read()
+				return c.With(text+"x", n+1), nil
 			}))
 		},
 		read: func(node *cluster.Node, key string) (string, int) {
-			return scenarios.Must(cards(node).Read(ctx, key)).Value.read()
+			return scenarios.Must(cards(node).Read(ctx, key)).Value.Read()
 		},
 		migrate: func(node *cluster.Node) {
-			scenarios.Must(cards(node).Migrate(ctx, func(c T) (T, error) { return c.with(c.read()), nil }))
+			scenarios.Must(cards(node).Migrate(ctx, func(c T) (T, error) { return c.With(c.Read()), nil }))
 		},
 	}
 }
