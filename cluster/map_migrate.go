@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +53,7 @@ const (
 // finishes the others, and then fails with [ErrWrongKind]. An error from change stops the
 // pass, and is returned in an [*Error] with the entry's path. Otherwise Migrate blocks and
 // fails as [Node.Read] and [Map.Update] do. After any error, the entries that were rewritten
-// stay so, and the result counts them.
+// stay so, and the result counts them, except for a batch whose outcome is unknown.
 func (m Map[T]) Migrate(ctx context.Context, change func(T) (T, error)) (MigrateResult, error) {
 	pass := migration[T]{entries: m, change: change}
 	err := pass.run(ctx)
@@ -176,6 +177,10 @@ func (p *migration[T]) plan(ctx context.Context, keys []string) (batch migration
 			continue
 		}
 		rewritten, err := p.rewrite(stored, value)
+		if errors.Is(err, preserve.ErrUndecided) && len(p.postponed) < maxPostponedKeys {
+			p.postponed = append(p.postponed, key)
+			continue
+		}
 		if err != nil {
 			return batch, nil, p.failed(key, err)
 		}
@@ -205,7 +210,7 @@ func (p *migration[T]) rewrite(stored tree.Value, value T) (tree.Value, error) {
 	return preserve.Rewrite(stored, known, written, preserve.ReadsAs[T](written))
 }
 
-// write applies a batch. After a conflict or at a limit it migrates each half anew, so it needs a
+// write applies a batch. After a conflict or at a limit it migrates each half again, so it needs a
 // bounded number of writes to isolate the entries that are the cause.
 func (p *migration[T]) write(ctx context.Context, batch migrationBatch) error {
 	if len(batch.keys) == 0 {
@@ -245,14 +250,18 @@ func smallerBatchMayPass(err error) bool {
 	return false
 }
 
+// writePostponed continues after an oversized entry, because that entry would stop every later call too.
 func (p *migration[T]) writePostponed(ctx context.Context) error {
+	var oversized error
 	for _, key := range p.postponed {
-		if err := p.writeOne(ctx, key); err != nil {
+		if err := p.writeOne(ctx, key); errors.Is(err, ErrTooLarge) {
+			oversized = cmp.Or(oversized, err)
+		} else if err != nil {
 			return err
 		}
 	}
 	p.postponed = nil
-	return nil
+	return oversized
 }
 
 // writeOne rewrites one entry as Update would, taking turns with the entry's other writers.

@@ -165,6 +165,29 @@ func TestMigrateFinishesTheOthersBeforeARecordThatItCannotWrite(t *testing.T) {
 	})
 }
 
+func TestMigrateWritesAContendedRecordBehindAnOversizedOne(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		type record struct {
+			Large bool
+			Texts []string
+		}
+		node, conflicts := c.Node(c.Leader()), 1
+		storeText(t, node, migratedPath, `{"a":{"Large":true},"b":{"edits":0}}`)
+		result, err := cluster.NewMap[record](node, migratedPath).Migrate(testcluster.Within(t, time.Minute), func(r record) (record, error) {
+			if r.Large {
+				r.Texts = slices.Repeat([]string{strings.Repeat("x", 900_000)}, 5)
+			} else if conflicts > 0 {
+				conflicts--
+				scenarios.MustApply(t, node, cluster.Add(migratedPath.Child("b").Child("edits"), 1))
+			}
+			return r, nil
+		})
+		if !errors.Is(err, cluster.ErrTooLarge) || result.Changed != 1 {
+			t.Errorf("got %+v, %v, want 1 changed and ErrTooLarge", result, err)
+		}
+	})
+}
+
 func TestMigrateStopsAtAQuotaAndContinuesLater(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node(c.Leader())

@@ -10,12 +10,16 @@ import (
 	"example.com/gstate/tree"
 )
 
+// ErrUndecided means that too many stored fields override the result to tell them from the others.
+var ErrUndecided = fmt.Errorf("%w: too many stored fields would override the result in an unmarshal method; "+
+	"let the method prefer the new field, or change fewer elements at once", tree.ErrTooLarge)
+
 // Rewrite returns all of written, together with the parts of stored that the type cannot represent.
 // Unlike Merge, it also stores what only the type's marshal methods have changed.
 //
 // It drops a stored field with which the result would fail readsBack. The type does read such a
 // field: it is, for example, a former name that an unmarshal method prefers to the current one.
-// It fails with tree.ErrTooLarge if there are too many such fields to tell them from the others.
+// It fails with ErrUndecided if there are too many such fields to tell them from the others.
 func Rewrite(stored, known, written tree.Value, readsBack func(tree.Value) bool) (tree.Value, error) {
 	if stored.Equal(written) {
 		return stored, nil
@@ -38,6 +42,8 @@ type rewriter struct {
 	keep choices
 	// salvage has a choice for each part of a removed object that the type may not have read.
 	salvage choices
+	// splits is set if the latest build has met an unknown object that cannot stay as a whole.
+	splits bool
 	// leave has a choice for each unchanged field that stored lacks or has in another form.
 	leave choices
 }
@@ -56,7 +62,7 @@ func (c *choices) taken() bool {
 }
 
 // Each trial decodes the whole value, so a field that conflicts in every element of a long array takes
-// quadratic time. A search gets baseTrials. The search whose failure is an error gets as many more as decode extraItems.
+// quadratic time. A search gets baseTrials. A search whose failure is an error gets as many more as decode extraItems.
 const (
 	baseTrials = 128
 	extraItems = 1 << 19
@@ -65,11 +71,15 @@ const (
 // keepUnknown sets best to written with the stored parts that readsBack allows.
 func (r *rewriter) keepUnknown() error {
 	r.best = r.build()
-	if !r.maximize(&r.keep, baseTrials+extraItems/r.stored.Size().Items) {
-		return fmt.Errorf("%w: too many stored fields would override the result in an unmarshal method; "+
-			"let the method prefer the new field, or change fewer elements at once", tree.ErrTooLarge)
+	trials := baseTrials + extraItems/r.stored.Size().Items
+	if !r.maximize(&r.keep, trials) {
+		return ErrUndecided
 	}
-	r.maximize(&r.salvage, baseTrials)
+	if !r.splits { // only objects that the change has removed are left, and dropping those is no error
+		r.maximize(&r.salvage, baseTrials)
+	} else if !r.maximize(&r.salvage, trials) {
+		return ErrUndecided
+	}
 	return nil
 }
 
@@ -104,6 +114,7 @@ func (r *rewriter) maximize(c *choices, trials int) bool {
 
 func (r *rewriter) build() tree.Value {
 	r.keep.met, r.salvage.met, r.leave.met = 0, 0, 0
+	r.splits = false
 	return r.value(r.stored, r.known, r.written)
 }
 
@@ -185,6 +196,7 @@ func (r *rewriter) object(stored, known, written tree.Value) tree.Value {
 func (r *rewriter) salvaged(stored tree.Value) (tree.Value, bool) {
 	members := make(map[string]tree.Value)
 	for key, was := range stored.Members() {
+		r.splits = true
 		rest, ok := r.salvaged(was)
 		if r.salvage.taken() {
 			members[key] = was

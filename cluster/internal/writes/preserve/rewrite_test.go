@@ -39,3 +39,22 @@ func TestRewriteDropsOnlyOverridingFieldsOrFails(t *testing.T) {
 		}
 	}
 }
+
+func TestRewriteKeepsTheRestOfManyOverridingObjects(t *testing.T) {
+	list := func(element map[string]map[string]int) tree.Value {
+		return valueOf(t, reflect.ValueOf(slices.Repeat([]map[string]map[string]int{element}, 50)))
+	}
+	known := list(map[string]map[string]int{})
+	got, err := preserve.Rewrite(list(map[string]map[string]int{"legacy": {"note": 1, "timeout": 1}}), known, known, func(v tree.Value) bool {
+		for _, element := range v.Elements() {
+			legacy, _ := element.Get("legacy")
+			if _, overrides := legacy.Get("timeout"); overrides {
+				return false
+			}
+		}
+		return true
+	})
+	if err != nil || !got.Equal(list(map[string]map[string]int{"legacy": {"note": 1}})) {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
