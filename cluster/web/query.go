@@ -29,6 +29,9 @@ func (h *handler) query(ctx context.Context, c *call) error {
 		return err
 	}
 	c.path = query.Path()
+	if c.isProbe() && !c.rights(Read, c.path) {
+		return h.probeWithoutItem(ctx, c)
+	}
 	t, err := h.readFor(ctx, c, query)
 	if err != nil {
 		return err
@@ -40,6 +43,18 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
 		j.text(`{"revision":`).number(t.Revision()).text(`,"result":`).value(result)
 		j.text(`,"exists":`).boolean(result.Exists()).text("}")
+	})
+}
+
+// probeWithoutItem serves the probe of a caller that may not read the probe's path. Such a client still has to
+// find a node with a quorum, and needs a recent revision to repeat a write safely.
+func (h *handler) probeWithoutItem(ctx context.Context, c *call) error {
+	t, err := h.read(ctx, c.options)
+	if err != nil {
+		return err
+	}
+	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
+		j.text(`{"revision":`).number(t.Revision()).text(`,"result":null,"exists":false}`)
 	})
 }
 

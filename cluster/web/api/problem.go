@@ -19,7 +19,7 @@ const (
 	CodeUnauthenticated Code = "unauthenticated" // the credentials are missing or invalid
 	CodeForbidden       Code = "forbidden"       // the caller lacks a permission
 	CodeOutcomeUnknown  Code = "outcome_unknown" // the write may have been applied, or may still be
-	CodeGivenUp         Code = "given_up"        // the write that was looked up is never applied
+	CodeGivenUp         Code = "given_up"        // the write that was looked up, or a late first attempt, is never applied
 	CodeQuota           Code = "quota"           // a quota or the memory budget is exhausted
 	CodeLevel           Code = "level"           // a member's release lacks the feature
 	CodeSlow            Code = "slow"            // the watcher fell too far behind

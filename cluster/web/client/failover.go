@@ -97,7 +97,7 @@ func (c *Client) Connect(ctx context.Context) error {
 	c.route.mu.Lock()
 	c.route.probed = true
 	c.route.mu.Unlock()
-	// A rejection counts as success, since a node checks permissions after the read. A
+	// A rejection counts as success, since the call itself will report it. A
 	// failure without a node's response may concern only the probe, as behind a proxy
 	// that filters requests.
 	p, responded := errors.AsType[*api.Problem](found.err)

@@ -193,6 +193,31 @@ func TestWriteSucceedsAlthoughKeysWereDiscardedMeanwhile(t *testing.T) {
 	}, smallestBudget)
 }
 
+func TestCallerWithLimitedRightsWritesInOneRequest(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		own, writes := tree.Path{"other"}, 0
+		node := fakehttp.Handler(web.Handler(c.Node("a"), web.Config{Authorize: func(*http.Request) (web.Rights, error) {
+			return func(_ web.Right, path tree.Path) bool { return path.HasPrefix(own) }, nil
+		}}).ServeHTTP)
+		displaceKeys(t, node)
+		nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+			if r.Header.Get(api.KeyHeader) != "" {
+				writes++
+			}
+			return node.RoundTrip(r)
+		})})
+		if _, err := nodes.Put(t.Context(), own, 0); err != nil || writes != 1 {
+			t.Errorf("%d requests for one write, error %v", writes, err)
+		}
+		if _, err := c.Node("a").Set(t.Context(), tree.Path{"gstate-probe"}, "secret"); err != nil {
+			t.Fatal(err)
+		}
+		if body, err := nodes.call(t.Context(), probeRequest()); err != nil || strings.Contains(string(body), "secret") {
+			t.Errorf("the probe returned %s, %v", body, err)
+		}
+	}, smallestBudget)
+}
+
 func TestErrorNamesTheOnlyAttemptThatMayApply(t *testing.T) {
 	const busy = `{"code":"busy"}`
 	unknown := func(id string) string { return fmt.Sprintf(`{"code":"outcome_unknown","write":%q}`, id) }

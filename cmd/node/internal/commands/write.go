@@ -159,10 +159,10 @@ input. Put -- before a negative number.
 	writeHelp = `If the change is too large for the history, so that it cannot be reverted,
 the command warns first, and asks on a terminal.
 
-If the response is lost, the write is repeated with an idempotency key at any
-of the addresses, so it is applied at most once. A cluster below feature level 4
-has no such keys, and there the write is not repeated. If the outcome remains
-unknown, the exit status is 7.`
+If the response is lost or late, the write is repeated with an idempotency key
+at any of the addresses, so it is applied at most once. A cluster below feature
+level 4 has no such keys, and there the write is not repeated. If the outcome
+remains unknown, the exit status is 7.`
 )
 
 // checkHeld validates --if-held. An empty value is a usage error, so that a script with unset
