@@ -154,7 +154,7 @@ func TestMemberFollowsALeaderThatItNeverSawEmpty(t *testing.T) {
 			v.Releases = releases
 			v.Tune = func(cfg *cluster.Config) {
 				if cfg.ID != "a" {
-					cfg.HeartbeatTimeout, cfg.ElectionTimeout = 5*time.Second, 5*time.Second
+					cfg.HeartbeatTimeout, cfg.ElectionTimeout = 7*time.Second, 7*time.Second // a may campaign as late as 5.5 s
 				}
 			}
 			v.Net.Cut("a", "c")
