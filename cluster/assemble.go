@@ -63,13 +63,14 @@ func (o *opener) assemble() {
 	n.tasks.GoOnRaft(n.applier.Mark.Run) // it can block on a hung disk
 	// The snapshotter does not use GoOnRaft, because Raft's shutdown completes a snapshot's future. If a failed
 	// store has ended Raft's main loop, nothing else completes it, so the shutdown must not wait for it.
-	n.tasks.Go(raftfsm.NewSnapshotter(raftfsm.SnapshotterOptions{
+	n.snapshotter = raftfsm.NewSnapshotter(raftfsm.SnapshotterOptions{
 		Reload:          o.raftState.Reload,
 		AheadOfRaft:     n.applier.AheadOfRaft,
 		SnapshotEntries: cmp.Or(cfg.SnapshotEntries, DefaultSnapshotEntries), ScaleEntries: cfg.SnapshotEntries == 0,
 		SnapshotBytes: cfg.SnapshotBytes, SnapshotAge: cfg.SnapshotAge, TrailingBytes: cfg.TrailingBytes,
 		Raft: n.raft, Applied: n.applied, Stores: n.stores, CheckDisk: n.disk.Err, DiskFull: n.disk.Full, Log: n.log,
-	}).Run)
+	})
+	n.tasks.Go(n.snapshotter.Run)
 	for _, run := range []func(context.Context){
 		n.raftTransport.Run, n.leaders.Run, n.proposer.Run, notices.Run, n.watches.Run, n.reads.Run, n.probeCommits, n.load.Run,
 		n.levels.Run, n.levels.Report, n.memory.Run, n.runAccount, n.keepalive.Run, checker.Run, detector.Run, n.starter.StopIfForeign,

@@ -22,11 +22,21 @@ func (n *Node) Done() <-chan struct{} { return n.tasks.Done() }
 
 // Shutdown stops the node gracefully, and is the recommended way to stop it. It
 // rejects new writes, waits until in-flight writes finish or ctx is done, and then
-// calls [Node.Close]. It is idempotent and always returns nil.
+// stops the node as [Node.Close] does. It is idempotent and always returns nil.
+//
+// After it has left the network, a member writes a snapshot if that takes less time
+// than it saves at the next start. The snapshot gets half of the time that ctx has
+// left, and at most 5 s. Canceling ctx or calling Close ends it early, which loses
+// no data. If the disk then stays busy for half of that limit, Shutdown returns, and
+// the data directory remains locked until the disk responds.
 func (n *Node) Shutdown(ctx context.Context) error {
+	cancelSnapshot := n.requestStop(ctx)
+	defer cancelSnapshot()
+	defer context.AfterFunc(ctx, cancelSnapshot)() // this call may not be the first
 	n.outbox.Close(ErrClosed)
 	n.outbox.Drain(ctx)
-	return n.Close()
+	n.stop()
+	return nil
 }
 
 // Close stops the node without waiting for in-flight writes; see also
@@ -40,6 +50,14 @@ func (n *Node) Shutdown(ctx context.Context) error {
 // responds. Close is idempotent and always returns nil; concurrent calls also block
 // until the node has stopped.
 func (n *Node) Close() error {
+	cancelSnapshot := n.requestStop(context.Background())
+	cancelSnapshot()
+	n.stop()
+	return nil
+}
+
+// stop hands over what other nodes would otherwise wait for, and then tears the node down.
+func (n *Node) stop() {
 	n.outbox.Close(ErrClosed)
 	var withdrawing sync.WaitGroup // both calls can take an election timeout
 	withdrawing.Go(func() { n.workers.Withdraw(n.tasks.Context()) })
@@ -47,7 +65,6 @@ func (n *Node) Close() error {
 	withdrawing.Wait()
 	n.part.stepDown()
 	_ = n.tasks.Stop() // logs its error
-	return nil
 }
 
 // teardown rejects new work, and then closes whatever was opened.
@@ -93,7 +110,7 @@ func (n *memberPart) saveDiverged() error {
 // stopRaft waits for pending futures, shuts Raft down and closes the stores. If Raft is blocked
 // on a hung disk, stopRaft times out and the shutdown completes when the disk responds.
 func (n *memberPart) stopRaft() error {
-	stopped := make(chan error, 1)
+	stopped := make(chan error, 2) // the result can follow errSnapshotBlocked
 	go func() {
 		var problems []error
 		if n.raft != nil {
@@ -102,7 +119,7 @@ func (n *memberPart) stopRaft() error {
 			n.applier.Mark.Save()
 		}
 		if n.stores != nil {
-			problems = append(problems, n.stores.Close())
+			problems = append(problems, n.snapshotAndCloseStores(func() { stopped <- errSnapshotBlocked }))
 		}
 		stopped <- errors.Join(problems...)
 	}()

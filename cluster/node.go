@@ -46,6 +46,8 @@ type Node struct {
 	opened time.Time
 	tasks  *lifecycle.Group
 	part   part
+	// stopRequest is nil until Shutdown or Close is called.
+	stopRequest atomic.Pointer[stopRequest]
 
 	peers   *peer.Client
 	network peerNetwork

@@ -38,12 +38,15 @@ type memberPart struct {
 	raftLogger    *raftlog.Logger
 	raft          *raft.Raft
 	applier       *raftfsm.FSM
+	snapshotter   *raftfsm.Snapshotter
 	diskQuorum    *leadertask.DiskQuorum
 	proposer      *propose.Proposer
 	// commits is fed by probeCommits.
 	commits *readindex.Freshness
 	// recorded is nil under Config.NoHistory.
 	recorded *history.Store
+	// historyOutlivesNode reports that the next start finds what recorded has stored.
+	historyOutlivesNode bool
 
 	// Membership.
 	voting      *membership.Eligibility

@@ -225,6 +225,7 @@ func (o *opener) openHistory(engine *Engine) {
 		history.RemoveAll(opt)
 	} else {
 		o.recorded = history.Open(opt)
+		o.historyOutlivesNode = engine.History != nil || cfg.Dir != ""
 	}
 }
 
@@ -331,6 +332,9 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 	})
 	if err != nil {
 		return fmt.Errorf("starting from the data directory: %w", cmp.Or(o.Err(), err))
+	}
+	if !o.stores.Tainted() { // Raft gets no requests yet, so it cannot be installing a snapshot
+		o.feed.TrustLog()
 	}
 	o.raftState.Set(o.raft)
 	return o.electSoleVoter()

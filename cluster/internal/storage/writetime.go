@@ -63,6 +63,12 @@ func (w *writeTimer) delay() time.Duration {
 // only for as long again.
 func (s *Stores) WriteDelay() time.Duration { return s.stored.timer.delay() }
 
+// LastWrite returns the duration of the log's latest write, however long ago that was.
+func (s *Stores) LastWrite() time.Duration {
+	_, took := s.stored.timer.latest()
+	return took
+}
+
 // PendingWrite returns how long the log's write in progress has taken, or 0 if there is none.
 func (s *Stores) PendingWrite() time.Duration {
 	pending, _ := s.stored.timer.times()

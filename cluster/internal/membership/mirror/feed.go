@@ -26,7 +26,7 @@ type Feed struct {
 	// committed is the index of the last entry that was given to the state machine.
 	committed uint64
 	// installed is the index of the last loaded snapshot. Up to there, the Raft log may still
-	// have entries that were never committed.
+	// have entries that were never committed. It is 0 after TrustLog.
 	installed uint64
 	// status and heartbeat are the newest messages of their types, and beats counts the updates.
 	status, heartbeat []byte
@@ -62,6 +62,13 @@ func (f *Feed) Installed(index uint64) {
 	defer f.mu.Unlock()
 	f.entries, f.bytes, f.committed, f.installed = nil, 0, index, index
 	f.changed.Fire()
+}
+
+// TrustLog reports that the Raft log agrees with the loaded snapshot, so that mirrors may read the entries before it.
+func (f *Feed) TrustLog() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.installed = 0
 }
 
 // addReaders changes the number of mirrors.

@@ -54,6 +54,8 @@ type FSM struct {
 	applied uint64
 	// ahead is the result of AheadOfRaft. Only the holder of turn changes it.
 	ahead atomic.Bool
+	// saved describes the state in the newest snapshot that Raft has taken or loaded. It is never nil.
+	saved atomic.Pointer[extent]
 	// Applies records the time to apply each batch.
 	Applies histogram.Histogram
 }
@@ -66,7 +68,9 @@ type Feed interface {
 
 // New wraps machine.
 func New(machine *fsm.Machine, stores *storage.Stores, opt Options) *FSM {
-	return &FSM{Machine: machine, Options: opt, stores: stores, turn: make(chan struct{}, 1)}
+	f := &FSM{Machine: machine, Options: opt, stores: stores, turn: make(chan struct{}, 1)}
+	f.saved.Store(new(extent))
+	return f
 }
 
 // ApplyBatch implements raft.BatchingFSM. It also records the committed configurations in the
@@ -127,7 +131,7 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return snapshot{frozen, state.Tree, f}, nil
+	return snapshot{frozen, state.Tree, extentOf(state), f}, nil
 }
 
 // Freeze returns a snapshot of the applied state, and that state. It is safe for concurrent use.
@@ -141,8 +145,9 @@ func (f *FSM) Freeze() (frozen raft.FSMSnapshot, state fsm.State, err error) {
 // snapshot syncs the history first, because a restart replays only the changes after the snapshot.
 type snapshot struct {
 	raft.FSMSnapshot
-	tree *tree.Tree
-	fsm  *FSM
+	tree   *tree.Tree
+	extent *extent
+	fsm    *FSM
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -151,7 +156,11 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	defer job.End()
 	job.Keep(s.tree)
 	s.fsm.History.Sync()
-	return s.FSMSnapshot.Persist(sink)
+	err := s.FSMSnapshot.Persist(sink)
+	if err == nil {
+		s.fsm.saved.Store(s.extent)
+	}
+	return err
 }
 
 // Restore implements raft.FSM.
@@ -169,6 +178,7 @@ func (f *FSM) Restore(source io.ReadCloser) error {
 		f.machine.Unlock()
 		if err == nil {
 			f.applied = meta.Index
+			f.saved.Store(extentOf(state.State))
 			f.Feed.Installed(state.Index)
 			f.setAhead(false)
 		}

@@ -117,9 +117,13 @@ func (s *Snapshotter) due() bool {
 // needs the log's space more than it needs fewer writes.
 func (s *Snapshotter) premature(state fsm.State) bool {
 	replay := max((state.Index-s.index)*entryCost, (state.Bytes-s.bytes)*byteCost)
-	// Keys and content are only copied, which is faster than building the items around them.
-	load := state.Memory() - int64(state.Tree.Root().Bytes())*3/4
-	return s.ScaleEntries && int64(replay) < load && !s.DiskFull()
+	return s.ScaleEntries && int64(replay) < loadSize(state) && !s.DiskFull()
+}
+
+// loadSize is proportional to the time to load a snapshot of state. Keys and content are only copied, which is
+// faster than building the items around them.
+func loadSize(state fsm.State) int64 {
+	return state.Memory() - int64(state.Tree.Root().Bytes())*3/4
 }
 
 // take takes a snapshot. After a failure it backs off, so that retries use at most a tenth of the

@@ -76,6 +76,12 @@ func (s *Space) Free() (bytes uint64, low bool) { return s.free.Load(), s.low.Lo
 // Full reports whether the free space is below Config.DiskFull.
 func (s *Space) Full() bool { return s.full.Load() }
 
+// CanSpare reports whether the disk would be neither low nor full with the given bytes less than at the last Refresh.
+func (s *Space) CanSpare(bytes uint64) bool {
+	free, low := s.Free()
+	return !low && (free == 0 || free >= max(s.opt.Low, s.opt.Full)+bytes)
+}
+
 // Floor returns the free space below which this member stores nothing.
 func (s *Space) Floor() uint64 { return s.opt.Full / 2 }
 
