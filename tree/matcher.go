@@ -90,6 +90,8 @@ func (m *Matcher[T]) Concerned(w Write, yield func(T)) {
 	} else if w.form == formMerge && w.Value.Kind() == Object {
 		node.yield(yield, len(w.Path) > w.existingDepth)
 		node.merged(w.Value, yield)
+	} else if w.form == formRemoval && w.removed == 1 {
+		node.yield(yield, true) // the item had no children, so the paths below it were missing already
 	} else {
 		node.replaced(yield)
 	}

@@ -18,6 +18,7 @@ func TestMatcherFindsAffectedResults(t *testing.T) {
 		`{"_":"$at","path":"users","query":{"anna":{"_":"$count"},"carl":1}}`,
 		`{"_":"$at","path":"jobs","query":{"#":{"users":{"bert":1}}}}`,
 		`{"jobs":{"_":{"#":{"none":1}}}}`,
+		`{"_":"$at","path":"jobs.idle"}`,
 	}
 	for _, test := range []struct {
 		op   string
@@ -41,6 +42,9 @@ func TestMatcherFindsAffectedResults(t *testing.T) {
 		{`set none.deep.y 1`, []int{3, 7}},
 		{`set none {}`, []int{3, 7}},
 		{`remove users.anna`, []int{0, 2, 4, 5}},
+		{`remove jobs`, []int{6, 7}},
+		{`remove users.bert`, []int{1, 2, 6}},
+		{`set jobs.idle 1`, []int{7, 8}},
 		{`remove users`, []int{0, 1, 2, 4, 5, 6}},
 		{`replace users {"anna":{}}`, []int{0, 1, 2, 4, 5, 6}},
 		{`set users 1`, []int{0, 1, 2, 4, 5, 6}},

@@ -235,7 +235,7 @@ func BenchmarkQueueSize(b *testing.B) {
 			idle, _ := recipe.NewJobs[int](node, queuePath[:1].Child(fmt.Sprint("idle", i)), recipe.QueueConfig{})
 			serveOne(b, idle)
 		}
-		for children(node, queuePath[:1]) < size {
+		for len(slices.Collect(node.Declarations(cluster.DeclarationFilter{}))) < size {
 			time.Sleep(10 * time.Millisecond)
 		}
 		time.Sleep(time.Second)
