@@ -117,15 +117,24 @@ func (o *typeOrder) decode(stored Value) reflect.Value {
 
 // covers reports whether stored is a value of the type.
 func (o *typeOrder) covers(stored Value) bool {
+	_, covered := o.argument(stored)
+	return covered
+}
+
+// argument is like covers, and also returns the argument for o.method, if there is a method.
+func (o *typeOrder) argument(stored Value) (v reflect.Value, covered bool) {
 	if o.method == nil {
-		return isDecimal(stored)
+		return v, isDecimal(stored)
 	}
-	return o.decode(stored).IsValid()
+	v = o.decode(stored)
+	return v, v.IsValid()
 }
 
 // compare orders two stored values. Those that o does not cover come first, in their stored order.
 func (o *typeOrder) compare(a, b Value) int {
-	if hasA, hasB := o.covers(a), o.covers(b); !hasA || !hasB {
+	x, hasA := o.argument(a)
+	y, hasB := o.argument(b)
+	if !hasA || !hasB {
 		return cmp.Or(boolOrder(hasA)-boolOrder(hasB), compareValues(a, b))
 	}
 	if o.method == nil {
@@ -136,7 +145,7 @@ func (o *typeOrder) compare(a, b Value) int {
 			o.err = fmt.Errorf("%v cannot compare %.40s with %.40s: %v: %w", o.plan.typ, a, b, cause, ErrInvalid)
 		}
 	}()
-	return o.method(o.decode(a), o.decode(b))
+	return o.method(x, y)
 }
 
 // holds evaluates an equality or inequality. It compares the stored forms of values that o does not cover.
@@ -212,7 +221,7 @@ func (o *typeOrder) sorts(c *chunk, column int) bool {
 // agrees reports whether o orders two neighbors in an index as their stored values do, or an earlier column separates them.
 func (o *typeOrder) agrees(a, b *listEntry, column int) bool {
 	for i := range column {
-		if (ordering{}).compare(a.candidate, i, b.candidate, i, chronological) != 0 {
+		if new(ordering).compare(&a.candidate, i, &b.candidate, i, chronological) != 0 {
 			return true
 		}
 	}

@@ -101,7 +101,7 @@ func (x indexRange) hasStrings() bool {
 func (x indexRange) lastGroup() int {
 	last := x.list.at(x.to - 1)
 	same := func(one *listEntry) bool {
-		return ordering{}.compare(one.candidate, x.column, last.candidate, x.column, chronological) == 0
+		return new(ordering).compare(&one.candidate, x.column, &last.candidate, x.column, chronological) == 0
 	}
 	// Most groups are short, so the search widens from the end.
 	width := 1

@@ -44,6 +44,7 @@ func partBound(s *shape, r *record) int64 {
 }
 
 // builderMemory is what the slice from which a list is built takes for one entry, while it grows.
+// A sortSlot takes the place of the entry's share of the chunks, which are built after the sort.
 const builderMemory = 24
 
 // mapBound returns an upper bound on the memory of the entries of newMapState.
@@ -157,7 +158,7 @@ type scratchBound struct {
 }
 
 // The sizes of a child in a list that is being sorted, and in a value that is being built, with
-// the spare capacity of their slices.
+// the spare capacity of their slices. The former is a candidate of 80 bytes and its sortSlot.
 const (
 	rankedMemory = 88 * 3 / 2
 	builtMemory  = 2*memberMemory + valueMemory

@@ -96,7 +96,7 @@ func (s *selection) firstByKeyText(e *evaluation, r *record) iter.Seq2[Path, *re
 			rest.walk(backwards, func(child *record) bool {
 				if left--; !e.spend(1) {
 					more = false
-				} else if _, selected := s.selects(e, nil, child); selected {
+				} else if s.selects(e, nil, child, new(candidate)) {
 					more = yield(nil, child)
 					if missing--; missing == 0 {
 						if from, to := run.around(child.key); backwards {

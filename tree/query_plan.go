@@ -169,7 +169,7 @@ func (s *selection) walk(x indexRange, descending bool) *indexWalk {
 		w.rest = x.part(x.from, x.search(func(one *listEntry) bool { return !follows(one) }))
 	case descending:
 		side := func(one *listEntry) int {
-			return s.compareFields(s.candidate(nil, nil, one.record), s.last, chronological)
+			return s.compareFields(new(s.candidate(nil, nil, one.record)), &s.last, chronological)
 		}
 		x.to = x.search(func(one *listEntry) bool { return side(one) < 0 })
 		if w.rest = x; x.from < x.to { // the cursor may be inside the last group

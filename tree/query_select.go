@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"math"
-	"slices"
 )
 
 // selection filters, sorts and paginates the children for a map. It is immutable. A nil selection
@@ -74,7 +73,7 @@ func (s *selection) of(e *evaluation, r *record) iter.Seq[*record] {
 			items, position = r.children.from(e, skipped), position+selected
 		}
 		for path, item := range items {
-			if _, selected := s.selects(e, path, item); !selected {
+			if !s.selects(e, path, item, new(candidate)) {
 				continue
 			}
 			if position++; position > 0 && s.limit != 0 && !yield(item) || s.limit != noLimit && position >= s.limit {
@@ -101,27 +100,17 @@ func (s *selection) skippable(e *evaluation, r *record) (skipped, selected int) 
 	return skipped, max(skipped-first, 0)
 }
 
-// selects reports whether an item satisfies the condition and follows the cursor.
-func (s *selection) selects(e *evaluation, path Path, item *record) (candidate, bool) {
+// selects reports whether an item satisfies the condition and follows the cursor. It overwrites c, as fill does.
+func (s *selection) selects(e *evaluation, path Path, item *record, c *candidate) bool {
 	if e.target(item) == nil || !s.where.holds(e, item) {
-		return candidate{}, false
+		return false
 	}
-	c := s.candidate(e, path, item)
-	return c, s.after == nil || e.step(len(s.order)+keySteps(item.key)) && s.isAfter(c, e.stringOrder())
+	s.fill(e, path, item, c)
+	return s.after == nil || e.step(len(s.order)+keySteps(item.key)) && s.isAfter(*c, e.stringOrder())
 }
-
-// ranked is a candidate that is being sorted. Its position among the matches of a
-// pattern replaces its path, which can be far larger.
-type ranked struct {
-	candidate
-	position int
-}
-
-// sortBatch is the least number of surplus candidates that sorted discards at once.
-const sortBatch = 256
 
 // sortedOf is like sorted, for the result of source.
-func (s *selection) sortedOf(e *evaluation, r *record, items iter.Seq2[Path, *record]) []ranked {
+func (s *selection) sortedOf(e *evaluation, r *record, items iter.Seq2[Path, *record]) []candidate {
 	switch {
 	case items != nil:
 	case s.pagesByKeyText(e, r):
@@ -136,35 +125,18 @@ func (s *selection) sortedOf(e *evaluation, r *record, items iter.Seq2[Path, *re
 
 // sorted returns the window of the selected items, in order. With a limit it keeps
 // only the candidates that can still reach the window.
-func (s *selection) sorted(e *evaluation, items iter.Seq2[Path, *record], expected int) []ranked {
-	list := make([]ranked, 0, expected)
-	sort := func() (from, to int) {
-		slices.SortFunc(list, func(a, b ranked) int {
-			if !e.running() {
-				return 0
-			}
-			if by := s.compareFields(a.candidate, b.candidate, e.stringOrder()); by != 0 || s.match != nil {
-				return cmp.Or(by, a.position-b.position)
-			}
-			return s.compareNames(a.candidate, b.candidate)
-		})
-		return s.window(len(list))
-	}
-	position := 0
+func (s *selection) sorted(e *evaluation, items iter.Seq2[Path, *record], expected int) []candidate {
+	// Matches arrive in the order of their paths, so a position replaces a path, which can be far larger.
+	page := pageBuilder{sorter: sorter{selection: s, e: e, byPosition: s.match != nil}, list: make([]candidate, 0, expected)}
 	for path, item := range items {
-		c, selected := s.selects(e, path, item)
-		if !selected || !e.step(keySteps(item.key)) {
-			continue
-		}
-		c.path = nil
-		list, position = append(list, ranked{c, position}), position+1
-		if _, to := s.window(len(list)); len(list)-to >= max(to, sortBatch) {
-			sort()
-			list = list[:to]
+		if s.selects(e, path, item, &page.next) && e.step(keySteps(item.key)) {
+			page.next.path = nil
+			page.addNext()
 		}
 	}
-	from, to := sort()
-	return list[from:to]
+	page.trim()
+	from, to := s.window(len(page.list))
+	return page.list[from:to]
 }
 
 // expected returns how many candidates sorted will hold for r, or 0 if that is not known. A long list
@@ -178,8 +150,16 @@ func (s *selection) expected(e *evaluation, r *record) int {
 	return min(r.children.len(), to+max(to, sortBatch), most)
 }
 
-func (s *selection) candidate(e *evaluation, path Path, item *record) candidate {
-	c := candidate{record: item, path: path, by: make([]Value, len(s.sortBy)), has: make([]bool, len(s.sortBy))}
+func (s *selection) candidate(e *evaluation, path Path, item *record) (c candidate) {
+	s.fill(e, path, item, &c)
+	return c
+}
+
+// fill makes c the candidate for an item. It reuses the slices of c, which is zero or an unused candidate of s.
+func (s *selection) fill(e *evaluation, path Path, item *record, c *candidate) {
+	if c.record, c.path = item, path; c.by == nil {
+		c.by, c.has = make([]Value, len(s.sortBy)), make([]bool, len(s.sortBy))
+	}
 	for i, o := range s.sortBy {
 		f := o.by.find(e, item)
 		c.by[i], c.has[i] = f.value, f.exists
@@ -189,21 +169,20 @@ func (s *selection) candidate(e *evaluation, path Path, item *record) candidate 
 			o.find(e, item) // feature levels 0 to 2 charge for each repetition
 		}
 	}
-	return c
 }
 
 // compare orders two candidates.
 func (s *selection) compare(a, b candidate) int {
-	if by := s.compareFields(a, b, chronological); by != 0 {
+	if by := s.compareFields(&a, &b, chronological); by != 0 {
 		return by
 	}
 	return s.compareNames(a, b)
 }
 
 // compareFields orders two candidates by the sort fields alone.
-func (s *selection) compareFields(a, b candidate, order stringOrder) int {
-	for i, o := range s.sortBy {
-		if by := o.compare(a, i, b, i, order); by != 0 {
+func (s *selection) compareFields(a, b *candidate, order stringOrder) int {
+	for i := range s.sortBy {
+		if by := s.sortBy[i].compare(a, i, b, i, order); by != 0 {
 			return by
 		}
 	}
@@ -211,10 +190,11 @@ func (s *selection) compareFields(a, b candidate, order stringOrder) int {
 }
 
 // compare orders field i of a and field j of b. A missing field sorts first.
-func (o ordering) compare(a candidate, i int, b candidate, j int, order stringOrder) int {
-	by := cmp.Or(boolOrder(a.has[i])-boolOrder(b.has[j]), order.compareValues(a.by[i], b.by[j]))
+func (o *ordering) compare(a *candidate, i int, b *candidate, j int, order stringOrder) (by int) {
 	if own := o.by.ownOrder(); own != nil {
 		by = own.compare(a.by[i], b.by[j])
+	} else if by = boolOrder(a.has[i]) - boolOrder(b.has[j]); by == 0 {
+		by = order.compareValues(a.by[i], b.by[j])
 	}
 	if o.descending {
 		return -by
@@ -237,7 +217,7 @@ func (s *selection) isAfter(c candidate, order stringOrder) bool {
 		return true
 	}
 	for i, o := range s.order {
-		if by := o.compare(c, o.slot, s.last, i, order); by != 0 {
+		if by := o.compare(&c, o.slot, &s.last, i, order); by != 0 {
 			return by > 0
 		}
 	}

@@ -22,6 +22,9 @@ func newMapState(s *shape, r *record) *mapState {
 	}
 	c := new(mapState)
 	var entries []*listEntry
+	if s.selection.ordered() && s.form != formCount {
+		entries = make([]*listEntry, 0, s.selection.expected(nil, r))
+	}
 	for path, child := range s.selection.items(nil, r) {
 		switch one := s.entryFor(path, child); {
 		case one == nil:
@@ -32,7 +35,8 @@ func newMapState(s *shape, r *record) *mapState {
 		}
 	}
 	if s.selection.ordered() {
-		slices.SortFunc(entries, s.selection.compareEntries)
+		// The entries are in the order of their names.
+		sortCandidates(&sorter{selection: s.selection, byPosition: true}, entries, func(i int) *candidate { return &entries[i].candidate })
 	}
 	c.list = newEntryList(entries)
 	return c
