@@ -24,6 +24,9 @@ const (
 // wait is in vain, it also returns for how long no result has had room, up to maxResultWait.
 func (p *pool) storeResult(task *Task, ops []cluster.Op, store func(context.Context) error) (waited time.Duration, err error) {
 	err = p.write(task, store)
+	if p.mixed.Load() {
+		return 0, err
+	}
 	if task.sharedLimit(err) != nil {
 		p.shortage.rejected(!p.limited.has(task))
 	}
@@ -31,7 +34,10 @@ func (p *pool) storeResult(task *Task, ops []cluster.Op, store func(context.Cont
 		err = p.waitWithResult(task, ops, store, err)
 	}
 	if err == nil {
-		p.shortage.acknowledged(len(ops) > 0)
+		p.shortage.acknowledged()
+		if len(ops) == 0 || p.queue.host().Stores(ops) == 0 {
+			p.mixed.Store(true)
+		}
 	} else if p.taking.Err() == nil && p.lacksSharedRoom(task, ops, err) {
 		waited = p.shortage.fullFor()
 	}
@@ -46,11 +52,11 @@ func (t *Task) sharedLimit(err error) *cluster.QuotaError {
 	return nil
 }
 
-// lacksSharedRoom reports whether err shows that running other jobs would only produce more results to discard: either
-// the room beyond the limit is full too, or no job finishes any more.
+// lacksSharedRoom reports whether err shows that running other jobs would only produce more results to discard: all
+// jobs so far have had a result, and either the room beyond the limit is full too, or no job finishes any more.
 func (p *pool) lacksSharedRoom(task *Task, ops []cluster.Op, err error) bool {
 	full := task.sharedLimit(err)
-	return full != nil && (task.paysFor(ops, full) || p.shortage.stuck())
+	return full != nil && !p.mixed.Load() && (task.paysFor(ops, full) || p.shortage.stuck())
 }
 
 // waitWithResult keeps the claim of a task whose ops were rejected with err, and repeats store for as long as they lack
@@ -118,13 +124,10 @@ func (s *shortage) rejected(firstOfJob bool) {
 }
 
 // acknowledged records that a job has finished. The deadline stays, or a trickle of room would postpone it for ever.
-func (s *shortage) acknowledged(withResult bool) {
+func (s *shortage) acknowledged() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.jobs = 0
-	if withResult {
-		s.fullSince = time.Time{}
-	}
+	s.jobs, s.fullSince = 0, time.Time{}
 }
 
 // stuck reports whether the last stuckAfter jobs have all lacked room.

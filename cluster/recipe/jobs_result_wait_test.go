@@ -41,12 +41,15 @@ func TestResultWaitsForRoomAtAQuota(t *testing.T) {
 				ctx, node := t.Context(), c.Node("a")
 				jobs := jobsOn(t, node, recipe.QueueConfig{Deliveries: 1, TTL: 3 * time.Second})
 				first := must(jobs.Put(ctx, 0))(t)
-				putJobs(t, node, 1, results+1, noOptions) // the last job stores nothing
+				putJobs(t, node, 1, results+1, noOptions) // the last job stores nothing under the quota
 				fillQuota(t, node, 600)
 				var runs atomic.Int64
 				run := func(_ context.Context, job *intJob) error {
 					if runs.Add(1); job.Value < results {
 						job.OnAck(smallResult(job.Key()).If(job.Condition()))
+					} else {
+						time.Sleep(10 * time.Millisecond) // its result would shorten the backoff of a job that is rejected later
+						job.OnAck(cluster.Put(tree.Path{"elsewhere"}, true))
 					}
 					return nil
 				}
@@ -241,4 +244,36 @@ func TestTrickleOfRoomDoesNotProlongTheWaitOfOtherJobs(t *testing.T) {
 			t.Error("the job that needs no room has not run")
 		}
 	})
+}
+
+func TestResultsDoNotHoldUpAQueueWhoseOtherJobsNeedNoRoom(t *testing.T) {
+	for name, ops := range map[string][]cluster.Op{"no operations": nil, "a deletion": {cluster.Delete(tree.Path{"old"})}} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				const results = 20
+				ctx, node := t.Context(), c.Node("a")
+				jobs := jobsOn(t, node, recipe.QueueConfig{})
+				var others atomic.Int64
+				startWork(t, jobs, 2, recipe.WorkOptions{}, func(_ context.Context, job *intJob) error {
+					if job.Value < results {
+						job.OnAck(smallResult(job.Key()))
+					} else {
+						job.OnAck(ops...)
+						others.Add(1)
+					}
+					return nil
+				})
+				must(jobs.Put(ctx, results))(t)
+				c.Advance(time.Second)
+				noError(t, jobs.Pause(ctx))
+				putJobs(t, node, 0, results+1, noOptions)
+				fillQuota(t, node, 600)
+				noError(t, jobs.Resume(ctx))
+				c.Advance(500 * time.Millisecond)
+				if s := must(jobs.Stats(ctx))(t); others.Load() != 2 || s.Delayed != results {
+					t.Errorf("%d of 2 other jobs have run, and the queue has %+v", others.Load(), s)
+				}
+			})
+		})
+	}
 }

@@ -114,6 +114,9 @@ type pool struct {
 	reported atomic.Int64
 	limited  limitedJobs
 	shortage shortage
+	// mixed reports that a job has finished without storing a value. Such jobs drain a full cluster, so no
+	// worker waits for room any more.
+	mixed atomic.Bool
 	// started reports that the path was usable once. Any other use of it is then waited out.
 	started atomic.Bool
 }
