@@ -110,6 +110,11 @@ func TestIndexesThatHaveGrownCanBeAddedAfterARestart(t *testing.T) {
 		node = v.Start("a")
 		scenarios.Must(node.Read(testcluster.Within(t, time.Minute)))
 		setUp(true)
+		for _, err := range cluster.NewMap[any](node, path).Watch(testcluster.Within(t, time.Second), cluster.OnlyChanges()) {
+			if errors.Is(err, cluster.ErrBusy) {
+				t.Errorf("the watch of the indexed map: %v", err)
+			}
+		}
 		if got, _ := node.Eval(query); got.String() != `{"users":["u7"]}` {
 			t.Errorf("found %v", got)
 		}
