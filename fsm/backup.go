@@ -172,7 +172,7 @@ func leastMemory(section []byte) (memory int64) {
 		case kind == OpKeepWhile:
 			e.skipPath()
 		case kind == OpOnLeave:
-			memory += e.onLeaveMemory()
+			memory += e.onLeaveMemory().narrow
 		}
 	}
 	return memory

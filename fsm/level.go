@@ -55,7 +55,8 @@ type Level uint64
 //	        the history keeps the outline of a change that is too large;
 //	        declarations nest, and a live one ends with its last entry; a restore keeps pauses;
 //	        queues have sequences, list their workers, and name the node in each claim
-const KnownLevel Level = 6
+//	7       wide records count as packed; see MemoryModel
+const KnownLevel Level = 7
 
 // The constants below name the level from which each rule applies. The levels of commands,
 // operations and conditions are in commandKinds, operationKinds and conditionKinds.

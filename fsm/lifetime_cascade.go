@@ -103,7 +103,7 @@ func (d *Draft) cascadeStep(ended tree.Item) int {
 		d.reasons = d.reasons.With(Reason(reason.Value().Int()))
 	}
 	d.lifetimes.remove(at)
-	d.implied.onLeave -= onLeaveMemory(encoded)
+	d.implied.onLeave.subtract(onLeaveMemory(encoded))
 	return 1 + d.runOnLeave(encoded, cost)
 }
 

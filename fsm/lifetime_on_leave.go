@@ -28,11 +28,11 @@ func (d *Draft) setOnLeave(o Operation) error {
 	}
 	at := tree.Path{indexRecords, target.key, fieldOnLeave}
 	replaced, _ := d.lifetimes.edit.Get(at)
-	d.implied.onLeave -= onLeaveMemory(replaced.Value().Bytes())
+	d.implied.onLeave.subtract(onLeaveMemory(replaced.Value().Bytes()))
 	d.lifetimes.remove(at)
 	if len(o.Leave) > 0 {
 		encoded := appendOperations(nil, o.Leave)
-		d.implied.onLeave += onLeaveMemory(encoded)
+		d.implied.onLeave.add(onLeaveMemory(encoded))
 		d.lifetimes.set(at, tree.BytesValue(encoded))
 		if !target.hasCascade {
 			d.lifetimes.addToBeneath(target)

@@ -16,9 +16,23 @@ func (s State) Memory() int64 { return ownModel.State(s) }
 // from their content, so snapshots and checkpoints do not include it.
 type impliedMemory struct {
 	// onLeave is the sum of onLeaveMemory over the records and the queue of cascades.
-	onLeave int64
+	onLeave deferredMemory
 	// quotas is the sum of parsedQuotaMemory.
 	quotas int64
+}
+
+// deferredMemory is the most that on-leave operations add when they run.
+type deferredMemory struct {
+	// narrow holds up to narrowModel, and wide is what the unpacking of wide records adds to it.
+	narrow, wide int64
+}
+
+func (d *deferredMemory) add(other deferredMemory) {
+	d.narrow, d.wide = d.narrow+other.narrow, d.wide+other.wide
+}
+
+func (d *deferredMemory) subtract(other deferredMemory) {
+	d.narrow, d.wide = d.narrow-other.narrow, d.wide-other.wide
 }
 
 // measureImplied computes what a Draft maintains incrementally.
@@ -27,7 +41,7 @@ func (s State) measureImplied() (m impliedMemory) {
 		list, _ := s.Lives.Get(at)
 		for _, entry := range list.Children() {
 			onLeave, _ := entry.Child(fieldOnLeave)
-			m.onLeave += onLeaveMemory(onLeave.Value().Bytes())
+			m.onLeave.add(onLeaveMemory(onLeave.Value().Bytes()))
 		}
 	}
 	for _, quota := range s.Quotas() {
@@ -125,7 +139,7 @@ func restoredMemory(m MemoryModel, level Level, b Backup, held []portableLifetim
 	d.reapplyLifetimes(held)
 	memory := func() int64 {
 		index, _ := d.lifetimes.edit.Get(nil)
-		return m.item(b.Tree.Root()) + indexMemory(index, s.Level) + rulesMemory(d.settings) + d.implied.onLeave + d.implied.quotas
+		return m.items(b.Tree, d.implied.onLeave) + indexMemory(index, s.Level) + rulesMemory(d.settings) + d.implied.quotas
 	}
 	for _, o := range b.Lives {
 		if o.Kind == OpDelete {

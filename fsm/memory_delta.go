@@ -41,7 +41,7 @@ type MemoryDelta struct {
 func (s State) MemoryDelta(t Transaction) MemoryDelta { return ownModel.Delta(s, t) }
 
 func (s State) branchGrowth(model MemoryModel, operations []Operation) MemoryDelta {
-	first := growthPass{state: s, root: s.Tree.Root()}
+	first := growthPass{state: s, release: model, root: s.Tree.Root()}
 	first.writes = slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind.grows() })
 	gross, net := first.add(operations)
 	freed := outermost(first.freed)
@@ -58,7 +58,23 @@ func (s State) branchGrowth(model MemoryModel, operations []Operation) MemoryDel
 	if g.Alone > first.rules && s.addsNothing(model, operations) {
 		g.Alone = first.rules
 	}
+	if model > narrowModel {
+		g.Alone = min(first.lowerCountGrowth(operations, g.Alone), net)
+	}
 	return g
+}
+
+// lowerCountGrowth returns MemoryDelta.Alone, given that bound for the count with wide records. The state has the lower
+// of that count and the one under narrowModel (see MemoryModel.items), so a write that fits under narrowModel still fits.
+func (p *growthPass) lowerCountGrowth(operations []Operation, wide int64) int64 {
+	saved := p.root.NarrowMemory() - p.root.Memory()
+	lead := saved - p.state.implied.onLeave.wide
+	registers := slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind == OpOnLeave })
+	if wide <= lead || saved == 0 && lead == 0 && !p.creditsAlone && !registers {
+		return wide // another pass would not find less
+	}
+	narrow := p.state.branchGrowth(narrowModel, operations).Alone
+	return min(wide, lead+narrow) - min(0, lead)
 }
 
 // outermost returns the paths that are not below another one, each once. It reuses the slice.
@@ -76,6 +92,8 @@ func outermost(paths []tree.Path) []tree.Path {
 // growthPass adds up the growth of the operations of one branch.
 type growthPass struct {
 	state State
+	// release measures what unpacking adds.
+	release MemoryModel
 	// root is the tree whose items are credited.
 	root tree.Item
 	// exclusive is set in the pass that computes MemoryDelta.Alone.
@@ -95,6 +113,8 @@ type growthPass struct {
 	// namesake over them.
 	stored       []tree.Path
 	maxUnpacking int64
+	// unpacked is what the operations have been charged for unpacking inside an item; see unpackingOnce.
+	unpacked map[tree.Item]int64
 	// rules is the part of the net growth that is for lifetimes and settings.
 	rules int64
 	// creditsAlone reports that the pass has withheld credit that an exclusive one gives.
@@ -115,12 +135,12 @@ func (p *growthPass) alone(model MemoryModel, operations []Operation, freed []tr
 		item, _ := edit.Get(path)
 		// Packing that the deletion of a shifted array has brought about only lowers the credit.
 		credit += model.item(item)
-		if parent, _ := p.state.Tree.Get(path[:len(path)-1]); item.Exists() && model.packs() && parent.PackingSaves() > 0 {
+		if parent, _ := p.state.Tree.Get(path[:len(path)-1]); item.Exists() && model.packs() && model.packingSaves(parent) > 0 {
 			credit -= tree.EstimateMemory(1, 0) // a packed item has no record of its own
 		}
 		_ = edit.Delete(path)
 	}
-	second := growthPass{state: p.state, exclusive: true, writes: p.writes, shifts: len(p.shifted) > 0}
+	second := growthPass{state: p.state, release: model, exclusive: true, writes: p.writes, shifts: len(p.shifted) > 0}
 	if len(outermost(p.stored)) == len(p.stored) && !second.shifts {
 		second.model = model
 	}
@@ -142,7 +162,7 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 		case o.Kind != OpDeclare:
 			written, generated = o.Path, false
 		}
-		full := price(o.Kind, sizeOf(o))
+		full := price(o.Kind, p.release.sizeOf(o))
 		gross += full
 		switch {
 		case o.Kind == OpRemove || o.Kind == OpDelete:
@@ -150,8 +170,8 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 		case o.Kind == OpRemoveAt || o.Kind == OpDifference:
 			p.shifted = append(p.shifted, o.Path)
 		case o.Kind.grows():
-			most := maxUnpacking(o.Kind, o.Value.Size().Parents)
-			gross, net = gross+most, net+min(p.write(o), full)+p.unpacking(o)
+			most := p.release.maxUnpacking(o.Kind, o.Value.Size().Parents)
+			gross, net = gross+most, net+min(p.write(o), full)+p.unpackingOnce(o, len(operations) > 1)
 			p.stored, p.maxUnpacking = append(p.stored, o.Path), p.maxUnpacking+most
 		case full > 0:
 			if p.leases = p.leases || operationKinds[o.Kind].lifetime; generated && o.Kind != OpDeclare {
@@ -304,7 +324,7 @@ func (p *growthPass) missing(o Operation, price int64) int64 {
 			}
 		}
 	case OpOnLeave:
-		record, added := m.record(s, o.Path, true), sizeOf(o).onLeave
+		record, added := m.record(s, o.Path, true), p.release.sizeOf(o).onLeave
 		m.add(added-min(added, p.replacedOnLeave(record)), false)
 	case OpQuota:
 		quota, exists := s.Settings.Get(tree.Path{settingQuotas, itemKey(o.Path)})
@@ -333,5 +353,5 @@ func (p *growthPass) replacedOnLeave(record tree.Item) int64 {
 	if p.creditsAlone = true; !p.exclusive {
 		return 0
 	}
-	return registeredMemory(replaced.Value().Bytes())
+	return p.release.registered(replaced.Value().Bytes())
 }

@@ -100,9 +100,9 @@ func onLeaveCost(encoded []byte) int64 {
 
 // onLeaveMemory returns the most that encoded on-leave operations can add to State.Memory when they
 // run, whatever the state is then. It builds no values.
-func onLeaveMemory(encoded []byte) int64 {
+func onLeaveMemory(encoded []byte) deferredMemory {
 	if len(encoded) == 0 {
-		return 0
+		return deferredMemory{}
 	}
 	e := estimator{decoder: decoder{rest: encoded}}
 	return e.onLeaveMemory()
@@ -117,7 +117,7 @@ const decodedOperationBytes, decodedItemBytes = 128, 24
 
 // onLeaveMemory scans a list of on-leave operations. An operation that builds nothing counts with its
 // decoded size.
-func (e *estimator) onLeaveMemory() (memory int64) {
+func (e *estimator) onLeaveMemory() (memory deferredMemory) {
 	written := 0 // the encoded size of the last path, to which an empty path may refer
 	for n := e.count(); n > 0; n-- {
 		before := len(e.rest)
@@ -137,11 +137,13 @@ func (e *estimator) onLeaveMemory() (memory int64) {
 		}
 		switch {
 		case kind == OpExpire:
-			memory += recordMemory(written+createdKeyBytes) + leaseMemory
+			memory.narrow += recordMemory(written+createdKeyBytes) + leaseMemory
 		case kind.grows() && kind != OpDifference:
-			memory += items*tree.EstimateMemory(1, extra) + tree.EstimateMemory(0, size+createdKeyBytes) + maxUnpacking(kind, int(parents))
+			memory.narrow += items*tree.EstimateMemory(1, extra) + tree.EstimateMemory(0, size+createdKeyBytes)
+			unpacking := narrowModel.maxUnpacking(kind, int(parents))
+			memory.add(deferredMemory{narrow: unpacking, wide: ownModel.maxUnpacking(kind, int(parents)) - unpacking})
 		default:
-			memory += decodedOperationBytes + items*decodedItemBytes
+			memory.narrow += decodedOperationBytes + items*decodedItemBytes
 		}
 	}
 	return memory
@@ -231,7 +233,7 @@ func (e *estimator) operations() {
 		}
 		stores := kind.grows() && kind != OpDifference
 		if stores {
-			addGrowth(&e.growth.Unpacking, maxUnpacking(kind, parents))
+			addGrowth(&e.growth.Unpacking, ownModel.maxUnpacking(kind, parents))
 		}
 		switch kind {
 		case OpKeepWhile:
@@ -240,7 +242,7 @@ func (e *estimator) operations() {
 		case OpOnLeave:
 			var encoded []byte
 			if encoded, stores = e.onLeave(); len(encoded) > 1 { // an empty list takes one byte
-				size.onLeave = registeredMemory(encoded)
+				size.onLeave = ownModel.registered(encoded)
 			}
 		}
 		if stores {

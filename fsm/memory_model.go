@@ -14,7 +14,8 @@ import (
 //	level    items
 //	0 to 3   Every item has its own record; see [tree.Item.UnpackedMemory].
 //	4        Small objects and arrays of leaves are packed; see [tree.Item.FlatMemory].
-//	5 and 6  Small nested objects and arrays are packed too.
+//	5 and 6  Small nested objects and arrays are packed too; see [tree.Item.NarrowMemory].
+//	7        Objects and arrays of up to 60 children and 4 KiB are packed; see [tree.Item.Memory].
 //
 // The memory of lifetimes depends on the feature level of the state instead, which determines their layout.
 //
@@ -26,6 +27,9 @@ type MemoryModel Level
 // ownModel is the model of this release.
 const ownModel = MemoryModel(KnownLevel)
 
+// narrowModel is the last model that does not pack wide records. No state counts more under a later one.
+const narrowModel MemoryModel = 6
+
 // packs reports whether the release packs small objects and arrays.
 func (m MemoryModel) packs() bool { return m >= 4 }
 
@@ -35,8 +39,10 @@ func (m MemoryModel) nests() bool { return m >= 5 }
 // item returns the memory of an item and its descendants in constant time.
 func (m MemoryModel) item(item tree.Item) int64 {
 	switch {
-	case m.nests():
+	case m > narrowModel:
 		return item.Memory()
+	case m.nests():
+		return item.NarrowMemory()
 	case m.packs():
 		return item.FlatMemory()
 	}
@@ -46,17 +52,36 @@ func (m MemoryModel) item(item tree.Item) int64 {
 // value returns the memory of a new item with the given key and value.
 func (m MemoryModel) value(key string, v tree.Value) int64 {
 	switch {
-	case m.nests():
+	case m > narrowModel:
 		return v.MemoryAt(key)
+	case m.nests():
+		return v.NarrowMemoryAt(key)
 	case m.packs():
 		return v.FlatMemoryAt(key)
 	}
 	return v.UnpackedMemoryAt(key)
 }
 
+// packingSaves returns at least what the release saves by packing the direct children of item.
+func (m MemoryModel) packingSaves(item tree.Item) int64 {
+	if m > narrowModel {
+		return item.PackingSaves()
+	}
+	return item.NarrowPackingSaves()
+}
+
+// items returns the memory of t with all that the on-leave operations can add. However many of those there are,
+// they cannot take t beyond its count under narrowModel.
+func (m MemoryModel) items(t *tree.Tree, onLeave deferredMemory) int64 {
+	if m <= narrowModel {
+		return m.item(t.Root()) + onLeave.narrow
+	}
+	return min(m.item(t.Root())+onLeave.wide, narrowModel.item(t.Root())) + onLeave.narrow
+}
+
 // State is like [State.Memory], for a member of the release.
 func (m MemoryModel) State(s State) int64 {
-	return m.item(s.Tree.Root()) + indexMemory(s.Lives.Root(), s.Level) + rulesMemory(s.Settings) + s.implied.onLeave + s.implied.quotas
+	return m.items(s.Tree, s.implied.onLeave) + indexMemory(s.Lives.Root(), s.Level) + rulesMemory(s.Settings) + s.implied.quotas
 }
 
 // Counted returns the size that a leader of the release compares with its memory limit, in constant
@@ -76,8 +101,8 @@ func (m MemoryModel) Counted(s State) int64 {
 	return memory(s.Tree.Root()) + memory(s.Lives.Root()) - memory(staged)
 }
 
-// Delta is like [State.MemoryDelta], for a member of the release. Only Alone depends on the model:
-// Gross and Net hold under all of them.
+// Delta is like [State.MemoryDelta], for a member of the release. Gross and Net also hold under all
+// earlier models, but Alone does not.
 func (m MemoryModel) Delta(s State, t Transaction) MemoryDelta {
 	g := s.branchGrowth(m, t.Operations)
 	if len(t.Else) > 0 {

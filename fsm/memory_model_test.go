@@ -44,3 +44,14 @@ func TestModelsMatchTheReleases(t *testing.T) {
 		}
 	}
 }
+
+// The figures are State.Memory in release 21d5edaf. Never change them.
+func TestNarrowModelMatchesItsRelease(t *testing.T) {
+	for fields, want := range map[int]int64{8: 8220, 24: 14172, 40: 24138} {
+		d := newDriver(t, 6)
+		d.must(write(OpSet, counters(fields), "users", "x"), onLeave(tree.Path{"users", "x"}, write(OpSet, counters(fields), "y")))
+		if got := MemoryModel(6).Counted(d.State()); got != want {
+			t.Errorf("%d fields: counted %d bytes, want %d", fields, got, want)
+		}
+	}
+}

@@ -76,25 +76,29 @@ type operationSize struct {
 	path, owner pathSize
 	// value is the unpacked memory of the value without its key, and elements the number of its children.
 	value, elements int64
-	// onLeave is registeredMemory of the on-leave operations, or 0 if there are none.
+	// onLeave is MemoryModel.registered of the on-leave operations, or 0 if there are none.
 	onLeave int64
 }
 
 // sizeOf measures a decoded operation whose Path is that of its target.
-func sizeOf(o Operation) operationSize {
+func (m MemoryModel) sizeOf(o Operation) operationSize {
 	size := operationSize{path: sizeOfPath(o.Path), owner: sizeOfPath(o.Keeper)}
 	if o.Kind.CarriesValue() {
 		size.value, size.elements = o.Value.UnpackedMemoryAt(""), int64(o.Value.Len())
 	}
 	if len(o.Leave) > 0 {
-		size.onLeave = registeredMemory(appendOperations(nil, o.Leave))
+		size.onLeave = m.registered(appendOperations(nil, o.Leave))
 	}
 	return size
 }
 
-// registeredMemory returns the memory of encoded on-leave operations in a record, with all that they will build.
-func registeredMemory(encoded []byte) int64 {
-	return fieldMemory + tree.EstimateMemory(0, len(encoded)) + onLeaveMemory(encoded)
+// registered returns the memory of encoded on-leave operations in a record, with all that they will build.
+func (m MemoryModel) registered(encoded []byte) int64 {
+	deferred := onLeaveMemory(encoded)
+	if m <= narrowModel {
+		deferred.wide = 0
+	}
+	return fieldMemory + tree.EstimateMemory(0, len(encoded)) + deferred.narrow + deferred.wide
 }
 
 // pathSize is the number of keys in a path, and their total length.

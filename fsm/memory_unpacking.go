@@ -10,24 +10,59 @@ import (
 // A small write can end the packing of an array or object (see tree.Item.Memory), and so add more
 // memory than it writes. The functions in this file bound that part of a MemoryDelta.
 
+// maxNarrowUnpacking is tree.MaxUnpackingMemory under narrowModel.
+const maxNarrowUnpacking = 2832
+
 // maxUnpacking returns the most that an operation which stores a value adds by unpacking, in any
 // state. It can unpack the items on its path, and on the path to each object of a value that is merged.
-func maxUnpacking(kind OperationKind, parents int) int64 {
+func (m MemoryModel) maxUnpacking(kind OperationKind, parents int) int64 {
 	if kind != OpSet && kind != OpUpdate {
 		parents = 0
+	}
+	if m <= narrowModel {
+		return int64(max(parents, 1)) * maxNarrowUnpacking
 	}
 	return int64(max(parents, 1)) * tree.MaxUnpackingMemory
 }
 
+// unpackingOnce is like unpacking, but charges the operations of a branch no more, together, than packing saves
+// in the outermost item that they can unpack. several reports that the branch has other operations.
+func (p *growthPass) unpackingOnce(o Operation, several bool) int64 {
+	charge := p.unpacking(o)
+	if charge == 0 {
+		return 0
+	}
+	item := p.state.Tree.Root()
+	for _, key := range o.Path {
+		if _, isArray := item.NextIndex(); isArray || p.release.packingSaves(item) > 0 {
+			break
+		}
+		item, _ = item.Child(key)
+	}
+	charge = min(charge, p.savedIn(item)-p.unpacked[item])
+	if several {
+		if p.unpacked == nil {
+			p.unpacked = make(map[tree.Item]int64)
+		}
+		p.unpacked[item] += charge
+	}
+	return charge
+}
+
+// savedIn returns the sum of MemoryModel.packingSaves over item and its descendants.
+func (p *growthPass) savedIn(item tree.Item) int64 {
+	return item.UnpackedMemory() - max(p.release, narrowModel).item(item)
+}
+
 // unpacking returns the savings of the packed items of the state that o may end. Items that are packed
 // later need no charge, because MemoryDelta.Net counts what it writes as unpacked. No MemoryModel saves
-// more on an item than this release's, so the result holds under all of them.
+// more on an item than a later one, so the result also holds under those before p.release.
 func (p *growthPass) unpacking(o Operation) int64 {
 	item, path := p.state.Tree.Root(), o.valuePath()
 	var above int64 // the savings of the ancestors, which are lost only if the item grows
 	for i, key := range path {
 		child, exists := item.Child(key)
-		saved := item.PackingSaves()
+		saved := p.release.packingSaves(item)
 		switch above += saved; {
 		case i == len(path)-1 && (o.Kind == OpAppend || o.Kind == OpCreate):
 			return above
@@ -35,7 +70,7 @@ func (p *growthPass) unpacking(o Operation) int64 {
 			if saved > 0 && item.Count() == item.Len() {
 				return above // no element has anything to unpack
 			}
-			return maxUnpacking(o.Kind, o.Value.Size().Parents)
+			return p.release.maxUnpacking(o.Kind, o.Value.Size().Parents)
 		case !exists:
 			return above
 		}
@@ -43,7 +78,7 @@ func (p *growthPass) unpacking(o Operation) int64 {
 	}
 	switch o.Kind {
 	case OpUnion:
-		return above + item.PackingSaves()
+		return above + p.release.packingSaves(item)
 	case OpAdd, OpMin, OpMax:
 		if isNumber(item.Kind()) {
 			return 0
@@ -71,7 +106,7 @@ func (p *growthPass) unpackingBelow(item tree.Item, v tree.Value) (charge int64,
 	case item.IsLeaf():
 		return 0, true
 	case kind == tree.Object && !p.isSettled(item):
-		return min(maxUnpacking(OpSet, v.Size().Parents), item.UnpackedMemory()-item.Memory()), true
+		return min(p.release.maxUnpacking(OpSet, v.Size().Parents), p.savedIn(item)), true
 	}
 	write := func(key string, value tree.Value) {
 		child, _ := item.Child(key)
@@ -85,13 +120,13 @@ func (p *growthPass) unpackingBelow(item tree.Item, v tree.Value) (charge int64,
 		write(strconv.Itoa(i), element)
 	}
 	if grows {
-		charge += item.PackingSaves()
+		charge += p.release.packingSaves(item)
 	}
 	return charge, grows
 }
 
 // maxTrialItems bounds the items that addsNothing builds.
-const maxTrialItems = 256
+const maxTrialItems = 1024
 
 // addsNothing reports whether a few plain writes and removals leave the tree no larger. It tries them,
 // because the bounds above assume that one longer field unpacks every ancestor, even if another field

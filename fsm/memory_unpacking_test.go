@@ -10,7 +10,11 @@ import (
 )
 
 // nestedWorkload draws small values, so that most parents are packed inside others and near a limit of packing.
-type nestedWorkload struct{ *rand.Rand }
+type nestedWorkload struct {
+	*rand.Rand
+	// scale multiplies the lengths of strings and long lists.
+	scale int
+}
 
 func (w nestedWorkload) key(int) string { return []string{"a", "b", "0", "1"}[w.IntN(4)] }
 
@@ -19,11 +23,11 @@ func (w nestedWorkload) value(depth int) tree.Value {
 	case n == 0 && w.IntN(8) == 0:
 		return tree.LinkValue(tree.Path{"a"})
 	case n < 3:
-		return text(w.IntN(400))
+		return text(w.IntN(400 * w.scale))
 	case n < 20:
 		return tree.IntValue(w.Int64N(3))
 	case n < 24:
-		return tree.ArrayValue(series(w.IntN(20), func(int) tree.Value { return w.value(0) })...)
+		return tree.ArrayValue(series(w.IntN(20*w.scale), func(int) tree.Value { return w.value(0) })...)
 	case n < 32:
 		return tree.ArrayValue(series(w.IntN(4), func(int) tree.Value { return w.value(depth - 1) })...)
 	}
@@ -41,14 +45,21 @@ func (w nestedWorkload) operation(int) Operation {
 
 func TestAdmissionCoversTheUnpackingOfNestedItems(t *testing.T) {
 	const rounding = 8
-	for seed := range uint64(tier.Pick(6, 400)) {
-		w, d, model := nestedWorkload{rand.New(rand.NewPCG(seed, 9))}, newDriver(t, KnownLevel), []MemoryModel{ownModel, 4}[seed%2]
+	for seed := range uint64(tier.Pick(8, 400)) {
+		w, d, model := nestedWorkload{rand.New(rand.NewPCG(seed, 9)), 1 + 3*int(seed/4%2)}, newDriver(t, KnownLevel), []MemoryModel{ownModel, 4, ownModel, narrowModel}[seed%4]
 		for round := range 300 {
+			if seed%4 == 2 && round%20 == 0 { // takes the state to both sides of the minimum in MemoryModel.items
+				deferred := series(w.IntN(3), func(int) Operation { return write(OpSet, text(1), "y") })
+				d.must(write(OpSet, text(1), "x"), onLeave(tree.Path{"x"}, deferred...))
+			}
 			start := d.State()
 			group := series(1+w.IntN(3), func(int) Transaction { return Transaction{Operations: series(1+w.IntN(2), w.operation)} })
 			var net int64
 			for n, transaction := range group {
 				g, before := model.Delta(start, transaction), model.State(d.State())
+				if now, was := start.Memory()+start.MemoryDelta(transaction).Alone, narrowModel.State(start)+narrowModel.Delta(start, transaction).Alone; now > was {
+					t.Fatalf("seed %d, round %d: %v needs a limit of %d, and of %d at level 6", seed, round, transaction, now, was)
+				}
 				d.step(d.encode(transaction))
 				grown, total := model.State(d.State())-before, model.State(d.State())-model.State(start)
 				if net += g.Net + rounding; grown > g.Gross+rounding || total > net || n == 0 && grown > g.Alone+rounding {
@@ -56,6 +67,40 @@ func TestAdmissionCoversTheUnpackingOfNestedItems(t *testing.T) {
 						seed, round, n, grown, total, g, net, group, start.Tree.Root().Value())
 				}
 			}
+		}
+	}
+}
+
+func counters(n int) tree.Value {
+	members := map[string]tree.Value{}
+	for i := range n {
+		members[fmt.Sprint("c", i)] = tree.IntValue(0)
+	}
+	return tree.ObjectValue(members)
+}
+
+func TestUnpackingOfOneItemIsChargedOnce(t *testing.T) {
+	d := newDriver(t, KnownLevel)
+	d.must(write(OpSet, counters(50), "map"))
+	additions := series(100, func(i int) Operation { return write(OpSet, text(1), "map", fmt.Sprint("new", i)) })
+	if g := d.State().MemoryDelta(Transaction{Operations: additions}); g.Net > 100*fieldMemory+tree.MaxUnpackingMemory {
+		t.Errorf("100 new leaves are charged %+v", g)
+	}
+}
+
+func TestOnLeaveOperationsThatUnpackWideRecordsDoNotGrowTheState(t *testing.T) {
+	for _, records := range []int{0, 1, 5, 20} {
+		d := newDriver(t, KnownLevel)
+		for i := range records {
+			d.must(write(OpSet, counters(60), "records", fmt.Sprint("r", i)))
+		}
+		additions := series(5, func(i int) Operation { return write(OpSet, text(1), "records", fmt.Sprint("r", i), "new") })
+		d.must(write(OpSet, text(1), "x"), onLeave(tree.Path{"x"}, additions...))
+		before := d.State()
+		d.must(Operation{Kind: OpRemove, Path: tree.Path{"x"}})
+		_, ran := d.State().Tree.Get(additions[4].Path)
+		if after := d.State().Memory(); !ran || after > before.Memory() || before.Memory() > narrowModel.State(before) {
+			t.Errorf("%d records: ran %v, from %d to %d bytes; %d at level 6", records, ran, before.Memory(), after, narrowModel.State(before))
 		}
 	}
 }

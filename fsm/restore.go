@@ -249,7 +249,7 @@ func (d *Draft) replaceState(b preparedBackup, c Command, now uint64) {
 	for _, branch := range []string{indexRecords, indexNew, indexNext, indexDue, indexBeneath, indexEnded, indexDeclared, indexSweeps} {
 		d.lifetimes.remove(tree.Path{branch})
 	}
-	d.implied.onLeave = 0
+	d.implied.onLeave = deferredMemory{}
 	if c.Kind == KindRestoreAt {
 		d.edit.RestorePrepared(b.restore, b.Tree, c.Point.Floor, c.Point.Foreign)
 	} else {

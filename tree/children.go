@@ -1,6 +1,9 @@
 package tree
 
-import "iter"
+import (
+	"iter"
+	"strings"
+)
 
 // children holds the child records of one record in CompareKeys order, with totals over all
 // descendants. It is copied and owned together with its record.
@@ -32,6 +35,7 @@ type totals struct {
 func (t *totals) add(before, after totals) {
 	t.bytes += after.bytes - before.bytes
 	t.saved.all += after.saved.all - before.saved.all
+	t.saved.narrow += after.saved.narrow - before.saved.narrow
 	t.saved.flat += after.saved.flat - before.saved.flat
 	t.count += after.count - before.count
 	t.links += after.links - before.links
@@ -115,10 +119,12 @@ func (c *children) itemAt(at int) Item {
 func (c *children) put(o *owner, r *record) {
 	switch {
 	case c.packed != nil:
-		if o.packs(r) && c.putPacked(r) {
+		if o.packs(r) && c.putPacked(r, o.limits(keepLimits())) {
 			return
 		}
-		c.root, c.packed, c.packedSize, c.inner = c.expand(o), nil, 0, 0
+		if c.unpack(o); o != nil && r.owner == o {
+			r.key = strings.Clone(r.key) // it may be a part of the block
+		}
 	case c.root == nil:
 		if c.pack(o, []*record{r}) {
 			return
@@ -147,7 +153,7 @@ func (c *children) repack(o *owner) {
 
 // tracks reports whether c needs no put after its child r was modified in place.
 func (c *children) tracks(o *owner, r *record) bool {
-	return c.packed == nil && (c.len() > maxPackedChildren || !o.packs(r))
+	return c.packed == nil && (c.len() > o.limits(packLimits()).children || !o.packs(r))
 }
 
 // remove deletes the child with the given key, which must exist. A root page left without records

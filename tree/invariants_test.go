@@ -52,7 +52,7 @@ func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 			child.digest = naiveDigest(child, below)
 		}
 		checkRecord(t, child, p.Child(child.key))
-		if r.size() <= 1+maxPackedItems {
+		if r.size() <= 1+keepLimits().items {
 			inner = max(inner, naiveSpan(child))
 		}
 		length++
@@ -85,8 +85,9 @@ func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 	if r.isPacked() && int(r.children.inner) != inner {
 		t.Fatalf("item %q: the greatest span of a child is %d, want %d", p, r.children.inner, inner)
 	}
-	if want := length > 0 && max(length, inner) <= maxPackedChildren && all.fitsBlock(); r.isPacked() != want {
-		t.Fatalf("item %q with %d children of %d bytes: packed is %v, want %v", p, length, all.bytes, !want, want)
+	within := func(l blockLimits) bool { return length > 0 && max(length, inner) <= l.children && l.fit(all) }
+	if packed := r.isPacked(); packed && !within(keepLimits()) || !packed && within(packLimits()) {
+		t.Fatalf("item %q with %d children of %d bytes: packed is %v", p, length, all.bytes, packed)
 	}
 	if root := r.children.root; root != nil {
 		if _, err := checkPage(root, true); err != nil {

@@ -15,7 +15,7 @@ const (
 func (e *Edit) RedoMemory(w Write) int64 {
 	size := w.Value.Size()
 	items := size.Items + len(w.Path)
-	return EstimateMemory(items, size.Bytes+size.LinkBytes) + int64(size.Parents)*parentMemory + e.pagesMemory(items)
+	return EstimateMemory(items, size.Bytes+size.LinkBytes) + int64(size.Parents)*parentMemory + e.pagesMemory(items) + e.blockMemory(w.Path)
 }
 
 // UndoMemory estimates the most heap that [Edit.Undo] of w adds to the draft. It builds nothing.
@@ -27,7 +27,19 @@ func (e *Edit) UndoMemory(w EncodedWrite) int64 {
 	owned := min(e.ownedLevels(p), c.steps.parents)
 	copied, paged := c.steps.parents-owned, max(c.steps.items-1-owned, 0)
 	items, parents := copied+c.old.items, copied+c.old.parents
-	return EstimateMemory(items, len(records)) + int64(parents)*parentMemory + e.pagesMemory(paged) + int64(owned)*slotMemory
+	return EstimateMemory(items, len(records)) + int64(parents)*parentMemory + e.pagesMemory(paged) + int64(owned)*slotMemory + e.blockMemory(p)
+}
+
+// blockMemory returns the heap of the block that a write to p copies, if the draft shares that block with a tree.
+func (e *Edit) blockMemory(p Path) int64 {
+	r := e.root
+	for ; len(p) > 0 && r != nil && !r.isPacked(); p = p[1:] {
+		r = r.child(p[0])
+	}
+	if !r.isPacked() || r.owner == e.owner {
+		return 0
+	}
+	return allocated(int(r.children.packedSize), 1)
 }
 
 // ownedLevels returns the number of leading parents on p, from the root, in which the draft can replace

@@ -86,7 +86,7 @@ func (v Value) extent(keyBytes int) (sum totals, span int) {
 	for _, m := range v.members() {
 		add(m.value.extent(len(m.key)))
 	}
-	if max(v.Len(), inner) <= maxPackedChildren && sum.fitsBlock() {
+	if max(v.Len(), inner) <= maxPackedChildren && packLimits().fit(sum) {
 		c := children{totals: sum, length: int32(v.Len()), inner: uint8(inner)}
 		sum.saved = sum.saved.plus(c.packingSaves())
 	}

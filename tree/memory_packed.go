@@ -4,9 +4,10 @@ const (
 	// packedItemMemory is the overhead of a packed item, and blockMemory that of a block.
 	packedItemMemory, blockMemory = 12, 48
 	// maxCredited is the number of packed children, along one path, that count at their packed size. A write
-	// can unpack every parent on its path, and package fsm reserves memory for that with each write. A
-	// higher number would estimate large records more closely, but make all those reservations larger.
-	maxCredited = 16
+	// can unpack every parent on its path, and package fsm reserves memory for that with each write.
+	maxCredited = maxPackedChildren
+	// maxNarrowCredited is maxCredited for Item.NarrowMemory and Item.FlatMemory.
+	maxNarrowCredited = 16
 	// maxFlatBytes is the size up to which Item.FlatMemory counts an item as packed.
 	maxFlatBytes = 512
 )
@@ -15,34 +16,60 @@ const (
 // that of the written item, when a write ends their compact storage. See [Item.PackingSaves].
 const MaxUnpackingMemory = maxCredited*(itemMemory-packedItemMemory) - blockMemory
 
-// savedMemory is the memory that packing saves, by Item.Memory (all) and by Item.FlatMemory (flat).
-type savedMemory struct{ all, flat int64 }
+// savedMemory is the memory that packing saves, by Item.Memory (all), Item.NarrowMemory and Item.FlatMemory.
+type savedMemory struct {
+	all          int64
+	narrow, flat savedUnits
+}
+
+// savedUnits is a saving in units of savedUnit bytes, which keeps children in its size class. Above 48 GiB
+// it wraps around, and the memory of an earlier release is then overestimated.
+type savedUnits uint32
+
+// savedUnit divides every saving.
+const savedUnit = 12
+
+func (u savedUnits) bytes() int64 { return int64(u) * savedUnit }
 
 func (s savedMemory) plus(t savedMemory) savedMemory {
-	return savedMemory{s.all + t.all, s.flat + t.flat}
+	return savedMemory{s.all + t.all, s.narrow + t.narrow, s.flat + t.flat}
 }
 
 // packingSaves returns the savings for the direct children, which must be packed.
 func (c *children) packingSaves() (s savedMemory) {
-	s.all = max(int64(min(c.length, maxCredited-int32(c.inner)))*(itemMemory-packedItemMemory)-blockMemory, 0)
-	if c.inner == 0 && c.length <= maxCredited && c.bytes <= maxFlatBytes {
-		s.flat = s.all
+	if !packLimits().hold(c) {
+		return s // another replica may have unpacked them
+	}
+	s.all = c.credit(maxCredited).bytes()
+	if narrowLimits().hold(c) {
+		s.narrow = c.credit(maxNarrowCredited)
+	}
+	if c.inner == 0 && c.length <= maxNarrowCredited && c.bytes <= maxFlatBytes {
+		s.flat = s.narrow
 	}
 	return s
+}
+
+// credit returns the savings for the direct children if at most credited children along one path get any.
+func (c *children) credit(credited int32) savedUnits {
+	const perChild, perBlock = (itemMemory - packedItemMemory) / savedUnit, blockMemory / savedUnit
+	return savedUnits(max(min(c.length, credited-int32(c.inner))*perChild-perBlock, 0))
 }
 
 // PackingSaves returns the bytes by which [Item.Memory] is lower because the item's direct children
 // are packed, or 0. It takes constant time.
 //
-// An array or object is packed if it has at most 32 children, 64 descendants and 1,024 bytes below it (see
-// [Item.Bytes]), and no link. The arrays and objects on any one path below it may have 32 children together.
-// It then counts 48 bytes more, and each child 180 less. That discount is given to at most 16 children
+// An array or object is packed if it has at most 60 children, 256 descendants and 4,096 bytes below it (see
+// [Item.Bytes]), and no link. The arrays and objects on any one path below it may have 60 children together.
+// It then counts 48 bytes more, and each child 180 less. That discount is given to at most 60 children
 // along any one path, the deepest first.
-func (i Item) PackingSaves() int64 {
+func (i Item) PackingSaves() int64 { return i.packingSaves().all }
+
+func (i Item) packingSaves() savedMemory {
 	if c := i.children(new(children)); c != nil && c.packed != nil {
-		return c.packingSaves().all
+		return c.packingSaves()
 	}
-	return 0
+	return savedMemory{}
 }
 
 // StoredMemory is like [Item.Memory], but a child of a packed array or object counts only what it takes
@@ -54,12 +81,26 @@ func (i Item) StoredMemory() int64 {
 	return i.Memory()
 }
 
+// NarrowMemory is like [Item.Memory], but counts only arrays and objects of at most 32 children, 64 descendants
+// and 1,024 bytes as packed, with a discount for 16 children along any one path. It is the memory that the item
+// takes in a release whose highest feature level is 5 or 6, and is never less than Memory.
+func (i Item) NarrowMemory() int64 { return i.UnpackedMemory() - i.totals().saved.narrow.bytes() }
+
+// NarrowPackingSaves is like [Item.PackingSaves] for [Item.NarrowMemory].
+func (i Item) NarrowPackingSaves() int64 { return i.packingSaves().narrow.bytes() }
+
+// NarrowMemoryAt is like [Value.MemoryAt] for [Item.NarrowMemory].
+func (v Value) NarrowMemoryAt(key string) int64 {
+	sum := v.totalsAt(key)
+	return sum.unpackedMemory() - sum.saved.narrow.bytes()
+}
+
 // FlatMemory is like [Item.Memory], but counts only arrays and objects of at most 16 leaves and 512 bytes as
 // packed. It is the memory that the item takes in a release whose highest feature level is 4.
-func (i Item) FlatMemory() int64 { return i.UnpackedMemory() - i.totals().saved.flat }
+func (i Item) FlatMemory() int64 { return i.UnpackedMemory() - i.totals().saved.flat.bytes() }
 
 // FlatMemoryAt is like [Value.MemoryAt] for [Item.FlatMemory].
 func (v Value) FlatMemoryAt(key string) int64 {
 	sum := v.totalsAt(key)
-	return sum.unpackedMemory() - sum.saved.flat
+	return sum.unpackedMemory() - sum.saved.flat.bytes()
 }

@@ -4,29 +4,50 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
-	"slices"
 	"unsafe"
 )
 
 // The descendants of a small array or object are packed: they are stored as one block of bytes
 // instead of one record each. That takes a quarter of the memory for a typical struct, and
-// the garbage collector does not scan it. Whether children are packed depends only on their keys
-// and values, so equal trees have equal memory estimates.
+// the garbage collector does not scan it. Children within packLimits are always packed, and only those count
+// as packed, so equal trees have equal memory estimates.
 //
 // The methods of children hide the difference. A record that they return for a packed child is a
 // temporary copy without an owner or a digest, so its address does not identify the child.
 const (
 	// maxPackedChildren bounds the linear search for a key, and the span of a packed child.
-	maxPackedChildren = 32
+	maxPackedChildren = 60
 	// maxPackedItems and maxPackedBytes limit the number and the logical size of the descendants. They
 	// bound what a write copies, and what a string that was read from a block keeps alive.
-	maxPackedItems, maxPackedBytes = 64, 1024
+	maxPackedItems, maxPackedBytes = 256, 4096
+	// maxKeptChildren is the most entries of any block. They fit one page.
+	maxKeptChildren = maxRecords
 )
 
-// fitsBlock reports whether descendants with these totals are few and small enough to be packed. A link
+// blockLimits bounds a block. children limits both the number of entries and the span of each.
+type blockLimits struct{ children, items, bytes int }
+
+// packLimits returns the limits within which children become packed.
+func packLimits() blockLimits { return blockLimits{maxPackedChildren, maxPackedItems, maxPackedBytes} }
+
+// keepLimits returns the limits within which children stay packed. Packing and unpacking copy and hash every
+// child, so without this margin a map that hovers at a limit would pay for that with each write.
+func keepLimits() blockLimits {
+	return blockLimits{maxKeptChildren, maxPackedItems * 9 / 8, maxPackedBytes * 9 / 8}
+}
+
+// narrowLimits returns the limits of the releases with feature levels 5 and 6. Never change them.
+func narrowLimits() blockLimits { return blockLimits{32, 64, 1024} }
+
+// fit reports whether descendants with the totals t are few and small enough. A link
 // is never packed, because resolving it needs its keys as a Path.
-func (t totals) fitsBlock() bool {
-	return t.count <= maxPackedItems && t.bytes <= maxPackedBytes && t.links == 0
+func (l blockLimits) fit(t totals) bool {
+	return int(t.count) <= l.items && t.bytes <= l.bytes && t.links == 0
+}
+
+// hold reports whether the packed children c are within all the limits.
+func (l blockLimits) hold(c *children) bool {
+	return max(c.len(), int(c.inner)) <= l.children && l.fit(c.totals)
 }
 
 // span returns the greatest sum of the lengths of the arrays and objects on one path down from r,
@@ -43,7 +64,7 @@ func (r *record) span() uint8 {
 }
 
 // packable reports whether the shape of r lets it be part of a block.
-func (r *record) packable() bool { return r.span() <= maxPackedChildren }
+func (r *record) packable() bool { return r.span() <= maxKeptChildren }
 
 func (c *children) block() block { return unsafe.Slice(c.packed, c.packedSize) }
 
@@ -79,15 +100,16 @@ func (r *record) hasPacked(key string, v Value) bool {
 
 // pack makes the sorted records the content of c if they can be packed, and reports whether it did.
 func (c *children) pack(o *owner, records []*record) bool {
-	if len(records) == 0 || len(records) > maxPackedChildren {
+	limits := o.limits(packLimits())
+	if len(records) == 0 || len(records) > limits.children {
 		return false
 	}
 	sum, nested := totals{}, false
 	for _, r := range records {
-		if !o.packs(r) {
+		if !o.packs(r) || int(r.span()) > limits.children {
 			return false
 		}
-		if sum.add(totals{}, r.totals()); !sum.fitsBlock() {
+		if sum.add(totals{}, r.totals()); !limits.fit(sum) {
 			return false
 		}
 		nested = nested || !r.isLeaf()
@@ -117,11 +139,11 @@ func (c *children) packValue(v Value, revision uint64, maxItems int) bool {
 		key, value := list.at(i)
 		if child.key, child.value, child.children = key, value, nil; !value.isLeaf() {
 			below, child.children, nested = children{}, &below, true
-			if !below.packValue(value, revision, maxItems-int(c.count)-1) || !child.packable() {
+			if !below.packValue(value, revision, maxItems-int(c.count)-1) || child.span() > maxPackedChildren {
 				return false
 			}
 		}
-		if c.add(totals{}, child.totals()); !c.fitsBlock() {
+		if c.add(totals{}, child.totals()); !packLimits().fit(c.totals) {
 			return false
 		}
 		b = appendEntry(b, &child, revision)
@@ -135,13 +157,13 @@ func (c *children) packValue(v Value, revision uint64, maxItems int) bool {
 
 // putPacked implements put for packed children, whose totals must be up to date. r must be packable.
 // It changes nothing and returns false if the result could not be packed.
-func (c *children) putPacked(r *record) bool {
+func (c *children) putPacked(r *record, limits blockLimits) bool {
 	from, to := c.block().locate(r.key)
 	length, sum, old := c.len()+1, c.totals, totals{}
 	if from < to {
 		length, old = c.len(), c.itemAt(from).totals()
 	}
-	if sum.add(old, r.totals()); length > maxPackedChildren || !sum.fitsBlock() {
+	if sum.add(old, r.totals()); length > limits.children || !limits.fit(sum) {
 		return false
 	}
 	c.replacePacked(from, to, r, length)
@@ -152,14 +174,25 @@ func (c *children) putPacked(r *record) bool {
 // r, if r is not nil.
 func (c *children) replacePacked(from, to int, r *record, length int) {
 	var scratch [scratchBytes]byte
-	b := c.block()
-	entry := scratch[:0]
+	var nested block
+	var span uint8
+	b, head, inner := c.block(), block(scratch[:0]), c.inner
 	if r != nil {
 		base, _ := b.header()
-		entry = appendEntry(entry, r, base)
+		head, nested = appendEntryHead(head, r, base)
+		span = r.span()
 	}
-	if c.adoptBlock(slices.Concat(b[:from], entry, b[to:]), length, c.inner > 0 || r != nil && !r.isLeaf()); length == 0 {
+	// The other entries need to be read only if the one with the greatest span shrinks.
+	shrinks := false
+	if from < to && span < inner {
+		_, content, _ := b.entry(from)
+		shrinks = b.span(content) == inner
+	}
+	if c.adoptBlock(bytes.Join([][]byte{b[:from], head, nested, b[to:]}, nil), length, shrinks); length == 0 {
 		return
+	}
+	if !shrinks {
+		c.inner = max(inner, span)
 	}
 	sum, update := b.sumToUpdate(1, length)
 	if update && from < to {
@@ -187,6 +220,14 @@ func (c *children) expand(o *owner) *page {
 		records = append(records, r)
 	}
 	return &page{owner: o, records: records}
+}
+
+// unpack moves the packed children to a page.
+func (c *children) unpack(o *owner) {
+	c.root, c.packed, c.packedSize, c.inner = c.expand(o), nil, 0, 0
+	for _, r := range c.root.records {
+		r.detach()
+	}
 }
 
 // content implements record.content for children that are packed or empty.

@@ -13,7 +13,7 @@ import (
 //	entries  one for each child, in key order:
 //	           the length of the key, and the key
 //	           the length of the rest, doubled, plus 1 if metadata follows
-//	           metadata: created, modified-created, version; omitted for version 1 created at base
+//	           metadata: created XOR base, modified-created, version; omitted for version 1 created at base
 //	           the content
 //
 // The content of a leaf is its value, as AppendValue writes it. The content of an array or object has
@@ -21,7 +21,7 @@ import (
 //
 //	tagArray or tagObject, length, inner   1 byte each
 //	newest
-//	count, bytes, saved.all, saved.flat    2 bytes each; omitted if length is 0
+//	the totals                             8 bytes, see totals.word; omitted if length is 0
 //	a block, up to the end of the entry    omitted if length is 0
 //
 // A block is immutable, except that a draft fills in the sums before it publishes the block. If the sum of a
@@ -35,30 +35,49 @@ const scratchBytes = 512
 
 // appendEntry appends the entry for r, which must be packable.
 func appendEntry(b block, r *record, base uint64) block {
+	b, nested := appendEntryHead(b, r, base)
+	return append(b, nested...)
+}
+
+// appendEntryHead appends the entry for r up to the block of its children, which it returns.
+func appendEntryHead(b block, r *record, base uint64) (head, nested block) {
 	var scratch [160]byte
 	rest, explicit := scratch[:0], uint64(0)
 	if r.created != base || r.modified != base || r.version != 1 {
-		rest, explicit = r.appendMetadata(rest), 1
+		// Most fields are as old as their record, so the first number takes one byte at any revision.
+		rest = binary.AppendUvarint(rest, r.created^base)
+		rest = binary.AppendUvarint(rest, r.modified-r.created)
+		rest, explicit = binary.AppendUvarint(rest, r.version), 1
 	}
-	var nested block
 	if r.isLeaf() {
 		rest = AppendValue(rest, r.value)
 	} else {
 		rest, nested = r.children.appendFields(rest), r.children.block()
 	}
 	b = binary.AppendUvarint(appendString(b, r.key), uint64(len(rest)+len(nested))<<1|explicit)
-	return append(append(b, rest...), nested...)
+	return append(b, rest...), nested
 }
 
 // appendFields appends the content of an array or object, without its block.
 func (c *children) appendFields(b []byte) []byte {
 	b = binary.AppendUvarint(append(b, c.tag(), byte(c.length), c.inner), c.newest)
 	if c.length > 0 {
-		for _, n := range [...]uint16{uint16(c.count), uint16(c.bytes), uint16(c.saved.all), uint16(c.saved.flat)} {
-			b = binary.LittleEndian.AppendUint16(b, n)
-		}
+		b = binary.LittleEndian.AppendUint64(b, c.word())
 	}
 	return b
+}
+
+// word encodes totals within keepLimits. From the lowest bit, count takes 9 bits, bytes, saved.narrow and
+// saved.flat 13 each, and saved.all 16.
+func (t totals) word() uint64 {
+	return uint64(t.count) | uint64(t.bytes)<<9 | uint64(t.saved.narrow)<<22 | uint64(t.saved.flat)<<35 | uint64(t.saved.all)<<48
+}
+
+// totalsOfWord is the inverse of totals.word.
+func totalsOfWord(n uint64) totals {
+	const mask = 1<<13 - 1
+	saved := savedMemory{all: int64(n >> 48), narrow: savedUnits(n >> 22 & mask), flat: savedUnits(n >> 35 & mask)}
+	return totals{count: int32(n & (1<<9 - 1)), bytes: int(n >> 9 & mask), saved: saved}
 }
 
 // children is the inverse of appendFields, for the content in the range [at, end). The result shares
@@ -66,9 +85,7 @@ func (c *children) appendFields(b []byte) []byte {
 func (b block) children(at, end int) children {
 	c := children{array: b[at] == tagArray, length: int32(b[at+1]), inner: b[at+2]}
 	if c.newest, at = b.number(at + 3); c.length > 0 {
-		n := binary.LittleEndian.Uint64(b[at:])
-		c.count, c.bytes = int32(uint16(n)), int(uint16(n>>16))
-		c.saved = savedMemory{all: int64(uint16(n >> 32)), flat: int64(n >> 48)}
+		c.totals = totalsOfWord(binary.LittleEndian.Uint64(b[at:]))
 		c.packed, c.packedSize = &b[at+8], uint16(end-at-8)
 	}
 	return c
@@ -77,14 +94,19 @@ func (b block) children(at, end int) children {
 // isParent reports whether the content at an offset is an array or object.
 func (b block) isParent(content int) bool { return b[content] >= tagArray }
 
+// span is record.span for the content at an offset.
+func (b block) span(content int) uint8 {
+	if !b.isParent(content) {
+		return 0
+	}
+	return max(1, b[content+1]+b[content+2])
+}
+
 // inner returns the greatest span of an entry.
 func (b block) inner() (inner uint8) {
 	for at := b.first(); at < len(b); {
 		_, content, next := b.entry(at)
-		if b.isParent(content) {
-			inner = max(inner, 1, b[content+1]+b[content+2])
-		}
-		at = next
+		inner, at = max(inner, b.span(content)), next
 	}
 	return inner
 }
@@ -163,13 +185,26 @@ func (b block) key(at int) (key string, next int) {
 }
 
 // find returns the offset of the entry with the given key, or 0.
-func (b block) find(key string) int {
-	for at := b.first(); at < len(b); {
-		other, next := b.key(at)
-		if other == key {
+func (b block) find(key string) int { return b.findFrom(b.first(), key) }
+
+// findFrom is like find, but begins with the entry at an offset.
+func (b block) findFrom(at int, key string) int {
+	for at < len(b) {
+		n := int(b[at])
+		if n >= 0x80 || b[at+1+n] >= 0x80 {
+			other, next := b.key(at)
+			if other == key {
+				return at
+			}
+			at = next
+			continue
+		}
+		// This is the short case of b.key, which is too large to be inlined. Keys of one length mostly differ in
+		// their last byte.
+		if n == len(key) && (n == 0 || b[at+n] == key[n-1]) && string(b[at+1:at+1+n]) == key {
 			return at
 		}
-		at = next
+		at += 2 + n + int(b[at+1+n]>>1)
 	}
 	return 0
 }
@@ -219,11 +254,11 @@ func (b block) read(at int, r *record) (content, next int) {
 	r.key, at = b.text(at)
 	rest, at := b.number(at)
 	next = at + int(rest>>1)
-	if rest&1 == 0 {
-		r.created, _ = b.header()
-		r.modified, r.version = r.created, 1
+	if base, _ := b.header(); rest&1 == 0 {
+		r.created, r.modified, r.version = base, base, 1
 	} else {
 		r.created, at = b.number(at)
+		r.created ^= base
 		r.modified, at = b.number(at)
 		r.modified += r.created
 		r.version, at = b.number(at)

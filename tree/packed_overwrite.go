@@ -37,7 +37,7 @@ func (c *children) hasKeysOf(list valueList) bool {
 type overwrite struct {
 	position uint8  // in the list
 	simple   bool   // both are leaves, and the value is not a link
-	from, to uint16 // the offsets of the entry in the old and in the new block
+	from     uint16 // the offset of the entry in the old block
 }
 
 func countSimple(writes []overwrite) (n int) {
@@ -52,13 +52,14 @@ func countSimple(writes []overwrite) (n int) {
 // match appends an overwrite for each value of list that may differ from its entry in b. It stops at the
 // first key that b lacks, and returns the number of values before that key.
 func (b block) match(writes []overwrite, list valueList) (_ []overwrite, matched int) {
-	for at := b.first(); at < len(b) && matched < list.len(); {
-		key, content, next := b.entry(at)
-		if wanted, value := list.at(matched); key == wanted {
-			if simple := !b.isParent(content) && value.Kind() < Link; !simple || !value.Equal(b.value(content)) {
-				writes = append(writes, overwrite{position: uint8(matched), simple: simple, from: uint16(at)})
-			}
-			matched++
+	for at := b.first(); matched < list.len(); matched++ {
+		key, value := list.at(matched)
+		if at = b.findFrom(at, key); at == 0 {
+			break
+		}
+		_, content, next := b.entry(at)
+		if simple := !b.isParent(content) && value.Kind() < Link; !simple || !value.Equal(b.value(content)) {
+			writes = append(writes, overwrite{position: uint8(matched), simple: simple, from: uint16(at)})
 		}
 		at = next
 	}
@@ -70,7 +71,7 @@ func (b block) match(writes []overwrite, list valueList) (_ []overwrite, matched
 // the block for each. It stops before a new key, and when the result may no longer fit a block.
 func (w writer) overwritePacked(old *record, list valueList) (r *record, changed bool, done int) {
 	b, sum := old.children.block(), old.children.totals
-	writes, done := b.match(make([]overwrite, 0, maxPackedChildren), list)
+	writes, done := b.match(make([]overwrite, 0, maxKeptChildren), list)
 	if len(writes) == 0 {
 		return old, false, done
 	}
@@ -79,7 +80,8 @@ func (w writer) overwritePacked(old *record, list valueList) (r *record, changed
 		saved = make([]record, 0, countSimple(writes))
 	}
 	base, _ := b.header()
-	next, copied, changes, nested := make(block, 0, scratchBytes), 0, writes[:0], old.children.inner > 0
+	limits := w.owner.limits(keepLimits())
+	entries, kept, changes, nested := make(block, 0, scratchBytes), len(b), writes[:0], false
 	var replaced, tooLarge *record
 	for _, write := range writes {
 		var after record
@@ -87,7 +89,7 @@ func (w writer) overwritePacked(old *record, list valueList) (r *record, changed
 		_, end := b.read(int(write.from), &after)
 		grown := sum
 		if write.simple {
-			if grown.bytes += value.leafBytes() - after.value.leafBytes(); !grown.fitsBlock() {
+			if grown.bytes += value.leafBytes() - after.value.leafBytes(); !limits.fit(grown) {
 				done = int(write.position)
 				break
 			}
@@ -103,21 +105,22 @@ func (w writer) overwritePacked(old *record, list valueList) (r *record, changed
 			if !childChanged {
 				continue
 			}
-			if grown.add(replaced.totals(), child.totals()); !grown.fitsBlock() || !child.packable() {
+			if grown.add(replaced.totals(), child.totals()); !limits.fit(grown) || !child.packable() {
 				tooLarge, done = child, int(write.position)+1
 				break
 			}
 			after, nested = *child, true
 		}
-		next = append(next, b[copied:write.from]...)
-		write.to = uint16(len(next))
-		next, copied, changes, sum = appendEntry(next, &after, base), end, append(changes, write), grown
+		entries, changes, sum = appendEntry(entries, &after, base), append(changes, write), grown
+		kept -= end - int(write.from)
 	}
 	if len(changes) == 0 && tooLarge == nil {
 		return old, false, done
 	}
 	r = old.own(w.owner)
-	r.children.setOverwritten(append(next, b[copied:]...), changes, nested)
+	if r.children.setOverwritten(changes, entries, kept); nested {
+		r.children.inner = r.children.block().inner()
+	}
 	r.children.totals, r.children.newest = sum, w.revision
 	if tooLarge != nil {
 		w.setChild(r, replaced, replaced.totals(), tooLarge)
@@ -125,16 +128,22 @@ func (w writer) overwritePacked(old *record, list valueList) (r *record, changed
 	return r, true, done
 }
 
-// setOverwritten replaces the block of c with next, which differs from it in the given entries.
-func (c *children) setOverwritten(next block, changes []overwrite, nested bool) {
-	old := c.block()
-	c.setBlock(next, c.len(), nested)
+// setOverwritten replaces the block of c with one that has the next of entries in the place of each change.
+// kept is the size of the rest of the block.
+func (c *children) setOverwritten(changes []overwrite, entries block, kept int) {
+	old, next, copied := c.block(), make(block, 0, kept+len(entries)), 0
 	sum, update := old.sumToUpdate(len(changes), c.len())
-	if update {
-		for _, change := range changes {
-			sum.subtract(old.digest(int(change.from)))
-			sum.add(c.block().digest(int(change.to)))
+	for _, change := range changes {
+		from := int(change.from)
+		_, size := entries.key(0)
+		next = append(append(next, old[copied:from]...), entries[:size]...)
+		entries = entries[size:]
+		if _, copied = old.key(from); update {
+			sum.subtract(old.digest(from))
+			sum.add(next.digest(len(next) - size))
 		}
 	}
-	c.block().setSum(sum)
+	next = append(next, old[copied:]...)
+	next.setSum(sum)
+	c.packed, c.packedSize = &next[0], uint16(len(next))
 }

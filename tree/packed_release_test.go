@@ -13,7 +13,11 @@ import (
 )
 
 // nestedWrites draws writes that take nested items across each limit of packing.
-type nestedWrites struct{ *rand.Rand }
+type nestedWrites struct {
+	*rand.Rand
+	// scale multiplies the lengths of long strings and lists: 1 reaches narrowLimits, and 2 keepLimits.
+	scale int
+}
 
 func (w nestedWrites) key() string { return []string{"a", "b", "0", "1"}[w.IntN(4)] }
 
@@ -28,11 +32,11 @@ func (w nestedWrites) value(depth int) Value {
 	case n == 0 && w.IntN(10) == 0:
 		return LinkValue(w.path())
 	case n < 2:
-		return StringValue(strings.Repeat("x", w.IntN(600)))
+		return StringValue(strings.Repeat("x", w.IntN(600*w.scale)))
 	case n < 30:
 		return []Value{{}, IntValue(1), IntValue(2), FloatValue(1), StringValue("é"), BytesValue(nil), ObjectValue(nil)}[w.IntN(7)]
 	case n < 33:
-		return w.list(36, 0)
+		return w.list(36*w.scale, 0)
 	case n < 50:
 		return w.list(3, depth-1)
 	}
@@ -67,8 +71,20 @@ func describeItems(w io.Writer, i Item) {
 	}
 }
 
+// describeNarrow writes the estimates of feature level 6 for i and its descendants, and checks that none has risen since.
+func describeNarrow(t *testing.T, w io.Writer, i Item) {
+	fmt.Fprintln(w, i.NarrowMemory(), i.NarrowPackingSaves(), i.Value().NarrowMemoryAt("k"))
+	if i.PackingSaves() < i.NarrowPackingSaves() {
+		t.Fatalf("%v counts more than at level 6", i.Value())
+	}
+	for _, child := range i.Children() {
+		describeNarrow(t, w, child)
+	}
+}
+
 // The hashes are what release 86f8da97 computes, which packs no nested item, with Memory in place of FlatMemory.
-// Never change them: its members apply the same log.
+// At scale 2 they are those of release 21d5edaf, with its names for the estimates in describeNarrow.
+// Never change them: the members of those releases apply the same log.
 func TestPackingChangesNothingThatAReleaseReports(t *testing.T) {
 	var queries []Query
 	for _, text := range []string{`a.b`, `a[] {a, b {a}}`, `b[a.b = 1] {a[]}`, `a.a[b > 1]`} {
@@ -78,11 +94,12 @@ func TestPackingChangesNothingThatAReleaseReports(t *testing.T) {
 	}
 	for _, c := range []struct {
 		seeds uint64
+		scale int
 		want  string
-	}{{10, "6205046a16d87d6d"}, {1000, "ee7fc56b271407ac"}}[:tier.Pick(1, 2)] {
+	}{{10, 1, "6205046a16d87d6d"}, {12, 2, "c5b7c4dc82ebab5e"}, {1000, 1, "ee7fc56b271407ac"}, {150, 2, "138b389a32bc6415"}}[:tier.Pick(2, 4)] {
 		sum := sha256.New()
 		for seed := range c.seeds {
-			w, trees := nestedWrites{rand.New(rand.NewPCG(seed, 11))}, []*Tree{New()}
+			w, trees := nestedWrites{rand.New(rand.NewPCG(seed, 11)), c.scale}, []*Tree{New()}
 			for round := range 40 {
 				old := trees[round]
 				e := old.Edit()
@@ -115,7 +132,9 @@ func TestPackingChangesNothingThatAReleaseReports(t *testing.T) {
 				decoded, err := Decode(&encoded)
 				must(t, err)
 				checkCopiesAgree(t, next, decoded)
-				describeItems(sum, next.Root())
+				if describeItems(sum, next.Root()); c.scale > 1 {
+					describeNarrow(t, sum, next.Root())
+				}
 				trees = append(trees, next)
 			}
 		}

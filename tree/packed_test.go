@@ -12,7 +12,7 @@ import (
 )
 
 // Random writes take records across each limit of packing, within one draft and across drafts.
-func TestPackingDependsOnlyOnTheContent(t *testing.T) {
+func TestMemoryDependsOnlyOnTheContent(t *testing.T) {
 	for seed := range uint64(tier.Pick(4, 20)) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		value := func() Value {
@@ -28,8 +28,8 @@ func TestPackingDependsOnlyOnTheContent(t *testing.T) {
 		}
 		batched, single := New().Edit(), New().Edit()
 		for range 2000 {
-			p, v := Path{fmt.Sprint("r", r.IntN(2)), indexKey(r.IntN(maxPackedChildren + 4))}, value()
-			kind, from, tail := r.IntN(20), r.IntN(maxPackedChildren), series(r.IntN(maxPackedChildren+2), value)
+			p, v := Path{fmt.Sprint("r", r.IntN(2)), indexKey(r.IntN(maxKeptChildren + 4))}, value()
+			kind, from, tail := r.IntN(20), r.IntN(maxPackedChildren), series(r.IntN(maxKeptChildren+2), value)
 			for _, e := range []*Edit{batched, single} {
 				switch kind {
 				case 0:
@@ -47,6 +47,39 @@ func TestPackingDependsOnlyOnTheContent(t *testing.T) {
 				checkCopiesAgree(t, batched.Tree(), want)
 			}
 		}
+	}
+}
+
+func TestMapThatHoversAtALimitKeepsItsStorage(t *testing.T) {
+	at := Path{"map"}
+	for n := maxPackedChildren - 2; n <= maxKeptChildren+2; n++ {
+		e, changes := New().Edit(), 0
+		must(t, e.Set(at, fieldsOf(maxPackedChildren-2, mixedField)))
+		must(t, e.Set(at, fieldsOf(n, mixedField)))
+		for i := range 10 {
+			was := e.root.descend(at).isPacked()
+			if i%2 == 0 {
+				must(t, e.Set(at.Child("extra"), IntValue(1)))
+			} else {
+				must(t, e.Remove(at.Child("extra")))
+			}
+			if e.root.descend(at).isPacked() != was {
+				changes++
+			}
+			checkCopiesAgree(t, e.Tree(), e.Tree())
+		}
+		if changes > 1 {
+			t.Errorf("a map of %d children was packed or unpacked %d times", n, changes)
+		}
+	}
+}
+
+func TestLargestBlockFitsItsTotals(t *testing.T) {
+	limits := keepLimits()
+	saved := savedUnits(limits.items * (itemMemory - packedItemMemory) / savedUnit)
+	want := totals{bytes: limits.bytes, count: int32(limits.items), saved: savedMemory{saved.bytes(), saved, saved - 1}}
+	if got := totalsOfWord(want.word()); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
@@ -131,7 +164,7 @@ func TestPackingOnlyLeavesChangesNoDigest(t *testing.T) {
 	for seed := range uint64(tier.Pick(4, 20)) {
 		flat, nested := New().Edit(), New().Edit()
 		flat.PackOnlyLeaves()
-		w, same := nestedWrites{rand.New(rand.NewPCG(seed, 12))}, nestedWrites{rand.New(rand.NewPCG(seed, 12))}
+		w, same := nestedWrites{rand.New(rand.NewPCG(seed, 12)), 2}, nestedWrites{rand.New(rand.NewPCG(seed, 12)), 2}
 		for i := range 150 {
 			if _, _ = w.apply(flat), same.apply(nested); i%3 > 0 {
 				continue

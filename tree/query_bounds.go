@@ -56,8 +56,12 @@ func mapBound(s *shape, r *record) int64 {
 	}
 	// all and inner are the sizes of the entries and of their parts. largest is one entry with its part.
 	all, inner, largest := int64(r.children.len())*entry, int64(0), entry
+	all += 2 * int64(r.children.packedSize) // the children's keptMemory
 	add := func(child *record, match int64) {
 		var size int64
+		if child.isCopy() {
+			match += child.keptMemory() + max(match-recordMemory-childrenMemory, 0) // with the keys of its path
+		}
 		if nested {
 			size = partBound(s.each, child)
 		}

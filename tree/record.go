@@ -14,6 +14,14 @@ type owner struct {
 // packs reports whether a draft with the token o, which may be nil, would put r into a block.
 func (o *owner) packs(r *record) bool { return r.isLeaf() || (o == nil || !o.flat) && r.packable() }
 
+// limits returns the limits of the blocks that a draft with the token o, which may be nil, modifies.
+func (o *owner) limits(usual blockLimits) blockLimits {
+	if o != nil && o.flat {
+		return narrowLimits()
+	}
+	return usual
+}
+
 // record stores one item. It is immutable once its draft has replaced the owner token, except that
 // the draft fills in digest before it publishes the tree.
 //

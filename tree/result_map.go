@@ -1,9 +1,6 @@
 package tree
 
-import (
-	"iter"
-	"slices"
-)
+import "iter"
 
 // mapState is the incremental state of a map with a selection.
 type mapState struct {
@@ -78,11 +75,11 @@ func (s *shape) entryFor(path Path, child *record) *listEntry {
 	case child == nil:
 		return nil
 	case s.selection == nil:
-		return &listEntry{candidate: candidate{record: child}}
+		return &listEntry{candidate: candidate{record: child.kept()}}
 	case !s.selection.where.holds(nil, child):
 		return nil
 	}
-	one := &listEntry{candidate: s.selection.candidate(nil, slices.Clone(path), child)}
+	one := &listEntry{candidate: s.selection.candidate(nil, child.keptPath(path), child.kept())}
 	if !s.selection.isAfter(one.candidate, chronological) {
 		return nil
 	}

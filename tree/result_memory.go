@@ -87,7 +87,7 @@ func (one *listEntry) footprint(s *shape) footprint {
 	size := footprint{entryMemory, valueMemory * 9 / 8}
 	if !s.isPage() { // otherwise these belong to the source
 		if size.structure = s.selection.entryMemory(); one.path != nil {
-			size.structure += matchMemory(len(one.path), len(one.record.key))
+			size.structure += matchMemory(len(one.path), len(one.record.key)) + one.record.keptMemory()
 		} else if one.part == nil || one.part.record == nil { // otherwise the part counts the copy
 			size.structure += one.record.copyMemory()
 		}
@@ -110,9 +110,9 @@ func (r *record) copyMemory() int64 {
 	case !r.isCopy():
 		return 0
 	case r.isLeaf():
-		return recordMemory
+		return recordMemory + r.keptMemory()
 	}
-	return recordMemory + childrenMemory
+	return recordMemory + childrenMemory + r.keptMemory()
 }
 
 // entryMemory returns the size of a list entry with its sort values.

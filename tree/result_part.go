@@ -56,11 +56,11 @@ func newPart(s *shape, r *record) *part {
 	case r == nil:
 		return nil
 	case r.isLeaf() || s == nil:
-		return &part{record: r}
+		return &part{record: r.kept()}
 	case s.form == formFields:
 		return newFields(s, r)
 	case s.plain():
-		return &part{record: r}
+		return &part{record: r.kept()}
 	}
 	return &part{mapState: newMapState(s, r)}
 }
@@ -86,7 +86,7 @@ func (p *part) next(s *shape, a, b *record) *part {
 	case p.mapState != nil:
 		return p.nextMap(s, a, b)
 	}
-	next := &part{record: b}
+	next := &part{record: b.kept()}
 	next.basis.Store(p.nextBasis(b))
 	return next
 }

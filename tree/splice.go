@@ -58,7 +58,7 @@ func (w writer) splice(old *record, key string, tail Value) (r *record, changed 
 	// Walking the existing elements is several times faster than looking each one up. The walk
 	// stays valid, because replacing an element does not change the shape of the pages. That does
 	// not hold for a short array, which a write can pack or unpack.
-	if r.children.len() > maxPackedChildren && r.children.isArray() && w.from < r.children.len() {
+	if r.children.len() > maxKeptChildren && r.children.isArray() && w.from < r.children.len() {
 		r.children.root.walkFrom(w.from, func(child *record) bool {
 			put(child, child.key)
 			return true

@@ -15,7 +15,7 @@ type undoLog struct {
 	old []*record
 	// copies counts the records in old that no tree has, because the draft wrote them itself.
 	copies int32
-	// blockBytes is the size of the blocks that the write replaced, which the records in old keep alive.
+	// blockBytes is what the records in old keep alive of the blocks that the write replaced.
 	blockBytes int32
 	// oldBytes is the sum of Item.EncodedBytes over old. Reading the records again later would miss the cache.
 	oldBytes int64
@@ -131,9 +131,23 @@ func (m undoMark) end(changed bool) {
 	case m.parent:
 		u.steps = append(u.steps, undoEnd)
 		if len(u.old) > m.old {
-			u.blockBytes += int32(m.blockBytes)
+			u.blockBytes += int32(m.retained())
 		}
 	}
+}
+
+// retained returns how much of the item's old block the records saved since m keep alive. If they are a
+// small part of a large block, it detaches them, so that a history of small writes stays small.
+func (m undoMark) retained() (bytes int) {
+	if m.blockBytes <= scratchBytes || m.log.oldBytes-m.oldBytes > int64(m.blockBytes/2) {
+		return int(m.blockBytes)
+	}
+	for _, r := range m.log.old[m.old:] {
+		if bytes += r.detach(); !r.isLeaf() {
+			r.children = new(*r.children) // they may share an allocation with the record that keep has copied
+		}
+	}
+	return bytes
 }
 
 // undoer applies the encoded steps of one write to a draft.

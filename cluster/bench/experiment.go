@@ -50,7 +50,7 @@ type experiment struct {
 
 // experiments returns all experiments, in the order in which they run.
 func experiments() []experiment {
-	return []experiment{
+	return append([]experiment{
 		{name: "writes", run: writes},
 		{name: "delay", run: delayedWrites, delayed: true},
 		{name: "reads", run: reads},
@@ -75,7 +75,7 @@ func experiments() []experiment {
 		{name: "nested records", run: nestedRecords},
 		{name: "mirrors", run: mirrors},
 		{name: "endurance", run: endurance},
-	}
+	}, wideExperiments()...)
 }
 
 // Every system gets the same workload: values of 128 bytes over 10,000 keys.

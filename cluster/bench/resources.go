@@ -182,8 +182,8 @@ func (f *fleet) restart(ctx context.Context, o Options) ([]Figure, error) {
 	}, failed
 }
 
-// samples is the number of times that endurance reads the nodes' resource usage.
-const samples = 10
+// usageSamples is the number of times that endurance reads the nodes' resource usage.
+const usageSamples = 10
 
 // endurance measures whether nodes grow under a sustained load: their peak usage in its second half,
 // relative to the peak in its first.
@@ -202,13 +202,13 @@ func endurance(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 		loaded <- err
 	}()
 	var peak [2]struct{ heap, goroutines, disk float64 }
-	for sample := range samples {
-		time.Sleep(o.Duration / (samples + 1))
+	for sample := range usageSamples {
+		time.Sleep(o.Duration / (usageSamples + 1))
 		used, err := f.usage(ctx)
 		if err != nil {
 			return nil, err
 		}
-		half := &peak[sample*2/samples]
+		half := &peak[sample*2/usageSamples]
 		half.heap, half.goroutines = max(half.heap, float64(used.Heap)), max(half.goroutines, float64(used.Goroutines))
 		half.disk = max(half.disk, float64(f.diskUsage()))
 	}

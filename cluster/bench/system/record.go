@@ -61,6 +61,11 @@ func WriteNestedRecord(ctx context.Context, m Member, key string, n int) error {
 	})
 }
 
+// WriteFields is like [WriteRecord], for a record with the given fields.
+func WriteFields(ctx context.Context, m Member, key string, fields map[string]any) error {
+	return writeStruct(ctx, m, key, fields)
+}
+
 func writeStruct[T any](ctx context.Context, m Member, key string, value T) error {
 	if g, ok := m.(gstate); ok {
 		_, err := cluster.NewMap[T](g.node, tree.Path{prefix}).Put(ctx, key, value)

@@ -255,6 +255,9 @@ func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFl
 		case diskFull && d.produces && !coordinates:
 			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.DiskFull()})
 		case coordinates && d.coordination.Quarters == 1 && !fits(1): // what it frees must not pay for what it adds
+			if pending > 0 && used < limit {
+				return decision // the pending commands reserve far more than most of them add
+			}
 			decision.rejected = append(decision.rejected, rejection{i, d.header, u.Full(used + pending + 1).Rejection()})
 		case fits(d.Net):
 			decision.reserved += max(d.Gross, 1) // even a command that adds nothing is in flight

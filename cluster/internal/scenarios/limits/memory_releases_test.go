@@ -123,6 +123,38 @@ func TestUpgradedLeaderCountsNestedRecordsAsAnOlderMemberStoresThem(t *testing.T
 	})
 }
 
+func TestFullClusterOfWideRecordsGrowsOnlyAfterTheUpgrade(t *testing.T) {
+	record := map[string]any{}
+	for i := range 40 {
+		record[fmt.Sprint("field", i)] = "value"
+	}
+	inMixedCluster(t, 6, nil, func(t *testing.T, v *testcluster.Virtual) {
+		b, kept := v.Nodes["b"], tree.Path{"kept", "1"}
+		v.MustApply("b", cluster.Set(kept, record))
+		if _, err := b.SetQuota(testcluster.Within(t, time.Minute), kept, cluster.Quota{Items: len(record)}); err != nil {
+			t.Fatal(err)
+		}
+		overwrite := func() {
+			v.MustApply("b", cluster.Set(kept, map[string]any{"field1": "values", "field2": "v"}))
+			v.MustApply("b", cluster.Set(kept.Child("field3"), "other"))
+		}
+		full := fillWithValue(v, "b", record)
+		before := b.Tree().Root()
+		if size := before.NarrowMemory(); !full.OlderRelease || size > 2<<20 || size < 2<<20-16<<10 {
+			t.Errorf("the state takes %d bytes on the older member: %v", size, full)
+		}
+		overwrite()
+
+		v.Upgrade("c")
+		v.MustBeAt(uint64(fsm.KnownLevel))
+		v.MustApply("b", cluster.Put(kept, record))
+		if full := fillWithValue(v, "b", record); full.OlderRelease || b.Tree().Len() < 6*before.Count() {
+			t.Errorf("the tree grew from %d to %d items, and then: %v", before.Count(), b.Tree().Len(), full)
+		}
+		overwrite()
+	})
+}
+
 func TestOlderMemberLimitsTheStateWhileItIsDown(t *testing.T) {
 	inMixedCluster(t, unpackedRelease, nil, func(t *testing.T, v *testcluster.Virtual) {
 		v.Stop("c")

@@ -1,0 +1,92 @@
+package tree
+
+import (
+	"fmt"
+	"testing"
+)
+
+// fieldsOf returns an object with n children, whose keys come from fieldKey.
+func fieldsOf(n int, value func(i int) Value) Value {
+	members := map[string]Value{}
+	for i := range n {
+		members[fieldKey(i)] = value(i)
+	}
+	return ObjectValue(members)
+}
+
+func fieldKey(i int) string { return fmt.Sprintf("field_%02d", i) }
+
+// mixedField returns a number or a short string.
+func mixedField(i int) Value {
+	if i%2 == 0 {
+		return IntValue(int64(1000 * i))
+	}
+	return StringValue(fmt.Sprint("value-", i))
+}
+
+// BenchmarkSmallMaps publishes one write at a time to maps on both sides of the limits of packing.
+func BenchmarkSmallMaps(b *testing.B) {
+	at := Path{"app", "map"}
+	var paths []Path
+	for i := range 100 {
+		paths = append(paths, at.Child(fieldKey(i)))
+	}
+	entry := fieldsOf(4, mixedField)
+	run := func(name string, n int, value func(int) Value, write func(e *Edit, i int) error) {
+		b.Run(fmt.Sprint(name, "/", n), func(b *testing.B) {
+			e := New().Edit()
+			must(b, e.Set(Path{"other"}, fieldsOf(100, mixedField)))
+			must(b, e.Set(at, fieldsOf(n, value)))
+			tr := e.Tree()
+			b.ReportAllocs()
+			for i := 0; b.Loop(); i++ {
+				e := tr.Edit()
+				e.KeepJournal()
+				if err := write(e, i); err != nil {
+					b.Fatal(err)
+				}
+				tr = e.Tree()
+			}
+		})
+	}
+	for _, n := range []int{8, 24, 50} {
+		run("counters", n, mixedField, func(e *Edit, i int) error { return e.Set(paths[i%n], IntValue(int64(i))) })
+	}
+	for _, n := range []int{8, 20, 45, 55} {
+		run("queue", n, func(int) Value { return entry }, func(e *Edit, i int) error {
+			if i%2 == 0 {
+				return e.Set(paths[(i/2+n)%len(paths)], entry)
+			}
+			return e.Remove(paths[i/2%len(paths)])
+		})
+	}
+	for _, n := range []int{32, 60, 63} {
+		run("hovering", n, mixedField, func(e *Edit, i int) error {
+			if i%2 == 0 {
+				return e.Set(paths[n], IntValue(1))
+			}
+			return e.Remove(paths[n])
+		})
+	}
+}
+
+// BenchmarkWideField reads one field of one of many records.
+func BenchmarkWideField(b *testing.B) {
+	for _, c := range []struct{ records, fields int }{{1, 24}, {1, 40}, {1, 60}, {10_000, 40}} {
+		b.Run(fmt.Sprintf("%dx%d", c.records, c.fields), func(b *testing.B) {
+			e, record := New().Edit(), fieldsOf(c.fields, mixedField)
+			for i := range c.records {
+				must(b, e.Set(Path{"records", fieldKey(i)}, record))
+			}
+			tr, paths := e.Tree(), make([]Path, max(c.records, c.fields))
+			for i := range paths {
+				paths[i] = Path{"records", fieldKey(i * 7919 % c.records), fieldKey(i % c.fields)}
+			}
+			for i := 0; b.Loop(); i++ {
+				if _, exists := tr.Get(paths[i%len(paths)]); !exists {
+					b.Fatal("the field is missing")
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,66 @@
+package tree
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+)
+
+// The copy of a packed item points into its block. A copy that outlives the next write of a sibling would keep
+// that whole block alive, so pages, journals and results detach the copies that they keep.
+
+// detach gives r, an unshared copy of a packed item, its own key and content, so that r does not keep the
+// whole block alive. It returns their size.
+func (r *record) detach() (size int) {
+	r.key = strings.Clone(r.key)
+	switch kind := r.value.Kind(); {
+	case r.isPacked():
+		r.children.packed, size = &bytes.Clone(r.children.block())[0], int(r.children.packedSize)
+	case kind == String:
+		r.value, size = StringValue(strings.Clone(r.value.Str())), r.value.Len()
+	case kind == Bytes:
+		r.value, size = BytesValue(r.value.Bytes()), r.value.Len()
+	}
+	return len(r.key) + size
+}
+
+// maxKeptBytes is the size up to which a result detaches an item. A larger one keeps only a few times its size alive.
+const maxKeptBytes = maxPackedBytes / 4
+
+// keptOwner marks the results of record.kept. No draft has this token.
+var keptOwner = new(owner)
+
+// kept returns r, an item of a published tree, in the form in which a result keeps it.
+func (r *record) kept() *record {
+	if r.owner == keptOwner || r.keptMemory() == 0 {
+		return r
+	}
+	kept := r.own(keptOwner)
+	kept.detach()
+	return kept
+}
+
+// keptMemory returns the heap of the key and the content that kept copies.
+func (r *record) keptMemory() int64 {
+	if !r.isCopy() {
+		return 0
+	}
+	size := r.value.Len()
+	if !r.isLeaf() {
+		size = int(r.children.packedSize)
+	}
+	if size > maxKeptBytes {
+		return 0
+	}
+	return allocated(len(r.key), 1) + allocated(size, 1)
+}
+
+// keptPath returns a copy of p, the path of r, whose keys are not parts of a block.
+func (r *record) keptPath(p Path) Path {
+	if p = slices.Clone(p); r.isCopy() {
+		for i, key := range p {
+			p[i] = strings.Clone(key)
+		}
+	}
+	return p
+}

@@ -1,0 +1,127 @@
+package tree_test
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"example.com/gstate/internal/samples"
+	"example.com/gstate/tree"
+)
+
+const wideRecords = 500
+
+func valuesOf(shape samples.Shape) func(int) tree.Value {
+	return func(i int) tree.Value {
+		v, _ := tree.ValueOf(shape.Record(i))
+		return v
+	}
+}
+
+// setInEach writes a value to the path below each record of a recordTree.
+func setInEach(t *testing.T, e *tree.Edit, value func(int) tree.Value, below ...string) *tree.Tree {
+	for i := 100_000; i < 100_000+wideRecords; i++ {
+		if err := e.Set(append(tree.Path{"users", fmt.Sprint(i)}, below...), value(i)); err != nil {
+			t.Fatal(err)
+		}
+		e.Commit()
+	}
+	return e.Tree()
+}
+
+func TestWideRecordsCountTheirHeapAndAtMostThreeTimesTheirJSON(t *testing.T) {
+	// A cluster that has run for long has revisions of four bytes.
+	later := func(old *tree.Tree) *tree.Edit {
+		e := old.Edit()
+		e.RestoreAt(old, old.Revision()+100_000_000, false)
+		return e
+	}
+	for _, shape := range samples.Wide() {
+		value := valuesOf(shape)
+		text, _ := value(1).MarshalJSON()
+		before := heapBytes()
+		records := setInEach(t, later(tree.New()), value)
+		fresh := (heapBytes() - before) / wideRecords
+		records = setInEach(t, later(records), func(i int) tree.Value { return value(i + 1) })
+		edited := (heapBytes() - before) / wideRecords
+		counted := records.Root().Memory() / wideRecords
+		t.Logf("%s: JSON %d, counted %d (%d at level 6), heap %d (%d after every field has changed)",
+			shape.Name, len(text), counted, records.Root().NarrowMemory()/wideRecords, fresh, edited)
+		if max(fresh, edited) > counted || counted > 3*int64(len(text)) {
+			t.Errorf("%s: the count is below the heap, or above three times the JSON", shape.Name)
+		}
+	}
+}
+
+func textOf(size int) func(int) tree.Value {
+	return func(int) tree.Value { return tree.StringValue(strings.Repeat("x", size)) }
+}
+
+// articles returns records that are mostly one text.
+func articles(t *testing.T) *tree.Tree {
+	return setInEach(t, recordTree(t, wideRecords, customerValue).Edit(), textOf(3500), "text")
+}
+
+func TestUnpackedRecordDoesNotKeepItsBlock(t *testing.T) {
+	before := heapBytes()
+	records := setInEach(t, articles(t).Edit(), textOf(5000), "text")
+	if heap := heapBytes() - before; heap > records.Root().Memory() {
+		t.Errorf("the records take %d bytes, and count %d", heap, records.Root().Memory())
+	}
+}
+
+func TestJournalOfSmallWritesDoesNotKeepWideBlocks(t *testing.T) {
+	for _, below := range []tree.Path{{"name"}, {"address", "city"}, {"address"}} {
+		e := articles(t).Edit()
+		before := heapBytes()
+		e.KeepJournal()
+		e.GrowJournal(wideRecords)
+		setInEach(t, e, textOf(3), below...)
+		heap, counted := heapBytes()-before, 0
+		for _, write := range e.Journal() {
+			counted += write.Bytes()
+		}
+		if max(heap, int64(counted)) > 1200*wideRecords {
+			t.Errorf("a write of %v keeps %d bytes, and counts %d", below, heap/wideRecords, counted/wideRecords)
+		}
+	}
+}
+
+func TestResultsDoNotKeepReplacedBlocks(t *testing.T) {
+	for name, queries := range map[string]func() []tree.Query{
+		"a field of each record": func() (all []tree.Query) {
+			for i := range wideRecords {
+				all = append(all, tree.Subtree(tree.Path{"users", fmt.Sprint(100_000 + i), []string{"name", "address"}[i%2]}))
+			}
+			return all
+		},
+		"a pattern":       parsed(t, `users[match *.address]`),
+		"a nested filter": parsed(t, `users[age > 0] {name, tags[limit 1]}`),
+	} {
+		old := articles(t)
+		var results []*tree.Result
+		for _, q := range queries() {
+			results = append(results, q.Result(old))
+			results[len(results)-1].Value()
+		}
+		before := heapBytes()
+		next := setInEach(t, old.Edit(), textOf(3), "team")
+		for i := range results {
+			results[i] = results[i].Next(old, next)
+		}
+		if grown := (heapBytes() - before) / wideRecords; grown > 500 {
+			t.Errorf("%s: a write of another field leaves %d bytes", name, grown)
+		}
+		runtime.KeepAlive(results)
+		runtime.KeepAlive(next)
+	}
+}
+
+func parsed(t *testing.T, text string) func() []tree.Query {
+	q, err := tree.ParseQueryText(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func() []tree.Query { return []tree.Query{q} }
+}
