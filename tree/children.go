@@ -57,7 +57,11 @@ func (c *children) lastKey() (key string) {
 		return c.root.last().key
 	}
 	b := c.block()
-	for at := b.first(); at < len(b); {
+	d, at := b.directory()
+	if len(d) > 0 {
+		at += d.distance(d.len() - 1)
+	}
+	for at < len(b) {
 		key, at = b.key(at)
 	}
 	return key

@@ -45,6 +45,9 @@ func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 	length, newest, all, inner := 0, r.modified, totals{}, 0
 	for child := range r.children.all() {
 		if r.isPacked() {
+			if found := r.children.get(child.key); !sameRecord(found, child) {
+				t.Fatalf("item %q: a search for the child %q finds %v", p, child.key, found)
+			}
 			var below digestSum
 			if child.isPacked() {
 				below = child.children.block().sum()

@@ -227,8 +227,8 @@ func (i Item) Child(key string) (Item, bool) {
 	var child Item
 	if i.rec != nil && i.rec.children != nil {
 		child = i.rec.children.item(key)
-	} else if c := i.packedChildren(new(children)); c != nil {
-		child = c.item(key)
+	} else if i.packed != nil {
+		child = i.block().child(int(i.at), key)
 	}
 	return child, child.Exists()
 }

@@ -2,7 +2,6 @@ package tree
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 	"unsafe"
 )
@@ -15,7 +14,7 @@ import (
 // The methods of children hide the difference. A record that they return for a packed child is a
 // temporary copy without an owner or a digest, so its address does not identify the child.
 const (
-	// maxPackedChildren bounds the linear search for a key, and the span of a packed child.
+	// maxPackedChildren bounds the entries of a block, and the span of a packed child.
 	maxPackedChildren = 60
 	// maxPackedItems and maxPackedBytes limit the number and the logical size of the descendants. They
 	// bound what a write copies, and what a string that was read from a block keeps alive.
@@ -68,8 +67,12 @@ func (r *record) packable() bool { return r.span() <= maxKeptChildren }
 
 func (c *children) block() block { return unsafe.Slice(c.packed, c.packedSize) }
 
-// setBlock is like adoptBlock, but stores a copy of b.
+// setBlock is like adoptBlock, but stores a copy of b, which has no directory.
 func (c *children) setBlock(b block, length int, nested bool) {
+	if length > maxScanned {
+		c.adoptBlock(b.withDirectory(length), length, nested)
+		return
+	}
 	stored := make(block, len(b))
 	copy(stored, b)
 	c.adoptBlock(stored, length, nested)
@@ -116,7 +119,7 @@ func (c *children) pack(o *owner, records []*record) bool {
 	}
 	var scratch [scratchBytes]byte
 	base := records[0].created
-	b := binary.AppendUvarint(scratch[:sumBytes], base)
+	b := appendHeader(scratch[:0], base)
 	for _, r := range records {
 		b = appendEntry(b, r, base)
 	}
@@ -133,7 +136,7 @@ func (c *children) packValue(v Value, revision uint64, maxItems int) bool {
 	}
 	var scratch [scratchBytes]byte
 	var below children
-	b, nested := binary.AppendUvarint(scratch[:sumBytes], revision), false
+	b, nested := appendHeader(scratch[:0], revision), false
 	child, list := record{created: revision, modified: revision, version: 1}, v.list()
 	for i := range list.len() {
 		key, value := list.at(i)
@@ -188,7 +191,7 @@ func (c *children) replacePacked(from, to int, r *record, length int) {
 		_, content, _ := b.entry(from)
 		shrinks = b.span(content) == inner
 	}
-	if c.adoptBlock(bytes.Join([][]byte{b[:from], head, nested, b[to:]}, nil), length, shrinks); length == 0 {
+	if c.adoptBlock(b.replaced(from, to, head, nested, length), length, shrinks); length == 0 {
 		return
 	}
 	if !shrinks {
@@ -199,7 +202,7 @@ func (c *children) replacePacked(from, to int, r *record, length int) {
 		sum.subtract(b.digest(from))
 	}
 	if update && r != nil {
-		sum.add(c.block().digest(from))
+		sum.add(c.block().digest(from - b.first() + c.first())) // the directory may have grown
 	}
 	c.block().setSum(sum)
 }

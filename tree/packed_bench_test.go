@@ -72,7 +72,7 @@ func BenchmarkSmallMaps(b *testing.B) {
 
 // BenchmarkWideField reads one field of one of many records.
 func BenchmarkWideField(b *testing.B) {
-	for _, c := range []struct{ records, fields int }{{1, 24}, {1, 40}, {1, 60}, {10_000, 40}} {
+	for _, c := range []struct{ records, fields int }{{1, 40}, {100, 8}, {100, 24}, {100, 40}, {10_000, 40}} {
 		b.Run(fmt.Sprintf("%dx%d", c.records, c.fields), func(b *testing.B) {
 			e, record := New().Edit(), fieldsOf(c.fields, mixedField)
 			for i := range c.records {

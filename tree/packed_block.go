@@ -3,6 +3,7 @@ package tree
 import (
 	"encoding/binary"
 	"math"
+	"sort"
 	"unsafe"
 )
 
@@ -10,6 +11,7 @@ import (
 //
 //	sum      16 bytes: the sum of the children's digests, or zero until it is computed
 //	base     a revision
+//	length   1 byte: the number of entries if a directory follows, and otherwise 0
 //	entries  one for each child, in key order:
 //	           the length of the key, and the key
 //	           the length of the rest, doubled, plus 1 if metadata follows
@@ -32,6 +34,12 @@ const sumBytes = len(Digest{})
 
 // scratchBytes is enough for a usual block to be encoded on the stack.
 const scratchBytes = 512
+
+// appendHeader appends the beginning of a block without a sum or a directory.
+func appendHeader(b block, base uint64) block {
+	var sum [sumBytes]byte
+	return append(binary.AppendUvarint(append(b, sum[:]...), base), 0)
+}
 
 // appendEntry appends the entry for r, which must be packable.
 func appendEntry(b block, r *record, base uint64) block {
@@ -89,6 +97,20 @@ func (b block) children(at, end int) children {
 		c.packed, c.packedSize = &b[at+8], uint16(end-at-8)
 	}
 	return c
+}
+
+// child returns the child with the given key of the entry at an offset, or the zero Item. It decodes no totals.
+func (b block) child(at int, key string) Item {
+	_, content, next := b.entry(at)
+	if !b.isParent(content) || b[content+1] == 0 {
+		return Item{}
+	}
+	_, at = b.number(content + 3)
+	nested := b[at+8 : next]
+	if at = nested.find(key); at == 0 {
+		return Item{}
+	}
+	return Item{packed: &nested[0], size: uint16(len(nested)), at: uint16(at)}
 }
 
 // isParent reports whether the content at an offset is an array or object.
@@ -165,7 +187,10 @@ func (b block) text(at int) (string, int) {
 }
 
 // header returns the base revision and the offset of the first entry.
-func (b block) header() (base uint64, first int) { return b.number(sumBytes) }
+func (b block) header() (base uint64, first int) {
+	base, at := b.number(sumBytes)
+	return base, at + 1 + int(b[at])*directoryEntryBytes
+}
 
 // first returns the offset of the first entry. The offset after the last one is len(b).
 func (b block) first() int {
@@ -185,26 +210,17 @@ func (b block) key(at int) (key string, next int) {
 }
 
 // find returns the offset of the entry with the given key, or 0.
-func (b block) find(key string) int { return b.findFrom(b.first(), key) }
-
-// findFrom is like find, but begins with the entry at an offset.
-func (b block) findFrom(at int, key string) int {
+func (b block) find(key string) int {
+	d, at := b.directory()
+	if len(d) > 0 {
+		return d.find(b, at, key)
+	}
 	for at < len(b) {
-		n := int(b[at])
-		if n >= 0x80 || b[at+1+n] >= 0x80 {
-			other, next := b.key(at)
-			if other == key {
-				return at
-			}
-			at = next
-			continue
-		}
-		// This is the short case of b.key, which is too large to be inlined. Keys of one length mostly differ in
-		// their last byte.
-		if n == len(key) && (n == 0 || b[at+n] == key[n-1]) && string(b[at+1:at+1+n]) == key {
+		other, next := b.key(at)
+		if other == key {
 			return at
 		}
-		at += 2 + n + int(b[at+1+n]>>1)
+		at = next
 	}
 	return 0
 }
@@ -215,7 +231,14 @@ func (b block) locate(key string) (from, to int) {
 		_, to = b.key(from)
 		return from, to
 	}
-	for from = b.first(); from < len(b); from = to {
+	d, from := b.directory()
+	if before := sort.Search(d.len(), func(i int) bool {
+		other, _ := b.text(from + d.distance(i))
+		return CompareKeys(other, key) > 0
+	}); before > 0 {
+		from += d.distance(before - 1)
+	}
+	for ; from < len(b); from = to {
 		var other string
 		if other, to = b.key(from); CompareKeys(other, key) > 0 {
 			break

@@ -52,12 +52,15 @@ func countSimple(writes []overwrite) (n int) {
 // match appends an overwrite for each value of list that may differ from its entry in b. It stops at the
 // first key that b lacks, and returns the number of values before that key.
 func (b block) match(writes []overwrite, list valueList) (_ []overwrite, matched int) {
-	for at := b.first(); matched < list.len(); matched++ {
+	for at := b.first(); at < len(b) && matched < list.len(); matched++ {
 		key, value := list.at(matched)
-		if at = b.findFrom(at, key); at == 0 {
-			break
+		other, content, next := b.entry(at)
+		if other != key {
+			if at = b.find(key); at == 0 {
+				break
+			}
+			_, content, next = b.entry(at)
 		}
-		_, content, next := b.entry(at)
 		if simple := !b.isParent(content) && value.Kind() < Link; !simple || !value.Equal(b.value(content)) {
 			writes = append(writes, overwrite{position: uint8(matched), simple: simple, from: uint16(at)})
 		}
@@ -133,12 +136,16 @@ func (w writer) overwritePacked(old *record, list valueList) (r *record, changed
 func (c *children) setOverwritten(changes []overwrite, entries block, kept int) {
 	old, next, copied := c.block(), make(block, 0, kept+len(entries)), 0
 	sum, update := old.sumToUpdate(len(changes), c.len())
+	d, first := old.directory()
 	for _, change := range changes {
 		from := int(change.from)
 		_, size := entries.key(0)
 		next = append(append(next, old[copied:from]...), entries[:size]...)
 		entries = entries[size:]
-		if _, copied = old.key(from); update {
+		if _, copied = old.key(from); len(d) > 0 && size != copied-from {
+			directory(next[first-len(d):first]).shift(d.position(copied-first), size-(copied-from))
+		}
+		if update {
 			sum.subtract(old.digest(from))
 			sum.add(next.digest(len(next) - size))
 		}

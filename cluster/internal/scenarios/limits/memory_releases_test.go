@@ -131,7 +131,7 @@ func TestFullClusterOfWideRecordsGrowsOnlyAfterTheUpgrade(t *testing.T) {
 	inMixedCluster(t, 6, nil, func(t *testing.T, v *testcluster.Virtual) {
 		b, kept := v.Nodes["b"], tree.Path{"kept", "1"}
 		v.MustApply("b", cluster.Set(kept, record))
-		if _, err := b.SetQuota(testcluster.Within(t, time.Minute), kept, cluster.Quota{Items: len(record)}); err != nil {
+		if err := b.SetQuota(testcluster.Within(t, time.Minute), kept, cluster.Quota{Items: uint64(len(record))}); err != nil {
 			t.Fatal(err)
 		}
 		overwrite := func() {
