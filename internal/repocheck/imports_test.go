@@ -22,6 +22,7 @@ var allowed = map[string][]string{
 	"internal/lease":            {},
 	"internal/fsync":            {},
 	"internal/version":          {},
+	"internal/samples":          {},
 	"internal/shares":           {"fsm", "tree"},
 	"transport/certs":           {"internal/fsync"},
 	"transport/memnet":          {},
