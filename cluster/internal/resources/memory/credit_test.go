@@ -85,3 +85,19 @@ func TestPartlyProposedBatchHasAnUnknownOutcome(t *testing.T) {
 		}
 	})
 }
+
+// The overwrite reserves more than is free, although it adds nothing.
+func TestReservationOfAnotherWriteDoesNotRejectASpareOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := peertest.New(t, "a")
+		limiter, command := newLimiter(t, n, n.Propose)
+		spare := fsm.Declare{Declaration: fsm.Declaration{Path: tree.Path{"ids"}, Kind: "ids", Class: fsm.ClassSequence}, Need: fsm.NeedSpare}
+		result, err := limiter.Propose(t.Context(), [][]byte{
+			command(2, set("old", 60)),
+			command(3, fsm.Operation{Kind: fsm.OpAdd, Path: spare.Path, Value: tree.IntValue(1)}, spare.Operation()),
+		})
+		if err != nil || result.Answers[1].Code != fsm.CodeOK {
+			t.Errorf("got %+v, %v", result.Answers, err)
+		}
+	})
+}
