@@ -74,36 +74,46 @@ func (c *Client) hedgeWrite(ctx context.Context, r request, since uint64, deadli
 	return c.sendOnce(ctx, deadline, func(base string) ([]byte, error) { return c.callNode(ctx, base, r, time.Until(deadline)) })
 }
 
+// errOvertaken ends a first attempt that has reached no node. The caller gets the repetition's result.
+var errOvertaken = errors.New("the write was repeated at another node")
+
 // overlap sends the write r, and repeats it at another node if it is slow. The first attempt keeps
 // running, because it may need the whole timeout. It can reach the log long after the repetition, when
 // their key has been discarded, so both attempts carry since. The error is ErrGivenUp if nothing was
 // applied because the cluster's keys do not reach back that far.
 func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline time.Time) attempt {
-	var current atomic.Int64 // the index of the first attempt's address
+	const overtaken = -1
+	var current atomic.Int64 // the index of the first attempt's address, or overtaken once it is repeated
 	decides := func(a attempt) bool { return a.err == nil || a.isStored() && r.isOneCommand() }
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	probing, stopProbing := context.WithCancel(ctx)
 	defer stopProbing()
-	repeated := make(chan attempt, 1)
+	again, repeated := attempt{err: ErrNotSent}, make(chan struct{})
 	timer := time.AfterFunc(min(hedgeDelay, c.timeout/time.Duration(len(c.bases))), func() {
-		a, slow := attempt{err: ErrNotSent}, int(current.Load())
+		defer close(repeated)
+		slow := int(current.Load())
 		if !c.route.mayOvertake(c.bases[slow]) {
-			repeated <- a
 			return
 		}
-		if index, ok := c.findOther(probing, slow, len(r.body) > largeWriteBytes, deadline); ok {
-			a.index = index
-			if a.body, a.err = c.callNode(ctx, c.bases[index], r.repetition(since), time.Until(deadline)); decides(a) {
-				cancel()
-			}
+		index, ok := c.findOther(probing, slow, len(r.body) > largeWriteBytes, deadline)
+		if !ok || !current.CompareAndSwap(int64(slow), overtaken) { // the first attempt may have moved on
+			return
 		}
-		repeated <- a
+		again.index = index
+		if again.body, again.err = c.callNode(ctx, c.bases[index], r.repetition(since), time.Until(deadline)); decides(again) {
+			cancel()
+		}
 	})
 	bounded := r
 	bounded.firstSince = &since
 	first := c.sendOnce(ctx, deadline, func(base string) ([]byte, error) {
-		current.Store(int64(slices.Index(c.bases, base)))
+		// The next node may be one that must not be overtaken, so it gets the write only if the repetition has failed.
+		if current.Swap(int64(slices.Index(c.bases, base))) == overtaken {
+			if <-repeated; decides(again) || again.mayApply() {
+				return nil, errOvertaken
+			}
+		}
 		return c.callNode(ctx, base, bounded, time.Until(deadline))
 	})
 	if timer.Stop() {
@@ -112,7 +122,8 @@ func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline 
 	if stopProbing(); decides(first) {
 		cancel()
 	}
-	again, lost := <-repeated, errors.Is(first.err, ErrResponseLost)
+	<-repeated
+	lost := errors.Is(first.err, ErrResponseLost)
 	switch {
 	case decides(first):
 	case decides(again), lost && again.isStored(), !first.mayApply() && again.mayApply():

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -282,4 +284,46 @@ func TestRecipeWritesAreSentAgainAfterGivenUp(t *testing.T) {
 			t.Errorf("%d first attempts were rejected, want 4", rejected)
 		}
 	})
+}
+
+// The dial of the first address fails after 3 s, and the second address is a node of v0.6.0.
+func TestFirstAttemptThatMovesOnIsNotOvertaken(t *testing.T) {
+	for name, test := range map[string]struct {
+		probeTakes time.Duration
+		again      api.Code // empty for a success
+		writes     int32
+		want       error
+	}{
+		"during the probe":               {probeTakes: 1500 * time.Millisecond, writes: 1},
+		"during the repetition":          {writes: 1},
+		"during an uncertain repetition": {again: api.CodeOutcomeUnknown, writes: 1, want: ErrOutcomeUnknown},
+		"during a rejected repetition":   {again: api.CodeInvalid, writes: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var writes atomic.Int32
+				nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+					status, body := http.StatusOK, `{"revision":1}`
+					switch {
+					case r.Host == "first":
+						pause(r.Context(), 3*time.Second)
+						return nil, &net.OpError{Op: "dial", Err: errors.New("timeout")}
+					case r.URL.Path == "/v1/query":
+						pause(r.Context(), test.probeTakes)
+					default:
+						writes.Add(1)
+						if pause(r.Context(), 2*time.Second); test.again != "" && r.URL.Query().Has(api.RetryParameter) {
+							status, body = http.StatusConflict, `{"code":"`+string(test.again)+`"}`
+						}
+					}
+					return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
+				})})
+				nodes.route.probed, nodes.route.confirmed = true, time.Now()
+				nodes.route.recordSupport(nodes.bases[0], supportsSince)
+				if _, err := nodes.Put(t.Context(), tree.Path{"a"}, 1); !errors.Is(err, test.want) || writes.Load() != test.writes {
+					t.Errorf("error %v after %d writes, want %v after %d", err, writes.Load(), test.want, test.writes)
+				}
+			})
+		})
+	}
 }
