@@ -24,13 +24,16 @@ const (
 	maxGrowth = maxBatchBytes / minBatchBytes
 	// entryOverhead is about the memory that an entry takes beyond its data while a member decodes and stores it.
 	entryOverhead = 256
+	// pacedShare divides the heartbeat timeout into the time for a request to a member that the quorum needs.
+	// Heartbeats can queue behind the request, and the leader steps down after half of the timeout without a response.
+	pacedShare = 3
 )
 
 // backlog is the leader's record of how one member catches up in one term.
 type backlog struct {
 	term uint64
-	// batchBytes is the size up to which the next request is filled.
-	batchBytes int
+	// batchBytes is the size up to which the next request is filled. pacedBytes replaces it if the quorum needs the member.
+	batchBytes, pacedBytes int
 	// remaining reports that the last request did not reach the end of the log.
 	remaining bool
 	// position is the last entry that the member has, or will have after the snapshot that it is
@@ -70,6 +73,32 @@ func (t *Transport) backlogIn(term uint64, id raft.ServerID) backlog {
 	return backlog{term: term, batchBytes: minBatchBytes}
 }
 
+// batchLimit returns the size up to which the next request to a member is filled.
+func (t *Transport) batchLimit(term uint64, id raft.ServerID) int {
+	if t.quorumNeeds(id) {
+		return t.backlogIn(term, id).pacedBytes
+	}
+	return t.backlogIn(term, id).batchBytes
+}
+
+// quorumNeeds reports whether the voters that respond and are ahead of a member are fewer than a quorum.
+func (t *Transport) quorumNeeds(id raft.ServerID) bool {
+	_, stored := t.Progress(string(id))
+	voters, ahead := t.opt.Members.Voters(), 0
+	for _, voter := range voters {
+		responded, index := t.Progress(voter)
+		if voter == t.opt.Self || index > stored && time.Since(responded) < t.opt.HeartbeatTimeout/2 {
+			ahead++
+		}
+	}
+	return ahead <= len(voters)/2
+}
+
+// bytesWithin returns the size of a request that would take the time target, if one of the given size took the time took.
+func bytesWithin(target time.Duration, size int, took time.Duration) int {
+	return int(min(int64(size)*int64(target)/int64(max(took, target/maxGrowth, 1)), maxBatchBytes))
+}
+
 func batchSize(entries ...*raft.Log) (bytes int) {
 	for _, entry := range entries {
 		bytes += len(entry.Data) + entryOverhead
@@ -97,8 +126,9 @@ func (t *Transport) recordBatch(id raft.ServerID, message *raft.AppendEntriesReq
 	switch last := message.PrevLogEntry + uint64(len(message.Entries)); {
 	case err != nil:
 	case response.Success:
-		possible := int64(batchSize(message.Entries...)) * int64(batchTime) / int64(max(took, batchTime/maxGrowth))
-		next.batchBytes, next.remaining = int(min(max(possible, minBatchBytes), maxBatchBytes)), last < end
+		size := batchSize(message.Entries...)
+		next.batchBytes, next.remaining = max(bytesWithin(batchTime, size, took), minBatchBytes), last < end
+		next.pacedBytes = bytesWithin(t.opt.HeartbeatTimeout/pacedShare, size, took)
 		next.position = t.backlogIn(message.Term, id).position
 		if next.remaining {
 			next.position = last

@@ -228,8 +228,8 @@ const redialInterval = 100 * time.Millisecond
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	message, end := t.bounded(args), t.opt.Raft.LastIndex()
 	unfilled := message.Entries
-	if len(unfilled) > 0 {
-		message.Entries = fill(t.opt.Stores.Logs(), unfilled, end, t.backlogIn(args.Term, id).batchBytes)
+	if len(unfilled) > 0 && unfilled[len(unfilled)-1].Index < end {
+		message.Entries = fill(t.opt.Stores.Logs(), unfilled, end, t.batchLimit(args.Term, id))
 	}
 	if t.termEnded(args.Term) { // checked after the log was read
 		return raft.ErrLeadershipLost

@@ -344,3 +344,24 @@ func TestMirrorMovesOnIfItsMemberVanishesDuringASnapshot(t *testing.T) {
 		mustHaveSentMirrorSnapshots(t, v, 2)
 	})
 }
+
+func TestCatchUpThatTheQuorumNeedsCausesNoElections(t *testing.T) {
+	testcluster.Run(t, 3, scenarios.NoHistory, func(t *testing.T, v *testcluster.Virtual) {
+		id, leader := v.Follower(), v.Leader()
+		v.Settle()
+		v.Stop(id)
+		putItems(t, v.Nodes[leader], 400, 2<<10)
+		v.Kill(v.Follower())
+		time.Sleep(2 * time.Second)
+		var free time.Time
+		v.Net.Latency(leader, id, func(size int) time.Duration { // 256 KiB/s, and heartbeats queue too
+			free = time.Now().Add(max(time.Until(free), 0) + time.Duration(size)*time.Second/(256<<10))
+			return time.Until(free)
+		})
+		term := v.Nodes[leader].Status().Term
+		mustCatchUp(t, v.Start(id), v.Nodes[leader], 10*time.Second)
+		if elections := v.Nodes[leader].Status().Term - term; elections != 1 {
+			t.Errorf("%d elections, want 1", elections)
+		}
+	})
+}
