@@ -2,11 +2,13 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/internal/names"
 	"example.com/gstate/transport"
 )
@@ -66,6 +68,7 @@ func (n *Node) refreshNames(ctx context.Context) {
 		for _, server := range n.members.Latest().Servers {
 			if id := string(server.ID); id != n.part.memberID() {
 				addresses = append(addresses, n.members.Addresses(id)...)
+				n.probeIfNameRemoved(id)
 			}
 		}
 		pause := maxAge / nameChecks
@@ -80,5 +83,13 @@ func (n *Node) refreshNames(ctx context.Context) {
 		case <-time.After(lifecycle.UntilTick(pause)):
 		case <-ctx.Done():
 		}
+	}
+}
+
+// probeIfNameRemoved calls a member in the background if its name no longer exists. The cache thus knows
+// whether its last address is silent before a failover has to wait for it.
+func (n *Node) probeIfNameRemoved(id string) {
+	if !n.cfg.Mirror && slices.ContainsFunc(n.members.Addresses(id), n.network.names.Removed) {
+		n.tasks.Go(func(ctx context.Context) { peer.Reachable(ctx, n.peers, id) })
 	}
 }

@@ -44,9 +44,9 @@ type Cache struct {
 	warn     func(message string, details ...any)
 	ctx      context.Context
 	cancel   context.CancelFunc
-	lookups  sync.WaitGroup
+	running  sync.WaitGroup
 
-	// mu guards entries and their fields, and orders the start of a lookup with Close.
+	// mu guards entries and their fields, and orders the start of a goroutine with Close.
 	mu      sync.Mutex
 	entries map[string]*entry
 }
@@ -65,6 +65,17 @@ type entry struct {
 	// startedAt is the start of the newest lookup, and busySince that of the first since all had finished.
 	startedAt, busySince time.Time
 	freshUntil, warnedAt time.Time
+	// silentSince is the start of the first dial of a removed name since the last one that got a response, or zero.
+	// dials counts the pending ones. dialTime is the duration of the last dial that got a response.
+	silentSince time.Time
+	dials       int
+	dialTime    time.Duration
+}
+
+// notFound reports whether the latest lookup has found that the name does not exist.
+func (e entry) notFound() bool {
+	failure, ok := errors.AsType[*net.DNSError](e.err)
+	return ok && failure.IsNotFound
 }
 
 func (e entry) pending() bool { return e.finished < e.started }
@@ -83,7 +94,7 @@ func NewCache(network Sockets, warn func(message string, details ...any)) *Cache
 	return c
 }
 
-// Close cancels the pending lookups and waits for them. It is idempotent.
+// Close cancels the pending lookups and dials, and waits for them. It is idempotent.
 func (c *Cache) Close() {
 	if c == nil {
 		return
@@ -91,7 +102,7 @@ func (c *Cache) Close() {
 	c.mu.Lock()
 	c.cancel()
 	c.mu.Unlock()
-	c.lookups.Wait()
+	c.running.Wait()
 }
 
 // Refresh starts a lookup of each name among the addresses that has had none for maxAge, or has no
@@ -135,7 +146,7 @@ func (c *Cache) Uncertain(address string) bool {
 		return false
 	}
 	state := c.read(e)
-	if failure, ok := errors.AsType[*net.DNSError](state.err); ok && failure.IsNotFound || state.answer == nil {
+	if state.notFound() || state.answer == nil {
 		return state.results == 0
 	}
 	return state.stale()
@@ -204,7 +215,7 @@ func (c *Cache) lookUp(e *entry) entry {
 	}
 	number := e.started + 1
 	e.started, e.startedAt = number, now
-	c.lookups.Go(func() {
+	c.running.Go(func() {
 		ctx, cancel := context.WithTimeout(c.ctx, lookupTimeout)
 		defer cancel()
 		answer, err := c.resolver.LookupHost(ctx, e.host)
@@ -226,6 +237,7 @@ func (e *entry) record(number uint64, took time.Duration, answer []string, err e
 	switch {
 	case err == nil && number > e.succeeded:
 		e.answer, e.err, e.succeeded = slices.Clone(answer), nil, number
+		e.silentSince = time.Time{}
 	case err != nil && number > e.finished:
 		e.err = err
 	default:

@@ -65,7 +65,7 @@ func (n Network) Connect(ctx context.Context, address string, handshake Handshak
 	}
 	e := n.Cache.entryOf(address)
 	if e == nil {
-		return n.attempt(ctx, []string{address}, handshake)
+		return attempt(ctx, func(ctx context.Context) (net.Conn, error) { return n.Dial(ctx, address) }, handshake)
 	}
 	_, port, _ := net.SplitHostPort(address) // entryOf has parsed it
 	return n.Cache.resolve(ctx, e, func(ctx context.Context, answer []string) error {
@@ -73,7 +73,7 @@ func (n Network) Connect(ctx context.Context, address string, handshake Handshak
 		for i, host := range answer {
 			addresses[i] = net.JoinHostPort(host, port)
 		}
-		return n.attempt(ctx, addresses, handshake)
+		return attempt(ctx, func(ctx context.Context) (net.Conn, error) { return n.dialName(ctx, e, addresses) }, handshake)
 	})
 }
 
@@ -155,9 +155,9 @@ func (c *Cache) tryUntilReplaced(ctx context.Context, e *entry, state entry, try
 	return try(ctx, state.answer)
 }
 
-// attempt runs handshake on the first connection to any of the addresses.
-func (n Network) attempt(ctx context.Context, addresses []string, handshake Handshake) error {
-	c, err := n.dialAny(ctx, addresses)
+// attempt runs handshake on the connection that dial returns.
+func attempt(ctx context.Context, dial func(context.Context) (net.Conn, error), handshake Handshake) error {
+	c, err := dial(ctx)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}

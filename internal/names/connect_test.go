@@ -43,12 +43,16 @@ type fakeConn struct {
 	host string
 }
 
+func (fakeConn) Close() error { return nil }
+
 func (n *fakeNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
 	host, _, _ := net.SplitHostPort(address)
 	switch {
 	case host == "silent":
 		<-ctx.Done()
 		return nil, ctx.Err()
+	case host == "distant":
+		time.Sleep(600 * time.Millisecond)
 	case host == "refusing", host == "restarting" && time.Since(n.began) < time.Second:
 		return nil, syscall.ECONNREFUSED
 	}
@@ -123,6 +127,36 @@ func TestConnect(t *testing.T) {
 					t.Errorf("%s after %v with %d warnings, want %s after %v with %d", got, took, warnings, test.want, test.took, test.warnings)
 				}
 			})
+		})
+	}
+}
+
+func TestRemovedNameIsAwaitedOnlyWhileItsAddressResponds(t *testing.T) {
+	for host, want := range map[string]string{
+		"near":       "near 0s, near 0s, near 0s",
+		"silent":     "unknown 200ms, unknown 0s, unknown 0s",
+		"restarting": "unknown 0s, restarting 0s, restarting 0s",
+		"distant":    "unknown 200ms, distant 600ms, distant 600ms",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			fake := &fakeNetwork{began: time.Now()}
+			n := Network{Sockets: fake, Cache: NewCache(fake, func(string, ...any) {})}
+			defer n.Cache.Close()
+			fake.reply.Store(reply{0, host})
+			n.Cache.Await(t.Context(), "name:1")
+			fake.reply.Store(reply{0, " "}) // an empty answer means that the name does not exist
+			var dials []string
+			for range 3 {
+				began := time.Now()
+				dials = append(dials, outcome(t.Context(), n)+" "+time.Since(began).String())
+				time.Sleep(1500 * time.Millisecond)
+			}
+			if got := strings.Join(dials, ", "); got != want {
+				t.Errorf("%s: got %s, want %s", host, got, want)
+			}
+			if fake.reply.Store(reply{0, "new"}); outcome(t.Context(), n) != "new" {
+				t.Errorf("%s: the name has returned, but its address was not dialed", host)
+			}
 		})
 	}
 }
