@@ -1,16 +1,10 @@
 package cluster
 
 import (
-	"context"
 	"time"
 
 	"example.com/gstate/cluster/internal/membership/reconfig"
 )
-
-// runLeaderPolicy hands over this node's leadership whenever that helps, until ctx is done.
-func (n *memberPart) runLeaderPolicy(ctx context.Context) {
-	n.reconfig.RunLeaderPolicy(ctx, (&diskObserver{memberPart: n}).concern)
-}
 
 // slowDiskTimeouts is for how many election timeouts a commit may wait for slow disks.
 const slowDiskTimeouts = 3

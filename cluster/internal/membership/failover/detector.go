@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -50,6 +51,8 @@ type Detector struct {
 
 	// lastStall is when a silent leader last responded to a probe. Only replaceIfUnreachable uses it.
 	lastStall time.Time
+	// polls counts the long polls that this node is serving.
+	polls atomic.Int64
 }
 
 // Run watches the current leader, across leader changes.
@@ -82,9 +85,14 @@ func (d *Detector) pollLeader(ctx context.Context, leader string) {
 // ServeLivenessPoll serves the long poll. It returns when this node stops or the caller
 // cancels.
 func (d *Detector) ServeLivenessPoll(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+	d.polls.Add(1)
+	defer d.polls.Add(-1)
 	<-ctx.Done()
 	return nil, context.Cause(ctx)
 }
+
+// Polled reports whether any member has its long poll open to this node, which shows that it can dial this node.
+func (d *Detector) Polled() bool { return d.polls.Load() > 0 }
 
 // requestFailover reports whether the voters agree that this node should campaign to replace a dead
 // leader.

@@ -292,3 +292,48 @@ func TestNamesakeAtARememberedAddressOnlyDelaysReadmission(t *testing.T) {
 		mustWriteWithin(t, node, 30*time.Second)
 	})
 }
+
+func TestLeaderWithAStaleNameHandsOver(t *testing.T) {
+	for _, record := range []string{"vanished", "b"} {
+		dns := new(fakeDNS)
+		testcluster.Run(t, 3, dns.tune, func(t *testing.T, v *testcluster.Virtual) {
+			v.Set(v.Leader(), 0)
+			v.Converged()
+			v.Settle()
+			v.Stop("c")
+			v.Set("a", 1) // c lacks this entry, so only a can win
+			v.StopAll()
+			v.Net.Isolate("vanished")
+			dns.records.Store("a", record)
+			v.Start("c")
+			mustWriteWithin(t, v.Start("a"), 15*time.Second)
+			mustWriteWithin(t, v.Start("b"), 15*time.Second)
+		})
+	}
+}
+
+func TestDeletedMemberDelaysNoPoll(t *testing.T) {
+	withAndWithoutTLS(t, "NXDOMAIN", func(t *testing.T, v *testcluster.Virtual, dns *fakeDNS) {
+		v.StartAll()
+		leader, deleted := v.Node(v.Leader()), v.Follower()
+		v.Settle()
+		v.Stop(deleted)
+		dns.set(onlyFor(deleted, noSuchHost))
+		synctest.Wait()
+		v.Net.Isolate(deleted)
+		for range 5 {
+			time.Sleep(1100 * time.Millisecond)
+			began := time.Now()
+			if leader.Survey(t.Context()); time.Since(began) > 0 {
+				t.Fatalf("the poll took %v", time.Since(began))
+			}
+		}
+		time.Sleep(2 * time.Second)
+		follower, began := v.Node(v.Follower()), time.Now()
+		if follower.Survey(t.Context()); time.Since(began) > 0 {
+			t.Errorf("a follower's first poll took %v", time.Since(began))
+		}
+		v.Net.HealAll() // the machine returns, but its name does not
+		mustWriteWithin(t, v.Start(deleted), 3*time.Second)
+	})
+}
