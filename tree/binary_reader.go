@@ -83,8 +83,15 @@ func (s *scanner) bytes(limit int, what string) []byte {
 }
 
 // key reads the key of an item.
-func (s *scanner) key() string {
-	key := string(s.bytes(MaxKeyBytes, "key"))
+func (s *scanner) key() string { return s.keyLike("") }
+
+// keyLike is like key, but neither copies nor checks a key that equals valid.
+func (s *scanner) keyLike(valid string) string {
+	read := s.bytes(MaxKeyBytes, "key")
+	if string(read) == valid {
+		return valid
+	}
+	key := string(read)
 	if err := checkKey(key); err != nil {
 		s.fail(err)
 	}

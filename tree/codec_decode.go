@@ -54,6 +54,9 @@ type decoder struct {
 	path    Path // of the current item, for errors
 	workers Workers
 	leaves  []*record // not yet passed to a worker
+	// spare holds, for each depth, the children of the last parent if that was packed. Packing has copied them,
+	// so the next parent reuses their records, and usually their keys. Distant depths share a slot.
+	spare [4][]*record
 	// items, bytes and saved count what has been decoded. A nonzero limit bounds its estimated memory.
 	items, bytes int
 	saved, limit int64
@@ -64,7 +67,7 @@ func (d *decoder) tree() (*Tree, error) {
 	if err := d.blocks.header(); err != nil {
 		return nil, err
 	}
-	root, err := d.record(nil)
+	root, err := d.record(new(record), nil)
 	if err != nil {
 		return nil, &PathError{Op: "item", Path: d.path, Err: err}
 	}
@@ -100,18 +103,18 @@ func verify(root *record, end trailer) (*Tree, error) {
 	return t, nil
 }
 
-// record reads an item and its descendants. before is the previous sibling, or nil.
+// record reads an item and its descendants into r, which is new or spare. before is the previous sibling, or nil.
 // After an error, d.path is the path of the failing item.
-func (d *decoder) record(before *record) (*record, error) {
+func (d *decoder) record(r, before *record) (*record, error) {
 	s, err := d.blocks.item()
 	if err != nil {
 		return nil, err
 	}
-	r := &record{}
+	*r = record{key: r.key}
 	if len(d.path) == 0 {
 		r.key = string(s.bytes(0, "key of the root"))
 	} else {
-		r.key = s.key()
+		r.key = s.keyLike(r.key)
 		d.path[len(d.path)-1] = r.key
 	}
 	d.metadata(s, r)
@@ -142,6 +145,7 @@ func (d *decoder) record(before *record) (*record, error) {
 	r.children = newChildren(nil, children, r.modified, tag == tagArray)
 	if r.isPacked() {
 		d.saved += r.children.packingSaves().all
+		d.spare[len(d.path)%len(d.spare)] = children
 	} else if n <= maxPackedChildren {
 		for _, child := range children {
 			d.digestLater(child)
@@ -191,12 +195,22 @@ func (d *decoder) metadata(s *scanner, r *record) {
 // children reads the n children of the item at d.path. It does not preallocate, because n is
 // untrusted. After an error, d.path is the path of the failing item.
 func (d *decoder) children(n uint64) ([]*record, error) {
-	var children []*record
+	var children, spare []*record
+	spare, d.spare[len(d.path)%len(d.spare)] = d.spare[len(d.path)%len(d.spare)], nil
+	if n == uint64(len(spare)) { // a page would keep any excess capacity
+		children = spare[:0]
+	}
 	var before *record
 	large := n > maxPackedChildren
 	d.path = append(d.path, "")
 	for ; n > 0; n-- {
-		child, err := d.record(before)
+		var child *record
+		if len(children) < len(spare) {
+			child = spare[len(children)]
+		} else {
+			child = new(record)
+		}
+		child, err := d.record(child, before)
 		if err != nil {
 			return nil, err
 		}

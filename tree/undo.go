@@ -230,7 +230,7 @@ func (u *undoer) put(c *children, before totals, r *record) {
 
 // record decodes the next old record, or returns nil after an error.
 func (u *undoer) record() *record {
-	r, err := u.old.record(nil)
+	r, err := u.old.record(new(record), nil)
 	if err != nil {
 		u.steps.fail(err)
 		return nil
