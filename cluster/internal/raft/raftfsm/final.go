@@ -20,10 +20,10 @@ const (
 	// count, because a larger write may be one long string, which is only copied.
 	replayPerEntry, replayPerByte, decodedPerWrite = 20 * time.Microsecond, 100 * time.Nanosecond, 512
 	// loadPerByte is the time to load a snapshot, for each byte of loadSize.
-	loadPerByte = 5 * time.Nanosecond
+	loadPerByte = 10 * time.Nanosecond
 	// writePerByte is the time to write a snapshot, for each byte of fsm.State.Memory. It also takes about
 	// snapshotFlushes flushes of the disk, which include those of the history and the log.
-	writePerByte, snapshotFlushes = 3 * time.Nanosecond, 10
+	writePerByte, snapshotFlushes = 4 * time.Nanosecond, 10
 	// minSaving leaves short logs alone. A leader can still replace their entries if the other members
 	// are restored from older volumes, which it cannot do with those in a snapshot.
 	minSaving = 100 * time.Millisecond
