@@ -67,6 +67,7 @@ func experiments() []experiment {
 		{name: "failover", run: failover},
 		{name: "vanish", run: vanish},
 		{name: "closing", run: closing},
+		{name: "clean restart", run: cleanRestart},
 		{name: "catch-up 40ms", run: catchUp(missedWrites, 40*time.Millisecond), delayed: true},
 		{name: "catch-up 150ms", run: catchUp(missedWrites, 150*time.Millisecond), delayed: true},
 		{name: "idle", run: idle},

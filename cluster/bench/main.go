@@ -67,7 +67,7 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	writers := flags.String("writers", "1,16,64,256,1024", "numbers of concurrent writers")
 	places := flags.String("places", strings.Join(placeNames, ","), "where the writers run: on all nodes, on one follower, on the leader")
 	flags.IntVar(&p.rounds, "rounds", 5, "number of measurements of each system")
-	flags.IntVar(&p.options.Items, "items", 200_000, "number of items in the memory, records, nested records and mirrors experiments; overwrites, ttl and api use at most 10,000, and those with wide records a tenth")
+	flags.IntVar(&p.options.Items, "items", 200_000, "number of items in the memory, records, nested records, clean restart and mirrors experiments; overwrites, ttl and api use at most 10,000, and those with wide records a tenth")
 	flags.IntVar(&p.options.Mirrors, "mirrors", 50, "number of processes in the mirrors experiment")
 	flags.DurationVar(&p.options.Duration, "time", 4*time.Second, "duration of each load")
 	flags.DurationVar(&p.options.RoundTrip, "rtt", 2*time.Millisecond, "round-trip time between nodes in the experiments with a delay")
