@@ -68,6 +68,9 @@ var guarantees = map[string]string{
 	// The kind of simulated run that restarts members without a quorum.
 	"outages": "A member that restarts without a quorum serves what it had applied, and only committed writes.",
 
+	// The kind of simulated run whose members take snapshots as they stop.
+	"deploys": "A graceful stop loses no write and no history, even if the power fails during its snapshot.",
+
 	// The kind of simulated run with failing names, distant links and machines that vanish.
 	"networks": "Every member and mirror catches up under continuing writes, within a time that follows from the bytes and the link.",
 

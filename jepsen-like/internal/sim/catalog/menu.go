@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/gstate/jepsen-like/internal/sim/deploys"
 	"example.com/gstate/jepsen-like/internal/sim/disasters"
 	"example.com/gstate/jepsen-like/internal/sim/fairness"
 	"example.com/gstate/jepsen-like/internal/sim/liveness"
@@ -59,6 +60,7 @@ func Menu() swarm.Menu {
 	zones.AddTo(&m)
 	fairness.AddTo(&m)
 	outages.AddTo(&m)
+	deploys.AddTo(&m)
 	networks.AddTo(&m)
 	return m
 }

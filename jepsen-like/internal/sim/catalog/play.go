@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"example.com/gstate/jepsen-like/internal/sim/bugs"
+	"example.com/gstate/jepsen-like/internal/sim/deploys"
 	"example.com/gstate/jepsen-like/internal/sim/disasters"
 	"example.com/gstate/jepsen-like/internal/sim/fairness"
 	"example.com/gstate/jepsen-like/internal/sim/liveness"
@@ -43,6 +44,8 @@ func Play(t *testing.T, run swarm.Run, o Options) swarm.Result {
 		zones.Play(t, s)
 	case fairness.Kind:
 		fairness.Play(t, s)
+	case deploys.Kind:
+		deploys.Play(t, s)
 	case outages.Kind:
 		outages.Play(t, s)
 	case networks.Kind:
