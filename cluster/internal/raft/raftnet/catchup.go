@@ -24,7 +24,7 @@ const (
 	maxGrowth = maxBatchBytes / minBatchBytes
 	// entryOverhead is about the memory that an entry takes beyond its data while a member decodes and stores it.
 	entryOverhead = 256
-	// pacedShare divides the heartbeat timeout into the time for a request to a member that the quorum needs.
+	// pacedShare divides the heartbeat timeout into the time for which a request may keep a member that the quorum needs from responding.
 	// Heartbeats can queue behind the request, and the leader steps down after half of the timeout without a response.
 	pacedShare = 3
 )
@@ -128,7 +128,9 @@ func (t *Transport) recordBatch(id raft.ServerID, message *raft.AppendEntriesReq
 	case response.Success:
 		size := batchSize(message.Entries...)
 		next.batchBytes, next.remaining = max(bytesWithin(batchTime, size, took), minBatchBytes), last < end
-		next.pacedBytes = bytesWithin(t.opt.HeartbeatTimeout/pacedShare, size, took)
+		// Heartbeats pass while the member writes to its disk, and a smaller request would not shorten that time.
+		gap := t.peers.takeLongestGap(id, took)
+		next.pacedBytes = min(bytesWithin(t.opt.HeartbeatTimeout/pacedShare, size, gap), next.batchBytes)
 		next.position = t.backlogIn(message.Term, id).position
 		if next.remaining {
 			next.position = last

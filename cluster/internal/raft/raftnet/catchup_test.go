@@ -35,7 +35,7 @@ func TestBatchFollowsTheLinkAndFitsTheSmallestBudget(t *testing.T) {
 		"short log":       {0, raft.AppendEntriesResponse{}, 4},
 		"conflicting log": {0, raft.AppendEntriesResponse{LastLog: 1}, 1},
 	} {
-		var leader Transport
+		leader := Transport{peers: new(peerTracker)}
 		leader.recordBatch("b", &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, Entries: first}, 100, test.took, &test.response, nil)
 		if got := len(fill(log, first, 100, leader.backlogIn(1, "b").batchBytes)); got != test.want {
 			t.Errorf("%s: the next request has %d entries, want %d", name, got, test.want)

@@ -166,6 +166,8 @@ type peerTracker struct {
 type peerState struct {
 	// lastResponse is the time of the last response, or zero.
 	lastResponse time.Time
+	// longestGap is the longest time between two responses since takeLongestGap was called.
+	longestGap time.Duration
 	// matchIndex is the last log index that the member reported.
 	matchIndex uint64
 	// failingSince is when the member became unreachable, or zero if it is reachable. lastFailure is
@@ -202,7 +204,9 @@ func (p *peerTracker) record(id raft.ServerID, index uint64, err error) {
 	if member.logged {
 		p.log.Info("member is reachable again", "member", string(id), "after", time.Since(member.failingSince).Round(time.Millisecond))
 	}
-	member.lastResponse, member.failingSince, member.logged = time.Now(), time.Time{}, false
+	now := time.Now()
+	member.longestGap = max(member.longestGap, now.Sub(member.lastResponse))
+	member.lastResponse, member.failingSince, member.logged = now, time.Time{}, false
 	if index > 0 {
 		member.matchIndex = index
 		p.mu.stored.Fire()
@@ -227,6 +231,19 @@ func (p *peerTracker) responding(id raft.ServerID) bool {
 	defer p.mu.Unlock()
 	member := p.mu.of[id]
 	return member != nil && time.Since(member.lastResponse) < max(raftIOTimeout, p.warnAfter)
+}
+
+// takeLongestGap returns the longest time without a response from a member since the last call, up to limit.
+func (p *peerTracker) takeLongestGap(id raft.ServerID, limit time.Duration) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	member := p.mu.of[id]
+	if member == nil {
+		return limit
+	}
+	gap := max(member.longestGap, time.Since(member.lastResponse))
+	member.longestGap = 0
+	return min(gap, limit)
 }
 
 // failedAfter reports whether an RPC to a member has failed after the given time.

@@ -365,3 +365,18 @@ func TestCatchUpThatTheQuorumNeedsCausesNoElections(t *testing.T) {
 		}
 	})
 }
+
+func TestCatchUpThatTheQuorumNeedsIsNotPacedByTheDisk(t *testing.T) {
+	testcluster.Run(t, 3, scenarios.NoHistory, func(t *testing.T, v *testcluster.Virtual) {
+		id, leader := v.Follower(), v.Node(v.Leader())
+		v.Settle()
+		v.Stop(id)
+		other := v.Follower()
+		putItems(t, leader, 1500, 4<<10)
+		v.Disk(id).SetFlush(400 * time.Millisecond)
+		node := v.Start(id)
+		time.Sleep(300 * time.Millisecond) // the leader needs a response to stay in office
+		v.Kill(other)
+		mustCatchUp(t, node, leader, 10*time.Second)
+	})
+}
