@@ -27,12 +27,13 @@ func (n *Node) Done() <-chan struct{} { return n.tasks.Done() }
 // After it has left the network, a member writes a snapshot if that takes less time
 // than it saves at the next start. The snapshot gets half of the time that ctx has
 // left, and at most 5 s. Canceling ctx or calling Close ends it early, which loses
-// no data. If the disk then stays busy for half of that limit, Shutdown returns, and
-// the data directory remains locked until the disk responds.
+// no data. If the snapshot keeps the disk busy, Shutdown still returns before the
+// deadline, or 100 ms after a cancellation. The data directory then remains locked
+// until the disk responds, and [Open] waits up to 10 s for it.
 func (n *Node) Shutdown(ctx context.Context) error {
 	cancelSnapshot := n.requestStop(ctx)
-	defer cancelSnapshot()
-	defer context.AfterFunc(ctx, cancelSnapshot)() // this call may not be the first
+	defer cancelSnapshot(nil)
+	defer context.AfterFunc(ctx, func() { cancelSnapshot(nil) })() // this call may not be the first
 	n.outbox.Close(ErrClosed)
 	n.outbox.Drain(ctx)
 	n.stop()
@@ -51,7 +52,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 // until the node has stopped.
 func (n *Node) Close() error {
 	cancelSnapshot := n.requestStop(context.Background())
-	cancelSnapshot()
+	cancelSnapshot(ErrClosed)
 	n.stop()
 	return nil
 }

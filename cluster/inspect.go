@@ -189,7 +189,7 @@ func (f *Folder) readLog(dir string, backend *logfile.Backend, machine *fsm.Mach
 		return
 	}
 	f.addDamage(logfile.CatchFaults(func() error {
-		store, err := backend.OpenReadOnly(dir)
+		store, err := datadir.AfterStop(dir, func() (logfile.Store, error) { return backend.OpenReadOnly(dir) })
 		if damage := (*logfile.DamageError)(nil); errors.As(err, &damage) {
 			f.addDamage(err)
 			if store, err = damage.ViewReadable(); errors.Is(err, ErrCorrupt) {

@@ -71,7 +71,9 @@ func Open(opt Options) (s *Stores, err error) {
 	s = new(Stores)
 	sticky := &stickyError{failed: opt.OnFailure}
 	if opt.Logs == nil || opt.Stable == nil {
-		file, err := opt.Backend.OpenVerified(opt.Dir, from.index, opt.Identity.Bootstrapped, sticky.guard, opt.Log)
+		file, err := datadir.AfterStop(opt.Dir, func() (logfile.Store, error) {
+			return opt.Backend.OpenVerified(opt.Dir, from.index, opt.Identity.Bootstrapped, sticky.guard, opt.Log)
+		})
 		if err != nil {
 			if errs.IsEnvironment(from.damage) && errors.Is(err, tree.ErrCorrupt) {
 				// The log seems to have a gap if the snapshot that precedes it could not be opened.

@@ -205,13 +205,14 @@ func TestInterruptedShutdownSnapshotLosesNothing(t *testing.T) {
 		meanwhile              func(stop)
 		err                    error
 	}{
-		"hung disk":              {timeout: 2 * time.Second, stall: time.Minute, within: 2 * time.Second},
-		"hung disk, no deadline": {stall: time.Minute, within: 8 * time.Second},
-		"slow disk":              {timeout: 8 * time.Second, stall: 4500 * time.Millisecond, within: 5 * time.Second},
-		"failed write":           {err: errors.New("no space left"), within: time.Second},
-		"canceled":               {stall: time.Millisecond, within: time.Second, meanwhile: func(s stop) { s.cancel() }},
-		"closed":                 {stall: time.Millisecond, within: time.Second, meanwhile: func(s stop) { go s.Node("a").Close() }},
-		"killed":                 {within: time.Second, meanwhile: func(s stop) { s.Kill("a") }},
+		"hung disk":               {timeout: 2 * time.Second, stall: time.Minute, within: 2 * time.Second},
+		"hung disk, no deadline":  {stall: time.Minute, within: 8 * time.Second},
+		"slow disk":               {timeout: 8 * time.Second, stall: 4500 * time.Millisecond, within: 5 * time.Second},
+		"failed write":            {err: errors.New("no space left"), within: time.Second},
+		"canceled":                {stall: time.Millisecond, within: time.Second, meanwhile: func(s stop) { s.cancel() }},
+		"canceled on a hung disk": {stall: time.Minute, within: 200 * time.Millisecond, meanwhile: func(s stop) { s.cancel() }},
+		"closed":                  {stall: time.Millisecond, within: time.Second, meanwhile: func(s stop) { go s.Node("a").Close() }},
+		"killed":                  {within: time.Second, meanwhile: func(s stop) { s.Kill("a") }},
 		"second shutdown": {stall: 2 * time.Millisecond, within: time.Second, meanwhile: func(s stop) {
 			go s.Node("a").Shutdown(testcluster.Within(s.T, time.Millisecond))
 		}},

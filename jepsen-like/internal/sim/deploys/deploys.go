@@ -129,7 +129,7 @@ func (d *scenario) stop(id string, cut bool) error {
 	before, ended := node.Status().SnapshotIndex, make(chan error, 1)
 	go func() { ended <- d.End(id) }()
 	for ; cut && len(ended) == 0; time.Sleep(100 * time.Microsecond) {
-		if unfinished, _ := filepath.Glob(filepath.Join(d.Dirs[id], "snapshots", "*.tmp")); len(unfinished) == 0 {
+		if unfinished, _ := filepath.Glob(filepath.Join(d.Dirs[id], "snapshots", "*-*.tmp")); len(unfinished) == 0 {
 			continue
 		}
 		time.Sleep(time.Duration(d.Random.Int64N(int64(cutWithin))))

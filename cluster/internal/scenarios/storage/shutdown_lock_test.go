@@ -1,0 +1,65 @@
+package storage
+
+import (
+	"errors"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/cluster/wal"
+)
+
+// A script may run its next command as soon as the old process has released its port.
+func TestNextProcessWaitsForAShutdownSnapshot(t *testing.T) {
+	for name, c := range map[string]struct {
+		storage *cluster.Storage
+		stall   time.Duration
+		inspect bool
+		want    error
+	}{
+		"open":               {stall: 4 * time.Second},
+		"wal":                {stall: 4 * time.Second, storage: wal.Storage},
+		"abandoned snapshot": {stall: 7 * time.Second},
+		"inspect":            {stall: 4 * time.Second, inspect: true},
+		"hung disk":          {stall: 15 * time.Second, inspect: true, want: cluster.ErrInUse},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			onDisk := func(cfg *cluster.Config) { cfg.Dir, cfg.Storage, cfg.Tune = dir, c.storage, nil }
+			runWithHistory(t, 1, onDisk, func(t *testing.T, v *testcluster.Virtual) {
+				v.Stop("a")
+				cfg, begun := v.ConfigOf("a"), make(chan struct{})
+				cfg.Tune = func(e *cluster.Engine) {
+					e.Snapshots = hookedSnapshots{scenarios.Must(raft.NewFileSnapshotStore(dir, 2, io.Discard)), func() error {
+						close(begun)
+						time.Sleep(c.stall)
+						return nil
+					}}
+				}
+				old := scenarios.Must(cluster.Open(t.Context(), cfg))
+				defer time.Sleep(c.stall)
+				since, orders := scenarios.WriteOrders(t, old)
+				writeLongLog(t, old)
+				go old.Shutdown(t.Context())
+				<-begun
+				if c.inspect {
+					if _, err := cluster.Inspect(dir, c.storage, nil); !errors.Is(err, c.want) {
+						t.Errorf("Inspect returned %v, want %v", err, c.want)
+					}
+					return
+				}
+				scenarios.ExpectOrders(t, startWithTree(t, v, "a", old.Tree()), since, orders)
+
+				began := time.Now()
+				if _, err := cluster.Inspect(dir, c.storage, nil); !errors.Is(err, cluster.ErrInUse) || time.Since(began) > time.Second {
+					t.Errorf("beside a running node, Inspect returned %v after %v, want ErrInUse within 1s", err, time.Since(began))
+				}
+			})
+		})
+	}
+}
