@@ -46,6 +46,8 @@ type Node struct {
 	opened time.Time
 	tasks  *lifecycle.Group
 	part   part
+	// startIndex is component.Env.StartIndex.
+	startIndex uint64
 	// stopRequest is nil until Shutdown or Close is called.
 	stopRequest atomic.Pointer[stopRequest]
 
@@ -210,7 +212,7 @@ func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine
 func (n *Node) env() component.Env {
 	return component.Env{
 		Self: n.part.memberID(), Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers, Names: n.network.names, Tasks: n.tasks, Log: n.log,
-		HeartbeatTimeout: n.cfg.HeartbeatTimeout, ElectionTimeout: n.cfg.ElectionTimeout, LeaderWait: n.cfg.LeaderWait,
+		HeartbeatTimeout: n.cfg.HeartbeatTimeout, ElectionTimeout: n.cfg.ElectionTimeout, LeaderWait: n.cfg.LeaderWait, StartIndex: n.startIndex,
 	}
 }
 

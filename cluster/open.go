@@ -333,6 +333,7 @@ func (o *opener) startRaft(cfg *raft.Config, admission *reconfig.Result) error {
 	if err != nil {
 		return fmt.Errorf("starting from the data directory: %w", cmp.Or(o.Err(), err))
 	}
+	o.startIndex = o.applier.SavedIndex()
 	if !o.stores.Tainted() { // Raft gets no requests yet, so it cannot be installing a snapshot
 		o.feed.TrustLog()
 	}

@@ -231,6 +231,21 @@ func (s *snapshotLog) adjustAppend(message *raft.AppendEntriesRequest, applied u
 	message.PrevLogEntry, message.PrevLogTerm = 0, 0
 }
 
+// contradicts reports whether the newest snapshot is known to include another entry at index than one of term.
+func (s *snapshotLog) contradicts(index, term uint64) bool {
+	s.mu.Lock()
+	last, lastTerm, taint := s.mu.index, s.mu.term, s.mu.taint
+	s.mu.Unlock()
+	switch {
+	case index == 0 || index > last:
+		return false
+	case index == last:
+		return term != lastTerm
+	}
+	var entry raft.Log
+	return term > lastTerm || !taint && s.LogStore.GetLog(index, &entry) == nil && entry.Term != term
+}
+
 // snapshotSource is an open snapshot with its metadata.
 type snapshotSource struct {
 	io.ReadCloser

@@ -198,3 +198,28 @@ func TestAppendIsAdjustedToTheSnapshot(t *testing.T) {
 func restore(log *snapshotLog, machine *fsm.Machine, source io.ReadCloser) error {
 	return (&Stores{log: log}).Restore(source, func(_ *raft.SnapshotMeta, state fsm.Verified) error { return machine.Take(state) })
 }
+
+func TestContradictsTheSnapshot(t *testing.T) {
+	for name, c := range map[string]struct {
+		logTerm, index, term uint64
+		want                 bool
+	}{
+		"no entry":                   {3, 0, 9, false},
+		"compacted, earlier term":    {3, 2, 1, false},
+		"compacted, later term":      {3, 2, 4, true},
+		"in the log":                 {3, 7, 3, false},
+		"another term than the log":  {3, 7, 2, true},
+		"the last entry":             {3, 10, 3, false},
+		"another last entry":         {3, 10, 2, true},
+		"after the snapshot":         {3, 11, 4, false},
+		"beside a stale log":         {2, 7, 3, false},
+		"last entry and a stale log": {2, 10, 3, false},
+	} {
+		below := raft.NewInmemSnapshotStore()
+		s := openGuard(t, logOf(t, 5, 12, c.logTerm), below)
+		install(t, s, below, 10, 3)
+		if got := s.contradicts(c.index, c.term); got != c.want {
+			t.Errorf("%s: contradicts(%d, %d) = %t", name, c.index, c.term, got)
+		}
+	}
+}

@@ -171,6 +171,9 @@ func (s *Stores) AdjustAppend(request *raft.AppendEntriesRequest, applied uint64
 	s.log.adjustAppend(request, applied)
 }
 
+// ContradictsSnapshot reports whether the newest snapshot is known to include another entry at index than one of term.
+func (s *Stores) ContradictsSnapshot(index, term uint64) bool { return s.log.contradicts(index, term) }
+
 // Tainted reports whether the log conflicts with the snapshot, so that this node must not lead.
 func (s *Stores) Tainted() bool { return s.log.tainted() }
 

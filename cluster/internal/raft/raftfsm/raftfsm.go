@@ -134,6 +134,9 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	return snapshot{frozen, state.Tree, extentOf(state), f}, nil
 }
 
+// SavedIndex returns the index of the state in the newest snapshot that Raft has taken or loaded, or 0.
+func (f *FSM) SavedIndex() uint64 { return f.saved.Load().index }
+
 // Freeze returns a snapshot of the applied state, and that state. It is safe for concurrent use.
 func (f *FSM) Freeze() (frozen raft.FSMSnapshot, state fsm.State, err error) {
 	f.machine.Lock()

@@ -40,6 +40,28 @@ func checkAppend(message *raft.AppendEntriesRequest) error {
 	return nil
 }
 
+// leaderLacksSnapshot reports whether an RPC proves that the current leader has other entries than this member's
+// snapshot. That needs a quorum that has lost committed entries. The member would skip the leader's entries up to
+// its snapshot, and apply the later ones to another state.
+func (t *Transport) leaderLacksSnapshot(message any) bool {
+	var leaderTerm, index, term uint64
+	switch message := message.(type) {
+	case *raft.InstallSnapshotRequest:
+		leaderTerm, index, term = message.Term, message.LastLogIndex, message.LastLogTerm
+	case *raft.AppendEntriesRequest:
+		leaderTerm, index, term = message.Term, message.PrevLogEntry, message.PrevLogTerm
+		covered := t.opt.Stores.SnapshotIndex()
+		for _, entry := range message.Entries { // if the last covered entry matches, so do the earlier ones
+			if entry == nil || entry.Index != index+1 || entry.Index > covered {
+				break
+			}
+			index, term = entry.Index, entry.Term
+		}
+	}
+	// A deposed leader may have other entries. The term is read last, so that it is not older than the snapshot.
+	return t.opt.Stores.ContradictsSnapshot(index, term) && leaderTerm >= t.opt.Raft.CurrentTerm() && t.trustsSender(message)
+}
+
 // hashicorp/raft handles heartbeats outside its main loop, so that they do not wait
 // for a follower's disk. But heartbeats change the term and the role, and nothing
 // orders that with the main loop:

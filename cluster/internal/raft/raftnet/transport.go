@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/membership/bootid"
 	"example.com/gstate/cluster/internal/raft/pipeline"
 	"example.com/gstate/cluster/internal/raft/raftstate"
+	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/storage"
@@ -137,6 +138,9 @@ func (t *Transport) handle(ctx context.Context, request raft.RPC, skipping *sync
 	switch _, snapshot := request.Command.(*raft.InstallSnapshotRequest); {
 	case t.opt.Voting.Probing():
 		request.Respond(nil, membership.ErrNoLog)
+	case t.leaderLacksSnapshot(request.Command):
+		t.opt.Tasks.Fail(errs.ErrSnapshotLost)
+		request.Respond(nil, errs.ErrSnapshotLost)
 	case snapshot:
 		t.install(ctx, request, skipping)
 	default:

@@ -123,6 +123,9 @@ func (r *Reader) readIndexFrom(ctx context.Context, leader string) (uint64, erro
 	}
 	var index uint64
 	err := r.Peers.CallNumbers(ctx, leader, kind, request, &index)
+	if err == nil {
+		err = r.CheckLeaderIndex(index)
+	}
 	return index, err
 }
 

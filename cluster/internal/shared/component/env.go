@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster/internal/leader/leadership"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/reads/applied"
+	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/internal/names"
@@ -26,6 +27,18 @@ type Env struct {
 	Names *names.Cache
 	Tasks *lifecycle.Group
 	Log   hclog.Logger
+	// StartIndex is the index of the state that a member has loaded from its snapshot at the start, or 0.
+	StartIndex uint64
 	// The timeouts are those of cluster.Config.
 	HeartbeatTimeout, ElectionTimeout, LeaderWait time.Duration
+}
+
+// CheckLeaderIndex stops the node if a read index, or the index of a new write, precedes StartIndex. Such an index
+// would count as applied, and can arrive before the entries that show the conflict.
+func (e *Env) CheckLeaderIndex(index uint64) error {
+	if index >= e.StartIndex {
+		return nil
+	}
+	e.Tasks.Fail(errs.ErrSnapshotLost)
+	return errs.ErrSnapshotLost
 }

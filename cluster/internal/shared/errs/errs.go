@@ -28,6 +28,11 @@ var (
 	ErrPeersMismatch  = errors.New("peer list does not match the existing cluster")
 )
 
+// ErrSnapshotLost stops a member whose snapshot has entries that the cluster has lost. Raft cannot undo those.
+// Package cluster does not export it.
+var ErrSnapshotLost = errors.New("the leader lacks entries of this member's snapshot, which can happen if disks ignore flushes " +
+	"or were restored from copies; keep this data directory, which has the lost writes, and restart the member with an empty one")
+
 // IsEnvironment reports whether the operating system refused an operation for a reason that says
 // nothing about the stored data: permissions, a read-only or full file system, too many open files,
 // a failed memory map and so on. The system errors that do mean lost data are few, so they are the

@@ -48,6 +48,9 @@ func (r *Forwarder) Route(ctx context.Context, leader string, commands [][]byte)
 	}
 	result, err := decodeForwarded(response)
 	if err == nil {
+		err = r.CheckLeaderIndex(result.Index)
+	}
+	if err == nil {
 		r.OnCommit(leader, result.Index, result.Term)
 	}
 	return result, err
