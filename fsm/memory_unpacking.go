@@ -125,25 +125,33 @@ func (p *growthPass) unpackingBelow(item tree.Item, v tree.Value) (charge int64,
 	return charge, grows
 }
 
-// maxTrialItems bounds the items that addsNothing builds.
+// maxTrialItems bounds the items that addsNothing builds or reads.
 const maxTrialItems = 1024
 
-// addsNothing reports whether a few plain writes and removals leave the tree no larger. It tries them,
+// addsNothing reports whether a few small writes and removals leave the tree no larger. It tries them,
 // because the bounds above assume that one longer field unpacks every ancestor, even if another field
 // becomes shorter. It returns false for operations that it cannot try.
 func (s State) addsNothing(model MemoryModel, operations []Operation) bool {
 	items, frees := 0, false
 	for _, o := range operations {
+		item, exists := s.Tree.Get(o.Path)
+		switch o.Kind {
+		case OpAdd, OpMin, OpMax, OpAppend, OpCreate:
+		case OpUnion, OpDifference, OpRemoveAt:
+			items += item.Count() // they read the whole array
+		default:
+			frees = frees || exists && len(o.Path) > 0
+		}
 		if items += o.Value.Size().Items; items > maxTrialItems {
 			return false
 		}
-		_, exists := s.Tree.Get(o.Path)
-		frees = frees || exists && len(o.Path) > 0
 	}
 	if !frees {
 		return false
 	}
-	edit := s.Tree.Edit()
+	d := newDraft(s.Tree, noSettings) // the trial ignores lifetimes
+	d.setLevel(s.Level)
+	edit := d.edit
 	for _, o := range operations {
 		var err error
 		switch o.Kind {
@@ -153,6 +161,8 @@ func (s State) addsNothing(model MemoryModel, operations []Operation) bool {
 			err = errors.Join(edit.Delete(o.Path), edit.Set(o.Path, o.Value))
 		case OpRemove, OpDelete:
 			err = edit.Delete(o.Path)
+		case OpAdd, OpMin, OpMax, OpAppend, OpCreate, OpUnion, OpDifference, OpRemoveAt:
+			_, err = d.dispatch(o)
 		default:
 			if !operationKinds[o.Kind].lifetime {
 				return false

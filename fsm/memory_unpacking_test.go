@@ -138,3 +138,23 @@ func TestOverwritingANestedRecordNeedsNoRoom(t *testing.T) {
 		}
 	}
 }
+
+// The removal frees less than the unpacking of either wide item would add.
+func TestConsumerThatEnlargesAWideItemNeedsNoRoom(t *testing.T) {
+	d := newDriver(t, KnownLevel)
+	d.must(write(OpSet, counters(40), "map"), write(OpSet, nulls(50), "list"), write(OpSet, text(500), "task"))
+	one := tree.IntValue(1)
+	for _, operations := range [][]Operation{
+		{deletion("task"), write(OpAdd, one, "map", "new")},
+		{deletion("task"), write(OpMax, one, "map", "new")},
+		{deletion("task"), write(OpCreate, one, "map")},
+		{deletion("task"), write(OpSet, one, "map", "new"), write(OpAdd, one, "map", "c1")},
+		{deletion("task"), write(OpAppend, one, "list")},
+		{deletion("task"), write(OpUnion, tree.ArrayValue(one), "list")},
+		{deletion("task"), write(OpRemoveAt, one, "list"), write(OpAppend, one, "list")},
+	} {
+		if g := d.State().MemoryDelta(Transaction{Operations: operations}); g.Alone > 0 {
+			t.Errorf("%v is charged %+v", operations, g)
+		}
+	}
+}
