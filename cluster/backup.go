@@ -68,7 +68,8 @@ func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.Sta
 	defer done()
 	// The lifetimes are listed, and then encoded, in memory. The tree is streamed.
 	state := n.applied.State()
-	lifetimes := state.Memory() - state.Tree.Root().Memory()
+	// The model of level 6 omits what on-leave operations reserve for wide records, which takes no memory here.
+	lifetimes := fsm.MemoryModel(6).State(state) - state.Tree.Root().NarrowMemory()
 	if state.Level < fsm.SmallRecordsLevel {
 		lifetimes /= 2 // the records of those levels are several times larger than their listing
 	}

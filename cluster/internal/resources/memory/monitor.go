@@ -44,6 +44,8 @@ type Usage struct {
 	OlderRelease         bool
 	// bounds is set during an upgrade to all limits of the state, of which this one leaves the least memory.
 	bounds []Bound
+	// wideSavings is by how much the tree counts less than by tree.Item.NarrowMemory.
+	wideSavings int64
 }
 
 // free is how much the state may still grow. It is negative above the limit.
@@ -79,7 +81,7 @@ func (m *Monitor) Usage() Usage {
 	}
 	bounds := m.Bounds(state)
 	u := slices.MinFunc(bounds, func(a, b Bound) int { return cmp.Compare(a.free(), b.free()) }).Usage
-	u.bounds = bounds
+	u.bounds, u.wideSavings = bounds, bounds[0].wideSavings
 	return u
 }
 
@@ -90,6 +92,7 @@ func (m *Monitor) UpgradedUsage() Usage { return m.ownBound(m.Applied.State()).U
 func (m *Monitor) ownBound(state fsm.State) Bound {
 	b := Bound{Model: fsm.MemoryModel(fsm.KnownLevel)}
 	b.Budget, b.State, b.LimitedBy = int64(m.Budget), b.Model.State(state), m.Self
+	b.wideSavings = state.Tree.Root().NarrowMemory() - state.Tree.Root().Memory()
 	smallest := b.Budget
 	if id, budget := m.budgets.smallest(); id != "" && (budget < smallest || m.Mirror) {
 		b.LimitedBy, smallest = id, budget

@@ -34,7 +34,7 @@ type Limiter struct {
 
 	mu sync.Mutex
 	// inFlight is the most that the admitted commands without a result can add.
-	inFlight int64
+	inFlight reservation
 	// released fires when inFlight decreases.
 	released lifecycle.Signal
 }
@@ -52,7 +52,7 @@ type admitted struct {
 	// it has its result.
 	alone bool
 	// reserved is the batch's contribution to Limiter.inFlight.
-	reserved int64
+	reserved reservation
 	// rejected lists the commands that do not fit, in order.
 	rejected []rejection
 }
@@ -91,7 +91,7 @@ func (l *Limiter) proposeFirst(ctx context.Context, commands [][]byte) (propose.
 	if decision.alone {
 		defer func() { <-l.turn }()
 	}
-	defer l.reserve(-decision.reserved)
+	defer l.reserve(decision.reserved.negated())
 	commands = commands[:decision.count]
 	if len(decision.rejected) == 0 {
 		return l.propose(ctx, commands)
@@ -126,15 +126,15 @@ func advancingFloor(resolved fsm.Header) []byte {
 // admitGrowth decides which commands fit, and reserves memory for them. It waits if
 // the decision depends on commands in flight.
 func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (decision admitted, _ error) {
-	bound := int64(0)
+	var bound reservation
 	for _, command := range commands {
-		bound += growthBound(command)
+		bound = bound.plus(growthBound(command))
 	}
-	if bound == 0 {
+	if bound.wide == 0 {
 		return admitted{count: len(commands)}, nil
 	}
 	// A new leader has yet to apply the tail of its log, or after a restart possibly all of it.
-	if l.applied.IsBehind() || bound > l.usage().Headroom() {
+	if l.applied.IsBehind() || bound.wide > l.usage().Headroom() {
 		if err := l.leaders.AwaitEstablished(ctx); err != nil {
 			return admitted{}, err
 		}
@@ -151,7 +151,7 @@ func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (decision 
 	}
 	inFlight, released := l.load()
 	diskFull := l.DiskFull != nil && l.DiskFull()
-	if u := l.usage(); u.State+inFlight+bound <= u.Limit/2 && !diskFull {
+	if u := l.usage(); u.State+inFlight.plus(bound).bytes(u) <= u.Limit/2 && !diskFull {
 		l.reserve(bound) // far from the limit, there is no need to decode
 		return admitted{count: len(commands), reserved: bound}, nil
 	}
@@ -171,13 +171,13 @@ func (l *Limiter) admitGrowth(ctx context.Context, commands [][]byte) (decision 
 }
 
 // growthBound returns an upper bound of a command's fsm.MemoryDelta without decoding it.
-func growthBound(command []byte) int64 {
+func growthBound(command []byte) reservation {
 	growth := fsm.CommandGrowth(command)
 	bound := int64(growth.Values) + int64(growth.Lifetimes) + int64(growth.Unpacking)
 	if growth.Shifts {
 		bound++ // the command must not overtake one that was admitted alone
 	}
-	return bound
+	return reservationOf(bound, int64(growth.Unpacking))
 }
 
 // memoryDemand is the memory that one command needs.
@@ -197,7 +197,7 @@ type memoryDemand struct {
 // demandOf returns the demand of a command. A malformed command has none, because the state machine
 // rejects it, and neither has one that only gets the stored result of its key.
 func demandOf(encoded []byte, state fsm.State) memoryDemand {
-	if growthBound(encoded) == 0 {
+	if growthBound(encoded).wide == 0 {
 		return memoryDemand{}
 	}
 	switch command, err := fsm.DecodeCommand(encoded); {
@@ -223,7 +223,7 @@ func demandOf(encoded []byte, state fsm.State) memoryDemand {
 // command that fits only once nothing else is in flight. Staged parts have a limit of
 // their own, so that a full cluster can be restored, and an abandoned restore blocks
 // no writes.
-func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFlight int64, diskFull bool) (decision admitted) {
+func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFlight reservation, diskFull bool) (decision admitted) {
 	l.room.follow(state, u)
 	for i, encoded := range commands {
 		d := demandOf(encoded, state)
@@ -237,7 +237,7 @@ func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFl
 				limit = max(limit, l.RestoreLimit())
 			}
 		}
-		pending := inFlight + decision.reserved
+		pending := inFlight.plus(decision.reserved).bytes(u)
 		coordinates := d.coordination != nil && d.coordination.Memory < u.Room()/2
 		fits := func(needs int64) bool {
 			return needs <= 0 || used+pending+needs <= limit || coordinates && l.room.take(*d.coordination, state, u, pending, needs)
@@ -260,7 +260,7 @@ func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFl
 			}
 			decision.rejected = append(decision.rejected, rejection{i, d.header, u.Full(used + pending + 1).Rejection()})
 		case fits(d.Net):
-			decision.reserved += max(d.Gross, 1) // even a command that adds nothing is in flight
+			decision.reserved = decision.reserved.plus(reservationOf(max(d.Gross, 1), d.Unpacking)) // even a command that adds nothing is in flight
 		case coordinates && pending > 0:
 			return decision // the pending commands may leave room
 		case overflows() && !(coordinates && fits(d.Alone)):
@@ -268,7 +268,7 @@ func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFl
 		case i > 0 || pending > 0:
 			return decision
 		default:
-			return admitted{count: 1, alone: true, reserved: d.Gross}
+			return admitted{count: 1, alone: true, reserved: reservationOf(d.Gross, d.Unpacking)}
 		}
 		decision.count++
 	}
@@ -276,17 +276,17 @@ func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFl
 }
 
 // load returns the bytes in flight, and a channel that is closed when they decrease.
-func (l *Limiter) load() (inFlight int64, released <-chan struct{}) {
+func (l *Limiter) load() (inFlight reservation, released <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.inFlight, l.released.Wait()
 }
 
-// reserve adds bytes, which may be negative, to those in flight.
-func (l *Limiter) reserve(bytes int64) {
+// reserve adds r, which may be negated, to the bytes in flight.
+func (l *Limiter) reserve(r reservation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.inFlight += bytes; bytes < 0 {
+	if l.inFlight = l.inFlight.plus(r); r.wide < 0 {
 		l.released.Fire()
 	}
 }
