@@ -228,7 +228,7 @@ func (i Item) Child(key string) (Item, bool) {
 	if i.rec != nil && i.rec.children != nil {
 		child = i.rec.children.item(key)
 	} else if i.packed != nil {
-		child = i.block().child(int(i.at), key)
+		return i.block().nested(int(i.at)).itemAt(Path{key})
 	}
 	return child, child.Exists()
 }

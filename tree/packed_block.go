@@ -99,18 +99,28 @@ func (b block) children(at, end int) children {
 	return c
 }
 
-// child returns the child with the given key of the entry at an offset, or the zero Item. It decodes no totals.
-func (b block) child(at int, key string) Item {
+// nested returns the block inside the entry at an offset, or nil if the entry has no children. It decodes no totals.
+func (b block) nested(at int) block {
 	_, content, next := b.entry(at)
 	if !b.isParent(content) || b[content+1] == 0 {
-		return Item{}
+		return nil
 	}
-	_, at = b.number(content + 3)
-	nested := b[at+8 : next]
-	if at = nested.find(key); at == 0 {
-		return Item{}
+	return b[b.skipNumber(content+3)+8 : next]
+}
+
+// itemAt returns the item at the non-empty path p in b, which may be nil.
+func (b block) itemAt(p Path) (item Item, exists bool) {
+	for ; b != nil; p = p[1:] {
+		at := b.find(p[0])
+		if at == 0 {
+			break
+		}
+		if len(p) == 1 {
+			return Item{packed: &b[0], size: uint16(len(b)), at: uint16(at)}, true
+		}
+		b = b.nested(at)
 	}
-	return Item{packed: &nested[0], size: uint16(len(nested)), at: uint16(at)}
+	return Item{}, false
 }
 
 // isParent reports whether the content at an offset is an array or object.
@@ -179,6 +189,14 @@ func (b block) longNumber(at int) (uint64, int) {
 	return n, at + size
 }
 
+// skipNumber returns the offset after the varint at an offset.
+func (b block) skipNumber(at int) int {
+	for b[at] >= 0x80 {
+		at++
+	}
+	return at + 1
+}
+
 // text reads a string with its length. The string shares memory with b.
 func (b block) text(at int) (string, int) {
 	n, at := b.number(at)
@@ -200,7 +218,7 @@ func (b block) first() int {
 
 // key returns the key of the entry at an offset, and the offset of the next entry.
 func (b block) key(at int) (key string, next int) {
-	// Both lengths usually take one byte, and every search runs this once for each entry.
+	// Both lengths usually take one byte, and every scan runs this once for each entry.
 	if n := int(b[at]); n < 0x80 && b[at+1+n] < 0x80 {
 		return unsafe.String(&b[at+1], n), at + 2 + n + int(b[at+1+n]>>1)
 	}
@@ -216,7 +234,17 @@ func (b block) find(key string) int {
 		return d.find(b, at, key)
 	}
 	for at < len(b) {
-		other, next := b.key(at)
+		var other string
+		var next int
+		// This is key without a call, and also fast for a nested block, whose length takes two bytes.
+		switch n := int(b[at]); {
+		case n < 0x80 && b[at+1+n] < 0x80:
+			other, next = unsafe.String(&b[at+1], n), at+2+n+int(b[at+1+n]>>1)
+		case n < 0x80 && b[at+2+n] < 0x80:
+			other, next = unsafe.String(&b[at+1], n), at+3+n+int(b[at+1+n]&0x7f>>1)+int(b[at+2+n])<<6
+		default:
+			other, next = b.key(at)
+		}
 		if other == key {
 			return at
 		}
@@ -256,7 +284,7 @@ func (b block) entry(at int) (key string, content, next int) {
 	rest, at := b.number(at)
 	next = at + int(rest>>1)
 	for range 3 * (rest & 1) {
-		_, at = b.number(at)
+		at = b.skipNumber(at)
 	}
 	return key, at, next
 }

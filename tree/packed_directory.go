@@ -25,7 +25,7 @@ func keyTag(key string) (tag byte) {
 
 // directory returns the directory of b, which may be empty, and the offset of the first entry.
 func (b block) directory() (d directory, first int) {
-	_, at := b.number(sumBytes)
+	at := b.skipNumber(sumBytes)
 	first = at + 1 + int(b[at])*directoryEntryBytes
 	return directory(b[at+1 : first]), first
 }

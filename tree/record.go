@@ -109,13 +109,13 @@ func (r *record) itemAt(p Path) (item Item, exists bool) {
 			return Item{}, false
 		}
 	}
-	item = Item{rec: r}
-	for _, key := range p {
-		if item, exists = item.Child(key); !exists {
-			return Item{}, false
-		}
+	if len(p) == 0 {
+		return Item{rec: r}, true
 	}
-	return item, true
+	if !r.isPacked() {
+		return Item{}, false
+	}
+	return r.children.block().itemAt(p)
 }
 
 // with returns r with item at the non-empty path p. Missing ancestors are created without revisions.
