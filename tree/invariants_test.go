@@ -88,7 +88,9 @@ func checkChildren(t testing.TB, r *record, p Path) (sum digestSum) {
 	if r.isPacked() && int(r.children.inner) != inner {
 		t.Fatalf("item %q: the greatest span of a child is %d, want %d", p, r.children.inner, inner)
 	}
-	within := func(l blockLimits) bool { return length > 0 && max(length, inner) <= l.children && l.fit(all) }
+	within := func(l blockLimits) bool {
+		return length > 0 && max(length, inner) <= l.children && l.fit(all) && (narrowLimits().fit(all) || naiveSections(r) <= maxSections)
+	}
 	if packed := r.isPacked(); packed && !within(keepLimits()) || !packed && within(packLimits()) {
 		t.Fatalf("item %q with %d children of %d bytes: packed is %v", p, length, all.bytes, packed)
 	}
@@ -104,10 +106,23 @@ func naiveSpan(r *record) (span int) {
 	if r.isLeaf() {
 		return 0
 	}
+	named := false
 	for child := range r.children.all() {
-		span = max(span, naiveSpan(child))
+		span, named = max(span, naiveSpan(child)), named || !isIndex(child.key)
+	}
+	if narrow := narrowLimits(); named && (max(span, r.children.len()) > narrow.children || !narrow.fit(r.children.totals)) {
+		return maxKeptChildren + 1
 	}
 	return max(span+r.children.len(), 1)
+}
+
+func naiveSections(r *record) (n int) {
+	for child := range r.children.all() {
+		if !child.isLeaf() && !isIndex(child.key) {
+			n += 1 + naiveSections(child)
+		}
+	}
+	return n
 }
 
 // checkPage checks the structure and key order of the B-tree rooted at p, and returns its height.

@@ -62,19 +62,22 @@ func (v Value) UnpackedMemoryAt(key string) int64 { return v.totalsAt(key).unpac
 
 // totalsAt returns the totals of an item with the given key and the value v.
 func (v Value) totalsAt(key string) totals {
-	sum, _ := v.extent(len(key))
+	sum, _, _ := v.extent(len(key))
 	return sum
 }
 
-// extent returns the totals and the span of an item with the value v and a key of the given length.
-func (v Value) extent(keyBytes int) (sum totals, span int) {
+// extent returns the totals and the span of an item with the value v and a key of the given length,
+// and its sections if that key is not an index.
+func (v Value) extent(keyBytes int) (sum totals, span, sections int) {
 	if v.isLeaf() {
-		return totals{bytes: keyBytes + v.leafBytes(), count: 1, links: v.linkWeight()}, 0
+		return totals{bytes: keyBytes + v.leafBytes(), count: 1, links: v.linkWeight()}, 0, 0
 	}
-	inner := 0
-	add := func(child totals, childSpan int) {
+	inner, named := 0, false
+	add := func(child totals, childSpan, childSections int) {
 		sum.add(totals{}, child)
-		inner = max(inner, childSpan)
+		if inner = max(inner, childSpan); named {
+			sections += childSections
+		}
 	}
 	digits, next := 1, 10
 	for i, element := range v.elements() {
@@ -84,14 +87,19 @@ func (v Value) extent(keyBytes int) (sum totals, span int) {
 		add(element.extent(digits))
 	}
 	for _, m := range v.members() {
+		named = named || !isIndex(m.key) // indexes sort first
 		add(m.value.extent(len(m.key)))
 	}
-	if max(v.Len(), inner) <= maxPackedChildren && packLimits().fit(sum) {
+	span = maxKeptChildren + 1
+	if max(v.Len(), inner) <= maxPackedChildren && packLimits().fit(sum) && sectionsFit(sum, sections) {
 		c := children{totals: sum, length: int32(v.Len()), inner: uint8(inner)}
 		sum.saved = sum.saved.plus(c.packingSaves())
+		if !named || narrowLimits().hold(&c) {
+			span = max(v.Len()+inner, 1)
+		}
 	}
 	sum.add(totals{}, totals{bytes: keyBytes, count: 1})
-	return sum, max(v.Len()+inner, 1)
+	return sum, span, sections + 1
 }
 
 // ErrMemory means that [DecodeWithin] stopped because the tree exceeds its limit.

@@ -61,7 +61,11 @@ func (c *children) credit(credited int32) savedUnits {
 //
 // An array or object is packed if it has at most 60 children, 256 descendants and 4,096 bytes below it (see
 // [Item.Bytes]), and no link. The arrays and objects on any one path below it may have 60 children together.
-// It then counts 48 bytes more, and each child 180 less. That discount is given to at most 60 children
+// With more than 64 descendants or 1,024 bytes, it may contain only 12 arrays and objects, apart from those at or below an index.
+// An object above that size, or with more than 32 children of its own or on a path below it, keeps its ancestors from
+// being packed, unless all its keys are indexes.
+//
+// A packed item counts 48 bytes more, and each child 180 less. That discount is given to at most 60 children
 // along any one path, the deepest first.
 func (i Item) PackingSaves() int64 { return i.packingSaves().all }
 
@@ -74,6 +78,7 @@ func (i Item) packingSaves() savedMemory {
 
 // StoredMemory is like [Item.Memory], but a child of a packed array or object counts only what it takes
 // there. The results for an item's children therefore add up to less than the result for the item.
+// A parent that has grown slightly beyond the limits may still be packed, so the result can differ between equal trees.
 func (i Item) StoredMemory() int64 {
 	if i.packed != nil {
 		return i.Memory() - (itemMemory - packedItemMemory)

@@ -8,8 +8,8 @@ import (
 
 // The descendants of a small array or object are packed: they are stored as one block of bytes
 // instead of one record each. That takes a quarter of the memory for a typical struct, and
-// the garbage collector does not scan it. Children within packLimits are always packed, and only those count
-// as packed, so equal trees have equal memory estimates.
+// the garbage collector does not scan it. Children within packLimits and the rules of packed_wide.go are always
+// packed, and only those count as packed, so equal trees have equal memory estimates.
 //
 // The methods of children hide the difference. A record that they return for a packed child is a
 // temporary copy without an owner or a digest, so its address does not identify the child.
@@ -50,12 +50,12 @@ func (l blockLimits) hold(c *children) bool {
 }
 
 // span returns the greatest sum of the lengths of the arrays and objects on one path down from r,
-// where an empty one counts as 1. It is 0 for a leaf, and above every limit if r has unpacked children.
+// where an empty one counts as 1. It is 0 for a leaf, and above every limit if r has unpacked children or is a wide object.
 func (r *record) span() uint8 {
 	switch c := r.children; {
 	case c == nil:
 		return 0
-	case c.root != nil:
+	case c.root != nil || c.isWideObject():
 		return math.MaxUint8
 	default:
 		return max(uint8(c.length)+c.inner, 1)
@@ -107,12 +107,18 @@ func (c *children) pack(o *owner, records []*record) bool {
 	if len(records) == 0 || len(records) > limits.children {
 		return false
 	}
-	sum, nested := totals{}, false
+	sum, sections, nested := totals{}, 0, false
 	for _, r := range records {
 		if !o.packs(r) || int(r.span()) > limits.children {
 			return false
 		}
 		if sum.add(totals{}, r.totals()); !limits.fit(sum) {
+			return false
+		}
+		if sections <= maxSections {
+			sections += r.sections()
+		}
+		if !sectionsFit(sum, sections) {
 			return false
 		}
 		nested = nested || !r.isLeaf()
@@ -136,7 +142,7 @@ func (c *children) packValue(v Value, revision uint64, maxItems int) bool {
 	}
 	var scratch [scratchBytes]byte
 	var below children
-	b, nested := appendHeader(scratch[:0], revision), false
+	b, sections, nested := appendHeader(scratch[:0], revision), 0, false
 	child, list := record{created: revision, modified: revision, version: 1}, v.list()
 	for i := range list.len() {
 		key, value := list.at(i)
@@ -145,8 +151,9 @@ func (c *children) packValue(v Value, revision uint64, maxItems int) bool {
 			if !below.packValue(value, revision, maxItems-int(c.count)-1) || child.span() > maxPackedChildren {
 				return false
 			}
+			sections += child.sections()
 		}
-		if c.add(totals{}, child.totals()); !packLimits().fit(c.totals) {
+		if c.add(totals{}, child.totals()); !packLimits().fit(c.totals) || !sectionsFit(c.totals, sections) {
 			return false
 		}
 		b = appendEntry(b, &child, revision)
@@ -167,6 +174,9 @@ func (c *children) putPacked(r *record, limits blockLimits) bool {
 		length, old = c.len(), c.itemAt(from).totals()
 	}
 	if sum.add(old, r.totals()); length > limits.children || !limits.fit(sum) {
+		return false
+	}
+	if !narrowLimits().fit(sum) && !c.sectionsFitAfter(sum, r.sections()-c.block().sectionsIn(from, to)) {
 		return false
 	}
 	c.replacePacked(from, to, r, length)

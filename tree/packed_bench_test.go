@@ -52,7 +52,7 @@ func BenchmarkSmallMaps(b *testing.B) {
 	for _, n := range []int{8, 24, 50} {
 		run("counters", n, mixedField, func(e *Edit, i int) error { return e.Set(paths[i%n], IntValue(int64(i))) })
 	}
-	for _, n := range []int{8, 20, 45, 55} {
+	for _, n := range []int{8, 12, 20, 45, 55} {
 		run("queue", n, func(int) Value { return entry }, func(e *Edit, i int) error {
 			if i%2 == 0 {
 				return e.Set(paths[(i/2+n)%len(paths)], entry)
@@ -72,7 +72,7 @@ func BenchmarkSmallMaps(b *testing.B) {
 
 // BenchmarkWideField reads one field of one of many records.
 func BenchmarkWideField(b *testing.B) {
-	for _, c := range []struct{ records, fields int }{{1, 40}, {100, 8}, {100, 24}, {100, 40}, {10_000, 40}} {
+	for _, c := range []struct{ records, fields int }{{1, 40}, {8, 12}, {20, 5}, {100, 8}, {100, 24}, {100, 40}, {10_000, 40}} {
 		b.Run(fmt.Sprintf("%dx%d", c.records, c.fields), func(b *testing.B) {
 			e, record := New().Edit(), fieldsOf(c.fields, mixedField)
 			for i := range c.records {

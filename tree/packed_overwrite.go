@@ -83,7 +83,8 @@ func (w writer) overwritePacked(old *record, list valueList) (r *record, changed
 		saved = make([]record, 0, countSimple(writes))
 	}
 	base, _ := b.header()
-	limits := w.owner.limits(keepLimits())
+	limits, addedSections := w.owner.limits(keepLimits()), 0
+	fits := func(t totals) bool { return limits.fit(t) && old.children.sectionsFitAfter(t, addedSections) }
 	entries, kept, changes, nested := make(block, 0, scratchBytes), len(b), writes[:0], false
 	var replaced, tooLarge *record
 	for _, write := range writes {
@@ -92,7 +93,7 @@ func (w writer) overwritePacked(old *record, list valueList) (r *record, changed
 		_, end := b.read(int(write.from), &after)
 		grown := sum
 		if write.simple {
-			if grown.bytes += value.leafBytes() - after.value.leafBytes(); !limits.fit(grown) {
+			if grown.bytes += value.leafBytes() - after.value.leafBytes(); !fits(grown) {
 				done = int(write.position)
 				break
 			}
@@ -108,7 +109,8 @@ func (w writer) overwritePacked(old *record, list valueList) (r *record, changed
 			if !childChanged {
 				continue
 			}
-			if grown.add(replaced.totals(), child.totals()); !limits.fit(grown) || !child.packable() {
+			addedSections += child.sections() - replaced.sections()
+			if grown.add(replaced.totals(), child.totals()); !fits(grown) || !child.packable() {
 				tooLarge, done = child, int(write.position)+1
 				break
 			}

@@ -20,7 +20,9 @@ func Wide() []Shape {
 		{"40 fields", func(n int) map[string]any { return flat(n, 40) }},
 		{"60 fields", func(n int) map[string]any { return flat(n, 60) }},
 		{"8 lines", func(n int) map[string]any { return order(n, 8) }},
+		{"20 lines", func(n int) map[string]any { return order(n, 20) }},
 		{"30 lines", func(n int) map[string]any { return order(n, 30) }},
+		{"profile", profile},
 		{"1 kB of text", func(n int) map[string]any {
 			record := flat(n, 8)
 			record["text"] = strings.Repeat(fmt.Sprintf("%07d ", n), 128)
@@ -39,6 +41,17 @@ func flat(n, fields int) map[string]any {
 			record[key] = fmt.Sprintf("value-%04d", (n+i)%10_000)
 		}
 	}
+	return record
+}
+
+func profile(n int) map[string]any {
+	address, tags := flat(n, 6), make([]any, 10)
+	address["position"] = flat(n, 2)
+	for i := range tags {
+		tags[i] = fmt.Sprintf("tag-%04d", (n+i)%10_000)
+	}
+	record := flat(n, 30)
+	record["home"], record["work"], record["settings"], record["tags"] = address, address, flat(n, 12), tags
 	return record
 }
 
