@@ -128,9 +128,17 @@ func Inspect(dir string, storage *Storage, entry func(FolderEntry)) (Folder, err
 		return f, err
 	}
 	machine := fsm.New(nil)
+	// The lock comes first, because a stopping member deletes its oldest snapshot when it has written a new one.
+	store, logDamage := f.openLog(dir, storage.backend())
 	f.readSnapshots(dir, machine)
-	if f.failure == nil {
-		f.readLog(dir, storage.backend(), machine, entry)
+	for _, err := range logDamage {
+		f.addDamage(err)
+	}
+	if store != nil {
+		f.addDamage(logfile.CatchFaults(func() error {
+			defer store.Close()
+			return f.readLog(store, machine, entry)
+		}))
 	}
 	f.HistoryDamage = history.Verify(history.Dir(filepath.Join(dir, datadir.HistoryDir)))
 	if i := slices.IndexFunc(f.HistoryDamage, errs.IsEnvironment); i >= 0 {
@@ -182,34 +190,43 @@ func (f *Folder) readSnapshots(dir string, machine *fsm.Machine) {
 	}
 }
 
-// readLog reads the term, the vote and the entries, and applies the entries to machine.
-func (f *Folder) readLog(dir string, backend *logfile.Backend, machine *fsm.Machine, entry func(FolderEntry)) {
+// openLog locks and opens the log, or its readable part. The store is nil if nothing can be read.
+// The problems are for addDamage.
+func (f *Folder) openLog(dir string, backend *logfile.Backend) (store logfile.Store, problems []error) {
 	if _, err := os.Stat(backend.Path(dir)); err != nil {
-		f.addDamage(err)
-		return
+		return nil, []error{err}
 	}
-	f.addDamage(logfile.CatchFaults(func() error {
-		store, err := datadir.AfterStop(dir, func() (logfile.Store, error) { return backend.OpenReadOnly(dir) })
+	err := logfile.CatchFaults(func() error {
+		opened, err := datadir.AfterStop(dir, func() (logfile.Store, error) { return backend.OpenReadOnly(dir) })
 		if damage := (*logfile.DamageError)(nil); errors.As(err, &damage) {
-			f.addDamage(err)
-			if store, err = damage.ViewReadable(); errors.Is(err, ErrCorrupt) {
+			problems = append(problems, err)
+			if opened, err = damage.ViewReadable(); errors.Is(err, ErrCorrupt) {
 				return nil // nothing is readable, and the damage is recorded
 			}
 		}
-		if errors.Is(err, ErrCorrupt) || errors.Is(err, ErrVersion) {
+		switch {
+		case errors.Is(err, ErrCorrupt) || errors.Is(err, ErrVersion):
 			return err
+		case err != nil: // a Storage reports damage as ErrCorrupt, so this is something else
+			f.failure = cmp.Or(f.failure, err)
+		default:
+			store = opened
 		}
-		if err != nil { // a Storage reports damage as ErrCorrupt, so this is something else
-			f.failure = err
-			return nil
-		}
-		defer store.Close()
-		f.Term, f.VotedFor, f.VotedIn, err = storage.ReadVote(store)
-		f.addDamage(err)
-		f.Identity, err = storage.ReadIdentity(store)
-		f.addDamage(err)
-		return f.readEntries(store, machine, entry)
-	}))
+		return nil
+	})
+	return store, append(problems, err)
+}
+
+// readLog reads the term, the vote and the entries, and applies the entries to machine, unless the inspection has failed.
+func (f *Folder) readLog(store logfile.Store, machine *fsm.Machine, entry func(FolderEntry)) (err error) {
+	if f.failure != nil {
+		return nil
+	}
+	f.Term, f.VotedFor, f.VotedIn, err = storage.ReadVote(store)
+	f.addDamage(err)
+	f.Identity, err = storage.ReadIdentity(store)
+	f.addDamage(err)
+	return f.readEntries(store, machine, entry)
 }
 
 // readEntries calls entry for each log entry. It applies the entries that follow the snapshot, up

@@ -48,8 +48,13 @@ func TestNextProcessWaitsForAShutdownSnapshot(t *testing.T) {
 				go old.Shutdown(t.Context())
 				<-begun
 				if c.inspect {
-					if _, err := cluster.Inspect(dir, c.storage, nil); !errors.Is(err, c.want) {
+					found, err := cluster.Inspect(dir, c.storage, nil)
+					if !errors.Is(err, c.want) {
 						t.Errorf("Inspect returned %v, want %v", err, c.want)
+					}
+					// A snapshot that is listed before the stop ends may be deleted, and would count as damaged.
+					if err == nil && (len(found.Damage) > 0 || len(found.Snapshots) == 0 || found.Snapshots[0].Revision != old.Tree().Revision()) {
+						t.Errorf("Inspect found the snapshots %+v and the damage %v, want the snapshot of the stop", found.Snapshots, found.Damage)
 					}
 					return
 				}
