@@ -44,9 +44,10 @@ func (w nestedWorkload) operation(int) Operation {
 }
 
 func TestAdmissionCoversTheUnpackingOfNestedItems(t *testing.T) {
-	const rounding = 8
 	for seed := range uint64(tier.Pick(8, 400)) {
 		w, d, model := nestedWorkload{rand.New(rand.NewPCG(seed, 9)), 1 + 3*int(seed/4%2)}, newDriver(t, KnownLevel), []MemoryModel{ownModel, 4, ownModel, narrowModel}[seed%4]
+		// Net rounds down the 9/8 of each element's bytes, so its error grows with the length of the lists.
+		rounding := int64(8 * w.scale)
 		for round := range 300 {
 			if seed%4 == 2 && round%20 == 0 { // takes the state to both sides of the minimum in MemoryModel.items
 				deferred := series(w.IntN(3), func(int) Operation { return write(OpSet, text(1), "y") })
