@@ -55,10 +55,30 @@ func (r *record) keptMemory() int64 {
 	return allocated(len(r.key), 1) + allocated(size, 1)
 }
 
-// keptPath returns a copy of p, the path of r, whose keys are not parts of a block.
+// keptMatchMemory returns what kept adds to the matchMemory of r. That already includes the key, and
+// children, which a leaf does not have.
+func (r *record) keptMatchMemory() int64 {
+	size := r.keptMemory() - allocated(len(r.key), 1)
+	if r.isCopy() && strings.Contains(r.key, `\`) {
+		size += allocated(len(r.key), 1) // for the keys that keptPath cannot share
+	}
+	if r.isLeaf() {
+		size -= childrenMemory
+	}
+	return max(size, 0)
+}
+
+// keptPath returns a copy of p, the path of the match r, whose keys are not parts of a block.
+// The key of r is the text of p, so it contains every key that needs no escapes.
 func (r *record) keptPath(p Path) Path {
-	if p = slices.Clone(p); r.isCopy() {
-		for i, key := range p {
+	if p = slices.Clone(p); p == nil || !r.isCopy() {
+		return p
+	}
+	text := r.key
+	for i, key := range p {
+		if at := strings.Index(text, key); at >= 0 {
+			p[i], text = text[at:at+len(key)], text[at+len(key):]
+		} else {
 			p[i] = strings.Clone(key)
 		}
 	}

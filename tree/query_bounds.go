@@ -59,8 +59,10 @@ func mapBound(s *shape, r *record) int64 {
 	all += 2 * int64(r.children.packedSize) // the children's keptMemory
 	add := func(child *record, match int64) {
 		var size int64
-		if child.isCopy() {
-			match += child.keptMemory() + max(match-recordMemory-childrenMemory, 0) // with the keys of its path
+		if match > 0 {
+			match += child.keptMatchMemory()
+		} else {
+			match = child.keptMemory()
 		}
 		if nested {
 			size = partBound(s.each, child)
@@ -108,7 +110,10 @@ func (p pattern) measure(r *record, at patternState, depth, text int, found func
 		next, matches := p.step(at, child.key)
 		length := text + 1 + len(child.key)
 		if !isBare(child.key) {
-			length = text + 1 + len(appendQuoted(make([]byte, 0, 64), child.key))
+			quoted := len(appendQuoted(make([]byte, 0, 64), child.key))
+			if length = text + 1 + quoted; quoted > len(child.key)+2 {
+				length += quoted // keptPath copies a key that has escapes
+			}
 		}
 		if matches {
 			found(child, matchMemory(depth+1, length))

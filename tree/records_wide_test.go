@@ -118,6 +118,39 @@ func TestResultsDoNotKeepReplacedBlocks(t *testing.T) {
 	}
 }
 
+// A watch that fitted in a node's account must still fit once its records are packed.
+func TestMatchesOfShortFieldsCountNoMoreInPackedRecords(t *testing.T) {
+	packed := setInEach(t, articles(t).Edit(), textOf(64), "short")
+	unpacked := setInEach(t, packed.Edit(), textOf(5000), "text")
+	for _, text := range []string{`users[match *.age]`, `users[match *.name]`, `users[match *.short]`} {
+		q := parsed(t, text)()[0]
+		counted, _ := q.Result(packed).Memory()
+		if want, _ := q.Result(unpacked).Memory(); counted > want {
+			t.Errorf("%s counts %d bytes, and %d without packing", text, counted, want)
+		}
+		if bound, want := q.ResultMemory(packed), q.ResultMemory(unpacked); bound > want {
+			t.Errorf("%s reserves %d bytes, and %d without packing", text, bound, want)
+		}
+	}
+}
+
+func TestMatchesInPackedRecordsCountTheirHeap(t *testing.T) {
+	for _, key := range []string{"bio", strings.Repeat(`"escapes"`, 8)} {
+		for _, size := range []int{64, 65, 300} {
+			old := setInEach(t, articles(t).Edit(), textOf(size), key)
+			q := parsed(t, fmt.Sprintf("users[match *.%v]", tree.Path{key}))()[0]
+			next := setInEach(t, old.Edit(), textOf(3), "team")
+			result := q.Result(old).Next(old, next)
+			heap := heapBytes()
+			counted, _ := result.Memory()
+			heap -= heapBytes()
+			if bound := q.ResultMemory(next); heap < 100*wideRecords || heap > min(counted, bound) {
+				t.Errorf("%s of %d bytes: the result takes %d bytes, counts %d and reserves %d", key, size, heap, counted, bound)
+			}
+		}
+	}
+}
+
 func parsed(t *testing.T, text string) func() []tree.Query {
 	q, err := tree.ParseQueryText(text)
 	if err != nil {

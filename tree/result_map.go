@@ -79,7 +79,8 @@ func (s *shape) entryFor(path Path, child *record) *listEntry {
 	case !s.selection.where.holds(nil, child):
 		return nil
 	}
-	one := &listEntry{candidate: s.selection.candidate(nil, child.keptPath(path), child.kept())}
+	child = child.kept()
+	one := &listEntry{candidate: s.selection.candidate(nil, child.keptPath(path), child)}
 	if !s.selection.isAfter(one.candidate, chronological) {
 		return nil
 	}

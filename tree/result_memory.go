@@ -87,7 +87,7 @@ func (one *listEntry) footprint(s *shape) footprint {
 	size := footprint{entryMemory, valueMemory * 9 / 8}
 	if !s.isPage() { // otherwise these belong to the source
 		if size.structure = s.selection.entryMemory(); one.path != nil {
-			size.structure += matchMemory(len(one.path), len(one.record.key)) + one.record.keptMemory()
+			size.structure += matchMemory(len(one.path), len(one.record.key)) + one.record.keptMatchMemory()
 		} else if one.part == nil || one.part.record == nil { // otherwise the part counts the copy
 			size.structure += one.record.copyMemory()
 		}
