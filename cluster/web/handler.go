@@ -264,6 +264,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if writes && r.Header.Get(api.KeyHeader) != "" {
 		endpoint.takes = append(slices.Clip(endpoint.takes), api.RetryParameter)
 	}
+	if writes && r.Header.Get(api.RequireKeyHeader) != "" {
+		endpoint.takes = append(slices.Clip(endpoint.takes), api.FirstParameter)
+	}
 	if err := h.authorize(c, endpoint.who); err != nil {
 		return err
 	}

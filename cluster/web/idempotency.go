@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/writes/author"
@@ -30,13 +29,11 @@ func (c *call) attachKey() error {
 		return invalid("header %s has %d bytes, expected 1 to %d", api.KeyHeader, len(key), maxKeyBytes)
 	}
 	request := &idempotency.Request{Caller: callerOf(c.r), Key: key, Content: sha256.New(), Since: c.retrySince}
-	if text, ok := strings.CutPrefix(c.r.Header.Get(api.RequireKeyHeader), "since="); ok && c.retrySince == nil {
-		if request.FirstSince, err = pointerTo(parseRevision("header "+api.RequireKeyHeader, text)); err != nil {
-			return err
-		}
+	if c.retrySince == nil {
+		request.FirstSince = c.firstSince
 	}
 	query := c.r.URL.Query()
-	for _, name := range []string{"timeout", "progress", api.RetryParameter} { // a retry may change these
+	for _, name := range []string{"timeout", "progress", api.RetryParameter, api.FirstParameter} { // a retry may change these
 		query.Del(name)
 	}
 	fmt.Fprintf(request.Content, "%s %q %q %q %q %q %t\n", c.r.Method, c.r.URL.Path, []string(c.path), query.Encode(),

@@ -78,6 +78,8 @@ type options struct {
 	dryRun bool
 	// retrySince is a revision from before the first attempt of a write, or nil.
 	retrySince *uint64
+	// firstSince is the same for a first attempt that its repetition may overtake.
+	firstSince *uint64
 	// list requests each mirror in addition to the summary.
 	list bool
 }
@@ -123,6 +125,8 @@ func (o *options) set(name, text string) (err error) {
 		o.unmodified, err = pointerTo(parseRevision(label, text))
 	case api.RetryParameter:
 		o.retrySince, err = pointerTo(parseRevision(label, text))
+	case api.FirstParameter:
+		o.firstSince, err = pointerTo(parseRevision(label, text))
 	case "if-held":
 		o.held, err = pointerTo(parseHeld(text))
 	case "path":

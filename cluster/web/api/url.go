@@ -39,11 +39,13 @@ const KeyHeader, RetryParameter = "Idempotency-Key", "retry-since"
 
 // RequireKeyHeader, with any value, makes a write fail with [CodeLevel] if the cluster's feature level
 // is too low for [KeyHeader]. Without it, the key is then ignored, as earlier releases do.
-//
-// The value "since=N" is for a first attempt that may be repeated before it has ended. That attempt fails
-// with [CodeGivenUp] if its key is unknown, and may have been discarded since the revision N. A node that
-// supports this value has the header, with the value "since", in its responses.
 const RequireKeyHeader = "Gstate-Require-Key"
+
+// FirstParameter is like [RetryParameter], for a first attempt that may be repeated before it has ended. That
+// attempt fails with [CodeGivenUp] if its key is unknown, and may have been discarded since the revision.
+// The request must have [RequireKeyHeader]. A node that supports the parameter has that header, with the
+// value "since", in its responses. Nodes of v0.6.0 and earlier reject the parameter.
+const FirstParameter = "first-since"
 
 // LockRoot is the URL path of a lock's holder. The routes acquire, refresh and release are below it.
 const LockRoot = "/v1/lock"

@@ -42,7 +42,7 @@ type route struct {
 	// revision is that of the last probe or write. keyless is when a node last rejected a key.
 	revision uint64
 	keyless  time.Time
-	// checksSince has, for each base URL, whether its last response showed support for request.firstSince.
+	// checksSince has, for each base URL, whether its last response showed support for api.FirstParameter.
 	checksSince map[string]bool
 }
 

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/errtext"
 )
 
 // largeWriteBytes is the size above which a slow write may still be uploading. A second upload would
@@ -46,7 +48,7 @@ func (a attempt) mayApply() bool {
 	return errors.Is(a.err, ErrOutcomeUnknown) && (!responded || p.Write != "0-0")
 }
 
-// recordSupport notes whether the node at base supports request.firstSince.
+// recordSupport notes whether the node at base supports api.FirstParameter.
 func (r *route) recordSupport(base string, response http.Header) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,7 +69,10 @@ func (r *route) mayOvertake(base string) bool {
 // hedgeWrite sends the write r, with overlapping attempts if that is safe. since is an earlier revision, or 0.
 func (c *Client) hedgeWrite(ctx context.Context, r request, since uint64, deadline time.Time) attempt {
 	if len(c.bases) > 1 && r.mayOverlap() {
-		if a := c.overlap(ctx, r, since, deadline); !errors.Is(a.err, ErrGivenUp) {
+		a := c.overlap(ctx, r, since, deadline)
+		// Behind a load balancer, the write may reach an older node than the last request did.
+		unsupported := errors.Is(a.err, ErrInvalid) && errtext.IsUnknownParameter(a.err, api.FirstParameter)
+		if !unsupported && !errors.Is(a.err, ErrGivenUp) {
 			return a
 		}
 	}
@@ -82,8 +87,10 @@ var errOvertaken = errors.New("the write was repeated at another node")
 // their key has been discarded, so both attempts carry since. The error is ErrGivenUp if nothing was
 // applied because the cluster's keys do not reach back that far.
 func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline time.Time) attempt {
-	const overtaken = -1
-	var current atomic.Int64 // the index of the first attempt's address, or overtaken once it is repeated
+	// current is the index of the first attempt's address, unguarded if that attempt lacks since, or overtaken once it is repeated.
+	const overtaken, unguarded = -1, -2
+	var current atomic.Int64
+	current.Store(unguarded)
 	decides := func(a attempt) bool { return a.err == nil || a.isStored() && r.isOneCommand() }
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -93,7 +100,7 @@ func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline 
 	timer := time.AfterFunc(min(hedgeDelay, c.timeout/time.Duration(len(c.bases))), func() {
 		defer close(repeated)
 		slow := int(current.Load())
-		if !c.route.mayOvertake(c.bases[slow]) {
+		if slow == unguarded {
 			return
 		}
 		index, ok := c.findOther(probing, slow, len(r.body) > largeWriteBytes, deadline)
@@ -105,16 +112,19 @@ func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline 
 			cancel()
 		}
 	})
-	bounded := r
-	bounded.firstSince = &since
 	first := c.sendOnce(ctx, deadline, func(base string) ([]byte, error) {
+		sent, index := r, unguarded
+		if c.route.mayOvertake(base) {
+			sent.set(api.FirstParameter, strconv.FormatUint(since, 10))
+			index = slices.Index(c.bases, base)
+		}
 		// The next node may be one that must not be overtaken, so it gets the write only if the repetition has failed.
-		if current.Swap(int64(slices.Index(c.bases, base))) == overtaken {
+		if current.Swap(int64(index)) == overtaken {
 			if <-repeated; decides(again) || again.mayApply() {
 				return nil, errOvertaken
 			}
 		}
-		return c.callNode(ctx, base, bounded, time.Until(deadline))
+		return c.callNode(ctx, base, sent, time.Until(deadline))
 	})
 	if timer.Stop() {
 		return first

@@ -128,13 +128,13 @@ func testLateFirstAttempt(t *testing.T, knowsRevision, oldNode bool) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		follower, leader, counter := c.Followers()[0], c.Leader(), tree.Path{"n"}
 		first, second := web.Handler(c.Node(follower), web.Config{}), fakehttp.Handler(web.Handler(c.Node(leader), web.Config{}).ServeHTTP)
+		if oldNode {
+			first = http.HandlerFunc(withoutFirstSince(first))
+		}
 		vanished := false
 		nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 			if r.Host == "second" {
 				return second.RoundTrip(r)
-			}
-			if oldNode {
-				r.Header.Del(api.RequireKeyHeader)
 			}
 			if !vanished {
 				response, err := fakehttp.Handler(first.ServeHTTP).RoundTrip(r)

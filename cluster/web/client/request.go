@@ -50,8 +50,6 @@ type request struct {
 	optional string
 	// key, if not empty, is the idempotency key.
 	key string
-	// firstSince, if not nil, is a revision from before a first attempt that its repetition may overtake.
-	firstSince *uint64
 	// importSource is set by AsImport.
 	importSource string
 	// hold is how long a healthy node may keep the request waiting.
@@ -160,9 +158,6 @@ func (c *Client) send(ctx context.Context, base string, r request) (*http.Respon
 		// earlier release ignores the header.
 		out.Header.Set(api.KeyHeader, r.key)
 		out.Header.Set(api.RequireKeyHeader, "true")
-		if r.firstSince != nil {
-			out.Header.Set(api.RequireKeyHeader, fmt.Sprint("since=", *r.firstSince))
-		}
 		out.GetBody = nil
 		if out.Body == http.NoBody {
 			out.Body = io.NopCloser(strings.NewReader(""))
