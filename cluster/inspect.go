@@ -127,10 +127,16 @@ func Inspect(dir string, storage *Storage, entry func(FolderEntry)) (Folder, err
 	if err := f.readIdentity(dir, storage.backend()); err != nil {
 		return f, err
 	}
-	machine := fsm.New(nil)
-	// The lock comes first, because a stopping member deletes its oldest snapshot when it has written a new one.
-	store, logDamage := f.openLog(dir, storage.backend())
+	// Large snapshots take longer to read than a starting node waits for the log's lock, so they come first.
+	identified, machine := f, fsm.New(nil)
 	f.readSnapshots(dir, machine)
+	store, logDamage, err := openLogReadOnly(dir, storage.backend())
+	if err == nil && !f.hasCurrentSnapshots(dir) {
+		// A stopping member has written a snapshot meanwhile, and may have deleted an older one and log entries.
+		f, machine = identified, fsm.New(nil)
+		f.readSnapshots(dir, machine)
+	}
+	f.failure = cmp.Or(f.failure, err)
 	for _, err := range logDamage {
 		f.addDamage(err)
 	}
@@ -190,11 +196,19 @@ func (f *Folder) readSnapshots(dir string, machine *fsm.Machine) {
 	}
 }
 
-// openLog locks and opens the log, or its readable part. The store is nil if nothing can be read.
-// The problems are for addDamage.
-func (f *Folder) openLog(dir string, backend *logfile.Backend) (store logfile.Store, problems []error) {
+// hasCurrentSnapshots reports whether f lists exactly the snapshots that are now in dir.
+func (f *Folder) hasCurrentSnapshots(dir string) bool {
+	all, err := storage.SavedSnapshots(dir)
+	return err == nil && slices.EqualFunc(all, f.Snapshots, func(saved storage.SavedSnapshot, read FolderSnapshot) bool {
+		return saved.Name == read.Name
+	})
+}
+
+// openLogReadOnly locks and opens the log, or its readable part. The store is nil if nothing can be read.
+// The problems are for addDamage, and a failure fails the inspection.
+func openLogReadOnly(dir string, backend *logfile.Backend) (store logfile.Store, problems []error, failure error) {
 	if _, err := os.Stat(backend.Path(dir)); err != nil {
-		return nil, []error{err}
+		return nil, []error{err}, nil
 	}
 	err := logfile.CatchFaults(func() error {
 		opened, err := datadir.AfterStop(dir, func() (logfile.Store, error) { return backend.OpenReadOnly(dir) })
@@ -208,13 +222,13 @@ func (f *Folder) openLog(dir string, backend *logfile.Backend) (store logfile.St
 		case errors.Is(err, ErrCorrupt) || errors.Is(err, ErrVersion):
 			return err
 		case err != nil: // a Storage reports damage as ErrCorrupt, so this is something else
-			f.failure = cmp.Or(f.failure, err)
+			failure = err
 		default:
 			store = opened
 		}
 		return nil
 	})
-	return store, append(problems, err)
+	return store, append(problems, err), failure
 }
 
 // readLog reads the term, the vote and the entries, and applies the entries to machine, unless the inspection has failed.

@@ -3,6 +3,8 @@ package storage
 import (
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/wal"
 )
@@ -66,5 +69,30 @@ func TestNextProcessWaitsForAShutdownSnapshot(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// A starting node waits only 1 s for the log's lock, and large snapshots take longer to read.
+func TestInspectReadsSnapshotsBeforeItLocksTheLog(t *testing.T) {
+	t.Parallel()
+	var dir string
+	node := scenarios.OpenReal(t, 1, func(cfg *cluster.Config) { dir, cfg.Storage = cfg.Dir, wal.Storage })[0]
+	writeAndSnapshot(t, node)
+	node.Close()
+
+	// Emptying the snapshots at the moment of the lock makes any later read of them fail.
+	emptying, emptied := *wal.Storage, 0
+	emptying.View = func(path string) (cluster.LogStore, error) {
+		for _, file := range scenarios.Must(filepath.Glob(filepath.Join(dir, datadir.SnapshotsDir, "*", datadir.SnapshotStateFile))) {
+			if err := os.Truncate(file, 0); err != nil {
+				return nil, err
+			}
+			emptied++
+		}
+		return wal.Storage.View(path)
+	}
+	found, err := cluster.Inspect(dir, &emptying, nil)
+	if err != nil || len(found.Damage) > 0 || emptied == 0 || len(found.Snapshots) != emptied {
+		t.Errorf("Inspect found %d of %d snapshots, the damage %v and the error %v", len(found.Snapshots), emptied, found.Damage, err)
 	}
 }
