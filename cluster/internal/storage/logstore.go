@@ -152,6 +152,10 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 		}
 		return err
 	}
+	// A deletion from an empty raft.InmemStore gives it a last index without an entry, so the next start would fail.
+	if oldest, err := s.LogStore.FirstIndex(); err == nil && oldest == 0 {
+		return nil
+	}
 	for ; first <= last; first += deleteChunkEntries {
 		piece := min(first+deleteChunkEntries-1, last)
 		if err := s.sticky.guard(func() error { return s.LogStore.DeleteRange(first, piece) }); err != nil {

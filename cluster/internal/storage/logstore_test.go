@@ -60,6 +60,19 @@ func TestCompactionDeletesFromTheHeadInChunks(t *testing.T) {
 	}
 }
 
+// Raft compacts from index 0 if an installed snapshot has emptied the log.
+func TestCompactionLeavesAnEmptyLogEmpty(t *testing.T) {
+	below, store, _ := storeOf(t, 1500)
+	for _, deleted := range [][2]uint64{{1, 1490}, {1491, 1500}, {0, 1400}} {
+		if err := store.DeleteRange(deleted[0], deleted[1]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if last, err := below.LastIndex(); last != 0 || err != nil {
+		t.Errorf("the log ends at %d, with the error %v, after the deletions %v", last, err, below.deleted)
+	}
+}
+
 func TestConflictingTailIsDeletedAtOnce(t *testing.T) {
 	below, store, _ := storeOf(t, 1500)
 	_, changed := store.last()
