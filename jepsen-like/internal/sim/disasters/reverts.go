@@ -156,8 +156,9 @@ func (d *disasters) checkRevert(w *keyedWrite) string {
 		return world.Violation(realPast, "%v was applied at revision %d, but its target precedes %s; want a rejection", w, revision, e.origin)
 	}
 	got, want := contentOf(after, path), contentOf(target, path)
+	before := got
 	if len(w.first.Changes)+w.first.Omitted > 0 {
-		if before := contentOf(e.past.at(revision-1), path); !maps.Equal(before.entries, got.entries) {
+		if before = contentOf(e.past.at(revision-1), path); !maps.Equal(before.entries, got.entries) {
 			return world.Violation(revertsExact, "%v changed the lock entries and their tokens from %v to %v at revision %d", w, before.entries, got.entries, revision)
 		}
 	}
@@ -168,11 +169,46 @@ func (d *disasters) checkRevert(w *keyedWrite) string {
 			got.locks = append(got.locks, contentOf(then, path).locks...)
 		}
 	}
+	for at := range e.past.unguardedOnLockPaths(w.revert, revision) {
+		if got.data[at] == before.data[at] { // any difference is the work of a concurrent write
+			delete(got.data, at)
+			delete(want.data, at)
+		}
+	}
 	e.past.dropAddedBesideLocks(got, w.revert, revision)
 	if problem := got.differences(want); problem != "" {
 		return world.Violation(revertsExact, "after %v, at revision %d, %s", w, revision, problem)
 	}
 	return ""
+}
+
+// unguardedOnLockPaths returns the paths of past locks and their ancestors that needed no change at some time during a
+// revert, because they were missing or containers as in its target. A lock creates and deletes such items, so the revert
+// has no condition on them.
+func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[string]bool {
+	if r.since == 0 {
+		return nil
+	}
+	target, unguarded := t.at(r.target), map[string]bool{}
+	var locks []tree.Path
+	for _, then := range t {
+		if then.Revision() < r.target || then.Revision() >= revision {
+			continue
+		}
+		if locks = append(locks, contentOf(then, r.path).locks...); then.Revision() < r.since {
+			continue
+		}
+		for _, lock := range locks {
+			for n := len(lock); n >= len(r.path) && len(lock) > len(r.path); n-- {
+				wanted, _ := target.Get(lock[:n])
+				item, exists := then.Get(lock[:n])
+				if exists == wanted.Exists() && (!exists || !item.IsLeaf() && item.Kind() == wanted.Kind()) {
+					unguarded[lock[:n].String()] = true
+				}
+			}
+		}
+	}
+	return unguarded
 }
 
 // dropAddedBesideLocks deletes from got the items that other writes added during a revert, where a lock was at or below

@@ -1,0 +1,57 @@
+package recipe_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/tree"
+)
+
+// A lock creates and deletes the containers on its path, so the conditions of a revert do not cover those.
+// The result must then be that of the revert followed by the write.
+func TestRevertKeepsAConcurrentWriteOnThePathOfALock(t *testing.T) {
+	document := tree.Path{"document"}
+	put := func(text string) cluster.Op { return cluster.Put(document, must(tree.ParseJSON([]byte(text)))(t)) }
+	remove := cluster.Delete(document)
+	for name, test := range map[string]struct {
+		past, planned, concurrent cluster.Op
+		wantErr                   error
+		want                      string
+	}{
+		"a new leaf":                 {remove, remove, put(`5`), nil, `5`},
+		"an object becomes an array": {put(`{}`), put(`{}`), put(`[1]`), nil, `[1]`},
+		"an array becomes an object": {put(`[]`), put(`[]`), put(`{"a":1}`), nil, `{"a":1}`},
+		"an empty object is deleted": {put(`{"a":1,"lock":{}}`), put(`{"a":2,"lock":{}}`), cluster.Delete(document.Child("lock")), nil, `{"a":1}`},
+		"a leaf changes":             {put(`4`), put(`4`), put(`5`), cluster.ErrConflict, `5`},
+		"a leaf is in the way":       {put(`{"a":1}`), put(`{}`), put(`5`), cluster.ErrWrongKind, `5`},
+		"both create the item":       {put(`{"a":1}`), remove, put(`5`), cluster.ErrExists, `5`},
+		"the revert would delete it": {remove, put(`{}`), put(`5`), cluster.ErrConflict, `5`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+				leader, follower, ctx := c.Node(c.Leader()), c.Followers()[0], t.Context()
+				must(leader.Apply(ctx, test.past))(t)
+				past := leader.Tree().Revision()
+				must(leader.Apply(ctx, remove))(t)
+				held := must(must(recipe.NewMutex(leader, document.Child("lock"), 0))(t).Lock(ctx))(t)
+				if err := held.Unlock(ctx); err != nil {
+					t.Fatal(err)
+				}
+				must(leader.Apply(ctx, test.planned))(t)
+				plan := must(c.Node(follower).PlanRevert(ctx, document, past))(t)
+
+				c.Lag(follower, 100*time.Millisecond)
+				must(leader.Apply(ctx, test.concurrent))(t)
+				_, err := plan.Apply(ctx)
+				item, _ := c.Converged().Get(document)
+				if got := item.Value().String(); !errors.Is(err, test.wantErr) || got != test.want {
+					t.Errorf("the revert leaves %s, with the error %v; want %s and %v", got, err, test.want, test.wantErr)
+				}
+			})
+		})
+	}
+}
