@@ -55,8 +55,8 @@ func (r *record) keptMemory() int64 {
 	return allocated(len(r.key), 1) + allocated(size, 1)
 }
 
-// keptMatchMemory returns what kept adds to the matchMemory of r. That already includes the key, and
-// children, which a leaf does not have.
+// keptMatchMemory returns the heap of the copy of the match r, beyond what matchMemory counts. matchMemory
+// counts the key and a children struct. A leaf has no such struct, so those bytes cover a short value.
 func (r *record) keptMatchMemory() int64 {
 	size := r.keptMemory() - allocated(len(r.key), 1)
 	if r.isCopy() && strings.Contains(r.key, `\`) {
