@@ -49,6 +49,11 @@ func compactOthers(t *testing.T, v *testcluster.Virtual) {
 			t.Fatal(err)
 		}
 	}
+	// A leader repeats its first request to "a", with entries from before the compaction, until its term ends.
+	v.StopAll()
+	v.Start("b")
+	v.Start("c")
+	v.Converged()
 }
 
 func serveWithShortLog(cfg *cluster.Config) { cfg.ServeWithoutQuorum, cfg.TrailingLogs = true, 1 }
