@@ -106,10 +106,14 @@ func (p *RevertPlan) Check(ctx context.Context) error {
 }
 
 // Apply makes the planned write, if all conditions hold. It blocks and fails as [Node.Apply] does, so quotas and
-// the memory limit apply. The error matches [ErrConflict], [ErrExists] or [ErrNotFound] if the item has
-// changed since the plan was made, or if a part that the plan removes has become temporary. Changes by the
-// recipes that the revert leaves alone do not count. Apply can miss a concurrent write that replaces a missing or empty item on the path
-// of such a recipe, adds a sibling along that path, or changes a sibling beyond the first 2,000. It never overwrites that write.
+// the memory limit apply. The error matches [ErrConflict], [ErrExists], [ErrNotFound] or [ErrWrongKind] if the item has
+// changed since the plan was made, or if a part that the plan removes has become temporary.
+//
+// Changes by the recipes that the revert leaves alone do not count. Among the siblings of such a recipe and of its ancestors,
+// Apply can miss a concurrent write that adds one, or that changes one beyond the first 2,000. It never overwrites that write.
+// On the recipe's own path, Apply can miss a write that creates an item, or that replaces or deletes an object without data.
+// If the plan restores children of that object, Apply adds them to the new value, which becomes an object.
+//
 // A large write is uploaded in parts, and fails with [ErrConflict] if a [Node.Restore] or another such write
 // supersedes it. Below feature level 5, one that would exceed the memory budget fails with [ErrTooLarge].
 func (p *RevertPlan) Apply(ctx context.Context, conditions ...Condition) (uint64, error) {

@@ -11,9 +11,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// A lock creates and deletes the containers on its path, so the conditions of a revert do not cover those.
-// The result must then be that of the revert followed by the write.
-func TestRevertKeepsAConcurrentWriteOnThePathOfALock(t *testing.T) {
+// A lock creates and deletes the objects on its path, so the conditions of a revert do not cover those.
+func TestRevertBesideAConcurrentWriteOnThePathOfALock(t *testing.T) {
 	document := tree.Path{"document"}
 	put := func(text string) cluster.Op { return cluster.Put(document, must(tree.ParseJSON([]byte(text)))(t)) }
 	remove := cluster.Delete(document)
@@ -22,14 +21,17 @@ func TestRevertKeepsAConcurrentWriteOnThePathOfALock(t *testing.T) {
 		wantErr                   error
 		want                      string
 	}{
-		"a new leaf":                 {remove, remove, put(`5`), nil, `5`},
-		"an object becomes an array": {put(`{}`), put(`{}`), put(`[1]`), nil, `[1]`},
-		"an array becomes an object": {put(`[]`), put(`[]`), put(`{"a":1}`), nil, `{"a":1}`},
-		"an empty object is deleted": {put(`{"a":1,"lock":{}}`), put(`{"a":2,"lock":{}}`), cluster.Delete(document.Child("lock")), nil, `{"a":1}`},
-		"a leaf changes":             {put(`4`), put(`4`), put(`5`), cluster.ErrConflict, `5`},
-		"a leaf is in the way":       {put(`{"a":1}`), put(`{}`), put(`5`), cluster.ErrWrongKind, `5`},
-		"both create the item":       {put(`{"a":1}`), remove, put(`5`), cluster.ErrExists, `5`},
-		"the revert would delete it": {remove, put(`{}`), put(`5`), cluster.ErrConflict, `5`},
+		"a new leaf":                   {remove, remove, put(`5`), nil, `5`},
+		"an object becomes an array":   {put(`{}`), put(`{}`), put(`[1]`), nil, `[1]`},
+		"an array becomes an object":   {put(`[]`), put(`[]`), put(`{"a":1}`), cluster.ErrConflict, `{"a":1}`},
+		"an array would be refilled":   {put(`[7]`), put(`[]`), put(`{}`), cluster.ErrConflict, `{}`},
+		"an empty object is deleted":   {put(`{"a":1,"lock":{}}`), put(`{"a":2,"lock":{}}`), cluster.Delete(document.Child("lock")), nil, `{"a":1}`},
+		"an object is refilled":        {put(`{"a":1}`), put(`{}`), put(`{"b":2}`), nil, `{"a":1,"b":2}`},
+		"a deleted object is refilled": {put(`{"a":1}`), put(`{}`), remove, nil, `{"a":1}`},
+		"a leaf changes":               {put(`4`), put(`4`), put(`5`), cluster.ErrConflict, `5`},
+		"a leaf is in the way":         {put(`{"a":1}`), put(`{}`), put(`5`), cluster.ErrWrongKind, `5`},
+		"both create the item":         {put(`{"a":1}`), remove, put(`5`), cluster.ErrExists, `5`},
+		"the revert would delete it":   {remove, put(`{}`), put(`5`), cluster.ErrConflict, `5`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {

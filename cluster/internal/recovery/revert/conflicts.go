@@ -12,6 +12,7 @@ import (
 // the parent of a busy queue could never be reverted. The node then checks that only recipes have changed so far, and
 // the write has conditions on the subtrees that it changes, and on as many other subtrees with data as fit. No condition
 // can cover a new sibling of a recipe or of its ancestors. Such an item stays, as if its write had followed the revert.
+// Nor can a condition cover an ancestor that is an object without data, because the recipe may delete it at any time.
 
 // maxGuards and maxGuardBytes bound those conditions, which must fit in one command.
 const maxGuards, maxGuardBytes = fsm.MaxOperations / 2, 256 << 10
@@ -61,7 +62,7 @@ func (a activeRecipes) visitData(path tree.Path, item tree.Item, visit func(tree
 	switch {
 	case a.explain(path, item):
 		return true
-	case !a.above.has(path) || item.IsLeaf():
+	case !a.above.has(path) || item.IsLeaf() || item.Len() == 0: // no recipe creates an empty array
 		return visit(path)
 	}
 	for key, child := range item.Children() {

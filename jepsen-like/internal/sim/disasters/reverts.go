@@ -183,8 +183,8 @@ func (d *disasters) checkRevert(w *keyedWrite) string {
 }
 
 // unguardedOnLockPaths returns the paths of past locks and their ancestors that needed no change at some time during a
-// revert, because they were missing or containers as in its target. A lock creates and deletes such items, so the revert
-// has no condition on them.
+// revert, because they were missing or objects without data, as in its target. A lock creates and deletes such items,
+// so the revert has no condition on them.
 func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[string]bool {
 	if r.since == 0 {
 		return nil
@@ -202,13 +202,23 @@ func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[st
 			for n := len(lock); n >= len(r.path) && len(lock) > len(r.path); n-- {
 				wanted, _ := target.Get(lock[:n])
 				item, exists := then.Get(lock[:n])
-				if exists == wanted.Exists() && (!exists || !item.IsLeaf() && item.Kind() == wanted.Kind()) {
+				if exists == wanted.Exists() && (!exists || !hasData(item) && !hasData(wanted)) {
 					unguarded[lock[:n].String()] = true
 				}
 			}
 		}
 	}
 	return unguarded
+}
+
+// hasData reports whether item is or contains a leaf or an array, outside the entries of locks.
+func hasData(item tree.Item) bool {
+	for key, child := range item.Children() {
+		if !isEntry(key) && hasData(child) {
+			return true
+		}
+	}
+	return item.Kind() != tree.Object
 }
 
 // dropAddedBesideLocks deletes from got the items that other writes added during a revert, where a lock was at or below
