@@ -23,7 +23,7 @@ func TestRevertBesideAConcurrentWriteOnThePathOfALock(t *testing.T) {
 	}{
 		"a new leaf":                   {remove, remove, put(`5`), nil, `5`},
 		"an object becomes an array":   {put(`{}`), put(`{}`), put(`[1]`), nil, `[1]`},
-		"an array becomes an object":   {put(`[]`), put(`[]`), put(`{"a":1}`), cluster.ErrConflict, `{"a":1}`},
+		"an array becomes an object":   {put(`[]`), put(`[]`), put(`{"a":1}`), nil, `{"a":1}`},
 		"an array would be refilled":   {put(`[7]`), put(`[]`), put(`{}`), cluster.ErrConflict, `{}`},
 		"an empty object is deleted":   {put(`{"a":1,"lock":{}}`), put(`{"a":2,"lock":{}}`), cluster.Delete(document.Child("lock")), nil, `{"a":1}`},
 		"an object is refilled":        {put(`{"a":1}`), put(`{}`), put(`{"b":2}`), nil, `{"a":1,"b":2}`},
@@ -56,4 +56,24 @@ func TestRevertBesideAConcurrentWriteOnThePathOfALock(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRevertAllowsARecipeToFillItsEmptyArray(t *testing.T) {
+	document := tree.Path{"document"}
+	outbox, setting := document.Child("outbox"), document.Child("setting")
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, ctx := c.Node(c.Leader()), t.Context()
+		declare := cluster.Declare(cluster.Recipe{Path: outbox, Kind: "outbox", Class: cluster.ClassProgress})
+		must(node.Apply(ctx, declare, cluster.Put(outbox, []string{}), cluster.Put(setting, 1)))(t)
+		past := node.Tree().Revision()
+		must(node.Put(ctx, setting, 2))(t)
+		plan := must(node.PlanRevert(ctx, document, past))(t)
+
+		must(node.Put(ctx, outbox.Child("0"), "x"))(t)
+		must(plan.Apply(ctx))(t)
+		item, _ := node.Tree().Get(document)
+		if got, want := item.Value().String(), `{"outbox":["x"],"setting":1}`; got != want {
+			t.Errorf("the revert leaves %s, want %s", got, want)
+		}
+	})
 }

@@ -33,8 +33,10 @@ func (p *Plan) Guards() []fsm.Condition {
 	}
 	guards, guarded, bytes := []fsm.Condition{{Kind: fsm.CondExists}}, pathSet{}, 0 // a command must not be empty
 	guard := func(at tree.Path) bool {
-		n := len(p.Path)
-		for n < len(at) && active.above.has(at[:n]) {
+		n, item := len(p.Path), p.Old
+		// An empty array that the plan refills has no elements whose conditions would detect its replacement.
+		for n < len(at) && active.above.has(at[:n]) && (item.Kind() != tree.Array || item.Len() > 0) {
+			item, _ = item.Child(at[n])
 			n++
 		}
 		if !guarded.has(at[:n]) {
@@ -62,7 +64,7 @@ func (a activeRecipes) visitData(path tree.Path, item tree.Item, visit func(tree
 	switch {
 	case a.explain(path, item):
 		return true
-	case !a.above.has(path) || item.IsLeaf() || item.Len() == 0: // no recipe creates an empty array
+	case !a.above.has(path) || item.IsLeaf():
 		return visit(path)
 	}
 	for key, child := range item.Children() {

@@ -183,7 +183,7 @@ func (d *disasters) checkRevert(w *keyedWrite) string {
 }
 
 // unguardedOnLockPaths returns the paths of past locks and their ancestors that needed no change at some time during a
-// revert, because they were missing or objects without data, as in its target. A lock creates and deletes such items,
+// revert, because they were missing or containers without data, as in its target. A lock changes such items,
 // so the revert has no condition on them.
 func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[string]bool {
 	if r.since == 0 {
@@ -202,7 +202,7 @@ func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[st
 			for n := len(lock); n >= len(r.path) && len(lock) > len(r.path); n-- {
 				wanted, _ := target.Get(lock[:n])
 				item, exists := then.Get(lock[:n])
-				if exists == wanted.Exists() && (!exists || !hasData(item) && !hasData(wanted)) {
+				if exists == wanted.Exists() && (!exists || item.Kind() == wanted.Kind() && !hasLeaves(item) && !hasLeaves(wanted)) {
 					unguarded[lock[:n].String()] = true
 				}
 			}
@@ -211,14 +211,14 @@ func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[st
 	return unguarded
 }
 
-// hasData reports whether item is or contains a leaf or an array, outside the entries of locks.
-func hasData(item tree.Item) bool {
+// hasLeaves reports whether item is or contains a leaf outside the entries of locks.
+func hasLeaves(item tree.Item) bool {
 	for key, child := range item.Children() {
-		if !isEntry(key) && hasData(child) {
+		if !isEntry(key) && hasLeaves(child) {
 			return true
 		}
 	}
-	return item.Kind() != tree.Object
+	return item.IsLeaf()
 }
 
 // dropAddedBesideLocks deletes from got the items that other writes added during a revert, where a lock was at or below

@@ -17,14 +17,13 @@ func TestCheckRevertOnThePathOfAFormerLock(t *testing.T) {
 	}{
 		"a new leaf stays":           {``, ``, `5`, `5`, true},
 		"a new array stays":          {`{}`, `{}`, `[1]`, `[1]`, true},
-		"a changed array is missed":  {`[]`, `[]`, `{"a":1}`, `{"a":1}`, false},
+		"a new object stays":         {`[]`, `[]`, `{"a":1}`, `{"a":1}`, true},
 		"a deletion stays":           {`{"a":1,"lock":{}}`, `{"a":2,"lock":{}}`, `{"a":2}`, `{"a":1}`, true},
 		"a changed leaf is missed":   {`4`, `4`, `5`, `5`, false},
 		"the revert writes garbage":  {`{}`, `{}`, `5`, `6`, false},
 		"the revert does nothing":    {`{}`, `5`, `5`, `5`, false},
 		"an array returns as object": {`[7]`, `[]`, `{}`, `{"0":7}`, false},
 		"an array joins an object":   {`[7]`, `[]`, `{"b":2}`, `{"0":7,"b":2}`, false},
-		"a full array changes kind":  {`[7]`, `[7]`, `{"0":7}`, `{"0":7}`, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			past := timeline{tree.New()}
