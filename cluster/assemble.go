@@ -104,6 +104,8 @@ func (o *opener) assemble() {
 	n.backups.Start()
 	if n.applied.Withheld() {
 		n.tasks.GoOnRaft(n.firstRestore.Run) // its store can block like a hung disk
+	} else if cfg.Backups.RestoreFrom != nil {
+		n.firstRestore.LogIgnored()
 	}
 }
 

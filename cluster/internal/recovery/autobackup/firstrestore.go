@@ -99,10 +99,15 @@ func (r *FirstRestore) Run(ctx context.Context) {
 	}
 }
 
+// LogIgnored tells the operator that RestoreFrom has no effect on this start.
+func (r *FirstRestore) LogIgnored() {
+	r.Log.Info("ignoring the store to restore from, because the cluster has data")
+}
+
 // attempt returns nil without a restore if the cluster has data, or another member is restoring.
 func (r *FirstRestore) attempt(ctx context.Context) error {
 	if _, err := r.Reads.Read(ctx); !r.Applied.Withheld() {
-		r.Log.Info("ignoring the store to restore from, because the cluster has data")
+		r.LogIgnored()
 		return nil
 	} else if err != nil {
 		return err
