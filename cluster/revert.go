@@ -109,10 +109,12 @@ func (p *RevertPlan) Check(ctx context.Context) error {
 // the memory limit apply. The error matches [ErrConflict], [ErrExists], [ErrNotFound] or [ErrWrongKind] if the item has
 // changed since the plan was made, or if a part that the plan removes has become temporary.
 //
-// Changes by the recipes that the revert leaves alone do not count. Among the siblings of such a recipe and of its ancestors,
-// Apply can miss a concurrent write that adds one, or that changes one beyond the first 2,000. It never overwrites that write.
+// Changes by the recipes that the revert leaves alone do not count, except below an empty array that the plan refills.
+// Among the siblings of such a recipe and of its ancestors, Apply can miss a concurrent write that adds one, or that
+// changes one beyond the first 2,000. It never overwrites that write.
 // On the recipe's own path, Apply can miss a write that creates an item, changes the kind of a container, or replaces or
-// deletes a container without data. If the plan restores children of that container, Apply adds them to the new value.
+// deletes a container that is empty or has only the recipes' own items. If the plan restores children of that container,
+// Apply adds them to the new value.
 //
 // A large write is uploaded in parts, and fails with [ErrConflict] if a [Node.Restore] or another such write
 // supersedes it. Below feature level 5, one that would exceed the memory budget fails with [ErrTooLarge].
