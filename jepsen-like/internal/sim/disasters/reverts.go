@@ -202,7 +202,7 @@ func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[st
 			for n := len(lock); n >= len(r.path) && len(lock) > len(r.path); n-- {
 				wanted, _ := target.Get(lock[:n])
 				item, exists := then.Get(lock[:n])
-				if exists == wanted.Exists() && (!exists || item.Kind() == wanted.Kind() && !hasLeaves(item) && !hasLeaves(wanted)) {
+				if exists == wanted.Exists() && (!exists || item.Kind() == wanted.Kind() && !hasData(item) && !hasData(wanted)) {
 					unguarded[lock[:n].String()] = true
 				}
 			}
@@ -211,14 +211,14 @@ func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[st
 	return unguarded
 }
 
-// hasLeaves reports whether item is or contains a leaf outside the entries of locks.
-func hasLeaves(item tree.Item) bool {
+// hasData reports whether item is or contains a leaf or an array with elements, outside the entries of locks.
+func hasData(item tree.Item) bool {
 	for key, child := range item.Children() {
-		if !isEntry(key) && hasLeaves(child) {
+		if !isEntry(key) && hasData(child) {
 			return true
 		}
 	}
-	return item.IsLeaf()
+	return item.IsLeaf() || item.Kind() == tree.Array && item.Len() > 0
 }
 
 // dropAddedBesideLocks deletes from got the items that other writes added during a revert, where a lock was at or below

@@ -24,6 +24,7 @@ func TestCheckRevertOnThePathOfAFormerLock(t *testing.T) {
 		"the revert does nothing":    {`{}`, `5`, `5`, `5`, false},
 		"an array returns as object": {`[7]`, `[]`, `{}`, `{"0":7}`, false},
 		"an array joins an object":   {`[7]`, `[]`, `{"b":2}`, `{"0":7,"b":2}`, false},
+		"an array has no leaves":     {`[[],{}]`, `[]`, `{}`, `{"0":[],"1":{}}`, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			past := timeline{tree.New()}
