@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
@@ -83,6 +84,7 @@ func records(n int) map[string]any {
 func TestLargeResponsesAreStreamed(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		apply(t, node, cluster.Set(tree.Path{"big"}, records(tier.Pick(8000, 20_000))))
+		synctest.Wait() // the history records that write in the background
 		now, _ := node.ReadAt(t.Context(), 0)
 		item, _ := now.Get(tree.Path{"big"})
 		revision, value := now.Revision(), item.Value()
@@ -122,6 +124,7 @@ func TestEventsCostInProportionToTheChange(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		apply(t, node, cluster.Set(tree.Path{"small"}, records(500)))
 		apply(t, node, cluster.Set(tree.Path{"large"}, records(tier.Pick(5000, 20_000))))
+		synctest.Wait() // the history records that write in the background
 		value := 0
 		cost := func(parameters, key string) int {
 			w := newHashingWriter()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -68,6 +69,7 @@ func TestOnlyChangesCostsInProportionToTheChange(t *testing.T) {
 			}
 			set(tree.Path{name}, entries)
 		}
+		synctest.Wait() // the history records these writes in the background, which must not count as the cost of an event
 		// cost returns the median bytes that the node allocates for a write and its event.
 		cost := func(form subscribe, at tree.Path) uint64 {
 			next := form(ctx, t, node, at)
