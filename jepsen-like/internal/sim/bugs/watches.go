@@ -37,12 +37,13 @@ func HideResets(n world.Node) world.Node {
 	}}
 }
 
-// ResetToOld gives a reset event the previous event's result.
+// ResetToOld gives a reset event the previous event's result. Nearly all resets are the first event of a
+// resumed watch, and those get the result of the empty tree.
 func ResetToOld(n world.Node) world.Node {
 	return eventFilter{n, func(yield yielder) yielder {
 		var last cluster.Event
 		return func(e cluster.Event) bool {
-			if e.Reset && last.Revision > 0 {
+			if e.Reset {
 				e.Value, e.Exists = last.Value, last.Exists
 			}
 			last = e

@@ -186,10 +186,14 @@ func (e received) checkSynced(before bool) string {
 // String returns the event as text, such as "on a, 12: {...} synced".
 func (e received) String() string {
 	text := fmt.Sprintf("on %s, %d: %v %v", e.on, e.Revision, e.Value, e.Reasons)
-	for mark, set := range map[string]bool{"synced": e.Synced, "reset": e.Reset, "progress": e.Progress} {
-		if set {
-			text += " " + mark
-		}
+	if e.Synced {
+		text += " synced"
+	}
+	if e.Reset {
+		text += " reset"
+	}
+	if e.Progress {
+		text += " progress"
 	}
 	return text
 }
