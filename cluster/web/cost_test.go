@@ -124,7 +124,7 @@ func TestEventsCostInProportionToTheChange(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		apply(t, node, cluster.Set(tree.Path{"small"}, records(500)))
 		apply(t, node, cluster.Set(tree.Path{"large"}, records(tier.Pick(5000, 20_000))))
-		synctest.Wait() // the history records that write in the background
+		synctest.Wait() // the history records those writes in the background
 		value := 0
 		cost := func(parameters, key string) int {
 			w := newHashingWriter()

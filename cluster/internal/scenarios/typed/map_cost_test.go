@@ -48,7 +48,6 @@ func TestMapWatchAllocatesInProportionToTheChange(t *testing.T) {
 			const puts = 50
 			put, next := watchLargeMap(t, c.Node(c.Leader()), tier.Pick(10_000, 100_000), options...)
 			next()
-			synctest.Wait() // the history records the large map in the background
 			each := scenarios.AllocatedBy(func() {
 				for range puts {
 					put()
