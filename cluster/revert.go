@@ -113,8 +113,8 @@ func (p *RevertPlan) Check(ctx context.Context) error {
 // Among the siblings of such a recipe and of its ancestors, Apply can miss a concurrent write that adds one, or that
 // changes one beyond the first 2,000. It never overwrites that write.
 // On the recipe's own path, Apply can miss a write that creates an item, changes the kind of a container, or replaces or
-// deletes a container that is empty or has only the recipes' own items. If the plan restores children of that container,
-// Apply adds them to the new value.
+// deletes a container that is empty or has only the recipes' own items. If the plan adds or removes children of that
+// container, Apply makes those changes to the new value.
 //
 // A large write is uploaded in parts, and fails with [ErrConflict] if a [Node.Restore] or another such write
 // supersedes it. Below feature level 5, one that would exceed the memory budget fails with [ErrTooLarge].
