@@ -24,6 +24,7 @@ func TestRevertBesideAConcurrentWriteOnThePathOfALock(t *testing.T) {
 		"a new leaf":                   {remove, remove, put(`5`), nil, `5`},
 		"an object becomes an array":   {put(`{}`), put(`{}`), put(`[1]`), nil, `[1]`},
 		"an array becomes an object":   {put(`[]`), put(`[]`), put(`{"a":1}`), nil, `{"a":1}`},
+		"an array keeps its elements":  {put(`[7]`), put(`[7]`), put(`{"0":7}`), nil, `{"0":7}`},
 		"an array would be refilled":   {put(`[7]`), put(`[]`), put(`{}`), cluster.ErrConflict, `{}`},
 		"an empty object is deleted":   {put(`{"a":1,"lock":{}}`), put(`{"a":2,"lock":{}}`), cluster.Delete(document.Child("lock")), nil, `{"a":1}`},
 		"an object is refilled":        {put(`{"a":1}`), put(`{}`), put(`{"b":2}`), nil, `{"a":1,"b":2}`},

@@ -184,7 +184,8 @@ func (d *disasters) checkRevert(w *keyedWrite) string {
 
 // unguardedOnLockPaths returns the paths of past locks and their ancestors that needed no change at some time during a
 // revert, because they were missing or containers without data, as in its target. A lock changes such items,
-// so the revert has no condition on them.
+// so the revert has no condition on them. A lock also turns an array into an object, so the revert has
+// conditions on the children of a container that is not empty, but none on its kind.
 func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[string]bool {
 	if r.since == 0 {
 		return nil
@@ -202,7 +203,10 @@ func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[st
 			for n := len(lock); n >= len(r.path) && len(lock) > len(r.path); n-- {
 				wanted, _ := target.Get(lock[:n])
 				item, exists := then.Get(lock[:n])
-				if exists == wanted.Exists() && (!exists || item.Kind() == wanted.Kind() && !hasData(item) && !hasData(wanted)) {
+				last, _ := t.at(revision - 1).Get(lock[:n])
+				empty := !hasData(item) && !hasData(wanted)
+				sameContainer := item.Len() > 0 && !last.IsLeaf() && last.Created() == item.Created()
+				if exists == wanted.Exists() && (!exists || item.Kind() == wanted.Kind() && (empty || sameContainer)) {
 					unguarded[lock[:n].String()] = true
 				}
 			}
