@@ -47,9 +47,9 @@ func (n *Node) Shutdown(ctx context.Context) error {
 // they were already sent.
 //
 // Close blocks until all of the node's goroutines have exited. If the disk hangs,
-// Close logs an error and returns, and the remaining goroutines exit when the disk
-// responds. Close is idempotent and always returns nil; concurrent calls also block
-// until the node has stopped.
+// Close logs an error and returns. The remaining goroutines then exit and unlock the
+// data directory after the disk responds, within 30 s with the default timeouts. Close
+// is idempotent and always returns nil; concurrent calls also block until the node has stopped.
 func (n *Node) Close() error {
 	cancelSnapshot := n.requestStop(context.Background())
 	cancelSnapshot(ErrClosed)

@@ -1,10 +1,12 @@
 package world
 
 import (
+	"context"
 	"errors"
 	"syscall"
 	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/jepsen-like/nemesis"
 	disks "example.com/gstate/jepsen-like/overlay/disk"
 )
@@ -53,10 +55,29 @@ func (f *Fleet) note(id string, disk nemesis.Disk) (former nemesis.Disk) {
 	defer f.state.Unlock()
 	former = f.state.disks[id]
 	f.state.disks[id] = disk
+	f.state.hung[id] = f.state.hung[id] || disk.Hung
 	excuse := f.state.excuses[id]
 	excuse.Disk(fails(disk))
 	f.state.excuses[id] = excuse
 	return former
+}
+
+// unlockTime is how long the goroutines that Close has left on a hung disk may take to exit after the disk responds.
+const unlockTime = 30 * time.Second
+
+// openWhenUnlocked opens a node. If its disk has hung, it waits for the previous node to unlock the data
+// directory. The exit of a real process would unlock it at once, but simulated nodes share one process.
+func (f *Fleet) openWhenUnlocked(ctx context.Context, id string) (*cluster.Node, error) {
+	f.state.Lock()
+	hung := f.state.hung[id]
+	f.state.hung[id] = f.state.disks[id].Hung
+	f.state.Unlock()
+	for deadline := f.Clock() + unlockTime; ; time.Sleep(time.Second) {
+		node, err := f.open(ctx, id)
+		if !hung || !errors.Is(err, cluster.ErrInUse) || f.Clock() > deadline {
+			return node, err
+		}
+	}
 }
 
 // fails reports whether a node may stop on such a disk.

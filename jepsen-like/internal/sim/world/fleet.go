@@ -54,6 +54,8 @@ type Fleet struct {
 		excuses map[string]nodes.Excuse
 		allowed map[string]Cause
 		gaveUp  uint64
+		// hung has the nodes whose disks have hung since they last started.
+		hung    map[string]bool
 		members membership
 		// originals are the nodes' files from before they were damaged.
 		originals map[string]files.Contents
@@ -78,6 +80,7 @@ func NewFleet(w *World) *Fleet {
 		f.killing[id] = make(chan struct{}, 1)
 	}
 	f.state.disks, f.state.excuses = map[string]nemesis.Disk{}, map[string]nodes.Excuse{}
+	f.state.hung = map[string]bool{}
 	latency := rand.New(rand.NewPCG(w.Run.Seed, 5))
 	for _, id := range f.NodeIDs() {
 		w.Net.Delay(clientsHost, id, drawLatency(latency))
@@ -184,7 +187,7 @@ func (f *Fleet) AwaitAllReady() bool {
 // begin opens a node and starts its HTTP server.
 func (f *Fleet) begin(ctx context.Context, id string) error {
 	defer f.Enter(id)()
-	node, err := f.open(ctx, id)
+	node, err := f.openWhenUnlocked(ctx, id)
 	if err != nil {
 		if ctx.Err() == nil { // the node was not killed
 			f.crashed(id, err)
