@@ -48,8 +48,9 @@ func (n *Node) Shutdown(ctx context.Context) error {
 //
 // Close blocks until all of the node's goroutines have exited. If the disk hangs,
 // Close logs an error and returns. The remaining goroutines then exit and unlock the
-// data directory after the disk responds, within 30 s with the default timeouts. Close
-// is idempotent and always returns nil; concurrent calls also block until the node has stopped.
+// data directory after the disk responds. With the default timeouts, that can take about
+// 30 s, plus the time to finish a snapshot. Close is idempotent and always returns nil;
+// concurrent calls also block until the node has stopped.
 func (n *Node) Close() error {
 	cancelSnapshot := n.requestStop(context.Background())
 	cancelSnapshot(ErrClosed)

@@ -212,7 +212,8 @@ type Config struct {
 	// TrailingBytes by up to twice the snapshot's size plus 8 MiB.
 	TrailingLogs uint64
 	// TrailingBytes limits the size of those trailing entries, but never to less
-	// than the last megabyte. The default is DefaultTrailingBytes.
+	// than the last megabyte. It counts only the entries that the node has stored
+	// since it started. The default is DefaultTrailingBytes.
 	TrailingBytes uint64
 	// DiskLow is the free space in Dir, in bytes, below which the node logs a
 	// warning and sets Status.DiskLow. The default is DefaultDiskLow.
