@@ -203,7 +203,7 @@ func (t timeline) unguardedOnLockPaths(r *revertRequest, revision uint64) map[st
 			for n := len(lock); n >= len(r.path) && len(lock) > len(r.path); n-- {
 				wanted, _ := target.Get(lock[:n])
 				item, exists := then.Get(lock[:n])
-				last, _ := t.at(revision - 1).Get(lock[:n])
+				last, _ := t.at(revision).Get(lock[:n])
 				empty := !hasData(item) && !hasData(wanted)
 				sameContainer := item.Len() > 0 && !last.IsLeaf() && last.Created() == item.Created()
 				if exists == wanted.Exists() && (!exists || item.Kind() == wanted.Kind() && (empty || sameContainer)) {

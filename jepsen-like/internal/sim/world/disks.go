@@ -70,11 +70,15 @@ const unlockTime = 30 * time.Second
 func (f *Fleet) openWhenUnlocked(ctx context.Context, id string) (*cluster.Node, error) {
 	f.state.Lock()
 	hung := f.state.hung[id]
-	f.state.hung[id] = f.state.disks[id].Hung
 	f.state.Unlock()
 	for deadline := f.Clock() + unlockTime; ; time.Sleep(time.Second) {
 		node, err := f.open(ctx, id)
-		if !hung || !errors.Is(err, cluster.ErrInUse) || f.Clock() > deadline {
+		if err == nil {
+			f.state.Lock()
+			f.state.hung[id] = f.state.disks[id].Hung
+			f.state.Unlock()
+		}
+		if !hung || !errors.Is(err, cluster.ErrInUse) || ctx.Err() != nil || f.Clock() > deadline {
 			return node, err
 		}
 	}
