@@ -6,7 +6,7 @@ on:
   pull_request:
   schedule:
     - cron: "17 1 * * *"
-  workflow_dispatch: # runs the night
+  workflow_dispatch: # runs every step of the night
 
 permissions:
   contents: read
@@ -77,3 +77,4 @@ jobs:
       - run: .ci/night
         env:
           GROUP: ${{ matrix.group }}
+          ALL: ${{ github.event_name == 'workflow_dispatch' && '1' || '' }}
