@@ -128,7 +128,7 @@ func (g Group[T]) AddIndex(fields ...string) (remove func(), err error) {
 // Watch returns an iterator that yields all entries immediately, and then the entries that were put or deleted, also
 // with their parents. It blocks, costs and fails as [Map.Watch] does. Changes beside the entries cause no event.
 // Read [MapEvent.Changes]: the embedded [Event] describes the item before the pattern's first *, so its Children are not
-// the entries, and it omits the changes that caused no event.
+// the entries. It has no Value, as with [OnlyChanges], and omits the changes that caused no event.
 func (g Group[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
 	return entryWatch[T]{node: g.node, entries: g.entries}.run(ctx, options)
 }

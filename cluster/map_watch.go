@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"example.com/gstate/cluster/internal/writes/codec"
@@ -57,8 +58,8 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 // enters the filter is reported as added, and one that leaves it as deleted. Changes of other entries cause no event.
 // To continue from a list, pass [Since] with [Page.Revision].
 //
-// The filter follows no links. Read [MapEvent.Changes]: the embedded [Event] describes the whole map, so its Value and
-// Children ignore the filter, and it omits the changes that caused no event.
+// The filter follows no links. Read [MapEvent.Changes]: the embedded [Event] describes the whole map, so its Children
+// ignore the filter. It has no Value, as with [OnlyChanges], and omits the changes that caused no event.
 // Those changes can delay a [Progress] event by up to one more interval.
 // If Find would reject the condition, the watch ends with that error.
 func (m Map[T]) WatchWhere(ctx context.Context, where tree.Condition, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
@@ -77,6 +78,10 @@ type entryWatch[T any] struct {
 }
 
 func (w entryWatch[T]) run(ctx context.Context, options []WatchOption) iter.Seq2[MapEvent[T], error] {
+	partial := !w.isMap || w.where != nil
+	if partial { // the value of the whole subtree would count against the node's memory
+		options = append(slices.Clip(options), OnlyChanges())
+	}
 	return func(yield func(MapEvent[T], error) bool) {
 		w, quiet := w, quietEvents{}
 		for _, option := range options {
@@ -92,7 +97,7 @@ func (w entryWatch[T]) run(ctx context.Context, options []WatchOption) iter.Seq2
 				yield(MapEvent[T]{}, err)
 				return
 			}
-			if (!w.isMap || w.where != nil) && !quiet.admit(&typed.Event, len(typed.Changes)+len(failures) > 0) {
+			if partial && !quiet.admit(&typed.Event, len(typed.Changes)+len(failures) > 0) {
 				continue
 			}
 			for _, failure := range failures {
