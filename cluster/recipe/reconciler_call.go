@@ -3,6 +3,7 @@ package recipe
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -101,11 +102,16 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 	result, err := r.node.Transact(ctx, func(tx *cluster.Tx) error {
 		stored, exists := tx.Get(c.path)
 		c.compareWithKnown(stored, exists)
-		if err := r.ref.UpdateIn(tx, change, append(slices.Clip(conditions), r.Condition())...); err != nil {
+		var changed T
+		keepResult := func(current T) (_ T, err error) {
+			changed, err = change(current)
+			return changed, err
+		}
+		if err := r.ref.UpdateIn(tx, keepResult, append(slices.Clip(conditions), r.Condition())...); err != nil {
 			return err
 		}
 		written, _ = tx.Get(c.path)
-		if !written.Equal(stored) {
+		if !written.Equal(stored) && !decodesTo(stored, changed) {
 			return nil
 		}
 		unchangedAt = tx.Revision()
@@ -120,6 +126,12 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 		c.lastWrite.Store(result.Revision)
 	}
 	return result.Revision, err
+}
+
+// decodesTo reports whether stored decodes to value. Their encodings can still differ, as when MarshalJSON lists a Go map.
+func decodesTo[T any](stored tree.Value, value T) bool {
+	decoded, err := codec.Decode[T](stored)
+	return err == nil && reflect.DeepEqual(decoded, value)
 }
 
 // compareWithKnown notes a change by another writer. The caller holds updates.
