@@ -333,3 +333,29 @@ func TestMigrateSortsSetsWithFewRoundTrips(t *testing.T) {
 		}
 	})
 }
+
+// The merge first tries to keep the unknown field of the deleted entry, and must see at once that it cannot.
+func TestDeletingAMapEntryWithAnUnknownFieldTakesFewRoundTrips(t *testing.T) {
+	type team struct {
+		Members map[string]struct{ Role string }
+		Tags    sortedSet // counts the round trips
+	}
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, node := testcluster.Within(t, time.Minute), c.Node(c.Leader())
+		teams, path := cluster.NewMap[team](node, migratedPath), migratedPath.Child("t")
+		leave := func(t team) (team, error) { delete(t.Members, "a"); return t, nil }
+		for name, write := range map[string]func(){
+			"Update":         func() { scenarios.Must(teams.Update(ctx, "t", leave)) },
+			"Migrate":        func() { expectMigrated(t, teams, leave, 1) },
+			"Setting.Update": func() { scenarios.Must(cluster.NewSetting(node, path, team{}).Update(ctx, leave)) },
+		} {
+			storeText(t, node, path, `{"Members":{"a":{"Role":"r","x":1},"b":{"Role":"r","x":2}},"Tags":["p"]}`)
+			sortedSetEncodings.Store(0)
+			write()
+			if calls := sortedSetEncodings.Load(); calls > 20 {
+				t.Errorf("%s has encoded the record %d times", name, calls)
+			}
+			expectText(t, node, path, `{"Members":{"b":{"Role":"r","x":2}},"Tags":["p"]}`)
+		}
+	})
+}

@@ -68,9 +68,7 @@ func (r *Reader[T]) ReadsBackBy(read func(tree.Value) (T, error), candidate tree
 		return true
 	}
 	r.sample()
-	if control, err := codec.Decode[T](withDecoys(r.written, candidate)); err == nil {
-		r.valueNoise.add(valueDifferences(r.value, control)) // such as a field that keeps the whole input
-	}
+	r.sampleDecoys(candidate)
 	for {
 		formRest, valueRest := inForm.beyond(r.formNoise), inValue.beyond(r.valueNoise)
 		// Content that varies may be a ciphertext, which hides an override. Only the Go value shows it then.
@@ -98,6 +96,18 @@ func (r *Reader[T]) sample() {
 	} else if err == nil {
 		r.valueNoise.add(valueDifferences(r.value, value))
 		r.formNoise.add(formDifferences(r.form, form))
+	}
+}
+
+// sampleDecoys counts as noise what any unknown field changes in the Go value, such as a field that keeps the whole input.
+func (r *Reader[T]) sampleDecoys(candidate tree.Value) {
+	control, err := codec.Decode[T](withDecoys(r.written, candidate))
+	if err != nil {
+		return
+	}
+	// A Go map accepts every key. A decoy that T writes again is therefore content.
+	if form, err := r.encode(control); err == nil && form.Size().Items <= r.form.Size().Items {
+		r.valueNoise.add(valueDifferences(r.value, control))
 	}
 }
 
