@@ -35,7 +35,7 @@ type Event struct {
 	// changed the result. It may omit any other item, such as one that a filter rejects.
 	// It has at most the last 4,096. Without EveryChange, it omits deletions from before
 	// the watch started and within an installed snapshot, and may omit an item that was
-	// in a page only between two events.
+	// in a page only between two events, or that had left the result before its deletion.
 	Expelled []Expelled
 	// Synced is set once per watch, when the watch has caught up with the state at
 	// its start. That is the first event, even if the result is empty, or with Since
