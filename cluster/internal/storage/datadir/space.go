@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -46,6 +47,8 @@ type Space struct {
 	log FileChecker
 	// detached is the last error of CheckLog, or nil.
 	detached atomic.Pointer[error]
+	// overdue counts the comparisons that are still running after checkTimeout.
+	overdue atomic.Int64
 	// free is in bytes, or 0 if unknown.
 	free                           atomic.Uint64
 	low, full, belowFloor, logGone atomic.Bool
@@ -57,9 +60,38 @@ func NewSpace(opt SpaceOptions) *Space { return &Space{opt: opt} }
 // LogOpened makes s watch the files of the open log. It must be called before any other check.
 func (s *Space) LogOpened(log FileChecker) { s.log = log }
 
+// checkTimeout limits the wait for a comparison, because looking up a path can hang on a network volume.
+// The caller must go on to its write, which is what detects a hung disk.
+const checkTimeout = time.Second
+
 // CheckLog compares the log's open files with their paths, and returns the reason that they differ, or nil.
 // It is called before each write, because files can be replaced between two calls of Refresh.
+// While a comparison is overdue, it returns the previous result.
 func (s *Space) CheckLog() error {
+	if s.overdue.Load() == 0 {
+		result := make(chan error, 1)
+		go func() { result <- s.compare() }()
+		timeout := time.NewTimer(checkTimeout)
+		defer timeout.Stop()
+		select {
+		case err := <-result:
+			return err
+		case <-timeout.C:
+		}
+		s.overdue.Add(1)
+		go func() { // both goroutines exit when the disk responds
+			<-result
+			s.overdue.Add(-1)
+		}()
+	}
+	if detached := s.detached.Load(); detached != nil {
+		return *detached
+	}
+	return nil
+}
+
+// compare is CheckLog without a timeout.
+func (s *Space) compare() error {
 	if err := CheckFiles(s.log); err != nil {
 		s.detached.Store(new(err))
 		return err
