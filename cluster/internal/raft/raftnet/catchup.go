@@ -108,7 +108,7 @@ func (t *Transport) recordBatch(id raft.ServerID, message *raft.AppendEntriesReq
 	if err == nil && response.Success {
 		size, last := batchSize(message.Entries...), message.PrevLogEntry+uint64(len(message.Entries))
 		next.batchBytes, next.remaining = max(bytesWithin(batchTime, size, took), minBatchBytes), last < end
-		next.pacedBytes = min(bytesWithin(paced.allowed, size, paced.blocked), next.batchBytes)
+		next.pacedBytes = min(max(bytesWithin(paced.allowed, size, paced.blocked), paced.minBytes), next.batchBytes)
 		next.position = t.backlogIn(message.Term, id).position
 		if next.remaining {
 			next.position, next.roundTrip = last, paced.roundTrip

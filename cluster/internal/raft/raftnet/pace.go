@@ -16,7 +16,13 @@ type pace struct {
 	blocked, allowed time.Duration
 	// roundTrip is the next value of backlog.roundTrip.
 	roundTrip time.Duration
+	// minBytes is the least size up to which the next request is filled.
+	minBytes int
 }
+
+// minPacedBytes is pace.minBytes for a member that the quorum does not need. It takes about 50 ms at 10 Mbit/s. The idle gaps
+// of a distant quorum exceed pace.allowed, so a slow disk looks like a blocked link there, however small the requests get.
+const minPacedBytes = 64 << 10
 
 // paceAfter returns the pace after a member has stored message, which was sent at the given time while the log
 // ended at index end. It may take a round trip to that member.
@@ -41,7 +47,7 @@ func (t *Transport) paceAfter(id raft.ServerID, target raft.ServerAddress, messa
 	// Raft pauses for up to a fifth of the timeout after each heartbeat, and the next one needs its round trip.
 	// The rest of the lease, less a margin, is for the request.
 	allowed := max(timeout/2-timeout/5-timeout/50-t.QuorumRoundTrip(), timeout/10)
-	return pace{blocked: min(took-roundTrip, gap), allowed: allowed, roundTrip: roundTrip}
+	return pace{blocked: min(took-roundTrip, gap), allowed: allowed, roundTrip: roundTrip, minBytes: minPacedBytes}
 }
 
 // measureRoundTrip sends a heartbeat between two requests, and returns its duration, or 0 if it fails. Raft's own

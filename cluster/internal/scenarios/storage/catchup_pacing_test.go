@@ -179,6 +179,21 @@ func TestDistanceIsNotMistakenForASlowLink(t *testing.T) {
 	}
 }
 
+func TestSlowDiskBetweenDistantSitesGetsFilledRequests(t *testing.T) {
+	tune := func(cfg *cluster.Config) { cfg.NoHistory, cfg.MemoryBudget = true, 1<<30 }
+	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
+		id, leader := v.Follower(), v.Leader()
+		v.Settle()
+		v.Stop(id)
+		time.Sleep(3 * time.Second) // the leader drops its streams to the member
+		putItems(t, v.Nodes[leader], 2000, 200)
+		v.DelayAll(75 * time.Millisecond)
+		time.Sleep(10 * time.Second) // heartbeats measure the distance
+		v.Disk(id).SetFlush(150 * time.Millisecond)
+		mustCatchUp(t, v.Start(id), v.Nodes[leader], 10*time.Second)
+	})
+}
+
 // stopAtDistance stops a member after the leader's heartbeats have measured the given round trip to it.
 func stopAtDistance(v *testcluster.Virtual, leader, id string, roundTrip time.Duration) {
 	v.Net.Delay(leader, id, roundTrip/2)
