@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/cluster/internal/writes/turns"
 	"example.com/gstate/fsm"
@@ -218,8 +219,8 @@ func isRefusal(err error) bool {
 // linearizable read the node's tree is new enough, so writers cannot starve the call.
 func (c *optimisticCall) confirm(ctx context.Context, tx *Tx, failure error) (_ Result, done bool, _ error) {
 	c.leave()
-	if failure != nil && errors.Is(failure, context.Cause(ctx)) {
-		return Result{}, true, failure // a read would fail for the same cause, and still cost the leader a request
+	if errors.Is(failure, nodehook.ErrUnchanged) {
+		return Result{}, true, failure
 	}
 	revision := tx.committed
 	if revision < c.current {

@@ -2,7 +2,6 @@ package recipe
 
 import (
 	"context"
-	"errors"
 	"reflect"
 	"slices"
 	"sync"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/tree"
 )
@@ -75,9 +75,6 @@ func (r *Reconciler[T]) call(c *reconcileCall, reconcile func(context.Context, *
 	return reconcile(c.owner.ctx, entry)
 }
 
-// errUnchanged ends the transaction of an update that has nothing to write.
-var errUnchanged = errors.New("the value is unchanged")
-
 // Update changes the entry as [cluster.Ref.Update] does, and blocks and fails likewise. It fails with [ErrLost] once the
 // instance no longer owns the entry. change gets the current value, which can be newer than Value, and must not call Update.
 //
@@ -94,9 +91,7 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 	defer c.updating.Store(false)
 
 	// Transact would confirm the lack of a write with a quorum. That is needless here, because a write that this node
-	// has not applied yet causes another call. Failing with the context's cause skips the confirmation.
-	ctx, abandon := context.WithCancelCause(ctx)
-	defer abandon(nil)
+	// has not applied yet causes another call. ErrUnchanged skips the confirmation.
 	var written tree.Value
 	var unchangedAt uint64
 	result, err := r.node.Transact(ctx, func(tx *cluster.Tx) error {
@@ -115,8 +110,7 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 			return nil
 		}
 		unchangedAt = tx.Revision()
-		abandon(errUnchanged)
-		return errUnchanged
+		return nodeapi.ErrUnchanged
 	})
 	switch {
 	case unchangedAt != 0:

@@ -2,6 +2,7 @@
 package nodehook
 
 import (
+	"errors"
 	"log/slog"
 
 	"example.com/gstate/tree"
@@ -10,6 +11,9 @@ import (
 // Of returns the Methods of a *cluster.Node or of a wrapper that embeds one, and nil for any other value.
 // It does not call node. Package cluster sets it once, during initialization.
 var Of func(node any) Methods
+
+// ErrUnchanged ends a transaction that has nothing to write. Node.Transact returns it without confirming the reads.
+var ErrUnchanged = errors.New("the value is unchanged")
 
 // Methods has the internal methods of a node.
 type Methods interface {
