@@ -70,7 +70,7 @@ func (o *opener) open(ctx context.Context) error {
 		return err
 	}
 	o.raftLogger.SetSnapshotIndex(o.stores.SnapshotIndex)
-	o.disk.LogOpened(o.stores)
+	o.disk.LogOpened(o.stores.Files())
 	_ = o.disk.Refresh() // a full disk does not prevent the start
 	o.openHistory(engine)
 	opening.SetLoading(ctx, false)

@@ -145,8 +145,11 @@ func (s *Stores) Close() error {
 	return s.file.Close()
 }
 
-// CheckFiles implements datadir.FileChecker for the stores that Open has opened.
-func (s *Stores) CheckFiles() error { return datadir.CheckFiles(s.file) }
+// Files returns the checker of the log's files, or nil if Open has opened none.
+func (s *Stores) Files() datadir.FileChecker {
+	checker, _ := s.file.(datadir.FileChecker)
+	return checker
+}
 
 // Logs returns the log store for Raft.
 func (s *Stores) Logs() raft.LogStore { return s.log }

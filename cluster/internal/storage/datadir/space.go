@@ -57,7 +57,7 @@ type Space struct {
 // NewSpace returns a Space that reports no problem until Refresh is called.
 func NewSpace(opt SpaceOptions) *Space { return &Space{opt: opt} }
 
-// LogOpened makes s watch the files of the open log. It must be called before any other check.
+// LogOpened makes s watch the files of the open log, unless log is nil. It must be called before any other check.
 func (s *Space) LogOpened(log FileChecker) { s.log = log }
 
 // checkTimeout limits the wait for a comparison, because looking up a path can hang on a network volume.
@@ -68,7 +68,7 @@ const checkTimeout = time.Second
 // It is called before each write, because files can be replaced between two calls of Refresh.
 // While a comparison is overdue, it returns the previous result.
 func (s *Space) CheckLog() error {
-	if s.overdue.Load() == 0 {
+	if s.log != nil && s.overdue.Load() == 0 {
 		result := make(chan error, 1)
 		go func() { result <- s.compare() }()
 		timeout := time.NewTimer(checkTimeout)
@@ -92,7 +92,7 @@ func (s *Space) CheckLog() error {
 
 // compare is CheckLog without a timeout.
 func (s *Space) compare() error {
-	if err := CheckFiles(s.log); err != nil {
+	if err := s.log.CheckFiles(); err != nil {
 		s.detached.Store(new(err))
 		return err
 	}
