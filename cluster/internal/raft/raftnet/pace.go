@@ -20,7 +20,7 @@ type pace struct {
 	minBytes int
 }
 
-// minPacedBytes is pace.minBytes for a member that the quorum does not need. It takes about 50 ms at 10 Mbit/s. The idle gaps
+// minPacedBytes is the usual pace.minBytes for a member that the quorum does not need. It takes about 50 ms at 10 Mbit/s. The idle gaps
 // of a distant quorum exceed pace.allowed, so a slow disk looks like a blocked link there, however small the requests get.
 const minPacedBytes = 64 << 10
 
@@ -47,7 +47,10 @@ func (t *Transport) paceAfter(id raft.ServerID, target raft.ServerAddress, messa
 	// Raft pauses for up to a fifth of the timeout after each heartbeat, and the next one needs its round trip.
 	// The rest of the lease, less a margin, is for the request.
 	allowed := max(timeout/2-timeout/5-timeout/50-t.QuorumRoundTrip(), timeout/10)
-	return pace{blocked: min(took-roundTrip, gap), allowed: allowed, roundTrip: roundTrip, minBytes: minPacedBytes}
+	blocked := min(took-roundTrip, gap)
+	// On a very slow link, minPacedBytes would take longer than the lease.
+	minBytes := min(bytesWithin(timeout/3, batchSize(message.Entries...), blocked), minPacedBytes)
+	return pace{blocked: blocked, allowed: allowed, roundTrip: roundTrip, minBytes: minBytes}
 }
 
 // measureRoundTrip sends a heartbeat between two requests, and returns its duration, or 0 if it fails. Raft's own

@@ -230,3 +230,27 @@ func TestKnownDistanceIsNotMeasuredAgain(t *testing.T) {
 		})
 	}
 }
+
+func TestFilledRequestsCauseNoElectionsOnAVerySlowUplink(t *testing.T) {
+	var uplinks sync.Map
+	tune := func(cfg *cluster.Config) {
+		link := &uplink{Network: cfg.Network}
+		uplinks.Store(cfg.ID, link)
+		cfg.NoHistory, cfg.Network, cfg.MemoryBudget = true, link, 1<<30
+	}
+	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
+		id, leader := v.Follower(), v.Leader()
+		v.Settle()
+		stopAtDistance(v, leader, id, 0)
+		putItems(t, v.Nodes[leader], 400, 2000)
+		v.DelayAll(5 * time.Millisecond)
+		for _, link := range uplinks.Range {
+			link.(*uplink).limit(500_000 / 8)
+		}
+		term := v.Nodes[leader].Status().Term
+		mustCatchUp(t, v.Start(id), v.Nodes[leader], 20*time.Second)
+		if elections := v.Nodes[leader].Status().Term - term; elections != 0 {
+			t.Errorf("%d elections", elections)
+		}
+	})
+}
