@@ -95,14 +95,19 @@ func (z *zoned) awaitBestZone() {
 
 // observe counts the setbacks of the best zone and compares the nodes' trees, until ctx is done.
 func (z *zoned) observe(ctx context.Context) {
-	for led := false; world.Sleep(ctx, z.SamplePeriod()); {
+	for world.Sleep(ctx, z.SamplePeriod()) {
 		z.CheckTrees()
-		if leader := z.view().leader; leader != "" {
-			leads := z.zoneOf(leader) == z.bestZone()
-			if led && !leads {
-				z.setbacks.Add(1)
-			}
-			led = leads
+		z.sampleLeader()
+	}
+}
+
+// sampleLeader counts a setback if the best zone has lost the leadership since the last call. Each fault calls
+// it first, because the fault can end a leadership that observe has not seen yet.
+func (z *zoned) sampleLeader() {
+	if leader := z.view().leader; leader != "" {
+		leads := z.zoneOf(leader) == z.bestZone()
+		if led := z.bestLeads.Swap(leads); led && !leads {
+			z.setbacks.Add(1)
 		}
 	}
 }

@@ -74,6 +74,7 @@ func (z *zoned) seconds(least, most int) time.Duration {
 
 // killZone kills all nodes of a zone, and restarts them after d.
 func (z *zoned) killZone(zone string, d time.Duration) error {
+	z.sampleLeader()
 	ids := z.within(zone, z.NodeIDs())
 	err := z.Each(ids, z.Kill)
 	time.Sleep(d)
@@ -82,6 +83,7 @@ func (z *zoned) killZone(zone string, d time.Duration) error {
 
 // cutZone separates a zone from the others for d. Its nodes still reach each other.
 func (z *zoned) cutZone(zone string, d time.Duration) error {
+	z.sampleLeader()
 	across := func(change func(from, to string)) {
 		for _, from := range z.NodeIDs() {
 			for _, to := range z.NodeIDs() {
@@ -114,6 +116,7 @@ func (z *zoned) flap(zone string, times, leastUp, mostUp int) error {
 // killVoterThenReplacement kills a voter, and then the rest of its zone at the first or second step of the
 // replacement. If a spare got its vote while the dead voter still had one, that would lose the quorum.
 func (z *zoned) killVoterThenReplacement(zone string) error {
+	z.sampleLeader()
 	before, atFirstStep := z.view().voters, z.Random.IntN(2) == 0
 	if voters := z.within(zone, before); len(voters) > 0 {
 		if err := z.Kill(voters[z.Random.IntN(len(voters))]); err != nil {

@@ -80,6 +80,8 @@ type zoned struct {
 	failing atomic.Pointer[string]
 	// setbacks counts how often the best zone has lost the leadership.
 	setbacks atomic.Int64
+	// bestLeads reports whether the last sampled leader was in the best zone.
+	bestLeads atomic.Bool
 }
 
 // Play performs a run of Kind, in which -nodes is the number of voters.
