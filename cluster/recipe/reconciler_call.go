@@ -2,7 +2,6 @@ package recipe
 
 import (
 	"context"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/writes/codec"
+	"example.com/gstate/cluster/internal/writes/preserve"
 	"example.com/gstate/tree"
 )
 
@@ -97,16 +97,12 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 	result, err := r.node.Transact(ctx, func(tx *cluster.Tx) error {
 		stored, exists := tx.Get(c.path)
 		c.compareWithKnown(stored, exists)
-		var changed T
-		keepResult := func(current T) (_ T, err error) {
-			changed, err = change(current)
-			return changed, err
-		}
-		if err := r.ref.UpdateIn(tx, keepResult, append(slices.Clip(conditions), r.Condition())...); err != nil {
+		if err := r.ref.UpdateIn(tx, change, append(slices.Clip(conditions), r.Condition())...); err != nil {
 			return err
 		}
 		written, _ = tx.Get(c.path)
-		if !written.Equal(stored) && !decodesTo(stored, changed) {
+		// The encoding of an unchanged value can differ, as when MarshalJSON lists a Go map.
+		if !written.Equal(stored) && !preserve.NewReader[T](written, tree.ValueOf).Shuffled(stored, written) {
 			return nil
 		}
 		unchangedAt = tx.Revision()
@@ -120,12 +116,6 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 		c.lastWrite.Store(result.Revision)
 	}
 	return result.Revision, err
-}
-
-// decodesTo reports whether stored decodes to value. Their encodings can still differ, as when MarshalJSON lists a Go map.
-func decodesTo[T any](stored tree.Value, value T) bool {
-	decoded, err := codec.Decode[T](stored)
-	return err == nil && reflect.DeepEqual(decoded, value)
 }
 
 // compareWithKnown notes a change by another writer. The caller holds updates.

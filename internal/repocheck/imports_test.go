@@ -34,7 +34,7 @@ var allowed = map[string][]string{
 	"cluster/textfile/yamljson":            {"cluster/textfile", "go.yaml.in/yaml/v4"},
 	// In addition to what init adds.
 	"cluster/internal/storage/logfile": {"github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt", "go.etcd.io/bbolt/errors"},
-	"cluster/recipe":                   {"cluster/internal/writes/codec", "cluster/internal/queuelayout", "cluster/internal/nodeapi", "cluster", "tree"},
+	"cluster/recipe":                   {"cluster/internal/writes/codec", "cluster/internal/writes/preserve", "cluster/internal/queuelayout", "cluster/internal/nodeapi", "cluster", "tree"},
 	"cluster/wal": {"cluster/internal/storage/datadir", "cluster/internal/storage/logfile", "github.com/hashicorp/raft",
 		"cluster", "cluster/internal/shared/errs", "internal/fsync", "github.com/hashicorp/go-hclog",
 		"github.com/hashicorp/raft-wal", "github.com/hashicorp/raft-wal/fs", "github.com/hashicorp/raft-wal/metadb",

@@ -58,3 +58,36 @@ func TestResyncDoesNotRewriteAnEntryWithASet(t *testing.T) {
 		}
 	})
 }
+
+// labelled shares one Go map among all decoded values, so an edit does not show in a comparison of those.
+type labelled struct{ Labels map[string]bool }
+
+var defaultLabels = map[string]bool{}
+
+func (l *labelled) UnmarshalJSON(data []byte) error {
+	type plain labelled
+	l.Labels = defaultLabels
+	return json.Unmarshal(data, (*plain)(l))
+}
+
+func TestUpdateStoresAnEditOfSharedDefaults(t *testing.T) {
+	clear(defaultLabels)
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		hosts := cluster.NewMap[labelled](node, tree.Path{"hosts"})
+		scenarios.Must(hosts.Put(t.Context(), "h", labelled{map[string]bool{"new": true}}))
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		reconciler := scenarios.Must(recipe.NewReconciler(node, controllerPath, hosts, quickConfig()))
+		_ = reconciler.Run(ctx, "a", func(ctx context.Context, entry *recipe.Reconciliation[labelled]) error {
+			_, err := entry.Update(ctx, func(l labelled) (labelled, error) {
+				l.Labels["ready"] = true
+				return l, nil
+			})
+			return err
+		})
+		if !scenarios.Must(cluster.NewRef[bool](node, tree.Path{"hosts", "h", "Labels", "ready"}).Get()).Exists {
+			t.Error("the new label was not stored")
+		}
+	})
+}
