@@ -288,6 +288,9 @@ func withMirror(t *testing.T, test func(t *testing.T, v *testcluster.Virtual, op
 	}
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 		putItems(t, v.Nodes[v.Leader()], 32, 64<<10)
+		for _, node := range v.Nodes { // a member that lags would send a smaller snapshot
+			mustCatchUp(t, node, v.Nodes[v.Leader()], time.Second)
+		}
 		test(t, v, func(rate int) *cluster.Node {
 			limitLinksTo(v, "mirror", rate)
 			node, err := cluster.Open(testcluster.Within(t, 3*time.Minute), cluster.Config{
