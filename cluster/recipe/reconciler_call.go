@@ -80,6 +80,7 @@ func (r *Reconciler[T]) call(c *reconcileCall, reconcile func(context.Context, *
 //
 // This write causes no further call for the entry, and does not end its back-off. Any other write does, even one that
 // came just before. If change leaves the value as it is, Update writes nothing, renews no TTL and needs no quorum.
+// A type whose MarshalJSON adds a nonce or the time is written on every call.
 func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...cluster.Condition) (uint64, error) {
 	c := r.call
 	c.updates.Lock()
