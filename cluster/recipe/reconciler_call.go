@@ -80,7 +80,10 @@ func (r *Reconciler[T]) call(c *reconcileCall, reconcile func(context.Context, *
 //
 // This write causes no further call for the entry, and does not end its back-off. Any other write does, even one that
 // came just before. If change leaves the value as it is, Update writes nothing, renews no TTL and needs no quorum.
-// A type whose MarshalJSON adds a nonce or the time is written on every call.
+//
+// Update may still write an unchanged value whose encoding varies, as when MarshalJSON adds a nonce or lists a slice
+// in random order. Two reconcilers of such an entry then trigger each other without end. With such a type, call Update
+// only if there is something to change.
 func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...cluster.Condition) (uint64, error) {
 	c := r.call
 	c.updates.Lock()
