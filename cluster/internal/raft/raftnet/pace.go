@@ -20,8 +20,8 @@ type pace struct {
 	minBytes int
 }
 
-// minPacedBytes is the usual pace.minBytes for a member that the quorum does not need. It takes about 50 ms at 10 Mbit/s. The idle gaps
-// of a distant quorum exceed pace.allowed, so a slow disk looks like a blocked link there, however small the requests get.
+// minPacedBytes is the largest pace.minBytes, and takes about 50 ms at 10 Mbit/s. Requests need a minimum because the idle gaps
+// of a distant quorum exceed pace.allowed. A slow disk therefore looks like a blocked link there, however small the requests get.
 const minPacedBytes = 64 << 10
 
 // paceAfter returns the pace after a member has stored message, which was sent at the given time while the log

@@ -231,26 +231,37 @@ func TestKnownDistanceIsNotMeasuredAgain(t *testing.T) {
 	}
 }
 
-func TestFilledRequestsCauseNoElectionsOnAVerySlowUplink(t *testing.T) {
-	var uplinks sync.Map
-	tune := func(cfg *cluster.Config) {
-		link := &uplink{Network: cfg.Network}
-		uplinks.Store(cfg.ID, link)
-		cfg.NoHistory, cfg.Network, cfg.MemoryBudget = true, link, 1<<30
+func TestCatchUpOnAVerySlowUplinkCausesNoElections(t *testing.T) {
+	// The budget determines the number of entries in the smallest request. Here, 16 take longer than the default lease.
+	for name, configure := range map[string]func(*cluster.Config){
+		"8 entries": func(cfg *cluster.Config) { cfg.MemoryBudget = 1 << 30 },
+		"16 entries and a longer timeout": func(cfg *cluster.Config) {
+			cfg.MemoryBudget, cfg.HeartbeatTimeout, cfg.ElectionTimeout = 4<<30, 4*time.Second, 4*time.Second
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var uplinks sync.Map
+			tune := func(cfg *cluster.Config) {
+				link := &uplink{Network: cfg.Network}
+				uplinks.Store(cfg.ID, link)
+				cfg.NoHistory, cfg.Network = true, link
+				configure(cfg)
+			}
+			testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
+				id, leader := v.Follower(), v.Leader()
+				v.Settle()
+				stopAtDistance(v, leader, id, 0)
+				putItems(t, v.Nodes[leader], 400, 2000)
+				v.DelayAll(5 * time.Millisecond)
+				for _, link := range uplinks.Range {
+					link.(*uplink).limit(500_000 / 8)
+				}
+				term := v.Nodes[leader].Status().Term
+				mustCatchUp(t, v.Start(id), v.Nodes[leader], 20*time.Second)
+				if elections := v.Nodes[leader].Status().Term - term; elections != 0 {
+					t.Errorf("%d elections", elections)
+				}
+			})
+		})
 	}
-	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
-		id, leader := v.Follower(), v.Leader()
-		v.Settle()
-		stopAtDistance(v, leader, id, 0)
-		putItems(t, v.Nodes[leader], 400, 2000)
-		v.DelayAll(5 * time.Millisecond)
-		for _, link := range uplinks.Range {
-			link.(*uplink).limit(500_000 / 8)
-		}
-		term := v.Nodes[leader].Status().Term
-		mustCatchUp(t, v.Start(id), v.Nodes[leader], 20*time.Second)
-		if elections := v.Nodes[leader].Status().Term - term; elections != 0 {
-			t.Errorf("%d elections", elections)
-		}
-	})
 }
