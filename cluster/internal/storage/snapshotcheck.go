@@ -146,9 +146,18 @@ func (s *startupSnapshots) check(store raft.SnapshotStore, meta *raft.SnapshotMe
 		s.verified, err = readContent(store, meta)
 	}
 	if err != nil {
-		return errs.Corrupt(fmt.Errorf("snapshot %s: %w", meta.ID, err))
+		return unreadableSnapshot(dir, meta.ID, err)
 	}
 	return nil
+}
+
+// unreadableSnapshot returns the error for a snapshot that has failed a check. In a data directory, id comes from meta.json.
+// If it is damaged, the system may reject it as a file name, and that cause would not count as corruption.
+func unreadableSnapshot(dir, id string, cause error) error {
+	if _, _, ok := parseSnapshotID(id); !ok && dir != "" {
+		return errs.Corrupt(fmt.Errorf("snapshot %q: meta.json has an invalid ID", id))
+	}
+	return errs.Corrupt(fmt.Errorf("snapshot %s: %w", id, cause))
 }
 
 // checkMeta checks a snapshot's meta.json for consistency, because that file has no checksum.
@@ -222,7 +231,7 @@ func (s *snapshotStore) recheck(meta *raft.SnapshotMeta) error {
 		err = fmt.Errorf("state.bin has %d bytes, expected %d", state.Size(), meta.Size)
 	}
 	if err = errors.Join(err, checkMeta(meta), checkMembers(meta, s.initialMembers, own)); err != nil {
-		return errs.Corrupt(fmt.Errorf("snapshot %s: %w", meta.ID, err))
+		return unreadableSnapshot(s.dir, meta.ID, err)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -78,6 +79,43 @@ func TestCorruptSnapshotMetadataIsDetected(t *testing.T) {
 	}
 	if damaged < bits*len(good)/8 {
 		t.Errorf("%d of %d flips were noticed", damaged, bits*len(good))
+	}
+}
+
+func TestSnapshotIDThatIsNoFileNameIsCorruption(t *testing.T) {
+	for name, suffix := range map[string]string{
+		"invalid on Windows": "<",
+		"NUL":                `\u0000`,
+		"too long":           strings.Repeat("0", 300),
+		"below a file":       "/meta.json",
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, store := snapshotDir(t)
+			list, err := store.List()
+			if err != nil {
+				t.Fatal(err)
+			}
+			id := list[0].ID
+			file := filepath.Join(dir, datadir.SnapshotsDir, id, "meta.json")
+			good, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := os.WriteFile(file, bytes.Replace(good, []byte(id), []byte(id+suffix), 1), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if !noticed(t, store, dir, list[0]) {
+				t.Error("the damage was not noticed at startup")
+			}
+			meta, content, err := store.Open(id)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer content.Close()
+			if err := (&snapshotStore{dir: dir, initialMembers: testMembers}).recheck(meta); !errors.Is(err, tree.ErrCorrupt) {
+				t.Errorf("before sending: %v, want ErrCorrupt", err)
+			}
+		})
 	}
 }
 
