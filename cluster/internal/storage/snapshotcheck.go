@@ -152,7 +152,7 @@ func (s *startupSnapshots) check(store raft.SnapshotStore, meta *raft.SnapshotMe
 }
 
 // unreadableSnapshot returns the error for a snapshot that has failed a check. In a data directory, id comes from meta.json.
-// If it is damaged, the system may reject it as a file name, and that cause would not count as corruption.
+// If id is damaged, the system may reject it as a file name, and that cause would not count as corruption.
 func unreadableSnapshot(dir, id string, cause error) error {
 	if _, _, ok := parseSnapshotID(id); !ok && dir != "" {
 		return errs.Corrupt(fmt.Errorf("snapshot %q: meta.json has an invalid ID", id))
