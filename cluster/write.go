@@ -289,7 +289,8 @@ func (e *UnknownOutcome) Unwrap() []error { return []error{ErrOutcomeUnknown, e.
 //
 // If the write was applied, Outcome returns its result. If it was rejected, Outcome
 // returns an error that matches the same error variable but has no path. If it was
-// canceled, the error matches [ErrGivenUp].
+// canceled, the error matches [ErrGivenUp]. A rejection for full disks matches both
+// [ErrBusy] and [ErrQuota].
 //
 // Outcome blocks until ctx is done or the node is closed; it then fails with
 // [ErrOutcomeUnknown] and can be retried. It also fails with ErrOutcomeUnknown if
@@ -301,7 +302,7 @@ func (n *Node) Outcome(ctx context.Context, id WriteID) (Result, error) {
 	defer cancel()
 	answer, err := n.outbox.Outcome(waiting, outbox.ID(id))
 	if err == nil {
-		err = answer.Code.Err()
+		err = rejectionOf(answer)
 	}
 	switch {
 	case err == nil:
@@ -310,4 +311,13 @@ func (n *Node) Outcome(ctx context.Context, id WriteID) (Result, error) {
 		err = &UnknownOutcome{ID: id, Err: err}
 	}
 	return Result{}, &Error{Operation: "write", Revision: answer.Revision, Err: err}
+}
+
+// rejectionOf returns the cause that Outcome reports for a response, or nil. For full disks it still matches ErrQuota,
+// because the HTTP code "busy" would tell a client to repeat its request for a result that is final.
+func rejectionOf(answer fsm.Answer) error {
+	if quota, ok := errors.AsType[*QuotaError](answer.Explain(fsm.Transaction{})); ok && quota.What == fsm.QuotaDisk {
+		return fmt.Errorf("%w: %w: %v", ErrBusy, ErrQuota, quota)
+	}
+	return answer.Code.Err()
 }

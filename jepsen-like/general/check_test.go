@@ -97,6 +97,7 @@ func TestCheckOfPutAndRemoveAt(t *testing.T) {
 	const (
 		succeeded = `{"status":200,"body":{"revision":2,"else":false,"results":[null]}}`
 		rejected  = `{"status":400,"body":{"code":"invalid"}`
+		quota     = `{"status":507,"body":{"code":"quota","detail":`
 		put       = `"put","path":D,"a"],"value":{"y":2}`
 		removeAt  = `"remove-at","path":D,"a"],"value":1`
 	)
@@ -109,6 +110,10 @@ func TestCheckOfPutAndRemoveAt(t *testing.T) {
 		{"put below a leaf", `1`, `"put","path":D,"a","b"],"value":2`, succeeded, `{"b":2}`, ""},
 		{"put on an older release", `1`, put, rejected + `,"unsupported":true}`, `1`, ""},
 		{"put rejected", `1`, put, rejected + `}`, `1`, "want success"},
+		{"outcome on full disks", `1`, put, quota + `"the disk is full"},"resolved":true}`, `1`, ""},
+		{"put applied despite full disks", `1`, put, quota + `"the disk is full"},"resolved":true}`, `{"y":2}`, "result is"},
+		{"outcome without a quota", `1`, put, quota + `"over quota"},"resolved":true}`, `1`, "want success"},
+		{"put on full disks is not busy", `1`, put, quota + `"the disk is full"}}`, `1`, "want success"},
 		{"gap closed", `[1,2,3]`, removeAt, succeeded, `[1,3]`, ""},
 		{"gap left", `[1,2,3]`, removeAt, succeeded, `{"0":1,"2":3}`, "result is"},
 		{"index past the end", `[1]`, removeAt, failed(404, "not_found"), `[1]`, ""},

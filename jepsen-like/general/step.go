@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strings"
 
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/oracle"
@@ -66,6 +67,10 @@ func (r Reply) unknown() bool { return r.Status == 0 && !r.Unsent || r.code() ==
 
 // unserved reports whether a fault kept the request from having any effect.
 func (r Reply) unserved() bool {
+	// A write that full disks reject gets "busy", but /v1/outcome reports it as "quota".
+	if detail, _ := r.field("detail").(string); r.Resolved && r.code() == oracle.OverQuota && strings.Contains(detail, "the disk is full") {
+		return true
+	}
 	return r.Unsent || r.Unsupported || slices.Contains([]string{"no_leader", "not_ready", "busy", "closed", "timeout", "level", "given_up"}, r.code())
 }
 

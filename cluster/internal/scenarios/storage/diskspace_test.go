@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
 )
 
@@ -203,6 +205,28 @@ func TestProducersNeedAQuorumWithDiskSpace(t *testing.T) {
 			v.Set("b", 3)
 		})
 	}
+}
+
+func TestOutcomeOfAWriteThatFullDisksRejected(t *testing.T) {
+	var free atomic.Uint64
+	free.Store(1 << 40)
+	testcluster.Run(t, 3, func(cfg *cluster.Config) { scenarios.MeasureDiskBy(cfg, free.Load) }, func(t *testing.T, v *testcluster.Virtual) {
+		v.LeadBy("a")
+		v.Set("b", 1)
+		free.Store(cluster.DefaultDiskFull - 1)
+		time.Sleep(3 * time.Second)
+		v.DelayAll(20 * time.Millisecond)
+		_, err := v.Nodes["b"].Set(testcluster.Within(t, 10*time.Millisecond), tree.Path{"n", "1"}, 2)
+		unknown, ok := errors.AsType[*cluster.UnknownOutcome](err)
+		if !ok {
+			t.Fatalf("%v, want an unknown outcome", err)
+		}
+		_, err = v.Nodes["b"].Outcome(testcluster.Within(t, time.Minute), unknown.ID)
+		if !errors.Is(err, cluster.ErrBusy) || !errors.Is(err, cluster.ErrQuota) || web.StatusOf(err) != http.StatusInsufficientStorage {
+			t.Fatalf("%v with status %d, want ErrBusy, ErrQuota and 507", err, web.StatusOf(err))
+		}
+		scenarios.MustContain(t, err, []string{"the disk is full"})
+	})
 }
 
 func TestRemovalOnAFullDiskCausesASnapshot(t *testing.T) {
