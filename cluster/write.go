@@ -289,8 +289,8 @@ func (e *UnknownOutcome) Unwrap() []error { return []error{ErrOutcomeUnknown, e.
 //
 // If the write was applied, Outcome returns its result. If it was rejected, Outcome
 // returns an error that matches the same error variable but has no path. If it was
-// canceled, the error matches [ErrGivenUp]. A rejection for full disks matches both
-// [ErrBusy] and [ErrQuota].
+// canceled, the error matches [ErrGivenUp]. A rejection for full disks is final too.
+// It matches both [ErrBusy] and [ErrQuota] on the writing node, and ErrGivenUp on others.
 //
 // Outcome blocks until ctx is done or the node is closed; it then fails with
 // [ErrOutcomeUnknown] and can be retried. It also fails with ErrOutcomeUnknown if

@@ -226,6 +226,9 @@ func TestOutcomeOfAWriteThatFullDisksRejected(t *testing.T) {
 			t.Fatalf("%v with status %d, want ErrBusy, ErrQuota and 507", err, web.StatusOf(err))
 		}
 		scenarios.MustContain(t, err, []string{"the disk is full"})
+		if _, err := v.Nodes["c"].Outcome(testcluster.Within(t, time.Minute), unknown.ID); !errors.Is(err, cluster.ErrGivenUp) {
+			t.Errorf("on another node: %v, want ErrGivenUp", err)
+		}
 	})
 }
 
