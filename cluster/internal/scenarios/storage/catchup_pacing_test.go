@@ -111,6 +111,22 @@ func (c *queuedConn) Close() error {
 	return c.Conn.Close()
 }
 
+// withUplinks gives each node an uplink and no history, and then calls configure. limit sets the rate of all uplinks.
+func withUplinks(configure func(*cluster.Config)) (tune func(*cluster.Config), limit func(rate int)) {
+	var uplinks sync.Map
+	tune = func(cfg *cluster.Config) {
+		link := &uplink{Network: cfg.Network}
+		uplinks.Store(cfg.ID, link)
+		cfg.NoHistory, cfg.Network = true, link
+		configure(cfg)
+	}
+	return tune, func(rate int) {
+		for _, link := range uplinks.Range {
+			link.(*uplink).limit(rate)
+		}
+	}
+}
+
 func TestCatchUpOnASharedUplinkCausesNoElections(t *testing.T) {
 	const rate, itemBytes = 10_000_000 / 8, 8 << 10
 	missed := tier.Pick(2_500_000, 29_000_000)
@@ -125,12 +141,7 @@ func TestCatchUpOnASharedUplinkCausesNoElections(t *testing.T) {
 		"member moves nearer": {10 * time.Millisecond, 10 * time.Millisecond, 300 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var uplinks sync.Map
-			tune := func(cfg *cluster.Config) {
-				link := &uplink{Network: cfg.Network}
-				uplinks.Store(cfg.ID, link)
-				cfg.NoHistory, cfg.Network = true, link
-			}
+			tune, limit := withUplinks(func(*cluster.Config) {})
 			testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 				id, leader := v.Follower(), v.Leader()
 				v.Settle()
@@ -139,9 +150,7 @@ func TestCatchUpOnASharedUplinkCausesNoElections(t *testing.T) {
 				v.DelayAll(roundTrip.others / 2)
 				v.Net.Delay(leader, id, roundTrip.member/2)
 				v.Net.Delay(id, leader, roundTrip.member/2)
-				for _, link := range uplinks.Range {
-					link.(*uplink).limit(rate)
-				}
+				limit(rate)
 				term := v.Nodes[leader].Status().Term
 				// The link is idle for a round trip after each request, which takes at least 100 ms.
 				transfer := time.Duration(missed) * time.Second / rate
@@ -240,22 +249,14 @@ func TestCatchUpOnAVerySlowUplinkCausesNoElections(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var uplinks sync.Map
-			tune := func(cfg *cluster.Config) {
-				link := &uplink{Network: cfg.Network}
-				uplinks.Store(cfg.ID, link)
-				cfg.NoHistory, cfg.Network = true, link
-				configure(cfg)
-			}
+			tune, limit := withUplinks(configure)
 			testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 				id, leader := v.Follower(), v.Leader()
 				v.Settle()
 				stopAtDistance(v, leader, id, 0)
 				putItems(t, v.Nodes[leader], 400, 2000)
 				v.DelayAll(5 * time.Millisecond)
-				for _, link := range uplinks.Range {
-					link.(*uplink).limit(500_000 / 8)
-				}
+				limit(500_000 / 8)
 				term := v.Nodes[leader].Status().Term
 				mustCatchUp(t, v.Start(id), v.Nodes[leader], 20*time.Second)
 				if elections := v.Nodes[leader].Status().Term - term; elections != 0 {

@@ -214,7 +214,7 @@ func TestOutcomeOfAWriteThatFullDisksRejected(t *testing.T) {
 		v.LeadBy("a")
 		v.Set("b", 1)
 		free.Store(cluster.DefaultDiskFull - 1)
-		time.Sleep(3 * time.Second)
+		time.Sleep(3 * time.Second) // the leader learns of the full disks
 		v.DelayAll(20 * time.Millisecond)
 		_, err := v.Nodes["b"].Set(testcluster.Within(t, 10*time.Millisecond), tree.Path{"n", "1"}, 2)
 		unknown, ok := errors.AsType[*cluster.UnknownOutcome](err)
