@@ -302,7 +302,7 @@ func (n *Node) Outcome(ctx context.Context, id WriteID) (Result, error) {
 	defer cancel()
 	answer, err := n.outbox.Outcome(waiting, outbox.ID(id))
 	if err == nil {
-		err = rejectionOf(answer)
+		err = outbox.RejectionOf(answer)
 	}
 	switch {
 	case err == nil:
@@ -311,13 +311,4 @@ func (n *Node) Outcome(ctx context.Context, id WriteID) (Result, error) {
 		err = &UnknownOutcome{ID: id, Err: err}
 	}
 	return Result{}, &Error{Operation: "write", Revision: answer.Revision, Err: err}
-}
-
-// rejectionOf returns the cause that Outcome reports for a response, or nil. For full disks it still matches ErrQuota,
-// because the HTTP code "busy" would tell a client to repeat its request for a result that is final.
-func rejectionOf(answer fsm.Answer) error {
-	if quota, ok := errors.AsType[*QuotaError](answer.Explain(fsm.Transaction{})); ok && quota.What == fsm.QuotaDisk {
-		return fmt.Errorf("%w: %w: %v", ErrBusy, ErrQuota, quota)
-	}
-	return answer.Code.Err()
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -228,6 +229,25 @@ func TestOutcomeOfAWriteThatFullDisksRejected(t *testing.T) {
 		scenarios.MustContain(t, err, []string{"the disk is full"})
 		if _, err := v.Nodes["c"].Outcome(testcluster.Within(t, time.Minute), unknown.ID); !errors.Is(err, cluster.ErrGivenUp) {
 			t.Errorf("on another node: %v, want ErrGivenUp", err)
+		}
+	})
+}
+
+func TestTraceOfAWriteThatFullDisksRejected(t *testing.T) {
+	var free atomic.Uint64
+	var last atomic.Pointer[cluster.WriteTrace]
+	free.Store(1 << 40)
+	tune := func(cfg *cluster.Config) {
+		scenarios.MeasureDiskBy(cfg, free.Load)
+		cfg.Trace = func(_ context.Context, trace cluster.WriteTrace) { last.Store(&trace) }
+	}
+	testcluster.Run(t, 1, tune, func(t *testing.T, v *testcluster.Virtual) {
+		v.Set("a", 1)
+		free.Store(cluster.DefaultDiskFull - 1)
+		time.Sleep(3 * time.Second) // the leader learns of the full disk
+		_, err := v.Nodes["a"].Set(testcluster.Within(t, time.Minute), tree.Path{"n", "1"}, 2)
+		if traced := last.Load().Err; !errors.Is(err, cluster.ErrBusy) || !errors.Is(traced, cluster.ErrBusy) {
+			t.Errorf("the write got %v and its trace %v, want ErrBusy for both", err, traced)
 		}
 	})
 }

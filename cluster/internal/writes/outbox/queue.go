@@ -163,7 +163,7 @@ func (o *Outbox) Submit(ctx context.Context, kind fsm.Kind, body []byte) (fsm.An
 	defer o.leave()
 	trace := Trace{Queued: w.since}
 	answer, err := o.await(ctx, w, &trace)
-	trace.Err = cmp.Or(err, answer.Code.Err())
+	trace.Err = cmp.Or(err, RejectionOf(answer))
 	o.report(ctx, trace)
 	return answer, err
 }
