@@ -50,7 +50,8 @@ func (n *Node) Shutdown(ctx context.Context) error {
 // Close logs an error and returns. The remaining goroutines then exit and unlock the
 // data directory after the disk responds. With the default timeouts, that can take about
 // 30 s, plus the time to finish a snapshot. Close is idempotent and always returns nil;
-// concurrent calls also block until the node has stopped.
+// concurrent calls also block until the node has stopped. Close also waits up to 30 s for
+// a slow logger, but not for a blocked one; see [Config].Logger.
 func (n *Node) Close() error {
 	cancelSnapshot := n.requestStop(context.Background())
 	cancelSnapshot(ErrClosed)

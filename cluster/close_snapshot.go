@@ -23,12 +23,14 @@ var errSnapshotBlocked = errors.New("the disk has not finished the snapshot in t
 type stopRequest struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+	// caller is the parent of ctx, which Close does not cancel.
+	caller context.Context
 }
 
 // requestStop records the context of the first request to stop, and returns the function that cancels its snapshot.
-func (n *Node) requestStop(ctx context.Context) context.CancelCauseFunc {
-	ctx, cancel := context.WithCancelCause(ctx)
-	if !n.stopRequest.CompareAndSwap(nil, &stopRequest{ctx, cancel}) {
+func (n *Node) requestStop(caller context.Context) context.CancelCauseFunc {
+	ctx, cancel := context.WithCancelCause(caller)
+	if !n.stopRequest.CompareAndSwap(nil, &stopRequest{ctx, cancel, caller}) {
 		cancel(nil)
 	}
 	return n.stopRequest.Load().cancel

@@ -163,10 +163,16 @@ type Config struct {
 	// they report to slog.Default(), and the node logs nothing else.
 	//
 	// The node does not depend on its logger. It calls the logger from one goroutine at a time,
-	// and waits for each line only while the logger keeps up, for at most 100 ms. Otherwise up to
+	// and waits for each line only while the logger keeps up. A logger that blocks, or keeps
+	// taking more than 2 ms for a line, delays the node by 100 ms in total. After that, up to
 	// 8,192 lines or 4 MiB are queued, and the oldest are dropped and counted. A line that is
 	// written late has its own time in the argument "logged_at", or in its record with [Slog].
-	// A node that stops waits up to 2 s for the queue; lines that are left may be written later.
+	//
+	// [Node.Shutdown] and [Node.Close] wait for the queue until their deadline, or for 30 s if
+	// there is none. If that is too short, they drop the oldest lines. The wait ends within 2 s
+	// if the logger blocks, the context is canceled, or the node stops because it has failed.
+	// Lines that are left may be written later.
+	//
 	// The logger runs on the queue's goroutine, so hclog's IncludeLocation does not name the
 	// caller, and a panic in the logger only counts as a dropped line.
 	Logger hclog.Logger

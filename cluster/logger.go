@@ -52,6 +52,16 @@ func (n *Node) queued(logger *slog.Logger) *slog.Logger {
 	return slog.New(n.logs.Handler(logger.Handler()))
 }
 
+// flushLog waits for the queued lines of a node that has stopped. A node that has failed waits only
+// briefly, because its service learns of the failure afterwards.
+func (n *Node) flushLog() {
+	if request := n.stopRequest.Load(); request != nil {
+		n.logs.FlushContext(request.caller)
+	} else {
+		n.logs.Flush()
+	}
+}
+
 // queueLogger puts a queue before Config.Logger, unless it has one.
 func queueLogger(configured hclog.Logger) *logqueue.Logger {
 	if none, ok := configured.(noLogger); ok { // only the lines for the default logger take the queue

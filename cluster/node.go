@@ -183,6 +183,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	logs := queueLogger(cfg.Logger)
 	n := &Node{cfg: cfg, logs: logs, log: logs.Named("gstate"), opened: time.Now(), shared: newSharedValues()}
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
+	n.tasks.FlushLog = n.flushLog
 	n.network = newPeerNetwork(cfg.Network, n.log.Named("transport"))
 	n.audited = make(chan struct{}, 1)
 	n.load = load.NewMeter(cfg.ID)

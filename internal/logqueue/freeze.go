@@ -84,8 +84,8 @@ func (f *freezer) freeze(arg any) any {
 // detach replaces all that v refers to by copies. It returns false if that is not possible.
 func (f *freezer) detach(v reflect.Value, depth int) bool {
 	if immutable[v.Type()] {
-		if v.Kind() == reflect.Pointer && !v.IsNil() {
-			f.size += v.Elem().Field(0).Len() // the error's text
+		if v.Kind() == reflect.Pointer && !v.IsNil() { // one of the errors
+			f.size += len(v.Interface().(error).Error())
 		}
 		return true
 	}

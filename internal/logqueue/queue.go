@@ -28,8 +28,6 @@ const (
 	maxWait = 100 * time.Millisecond
 	// fastWrite is the longest write that earns credit, and what it earns.
 	fastWrite = 2 * time.Millisecond
-	// flushStep is the length of each of the two steps of Flush.
-	flushStep = time.Second
 	// reportPause keeps the reports of dropped lines from taking much of a slow writer's time.
 	reportPause = 10 * time.Second
 )
@@ -171,30 +169,6 @@ func (q *Queue) finish(l *line, ok bool, idle time.Duration) bool {
 	}
 	close(l.done)
 	return q.newest != nil
-}
-
-// Flush waits until the lines that are queued now have been written. If that takes more than 1 s, it drops
-// all but the newest lines and waits for 1 s more. It does not wait for a write that has been blocked for 1 s, or for a
-// backlog that an earlier call gave up on. The queue remains usable.
-func (q *Queue) Flush() {
-	q.mu.Lock()
-	newest, written, hopeless := q.newest, q.written, q.abandoned || time.Since(q.since) >= flushStep
-	q.mu.Unlock()
-	if newest == nil || hopeless || await(newest.done, flushStep) {
-		return
-	}
-	q.mu.Lock()
-	written = q.written - written
-	if written > 0 {
-		q.trimLocked(written * 3 / 4) // the rest of the time is for the current write and the report
-	}
-	q.mu.Unlock()
-	if written > 0 && await(newest.done, flushStep) {
-		return
-	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.abandoned = q.newest != nil
 }
 
 // await reports whether done was closed within limit.

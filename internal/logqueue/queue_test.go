@@ -136,7 +136,7 @@ func TestQueueIsBoundedInBytes(t *testing.T) {
 		defer out.block()()
 		logger := w.Logger(hclog.New(&hclog.LoggerOptions{Output: out}))
 		large := strings.Repeat("x", maxBytes/4)
-		for _, arg := range []any{large, errors.New(large), []string{large}, &guarded{text: large}, large, large, large, large} {
+		for _, arg := range []any{large, errors.New(large), []string{large}, &guarded{text: large}, large, large, errors.New(large), fmt.Errorf("%s: %w", large, io.EOF)} {
 			logger.Info("large", "value", arg)
 		}
 		for range 2 * maxLines {

@@ -7,6 +7,7 @@ import (
 	"log"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -131,6 +132,43 @@ func TestBlockedLoggerGetsTheLastLinesWithTheirTimes(t *testing.T) {
 			t.Error("the log does not report the dropped lines")
 		}
 	})
+}
+
+// slowLog takes 5 ms for a line, and counts the lines of the service.
+type slowLog struct{ lines atomic.Int64 }
+
+func (l *slowLog) Write(p []byte) (int, error) {
+	if time.Sleep(5 * time.Millisecond); strings.Contains(string(p), "from the service") {
+		l.lines.Add(1)
+	}
+	return len(p), nil
+}
+
+func TestStopWaitsForASlowLoggerWithinItsDeadline(t *testing.T) {
+	for timeout, complete := range map[time.Duration]bool{0: true, 10 * time.Second: true, time.Second: false} {
+		log := new(slowLog)
+		tune := func(cfg *cluster.Config) {
+			// Virtual time would stand still while a goroutine waits for the logger's mutex.
+			cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: log, Mutex: hclog.NoopLocker{}})
+		}
+		testcluster.Run(t, 1, tune, func(t *testing.T, v *testcluster.Virtual) {
+			node := v.Node(v.Leader())
+			for range 1000 {
+				node.Logger().Info("from the service")
+			}
+			if timeout == 0 {
+				node.Close()
+			} else {
+				ctx := testcluster.Within(t, timeout)
+				if node.Shutdown(ctx); ctx.Err() != nil {
+					t.Errorf("Shutdown took more than %v", timeout)
+				}
+			}
+			if got := log.lines.Load(); (got == 1000) != complete {
+				t.Errorf("with the timeout %v, %d of 1000 lines are written", timeout, got)
+			}
+		})
+	}
 }
 
 type credentials struct{ password string }

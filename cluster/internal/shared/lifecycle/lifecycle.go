@@ -10,13 +10,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/internal/logqueue"
 )
 
 // Group tracks the goroutines of a node from its start to its shutdown.
 type Group struct {
 	// Subject is what the log calls the node. It may be changed before the group is used.
 	Subject string
+	// FlushLog is called after the last line of Stop. It may be changed before the group is used.
+	FlushLog func()
 
 	// ctx is canceled with cause ErrClosed when the node starts to stop.
 	ctx      context.Context
@@ -44,7 +45,7 @@ type Group struct {
 // NewGroup returns a group whose Stop calls teardown once, after it has canceled the
 // group's context. teardown must call Wait.
 func NewGroup(log hclog.Logger, teardown func() error) *Group {
-	g := &Group{Subject: "member", log: log, teardown: teardown, done: make(chan struct{})}
+	g := &Group{Subject: "member", FlushLog: func() {}, log: log, teardown: teardown, done: make(chan struct{})}
 	g.ctx, g.cancel = context.WithCancelCause(context.Background())
 	return g
 }
@@ -133,7 +134,7 @@ func (g *Group) Stop() (err error) {
 			}
 			g.log.Info(g.Subject + " stopped")
 		}
-		logqueue.Flush(g.log) // the program may exit as soon as the node is done
+		g.FlushLog() // the program may exit as soon as the node is done
 		close(g.done)
 	}
 	<-g.done
