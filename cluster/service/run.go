@@ -104,8 +104,9 @@ type Options struct {
 // If cfg has no Logger, the node logs to [slog.Default]. If cfg has a HeapLimit and the process has no GOMEMLIMIT, Run
 // gives the garbage collector a matching limit until it returns.
 //
-// Run changes no signal. A program whose standard error is a pipe should ignore SIGPIPE, which otherwise ends it
-// at the first line after the reader has exited.
+// Run changes no signal. If standard error is a pipe, SIGPIPE ends the program at the first line after the reader has
+// exited. To prevent that, call signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE). Do not use [os/signal.Ignore],
+// because child processes inherit an ignored signal.
 func Run(ctx context.Context, cfg cluster.Config, options Options, setup func(*Service) error) error {
 	defer func() {
 		if options.Listener != nil {

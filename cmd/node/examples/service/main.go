@@ -17,6 +17,8 @@ import (
 )
 
 func main() {
+	// Keep running if the log's reader exits. With signal.Ignore, child processes would ignore SIGPIPE too.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	slog.SetDefault(slog.New(slog.NewJSONHandler(os.Stderr, nil)))
 	if err := run(); err != nil {
 		slog.Error("the service failed", "error", err)

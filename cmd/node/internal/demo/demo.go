@@ -86,7 +86,13 @@ func (d *demo) run(cmd *cobra.Command) error {
 		return fmt.Errorf("creating the demo's directory: %w", err)
 	}
 	s := &demoCluster{out: cmd.OutOrStdout(), dir: dir, program: cli.Invocation(os.Args[0], cmd.Root().Name())}
-	err = s.outcome(d.runScenarios(ctx, s))
+	if err = d.runScenarios(ctx, s); err == nil && d.keep && ctx.Err() == nil {
+		// From here on a closed browser connection can also raise SIGPIPE, which must not stop the demo. The
+		// signal stays handled, because the nodes that the UI starts would inherit an ignored one.
+		ctx = cmd.Context()
+		err = s.serveUntilDone(ctx)
+	}
+	err = s.outcome(err)
 	s.stop()
 	switch {
 	case err == nil:
@@ -127,8 +133,7 @@ func (d *demo) makeDir() (dir string, remove func() error, err error) {
 	return d.dir, func() error { return nil }, err
 }
 
-// runScenarios runs all scenarios and, with --keep, then waits until ctx is done. A scenario error aborts
-// the demo. Failed checks are only counted.
+// runScenarios runs all scenarios. A scenario error aborts the demo. Failed checks are only counted.
 func (d *demo) runScenarios(ctx context.Context, s *demoCluster) error {
 	s.printf("gstate: three nodes share one state tree. Everything below runs in " +
 		"real processes that communicate over TCP and store their data on disk.")
@@ -151,18 +156,12 @@ func (d *demo) runScenarios(ctx context.Context, s *demoCluster) error {
 			s.printf("To keep the cluster running and try it yourself: %s demo --keep", s.program)
 		}
 	}
-	if d.keep {
-		return s.serveUntilDone(ctx)
-	}
 	return nil
 }
 
 // serveUntilDone keeps the nodes running until ctx is done, and serves a web UI that shows them and
 // injects faults.
 func (s *demoCluster) serveUntilDone(ctx context.Context) error {
-	// From here on a closed browser connection can also raise SIGPIPE, which must not stop the
-	// demo.
-	signal.Ignore(syscall.SIGPIPE)
 	ui, err := s.openUI()
 	if err != nil {
 		return fmt.Errorf("starting the demo's web UI: %w", err)
