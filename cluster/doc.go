@@ -29,7 +29,9 @@
 //
 //   - A [Ref] reads and writes one Go value, and a [Map] a collection of them by key.
 //   - [Map.Find] filters, orders and pages the records of a Map, and [Map.AddIndex]
-//     speeds up such searches.
+//     speeds up such searches. [Map.WatchWhere] watches the records that pass a filter.
+//   - A [Group] searches and watches the records of several parents as one collection,
+//     such as the apps of all tenants.
 //   - A [Setting] is a configuration value with a default, which operators can change
 //     while the service runs.
 //
@@ -92,7 +94,7 @@
 //
 // # See also
 //
-// Package [example.com/gstate/cluster/recipe] has locks, elections and queues,
+// Package [example.com/gstate/cluster/recipe] has locks, elections, queues and reconcilers,
 // [example.com/gstate/cluster/web] the HTTP API, and
 // [example.com/gstate/cluster/clustertest] in-process clusters for tests. The
 // manual is in the docs directory of the repository.

@@ -49,6 +49,81 @@ func ExampleMap_Find() {
 	// page 2 bert 23
 }
 
+// This follows the users who are under 18. A user who leaves the filter is reported as deleted.
+func ExampleMap_WatchWhere() {
+	ctx := context.Background()
+	node, err := cluster.Open(ctx, cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
+	type User struct {
+		Age int `json:"age"`
+	}
+	users := cluster.NewMap[User](node, tree.Path{"users"})
+	for name, age := range map[string]int{"anna": 41, "carl": 17} {
+		if _, err := users.Put(ctx, name, User{Age: age}); err != nil {
+			log.Fatal(err)
+		}
+	}
+
+	for event, err := range users.WatchWhere(ctx, tree.Field("age").Below(18)) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		for _, change := range event.Changes {
+			if !change.Is {
+				fmt.Println(change.Key, "no longer matches")
+				return
+			}
+			fmt.Println(change.Key, "is", change.New.Age)
+		}
+		if _, err := users.Put(ctx, "carl", User{Age: 18}); err != nil {
+			log.Fatal(err)
+		}
+	}
+	// Output:
+	// carl is 17
+	// carl no longer matches
+}
+
+// This searches the users of all tenants. The key of an entry is its whole path.
+func ExampleGroup() {
+	ctx := context.Background()
+	node, err := cluster.Open(ctx, cluster.Config{Dev: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
+	type User struct {
+		Age int `json:"age"`
+	}
+	users, err := cluster.NewGroup[User](node, "tenants.*.users")
+	if err != nil {
+		log.Fatal(err)
+	}
+	add := func(tenant, name string, age int) {
+		key := tree.Path{"tenants", tenant, "users", name}.String()
+		if _, err := users.Ref(key).Put(ctx, User{Age: age}); err != nil {
+			log.Fatal(err)
+		}
+	}
+	add("acme", "anna", 41)
+	add("acme", "carl", 17)
+	add("globex", "bert", 23)
+
+	page, err := users.Find(cluster.Search{Where: tree.Field("age").AtLeast(18), OrderBy: "age"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, entry := range page.Entries {
+		fmt.Println(entry.Key, entry.Value.Age)
+	}
+	// Output:
+	// tenants.globex.users.bert 23
+	// tenants.acme.users.anna 41
+}
+
 // A tenant gets at most two hooks, however many callers compete.
 func ExampleMap_FindIn() {
 	node, err := cluster.Open(context.Background(), cluster.Config{Dev: true})

@@ -113,7 +113,7 @@ func (n *memberPart) serveLoad(ctx context.Context, _ string, _ []byte) ([]byte,
 
 // RecordRead counts a read of path by the author of ctx for [Node.Load]. It does not block.
 //
-// The node itself counts HTTP requests, [Node.Eval], and reads through a [Ref] or a [Map]. It cannot see what
+// The node itself counts HTTP requests, [Node.Eval], and reads through a [Ref], [Map] or [Group]. It cannot see what
 // a program reads from a tree, such as that of [Node.Tree] or [Node.Read]: call RecordRead to include that.
 func (n *Node) RecordRead(ctx context.Context, path tree.Path) { n.load.Record(ctx, load.Reads, path) }
 

@@ -9,6 +9,8 @@
 //   - [Queue]: a work queue with at-least-once delivery, delayed tasks, backoff and dead letters.
 //   - [Partitions]: a balanced division of work among the live instances.
 //   - [Supervisor]: one running function for each entry of a map, on one of the instances.
+//   - [Reconciler]: a controller that calls a function for each entry of a [cluster.Map] or
+//     [cluster.Group] that may need work, and retries failures.
 //   - [Schedule]: a periodic job, each firing of which runs on one instance.
 //   - [Members]: a service registry.
 //   - [Reaction]: a change handler that runs on one instance at a time.
