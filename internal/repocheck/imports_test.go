@@ -28,7 +28,8 @@ var allowed = map[string][]string{
 	"internal/version":                     {},
 	"internal/samples":                     {},
 	"internal/shares":                      {"fsm", "tree"},
-	"transport/certs":                      {"internal/fsync"},
+	"transport/certs":                      {"internal/fsync", "internal/reread"},
+	"internal/reread":                      {},
 	"transport/memnet":                     {},
 	"cluster/textfile":                     {"tree"},
 	"cluster/textfile/yamljson":            {"cluster/textfile", "go.yaml.in/yaml/v4"},
@@ -82,7 +83,7 @@ var allowed = map[string][]string{
 	"cluster/internal/httpapi/lockqueue":  {"cluster/web/api", "tree"},
 	"cluster/web/client":                  {"cluster/internal/httpapi/lockqueue", "cluster/web/api", "transport/certs", "tree"},
 	"cluster/web/page":                    {"cluster/web", "tree"},
-	"cluster/web/policy":                  {"cluster/internal/httpapi/caller", "cluster/internal/resources/ratelimit", "cluster/internal/httpapi/strictjson", "cluster/web", "transport/certs", "tree"},
+	"cluster/web/policy":                  {"cluster/internal/httpapi/caller", "cluster/internal/resources/ratelimit", "cluster/internal/httpapi/strictjson", "cluster/web", "internal/reread", "transport/certs", "tree"},
 	"cluster/couch":                       {"cluster/internal/httpapi/caller", "cluster/internal/resources/ratelimit", "cluster", "cluster/internal/resources/account", "cluster/internal/nodeapi", "cluster/internal/httpapi/intake", "cluster/internal/httpapi/strictjson", "cluster/web", "cluster/web/api", "tree"},
 
 	// The program. Its subcommands (commands, demo, lock, server) share cli, proc and term.

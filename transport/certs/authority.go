@@ -6,7 +6,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -80,7 +79,7 @@ func NewAuthority() (*Authority, error) {
 // if the pair cannot be parsed, the key does not match, or the certificate is not a
 // CA certificate.
 func ParseAuthority(pair Pair) (*Authority, error) {
-	parsed, err := tls.X509KeyPair(pair.Certificate, pair.Key)
+	parsed, err := pair.parse()
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"time"
+
+	"example.com/gstate/internal/reread"
 )
 
 // File names in a certificate directory. They match the keys of the TLS secrets
@@ -38,7 +39,7 @@ type Credentials struct {
 // certificates. It fails if the pair is invalid or caCerts contains no
 // certificate.
 func ParseCredentials(own Pair, caCerts []byte) (Credentials, error) {
-	certificate, err := tls.X509KeyPair(own.Certificate, own.Key)
+	certificate, err := own.parse()
 	if err != nil {
 		return Credentials{}, err
 	}
@@ -48,15 +49,15 @@ func ParseCredentials(own Pair, caCerts []byte) (Credentials, error) {
 // withAuthorities returns credentials that present certificate and trust the PEM-encoded caCerts.
 func withAuthorities(certificate tls.Certificate, caCerts []byte) (Credentials, error) {
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(caCerts) {
+	if !pool.AppendCertsFromPEM(cleanPEM(caCerts)) {
 		return Credentials{}, errors.New("no PEM-encoded CA certificate found")
 	}
 	return Credentials{certificate, pool}, nil
 }
 
 // Folder is a certificate directory that holds tls.crt, tls.key and ca.crt. It
-// reloads the files when their size or modification time changes. It is safe for
-// concurrent use.
+// reloads the files when their content changes, however they are replaced. They may be
+// UTF-8 or UTF-16, with any line endings and indentation. It is safe for concurrent use.
 type Folder struct {
 	path   string
 	report func(error)
@@ -66,17 +67,12 @@ type Folder struct {
 	mu struct {
 		sync.Mutex
 		credentials Credentials
-		// states describes the files from which the credentials were loaded.
-		states [len(files)]fileState
+		sources     [len(files)]reread.File
+		// contents holds the files from which the credentials were loaded.
+		contents [len(files)]string
 		// failed is set once a reload failure has been reported, until a reload succeeds.
 		failed bool
 	}
-}
-
-// fileState holds the file attributes that are compared to detect a change.
-type fileState struct {
-	size     int64
-	modified time.Time
 }
 
 // OpenFolder loads the credentials in the directory at path. It fails if a file is
@@ -96,6 +92,9 @@ func OpenClientFolder(path string, report func(error)) (*Folder, error) {
 }
 
 func open(f *Folder) (*Folder, error) {
+	for i, name := range files {
+		f.mu.sources[i].Path = filepath.Join(f.path, name)
+	}
 	if err := f.reload(); err != nil {
 		return nil, err
 	}
@@ -104,54 +103,43 @@ func open(f *Folder) (*Folder, error) {
 
 // Credentials returns the current credentials, first reloading the files if they
 // have changed. If they cannot be loaded, it returns the last good credentials.
-// Call it for every connection: without changes it costs three stat calls.
+// Call it for every connection: without changes it costs three stat calls, and reads
+// the files once a second.
 func (f *Folder) Credentials() Credentials {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.reload(); err != nil && !f.mu.failed {
-		f.mu.failed = true
+	err := f.reload()
+	if err != nil && !f.mu.failed {
 		f.report(fmt.Errorf("cannot reload the certificate, still using the previous one: %w", err))
 	}
+	f.mu.failed = err != nil
 	return f.mu.credentials
 }
 
-// reload reloads the files if they have changed. It stats them before reading, so the next call
-// detects a concurrent write. If the files do not match, as in the middle of a rotation, the next
-// call retries.
-func (f *Folder) reload() error {
-	var states [len(files)]fileState
+// reload parses the files if they have changed. If they do not match, as in the middle of a
+// rotation, the next call retries.
+func (f *Folder) reload() (err error) {
+	var contents [len(files)]string
 	onlyCA := f.hasOnlyCA()
 	for i, name := range files {
 		if onlyCA && name != AuthorityFile {
 			continue
 		}
-		info, err := os.Stat(filepath.Join(f.path, name))
-		if err != nil {
+		if contents[i], err = f.mu.sources[i].Content(); err != nil {
 			return err
 		}
-		states[i] = fileState{info.Size(), info.ModTime()}
 	}
-	if states == f.mu.states {
+	if loaded := f.mu.credentials.Authorities != nil; loaded && contents == f.mu.contents {
 		return nil
 	}
-	var contents [len(files)][]byte
-	for i, name := range files {
-		if onlyCA && name != AuthorityFile {
-			continue
-		}
-		var err error
-		if contents[i], err = os.ReadFile(filepath.Join(f.path, name)); err != nil {
-			return err
-		}
-	}
-	credentials, err := withAuthorities(tls.Certificate{}, contents[2])
+	credentials, err := withAuthorities(tls.Certificate{}, []byte(contents[2]))
 	if err == nil && !onlyCA {
-		credentials.Certificate, err = tls.X509KeyPair(contents[0], contents[1])
+		credentials.Certificate, err = Pair{Certificate: []byte(contents[0]), Key: []byte(contents[1])}.parse()
 	}
 	if err != nil {
 		return fmt.Errorf("certificate directory %s: %w", f.path, err)
 	}
-	f.mu.credentials, f.mu.states, f.mu.failed = credentials, states, false
+	f.mu.credentials, f.mu.contents = credentials, contents
 	return nil
 }
 
