@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -31,7 +32,8 @@ type MirrorService struct {
 	// Cluster is the name that a mirror must give.
 	Cluster string
 	// Tokens are the secrets of which a mirror must have one, unless the network is [TLS]. It
-	// then needs a certificate for [certs.Mirror] instead. Empty tokens are ignored.
+	// then needs a certificate for [certs.Mirror] instead. Empty tokens are ignored, and so is a
+	// line ending after a token.
 	Tokens []string
 	// Feed serves a connection from [Mirror.Subscribe] on its own goroutine. It must return
 	// when ctx is done or the connection fails. The transport then closes the connection.
@@ -57,13 +59,23 @@ func hashToken(token string) string {
 	return string(sum[:])
 }
 
+// matchesToken reports whether hash is that of token, with or without the line ending of a token file.
+// The mirror does not remove that itself, because members up to v0.8.0 compare tokens exactly.
+func matchesToken(hash, token string) bool {
+	forms := []string{token}
+	if bare := strings.TrimRight(token, "\r\n"); bare != "" {
+		forms = append(forms, bare, bare+"\n", bare+"\r\n", bare+"\r")
+	}
+	return token != "" && slices.ContainsFunc(forms, func(form string) bool {
+		return subtle.ConstantTimeCompare([]byte(hashToken(form)), []byte(hash)) == 1
+	})
+}
+
 // checkMirror decides whether to accept a mirror's handshake, and counts the connection if so.
 func (t *Transport) checkMirror(c *conn, p handshakeRequest) error {
 	service := t.mirrors.Load()
 	certificate := peerCertificate(c.Conn)
-	hasToken := func(token string) bool {
-		return token != "" && subtle.ConstantTimeCompare([]byte(hashToken(token)), []byte(p.to)) == 1
-	}
+	hasToken := func(token string) bool { return matchesToken(p.to, token) }
 	switch {
 	case certificate != nil && !hasRole(certificate, certs.RoleMirror):
 		return reject(rejectedPeer, "the certificate was issued for %q, not for a mirror", certs.Names(certificate))

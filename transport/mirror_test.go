@@ -63,6 +63,17 @@ func TestMirrorNeedsATokenWithoutTLS(t *testing.T) {
 	}
 }
 
+func TestLineEndingOfAMirrorTokenIsIgnored(t *testing.T) {
+	address := openForMirrors(t, nil, "", "\n", "typed", "file\n")
+	for token, want := range map[string]error{
+		"typed\n": nil, "typed\r\n": nil, "file": nil, "file\n": nil, "file\r": nil, "": ErrUnknownPeer, "\r\n": ErrUnknownPeer, "file\nx": ErrUnknownPeer,
+	} {
+		if err := tryMirror(t, address, MirrorConfig{ID: "m", Cluster: "c", Token: token}); !errors.Is(err, want) {
+			t.Errorf("%q: %v", token, err)
+		}
+	}
+}
+
 func TestMirrorCertificateOpensOnlyMirrorConnections(t *testing.T) {
 	ca := newAuthority(t)
 	as := func(name certs.Name) TLS {

@@ -23,8 +23,8 @@ func (c *Node) Warn(warn func(text string)) {
 		case !flag.Changed && IsProtective(flag.Name) && FromEnvironment().IsEmpty(flag.Name):
 			warn(FromEnvironment().Label(flag.Name) + " is empty, and counts as unset")
 		case !flag.Changed:
-		case literalUse(flag.Value.String()) != "":
-			warn(origin + literalUse(flag.Value.String()))
+		case literalUse(flag.Name, flag.Value.String()) != "":
+			warn(origin + literalUse(flag.Name, flag.Value.String()))
 		case c.Config.Mirror && memberSetting.MatchString(flag.Name):
 			warn(origin + " has no effect on a mirror")
 		case flag.Name == "backup-identity" && c.backups.mismatched:
@@ -69,18 +69,21 @@ func (c *Node) warnOfOtherVariables(warn func(text string)) {
 }
 
 func warnOfLiteralVariable(flag string, warn func(text string)) {
-	if text := literalUse(os.Getenv(EnvironmentName(flag))); text != "" {
+	if text := literalUse(flag, os.Getenv(EnvironmentName(flag))); text != "" {
 		warn(FromEnvironment().Label(flag) + text)
 	}
 }
 
 // literalUse returns the end of a warning if value is probably not meant literally, and otherwise "". The warning
 // omits the value, which may be a secret.
-func literalUse(value string) string {
+func literalUse(flag, value string) string {
 	if unexpanded.MatchString(value) {
 		return " is used literally: ~ and variables such as ${HOME} are not expanded"
 	}
 	if stray := strayCharacters(value); stray != "" {
+		if (flag == "join-token" || flag == "mirror-token") && strayCharacters(strings.TrimRight(value, "\r\n")) == "" {
+			return " is used literally by members up to v0.8.0, including " + stray
+		}
 		return " is used literally, including " + stray
 	}
 	return ""

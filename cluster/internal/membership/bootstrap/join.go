@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -8,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -233,10 +235,16 @@ func (s *JoinService) accepted(result reconfig.Result) JoinResponse {
 	return JoinResponse{Result: result, From: s.Self, InitialMembers: initial, Members: knownAddresses(s.Members, initial, s.Self, s.Client.Advertise)}
 }
 
+// hashToken hashes a join token without the line ending of a token file, unless nothing else would remain.
+// The joining node does not remove that itself, because members up to v0.8.0 compare tokens exactly.
+func hashToken(token string) [sha256.Size]byte {
+	return sha256.Sum256([]byte(cmp.Or(strings.TrimRight(token, "\r\n"), token)))
+}
+
 // checkJoinRequest validates a join request. It compares the tokens in constant
 // time.
 func (s *JoinService) checkJoinRequest(from string, request JoinRequest) error {
-	given, want := sha256.Sum256([]byte(request.Token)), sha256.Sum256([]byte(s.Client.JoinToken))
+	given, want := hashToken(request.Token), hashToken(s.Client.JoinToken)
 	switch {
 	case request.Cluster != s.Client.Cluster:
 		return fmt.Errorf("%w: this is cluster %q, not %q", errs.ErrJoinDenied, s.Client.Cluster, request.Cluster)

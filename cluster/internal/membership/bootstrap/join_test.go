@@ -52,6 +52,9 @@ func TestJoinRetriesUnlessRejected(t *testing.T) {
 		{"rejected by the leader", "test", "x", "x", 0, reconfig.Rejected(tree.ErrExists), 1, tree.ErrExists},
 		{"incomplete response", "test", "x", "x", 0, reconfig.Result{}, 1, tree.ErrCorrupt},
 		{"wrong cluster", "other", "x", "x", 0, added, 0, errs.ErrJoinDenied},
+		{"the node's token is from a file", "test", "x\n", "x", 0, added, 1, nil},
+		{"the cluster's token is from a file", "test", "x", "x\r\n", 0, added, 1, nil},
+		{"no token for a blank one", "test", "", "\n", 0, added, 0, errs.ErrJoinDenied},
 		{"wrong token", "test", "y", "x", 0, added, 0, errs.ErrJoinDenied},
 		{"joining is disabled", "test", "", "", 0, added, 0, errs.ErrJoinDenied},
 	} {

@@ -62,9 +62,9 @@ func (a *app) withSession(next func(http.ResponseWriter, *http.Request, session)
 
 // operators opens the admin API to the callers that have the token.
 func operators(token string) service.Admin {
-	want := []byte(hash(token))
+	want := []byte(hash(strings.TrimSpace(token))) // a secret that was made from a file ends with a newline
 	return service.Admin{Authorize: func(r *http.Request) (web.Rights, error) {
-		if subtle.ConstantTimeCompare([]byte(hash(bearer(r))), want) != 1 {
+		if bearer(r) == "" || subtle.ConstantTimeCompare([]byte(hash(bearer(r))), want) != 1 {
 			return nil, fmt.Errorf("%w: the admin token is missing or wrong", web.ErrUnauthenticated)
 		}
 		return service.FullAccess, nil

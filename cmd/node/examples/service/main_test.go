@@ -22,7 +22,7 @@ const adminToken = "secret"
 // start runs the service on a node until stop is called or the test ends.
 func start(t *testing.T, node *cluster.Node) (_ http.Handler, stop func()) {
 	s, stopWorkers, err := service.Start(node, func(s *service.Service) error {
-		return errors.Join(s.MountAdmin("/admin", operators(adminToken)), setup(s))
+		return errors.Join(s.MountAdmin("/admin", operators(adminToken+"\n")), setup(s))
 	})
 	if err != nil {
 		t.Fatal(err)
