@@ -23,6 +23,10 @@
 // A grant covers the item and its descendants. There are
 // no deny rules, and anything not granted is denied.
 //
+// "token" can also be a list of hashes, so that a token can be replaced without an
+// interruption. All of them identify the same caller, with one name, rate limit and set of
+// idempotency keys. An empty list accepts no token. Releases up to v0.8.0 reject a list.
+//
 // "rate", such as "100/s", "600/m" or "50/h", limits a caller's requests to the handlers of
 // packages web and couch. "burst" is how many it may send at once, by default the number
 // in its rate. Further requests get status 429, except those that renew a lease or

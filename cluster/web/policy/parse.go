@@ -19,6 +19,8 @@ import (
 
 const sumPrefix = "sha256:"
 
+var errNoText = errors.New("expected a non-empty string")
+
 // rights lists the permissions that a policy can grant.
 var rights = []web.Right{web.Read, web.Write, web.Declare, web.Admin, web.Metrics}
 
@@ -75,11 +77,13 @@ func parseJSON(text []byte) (*Policy, error) {
 // checkLast rejects the last caller if it has no credentials or shares one with another caller.
 func (p *Policy) checkLast() error {
 	last := p.callers[len(p.callers)-1]
-	if last.token == (Sum{}) && last.certificate == "" {
+	if last.tokens == nil && last.certificate == "" {
 		return errors.New(`expected "token", "certificate" or both to identify the caller`)
 	}
 	for _, other := range p.callers[:len(p.callers)-1] {
-		if last.token == other.token && last.token != (Sum{}) || last.certificate == other.certificate && last.certificate != "" {
+		// No token has the zero hash, so several callers may use it as a placeholder.
+		shared := func(sum Sum) bool { return sum != Sum{} && slices.Contains(other.tokens, sum) }
+		if slices.ContainsFunc(last.tokens, shared) || last.certificate == other.certificate && last.certificate != "" {
 			return fmt.Errorf("same token or certificate as caller %q", other.name)
 		}
 	}
@@ -104,7 +108,7 @@ func (r reader) caller(c *policyEntry) error {
 	err := r.object(func(name string) (err error) {
 		switch name {
 		case "token":
-			c.token, err = r.sum()
+			c.tokens, err = r.sums()
 		case "certificate":
 			c.certificate, err = r.text()
 		case "may":
@@ -146,12 +150,36 @@ func (r reader) grant(path string) (made grant, err error) {
 	return made, nil
 }
 
-// sum reads a token's hash. The error omits invalid input, which may be the token itself and must not be
-// logged.
-func (r reader) sum() (sum Sum, err error) {
-	text, err := r.text()
+// sums reads a token's hash or a list of hashes. The list may be empty, because an error would keep the
+// previous policy in effect, and with it the token that was just removed.
+func (r reader) sums() ([]Sum, error) {
+	token, err := r.Token()
 	if err != nil {
-		return sum, err
+		return nil, err
+	}
+	if token != json.Delim('[') {
+		sum, err := parseSum(token)
+		return []Sum{sum}, err
+	}
+	sums := []Sum{}
+	for {
+		if token, err = r.Token(); err != nil || token == json.Delim(']') {
+			return sums, err
+		}
+		sum, err := parseSum(token)
+		if err != nil {
+			return nil, err
+		}
+		sums = append(sums, sum)
+	}
+}
+
+// parseSum parses a token's hash. The error omits invalid input, which may be the token itself and must not be
+// logged.
+func parseSum(value json.Token) (sum Sum, _ error) {
+	text, _ := value.(string)
+	if text == "" {
+		return sum, errNoText
 	}
 	digits, ok := strings.CutPrefix(text, sumPrefix)
 	if n, err := hex.Decode(sum[:], []byte(digits[:min(len(digits), 2*len(sum))])); !ok || err != nil || n != len(sum) || len(digits) != 2*n {
@@ -164,7 +192,7 @@ func (r reader) text() (string, error) {
 	token, err := r.Token()
 	text, ok := token.(string)
 	if err == nil && (!ok || text == "") {
-		err = errors.New("expected a non-empty string")
+		err = errNoText
 	}
 	return text, err
 }

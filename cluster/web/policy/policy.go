@@ -9,10 +9,8 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"example.com/gstate/cluster/internal/httpapi/caller"
@@ -32,8 +30,8 @@ type Policy struct {
 // policyEntry describes one caller.
 type policyEntry struct {
 	name string
-	// token is the hash of the caller's token, or zero if the caller has no token.
-	token Sum
+	// tokens has the hashes of the caller's tokens. It is nil without the field "token", but not for an empty list.
+	tokens []Sum
 	// certificate is the name in the caller's client certificate, or empty.
 	certificate string
 	grants      []grant
@@ -51,7 +49,8 @@ type grant struct {
 // recovered from its hash, so a policy file need not be kept secret.
 type Sum [sha256.Size]byte
 
-// SumOf returns the SHA-256 hash of token.
+// SumOf returns the SHA-256 hash of token. If the token comes from a file, remove the
+// line ending first, as clients do.
 func SumOf(token string) Sum { return sha256.Sum256([]byte(token)) }
 
 // String returns the hash as a policy file spells it: "sha256:" followed by 64
@@ -96,8 +95,10 @@ func (p *Policy) find(r *http.Request) (*policyEntry, error) {
 func (p *Policy) byToken(sum Sum) (*policyEntry, error) {
 	var found *policyEntry
 	for i := range p.callers {
-		if subtle.ConstantTimeCompare(p.callers[i].token[:], sum[:]) == 1 {
-			found = &p.callers[i]
+		for _, token := range p.callers[i].tokens {
+			if subtle.ConstantTimeCompare(token[:], sum[:]) == 1 {
+				found = &p.callers[i]
+			}
 		}
 	}
 	if found == nil {
@@ -176,74 +177,4 @@ func NewToken() string {
 	var random [32]byte
 	_, _ = rand.Read(random[:]) // never fails
 	return "gstate_" + base64.RawURLEncoding.EncodeToString(random[:])
-}
-
-// File is a [Policy] that is reloaded from its file whenever the file's size or
-// modification time changes. A reload does not reset rate limits. It is safe for concurrent use.
-type File struct {
-	path   string
-	report func(error)
-
-	mu struct {
-		sync.Mutex
-		policy *Policy
-		// size and modified describe the file at the last successful load.
-		size     int64
-		modified time.Time
-		failed   bool
-	}
-}
-
-// OpenFile loads the policy at path. It returns an error if the file cannot be read
-// or parsed. The extension .json, .yaml or .yml selects the format; for any other name,
-// the format is detected as by [Parse].
-//
-// If a later reload fails, the previous policy stays in effect and report is called
-// with the error. It is not called again until a reload has succeeded and another
-// one fails. report runs inside [File.Authorize]; it must not be nil or call the
-// File's methods.
-func OpenFile(path string, report func(error)) (*File, error) {
-	f := &File{path: path, report: report}
-	if err := f.read(); err != nil {
-		return nil, err
-	}
-	return f, nil
-}
-
-// Authorize reloads the file if it has changed, then calls [Policy.Authorize].
-// Every call checks the file with [os.Stat].
-func (f *File) Authorize(r *http.Request) (web.Rights, error) { return f.current().Authorize(r) }
-
-func (f *File) current() *Policy {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if err := f.read(); err != nil && !f.mu.failed {
-		f.mu.failed = true
-		f.report(fmt.Errorf("reload failed, keeping the previous policy: %w", err))
-	}
-	return f.mu.policy
-}
-
-// read reloads the file, unless it is unchanged since the last successful load.
-func (f *File) read() error {
-	info, err := os.Stat(f.path)
-	if err != nil {
-		return err
-	}
-	if info.Size() == f.mu.size && info.ModTime().Equal(f.mu.modified) {
-		return nil
-	}
-	content, err := os.ReadFile(f.path)
-	if err != nil {
-		return err
-	}
-	policy, err := parseFile(f.path, content)
-	if err != nil {
-		return fmt.Errorf("policy %s: %w", f.path, err)
-	}
-	if f.mu.policy != nil {
-		policy.inheritUsage(f.mu.policy)
-	}
-	f.mu.policy, f.mu.size, f.mu.modified, f.mu.failed = policy, info.Size(), info.ModTime(), false
-	return nil
 }

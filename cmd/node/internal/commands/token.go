@@ -35,6 +35,9 @@ before it. Only clients that build their own recipes need declare.
 A permission covers the item at a path and all its descendants. Everything
 else is denied. Nodes reload the policy file when it changes.
 
+To rotate a token, list both hashes: "token": ["sha256:...", "sha256:..."].
+Then replace the client's token file, and finally remove the old hash.
+
 With "rate": "100/s", and optionally "burst": 500, each node limits a client's
 requests, except those that renew a lease or release a lock.
 
