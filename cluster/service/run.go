@@ -149,7 +149,10 @@ func (s *Service) serveHTTPPort() {
 	if s.fallback = server.Handler; s.options.Middleware != nil {
 		handler = s.options.Middleware(s)
 	}
-	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.requests.serve(handler, w, r) })
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		httpserver.LimitKeepAlive(w, r)
+		s.requests.serve(handler, w, r)
+	})
 	s.requests.server, server.ConnState = server, observeH2C(server.ConnState)
 	own := server.ConnContext
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {

@@ -74,6 +74,11 @@ func (h *handler) restore(waiting context.Context, c *call) error {
 	if c.empty {
 		conditions = append(conditions, cluster.Equals(nil, map[string]any{}))
 	}
+	refused, end := h.beginWait(waiting, len(h.restoring) > 0)
+	defer end()
+	if refused {
+		return errDescriptors
+	}
 	select {
 	case h.restoring <- struct{}{}:
 		defer func() { <-h.restoring }()

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -177,6 +178,8 @@ type handler struct {
 	cfg  Config
 	// watches is a semaphore with one token for each open watch stream.
 	watches chan struct{}
+	// waits counts the requests that beginWait has allowed to wait.
+	waits atomic.Int32
 	// framing limits the concurrent encoding of large events to half of the CPUs.
 	framing semaphore
 	// gate charges the requests to the node's memory account.
@@ -229,6 +232,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch err := h.serve(w, r); {
 	case errors.Is(err, errNotModified):
 		w.WriteHeader(http.StatusNotModified)
+	case errors.Is(err, errDescriptors):
+		w.Header().Set("Connection", "close")
+		writeProblem(w, err)
 	case err != nil:
 		writeProblem(w, err)
 	}

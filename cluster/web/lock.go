@@ -47,6 +47,14 @@ func (h *handler) acquireLock(ctx context.Context, c *call) error {
 			return err
 		}
 	}
+	refused, end := h.beginWait(ctx, wait > 0)
+	defer end()
+	if refused {
+		if waiter.Token == 0 && h.wouldJoinQueue(ctx, waiter) {
+			return errDescriptors
+		}
+		wait = 0 // the request can still take a free lock, or keep its place
+	}
 	var token uint64
 	switch {
 	case !body.has("path"):
@@ -58,10 +66,23 @@ func (h *handler) acquireLock(ctx context.Context, c *call) error {
 			_ = h.leaveQueue(ctx, c, waiter) // otherwise the entry expires
 		}
 	}
-	if err != nil {
+	// A client that has named a new entry needs the error locked, which has the entry's token.
+	if refused && errors.Is(err, api.CodeLocked) && (body.has("path") || waiter.Token != 0) {
+		return errDescriptors
+	} else if err != nil {
 		return err
 	}
 	return respond(c.w, http.StatusOK, api.Lock{Entry: waiter.Entry.String(), Token: token})
+}
+
+// wouldJoinQueue reports whether, in the local tree, the lock is held and w has no entry yet.
+func (h *handler) wouldJoinQueue(ctx context.Context, w lockqueue.Waiter) bool {
+	t, err := h.node.ReadAt(ctx, 0)
+	if err != nil {
+		return false // the insert reports the failure
+	}
+	_, joined := t.Get(w.Entry)
+	return !joined && len(h.lockEntries(t, w.Lock())) > 0
 }
 
 // lockRecipe describes the lock that an entry with the given value joins. Unmarked leased records count as

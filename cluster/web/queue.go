@@ -92,6 +92,11 @@ func (h *handler) takeTask(ctx context.Context, c *call) error {
 	}
 	c.memory.ReleaseBody()
 	c.memory.Stream()
+	refused, end := h.beginWait(ctx, wait > 0)
+	defer end()
+	if refused {
+		wait = 0
+	}
 	// The node claims for many workers in one write, which must have nothing of this request but its author.
 	taking, cancel := context.WithTimeout(context.Background(), wait+c.timeout)
 	defer cancel()
@@ -102,6 +107,8 @@ func (h *handler) takeTask(ctx context.Context, c *call) error {
 	task, err := q.Poll(taking, wait)
 	if err != nil {
 		return c.rights.Redact(err)
+	} else if task == nil && refused {
+		return errDescriptors
 	} else if task == nil {
 		return respond(c.w, http.StatusOK, api.TaskTaken{Revision: h.queueRevision()})
 	}

@@ -50,7 +50,7 @@ func (h *handler) read(ctx context.Context, o options) (*tree.Tree, error) {
 			return t, err
 		}
 	}
-	return h.node.ReadAt(ctx, o.revision)
+	return h.awaitRevision(ctx, o.revision)
 }
 
 // set merges the body into the item at the path, or overwrites the item if replace or noMerge is set.

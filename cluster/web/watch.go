@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/resources/account"
-	"example.com/gstate/internal/descriptors"
 	"example.com/gstate/tree"
 )
 
@@ -30,9 +28,8 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if err := h.stoppedErr(); err != nil {
 		return err
 	}
-	if descriptors.PressureIn(c.r.Context()) >= descriptors.Scarce && len(h.watches) >= descriptors.Few() {
-		c.w.Header().Set("Connection", "close")
-		return fmt.Errorf("%w: %s", cluster.ErrBusy, descriptors.Reason)
+	if lacksDescriptors(ctx, len(h.watches)) {
+		return errDescriptors
 	}
 	select {
 	case h.watches <- struct{}{}:

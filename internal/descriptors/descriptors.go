@@ -21,7 +21,7 @@ const (
 	Ample Pressure = iota
 	// Low means that idle connections should make room.
 	Low
-	// Scarce means that the connection should not be kept for a watch or a mirror.
+	// Scarce means that the connection should not be kept for a watch, another request that waits, or a mirror.
 	Scarce
 	// Reserved means that the connection should serve only a peer or a health probe.
 	Reserved
@@ -33,8 +33,8 @@ const Reason = "the node is running out of file descriptors; raise its limit on 
 // Step returns the number of descriptors in which the levels of Pressure are measured.
 func Step() int { return step(limit()) }
 
-// Few returns how many watches, and how many connections of mirrors, are served under any pressure. With fewer,
-// the descriptors are held by something else, such as the service around the node.
+// Few returns how many watches, how many other requests that wait, and how many connections of mirrors are served
+// although descriptors are scarce. With fewer, the descriptors are held by something else, such as the service around the node.
 func Few() int { return Step() / 4 }
 
 func step(limit uint64) int { return int(min(limit/16, 64)) }
@@ -58,7 +58,7 @@ func pressureAt(number, limit uint64) Pressure {
 		return Ample
 	case free > 3*step:
 		return Low
-	case free > step+step/2: // the waiting connections of a port, one step of them, must not fill this level
+	case free > step+step/2: // the five quarters of a step that a port accepts without a pause must not fill this level
 		return Scarce
 	}
 	return Reserved

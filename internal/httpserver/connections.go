@@ -23,10 +23,13 @@ import (
 // there always is one to displace: further requests get status 429 instead. Reads, which
 // can wait for long, leave another eighth to writes, so that locks can be renewed and released.
 //
-// When the process runs out of file descriptors, waiting connections are displaced below the limit. Then
-// feeds get status 429, and at last all requests but the probes.
+// crowding.go has the rules for a process that is running out of file descriptors.
 type connectionLimiter struct {
 	limit int
+	// pressureOn is descriptors.PressureOn, except in tests.
+	pressureOn func(net.Conn) descriptors.Pressure
+	// freed is signaled when a connection leaves mu.scarce.
+	freed chan struct{}
 	mu    struct {
 		sync.Mutex
 		// open holds all connections that are not closed or displaced.
@@ -35,11 +38,16 @@ type connectionLimiter struct {
 		waiting map[net.Conn]time.Time
 		// streams counts the HTTP/2 requests in progress. Each takes as much memory as a busy connection.
 		streams int
+		// scarce holds the open connections that makeRoom has admitted on scarce or reserved descriptors.
+		scarce map[net.Conn]bool
+		// stalled is when a pause of makeRoom last ended without room.
+		stalled time.Time
 	}
 }
 
 func newLimiter(limit int) *connectionLimiter {
-	l := &connectionLimiter{limit: limit}
+	l := &connectionLimiter{limit: limit, pressureOn: descriptors.PressureOn, freed: make(chan struct{}, 1)}
+	l.mu.scarce = make(map[net.Conn]bool)
 	l.mu.open, l.mu.waiting = make(map[net.Conn]bool), make(map[net.Conn]time.Time)
 	return l
 }
@@ -49,7 +57,12 @@ type connectionKey struct{}
 // limitConnections sets the ConnState and ConnContext of server and wraps its Handler.
 func limitConnections(server *http.Server, limit int) *connectionLimiter {
 	l := newLimiter(limit)
-	server.ConnState = l.stateChanged
+	server.ConnState = func(c net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			l.makeRoom(c)
+		}
+		l.stateChanged(c, state)
+	}
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return context.WithValue(ctx, connectionKey{}, c)
 	}
@@ -66,7 +79,11 @@ func (l *connectionLimiter) serve(next http.Handler, w http.ResponseWriter, r *h
 		web.RejectBusy(w, "the node is serving too many requests")
 		return
 	}
-	switch pressure := descriptors.PressureOn(conn); {
+	pressure := l.pressureOn(conn)
+	if l.crowded(pressure) {
+		w.Header().Set("Connection", "close")
+	}
+	switch {
 	case pressure < descriptors.Scarce || isProbe(r.URL.Path):
 	case pressure == descriptors.Reserved || isFeed(r):
 		RejectForDescriptors(w)
@@ -163,7 +180,11 @@ func (l *connectionLimiter) stateChanged(c net.Conn, state http.ConnState) {
 	if state == http.StateIdle {
 		expectHeader(c, true)
 	}
-	displaced := l.record(c, state)
+	closeDisplaced(l.record(c, state))
+}
+
+// closeDisplaced closes a connection, which may be nil, without blocking.
+func closeDisplaced(displaced net.Conn) {
 	if encrypted, ok := displaced.(*tls.Conn); ok {
 		displaced = encrypted.NetConn() // closing TLS sends an alert, which can block
 	}
@@ -180,34 +201,43 @@ func (l *connectionLimiter) record(c net.Conn, state http.ConnState) (displaced 
 	switch state {
 	case http.StateNew:
 		l.mu.open[c], l.mu.waiting[c] = true, time.Now()
-		if len(l.mu.open) > l.limit || l.crowdedLocked(c) {
-			return l.displaceLocked()
+		if len(l.mu.open) > l.limit {
+			displaced, _ = l.longestWaitingLocked(l.mu.open)
+			l.forgetLocked(displaced)
 		}
 	case http.StateActive, http.StateIdle: // only a handler makes a connection busy
 		if l.mu.open[c] {
 			l.mu.waiting[c] = time.Now()
 		}
 	case http.StateClosed, http.StateHijacked:
-		delete(l.mu.open, c)
+		l.forgetLocked(c)
 	}
-	return nil
+	return displaced
 }
 
-// crowdedLocked reports whether waiting connections hold descriptors that the process is running out of.
-// Some may always wait, so that a new connection has time to send its request.
-func (l *connectionLimiter) crowdedLocked(newest net.Conn) bool {
-	return descriptors.PressureOn(newest) >= descriptors.Low && len(l.mu.waiting) > descriptors.Step()
-}
-
-// displaceLocked forgets the connection that has waited longest, and returns it.
-func (l *connectionLimiter) displaceLocked() (longest net.Conn) {
+// longestWaitingLocked returns the connection of a set that has waited longest, and how many of the set are waiting.
+func (l *connectionLimiter) longestWaitingLocked(among map[net.Conn]bool) (longest net.Conn, waiting int) {
 	var oldest time.Time
 	for c, since := range l.mu.waiting {
-		if longest == nil || since.Before(oldest) {
+		if !among[c] {
+			continue
+		}
+		if waiting++; longest == nil || since.Before(oldest) {
 			longest, oldest = c, since
 		}
 	}
-	delete(l.mu.waiting, longest)
-	delete(l.mu.open, longest)
-	return longest
+	return longest, waiting
+}
+
+// forgetLocked stops counting a connection that is closed or displaced.
+func (l *connectionLimiter) forgetLocked(c net.Conn) {
+	delete(l.mu.waiting, c)
+	delete(l.mu.open, c)
+	if l.mu.scarce[c] {
+		delete(l.mu.scarce, c)
+		select {
+		case l.freed <- struct{}{}:
+		default:
+		}
+	}
 }

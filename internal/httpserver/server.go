@@ -42,10 +42,12 @@ func Connections(config cluster.Config) int {
 // New returns a server with the safeguards that suit any handler. It closes connections that send no request
 // in time, and keeps at most the given number of them. It neither rejects nor interrupts a request.
 func New(connections int, logger hclog.Logger) *http.Server {
+	limiter := newLimiter(connections)
 	return &http.Server{
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
-		ConnState:         newLimiter(connections).idleChanged,
+		ConnState:         limiter.idleChanged,
+		ConnContext:       limiter.attach,
 		ErrorLog:          ServerLog(logger),
 	}
 }

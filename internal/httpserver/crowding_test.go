@@ -1,0 +1,135 @@
+package httpserver
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/gstate/internal/descriptors"
+	"example.com/gstate/internal/shares"
+	"example.com/gstate/transport/memnet"
+)
+
+// crowdedPort is a port of gstate run whose connections all arrive under one pressure. It is its own listener,
+// with a backlog that holds every client of a test.
+type crowdedPort struct {
+	net.Listener
+	t       *testing.T
+	backlog chan net.Conn
+	// peak is the largest number of connections that were open at once.
+	peak atomic.Int64
+}
+
+func (p *crowdedPort) Accept() (net.Conn, error) {
+	if c, ok := <-p.backlog; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func withCrowdedPort(t *testing.T, pressure descriptors.Pressure, test func(*testing.T, *crowdedPort)) {
+	synctest.Test(t, func(t *testing.T) {
+		listener, err := memnet.New().Host("server").Listen(t.Context(), "server:80")
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := &crowdedPort{Listener: listener, t: t, backlog: make(chan net.Conn, 1000)}
+		server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(10 * time.Millisecond) })}
+		l := limitConnections(server, shares.MaxConnections)
+		l.pressureOn = func(net.Conn) descriptors.Pressure {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			p.peak.Store(max(p.peak.Load(), int64(len(l.mu.open))))
+			return pressure
+		}
+		go server.Serve(p)
+		defer server.Close()
+		defer close(p.backlog)
+		test(t, p)
+		if peak := int(p.peak.Load()); pressure == descriptors.Scarce && peak >= descriptors.Step()*3/2 {
+			t.Errorf("%d connections have taken all scarce descriptors", peak)
+		}
+	})
+}
+
+func (p *crowdedPort) dial() net.Conn {
+	client, server := net.Pipe()
+	p.t.Cleanup(func() { client.Close() })
+	p.backlog <- server
+	return client
+}
+
+func succeeds(c net.Conn, request string) bool {
+	io.WriteString(c, request+" HTTP/1.1\r\nHost: s\r\n\r\n")
+	response, err := http.ReadResponse(bufio.NewReader(c), nil)
+	return err == nil && response.StatusCode == http.StatusOK
+}
+
+func TestBurstsOfSlowClientsAreNotDisplaced(t *testing.T) {
+	for _, pressure := range []descriptors.Pressure{descriptors.Low, descriptors.Scarce} {
+		withCrowdedPort(t, pressure, func(t *testing.T, p *crowdedPort) {
+			var failed atomic.Int32
+			for range 3 { // each burst leaves its connections open
+				var clients sync.WaitGroup
+				for range 200 {
+					clients.Go(func() {
+						c := p.dial()
+						if time.Sleep(idleGrace / 2); !succeeds(c, "PUT /") {
+							failed.Add(1)
+						}
+					})
+				}
+				clients.Wait()
+			}
+			if failed.Load() != 0 {
+				t.Errorf("under pressure %d, %d writes have failed", pressure, failed.Load())
+			}
+		})
+	}
+}
+
+func TestSilentConnectionsDelayAProbeByLessThanASecond(t *testing.T) {
+	withCrowdedPort(t, descriptors.Scarce, func(t *testing.T, p *crowdedPort) {
+		for range 3 {
+			for range 400 {
+				p.dial()
+			}
+			if began := time.Now(); !succeeds(p.dial(), "GET /healthz") || time.Since(began) >= time.Second {
+				t.Errorf("the probe has failed or was late, after %v", time.Since(began))
+			}
+			time.Sleep(idleGrace * 2 / 3)
+		}
+	})
+}
+
+func TestAbandonedKeepAliveDelaysNobody(t *testing.T) {
+	withCrowdedPort(t, descriptors.Scarce, func(t *testing.T, p *crowdedPort) {
+		for i := range 200 {
+			if began := time.Now(); !succeeds(p.dial(), "PUT /") || time.Since(began) > 10*time.Millisecond {
+				t.Fatalf("write %d has failed or was late, after %v", i, time.Since(began))
+			}
+		}
+	})
+}
+
+func TestOnlyALongIdleConnectionMakesRoom(t *testing.T) {
+	for _, idle := range []time.Duration{idleGrace - time.Millisecond, idleGrace} {
+		withCrowdedPort(t, descriptors.Low, func(t *testing.T, p *crowdedPort) {
+			oldest := p.dial()
+			time.Sleep(idle)
+			for range descriptors.Step() {
+				p.dial()
+			}
+			synctest.Wait()
+			if served := succeeds(oldest, "PUT /"); served != (idle < idleGrace) {
+				t.Errorf("a connection that was idle for %v is served: %v", idle, served)
+			}
+		})
+	}
+}
