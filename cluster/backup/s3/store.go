@@ -127,6 +127,10 @@ func Open(location string, getenv func(string) string) (*Store, error) {
 func (s *Store) BufferBytes() int64 { return partBytes + smallBytes }
 
 // Put implements [backup.Store].
+//
+// It sends an object of 128 KiB or more in parts, each with a checksum. Google Cloud Storage instead gets
+// one request without a checksum, which is not repeated if it is interrupted. A [backup.Archive] verifies
+// every upload by reading it back.
 func (s *Store) Put(ctx context.Context, name string, content io.Reader) error {
 	buffered, size := bufio.NewReaderSize(content, smallBytes), int64(-1)
 	if head, err := buffered.Peek(smallBytes); err == io.EOF {
@@ -135,7 +139,18 @@ func (s *Store) Put(ctx context.Context, name string, content io.Reader) error {
 		return err
 	}
 	// Every compatible server knows Content-MD5, and a bucket with object lock requires a checksum.
-	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, content, size, minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: true})
+	options := minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: true}
+	if s3utils.IsGoogleEndpoint(*s.client.EndpointURL()) {
+		// Without TLS, the client would sign each chunk, which Google does not support.
+		options.DisableContentSha256 = true
+		if size < 0 {
+			// The client sends this host no parts, and the MD5 of the whole is not known in advance.
+			body := &stream{content: content}
+			defer body.release()
+			content, options.SendContentMd5 = body, false
+		}
+	}
+	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, content, size, options)
 	return explain(err)
 }
 
