@@ -286,6 +286,35 @@ func TestUnknownFieldsFollowTheMembersOfASet(t *testing.T) {
 	})
 }
 
+func TestEditedElementsWithEqualSetsKeepTheirUnknownFields(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, node := testcluster.Within(t, time.Minute), c.Node(c.Leader())
+		var members []map[string]any
+		for _, host := range []string{"a", "b", "c"} {
+			members = append(members, map[string]any{"Host": host, "Zones": []string{"p", "q", "r"}, "x": host})
+		}
+		stored := map[string]any{}
+		for i := range tier.Pick(40, 200) {
+			stored[fmt.Sprint(i)] = members
+		}
+		scenarios.MustApply(t, node, cluster.Put(migratedPath, stored))
+		toggle := func(list []endpoint) ([]endpoint, error) {
+			for i := range list {
+				list[i].Down = !list[i].Down
+			}
+			return list, nil
+		}
+		lists := cluster.NewMap[[]endpoint](node, migratedPath)
+		expectMigrated(t, lists, toggle, len(stored))
+		for key := range stored {
+			scenarios.Must(lists.Update(ctx, key, toggle))
+			for i, member := range members {
+				expectText(t, node, migratedPath.Child(key, fmt.Sprint(i), "x"), fmt.Sprintf("%q", member["Host"]))
+			}
+		}
+	})
+}
+
 func TestANewElementDoesNotInheritFromOneWithTheSameWords(t *testing.T) {
 	type element struct{ Name string }
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
