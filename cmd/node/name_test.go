@@ -45,7 +45,7 @@ func TestHelpCallsTheProgramByItsName(t *testing.T) {
 		t.Run(command.Name(), func(t *testing.T) {
 			args := append([]string{"/opt/gstate"}, strings.Fields(command.CommandPath())[1:]...)
 			got := runAs(t, append(args, "--help")...)
-			if foreign := calls.Replace("other", got.Stdout) != got.Stdout; foreign || !strings.Contains(got.Stdout, "  gstate ") {
+			if foreign := calls.Replace("other", got.Stdout) != got.Stdout; foreign || strings.Contains(got.Stdout, "\n  node ") || !strings.Contains(got.Stdout, "  gstate ") {
 				t.Errorf("help does not use the program's name:\n%s", got.Stdout)
 			}
 		})
@@ -54,8 +54,8 @@ func TestHelpCallsTheProgramByItsName(t *testing.T) {
 
 func TestNodesOfAClusterKeepTheirName(t *testing.T) {
 	calls := cli.NewInvocations(app.NewRootCommand("node"))
-	const text = "each node says; node status, a node; 'node get --json'; one node watches; node-get.1"
-	const want = "each node says; x status, a node; 'x get --json'; one node watches; x-get.1"
+	const text = "each node says; node status, a node; 'node get --json'; one node watches; node mv a b; node-get.1"
+	const want = "each node says; x status, a node; 'x get --json'; one node watches; x mv a b; x-get.1"
 	if got := calls.Replace("x", text); got != want {
 		t.Errorf("got %q", got)
 	}

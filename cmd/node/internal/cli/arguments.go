@@ -103,11 +103,12 @@ func Invocation(arg0, name string) string {
 // It does not match other uses of the word node.
 type Invocations struct{ pattern *regexp.Regexp }
 
-// NewInvocations returns a matcher for root's subcommands.
+// NewInvocations returns a matcher for root's subcommands and their aliases.
 func NewInvocations(root *cobra.Command) Invocations {
 	var names []string
 	for _, command := range root.Commands() {
 		names = append(names, command.Name())
+		names = append(names, command.Aliases...)
 	}
 	return Invocations{regexp.MustCompile(`\b` + sourceName + `[ -](` + strings.Join(names, "|") + `)\b`)}
 }
