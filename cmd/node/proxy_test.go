@@ -164,6 +164,30 @@ func TestCommandsAndFeedsWorkBehindNginx(t *testing.T) {
 	}
 }
 
+// With a path in proxy_pass, nginx decodes and normalizes the path of each URL.
+func TestKeysStayLiteralBehindNginx(t *testing.T) {
+	if *nginxProgram == "" {
+		t.Skip("needs -nginx")
+	}
+	p := openProxied(t, func(next http.Handler) string { return startNginx(t, serveForTest(t, next)+"/", "") })
+	p.checkCommands()
+	p.apply(cluster.Put(tree.Path{"routes", "api"}, 1))
+	keys := []string{".", "..", "x/../api", "%61pi", "é"}
+	for r := range rune(128) {
+		keys = append(keys, string(r)+"api", "api"+string(r))
+	}
+	for _, key := range keys {
+		path := tree.Path{"routes", key}
+		p.apply(cluster.Put(path, 2))
+		got := p.run("", "rm", path.String())
+		if _, left := p.node.Tree().Get(path); left || got.Code != cli.ExitOK {
+			t.Errorf("rm %s: %+v, and the item is left: %t", path, got, left)
+		}
+	}
+	p.run("", "get", "routes.api").Check(t, cli.ExitOK, "1\n", "")
+	p.run("", "members", "promote", "/a").Check(t, cli.ExitUsage, "", "proxy_pass")
+}
+
 // slowRestorer reports progress for longer than a client with --timeout=2s waits without a report.
 type slowRestorer struct{ *cluster.Node }
 

@@ -76,7 +76,10 @@ func (c *Client) Restore(ctx context.Context, backup io.ReaderAt, size int64, op
 	}
 	r.accept = "application/json, " + api.EventStreamType
 	body, err := c.finish(r, c.sendOnce(ctx, time.Now().Add(c.timeout), func(base string) ([]byte, error) {
-		return c.restoreAt(ctx, base, r, io.NewSectionReader(backup, 0, size))
+		// Each token needs a new reader.
+		return withToken(c, func(c *Client) ([]byte, error) {
+			return c.restoreAt(ctx, base, r, io.NewSectionReader(backup, 0, size))
+		})
 	}))
 	var result api.WriteResult
 	if err == nil {

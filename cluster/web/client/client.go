@@ -36,8 +36,19 @@ type Config struct {
 	// the client follows a renewal or a rotation of the CA without interrupting calls or watches. It
 	// enables HTTPS as TLS does, and replaces the Certificates and RootCAs of TLS if both are set.
 	Credentials func() certs.Credentials
-	// Token, if not empty, is sent as a bearer token with every request.
+	// Token, if not empty, is sent as a bearer token with every request. White space and a byte
+	// order mark around it are ignored, so it can be the content of a UTF-8 file. If it has a control
+	// character, such as a second line, New returns [ErrUnauthenticated].
 	Token string
+	// TokenFunc, if not nil, returns the current token, in the same form as Token, which must then be empty.
+	// It is called for each call and each connection of a watch, so locks and watches outlast a rotation.
+	// It must be safe for concurrent use, and return promptly. Reading a local file is fast enough.
+	//
+	// If TokenFunc fails, or returns a token that is empty, malformed or unknown to the node, the client
+	// uses the last other token that a node has accepted. If that fails too, the error is
+	// [ErrUnauthenticated]. All tokens must therefore belong to one caller. A call that a node rejects for
+	// a token that was replaced meanwhile starts again, with a new timeout.
+	TokenFunc func() (string, error)
 	// Transport, if not nil, replaces the client's connection pool and its use of TLS and Credentials.
 	// It must not resend requests. A write then fails over only if the transport
 	// returns a [*net.OpError] for "dial".
@@ -50,8 +61,10 @@ type Client struct {
 	// bases are the node URLs, without trailing slashes. It is never empty.
 	bases   []string
 	timeout time.Duration
-	token   string
-	http    *http.Client
+	// token is sent with each request. If tokens is not nil, withToken sets it in a copy of the client.
+	token  string
+	tokens *tokenSource
+	http   *http.Client
 	// untraced reports that the transport may not report its connections to httptrace.
 	untraced bool
 	route    *route
@@ -66,12 +79,25 @@ func New(cfg Config) (*Client, error) {
 	if len(cfg.Addresses) == 0 {
 		return nil, errors.New("at least one node address is required")
 	}
+	if cfg.Token != "" && cfg.TokenFunc != nil {
+		return nil, errors.New("set either Token or TokenFunc, not both")
+	}
+	token, err := cleanToken(cfg.Token)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnauthenticated, err)
+	}
+	if token == "" && cfg.Token != "" {
+		token = " " // without the header, the caller would get the permissions of its certificate
+	}
 	c := &Client{
-		timeout: cmp.Or(cfg.Timeout, api.DefaultTimeout), token: cfg.Token, untraced: cfg.Transport != nil, route: new(route),
+		timeout: cmp.Or(cfg.Timeout, api.DefaultTimeout), token: token, untraced: cfg.Transport != nil, route: new(route),
 		http: &http.Client{
 			Transport:     cfg.Transport,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
+	}
+	if cfg.TokenFunc != nil {
+		c.tokens = &tokenSource{read: cfg.TokenFunc}
 	}
 	switch {
 	case cfg.Transport != nil:

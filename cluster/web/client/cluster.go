@@ -65,22 +65,22 @@ func (c *Client) AddMember(ctx context.Context, id, address string, options ...O
 
 // RemoveMember removes a member permanently. See [Client.AddMember].
 func (c *Client) RemoveMember(ctx context.Context, id string, options ...Option) ([]api.Member, error) {
-	return c.members(ctx, request{method: http.MethodDelete, path: api.MemberPath(id)}.with(options), nil)
+	return c.members(ctx, request{method: http.MethodDelete}.aboutMember(id).with(options), nil)
 }
 
 // PromoteMember makes a member a voter once it has caught up. See [Client.AddMember].
 func (c *Client) PromoteMember(ctx context.Context, id string, options ...Option) ([]api.Member, error) {
-	return c.members(ctx, request{method: http.MethodPatch, path: api.MemberPath(id)}.with(options), map[string]bool{"voter": true})
+	return c.members(ctx, request{method: http.MethodPatch}.aboutMember(id).with(options), map[string]bool{"voter": true})
 }
 
 // DemoteMember makes a member a non-voter. See [Client.AddMember].
 func (c *Client) DemoteMember(ctx context.Context, id string, options ...Option) ([]api.Member, error) {
-	return c.members(ctx, request{method: http.MethodPatch, path: api.MemberPath(id)}.with(options), map[string]bool{"voter": false})
+	return c.members(ctx, request{method: http.MethodPatch}.aboutMember(id).with(options), map[string]bool{"voter": false})
 }
 
 // TransferLeadership makes a member the leader. See [Client.AddMember].
 func (c *Client) TransferLeadership(ctx context.Context, id string, options ...Option) ([]api.Member, error) {
-	return c.members(ctx, request{method: http.MethodPatch, path: api.MemberPath(id)}.with(options), map[string]bool{"leader": true})
+	return c.members(ctx, request{method: http.MethodPatch}.aboutMember(id).with(options), map[string]bool{"leader": true})
 }
 
 func (c *Client) members(ctx context.Context, r request, body any) ([]api.Member, error) {

@@ -52,6 +52,13 @@
 // caller passed [Idempotent]. Resolve an unknown outcome with [Client.Outcome] if the
 // problem has a write ID, and otherwise by reading the item.
 //
+// # Proxies
+//
+// A proxy may normalize the path of a URL, so that a key such as "/api" or ".." names another item. The
+// client sends such keys in a parameter of the route /v1/item. Nodes before v0.3.0 lack that route, and
+// members have no such route. In those cases, a call fails with [ErrInvalid] if the client finds that a
+// proxy would change its slashes or dots.
+//
 // # Rate limits
 //
 // If a node or a proxy rejects a request for the caller's rate limit, the client waits as

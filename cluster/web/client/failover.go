@@ -142,6 +142,11 @@ func (c *Client) brief() *Client { return c.WithTimeout(min(optionalProbeTimeout
 
 // call sends r within the client's timeout, and returns the response body.
 func (c *Client) call(ctx context.Context, r request) ([]byte, error) {
+	return withToken(c, func(c *Client) ([]byte, error) { return c.callAnyNode(ctx, r) })
+}
+
+// callAnyNode is like call, for a client whose token is fixed.
+func (c *Client) callAnyNode(ctx context.Context, r request) ([]byte, error) {
 	deadline := time.Now().Add(c.timeout)
 	if err := c.prepare(ctx, r, r.write); err != nil {
 		return nil, err

@@ -22,7 +22,7 @@ const largeWriteBytes = 64 << 10
 // isOneCommand reports whether one log command decides the result of r, so that concurrent attempts
 // with the same key agree even on a rejection.
 func (r request) isOneCommand() bool {
-	return r.path == "/v1/transaction" || r.path == "/v1/item" || strings.HasPrefix(r.path+"/", api.StateRoot+"/")
+	return r.path == "/v1/transaction" || r.path == itemRoute || strings.HasPrefix(r.path+"/", api.StateRoot+"/")
 }
 
 // mayOverlap reports whether two attempts of the write r may run at once. A queue's take ignores

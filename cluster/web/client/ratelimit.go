@@ -25,7 +25,7 @@ const (
 // that a rate limit has rejected, for as long as budget allows the required wait.
 func (c *Client) open(ctx context.Context, base string, r request, budget time.Duration) (*http.Response, error) {
 	for deadline := time.Now().Add(budget); ; budget = time.Until(deadline) {
-		response, err := c.openOnce(ctx, base, r, budget)
+		response, err := withToken(c, func(c *Client) (*http.Response, error) { return c.openRoute(ctx, base, r, budget) })
 		wait := retryAfter(err)
 		if wait == 0 || r.file != nil {
 			return response, err

@@ -35,6 +35,8 @@ type request struct {
 	// err, if not nil, is why the request must not be sent.
 	err          error
 	method, path string
+	// keys is the path of the item for itemRoute, or a member's ID that a proxy could turn into another.
+	keys tree.Path
 	// query holds the URL parameters other than the timeout. It and header may be nil.
 	query  url.Values
 	header http.Header
@@ -120,7 +122,7 @@ func readResponse(ctx context.Context, base string, r request, response io.Reade
 	return body, nil
 }
 
-// openOnce is like open, but does not wait for a rate limit.
+// openOnce is like openRoute, but sends r to its own URL path, unchecked.
 func (c *Client) openOnce(ctx context.Context, base string, r request, budget time.Duration) (*http.Response, error) {
 	r.set("timeout", max(budget, time.Millisecond).Round(time.Millisecond).String()) // nodes reject zero
 	response, err := c.send(ctx, base, r)

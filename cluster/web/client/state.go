@@ -18,17 +18,6 @@ func (c *Client) Get(ctx context.Context, path tree.Path, options ...Option) (ap
 	return decode[api.Item](ctx, c, request{caller: "Get", method: http.MethodGet}.with(options).about(path), nil)
 }
 
-// about addresses r to the item at path. Only a parameter can express an empty key.
-func (r request) about(path tree.Path) request {
-	r.checkPath(path)
-	var err error
-	if r.path, err = api.StatePath(path); err != nil {
-		r.path = "/v1/item"
-		r.set("path", path.String())
-	}
-	return r
-}
-
 func (r request) at(path tree.Path) request {
 	r.checkPath(path)
 	r.set("path", path.String())

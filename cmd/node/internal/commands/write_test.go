@@ -49,7 +49,9 @@ func TestWriteRequests(t *testing.T) {
 		{"a condition on revision 0", []string{"remove", "a", "--if-unmodified", "0"}, "",
 			clitest.Request{Method: "DELETE", Path: "/v1/state/a", IfMatch: "0"}},
 		{"keys that need encoding", []string{"set", `"a/b"."50%"."x y".".."."c+d"`, "1"}, "",
-			clitest.Request{Method: "PUT", Path: "/v1/state/a%2Fb/50%25/x%20y/%2E%2E/c+d", Body: "1"}},
+			clitest.Request{Method: "PUT", Path: "/v1/item", Query: "path=%22a%2Fb%22.50%25.%22x+y%22.%22..%22.c%2Bd", Body: "1"}},
+		{"keys that a proxy leaves alone", []string{"set", `"x y"."a.b"."c+d"`, "1"}, "",
+			clitest.Request{Method: "PUT", Path: "/v1/state/x%20y/a.b/c+d", Body: "1"}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
