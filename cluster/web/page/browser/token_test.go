@@ -33,6 +33,8 @@ func TestThePageAsksWhoIsThere(t *testing.T) {
 	v := openWindow(t, browser, url)
 	v.await(`document.querySelector('#token').open`)
 	picture(t, v, "token")
+	v.fill("#token input", "“all”\n")
+	v.see("#token", "invalid character")
 	v.fill("#token input", "all\n")
 	v.await(`document.querySelector('#tree').textContent.includes('secret')`)
 

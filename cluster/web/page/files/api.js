@@ -43,7 +43,11 @@ const address = (path, parameters) => {
   return base + path + (given.length ? '?' + new URLSearchParams(given) : '');
 };
 
+// With such a character in a header, a request fails as if the node were unreachable.
+const unsendable = /[^\t\x20-\x7e\x80-\xff]/;
+
 async function ask(url, options = {}) {
+  while (unsendable.test(token)) await askToken('The token has an invalid character, which may be invisible. Copy it from its file again.');
   // The timeout starts again with each attempt, because the user may take long to enter a token.
   const signal = AbortSignal.any([!options.detached && conversation.signal, options.signal, options.timeout && AbortSignal.timeout(options.timeout)].filter(Boolean));
   const headers = { ...options.headers, ...(token && { Authorization: 'Bearer ' + token }) };

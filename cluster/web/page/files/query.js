@@ -37,7 +37,7 @@ async function watch(text) {
       if (signal.aborted) return;
       if (error.name === 'AbortError') continue; // through another node, or when the page is seen again
       write(note, error.message);
-      if (error instanceof Problem && error.code !== 'no_leader') return;
+      if (error instanceof Problem && !['no_leader', 'unauthenticated'].includes(error.code)) return;
     }
     await pause(1000, signal);
   }
