@@ -5,6 +5,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -48,7 +49,7 @@ func (c *ClientFlags) RegisterConnection(cmd *cobra.Command) {
 	flags.StringSliceVar(&c.addresses, "addr", []string{DefaultAddress}, "`URL`s of nodes, tried in order (GSTATE_ADDR)")
 	flags.Lookup("addr").DefValue = DefaultAddress // without the brackets of a list
 	flags.StringVar(&c.certs, "certs", "", "`directory` with the client certificate, or with only ca.crt; enables HTTPS (GSTATE_CERTS)")
-	flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the client's token (GSTATE_TOKEN_FILE, or the token itself in GSTATE_TOKEN)")
+	flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the client's token, read for each request (GSTATE_TOKEN_FILE, or the token itself in GSTATE_TOKEN)")
 	flags.DurationVar(&c.timeout, "timeout", api.DefaultTimeout,
 		"timeout for the request across all addresses; at most 1m (GSTATE_TIMEOUT)")
 }
@@ -68,12 +69,16 @@ func (c *ClientFlags) Client(cmd *cobra.Command) (nodes *client.Client, err erro
 	if c.timeout < time.Millisecond || c.timeout > api.MaxTimeout {
 		return nil, Usagef(cmd, "--timeout %v: want 1ms to %v", c.timeout, api.MaxTimeout)
 	}
-	// The token has no flag, because other local users can read a process's arguments.
-	cfg := client.Config{Addresses: c.addresses, Timeout: c.timeout, Token: os.Getenv(EnvironmentPrefix + "TOKEN")}
-	if c.tokenFile != "" {
-		if cfg.Token, err = ReadToken(c.tokenFile); err != nil {
+	cfg := client.Config{Addresses: c.addresses, Timeout: c.timeout}
+	if c.tokenFile == "" {
+		// The token has no flag, because other local users can read a process's arguments.
+		cfg.Token = os.Getenv(tokenVariable)
+	} else {
+		file, err := openTokenFile(c.tokenFile, func(err error) { cmd.PrintErrln("warning: --token-file: keeping the previous token:", err) })
+		if err != nil {
 			return nil, Usagef(cmd, "--token-file: %w", err)
 		}
+		cfg.TokenFunc = func() (string, error) { return file.current(), nil }
 	}
 	if c.certs != "" {
 		dir, err := certs.OpenClientFolder(c.certs, func(err error) { cmd.PrintErrln("warning: --certs:", err) })
@@ -82,7 +87,10 @@ func (c *ClientFlags) Client(cmd *cobra.Command) (nodes *client.Client, err erro
 		}
 		cfg.Credentials = dir.Credentials
 	}
-	if nodes, err = client.New(cfg); err != nil {
+	switch nodes, err = client.New(cfg); {
+	case errors.Is(err, client.ErrUnauthenticated):
+		return nil, Usagef(cmd, "%s: %w", tokenVariable, err)
+	case err != nil:
 		return nil, Usagef(cmd, "--addr: %w", err)
 	}
 	return nodes, nil
@@ -147,19 +155,6 @@ func (c *ClientFlags) PrintResponse(cmd *cobra.Command, response []byte, text st
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), text)
 	return err
-}
-
-// maxTokenFileBytes exceeds any token that fits in an HTTP header.
-const maxTokenFileBytes = 1 << 20
-
-// ReadToken reads the token in a file.
-func ReadToken(path string) (string, error) {
-	content, err := ReadTextFile(path, maxTokenFileBytes)
-	token := strings.TrimSpace(string(content))
-	if err == nil && (token == "" || strings.ContainsAny(token, " \r\n\t")) {
-		err = fmt.Errorf("%s: want a file with one token", path)
-	}
-	return token, err
 }
 
 // DefaultAddress is the default HTTP address of a node. It is a loopback address, because by

@@ -358,5 +358,9 @@ func unreachableNodes(reports []report) error {
 	if len(failed) == 0 || len(reports) == 1 {
 		return errors.Join(failed...)
 	}
-	return fmt.Errorf("%d of %d nodes did not respond: %w", len(failed), len(reports), errors.Join(failed...))
+	what, all := "did not respond", errors.Join(failed...)
+	if errors.Is(all, client.ErrUnauthenticated) || errors.Is(all, client.ErrForbidden) {
+		what = "did not report their status"
+	}
+	return fmt.Errorf("%d of %d nodes %s: %w", len(failed), len(reports), what, all)
 }

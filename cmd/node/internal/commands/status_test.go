@@ -215,3 +215,11 @@ func TestAddressWithoutItsPrefixGetsAHint(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusDoesNotTakeARejectedTokenForAnOutage(t *testing.T) {
+	node := clitest.RejectWith(t, http.StatusUnauthorized, "unauthenticated", "unknown token")
+	got := clitest.Run(t.Context(), "", "status", "--addr", node.URL+","+node.URL)
+	if got.Code != cli.ExitForbidden || !strings.Contains(got.Stderr, "2 of 2 nodes did not report their status: unknown token") {
+		t.Errorf("got %+v", got)
+	}
+}
