@@ -5,12 +5,19 @@ package browser
 import (
 	"crypto/sha256"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/page"
+	"example.com/gstate/tree"
 )
 
 // guarded returns a policy file with two callers. The guest may read only the item guests.
@@ -49,4 +56,24 @@ func TestThePageAsksWhoIsThere(t *testing.T) {
 	if strings.Contains(v.text(`document.body.textContent`), "secret") {
 		t.Error("the guest sees the secret")
 	}
+}
+
+func TestLiveQueryContinuesWithANewToken(t *testing.T) {
+	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})
+	var revoked atomic.Bool
+	v := openWindow(t, browser, serve(t, node, web.Config{Authorize: func(r *http.Request) (web.Rights, error) {
+		if revoked.Load() && r.Header.Get("Authorization") != "Bearer new" {
+			return nil, web.ErrUnauthenticated
+		}
+		return func(web.Right, tree.Path) bool { return true }, nil
+	}}, page.Config{}))
+	must(node.Set(t.Context(), tree.Path{"greeting"}, "before"))
+	v.see("#tree", "greeting")
+	v.fill("#query input", "greeting\n")
+	v.see("#query pre", "before")
+	revoked.Store(true)
+	must(node.Set(t.Context(), tree.Path{"greeting"}, "after"))
+	v.see("#token")
+	v.fill("#token input", "new\n")
+	v.see("#query pre", "after")
 }

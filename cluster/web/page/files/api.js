@@ -50,12 +50,14 @@ async function ask(url, options = {}) {
   while (unsendable.test(token)) await askToken('The token has an invalid character, which may be invisible. Copy it from its file again.');
   // The timeout starts again with each attempt, because the user may take long to enter a token.
   const signal = AbortSignal.any([!options.detached && conversation.signal, options.signal, options.timeout && AbortSignal.timeout(options.timeout)].filter(Boolean));
+  const sent = token;
   const headers = { ...options.headers, ...(token && { Authorization: 'Bearer ' + token }) };
   const response = await fetch(url, { ...options, signal, headers, cache: 'no-store', credentials: 'same-origin' });
   if (response.ok) return response;
   const problem = new Problem(await response.json().catch(() => ({ detail: `${response.status} ${response.statusText}` })));
-  if (response.status === 401) await askToken(problem.message);
-  else if (problem.retryAfter) await obeyLimit(problem.retryAfter);
+  if (response.status === 401) {
+    if (token === sent) await askToken(problem.message); // otherwise the user has just entered another
+  } else if (problem.retryAfter) await obeyLimit(problem.retryAfter);
   else throw problem;
   return ask(url, options);
 }
