@@ -123,6 +123,7 @@ func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
 	useDirs, dir := scenarios.OnDisk(t)
 	testcluster.Run(t, 3, useDirs, func(t *testing.T, v *testcluster.Virtual) {
 		v.Set("a", 1)
+		v.Converged() // the write needs only a quorum, and a member that has never caught up refuses a backup
 		if err := os.RemoveAll(dir("")); err != nil {
 			t.Fatal(err)
 		}
@@ -132,8 +133,10 @@ func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
 				t.Errorf("a write on %s: %v, want ErrBusy", id, err)
 			}
 			scenarios.MustContain(t, node.Status().NotReady, diskFaults["a log that is removed while it is open"])
-			if backup, err := node.Backup(t.Context(), io.Discard); err != nil || backup.Tree.Revision() != 1 {
-				t.Errorf("a backup of %s has revision %d, error %v", id, backup.Tree.Revision(), err)
+			if backup, err := node.Backup(t.Context(), io.Discard); err != nil {
+				t.Errorf("a backup of %s: %v", id, err)
+			} else if backup.Tree.Revision() != 1 {
+				t.Errorf("a backup of %s has revision %d, want 1", id, backup.Tree.Revision())
 			}
 		}
 	})
