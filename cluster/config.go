@@ -195,8 +195,8 @@ type Config struct {
 	// DefaultLeaderWait.
 	LeaderWait time.Duration
 
-	// SnapshotEntries is the number of log entries since the last snapshot that
-	// triggers a new one. The default is DefaultSnapshotEntries, or more for a large
+	// SnapshotEntries is the number of log entries since the last compaction of the log that triggers
+	// a snapshot and a compaction. The default is DefaultSnapshotEntries, or more for a large
 	// state: the log may then grow until replaying it takes almost as long as loading
 	// the snapshot. A value other than zero applies whatever the size of the state.
 	SnapshotEntries uint64

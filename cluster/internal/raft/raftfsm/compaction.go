@@ -10,13 +10,29 @@ import (
 
 // keepsLog reports whether the snapshot that is due leaves the log as it is. See Thresholds.Compaction.
 func (s *Snapshotter) keepsLog(state fsm.State) bool {
-	_, bytes := s.Thresholds.at(state, false)
+	entries, bytes := s.Thresholds.at(state, false)
 	limit := s.Thresholds.Compaction
-	if limit == 0 || s.DiskFull() || state.Bytes-s.bytes < bytes || state.Bytes-s.compacted >= limit+state.Staged() {
+	if limit == 0 || s.DiskFull() || state.Bytes-s.bytes < bytes {
+		return false
+	}
+	if state.Index-s.compactedIndex >= entries || state.Bytes-s.compacted >= limit+state.Staged() {
 		return false
 	}
 	// A restart resets the count of bytes, so the count alone would not limit the log of a node that restarts often.
 	return !s.Stores.InheritedEntriesExceed(s.trailingEntries(), limit)
+}
+
+// inheritedCompaction estimates compactedIndex at a start. The newest snapshot may have kept the log, and then more
+// than the trailing entries precede it.
+func (s *Snapshotter) inheritedCompaction() uint64 {
+	if s.Thresholds.Compaction == 0 || s.index <= s.trailing {
+		return s.index
+	}
+	first, err := s.Stores.Logs().FirstIndex()
+	if err != nil || first == 0 {
+		return s.index
+	}
+	return min(s.index, first-1+s.trailing)
 }
 
 // trailingEntries returns how many entries a compaction keeps. Raft counts only entries, so

@@ -48,15 +48,15 @@ type SnapshotterOptions struct {
 	Log      hclog.Logger
 }
 
-// Snapshotter takes a snapshot when the log since the last one exceeds a threshold of entries,
-// bytes or age. Raft's own trigger considers only the number of entries.
+// Snapshotter takes a snapshot when the log exceeds a threshold of entries, bytes or age; see DESIGN.md.
+// Raft's own trigger considers only the number of entries.
 type Snapshotter struct {
 	SnapshotterOptions
 	// index, bytes and at describe the last snapshot.
 	index, bytes uint64
 	at           time.Time
-	// compacted is the value of fsm.State.Bytes at the last snapshot that compacted the log.
-	compacted uint64
+	// compacted and compactedIndex are fsm.State.Bytes and Index at the last snapshot that compacted the log.
+	compacted, compactedIndex uint64
 	// keptLog says whether the last snapshot left the log as it was. TakeFinal reads it, possibly before Run has returned.
 	keptLog atomic.Bool
 	// peak is the largest size of the state since the last snapshot.
@@ -72,7 +72,9 @@ type Snapshotter struct {
 
 // NewSnapshotter returns a snapshotter.
 func NewSnapshotter(opt SnapshotterOptions) *Snapshotter {
-	return &Snapshotter{SnapshotterOptions: opt, at: time.Now(), trailing: opt.Raft.ReloadableConfig().TrailingLogs}
+	s := &Snapshotter{SnapshotterOptions: opt, index: opt.Stores.SnapshotIndex(), at: time.Now(), trailing: opt.Raft.ReloadableConfig().TrailingLogs}
+	s.compactedIndex = s.inheritedCompaction()
+	return s
 }
 
 // Run checks the thresholds until ctx is done. It has its own ticker, because with
@@ -99,7 +101,9 @@ func (s *Snapshotter) due() bool {
 	if state.Bytes < s.bytes {
 		s.bytes, s.compacted, s.at = 0, 0, time.Now()
 	}
-	s.index = max(s.index, s.Stores.SnapshotIndex())
+	if installed := s.Stores.SnapshotIndex(); installed > s.index {
+		s.index, s.compactedIndex = installed, installed
+	}
 	s.peak = max(s.peak, state.Memory())
 	switch {
 	case state.Err != nil || s.CheckDisk() != nil || time.Now().Before(s.retryAt):
@@ -118,7 +122,7 @@ func (s *Snapshotter) due() bool {
 		from = s.compacted
 	}
 	entries, bytes := s.Thresholds.at(state, full)
-	return state.Index-s.index >= entries ||
+	return state.Index-s.compactedIndex >= entries ||
 		// Staged parts of a restore are temporary, so they do not count toward the threshold.
 		state.Bytes-from >= bytes+state.Staged() ||
 		time.Since(s.at) >= s.SnapshotAge
@@ -142,10 +146,11 @@ func (s *Snapshotter) take() {
 		return
 	}
 	s.pause = 0
-	s.index, s.bytes, s.at, s.peak = state.Index, state.Bytes, began, state.Memory()
+	s.index = max(state.Index, s.Stores.SnapshotIndex()) // the snapshot can be newer than state, and must not count as installed
+	s.bytes, s.at, s.peak = state.Bytes, began, state.Memory()
 	s.keptLog.Store(keepLog)
 	if !keepLog {
-		s.compacted = state.Bytes
+		s.compacted, s.compactedIndex = state.Bytes, s.index
 	}
 	s.Log.Info("snapshot taken", "entry", state.Index, "revision", state.Tree.Revision(), "took", time.Since(began))
 }

@@ -21,8 +21,9 @@ func Fixed(threshold uint64) Range { return Range{threshold, threshold} }
 
 func (r Range) clamp(threshold int64) uint64 { return min(max(uint64(threshold), r.Least), r.Most) }
 
-// Thresholds says how long the log since the last snapshot may get.
+// Thresholds says how long the log may get.
 type Thresholds struct {
+	// Entries counts from the last snapshot that compacted the log, and Bytes from the last snapshot.
 	Entries, Bytes Range
 	// Compaction is how many bytes are logged before a snapshot that Bytes has caused also compacts the log.
 	// Earlier snapshots shorten the replay at a start, and leave the log to lagging members and mirrors.

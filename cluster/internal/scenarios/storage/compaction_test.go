@@ -84,3 +84,42 @@ func TestShutdownKeepsTheLogThatASnapshotHasKept(t *testing.T) {
 		}
 	})
 }
+
+// The default threshold of bytes causes a snapshot every 16 writes, which must not restart the count of entries.
+func TestSnapshotEntriesLimitTheLogOfLargeWrites(t *testing.T) {
+	const trailing = 4
+	for _, c := range []struct {
+		name    string
+		entries uint64
+		killed  int // the number of the write after which the node restarts
+	}{
+		{name: "running", entries: 26},
+		{name: "restart after a snapshot that kept the log", entries: 30, killed: 17},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			tune := func(cfg *cluster.Config) {
+				cfg.SnapshotEntries, cfg.TrailingLogs, cfg.MemoryBudget, cfg.NoHistory = c.entries, trailing, 4<<30, true
+			}
+			testcluster.Run(t, 1, tune, func(t *testing.T, v *testcluster.Virtual) {
+				log, value := v.Disks["a"].Logs, strings.Repeat("x", 1<<20)
+				var longest uint64
+				for i := 1; i <= 40; i++ {
+					if _, err := v.Nodes["a"].Set(testcluster.Within(t, time.Minute), tree.Path{"large"}, value); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(1100 * time.Millisecond)
+					first, _ := log.FirstIndex()
+					last, _ := log.LastIndex()
+					longest = max(longest, last-first+1)
+					if i == c.killed {
+						v.Kill("a")
+						v.Start("a")
+					}
+				}
+				if longest < c.entries-2 || longest > c.entries+trailing {
+					t.Errorf("the log had up to %d entries, want about %d and at most %d more", longest, c.entries, trailing)
+				}
+			})
+		})
+	}
+}
