@@ -53,7 +53,8 @@ type Folder struct {
 	// Sessions are the client sessions as of Applied.
 	Sessions []fsm.Session
 	// Damage has one error for each part that cannot be read. A damaged snapshot that a readable one
-	// supersedes is not needed, and is reported only in its FolderSnapshot.Err.
+	// supersedes is not needed, and is reported only in its FolderSnapshot.Err. Snapshots get the same checks as
+	// at a start. If only a snapshot's index, term, size, version, ID or CRC is wrong, Tree still includes its state.
 	Damage []error
 	// HistoryDamage has one error for each file of the history that cannot be read. The
 	// member starts nevertheless, and fetches those changes from another one.
@@ -61,6 +62,10 @@ type Folder struct {
 
 	state         fsm.State
 	configuration raft.Configuration
+	// snapshotEnd is the last entry that the loaded snapshot covers, or 0 if none is readable.
+	snapshotEnd uint64
+	// losslessDamage counts the errors in Damage that can prevent a start, but leave the state complete.
+	losslessDamage int
 	// failure is the first error that prevented reading without being damage.
 	failure error
 }
@@ -184,22 +189,31 @@ func (f *Folder) readIdentity(dir string, backend *logfile.Backend) error {
 func (f *Folder) readSnapshots(dir string, machine *fsm.Machine) {
 	all, err := storage.SavedSnapshots(dir)
 	f.addDamage(err)
+	var newest storage.SavedContent
+	var intact uint64 // the index of the newest snapshot that a start accepts
 	for _, saved := range all {
-		configuration, state, bytes, err := saved.Read(dir, f.Founders)
-		s := FolderSnapshot{Name: saved.Name, Index: saved.Index, Term: saved.Term, Members: membership.IDs(configuration), Bytes: bytes, Err: err}
+		read, err := saved.Read(dir, f.Founders)
+		s := FolderSnapshot{Name: saved.Name, Index: saved.Index, Term: saved.Term, Members: membership.IDs(read.Configuration), Bytes: read.Bytes, Err: err}
 		if err == nil {
-			s.Revision, s.Items = state.Tree.Revision(), state.Tree.Len()
+			s.Revision, s.Items, intact = read.State.Tree.Revision(), read.State.Tree.Len(), max(intact, s.Index)
 		}
-		if err == nil && f.snapshotEnd() == 0 {
-			f.setConfiguration(configuration)
-			f.addDamage(machine.Take(state))
+		if read.Through > newest.Through {
+			newest = read
 		}
 		f.Snapshots = append(f.Snapshots, s)
 	}
+	if f.snapshotEnd = newest.Through; f.snapshotEnd > 0 {
+		f.setConfiguration(newest.Configuration)
+		f.addDamage(machine.Take(newest.State))
+	}
 	for _, s := range f.Snapshots {
-		superseded := f.snapshotEnd() >= max(s.Index, 1)
-		if s.Err != nil && (!superseded || errs.IsEnvironment(s.Err)) {
-			f.addDamage(fmt.Errorf("snapshot %s: %w", s.Name, s.Err))
+		index := max(s.Index, 1)
+		if s.Err == nil || index <= intact && !errs.IsEnvironment(s.Err) {
+			continue
+		}
+		f.addDamage(fmt.Errorf("snapshot %s: %w", s.Name, s.Err))
+		if index <= f.snapshotEnd {
+			f.losslessDamage++
 		}
 	}
 }
@@ -260,16 +274,16 @@ func (f *Folder) readEntries(store raft.LogStore, machine *fsm.Machine, entry fu
 	if f.Last, err = store.LastIndex(); err != nil || f.Last == 0 {
 		return err
 	}
-	gapless := f.First <= f.snapshotEnd()+1
+	gapless := f.First <= f.snapshotEnd+1
 	if !gapless {
-		f.addDamage(fmt.Errorf("%w: the log starts at entry %d, but the newest readable snapshot ends at %d", ErrCorrupt, f.First, f.snapshotEnd()))
+		f.addDamage(fmt.Errorf("%w: the log starts at entry %d, but the newest readable snapshot ends at %d", ErrCorrupt, f.First, f.snapshotEnd))
 	}
 	for index := f.First; index <= f.Last; index++ {
 		log, read := readEntry(store, index)
 		entry(read)
 		if read.Err != nil {
 			f.addDamage(fmt.Errorf("entry %d: %w", index, read.Err))
-			gapless = gapless && index <= f.snapshotEnd()
+			gapless = gapless && index <= f.snapshotEnd
 		}
 		if read.Err == nil && log.Type == raft.LogConfiguration {
 			f.setConfiguration(raft.DecodeConfiguration(log.Data))
@@ -292,16 +306,6 @@ func (f *Folder) setConfiguration(configuration raft.Configuration) {
 		}
 		f.Members = append(f.Members, member)
 	}
-}
-
-// snapshotEnd returns the last index of the newest readable snapshot, or 0 if there is none.
-func (f *Folder) snapshotEnd() uint64 {
-	for _, s := range f.Snapshots {
-		if s.Err == nil {
-			return s.Index
-		}
-	}
-	return 0
 }
 
 // readEntry reads and verifies one entry, and returns it with its description.

@@ -63,7 +63,8 @@ type Recovery struct {
 // link. Its old contents are kept on the same volume: next to it with the suffix
 // ".former" or, if that is impossible, in its subdirectory "former". If Recover is
 // interrupted, nothing is lost: run it again. Recover blocks until it finishes or ctx
-// is done. It fails with [ErrCorrupt] if the directory is damaged, and can also return
+// is done. It fails with [ErrCorrupt] if the directory is damaged, unless only a
+// snapshot's metadata is wrong and the state is known to be complete. It can also return
 // the errors of Inspect and [Open]. It fails with [ErrInvalid] if the data belongs to
 // another user, who could not read the new files.
 func Recover(ctx context.Context, cfg Config, dry bool) (Recovery, error) {
@@ -108,7 +109,7 @@ func (r *Recovery) read(cfg Config) (err error) {
 	if r.Folder, err = Inspect(cfg.Dir, cfg.Storage, nil); err != nil {
 		return err
 	}
-	if len(r.Folder.Damage) > 0 {
+	if len(r.Folder.Damage) > r.Folder.losslessDamage {
 		return fmt.Errorf(`%w: %w; if no member has an intact directory, see "Every directory is damaged" in docs/runbooks.md`, ErrCorrupt, errors.Join(r.Folder.Damage...))
 	}
 	// The new cluster needs its own ID, or members of the two clusters would accept each other.

@@ -3,7 +3,6 @@ package storage
 import (
 	"cmp"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -12,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -22,7 +20,6 @@ import (
 	"example.com/gstate/cluster/internal/storage/logfile"
 	"example.com/gstate/fsm"
 	"example.com/gstate/internal/fsync"
-	"example.com/gstate/tree"
 )
 
 // startupSnapshots describes the snapshots that a member finds at startup.
@@ -77,7 +74,7 @@ func readSnapshots(store raft.SnapshotStore, initialMembers raft.Configuration, 
 		problem := all.check(store, meta, dir)
 		all.damaged[meta.ID] = problem != nil
 		index, term := meta.Index, meta.Term
-		if namedIndex, namedTerm, ok := parseSnapshotID(meta.ID); ok {
+		if namedIndex, namedTerm, ok := parseSnapshotID(meta.ID); ok && !lacksSnapshot(dir, meta.ID) {
 			index, term = namedIndex, namedTerm
 		}
 		all.record(index, term, problem)
@@ -86,6 +83,16 @@ func readSnapshots(store raft.SnapshotStore, initialMembers raft.Configuration, 
 		return all, nil
 	}
 	return all, all.findUnlisted(dir, listed)
+}
+
+// lacksSnapshot reports whether a data directory has no snapshot of the name id. Such an ID is damaged, and
+// its index could make a superseded snapshot look like the newest. dir may be empty.
+func lacksSnapshot(dir, id string) bool {
+	if dir == "" {
+		return false
+	}
+	_, err := os.Stat(filepath.Join(dir, datadir.SnapshotsDir, id))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // findUnlisted records as damaged the snapshots in dir that the store did not list.
@@ -236,8 +243,7 @@ func (s *snapshotStore) recheck(meta *raft.SnapshotMeta) error {
 	return nil
 }
 
-// readContent verifies a snapshot's content against meta. The content's last index may be lower
-// than meta.Index, because the state machine does not see Raft's internal entries.
+// readContent verifies a snapshot's content against meta.
 func readContent(store raft.SnapshotStore, meta *raft.SnapshotMeta) (*verifiedSnapshot, error) {
 	_, content, err := store.Open(meta.ID)
 	if err != nil {
@@ -249,13 +255,22 @@ func readContent(store raft.SnapshotStore, meta *raft.SnapshotMeta) (*verifiedSn
 	if err != nil {
 		return nil, err
 	}
-	if counted.bytes != meta.Size {
-		return nil, fmt.Errorf("state.bin has %d bytes, expected %d", counted.bytes, meta.Size)
-	}
-	if state.Index > meta.Index || state.Index == meta.Index && state.Term != meta.Term {
-		return nil, fmt.Errorf("state.bin ends at entry %d of term %d, which does not match meta.json", state.Index, state.Term)
+	if err := checkContent(meta, state, counted.bytes); err != nil {
+		return nil, err
 	}
 	return &verifiedSnapshot{meta, state}, nil
+}
+
+// checkContent compares a snapshot's state and its encoded size with meta. The state's last index may be
+// lower than meta.Index, because the state machine does not see Raft's internal entries.
+func checkContent(meta *raft.SnapshotMeta, state fsm.Verified, size int64) error {
+	if size != meta.Size {
+		return fmt.Errorf("state.bin has %d bytes, expected %d", size, meta.Size)
+	}
+	if state.Index > meta.Index || state.Index == meta.Index && state.Term != meta.Term {
+		return fmt.Errorf("state.bin ends at entry %d of term %d, which does not match meta.json", state.Index, state.Term)
+	}
+	return nil
 }
 
 // verifySnapshot decodes and verifies a snapshot's content, using all CPUs.
@@ -273,65 +288,4 @@ func (r *countingReader) Read(p []byte) (int, error) {
 	n, err := r.source.Read(p)
 	r.bytes += int64(n)
 	return n, err
-}
-
-// SavedSnapshot is a complete snapshot in a stopped member's directory. It is read without Raft's file
-// store, which would modify the directory.
-type SavedSnapshot struct {
-	Name        string
-	Index, Term uint64
-}
-
-// SavedSnapshots lists the snapshots in dir by their names, newest first.
-func SavedSnapshots(dir string) (saved []SavedSnapshot, err error) {
-	entries, err := os.ReadDir(filepath.Join(dir, datadir.SnapshotsDir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	for _, entry := range entries {
-		if index, term, ok := parseSnapshotID(entry.Name()); ok {
-			saved = append(saved, SavedSnapshot{entry.Name(), index, term})
-		}
-	}
-	slices.SortFunc(saved, func(a, b SavedSnapshot) int { return cmp.Compare(b.Index, a.Index) })
-	return saved, err
-}
-
-// Read verifies and decodes the snapshot. After an error, it returns what it has read so far.
-func (s SavedSnapshot) Read(dir string, initialMembers []string) (_ raft.Configuration, state fsm.Verified, bytes int64, err error) {
-	dir = filepath.Join(dir, datadir.SnapshotsDir, s.Name)
-	var meta raft.SnapshotMeta
-	content, err := os.ReadFile(filepath.Join(dir, "meta.json"))
-	if err != nil {
-		return meta.Configuration, state, 0, err
-	}
-	if err := json.Unmarshal(content, &meta); err != nil {
-		return raft.Configuration{}, state, 0, fmt.Errorf("%w: meta.json: %w", tree.ErrCorrupt, err)
-	}
-	if err := checkMembers(&meta, BootstrapConfiguration(initialMembers), dir); err != nil {
-		return meta.Configuration, state, 0, errs.Corrupt(err)
-	}
-	file, err := os.Open(filepath.Join(dir, datadir.SnapshotStateFile))
-	if err != nil {
-		return meta.Configuration, state, 0, err
-	}
-	defer file.Close()
-	counted := &countingReader{source: file}
-	state, err = verifySnapshot(counted)
-	return meta.Configuration, state, counted.bytes, err
-}
-
-// ReadVote returns the term and the last vote in a file that was opened read-only.
-func ReadVote(file raft.StableStore) (term uint64, votedFor string, votedIn uint64, err error) {
-	stable := &stableStore{StableStore: file}
-	candidate, candidateErr := stable.Get(KeyVotedFor)
-	term, termErr := stable.GetUint64(KeyTerm)
-	votedIn, err = stable.GetUint64(KeyVoteTerm)
-	return term, string(candidate), votedIn, cmp.Or(candidateErr, termErr, err)
-}
-
-// ReadIdentity returns the cluster's identity in a file that was opened read-only, or "".
-func ReadIdentity(file raft.StableStore) (string, error) {
-	identity, err := (&stableStore{StableStore: file}).Get(KeyIdentity)
-	return string(identity), err
 }

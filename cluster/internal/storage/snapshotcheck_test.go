@@ -72,8 +72,13 @@ func TestCorruptSnapshotMetadataIsDetected(t *testing.T) {
 			if err := os.WriteFile(file, content, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if noticed(t, store, dir, list[0]) {
+			rejected := noticed(t, store, dir, list[0])
+			if rejected {
 				damaged++
+			}
+			saved := SavedSnapshot{list[0].ID, list[0].Index, list[0].Term}
+			if _, err := saved.Read(dir, []string{"a", "b"}); (err != nil) != rejected {
+				t.Errorf("%q: rejected by a start: %v; by an inspection: %v", content, rejected, err)
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -64,8 +65,11 @@ func recoveryText(r cluster.Recovery) string {
 		text += "warning: this member never received a write, so the new cluster is empty; if the cluster had data, use another survivor or restore a backup\n"
 	}
 	for _, s := range f.Snapshots {
-		if s.Err != nil { // Recover refuses any other damaged snapshot
+		supersedes := func(other cluster.FolderSnapshot) bool { return other.Err == nil && other.Index >= s.Index }
+		if s.Err != nil && slices.ContainsFunc(f.Snapshots, supersedes) {
 			text += fmt.Sprintf("warning: snapshot %s is damaged, but a newer one supersedes it\n", s.Name)
+		} else if s.Err != nil { // Recover refuses damage that loses state
+			text += fmt.Sprintf("warning: snapshot %s is damaged, but the state is complete\n", s.Name)
 		}
 	}
 	if len(r.Answered) > 0 {
