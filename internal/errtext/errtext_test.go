@@ -19,6 +19,7 @@ func TestTextsAreThoseOfTheReleases(t *testing.T) {
 		{errtext.NoLog, "this member does not have the cluster's Raft log"},
 		{errtext.NotRelayed, "a mirror may not send"},
 		{errtext.IdempotencyKey, "Idempotency-Key"},
+		{errtext.Descriptors, "running out of file descriptors"},
 		{errtext.DiskFull, "disk is full"},
 		{errtext.CatchingUp, "catching up"},
 		{errtext.TwoClusters, `see "Two clusters" in docs/runbooks.md`},

@@ -84,6 +84,13 @@ func (c *Client) awaitTurn(ctx context.Context, r request, w *lockqueue.Waiter, 
 			w.Token, giveUp = p.Revision, time.Now().Add(max(w.TTL, c.timeout))
 			continue
 		}
+		if lacksDescriptors(err) && r.hold > 0 {
+			if !pause(ctx, min(pollDelay(), r.hold-time.Since(sent))) {
+				return sent, fmt.Errorf("%w: %w", err, context.Cause(ctx))
+			}
+			giveUp = time.Now().Add(max(w.TTL, c.timeout))
+			continue
+		}
 		if err == nil {
 			if w.Token = token; time.Since(sent) < w.TTL/2 {
 				return sent, nil

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -84,15 +85,21 @@ func (q *Queue) configured(body clause) clause {
 
 // Take blocks until it owns a task, ctx is done or a request fails. Finish or extend the task within the TTL. After an
 // error it is safe to call Take again. A task whose response was lost is delivered again after the TTL.
+// While the node lacks the file descriptors to let a request wait, Take polls about once a second.
 func (q *Queue) Take(ctx context.Context, options ...Option) (api.Delivery, error) {
 	wait := q.client.timeout / 2
 	// A repeated request must not go to a second node while the first one waits, or both would claim a task.
 	options = append(slices.Clip(options), func(r *request) { r.hold = wait })
 	for {
 		taken, err := postRecipe[api.TaskTaken](ctx, q.client, "/v1/queue/take", q.path, q.configured(clause{"wait": wait.String()}), options)
-		if err != nil {
+		switch {
+		case lacksDescriptors(err):
+			if !pause(ctx, pollDelay()) {
+				return api.Delivery{}, fmt.Errorf("%w: %w", err, context.Cause(ctx))
+			}
+		case err != nil:
 			return api.Delivery{}, err
-		} else if taken.Task != nil {
+		case taken.Task != nil:
 			return *taken.Task, nil
 		}
 	}
