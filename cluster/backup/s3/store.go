@@ -79,8 +79,10 @@ func (s *Store) resolve(dir string) (prefix string, ok bool) {
 //
 // Without a role, the credentials are AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
 // AWS_SESSION_TOKEN. AWS_CA_BUNDLE names a file with the CAs to trust instead of the system's.
+// A line ending after a variable's value is ignored.
 // Errors never quote the URL, which may hold a secret by mistake.
 func Open(location string, getenv func(string) string) (*Store, error) {
+	env := func(name string) string { return strings.TrimRight(getenv(name), "\r\n") }
 	u, err := url.Parse(location)
 	if err != nil || u.Scheme != "s3" || u.User != nil || u.Fragment != "" || strings.Contains(u.Host, ":") || s3utils.CheckValidBucketName(u.Host) != nil {
 		return nil, errors.New("want s3://bucket/prefix, with the credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
@@ -97,24 +99,26 @@ func Open(location string, getenv func(string) string) (*Store, error) {
 	if query.Has("endpoint") && query.Get("endpoint") == "" {
 		return nil, errors.New("the endpoint in the S3 URL is empty: omit the parameter to use AWS_ENDPOINT_URL or Amazon's")
 	}
-	server, err := url.Parse(cmp.Or(query.Get("endpoint"), getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
+	// The endpoint is trimmed last, so that a blank one is an error and does not select Amazon's.
+	endpoint := cmp.Or(query.Get("endpoint"), getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
+	server, err := url.Parse(strings.TrimRight(endpoint, "\r\n"))
 	if err != nil || server.Scheme != "http" && server.Scheme != "https" || server.User != nil || strings.Trim(server.Path, "/") != "" {
 		return nil, errors.New("the S3 endpoint must be https://host[:port] or http://host[:port]")
 	}
-	id, secret := getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY")
-	keys := credentials.NewStaticV4(id, secret, getenv("AWS_SESSION_TOKEN"))
+	id, secret := env("AWS_ACCESS_KEY_ID"), env("AWS_SECRET_ACCESS_KEY")
+	keys := credentials.NewStaticV4(id, secret, env("AWS_SESSION_TOKEN"))
 	if query.Has("credentials") {
 		keys = credentials.NewIAM("")
 	} else if id == "" || secret == "" {
 		return nil, errors.New("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add ?credentials=role to the URL")
 	}
-	transport, err := newTransport(server.Scheme == "https", getenv("AWS_CA_BUNDLE"))
+	transport, err := newTransport(server.Scheme == "https", env("AWS_CA_BUNDLE"))
 	if err != nil {
 		return nil, err
 	}
 	client, err := minio.New(server.Host, &minio.Options{
 		Transport: transport,
-		Creds:     keys, Secure: server.Scheme == "https", Region: cmp.Or(query.Get("region"), getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION")),
+		Creds:     keys, Secure: server.Scheme == "https", Region: cmp.Or(query.Get("region"), env("AWS_REGION"), env("AWS_DEFAULT_REGION")),
 		MaxRetries: 3, // the node retries too, and reports the reason meanwhile
 	})
 	if err != nil {

@@ -63,3 +63,32 @@ func TestListFollowsPagesAndReportsAMissingBucket(t *testing.T) {
 		t.Errorf("a missing bucket: %v", err)
 	}
 }
+
+// A secret that was made from a file usually ends with a line ending.
+func TestOpenIgnoresLineEndingsInTheEnvironment(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.Contains(r.Header.Get("Authorization"), "Credential=id/") || r.Header.Get("X-Amz-Security-Token") != "token" {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		fmt.Fprint(w, "<ListBucketResult></ListBucketResult>")
+	}))
+	defer server.Close()
+	for _, ending := range []string{"\n", "\r\n"} {
+		env := environment(server.URL)
+		env["AWS_SESSION_TOKEN"] = "token"
+		for name := range env {
+			env[name] += ending
+		}
+		store, err := open("s3://bucket", env)
+		if err == nil {
+			_, err = store.List(t.Context())
+		}
+		if err != nil {
+			t.Errorf("%q: %v", ending, err)
+		}
+		env["AWS_SECRET_ACCESS_KEY"] = ending
+		if _, err := open("s3://bucket", env); err == nil || !strings.Contains(err.Error(), "no S3 credentials") {
+			t.Errorf("the secret %q: %v", ending, err)
+		}
+	}
+}
