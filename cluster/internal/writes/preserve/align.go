@@ -29,7 +29,7 @@ func origins(before, after []tree.Value, reorders bool) []int {
 	if reorders {
 		byKey(&a, setHash)
 	}
-	if slices.Contains(a.origin, none) && slices.Contains(a.used, false) {
+	if !a.complete() {
 		a.byLeaves(reorders)
 	}
 	a.byPosition()
@@ -99,6 +99,11 @@ func (a *alignment) pair(i, j int) {
 	if a.origin[i] == none && !a.used[j] {
 		a.origin[i], a.used[j] = j, true
 	}
+}
+
+// complete reports whether either array has no unpaired element left.
+func (a *alignment) complete() bool {
+	return !slices.Contains(a.origin, none) || !slices.Contains(a.used, false)
 }
 
 // byKey pairs the elements that have equal keys, in order.

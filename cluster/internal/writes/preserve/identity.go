@@ -3,10 +3,8 @@ package preserve
 import (
 	"cmp"
 	"hash/maphash"
-	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"example.com/gstate/tree"
@@ -17,47 +15,41 @@ const nameWeight = 16
 
 // leaf is a string or number that could identify an array's element.
 type leaf struct {
-	// field is the path inside the element, up to the first list. inList is the rest of the path.
-	field, inList string
-	// value is a hash of the value. words is one that ignores the order of a string's parts.
-	value, words uint64
+	// field is a hash of the path inside the element, up to the first list. value is one of the remaining path and the value.
+	field, value uint64
 	weight       int
 }
 
-// unordered returns what remains of l if its list or string is a set.
-func (l leaf) unordered() leaf { return leaf{field: l.field, words: l.words} }
-
-// leavesOf returns the leaves of each element. If the type reorders, their paths have no positions.
-func leavesOf(elements []tree.Value, reorders bool) [][]leaf {
+// leavesOf returns the leaves of each element. Their paths include positions in lists only if ordered is true.
+func leavesOf(elements []tree.Value, ordered bool, ofString func(string) uint64) [][]leaf {
+	join := func(a, b uint64) uint64 { return maphash.Comparable(hashSeed, [2]uint64{a, b}) }
 	var found []leaf
-	var visit func(v tree.Value, field, inList, key string)
-	visit = func(v tree.Value, field, inList, key string) {
+	var visit func(v tree.Value, field, inList uint64, key string)
+	visit = func(v tree.Value, field, inList uint64, key string) {
 		switch {
-		case v.Str() != "":
-			found = append(found, leaf{field, inList, setHash(v), hashParts(v.Str()), nameWeight})
-		case v.Int() != 0 && strings.HasSuffix(strings.ToLower(key), "id"):
-			found = append(found, leaf{field, inList, setHash(v), setHash(v), nameWeight})
+		case v.Str() != "", v.Int() != 0 && strings.HasSuffix(strings.ToLower(key), "id"):
+			found = append(found, leaf{field, join(inList, hashWith(v, ofString)), nameWeight})
 		case v.Int() != 0 || v.Float() != 0:
-			found = append(found, leaf{field, inList, setHash(v), setHash(v), 1})
+			found = append(found, leaf{field, join(inList, setHash(v)), 1})
 		}
 		for key, member := range v.Members() {
-			if inList == "" {
-				visit(member, field+separator+key, "", key)
+			if inList == 0 {
+				visit(member, join(field, hashString(key)), 0, key)
 			} else {
-				visit(member, field, inList+separator+key, key)
+				visit(member, field, join(inList, hashString(key)), key)
 			}
 		}
 		for i, element := range v.Elements() {
-			if reorders {
+			if !ordered {
 				i = 0
 			}
-			visit(element, field, inList+separator+strconv.Itoa(i), "")
+			visit(element, field, join(inList, uint64(i)), "")
 		}
 	}
 	leaves := make([][]leaf, len(elements))
 	for i, v := range elements {
-		visit(v, "", "", "")
-		leaves[i], found = found, nil
+		visit(v, 0, 0, "")
+		leaves[i], found = slices.Clone(found), found[:0]
 	}
 	return leaves
 }
@@ -88,102 +80,109 @@ func (h holders[K]) only(value K) int {
 	return none
 }
 
-// evidence says which leaves identify the elements of an array.
-type evidence struct {
-	exact, unordered holders[leaf]
-	// names has the fields in which at least three quarters of the elements have strings or IDs, and share none.
-	// It gives the number of those leaves by the index of each such element.
-	names map[string]map[int]int
-}
-
-func evidenceOf(elements [][]leaf) evidence {
-	e := evidence{holders[leaf]{}, holders[leaf]{}, make(map[string]map[int]int)}
+func holdersOf(elements [][]leaf) holders[leaf] {
+	h := holders[leaf]{}
 	for j, leaves := range elements {
 		for _, l := range leaves {
-			e.exact.add(l, j)
-			e.unordered.add(l.unordered(), j)
-			if l.weight < nameWeight {
-				continue
-			}
-			if e.names[l.field] == nil {
-				e.names[l.field] = make(map[int]int)
-			}
-			e.names[l.field][j]++
+			h.add(l, j)
 		}
 	}
-	for j, leaves := range elements {
-		for _, l := range leaves {
-			if l.weight == nameWeight && e.unordered.only(l.unordered()) == none {
-				delete(e.names[l.field], j)
-			}
-		}
-	}
-	maps.DeleteFunc(e.names, func(_ string, counts map[int]int) bool { return 4*len(counts) < 3*len(elements) })
-	return e
+	return h
 }
 
-// score measures what an edited element has in common with one former element, and with no other.
-type score struct {
-	// names counts the fields of evidence.names. A part of a list counts as a fraction.
-	names float64
-	// weight is the sum for the other leaves.
-	weight int
-}
-
-// scores compares an edited element with the former ones, by their index.
-func (e evidence) scores(leaves []leaf) map[int]score {
-	scores := make(map[int]score)
-	for _, l := range leaves {
-		j := e.exact.only(l)
-		if j == none || len(e.names) > 0 && e.unordered.only(l.unordered()) == none {
-			continue
-		}
-		s := scores[j]
-		if count := e.names[l.field][j]; count > 0 && l.weight == nameWeight {
-			s.names += 1 / float64(count)
-		} else {
-			s.weight += l.weight
-		}
-		scores[j] = s
-	}
-	return scores
-}
-
-// byLeaves pairs edited elements by the leaves that only one element of before has, with the best scores first.
-// A number that is no ID may be equal by chance, so it counts for nothing alone if a string differs.
+// byLeaves pairs edited elements. The order of what may be a set counts only where nothing else tells elements apart.
 func (a *alignment) byLeaves(reorders bool) {
-	before, after := leavesOf(a.before, reorders), leavesOf(a.after, reorders)
-	e := evidenceOf(before)
-	type candidate struct {
-		i, j int
-		score
+	before, after := leavesOf(a.before, !reorders, hashParts), leavesOf(a.after, !reorders, hashParts)
+	holder := holdersOf(before)
+	for _, c := range a.candidates(before, after, holder) {
+		// A number that is no ID may be equal by chance, so it counts for nothing alone if a string differs.
+		if c.names > 0 || c.numbers >= nameWeight || !stringsDiffer(a.before[c.j], a.after[c.i]) {
+			a.pair(c.i, c.j)
+		}
+	}
+	if a.complete() {
+		return
+	}
+	a.byCombination(before, after, holder)
+	a.byOrder()
+}
+
+// byOrder pairs the former elements that differ only in the order of a list or of a string's parts.
+func (a *alignment) byOrder() {
+	contents, content := holders[uint64]{}, make([]uint64, len(a.before))
+	for j, v := range a.before {
+		content[j] = hashWith(v, hashParts)
+		contents.add(content[j], j)
+	}
+	if len(contents) == len(a.before) {
+		return
+	}
+	before, after := leavesOf(a.before, true, hashString), leavesOf(a.after, true, hashString)
+	for _, c := range a.candidates(before, after, holdersOf(before)) {
+		if contents.only(content[c.j]) == none && !stringsDiffer(a.before[c.j], a.after[c.i]) {
+			a.pair(c.i, c.j)
+		}
+	}
+}
+
+// candidate measures what after[i] has in common with before[j], and with no other former element.
+type candidate struct {
+	i, j int
+	// names counts the fields with strings or IDs. A part of a list counts as a fraction.
+	names float64
+	// numbers counts the other leaves.
+	numbers int
+}
+
+// candidates returns the possible pairs of unpaired elements, with the best first. holder describes before.
+func (a *alignment) candidates(before, after [][]leaf, holder holders[leaf]) []candidate {
+	type field struct {
+		element int
+		path    uint64
+	}
+	sizes := make(map[field]float64)
+	for j, leaves := range before {
+		for _, l := range leaves {
+			if !a.used[j] && l.weight == nameWeight {
+				sizes[field{j, l.field}]++
+			}
+		}
 	}
 	var candidates []candidate
 	for i, leaves := range after {
 		if a.origin[i] != none {
 			continue
 		}
-		for j, s := range e.scores(leaves) {
-			if s.names > 0 || s.weight >= nameWeight || !stringsDiffer(a.before[j], a.after[i]) {
-				s.names = math.Round(s.names*1e6) / 1e6 // the fractions of a whole list must add up to 1
-				candidates = append(candidates, candidate{i, j, s})
+		matches := make(map[int]candidate)
+		for _, l := range leaves {
+			j := holder.only(l)
+			if j == none || a.used[j] {
+				continue
 			}
+			c := matches[j]
+			if l.weight == nameWeight {
+				c.names += 1 / sizes[field{j, l.field}]
+			} else {
+				c.numbers++
+			}
+			matches[j] = c
+		}
+		for j, c := range matches {
+			// The fractions of a whole list must add up to 1.
+			candidates = append(candidates, candidate{i, j, math.Round(c.names*1e6) / 1e6, c.numbers})
 		}
 	}
 	distance := func(c candidate) int { return max(c.i-c.j, c.j-c.i) }
 	slices.SortFunc(candidates, func(x, y candidate) int {
-		return cmp.Or(cmp.Compare(y.names, x.names), y.weight-x.weight, distance(x)-distance(y), x.i-y.i, x.j-y.j)
+		return cmp.Or(cmp.Compare(y.names, x.names), y.numbers-x.numbers, distance(x)-distance(y), x.i-y.i, x.j-y.j)
 	})
-	for _, c := range candidates {
-		a.pair(c.i, c.j)
-	}
-	if len(e.names) == 0 {
-		a.byCombination(before, after)
-	}
+	return candidates
 }
 
 // byCombination pairs elements that only several leaves identify together, such as a host and a port.
-func (a *alignment) byCombination(before, after [][]leaf) {
+// It skips a former element with a name of its own, which was probably removed.
+func (a *alignment) byCombination(before, after [][]leaf, holder holders[leaf]) {
+	isName := func(l leaf) bool { return l.weight == nameWeight && holder.only(l) != none }
 	edited := a.editedFields(before, after)
 	combinations := func(elements [][]leaf) holders[uint64] {
 		h := holders[uint64]{}
@@ -202,7 +201,7 @@ func (a *alignment) byCombination(before, after [][]leaf) {
 	}
 	former := combinations(before)
 	for combination, i := range combinations(after) {
-		if j := former.only(combination); i != none && j != none {
+		if j := former.only(combination); i != none && j != none && !slices.ContainsFunc(before[j], isName) {
 			a.pair(i, j)
 		}
 	}
@@ -210,7 +209,7 @@ func (a *alignment) byCombination(before, after [][]leaf) {
 
 // editedFields returns the fields whose leaves differ between the unpaired elements of the two arrays,
 // in a way that the addition or the removal of elements does not explain.
-func (a *alignment) editedFields(before, after [][]leaf) map[string]bool {
+func (a *alignment) editedFields(before, after [][]leaf) map[uint64]bool {
 	gained, growth := make(map[leaf]int), len(after)-len(before)
 	for j, leaves := range before {
 		for _, l := range leaves {
@@ -226,7 +225,7 @@ func (a *alignment) editedFields(before, after [][]leaf) map[string]bool {
 			}
 		}
 	}
-	edited := make(map[string]bool)
+	edited := make(map[uint64]bool)
 	for l, n := range gained {
 		if n < min(growth, 0) || n > max(growth, 0) {
 			edited[l.field] = true

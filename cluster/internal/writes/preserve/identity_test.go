@@ -54,7 +54,9 @@ func (r roster) members() []member {
 func (r roster) reordered(members []member) []member {
 	members = slices.Clone(members)
 	for i, m := range members {
-		members[i].Roles = shuffled(r, m.Roles)
+		if r.reorders { // without a JSON method, the order of a list is data
+			members[i].Roles = shuffled(r, m.Roles)
+		}
 		members[i].Groups = strings.Join(shuffled(r, strings.Split(m.Groups, ",")), ",")
 	}
 	if r.unordered {
@@ -70,7 +72,7 @@ func (r roster) edited(members []member) []member {
 		members[i].Active = r.IntN(4) > 0
 	}
 	a, b := &members[r.IntN(len(members))], &members[r.IntN(len(members))]
-	a.Title, a.Roles, b.Title, b.Roles = b.Title, b.Roles, a.Title, a.Roles
+	a.Roles, b.Roles = b.Roles, a.Roles
 	if r.IntN(2) == 0 {
 		members = shuffled(r, members)
 	}
@@ -158,10 +160,13 @@ func TestEvidenceOfIdentity(t *testing.T) {
 		{"pairs are the identity", `[{"l":["a","b"]},{"l":["b","c"]},{"l":["c","a"]}]`, `[{"l":["c","a"],"s":"up"},{"l":["b","c"],"s":"up"}]`, "32"},
 		{"names have the same words", `[{"n":"10.0.1.2"},{"n":"10.0.2.1"}]`, `[{"n":"10.0.2.1","s":"up"}]`, "2"},
 		{"such names outlast another unique field", `[{"n":"10.0.1.2","t":"a"},{"n":"10.0.2.1","t":"b"}]`, `[{"n":"10.0.2.1","t":"c"}]`, "2"},
-		{"a new element has a removed one's order", `[{"n":"a","l":["p","q"],"s":"p,q"},{"n":"b","l":["q","p"],"s":"q,p"}]`,
-			`[{"n":"b","l":["q","p"],"s":"q,p"},{"n":"c","l":["p","q"],"s":"p,q"}]`, "20"},
 		{"a new element has a removed one's number", `[{"n":"a","k":1},{"n":"b","k":2},{"n":"b","k":3}]`, `[{"n":"b","k":2},{"n":"b","k":3},{"n":"c","k":1}]`, "230"},
-		{"the owner's successor takes its place", `[{"n":"a","r":"owner"},{"n":"b","r":"user"},{"n":"c","r":"user"}]`, `[{"n":"b","r":"owner"},{"n":"c","r":"user"}]`, "23"},
+		{"seats are exchanged, and many names are empty", `[{"n":"a","s":"p"},{"n":"b","s":"q"},{"s":"r"}]`, `[{"n":"a","s":"q"},{"n":"b","s":"p"},{"s":"r"}]`, "123"},
+		{"seats are exchanged, and many names are equal", `[{"n":"a","s":"p"},{"n":"b","s":"q"},{"n":"c","s":"r"},{"n":"c","s":"s"}]`,
+			`[{"n":"a","s":"q"},{"n":"b","s":"p"},{"n":"c","s":"r"},{"n":"c","s":"s"}]`, "1234"},
+		{"only the order of a list differs", `[{"l":["a","b"]},{"l":["b","a"]}]`, `[{"l":["b","a"],"up":true},{"l":["a","b"],"up":true}]`, "21"},
+		{"points share coordinates", `[{"p":[1,3]},{"p":[2,3]},{"p":[3,2]}]`, `[{"p":[2,3],"up":true},{"p":[3,2],"up":true}]`, "23"},
+		{"the owner's successor takes its place", `[{"n":"a","r":["user","owner"]},{"n":"b","r":["user"]}]`, `[{"n":"b","r":["user","owner"]}]`, "2"},
 	} {
 		stored := ""
 		for i, part := range strings.Split(c.before, "{")[1:] {
@@ -174,6 +179,18 @@ func TestEvidenceOfIdentity(t *testing.T) {
 					t.Errorf("%s, reorders %v: got %s, %v, want %s", c.name, reorders, got, err, c.want)
 				}
 			}
+		}
+	}
+}
+
+func TestANewElementInheritsNothingByTheOrderOfASet(t *testing.T) {
+	const one, other = `"l":["p","q"],"s":"p,q"}`, `"l":["q","p"],"s":"q,p"}`
+	stored := parse(t, `[{"x":1,"n":"a",`+one+`,{"x":2,"n":"b",`+other+`]`)
+	known, written := parse(t, `[{"n":"a",`+one+`,{"n":"b",`+other+`]`), parse(t, `[{"n":"b",`+other+`,{"n":"c",`+one+`]`)
+	for _, merge := range []mergeFunc{preserve.Merge, preserve.Rewrite} {
+		merged, err := merge(stored, known, written, preserve.Type{ReadsBack: acceptAll, Reorders: true})
+		if err != nil || unknownFields(merged) != "20" {
+			t.Errorf("got %v, %v", merged, err)
 		}
 	}
 }
