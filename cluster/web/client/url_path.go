@@ -61,26 +61,50 @@ func itemParameter(path tree.Path) string {
 	return strings.Join(texts, ".")
 }
 
+// belowStateRoot returns a request for itemRoute with its keys, which must not be empty, in the URL path.
+func (r request) belowStateRoot() request {
+	r.path, _ = api.StatePath(r.keys) // only an empty key is an error
+	r.query = maps.Clone(r.query)
+	r.query.Del("path")
+	return r
+}
+
 // openRoute is like open, but does not wait for a rate limit. It puts r.keys into the URL path only if
-// the node has no other route for them.
+// the node has no other route for them, or to get the stored result of a write that was sent that way.
 func (c *Client) openRoute(ctx context.Context, base string, r request, budget time.Duration) (*http.Response, error) {
 	deadline := time.Now().Add(budget)
-	if r.path == itemRoute && r.keys != nil {
-		response, err := c.openOnce(ctx, base, r, budget)
-		if !isUnknownRoute(err) || slices.Contains(r.keys, "") {
+	if r.keys == nil || r.path == itemRoute && slices.Contains(r.keys, "") {
+		return c.openOnce(ctx, base, r, budget)
+	}
+	if r.path != itemRoute {
+		return c.openChecked(ctx, base, r, deadline)
+	}
+	response, err := c.openOnce(ctx, base, r, budget)
+	switch {
+	case isUnknownRoute(err):
+		return c.openChecked(ctx, base, r.belowStateRoot(), deadline)
+	case isKeyReused(err):
+		// A node compares routes too, and the first attempt may have come from a client of v0.8.0 or earlier.
+		// As a repetition since revision 0, the write is not applied even if its key has just been discarded.
+		if response, err := c.openChecked(ctx, base, r.belowStateRoot().repetition(0), deadline); !errors.Is(err, ErrInvalid) {
 			return response, err
 		}
-		r.path, _ = api.StatePath(r.keys) // only an empty key is an error
-		r.query = maps.Clone(r.query)
-		r.query.Del("path")
 	}
-	if r.keys != nil {
-		if err := c.checkProxy(ctx, base, r, time.Until(deadline)); err != nil {
-			return nil, err
-		}
-		budget = time.Until(deadline)
+	return response, err
+}
+
+// isKeyReused reports whether a node has stored the idempotency key for another request.
+func isKeyReused(err error) bool {
+	p, ok := errors.AsType[*api.Problem](err)
+	return ok && p.Code == api.CodeInvalid && p.Status == http.StatusUnprocessableEntity
+}
+
+// openChecked is like openOnce, but fails if a proxy would change r.keys in the URL path.
+func (c *Client) openChecked(ctx context.Context, base string, r request, deadline time.Time) (*http.Response, error) {
+	if err := c.checkProxy(ctx, base, r, time.Until(deadline)); err != nil {
+		return nil, err
 	}
-	return c.openOnce(ctx, base, r, budget)
+	return c.openOnce(ctx, base, r, time.Until(deadline))
 }
 
 // checkProxy fails if a proxy at base normalizes URL paths in a way that changes r.keys. It requests routes

@@ -10,6 +10,8 @@ import (
 
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
@@ -77,5 +79,39 @@ func TestPathThatAProxyWouldChangeIsNotSent(t *testing.T) {
 			}
 		}
 		succeeds(nodes.Get(t.Context(), tree.Path{"routes", "a"}))
+	})
+}
+
+// asEarlierClient moves a request for an item below /v1/state, where clients up to v0.8.0 send it.
+func asEarlierClient(u *url.URL) {
+	if query := u.Query(); u.Path == "/v1/item" {
+		u.RawPath = succeeds(api.StatePath(succeeds(tree.ParsePath(query.Get("path")))))
+		query.Del("path")
+		u.Path, u.RawQuery = succeeds(url.PathUnescape(u.RawPath)), query.Encode()
+	}
+}
+
+func TestWriteOfAnEarlierClientCanBeRepeated(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		earlier, nodes, ctx := behindProxy(c, asEarlierClient), behindProxy(c), t.Context()
+		for _, key := range []string{"/api", "..", "50%", "example.com."} {
+			at, once := tree.Path{"routes", key}, IdempotencyKey(key)
+			first := succeeds(earlier.Put(ctx, at, 1, once))
+			succeeds(nodes.Put(ctx, at, 2))
+			if again, err := nodes.Put(ctx, at, 1, once); err != nil || again != first {
+				t.Errorf("%s: revision %d, error %v, want %d", at, again, err, first)
+			}
+			if _, err := nodes.Put(ctx, at, 3, once); !errors.Is(err, ErrInvalid) {
+				t.Errorf("%s: another write with the same key: %v", at, err)
+			}
+			if item := succeeds(nodes.Get(ctx, at)); string(item.Value) != "2" {
+				t.Errorf("%s is %s, want 2", at, item.Value)
+			}
+		}
+		at, once := tree.Path{"/a"}, IdempotencyKey("misdirected")
+		succeeds(behindProxy(c, asEarlierClient, normalize).Put(ctx, at, 1, once))
+		if _, err := behindProxy(c, normalize).Put(ctx, at, 1, once); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), fsm.ErrKeyReused.Error()) {
+			t.Errorf("the repetition of a write that has changed another item: %v", err)
+		}
 	})
 }
