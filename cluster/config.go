@@ -170,8 +170,8 @@ type Config struct {
 	//
 	// [Node.Shutdown] and [Node.Close] wait for the queue until their deadline, or for 30 s if
 	// there is none. If that is too short, they drop the oldest lines. The wait ends within 2 s
-	// if the logger blocks, the context is canceled, or the node stops because it has failed.
-	// Lines that are left may be written later.
+	// if the logger blocks, the context is canceled or has already expired, or the node stops
+	// because it has failed. Lines that are left may be written later.
 	//
 	// The logger runs on the queue's goroutine, so hclog's IncludeLocation does not name the
 	// caller, and a panic in the logger only counts as a dropped line.

@@ -8,7 +8,7 @@ import (
 const (
 	// flushStep is the length of each of the two steps of Flush. A write that takes this long counts as blocked.
 	flushStep = time.Second
-	// minFlushStep gives the last lines a chance when a deadline has already passed.
+	// minFlushStep gives the last lines a chance when a deadline is about to pass.
 	minFlushStep = 50 * time.Millisecond
 	// defaultFlushTimeout bounds FlushContext without a deadline. A full queue could otherwise take hours.
 	defaultFlushTimeout = 30 * time.Second
@@ -21,7 +21,12 @@ func (q *Queue) Flush() { q.flush(flushStep) }
 
 // FlushContext is like Flush, but drops nothing while the log makes progress and there is time. The two steps of
 // Flush begin when ctx is canceled, or so that they end by its deadline. The default deadline is in 30 s.
+// A deadline that has already passed counts as a cancellation, because dropping lines can no longer meet it.
 func (q *Queue) FlushContext(ctx context.Context) {
+	if ctx.Err() != nil {
+		q.Flush()
+		return
+	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(defaultFlushTimeout)

@@ -20,7 +20,7 @@ func TestFlushContextWaitsForASlowLogWithinItsDeadline(t *testing.T) {
 		"default deadline":   {perLine: 100 * ms, within: defaultFlushTimeout},
 		"too little time":    {perLine: 5 * ms, timeout: 3 * s, within: 3 * s},
 		"short deadline":     {perLine: 5 * ms, timeout: 500 * ms, within: 500 * ms},
-		"past deadline":      {perLine: 5 * ms, timeout: -s, within: 2 * minFlushStep},
+		"past deadline":      {perLine: 5 * ms, timeout: -s, within: 2 * flushStep},
 		"canceled":           {perLine: 5 * ms, cancelAfter: s, within: s + 2*flushStep},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -75,5 +75,19 @@ func TestFlushContextDoesNotWaitForLaterLines(t *testing.T) {
 			t.Errorf("%d lines are written, want 100", len(out.written()))
 		}
 		w.Flush()
+	})
+}
+
+// An earlier step of a shutdown, such as draining an HTTP server, may have used up the deadline.
+func TestFlushContextWritesAShortBacklogAfterItsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		out, w := newWriter()
+		out.slow(5 * time.Millisecond)
+		count(w, 200)
+		ctx, cancel := context.WithTimeout(t.Context(), 0)
+		defer cancel()
+		if w.FlushContext(ctx); len(out.written()) != 200 {
+			t.Errorf("%d lines are written, want 200", len(out.written()))
+		}
 	})
 }
