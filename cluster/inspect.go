@@ -72,10 +72,11 @@ type Folder struct {
 
 // Backup returns the directory's state as a backup, dated now, which [Node.Restore] can load into another
 // cluster. Like Folder.Tree, it may include writes that were never committed. The error matches [ErrCorrupt]
-// if Damage is not empty. To save the readable state of a damaged directory, set Damage to nil first.
+// if Damage is not empty, unless only a snapshot's metadata is wrong and the state is known to be complete.
+// To save the readable state of a damaged directory, set Damage to nil first.
 // That backup lacks all writes after the revision of Folder.Tree, even acknowledged ones.
 func (f Folder) Backup() (Backup, error) {
-	if len(f.Damage) > 0 {
+	if len(f.Damage) > f.losslessDamage {
 		return Backup{}, fmt.Errorf("%w: %w", ErrCorrupt, errors.Join(f.Damage...))
 	}
 	if f.state.Tree == nil {

@@ -86,6 +86,9 @@ func TestInspectAndAStartAgreeOnSnapshotMetadata(t *testing.T) {
 					if found.Tree.Digest() != intact.Tree.Digest() || recoveryRefusesDamage(t, v.ConfigOf("a")) {
 						t.Errorf("the state cannot be rescued; revision %d of %d is readable", found.Tree.Revision(), intact.Tree.Revision())
 					}
+					if _, err := found.Backup(); err != nil {
+						t.Errorf("Backup: %v", err)
+					}
 					if _, err := v.TryStart(t.Context(), "a"); needed && !errors.Is(err, cluster.ErrCorrupt) || !needed && err != nil {
 						t.Errorf("start: %v", err)
 					}
@@ -103,6 +106,9 @@ func TestInspectAppliesNoEntriesToTheFilesOfAnOlderSnapshot(t *testing.T) {
 			found, err := cluster.Inspect(v.ConfigOf("a").Dir, nil, nil)
 			if err != nil || found.Tree.Revision() != intact.Snapshots[1].Revision || !recoveryRefusesDamage(t, v.ConfigOf("a")) {
 				t.Errorf("with an older %s: revision %d, damage %v, error %v", name, found.Tree.Revision(), found.Damage, err)
+			}
+			if _, err := found.Backup(); !errors.Is(err, cluster.ErrCorrupt) {
+				t.Errorf("Backup with an older %s: %v, want ErrCorrupt", name, err)
 			}
 		}
 	})
