@@ -17,7 +17,7 @@ func TestFlushContextWaitsForASlowLogWithinItsDeadline(t *testing.T) {
 		"no deadline":        {perLine: 5 * ms, within: 5 * s, complete: true},
 		"just enough time":   {perLine: 5 * ms, timeout: 5500 * ms, within: 5 * s, complete: true},
 		"beyond the default": {perLine: 100 * ms, timeout: time.Hour, within: 100 * s, complete: true},
-		"default deadline":   {perLine: 100 * ms, within: defaultFlushTimeout},
+		"default deadline":   {perLine: 97 * ms, within: defaultFlushTimeout}, // no write ends exactly when a step does
 		"too little time":    {perLine: 5 * ms, timeout: 3 * s, within: 3 * s},
 		"short deadline":     {perLine: 5 * ms, timeout: 500 * ms, within: 500 * ms},
 		"past deadline":      {perLine: 5 * ms, timeout: -s, within: 2 * flushStep},
