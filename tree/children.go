@@ -133,6 +133,15 @@ func (c *children) put(o *owner, r *record) {
 		if c.pack(o, []*record{r}) {
 			return
 		}
+	}
+	if !c.putInPages(o, r) && o.packs(r) {
+		c.repack(o)
+	}
+}
+
+// putInPages is like put for children that are not packed, and does not pack them.
+func (c *children) putInPages(o *owner, r *record) (added bool) {
+	if c.root == nil {
 		c.root = &page{owner: o}
 	}
 	root, added := c.root.put(o, r)
@@ -143,9 +152,8 @@ func (c *children) put(o *owner, r *record) {
 	c.root = root
 	if added {
 		c.length++
-	} else if o.packs(r) {
-		c.repack(o)
 	}
+	return added
 }
 
 // repack packs children that a change may have made packable.
@@ -160,14 +168,20 @@ func (c *children) tracks(o *owner, r *record) bool {
 	return c.packed == nil && (c.len() > o.limits(packLimits()).children || !o.packs(r))
 }
 
-// remove deletes the child with the given key, which must exist. A root page left without records
-// is replaced by its only child page.
+// remove deletes the child with the given key, which must exist.
 func (c *children) remove(o *owner, key string) {
 	if c.packed != nil {
 		from, to := c.block().locate(key)
 		c.replacePacked(from, to, nil, c.len()-1)
 		return
 	}
+	c.removeFromPages(o, key)
+	c.repack(o)
+}
+
+// removeFromPages is like remove for children that are not packed, and does not pack them. A root page left
+// without records is replaced by its only child page.
+func (c *children) removeFromPages(o *owner, key string) {
 	c.root = c.root.remove(o, key)
 	if len(c.root.records) == 0 {
 		if c.root.pages == nil {
@@ -177,7 +191,6 @@ func (c *children) remove(o *owner, key string) {
 		}
 	}
 	c.length--
-	c.repack(o)
 }
 
 // all returns an iterator over the children in order.

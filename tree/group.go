@@ -22,6 +22,7 @@ type Group struct {
 }
 
 // ParseGroup parses a path in which each unquoted * matches one key. The error wraps [ErrInvalid] or [ErrTooLarge].
+// It is exported for gstate's own packages.
 func ParseGroup(text string) (Group, error) {
 	if text == "" {
 		return Group{}, fmt.Errorf("the pattern is empty; expected one such as tenants.*.apps: %w", ErrInvalid)
@@ -47,6 +48,7 @@ func ParseGroup(text string) (Group, error) {
 }
 
 // ChildrenOf returns the children of the item at p as a Group whose keys are those of the children. It copies p.
+// It is exported for gstate's own packages.
 func ChildrenOf(p Path) Group { return Group{at: slices.Clone(p), text: p.String()} }
 
 // String returns the pattern of the entries' parents.

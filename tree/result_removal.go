@@ -41,6 +41,8 @@ func (r *Removal) above(rest Path) (before, after *record) {
 // r should be the result for the tree before or after the removal. It may be one for another tree: its pages then
 // stand in for those at the time of the removal, and the children that it lists count as selected.
 // SeesRemoval visits only the items along the removed path, and those below it that a pattern can match.
+//
+// It is exported for gstate's own packages.
 func (r *Result) SeesRemoval(removal *Removal) (certain, possible bool) {
 	q, p, root := &r.query, removal.path, removal.along[0]
 	w := &removal.walker
