@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -62,6 +63,10 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 // ignore the filter. It has no Value, as with [OnlyChanges], and omits the changes that caused no event.
 // Those changes can delay a [Progress] event by up to one more interval.
 // If Find would reject the condition, the watch ends with that error.
+//
+// Many watches with [tree.Operand.Equals] or [tree.Operand.In] on the same fields cost only the changes of their own entries, as in
+// [Node.Watch]. That excludes durations, decimal types and the "$key" of a [Group]. With [EveryChange], a watch that resumes or lags
+// behind changes of its entries reads all changes of the map meanwhile.
 func (m Map[T]) WatchWhere(ctx context.Context, where tree.Condition, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
 	return entryWatch[T]{node: m.node, entries: tree.ChildrenOf(m.path), isMap: true, where: &where}.run(ctx, options)
 }
@@ -81,6 +86,10 @@ func (w entryWatch[T]) run(ctx context.Context, options []WatchOption) iter.Seq2
 	partial := !w.isMap || w.where != nil
 	if partial { // the value of the whole subtree would count against the node's memory
 		options = append(slices.Clip(options), OnlyChanges())
+	}
+	if w.where != nil {
+		route := tree.RouteFor[T](w.entries, *w.where)
+		options = append(options, func(o *watchOptions) { o.entries = route })
 	}
 	return func(yield func(MapEvent[T], error) bool) {
 		w, quiet := w, quietEvents{}
@@ -137,17 +146,17 @@ func (w *entryWatch[T]) event(e Event) (typed MapEvent[T], failures []error, err
 	typed = MapEvent[T]{Event: e, Whole: e.Reset || e.before == nil}
 	var old tree.Item
 	if !typed.Whole {
-		old = e.before.Item()
+		old = cmp.Or(e.narrowedBefore, e.before).Item()
 	}
-	now := e.result.Item()
+	now, all := cmp.Or(e.narrowed, e.result).Item(), e.result.Item()
 	if w.isMap {
 		if kind := now.Kind(); kind != tree.Object && kind != tree.Null && replaced(old, now) {
 			failures = append(failures, Map[T]{path: w.entries.Root()}.wrongKind("watch", e.Revision, kind))
 		}
-		old, now = objectOnly(old), objectOnly(now)
+		old, now, all = objectOnly(old), objectOnly(now), objectOnly(all)
 	}
 	if w.where != nil && w.selects == nil {
-		w.selects, err = tree.FilterFor[T](w.entries, *w.where, now)
+		w.selects, err = tree.FilterFor[T](w.entries, *w.where, all)
 	}
 	for child := range w.entries.Diff(old, now) {
 		var was, is tree.Item

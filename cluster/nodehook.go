@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"log/slog"
 
 	"example.com/gstate/cluster/internal/shared/nodehook"
@@ -26,6 +27,10 @@ type internalMethods struct{ nodeEmbedder }
 
 func (m internalMethods) Queued(logger *slog.Logger) *slog.Logger {
 	return m.embeddedNode().queued(logger)
+}
+
+func (m internalMethods) Narrow(ctx context.Context, query tree.Query) (_ *tree.Tree, release func(), _ error) {
+	return m.embeddedNode().watches.Narrow(ctx, query)
 }
 
 func (m internalMethods) CheckNoLifetimes(path tree.Path) error {

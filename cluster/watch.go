@@ -1,15 +1,10 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"iter"
 	"time"
 
-	"example.com/gstate/cluster/internal/reads/history"
-	"example.com/gstate/cluster/internal/reads/watch"
-	"example.com/gstate/cluster/internal/resources/load"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -53,6 +48,9 @@ type Event struct {
 	Progress bool
 
 	result, before *tree.Result
+	// narrowed and narrowedBefore are result and before without some entries that the filter of a typed watch
+	// rejects. narrowed is nil if the watch has no such results.
+	narrowed, narrowedBefore *tree.Result
 	// ofView marks an event for the reducer of a View, whose Changes are always child by child.
 	ofView bool
 	// time is Position.Time.
@@ -145,6 +143,8 @@ type watchOptions struct {
 	sinceTime          int64
 	progress           time.Duration
 	guard              func(reads []tree.Path) error
+	// entries is the route of a typed watch's filter, or nil.
+	entries *tree.Route
 }
 
 // EveryChange makes a watch yield every change of the result separately, in order
@@ -221,7 +221,10 @@ func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 // watch that takes less than 32 KiB, such as one of a [tree.Subtree] with [OnlyChanges].
 //
 // Watches of the same query share one result, which is updated incrementally. Pages with
-// the same path, filter and order share one sorted list. All
+// the same path, filter and order share one sorted list. If many watches filter the item at
+// their path by equality on the same fields, a change costs work only for those whose values
+// the changed child has or had. That covers "in" with up to 1,024 combinations of values, but not
+// a comparison with a link, an array or an object. All
 // queries are updated sequentially, so one that follows links over a large part of
 // the tree, and is re-evaluated on each change there, delays the events of the
 // others.
@@ -243,200 +246,4 @@ func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOpti
 			yield(Event{}, &Error{Operation: "watch", Path: query.Path(), Err: err})
 		}
 	}
-}
-
-// errStopped means that the consumer has stopped iterating.
-var errStopped = errors.New("the consumer stopped the watch")
-
-// watchLoop is the state of one iteration over a query's results.
-type watchLoop struct {
-	node       *Node
-	query      tree.Query
-	options    watchOptions
-	yield      func(Event, error) bool
-	subscriber *watch.Subscriber
-	metered    *load.Watch
-	// past is set if the watch reads the history.
-	past *history.Session
-	// result is the query's latest result, as of revision.
-	result   *watch.LastResult
-	revision uint64
-	// lastSent is the result of the last event, and lastSentAt is when it was yielded (set only with the
-	// Progress option). unreported accumulates the causes that no event has reported yet.
-	lastSent   *watch.LastResult
-	lastSentAt time.Time
-	unreported watch.Causes
-}
-
-// run yields events until the watch ends. It returns errStopped if the consumer stops it.
-func (w *watchLoop) run(ctx context.Context) error {
-	if err := w.node.awaitServing(ctx); err != nil {
-		return err
-	}
-	rolledBack, err := w.checkSince(ctx)
-	if err != nil {
-		return err
-	}
-	if w.options.resume || w.options.every {
-		ctx, w.past = w.node.history.Begin(ctx)
-		defer w.past.End()
-	}
-	if err := w.subscribe(ctx); err != nil {
-		return err
-	}
-	defer w.node.watches.Unsubscribe(w.subscriber)
-	defer context.AfterFunc(ctx, w.subscriber.WakeUp)()
-	if rolledBack {
-		err = w.reset(Event{Synced: true, RolledBack: true}, errRolledBack)
-	} else {
-		err = w.begin(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	for {
-		w.subscriber.Replayed()
-		due, err := w.await(ctx)
-		if err != nil {
-			return err
-		}
-		before := w.lastSentAt
-		if err := w.poll(ctx); err != nil {
-			return err
-		}
-		if due && w.lastSentAt == before {
-			if err := w.emit(Event{Progress: true}, w.result, w.revision); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-// subscribe registers the query, and replaces it with the form that shares sorted lists.
-func (w *watchLoop) subscribe(ctx context.Context) (err error) {
-	w.subscriber, err = w.node.watches.Subscribe(ctx, w.query, watch.Options{Every: w.options.every, Values: !w.options.onlyChanges})
-	if err == nil {
-		w.query = w.subscriber.Query()
-	}
-	return err
-}
-
-// begin yields the initial events, up to and including the Synced one.
-func (w *watchLoop) begin(ctx context.Context) error {
-	result, current, _, err := w.node.watches.Take(w.subscriber)
-	switch {
-	case err != nil:
-		return err
-	case w.options.resume:
-		return w.resume(ctx, result, current)
-	}
-	return w.emit(Event{Synced: true}, result, current.Revision())
-}
-
-// await waits for an update, or until a progress event is due, which it reports. Cancellation of
-// ctx and node shutdown also arrive through the wake channel. Their own channels are shared by many
-// watches, and a select on them would cost more than all other work per event.
-func (w *watchLoop) await(ctx context.Context) (due bool, err error) {
-	if err := w.ended(ctx); err != nil {
-		return false, err
-	}
-	if w.options.progress == 0 {
-		<-w.subscriber.Wake
-		return false, w.ended(ctx)
-	}
-	idle := time.NewTimer(time.Until(w.lastSentAt.Add(w.options.progress)))
-	defer idle.Stop()
-	select {
-	case <-w.subscriber.Wake:
-		return false, w.ended(ctx)
-	case <-idle.C:
-		return true, nil
-	}
-}
-
-// ended returns the reason that the watch must end, or nil.
-func (w *watchLoop) ended(ctx context.Context) error {
-	switch running := w.node.tasks.Context(); {
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case running.Err() != nil:
-		return context.Cause(running)
-	}
-	return nil
-}
-
-// poll yields the changes since the last call.
-func (w *watchLoop) poll(ctx context.Context) error {
-	if w.options.every {
-		return w.each(ctx)
-	}
-	return w.latest()
-}
-
-// latest yields the current result if it has changed.
-func (w *watchLoop) latest() error {
-	result, current, update, err := w.node.watches.Take(w.subscriber)
-	if err != nil {
-		return err
-	}
-	if err := w.authorize(result.Load()); err != nil {
-		return err
-	}
-	w.unreported.Add(update.Causes)
-	if result.Load().Equal(w.result.Load()) {
-		w.advance(result, current.Revision())
-		return nil
-	}
-	return w.emit(Event{Reasons: w.unreported.Reasons}, result, current.Revision())
-}
-
-// authorize calls the GuardLinks callback if the result follows links.
-func (w *watchLoop) authorize(result *tree.Result) error {
-	if w.options.guard == nil || !result.Follows() {
-		return nil
-	}
-	return w.options.guard(result.Reads())
-}
-
-// advance moves to a result that equals the previous one, without an event. The result also
-// replaces lastSent, to release the old tree, unless it has the same value from different items.
-func (w *watchLoop) advance(result *watch.LastResult, revision uint64) {
-	w.revision = revision
-	if result.Load() == w.result.Load() {
-		return
-	}
-	if w.result = result; len(result.Load().Deltas(w.lastSent.Load())) == 0 {
-		w.lastSent = result
-	}
-}
-
-// emit fills in the remaining fields of an event and yields it.
-func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) error {
-	e.result, e.Revision, e.time = result.Load(), revision, w.node.applied.State().Time
-	if err := cmp.Or(w.authorize(e.result), e.result.Err()); err != nil {
-		return err
-	}
-	if w.lastSent != nil {
-		e.before = w.lastSent.Load()
-	}
-	e.Exists = e.result.Exists()
-	if !w.options.onlyChanges {
-		e.Value, _ = e.result.LazyValue(e.before)
-	}
-	e.Expelled, w.unreported.Expelled = w.unreported.Expelled, nil
-	if !e.Progress {
-		w.unreported.Reasons = 0
-		w.node.load.RecordEvent(w.metered)
-	}
-	w.result, w.revision, w.lastSent = result, revision, result
-	if !w.yield(e, nil) {
-		return errStopped
-	}
-	if len(e.Expelled) > 0 {
-		w.node.watches.Reported(w.subscriber)
-	}
-	if w.options.progress > 0 {
-		w.lastSentAt = time.Now()
-	}
-	return nil
 }

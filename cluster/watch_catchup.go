@@ -15,11 +15,17 @@ import (
 // within one applied batch.
 
 // resume yields the initial events of a watch with Since. latest is the result for current.
-func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, current *tree.Tree) error {
+func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, current *tree.Tree, update watch.Update) error {
 	synced, revision, job := Event{Synced: true}, current.Revision(), account.JobOf(ctx)
 	job.Keep(current) // the watch may wait long for its turn
 	defer job.Drop(current)
-	replayer, err := watch.Resume(ctx, w.past, w.query, w.options.since)
+	since := w.options.since
+	span := w.node.watches.Span(ctx, w.past, w.subscriber, update, since)
+	if span.Unchanged() {
+		w.lastSent = latest
+		return w.emit(synced, latest, revision)
+	}
+	replayer, err := watch.Resume(ctx, w.past, w.query, since, span, current)
 	if errors.Is(err, ErrCompacted) {
 		return w.reset(synced, err)
 	} else if err != nil {
@@ -32,6 +38,9 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 	if w.lastSent = watch.NewLastResult(replayer.Result()); !w.options.every {
 		if err := replayer.Skip(ctx, latest.Load(), current); err != nil {
 			return err
+		}
+		if w.subscriber.Narrowed() {
+			synced.before = w.query.Result(replayer.Whole(current))
 		}
 		return replayer.Await(func() error { return w.emit(synced, latest, revision) })
 	}
@@ -47,27 +56,39 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 
 // each yields every change since the last call.
 func (w *watchLoop) each(ctx context.Context) error {
-	latest, current, update, err := w.node.watches.Take(w.subscriber)
+	latest, current, update, err := w.take()
 	if err != nil {
 		return err
 	}
 	after, revision := max(w.revision, update.UnchangedUntil), current.Revision()
 	if after >= revision {
-		w.revision = after
+		if w.revision = after; latest.Load().Equal(w.result.Load()) {
+			w.advance(latest, after) // the result may have moved from a slice to the whole tree
+		}
 		return nil
 	}
+	causes := update.Causes
+	if update.Sole != 0 {
+		err = w.change(Event{Reasons: causes.Reasons, result: update.After, before: update.Before}, causes.Expelled, latest.Load(), update.Sole)
+		w.revision = revision
+		return err
+	}
 	w.past.Live = true
-	replayer, err := watch.Continue(ctx, w.past, w.result.Load(), after)
-	if err == nil {
-		err = w.replay(ctx, replayer, latest, revision)
-		replayer.Close()
+	if span := w.node.watches.Span(ctx, w.past, w.subscriber, update, after); span.Unchanged() {
+		w.advance(latest, revision)
+	} else {
+		var replayer *watch.Replayer
+		if replayer, err = watch.Continue(ctx, w.past, w.result.Load(), after, span); err == nil {
+			err = w.replay(ctx, replayer, latest, revision)
+			replayer.Close()
+		}
 	}
 	if errors.Is(err, ErrCompacted) {
-		w.unreported.Add(update.Causes)
-		return w.reset(Event{}, err)
+		w.unreported.Add(causes)
+		return w.reset(Event{before: update.Before}, err)
 	}
 	// The replay sees each result, so it may keep none of the deletions that the registry has charged for.
-	if len(update.Causes.Expelled) > 0 && len(w.unreported.Expelled) == 0 {
+	if len(causes.Expelled) > 0 && len(w.unreported.Expelled) == 0 {
 		w.node.watches.Reported(w.subscriber)
 	}
 	return err
@@ -75,8 +96,8 @@ func (w *watchLoop) each(ctx context.Context) error {
 
 // replay yields the changes of replayer up to revision, at which the result is latest.
 func (w *watchLoop) replay(ctx context.Context, replayer *watch.Replayer, latest *watch.LastResult, revision uint64) error {
-	goal := watch.Goal{Query: w.query, Revision: revision, Result: latest.Load(), Values: !w.options.onlyChanges}
-	if err := replayer.Replay(ctx, goal, w.change); err != nil {
+	goal := watch.Goal{Query: w.query, Revision: revision, Result: latest.Load(), Values: !w.options.onlyChanges, Trees: w.subscriber.Narrowed()}
+	if err := replayer.Replay(ctx, goal, w.replayed); err != nil {
 		return err
 	}
 	// The replay may have skipped the last change, and ended with a result of a past tree.
@@ -86,17 +107,29 @@ func (w *watchLoop) replay(ctx context.Context, replayer *watch.Replayer, latest
 	return nil
 }
 
-// change yields an event if a replayed change alters the result.
-func (w *watchLoop) change(step watch.Step) error {
-	if err := w.authorize(step.Result); err != nil {
+// replayed is like change for a step of a replay.
+func (w *watchLoop) replayed(step watch.Step) error {
+	e := Event{Reasons: step.Reasons}
+	if step.After != nil {
+		e.before, e.result = w.query.Result(step.Before), w.query.Result(step.After)
+	}
+	return w.change(e, step.Seen, step.Result, step.Revision)
+}
+
+// change yields e if the change with the given revision and automatic deletions alters the result.
+func (w *watchLoop) change(e Event, expelled []Expelled, result *tree.Result, revision uint64) error {
+	if err := w.authorize(result); err != nil {
 		return err
 	}
-	w.unreported.Add(watch.Causes{Expelled: step.Seen})
-	if step.Result.Equal(w.result.Load()) {
-		w.advance(watch.NewLastResult(step.Result), step.Revision)
+	unchanged := result.Equal(w.result.Load())
+	if !unchanged || !w.subscriber.Narrowed() { // otherwise the deletions are those of other entries
+		w.unreported.Add(watch.Causes{Expelled: expelled})
+	}
+	if unchanged {
+		w.advance(watch.NewLastResult(result), revision)
 		return nil
 	}
-	return w.emit(Event{Reasons: step.Reasons}, watch.NewLastResult(step.Result), step.Revision)
+	return w.emit(e, watch.NewLastResult(result), revision)
 }
 
 // reset yields e with the current result and Reset set, because the history lacks changes.
@@ -104,7 +137,7 @@ func (w *watchLoop) reset(e Event, compacted error) error {
 	if w.options.endWhenSlow {
 		return fmt.Errorf("%w: %w", ErrSlow, compacted)
 	}
-	result, current, update, err := w.node.watches.Take(w.subscriber)
+	result, current, update, err := w.take()
 	if err != nil {
 		return err
 	}

@@ -44,7 +44,9 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := h.checkQuery(ctx, c, query); err != nil {
+	release, err := h.checkQuery(ctx, c, query)
+	defer release()
+	if err != nil {
 		return err
 	}
 	h.reportIdentity(c.w) // the node may have learned it while the request waited
@@ -74,18 +76,28 @@ func (c *call) watched() (tree.Query, error) {
 
 // checkQuery rejects a query that currently reads a path that the caller may not read, or that exceeds the
 // work limit. Every change to the query's inputs would cost that much work again.
-func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) error {
+// The caller must call release when the watch has ended, or after an error.
+func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (release func(), _ error) {
+	release = func() {}
 	t, err := h.read(ctx, options{})
-	if err != nil {
-		return err
+	if err = cmp.Or(err, c.require(Read, query.Path())); err != nil {
+		return release, err
 	}
 	// With onlyRevisions the query has no shape, and events carry no data. A query with a bound on
 	// its work reads only its own path, and a page of it need not sort all children to prove that.
-	if c.onlyRevisions || query.MaxWork(t) <= min(h.cfg.MaxQueryWork, math.MaxInt-1) {
-		return c.require(Read, query.Path())
+	bounded := func() bool { return query.MaxWork(t) <= min(h.cfg.MaxQueryWork, math.MaxInt-1) }
+	if c.onlyRevisions || bounded() {
+		return release, nil
 	}
-	_, err = h.evaluate(ctx, c, query, t)
-	return err
+	// A watch that visits only its own entries must not scan all others to be admitted.
+	own, release, err := h.node.Narrow(ctx, query)
+	if own != nil && !query.MayFollowLinks(own) {
+		t = own
+	}
+	if err == nil && !bounded() {
+		_, err = h.evaluate(ctx, c, query, t)
+	}
+	return release, err
 }
 
 // follow streams events until the client disconnects or times out, or the node is closed. It returns an

@@ -81,6 +81,10 @@ func (*fallback) Audit(uint64) (iter.Seq[cluster.AuditRecord], error) {
 
 func (*fallback) Queued(logger *slog.Logger) *slog.Logger { return logger }
 
+func (*fallback) Narrow(context.Context, tree.Query) (_ *tree.Tree, release func(), _ error) {
+	return nil, func() {}, nil
+}
+
 func (*fallback) CheckNoLifetimes(tree.Path) error { return unsupported("move or copy items") }
 
 func (*fallback) Load(context.Context) (cluster.Load, error) {

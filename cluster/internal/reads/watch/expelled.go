@@ -56,7 +56,8 @@ func expelledAt(query tree.Query, result *tree.Result, expelled []fsm.Expelled) 
 func (q *watchedQuery) prepareExpelled() {
 	before, next, consumed := q.transition.before, q.transition.next, false
 	for s := range q.subscribers {
-		consumed = consumed || !s.options.index
+		// A subtree includes every deletion below its path, also if its slice does not.
+		consumed = consumed || !s.options.index && (q.transition.changed || !s.Narrowed())
 		if s.taken == nil || s.taken.Load() == before || s.taken.Load() == next {
 			continue
 		}

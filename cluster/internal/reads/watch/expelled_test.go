@@ -82,7 +82,7 @@ func TestAnIndexKeepsNoDeletions(t *testing.T) {
 		}
 		h.Operate(fsm.Operation{Kind: fsm.OpDelete, Path: owner})
 		h.registry.Advance()
-		if kept := h.registry.mu.indexes[0].pending.Causes.Expelled; len(kept) > 0 {
+		if kept := h.registry.indexes.mu.indexes[0].pending.Causes.Expelled; len(kept) > 0 {
 			t.Errorf("watched %v: the index keeps %v", watched, kept)
 		}
 		if watched && len(watch.pending.Causes.Expelled) != 3 {

@@ -3,6 +3,8 @@ package watch
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -31,7 +33,7 @@ func queryMemory(key queryKey, depth int) int64 {
 	return tokens*int64(160+8*depth) + 3*int64(len(key.text))
 }
 
-// holding is what a watched query or a shared order holds in the account. The registry's mutex
+// holding is what a watched query, a shared order, a route or an index holds in the account. The registry's mutex
 // guards it, except for shed.
 type holding struct {
 	job *account.Job
@@ -51,9 +53,23 @@ func (h *holding) addOwners(n int) {
 	h.job.Pin(h.owned > 0)
 }
 
-// charge sets what h holds. If required is false, it fails with ErrBusy if that does not fit, and
-// otherwise lets the account shed h.
+// charge is like tryCharge, but frees the routers' indexes if that makes room.
 func (r *Registry) charge(h *holding, bytes, promised int64, required bool) error {
+	err := r.tryCharge(h, bytes, promised, required)
+	if err == nil {
+		return nil
+	}
+	for _, x := range r.mu.routers {
+		if x.dropIndex() && r.tryCharge(h, bytes, promised, required) == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// tryCharge sets what h holds. If required is false, it fails with ErrBusy if that does not fit, and
+// otherwise lets the account shed h.
+func (r *Registry) tryCharge(h *holding, bytes, promised int64, required bool) error {
 	changed := bytes != h.bytes || promised != h.promised
 	switch {
 	case !changed:
@@ -111,9 +127,9 @@ func (r *Registry) chargeOrder(o *sharedOrder, required bool) error {
 }
 
 // reserve waits for the memory that the first evaluation of query needs, and returns the tree to
-// evaluate it on. The caller must call release, even after an error.
-func (r *Registry) reserve(ctx context.Context, query tree.Query, role Role) (_ *tree.Tree, release func(), err error) {
-	current := r.states.Tree()
+// evaluate it on, which is the last result of latest. The caller must call release, even after an error.
+func (r *Registry) reserve(ctx context.Context, query tree.Query, role Role, latest func() *tree.Tree) (_ *tree.Tree, release func(), err error) {
+	current := latest()
 	if role == View {
 		return current, func() {}, nil
 	}
@@ -131,21 +147,21 @@ func (r *Registry) reserve(ctx context.Context, query tree.Query, role Role) (_ 
 	}
 	// The tree can grow during the wait, which must not keep the old tree alive.
 	for reserved < bound {
-		revision, more := current.Revision(), bound+bound/16-reserved
+		digest, more := current.Digest(), bound+bound/16-reserved
 		if err := job.CheckBound(bound); err != nil {
 			return nil, release, err
 		}
 		if err := job.Reserve(ctx, account.Queries, more); err != nil {
 			return nil, release, err
 		}
-		if reserved, current = reserved+more, r.states.Tree(); current.Revision() != revision {
+		if reserved, current = reserved+more, latest(); current.Digest() != digest {
 			bound = query.ResultMemory(current)
 		}
 	}
 	return current, release, nil
 }
 
-// endShed ends the watches that depend on something that the account has shed.
+// endShed ends the watches that depend on something that the account has shed. A watch outlives its slice.
 func (r *Registry) endShed() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -163,6 +179,19 @@ func (r *Registry) endShed() {
 			r.fail(q, cause)
 		}
 	}
+	var widened []*watchedQuery
+	for _, x := range r.mu.routers {
+		if x.index != nil && x.index.takeShed() != nil {
+			x.dropIndex()
+		}
+		for _, rt := range x.routes {
+			if rt.takeShed() != nil {
+				r.detach(rt)
+				widened = slices.AppendSeq(widened, maps.Keys(rt.queries))
+			}
+		}
+	}
+	r.update(widened, nil, r.mu.tree, r.mu.hold)
 }
 
 // takeShed returns the cause with which the account has shed h since the last call, unless h has

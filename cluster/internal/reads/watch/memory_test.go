@@ -225,7 +225,7 @@ func TestReconnectStormIsServedInTurn(t *testing.T) {
 		})
 		synctest.Wait()
 		for i := range 60 {
-			text := []string{`users[order score offset %d limit 1]`, `users[score = %d]`, `users[score < 5]%.0s`}[i%3]
+			text := []string{`users[order score offset %d limit 1]`, `users[score <= %d]`, `users[score < 5]%.0s`}[i%3]
 			query := h.query(text, []any{i, i, ""}[i%3])
 			all.Go(func() {
 				if _, err := h.registry.Subscribe(t.Context(), query, Options{}); err != nil {

@@ -1,5 +1,7 @@
 // Package watch keeps the results of watched queries up to date, and replays past changes
 // for the watches that need each one.
+//
+// DESIGN.md explains how changes are routed to the watches that filter one collection.
 package watch
 
 import (
@@ -12,7 +14,6 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/cluster/internal/resources/account"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -31,6 +32,8 @@ type Registry struct {
 	// running is done once Run has ended.
 	running context.Context
 	stop    context.CancelCauseFunc
+	// indexes is a registry of its own for the indexes, so that a search never waits for the watches. Its own field is nil.
+	indexes *Registry
 
 	mu struct {
 		sync.Mutex
@@ -42,6 +45,9 @@ type Registry struct {
 		orders  map[queryKey]*sharedOrder
 		flights map[flightKey]*flight
 		matcher tree.Matcher[*watchedQuery]
+		routers map[string]*router // by axis
+		// routed has the routers in which a route has a slice.
+		routed  tree.Matcher[*router]
 		pass    uint64 // counts the updates of tree
 		watches int
 		indexes []*Subscriber // subscriptions made by AddIndex
@@ -54,8 +60,9 @@ type watchedQuery struct {
 	query       tree.Query // reads orders
 	orders      []*sharedOrder
 	key         queryKey
-	match       *tree.Match[*watchedQuery]
+	match       *tree.Match[*watchedQuery] // nil while a router stands in for the matcher
 	last        *LastResult
+	slice       *tree.Slice // on which last was computed; nil for the whole tree
 	subscribers map[*Subscriber]struct{}
 	passState
 	// memory is the size of the parsed query, and expelled the sum over the subscribers.
@@ -80,6 +87,11 @@ type passState struct {
 	expelling   bool
 	distributed uint64
 	transition  transition
+	// formerSlice is the query's slice before the pass.
+	formerSlice *tree.Slice
+	// A router sets first to the trees around the first of the changes, and lists their automatic deletions in removals.
+	first    [2]*tree.Tree
+	removals []*removal
 	// path is a copy of the query's path, if expelling is set.
 	path tree.Path
 	// seen has the deletions to keep. lagging replaces it for each value of Subscriber.taken that is an older result.
@@ -93,9 +105,15 @@ func (p *passState) unseen() bool { return p.transition.next == p.transition.bef
 
 // queryKey identifies equal queries. The path is a separate field because the JSON text can be the
 // same for two different paths that are not valid UTF-8.
-type queryKey struct{ path, text string }
+type queryKey struct {
+	path, text string
+	// route is nil unless the query's route has started with a slice.
+	route *route
+}
 
-func keyOf(query tree.Query) queryKey { return queryKey{query.Path().String(), query.String()} }
+func keyOf(query tree.Query, rt *route) queryKey {
+	return queryKey{query.Path().String(), query.String(), rt}
+}
 
 // LastResult is a result that watchers have seen. An identical newer result replaces it
 // in place, so that an idle watcher does not keep an old tree alive.
@@ -108,70 +126,18 @@ func NewLastResult(result *tree.Result) *LastResult {
 	return last
 }
 
-// Subscriber is one watch of a query. The registry's mutex guards its pending update.
-type Subscriber struct {
-	query   *watchedQuery
-	options Options
-	// Wake receives a value when an update is pending or the watch ends.
-	Wake    chan struct{}
-	pending pendingUpdate
-	// taken is the result that Take has last returned, which the consumer holds too. It is nil with Options.Every.
-	taken *LastResult
-	// expelled bounds the automatic deletions that are pending, or taken and not yet reported.
-	expelled int
-	// With Options.Every, unread keeps the changes of the pending update in memory, and replaying those
-	// of the update that Take has last returned. Only the consumer's goroutine uses replaying.
-	unread, replaying *applied.Hold
-}
-
-// Replayed reports that the consumer no longer needs the changes of the update that it has taken. It does not block.
-func (s *Subscriber) Replayed() {
-	s.replaying.End()
-	s.replaying = nil
-}
-
-// dropPending discards the pending update.
-func (s *Subscriber) dropPending() {
-	s.unread.End()
-	s.pending, s.unread = pendingUpdate{}, nil
-}
-
-// Query returns the subscriber's query in the form that reads the shared orders. Its result for
-// a past tree then costs only the changes since.
-func (s *Subscriber) Query() tree.Query { return s.query.query }
-
-// pendingUpdate is a subscriber's pending update.
-type pendingUpdate struct {
-	// woken reports that the subscriber was woken for this update.
-	woken bool
-	// UnchangedUntil is a revision up to which there was nothing to report.
-	UnchangedUntil uint64
-	Causes         Causes
-}
-
-// Causes records why a result changed, and which items were deleted automatically meanwhile.
-type Causes struct {
-	Reasons  fsm.Reasons
-	Expelled []fsm.Expelled
-}
-
-// maxExpelled limits the automatic deletions retained for one subscriber.
-const maxExpelled = 4096
-
-// Add merges in later causes. Beyond maxExpelled, it drops the oldest deletions.
-func (c *Causes) Add(more Causes) {
-	c.Reasons |= more.Reasons
-	c.Expelled = append(c.Expelled, more.Expelled...)
-	if surplus := len(c.Expelled) - maxExpelled; surplus > 0 {
-		c.Expelled = slices.Delete(c.Expelled, 0, surplus)
-	}
-}
-
 // NewRegistry returns a registry that follows the states of p once Run is called, and charges its
 // memory to a, which may be nil.
 func NewRegistry(p *applied.Publisher, a *account.Account) *Registry {
-	r := &Registry{states: p, account: a, watchAdded: make(chan struct{}, 1), shedding: make(chan struct{}, 1)}
+	r := newRegistry(p, a, make(chan struct{}, 1))
+	r.indexes = newRegistry(p, a, r.watchAdded)
 	r.running, r.stop = context.WithCancelCause(context.Background())
+	return r
+}
+
+func newRegistry(p *applied.Publisher, a *account.Account, watchAdded chan struct{}) *Registry {
+	r := &Registry{states: p, account: a, watchAdded: watchAdded, shedding: make(chan struct{}, 1)}
+	r.mu.routers = make(map[string]*router)
 	r.mu.queries, r.mu.orders, r.mu.flights = make(map[queryKey]*watchedQuery), make(map[queryKey]*sharedOrder), make(map[flightKey]*flight)
 	return r
 }
@@ -214,14 +180,18 @@ func (r *Registry) setTree(t *tree.Tree) {
 
 // Advance updates all results to the current state. It returns false if nothing is watched.
 func (r *Registry) Advance() bool {
+	indexed := r.indexes != nil && r.indexes.Advance()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.mu.queries) == 0 {
-		return false
+	if r.idle() {
+		return indexed
 	}
 	r.advanceLocked()
 	return true
 }
+
+// idle reports whether nothing depends on the registry's tree.
+func (r *Registry) idle() bool { return len(r.mu.queries) == 0 && len(r.mu.routers) == 0 }
 
 // advanceLocked updates all results to the current tree, and returns that tree.
 func (r *Registry) advanceLocked() *tree.Tree {
@@ -233,19 +203,27 @@ func (r *Registry) advanceLocked() *tree.Tree {
 	since := r.mu.hold
 	defer since.End()
 	r.mu.tree, r.mu.hold = state.Tree, hold
-	r.mu.pass++
 	var touched []*watchedQuery
 	if known {
-		touched = r.affected(segments, old.Revision())
+		touched = r.route(segments, old, r.affected(segments, old.Revision()))
 	} else {
+		r.routeUnknown(old)
 		touched = slices.Collect(maps.Values(r.mu.queries))
 	}
-	expelling := false
+	r.update(touched, segments, old, since)
+	return state.Tree
+}
+
+// update is one pass. It takes the touched queries from old to the registry's tree, and notifies their subscribers.
+// since holds the changes in between, and segments has them if they are known.
+func (r *Registry) update(touched []*watchedQuery, segments []applied.Segment, old *tree.Tree, since *applied.Hold) {
+	r.mu.pass++
+	now, expelling := r.mu.tree, false
 	for _, q := range touched {
-		if err := r.advance(q, old, state.Tree); err != nil {
+		if err := r.advance(q, old, now); err != nil {
 			r.fail(q, err)
 		}
-		expelling = expelling || q.expelling
+		expelling = expelling || q.expelling && q.match != nil
 	}
 	if expelling {
 		r.distributeExpelled(segments, old)
@@ -254,11 +232,10 @@ func (r *Registry) advanceLocked() *tree.Tree {
 		if q.err != nil {
 			continue
 		}
-		if err := r.publish(q, since); err != nil {
+		if err := r.publish(q, since, old, now); err != nil {
 			r.fail(q, err)
 		}
 	}
-	return state.Tree
 }
 
 // affected returns the queries that the changes after the given revision may affect, and records
@@ -278,34 +255,42 @@ func (r *Registry) affected(segments []applied.Segment, after uint64) []*watched
 // affectedBy appends the queries that change may affect to touched, without duplicates.
 func (r *Registry) affectedBy(change fsm.Change, touched []*watchedQuery) []*watchedQuery {
 	for _, write := range change.Writes {
-		r.mu.matcher.Concerned(write, func(q *watchedQuery) {
-			if q.touched == change.Revision {
-				return
-			}
-			if q.touched == 0 {
-				touched = append(touched, q)
-			}
-			q.touched, q.changes = change.Revision, q.changes+1
-			q.reasons |= change.Reasons
-			q.expelling = q.expelling || len(change.Expelled) > 0
-		})
+		r.mu.matcher.Concerned(write, func(q *watchedQuery) { touched = q.touch(change, touched) })
 	}
+	return touched
+}
+
+// touch records that change may affect q, and appends q to touched unless it is there.
+func (q *watchedQuery) touch(change fsm.Change, touched []*watchedQuery) []*watchedQuery {
+	if q.touched == change.Revision {
+		return touched
+	}
+	if q.touched == 0 {
+		touched = append(touched, q)
+	}
+	q.touched, q.changes = change.Revision, q.changes+1
+	q.reasons |= change.Reasons
+	q.expelling = q.expelling || len(change.Expelled) > 0
 	return touched
 }
 
 // advance updates the result of q from tree old to tree new. It fails if the result no longer fits.
 func (r *Registry) advance(q *watchedQuery, old, new *tree.Tree) error {
+	from, to := within(q.slice, old), within(q.key.route.current(), new)
 	for _, o := range q.orders {
-		if r.advanceOrder(o, old, new); o.err != nil && q.owned == 0 {
+		if r.advanceOrder(o, from, to); o.err != nil && q.owned == 0 {
 			return o.err
 		}
 	}
+	if q.slice == nil {
+		to = new
+	}
 	// A pass over large changes can take seconds, and must not grow what the account has shed meanwhile.
-	if err := cmp.Or(q.takeShed(), checkGrowth(&q.holding, q.query, old, new)); err != nil {
+	if err := cmp.Or(q.takeShed(), checkGrowth(&q.holding, q.query, from, to)); err != nil {
 		return err
 	}
-	before := q.last.Load()
-	next := before.Next(old, new)
+	q.formerSlice = q.slice
+	before, next := q.last.Load(), q.next(old, new)
 	changed := !next.Equal(before)
 	if changed || next != before && len(next.DeltasByChild(before)) > 0 {
 		q.last = NewLastResult(next)
@@ -316,19 +301,25 @@ func (r *Registry) advance(q *watchedQuery, old, new *tree.Tree) error {
 	if q.expelling {
 		q.prepareExpelled()
 	}
+	if q.expelling {
+		q.addRemovals()
+	}
 	return r.chargeQuery(q, q.owned > 0)
 }
 
 // publish notifies the subscribers of q of its changes after the revision of since, and ends its pass. It fails if
 // their automatic deletions do not fit.
-func (r *Registry) publish(q *watchedQuery, since *applied.Hold) error {
+func (r *Registry) publish(q *watchedQuery, since *applied.Hold, old, new *tree.Tree) error {
 	before, next, changed := q.transition.before, q.transition.next, q.transition.changed
-	r.mu.matcher.Follow(q.match, before, next)
+	if q.match != nil {
+		r.mu.matcher.Follow(q.match, before, next)
+	}
+	r.rematch(q)
 	relinked := next.Follows() && !slices.EqualFunc(next.Reads(), before.Reads(), tree.Path.Equal)
 	unseen, expelled := q.unseen(), q.expelled // an unseen change need not be replayed
 	for s := range q.subscribers {
 		causes := Causes{q.reasons, q.expelledFor(s)}
-		s.notify(causes, changed, relinked || s.options.Every && (!unseen || len(causes.Expelled) > 0), since)
+		s.notify(causes, changed, relinked || s.options.Every && (!unseen || len(causes.Expelled) > 0), since, old, new)
 	}
 	q.passState = passState{}
 	if q.expelled == expelled {
@@ -365,97 +356,24 @@ func checkGrowth(h *holding, query tree.Query, old, new *tree.Tree) error {
 	return h.job.CheckBound(query.ResultMemory(new))
 }
 
-// notify adds the causes of the changes after the revision of since to the pending update. It wakes
-// the subscriber if the result has changed or wake is set.
-func (s *Subscriber) notify(causes Causes, changed, wake bool, since *applied.Hold) {
-	if !changed {
-		causes.Reasons = 0 // these changes did not affect the result
-	}
-	s.pending.Causes.Add(causes)
-	s.countExpelled(min(s.expelled+len(causes.Expelled), 2*maxExpelled))
-	if !changed && !wake {
-		return
-	}
-	if !s.pending.woken {
-		s.pending.woken, s.pending.UnchangedUntil = true, since.Revision()
-		if s.options.Every {
-			s.unread = since.Share()
-		}
-	}
-	s.WakeUp()
-}
-
-func (s *Subscriber) countExpelled(n int) {
-	s.query.expelled += n - s.expelled
-	s.expelled = n
-}
-
-// Reported records that the consumer no longer holds the automatic deletions that it has taken.
-func (r *Registry) Reported(s *Subscriber) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if q := s.query; q.err == nil {
-		s.countExpelled(len(s.pending.Causes.Expelled))
-		_ = r.chargeQuery(q, q.owned > 0) // it shrinks
-	}
-}
-
-// WakeUp wakes the subscriber. It does not block.
-func (s *Subscriber) WakeUp() { lifecycle.Wake(s.Wake) }
-
-// Take returns the subscriber's current result and the tree that it reflects, and removes and
-// returns the pending update. It fails once a Watch has ended for lack of memory.
-func (r *Registry) Take(s *Subscriber) (*LastResult, *tree.Tree, pendingUpdate, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if s.query.err == nil {
-		r.advanceLocked() // include the writes that have already returned to the caller
-	}
-	if err := s.query.err; err != nil {
-		return nil, nil, pendingUpdate{}, err
-	}
-	taken := s.pending
-	s.Replayed()
-	s.pending, s.unread, s.replaying = pendingUpdate{}, nil, s.unread
-	if !taken.woken {
-		taken.UnchangedUntil = r.mu.tree.Revision()
-	}
-	result := s.query.last
-	if s.options.Every {
-		result = NewLastResult(result.Load()) // a private copy, which is not replaced in place
-	} else {
-		s.taken = result
-	}
-	return result, r.mu.tree, taken, nil
-}
-
-// Counts returns the number of watches and of distinct queries.
+// Counts returns the number of watches and of distinct queries. An index counts as a watch.
 func (r *Registry) Counts() (watches, queries int) {
+	if r.indexes != nil {
+		watches, queries = r.indexes.Counts()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.mu.watches, len(r.mu.queries)
+	return watches + r.mu.watches, queries + len(r.mu.queries)
 }
 
-// Indexed returns the current tree and its indexes, or nil if there are no indexes.
-func (r *Registry) Indexed() (*tree.Tree, []tree.Index) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.mu.indexes) == 0 {
-		return nil, nil
-	}
-	r.advanceLocked()
-	indexes := make([]tree.Index, len(r.mu.indexes))
-	for i, s := range r.mu.indexes {
-		indexes[i] = tree.IndexOf(s.query.last.Load(), r.mu.tree)
-	}
-	return r.mu.tree, indexes
-}
-
-// Retained returns the number of queries in the matcher, and whether the registry holds a tree.
+// Retained returns the number of queries in the matcher and of routers, and whether the registry holds a tree.
 // Tests use it to find leaks.
 func (r *Registry) Retained() (matched int, holdsTree bool) {
+	if r.indexes != nil {
+		matched, holdsTree = r.indexes.Retained()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.matcher.Concerned(tree.Write{}, func(*watchedQuery) { matched++ }) // a root write matches all
-	return matched, r.mu.tree != nil
+	return matched + len(r.mu.routers), holdsTree || r.mu.tree != nil
 }

@@ -16,6 +16,9 @@ type Replayer struct {
 	session *history.Session
 	all     bool
 	matcher tree.Matcher[struct{}]
+	// span narrows the replay unless all is set. slice is the part of draft on which result was computed, or nil for all of it.
+	span  Span
+	slice *tree.Slice
 	// For the query, draft is equivalent to the tree at revision, and result is its result there.
 	draft    *history.Draft
 	revision uint64
@@ -35,13 +38,28 @@ const deltaGrowth = 6
 // The size of a result is measured again after measureEvery changes, or one of largeChange bytes.
 const measureEvery, largeChange = 32, 16 << 10
 
-// Continue returns a replayer for a result that is valid at the given revision.
-func Continue(ctx context.Context, s *history.Session, result *tree.Result, revision uint64) (*Replayer, error) {
+// Continue returns a replayer for a result that is valid at the given revision, where span begins. The span must not be unchanged.
+func Continue(ctx context.Context, s *history.Session, result *tree.Result, revision uint64, span Span) (*Replayer, error) {
+	slice := span.from
+	if result.Follows() {
+		slice = nil
+	}
+	if slice == nil {
+		span = Span{}
+	}
+	return newReplayer(ctx, s, result, revision, span, slice)
+}
+
+func newReplayer(ctx context.Context, s *history.Session, result *tree.Result, revision uint64, span Span, slice *tree.Slice) (*Replayer, error) {
 	if barrier := s.Applied.Barrier(); revision < barrier {
 		return nil, &history.CompactedError{Revision: revision, Oldest: barrier}
 	}
 	r := &Replayer{session: s, revision: revision, result: result, all: result.Follows(), memory: s.NewReservation(), deltas: s.NewReservation()}
-	if !r.all {
+	r.span, r.slice = span, slice
+	for _, entry := range span.entries {
+		r.matcher.Add(tree.Subtree(entry).Result(noItems), struct{}{})
+	}
+	if !r.all && !span.listed {
 		r.matcher.Add(result, struct{}{})
 	}
 	if err := r.rewind(ctx); err != nil {
@@ -50,17 +68,19 @@ func Continue(ctx context.Context, s *history.Session, result *tree.Result, revi
 	return r, nil
 }
 
-// Resume returns a replayer that starts with the result of query at an earlier revision.
-func Resume(ctx context.Context, s *history.Session, query tree.Query, revision uint64) (*Replayer, error) {
+// Resume returns a replayer that starts with the result of query at an earlier revision. span leads from there
+// to the tree current, and must not be unchanged.
+func Resume(ctx context.Context, s *history.Session, query tree.Query, revision uint64, span Span, current *tree.Tree) (*Replayer, error) {
 	if err := s.CheckFloor(revision); err != nil {
 		return nil, err
 	}
-	r, err := Continue(ctx, s, query.Result(tree.New()), revision)
+	r, err := newReplayer(ctx, s, query.Result(noItems), revision, span, nil)
 	if err != nil {
 		return nil, err
 	}
+	r.slice = span.step(span.to, current, r.draft.Tree())
 	if err = r.evaluate(ctx, query); err == nil && r.result.Follows() {
-		r.result, r.all = nil, true
+		r.result, r.all, r.span, r.slice = nil, true, Span{}, nil
 		if err = r.rewind(ctx); err == nil {
 			err = r.evaluate(ctx, query)
 		}
@@ -73,8 +93,10 @@ func Resume(ctx context.Context, s *history.Session, query tree.Query, revision 
 }
 
 func (r *Replayer) evaluate(ctx context.Context, query tree.Query) error {
-	t := r.draft.Tree()
-	r.initial = query.ResultMemory(t)
+	t := within(r.slice, r.draft.Tree())
+	if r.initial = query.ResultMemory(t); r.slice != nil {
+		r.initial += r.slice.Memory
+	}
 	if err := r.memory.Grow(ctx, r.initial); err != nil {
 		return err
 	}
@@ -88,6 +110,19 @@ func (r *Replayer) evaluate(ctx context.Context, query tree.Query) error {
 
 // Result returns the result after the last replayed change.
 func (r *Replayer) Result() *tree.Result { return r.result }
+
+// Whole returns a tree that has the past entries of the route. The other entries are past too, or as in current.
+func (r *Replayer) Whole(current *tree.Tree) *tree.Tree {
+	past := r.draft.Tree()
+	if !r.span.listed {
+		return past
+	}
+	edit := current.Edit()
+	for _, entry := range r.span.entries {
+		edit.Graft(entry, past)
+	}
+	return edit.Tree()
+}
 
 // Skip reserves the memory of one event that leads to latest, the result for the tree current.
 func (r *Replayer) Skip(ctx context.Context, latest *tree.Result, current *tree.Tree) error {
@@ -117,12 +152,12 @@ func (r *Replayer) Close() {
 	r.draft.Close()
 	r.memory.Shrink(0)
 	r.deltas.Shrink(0)
-	r.result = nil
+	r.result, r.span, r.slice = nil, Span{}, nil
 }
 
 func (r *Replayer) rewind(ctx context.Context) error {
-	var scope history.Scope
-	if !r.all {
+	scope := history.Scope(r.span.entries)
+	if !r.all && !r.span.listed {
 		scope = r.result.Reads()
 	}
 	r.draft.Close()
@@ -148,6 +183,8 @@ type Step struct {
 	Concerned bool
 	// Seen has those of Change.Expelled that concern the result.
 	Seen []fsm.Expelled
+	// Before and After are the trees around a concerned change, if Goal.Trees is set.
+	Before, After *tree.Tree
 }
 
 // Goal is where a replay ends.
@@ -160,6 +197,8 @@ type Goal struct {
 	Result *tree.Result
 	// Values reports that the consumer builds the value of each result.
 	Values bool
+	// Trees requests Step.Before and Step.After.
+	Trees bool
 }
 
 // Replay calls each with the changes up to goal, until that returns an error. It may skip changes
@@ -167,7 +206,7 @@ type Goal struct {
 func (r *Replayer) Replay(ctx context.Context, goal Goal, each func(Step) error) error {
 	linked, err := r.replay(ctx, goal, each)
 	if linked {
-		r.all = true
+		r.all, r.span = true, Span{}
 		if err = r.rewind(ctx); err == nil {
 			_, err = r.replay(ctx, goal, each)
 		}
@@ -193,23 +232,29 @@ func (r *Replayer) replay(ctx context.Context, goal Goal, each func(Step) error)
 		allSeen := true
 		if step.Concerned {
 			step.Seen, allSeen = expelledAt(goal.Query, r.result, change.Expelled)
+			step.Seen = slices.DeleteFunc(step.Seen, func(gone fsm.Expelled) bool { return r.span.omits(gone.Path) })
 		}
 		var before, after *tree.Tree
-		if step.Concerned && (change.Revision != goal.Revision || !allSeen) {
+		if step.Concerned && (change.Revision != goal.Revision || !allSeen || goal.Trees) {
 			if before, after, err = r.redo(ctx, change); err != nil {
 				return false, err
 			}
 		}
+		if goal.Trees {
+			step.Before, step.After = before, after
+		}
 		if change.Revision == goal.Revision {
 			step.Result = goal.Result
 		} else if step.Concerned {
-			if step.Result, err = r.next(ctx, change, before, after, goal.Values); err != nil {
+			slice := r.span.step(r.slice, before, after)
+			if step.Result, err = r.next(ctx, change, within(r.slice, before), within(slice, after), goal.Values); err != nil {
 				return false, err
 			}
 			if step.Result.Follows() && !r.all {
 				r.revision = change.Revision - 1
 				return true, nil
 			}
+			r.slice = slice
 		}
 		if !allSeen {
 			t := transition{r.result, step.Result, !step.Result.Equal(r.result)}

@@ -3,8 +3,6 @@ package watch
 import (
 	"context"
 	"fmt"
-	"slices"
-	"sync"
 
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
@@ -29,6 +27,9 @@ type Options struct {
 	Every bool
 	// Values reports that the consumer builds the values of the results, which then keep them.
 	Values bool
+	// Entries is for the query of a subtree whose consumer needs only the entries on this route. The results may
+	// then lack the others; see [Subscriber.Narrowed].
+	Entries *tree.Route
 	// index marks the subscriber of an index, whose updates nobody takes.
 	index bool
 }
@@ -63,9 +64,16 @@ type flightKey struct {
 // ErrBusy if the result does not fit. The job of ctx should hold no memory: Subscribe may wait for
 // another job.
 func (r *Registry) Subscribe(ctx context.Context, query tree.Query, options Options) (*Subscriber, error) {
-	key, s := keyOf(query), &Subscriber{options: options, Wake: make(chan struct{}, 1)}
+	rt, err := r.useRoute(ctx, query, options.Entries)
+	if err != nil {
+		return nil, err
+	}
+	key, s := keyOf(query, nil), &Subscriber{options: options, route: rt, Wake: make(chan struct{}, 1)}
+	if rt != nil && rt.narrowed {
+		key.route = rt
+	}
 	join := func() (bool, error) {
-		if len(r.mu.queries) > 0 {
+		if !r.idle() {
 			r.advanceLocked()
 		}
 		q := r.mu.queries[key]
@@ -76,6 +84,7 @@ func (r *Registry) Subscribe(ctx context.Context, query tree.Query, options Opti
 	}
 	evaluate := func() error { return r.evaluate(ctx, s, query, key) }
 	if err := r.joinOrEvaluate(ctx, flightKey{queryKey: key, values: options.Values}, options.Role, join, evaluate); err != nil {
+		r.leaveRoute(rt)
 		return nil, err
 	}
 	return s, nil
@@ -131,7 +140,7 @@ func (r *Registry) evaluate(ctx context.Context, s *Subscriber, query tree.Query
 			return fresh
 		}
 		var o *sharedOrder
-		if o, err = r.useOrder(ctx, fresh, s.options.Role); err != nil {
+		if o, err = r.useOrder(ctx, fresh, key.route, s.options.Role); err != nil {
 			return fresh
 		}
 		orders = append(orders, o)
@@ -147,13 +156,29 @@ func (r *Registry) evaluate(ctx context.Context, s *Subscriber, query tree.Query
 	if err != nil {
 		return err
 	}
-	before, release, err := r.reserve(ctx, query, s.options.Role)
+	q := &watchedQuery{query: query, key: key, orders: orders}
+	before, release, err := r.firstResult(ctx, q, key.route, s.options.Role)
+	if err == nil && q.slice != nil && q.last.Load().Follows() {
+		release()
+		before, release, err = r.firstResult(ctx, q, nil, s.options.Role)
+	}
 	defer release()
 	if err != nil {
 		return err
 	}
-	q := &watchedQuery{query: query, key: key, orders: orders, last: NewLastResult(query.Result(before))}
 	return r.register(s, q, before)
+}
+
+// firstResult evaluates q on the slice of rt, or on the whole tree if there is none. Its results are those of reserve.
+func (r *Registry) firstResult(ctx context.Context, q *watchedQuery, rt *route, role Role) (_ *tree.Tree, release func(), _ error) {
+	t, release, err := r.reserve(ctx, q.query, role, func() *tree.Tree {
+		q.slice = rt.current()
+		return within(q.slice, r.states.Tree())
+	})
+	if err == nil {
+		q.last = NewLastResult(q.query.Result(t))
+	}
+	return t, release, err
 }
 
 // register adds s to q, whose result is that for the tree before, or to an equal query that has been
@@ -161,7 +186,7 @@ func (r *Registry) evaluate(ctx context.Context, s *Subscriber, query tree.Query
 func (r *Registry) register(s *Subscriber, q *watchedQuery, before *tree.Tree) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.mu.queries) == 0 {
+	if r.idle() {
 		r.setTree(before)
 	}
 	now := r.advanceLocked()
@@ -176,11 +201,13 @@ func (r *Registry) register(s *Subscriber, q *watchedQuery, before *tree.Tree) e
 	}
 	for _, o := range q.orders {
 		o.users++
-		o.Update(now)
+		o.Update(within(q.key.route.current(), now))
 	}
-	q.last.Store(q.last.Load().Next(before, now))
+	q.last.Store(q.next(before, now))
 	q.job, q.memory, q.subscribers = r.account.Begin(), queryMemory(q.key, len(q.query.Path())), make(map[*Subscriber]struct{})
-	q.match = r.mu.matcher.Add(q.last.Load(), q)
+	if r.rematch(q); q.key.route != nil {
+		q.key.route.queries[q] = struct{}{}
+	}
 	r.mu.queries[q.key] = q
 	r.setTree(now)
 	return r.add(s, q)
@@ -218,9 +245,9 @@ func (q *watchedQuery) addOwner(s *Subscriber, n int) {
 }
 
 // useOrder returns the shared order that is equal to fresh, and counts the caller as its user. If
-// there is none, fresh becomes that order.
-func (r *Registry) useOrder(ctx context.Context, fresh *tree.Order, role Role) (o *sharedOrder, err error) {
-	key := keyOf(fresh.Query())
+// there is none, fresh becomes that order. It reads the slice of rt, which may be nil.
+func (r *Registry) useOrder(ctx context.Context, fresh *tree.Order, rt *route, role Role) (o *sharedOrder, err error) {
+	key := keyOf(fresh.Query(), rt)
 	join := func() (bool, error) {
 		if o = r.mu.orders[key]; o != nil {
 			o.users++
@@ -228,7 +255,7 @@ func (r *Registry) useOrder(ctx context.Context, fresh *tree.Order, role Role) (
 		return o != nil, nil
 	}
 	err = r.joinOrEvaluate(ctx, flightKey{queryKey: key, order: true}, role, join, func() error {
-		current, release, err := r.reserve(ctx, fresh.Query(), role)
+		current, release, err := r.reserve(ctx, fresh.Query(), role, func() *tree.Tree { return within(rt.current(), r.states.Tree()) })
 		defer release()
 		if err != nil {
 			return err
@@ -275,6 +302,7 @@ func (r *Registry) Unsubscribe(s *Subscriber) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.remove(s)
+	r.releaseRoute(s.route)
 }
 
 func (r *Registry) remove(s *Subscriber) {
@@ -297,7 +325,7 @@ func (r *Registry) remove(s *Subscriber) {
 // fail ends the watches of q, and frees its memory without waiting for their consumers.
 func (r *Registry) fail(q *watchedQuery, err error) {
 	r.unregister(q)
-	q.err, q.last, q.passState = err, nil, passState{}
+	q.err, q.last, q.slice, q.passState = err, nil, nil, passState{}
 	for s := range q.subscribers {
 		s.dropPending()
 		s.taken = nil
@@ -308,30 +336,19 @@ func (r *Registry) fail(q *watchedQuery, err error) {
 func (r *Registry) unregister(q *watchedQuery) {
 	q.job.End()
 	r.releaseOrders(q.orders)
-	r.mu.matcher.Remove(q.match)
+	if q.match != nil {
+		r.mu.matcher.Remove(q.match)
+	}
+	if q.key.route != nil {
+		delete(q.key.route.queries, q)
+	}
 	delete(r.mu.queries, q.key)
 	r.dropIfUnwatched()
 }
 
 func (r *Registry) dropIfUnwatched() {
-	if len(r.mu.queries) == 0 {
+	if r.idle() {
 		r.setTree(nil)                                  // release the old tree
 		r.mu.queries = make(map[queryKey]*watchedQuery) // release the map's capacity
 	}
-}
-
-// AddIndex maintains the result of an index query until remove is called.
-func (r *Registry) AddIndex(query tree.Query) (remove func()) {
-	s, _ := r.Subscribe(context.Background(), query, Options{Role: View, index: true}) // never refused
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.indexes = append(r.mu.indexes, s)
-	return sync.OnceFunc(func() { r.removeIndex(s) })
-}
-
-func (r *Registry) removeIndex(s *Subscriber) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.mu.indexes = slices.DeleteFunc(r.mu.indexes, func(other *Subscriber) bool { return other == s })
-	r.remove(s)
 }

@@ -2,6 +2,7 @@
 package nodehook
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 
@@ -19,6 +20,8 @@ var ErrUnchanged = errors.New("the value is unchanged")
 type Methods interface {
 	// CheckNoLifetimes is the method of that name of the node's current state.
 	CheckNoLifetimes(tree.Path) error
+	// Narrow is the method of that name of the node's watch registry.
+	Narrow(context.Context, tree.Query) (_ *tree.Tree, release func(), _ error)
 	// Queued returns a result of the node's Logger method in a form that does not wait for a blocked log.
 	Queued(*slog.Logger) *slog.Logger
 }

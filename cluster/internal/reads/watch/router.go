@@ -1,0 +1,223 @@
+package watch
+
+import (
+	"slices"
+
+	"example.com/gstate/cluster/internal/reads/applied"
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// router has the routes of one axis. It compares the trees once for all that have a slice. The registry's mutex guards it.
+type router struct {
+	// axis is one of the routes, and path is that of their collection.
+	axis   *tree.Route
+	path   tree.Path
+	routes map[string]*route // by Values
+	// opening guards scans, which counts the long scans of the collection.
+	opening turn
+	scans   int
+
+	// The other fields are zero while no route has a slice.
+	match   *tree.Match[*router]
+	buckets map[uint64]*bucket // by key
+	index   *routerIndex
+	// departures is set while the router examines each change. It then stands in for the matcher.
+	departures *departures
+	routerPass
+}
+
+// routerPass is what one update of the registry records for a router. It is zero between updates.
+type routerPass struct {
+	// revision is the last change that may affect the collection.
+	revision uint64
+	// reached has the buckets with changed entries. replaced is as in tree.Route.Changes.
+	reached  []*bucket
+	replaced bool
+}
+
+// bucket has the routes with one key.
+type bucket struct {
+	routes map[*route]struct{}
+	// changed has the entries that have changed in this pass, and had the key before or after.
+	changed []tree.Path
+	// revision is the last change that has been reported to the queries.
+	revision uint64
+}
+
+// all returns the bucket of the key that all routes have.
+func (x *router) all() *bucket { return x.buckets[x.axis.Keys[0]] }
+
+// routedChange is a change, with what is needed to examine it.
+type routedChange struct {
+	fsm.Change
+	routers []*router
+	// needed has the writes that concern the routers. before and after are correct for their collections.
+	needed        []tree.Write
+	before, after *tree.Tree
+}
+
+// route is like affected for the queries that are not in the matcher, and appends them to touched. It also updates the slices.
+func (r *Registry) route(segments []applied.Segment, old *tree.Tree, touched []*watchedQuery) []*watchedQuery {
+	if len(r.mu.routers) == 0 {
+		return touched
+	}
+	var routers []*router
+	before := old
+	for _, segment := range segments {
+		var changes []routedChange
+		changes, routers = r.routedChanges(segment.Changes, old.Revision(), routers)
+		for _, change := range changes {
+			// A rebuilt tree shares no changed entry with a published one, so the last of several changes is redone too.
+			if change.before, change.after = before, segment.After; len(changes) > 1 {
+				change.after = redo(before, change.needed)
+			}
+			for _, x := range change.routers {
+				touched = x.examine(change, touched)
+			}
+			before = change.after
+		}
+		before = segment.After
+	}
+	for _, x := range routers {
+		if x.departures == nil {
+			x.compare(old, r.mu.tree)
+		}
+		r.advanceRouter(x, old)
+	}
+	return touched
+}
+
+// routeUnknown updates all slices after changes that are not known one by one.
+func (r *Registry) routeUnknown(old *tree.Tree) {
+	for _, x := range r.mu.routers {
+		if x.match == nil {
+			continue
+		}
+		if x.compare(old, r.mu.tree); x.departures != nil {
+			x.departures.restart(r.mu.tree.Revision())
+		}
+		r.advanceRouter(x, old)
+	}
+}
+
+// routedChanges returns those of the changes after a revision that a router must examine. It appends the routers
+// that they may affect to routers, without duplicates.
+func (r *Registry) routedChanges(changes []fsm.Change, after uint64, routers []*router) (routed []routedChange, _ []*router) {
+	for _, change := range changes {
+		if change.Revision <= after {
+			continue
+		}
+		next := routedChange{Change: change}
+		for _, write := range change.Writes {
+			needed := false
+			r.mu.routed.Concerned(write, func(x *router) {
+				if x.revision == 0 {
+					routers = append(routers, x)
+				}
+				if x.departures != nil && x.revision != change.Revision {
+					next.routers = append(next.routers, x)
+				}
+				x.revision, needed = change.Revision, needed || x.departures != nil
+			})
+			if needed {
+				next.needed = append(next.needed, write)
+			}
+		}
+		if next.routers != nil {
+			routed = append(routed, next)
+		}
+	}
+	return routed, routers
+}
+
+// compare records the entries that differ between two trees.
+func (x *router) compare(old, new *tree.Tree) {
+	x.replaced = x.axis.Changes(old, new, func(entry tree.Path, from, to uint64) { x.record(entry, from, to) })
+}
+
+// record adds a changed entry to the buckets of its old and new key, and returns those. Either may be nil.
+func (x *router) record(entry tree.Path, from, to uint64) (buckets [2]*bucket) {
+	if buckets[0] = x.buckets[from]; to != from {
+		buckets[1] = x.buckets[to]
+	}
+	for _, b := range buckets {
+		if b == nil {
+			continue
+		}
+		if b.changed == nil {
+			x.reached = append(x.reached, b)
+		}
+		b.changed = append(b.changed, slices.Clone(entry))
+	}
+	return buckets
+}
+
+// examine is like compare for one change, and also reports it to the queries that it concerns. The trees around a whole
+// pass would not do, because an entry can enter a route and leave it within the pass.
+func (x *router) examine(change routedChange, touched []*watchedQuery) []*watchedQuery {
+	removals := newRemovals(change)
+	replaced := x.axis.Changes(change.before, change.after, func(entry tree.Path, from, to uint64) {
+		if departs(from, to) {
+			x.departures.add(newDeparture(change.Revision, entry, from), x.departureLimit())
+		}
+		for _, b := range x.record(entry, from, to) {
+			if b != nil {
+				touched = b.report(change, removals.of(entry), touched)
+			}
+		}
+	})
+	if replaced {
+		x.replaced, touched = true, x.all().report(change, removals.all, touched)
+	}
+	if replaced || change.Opaque {
+		x.departures.restart(change.Revision)
+		x.departures.floor = change.Revision
+	}
+	return touched
+}
+
+// report gives a change and some of its automatic deletions to the queries of b that are not in the matcher.
+func (b *bucket) report(change routedChange, removals []*removal, touched []*watchedQuery) []*watchedQuery {
+	if b.revision == change.Revision && len(removals) == 0 {
+		return touched
+	}
+	b.revision = change.Revision
+	for rt := range b.routes {
+		for q := range rt.queries {
+			if q.match != nil {
+				continue
+			}
+			if q.touched == 0 {
+				q.first = [2]*tree.Tree{change.before, change.after}
+			}
+			touched, q.removals = q.touch(change.Change, touched), append(q.removals, removals...)
+		}
+	}
+	return touched
+}
+
+// advanceRouter takes the slices and the index of x from old to the registry's tree, and ends its pass.
+func (r *Registry) advanceRouter(x *router, old *tree.Tree) {
+	pass, now := x.routerPass, r.mu.tree
+	x.routerPass = routerPass{}
+	store := func(rt *route, slice *tree.Slice) {
+		if rt.slice.Store(slice); rt.takeShed() != nil || r.chargeRoute(rt, slice) != nil {
+			r.detach(rt)
+		}
+	}
+	if pass.replaced {
+		for rt := range x.all().routes {
+			store(rt, rt.current().Emptied(now))
+		}
+	}
+	for _, b := range pass.reached {
+		for rt := range b.routes {
+			store(rt, rt.current().With(now, b.changed))
+		}
+		b.changed = nil
+	}
+	if r.advanceIndex(x, old, now); x.departures != nil {
+		x.departures.charge()
+	}
+}

@@ -1,0 +1,60 @@
+package watch
+
+import (
+	"cmp"
+	"slices"
+
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// removal is an automatic deletion that a router gives to the queries of the entries that it has changed.
+type removal struct {
+	gone fsm.Expelled
+	// revision and position are its place in the order of deletions.
+	revision      uint64
+	position      int
+	before, after *tree.Tree
+}
+
+// removals finds the automatic deletions of one change by entry. One change can expire thousands of entries of as many routes.
+type removals struct {
+	all []*removal
+	// byPath lists the deletions by the path of their entry, or by their own if they are above the entries.
+	byPath map[string][]*removal
+}
+
+func newRemovals(change routedChange) (r removals) {
+	for i, gone := range change.Expelled {
+		r.all = append(r.all, &removal{gone, change.Revision, i, change.before, change.after})
+	}
+	return r
+}
+
+// of returns the deletions of an entry, of its descendants and of its ancestors. All entries must have the same depth.
+func (r *removals) of(entry tree.Path) (found []*removal) {
+	if r.all == nil {
+		return nil
+	}
+	if r.byPath == nil {
+		r.byPath = make(map[string][]*removal, len(r.all))
+		for _, one := range r.all {
+			path := one.gone.Path[:min(len(one.gone.Path), len(entry))].String()
+			r.byPath[path] = append(r.byPath[path], one)
+		}
+	}
+	for depth := range entry {
+		found = append(found, r.byPath[entry[:depth+1].String()]...)
+	}
+	return found
+}
+
+// addRemovals is like distributeExpelled for the deletions that a router has given to q.
+func (q *watchedQuery) addRemovals() {
+	slices.SortFunc(q.removals, func(a, b *removal) int {
+		return cmp.Or(cmp.Compare(a.revision, b.revision), a.position-b.position)
+	})
+	for _, one := range slices.Compact(q.removals) {
+		addExpelled([]*watchedQuery{q}, one.gone, &passTrees{tree: one.before, after: one.after})
+	}
+}

@@ -1,0 +1,228 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"example.com/gstate/cluster/internal/reads/history"
+	"example.com/gstate/cluster/internal/reads/watch"
+	"example.com/gstate/cluster/internal/resources/load"
+	"example.com/gstate/tree"
+)
+
+// errStopped means that the consumer has stopped iterating.
+var errStopped = errors.New("the consumer stopped the watch")
+
+// watchLoop is the state of one iteration over a query's results.
+type watchLoop struct {
+	node       *Node
+	query      tree.Query
+	options    watchOptions
+	yield      func(Event, error) bool
+	subscriber *watch.Subscriber
+	metered    *load.Watch
+	// past is set if the watch reads the history.
+	past *history.Session
+	// result is the query's latest result, as of revision.
+	result   *watch.LastResult
+	revision uint64
+	// lastSent is the result of the last event, and lastSentAt is when it was yielded (set only with the
+	// Progress option). unreported accumulates the causes that no event has reported yet.
+	lastSent   *watch.LastResult
+	lastSentAt time.Time
+	unreported watch.Causes
+	// whole is the current subtree while a narrowed subscriber handles an update. Its events describe that subtree.
+	whole *tree.Result
+}
+
+// run yields events until the watch ends. It returns errStopped if the consumer stops it.
+func (w *watchLoop) run(ctx context.Context) error {
+	if err := w.node.awaitServing(ctx); err != nil {
+		return err
+	}
+	rolledBack, err := w.checkSince(ctx)
+	if err != nil {
+		return err
+	}
+	if w.options.resume || w.options.every {
+		ctx, w.past = w.node.history.Begin(ctx)
+		defer w.past.End()
+	}
+	if err := w.subscribe(ctx); err != nil {
+		return err
+	}
+	defer w.node.watches.Unsubscribe(w.subscriber)
+	defer context.AfterFunc(ctx, w.subscriber.WakeUp)()
+	if rolledBack {
+		err = w.reset(Event{Synced: true, RolledBack: true}, errRolledBack)
+	} else {
+		err = w.begin(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	for {
+		w.subscriber.Replayed()
+		w.whole = nil // the subtree changes without waking the watch
+		due, err := w.await(ctx)
+		if err != nil {
+			return err
+		}
+		before := w.lastSentAt
+		if err := w.poll(ctx); err != nil {
+			return err
+		}
+		if due && w.lastSentAt == before {
+			if err := w.emit(Event{Progress: true}, w.result, w.revision); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// subscribe registers the query, and replaces it with the form that shares sorted lists.
+func (w *watchLoop) subscribe(ctx context.Context) (err error) {
+	w.subscriber, err = w.node.watches.Subscribe(ctx, w.query, watch.Options{Every: w.options.every, Values: !w.options.onlyChanges, Entries: w.options.entries})
+	if err == nil {
+		w.query = w.subscriber.Query()
+	}
+	return err
+}
+
+// take returns the subscriber's current result, the tree that it reflects, and what has led to it.
+func (w *watchLoop) take() (*watch.LastResult, *tree.Tree, watch.Update, error) {
+	result, current, update, err := w.node.watches.Take(w.subscriber)
+	if err == nil && w.subscriber.Narrowed() {
+		w.whole = w.query.Result(current)
+	}
+	return result, current, update, err
+}
+
+// begin yields the initial events, up to and including the Synced one.
+func (w *watchLoop) begin(ctx context.Context) error {
+	result, current, update, err := w.take()
+	switch {
+	case err != nil:
+		return err
+	case w.options.resume:
+		return w.resume(ctx, result, current, update)
+	}
+	return w.emit(Event{Synced: true}, result, current.Revision())
+}
+
+// await waits for an update, or until a progress event is due, which it reports. Cancellation of
+// ctx and node shutdown also arrive through the wake channel. Their own channels are shared by many
+// watches, and a select on them would cost more than all other work per event.
+func (w *watchLoop) await(ctx context.Context) (due bool, err error) {
+	if err := w.ended(ctx); err != nil {
+		return false, err
+	}
+	if w.options.progress == 0 {
+		<-w.subscriber.Wake
+		return false, w.ended(ctx)
+	}
+	idle := time.NewTimer(time.Until(w.lastSentAt.Add(w.options.progress)))
+	defer idle.Stop()
+	select {
+	case <-w.subscriber.Wake:
+		return false, w.ended(ctx)
+	case <-idle.C:
+		return true, nil
+	}
+}
+
+// ended returns the reason that the watch must end, or nil.
+func (w *watchLoop) ended(ctx context.Context) error {
+	switch running := w.node.tasks.Context(); {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case running.Err() != nil:
+		return context.Cause(running)
+	}
+	return nil
+}
+
+// poll yields the changes since the last call.
+func (w *watchLoop) poll(ctx context.Context) error {
+	if w.options.every {
+		return w.each(ctx)
+	}
+	return w.latest()
+}
+
+// latest yields the current result if it has changed.
+func (w *watchLoop) latest() error {
+	result, current, update, err := w.take()
+	if err != nil {
+		return err
+	}
+	if err := w.authorize(result.Load()); err != nil {
+		return err
+	}
+	w.unreported.Add(update.Causes)
+	if result.Load().Equal(w.result.Load()) {
+		w.advance(result, current.Revision())
+		return nil
+	}
+	return w.emit(Event{Reasons: w.unreported.Reasons, before: update.Before}, result, current.Revision())
+}
+
+// authorize calls the GuardLinks callback if the result follows links.
+func (w *watchLoop) authorize(result *tree.Result) error {
+	if w.options.guard == nil || !result.Follows() {
+		return nil
+	}
+	return w.options.guard(result.Reads())
+}
+
+// advance moves to a result that equals the previous one, without an event. The result also
+// replaces lastSent, to release the old tree, unless it has the same value from different items.
+func (w *watchLoop) advance(result *watch.LastResult, revision uint64) {
+	w.revision = revision
+	if result.Load() == w.result.Load() {
+		return
+	}
+	if w.result = result; len(result.Load().Deltas(w.lastSent.Load())) == 0 {
+		w.lastSent = result
+	}
+}
+
+// emit fills in the remaining fields of an event and yields it. For a narrowed subscriber, e may have the whole
+// subtree before and after the event. Both default to the current one.
+func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) error {
+	whole, wholeBefore := cmp.Or(e.result, w.whole), cmp.Or(e.before, w.whole)
+	e.result, e.before, e.Revision, e.time = result.Load(), nil, revision, w.node.applied.State().Time
+	if err := cmp.Or(w.authorize(e.result), e.result.Err()); err != nil {
+		return err
+	}
+	if w.lastSent != nil {
+		e.before = w.lastSent.Load()
+	}
+	if whole != nil {
+		if e.narrowed, e.narrowedBefore, e.result = e.result, e.before, whole; e.before != nil {
+			e.before = wholeBefore
+		}
+	}
+	e.Exists = e.result.Exists()
+	if !w.options.onlyChanges {
+		e.Value, _ = e.result.LazyValue(e.before)
+	}
+	e.Expelled, w.unreported.Expelled = w.unreported.Expelled, nil
+	if !e.Progress {
+		w.unreported.Reasons = 0
+		w.node.load.RecordEvent(w.metered)
+	}
+	w.result, w.revision, w.lastSent = result, revision, result
+	if !w.yield(e, nil) {
+		return errStopped
+	}
+	if len(e.Expelled) > 0 {
+		w.node.watches.Reported(w.subscriber)
+	}
+	if w.options.progress > 0 {
+		w.lastSentAt = time.Now()
+	}
+	return nil
+}
