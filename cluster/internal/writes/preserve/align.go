@@ -13,7 +13,7 @@ const none = -1
 // origins returns, for each element of after, the index of the element of before that it came from,
 // or none. Elements have no identity, so it uses the best evidence first: equal content, then
 // content that differs only in the order of arrays if the type reorders them, then a string or number that
-// no other element has, then a combination of fields, then the position.
+// no other element has, then the position. DESIGN.md gives the exceptions for sets.
 // It takes time linear in the size of the arrays, apart from sorting.
 func origins(before, after []tree.Value, reorders bool) []int {
 	a := alignment{before: before, after: after, origin: slices.Repeat([]int{none}, len(after)), used: make([]bool, len(before))}

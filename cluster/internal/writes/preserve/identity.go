@@ -3,7 +3,6 @@ package preserve
 import (
 	"cmp"
 	"hash/maphash"
-	"math"
 	"slices"
 	"strings"
 
@@ -13,45 +12,72 @@ import (
 // nameWeight is the weight of a string or an ID. Any other number has the weight 1.
 const nameWeight = 16
 
+// digest is a pair of hashes of content and its path. loose ignores any order that may be a set's.
+type digest struct{ exact, loose uint64 }
+
 // leaf is a string or number that could identify an array's element.
 type leaf struct {
-	// field is a hash of the path inside the element, up to the first list. value is one of the remaining path and the value.
-	field, value uint64
-	weight       int
+	digest
+	// list describes the outermost list around the leaf. It is zero if there is none.
+	list digest
+	// field is a hash of the path inside the element, up to that list.
+	field  uint64
+	weight int
 }
 
-// leavesOf returns the leaves of each element. Their paths include positions in lists only if ordered is true.
-func leavesOf(elements []tree.Value, ordered bool, ofString func(string) uint64) [][]leaf {
-	join := func(a, b uint64) uint64 { return maphash.Comparable(hashSeed, [2]uint64{a, b}) }
+func join(a, b uint64) uint64 { return maphash.Comparable(hashSeed, [2]uint64{a, b}) }
+
+// leaves returns the leaves of each element. A list may be a set only if reorders is true.
+// The pairs so far must have the same content, because they share their leaves.
+func (a *alignment) leaves(reorders bool) (before, after [][]leaf) {
 	var found []leaf
-	var visit func(v tree.Value, field, inList uint64, key string)
-	visit = func(v tree.Value, field, inList uint64, key string) {
-		switch {
-		case v.Str() != "", v.Int() != 0 && strings.HasSuffix(strings.ToLower(key), "id"):
-			found = append(found, leaf{field, join(inList, hashWith(v, ofString)), nameWeight})
-		case v.Int() != 0 || v.Float() != 0:
-			found = append(found, leaf{field, join(inList, setHash(v)), 1})
-		}
-		for key, member := range v.Members() {
-			if inList == 0 {
-				visit(member, join(field, hashString(key)), 0, key)
-			} else {
-				visit(member, field, join(inList, hashString(key)), key)
-			}
-		}
-		for i, element := range v.Elements() {
-			if !ordered {
-				i = 0
-			}
-			visit(element, field, join(inList, uint64(i)), "")
+	of := func(v tree.Value) []leaf {
+		found = appendLeaves(found[:0], v, digest{}, "", reorders)
+		return slices.Clone(found)
+	}
+	before, after = make([][]leaf, len(a.before)), make([][]leaf, len(a.after))
+	for j, v := range a.before {
+		before[j] = of(v)
+	}
+	for i, v := range a.after {
+		if j := a.origin[i]; j != none {
+			after[i] = before[j]
+		} else {
+			after[i] = of(v)
 		}
 	}
-	leaves := make([][]leaf, len(elements))
-	for i, v := range elements {
-		visit(v, 0, 0, "")
-		leaves[i], found = slices.Clone(found), found[:0]
+	return before, after
+}
+
+// appendLeaves appends the leaves of v, whose path ends with key.
+func appendLeaves(found []leaf, v tree.Value, path digest, key string, reorders bool) []leaf {
+	if v.Str() != "" || v.Int() != 0 || v.Float() != 0 {
+		l := leaf{digest: digest{join(path.exact, setHash(v)), join(path.loose, hashWith(v, hashParts))}, field: path.exact, weight: 1}
+		if v.Str() != "" || v.Int() != 0 && strings.HasSuffix(strings.ToLower(key), "id") {
+			l.weight = nameWeight
+		}
+		return append(found, l)
 	}
-	return leaves
+	for key, member := range v.Members() {
+		step := hashString(key)
+		found = appendLeaves(found, member, digest{join(path.exact, step), join(path.loose, step)}, key, reorders)
+	}
+	start := len(found)
+	for i, element := range v.Elements() {
+		inner := digest{join(path.exact, uint64(i)), join(path.loose, 0)}
+		if !reorders {
+			inner.loose = inner.exact
+		}
+		found = appendLeaves(found, element, inner, "", reorders)
+	}
+	var list digest
+	for _, l := range found[start:] {
+		list = digest{list.exact + l.exact, list.loose + l.loose}
+	}
+	for k := start; k < len(found); k++ {
+		found[k].list, found[k].field = list, path.exact
+	}
+	return found
 }
 
 // hashParts returns a hash of s that ignores the order of a joined list. Unlike hashWords, it tells addresses and dates apart.
@@ -62,10 +88,10 @@ func hashParts(s string) (sum uint64) {
 	return sum
 }
 
-// holders maps a value to the index of the element that has it, or to none if several do.
-type holders[K comparable] map[K]int
+// holders maps a hash to the index of the element that has it, or to none if several do.
+type holders map[uint64]int
 
-func (h holders[K]) add(value K, index int) {
+func (h holders) add(value uint64, index int) {
 	if other, exists := h[value]; exists && other != index {
 		index = none
 	}
@@ -73,124 +99,123 @@ func (h holders[K]) add(value K, index int) {
 }
 
 // only returns the index of the only element that has the value, or none.
-func (h holders[K]) only(value K) int {
+func (h holders) only(value uint64) int {
 	if index, exists := h[value]; exists {
 		return index
 	}
 	return none
 }
 
-func holdersOf(elements [][]leaf) holders[leaf] {
-	h := holders[leaf]{}
+// holdersOf indexes the elements by one hash of each leaf. It omits zero hashes.
+func holdersOf(elements [][]leaf, hashOf func(leaf) uint64) holders {
+	h := holders{}
 	for j, leaves := range elements {
 		for _, l := range leaves {
-			h.add(l, j)
+			if hash := hashOf(l); hash != 0 {
+				h.add(hash, j)
+			}
 		}
 	}
 	return h
 }
 
-// byLeaves pairs edited elements. The order of what may be a set counts only where nothing else tells elements apart.
-func (a *alignment) byLeaves(reorders bool) {
-	before, after := leavesOf(a.before, !reorders, hashParts), leavesOf(a.after, !reorders, hashParts)
-	holder := holdersOf(before)
-	for _, c := range a.candidates(before, after, holder) {
-		// A number that is no ID may be equal by chance, so it counts for nothing alone if a string differs.
-		if c.names > 0 || c.numbers >= nameWeight || !stringsDiffer(a.before[c.j], a.after[c.i]) {
-			a.pair(c.i, c.j)
-		}
-	}
-	if a.complete() {
-		return
-	}
-	a.byCombination(before, after, holder)
-	a.byOrder()
+// evidence holds the leaves of two arrays. Only listsAfter indexes after; the other holders index before.
+type evidence struct {
+	before, after                               [][]leaf
+	exact, loose, exactLists, lists, listsAfter holders
+	// sharing counts, by field, the former elements whose list another element also has.
+	sharing map[uint64]int
+	// named[j] is true if before[j] has a string or an ID of its own outside its lists.
+	named []bool
 }
 
-// byOrder pairs the former elements that differ only in the order of a list or of a string's parts.
-func (a *alignment) byOrder() {
-	contents, content := holders[uint64]{}, make([]uint64, len(a.before))
-	for j, v := range a.before {
-		content[j] = hashWith(v, hashParts)
-		contents.add(content[j], j)
+func newEvidence(before, after [][]leaf) *evidence {
+	e := &evidence{
+		before: before, after: after, sharing: make(map[uint64]int), named: make([]bool, len(before)),
+		exact:      holdersOf(before, func(l leaf) uint64 { return l.exact }),
+		loose:      holdersOf(before, func(l leaf) uint64 { return l.loose }),
+		exactLists: holdersOf(before, func(l leaf) uint64 { return l.list.exact }),
+		lists:      holdersOf(before, func(l leaf) uint64 { return l.list.loose }),
+		listsAfter: holdersOf(after, func(l leaf) uint64 { return l.list.loose }),
 	}
-	if len(contents) == len(a.before) {
-		return
-	}
-	before, after := leavesOf(a.before, true, hashString), leavesOf(a.after, true, hashString)
-	for _, c := range a.candidates(before, after, holdersOf(before)) {
-		if contents.only(content[c.j]) == none && !stringsDiffer(a.before[c.j], a.after[c.i]) {
-			a.pair(c.i, c.j)
-		}
-	}
-}
-
-// candidate measures what after[i] has in common with before[j], and with no other former element.
-type candidate struct {
-	i, j int
-	// names counts the fields with strings or IDs. A part of a list counts as a fraction.
-	names float64
-	// numbers counts the other leaves.
-	numbers int
-}
-
-// candidates returns the possible pairs of unpaired elements, with the best first. holder describes before.
-func (a *alignment) candidates(before, after [][]leaf, holder holders[leaf]) []candidate {
-	type field struct {
-		element int
-		path    uint64
-	}
-	sizes := make(map[field]float64)
 	for j, leaves := range before {
-		for _, l := range leaves {
-			if !a.used[j] && l.weight == nameWeight {
-				sizes[field{j, l.field}]++
+		for k, l := range leaves {
+			if l.weight == nameWeight && l.list == (digest{}) && e.loose.only(l.loose) == j {
+				e.named[j] = true
+			}
+			if e.lists[l.list.loose] == none && (k == 0 || leaves[k-1].field != l.field) {
+				e.sharing[l.field]++
 			}
 		}
 	}
+	return e
+}
+
+// reliable reports whether l, which after[i] shares with before[j] alone, owes that to more than the order of a set.
+// Either its value is unique in any position, or its list is unchanged and unique in any order.
+func (e *evidence) reliable(l leaf, i, j int) bool {
+	return e.loose.only(l.loose) == j ||
+		e.exactLists.only(l.list.exact) == j && e.lists.only(l.list.loose) == j && e.listsAfter.only(l.list.loose) == i
+}
+
+// byLeaves pairs edited elements. The order of what may be a set counts last, and only for elements without a name.
+func (a *alignment) byLeaves(reorders bool) {
+	e := newEvidence(a.leaves(reorders))
+	a.byUniqueLeaves(e, e.reliable)
+	if ordersDiffer := len(e.exactLists) > len(e.lists); ordersDiffer && !a.complete() {
+		a.byCombination(e)
+	}
+	a.byUniqueLeaves(e, func(_ leaf, _, j int) bool { return !e.named[j] })
+}
+
+// byUniqueLeaves pairs elements by the leaves that only one element of before has, and that counts accepts.
+// The pairs with the most such leaves come first. A number that is no ID may be equal by chance,
+// so it counts for less, and for nothing alone if a string differs.
+func (a *alignment) byUniqueLeaves(e *evidence, counts func(l leaf, i, j int) bool) {
+	// own is the weight without the fields in which most elements share a list, as they do with roles.
+	type candidate struct{ i, j, own, weight int }
 	var candidates []candidate
-	for i, leaves := range after {
+	for i, leaves := range e.after {
 		if a.origin[i] != none {
 			continue
 		}
 		matches := make(map[int]candidate)
 		for _, l := range leaves {
-			j := holder.only(l)
-			if j == none || a.used[j] {
-				continue
+			if j := e.exact.only(l.exact); j != none && !a.used[j] && counts(l, i, j) {
+				c := candidate{i, j, matches[j].own, matches[j].weight + l.weight}
+				if 2*e.sharing[l.field] <= len(e.before) {
+					c.own += l.weight
+				}
+				matches[j] = c
 			}
-			c := matches[j]
-			if l.weight == nameWeight {
-				c.names += 1 / sizes[field{j, l.field}]
-			} else {
-				c.numbers++
-			}
-			matches[j] = c
 		}
 		for j, c := range matches {
-			// The fractions of a whole list must add up to 1.
-			candidates = append(candidates, candidate{i, j, math.Round(c.names*1e6) / 1e6, c.numbers})
+			if c.weight >= nameWeight || !stringsDiffer(a.before[j], a.after[i]) {
+				candidates = append(candidates, c)
+			}
 		}
 	}
 	distance := func(c candidate) int { return max(c.i-c.j, c.j-c.i) }
 	slices.SortFunc(candidates, func(x, y candidate) int {
-		return cmp.Or(cmp.Compare(y.names, x.names), y.numbers-x.numbers, distance(x)-distance(y), x.i-y.i, x.j-y.j)
+		return cmp.Or(y.own/nameWeight-x.own/nameWeight, y.weight-x.weight, distance(x)-distance(y), x.i-y.i, x.j-y.j)
 	})
-	return candidates
+	for _, c := range candidates {
+		a.pair(c.i, c.j)
+	}
 }
 
 // byCombination pairs elements that only several leaves identify together, such as a host and a port.
 // It skips a former element with a name of its own, which was probably removed.
-func (a *alignment) byCombination(before, after [][]leaf, holder holders[leaf]) {
-	isName := func(l leaf) bool { return l.weight == nameWeight && holder.only(l) != none }
+func (a *alignment) byCombination(e *evidence) {
+	before, after := e.before, e.after
 	edited := a.editedFields(before, after)
-	combinations := func(elements [][]leaf) holders[uint64] {
-		h := holders[uint64]{}
+	combinations := func(elements [][]leaf) holders {
+		h := holders{}
 		for i, leaves := range elements {
 			sum, count := uint64(0), 0
 			for _, l := range leaves {
 				if !edited[l.field] {
-					sum, count = sum+maphash.Comparable(hashSeed, l), count+1
+					sum, count = sum+l.loose, count+1
 				}
 			}
 			if count > 1 {
@@ -201,7 +226,7 @@ func (a *alignment) byCombination(before, after [][]leaf, holder holders[leaf]) 
 	}
 	former := combinations(before)
 	for combination, i := range combinations(after) {
-		if j := former.only(combination); i != none && j != none && !slices.ContainsFunc(before[j], isName) {
+		if j := former.only(combination); i != none && j != none && !e.named[j] {
 			a.pair(i, j)
 		}
 	}
@@ -210,18 +235,19 @@ func (a *alignment) byCombination(before, after [][]leaf, holder holders[leaf]) 
 // editedFields returns the fields whose leaves differ between the unpaired elements of the two arrays,
 // in a way that the addition or the removal of elements does not explain.
 func (a *alignment) editedFields(before, after [][]leaf) map[uint64]bool {
-	gained, growth := make(map[leaf]int), len(after)-len(before)
+	type content struct{ field, value uint64 }
+	gained, growth := make(map[content]int), len(after)-len(before)
 	for j, leaves := range before {
 		for _, l := range leaves {
 			if !a.used[j] {
-				gained[l]--
+				gained[content{l.field, l.loose}]--
 			}
 		}
 	}
 	for i, leaves := range after {
 		for _, l := range leaves {
 			if a.origin[i] == none {
-				gained[l]++
+				gained[content{l.field, l.loose}]++
 			}
 		}
 	}

@@ -151,7 +151,8 @@ func TestAnUnknownFieldNeverMovesToAnElementWithAnotherName(t *testing.T) {
 func TestEvidenceOfIdentity(t *testing.T) {
 	// Each element of before is stored with its position, from 1, in an unknown field. want lists those fields afterwards.
 	for _, c := range []struct{ name, before, after, want string }{
-		{"lists are exchanged", `[{"n":"a","l":["p","q"]},{"n":"b","l":["r","s"]}]`, `[{"n":"a","l":["r","s"]},{"n":"b","l":["p","q"]}]`, "12"},
+		{"legs exchange their times", `[{"t":"p","l":["a","b"]},{"t":"q","l":["b","c"]}]`, `[{"t":"p","l":["b","c"]},{"t":"q","l":["a","b"]}]`, "21"},
+		{"legs get new times", `[{"t":"p","l":["a","b"]},{"t":"q","l":["b","c"]},{"t":"r","l":["c","d"]}]`, `[{"t":"s","l":["b","c"]}]`, "2"},
 		{"a list is the identity", `[{"is":"on","l":["p","q"]},{"is":"off","l":["r","s"]}]`, `[{"is":"off","l":["p","q"]},{"is":"on","l":["r","s"]}]`, "12"},
 		{"seats are exchanged, and one name is empty", `[{"n":"a","s":"p"},{"n":"b","s":"q"},{"n":"c","s":"r"},{"n":"","s":"s"}]`,
 			`[{"n":"a","s":"q"},{"n":"b","s":"p"},{"n":"c","s":"r"},{"n":"","s":"s"}]`, "1234"},
@@ -166,7 +167,8 @@ func TestEvidenceOfIdentity(t *testing.T) {
 			`[{"n":"a","s":"q"},{"n":"b","s":"p"},{"n":"c","s":"r"},{"n":"c","s":"s"}]`, "1234"},
 		{"only the order of a list differs", `[{"l":["a","b"]},{"l":["b","a"]}]`, `[{"l":["b","a"],"up":true},{"l":["a","b"],"up":true}]`, "21"},
 		{"points share coordinates", `[{"p":[1,3]},{"p":[2,3]},{"p":[3,2]}]`, `[{"p":[2,3],"up":true},{"p":[3,2],"up":true}]`, "23"},
-		{"the owner's successor takes its place", `[{"n":"a","r":["user","owner"]},{"n":"b","r":["user"]}]`, `[{"n":"b","r":["user","owner"]}]`, "2"},
+		{"the owner's successor takes its place", `[{"n":"a","r":["user","owner"]},{"n":"b","r":["user"]},{"n":"c","r":["user"]}]`,
+			`[{"n":"b","r":["user","owner"]},{"n":"c","r":["user"]}]`, "23"},
 	} {
 		stored := ""
 		for i, part := range strings.Split(c.before, "{")[1:] {
@@ -190,6 +192,20 @@ func TestANewElementInheritsNothingByTheOrderOfASet(t *testing.T) {
 	for _, merge := range []mergeFunc{preserve.Merge, preserve.Rewrite} {
 		merged, err := merge(stored, known, written, preserve.Type{ReadsBack: acceptAll, Reorders: true})
 		if err != nil || unknownFields(merged) != "20" {
+			t.Errorf("got %v, %v", merged, err)
+		}
+	}
+}
+
+func TestPositionsInOverlappingSetsDoNotOutweighNames(t *testing.T) {
+	const a, b = `"n":"a","l":["p","q","r"]}`, `"n":"b","l":["q","p","r","s"]}`
+	stored, known := parse(t, `[{"x":1,`+a+`,{"x":2,`+b+`]`), parse(t, `[{`+a+`,{`+b+`]`)
+	for _, written := range []string{
+		`[{"n":"a","l":["q","p","r"],"up":true},{"n":"b","l":["p","q","s","r"],"up":true}]`,
+		`[{"n":"a","l":["q","p","r","s"],"up":true},{"n":"b","l":["p","q","r","s"],"up":true}]`,
+	} {
+		merged, err := preserve.Merge(stored, known, parse(t, written), preserve.Type{ReadsBack: acceptAll, Reorders: true})
+		if err != nil || unknownFields(merged) != "12" {
 			t.Errorf("got %v, %v", merged, err)
 		}
 	}

@@ -131,6 +131,9 @@ func (m merger) array(stored, known, written tree.Value) tree.Value {
 // inKnownOrder returns the stored elements in the order of known, which a method may have sorted or filtered.
 // It returns stored if an element of known has no source.
 func inKnownOrder(stored, known []tree.Value) []tree.Value {
+	if slices.EqualFunc(stored, known, extends) {
+		return stored // the usual case, which needs no reduced copies
+	}
 	sources := sourcesOf(stored, known, true)
 	if len(sources) == 0 || slices.Contains(sources, none) {
 		return stored
@@ -143,6 +146,22 @@ func inKnownOrder(stored, known []tree.Value) []tree.Value {
 		return ordered
 	}
 	return append(ordered, stored[len(known):]...)
+}
+
+// extends reports whether stored equals known, apart from additional fields and absent zero ones.
+func extends(stored, known tree.Value) bool {
+	if stored.Equal(known) || stored.Kind() == tree.Null && isZero(known) {
+		return true
+	}
+	if known.Kind() == tree.Array {
+		return slices.EqualFunc(children(stored), children(known), extends)
+	}
+	for key, member := range known.Members() {
+		if was, _ := stored.Get(key); !extends(was, member) {
+			return false
+		}
+	}
+	return known.Kind() == tree.Object
 }
 
 // children returns the elements of an array, which is an object if it has gaps.
