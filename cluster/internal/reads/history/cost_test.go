@@ -140,6 +140,7 @@ func TestReservationsMatchTheHeap(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 39))
 		n := newNode(t, inMemory())
 		n.Account, n.store.opt.Bytes = account.New(1<<40, nil), 16<<20
+		n.cache.account = n.Account
 		s := newSource(t, n)
 		randomChanges(s, random)
 		n.store.Sync()
@@ -181,6 +182,7 @@ func TestReservationsMatchTheHeap(t *testing.T) {
 			runtime.KeepAlive(step)
 			return true
 		})
+		n.cache.clear()
 		if used := n.Account.Stats().Used.Total(); err != nil || used != 0 {
 			t.Errorf("seed %d: %d bytes are still reserved: %v", seed, used, err)
 		}

@@ -6,7 +6,7 @@
 // return, the history is usable only back to its newest gap, so gaps are filled from peers.
 //
 // A [Session] reserves all that it reads or builds in the node's memory account. It narrows each
-// write to its scope before it decodes that, and shares large trees and segments with other sessions.
+// write to its scope before it decodes that, and shares segments and large trees with other sessions.
 //
 // Changes are collected in memory and written as immutable segment files. The files are synced
 // only before a snapshot completes. After a restart the node replays the Raft log from that

@@ -265,6 +265,10 @@ func (d *Draft) replacedBy(change storedChange) bool {
 	return len(d.scope) == 1 && slices.ContainsFunc(writes, func(w tree.EncodedWrite) bool { return w.Replaces(d.scope[0]) })
 }
 
+// A rebuilt tree helps only the readers of earlier revisions. A long rewind therefore also shares the tree at
+// the end of its revision's block of checkpointRevisions, which is a power of two.
+const checkpointRevisions = 512
+
 // undoFromNearest undoes the changes between revision and the nearest later tree in memory.
 func (d *Draft) undoFromNearest(ctx context.Context, key string, revision uint64) error {
 	d.page.Shrink(0)
@@ -277,13 +281,30 @@ func (d *Draft) undoFromNearest(ctx context.Context, key string, revision uint64
 		d.start(d.session.Applied.OldestTree())
 		at = d.base.Revision()
 	}
+	if err != nil {
+		return err
+	}
+	if checkpoint := revision | (checkpointRevisions - 1); at > checkpoint+checkpointRevisions {
+		if at, err = d.undoRange(ctx, checkpoint, at); err != nil {
+			return err
+		}
+		if at > revision && d.estimate >= minSharedBytes {
+			d.share(d.edit.Tree().Extract(at, d.scope...), minSharedBytes)
+		}
+	}
+	_, err = d.undoRange(ctx, revision, at)
+	return err
+}
+
+// undoRange undoes the changes from revision+1 to at. It reaches an earlier revision if that one was skipped.
+func (d *Draft) undoRange(ctx context.Context, revision, at uint64) (reached uint64, err error) {
 	for at > revision && err == nil {
 		var p page
 		if p, err = d.read(ctx, at, revision, at); err == nil {
 			at, err = p.after, d.undoAll(ctx, p.changes)
 		}
 	}
-	return err
+	return at, err
 }
 
 func (d *Draft) undoAll(ctx context.Context, changes []storedChange) (err error) {

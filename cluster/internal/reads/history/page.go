@@ -46,7 +46,7 @@ func (d *Draft) read(ctx context.Context, revision, after, last uint64) (p page,
 	d.page.Shrink(0)
 	slot := scanSlot{scans: s.scans}
 	defer slot.release()
-	if size, found := s.Store.size(revision); found && size <= bufferBytes {
+	if size, private := s.readsPrivately(revision); private {
 		pooled := size > bufferBytes/8
 		if pooled {
 			size = bufferBytes
@@ -66,7 +66,7 @@ func (d *Draft) read(ctx context.Context, revision, after, last uint64) (p page,
 		if seg, found, err := s.Store.load(revision, buffer); err != nil {
 			return page{}, err
 		} else if found {
-			return d.pageOf(ctx, seg, after, last, &slot)
+			return d.pageOf(ctx, &seg, after, last, &slot)
 		}
 		slot.release()
 	}
@@ -78,42 +78,16 @@ func (d *Draft) read(ctx context.Context, revision, after, last uint64) (p page,
 	if err := slot.acquire(ctx); err != nil {
 		return page{}, err
 	}
-	return d.pageOf(ctx, *seg, after, last, &slot)
+	return d.pageOf(ctx, seg, after, last, &slot)
 }
 
-// sharedSegment returns a segment that is large or on another member, and reserves it in memory.
-func (s *Session) sharedSegment(ctx context.Context, revision uint64, memory *Reservation) (*segment, error) {
-	end := func() {}
-	if s.reserved <= minSharedBytes { // otherwise the reader ahead may be waiting for this one's memory
-		end = s.loading.take(ctx, revision)
+// readsPrivately reports whether a change is in a small stored segment for which the cache has no room, and returns its size.
+func (r *Reader) readsPrivately(revision uint64) (size int64, private bool) {
+	if r.cached(revision) != nil {
+		return 0, false
 	}
-	defer end()
-	if seg, _ := s.segments.find("", revision); seg != nil {
-		end()
-		if seg, err := s.segments.claim(ctx, "", revision, memory); seg != nil || err != nil {
-			return seg, err
-		}
-	}
-	seg, found, err := s.load(ctx, revision, memory)
-	if !found && err == nil {
-		seg, err = s.fetch(ctx, revision, memory)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if len(seg.body) >= minSharedBytes {
-		s.segments.add("", seg.after+1, seg.last, int64(cap(seg.body)), &seg)
-	}
-	return &seg, nil
-}
-
-// load is Store.load into newly reserved memory.
-func (s *Session) load(ctx context.Context, revision uint64, memory *Reservation) (seg segment, found bool, err error) {
-	size, _ := s.Store.size(revision)
-	if err := memory.Grow(ctx, size); err != nil {
-		return segment{}, false, err
-	}
-	return s.Store.load(revision, nil)
+	size, found := r.Store.size(revision)
+	return size, found && size <= bufferBytes && !r.cache.hasRoom(size)
 }
 
 // scanSlot is a place in Reader.scans.
@@ -142,7 +116,7 @@ func (s *scanSlot) release() {
 }
 
 // pageOf selects the changes of seg from after+1 to last. The caller holds slot.
-func (d *Draft) pageOf(ctx context.Context, seg segment, after, last uint64, slot *scanSlot) (p page, err error) {
+func (d *Draft) pageOf(ctx context.Context, seg *segment, after, last uint64, slot *scanSlot) (p page, err error) {
 	if len(seg.body) == 0 {
 		return page{span: seg.span}, nil // all skipped revisions at once, even those not asked for
 	}
@@ -158,7 +132,7 @@ func (d *Draft) pageOf(ctx context.Context, seg segment, after, last uint64, slo
 		return slot.acquire(ctx)
 	}
 	var writes []tree.EncodedWrite
-	for change := range seg.changes() {
+	for change := range d.session.cache.indexForScan(seg).changes(*seg, d.scope) {
 		if change.revision > p.last {
 			break
 		} else if change.revision <= p.after {

@@ -57,8 +57,10 @@ type Reader struct {
 	trees     shared[past]
 	segments  shared[segment]
 	rewinding turns[string]
-	loading   turns[uint64]
-	bookmarks bookmarks
+	// loading has a turn for each revision, and loadingNear for each block of nearRevisions.
+	loading, loadingNear turns[uint64]
+	cache                cache
+	bookmarks            bookmarks
 	// remote is the result of the last survey, or what a mirror's member has reported.
 	remote atomic.Pointer[Reach]
 }
@@ -66,6 +68,7 @@ type Reader struct {
 // NewReader returns a reader.
 func NewReader(opt ReaderOptions) *Reader {
 	r := &Reader{ReaderOptions: opt, scans: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1))}
+	r.cache.account = opt.Account
 	r.buffers.New = func() any { return new(segmentBuffer) }
 	r.remote.Store(&Reach{Oldest: math.MaxUint64})
 	return r

@@ -74,6 +74,8 @@ func (s span) writeFile(out io.Writer, body func(io.Writer)) error {
 	return err
 }
 
+func (s segment) memory() int64 { return int64(cap(s.body)) }
+
 func (s segment) writeBody(w io.Writer) { _, _ = w.Write(s.body) }
 
 // encode returns the content of the segment's file.

@@ -322,7 +322,7 @@ func FuzzSegment(f *testing.F) {
 		for _, scope := range []Scope{nil, {{"a", "b", "c"}}} {
 			draft, p := session.newDraft(scope), page{}
 			if draft.Adopt(noTree); err == nil {
-				p, err = draft.pageOf(ctx, seg, 0, 1, &scanSlot{scans: make(chan struct{}, 2)})
+				p, err = draft.pageOf(ctx, &seg, 0, 1, &scanSlot{scans: make(chan struct{}, 2)})
 			}
 			for _, change := range p.changes {
 				if _, err = change.decode(); err == nil && change.decodedMemory() > 0 {

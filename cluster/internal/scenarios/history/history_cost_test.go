@@ -171,7 +171,7 @@ func TestReconnectStormIsServedInTurn(t *testing.T) {
 						}
 						synced.Wait()
 					})
-					synctest.Wait()
+					f.Advance(6 * time.Second) // the loaded segments expire
 					retained := retainedHeap() - heap
 					f.t.Logf("in past trees of %d bytes: allocated %.1f, beyond the capacity %.1f, retained %.2f", oneTree,
 						float64(allocated)/float64(oneTree), float64(excess.Load())/float64(oneTree), float64(retained)/float64(oneTree))
@@ -279,6 +279,7 @@ func TestListingsOfAHugeItemStayWithinTheAccount(t *testing.T) {
 			})
 		}
 		clients.Wait()
+		f.Advance(6 * time.Second) // the loaded segments expire
 		wantNoHistoryReserved(f.t, f.node)
 	})
 }
