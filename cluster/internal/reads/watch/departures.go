@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"errors"
+	"hash/maphash"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,8 @@ type departures struct {
 	list         []departure
 	after, floor uint64
 	bytes        int64
+	// moves has the keys of the departures in list that have a mover, by that field and oldest first.
+	moves map[uint64][]uint64
 	// extending admits one reader of the history at a time.
 	extending turn
 }
@@ -29,6 +32,21 @@ type departures struct {
 type departure struct {
 	revision, key uint64
 	entry         tree.Path
+	// mover is the hash of entry if the router has seen it get other values, and otherwise 0.
+	mover uint64
+}
+
+var entrySeed = maphash.MakeSeed()
+
+// hashEntry never returns 0. A collision only makes a query examine a deletion in vain.
+func hashEntry(entry tree.Path) uint64 {
+	var h maphash.Hash
+	h.SetSeed(entrySeed)
+	for _, key := range entry {
+		h.WriteString(key)
+		h.WriteByte(0)
+	}
+	return h.Sum64() | 1
 }
 
 const (
@@ -52,11 +70,14 @@ func newDeparture(revision uint64, entry tree.Path, key uint64) departure {
 	for i := range entry {
 		entry[i] = strings.Clone(entry[i])
 	}
-	return departure{revision, key, entry}
+	return departure{revision: revision, key: key, entry: entry}
 }
 
 func (d departure) memory() int64 {
 	bytes := 64
+	if d.mover != 0 {
+		bytes += 64
+	}
 	for _, key := range d.entry {
 		bytes += 24 + len(key)
 	}
@@ -66,14 +87,27 @@ func (d departure) memory() int64 {
 // add appends a departure, and drops the oldest ones beyond limit bytes.
 func (d *departures) add(one departure, limit int64) {
 	d.list, d.bytes = append(d.list, one), d.bytes+one.memory()
+	if one.mover != 0 {
+		if d.moves == nil {
+			d.moves = make(map[uint64][]uint64)
+		}
+		d.moves[one.mover] = append(d.moves[one.mover], one.key)
+	}
 	for d.bytes > limit {
+		if mover := d.list[0].mover; len(d.moves[mover]) > 1 {
+			d.moves[mover] = d.moves[mover][1:]
+		} else {
+			delete(d.moves, mover)
+		}
 		d.after, d.bytes = max(d.after, d.list[0].revision), d.bytes-d.list[0].memory()
 		d.list[0], d.list = departure{}, d.list[1:]
 	}
 }
 
 // restart forgets what has happened up to revision.
-func (d *departures) restart(revision uint64) { d.list, d.bytes, d.after = nil, 0, revision }
+func (d *departures) restart(revision uint64) {
+	d.list, d.moves, d.bytes, d.after = nil, nil, 0, revision
+}
 
 func (d *departures) charge() { d.job.Record(account.Watches, d.bytes) }
 

@@ -110,29 +110,35 @@ func (r *Registry) distributeExpelled(segments []applied.Segment, old *tree.Tree
 func addExpelled(queries []*watchedQuery, gone fsm.Expelled, trees *passTrees) {
 	var removal *tree.Removal
 	for _, q := range queries {
-		related, seen := relates(q.path, q.transition.before, gone)
-		if !related {
-			continue
+		removal = q.addExpelled(gone, trees, removal)
+	}
+}
+
+// addExpelled gives one deletion to q if it concerns q. It returns removal, which it computes if that is nil and needed.
+func (q *watchedQuery) addExpelled(gone fsm.Expelled, trees *passTrees, removal *tree.Removal) *tree.Removal {
+	related, seen := relates(q.path, q.transition.before, gone)
+	if !related {
+		return removal
+	}
+	if !seen {
+		if removal == nil {
+			removal = tree.NewRemoval(gone.Path, trees.beforeChange(), trees.afterChange())
 		}
-		if !seen {
-			if removal == nil {
-				removal = tree.NewRemoval(gone.Path, trees.beforeChange(), trees.afterChange())
-			}
-			seen = q.transition.sees(removal)
+		seen = q.transition.sees(removal)
+	}
+	if seen {
+		q.seen = appendExpelled(q.seen, gone)
+	}
+	for taken, kept := range q.lagging {
+		keep := seen
+		if !keep { // the item may have left the result, which the consumer does not know yet
+			keep, _ = taken.Load().SeesRemoval(removal)
 		}
-		if seen {
-			q.seen = appendExpelled(q.seen, gone)
-		}
-		for taken, kept := range q.lagging {
-			keep := seen
-			if !keep { // the item may have left the result, which the consumer does not know yet
-				keep, _ = taken.Load().SeesRemoval(removal)
-			}
-			if keep {
-				q.lagging[taken] = appendExpelled(kept, gone)
-			}
+		if keep {
+			q.lagging[taken] = appendExpelled(kept, gone)
 		}
 	}
+	return removal
 }
 
 // appendExpelled appends gone, and keeps at least the last maxExpelled deletions. It drops older ones in bulk.

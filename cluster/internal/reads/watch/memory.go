@@ -53,8 +53,39 @@ func (h *holding) addOwners(n int) {
 	h.job.Pin(h.owned > 0)
 }
 
-// charge is like tryCharge, but frees the routers' indexes if that makes room.
+// charge is like chargeOverIndexes, but also sheds large slices if that makes room. A pass may be reading
+// them, so they are dropped only when their route is next updated, or by endShed.
 func (r *Registry) charge(h *holding, bytes, promised int64, required bool) error {
+	err := r.chargeOverIndexes(h, bytes, promised, required)
+	if err == nil {
+		return nil
+	}
+	var large []*route
+	for _, x := range r.mu.routers {
+		for _, rt := range x.routes {
+			if rt.sheddable && rt.bytes > 0 {
+				large = append(large, rt)
+				rt.job.RecordPromise(0, 0)
+			}
+		}
+	}
+	if large != nil {
+		err = r.tryCharge(h, bytes, promised, required)
+	}
+	for _, rt := range large {
+		if err != nil {
+			rt.job.RecordPromise(rt.bytes, 0)
+		} else if cause := rt.job.Retain(rt.bytes); cause != nil {
+			rt.bytes = 0
+			rt.shed.Store(&cause)
+			lifecycle.Wake(r.shedding)
+		}
+	}
+	return err
+}
+
+// chargeOverIndexes is like tryCharge, but frees the routers' indexes if that makes room.
+func (r *Registry) chargeOverIndexes(h *holding, bytes, promised int64, required bool) error {
 	err := r.tryCharge(h, bytes, promised, required)
 	if err == nil {
 		return nil

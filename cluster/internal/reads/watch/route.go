@@ -195,7 +195,7 @@ func (r *Registry) chargeRoute(rt *route, slice *tree.Slice) error {
 	if slice != nil {
 		bytes += slice.Memory + bucketMemory*int64(len(rt.Keys))
 	}
-	return r.charge(&rt.holding, bytes, 0, slice == nil || rt.owned > 0 || bytes <= account.SmallJob)
+	return r.chargeOverIndexes(&rt.holding, bytes, 0, slice == nil || rt.owned > 0 || bytes <= account.SmallJob)
 }
 
 // leaveRoute is like releaseRoute for a caller that does not hold the mutex.

@@ -158,21 +158,39 @@ func (x *router) record(entry tree.Path, from, to uint64) (buckets [2]*bucket) {
 func (x *router) examine(change routedChange, touched []*watchedQuery) []*watchedQuery {
 	removals := newRemovals(change)
 	replaced := x.axis.Changes(change.before, change.after, func(entry tree.Path, from, to uint64) {
+		gone := removals.of(entry)
+		if gone != nil {
+			touched = x.reportToFormer(change, entry, gone, touched)
+		}
 		if departs(from, to) {
-			x.departures.add(newDeparture(change.Revision, entry, from), x.departureLimit())
+			one := newDeparture(change.Revision, entry, from)
+			if to != 0 {
+				one.mover = hashEntry(entry)
+			}
+			x.departures.add(one, x.departureLimit())
 		}
 		for _, b := range x.record(entry, from, to) {
 			if b != nil {
-				touched = b.report(change, removals.of(entry), touched)
+				touched = b.report(change, gone, touched)
 			}
 		}
 	})
 	if replaced {
-		x.replaced, touched = true, x.all().report(change, removals.all, touched)
+		x.replaced, touched = true, x.all().report(change, removals.above(x.path), touched)
 	}
 	if replaced || change.Opaque {
 		x.departures.restart(change.Revision)
 		x.departures.floor = change.Revision
+	}
+	return touched
+}
+
+// reportToFormer gives the automatic deletions of an entry to the routes that it has left. Their consumers may not know that yet.
+func (x *router) reportToFormer(change routedChange, entry tree.Path, gone []*removal, touched []*watchedQuery) []*watchedQuery {
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(x.departures.moves[hashEntry(entry)]))) {
+		if b := x.buckets[key]; b != nil {
+			touched = b.report(change, gone, touched)
+		}
 	}
 	return touched
 }

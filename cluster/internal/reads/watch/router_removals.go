@@ -12,9 +12,11 @@ import (
 type removal struct {
 	gone fsm.Expelled
 	// revision and position are its place in the order of deletions.
-	revision      uint64
-	position      int
-	before, after *tree.Tree
+	revision uint64
+	position int
+	trees    *passTrees
+	// lookups is shared by the queries, once one has needed it.
+	lookups *tree.Removal
 }
 
 // removals finds the automatic deletions of one change by entry. One change can expire thousands of entries of as many routes.
@@ -25,8 +27,12 @@ type removals struct {
 }
 
 func newRemovals(change routedChange) (r removals) {
+	if len(change.Expelled) == 0 {
+		return r
+	}
+	trees := &passTrees{tree: change.before, after: change.after}
 	for i, gone := range change.Expelled {
-		r.all = append(r.all, &removal{gone, change.Revision, i, change.before, change.after})
+		r.all = append(r.all, &removal{gone: gone, revision: change.Revision, position: i, trees: trees})
 	}
 	return r
 }
@@ -49,12 +55,17 @@ func (r *removals) of(entry tree.Path) (found []*removal) {
 	return found
 }
 
+// above returns the deletions of the item at p and of its ancestors.
+func (r *removals) above(p tree.Path) []*removal {
+	return slices.DeleteFunc(slices.Clone(r.all), func(one *removal) bool { return !p.HasPrefix(one.gone.Path) })
+}
+
 // addRemovals is like distributeExpelled for the deletions that a router has given to q.
 func (q *watchedQuery) addRemovals() {
 	slices.SortFunc(q.removals, func(a, b *removal) int {
 		return cmp.Or(cmp.Compare(a.revision, b.revision), a.position-b.position)
 	})
 	for _, one := range slices.Compact(q.removals) {
-		addExpelled([]*watchedQuery{q}, one.gone, &passTrees{tree: one.before, after: one.after})
+		one.lookups = q.addExpelled(one.gone, one.trees, one.lookups)
 	}
 }
