@@ -16,8 +16,9 @@ type Event struct {
 	// watch with Since, may repeat it.
 	Revision uint64
 	// Value is the query's whole result, if Exists is true. It is null with
-	// OnlyChanges. For a tree.Subtree query, a large object is built only when its
-	// members are first read, which may be at any later time.
+	// OnlyChanges. A large object of a tree.Subtree query, or a long result of a filter,
+	// order, page or pattern, is built only when its members or elements are first read,
+	// which may be at any later time.
 	Value tree.Value
 	// Exists reports whether the query has a result.
 	Exists bool

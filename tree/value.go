@@ -67,6 +67,9 @@ type (
 // lazyObject returns the members of an object that is built on demand; see Result.LazyValue.
 type lazyObject func() []member
 
+// lazyArray is like lazyObject for the elements of an array.
+type lazyArray func() []Value
+
 // member is one key of an object with its value. The members of an object are
 // sorted by CompareKeys and have distinct keys.
 type member struct {
@@ -148,7 +151,7 @@ func (v Value) Kind() Kind {
 		return Bytes
 	case linkData:
 		return Link
-	case arrayData:
+	case arrayData, lazyArray:
 		return Array
 	case objectData, lazyObject:
 		return Object
@@ -208,11 +211,13 @@ func (v Value) rawBytes() string {
 
 // elements returns the content of an Array. The caller must not modify it.
 func (v Value) elements() []Value {
-	data, _ := v.ref.(arrayData)
-	if data == nil {
-		return nil
+	switch data := v.ref.(type) {
+	case arrayData:
+		return unsafe.Slice(data, v.num)
+	case lazyArray:
+		return data()
 	}
-	return unsafe.Slice(data, v.num)
+	return nil
 }
 
 // members returns the content of an Object. The caller must not modify it.
