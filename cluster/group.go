@@ -115,8 +115,8 @@ func (g Group[T]) find(t *tree.Tree, search Search, indexes []tree.Index) (Page[
 }
 
 // AddIndex indexes the entries by one or more fields. It blocks, costs and fails as [Map.AddIndex] does.
-// While an entry contains a link, the index is not used, and each change visits all entries. While there are links
-// only beside the entries, each change visits the parents.
+// While an entry is a link or has one on the path of an indexed field, the index is not used, and each change visits
+// all entries. Other links do not affect the index.
 func (g Group[T]) AddIndex(fields ...string) (remove func(), err error) {
 	query, err := tree.GroupIndexQueryFor[T](g.entries, fields...)
 	if err != nil {

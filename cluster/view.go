@@ -144,7 +144,8 @@ func (v *View[S]) Close() {
 // need not scan them all. field is a path within each child, in the syntax of
 // [tree.ParsePath], or "" for the child's own value. The index serves conditions
 // that compare the field with a value, and ordering by the field with a limit. It
-// never changes a query's result, and is not used while there are links under path.
+// never changes a query's result. While a child is a link or has one on the path of the
+// field, the index is not used, and each change visits all children.
 // For an index on several fields, use [Map.AddIndex].
 //
 // The index is local and not persisted: add it at each start. Building it takes

@@ -115,7 +115,7 @@ func FindInGroup[T any](t *Tree, g Group, search Search, indexes ...Index) (page
 func GroupIndexQueryFor[T any](g Group, fields ...string) (Query, error) {
 	query, err := IndexQueryFor[T](g.at, fields...)
 	if err == nil {
-		query.shape.selection.match, query.shape.selection.ofGroup = g.match, g.match != nil
+		query.shape.selection.match = g.match
 	}
 	return query, err
 }
@@ -146,23 +146,4 @@ func (g Group) withWholeKeys(c condition) {
 			o.view.convert = func(key Value) Value { return StringValue(g.prefix + key.Str()) }
 		}
 	}
-}
-
-// hasLinksIn reports whether an item that matches p below r, which may be nil, is a link or contains one. p has no **.
-// It visits only the children of items that contain a link.
-func (p pattern) hasLinksIn(r *record) bool {
-	switch {
-	case r == nil || r.isLeaf():
-		return len(p) == 0 && r.isLink()
-	case r.children.links == 0 || len(p) == 0:
-		return r.children.links > 0
-	case p[0].wild == oneKey:
-		return p[1:].hasLinksIn(r.children.get(p[0].key))
-	}
-	for child := range r.children.all() {
-		if p[1:].hasLinksIn(child) {
-			return true
-		}
-	}
-	return false
 }

@@ -157,14 +157,15 @@ func TestIndexOfAGroupBoundsAPage(t *testing.T) {
 	}
 }
 
-func TestOnlyALinkInAnEntryDisablesTheIndexOfAGroup(t *testing.T) {
+func TestOnlyALinkInTheFieldDisablesTheIndexOfAGroup(t *testing.T) {
 	g, err := ParseGroup("tenants.*.apps")
 	must(t, err)
 	query, err := GroupIndexQueryFor[groupApp](g, "n")
 	must(t, err)
 	before := appsTree(t, 300)
-	for at, isEntry := range map[string]bool{
-		"tenants.1.owner": false, "tenants.9": false, "tenants.9.apps": false, "tenants.1.apps.x": true, "tenants.1.apps.7.owner": true,
+	for at, reached := range map[string]bool{
+		"tenants.1.owner": false, "tenants.9": false, "tenants.9.apps": false, "tenants.1.apps.x": true, "tenants.1.apps.7.owner": false,
+		"tenants.1.apps.8.n": true,
 	} {
 		path, err := ParsePath(at)
 		must(t, err)
@@ -172,8 +173,8 @@ func TestOnlyALinkInAnEntryDisablesTheIndexOfAGroup(t *testing.T) {
 		must(t, edit.Set(path, LinkValue(Path{"tenants", "0", "apps"})))
 		now := edit.Tree()
 		index := IndexOf(query.Result(before).Next(before, now), now)
-		if (index.record == nil) != isEntry {
-			t.Errorf("with a link at %s, the index is disabled: %v", at, !isEntry)
+		if (index.record == nil) != reached {
+			t.Errorf("with a link at %s, the index is disabled: %v", at, !reached)
 		}
 		if page, _, err := FindInGroup[groupApp](now, g, Search{Where: Field("n").Equals(7)}, index); err != nil || len(page) != 1 {
 			t.Errorf("with a link at %s: %d entries, error %v", at, len(page), err)

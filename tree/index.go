@@ -51,9 +51,9 @@ func IndexQueryFor[T any](p Path, fields ...string) (Query, error) {
 }
 
 // IndexOf returns the index held by r, which must be the result of an [IndexQuery]
-// for t. It takes no time beyond one path lookup. If the indexed item is missing,
-// is a leaf or has links among its descendants, IndexOf returns the zero Index,
-// which queries ignore.
+// for t. It takes no time beyond one path lookup. If the indexed item is missing
+// or a leaf, or a child is a link or has one on the path of an indexed field, IndexOf
+// returns the zero Index, which queries ignore.
 func IndexOf(r *Result, t *Tree) Index {
 	if r.root == nil || r.root.mapState == nil {
 		return Index{}
@@ -89,11 +89,11 @@ func (x Index) derive(r *record) Index {
 	if sameRecord(x.record, r) {
 		return x
 	}
-	left := x.state.list.length() / deriveGain
-	if x.query.shape.linked(r) || !x.query.shape.selection.pairs(x.record, r, func(Path, *record, *record) bool { left--; return left >= 0 }) {
+	s, left := x.query.shape, x.state.list.length()/deriveGain
+	if !s.selection.pairs(x.record, r, func(Path, *record, *record) bool { left--; return left >= 0 }) || s.changesLinked(x.record, r) {
 		return Index{}
 	}
-	return Index{r, x.query, x.state.next(x.query.shape, x.record, r)}
+	return Index{r, x.query, x.state.next(s, x.record, r)}
 }
 
 // is reports whether the operands name the same item.

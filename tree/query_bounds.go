@@ -10,7 +10,7 @@ import (
 
 // ResultMemory returns an upper bound on the heap, in bytes, that [Query.Result] holds at one time
 // for t. It does not cover the value that [Result.Value] builds later. It takes constant time for
-// one level of maps without a pattern, and otherwise less time than the evaluation of every child.
+// one level of maps without a pattern or links, and otherwise less time than the evaluation of every child.
 //
 // It is exported for gstate's own packages.
 func (q Query) ResultMemory(t *Tree) int64 {
@@ -185,7 +185,7 @@ func (b *scratchBound) cost(n, size int64) int64 {
 
 func (q Query) scratch(t *Tree, work int) scratchBound {
 	within, b := t.root.descend(q.at), scratchBound{work: max(int64(work), 0)}
-	repeats := q.MayFollowLinks(t) || q.shape.anchored()
+	repeats := q.CoversLinks(t) || q.shape.anchored()
 	if within == nil {
 		return b
 	}
@@ -251,7 +251,7 @@ func (s *shape) hasPattern() bool {
 // It is exported for gstate's own packages.
 func (q Query) MaxWork(t *Tree) int {
 	at := t.root.descend(q.at)
-	if q.shape.anchored() || q.shape.linked(at) {
+	if q.shape.anchored() || q.shape.coversLinks(at) {
 		return math.MaxInt
 	}
 	return int(min(workBound(q.shape, at), math.MaxInt))

@@ -89,7 +89,7 @@ func (r *record) withPathKey(p Path) *record {
 // It stops and returns false if visit does.
 func (s *selection) pairs(a, b *record, visit func(p Path, x, y *record) bool) bool {
 	if s != nil && s.match != nil {
-		m := pairPatternWalker{s.match, visit}
+		m := pairPatternWalker{pattern: s.match, visit: visit}
 		return m.beneath(a, b, s.match.start(), nil)
 	}
 	return pairs(a, b, func(x, y *record) bool { return visit(nil, x, y) })
@@ -100,6 +100,8 @@ func (s *selection) pairs(a, b *record, visit func(p Path, x, y *record) bool) b
 type pairPatternWalker struct {
 	pattern pattern
 	visit   func(p Path, x, y *record) bool
+	// onlyLinks skips the items that have no link on either side.
+	onlyLinks bool
 }
 
 // beneath visits the descendants of a and b, the records at path, that may match. One of a and b
@@ -115,6 +117,9 @@ func (m *pairPatternWalker) beneath(a, b *record, at patternState, path Path) bo
 
 // item visits a child of the item at path, and its descendants that may match.
 func (m *pairPatternWalker) item(x, y *record, at patternState, path Path) bool {
+	if m.onlyLinks && !x.hasLinks() && !y.hasLinks() {
+		return true
+	}
 	key := keyOf(x, y)
 	next, matches := m.pattern.step(at, key)
 	path = append(path, key)

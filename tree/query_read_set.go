@@ -28,14 +28,23 @@ func (r *Result) Reads() []Path {
 }
 
 // MayFollowLinks reports whether evaluating q against t may follow a link. If it does not, q
-// reads the same paths as in an empty tree. It does not evaluate q.
+// reads the same paths as in an empty tree. If [Query.CoversLinks] is true, it visits the
+// children of the maps in q up to the first that reaches a link.
 //
 // It is exported for gstate's own packages.
 func (q Query) MayFollowLinks(t *Tree) bool {
+	return q.CoversLinks(t) && !q.shape.incremental(t.root.descend(q.at))
+}
+
+// CoversLinks is like [Query.MayFollowLinks], but counts every link below a map of q, including those that
+// q would reach only after a change to another field. Its time does not depend on t.
+//
+// It is exported for gstate's own packages.
+func (q Query) CoversLinks(t *Tree) bool {
 	if q.shape.anchored() {
 		return t.root.children.links > 0
 	}
-	return q.shape.linked(t.root.descend(q.at))
+	return q.shape.coversLinks(t.root.descend(q.at))
 }
 
 // staticReads returns the paths that q reads in any tree: its own path, then those read through "#".

@@ -24,8 +24,6 @@ type selection struct {
 	keyed    bool // the result is an object, by key
 	// backwards selects in descending key order. Only Find sets it, and only without order.
 	backwards bool
-	// ofGroup marks the index of a Group, for which only links in the matches count as links.
-	ofGroup bool
 }
 
 // ordering is a sort field and its direction.

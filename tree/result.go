@@ -16,12 +16,18 @@ import "slices"
 // each child, while that number times the number of children exceeds 16,777,216; a
 // sort field counts 8 times. Such a query is re-evaluated in full and is limited by
 // [MaxAfreshWork].
+//
+// A link counts only if the query reaches it: as a child of a map, in a field that the
+// filter tests, or through the sort fields or the shape of a child that passes the filter,
+// even outside the page. A link inside a whole value is not followed.
 type Result struct {
 	query Query
 	root  *part
 	// full is set instead of root if the query is not incremental (see Result). Such a result is
 	// evaluated eagerly and in full for each tree.
 	full *fullResult
+	// checked is the revision of the last tree in which all children were checked for links.
+	checked uint64
 }
 
 // MaxAfreshWork is the work limit, in the units of [Query.EvalWithin], for a
@@ -66,7 +72,7 @@ func (q Query) Result(t *Tree) *Result {
 	if !q.shape.incremental(at) {
 		return &Result{query: q, full: newFullResult(q, t.root)}
 	}
-	return &Result{query: q, root: newPart(q.shape, at)}
+	return &Result{query: q, root: newPart(q.shape, at), checked: t.Revision()}
 }
 
 // Next returns the result of the same query for the tree new. The receiver must be
@@ -75,15 +81,18 @@ func (q Query) Result(t *Tree) *Result {
 // use [Result.Equal] to check. A query that is not incremental is re-evaluated in
 // full if anything it depends on has changed.
 func (r *Result) Next(old, new *Tree) *Result {
-	a, b := old.root.descend(r.query.at), new.root.descend(r.query.at)
+	s, a, b := r.query.shape, old.root.descend(r.query.at), new.root.descend(r.query.at)
 	switch {
 	case old.root == new.root || r.full != nil && r.untouched(old, new):
 		return r
-	case r.full != nil || r.query.shape.linked(b) || r.query.shape.tooWide(b):
+	case r.full != nil || s.tooWide(b) || s.changesLinked(a, b) || r.root.sourcesLinked(s, a, b):
+		return r.query.Result(new)
+	case old.Revision() < r.checked && s.linked(b):
+		// r stands in for the equal result of an earlier tree, whose links it has not seen.
 		return r.query.Result(new)
 	}
-	if root := r.root.next(r.query.shape, a, b); root != r.root {
-		return &Result{query: r.query, root: root}
+	if root := r.root.next(s, a, b); root != r.root {
+		return &Result{query: r.query, root: root, checked: r.checked}
 	}
 	return r
 }
@@ -158,7 +167,7 @@ func (r *Result) Equal(other *Result) bool {
 
 // incremental reports whether the result of s for r can be updated incrementally.
 func (s *shape) incremental(r *record) bool {
-	return !s.anchored() && !s.overlaps(false) && !s.linked(r) && !s.tooWide(r)
+	return !s.anchored() && !s.overlaps(false) && !s.tooWide(r) && !s.linked(r)
 }
 
 // anchored reports whether s reads the root of the tree.
@@ -193,21 +202,4 @@ func (s *shape) overlaps(within bool) bool {
 		}
 	}
 	return s.each.overlaps(within)
-}
-
-// linked reports whether applying s to r may follow a link.
-func (s *shape) linked(r *record) bool {
-	switch {
-	case s == nil || r == nil:
-		return false
-	case r.isLeaf():
-		return r.isLink()
-	case s.form == formFields:
-		return slices.ContainsFunc(s.fields, func(f field) bool { return f.shape.linked(r.children.get(f.key)) })
-	case s.selection == nil && (s.form == formCount || s.form == formEach && s.each == nil):
-		return false
-	case s.selection != nil && s.selection.ofGroup:
-		return s.selection.match.hasLinksIn(r)
-	}
-	return r.children.links > 0
 }

@@ -79,8 +79,12 @@ func (o *Order) Query() Query { return o.query }
 // Update makes o hold the children in t, in time proportional to the changes since the last update.
 func (o *Order) Update(t *Tree) {
 	r, s, was := t.root.descend(o.query.at), o.query.shape, o.current.Load()
+	var checked *record
+	if was != nil {
+		checked = was.record
+	}
 	switch {
-	case r == nil || r.isLeaf() || s.linked(r) || s.tooWide(r):
+	case r == nil || r.isLeaf() || s.tooWide(r) || s.changesLinked(checked, r):
 		o.current.Store(nil)
 	case was == nil:
 		o.current.Store(&orderVersion{r, newMapState(s, r)})

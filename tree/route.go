@@ -212,7 +212,7 @@ func (r *Route) IndexQuery() Query {
 	for _, t := range r.terms.where {
 		order = append(order, ordering{by: operand{key: t.operand.key, path: t.operand.path}})
 	}
-	which := &selection{match: r.terms.match, ofGroup: r.terms.match != nil, limit: noLimit}
+	which := &selection{match: r.terms.match, limit: noLimit}
 	which.setOrder(order)
 	return Query{at: r.at, shape: &shape{form: formKeys, selection: which}}
 }

@@ -40,7 +40,7 @@ type Window struct{ Of, Wider tree.Query }
 // Of returns the inputs of query on the tree after, which the writes have made of before. It does not cover
 // operations that shift the elements of an array.
 func Of(query tree.Query, before, after *tree.Tree, writes []Write) Inputs {
-	if len(query.Reads(tree.New(), 0)) > 1 || query.MayFollowLinks(before) || query.MayFollowLinks(after) {
+	if len(query.Reads(tree.New(), 0)) > 1 || query.CoversLinks(before) || query.CoversLinks(after) {
 		reads := slices.Concat(query.Reads(before, fsm.MaxQueryWork), query.Reads(after, tree.MaxAfreshWork))
 		if reads = Fewest(reads); slices.ContainsFunc(reads, func(p tree.Path) bool { return touches(writes, p) }) {
 			return Inputs{Subtrees: reads}
@@ -53,7 +53,7 @@ func Of(query tree.Query, before, after *tree.Tree, writes []Write) Inputs {
 // OfSearch is like Of, for a query from tree.FindReads. That search has followed no link, so a link matters only
 // if another write can make the filter reach it, and it leads to a written item: the members would test the old value.
 func OfSearch(query tree.Query, after *tree.Tree, writes []Write) Inputs {
-	if query.MayFollowLinks(after) {
+	if query.CoversLinks(after) {
 		targets, err := filterTargets(query, after)
 		if err != nil || slices.ContainsFunc(targets, func(p tree.Path) bool { return touches(writes, p) }) {
 			return Inputs{Subtrees: []tree.Path{query.Path()}}
