@@ -23,36 +23,42 @@ func TestMaintainedValuesEqualTheTreeAfterEachRandomStep(t *testing.T) {
 	for seed := range uint64(tier.Pick(2, 64)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			run(t, seed, func(w *world) {
-				order := w.random.Perm(len(steps) * tier.Pick(1, 3))
-				late := w.random.IntN(len(order))
-				for n, i := range order {
-					if n == late {
-						w.observe("late")
-					}
-					if len(w.keys()) == 0 && w.random.IntN(3) > 0 {
-						w.fill()
-					}
-					steps[i%len(steps)](w)
-				}
-				if w.resets == 0 {
-					t.Error("no watch was reset")
-				}
-			})
+			run(t, seed, (*world).observe, func(w *world) { w.shuffle(steps) })
 		})
 	}
 }
 
 func TestMaintainedValuesEqualTheTreeAfterEachChangeOfTheRootsKind(t *testing.T) {
-	run(t, 0, func(w *world) {
-		for i, from := range rootKinds {
-			for _, to := range rootKinds[:i+1] {
-				w.write(from(w))
-				w.write(to(w))
-			}
-			w.write(from(w))
+	run(t, 0, (*world).observe, (*world).changeRootKinds)
+}
+
+// shuffle takes the steps in a random order, and starts more observers before one of them.
+func (w *world) shuffle(steps []func(*world)) {
+	order := w.random.Perm(len(steps) * tier.Pick(1, 3))
+	late := w.random.IntN(len(order))
+	for n, i := range order {
+		if n == late {
+			w.start(w, "late")
 		}
-	})
+		if len(w.keys()) == 0 && w.random.IntN(3) > 0 {
+			w.fill()
+		}
+		steps[i%len(steps)](w)
+	}
+	if w.resets == 0 {
+		w.t.Error("no watch was reset")
+	}
+}
+
+// changeRootKinds changes the root from each kind to each other.
+func (w *world) changeRootKinds() {
+	for i, from := range rootKinds {
+		for _, to := range rootKinds[:i+1] {
+			w.write(from(w))
+			w.write(to(w))
+		}
+		w.write(from(w))
+	}
 }
 
 var (
@@ -84,6 +90,8 @@ type world struct {
 	// log describes the steps so far.
 	log []string
 
+	// start starts a generation of observers.
+	start     func(w *world, generation string)
 	observers []*observer
 	// resets counts the resets of resumed watches.
 	resets int
@@ -94,13 +102,13 @@ type world struct {
 
 // run starts observers on an empty cluster, calls middle between a first and a last child, and empties the tree.
 // Odd seeds have no history, and catch up by snapshots.
-func run(t *testing.T, seed uint64, middle func(*world)) {
+func run(t *testing.T, seed uint64, start func(*world, string), middle func(*world)) {
 	tune := []func(*cluster.Config){}
 	if seed%2 == 1 {
 		tune = append(tune, scenarios.NoHistory, scenarios.QuickSnapshots)
 	}
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		w := &world{t: t, cluster: c, random: rand.New(rand.NewPCG(seed, 0)), hasHistory: seed%2 == 0}
+		w := &world{t: t, cluster: c, start: start, random: rand.New(rand.NewPCG(seed, 0)), hasHistory: seed%2 == 0}
 		w.writer, w.hosts = c.Node(c.Leader()), []string{c.Followers()[0], c.AddMirror()}
 		var stopWatching, stopWorking context.CancelFunc
 		w.watching, stopWatching = context.WithCancel(t.Context())
@@ -112,7 +120,7 @@ func run(t *testing.T, seed uint64, middle func(*world)) {
 		w.requireEmptyTree()
 		w.record("start")
 		w.backUp()
-		w.observe("early")
+		start(w, "early")
 		w.write(put(w.newRecord(), "a"))
 		w.write(put(w.newRecord(), "b"))
 		middle(w)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 
 	"example.com/gstate/cluster"
@@ -124,34 +125,38 @@ func (s site) watches(shape shape) {
 
 func (s site) typedWatches() {
 	for mode, options := range modes {
-		s.mapWatch("Map.Watch, "+mode, options)
+		s.entryWatch("Map.Watch, "+mode, cluster.NewMap[record](s.node, root).Watch(s.watching, options...), recordsOf)
 		refWatch[map[string]record](s, "Ref.Watch of the root, "+mode, root, options)
 		refWatch[record](s, "Ref.Watch of a child, "+mode, root.Child("a"), options)
 	}
 }
 
-func (s site) mapWatch(name string, options []cluster.WatchOption) {
-	o, copied := s.add(name), map[string]record{}
-	o.check = func(t *tree.Tree) error { return equal(copied, recordsOf(t)) }
-	apply := func(event cluster.MapEvent[record]) error {
-		if event.Whole {
-			clear(copied)
-		}
-		for _, change := range event.Changes {
-			old, was := copied[change.Key]
-			if was != change.Was || was && equal(change.Old, old) != nil {
-				return fmt.Errorf("the change is %+v, but the copy has %v", change, copied)
-			}
-			if delete(copied, change.Key); change.Is {
-				copied[change.Key] = change.New
-			}
-		}
-		return nil
+// applyEntries applies an event to a copy of a map or a group.
+func applyEntries(copied map[string]record, event cluster.MapEvent[record]) error {
+	if event.Whole {
+		clear(copied)
 	}
+	for _, change := range event.Changes {
+		old, was := copied[change.Key]
+		if was != change.Was || was && equal(change.Old, old) != nil {
+			return fmt.Errorf("the change is %+v, but the copy has %v", change, copied)
+		}
+		if delete(copied, change.Key); change.Is {
+			copied[change.Key] = change.New
+		}
+	}
+	return nil
+}
+
+type entryEvents = iter.Seq2[cluster.MapEvent[record], error]
+
+func (s site) entryWatch(name string, events entryEvents, want func(*tree.Tree) map[string]record) {
+	o, copied := s.add(name), map[string]record{}
+	o.check = func(t *tree.Tree) error { return equal(copied, want(t)) }
 	s.watchers.Go(func() {
-		for event, err := range cluster.NewMap[record](s.node, root).Watch(s.watching, options...) {
+		for event, err := range events {
 			if err == nil {
-				o.update(func() error { return apply(event) })
+				o.update(func() error { return applyEntries(copied, event) })
 			} else if !errors.Is(err, cluster.ErrWrongKind) {
 				o.fail(s.watching, err)
 			}
