@@ -1,0 +1,9 @@
+package fleet
+
+import (
+	"testing"
+
+	"example.com/gstate/cluster/internal/scenarios"
+)
+
+func TestMain(m *testing.M) { scenarios.Main(m) }
