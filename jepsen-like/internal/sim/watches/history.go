@@ -83,6 +83,7 @@ func (p *History) Tune(cfg *cluster.Config) {
 
 // Step implements world.Workload.
 func (p *History) Step(c *world.Client, n world.Node) {
+	p.crowds.ensure(n)
 	// The absence should end while the faults last. It begins some revisions into the run.
 	goal := p.absence + p.absence/8
 	due := min(goal, uint64(float64(goal)*1.5*c.Clock().Seconds()/c.World.Run.Virtual.Seconds()))

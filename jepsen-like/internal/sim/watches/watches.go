@@ -19,12 +19,14 @@ var watchedQueries = []tree.Query{
 	watchedQuery(`{"_": 1, "where": {"on": true}, "keyed": true}`),
 	watchedQuery(`{"_": {"n": 1, "more": {"_": "$key"}}, "order": [{"desc": "n"}], "limit": 3}`),
 	watchedQuery(`{"_": "$count", "where": {"n": {">": 1}}}`),
+	watchedQuery(`{"_": 1, "where": {"n": 0}, "keyed": true}`),
+	watchedQuery(`{"_": {"n": 1, "on": 1}, "where": {"n": {"in": [1, 2]}}, "order": [{"desc": "n"}], "limit": 2}`),
 	watchedQuery(`{"0": 1, "1": {"more": {"_": "$count"}}, "none": 1}`),
 	watchedQuery(`{"2": {"#": {"beside": 1}}}`),
 }
 
 // The first readsAll queries read everything at their path.
-const readsAll = 6
+const readsAll = 8
 
 // itemsWatched is small, so that most writes affect most queries.
 const itemsWatched = 6
@@ -45,6 +47,7 @@ func watchedQuery(text string) tree.Query {
 type Workload struct {
 	entries entries
 	streams []*stream
+	crowds  crowds
 	mu      sync.Mutex
 	// free are the streams that no client is reading.
 	free []*stream
@@ -112,6 +115,7 @@ func (w *Workload) Tune(cfg *cluster.Config) {
 
 // Step implements world.Workload.
 func (w *Workload) Step(c *world.Client, n world.Node) {
+	w.crowds.ensure(n)
 	if c.Choose("watch", 1, 7) > 0 {
 		w.write(c, n)
 		return
@@ -273,6 +277,7 @@ func (w *Workload) ReadBack(c *world.Client, n world.Node) {
 		c.Find("node %s serves no read after the faults were healed: %v", c.Home, err)
 		return
 	}
+	w.crowds.ensure(n)
 	w.ends = append(w.ends, finalTree{of: c.Home, state: state})
 	for _, s := range w.streams {
 		s.follow(ctx, c, n, func(e received) bool { return !e.Synced })
