@@ -262,7 +262,7 @@ func (a attempt) final(ctx context.Context) bool {
 
 const (
 	// writeRetries is how often a write whose response was lost is repeated, at all addresses. The pause
-	// before each repetition grows by retryDelay.
+	// before each repetition grows by about retryDelay.
 	writeRetries, retryDelay = 4, 200 * time.Millisecond
 	// keylessPeriod is how long writes have no key after a cluster has rejected one for its feature level.
 	keylessPeriod = time.Minute
@@ -292,7 +292,7 @@ func (c *Client) write(ctx context.Context, r request, deadline time.Time) attem
 	}
 	r = r.repetition(since)
 	for n := range time.Duration(writeRetries) {
-		if time.Until(deadline) <= n*retryDelay || !pause(ctx, n*retryDelay) {
+		if delay := jittered(n * retryDelay); time.Until(deadline) <= delay || !pause(ctx, delay) {
 			break
 		}
 		again := c.hedge(ctx, r, deadline, hedgeDelay)

@@ -63,7 +63,7 @@ func (c *Client) Acquire(ctx context.Context, path tree.Path, ttl time.Duration,
 		case r.onRejoin != nil:
 			r.onRejoin()
 		}
-		pause(ctx, retryDelay)
+		pause(ctx, jittered(retryDelay))
 	}
 }
 
@@ -99,7 +99,7 @@ func (c *Client) awaitTurn(ctx context.Context, r request, w *lockqueue.Waiter, 
 		}
 		queued := errors.Is(err, ErrResponseLost) || errors.Is(err, ErrOutcomeUnknown) || w.Token != 0 && !IsDefinitive(err)
 		overdue := last && time.Since(began)-*r.maxWait > c.timeout
-		if !queued || overdue || time.Until(giveUp) < retryDelay || !pause(ctx, retryDelay) {
+		if !queued || overdue || time.Until(giveUp) < retryDelay || !pause(ctx, jittered(retryDelay)) {
 			return sent, err
 		}
 	}

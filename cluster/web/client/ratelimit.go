@@ -21,6 +21,9 @@ const (
 	minRetryBudget = 250 * time.Millisecond
 )
 
+// jittered returns a random duration within a quarter of d, so that clients that have failed together do not retry together.
+func jittered(d time.Duration) time.Duration { return d - d/4 + rand.N(d/2+1) }
+
 // open sends r and returns a successful response, whose body the caller must close. It repeats a request
 // that a rate limit has rejected, for as long as budget allows the required wait.
 func (c *Client) open(ctx context.Context, base string, r request, budget time.Duration) (*http.Response, error) {

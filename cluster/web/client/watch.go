@@ -45,6 +45,8 @@ const (
 // event, so are unreachable nodes, and busy ones with a growing delay: a node that is short of
 // memory ends watches. To continue after an error, pass the last revision to [Since].
 //
+// Each attempt follows a random pause, so that the clients of a lost node do not return together.
+//
 // If the cluster was bootstrapped again meanwhile, so that it has another [api.Status].Identity, the
 // next event has Reset set, and its revision may be lower. If the cluster's history was rolled
 // back, as when all members restart from older copies of their disks, RolledBack is set too.
@@ -79,7 +81,7 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 		at, order, giveUp := position{every: every}, c.order(), time.Now().Add(c.timeout)
 		var failed unreachableError
 		for n, backoff := 0, reconnectDelay; len(failed) < len(order); n++ {
-			received, delay := false, reconnectDelay
+			received, delay := false, jittered(reconnectDelay)
 			err := c.stream(ctx, c.bases[order[n%len(order)]], at.resume(r), func(e event) bool {
 				received = true
 				return !at.advance(e) || yield(e.Event, nil)
@@ -92,6 +94,7 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 				return
 			case received:
 				failed, giveUp, backoff = nil, time.Now().Add(c.timeout), reconnectDelay
+				delay = rand.N(reconnectDelay) // another node is probably ready
 			default:
 				failed = append(failed, err)
 			}
@@ -100,7 +103,7 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 			case at.since != nil && errors.Is(failed, ErrBusy):
 				// The jitter spreads out the watches that a node has ended together.
 				backoff = min(2*backoff, maxBusyDelay)
-				failed, delay = nil, max(backoff/2+rand.N(backoff/2), retryAfter(failed))
+				failed, delay = nil, max(backoff/2+rand.N(backoff/2), retryAfter(failed)+rand.N(retryJitter))
 			case at.since != nil, errors.Is(failed, ErrNoLeader), errors.Is(failed, errResolving):
 				failed = nil
 			}
