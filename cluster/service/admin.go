@@ -42,6 +42,8 @@ type Admin struct {
 	Page PageMode
 	// CORSOrigins is as in [web.Config].
 	CORSOrigins []string
+	// MaxWatches and MaxQueryWork are as in [web.Config], and have the same defaults.
+	MaxWatches, MaxQueryWork int
 }
 
 // FullAccess is the [web.Rights] of a caller that may do anything.
@@ -54,7 +56,7 @@ func (a Admin) Handler(node web.Node) http.Handler {
 	if mode == PageRead {
 		authorize = page.ReadOnly(authorize)
 	}
-	api := web.Handler(node, web.Config{Authorize: authorize, CORSOrigins: a.CORSOrigins})
+	api := web.Handler(node, web.Config{Authorize: authorize, CORSOrigins: a.CORSOrigins, MaxWatches: a.MaxWatches, MaxQueryWork: a.MaxQueryWork})
 	if mode == PageOff {
 		return api
 	}

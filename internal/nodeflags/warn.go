@@ -119,7 +119,7 @@ func (c *Node) whyIgnored(variable string) string {
 	switch name {
 	case "HTTP", "ADDR", "TOKEN", "TOKEN_FILE", "TIMEOUT", "LOCK_PATH", "LOCK_TOKEN": // for service.Run and for the CLI
 		return ""
-	case "CONFIG", "POLICY", "INSECURE_ANONYMOUS", "PAGE", "CORS_ORIGIN", "COUCH":
+	case "CONFIG", "POLICY", "INSECURE_ANONYMOUS", "PAGE", "CORS_ORIGIN", "COUCH", "MAX_WATCHES", "MAX_CONNECTIONS", "MAX_QUERY_WORK":
 		if !c.OnlyEnvironment {
 			return ""
 		}

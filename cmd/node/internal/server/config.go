@@ -23,6 +23,7 @@ type runConfig struct {
 	page        service.PageMode
 	origins     []string
 	security    securityFlags
+	limits      limitFlags
 	logLevel    string
 	logJSON     bool
 	file        string
@@ -46,6 +47,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.Var(nodeflags.Choice(&c.page, "mode", service.PageRead, service.PageWrite, service.PageOff), "page", "mode of the web UI at /: read, write or off")
 	flags.StringSliceVar(&c.origins, "cors-origin", nil, "`origin`s whose pages may use the HTTP API from a browser, such as https://app.example.com (default: none)")
 	flags.StringVar(&c.couch, "couch", "", "`address` to serve the CouchDB API on, such as 127.0.0.1:5984 (default: disabled)")
+	c.limits.register(flags)
 	c.security.register(flags)
 	flags.StringVar(&c.logLevel, "log-level", "info",
 		"minimum log `level`: trace, debug, info, warn, error or off")
@@ -96,7 +98,7 @@ func (c *runConfig) fill(cmd *cobra.Command, settings []string) error {
 		nodeflags.OnLoopback(&c.couch)
 	}
 	// Only run needs the backup stores. The other commands may lack their credentials.
-	if err := cmp.Or(c.Complete(cli.Extensions(), cmd.Name() == "run"), c.security.check()); err != nil {
+	if err := cmp.Or(c.Complete(cli.Extensions(), cmd.Name() == "run"), c.security.check(), c.limits.check()); err != nil {
 		return cli.Usagef(cmd, "%w", err)
 	}
 	logger := c.logger(cmd.ErrOrStderr())

@@ -106,7 +106,7 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	}
 	forPages := security
 	forPages.origins = config.origins // the CouchDB port has no CORS
-	server, middleware := newServer(forPages, httpserver.Connections(config.Config), logger.Named("http"))
+	server, middleware := newServer(forPages, config.limits.connectionLimit(config.Config), logger.Named("http"))
 	couchAPI := newCouchPort(security, config)
 	err = service.Run(ctx, config.Config, service.Options{
 		Server: server, Listener: listeners[0], Middleware: middleware, DrainDelay: -1, ShutdownTimeout: ShutdownTimeout,
@@ -137,7 +137,7 @@ func (c *runConfig) admin(authorize func(*http.Request) (web.Rights, error)) ser
 	if authorize == nil {
 		authorize = func(*http.Request) (web.Rights, error) { return service.FullAccess, nil }
 	}
-	return service.Admin{Authorize: authorize, Page: c.page, CORSOrigins: c.origins}
+	return service.Admin{Authorize: authorize, Page: c.page, CORSOrigins: c.origins, MaxWatches: c.limits.watches, MaxQueryWork: c.limits.queryWork}
 }
 
 // newServer returns an HTTP server for a node, and the middleware that must wrap its handler before it
