@@ -199,3 +199,23 @@ func TestAnEventSourceGetsAResetFromARecreatedCluster(t *testing.T) {
 		}
 	})
 }
+
+func TestEventSourcesGetDifferentReconnectionTimes(t *testing.T) {
+	onReal(t, func(t *testing.T, node web.Node) {
+		client, times := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})}), make(map[int]bool)
+		for range 20 {
+			w := watch(t, client, "/v1/watch?path=users.anna.age", http.Header{"Accept": {"text/event-stream"}})
+			w.frame() // the event
+			w.frame() // its position
+			var milliseconds int
+			if _, err := fmt.Sscanf(w.frame(), "retry: %d\n", &milliseconds); err != nil || milliseconds < 2000 || milliseconds >= 5000 {
+				t.Fatalf("the reconnection time is %d ms: %v", milliseconds, err)
+			}
+			times[milliseconds] = true
+			w.disconnect()
+		}
+		if len(times) < 10 {
+			t.Errorf("20 streams have only the times %v", times)
+		}
+	})
+}

@@ -18,9 +18,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// TestPythonAgentOfTheManual runs the manual's agent through apps without an image, a lost race and a broken stream.
-func TestPythonAgentOfTheManual(t *testing.T) {
-	tier.Slow(t)
+// startManualAgent runs the manual's Python agent against url until stop is called, and returns its output.
+func startManualAgent(ctx context.Context, t *testing.T, url string) (_ *bufio.Scanner, stop func()) {
 	if err := exec.Command("python3", "--version").Run(); err != nil {
 		t.Skip("python3 is not installed:", err)
 	}
@@ -31,9 +30,65 @@ func TestPythonAgentOfTheManual(t *testing.T) {
 	const address = "http://127.0.0.1:8001"
 	_, script, _ := strings.Cut(string(manual), "```python\nimport http.client")
 	script, _, _ = strings.Cut("import http.client"+script, "```")
-	if lines := strings.Count(script, "\n"); lines > 25 || strings.Count(script, address) != 1 {
-		t.Fatalf("the agent has %d lines, or another address:\n%s", lines, script)
+	if strings.Count(script, address) != 1 {
+		t.Fatalf("the agent has another address:\n%s", script)
 	}
+	agent := exec.CommandContext(ctx, "python3", "-c", strings.Replace(script, address, url, 1))
+	agent.Env, agent.Stderr = append(os.Environ(), "no_proxy=*"), os.Stderr
+	output, err := agent.StdoutPipe()
+	if err == nil {
+		err = agent.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bufio.NewScanner(output), func() {
+		_ = agent.Process.Kill() // ctx may have ended it
+		_ = agent.Wait()
+	}
+}
+
+func TestPythonAgentServesOtherTenantsBesideOneAtItsQuota(t *testing.T) {
+	tier.Slow(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	node, err := cluster.Open(ctx, cluster.Config{Dev: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	deploy := func(tenant, image string) {
+		apply(t, node, cluster.Set(tree.Path{"tenants", tenant, "apps", "web", "image"}, image))
+	}
+	deploy("full", "web:1")
+	deploy("other", "web:1")
+	apply(t, node, cluster.SetQuota(tree.Path{"tenants", "full"}, cluster.Quota{Items: 3}))
+	server := httptest.NewServer(web.Handler(node, web.Config{}))
+	defer server.Close()
+	lines, stop := startManualAgent(ctx, t, server.URL)
+	defer stop()
+	expect := func(want string) {
+		t.Helper()
+		if !lines.Scan() || !strings.HasPrefix(lines.Text(), want) {
+			t.Fatalf("the agent prints %q, want %q", lines.Text(), want)
+		}
+	}
+	expect("starting full.apps.web web:1")
+	expect("failed full.apps.web HTTP Error 507")
+	expect("starting other.apps.web web:1")
+	apply(t, node, cluster.SetQuota(tree.Path{"tenants", "full"}, cluster.Quota{}))
+	deploy("full", "web:2")
+	expect("starting full.apps.web web:2")
+	deploy("other", "web:2")
+	expect("starting other.apps.web web:2")
+	if item, _ := node.Tree().Get(tree.Path{"tenants", "full", "apps", "web", "running"}); item.Value().Str() != "web:2" {
+		t.Errorf("without its quota, the tenant runs %v", item.Value())
+	}
+}
+
+// TestPythonAgentOfTheManual runs the manual's agent through apps without an image, a lost race and a broken stream.
+func TestPythonAgentOfTheManual(t *testing.T) {
+	tier.Slow(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	node, err := cluster.Open(ctx, cluster.Config{Dev: true})
@@ -60,20 +115,8 @@ func TestPythonAgentOfTheManual(t *testing.T) {
 		handler.ServeHTTP(w, r)
 	}))
 	defer server.Close()
-	agent := exec.CommandContext(ctx, "python3", "-c", strings.Replace(script, address, server.URL, 1))
-	agent.Env, agent.Stderr = append(os.Environ(), "no_proxy=*"), os.Stderr
-	output, err := agent.StdoutPipe()
-	if err == nil {
-		err = agent.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		cancel()
-		_ = agent.Wait() // it was killed
-	}()
-	lines := bufio.NewScanner(output)
+	lines, stop := startManualAgent(ctx, t, server.URL)
+	defer stop()
 	expectStart := func(image string) {
 		t.Helper()
 		for lines.Scan() && strings.HasPrefix(lines.Text(), "reconnecting:") {

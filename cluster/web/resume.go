@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 
@@ -63,6 +64,20 @@ func (h *handler) neverIssued(ctx context.Context, revision uint64) bool {
 // isEventSource reports whether the request is as an EventSource sends it. Such a client cannot send
 // the identity header, and returns only the id of its last event.
 func (c *call) isEventSource() bool { return c.r.Header.Get("Accept") == api.EventStreamType }
+
+// The range of an EventSource's reconnection time, in milliseconds. It stays near the browsers' own few
+// seconds, because an EventSource gives up if it returns before a proxy has found another node.
+const minRetryMillis, maxRetryMillis = 2000, 5000
+
+// withRetry adds a block with a random reconnection time to a frame, so that the browsers which lose a
+// node together do not return together.
+func withRetry(frame content) content {
+	millis := minRetryMillis + rand.Uint64N(maxRetryMillis-minRetryMillis)
+	return func(j *jsonWriter) {
+		frame(j)
+		j.text("retry: ").number(millis).text("\n\n")
+	}
+}
 
 // timeSeparator precedes the time in an event ID. No identity contains it, and a URL need not escape it.
 const timeSeparator = "~"

@@ -16,12 +16,15 @@ import (
 )
 
 // stream is a response of server-sent events (SSE). Two goroutines write to it: the request's goroutine
-// and the keep-alive goroutine.
+// and, for a moment, that of the keep-alive timer.
 type stream struct {
-	w             http.ResponseWriter
-	cfg           Config
-	control       *http.ResponseController
-	keepAliveDone sync.WaitGroup
+	w       http.ResponseWriter
+	cfg     Config
+	control *http.ResponseController
+	// timer sends the keep-alive comments. A waiting goroutine would cost each stream a stack. It is nil
+	// unless the stream is open, and timerMu guards it.
+	timer   *time.Timer
+	timerMu sync.Mutex
 	// opened reports whether the response is committed to be a stream. Only the request's goroutine accesses it.
 	opened bool
 	// turn is a lock that guards w and control while a frame is written. A client can prolong a write by
@@ -59,30 +62,45 @@ func setStreamHeader(header http.Header) {
 	header.Set("X-Accel-Buffering", "no")
 }
 
-// open sets the header and starts the keep-alive goroutine, unless it has done so already. The goroutine
-// runs until ctx is done or a write fails, and then calls cancel.
+// open sets the header and starts the keep-alive comments, unless it has done so already. They continue
+// until close. If one cannot be written, the stream calls cancel.
 //
 // The header is sent with the first frame. A flush before any write would bypass middleware that
 // completes the header in Write, as for compression.
-func (s *stream) open(ctx context.Context, cancel context.CancelFunc) {
+func (s *stream) open(cancel context.CancelFunc) {
 	if s.opened {
 		return
 	}
 	s.opened = true
 	setStreamHeader(s.w.Header())
-	s.keepAliveDone.Go(func() {
-		defer cancel()
-		for tick := time.Tick(s.cfg.KeepAlive); ; {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick:
-				if s.keepAlive() != nil {
-					return
-				}
-			}
+	s.timerMu.Lock()
+	defer s.timerMu.Unlock()
+	s.timer = time.AfterFunc(s.cfg.KeepAlive, func() {
+		if s.rearm() && s.keepAlive() != nil {
+			cancel()
 		}
 	})
+}
+
+// rearm schedules the next keep-alive comment, and reports whether the stream is still open.
+func (s *stream) rearm() bool {
+	s.timerMu.Lock()
+	defer s.timerMu.Unlock()
+	if s.timer != nil {
+		s.timer.Reset(s.cfg.KeepAlive)
+	}
+	return s.timer != nil
+}
+
+// close waits for a keep-alive comment that is being written. Nothing uses the ResponseWriter afterwards.
+func (s *stream) close() {
+	s.turn <- struct{}{} // never released
+	s.timerMu.Lock()
+	defer s.timerMu.Unlock()
+	if s.timer != nil {
+		s.timer.Stop()
+		s.timer = nil
+	}
 }
 
 // permanentErrors lists the errors after which a client must not simply reconnect.

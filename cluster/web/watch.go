@@ -108,7 +108,7 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 func (h *handler) follow(c *call, query tree.Query, since *cluster.Position, reset bool) error {
 	ctx, cancel := context.WithCancel(c.r.Context())
 	out := newStream(c.w, h.cfg, h.framing)
-	defer out.keepAliveDone.Wait()
+	defer out.close()
 	defer cancel()
 	encoder := &eventEncoder{
 		resumed: since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
@@ -129,12 +129,16 @@ func (h *handler) follow(c *call, query tree.Query, since *cluster.Position, res
 			err = h.authorizeWatch(c, query, event.Reads())
 		}
 		var frame content
+		first := !out.opened
 		if err == nil {
-			out.open(ctx, cancel)
+			out.open(cancel)
 			frame, err = h.frame(ctx, c, encoder, event)
 		}
 		if err == nil {
-			err = out.send(ctx, withPosition(frame, event.Position()))
+			if frame = withPosition(frame, event.Position()); first && c.isEventSource() {
+				frame = withRetry(frame)
+			}
+			err = out.send(ctx, frame)
 		}
 		if err != nil {
 			return out.end(err)
