@@ -58,6 +58,9 @@
 //	mirrors       -mirrors processes that copy -items items, for gstate and etcd: time until
 //	              one is ready and until all are, elections and the members' peak memory
 //	              meanwhile, idle CPU use, and time from issuing a write until all have seen it
+//	fleet         -agents network clients that each watch their own records, for gstate and etcd:
+//	              time and memory to start them, time from a write to its agent, and time until
+//	              the agents of a killed member have resumed
 //	endurance     growth of heap, goroutines and files under 256 writers, and the number of
 //	              Raft terms; use -time 10m
 //
@@ -73,6 +76,6 @@
 // their standard input closes, and proxy.go delays the traffic between them. worker.go and
 // worker_*.go serve the parent's requests inside a process, and profile.go profiles it. The
 // experiments are in experiment.go, delay.go, workloads.go, contention.go, watch.go, failover.go,
-// catchup.go, resources.go and mirrors.go. results.go writes the output, and
+// catchup.go, resources.go, mirrors.go and agents.go. results.go writes the output, and
 // compares it with an earlier run.
 package main

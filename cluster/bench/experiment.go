@@ -22,6 +22,8 @@ type Options struct {
 	Items    int
 	// Mirrors is the number of mirrors in the experiment of that name.
 	Mirrors int
+	// Fleet is the size of the experiment of that name.
+	Fleet FleetSize
 	// Places are the entries of placeNames at which writers run.
 	Places []string
 	// RoundTrip is the round-trip time between nodes in a delayed experiment.
@@ -75,6 +77,7 @@ func experiments() []experiment {
 		{name: "records", run: records},
 		{name: "nested records", run: nestedRecords},
 		{name: "mirrors", run: mirrors},
+		{name: "fleet", run: agentFleet},
 		{name: "endurance", run: endurance},
 	}, wideExperiments()...)
 }

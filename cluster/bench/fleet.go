@@ -34,7 +34,7 @@ type fleet struct {
 	clients    []string
 	// proxies delay the traffic to each node. They are nil unless the experiment has a link delay.
 	proxies []*delayProxy
-	// processes has the members, and then the mirrors. A killed one is nil.
+	// processes has the members, and then the mirrors or the agents. A killed one is nil.
 	processes []*process
 	// profiler is nil unless profiles were requested.
 	profiler *profiler

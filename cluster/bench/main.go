@@ -69,6 +69,9 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	flags.IntVar(&p.rounds, "rounds", 5, "number of measurements of each system")
 	flags.IntVar(&p.options.Items, "items", 200_000, "number of items in the memory, records, nested records, clean restart and mirrors experiments; overwrites, ttl and api use at most 10,000, and those with wide records a tenth")
 	flags.IntVar(&p.options.Mirrors, "mirrors", 50, "number of processes in the mirrors experiment")
+	flags.IntVar(&p.options.Fleet.Agents, "agents", 10_000, "number of watchers in the fleet experiment")
+	flags.IntVar(&p.options.Fleet.AppsPerAgent, "agent-records", 10, "number of records of each watcher in the fleet experiment")
+	flags.IntVar(&p.options.Fleet.Rate, "rate", 1000, "writes per second in the fleet experiment")
 	flags.DurationVar(&p.options.Duration, "time", 4*time.Second, "duration of each load")
 	flags.DurationVar(&p.options.RoundTrip, "rtt", 2*time.Millisecond, "round-trip time between nodes in the experiments with a delay")
 	flags.StringVar(&p.out, "out", "results", "directory for results.json, table.md and the plots")
@@ -82,6 +85,9 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	}
 	if p.rounds < 1 || p.options.Duration <= 0 || p.options.Items < 1 || p.options.Mirrors < 1 {
 		return p, errors.New("-rounds, -time, -items and -mirrors must be positive")
+	}
+	if size := p.options.Fleet; size.Agents < nodes || size.AppsPerAgent < 1 || size.Rate < 1 {
+		return p, fmt.Errorf("-agents must be at least %d, and -agent-records and -rate must be positive", nodes)
 	}
 	if p.options.RoundTrip <= 0 {
 		return p, errors.New("-rtt must be positive")

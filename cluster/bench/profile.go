@@ -71,6 +71,25 @@ func (f *fleet) startProfiles(ctx context.Context, numbers []int, load Load) (st
 	return stop, nil
 }
 
+// profiled calls work, and profiles the given processes meanwhile if that was requested.
+func (f *fleet) profiled(ctx context.Context, name string, numbers []int, work func() error) (err error) {
+	if f.profiler == nil {
+		return work()
+	}
+	dir, err := filepath.Abs(f.profiler.dir)
+	if err != nil {
+		return err
+	}
+	for _, number := range numbers {
+		profile := Profile{Prefix: filepath.Join(dir, fmt.Sprintf("%s.n%d", name, number)), Trace: f.profiler.trace}
+		if err := f.call(ctx, number, "StartProfile", profile, new(struct{})); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, f.call(ctx, number, "StopProfile", struct{}{}, new(struct{}))) }()
+	}
+	return work()
+}
+
 // Profile is a request to profile a node.
 type Profile struct {
 	// Prefix is the path of the files, without their extensions.

@@ -60,6 +60,9 @@ type Worker struct {
 	workloads map[string]operation
 	// stopProfile ends the running profile, and is nil if there is none.
 	stopProfile func() error
+	// agents is set by StartAgents, and stopAppWrites by StartAppWrites.
+	agents        []*agent
+	stopAppWrites func() error
 }
 
 // NodeSpec names a system and one of its nodes; see [system.Node].
@@ -110,11 +113,14 @@ func (w *Worker) OpenMirror(p NodeSpec, opened *Opened) error {
 // readyPollInterval separates two checks of a node that is not ready yet.
 const readyPollInterval = 20 * time.Millisecond
 
+// settledKey is the key that Settle writes.
+const settledKey = "settled"
+
 // Settle blocks until the node is ready: it has applied an acknowledged write.
 func (w *Worker) Settle(struct{}, *struct{}) error {
 	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 	defer cancel()
-	const key, value = "settled", "yes"
+	const key, value = settledKey, "yes"
 	for {
 		err := w.member.Write(ctx, key, value)
 		if errors.Is(err, system.ErrNotLeader) {

@@ -31,7 +31,7 @@ type Client interface {
 	Close() error
 }
 
-// gstateClient also owns the HTTP server that it calls, because a member has none of its own.
+// gstateClient calls members over HTTP. That of Connect also owns the server, because a member has none of its own.
 type gstateClient struct {
 	client  *client.Client
 	server  *http.Server
@@ -67,6 +67,9 @@ func (c *gstateClient) Read(ctx context.Context, key string) (value string, err 
 func (c *gstateClient) Close() error {
 	defer c.serving.Wait()
 	c.client.Close()
+	if c.server == nil {
+		return nil
+	}
 	return c.server.Close()
 }
 
