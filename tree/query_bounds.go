@@ -84,7 +84,8 @@ func mapBound(s *shape, r *record) int64 {
 	} else if nested {
 		all = 0
 		for child := range r.children.all() {
-			if which == nil || which.where.holds(nil, child) {
+			// r may be inside a match that fails its filter, where the query reaches no link.
+			if passed, linked := which.filter(child); passed != nil || linked {
 				add(child, 0)
 			}
 		}

@@ -50,7 +50,7 @@ func TestResultsAndIndexesAmongLinksMatchEval(t *testing.T) {
 		for range 6 {
 			must(t, e.Set(at.Child(d.key()), d.sparseValue(2)))
 		}
-		q, err := NewQuery(d.clauses(1))
+		q, err := NewQuery(d.clauses(1 + int(seed%2)))
 		must(t, err)
 		indexQuery, err := IndexQuery(at, d.key())
 		must(t, err)
@@ -162,5 +162,15 @@ func TestAResultContinuesFromAnEarlierTreeWithALink(t *testing.T) {
 	got, _ := q.Result(e.Tree()).Next(old, now).Value()
 	if want, _ := q.Eval(now); !got.Equal(want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestResultMemoryEvaluatesNoLinkInARejectedMatch(t *testing.T) {
+	e := New().Edit()
+	must(t, e.Set(Path{"tenants", "a", "apps", "x", "owner"}, LinkValue(Path{"users", "anna"})))
+	q := query(t, `{"match": "tenants.*", "where": {"active": true},
+		"_": {"apps": {"where": {"owner": "anna"}, "_": {"pods": {"_": 1, "limit": 3}}}}}`)
+	if size, _ := q.Result(e.Tree()).Memory(); q.ResultMemory(e.Tree()) < size {
+		t.Errorf("the bound is below the result's %d bytes", size)
 	}
 }
