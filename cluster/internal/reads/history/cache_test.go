@@ -1,6 +1,7 @@
 package history
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/fsm"
@@ -136,6 +139,57 @@ func TestCacheYieldsToOtherWork(t *testing.T) {
 		began := time.Now()
 		if err := c.Account.Begin().Reserve(t.Context(), account.Queries, crowdCapacity/2); err != nil || time.Since(began) > 2*sweepInterval {
 			t.Errorf("a query waited %v for the cache's memory: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestAccountShedsTheCacheRepeatedly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrowd(t, 100, false)
+		c.Account = account.New(crowdCapacity, c.Applied)
+		c.cache.account = c.Account
+		for round := range uint64(2) {
+			c.checkReplay(1, nil)
+			time.Sleep(cacheTime/2 + sweepInterval/3) // between two sweeps, so only shedding can empty the cache
+			job := c.Account.Begin()
+			job.Charge(account.Queries, 2*crowdCapacity)
+			ctx, cancel := context.WithCancel(t.Context())
+			go c.Account.Run(ctx, account.MonitorOptions{StateLimit: crowdCapacity, Log: hclog.NewNullLogger()})
+			time.Sleep(time.Millisecond)
+			if shed := c.Account.Stats().Shed; shed != round+1 || c.held() != 0 || c.cached(c.source.revision()) != nil {
+				t.Errorf("round %d: %d jobs were shed, and the cache has %d bytes", round, shed, c.held())
+			}
+			cancel()
+			job.End()
+		}
+	})
+}
+
+func TestStoredSegmentIsLoadedWhileOthersWaitForAPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, other := newNode(t, inMemory()), newNode(t, inMemory())
+		n.peers["other"] = other
+		other.down.Store(true)
+		s := newSource(t)
+		for i := range 20 {
+			s.do(fsm.Operation{Kind: fsm.OpPut, Path: recordPath(i), Value: tree.IntValue(1)})
+		}
+		n.install(s.states[19])
+		n.apply(s.states[20])
+		n.store.Sync()
+		load := func(revision uint64) error {
+			ctx, session := n.Begin(t.Context())
+			defer session.End()
+			_, err := session.sharedSegment(ctx, revision, new(session.NewReservation()))
+			return err
+		}
+		for revision := range uint64(10) {
+			go func() { _ = load(1 + revision) }()
+		}
+		synctest.Wait()
+		began := time.Now()
+		if err := load(20); err != nil || time.Since(began) > 0 {
+			t.Errorf("loading a stored segment took %v: %v", time.Since(began), err)
 		}
 	})
 }

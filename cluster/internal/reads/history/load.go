@@ -9,6 +9,12 @@ import (
 // therefore load one at a time. A turn ends after nearTurn, because its reader may be waiting for a peer or for memory.
 const nearRevisions, nearTurn = 1 << 14, 250 * time.Millisecond
 
+// nearBlock identifies such a turn. Readers of the node's own files do not wait behind those that need a peer.
+type nearBlock struct {
+	number uint64
+	stored bool
+}
+
 // cached returns the cache's segment with a change, or nil. The cache serves nothing that the node reports as gone.
 func (r *Reader) cached(revision uint64) *segment { return r.cache.find(revision, r.retained()) }
 
@@ -56,7 +62,7 @@ func (s *Session) sharedSegment(ctx context.Context, revision uint64, memory *Re
 	if err := memory.Grow(ctx, size); err != nil {
 		return nil, err
 	}
-	endNear := s.loadingNear.take(ctx, revision/nearRevisions)
+	endNear := s.loadingNear.take(ctx, nearBlock{revision / nearRevisions, stored})
 	defer endNear()
 	defer time.AfterFunc(nearTurn, endNear).Stop()
 	if seg, err := s.claimSegment(ctx, revision, memory, func() { endNear(); end() }); seg != nil || err != nil {

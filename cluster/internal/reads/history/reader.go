@@ -58,9 +58,10 @@ type Reader struct {
 	segments  shared[segment]
 	rewinding turns[string]
 	// loading has a turn for each revision, and loadingNear for each block of nearRevisions.
-	loading, loadingNear turns[uint64]
-	cache                cache
-	bookmarks            bookmarks
+	loading     turns[uint64]
+	loadingNear turns[nearBlock]
+	cache       cache
+	bookmarks   bookmarks
 	// remote is the result of the last survey, or what a mirror's member has reported.
 	remote atomic.Pointer[Reach]
 }
