@@ -38,7 +38,13 @@ func expelledPaths(events ...cluster.Event) (paths []string) {
 }
 
 func TestIdleWatchesDoNotGrowWithTheExpiriesOfOthers(t *testing.T) {
-	users, others := tier.Pick(10, 400), tier.Pick(200, 4200)
+	t.Run("unrouted", func(t *testing.T) { checkGrowthOfIdleWatches(t, 8, 0) })
+	// A router keeps 8 KiB of departures for each route.
+	t.Run("routed", func(t *testing.T) { checkGrowthOfIdleWatches(t, tier.Pick(16, 400), 8<<10) })
+}
+
+func checkGrowthOfIdleWatches(t *testing.T, users, bytesPerWatch int) {
+	others := tier.Pick(200, 4200)
 	inEachMode(t, func(t *testing.T, node *cluster.Node, options []cluster.WatchOption) {
 		scenarios.MustApply(t, node, cluster.Put(tree.Path{"sessions", "lasting"}, session{"other"}))
 		var watchers []*scenarios.Watcher
@@ -54,7 +60,7 @@ func TestIdleWatchesDoNotGrowWithTheExpiriesOfOthers(t *testing.T) {
 			scenarios.MustApply(t, node, ops...)
 		}
 		time.Sleep(5 * time.Second)
-		if after := node.WorkMemory().Watches; after != before {
+		if after := node.WorkMemory().Watches; after < before || int(after-before) > users*bytesPerWatch {
 			t.Errorf("the idle watches have grown from %d to %d bytes", before, after)
 		}
 		var ops []cluster.Op
