@@ -25,6 +25,9 @@ type ReconcilerConfig struct {
 	Resync time.Duration
 	// Workers is the greatest number of concurrent calls on this instance. The default is 16.
 	Workers int
+	// Timeout ends a call's context that long after the call began. The call keeps its worker until it returns, and its
+	// result counts as usual. To record a timeout in the entry, write with another context. The default is no limit.
+	Timeout time.Duration
 	// Grace is how long running calls may continue once the context of Run is done or their partition is to move.
 	// The default is [DefaultJobGrace], and a negative value means that their contexts are canceled at once.
 	Grace time.Duration
@@ -80,7 +83,7 @@ func (s entrySet) rootIn(t *tree.Tree) tree.Item {
 
 // NewReconciler returns a reconciler for entries, which is a [cluster.Map] or a [cluster.Group]. It stores its partitions at
 // path, which must not be used for anything else. It does not contact the cluster. It fails as [NewPartitions] does, and with
-// [cluster.ErrInvalid] if Resync or Workers is negative, or if path could contain an entry or be inside one.
+// [cluster.ErrInvalid] if Resync, Workers or Timeout is negative, or if path could contain an entry or be inside one.
 func NewReconciler[T any](node Node, path tree.Path, entries cluster.Collection[T], cfg ReconcilerConfig) (*Reconciler[T], error) {
 	cfg.Partitions.Count = cmp.Or(cfg.Partitions.Count, DefaultSupervisorPartitions)
 	partitions, err := NewPartitions(node, path, cfg.Partitions)
@@ -94,6 +97,8 @@ func NewReconciler[T any](node Node, path tree.Path, entries cluster.Collection[
 		err = fmt.Errorf("%w: the path overlaps the entries at %q", cluster.ErrInvalid, set.String())
 	case cfg.Resync < 0 || cfg.Workers < 0:
 		err = fmt.Errorf("%w: Resync is %v and Workers is %d; neither may be negative", cluster.ErrInvalid, cfg.Resync, cfg.Workers)
+	case cfg.Timeout < 0:
+		err = fmt.Errorf("%w: Timeout is %v; it must not be negative", cluster.ErrInvalid, cfg.Timeout)
 	}
 	if err != nil {
 		return nil, wrap("new reconciler", path, err)
@@ -137,6 +142,13 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 func (r *Reconciler[T]) Run(ctx context.Context, name string, reconcile func(ctx context.Context, entry *Reconciliation[T]) error) error {
 	if reconcile == nil {
 		return wrap("run", r.path, fmt.Errorf("%w: the function is nil", cluster.ErrInvalid))
+	}
+	if unlimited := reconcile; r.cfg.Timeout > 0 {
+		reconcile = func(ctx context.Context, entry *Reconciliation[T]) error {
+			ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
+			defer cancel()
+			return unlimited(ctx, entry)
+		}
 	}
 	run := newReconcilerRun(r.node, r.entries, r.cfg, func(call *reconcileCall) error { return r.call(call, reconcile) })
 	var background sync.WaitGroup
