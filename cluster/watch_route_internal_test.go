@@ -69,13 +69,17 @@ func (r *routeTrial) run() {
 			r.t.Errorf("%d queries and routers are left", matched)
 		}
 	}()
-	// A crowd of 8 leaves the first twins with slices but in the matcher. A late crowd reads its departures from the history.
-	size, start := []int{8, 16, 16}[r.IntN(3)], r.IntN(2)*30
+	// With a small crowd, routing begins while twins are open. A late crowd reads its departures from the history.
+	size, start := []int{5, 8, 16, 16}[r.IntN(4)], r.IntN(2)*30
 	for step := range start + 60 {
 		for i := 0; step == start && i < size; i++ {
 			crowd = append(crowd, r.untyped(fmt.Sprint("agent = ", 100+i), "]", false), r.typed(tree.Field("agent").Equals(100+i), false))
 			crowd[2*i].drain()
 			crowd[2*i+1].drain()
+		}
+		for i := 0; step == start+20 && size < 8 && i < 12; i++ {
+			crowd = append(crowd, r.untyped(fmt.Sprint("agent = ", 200+i), "]", false))
+			crowd[len(crowd)-1].drain()
 		}
 		if step >= start && (len(r.twins) < 4 || r.IntN(3) == 0) {
 			r.addTwins()

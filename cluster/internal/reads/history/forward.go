@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"sort"
 
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/fsm"
@@ -32,6 +33,17 @@ func nearest(segments []applied.Segment) []applied.Segment {
 	return segments
 }
 
+// UnchangedUntil returns the latest revision, from the given one on, whose tree is in memory and proves that the
+// items within scope have not changed since. A reader can start there.
+func (r *Reader) UnchangedUntil(revision uint64, scope Scope) uint64 {
+	_, recent, _ := r.Applied.Since(max(revision, r.Applied.OldestTree().Revision()))
+	scope = scope.normal()
+	if n := sort.Search(len(recent), func(i int) bool { return !scope.unchanged(recent[i].Before, revision) }); n > 0 {
+		return max(revision, recent[n-1].Before.Revision())
+	}
+	return revision
+}
+
 // Changes returns an iterator over the changes from after+1 to upTo, where after is the revision that
 // was given to Rewind. It may omit what is outside the scope. It does not modify the draft's tree.
 func (d *Draft) Changes(ctx context.Context, after, upTo uint64) iter.Seq2[Change, error] {
@@ -46,7 +58,7 @@ func (d *Draft) Changes(ctx context.Context, after, upTo uint64) iter.Seq2[Chang
 			}
 			if len(recent) > 0 {
 				d.page.Shrink(0)
-				after, more = recentChanges(recent, after, upTo, yield)
+				after, more = d.recentChanges(recent, after, upTo, yield)
 			} else {
 				after, more = d.storedChanges(ctx, after, upTo, yield)
 			}
@@ -56,8 +68,11 @@ func (d *Draft) Changes(ctx context.Context, after, upTo uint64) iter.Seq2[Chang
 
 // recentChanges yields the changes of segments from after+1 to upTo. It returns the revision that it has
 // reached, and whether to continue.
-func recentChanges(segments []applied.Segment, after, upTo uint64, yield func(Change, error) bool) (reached uint64, more bool) {
+func (d *Draft) recentChanges(segments []applied.Segment, after, upTo uint64, yield func(Change, error) bool) (reached uint64, more bool) {
 	for _, segment := range segments {
+		if reached = segment.After.Revision(); d.canSkip(segment) {
+			continue
+		}
 		for i, change := range segment.Changes {
 			next := Change{Change: change}
 			if i == len(segment.Changes)-1 {
@@ -67,9 +82,15 @@ func recentChanges(segments []applied.Segment, after, upTo uint64, yield func(Ch
 				return 0, false
 			}
 		}
-		reached = segment.After.Revision()
 	}
 	return reached, reached > after
+}
+
+// canSkip reports whether the revisions of the items within the scope prove that a segment has not changed them, if
+// that saves time. An opaque change may have built its items earlier.
+func (d *Draft) canSkip(segment applied.Segment) bool {
+	return len(segment.Changes) > len(d.scope) && d.scope.unchanged(segment.After, segment.Before.Revision()) &&
+		!slices.ContainsFunc(segment.Changes, func(c fsm.Change) bool { return c.Opaque })
 }
 
 // modifiedBy reports whether a change of a page may have modified an item within the scope.

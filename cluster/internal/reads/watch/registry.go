@@ -107,7 +107,7 @@ func (p *passState) unseen() bool { return p.transition.next == p.transition.bef
 // same for two different paths that are not valid UTF-8.
 type queryKey struct {
 	path, text string
-	// route is nil unless the query's route has started with a slice.
+	// route is nil if the query has none, and for a subtree whose Options.Entries have no slice.
 	route *route
 }
 

@@ -55,7 +55,7 @@ func newReplayer(ctx context.Context, s *history.Session, result *tree.Result, r
 		return nil, &history.CompactedError{Revision: revision, Oldest: barrier}
 	}
 	r := &Replayer{session: s, revision: revision, result: result, all: result.Follows(), memory: s.NewReservation(), deltas: s.NewReservation()}
-	r.span, r.slice = span, slice
+	r.span, r.slice, r.revision = span, slice, max(revision, span.quiet)
 	for _, entry := range span.entries {
 		r.matcher.Add(tree.Subtree(entry).Result(noItems), struct{}{})
 	}
@@ -80,7 +80,7 @@ func Resume(ctx context.Context, s *history.Session, query tree.Query, revision 
 	}
 	r.slice = span.step(span.to, current, r.draft.Tree())
 	if err = r.evaluate(ctx, query); err == nil && r.result.Follows() {
-		r.result, r.all, r.span, r.slice = nil, true, Span{}, nil
+		r.result, r.all, r.span, r.slice, r.revision = nil, true, Span{}, nil, revision
 		if err = r.rewind(ctx); err == nil {
 			err = r.evaluate(ctx, query)
 		}

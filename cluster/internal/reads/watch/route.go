@@ -3,6 +3,8 @@ package watch
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync/atomic"
 
 	"example.com/gstate/cluster/internal/resources/account"
@@ -13,7 +15,7 @@ import (
 
 // This file has the lifecycle of routes. DESIGN.md explains them.
 
-// minCrowd is the number of routes of one axis that work on the whole tree. Further routes get a slice. Once
+// minCrowd is the number of routes of one axis that start on the whole tree. Further routes get a slice. Once
 // as many have one, the router compares the trees around each change, which costs about as much as that many watches.
 const minCrowd = 8
 
@@ -27,7 +29,8 @@ type route struct {
 	router *router
 	// users counts the subscribers, including those that are being added.
 	users int
-	// ready is closed once narrowed is final. narrowed reports that the route has started with a slice.
+	// ready is closed once the route has its first slice, or starts without one. narrowed reports that it has had a slice.
+	// For a route of Options.Entries, that is then final.
 	ready    chan struct{}
 	narrowed bool
 	// slice reflects the registry's tree. It is nil if the route has none, or has lost it for lack of memory.
@@ -76,8 +79,11 @@ func (r *Registry) useRoute(ctx context.Context, query tree.Query, entries *tree
 	rt, exists := x.routes[terms.Values]
 	if !exists {
 		rt = &route{Route: terms, holding: holding{job: r.account.Begin()}, router: x, ready: make(chan struct{})}
-		if x.routes[terms.Values] = rt; entries != nil {
+		x.routes[terms.Values], rt.queries = rt, make(map[*watchedQuery]struct{})
+		if entries != nil {
 			rt.addOwners(1) // the results of its subscribers are the slice itself, so they cannot do without
+		} else if len(x.routes) <= minCrowd {
+			x.early = append(x.early, rt)
 		}
 		_ = r.chargeRoute(rt, nil) // never refused
 	}
@@ -90,12 +96,29 @@ func (r *Registry) useRoute(ctx context.Context, query tree.Query, entries *tree
 	} else {
 		err = r.narrow(ctx, rt, crowded)
 		close(rt.ready)
+		for early := r.takeEarly(ctx, x); early != nil; early = r.takeEarly(ctx, x) {
+			_ = r.narrowInTurn(ctx, early) // without a slice, it is only slower
+			r.leaveRoute(early)
+		}
 	}
 	if err != nil {
 		r.leaveRoute(rt)
 		return nil, fmt.Errorf("%w: other watches of the same collection were still starting; retry later: %w", errs.ErrBusy, err)
 	}
 	return rt, nil
+}
+
+// takeEarly returns a route that has started before the crowd, once x examines each change. It counts the caller as
+// a user of that route. It returns nil if there is none, or if ctx has ended.
+func (r *Registry) takeEarly(ctx context.Context, x *router) *route {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if x.departures == nil || len(x.early) == 0 || ctx.Err() != nil {
+		return nil
+	}
+	rt := x.early[0]
+	x.early, rt.users = slices.Delete(x.early, 0, 1), rt.users+1
+	return rt
 }
 
 // receive receives from c. It fails only if it has to wait, and ctx ends first.
@@ -139,15 +162,15 @@ func (r *Registry) narrow(ctx context.Context, rt *route, crowded bool) error {
 	return nil
 }
 
-// attach makes the router maintain slice, which is that of rt in t, if it fits.
+// attach makes the router maintain slice, which is that of rt in t, if it fits and is the route's first.
 func (r *Registry) attach(rt *route, slice *tree.Slice, t *tree.Tree) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	x, now := rt.router, r.advanceLocked()
-	if slice = slice.Next(t, now); r.chargeRoute(rt, slice) != nil {
+	if slice = slice.Next(t, now); rt.narrowed || r.chargeRoute(rt, slice) != nil {
 		return
 	}
-	rt.narrowed, rt.queries = true, make(map[*watchedQuery]struct{})
+	rt.narrowed = true
 	if rt.slice.Store(slice); x.match == nil {
 		x.match, x.buckets = r.mu.routed.Add(tree.Subtree(x.path).Result(noItems), x), make(map[uint64]*bucket)
 	}
@@ -165,6 +188,12 @@ func (r *Registry) attach(rt *route, slice *tree.Slice, t *tree.Tree) {
 			}
 		}
 	}
+	for q := range rt.queries {
+		for _, o := range q.orders {
+			o.Update(noItems) // sorting the slice is cheaper than comparing it with the whole collection
+		}
+	}
+	r.update(slices.Collect(maps.Keys(rt.queries)), nil, now, r.mu.hold)
 }
 
 // detach drops the slice of rt, if it has one. Its queries move to the whole tree in their next update.
@@ -215,6 +244,7 @@ func (r *Registry) releaseRoute(rt *route) {
 	}
 	r.detach(rt)
 	rt.job.End()
+	rt.router.early = slices.DeleteFunc(rt.router.early, func(other *route) bool { return other == rt })
 	if delete(rt.router.routes, rt.Values); len(rt.router.routes) == 0 {
 		delete(r.mu.routers, rt.Axis)
 		r.dropIfUnwatched()

@@ -37,7 +37,7 @@ func user(i int, field ...string) tree.Path {
 	return append(tree.Path{"users", fmt.Sprint("u", i)}, field...)
 }
 
-func TestOnlyTheFirstRoutesOfACrowdStayInTheMatcher(t *testing.T) {
+func TestAWriteReachesOnlyItsOwnRoutes(t *testing.T) {
 	for _, format := range []string{
 		`users[score = %d]`, `users[name = 0 and score = %d and $key != "x"]`, `users[score in [-1, %d]]`,
 		`users[score = %d order name limit 3]`, `.[score = %d match users.*]`,
@@ -45,16 +45,16 @@ func TestOnlyTheFirstRoutesOfACrowdStayInTheMatcher(t *testing.T) {
 		h := newFixture(t)
 		h.addUsers(0, 300)
 		crowd := h.crowd(100, format, Options{})
-		h.Set(user(50, "score"), 60)
-		if h.registry.Advance(); h.concerned() != minCrowd {
-			t.Errorf("%s: a write concerns %d queries", format, h.concerned())
+		h.Set(user(5, "score"), 60)
+		if h.registry.Advance(); h.concerned() > 0 {
+			t.Errorf("%s: a write concerns %d queries in the matcher", format, h.concerned())
 		}
 		if crowd[0].route.router.scans != scansPerIndex {
 			t.Errorf("%s: %d routes have scanned the collection", format, crowd[0].route.router.scans)
 		}
 		for i, s := range crowd {
 			want, _ := h.query(format, i).Eval(h.Applied.Tree())
-			if woken := len(s.Wake) > 0; woken != (i == 50 || i == 60) || h.value(s) != want.String() {
+			if woken := len(s.Wake) > 0; woken != (i == 5 || i == 60) || h.value(s) != want.String() {
 				t.Errorf("%s: watch %d: woken %v with %s, want %s", format, i, woken, h.value(s), want)
 			}
 			h.registry.Unsubscribe(s)

@@ -14,6 +14,8 @@ type router struct {
 	axis   *tree.Route
 	path   tree.Path
 	routes map[string]*route // by Values
+	// early has the routes of queries that have started before the crowd.
+	early []*route
 	// opening guards scans, which counts the long scans of the collection.
 	opening turn
 	scans   int

@@ -16,6 +16,8 @@ type Span struct {
 	// If listed is set, entries has all that have changed meanwhile and were on the route at some time.
 	entries []tree.Path
 	listed  bool
+	// quiet is a revision up to which none of them has changed, or 0.
+	quiet uint64
 }
 
 // maxListed is the number of entries beyond which the history reads the whole collection faster.
@@ -46,6 +48,9 @@ func (r *Registry) Span(ctx context.Context, session *history.Session, s *Subscr
 	if len(entries) == 0 || len(entries) <= maxListed && !(s.Narrowed() && s.options.Every) {
 		slices.SortFunc(entries, slices.Compare)
 		span.entries, span.listed = slices.CompactFunc(entries, tree.Path.Equal), true
+	}
+	if len(span.entries) > 0 {
+		span.quiet = session.UnchangedUntil(after, span.entries)
 	}
 	return span
 }

@@ -69,7 +69,7 @@ func (r *Registry) Subscribe(ctx context.Context, query tree.Query, options Opti
 		return nil, err
 	}
 	key, s := keyOf(query, nil), &Subscriber{options: options, route: rt, Wake: make(chan struct{}, 1)}
-	if rt != nil && rt.narrowed {
+	if options.Entries == nil || rt.narrowed {
 		key.route = rt
 	}
 	join := func() (bool, error) {
