@@ -30,7 +30,7 @@ type OperatorNode interface {
 var _ OperatorNode = (*cluster.Node)(nil)
 
 // Access returns an error if the caller may not use path. An [Inspector] and an [Operator] ask it before they
-// follow a queue to dead letters outside its own path. A nil Access allows all paths.
+// follow a queue to dead letters outside its own path, or name an entry of a reconciler. A nil Access allows all paths.
 type Access func(path tree.Path) error
 
 // State describes a declared path. At most one of its pointers is set, depending on the kind.

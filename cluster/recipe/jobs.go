@@ -138,6 +138,7 @@ func (j *Job[T]) OnAck(ops ...cluster.Op) {
 
 // GiveUp returns an error with which the function of [Jobs.Work] makes its job a dead letter, however many
 // deliveries are left. The error wraps reason, which may be nil, and can be wrapped in turn.
+// For its effect on a reconciler, see [Reconciler.Run].
 func GiveUp(reason error) error { return giveUp{reason} }
 
 type giveUp struct{ reason error }
@@ -154,6 +155,7 @@ func (g giveUp) Error() string {
 // Postpone returns an error with which the function of [Jobs.Work] has its job delivered again after delay.
 // That is no failure, and uses no delivery. The error can be wrapped. If the job is too large to be delayed (see
 // [Task.Postpone]), the delivery fails instead. If a limit leaves no room to delay it, it waits at most one TTL.
+// For its effect on a reconciler, see [Reconciler.Run].
 func Postpone(delay time.Duration) error { return postponement(delay) }
 
 type postponement time.Duration

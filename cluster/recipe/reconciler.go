@@ -35,7 +35,8 @@ type ReconcilerConfig struct {
 	// that get entries, and defaults to [DefaultSupervisorPartitions].
 	Partitions PartitionsConfig
 	// Failed is called, possibly concurrently, when a call fails or panics, or with [cluster.ErrWrongKind] when an
-	// entry cannot be decoded. The key is empty if a Map is not an object. The default logs to [cluster.Node.Logger].
+	// entry cannot be decoded. The key is empty if a Map is not an object. The default logs the first 10 failures of
+	// each minute to [cluster.Node.Logger], and then one line with the number of the others.
 	Failed func(key string, err error)
 }
 
@@ -81,6 +82,18 @@ func (s entrySet) rootIn(t *tree.Tree) tree.Item {
 	return root
 }
 
+// parentOf returns a text that is the same for the entries with one parent.
+func (s entrySet) parentOf(key string) string {
+	if s.isMap {
+		return ""
+	}
+	path, err := s.Path(key)
+	if err != nil {
+		return ""
+	}
+	return path[:len(path)-1].String()
+}
+
 // NewReconciler returns a reconciler for entries, which is a [cluster.Map] or a [cluster.Group]. It stores its partitions at
 // path, which must not be used for anything else. It does not contact the cluster. It fails as [NewPartitions] does, and with
 // [cluster.ErrInvalid] if Resync, Workers or Timeout is negative, or if path could contain an entry or be inside one.
@@ -105,9 +118,6 @@ func NewReconciler[T any](node Node, path tree.Path, entries cluster.Collection[
 	}
 	path, cfg.Workers = slices.Clone(path), cmp.Or(cfg.Workers, defaultReconcilerWorkers)
 	partitions.stopGrace = cmp.Or(cfg.Grace, DefaultJobGrace)
-	if cfg.Failed == nil {
-		cfg.Failed = func(key string, err error) { logFailure(node, "reconciliation failed", path, err, "key", key) }
-	}
 	return &Reconciler[T]{node: node, path: path, collection: entries, entries: set, partitions: partitions, cfg: cfg}, nil
 }
 
@@ -121,22 +131,29 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 //   - when the instance takes it over, and about once in each [ReconcilerConfig.Resync];
 //   - when its value changes, except through [Reconciliation.Update]. A change during a call does not cancel that call,
 //     and causes one more;
-//   - when it is deleted, if an instance owns it at that time;
+//   - when it is deleted, if an instance owns it from then until its turn. A deletion gets no call if its partition
+//     moves first, so keep an entry until its cleanup is done;
 //   - as the last call has requested with [Reconciliation.DependOn] or [Reconciliation.After];
 //   - after an error or a panic, or if it cannot be decoded, with a delay that doubles from 100 ms to 1 minute.
-//     A change of the entry ends that delay, and a change of a dependency shortens it to at most a second,
-//     after which the entry waits behind other calls that are due.
+//     Each delay is shortened at random by up to half. A change of the entry or of a dependency shortens it to at most
+//     a second, so an entry that keeps failing gets about one call a second at most, whatever changes it.
 //
-// Changed entries go first, but one other call that is due follows each batch of them. reconcile must be idempotent, and
-// should bound its own duration, because it occupies a worker.
+// The result [Postpone] is no failure, and acts as [Reconciliation.After]. [GiveUp] is a failure without a retry: the
+// entry counts as failing, and waits for a change of itself or a dependency, a resync or a takeover.
+//
+// No cause of calls and no parent makes another wait for its whole backlog. Changes, dependencies, takeovers, retries,
+// After and resyncs share the workers equally while they have calls that are due, and within each the parents of a Group
+// take turns. A takeover begins with the entries that were written last. reconcile must be idempotent, and should bound
+// its duration, as with [ReconcilerConfig.Timeout], because it occupies a worker. A call that has run for a minute is logged.
 //
 // When ctx is done or a partition is to move, no further call starts, and running calls keep their context for
 // [ReconcilerConfig.Grace]. A lost lease and a closed node cancel it at once, so close the node only after Run has
 // returned. The next owner starts only after the calls have returned or the lease has expired.
 //
 // Run keeps the keys of all entries in memory, and has no goroutine or timer for an entry. The cost of a change does not
-// depend on the number of entries. A resync needs no quorum. While entries fail, have waited for a second or have been in one
-// call for a minute, the instance publishes their numbers for [Monitor], at most every 5 s. Otherwise it only renews its lease.
+// depend on the number of entries. Without a quorum, resyncs continue only until the lease ends, by default after about 11 s.
+// While entries fail, have waited for a second or have been in one call for a minute, the instance publishes that for
+// [Monitor] and [Inspector.StuckEntries], at most every 5 s. Otherwise it only renews its lease.
 //
 // Run always returns an error, as [Partitions.Run] does, after all calls have returned.
 func (r *Reconciler[T]) Run(ctx context.Context, name string, reconcile func(ctx context.Context, entry *Reconciliation[T]) error) error {
@@ -145,18 +162,26 @@ func (r *Reconciler[T]) Run(ctx context.Context, name string, reconcile func(ctx
 	}
 	if unlimited := reconcile; r.cfg.Timeout > 0 {
 		reconcile = func(ctx context.Context, entry *Reconciliation[T]) error {
-			ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
+			limited, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 			defer cancel()
-			return unlimited(ctx, entry)
+			if held, ok := ctx.(heldContext); ok {
+				limited = heldContext{limited, held.lease} // Err must still check the lease's deadline
+			}
+			return unlimited(limited, entry)
 		}
 	}
-	run := newReconcilerRun(r.node, r.entries, r.cfg, func(call *reconcileCall) error { return r.call(call, reconcile) })
+	cfg, log := r.cfg, &reconcilerLog{node: r.node, path: r.path}
+	if cfg.Failed == nil {
+		cfg.Failed = log.failed
+	}
+	run := newReconcilerRun(r.node, r.entries, cfg, func(call *reconcileCall) error { return r.call(call, reconcile) })
 	var background sync.WaitGroup
 	defer background.Wait()
 	// The loop outlasts ctx, because calls continue during the grace period.
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	background.Go(func() { run.loop(running) })
+	background.Go(func() { run.report(running, log) })
 	partitions := *r.partitions
 	partitions.backlog = run.backlog
 	return partitions.Run(ctx, name, run.own)

@@ -2,6 +2,7 @@ package recipe
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -13,6 +14,8 @@ const (
 	// backlogKey is the field of an instance's entry that has its backlog. Only the instances of a Reconciler have it.
 	backlogKey    = "backlog"
 	backlogPeriod = 5 * time.Second
+	// stuckRetryDelay is how long an instance publishes only its numbers after a limit has rejected its list of entries.
+	stuckRetryDelay = time.Minute
 )
 
 // backlog describes the entries of a Reconciler that wait for a call or for the end of a long one, or whose last call has failed.
@@ -20,6 +23,8 @@ type backlog struct {
 	waiting, failing int
 	// oldest is since when the oldest of them has waited or failed, or zero.
 	oldest time.Time
+	// stuck is the stored list of the oldest hung and failing entries, or null.
+	stuck tree.Value
 }
 
 // value returns the stored form, which does not change while the same entries keep failing.
@@ -28,9 +33,13 @@ func (b backlog) value() tree.Value {
 	if !b.oldest.IsZero() {
 		oldest = b.oldest.UnixMilli()
 	}
-	return tree.ObjectValue(map[string]tree.Value{
+	fields := map[string]tree.Value{
 		"waiting": tree.IntValue(int64(b.waiting)), "failing": tree.IntValue(int64(b.failing)), "oldest": tree.IntValue(oldest),
-	})
+	}
+	if b.stuck.Kind() == tree.Object {
+		fields[stuckKey] = b.stuck
+	}
+	return tree.ObjectValue(fields)
 }
 
 // age returns for how long the oldest entry has waited or failed.
@@ -65,20 +74,74 @@ func publishBacklog(entry *lease, current func() backlog) (stop func()) {
 	ctx, cancel := context.WithCancel(entry.ctx)
 	var publishing sync.WaitGroup
 	publishing.Go(func() {
-		path := entry.path.Child(backlogKey)
+		var rejectedAt time.Time
+		// The next period repeats a failed write.
 		for wait(ctx, backlogPeriod); ctx.Err() == nil; wait(ctx, backlogPeriod) {
-			value := current().value()
-			if stored, _ := entry.node.Tree().Get(path); stored.Value().Equal(value) {
-				continue
+			b := current()
+			if b.stuck.Kind() == tree.Object && time.Since(rejectedAt) >= stuckRetryDelay {
+				if err := b.store(ctx, entry, cluster.ConsumeSpare(optional(entry.recipe))); !errors.Is(err, cluster.ErrQuota) {
+					continue
+				}
+				rejectedAt = time.Now()
 			}
-			// The next period repeats a failed write.
-			attempt, cancel := context.WithTimeout(ctx, backlogPeriod)
-			_, _ = entry.node.Apply(attempt, cluster.Put(path, value).If(entry.held()), entry.consume())
-			cancel()
+			b.stuck = tree.Value{}
+			_ = b.store(ctx, entry, entry.consume())
 		}
 	})
 	return func() {
 		cancel()
 		publishing.Wait()
 	}
+}
+
+// store writes b to an instance's entry, unless it is there already. room gets the write its room beyond a limit.
+func (b backlog) store(ctx context.Context, entry *lease, room cluster.Op) error {
+	path, value := entry.path.Child(backlogKey), b.value()
+	if stored, _ := entry.node.Tree().Get(path); stored.Value().Equal(value) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, backlogPeriod)
+	defer cancel()
+	_, err := entry.node.Apply(ctx, cluster.Put(path, value).If(entry.held()), room)
+	return err
+}
+
+// backlog returns the entries that wait or fail. A short wait is normal, and reporting it would make each resync write.
+func (r *reconcilerRun) backlog() (b backlog) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.now()
+	oldest := now
+	r.queue.advance(now)
+	for e := range r.queue.due {
+		since := time.Duration(e.rank)
+		if e.cause == causeTakeover {
+			since = r.owners[int(e.partition)].since
+		}
+		b.waiting, oldest = b.waiting+1, min(oldest, since)
+	}
+	if now-oldest < time.Second {
+		b.waiting, oldest = 0, now
+	}
+	var stuck []StuckEntry
+	for e, call := range r.running {
+		if now-call.began >= longCall {
+			b.waiting, oldest = b.waiting+1, min(oldest, call.began)
+			stuck = addStuck(stuck, StuckEntry{Key: e.key, Hung: true, Since: r.began.Add(call.began)}, storedStuck)
+		}
+	}
+	for e, streak := range r.failing {
+		oldest = min(oldest, streak.since)
+		if call, running := r.running[e]; !running || now-call.began < longCall {
+			stuck = addStuck(stuck, StuckEntry{Key: e.key, Since: r.began.Add(streak.since)}, storedStuck)
+		}
+	}
+	b.failing = len(r.failing)
+	if b.waiting+b.failing > 0 {
+		b.oldest = r.began.Add(oldest)
+	}
+	if len(stuck) > 0 {
+		b.stuck = r.entries.stuckValue(stuck)
+	}
+	return b
 }

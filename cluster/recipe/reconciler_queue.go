@@ -2,93 +2,201 @@ package recipe
 
 import (
 	"container/heap"
+	"container/list"
 	"time"
 )
 
+// callCause is the reason for which an entry gets a call.
+type callCause uint8
+
+const (
+	causeChange callCause = iota
+	causeDependency
+	causeTakeover
+	causeRetry
+	causeRequest
+	causeResync
+	callCauses
+)
+
 // reconciledEntry is what a reconciler keeps for each entry, also for those of other instances. reconcilerRun.mu guards it.
-// An entry of this instance is in a queue, in a call, or idle until something changes.
+// An entry of this instance is in the queue, in a call, or idle until something changes.
 type reconciledEntry struct {
 	key string
-	// due is when the next call should start, or when the entry changed, on the run's clock. It orders queue.
-	due   time.Duration
-	queue *entryQueue
-	call  *reconcileCall
+	// rank orders lane, lowest first. It is when the call is due on the run's clock, or for a takeover the negated
+	// revision of the entry's last write.
+	rank int64
+	lane *callLane
+	call *reconcileCall
 	// dependencies are those of the last call.
 	dependencies []*dependency
-	// position is the index in queue.
+	// position is the index in lane.
 	position  int32
 	partition int32
-	// failures counts the calls that have failed since the last success or change, while the delay still grows.
-	failures uint8
-	exists   bool
+	// cause is that of the queued or running call.
+	cause  callCause
+	exists bool
 }
 
-// moveTo puts e into q at the given time, and takes it out of its present queue. A nil q only takes it out.
-func (e *reconciledEntry) moveTo(q *entryQueue, due time.Duration) {
-	if e.queue != nil {
-		heap.Remove(e.queue, int(e.position))
+func (e *reconciledEntry) heapRank() int64   { return e.rank }
+func (e *reconciledEntry) setPosition(i int) { e.position = int32(i) }
+
+// callLane has the entries of one parent that are due for one cause. It exists only while it has entries.
+type callLane struct {
+	parent  string
+	entries rankHeap[*reconciledEntry]
+	// turn and position locate the lane in causeQueue.turns and causeQueue.byRank.
+	turn     *list.Element
+	position int
+}
+
+func (l *callLane) heapRank() int64   { return l.entries[0].rank }
+func (l *callLane) setPosition(i int) { l.position = i }
+
+// causeQueue has the lanes of one cause.
+type causeQueue struct {
+	byParent map[string]*callLane
+	byRank   rankHeap[*callLane]
+	turns    list.List
+	// busy counts the running calls that do not hang, and lastStart is callQueue.starts at the latest call.
+	busy      int
+	lastStart uint64
+}
+
+// callQueue decides which entry gets the next call, so that no cause and no parent makes another wait for its whole
+// backlog. DESIGN.md gives the reasons for its order.
+type callQueue struct {
+	parentOf func(key string) string
+	// later has the entries of all causes and parents that are not due yet.
+	later  callLane
+	causes [callCauses]causeQueue
+	starts uint64
+	// tookNewest reports that the last takeover was that of the newest entry, and not a parent's turn.
+	tookNewest bool
+}
+
+// schedule replaces any queued call of e by one that is due at the given time.
+func (q *callQueue) schedule(e *reconciledEntry, cause callCause, due time.Duration) {
+	q.remove(e)
+	e.cause, e.rank, e.lane = cause, int64(due), &q.later
+	heap.Push(&q.later.entries, e)
+}
+
+// add replaces any queued call of e by one that is due already.
+func (q *callQueue) add(e *reconciledEntry, cause callCause, rank int64) {
+	q.remove(e)
+	c, parent := &q.causes[cause], q.parentOf(e.key)
+	e.cause, e.rank, e.lane = cause, rank, c.byParent[parent]
+	if e.lane != nil {
+		heap.Push(&e.lane.entries, e)
+		heap.Fix(&c.byRank, e.lane.position)
+		return
 	}
-	e.queue, e.due = q, due
-	if q != nil {
-		heap.Push(q, e)
+	if c.byParent == nil {
+		c.byParent = make(map[string]*callLane)
+	}
+	e.lane = &callLane{parent: parent}
+	c.byParent[parent], e.lane.turn = e.lane, c.turns.PushBack(e.lane)
+	heap.Push(&e.lane.entries, e)
+	heap.Push(&c.byRank, e.lane)
+}
+
+// remove takes e out of the queue, if it is there.
+func (q *callQueue) remove(e *reconciledEntry) {
+	c, lane := &q.causes[e.cause], e.lane
+	e.lane = nil
+	switch {
+	case lane == nil:
+	case lane == &q.later:
+		heap.Remove(&lane.entries, int(e.position))
+	case len(lane.entries) > 1:
+		heap.Remove(&lane.entries, int(e.position))
+		heap.Fix(&c.byRank, lane.position)
+	default:
+		heap.Remove(&c.byRank, lane.position)
+		c.turns.Remove(lane.turn)
+		if delete(c.byParent, lane.parent); len(c.byParent) == 0 {
+			c.byParent, c.byRank = nil, nil // they would keep their greatest size
+		}
 	}
 }
 
-// entryQueue is a heap of entries, with the earliest first. It implements heap.Interface.
-type entryQueue []*reconciledEntry
-
-func (q entryQueue) Len() int           { return len(q) }
-func (q entryQueue) Less(i, j int) bool { return q[i].due < q[j].due }
-
-func (q entryQueue) Swap(i, j int) {
-	q[i], q[j] = q[j], q[i]
-	q[i].position, q[j].position = int32(i), int32(j)
+// advance moves the entries that are due to their lanes, and returns the time until the next one is.
+func (q *callQueue) advance(now time.Duration) time.Duration {
+	for len(q.later.entries) > 0 {
+		e := q.later.entries[0]
+		if due := time.Duration(e.rank); due > now {
+			return due - now
+		}
+		q.add(e, e.cause, e.rank)
+	}
+	return farFuture
 }
 
-func (q *entryQueue) Push(entry any) {
-	e := entry.(*reconciledEntry)
-	e.position, *q = int32(len(*q)), append(*q, e)
-}
-
-func (q *entryQueue) Pop() any {
-	last := len(*q) - 1
-	e := (*q)[last]
-	(*q)[last], *q = nil, (*q)[:last]
+// next removes and returns the entry that should get a free worker, or nil.
+func (q *callQueue) next() *reconciledEntry {
+	var best *causeQueue
+	for i := range q.causes {
+		c := &q.causes[i]
+		if len(c.byRank) > 0 && (best == nil || c.busy < best.busy || c.busy == best.busy && c.lastStart < best.lastStart) {
+			best = c
+		}
+	}
+	if best == nil {
+		return nil
+	}
+	q.starts++
+	best.lastStart = q.starts
+	lane := best.turns.Front().Value.(*callLane)
+	if best == &q.causes[causeTakeover] {
+		if q.tookNewest = !q.tookNewest; q.tookNewest {
+			lane = best.byRank[0]
+		}
+	}
+	best.turns.MoveToBack(lane.turn)
+	e := lane.entries[0]
+	q.remove(e)
 	return e
 }
 
-// countDue returns the number of entries that are due at now, at or below a position of the heap.
-func (q entryQueue) countDue(now time.Duration, position int) int {
-	if position >= len(q) || q[position].due > now {
-		return 0
-	}
-	return 1 + q.countDue(now, 2*position+1) + q.countDue(now, 2*position+2)
-}
-
-// callQueue decides which entry gets the next call. Changed entries go first. So that entries which keep changing cannot
-// starve the others, they are served in rounds, and one scheduled entry that is due follows each round.
-type callQueue struct {
-	changed, scheduled entryQueue
-	// round is how many changed entries are left in the current round. roundEnded reports that the last call ended one.
-	round      int
-	roundEnded bool
-}
-
-// next removes and returns the entry whose call should start now, or nil.
-func (q *callQueue) next(now time.Duration) (e *reconciledEntry) {
-	isDue := len(q.scheduled) > 0 && q.scheduled[0].due <= now
-	switch {
-	case isDue && (len(q.changed) == 0 || q.roundEnded):
-		e, q.round, q.roundEnded = q.scheduled[0], 0, false
-	case len(q.changed) > 0:
-		if q.round == 0 || q.round > len(q.changed) {
-			q.round = len(q.changed)
+// due yields the entries in all lanes.
+func (q *callQueue) due(yield func(*reconciledEntry) bool) {
+	for i := range q.causes {
+		for _, lane := range q.causes[i].byRank {
+			for _, e := range lane.entries {
+				if !yield(e) {
+					return
+				}
+			}
 		}
-		q.round--
-		e, q.roundEnded = q.changed[0], q.round == 0 && isDue
-	default:
-		return nil
 	}
-	e.moveTo(nil, 0)
+}
+
+// rankHeap implements heap.Interface, with the lowest rank first, for elements that record their position.
+type rankHeap[E interface {
+	heapRank() int64
+	setPosition(int)
+}] []E
+
+func (h rankHeap[E]) Len() int           { return len(h) }
+func (h rankHeap[E]) Less(i, j int) bool { return h[i].heapRank() < h[j].heapRank() }
+
+func (h rankHeap[E]) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].setPosition(i)
+	h[j].setPosition(j)
+}
+
+func (h *rankHeap[E]) Push(element any) {
+	e := element.(E)
+	e.setPosition(len(*h))
+	*h = append(*h, e)
+}
+
+func (h *rankHeap[E]) Pop() any {
+	last := len(*h) - 1
+	e := (*h)[last]
+	clear((*h)[last:])
+	*h = (*h)[:last]
 	return e
 }

@@ -2,8 +2,7 @@ package recipe
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -17,10 +16,7 @@ const (
 	// comparePeriod bounds the time between two comparisons of the tree. A watch misses a change that is undone before
 	// it runs, although a call may have seen that change.
 	comparePeriod = 250 * time.Millisecond
-	// maxDependencyDelay is how much of the back-off a change of a dependency cannot end. Failing calls that write their own
-	// or each other's dependencies, if only to record the failure, would otherwise repeat without a pause.
-	maxDependencyDelay = time.Second
-	// longCall is the duration from which a call counts as waiting, so that one that hangs shows in the metrics.
+	// longCall is the duration from which a call counts as hung: it is logged, listed, and counted as waiting.
 	longCall = time.Minute
 	// farFuture keeps a time on the run's clock from overflowing.
 	farFuture = 100 * 365 * 24 * time.Hour
@@ -48,15 +44,15 @@ type reconcilerRun struct {
 	queue        callQueue
 	dependencies dependency
 	// failing has the entries whose last call has failed.
-	failing map[*reconciledEntry]failingTimes
-	// running has the entries that are in a call, and when it began.
-	running map[*reconciledEntry]time.Duration
+	failing map[*reconciledEntry]failureStreak
+	// running has the entries that are in a call.
+	running map[*reconciledEntry]runningCall
 }
 
-// failingTimes describes consecutive failed calls of an entry, on the run's clock.
-type failingTimes struct {
-	// since is the end of the first call. Before pausedUntil, a change of a dependency starts no call.
-	since, pausedUntil time.Duration
+// runningCall describes a call that occupies a worker.
+type runningCall struct {
+	began time.Duration
+	hung  bool
 }
 
 // reconciledPartition is a partition whose entries this instance reconciles.
@@ -64,14 +60,16 @@ type reconciledPartition struct {
 	Partition
 	ctx   context.Context
 	calls sync.WaitGroup
+	// since is the time of the takeover on the run's clock.
+	since time.Duration
 }
 
 func newReconcilerRun(node Node, entries entrySet, cfg ReconcilerConfig, reconcile func(*reconcileCall) error) *reconcilerRun {
 	return &reconcilerRun{
 		node: node, entries: entries, cfg: cfg, reconcile: reconcile, began: time.Now(), wake: make(chan struct{}, 1),
 		tree: tree.New(), byPartition: make([]map[string]*reconciledEntry, cfg.Partitions.Count),
-		owners: make(map[int]*reconciledPartition), failing: make(map[*reconciledEntry]failingTimes),
-		running: make(map[*reconciledEntry]time.Duration),
+		owners: make(map[int]*reconciledPartition), failing: make(map[*reconciledEntry]failureStreak),
+		running: make(map[*reconciledEntry]runningCall), queue: callQueue{parentOf: entries.parentOf},
 	}
 }
 
@@ -141,15 +139,14 @@ func (r *reconcilerRun) follow() {
 		case r.owners[int(e.partition)] == nil:
 			r.release(e)
 		default:
-			e.failures = 0
-			r.queueChanged(e)
+			r.queueChanged(e, causeChange)
 		}
 	}
 	for _, e := range r.dependencies.appendAffected(nil, old.Root(), now.Root()) {
 		if e.call != nil {
 			e.call.dependencyChanged.Store(true)
 		} else {
-			r.queueDependent(e)
+			r.queueChanged(e, causeDependency)
 		}
 	}
 }
@@ -168,27 +165,10 @@ func (r *reconcilerRun) entry(key string) *reconciledEntry {
 	return e
 }
 
-func (r *reconcilerRun) queueChanged(e *reconciledEntry) {
-	e.dropDependencies()
-	if e.queue != &r.queue.changed {
-		e.moveTo(&r.queue.changed, r.now())
-	}
-}
-
-// queueDependent queues an entry whose dependency has changed.
-func (r *reconcilerRun) queueDependent(e *reconciledEntry) {
-	if until := r.failing[e].pausedUntil; r.now() < until {
-		e.moveTo(&r.queue.scheduled, until)
-	} else {
-		r.queueChanged(e)
-	}
-}
-
 // release forgets all but the key of an entry that needs no further call from this instance, and the key too if it is deleted.
 func (r *reconcilerRun) release(e *reconciledEntry) {
-	e.moveTo(nil, 0)
+	r.queue.remove(e)
 	e.dropDependencies()
-	e.failures = 0
 	delete(r.failing, e)
 	if !e.exists {
 		delete(r.byPartition[e.partition], e.key)
@@ -197,13 +177,14 @@ func (r *reconcilerRun) release(e *reconciledEntry) {
 
 // own reconciles the entries of a partition until it is stopping and their calls have returned.
 func (r *reconcilerRun) own(ctx context.Context, p Partition) error {
-	owner := &reconciledPartition{Partition: p, ctx: ctx}
+	owner := &reconciledPartition{Partition: p, ctx: ctx, since: r.now()}
 	r.mu.Lock()
 	r.follow()
 	r.owners[p.index] = owner
-	now := r.now()
 	for _, e := range r.byPartition[p.index] {
-		e.moveTo(&r.queue.scheduled, now)
+		path, _ := r.entries.Path(e.key)
+		item, _ := r.tree.Get(path)
+		r.queue.add(e, causeTakeover, -int64(item.Newest()))
 	}
 	r.mu.Unlock()
 	r.signal()
@@ -224,12 +205,11 @@ func (r *reconcilerRun) own(ctx context.Context, p Partition) error {
 // startCalls starts the calls for which there are workers, and returns when to try again. The caller holds mu.
 func (r *reconcilerRun) startCalls() time.Duration {
 	now := r.now()
+	untilDue := r.queue.advance(now)
 	for len(r.running) < r.cfg.Workers {
-		e := r.queue.next(now)
-		if e == nil && len(r.queue.scheduled) > 0 {
-			return min(r.queue.scheduled[0].due-now, comparePeriod)
-		} else if e == nil {
-			break
+		e := r.queue.next()
+		if e == nil {
+			return min(untilDue, comparePeriod)
 		}
 		owner := r.owners[int(e.partition)]
 		if owner.ctx.Err() != nil || owner.stopping.Err() != nil {
@@ -242,7 +222,8 @@ func (r *reconcilerRun) startCalls() time.Duration {
 		}
 		e.call = call
 		e.dropDependencies()
-		r.running[e] = now
+		r.running[e] = runningCall{began: now}
+		r.queue.causes[e.cause].busy++
 		owner.calls.Go(func() { r.run(e, call) })
 	}
 	return comparePeriod
@@ -253,7 +234,11 @@ func (r *reconcilerRun) run(e *reconciledEntry, call *reconcileCall) {
 	err := errGoexit
 	defer func() {
 		defer r.signal()
-		defer r.finish(e, call, err != nil)
+		if delay, postponed := errors.AsType[postponement](err); postponed {
+			err = nil
+			call.postpone(time.Duration(delay))
+		}
+		defer r.finish(e, call, err)
 		r.checkChanges(e, call)
 		if err != nil && call.owner.ctx.Err() == nil {
 			r.cfg.Failed(call.key, err)
@@ -290,86 +275,36 @@ func (r *reconcilerRun) checkChanges(e *reconciledEntry, call *reconcileCall) {
 	}
 }
 
-// finish ends a call, and queues the entry for the next one if it needs one.
-func (r *reconcilerRun) finish(e *reconciledEntry, call *reconcileCall, failed bool) {
-	call.mu.Lock()
-	after, hasAfter := min(call.after, farFuture), call.hasAfter
-	call.mu.Unlock()
-
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := r.now()
-	e.call = nil
-	delete(r.running, e)
-	backOff := minRetryDelay << e.failures
-	if failed {
-		times, known := r.failing[e]
-		if !known {
-			times.since = now
+// report logs hung calls and summaries of failures until ctx is done.
+func (r *reconcilerRun) report(ctx context.Context, log *reconcilerLog) {
+	defer log.summarize()
+	checks, summaries := time.NewTicker(backlogPeriod), time.NewTicker(summaryPeriod)
+	defer checks.Stop()
+	defer summaries.Stop()
+	for {
+		select {
+		case <-checks.C:
+			for _, key := range r.markHung() {
+				log.hung(key)
+			}
+		case <-summaries.C:
+			log.summarize()
+		case <-ctx.Done():
+			return
 		}
-		times.pausedUntil = now + min(backOff, maxDependencyDelay)
-		r.failing[e] = times
-	} else {
-		e.failures = 0
-		delete(r.failing, e)
-	}
-	if failed && backOff < maxReconcileDelay {
-		e.failures++
-	}
-	switch {
-	case r.owners[int(e.partition)] != call.owner:
-		r.release(e)
-	case call.changed.Load():
-		e.failures = 0
-		r.queueChanged(e)
-	case call.dependencyChanged.Load():
-		r.queueDependent(e)
-	case failed:
-		e.moveTo(&r.queue.scheduled, now+min(backOff, maxReconcileDelay))
-	case e.exists && r.cfg.Resync > 0 && (!hasAfter || r.untilResync(e, now) < after):
-		e.moveTo(&r.queue.scheduled, now+r.untilResync(e, now))
-	case hasAfter:
-		e.moveTo(&r.queue.scheduled, now+after)
-	case !e.exists:
-		r.release(e)
 	}
 }
 
-// untilResync returns the time until the entry's phase in the resync period comes again.
-func (r *reconcilerRun) untilResync(e *reconciledEntry, now time.Duration) time.Duration {
-	period := min(r.cfg.Resync, farFuture)
-	sum := sha256.Sum256([]byte(e.key))
-	phase := time.Duration(binary.BigEndian.Uint64(sum[8:]) % uint64(period)) // the first 8 bytes select the partition
-	return period - (now+phase)%period
-}
-
-// backlog returns the entries that wait or fail. A short wait is normal, and reporting it would make each resync write.
-func (r *reconcilerRun) backlog() (b backlog) {
+// markHung returns the keys of the calls that have newly reached longCall. They no longer count toward their
+// cause's share of the workers, which they could otherwise use up forever.
+func (r *reconcilerRun) markHung() (keys []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now := r.now()
-	oldest := now
-	for _, q := range []entryQueue{r.queue.changed, r.queue.scheduled} {
-		if len(q) > 0 {
-			oldest = min(oldest, q[0].due)
+	for e, call := range r.running {
+		if !call.hung && r.now()-call.began >= longCall {
+			r.running[e], keys = runningCall{began: call.began, hung: true}, append(keys, e.key)
+			r.queue.causes[e.cause].busy--
 		}
 	}
-	if now-oldest >= time.Second {
-		b.waiting = len(r.queue.changed) + r.queue.scheduled.countDue(now, 0)
-	} else {
-		oldest = now
-	}
-	for _, began := range r.running {
-		if now-began >= longCall {
-			b.waiting, oldest = b.waiting+1, min(oldest, began)
-		}
-	}
-	for _, times := range r.failing {
-		oldest = min(oldest, times.since)
-	}
-	b.failing = len(r.failing)
-	if b.waiting+b.failing > 0 {
-		b.oldest = r.began.Add(oldest)
-	}
-	return b
+	return keys
 }

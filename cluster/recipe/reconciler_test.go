@@ -160,12 +160,12 @@ func TestRecordingAFailureKeepsTheBackOff(t *testing.T) {
 		})
 		defer controller.stop()
 		c.Advance(10 * time.Second)
-		if calls := controller.take(); len(calls) != 8 {
-			t.Errorf("%d calls in 10 s, want 7 that fail and 1 other", len(calls))
+		if calls := controller.take(); len(calls) < 8 || len(calls) > 9 {
+			t.Errorf("%d calls in 10 s, want 7 or 8 that fail and 1 other", len(calls))
 		}
 		c.Advance(10 * time.Minute)
-		if calls := controller.take(); len(calls) < 10 || len(calls) > 13 {
-			t.Errorf("%d calls in 10 minutes, want about one each minute", len(calls))
+		if calls := controller.take(); len(calls) < 10 || len(calls) > 23 {
+			t.Errorf("%d calls in 10 minutes, want one or two each minute", len(calls))
 		}
 		reconcilerMetric(t, node, "failing_entries", 1, 1)
 		reconcilerMetric(t, node, "oldest_age_seconds", 600, 620)
@@ -174,9 +174,9 @@ func TestRecordingAFailureKeepsTheBackOff(t *testing.T) {
 			t.Errorf("the summary is %q", summary)
 		}
 		must(appsOn(t, node).Ref(appKey(0)).Put(t.Context(), app{Spec: 2}))(t)
-		c.Advance(100 * time.Millisecond)
+		c.Advance(1100 * time.Millisecond)
 		if calls := controller.take(); len(calls) != 1 {
-			t.Errorf("%d calls right after the correction", len(calls))
+			t.Errorf("%d calls a second after the correction", len(calls))
 		}
 		c.Advance(10 * time.Second)
 		reconcilerMetric(t, node, "failing_entries", 0, 0)
@@ -304,7 +304,7 @@ func TestUpdateWithoutAChangeNeedsNoQuorum(t *testing.T) {
 	})
 }
 
-func TestChangedEntriesGoFirstButStarveNoOthers(t *testing.T) {
+func TestChangedEntriesTakeTurnsWithOthers(t *testing.T) {
 	onMembers(t, 1, func(t *testing.T, c *testCluster) {
 		node := c.Node("a")
 		putApps(t, node, 30)
@@ -325,7 +325,7 @@ func TestChangedEntriesGoFirstButStarveNoOthers(t *testing.T) {
 		}
 		c.Advance(time.Minute)
 		calls := controller.take()
-		if first := slices.Sorted(slices.Values(calls[:3])); !slices.Equal(first, []string{appKey(27), appKey(28), hot}) || len(calls) > 61 {
+		if first := slices.Sorted(slices.Values([]string{calls[0], calls[2], calls[4]})); !slices.Equal(first, []string{appKey(27), appKey(28), hot}) || len(calls) > 61 {
 			t.Errorf("%d calls begin with %q", len(calls), first)
 		}
 		if served := slices.Compact(slices.Sorted(slices.Values(append(seen, calls...)))); len(served) != 30 {
@@ -373,10 +373,10 @@ func TestReconcilerOfAMapReportsWhatItCannotDecode(t *testing.T) {
 			return nil
 		})
 		c.Advance(time.Second)
-		step := func(op cluster.Op, want string) {
+		step := func(op cluster.Op, wait time.Duration, want string) {
 			t.Helper()
 			must(node.Apply(t.Context(), op))(t)
-			c.Advance(50 * time.Millisecond)
+			c.Advance(wait)
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			if got := strings.Join(slices.Sorted(slices.Values(r.seen)), ", "); got != want {
@@ -384,8 +384,8 @@ func TestReconcilerOfAMapReportsWhatItCannotDecode(t *testing.T) {
 			}
 			r.seen = nil
 		}
-		step(cluster.Put(tree.Path{"apps", "a.b"}, "text"), `"a.b" true`)
-		step(cluster.Put(tree.Path{"apps", "a.b"}, app{}), `a.b true`)
-		step(cluster.Put(tree.Path{"apps"}, []app{{}}), `"" true, a.b false`)
+		step(cluster.Put(tree.Path{"apps", "a.b"}, "text"), 40*time.Millisecond, `"a.b" true`)
+		step(cluster.Put(tree.Path{"apps", "a.b"}, app{}), time.Second, `a.b true`)
+		step(cluster.Put(tree.Path{"apps"}, []app{{}}), time.Second, `"" true, a.b false`)
 	})
 }

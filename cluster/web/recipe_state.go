@@ -85,9 +85,13 @@ func (h *handler) recipe(ctx context.Context, c *call) error {
 	}
 	page := statePage{in: in, detailed: true}
 	page.add(d, c.limit)
+	stuck := page.stuckOf(d)
 	recipes := []api.Recipe{recipeOf(d)}
 	if err := page.fill(ctx, c, recipes); err != nil {
 		return err
+	}
+	if partitions := recipes[0].Partitions; partitions != nil {
+		partitions.Stuck = stuck
 	}
 	h.addRates(recipes)
 	return respond(c.w, http.StatusOK, recipes[0])
@@ -145,6 +149,18 @@ func (p *statePage) workersOf(d cluster.Declaration) *api.QueueWorkers {
 		}
 	}
 	return workers
+}
+
+// stuckOf returns the stuck entries of a reconciler, and counts their size.
+func (p *statePage) stuckOf(d cluster.Declaration) (stuck []api.StuckEntry) {
+	if d.Kind != recipe.KindPartitions {
+		return nil
+	}
+	for _, e := range p.in.StuckEntries(d.Path) {
+		shown := api.StuckEntry{Key: shownText(e.Key), Instance: shownText(e.Instance), Hung: e.Hung, Since: shownTime(e.Since)}
+		stuck, p.bytes = append(stuck, shown), p.bytes+stateBytes+int64(len(shown.Key)+len(shown.Instance))
+	}
+	return stuck
 }
 
 func (p *statePage) full() bool {

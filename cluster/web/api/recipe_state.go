@@ -140,6 +140,18 @@ type PartitionsState struct {
 	// Owners and UnownedPartitions are omitted in a list of recipes.
 	Owners            []PartitionOwner `json:"owners,omitempty"`
 	UnownedPartitions []int            `json:"unowned_partitions,omitempty"`
+	// Stuck has a reconciler's oldest hung entries, and then its oldest failing ones. It is omitted in a list of recipes.
+	Stuck []StuckEntry `json:"stuck,omitempty"`
+}
+
+// StuckEntry is an entry of a reconciler whose last call has failed, or whose call has run for a minute.
+type StuckEntry struct {
+	// Key is omitted if the entry has been deleted, or if the caller may not read it.
+	Key      string `json:"key,omitempty"`
+	Instance string `json:"instance"`
+	// Hung reports that a call has been running from Since on. Otherwise all calls have failed since then.
+	Hung  bool      `json:"hung"`
+	Since time.Time `json:"since"`
 }
 
 // PartitionOwner is an instance and the partitions that it serves.

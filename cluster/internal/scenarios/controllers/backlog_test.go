@@ -34,8 +34,8 @@ func TestRestoreLeavesNoOldFailuresInTheMetrics(t *testing.T) {
 		scenarios.Must(node.Backup(t.Context(), &backup))
 
 		scenarios.Must(node.Revert(t.Context(), nil, good))
-		c.Advance(100 * time.Millisecond)
-		expectReconciled(t, node, "right after a revert", 3)
+		c.Advance(1100 * time.Millisecond)
+		expectReconciled(t, node, "a second after a revert", 3)
 		c.Advance(5 * time.Second)
 		expectMetric(t, node, "failing_entries", 0, 0)
 

@@ -50,12 +50,12 @@ func TestReconcilerStartsReportsAndDrainsInAFullCluster(t *testing.T) {
 
 				last := entries.Ref(entries.key(3))
 				scenarios.Must(last.Put(t.Context(), app{Spec: deleting}))
-				c.Advance(100 * time.Millisecond)
+				c.Advance(1100 * time.Millisecond)
 				if scenarios.Must(last.Get()).Exists {
 					t.Error("the finalizer has not deleted its entry")
 				}
 				scenarios.MustApply(t, node, cluster.Delete(filler), cluster.SetQuota(nil, cluster.Quota{}))
-				c.Advance(5 * time.Second)
+				c.Advance(20 * time.Second)
 				expectReconciled(t, node, "below the limit", 3)
 				expectMetric(t, node, "failing_entries", 0, 0)
 			}, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget })

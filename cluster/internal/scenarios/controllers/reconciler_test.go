@@ -213,8 +213,8 @@ func TestUpdateThatAQuotaRejectsBacksOff(t *testing.T) {
 			return err
 		})()
 		c.Advance(10 * time.Second)
-		if got := calls.Load(); got != 7 {
-			t.Errorf("%d calls in 10 s, want 7", got)
+		if got := calls.Load(); got < 7 || got > 8 {
+			t.Errorf("%d calls in 10 s, want 7 or 8", got)
 		}
 	})
 }
@@ -263,6 +263,9 @@ func TestChangeOfADependencyShortensTheBackOff(t *testing.T) {
 		})()
 		c.Advance(30 * time.Second)
 		calls.Store(0)
+		expectWithin(t, time.Minute, "the next retry", &calls, 1)
+		c.Advance(2 * time.Second)
+		calls.Store(0)
 		expect := func(when string, d time.Duration, want int64) {
 			t.Helper()
 			c.Advance(d)
@@ -276,6 +279,7 @@ func TestChangeOfADependencyShortensTheBackOff(t *testing.T) {
 		expect("within a second of the next failure", 900*time.Millisecond, 0)
 		expect("after that second", 200*time.Millisecond, 1)
 		putApps(t, node, 1, 2)
-		expect("right after a change of the entry", 10*time.Millisecond, 1)
+		expect("right after a change of the entry", 10*time.Millisecond, 0)
+		expect("a second after that change", time.Second, 1)
 	})
 }

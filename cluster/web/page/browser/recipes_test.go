@@ -190,6 +190,20 @@ func TestUnmeasuredQueueKeepsItsRow(t *testing.T) {
 	v.said.check(t)
 }
 
+func TestStuckEntriesAreShownAsText(t *testing.T) {
+	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})
+	apps := cluster.NewMap[string](node, tree.Path{"apps"})
+	must(apps.Put(t.Context(), hostile, ""))
+	reconciler := must(recipe.NewReconciler(node, tree.Path{"deployer"}, apps, recipe.ReconcilerConfig{}))
+	background(t, func(ctx context.Context) {
+		_ = reconciler.Run(ctx, "w", func(context.Context, *recipe.Reconciliation[string]) error { return recipe.GiveUp(nil) })
+	})
+	v := openWindow(t, browser, serveWritable(t, node)+"#view=recipes")
+	v.push("#listing", "deployer")
+	v.see("#recipe tr", hostileShown, "failing")
+	v.checkHarmless()
+}
+
 func TestSchedulesAndPartitionsAreShown(t *testing.T) {
 	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})
 	job := must(recipe.NewSchedule(node, tree.Path{"jobs", "report"}, recipe.ScheduleConfig{When: recipe.Every(1000 * time.Hour)}))

@@ -1,5 +1,7 @@
 // Partitions and their owners. See kinds.js for the fields.
+import { set } from './dom.js';
 import { Table, countColumn } from './table.js';
+import { localTime } from './text.js';
 
 /** ranges formats ascending numbers, such as "0–3, 7". */
 const ranges = (numbers) => numbers.map((n, i) => {
@@ -14,10 +16,20 @@ function detail() {
     { name: 'Partitions', style: 'long', text: (owner) => ranges(owner.partitions), tone },
     countColumn('Count', (owner) => owner.partitions.length),
   ]);
+  const entries = new Table('Hung and failing entries', (entry) => entry.position, [
+    { name: 'Entry', style: 'long', text: (entry) => entry.key ?? 'deleted or not readable', tone: (entry) => !entry.key && 'faint' },
+    { name: 'State', text: (entry) => (entry.hung ? 'hung' : 'failing'), tone: () => 'bad' },
+    { name: 'Since', text: (entry) => localTime(entry.since) },
+    { name: 'Instance', style: 'long', text: (entry) => entry.instance },
+  ]);
+  entries.element.hidden = true;
   return {
-    elements: [table.element],
-    show: ({ partitions: { owners = [], unowned_partitions: unowned } }) =>
-      table.show(unowned ? [{ partitions: unowned }, ...owners] : owners, 'No instance is running.'),
+    elements: [table.element, entries.element],
+    show: ({ partitions: { owners = [], unowned_partitions: unowned, stuck = [] } }) => {
+      table.show(unowned ? [{ partitions: unowned }, ...owners] : owners, 'No instance is running.');
+      entries.show(stuck.map((entry, position) => ({ ...entry, position })), '');
+      set(entries.element, 'hidden', !stuck.length);
+    },
   };
 }
 

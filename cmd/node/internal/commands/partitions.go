@@ -27,7 +27,8 @@ func newPartitionsCommand() *cobra.Command {
 without an owner. A set whose instances are all gone stores nothing, and is
 not listed.
 
-If PATH is itself a set, a second table has the partitions of each instance.`,
+If PATH is itself a set, a second table has the partitions of each instance.
+For a reconciler, a third has the entries that have hung or failed longest.`,
 		Example: `  node partitions
   node partitions shards.customers`,
 	})
@@ -52,7 +53,26 @@ func partitionsDetail(_ context.Context, _ *client.Client, _ tree.Path, r api.Re
 	if unowned := r.Partitions.UnownedPartitions; len(unowned) > 0 {
 		rows = append(rows, fmt.Sprintf("(no owner)\t%d\t%s", len(unowned), numberRanges(unowned)))
 	}
-	return term.Table("INSTANCE\tCOUNT\tPARTITIONS", rows), nil
+	return term.Table("INSTANCE\tCOUNT\tPARTITIONS", rows) + stuckTable(r.Partitions.Stuck), nil
+}
+
+// stuckTable formats a reconciler's stuck entries, if there are any, to follow another table.
+func stuckTable(entries []api.StuckEntry) string {
+	if len(entries) == 0 {
+		return ""
+	}
+	var rows []string
+	for _, e := range entries {
+		key, state := "(deleted or not readable)", "failing"
+		if e.Key != "" {
+			key = formatWord(e.Key)
+		}
+		if e.Hung {
+			state = "hung"
+		}
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s", key, state, timeCell(e.Since), formatWord(e.Instance)))
+	}
+	return "\n\n" + term.Table("ENTRY\tSTATE\tSINCE\tINSTANCE", rows)
 }
 
 // numberRanges formats ascending numbers, as in "0-3,7".

@@ -2,6 +2,7 @@ package commands_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -195,6 +196,17 @@ func TestSchedulesAndPartitionsAreShown(t *testing.T) {
 	c.check(c.Apply(t.Context(), cluster.Declare(cluster.Recipe{Path: tree.Path{"p"}, Kind: recipe.KindPartitions}),
 		cluster.Put(tree.Path{"p", "instances", hostileText, "count"}, 8), cluster.Put(tree.Path{"p", "owners", "1"}, hostileText)))
 	c.expect(0, `\np 8 1 7\n\n.*\n.*forged" 1 1\n\(no owner\) 7 0,2-7$`, "partitions", "p")
+}
+
+func TestStuckEntriesAreShownAsText(t *testing.T) {
+	c := openRecipeConsole(t)
+	digest := fmt.Sprintf("%.12x", sha256.Sum256([]byte(hostileText)))
+	entries := map[string]any{digest: map[string]any{"since": 2000, "hung": true}, "gone": map[string]any{"since": 1000}}
+	instance := tree.Path{"p", "instances", "w"}
+	c.check(c.Apply(t.Context(), cluster.Declare(cluster.Recipe{Path: tree.Path{"p"}, Kind: recipe.KindPartitions}),
+		cluster.Put(tree.Path{"apps", hostileText}, 1), cluster.Put(instance.Child("count"), 1),
+		cluster.Put(instance.Child("backlog").Child("stuck"), map[string]any{"collection": "apps", "map": true, "entries": entries})))
+	c.expect(0, `\n\nENTRY STATE SINCE INSTANCE\n".*forged" hung .* w\n\(deleted or not readable\) failing .* w$`, "partitions", "p")
 }
 
 func TestUnusedRecipePathsAreExplained(t *testing.T) {
