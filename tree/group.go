@@ -88,10 +88,17 @@ func (g Group) Overlaps(p Path) bool {
 // Diff returns an iterator over the entries that were added, changed or deleted between two versions of the item at
 // [Group.Root], in path order. Either may be the zero Item. An entry with an equal value has not changed. The time is
 // proportional to the differences.
-func (g Group) Diff(old, new Item) iter.Seq[ChildChange] {
+func (g Group) Diff(old, new Item) iter.Seq[ChildChange] { return g.diff(old, new, false) }
+
+// DiffItems is like [Group.Diff], but also lists an entry that was deleted and created again with an equal value.
+// It is exported for gstate's own packages.
+func (g Group) DiffItems(old, new Item) iter.Seq[ChildChange] { return g.diff(old, new, true) }
+
+func (g Group) diff(old, new Item, listRecreated bool) iter.Seq[ChildChange] {
 	return func(yield func(ChildChange) bool) {
 		(&selection{match: g.match}).pairs(old.record(), new.record(), func(path Path, x, y *record) bool {
-			if samePlain(nil, x, y) {
+			recreated := listRecreated && x != nil && y != nil && x.created != y.created
+			if !recreated && samePlain(nil, x, y) {
 				return true
 			}
 			c := ChildChange{Key: g.prefix + keyOf(x, y), at: g.at, was: childOfRecord(nil, x), is: childOfRecord(nil, y)}

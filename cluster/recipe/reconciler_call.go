@@ -2,25 +2,27 @@ package recipe
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/writes/codec"
-	"example.com/gstate/cluster/internal/writes/preserve"
 	"example.com/gstate/tree"
 )
 
 // Reconciliation is one call of a [Reconciler]'s function. Its [Partition] provides the fencing condition and token, which
 // hold while the instance owns the entry's partition. Its methods are safe for concurrent use until the function returns.
+//
+// A unit test may pass a literal Reconciliation to the function. After and DependOn then do nothing, the channel of
+// Stopping is never closed, Index and Token are 0, and Update and Transact fail with [cluster.ErrInvalid].
 type Reconciliation[T any] struct {
 	Partition
 	// Key is the entry's key in the Map or the Group.
 	Key string
-	// Value is the entry's value when the call began, if Exists is true. Update does not change it.
+	// Value is the entry's value when the call began, if Exists is true. Update and Transact do not change it.
 	Value T
 	// Exists is false if the entry has been deleted.
 	Exists bool
@@ -41,12 +43,12 @@ type reconcileCall struct {
 
 	// changed reports that another writer has changed the entry, and dependencyChanged that a dependency has changed.
 	changed, dependencyChanged atomic.Bool
-	// While updating is set, the run cannot tell this call's write from another, and leaves that to Update and to
+	// While updating is set, the run cannot tell this call's write from another, and leaves that to transact and to
 	// the end of the call. lastWrite is the last element of writes, or 0.
 	updating  atomic.Bool
 	lastWrite atomic.Uint64
 
-	// updates serializes the calls of Update, and guards the next three fields.
+	// updates serializes the calls of Update and Transact, and guards the next three fields.
 	updates sync.Mutex
 	// known is the entry's value if only this call has written it. It is set once hasUpdated is.
 	known      tree.Value
@@ -75,52 +77,20 @@ func (r *Reconciler[T]) call(c *reconcileCall, reconcile func(context.Context, *
 	return reconcile(c.owner.ctx, entry)
 }
 
-// Update changes the entry as [cluster.Ref.Update] does, and blocks and fails likewise. It fails with [ErrLost] once the
-// instance no longer owns the entry. change gets the current value, which can be newer than Value, and must not call Update.
-//
-// This write causes no further call for the entry, and does not end its back-off. Any other write does, even one that
-// came just before. If change leaves the value as it is, Update writes nothing, renews no TTL and needs no quorum.
-//
-// Update may still write an unchanged value whose encoding varies, as when MarshalJSON adds a nonce or lists a slice
-// in random order. Two reconcilers of such an entry then trigger each other without end. With such a type, call Update
-// only if there is something to change.
-func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...cluster.Condition) (uint64, error) {
-	c := r.call
-	c.updates.Lock()
-	defer c.updates.Unlock()
-	if !c.hasUpdated {
-		c.known, c.hasUpdated = c.item.Value(), true
+// Path returns the entry's path, which the caller may modify. For the Group "tenants.*.apps", Path()[1] is the tenant.
+// For a literal Reconciliation, it parses Key as the key of a Group, or returns Key as the only element if that fails.
+func (r *Reconciliation[T]) Path() tree.Path {
+	if r.call != nil {
+		return slices.Clone(r.call.path)
 	}
-	c.updating.Store(true)
-	defer c.updating.Store(false)
-
-	// Transact would confirm the lack of a write with a quorum. That is needless here, because a write that this node
-	// has not applied yet causes another call. ErrUnchanged skips the confirmation.
-	var written tree.Value
-	var unchangedAt uint64
-	result, err := r.node.Transact(ctx, func(tx *cluster.Tx) error {
-		stored, exists := tx.Get(c.path)
-		c.compareWithKnown(stored, exists)
-		if err := r.ref.UpdateIn(tx, change, append(slices.Clip(conditions), r.Condition())...); err != nil {
-			return err
-		}
-		written, _ = tx.Get(c.path)
-		// The encoding of an unchanged value can differ, as when MarshalJSON lists a Go map.
-		if !written.Equal(stored) && !preserve.NewReader[T](written, tree.ValueOf).Shuffled(stored, written) {
-			return nil
-		}
-		unchangedAt = tx.Revision()
-		return nodeapi.ErrUnchanged
-	})
-	switch {
-	case unchangedAt != 0:
-		return unchangedAt, nil
-	case err == nil:
-		c.known, c.writes = written, append(c.writes, result.Revision)
-		c.lastWrite.Store(result.Revision)
+	if path, err := tree.ParsePath(r.Key); err == nil {
+		return path
 	}
-	return result.Revision, err
+	return tree.Path{r.Key}
 }
+
+// Diff lists the entries that need a call. Unlike [tree.Group.Diff], it includes a new entry with its predecessor's value.
+func (s entrySet) Diff(old, now tree.Item) iter.Seq[tree.ChildChange] { return s.DiffItems(old, now) }
 
 // compareWithKnown notes a change by another writer. The caller holds updates.
 func (c *reconcileCall) compareWithKnown(stored tree.Value, exists bool) {
@@ -129,9 +99,10 @@ func (c *reconcileCall) compareWithKnown(stored tree.Value, exists bool) {
 	}
 }
 
-// observe notes that the entry has changed to item, unless this call may have written that.
+// observe notes that the entry has changed to item, unless this call may have written that. A deletion or
+// a creation always counts.
 func (c *reconcileCall) observe(item tree.Item) {
-	if !c.updating.Load() && (!item.Exists() || item.Newest() > c.lastWrite.Load()) {
+	if !item.Exists() || item.Created() != c.item.Created() || !c.updating.Load() && item.Newest() > c.lastWrite.Load() {
 		c.changed.Store(true)
 	}
 }
@@ -140,10 +111,13 @@ func (c *reconcileCall) observe(item tree.Item) {
 // call began, so you may read the item before or after DependOn. The request holds until the entry's next call, also if this
 // call fails, so repeat it in each call. It has no effect for a deleted entry. DependOn does not block.
 //
-// A change below path counts too, except for this entry's own [Reconciliation.Update]. Name the narrowest path: if
+// A change below path counts too, except for this call's own Update or Transact of the entry. Name the narrowest path: if
 // it contains other entries, each of their updates causes a call. Links are not followed.
 func (r *Reconciliation[T]) DependOn(path tree.Path) {
 	c := r.call
+	if c == nil {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.Exists && !path.HasPrefix(c.path) {
@@ -155,6 +129,9 @@ func (r *Reconciliation[T]) DependOn(path tree.Path) {
 // shortest holds. If the call fails, the back-off applies instead. After does not block.
 func (r *Reconciliation[T]) After(d time.Duration) {
 	c := r.call
+	if c == nil {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.hasAfter || d < c.after {
@@ -164,7 +141,12 @@ func (r *Reconciliation[T]) After(d time.Duration) {
 
 // Stopping returns a channel that is closed when the function should finish its current step and return, which
 // is when [ReconcilerConfig.Grace] begins.
-func (r *Reconciliation[T]) Stopping() <-chan struct{} { return r.stopping.Done() }
+func (r *Reconciliation[T]) Stopping() <-chan struct{} {
+	if r.stopping == nil {
+		return nil
+	}
+	return r.stopping.Done()
+}
 
 // missedChange reports whether anything but the call's own updates has changed the value at path between the call's start
 // and the tree end. The call may have read any version in between, so a change that was undone counts. The caller holds updates.
