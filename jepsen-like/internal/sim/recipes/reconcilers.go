@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,9 @@ import (
 
 const (
 	statusesMatch = "every status comes to match its spec and dependencies"
+	writesStay    = "a call writes only the entry for which it began"
+	// slowCallMax is long enough for an entry to be replaced or its partition to move during a call.
+	slowCallMax = 600 * time.Millisecond
 	// reconciledMax is how long a status may be outdated without faults. The longest back-off is 1 minute.
 	reconciledMax = time.Minute + takeoverMax + partitionGrace
 	// updateMax lets an update outlast a stall and the takeover that follows.
@@ -37,7 +41,7 @@ type Reconcilers struct {
 	residents map[*cluster.Node]*instance
 	names     int
 
-	// failed has the keys whose last call was made to fail.
+	// failed has the keys whose last call had an injected fault.
 	failed sync.Map
 	// lastCaller is the gate of the instance that began the last call.
 	lastCaller atomic.Pointer[gate]
@@ -105,19 +109,31 @@ func (r *Reconcilers) serve(n world.Node, node *cluster.Node, name string) runne
 				return nil
 			}
 			r.lastCaller.Store(by.(*gate))
-			entry.Value.checkFence(c, entry.Key)
-			r.injectPanic(c, entry.Key)
-			return r.reconcile(ctx, c, by, apps.Ref(entry.Key), entry)
+			entry.Value.checkWriters(c, entry.Key)
+			return r.withFaults(ctx, c, entry.Key, func() error { return r.reconcile(ctx, c, by, apps.Ref(entry.Key), entry) })
 		})
 	}
 }
 
-// injectPanic sometimes panics, but not in two successive calls for a key, so that retries end.
-func (r *Reconcilers) injectPanic(c *world.Client, key string) {
-	if _, failed := r.failed.LoadAndDelete(key); !failed && c.Random.IntN(20) == 0 {
-		r.failed.Store(key, true)
-		panic(errInjected)
+// withFaults sometimes delays a call, postpones it, or makes it fail before or after its work. It does not do so in two
+// successive calls for a key, so that retries end.
+func (r *Reconcilers) withFaults(ctx context.Context, c *world.Client, key string, work func() error) error {
+	if _, failed := r.failed.LoadAndDelete(key); failed || c.Random.IntN(4) != 0 {
+		return work()
 	}
+	r.failed.Store(key, true)
+	switch c.Random.IntN(6) {
+	case 0:
+		panic(errInjected)
+	case 1:
+		return errInjected
+	case 2:
+		return errors.Join(work(), errInjected)
+	case 3:
+		return recipe.Postpone(c.UpTo(slowCallMax))
+	}
+	world.Sleep(ctx, c.UpTo(slowCallMax))
+	return work()
 }
 
 // reconcile writes the status of an app. It derives the status from the call's value rather than the current one,
@@ -130,15 +146,18 @@ func (r *Reconcilers) reconcile(ctx context.Context, c *world.Client, by recipe.
 			entry.DependOn(path)
 		}
 	}
-	change := func(a app) (app, error) { return a.withStatus(status, entry.Token()), nil }
+	change := func(a app) (app, error) { return a.withStatus(status, entry.Token(), entry.Value.Incarnation), nil }
 
 	// The update ignores the loss of the lease, as a paused process would. Only the fence stops it.
 	writing, cancel := context.WithTimeout(context.WithoutCancel(ctx), updateMax)
 	defer cancel()
 	var err error
-	if r.Unfenced {
+	switch {
+	case r.Unfenced:
 		_, err = by.Transact(writing, func(tx *cluster.Tx) error { return ref.UpdateIn(tx, change) })
-	} else {
+	case c.Random.IntN(2) == 0:
+		_, err = entry.Transact(writing, func(tx *cluster.Tx) error { return updateWithChild(tx, ref, change) })
+	default:
 		_, err = entry.Update(writing, change)
 	}
 	if err != nil {

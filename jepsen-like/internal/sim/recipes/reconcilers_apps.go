@@ -28,6 +28,12 @@ type app struct {
 	// Token is the highest fencing token that has written a status, and FormerToken a lower one that has written after it.
 	Token       uint64 `json:"token"`
 	FormerToken uint64 `json:"formerToken"`
+	// Incarnation is a random number that only the creation of an app sets. It is 0 if the app has none or was overwritten.
+	Incarnation int `json:"incarnation"`
+	// Misdirected reports that a call for an earlier app with this key has written the status.
+	Misdirected bool `json:"misdirected"`
+	// Child is the value that the last transaction has also written at childPath, or 0.
+	Child int64 `json:"child"`
 }
 
 // appSpec is the part of an app that clients write.
@@ -68,7 +74,8 @@ func (a app) wantedStatus(t *tree.Tree, path tree.Path) appStatus {
 
 // withStatus returns the app as an owner writes it. A former owner's write leaves its evidence in the app,
 // so the checker also sees writes whose outcome is unknown.
-func (a app) withStatus(status appStatus, token uint64) app {
+func (a app) withStatus(status appStatus, token uint64, incarnation int) app {
+	a.Misdirected = a.Misdirected || a.Incarnation != 0 && a.Incarnation != incarnation
 	if token < a.Token {
 		a.FormerToken = token
 	}
@@ -76,8 +83,26 @@ func (a app) withStatus(status appStatus, token uint64) app {
 	return a
 }
 
-// checkFence requires that no former owner has written the app.
-func (a app) checkFence(c *world.Client, key string) {
+// childPath returns the path of the child object of the app at path.
+func childPath(path tree.Path) tree.Path { return tree.Path{"children", path[1], path[3]} }
+
+// updateWithChild changes an app, and writes a new value to both the app and its child object.
+func updateWithChild(tx *cluster.Tx, ref cluster.Ref[app], change func(app) (app, error)) error {
+	value := int64(tx.Revision())
+	if err := tx.Put(childPath(ref.Path()), value); err != nil {
+		return err
+	}
+	return ref.UpdateIn(tx, func(a app) (app, error) {
+		a.Child = value
+		return change(a)
+	})
+}
+
+// checkWriters requires that neither a former owner nor a call for an earlier app has written the app.
+func (a app) checkWriters(c *world.Client, key string) {
+	if a.Misdirected {
+		c.Violate(writesStay, "%s was created during a call, which then wrote its status; want ErrNotFound", key)
+	}
 	if a.FormerToken != 0 {
 		c.Violate(ownership.FencesHold, "token %d updated %s after a successor had (the latest is token %d); want a rejection", a.FormerToken, key, a.Token)
 	}
@@ -98,9 +123,18 @@ func changeApps(c *world.Client, n world.Node) {
 	if c.Pick("delete", 5) == 0 {
 		changes = []cluster.Op{cluster.Delete(path), cluster.Delete(setting), cluster.Delete(parents[c.Random.IntN(len(parents))])}
 	}
+	ops := []cluster.Op{changes[c.Random.IntN(len(changes))]}
+	if c.Pick("recreate", 4) == 0 {
+		deleted := []tree.Path{path, path, path, tenantPath(tenant).Child("apps")}[c.Random.IntN(4)]
+		created := app{Spec: spec}
+		if c.Random.IntN(4) != 0 { // without an incarnation, the new app can equal the old one
+			created.Incarnation = c.Random.IntN(1 << 30)
+		}
+		ops = []cluster.Op{cluster.Delete(deleted), cluster.Put(path, created)}
+	}
 	ctx, cancel := c.Timeout()
 	defer cancel()
-	if _, err := n.Apply(ctx, changes[c.Random.IntN(len(changes))]); err != nil && !world.Expected(err) {
+	if _, err := n.Apply(ctx, ops...); err != nil && !world.Expected(err) {
 		c.Find("a change of the apps failed unexpectedly: %v", err)
 	}
 }
@@ -172,7 +206,10 @@ func findMismatch(c *world.Client, apps cluster.Group[app], t *tree.Tree) string
 		if err != nil {
 			return err.Error()
 		}
-		entry.Value.checkFence(c, path.String())
+		entry.Value.checkWriters(c, path.String())
+		if child, _ := t.Get(childPath(path)); entry.Value.Child != 0 && child.Value().Int() != entry.Value.Child {
+			c.Violate("a call's transaction is atomic", "the child of %v is %v; want %d", path, child.Value(), entry.Value.Child)
+		}
 		if want := entry.Value.wantedStatus(t, path); entry.Value.Status != want {
 			return fmt.Sprintf("%v has the status %+v at revision %d; want %+v", path, entry.Value.Status, t.Revision(), want)
 		}
