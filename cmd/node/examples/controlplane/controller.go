@@ -12,7 +12,12 @@ import (
 	"example.com/gstate/tree"
 )
 
-const resync = time.Minute
+const (
+	resync = time.Minute
+	// callTimeout bounds a call's work, and statusTimeout the write that records its result.
+	callTimeout   = 5 * time.Second
+	statusTimeout = 5 * time.Second
+)
 
 // dns is the world outside the cluster.
 type dns interface {
@@ -28,7 +33,8 @@ type controller struct {
 
 // run reconciles this instance's share of the apps until ctx is canceled.
 func (c controller) run(ctx context.Context, instance string) error {
-	cfg := recipe.ReconcilerConfig{Resync: resync, Partitions: recipe.PartitionsConfig{Count: 8, TTL: 5 * time.Second, Grace: 3 * time.Second}}
+	partitions := recipe.PartitionsConfig{Count: 8, TTL: 5 * time.Second, Grace: 3 * time.Second}
+	cfg := recipe.ReconcilerConfig{Resync: resync, Timeout: callTimeout, Partitions: partitions}
 	reconciler, err := recipe.NewReconciler(c.node, tree.Path{"controllers", "apps"}, c.apps, cfg)
 	if err != nil {
 		return err
@@ -37,8 +43,6 @@ func (c controller) run(ctx context.Context, instance string) error {
 }
 
 func (c controller) reconcile(ctx context.Context, r *recipe.Reconciliation[app]) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
 	if !r.Exists {
 		return nil // the finalizer has cleaned up
 	}
@@ -50,14 +54,14 @@ func (c controller) reconcile(ctx context.Context, r *recipe.Reconciliation[app]
 		return err
 	}
 	now := status{Observed: r.Value.Generation, Agent: agent}
-	dnsCtx, cancelDNS := context.WithTimeout(ctx, 5*time.Second) // leaves time to record a timeout in the status
-	defer cancelDNS()
-	failure := c.dns.point(dnsCtx, r.Value.Spec.Host, agent)
+	failure := c.dns.point(ctx, r.Value.Spec.Host, agent)
 	if failure != nil {
 		now.Problem = failure.Error()
 	} else if agent == "" {
 		now.Problem = "no agent is registered"
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusTimeout) // also records that the call timed out
+	defer cancel()
 	_, err = r.Update(ctx, func(a app) (app, error) {
 		a.Status = now
 		return a, nil
@@ -92,9 +96,11 @@ func (c controller) finalize(ctx context.Context, r *recipe.Reconciliation[app])
 	if err := c.dns.point(ctx, r.Value.Spec.Host, ""); err != nil {
 		return err
 	}
-	path, claim := c.apps.Ref(r.Key).Path(), c.hosts.Ref(r.Value.Spec.Host).Path()
-	// An earlier attempt may have succeeded after its timeout. The condition on the mark protects a new app of the same name.
-	marked := cluster.Equals(path.Child("deleting"), true)
-	_, err := c.node.Apply(ctx, cluster.Delete(path).If(r.Condition(), marked), cluster.Delete(claim).If(cluster.Equals(claim, r.Key)))
+	claim := c.hosts.Ref(r.Value.Spec.Host).Path()
+	// Transact protects a new app of the same name. The condition on the mark protects one that a restore has unmarked.
+	marked := cluster.Equals(r.Path().Child("deleting"), true)
+	_, err := r.Transact(ctx, func(tx *cluster.Tx) error {
+		return tx.Do(cluster.Delete(r.Path()).If(marked), cluster.Delete(claim).If(cluster.Equals(claim, r.Key)))
+	})
 	return err
 }

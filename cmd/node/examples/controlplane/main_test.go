@@ -28,7 +28,11 @@ type fakeDNS struct {
 	calls   int
 }
 
-func (d *fakeDNS) point(_ context.Context, host, agent string) error {
+func (d *fakeDNS) point(ctx context.Context, host, agent string) error {
+	if host == "hangs.example" {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.calls++
@@ -169,12 +173,24 @@ func TestFailureIsReportedAndBacksOff(t *testing.T) {
 			p.Advance(time.Second)
 		}
 		p.expectShop(status{Observed: 1, Agent: "west", Problem: "DNS is down"})
-		if _, calls := p.dns.lookup("shop.example"); calls != 7 {
-			t.Errorf("%d calls, want 7 with delays that double from 100 ms", calls)
+		if _, calls := p.dns.lookup("shop.example"); calls < 7 || calls > 8 {
+			t.Errorf("%d calls, want 7 or 8 with delays that double from at most 100 ms", calls)
 		}
 		p.dns.setDown(false)
-		p.Advance(3 * time.Second)
+		for range 13 { // the eighth delay is at most 12.8 s
+			p.request(200, "PUT", "/agents/west", "", "")
+			p.Advance(time.Second)
+		}
 		p.expectShop(status{Observed: 1, Agent: "west"})
+	})
+}
+
+func TestTimeoutIsRecorded(t *testing.T) {
+	runPlane(t, 1, func(t *testing.T, p plane) {
+		p.request(200, "PUT", "/agents/west", "", "")
+		p.request(200, "PUT", shop, "", `{"image":"shop:1","host":"hangs.example"}`)
+		p.Advance(callTimeout)
+		p.expectShop(status{Observed: 1, Agent: "west", Problem: context.DeadlineExceeded.Error()})
 	})
 }
 
