@@ -101,6 +101,10 @@ type Account struct {
 		pinned pinnedBytes
 		// jobs lists the jobs that hold memory, keep a tree or can be shed.
 		jobs list.List
+		// keepers lists those that have kept a tree since Run last looked, and sheddable counts those that
+		// are worth shedding. With these, an idle watch costs Run nothing.
+		keepers   list.List
+		sheddable int
 		// queue has the reservations that wait, ordered by the age of their jobs.
 		queue []*waiter
 		// overdrawn is the job that may exceed the capacity, or nil.
@@ -251,6 +255,7 @@ func (a *Account) add(j *Job, kind Kind, bytes int64) {
 	a.list(j)
 	j.held[kind] += bytes
 	a.mu.used[kind] += bytes
+	a.countSheddable(j)
 	if bytes < 0 {
 		a.noteRelease(kind, -bytes)
 		if kind != Watches && j.reserved() <= SmallJob {
@@ -283,11 +288,20 @@ func (a *Account) released() {
 	a.serveQueue()
 }
 
-// list adds j to the jobs that Run looks at.
+// list adds j to the jobs that Run looks at when memory is short.
 func (a *Account) list(j *Job) {
 	if j.element == nil && !j.ended {
 		j.element = a.mu.jobs.PushBack(j)
-		j.listed.Store(true)
+	}
+}
+
+// countSheddable must follow each change of j.held or j.shed.
+func (a *Account) countSheddable(j *Job) {
+	if j.sheddable {
+		a.mu.sheddable--
+	}
+	if j.sheddable = j.shed != nil && j.held.Total() > SmallJob; j.sheddable {
+		a.mu.sheddable++
 	}
 }
 

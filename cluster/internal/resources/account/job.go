@@ -18,7 +18,7 @@ import (
 type Job struct {
 	account *Account
 	number  uint64
-	// kept is the tree given to Keep. listed reports that element was set.
+	// kept is the tree given to Keep. listed reports that the job is among the account's keepers.
 	kept   atomic.Pointer[tree.Tree]
 	listed atomic.Bool
 
@@ -27,8 +27,11 @@ type Job struct {
 	// promised is a part of held[Watches]; see Promise.
 	promised int64
 	pinned   pinnedBytes
-	element  *list.Element
-	shed     func(cause error)
+	// element and keeper are the job's places in the account's jobs and keepers, or nil.
+	element, keeper *list.Element
+	shed            func(cause error)
+	// sheddable reports that the account counts the job as worth shedding.
+	sheddable bool
 	// reservedAt is when the job last grew, and shedAt is when it was shed.
 	reservedAt, shedAt time.Time
 	ended              bool
@@ -175,15 +178,19 @@ func (a *Account) record(j *Job, kind Kind, total int64) {
 
 // Keep declares that the job keeps t alive while it waits for something slow, such as a client. It
 // replaces the previous tree, and nil clears it. What later trees no longer share with t is
-// charged as OldTrees. Keep takes no lock after the job's first call.
+// charged as OldTrees. Frequent calls rarely take a lock.
 func (j *Job) Keep(t *tree.Tree) {
 	if j == nil {
 		return
 	}
 	if j.kept.Store(t); t != nil && !j.listed.Load() {
-		j.account.lock()
-		defer j.account.mu.Unlock()
-		j.account.list(j)
+		a := j.account
+		a.lock()
+		defer a.mu.Unlock()
+		if a.list(j); j.keeper == nil && !j.ended {
+			j.keeper = a.mu.keepers.PushBack(j)
+			j.listed.Store(true)
+		}
 	}
 }
 
@@ -214,6 +221,7 @@ func (j *Job) OnShed(shed func(cause error)) {
 	j.account.lock()
 	defer j.account.mu.Unlock()
 	j.shed = shed
+	j.account.countSheddable(j)
 	j.account.list(j)
 }
 
@@ -238,7 +246,11 @@ func (j *Job) End() {
 	if j.element != nil {
 		a.mu.jobs.Remove(j.element)
 	}
+	if j.keeper != nil {
+		a.mu.keepers.Remove(j.keeper)
+	}
 	j.held, j.ended = Usage{}, true
+	a.countSheddable(j)
 	j.kept.Store(nil)
 	a.released()
 }

@@ -125,14 +125,20 @@ func (a *Account) scanJobs() (kept map[*tree.Tree]int, sheddable bool) {
 	defer a.mu.Unlock()
 	a.mu.heap.paused = a.mu.heap.limit > 0
 	kept = make(map[*tree.Tree]int)
-	for e := a.mu.jobs.Front(); e != nil; e = e.Next() {
+	for e := a.mu.keepers.Front(); e != nil; {
 		j := e.Value.(*Job)
+		e = e.Next()
+		// Keep uses these two in the opposite order, so either its tree is seen here, or it lists the job again.
+		j.listed.Store(false)
 		if t := j.kept.Load(); t != nil {
+			j.listed.Store(true)
 			kept[t]++
+		} else {
+			a.mu.keepers.Remove(j.keeper)
+			j.keeper = nil
 		}
-		sheddable = sheddable || j.shed != nil && j.held.Total() > SmallJob
 	}
-	return kept, sheddable
+	return kept, a.mu.sheddable > 0
 }
 
 var errShed = fmt.Errorf("%w: this node is short of memory, and has ended the request; retry it", errs.ErrBusy)
@@ -162,6 +168,7 @@ func (a *Account) shedJobs(treeCosts map[*tree.Tree]int64) (shed int) {
 	end := func(c candidate) {
 		c.shed(errShed)
 		c.shed, c.shedAt = nil, time.Now()
+		a.countSheddable(c.Job)
 		a.mu.shed++
 		shed, excess = shed+1, excess-c.bytes
 	}

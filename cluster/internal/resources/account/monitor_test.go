@@ -264,3 +264,56 @@ func storeKey(t *testing.T, log *appliedtest.Log, number int) {
 	}
 	log.Entry(command)
 }
+
+func TestScanSkipsIdleJobsAndMissesNoOther(t *testing.T) {
+	a, old, random := New(mib, nil), new(tree.Tree), rand.New(rand.NewPCG(1, 2))
+	jobs := []*Job{a.Begin(), a.Begin(), a.Begin()}
+	for step := range 2000 {
+		i := random.IntN(len(jobs))
+		switch j := jobs[i]; random.IntN(7) {
+		case 0:
+			j.Keep(old)
+		case 1:
+			j.Drop(old)
+		case 2:
+			j.OnShed(func(error) {})
+		case 3:
+			j.OnShed(nil)
+		case 4:
+			j.Record(Watches, []int64{SmallJob, SmallJob + 1, 2 * mib}[random.IntN(3)])
+		case 5:
+			a.shedJobs(nil)
+		case 6:
+			j.End()
+			j.Keep(old)
+			jobs[i] = a.Begin()
+		}
+		keepers, large := 0, false
+		for _, j := range jobs {
+			if large = large || j.shed != nil && j.held.Total() > SmallJob; j.kept.Load() != nil {
+				keepers++
+			}
+		}
+		if kept, sheddable := a.scanJobs(); kept[old] != keepers || sheddable != large {
+			t.Fatalf("step %d: %d jobs keep the tree, want %d; sheddable is %v, want %v", step, kept[old], keepers, sheddable, large)
+		}
+		if visits := a.mu.keepers.Len(); visits != keepers {
+			t.Fatalf("step %d: the next scan visits %d jobs, but %d keep a tree", step, visits, keepers)
+		}
+	}
+}
+
+func TestTreeThatIsKeptDuringAScanIsFound(t *testing.T) {
+	a, old := New(mib, nil), new(tree.Tree)
+	j := a.Begin()
+	for range 1000 {
+		var scan sync.WaitGroup
+		j.Drop(old)
+		scan.Go(func() { a.scanJobs() })
+		scan.Go(func() { j.Keep(old) })
+		scan.Wait()
+		if kept, _ := a.scanJobs(); kept[old] != 1 {
+			t.Fatalf("%d jobs keep the tree, want 1", kept[old])
+		}
+	}
+}
