@@ -60,6 +60,25 @@ func TestBannerReportsAnUnreachableNode(t *testing.T) {
 	picture(t, v, "unreachable")
 }
 
+func TestStreamsReconnectAfterARandomPause(t *testing.T) {
+	browser := openBrowser(t)
+	url, stop := startNode(t)
+	v := openWindow(t, browser, url)
+	v.awaitLive()
+	v.run(`{
+		const original = setTimeout;
+		window.pauses = [];
+		Math.random = () => 0.125;
+		window.setTimeout = (work, time) => {
+			if (time === 625) pauses.push(new Error().stack);
+			return original(work, time);
+		};
+	}`)
+	stop()
+	v.fill("#query input", "users\n")
+	v.await(`['live.js', 'query.js'].every((file) => pauses.some((stack) => stack.includes(file)))`)
+}
+
 // TestPageLeavesAPausedNode pauses the page's node, which keeps its connections open but never responds.
 func TestPageLeavesAPausedNode(t *testing.T) {
 	v := open(t, openBrowser(t), openDemo(t))

@@ -148,6 +148,9 @@ export const pause = (time, signal) => new Promise((resolve) => {
   signal?.addEventListener('abort', () => { clearTimeout(timer); resolve(); }, { once: true });
 });
 
+/** pauseToReconnect waits for about a second. The time is random, so that the pages of a lost node do not return together. */
+export const pauseToReconnect = (signal) => pause(500 + 1000 * Math.random(), signal);
+
 /** visibleAgain waits until the page is looked at. */
 export const visibleAgain = () => new Promise((resolve) => {
   if (!document.hidden) return resolve();

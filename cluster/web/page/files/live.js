@@ -1,6 +1,6 @@
 // One stream tells that something has changed; who shows something then looks
 // again at what is in sight, so that a busy cluster costs the page no more.
-import { Problem, hangUp, hungUp, pause, stream, visibleAgain } from './api.js';
+import { Problem, hangUp, hungUp, pauseToReconnect, stream, visibleAgain } from './api.js';
 import { pathText } from './text.js';
 
 const listeners = new Set();
@@ -39,7 +39,7 @@ export async function follow(tell) {
       tell(error);
       await changed;
     }
-    await pause(1000);
+    await pauseToReconnect();
   }
 }
 

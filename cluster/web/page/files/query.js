@@ -1,5 +1,5 @@
 // A query whose result is watched: one stream, which tells each new result.
-import { Problem, pause, stream, visibleAgain } from './api.js';
+import { Problem, pauseToReconnect, stream, visibleAgain } from './api.js';
 import { set, showLines, write } from './dom.js';
 import { pretty } from './text.js';
 
@@ -39,6 +39,6 @@ async function watch(text) {
       write(note, error.message);
       if (error instanceof Problem && !['no_leader', 'unauthenticated'].includes(error.code)) return;
     }
-    await pause(1000, signal);
+    await pauseToReconnect(signal);
   }
 }
