@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/internal/receipts"
 )
 
 func TestStreamLayerCarriesBytesBothWays(t *testing.T) {
@@ -37,6 +39,36 @@ func TestStreamLayerCarriesBytesBothWays(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOnlyAPeerThatAsksGetsReceipts(t *testing.T) {
+	for asks, want := range map[bool]string{false: "rrrr", true: "rr\xc1r\xc1\xc1\xc1r"} {
+		inTestNetwork(t, func(w *testNetwork) {
+			a, b := w.open("a", func(cfg *Config) { cfg.MaxBodyBytes = 1 }).StreamLayer(), w.open("b").StreamLayer()
+			var dialed net.Conn
+			var granted bool
+			var err error
+			if asks {
+				dialed, granted, err = a.(receipts.Dialer).DialWithReceipts("b", time.Second)
+			} else {
+				dialed, err = a.Dial("b", time.Second)
+			}
+			if err != nil || granted != asks {
+				w.Fatalf("asked: %t, granted: %t, error: %v", asks, granted, err)
+			}
+			accepted, _ := b.Accept()
+			for _, size := range []int64{1023, 1023, 1024, 4000} { // each request counts from 0
+				dialed.Write(make([]byte, size))
+				io.CopyN(io.Discard, accepted, 700)
+				io.CopyN(io.Discard, accepted, size-700)
+				accepted.Write([]byte("r"))
+			}
+			accepted.Close()
+			if got, _ := io.ReadAll(dialed); string(got) != want {
+				w.Errorf("asked: %t; got %q, want %q", asks, got, want)
+			}
+		})
+	}
 }
 
 func TestStreamLayerDialErrors(t *testing.T) {

@@ -118,7 +118,9 @@ func newTransport(cfg Config) *Transport {
 		guests:      make(chan struct{}, maxGuests),
 	}
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
-	t.dialRequests = func(id string) (*conn, serverLimits, error) { return t.dial(t.ctx, id, streamRequests) }
+	t.dialRequests = func(id string) (*conn, serverLimits, error) {
+		return t.dial(t.ctx, id, streamRequests, t.cfg.MaxBodyBytes)
+	}
 	t.mu.conns = make(map[*conn]struct{})
 	t.mu.peers = make(map[string]*peer)
 	return t

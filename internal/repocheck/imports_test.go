@@ -13,11 +13,12 @@ import (
 var allowed = map[string][]string{
 	"tree":                                 {},
 	"fsm":                                  {"tree", "github.com/hashicorp/raft"},
-	"transport":                            {"internal/descriptors", "internal/logpace", "internal/names", "transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
+	"transport":                            {"internal/descriptors", "internal/logpace", "internal/names", "internal/receipts", "transport/certs", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"},
 	"internal/owned":                       {"fsm", "tree"},
 	"internal/errtext":                     {},
 	"internal/descriptors":                 {},
 	"internal/descriptors/descriptorstest": {},
+	"internal/receipts":                    {},
 	"internal/logpace":                     {},
 	"internal/names":                       {},
 	"internal/opening":                     {},
@@ -204,7 +205,7 @@ func init() {
 	} {
 		allowed[name] = append(allowed[name], imports...)
 	}
-	below := []string{"tree", "fsm", "transport", "internal/errtext", "internal/fsync", "internal/logqueue", "internal/logpace", "internal/names", "internal/shares", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
+	below := []string{"tree", "fsm", "transport", "internal/errtext", "internal/fsync", "internal/logqueue", "internal/logpace", "internal/names", "internal/receipts", "internal/shares", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft"}
 	for _, component := range components {
 		name := "cluster/internal/" + component
 		allowed[name] = append(allowed[name], below...)

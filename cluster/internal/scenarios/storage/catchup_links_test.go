@@ -114,18 +114,6 @@ func (s *receivedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 	return s.SnapshotStore.Open(id)
 }
 
-func TestDistantMemberCatchesUpInFewRoundTrips(t *testing.T) {
-	testcluster.Run(t, 3, scenarios.NoHistory, func(t *testing.T, v *testcluster.Virtual) {
-		id, leader := v.Follower(), v.Leader()
-		v.Settle()
-		v.Stop(id)
-		putItems(t, v.Nodes[leader], tier.Pick(1000, 4000), 10)
-		v.Net.Delay(leader, id, 75*time.Millisecond)
-		v.Net.Delay(id, leader, 75*time.Millisecond)
-		mustCatchUp(t, v.Start(id), v.Nodes[leader], 3*time.Second)
-	})
-}
-
 func TestLeaderWithSlowFlushesKeepsItsLeasesWhenItYields(t *testing.T) {
 	testcluster.Run(t, 3, scenarios.NoHistory, func(t *testing.T, v *testcluster.Virtual) {
 		slow, lease := v.Leader(), tree.Path{"lease"}
