@@ -129,8 +129,8 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 // partitions. An entry has one call at a time, with its latest value on this node. It gets a call:
 //
 //   - when the instance takes it over, and about once in each [ReconcilerConfig.Resync];
-//   - when its value changes, except through [Reconciliation.Update]. A change during a call does not cancel that call,
-//     and causes one more;
+//   - when its value changes, except through [Reconciliation.Update] or [Reconciliation.Transact]. A change during a call
+//     does not cancel that call, and causes one more;
 //   - when it is deleted, if an instance owns it from then until its turn. A deletion gets no call if its partition
 //     moves first, so keep an entry until its cleanup is done;
 //   - as the last call has requested with [Reconciliation.DependOn] or [Reconciliation.After];

@@ -128,14 +128,8 @@ func (r *Reconciliation[T]) DependOn(path tree.Path) {
 // After requests another call, at the latest d after this one has returned, without counting as a failure. Of several requests the
 // shortest holds. If the call fails, the back-off applies instead. After does not block.
 func (r *Reconciliation[T]) After(d time.Duration) {
-	c := r.call
-	if c == nil {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.hasAfter || d < c.after {
-		c.after, c.hasAfter = max(d, 0), true
+	if r.call != nil {
+		r.call.postpone(d)
 	}
 }
 

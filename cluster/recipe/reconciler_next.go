@@ -32,7 +32,7 @@ func (s *failureStreak) extend(now time.Duration) time.Duration {
 	return max(now+time.Duration(jitter*float64(s.backOff)), s.pausedUntil)
 }
 
-// postpone records the result Postpone, which acts as Reconciliation.After.
+// postpone records a call of Reconciliation.After, or the result Postpone.
 func (c *reconcileCall) postpone(delay time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,12 +49,12 @@ func (r *reconcilerRun) queueChanged(e *reconciledEntry, cause callCause) {
 		streak.backOff = 0
 		r.failing[e] = streak
 	}
-	switch now := r.now(); {
-	case e.lane != nil && e.cause == cause: // the entry keeps its place
+	switch now, place := r.now(), r.queue.placeForChange(e); {
+	case place.lane != nil && place.cause == cause: // the entry keeps its place
 	case now < streak.pausedUntil:
-		r.queue.schedule(e, cause, streak.pausedUntil)
+		r.queue.schedule(place, cause, streak.pausedUntil)
 	default:
-		r.queue.add(e, cause, int64(now))
+		r.queue.add(place, cause, int64(now))
 	}
 }
 
@@ -81,20 +81,24 @@ func (r *reconcilerRun) finish(e *reconciledEntry, call *reconcileCall, err erro
 	} else {
 		delete(r.failing, e)
 	}
-	switch {
-	case r.owners[int(e.partition)] != call.owner:
+	if r.owners[int(e.partition)] != call.owner {
 		r.release(e)
-	case call.changed.Load():
-		r.queueChanged(e, causeChange)
-	case call.dependencyChanged.Load():
-		r.queueChanged(e, causeDependency)
+		return
+	}
+	switch {
 	case err != nil && !gaveUp:
 		r.queue.schedule(e, causeRetry, retryAt)
 	case e.exists && r.cfg.Resync > 0 && (!hasAfter || r.untilResync(e, now) < after):
 		r.queue.schedule(e, causeResync, max(now+r.untilResync(e, now), r.failing[e].pausedUntil))
 	case hasAfter:
 		r.queue.schedule(e, causeRequest, now+after)
-	case !e.exists:
+	}
+	switch {
+	case call.changed.Load():
+		r.queueChanged(e, causeChange)
+	case call.dependencyChanged.Load():
+		r.queueChanged(e, causeDependency)
+	case !e.exists && e.lane == nil:
 		r.release(e)
 	}
 }

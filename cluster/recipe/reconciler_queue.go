@@ -41,6 +41,13 @@ type reconciledEntry struct {
 func (e *reconciledEntry) heapRank() int64   { return e.rank }
 func (e *reconciledEntry) setPosition(i int) { e.position = int32(i) }
 
+// secondPlace queues an entry for a change, while the entry itself stays queued for a retry or for After. The place that
+// is served first gets the call, and the other is removed.
+type secondPlace struct {
+	place reconciledEntry
+	entry *reconciledEntry
+}
+
 // callLane has the entries of one parent that are due for one cause. It exists only while it has entries.
 type callLane struct {
 	parent  string
@@ -71,20 +78,37 @@ type callQueue struct {
 	later  callLane
 	causes [callCauses]causeQueue
 	starts uint64
+	// seconds has the second places by the keys of their entries.
+	seconds map[string]*secondPlace
 	// tookNewest reports that the last takeover was that of the newest entry, and not a parent's turn.
 	tookNewest bool
 }
 
-// schedule replaces any queued call of e by one that is due at the given time.
+// placeForChange returns what to pass to schedule or add after a change of e or its dependencies. Moving e itself
+// would make its retry or its requested call wait for the backlog of that change.
+func (q *callQueue) placeForChange(e *reconciledEntry) *reconciledEntry {
+	if e.lane == nil || e.cause != causeRetry && e.cause != causeRequest {
+		return e
+	}
+	if q.seconds == nil {
+		q.seconds = make(map[string]*secondPlace)
+	}
+	if q.seconds[e.key] == nil {
+		q.seconds[e.key] = &secondPlace{place: reconciledEntry{key: e.key}, entry: e}
+	}
+	return &q.seconds[e.key].place
+}
+
+// schedule moves e to a call that is due at the given time.
 func (q *callQueue) schedule(e *reconciledEntry, cause callCause, due time.Duration) {
-	q.remove(e)
+	q.leaveLane(e)
 	e.cause, e.rank, e.lane = cause, int64(due), &q.later
 	heap.Push(&q.later.entries, e)
 }
 
-// add replaces any queued call of e by one that is due already.
+// add moves e to a call that is due already.
 func (q *callQueue) add(e *reconciledEntry, cause callCause, rank int64) {
-	q.remove(e)
+	q.leaveLane(e)
 	c, parent := &q.causes[cause], q.parentOf(e.key)
 	e.cause, e.rank, e.lane = cause, rank, c.byParent[parent]
 	if e.lane != nil {
@@ -101,8 +125,19 @@ func (q *callQueue) add(e *reconciledEntry, cause callCause, rank int64) {
 	heap.Push(&c.byRank, e.lane)
 }
 
-// remove takes e out of the queue, if it is there.
+// remove takes e and its second place out of the queue, if they are there.
 func (q *callQueue) remove(e *reconciledEntry) {
+	q.leaveLane(e)
+	if second := q.seconds[e.key]; second != nil {
+		q.leaveLane(&second.place)
+		if delete(q.seconds, e.key); len(q.seconds) == 0 {
+			q.seconds = nil // it would keep its greatest size
+		}
+	}
+}
+
+// leaveLane takes e out of its lane, if it has one.
+func (q *callQueue) leaveLane(e *reconciledEntry) {
 	c, lane := &q.causes[e.cause], e.lane
 	e.lane = nil
 	switch {
@@ -154,16 +189,23 @@ func (q *callQueue) next() *reconciledEntry {
 		}
 	}
 	best.turns.MoveToBack(lane.turn)
-	e := lane.entries[0]
+	e, cause := lane.entries[0], lane.entries[0].cause
+	if second := q.seconds[e.key]; second != nil {
+		e = second.entry
+	}
 	q.remove(e)
+	e.cause = cause
 	return e
 }
 
-// due yields the entries in all lanes.
+// due yields one place of each entry that is due.
 func (q *callQueue) due(yield func(*reconciledEntry) bool) {
 	for i := range q.causes {
 		for _, lane := range q.causes[i].byRank {
 			for _, e := range lane.entries {
+				if second := q.seconds[e.key]; second != nil && second.entry == e && second.place.lane != &q.later {
+					continue
+				}
 				if !yield(e) {
 					return
 				}

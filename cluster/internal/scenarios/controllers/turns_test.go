@@ -181,3 +181,54 @@ func TestRetriesAgainstARateLimitComeInNoWaves(t *testing.T) {
 		t.Log(calls.Load(), "calls")
 	})
 }
+
+func TestRequestsAndRetriesDoNotWaitForABacklogThatTheirEntriesJoin(t *testing.T) {
+	const n, pollers = 100, 3
+	for name, result := range map[string]error{"After": nil, "retry": errRefused} {
+		for when, delay := range map[string]time.Duration{"during": slowCall / 2, "after": slowCall + 25*time.Millisecond} {
+			t.Run(name+"/"+when+" the call", func(t *testing.T) {
+				clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+					node, s, cfg := c.Node("a"), new(slowController), quickConfig()
+					cfg.Workers = 4
+					importApps(t, node, n, 1, ofTenant("large"))
+					var seen sync.Map
+					defer reconcileWith(t, node, "a", cfg, func(ctx context.Context, entry *reconciliation) error {
+						if _ = s.reconcile(ctx, entry); entry.Value.Spec != urgentSpec {
+							entry.After(time.Hour)
+						} else if _, again := seen.Swap(entry.Key, true); !again {
+							entry.After(100 * time.Millisecond)
+							return result
+						}
+						return nil
+					})()
+					c.Advance(15 * time.Second)
+					importApps(t, node, pollers, urgentSpec, ofTenant("large"))
+					time.Sleep(delay)
+					scenarios.MustApply(t, node, cluster.Put(settingPath, 1))
+					expectWithin(t, 2*time.Second, "the second calls", &s.urgent, 2*pollers)
+					c.Advance(20 * time.Second)
+					if got := s.calls.Load(); got != 2*n+pollers {
+						t.Errorf("%d calls, want %d: one call serves both causes", got, 2*n+pollers)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestEntryThatIsDueForTwoCausesCountsOnce(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		putApps(t, node, 40, 1)
+		defer reconcile(t, node, "a", func(_ context.Context, entry *reconciliation) error {
+			if entry.After(3 * time.Second); entry.Value.Spec == badSpec {
+				<-entry.Stopping()
+			}
+			return nil
+		})()
+		c.Advance(2 * time.Second)
+		putApps(t, node, 40, badSpec)
+		c.Advance(10 * time.Second)
+		expectMetric(t, node, "waiting_entries", 24, 24) // 16 are in a call
+	})
+}
