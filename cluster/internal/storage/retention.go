@@ -1,6 +1,12 @@
 package storage
 
-import "sync"
+import (
+	"math"
+	"sync"
+)
+
+// LogStart is the position of a reader that may need any entry that the log still has.
+const LogStart uint64 = math.MaxUint64
 
 // minRetainedBytes is how much log may be retained beyond twice the size of the snapshot. A reader that
 // needs more is served faster by a new snapshot.
@@ -35,6 +41,9 @@ func (r *retention) firstKept(first, last, snapshotBytes uint64) uint64 {
 	kept, limit := last+1, minRetainedBytes+2*snapshotBytes
 	for _, positions := range readers {
 		for _, index := range positions() {
+			if index == LogStart {
+				index = first
+			}
 			// The entry at index stays too, because Raft reads its term.
 			if first <= index+1 && index < kept && r.stored.bytesBetween(index, last) <= limit && r.hasSpace(limit) {
 				kept = index

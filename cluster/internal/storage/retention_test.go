@@ -21,6 +21,8 @@ func TestCompactionRetainsEntriesWithinLimits(t *testing.T) {
 		"one is too far":    {positions: []uint64{6, 9}, last: 14, wantFirst: 9},
 		"large snapshot":    {positions: []uint64{3}, snapshotBytes: 2 << 20, last: 14, wantFirst: 3},
 		"already compacted": {positions: []uint64{1}, last: 5, wantFirst: 6},
+		"whole log":         {positions: []uint64{LogStart}, last: 9, wantFirst: 3},
+		"log is too long":   {positions: []uint64{LogStart, 9}, last: 14, wantFirst: 9},
 		"no disk space":     {positions: []uint64{9}, noSpace: errors.New("full"), last: 14, wantFirst: 15},
 		"conflicting log":   {positions: []uint64{15}, last: 16, wantFirst: 0},
 	} {

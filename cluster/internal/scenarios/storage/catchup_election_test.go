@@ -44,8 +44,8 @@ func TestSnapshotTransferOutlastsAnElection(t *testing.T) {
 	}{
 		"election":                     {func(s slowTransfer) { s.elect(s.other) }, 1},
 		"compaction, then re-election": {func(s slowTransfer) { s.compact(); s.elect(s.other); s.elect(s.sender) }, 1},
-		"election, then compaction":    {func(s slowTransfer) { s.elect(s.other); s.compact() }, 2},
-		"re-election, then compaction": {func(s slowTransfer) { s.elect(s.other); s.elect(s.sender); s.compact() }, 2},
+		"election, then compaction":    {func(s slowTransfer) { s.elect(s.other); s.compact() }, 1},
+		"re-election, then compaction": {func(s slowTransfer) { s.elect(s.other); s.elect(s.sender); s.compact() }, 1},
 		// A follower does not know of the transfer, so it deletes the entries that follow the snapshot.
 		"compaction, then election": {func(s slowTransfer) { s.compact(); s.elect(s.other) }, 2},
 	} {
@@ -70,6 +70,39 @@ func TestSnapshotTransferOutlastsAnElection(t *testing.T) {
 				mustCatchUp(t, node, v.Nodes[s.sender], 20*time.Second)
 				if n := received.count.Load(); n > test.maxSnapshots {
 					t.Errorf("%d snapshots were sent, want at most %d", n, test.maxSnapshots)
+				}
+			})
+		})
+	}
+}
+
+func TestNewLeaderKeepsNoLogForAMemberThatCannotUseIt(t *testing.T) {
+	for _, fault := range []string{"none", "full disk", "killed", "isolated"} {
+		t.Run(fault, func(t *testing.T) {
+			fill, full := fillable(func(id string) bool { return id == "c" })
+			tune := func(cfg *cluster.Config) {
+				fill(cfg)
+				cfg.NoHistory, cfg.SnapshotEntries, cfg.TrailingLogs = true, 30, 20
+			}
+			testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
+				v.LeadBy("a")
+				v.Settle()
+				switch fault {
+				case "full disk":
+					full.Store(true)
+				case "killed":
+					v.Kill("c")
+				case "isolated":
+					v.Net.Isolate("c")
+				}
+				s := slowTransfer{Virtual: v, t: t, sender: "a", other: "b"}
+				time.Sleep(2 * time.Second)
+				s.compact()
+				s.elect("b")
+				s.compact()
+				first, _ := v.Disk("b").Logs.FirstIndex()
+				if last, _ := v.Disk("b").Logs.LastIndex(); last-first >= 40 {
+					t.Errorf("the leader still has the entries %d to %d", first, last)
 				}
 			})
 		})
