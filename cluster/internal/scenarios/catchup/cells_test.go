@@ -33,6 +33,7 @@ type gridCell struct {
 	//	tls       the members use TLS
 	//	old       the members grant no receipts, like releases up to v0.8.0
 	//	handover  after 2 s, the leader hands over to the other follower
+	//	lasting   the live writes continue for 15 s after the catch-up
 	//	fast      the cell is also in the fast tier
 	//	unjudged  the cell is only printed, because an election depends on luck
 	with string

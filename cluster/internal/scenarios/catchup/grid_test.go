@@ -27,7 +27,7 @@ func TestCatchUpGrid(t *testing.T) {
 				tier.Slow(t)
 			}
 			r := medianRun(t, cell)
-			total = gridResult{total.took + r.took, max(total.slowest, r.slowest), total.terms + r.terms, total.failed + r.failed}
+			total = gridResult{took: total.took + r.took, slowest: max(total.slowest, r.slowest), terms: total.terms + r.terms, failed: total.failed + r.failed}
 			bound += cell.bound()
 			t.Logf("%s: %v; bound %.2f s, limit %.2f s", cell.name, r, cell.bound().Seconds(), cell.limit().Seconds())
 			if cell.has("unjudged") {
@@ -56,7 +56,7 @@ func medianRun(t *testing.T, cell gridCell) gridResult {
 		took, slowest = append(took, r.took), append(slowest, r.slowest)
 		terms, failed = append(terms, r.terms), append(failed, r.failed)
 	}
-	return gridResult{median(took), median(slowest), median(terms), median(failed)}
+	return gridResult{took: median(took), slowest: median(slowest), terms: median(terms), failed: median(failed)}
 }
 
 func median[T cmp.Ordered](values []T) T {
@@ -82,5 +82,13 @@ func TestMemberWithoutReceiptsCatchesUpUnderSteadyWrites(t *testing.T) {
 		if r.took > 20*time.Second || r.terms > 0 || r.failed > 0 {
 			t.Errorf("writes of %d bytes: want no new term, no failed write and at most 20 s", live)
 		}
+	}
+}
+
+// The writes take 60 % of the link. Outside the pipeline, the member would stay about 2 s behind.
+func TestDistantMemberLosesItsLagUnderSteadyWrites(t *testing.T) {
+	r := gridRun(t, gridCell{mbit: 1, queue: 200, far: 300, near: 2, flush: 10, count: 30, size: 10_000, live: 7500, with: "downlink lasting"})
+	if r.lag > 5 || r.terms > 0 || r.failed > 0 {
+		t.Errorf("%v, %d writes behind; want no new term, no failed write and a lag of at most 5", r, r.lag)
 	}
 }

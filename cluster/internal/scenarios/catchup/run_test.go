@@ -42,6 +42,8 @@ type gridResult struct {
 	took, slowest time.Duration
 	// terms counts the new terms, and failed the live writes that have failed.
 	terms, failed int
+	// lag is the number of writes that the member lacks at the end of a lasting cell.
+	lag int
 }
 
 const gridPatience = 150 * time.Second
@@ -105,6 +107,11 @@ func gridRun(t *testing.T, cell gridCell) (result gridResult) {
 			time.Sleep(5 * time.Millisecond)
 		}
 		result.took = time.Since(began)
+		if cell.has("lasting") {
+			time.Sleep(15 * time.Second)
+			applied := c.Node(lagging[0]).Tree().Revision()
+			result.lag = int(leader.Tree().Revision() - applied)
+		}
 		result.slowest, result.failed = stop()
 		time.Sleep(4 * time.Second) // an election may be under way
 		result.terms = int(leader.Status().Term - term)
