@@ -138,7 +138,8 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 //     Each delay is shortened at random by up to half. A change of the entry or of a dependency shortens it to at most
 //     a second, so an entry that keeps failing gets about one call a second at most, whatever changes it.
 //
-// The result [Postpone] is no failure, and acts as [Reconciliation.After]. [GiveUp] is a failure without a retry: the
+// The result [Postpone] is no failure, and acts as [Reconciliation.After]. A delay that is not positive counts as 100 ms.
+// [GiveUp] is a failure without a retry: the
 // entry counts as failing, and waits for a change of itself or a dependency, a resync or a takeover.
 //
 // No cause of calls and no parent makes another wait for its whole backlog. Changes, dependencies, takeovers, retries,

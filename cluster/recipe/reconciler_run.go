@@ -235,7 +235,9 @@ func (r *reconcilerRun) run(e *reconciledEntry, call *reconcileCall) {
 	defer func() {
 		defer r.signal()
 		if delay, postponed := errors.AsType[postponement](err); postponed {
-			err = nil
+			if err = nil; delay <= 0 { // a Retry-After that is missing or has passed must not cause a busy loop
+				delay = postponement(minRetryDelay)
+			}
 			call.postpone(time.Duration(delay))
 		}
 		defer r.finish(e, call, err)

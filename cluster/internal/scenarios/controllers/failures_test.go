@@ -160,6 +160,7 @@ func TestPostponeGiveUpAndTimeout(t *testing.T) {
 		failing     int64
 	}{
 		"Postpone":          {fmt.Errorf("busy: %w", recipe.Postpone(6*time.Second)), 0, 4, 4, 0},
+		"Postpone by 0":     {recipe.Postpone(0), 0, 180, 240, 0},
 		"GiveUp":            {fmt.Errorf("bad: %w", recipe.GiveUp(errRefused)), 0, 1, 1, 1},
 		"GiveUp and resync": {recipe.GiveUp(nil), 10 * time.Second, 2, 3, 1},
 		"Timeout":           {nil, 0, 2, 2, 1},
