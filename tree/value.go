@@ -245,7 +245,16 @@ func (v Value) Len() int {
 
 // Elements returns an iterator over the indexes and elements of an Array. For other
 // kinds it yields nothing.
-func (v Value) Elements() iter.Seq2[int, Value] { return slices.All(v.elements()) }
+func (v Value) Elements() iter.Seq2[int, Value] {
+	// With slices.All, this method would be too large to inline, and each loop would allocate.
+	return func(yield func(int, Value) bool) {
+		for i, element := range v.elements() {
+			if !yield(i, element) {
+				return
+			}
+		}
+	}
+}
 
 // Members returns an iterator over the keys and values of an Object, in
 // [CompareKeys] order. For other kinds it yields nothing.
