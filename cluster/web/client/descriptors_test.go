@@ -46,6 +46,9 @@ func TestWaitsOutlastALackOfDescriptors(t *testing.T) {
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			_, err := c.Queue(jobs, QueueConfig{}).Take(ctx)
+			if errors.Is(err, ErrOutcomeUnknown) && ctx.Err() != nil {
+				return ctx.Err() // the pauses are random, so the deadline can interrupt a request
+			}
 			return err
 		}
 	}
