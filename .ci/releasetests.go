@@ -516,7 +516,7 @@ func (r results) report(tests []test, expected map[test]string, list string) boo
 	for _, entry := range slices.SortedFunc(maps.Keys(expected), compareTests) {
 		if matched[entry] {
 			fmt.Printf("expected failure: %s: %s\n", entry, expected[entry])
-		} else {
+		} else if !strings.HasPrefix(expected[entry], "Sometimes:") {
 			problems = append(problems, fmt.Sprintf("did not fail, so remove it from %s: %s", list, entry))
 		}
 	}
