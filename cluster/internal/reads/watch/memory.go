@@ -218,7 +218,7 @@ func (r *Registry) endShed() {
 		for _, rt := range x.routes {
 			if rt.takeShed() != nil {
 				r.detach(rt)
-				widened = slices.AppendSeq(widened, maps.Keys(rt.queries))
+				widened = slices.AppendSeq(widened, maps.Values(rt.queries))
 			}
 		}
 	}

@@ -39,13 +39,14 @@ type Registry struct {
 		sync.Mutex
 		// tree is the tree that the results reflect, or nil if nothing is watched.
 		// hold keeps the changes after it in memory.
-		tree    *tree.Tree
-		hold    *applied.Hold
-		queries map[queryKey]*watchedQuery
-		orders  map[queryKey]*sharedOrder
-		flights map[flightKey]*flight
-		matcher tree.Matcher[*watchedQuery]
-		routers map[string]*router // by axis
+		tree      *tree.Tree
+		hold      *applied.Hold
+		queries   map[queryKey]*watchedQuery
+		orders    map[queryKey]*sharedOrder
+		flights   map[flightKey]*flight
+		matcher   tree.Matcher[*watchedQuery]
+		routers   map[string]*router // by axis
+		lastRoute uint64             // the id of the newest route
 		// routed has the routers in which a route has a slice.
 		routed  tree.Matcher[*router]
 		pass    uint64 // counts the updates of tree
@@ -64,6 +65,8 @@ type watchedQuery struct {
 	last        *LastResult
 	slice       *tree.Slice // on which last was computed; nil for the whole tree
 	subscribers map[*Subscriber]struct{}
+	// route is nil if the query has none, and for a subtree whose Options.Entries have no slice.
+	route *route
 	passState
 	// memory is the size of the parsed query, and expelled the sum over the subscribers.
 	memory   int64
@@ -107,12 +110,15 @@ func (p *passState) unseen() bool { return p.transition.next == p.transition.bef
 // same for two different paths that are not valid UTF-8.
 type queryKey struct {
 	path, text string
-	// route is nil if the query has none, and for a subtree whose Options.Entries have no slice.
-	route *route
+	route      uint64 // the id of watchedQuery.route, or 0
 }
 
 func keyOf(query tree.Query, rt *route) queryKey {
-	return queryKey{query.Path().String(), query.String(), rt}
+	key := queryKey{path: query.Path().String(), text: query.String()}
+	if rt != nil {
+		key.route = rt.id
+	}
+	return key
 }
 
 // LastResult is a result that watchers have seen. An identical newer result replaces it
@@ -276,7 +282,7 @@ func (q *watchedQuery) touch(change fsm.Change, touched []*watchedQuery) []*watc
 
 // advance updates the result of q from tree old to tree new. It fails if the result no longer fits.
 func (r *Registry) advance(q *watchedQuery, old, new *tree.Tree) error {
-	from, to := within(q.slice, old), within(q.key.route.current(), new)
+	from, to := within(q.slice, old), within(q.route.current(), new)
 	for _, o := range q.orders {
 		if r.advanceOrder(o, from, to); o.err != nil && q.owned == 0 {
 			return o.err

@@ -27,6 +27,8 @@ type route struct {
 	*tree.Route
 	holding
 	router *router
+	// id is not 0. Maps have it as their key, because their order would otherwise depend on addresses, and a simulation would not repeat.
+	id uint64
 	// users counts the subscribers, including those that are being added.
 	users int
 	// ready is closed once the route has its first slice, or starts without one. narrowed reports that it has had a slice.
@@ -35,7 +37,7 @@ type route struct {
 	narrowed bool
 	// slice reflects the registry's tree. It is nil if the route has none, or has lost it for lack of memory.
 	slice   atomic.Pointer[tree.Slice]
-	queries map[*watchedQuery]struct{}
+	queries map[string]*watchedQuery // by text
 }
 
 // current returns the slice of the route, or nil. The receiver may be nil.
@@ -78,8 +80,9 @@ func (r *Registry) useRoute(ctx context.Context, query tree.Query, entries *tree
 	x := r.routerFor(terms, query)
 	rt, exists := x.routes[terms.Values]
 	if !exists {
-		rt = &route{Route: terms, holding: holding{job: r.account.Begin()}, router: x, ready: make(chan struct{})}
-		x.routes[terms.Values], rt.queries = rt, make(map[*watchedQuery]struct{})
+		r.mu.lastRoute++
+		rt = &route{Route: terms, id: r.mu.lastRoute, holding: holding{job: r.account.Begin()}, router: x, ready: make(chan struct{})}
+		x.routes[terms.Values], rt.queries = rt, make(map[string]*watchedQuery)
 		if entries != nil {
 			rt.addOwners(1) // the results of its subscribers are the slice itself, so they cannot do without
 		} else if len(x.routes) <= minCrowd {
@@ -176,24 +179,24 @@ func (r *Registry) attach(rt *route, slice *tree.Slice, t *tree.Tree) {
 	}
 	for _, key := range rt.Keys {
 		if x.buckets[key] == nil {
-			x.buckets[key] = &bucket{routes: make(map[*route]struct{})}
+			x.buckets[key] = &bucket{routes: make(map[uint64]*route)}
 		}
-		x.buckets[key].routes[rt] = struct{}{}
+		x.buckets[key].routes[rt.id] = rt
 	}
 	if x.departures == nil && len(x.all().routes) >= minCrowd {
 		x.departures = &departures{job: r.account.Begin(), after: now.Revision(), extending: newTurn()}
-		for other := range x.all().routes {
-			for q := range other.queries {
+		for _, other := range x.all().routes {
+			for _, q := range other.queries {
 				r.rematch(q)
 			}
 		}
 	}
-	for q := range rt.queries {
+	for _, q := range rt.queries {
 		for _, o := range q.orders {
 			o.Update(noItems) // sorting the slice is cheaper than comparing it with the whole collection
 		}
 	}
-	r.update(slices.Collect(maps.Keys(rt.queries)), nil, now, r.mu.hold)
+	r.update(slices.Collect(maps.Values(rt.queries)), nil, now, r.mu.hold)
 }
 
 // detach drops the slice of rt, if it has one. Its queries move to the whole tree in their next update.
@@ -204,7 +207,7 @@ func (r *Registry) detach(rt *route) {
 	_ = r.chargeRoute(rt, nil) // it shrinks
 	x := rt.router
 	for _, key := range rt.Keys {
-		if delete(x.buckets[key].routes, rt); len(x.buckets[key].routes) == 0 {
+		if delete(x.buckets[key].routes, rt.id); len(x.buckets[key].routes) == 0 {
 			delete(x.buckets, key)
 		}
 	}
@@ -253,7 +256,7 @@ func (r *Registry) releaseRoute(rt *route) {
 
 // rematch puts q into the matcher, unless its router reports all the changes that concern it.
 func (r *Registry) rematch(q *watchedQuery) {
-	switch routed := q.slice != nil && q.key.route.router.departures != nil; {
+	switch routed := q.slice != nil && q.route.router.departures != nil; {
 	case routed && q.match != nil:
 		r.mu.matcher.Remove(q.match)
 		q.match = nil
@@ -265,7 +268,7 @@ func (r *Registry) rematch(q *watchedQuery) {
 // next returns the result of q for the tree new, given that its last one is for old, and updates q.slice.
 // A slice lacks the targets of links, so a result that follows one uses the whole tree.
 func (q *watchedQuery) next(old, new *tree.Tree) (next *tree.Result) {
-	last, base, slice := q.last.Load(), within(q.slice, old), q.key.route.current()
+	last, base, slice := q.last.Load(), within(q.slice, old), q.route.current()
 	switch {
 	case slice == nil:
 	case q.slice != nil:

@@ -40,7 +40,7 @@ type routerPass struct {
 
 // bucket has the routes with one key.
 type bucket struct {
-	routes map[*route]struct{}
+	routes map[uint64]*route // by id
 	// changed has the entries that have changed in this pass, and had the key before or after.
 	changed []tree.Path
 	// revision is the last change that has been reported to the queries.
@@ -203,8 +203,8 @@ func (b *bucket) report(change routedChange, removals []*removal, touched []*wat
 		return touched
 	}
 	b.revision = change.Revision
-	for rt := range b.routes {
-		for q := range rt.queries {
+	for _, rt := range b.routes {
+		for _, q := range rt.queries {
 			if q.match != nil {
 				continue
 			}
@@ -227,12 +227,12 @@ func (r *Registry) advanceRouter(x *router, old *tree.Tree) {
 		}
 	}
 	if pass.replaced {
-		for rt := range x.all().routes {
+		for _, rt := range x.all().routes {
 			store(rt, rt.current().Emptied(now))
 		}
 	}
 	for _, b := range pass.reached {
-		for rt := range b.routes {
+		for _, rt := range b.routes {
 			store(rt, rt.current().With(now, b.changed))
 		}
 		b.changed = nil

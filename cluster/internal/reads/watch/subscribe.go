@@ -68,10 +68,11 @@ func (r *Registry) Subscribe(ctx context.Context, query tree.Query, options Opti
 	if err != nil {
 		return nil, err
 	}
-	key, s := keyOf(query, nil), &Subscriber{options: options, route: rt, Wake: make(chan struct{}, 1)}
-	if options.Entries == nil || rt.narrowed {
-		key.route = rt
+	s := &Subscriber{options: options, route: rt, Wake: make(chan struct{}, 1)}
+	if options.Entries != nil && !rt.narrowed {
+		rt = nil // the subscriber shares the query of the whole subtree
 	}
+	key := keyOf(query, rt)
 	join := func() (bool, error) {
 		if !r.idle() {
 			r.advanceLocked()
@@ -82,9 +83,9 @@ func (r *Registry) Subscribe(ctx context.Context, query tree.Query, options Opti
 		}
 		return true, r.add(s, q)
 	}
-	evaluate := func() error { return r.evaluate(ctx, s, query, key) }
+	evaluate := func() error { return r.evaluate(ctx, s, query, key, rt) }
 	if err := r.joinOrEvaluate(ctx, flightKey{queryKey: key, values: options.Values}, options.Role, join, evaluate); err != nil {
-		r.leaveRoute(rt)
+		r.leaveRoute(s.route)
 		return nil, err
 	}
 	return s, nil
@@ -133,14 +134,14 @@ func (r *Registry) endFlight(key flightKey, f *flight) {
 }
 
 // evaluate evaluates query without holding the registry's lock, and adds s to it.
-func (r *Registry) evaluate(ctx context.Context, s *Subscriber, query tree.Query, key queryKey) (err error) {
+func (r *Registry) evaluate(ctx context.Context, s *Subscriber, query tree.Query, key queryKey, rt *route) (err error) {
 	var orders []*sharedOrder
 	query = query.Share(func(fresh *tree.Order) *tree.Order {
 		if err != nil {
 			return fresh
 		}
 		var o *sharedOrder
-		if o, err = r.useOrder(ctx, fresh, key.route, s.options.Role); err != nil {
+		if o, err = r.useOrder(ctx, fresh, rt, s.options.Role); err != nil {
 			return fresh
 		}
 		orders = append(orders, o)
@@ -156,8 +157,8 @@ func (r *Registry) evaluate(ctx context.Context, s *Subscriber, query tree.Query
 	if err != nil {
 		return err
 	}
-	q := &watchedQuery{query: query, key: key, orders: orders}
-	before, release, err := r.firstResult(ctx, q, key.route, s.options.Role)
+	q := &watchedQuery{query: query, key: key, route: rt, orders: orders}
+	before, release, err := r.firstResult(ctx, q, rt, s.options.Role)
 	if err == nil && q.slice != nil && q.last.Load().Follows() {
 		release()
 		before, release, err = r.firstResult(ctx, q, nil, s.options.Role)
@@ -201,12 +202,12 @@ func (r *Registry) register(s *Subscriber, q *watchedQuery, before *tree.Tree) e
 	}
 	for _, o := range q.orders {
 		o.users++
-		o.Update(within(q.key.route.current(), now))
+		o.Update(within(q.route.current(), now))
 	}
 	q.last.Store(q.next(before, now))
 	q.job, q.memory, q.subscribers = r.account.Begin(), queryMemory(q.key, len(q.query.Path())), make(map[*Subscriber]struct{})
-	if r.rematch(q); q.key.route != nil {
-		q.key.route.queries[q] = struct{}{}
+	if r.rematch(q); q.route != nil {
+		q.route.queries[q.key.text] = q
 	}
 	r.mu.queries[q.key] = q
 	r.setTree(now)
@@ -339,8 +340,8 @@ func (r *Registry) unregister(q *watchedQuery) {
 	if q.match != nil {
 		r.mu.matcher.Remove(q.match)
 	}
-	if q.key.route != nil {
-		delete(q.key.route.queries, q)
+	if q.route != nil {
+		delete(q.route.queries, q.key.text)
 	}
 	delete(r.mu.queries, q.key)
 	r.dropIfUnwatched()

@@ -45,7 +45,7 @@ func (s *Subscriber) dropPending() {
 func (s *Subscriber) Query() tree.Query { return s.query.query }
 
 // Narrowed reports that the subscriber's results have only the entries of [Options.Entries]. It never changes.
-func (s *Subscriber) Narrowed() bool { return s.options.Entries != nil && s.query.key.route != nil }
+func (s *Subscriber) Narrowed() bool { return s.options.Entries != nil && s.query.route != nil }
 
 // Update describes the changes since a subscriber has last called Take.
 type Update struct {
