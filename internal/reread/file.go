@@ -16,7 +16,7 @@ const (
 	maxAge = time.Second
 )
 
-// File caches the content of the file at Path, following symbolic links anew each time. It is not safe for
+// File caches the content of the file at Path, and follows symbolic links on each read. It is not safe for
 // concurrent use.
 //
 // Size and modification time do not identify the content: a new key or hash has the length of the old one,

@@ -61,7 +61,7 @@ type watchedQuery struct {
 	query       tree.Query // reads orders
 	orders      []*sharedOrder
 	key         queryKey
-	match       *tree.Match[*watchedQuery] // nil while a router stands in for the matcher
+	match       *tree.Match[*watchedQuery] // nil while a router replaces the matcher
 	last        *LastResult
 	slice       *tree.Slice // on which last was computed; nil for the whole tree
 	subscribers map[*Subscriber]struct{}

@@ -24,7 +24,7 @@ type router struct {
 	match   *tree.Match[*router]
 	buckets map[uint64]*bucket // by key
 	index   *routerIndex
-	// departures is set while the router examines each change. It then stands in for the matcher.
+	// departures is set while the router examines each change. It then replaces the matcher.
 	departures *departures
 	routerPass
 }
