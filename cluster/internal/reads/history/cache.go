@@ -79,7 +79,7 @@ func (c *cache) add(seg *segment) {
 		return
 	}
 	if c.job == nil {
-		c.job = c.account.Begin()
+		c.job = c.account.BeginCache()
 		c.job.OnShed(func(error) { time.AfterFunc(0, c.clear) })
 		time.AfterFunc(sweepInterval, c.sweep)
 	}

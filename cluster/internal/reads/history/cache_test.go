@@ -148,7 +148,7 @@ func TestAccountShedsTheCacheRepeatedly(t *testing.T) {
 		c := newCrowd(t, 100, false)
 		c.Account = account.New(crowdCapacity, c.Applied)
 		c.cache.account = c.Account
-		for round := range uint64(2) {
+		for round := range 2 {
 			c.checkReplay(1, nil)
 			time.Sleep(cacheTime/2 + sweepInterval/3) // between two sweeps, so only shedding can empty the cache
 			job := c.Account.Begin()
@@ -156,11 +156,27 @@ func TestAccountShedsTheCacheRepeatedly(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			go c.Account.Run(ctx, account.MonitorOptions{StateLimit: crowdCapacity, Log: hclog.NewNullLogger()})
 			time.Sleep(time.Millisecond)
-			if shed := c.Account.Stats().Shed; shed != round+1 || c.held() != 0 || c.cached(c.source.revision()) != nil {
+			if shed := c.Account.Stats().Shed; shed != 0 || c.held() != 0 || c.cached(c.source.revision()) != nil {
 				t.Errorf("round %d: %d jobs were shed, and the cache has %d bytes", round, shed, c.held())
 			}
 			cancel()
 			job.End()
+		}
+	})
+}
+
+func TestAccountShedsTheCacheBeforeALargerRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrowd(t, 100, false)
+		c.Account = account.New(crowdCapacity, c.Applied)
+		c.cache.account = c.Account
+		c.checkReplay(1, nil)
+		job := c.Account.Begin()
+		job.Charge(account.Queries, crowdCapacity*9/8) // the most that the account tolerates
+		job.OnShed(func(error) { t.Error("the request was shed") })
+		go c.Account.Run(t.Context(), account.MonitorOptions{StateLimit: crowdCapacity, Log: hclog.NewNullLogger()})
+		if time.Sleep(time.Millisecond); c.held() != 0 {
+			t.Errorf("the cache has %d bytes", c.held())
 		}
 	})
 }

@@ -18,6 +18,8 @@ import (
 type Job struct {
 	account *Account
 	number  uint64
+	// cache marks a job from BeginCache.
+	cache bool
 	// kept is the tree given to Keep. listed reports that the job is among the account's keepers.
 	kept   atomic.Pointer[tree.Tree]
 	listed atomic.Bool
@@ -64,6 +66,16 @@ func (a *Account) Begin() *Job {
 		return nil
 	}
 	return &Job{account: a, number: a.begun.Add(1)}
+}
+
+// BeginCache starts a job whose memory only saves time. The account sheds it before any other job, and
+// neither counts nor logs that, because no request fails.
+func (a *Account) BeginCache() *Job {
+	j := a.Begin()
+	if j != nil {
+		j.cache = true
+	}
+	return j
 }
 
 // BeginInstall starts the job of installing a snapshot. The new state takes the old one's place in the
@@ -124,6 +136,22 @@ func (j *Job) Retain(total int64) error { return j.Promise(total, 0) }
 // Promise is like Retain, but the promised part of total is allocated only if the embedding service asks for it.
 // The heap limit ignores that part, because refusing or shedding the job for it might free nothing.
 func (j *Job) Promise(total, promised int64) error {
+	err := j.TryPromise(total, promised)
+	if err != nil {
+		j.account.CountRejection()
+	}
+	return err
+}
+
+// CountRejection records that a failure of [Job.TryPromise] has refused or ended a watch.
+func (a *Account) CountRejection() {
+	a.lock()
+	defer a.mu.Unlock()
+	a.mu.rejected++
+}
+
+// TryPromise is like Promise, but a failure does not count as a rejection.
+func (j *Job) TryPromise(total, promised int64) error {
 	if j == nil {
 		return nil
 	}
@@ -136,7 +164,6 @@ func (j *Job) Promise(total, promised int64) error {
 		{total, more, a.mu.used[Watches], a.watchShare(a.mu.ceiling, a.mu.pinned.total)},
 	} {
 		if check.more > 0 && check.total > SmallJob && check.used+check.more > check.share {
-			a.mu.rejected++
 			return fmt.Errorf("%w: the watch needs %d bytes of memory, and this node's watches use %d of %d; use another node, or watch less",
 				errs.ErrBusy, check.total, check.used, check.share)
 		}

@@ -149,8 +149,8 @@ type candidate struct {
 	bytes, watches int64
 }
 
-// shedJobs ends the jobs that have had their turn, and then the largest ones until the rest fits. It
-// returns their number. treeCosts has the cost of each old tree for one of the jobs that keep it.
+// shedJobs ends the jobs that have had their turn, and then caches and the largest jobs until the rest fits. It
+// returns their number without the caches. treeCosts has the cost of each old tree for one of the jobs that keep it.
 func (a *Account) shedJobs(treeCosts map[*tree.Tree]int64) (shed int) {
 	// The margin spares jobs a brief overlap, such as that of a watch's evaluation and its result.
 	excess := a.load() - a.mu.capacity - a.mu.capacity/8
@@ -169,10 +169,12 @@ func (a *Account) shedJobs(treeCosts map[*tree.Tree]int64) (shed int) {
 		c.shed(errShed)
 		c.shed, c.shedAt = nil, time.Now()
 		a.countSheddable(c.Job)
-		a.mu.shed++
-		shed, excess = shed+1, excess-c.bytes
+		if excess -= c.bytes; !c.cache {
+			a.mu.shed++
+			shed++
+		}
 	}
-	var candidates []candidate
+	var caches, candidates []candidate
 	var overdue []*Job
 	for e := a.mu.jobs.Front(); e != nil; e = e.Next() {
 		j := e.Value.(*Job)
@@ -188,6 +190,8 @@ func (a *Account) shedJobs(treeCosts map[*tree.Tree]int64) (shed int) {
 			end(c)
 		case j == a.mu.overdrawn && !a.mu.restoring:
 			excess -= j.reserved()
+		case j.shed != nil && c.bytes > SmallJob && j.cache:
+			caches = append(caches, c)
 		case j.shed != nil && c.bytes > SmallJob:
 			candidates = append(candidates, c)
 		}
@@ -196,12 +200,14 @@ func (a *Account) shedJobs(treeCosts map[*tree.Tree]int64) (shed int) {
 		a.mu.turns.noteShed(j.reservedAt)
 	}
 	// Watches go last, because all subscribers of one would come back at once.
-	slices.SortStableFunc(candidates, func(x, y candidate) int {
-		return cmp.Or(cmp.Compare(y.bytes-y.watches, x.bytes-x.watches), cmp.Compare(y.bytes, x.bytes))
-	})
-	for _, c := range candidates {
-		if excess > 0 {
-			end(c)
+	for _, group := range [...][]candidate{caches, candidates} {
+		slices.SortStableFunc(group, func(x, y candidate) int {
+			return cmp.Or(cmp.Compare(y.bytes-y.watches, x.bytes-x.watches), cmp.Compare(y.bytes, x.bytes))
+		})
+		for _, c := range group {
+			if excess > 0 {
+				end(c)
+			}
 		}
 	}
 	return shed
