@@ -61,7 +61,7 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 //
 // The filter follows no links. Read [MapEvent.Changes]: the embedded [Event] describes the whole map, so its Children
 // ignore the filter. It has no Value, as with [OnlyChanges], and omits the changes that caused no event.
-// Those changes can delay a [Progress] event by up to one more interval.
+// Those changes can delay a [Progress] event by up to one more interval. Expelled may omit the entries that the filter rejects.
 // If Find would reject the condition, the watch ends with that error.
 //
 // Many watches with [tree.Operand.Equals] or [tree.Operand.In] on the same fields cost only the changes of their own entries, as in

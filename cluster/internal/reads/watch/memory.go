@@ -75,11 +75,14 @@ func (r *Registry) charge(h *holding, bytes, promised int64, required bool) erro
 	for _, rt := range large {
 		if err != nil {
 			rt.job.RecordPromise(rt.bytes, 0)
-		} else if cause := rt.job.Retain(rt.bytes); cause != nil {
+		} else if cause := rt.job.TryPromise(rt.bytes, 0); cause != nil {
 			rt.bytes = 0
 			rt.shed.Store(&cause)
 			lifecycle.Wake(r.shedding)
 		}
+	}
+	if err != nil {
+		r.account.CountRejection()
 	}
 	return err
 }
@@ -107,7 +110,7 @@ func (r *Registry) tryCharge(h *holding, bytes, promised int64, required bool) e
 	case required:
 		h.job.RecordPromise(bytes, promised)
 	default:
-		if err := h.job.Promise(bytes, promised); err != nil {
+		if err := h.job.TryPromise(bytes, promised); err != nil {
 			return err
 		}
 	}

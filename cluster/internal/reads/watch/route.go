@@ -81,7 +81,7 @@ func (r *Registry) useRoute(ctx context.Context, query tree.Query, entries *tree
 	rt, exists := x.routes[terms.Values]
 	if !exists {
 		r.mu.lastRoute++
-		rt = &route{Route: terms, id: r.mu.lastRoute, holding: holding{job: r.account.Begin()}, router: x, ready: make(chan struct{})}
+		rt = &route{Route: terms, id: r.mu.lastRoute, holding: holding{job: r.account.BeginCache()}, router: x, ready: make(chan struct{})}
 		x.routes[terms.Values], rt.queries = rt, make(map[string]*watchedQuery)
 		if entries != nil {
 			rt.addOwners(1) // the results of its subscribers are the slice itself, so they cannot do without
@@ -170,7 +170,7 @@ func (r *Registry) attach(rt *route, slice *tree.Slice, t *tree.Tree) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	x, now := rt.router, r.advanceLocked()
-	if slice = slice.Next(t, now); rt.narrowed || r.chargeRoute(rt, slice) != nil {
+	if slice = slice.Next(t, now); rt.narrowed || rt.owned > 0 && !r.mayPin(slice) || r.chargeRoute(rt, slice) != nil {
 		return
 	}
 	rt.narrowed = true
@@ -197,6 +197,12 @@ func (r *Registry) attach(rt *route, slice *tree.Slice, t *tree.Tree) {
 		}
 	}
 	r.update(slices.Collect(maps.Values(rt.queries)), nil, now, r.mu.hold)
+}
+
+// mayPin reports whether there is room for a slice that can never be dropped. Without it, a typed watch needs almost no memory.
+func (r *Registry) mayPin(slice *tree.Slice) bool {
+	pinned, capacity := r.account.Pinned()
+	return r.account == nil || slice.Memory <= account.SmallJob || pinned+slice.Memory <= capacity/4
 }
 
 // detach drops the slice of rt, if it has one. Its queries move to the whole tree in their next update.

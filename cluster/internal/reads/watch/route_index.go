@@ -3,6 +3,7 @@ package watch
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"example.com/gstate/tree"
 )
@@ -28,20 +29,45 @@ func (r *Registry) narrowInTurn(ctx context.Context, rt *route) error {
 	t, indexes := r.indexOf(x)
 	if t != nil {
 		x.opening.end()
-		slice, _ := rt.Slice(t, indexes)
-		r.attach(rt, slice, t)
+		r.buildSlice(rt, t, indexes)
 		return nil
 	}
 	defer x.opening.end()
 	t, indexes = r.Indexed()
 	t = cmp.Or(t, r.states.Tree())
-	slice, skipped := rt.Slice(t, indexes)
-	if r.attach(rt, slice, t); skipped >= longScan {
+	if r.buildSlice(rt, t, indexes) >= longScan {
 		if x.scans++; x.scans%scansPerIndex == 0 {
 			r.buildIndex(x)
 		}
 	}
 	return nil
+}
+
+// buildSlice gives rt its slice of t if that saves work, and returns how many entries it has skipped for it.
+func (r *Registry) buildSlice(rt *route, t *tree.Tree, indexes []tree.Index) (skipped int) {
+	// Only routes with several values can share entries. The first key is that of the links.
+	if len(rt.Keys) > 2 && !rt.Indexed(t, indexes) && rt.coversMost(t) {
+		return 0
+	}
+	slice, skipped := rt.Slice(t, indexes)
+	r.attach(rt, slice, t)
+	return skipped
+}
+
+// fewEntries is how many entries say nothing about a route's share of a collection that may still grow.
+const fewEntries = 1024
+
+// coversMost reports whether over half of the entries in t are on rt. A slice doubles the cost of their
+// changes, which outweighs what it saves on the others.
+func (rt *route) coversMost(t *tree.Tree) bool {
+	own, all := 0, 0
+	rt.Changes(noItems, t, func(_ tree.Path, _, key uint64) {
+		if _, found := slices.BinarySearch(rt.Keys, key); found {
+			own++
+		}
+		all++
+	})
+	return own > max(all/2, fewEntries)
 }
 
 // indexOf returns the registry's tree with the index of x, or nil if x has none.
@@ -56,8 +82,8 @@ func (r *Registry) indexOf(x *router) (*tree.Tree, []tree.Index) {
 
 // buildIndex gives x an index, if the memory for that is free. The caller has the turn of x.
 func (r *Registry) buildIndex(x *router) {
-	t, index := r.states.Tree(), &routerIndex{holding: holding{job: r.account.Begin()}, query: x.axis.IndexQuery()}
-	if index.query.MayFollowLinks(t) || index.job.Retain(index.query.ResultMemory(t)) != nil {
+	t, index := r.states.Tree(), &routerIndex{holding: holding{job: r.account.BeginCache()}, query: x.axis.IndexQuery()}
+	if index.query.MayFollowLinks(t) || index.job.TryPromise(index.query.ResultMemory(t), 0) != nil {
 		index.job.End()
 		return
 	}

@@ -2,15 +2,18 @@ package watch
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"example.com/gstate/cluster/internal/shared/errs"
+	"example.com/gstate/tree"
 )
 
 func TestSlicesYieldTheirMemoryOnlyToAWatchThatThenFits(t *testing.T) {
 	h := newFixtureWithin(t, 1<<20)
-	h.addUsers(0, 2000)
 	counts := h.crowd(30, `users[name in [0, 1%d]] $count`, Options{})
+	h.addUsers(0, 2000)
+	h.registry.Advance()
 	sliced := func() (n int) {
 		h.registry.endShed()
 		for _, s := range counts {
@@ -30,11 +33,55 @@ func TestSlicesYieldTheirMemoryOnlyToAWatchThatThenFits(t *testing.T) {
 	if after := sliced(); after == 0 || after >= before {
 		t.Errorf("%d of %d slices remain", after, before)
 	}
+	if rejected := h.account.Stats().Rejected; rejected != 1 {
+		t.Errorf("the account counts %d rejections, and one watch was refused", rejected)
+	}
 	h.Set(user(1, "name"), 5)
 	for i, s := range counts {
 		if h.value(s) != "1999" {
 			t.Errorf("watch %d counts %s", i, h.value(s))
 		}
+	}
+}
+
+func TestSlicesDoNotRepeatMostOfACollection(t *testing.T) {
+	for others, want := range map[int]bool{1100: false, 1300: true} {
+		h := newFixture(t)
+		h.addUsers(0, 2400)
+		for i := range others {
+			h.Set(user(i, "name"), -1)
+		}
+		crowd := h.crowd(20, `users[name in [0, 1%d]] $count`, Options{})
+		h.Set(user(0, "name"), 0)
+		for i, s := range crowd {
+			if count := h.value(s); count != fmt.Sprint(2401-others) || (s.query.slice != nil) != want {
+				t.Fatalf("with %d other entries, watch %d counts %s; sliced: %v", others, i, count, s.query.slice != nil)
+			}
+		}
+	}
+}
+
+func TestTypedWatchesLeaveMemoryForOthers(t *testing.T) {
+	const capacity = 2 << 20
+	h, users := newFixtureWithin(t, capacity), tree.Path{"users"}
+	h.addUsers(0, 2400)
+	for i := range 1100 {
+		h.Set(user(i, "name"), -1)
+	}
+	narrowed := func(where tree.Condition) bool {
+		return h.subscribe(tree.Subtree(users), Options{Entries: tree.RouteFor[any](tree.ChildrenOf(users), where)}).Narrowed()
+	}
+	large := 0
+	for i := range 70 {
+		if narrowed(tree.Field("name").In(-1, 1+i)) {
+			large++
+		}
+	}
+	if pinned, _ := h.account.Pinned(); large == 0 || pinned > capacity/3 {
+		t.Errorf("%d slices pin %d of %d bytes", large, pinned, capacity)
+	}
+	if !narrowed(tree.Field("name").Equals(1)) {
+		t.Error("a small route has no slice")
 	}
 }
 
