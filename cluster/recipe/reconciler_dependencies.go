@@ -4,10 +4,11 @@ import "example.com/gstate/tree"
 
 // dependency is a node of a trie of the paths on which entries depend. Each node but the root has dependents or children.
 type dependency struct {
-	parent     *dependency
-	key        string
-	children   map[string]*dependency
-	dependents map[*reconciledEntry]struct{}
+	parent   *dependency
+	key      string
+	children map[string]*dependency
+	// dependents is indexed by key, because an order of calls that depends on addresses would not repeat in a simulation.
+	dependents map[string]*reconciledEntry
 }
 
 // add makes e depend on the path below d.
@@ -24,10 +25,10 @@ func (d *dependency) add(path tree.Path, e *reconciledEntry) {
 		d = child
 	}
 	if d.dependents == nil {
-		d.dependents = make(map[*reconciledEntry]struct{})
+		d.dependents = make(map[string]*reconciledEntry)
 	}
-	if _, known := d.dependents[e]; !known {
-		d.dependents[e], e.dependencies = struct{}{}, append(e.dependencies, d)
+	if _, known := d.dependents[e.key]; !known {
+		d.dependents[e.key], e.dependencies = e, append(e.dependencies, d)
 	}
 }
 
@@ -36,7 +37,7 @@ func (d *dependency) isEmpty() bool { return len(d.children)+len(d.dependents) =
 // dropDependencies removes e from the trie.
 func (e *reconciledEntry) dropDependencies() {
 	for _, d := range e.dependencies {
-		delete(d.dependents, e)
+		delete(d.dependents, e.key)
 		for ; d.parent != nil && d.isEmpty(); d = d.parent {
 			delete(d.parent.children, d.key)
 		}
@@ -54,7 +55,7 @@ func (d *dependency) appendAffected(affected []*reconciledEntry, old, now tree.I
 		return affected
 	}
 	if len(d.dependents) > 0 && differ(old, now) {
-		for e := range d.dependents {
+		for _, e := range d.dependents {
 			affected = append(affected, e)
 		}
 	}
