@@ -38,9 +38,15 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 	// Transact would confirm the lack of a write with a quorum. That is needless here, because a write that this node
 	// has not applied yet causes another call. ErrUnchanged skips the confirmation.
 	var unchangedAt uint64
-	result, err := r.call.transact(ctx, r.node, "update", func(tx *cluster.Tx) error {
+	result, err := r.call.transact(ctx, r.node, func(tx *cluster.Tx) error {
+		// A resync updates every entry, and guard would add a fifth to its allocations. UpdateIn checks the ownership itself.
+		if !r.call.hasSameEntry(tx, r.node.Tree()) {
+			if err := r.call.guard(tx, "update"); err != nil {
+				return err
+			}
+		}
 		stored, _ := tx.Get(r.call.path)
-		if err := r.ref.UpdateIn(tx, change, conditions...); err != nil {
+		if err := r.ref.UpdateIn(tx, change, append(slices.Clip(conditions), r.Condition())...); err != nil {
 			return err
 		}
 		written, _ := tx.Get(r.call.path)
@@ -73,11 +79,16 @@ func (r *Reconciliation[T]) Transact(ctx context.Context, run func(tx *cluster.T
 	case run == nil:
 		return cluster.Result{}, wrap("transaction", r.Path(), fmt.Errorf("%w: the function is nil", cluster.ErrInvalid))
 	}
-	return r.call.transact(ctx, r.node, "transaction", run)
+	return r.call.transact(ctx, r.node, func(tx *cluster.Tx) error {
+		if err := r.call.guard(tx, "transaction"); err != nil {
+			return err
+		}
+		return run(tx)
+	})
 }
 
-// transact runs a guarded transaction, and records its change of the entry as the call's own.
-func (c *reconcileCall) transact(ctx context.Context, node Node, operation string, run func(*cluster.Tx) error) (cluster.Result, error) {
+// transact runs a transaction with the entry in its read set, and records its change of the entry as the call's own.
+func (c *reconcileCall) transact(ctx context.Context, node Node, run func(*cluster.Tx) error) (cluster.Result, error) {
 	c.updates.Lock()
 	defer c.updates.Unlock()
 	if !c.hasUpdated {
@@ -91,9 +102,6 @@ func (c *reconcileCall) transact(ctx context.Context, node Node, operation strin
 		var exists bool
 		stored, exists = tx.Get(c.path)
 		c.compareWithKnown(stored, exists)
-		if err := c.guard(tx, operation); err != nil {
-			return err
-		}
 		err := run(tx)
 		written, _ = tx.Get(c.path)
 		return err
@@ -108,6 +116,13 @@ func (c *reconcileCall) transact(ctx context.Context, node Node, operation strin
 	c.known, c.writes = written, append(c.writes, result.Revision)
 	c.lastWrite.Store(result.Revision)
 	return result, nil
+}
+
+// hasSameEntry reports whether tx runs on t, and t still has the call's entry. A later deletion conflicts with
+// the transaction's read of the entry.
+func (c *reconcileCall) hasSameEntry(tx *cluster.Tx, t *tree.Tree) bool {
+	item, exists := t.Get(c.path)
+	return t.Revision() == tx.Revision() && exists && c.item.Exists() && item.Created() == c.item.Created()
 }
 
 // guard requires that the instance owns the partition, and that the entry has been neither deleted nor created since
