@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -87,6 +88,9 @@ func (s entrySet) parentOf(key string) string {
 	if s.isMap {
 		return ""
 	}
+	if dot := strings.LastIndexByte(key, '.'); dot >= 0 && !strings.HasSuffix(key, `"`) {
+		return key[:dot] // only a quoted key can contain a dot
+	}
 	path, err := s.Path(key)
 	if err != nil {
 		return ""
@@ -138,9 +142,9 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 //     Each delay is shortened at random by up to half. A change of the entry or of a dependency shortens it to at most
 //     a second, so an entry that keeps failing gets about one call a second at most, whatever changes it.
 //
-// The result [Postpone] is no failure, and acts as [Reconciliation.After]. A delay that is not positive counts as 100 ms.
-// [GiveUp] is a failure without a retry: the
-// entry counts as failing, and waits for a change of itself or a dependency, a resync or a takeover.
+// The result [Postpone] is no failure, and acts as [Reconciliation.After]. [GiveUp] is a failure without a retry: the
+// entry counts as failing, and waits for a change of itself or a dependency, a resync or a takeover. Both can be wrapped.
+// Either is an ordinary error if it is joined with an error of another kind, and so is a Postpone whose delay is not positive.
 //
 // No cause of calls and no parent makes another wait for its whole backlog. Changes, dependencies, takeovers, retries,
 // After and resyncs share the workers equally while they have calls that are due, and within each the parents of a Group

@@ -3,7 +3,6 @@ package recipe
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"math/rand/v2"
 	"time"
 )
@@ -30,6 +29,26 @@ func (s *failureStreak) extend(now time.Duration) time.Duration {
 	jitter := 1 - rand.Float64()/2
 	s.pausedUntil = now + min(time.Duration(jitter*float64(s.pause)), maxFailurePause)
 	return max(now+time.Duration(jitter*float64(s.backOff)), s.pausedUntil)
+}
+
+// onlyErrors returns the errors of type E that err wraps or joins, or nil if it also joins another error.
+// That error, such as a failed write of the status, needs its report and its retry.
+func onlyErrors[E error](err error) (found []E) {
+	switch err := err.(type) {
+	case E:
+		return []E{err}
+	case interface{ Unwrap() error }:
+		return onlyErrors[E](err.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, joined := range err.Unwrap() {
+			more := onlyErrors[E](joined)
+			if more == nil {
+				return nil
+			}
+			found = append(found, more...)
+		}
+	}
+	return found
 }
 
 // postpone records a call of Reconciliation.After, or the result Postpone.
@@ -63,7 +82,7 @@ func (r *reconcilerRun) finish(e *reconciledEntry, call *reconcileCall, err erro
 	call.mu.Lock()
 	after, hasAfter := min(call.after, farFuture), call.hasAfter && err == nil
 	call.mu.Unlock()
-	_, gaveUp := errors.AsType[giveUp](err)
+	gaveUp := len(onlyErrors[giveUp](err)) > 0
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

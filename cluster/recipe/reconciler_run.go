@@ -2,8 +2,8 @@ package recipe
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -234,11 +234,10 @@ func (r *reconcilerRun) run(e *reconciledEntry, call *reconcileCall) {
 	err := errGoexit
 	defer func() {
 		defer r.signal()
-		if delay, postponed := errors.AsType[postponement](err); postponed {
-			if err = nil; delay <= 0 { // a Retry-After that is missing or has passed must not cause a busy loop
-				delay = postponement(minRetryDelay)
-			}
-			call.postpone(time.Duration(delay))
+		// A Retry-After that is missing or has passed needs the back-off.
+		if delays := onlyErrors[postponement](err); len(delays) > 0 && slices.Min(delays) > 0 {
+			call.postpone(time.Duration(slices.Min(delays)))
+			err = nil
 		}
 		defer r.finish(e, call, err)
 		r.checkChanges(e, call)
@@ -308,5 +307,6 @@ func (r *reconcilerRun) markHung() (keys []string) {
 			r.queue.causes[e.cause].busy--
 		}
 	}
+	slices.Sort(keys)
 	return keys
 }

@@ -159,11 +159,17 @@ func TestPostponeGiveUpAndTimeout(t *testing.T) {
 		least, most int64
 		failing     int64
 	}{
-		"Postpone":          {fmt.Errorf("busy: %w", recipe.Postpone(6*time.Second)), 0, 4, 4, 0},
-		"Postpone by 0":     {recipe.Postpone(0), 0, 180, 240, 0},
-		"GiveUp":            {fmt.Errorf("bad: %w", recipe.GiveUp(errRefused)), 0, 1, 1, 1},
-		"GiveUp and resync": {recipe.GiveUp(nil), 10 * time.Second, 2, 3, 1},
-		"Timeout":           {nil, 0, 2, 2, 1},
+		"Postpone":            {fmt.Errorf("busy: %w", recipe.Postpone(6*time.Second)), 0, 4, 4, 0},
+		"Postpone by 0":       {recipe.Postpone(0), 0, 8, 9, 1},
+		"Postpone and nil":    {errors.Join(recipe.Postpone(6*time.Second), nil), 0, 4, 4, 0},
+		"Postpone twice":      {errors.Join(recipe.Postpone(time.Hour), recipe.Postpone(6*time.Second)), 0, 4, 4, 0},
+		"Postpone and error":  {fmt.Errorf("app: %w", errors.Join(recipe.Postpone(time.Hour), errRefused)), 0, 8, 9, 1},
+		"Postpone and GiveUp": {errors.Join(recipe.Postpone(time.Hour), recipe.GiveUp(nil)), 0, 8, 9, 1},
+		"GiveUp and error":    {errors.Join(recipe.GiveUp(nil), errRefused), 0, 8, 9, 1},
+		"GiveUp twice":        {errors.Join(recipe.GiveUp(nil), recipe.GiveUp(errors.Join(errRefused, errRefused))), 0, 1, 1, 1},
+		"GiveUp":              {fmt.Errorf("bad: %w", recipe.GiveUp(errRefused)), 0, 1, 1, 1},
+		"GiveUp and resync":   {recipe.GiveUp(nil), 10 * time.Second, 2, 3, 1},
+		"Timeout":             {nil, 0, 2, 2, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
