@@ -28,7 +28,7 @@ type connectionLimiter struct {
 	limit int
 	// pressureOn is descriptors.PressureOn, except in tests.
 	pressureOn func(net.Conn) descriptors.Pressure
-	// freed is signaled when a connection leaves mu.scarce.
+	// freed is signaled when a connection in mu.scarce leaves it or becomes busy.
 	freed chan struct{}
 	mu    struct {
 		sync.Mutex
@@ -42,6 +42,8 @@ type connectionLimiter struct {
 		scarce map[net.Conn]bool
 		// stalled is when a pause of makeRoom last ended without room.
 		stalled time.Time
+		// firstFull and lastFull span the latest period in which new connections kept finding the port full.
+		firstFull, lastFull time.Time
 	}
 }
 
@@ -161,6 +163,7 @@ func (l *connectionLimiter) setWaiting(c net.Conn, waiting bool) {
 		l.mu.waiting[c] = time.Now()
 	} else {
 		delete(l.mu.waiting, c)
+		l.signalFreedLocked(c)
 	}
 }
 
@@ -233,8 +236,13 @@ func (l *connectionLimiter) longestWaitingLocked(among map[net.Conn]bool) (longe
 func (l *connectionLimiter) forgetLocked(c net.Conn) {
 	delete(l.mu.waiting, c)
 	delete(l.mu.open, c)
+	l.signalFreedLocked(c)
+	delete(l.mu.scarce, c)
+}
+
+// signalFreedLocked wakes awaitRoom if c has a scarce descriptor.
+func (l *connectionLimiter) signalFreedLocked(c net.Conn) {
 	if l.mu.scarce[c] {
-		delete(l.mu.scarce, c)
 		select {
 		case l.freed <- struct{}{}:
 		default:

@@ -86,17 +86,21 @@ func (l *connectionLimiter) displace(stalled bool) net.Conn {
 
 // awaitRoom waits until the port may take another scarce descriptor. It returns false if the port is stalled.
 func (l *connectionLimiter) awaitRoom() bool {
-	// Keep-alive ends above one step, so the remaining quarter is free for connections that come and go.
-	most, timeout := descriptors.Step()*5/4, time.After(idleGrace)
+	timeout := time.After(idleGrace)
 	for {
 		l.mu.Lock()
-		room, stalled := len(l.mu.scarce) < most, time.Since(l.mu.stalled) < idleGrace
+		room, stalled := l.hasRoomLocked(), time.Since(l.mu.stalled) < idleGrace
+		var overdue <-chan time.Time // fires when busy connections stop counting, if that precedes the timeout
+		if left := idleGrace - l.mu.lastFull.Sub(l.mu.firstFull); !room && left > 0 && left < idleGrace {
+			overdue = time.After(left)
+		}
 		l.mu.Unlock()
 		if room || stalled {
 			return room
 		}
 		select {
 		case <-l.freed:
+		case <-overdue:
 		case <-timeout:
 			l.mu.Lock()
 			l.mu.stalled = time.Now()
@@ -104,4 +108,21 @@ func (l *connectionLimiter) awaitRoom() bool {
 			return false
 		}
 	}
+}
+
+// hasRoomLocked reports whether a new connection need not wait, and records if the port is full. Only a burst is queued.
+// Once the port has been full for idleGrace, busy connections no longer count, because every probe would wait for
+// them. Requests on the reserved descriptors then get status 429.
+func (l *connectionLimiter) hasRoomLocked() bool {
+	// Keep-alive ends above one step, so the remaining quarter is free for connections that come and go.
+	step, now := descriptors.Step(), time.Now()
+	if len(l.mu.scarce) < step*5/4 {
+		return true
+	}
+	if now.Sub(l.mu.lastFull) > idleGrace {
+		l.mu.firstFull = now
+	}
+	l.mu.lastFull = now
+	_, waiting := l.longestWaitingLocked(l.mu.scarce)
+	return now.Sub(l.mu.firstFull) >= idleGrace && waiting < step
 }

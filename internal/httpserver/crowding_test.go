@@ -33,6 +33,9 @@ func (p *crowdedPort) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
+// byCount is a pressure that is Scarce until the port has taken all scarce descriptors, and then Reserved.
+const byCount descriptors.Pressure = -1
+
 func withCrowdedPort(t *testing.T, pressure descriptors.Pressure, test func(*testing.T, *crowdedPort)) {
 	synctest.Test(t, func(t *testing.T) {
 		listener, err := memnet.New().Host("server").Listen(t.Context(), "server:80")
@@ -40,13 +43,23 @@ func withCrowdedPort(t *testing.T, pressure descriptors.Pressure, test func(*tes
 			t.Fatal(err)
 		}
 		p := &crowdedPort{Listener: listener, t: t, backlog: make(chan net.Conn, 1000)}
-		server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(10 * time.Millisecond) })}
+		server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			if time.Sleep(10 * time.Millisecond); r.URL.Path == "/slow" {
+				time.Sleep(600 * time.Millisecond)
+			}
+		})}
 		l := limitConnections(server, shares.MaxConnections)
 		l.pressureOn = func(net.Conn) descriptors.Pressure {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			p.peak.Store(max(p.peak.Load(), int64(len(l.mu.open))))
-			return pressure
+			switch {
+			case pressure != byCount:
+				return pressure
+			case len(l.mu.open) > descriptors.Step()*3/2:
+				return descriptors.Reserved
+			}
+			return descriptors.Scarce
 		}
 		go server.Serve(p)
 		defer server.Close()
@@ -65,10 +78,16 @@ func (p *crowdedPort) dial() net.Conn {
 	return client
 }
 
-func succeeds(c net.Conn, request string) bool {
+func succeeds(c net.Conn, request string) bool { return statusOf(c, request) == http.StatusOK }
+
+// statusOf returns 0 if there is no response.
+func statusOf(c net.Conn, request string) int {
 	io.WriteString(c, request+" HTTP/1.1\r\nHost: s\r\n\r\n")
 	response, err := http.ReadResponse(bufio.NewReader(c), nil)
-	return err == nil && response.StatusCode == http.StatusOK
+	if err != nil {
+		return 0
+	}
+	return response.StatusCode
 }
 
 func TestBurstsOfSlowClientsAreNotDisplaced(t *testing.T) {
@@ -86,6 +105,7 @@ func TestBurstsOfSlowClientsAreNotDisplaced(t *testing.T) {
 					})
 				}
 				clients.Wait()
+				time.Sleep(2 * idleGrace) // without a gap, the bursts would be a lasting overload
 			}
 			if failed.Load() != 0 {
 				t.Errorf("under pressure %d, %d writes have failed", pressure, failed.Load())
@@ -132,4 +152,24 @@ func TestOnlyALongIdleConnectionMakesRoom(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSlowWritesDelayAProbeByLessThanASecond(t *testing.T) {
+	withCrowdedPort(t, byCount, func(t *testing.T, p *crowdedPort) {
+		var clients sync.WaitGroup
+		defer clients.Wait()
+		for range 2 {
+			for range 300 {
+				c := p.dial()
+				clients.Go(func() {
+					if status := statusOf(c, "PUT /slow"); status != http.StatusOK && status != http.StatusTooManyRequests {
+						t.Errorf("a write has the status %d", status)
+					}
+				})
+			}
+			if began := time.Now(); !succeeds(p.dial(), "GET /healthz") || time.Since(began) >= time.Second {
+				t.Errorf("the probe has failed or was late, after %v", time.Since(began))
+			}
+		}
+	})
 }
