@@ -31,7 +31,8 @@ exits with status 1. Damage to the history of changes is only a warning: the
 node starts nevertheless, and fetches those changes from another member.
 
 Of a corrupt directory, --save saves the state up to the damage, and warns that
-later writes are missing. The exit status is still 1.`,
+later writes are missing. The exit status is still 1, unless only a snapshot's
+metadata is wrong and the state is complete.`,
 		Example: `  node inspect data/a
   node inspect data/a --entries -1 --json | jq .entries
   node inspect snapshot/data --save state.gstate`,
@@ -53,7 +54,10 @@ later writes are missing. The exit status is still 1.`,
 			return err
 		}
 		if saveTo != "" && len(found.Damage) > 0 {
-			return saveDamagedDataDir(cmd, found, saveTo)
+			if _, err := found.Backup(); err != nil {
+				return saveDamagedDataDir(cmd, found, saveTo)
+			}
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning: a snapshot is damaged, but the state is complete; inspect without --save lists the damage")
 		}
 		if saveTo != "" {
 			if err = saveDataDir(cmd, found, saveTo); err == nil && storageOf(args[0]) == wal.Storage {

@@ -127,3 +127,25 @@ func TestInspectWarnsThatTheEndOfAWALMayBeLost(t *testing.T) {
 		}
 	}
 }
+
+func TestInspectSavesACompleteStateDespiteWrongMetadata(t *testing.T) {
+	dir, trees := crashedDataDir(t, nil)
+	files, _ := filepath.Glob(filepath.Join(dir, "snapshots/*/meta.json"))
+	meta, err := os.ReadFile(files[0])
+	if err == nil {
+		err = os.WriteFile(files[0], bytes.Replace(meta, []byte(`"Size":`), []byte(`"Size":9`), 1), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := clitest.Run(t.Context(), "", "inspect", dir, "--save", "-")
+	if r.Code != cli.ExitOK || !strings.Contains(r.Stderr, "the state is complete") {
+		t.Errorf("status %d, %s", r.Code, r.Stderr)
+	}
+	if saved, err := cluster.ReadBackup(strings.NewReader(r.Stdout)); err != nil || saved.Tree.Digest() != trees[6].Digest() {
+		t.Errorf("saved %+v, %v; want the last revision", saved, err)
+	}
+	if r := clitest.Run(t.Context(), "", "inspect", dir); r.Code != cli.ExitError {
+		t.Errorf("status %d without --save", r.Code)
+	}
+}
