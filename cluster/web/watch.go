@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -35,10 +36,10 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	case h.watches <- struct{}{}:
 		defer func() { <-h.watches }()
 	default:
-		return errWatches
+		return fmt.Errorf("%w: the node's limit is %d (--max-watches, or MaxWatches in a service)", errWatches, cap(h.watches))
 	}
-	if len(h.watches) > h.maxWatches() {
-		return errWatches
+	if limit := h.maxWatches(); len(h.watches) > limit {
+		return fmt.Errorf("%w: the cluster's setting is %d (gstate settings --watches)", errWatches, limit)
 	}
 	since, reset, err := h.resume(ctx, c)
 	if err != nil {

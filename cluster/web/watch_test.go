@@ -380,7 +380,11 @@ func watchesAreLimited(t *testing.T, configured, chosen int) {
 		if w := watch(t, client, "/v1/watch?path=none", nil); w.response.StatusCode != 429 {
 			t.Fatalf("status %d for one watch too many", w.response.StatusCode)
 		}
-		rejected := exchange{request: "GET /v1/watch?path=none", status: 429, code: "busy", says: "too many watches"}
+		says := "too many watches are open: the node's limit is 2"
+		if chosen != 0 {
+			says = "too many watches are open: the cluster's setting is 2"
+		}
+		rejected := exchange{request: "GET /v1/watch?path=none", status: 429, code: "busy", says: says}
 		if again := rejected.check(t, handler).Get("Retry-After"); again != "1" {
 			t.Errorf("Retry-After: %q", again)
 		}

@@ -100,6 +100,9 @@ func readProblem(base string, r request, response *http.Response, body []byte) e
 	if response.StatusCode >= http.StatusInternalServerError {
 		return &lostError{base: base, write: r.write, err: err}
 	}
+	if r.path == itemRoute {
+		err = fmt.Errorf("%w (a proxy must admit %s for this key)", err, itemRoute)
+	}
 	if response.StatusCode == http.StatusNotFound || response.StatusCode == http.StatusMethodNotAllowed {
 		return fmt.Errorf("%s %w: if a service mounts the API below a prefix such as /admin, the address must end with that prefix", base, err)
 	}

@@ -115,3 +115,17 @@ func TestWriteOfAnEarlierClientCanBeRepeated(t *testing.T) {
 		}
 	})
 }
+
+func TestErrorNamesTheRouteThatAProxyRefuses(t *testing.T) {
+	for _, status := range []int{http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed} {
+		nodes := succeeds(New(Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+		})}))
+		for key, named := range map[string]bool{"/api": true, "api": false} {
+			_, err := nodes.Get(t.Context(), tree.Path{key})
+			if err == nil || errors.Is(err, ErrNotFound) || strings.Contains(err.Error(), "/v1/item") != named {
+				t.Errorf("status %d for the key %q: %v", status, key, err)
+			}
+		}
+	}
+}
