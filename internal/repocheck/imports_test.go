@@ -29,7 +29,8 @@ var allowed = map[string][]string{
 	"internal/version":                     {},
 	"internal/samples":                     {},
 	"internal/shares":                      {"fsm", "tree"},
-	"transport/certs":                      {"internal/fsync", "internal/reread"},
+	"transport/certs":                      {"internal/fsync", "internal/pemtext", "internal/reread"},
+	"internal/pemtext":                     {},
 	"internal/reread":                      {},
 	"transport/memnet":                     {},
 	"cluster/textfile":                     {"tree"},
@@ -201,7 +202,7 @@ func init() {
 		"cluster":                    {"cluster/backup", "internal/opening", "internal/setting"},
 		"cluster/couch":              {"internal/longpoll"},
 		"cmd/node/internal/cli":      {"cluster/service/full", "internal/nodeflags"},
-		"cmd/node/internal/commands": {"cluster/backup/agekeys", "cluster/recipe", "internal/nodeflags"},
+		"cmd/node/internal/commands": {"cluster/backup/agekeys", "cluster/recipe", "internal/nodeflags", "internal/pemtext"},
 	} {
 		allowed[name] = append(allowed[name], imports...)
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"example.com/gstate/internal/pemtext"
 	"example.com/gstate/internal/reread"
 )
 
@@ -46,10 +47,15 @@ func ParseCredentials(own Pair, caCerts []byte) (Credentials, error) {
 	return withAuthorities(certificate, caCerts)
 }
 
+// parse returns the certificate chain with its key.
+func (p Pair) parse() (tls.Certificate, error) {
+	return tls.X509KeyPair(pemtext.Clean(p.Certificate), pemtext.Clean(p.Key))
+}
+
 // withAuthorities returns credentials that present certificate and trust the PEM-encoded caCerts.
 func withAuthorities(certificate tls.Certificate, caCerts []byte) (Credentials, error) {
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(cleanPEM(caCerts)) {
+	if !pool.AppendCertsFromPEM(pemtext.Clean(caCerts)) {
 		return Credentials{}, errors.New("no PEM-encoded CA certificate found")
 	}
 	return Credentials{certificate, pool}, nil

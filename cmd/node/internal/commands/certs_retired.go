@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/gstate/internal/pemtext"
 	"example.com/gstate/transport/certs"
 )
 
@@ -90,7 +91,7 @@ func readCertificates(path string) (found []*x509.Certificate) {
 		return nil
 	}
 	text, _ := os.ReadFile(path)
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(pemtext.Clean(text)); block != nil; block, rest = pem.Decode(rest) {
 		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
 			found = append(found, certificate)
 		}

@@ -13,6 +13,12 @@ import (
 )
 
 func TestCertsWarnsOfARetiredCA(t *testing.T) {
+	t.Run("plain", func(t *testing.T) { certsWarnsOfARetiredCA(t, "") })
+	t.Run("byte order marks", func(t *testing.T) { certsWarnsOfARetiredCA(t, "\uFEFF") })
+}
+
+// certsWarnsOfARetiredCA puts prefix before each file that it copies.
+func certsWarnsOfARetiredCA(t *testing.T, prefix string) {
 	synctest.Test(t, func(t *testing.T) {
 		dir, client := t.TempDir(), ""
 		sign := func(store, host, warning string) {
@@ -31,7 +37,7 @@ func TestCertsWarnsOfARetiredCA(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				all = append(all, content...)
+				all = append(append(all, prefix...), content...)
 			}
 			if err := os.WriteFile(filepath.Join(dir, to), all, 0o600); err != nil {
 				t.Fatal(err)

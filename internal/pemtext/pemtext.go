@@ -1,14 +1,14 @@
-package certs
+// Package pemtext prepares the text of certificate and key files for package pem.
+package pemtext
 
 import (
 	"bytes"
-	"crypto/tls"
 	"unicode"
 )
 
-// cleanPEM undoes what editors, shells and the joining of files do to PEM text. Package pem would skip
+// Clean undoes what editors, shells and the joining of files do to PEM text. Package pem would skip
 // each affected block without an error, so a bundle would silently lose a CA.
-func cleanPEM(data []byte) []byte {
+func Clean(data []byte) []byte {
 	// The blocks are ASCII. Dropping the other bytes removes byte order marks and decodes UTF-16, even if
 	// only an appended part has that encoding.
 	var ascii, text []byte
@@ -21,9 +21,4 @@ func cleanPEM(data []byte) []byte {
 		text = append(append(text, bytes.Trim(line, " \t\x1a")...), '\n')
 	}
 	return bytes.ReplaceAll(text, []byte("----------BEGIN"), []byte("-----\n-----BEGIN"))
-}
-
-// parse returns the certificate chain with its key.
-func (p Pair) parse() (tls.Certificate, error) {
-	return tls.X509KeyPair(cleanPEM(p.Certificate), cleanPEM(p.Key))
 }
