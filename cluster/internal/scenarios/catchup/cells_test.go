@@ -29,6 +29,7 @@ type gridCell struct {
 	//	two       two of five members return, 2 s apart
 	//	reroute   after 1 s, the round trip to the member grows by 200 ms
 	//	drop      after 2 s, the links lose half of their rate
+	//	lossN     N % of the segments to and from the member are lost, for N from 1 to 9
 	//	patient   the timeouts are ten round trips, as the manual advises
 	//	tls       the members use TLS
 	//	old       the members grant no receipts, like releases up to v0.8.0
@@ -40,6 +41,14 @@ type gridCell struct {
 }
 
 func (c gridCell) has(option string) bool { return strings.Contains(c.with, option) }
+
+// loss returns the share of the segments that are lost.
+func (c gridCell) loss() float64 {
+	if _, percent, ok := strings.Cut(c.with, "loss"); ok {
+		return float64(percent[0]-'0') / 100
+	}
+	return 0
+}
 
 var gridCells = []gridCell{
 	// name, mbit, queue, bucket, far, near, jitter, flush, count, size, live, with
@@ -92,6 +101,10 @@ var gridCells = []gridCell{
 	{"10M-deep-far150-tls-snapshot", 10, 1000, 0, 150, 10, 0, 2, 160, 50_000, 128, "tls snapshot"},
 	{"10M-deep-far-quorum", 10, 1000, 0, 10, 150, 0, 2, 800, 8000, 0, ""},
 	{"500k-deep", 0.5, 1000, 0, 10, 10, 0, 2, 400, 2000, 0, ""},
+	{"far150-loss1", 100, 50, 0, 150, 2, 0, 2, 160, 50_000, 128, "snapshot loss1"},
+	{"10M-far150-loss3", 10, 100, 0, 150, 10, 0, 2, 160, 50_000, 128, "snapshot loss3"},
+	{"10M-queue200-loss5", 10, 200, 0, 40, 10, 0, 2, 160, 50_000, 128, "loss5"},
+	{"1M-deep-loss1", 1, 1000, 0, 40, 10, 0, 2, 300, 4000, 128, "loss1"},
 }
 
 func gridMs(ms int) time.Duration { return time.Duration(ms) * time.Millisecond }
@@ -118,5 +131,9 @@ func (c gridCell) bound() time.Duration {
 // limit allows a quarter more than the bound, and a round trip and a flush for each 4 MiB and for a few requests more.
 func (c gridCell) limit() time.Duration {
 	requests := 3 + int(math.Ceil(float64(c.count*c.size)/(4<<20)))
-	return c.bound()*5/4 + gridMs(requests*(c.far+6*c.jitter+c.flush)+300)
+	limit := c.bound()*5/4 + gridMs(requests*(c.far+6*c.jitter+c.flush)+300)
+	if c.loss() > 0 {
+		limit += 7 * time.Second // the bound has no retransmissions, and their number varies widely
+	}
+	return limit
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"hash/crc32"
+	"math"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -15,7 +16,7 @@ import (
 	"example.com/gstate/transport"
 )
 
-// gridWorld holds the links of one run. They lose nothing: a sender waits while the router's queue is full.
+// gridWorld holds the links of one run. A router drops nothing: a sender waits while its queue is full.
 type gridWorld struct {
 	// away has a channel for each member that was killed, which is closed when it returns.
 	away sync.Map
@@ -59,7 +60,18 @@ func (w *gridWorld) send(from, to string, size int) (next, arrives, acked time.T
 		leaves = leaves.Add(max(time.Until(w.free[link]), 0))
 	}
 	arrives = leaves.Add(w.oneWay(from, to))
-	return leaves.Add(-gridMs(w.cell.queue)), arrives, arrives.Add(w.oneWay(to, from))
+	back := w.oneWay(to, from)
+	// A retransmission takes a round trip, queue included. The packets behind it wait in gridConn.deliver.
+	for trip := time.Until(arrives) + back; w.loses(from, to, size); {
+		arrives = arrives.Add(trip)
+	}
+	return leaves.Add(-gridMs(w.cell.queue)), arrives, arrives.Add(back)
+}
+
+// loses decides whether any TCP segment of a packet is lost.
+func (w *gridWorld) loses(from, to string, size int) bool {
+	far := slices.Contains(w.lagging, from) || slices.Contains(w.lagging, to)
+	return far && rand.Float64() >= math.Pow(1-w.cell.loss(), float64(size/1449+1))
 }
 
 type gridNetwork struct {
@@ -118,6 +130,7 @@ type gridPacket struct {
 }
 
 // gridConn sends like TCP: its window doubles in each round trip that uses it, and its buffer takes three windows.
+// As under BBR, a loss does not shrink the window.
 type gridConn struct {
 	net.Conn
 	network gridNetwork
