@@ -28,6 +28,8 @@
 //	writes        acknowledged writes of 128 bytes over 10,000 keys, with 1 to 1,024 writers
 //	              on all nodes, on one follower and on the leader; each write changes its item;
 //	              also the CPU time of all nodes per write
+//	arrivals      the same writes at random times on all nodes, at each rate of -arrivals; each is
+//	              timed from its planned start
 //	delay         writes by 1 and 16 writers with a round-trip time of -rtt between the nodes
 //	reads         linearizable reads by 256 readers on all nodes, and local reads, over 1,000 keys
 //	overwrites    writes by 64 clients that change a leaf, or every field of a flat or a nested
@@ -75,7 +77,7 @@
 // main.go runs the rounds. fleet.go manages the processes of one system, which exit when
 // their standard input closes, and proxy.go delays the traffic between them. worker.go and
 // worker_*.go serve the parent's requests inside a process, and profile.go profiles it. The
-// experiments are in experiment.go, delay.go, workloads.go, contention.go, watch.go, failover.go,
+// experiments are in experiment.go, arrivals.go, delay.go, workloads.go, contention.go, watch.go, failover.go,
 // catchup.go, resources.go, mirrors.go and agents.go. results.go writes the output, and
 // compares it with an earlier run.
 package main

@@ -20,6 +20,8 @@ type Options struct {
 	Duration time.Duration
 	Writers  []int
 	Items    int
+	// Arrivals are the writes per second in the experiment of that name.
+	Arrivals []int
 	// Mirrors is the number of mirrors in the experiment of that name.
 	Mirrors int
 	// Fleet is the size of the experiment of that name.
@@ -54,6 +56,7 @@ type experiment struct {
 func experiments() []experiment {
 	return append([]experiment{
 		{name: "writes", run: writes},
+		{name: "arrivals", run: arrivals},
 		{name: "delay", run: delayedWrites, delayed: true},
 		{name: "reads", run: reads},
 		{name: "overwrites", run: overwrites},
@@ -115,8 +118,11 @@ func (f *fleet) roles(ctx context.Context) (leader int, followers []int, err err
 // load spreads the clients of a load evenly over the given nodes, and returns their combined result.
 func (f *fleet) load(ctx context.Context, numbers []int, load Load) (LoadResult, error) {
 	method := "Run"
-	if load.Kind == Locks || load.Kind == Increments || load.Kind == Updates {
+	switch load.Kind {
+	case Locks, Increments, Updates:
 		method = "Contend"
+	case Arrivals:
+		method = "Arrive"
 	}
 	var all sync.WaitGroup
 	parts, errs := make([]LoadResult, len(numbers)), make([]error, len(numbers))

@@ -65,6 +65,7 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	systems := flags.String("systems", "gstate,etcd,dragonboat,raft,raft-packed", "systems to measure, each NAME or NAME@EXECUTABLE for another build of this program; the first is compared with the others")
 	chosen := flags.String("experiments", "", "experiments to run (default all)")
 	writers := flags.String("writers", "1,16,64,256,1024", "numbers of concurrent writers")
+	rates := flags.String("arrivals", "100,1000,5000", "writes per second in the arrivals experiment")
 	places := flags.String("places", strings.Join(placeNames, ","), "where the writers run: on all nodes, on one follower, on the leader")
 	flags.IntVar(&p.rounds, "rounds", 5, "number of measurements of each system")
 	flags.IntVar(&p.options.Items, "items", 200_000, "number of items in the memory, records, nested records, clean restart and mirrors experiments; overwrites, ttl and api use at most 10,000, and those with wide records a tenth")
@@ -107,15 +108,26 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 			return p, fmt.Errorf("-places: unknown place %q, want one of %s", name, strings.Join(placeNames, ", "))
 		}
 	}
-	for _, text := range strings.Split(*writers, ",") {
-		count, err := strconv.Atoi(text)
-		if err != nil || count < 1 {
-			return p, fmt.Errorf("-writers: %q is not a positive integer", text)
-		}
-		p.options.Writers = append(p.options.Writers, count)
+	if p.options.Writers, err = parseCounts("-writers", *writers); err != nil {
+		return p, err
+	}
+	if p.options.Arrivals, err = parseCounts("-arrivals", *rates); err != nil {
+		return p, err
 	}
 	p.experiments, err = selectExperiments(*chosen)
 	return p, err
+}
+
+// parseCounts parses a flag's comma-separated list of positive integers.
+func parseCounts(flag, list string) (counts []int, err error) {
+	for text := range strings.SplitSeq(list, ",") {
+		count, err := strconv.Atoi(text)
+		if err != nil || count < 1 {
+			return nil, fmt.Errorf("%s: %q is not a positive integer", flag, text)
+		}
+		counts = append(counts, count)
+	}
+	return counts, nil
 }
 
 // resolveSystem returns the system that an entry of -systems names, and the absolute path of the

@@ -36,6 +36,8 @@ const (
 	Writes Kind = "writes"
 	Reads  Kind = "reads"
 	Locals Kind = "locals"
+	// Arrivals are writes without clients, and are served by [Worker.Arrive].
+	Arrivals Kind = "arrivals"
 	// Locks, Increments and Updates are served by [Worker.Contend], the others by [Worker.Run].
 	Locks      Kind = "locks"
 	Increments Kind = "increments"
@@ -172,12 +174,12 @@ func uniqueValue(filler string) string {
 	return mark + filler[min(len(mark), len(filler)):]
 }
 
-// keyOperation returns the operation of a load of Writes, Reads or Locals.
+// keyOperation returns the operation of a load of Writes, Arrivals, Reads or Locals.
 func keyOperation(member system.Member, load Load) operation {
 	filler := strings.Repeat("v", load.Bytes)
 	return func(ctx context.Context, _ int, key string) (err error) {
 		switch load.Kind {
-		case Writes:
+		case Writes, Arrivals:
 			err = member.Write(ctx, key, uniqueValue(filler))
 		case Reads:
 			_, err = member.Read(ctx, key)
