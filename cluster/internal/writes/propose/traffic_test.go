@@ -24,7 +24,8 @@ const (
 // modelLeader is a Proposer whose Raft flushes one entry at a time.
 type modelLeader struct {
 	*Proposer
-	t *testing.T
+	t     *testing.T
+	flush time.Duration
 	// flushed is when the disk is free again.
 	flushed time.Time
 	answers []fsm.Answer
@@ -44,12 +45,12 @@ func (f delayedFuture) Error() error {
 }
 
 func (l *modelLeader) Apply([]byte, time.Duration) raft.ApplyFuture {
-	l.flushed = time.Now().Add(max(time.Until(l.flushed), 0) + modelFlush)
+	l.flushed = time.Now().Add(max(time.Until(l.flushed), 0) + l.flush)
 	return delayedFuture{committed: l.flushed.Add(modelRoundTrip), answers: l.answers}
 }
 
-func startModelLeader(t *testing.T) *modelLeader {
-	l := &modelLeader{t: t, answers: make([]fsm.Answer, batchWindowCommands)}
+func startModelLeader(t *testing.T, flush time.Duration) *modelLeader {
+	l := &modelLeader{t: t, flush: flush, answers: make([]fsm.Answer, batchWindowCommands)}
 	l.Proposer = New(l, func() time.Duration { return modelRoundTrip })
 	var running sync.WaitGroup
 	running.Go(func() { l.Run(t.Context()) })
@@ -100,7 +101,7 @@ func TestIndependentWritersWaitOnlyForTheGroupInFlight(t *testing.T) {
 	for _, perSecond := range []int{100, 500, 5000} {
 		t.Run(fmt.Sprint(perSecond), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := startModelLeader(t)
+				l := startModelLeader(t, modelFlush)
 				l.loop(16, 20, modelRoundTrip)
 				latencies := l.arrive(3000, perSecond)[1000:]
 				var sum time.Duration
@@ -123,7 +124,7 @@ func TestLoopingWritersShareEachCommit(t *testing.T) {
 		for _, pause := range []time.Duration{modelRoundTrip, modelFlush / 2, modelFlush * 3 / 4} {
 			t.Run(fmt.Sprintf("%d writers pause for %v", count, pause), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					l := startModelLeader(t)
+					l := startModelLeader(t, modelFlush)
 					l.arrive(500, 1000)
 					l.loop(count, 50, pause)
 					if got, want := l.loop(count, 50, pause), (modelCommit+pause)*21/20; got > want {
@@ -132,5 +133,20 @@ func TestLoopingWritersShareEachCommit(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestSequentialWriterJoinsEachSlowCommitBesideIndependentOnes(t *testing.T) {
+	for _, flush := range []time.Duration{4 * time.Millisecond, 10 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			l := startModelLeader(t, flush)
+			l.loop(1, 30, modelRoundTrip) // the leader learns its latency
+			var others sync.WaitGroup
+			defer others.Wait()
+			others.Go(func() { l.arrive(3000, 2000) })
+			if got, want := l.loop(1, 100, modelRoundTrip), (flush+modelRoundTrip+writerWait)*11/10; got > want {
+				t.Errorf("with a flush of %v, the writer completes a write every %v, want at most %v", flush, got, want)
+			}
+		})
 	}
 }
