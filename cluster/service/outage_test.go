@@ -73,7 +73,7 @@ func TestInstanceIsUnreadyWhileItCatchesUp(t *testing.T) {
 			began := time.Now()
 			for _, from := range []string{"a", "b"} {
 				m.network.Latency(from, id, func(size int) time.Duration {
-					if size < 10_000 {
+					if size < 1000 { // heartbeats pass, but no part of a paced request does
 						return 0
 					}
 					return max(0, 6*time.Second-time.Since(began))
