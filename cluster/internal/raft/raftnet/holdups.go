@@ -11,7 +11,7 @@ const (
 	// maxHoldUp is the most round trips that are deducted from a round.
 	maxHoldUp = 3
 	// maxHoldUpGain is the factor by which deducted pauses may raise the rate above the best that a round has delivered.
-	maxHoldUpGain = 1.25
+	maxHoldUpGain = 2
 	// holdUpRounds exceeds the two rounds in which a single loss causes pauses.
 	holdUpRounds = 4
 )

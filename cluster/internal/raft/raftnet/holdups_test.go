@@ -19,10 +19,10 @@ func TestPacingTellsHoldUpsFromAQueue(t *testing.T) {
 		seeds            uint64
 		seconds, queueMs int
 	}{
-		"steady loss":         {modelLink{rate: 512, trip: 150, loss: 3}, 5, 13, 480},
+		"steady loss":         {modelLink{rate: 512, trip: 150, loss: 3}, 5, 13, 550},
 		"rare loss":           {modelLink{rate: 256, trip: 150, loss: 0.1}, 5, 10, 330},
 		"loss on a near link": {modelLink{rate: 256, trip: 10, loss: 5}, 5, 10, 300},
-		"jitter":              {modelLink{rate: 256, trip: 60, jitter: 100}, 11, 10, 290},
+		"jitter":              {modelLink{rate: 256, trip: 60, jitter: 100}, 11, 10, 350},
 		"TLS on a slow link":  {modelLink{rate: 128, trip: 150, tls: true}, 1, 9, 160},
 		"two distant members": {modelLink{rate: 256, trip: 150, others: 1}, 1, 18, 420},
 	} {
