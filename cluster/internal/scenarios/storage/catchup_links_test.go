@@ -337,11 +337,17 @@ func TestMirrorMovesOnIfItsMemberVanishesDuringASnapshot(t *testing.T) {
 }
 
 func TestCatchUpThatTheQuorumNeedsCausesNoElections(t *testing.T) {
+	for _, entryBytes := range []int{2 << 10, 16 << 10} {
+		t.Run(fmt.Sprint(entryBytes), func(t *testing.T) { catchUpForTheQuorum(t, entryBytes) })
+	}
+}
+
+func catchUpForTheQuorum(t *testing.T, entryBytes int) {
 	testcluster.Run(t, 3, scenarios.NoHistory, func(t *testing.T, v *testcluster.Virtual) {
 		id, leader := v.Follower(), v.Leader()
 		v.Settle()
 		v.Stop(id)
-		putItems(t, v.Nodes[leader], 400, 2<<10)
+		putItems(t, v.Nodes[leader], 800<<10/entryBytes, entryBytes)
 		v.Kill(v.Follower())
 		time.Sleep(2 * time.Second)
 		var free time.Time
