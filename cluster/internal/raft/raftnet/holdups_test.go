@@ -134,3 +134,26 @@ func (l modelLink) run(t *testing.T, seed uint64) (took, queued time.Duration) {
 	})
 	return took, queued
 }
+
+func TestPausesAtMostDoubleTheDeliveredRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		request := newTransfer(&links{target: time.Second / 8}, "b", 0)
+		window, began := request.window, time.Now()
+		for request.flight < window {
+			if _, err := request.reserve(window); err != nil {
+				t.Fatal(err)
+			}
+		}
+		// The first receipt takes one round trip. The member then stalls for three more.
+		pauses := map[int]time.Duration{0: 100 * time.Millisecond, 1: 300 * time.Millisecond}
+		for i := range window / receipts.Bytes {
+			time.Sleep(pauses[i])
+			if err := request.confirm(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if gain := request.rate * time.Since(began).Seconds() / float64(window); gain < 1.99 || gain > 2.01 {
+			t.Errorf("the rate is %.2f times the delivered one, want 2", gain)
+		}
+	})
+}
