@@ -19,12 +19,13 @@ func arrivals(ctx context.Context, f *fleet, o Options) (all []Figure, err error
 		load.Apart = time.Duration(len(numbers)) * time.Second / time.Duration(rate)
 		done, cpu, err := f.measure(ctx, numbers, load)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("at %d writes per second: %w", rate, err)
 		}
 		if done.Failed > 0 { // the percentiles would omit the slowest writes
 			return nil, fmt.Errorf("%d writes failed at %d per second; one error was %q", done.Failed, rate, done.Error)
 		}
-		all = append(all, done.figuresWithCPU(fmt.Sprintf("%d random arrivals", rate), cpu, "µs per write")...)
+		figures := done.figuresWithCPU(fmt.Sprintf("random arrivals at %d/s", rate), cpu, "µs per write")
+		all = append(all, figures[1:]...) // the first is the achieved rate, which differs between systems only by chance
 	}
 	return all, nil
 }

@@ -65,7 +65,7 @@ func parse(args []string, out io.Writer) (p plan, err error) {
 	systems := flags.String("systems", "gstate,etcd,dragonboat,raft,raft-packed", "systems to measure, each NAME or NAME@EXECUTABLE for another build of this program; the first is compared with the others")
 	chosen := flags.String("experiments", "", "experiments to run (default all)")
 	writers := flags.String("writers", "1,16,64,256,1024", "numbers of concurrent writers")
-	rates := flags.String("arrivals", "100,1000,5000", "writes per second in the arrivals experiment")
+	rates := flags.String("arrivals", "100,1000,5000", "comma-separated rates of the arrivals experiment, in writes per second for the whole cluster")
 	places := flags.String("places", strings.Join(placeNames, ","), "where the writers run: on all nodes, on one follower, on the leader")
 	flags.IntVar(&p.rounds, "rounds", 5, "number of measurements of each system")
 	flags.IntVar(&p.options.Items, "items", 200_000, "number of items in the memory, records, nested records, clean restart and mirrors experiments; overwrites, ttl and api use at most 10,000, and those with wide records a tenth")
@@ -154,10 +154,14 @@ func selectExperiments(names string) (chosen []experiment, err error) {
 	if names == "" {
 		return all, nil
 	}
+	var known []string
+	for _, e := range all {
+		known = append(known, e.name)
+	}
 	for _, name := range strings.Split(names, ",") {
-		at := slices.IndexFunc(all, func(e experiment) bool { return e.name == name })
+		at := slices.Index(known, name)
 		if at < 0 {
-			return nil, fmt.Errorf("unknown experiment %q", name)
+			return nil, fmt.Errorf("unknown experiment %q, want one of %s", name, strings.Join(known, ", "))
 		}
 		chosen = append(chosen, all[at])
 	}
