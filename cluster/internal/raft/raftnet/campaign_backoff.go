@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // A leader with lossy links steps down whenever it misses a quorum of heartbeat responses, and then tends to win
@@ -93,7 +95,7 @@ func (t *Transport) checkAbstention() error {
 	}
 	voters, running := t.opt.Members.Voters(), 0
 	for _, id := range voters {
-		if id != t.opt.Self && time.Since(t.LastContact(id)) < contactTimeouts*t.opt.ElectionTimeout {
+		if id != t.opt.Self && t.peers.running(raft.ServerID(id), contactTimeouts*t.opt.ElectionTimeout) {
 			running++
 		}
 	}

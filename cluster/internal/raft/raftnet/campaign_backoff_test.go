@@ -1,7 +1,11 @@
 package raftnet
 
 import (
+	"fmt"
+	"io"
+	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,6 +49,34 @@ func TestOnlyANodeThatSucceededItselfAbstains(t *testing.T) {
 			}
 			if got.String() != c.want {
 				t.Errorf("%s: the elections %s gave the pauses %s, want %s", c.name, c.winners, &got, c.want)
+			}
+		})
+	}
+}
+
+func TestOnlyARefusalOrALongSilenceShowsThatAVoterHasStopped(t *testing.T) {
+	refused, timeout := fmt.Errorf("dial: %w", syscall.ECONNREFUSED), os.ErrDeadlineExceeded
+	for _, c := range []struct {
+		name     string
+		outcomes []error // of one RPC in each second
+		running  bool
+	}{
+		{"never contacted", nil, false},
+		{"responds", []error{nil}, true},
+		{"lossy link", []error{nil, timeout, io.EOF}, true},
+		{"silent for long", []error{nil, timeout, timeout, timeout}, false},
+		{"killed", []error{nil, refused}, false},
+		{"killed behind a lossy link", []error{nil, refused, timeout}, false},
+		{"restarted", []error{nil, refused, nil, timeout}, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var peers peerTracker
+			for _, err := range c.outcomes {
+				time.Sleep(time.Second)
+				peers.update("b", 0, err)
+			}
+			if got := peers.running("b", 3*time.Second); got != c.running {
+				t.Errorf("%s: running is %v, want %v", c.name, got, c.running)
 			}
 		})
 	}
