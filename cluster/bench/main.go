@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -135,7 +136,7 @@ func parseCounts(flag, list string) (counts []int, err error) {
 func resolveSystem(entry string) (name, executable string, err error) {
 	name, path, otherBuild := strings.Cut(entry, "@")
 	if system.All()[name] == nil {
-		return "", "", fmt.Errorf("unknown system %q", name)
+		return "", "", fmt.Errorf("unknown system %q, want one of %s", name, strings.Join(slices.Sorted(maps.Keys(system.All())), ", "))
 	}
 	if !otherBuild {
 		executable, err = os.Executable()
