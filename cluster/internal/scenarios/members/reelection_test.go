@@ -1,51 +1,56 @@
 package members
 
 import (
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/tree"
 )
 
-// The clients of a killed member can overload the others, so that the leader steps down twice. It has the longest
-// log, so the remaining follower cannot replace it, and a pause before its campaign would only prolong the outage.
-func TestUnsteadyLeaderDoesNotLeaveTheElectionToAKilledVoter(t *testing.T) {
-	var refusing atomic.Value
-	addresses := make(map[string]string)
+// stumble cuts a leader off until it steps down. It then has the longest log, which favors it in the next election.
+func stumble(t *testing.T, c *clustertest.Cluster, leader string) {
+	t.Helper()
+	c.Network().Isolate(leader)
+	if _, err := c.Node(leader).Apply(testcluster.Within(t, 10*time.Millisecond), cluster.Add(tree.Path{"n"}, 1)); err == nil {
+		t.Fatal("an isolated leader committed a write")
+	}
+	for c.Node(leader).Status().Role == cluster.RoleLeader {
+		time.Sleep(10 * time.Millisecond)
+	}
+	for _, id := range c.IDs() {
+		c.Network().Reset(leader, id) // drops the entry that is in flight
+	}
+	c.Network().HealAll()
+}
+
+// reelect makes a leader succeed itself, by keeping the other two members apart.
+func reelect(t *testing.T, c *clustertest.Cluster, ids []string) {
+	t.Helper()
+	term := c.Node(ids[0]).Status().Term
+	stumble(t, c, ids[0])
+	c.Network().Cut(ids[1], ids[2])
+	c.Network().Cut(ids[2], ids[1])
+	scenarios.MustApply(t, c.Node(ids[0]), cluster.Add(tree.Path{"n"}, 1))
+	if s := c.Node(ids[0]).Status(); s.Leader != ids[0] || s.Term == term {
+		t.Fatalf("%q leads in term %d, want %q in a term after %d", s.Leader, s.Term, ids[0], term)
+	}
+	c.Network().HealAll()
+}
+
+func TestLeaderThatSucceededItselfLetsTheOthersCampaignFirst(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		leader, followers := c.Leader(), c.Followers()
-		c.Converged()
-		refusing.Store(addresses[followers[0]])
-		c.Kill(followers[0])
-		for stall := range 2 {
-			began := time.Now()
-			// The write reaches only the leader's log.
-			c.Network().Cut(leader, followers[1])
-			time.AfterFunc(cluster.DefaultHeartbeatTimeout*3/4, func() {
-				c.Network().Reset(leader, followers[1])
-				c.Network().Heal(leader, followers[1])
-			})
-			term := c.Node(leader).Status().Term
-			if _, err := c.Node(leader).Set(t.Context(), tree.Path{"stall"}, stall); err != nil {
-				t.Fatal(err)
+		ids := leaderFirst(c)
+		reelect(t, c, ids)
+		stumble(t, c, ids[0])
+		for began := time.Now(); time.Since(began) < 4*time.Second; time.Sleep(10 * time.Millisecond) {
+			if c.Node(ids[0]).Status().Role == cluster.RoleLeader {
+				t.Fatalf("the node leads a third time after %v", time.Since(began))
 			}
-			if c.Leader() != leader || c.Node(leader).Status().Term == term {
-				t.Fatalf("stall %d: the leader has not succeeded itself", stall)
-			}
-			// The leader steps down within 0.5 s, and campaigns within 2 s more. A pause would last 5 s.
-			if took := time.Since(began); took > 3*time.Second {
-				t.Errorf("stall %d: the write took %v", stall, took)
-			}
-			c.Advance(time.Second)
 		}
-	}, func(cfg *cluster.Config) {
-		cfg.Network = scenarios.RefusingNetwork{Network: cfg.Network, Address: &refusing}
-		for _, peer := range cfg.Peers {
-			addresses[peer.ID] = peer.Address
-		}
+		scenarios.MustApply(t, c.Node(ids[1]), cluster.Add(tree.Path{"n"}, 1))
 	})
 }
