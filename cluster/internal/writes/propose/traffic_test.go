@@ -150,3 +150,24 @@ func TestSequentialWriterJoinsEachSlowCommitBesideIndependentOnes(t *testing.T) 
 		})
 	}
 }
+
+// Looping writers on followers return near the end of a fast commit. If that ended the wait, they would never again
+// share a commit with the leader's own writer, and so would stay late.
+func TestArrivalsNearTheEndOfAFastCommitKeepTheWait(t *testing.T) {
+	for commit, want := range map[time.Duration]bool{600 * time.Microsecond: true, time.Millisecond: true, modelCommit: false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := batchWindow{roundTrip: func() time.Duration { return 0 }}
+			for range 100 {
+				w.arrived(1)
+				w.proposed()
+				time.Sleep(commit * 9 / 10)
+				w.arrived(1)
+				time.Sleep(commit / 10)
+				w.completed(2, commit)
+			}
+			if _, timeout := w.wait(1, 1); (timeout != nil) != want {
+				t.Errorf("after commits of %v, the next group waits: %v, want %v", commit, timeout != nil, want)
+			}
+		})
+	}
+}
