@@ -157,6 +157,9 @@ func TestArrivalsNearTheEndOfAFastCommitKeepTheWait(t *testing.T) {
 	for commit, want := range map[time.Duration]bool{600 * time.Microsecond: true, time.Millisecond: true, modelCommit: false} {
 		synctest.Test(t, func(t *testing.T) {
 			w := batchWindow{roundTrip: func() time.Duration { return 0 }}
+			if want {
+				w.mu.score = maxScore // as after a burst of independent writes
+			}
 			for range 100 {
 				w.arrived(1)
 				w.proposed()
