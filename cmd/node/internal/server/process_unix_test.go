@@ -9,11 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
-	"example.com/gstate/cmd/node/internal/server"
 )
 
 func TestGracefulShutdownOnSIGTERM(t *testing.T) {
@@ -23,7 +21,6 @@ func TestGracefulShutdownOnSIGTERM(t *testing.T) {
 	clitest.Run(t.Context(), "", "insert", "users.anna", `{"age":41}`, "--addr", url).Check(t, cli.ExitOK, "revision 1\n", "")
 
 	stream := clitest.OpenStream(t, url)
-	begin := time.Now()
 	if err := node.Command.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
@@ -34,8 +31,8 @@ func TestGracefulShutdownOnSIGTERM(t *testing.T) {
 	if code := node.Wait(); code != cli.ExitOK {
 		t.Errorf("exit status %d, stderr: %s", code, node.Stderr)
 	}
-	if took := time.Since(begin); took > server.ShutdownTimeout/2 {
-		t.Errorf("the stop took %v: something was not ended but broken off", took)
+	if log := node.Stderr.String(); strings.Contains(log, "canceling the requests") {
+		t.Errorf("the shutdown waited for the stream instead of ending it: %s", log)
 	}
 
 	again := clitest.Start(t, clitest.SingleNode(t, dir)...)
