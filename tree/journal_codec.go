@@ -110,6 +110,26 @@ const encodedItemBytes = 8
 // Other writes cannot affect the item at p. Overlaps does not allocate. It returns true for a
 // malformed path, so that the caller continues and finds the error.
 func (w EncodedWrite) Overlaps(p Path) bool {
+	// A scan of the history calls this for every write, so lengths of one byte are read without a scanner.
+	if len(w) == 0 || w[0] >= 0x80 {
+		return w.scanOverlaps(p)
+	}
+	rest := w[1:]
+	for _, key := range p[:min(int(w[0]), len(p))] {
+		if len(rest) == 0 || rest[0] >= 0x80 || int(rest[0]) >= len(rest) {
+			return w.scanOverlaps(p)
+		}
+		end := 1 + int(rest[0])
+		if string(rest[1:end]) != key {
+			return false
+		}
+		rest = rest[end:]
+	}
+	return true
+}
+
+// scanOverlaps implements Overlaps for long keys, deep paths and malformed paths too.
+func (w EncodedWrite) scanOverlaps(p Path) bool {
 	s := scanner{src: w}
 	for _, key := range p[:min(s.uvarint(), uint64(len(p)))] {
 		if string(s.bytes(MaxKeyBytes, "key")) != key {
