@@ -107,17 +107,17 @@ func encodedBytes(bytes, items int, newest uint64) int64 {
 const encodedItemBytes = 8
 
 // Overlaps reports whether the write's path is p, an ancestor of p or a descendant of p.
-// Other writes cannot affect the item at p. Overlaps does not allocate. It returns true for a
-// malformed path, so that the caller continues and finds the error.
+// Other writes cannot affect the item at p. Overlaps does not allocate for a valid path. It returns
+// true for a malformed one, so that the caller continues and finds the error.
 func (w EncodedWrite) Overlaps(p Path) bool {
-	// A scan of the history calls this for every write, so lengths of one byte are read without a scanner.
-	if len(w) == 0 || w[0] >= 0x80 {
-		return w.scanOverlaps(p)
+	if len(w) == 0 || w[0] >= 0x80 { // a valid depth has one byte
+		return true
 	}
-	rest := w[1:]
-	for _, key := range p[:min(int(w[0]), len(p))] {
+	rest, keys := w[1:], p[:min(int(w[0]), len(p))]
+	for i, key := range keys {
+		// A scan of the history calls this for every write, so a length of one byte is read without a scanner.
 		if len(rest) == 0 || rest[0] >= 0x80 || int(rest[0]) >= len(rest) {
-			return w.scanOverlaps(p)
+			return beginsWithKeys(rest, keys[i:])
 		}
 		end := 1 + int(rest[0])
 		if string(rest[1:end]) != key {
@@ -128,10 +128,10 @@ func (w EncodedWrite) Overlaps(p Path) bool {
 	return true
 }
 
-// scanOverlaps implements Overlaps for long keys, deep paths and malformed paths too.
-func (w EncodedWrite) scanOverlaps(p Path) bool {
-	s := scanner{src: w}
-	for _, key := range p[:min(s.uvarint(), uint64(len(p)))] {
+// beginsWithKeys reports whether src begins with the encoded keys, or is malformed before the first difference.
+func beginsWithKeys(src []byte, keys Path) bool {
+	s := scanner{src: src}
+	for _, key := range keys {
 		if string(s.bytes(MaxKeyBytes, "key")) != key {
 			return s.err != nil
 		}
