@@ -13,33 +13,48 @@ import (
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/wal"
+	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
 // The beginning of the log can be far older than anything that the member served before it lost its disk.
 func TestStoredStateOfAnInterruptedReadmissionIsNotServed(t *testing.T) {
 	testcluster.Run(t, 3, serveWithoutQuorum, func(t *testing.T, v *testcluster.Virtual) {
-		// The log is too large for one request, and the links are too slow for the rest to arrive before the outage.
-		for range 10 {
-			countUp(v, 30)
-			v.MustApply(v.Leader(), cluster.Set(tree.Path{"padding"}, strings.Repeat("x", 100<<10)))
+		// The padding is too large to share a request with the first writes, and the links do not deliver it before the outage.
+		countUp(v, 300)
+		quarter := strings.Repeat("x", fsm.MaxCommandBytes/4-4<<10)
+		var padding []cluster.Op
+		for _, key := range []string{"w", "x", "y", "z"} {
+			padding = append(padding, cluster.Set(tree.Path{"padding", key}, quarter))
 		}
+		v.MustApply(v.Leader(), padding...)
+		last := v.Nodes[v.Leader()].Tree().Revision()
 		v.Stop("a")
 		delete(v.Disks, "a")
+		sent := 0
 		for _, id := range []string{"b", "c"} {
-			v.Net.Latency(id, "a", func(size int) time.Duration { return time.Duration(size) * 2 * time.Microsecond })
+			v.Net.Latency(id, "a", func(size int) time.Duration {
+				if sent += size; sent > len(quarter) && size > 0 {
+					return time.Hour
+				}
+				return 0
+			})
 		}
 		node := v.Start("a")
-		for node.Tree().Revision() == 0 {
-			time.Sleep(10 * time.Millisecond)
+		for deadline := time.Now().Add(time.Minute); node.Tree().Revision() == 0; time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatal("the member applied nothing")
+			}
 		}
 		v.Kill("b")
 		v.Kill("c")
 		v.StopAll()
-		if node.Tree().Revision() >= 300 {
+		if node.Tree().Revision() >= last {
 			t.Fatal("the member caught up before the outage")
 		}
 		checkNotReady(t, v.Start("a"))
+		v.Net.Latency("b", "a", nil)
+		v.Net.Latency("c", "a", nil)
 		v.Start("b")
 		v.Start("c")
 		v.Converged()
