@@ -123,6 +123,7 @@ func (l *connectionLimiter) hasRoomLocked() bool {
 		l.mu.firstFull = now
 	}
 	l.mu.lastFull = now
+	// Keep-alive leaves up to one step of connections idle, so only a larger number indicates stalled clients.
 	_, waiting := l.longestWaitingLocked(l.mu.scarce)
-	return now.Sub(l.mu.firstFull) >= idleGrace && waiting < step
+	return now.Sub(l.mu.firstFull) >= idleGrace && waiting <= step
 }

@@ -155,21 +155,27 @@ func TestOnlyALongIdleConnectionMakesRoom(t *testing.T) {
 }
 
 func TestSlowWritesDelayAProbeByLessThanASecond(t *testing.T) {
-	withCrowdedPort(t, byCount, func(t *testing.T, p *crowdedPort) {
-		var clients sync.WaitGroup
-		defer clients.Wait()
-		for range 2 {
-			for range 300 {
-				c := p.dial()
-				clients.Go(func() {
-					if status := statusOf(c, "PUT /slow"); status != http.StatusOK && status != http.StatusTooManyRequests {
-						t.Errorf("a write has the status %d", status)
+	// A request that is read before the port fills keeps its connection, which is idle after the response.
+	for name, betweenClients := range map[string]func(){"at once": func() {}, "one after another": synctest.Wait} {
+		t.Run(name, func(t *testing.T) {
+			withCrowdedPort(t, byCount, func(t *testing.T, p *crowdedPort) {
+				var clients sync.WaitGroup
+				defer clients.Wait()
+				for range 2 {
+					for range 300 {
+						c := p.dial()
+						clients.Go(func() {
+							if status := statusOf(c, "PUT /slow"); status != http.StatusOK && status != http.StatusTooManyRequests {
+								t.Errorf("a write has the status %d", status)
+							}
+						})
+						betweenClients()
 					}
-				})
-			}
-			if began := time.Now(); !succeeds(p.dial(), "GET /healthz") || time.Since(began) >= time.Second {
-				t.Errorf("the probe has failed or was late, after %v", time.Since(began))
-			}
-		}
-	})
+					if began := time.Now(); !succeeds(p.dial(), "GET /healthz") || time.Since(began) >= time.Second {
+						t.Errorf("the probe has failed or was late, after %v", time.Since(began))
+					}
+				}
+			})
+		})
+	}
 }
