@@ -48,8 +48,9 @@ func (l *connectionLimiter) crowded(pressure descriptors.Pressure) bool {
 }
 
 // makeRoom keeps a port from taking the reserved descriptors. It runs in the server's accept loop, which it pauses while
-// the port is full. If a pause frees nothing, the clients are stalled, and a probe may be queued behind any number of
-// them. The port then empties its backlog without further pauses, and displaces connections of any age.
+// the port is full. If many connections still wait for their clients after a pause, those clients are stalled, and a probe
+// may be queued behind any number of them. The port then empties its backlog without further pauses, and displaces
+// connections of any age.
 func (l *connectionLimiter) makeRoom(newest net.Conn) {
 	pressure := l.pressureOn(newest)
 	if pressure == descriptors.Ample {
@@ -102,12 +103,21 @@ func (l *connectionLimiter) awaitRoom() bool {
 		case <-l.freed:
 		case <-overdue:
 		case <-timeout:
-			l.mu.Lock()
-			l.mu.stalled = time.Now()
-			l.mu.Unlock()
-			return false
+			return l.endPause()
 		}
 	}
+}
+
+// endPause records that the port has been full for a whole pause. It returns false if the port is stalled.
+func (l *connectionLimiter) endPause() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.lastFull = time.Now()
+	if l.fewWaitingLocked() {
+		return true
+	}
+	l.mu.stalled = l.mu.lastFull
+	return false
 }
 
 // hasRoomLocked reports whether a new connection need not wait, and records if the port is full. Only a burst is queued.
@@ -123,7 +133,11 @@ func (l *connectionLimiter) hasRoomLocked() bool {
 		l.mu.firstFull = now
 	}
 	l.mu.lastFull = now
-	// Keep-alive leaves up to one step of connections idle, so only a larger number indicates stalled clients.
+	return now.Sub(l.mu.firstFull) >= idleGrace && l.fewWaitingLocked()
+}
+
+// fewWaitingLocked reports whether the scarce connections that wait for their clients are no more than keep-alive leaves idle.
+func (l *connectionLimiter) fewWaitingLocked() bool {
 	_, waiting := l.longestWaitingLocked(l.mu.scarce)
-	return now.Sub(l.mu.firstFull) >= idleGrace && waiting <= step
+	return waiting <= descriptors.Step()
 }

@@ -44,8 +44,11 @@ func withCrowdedPort(t *testing.T, pressure descriptors.Pressure, test func(*tes
 		}
 		p := &crowdedPort{Listener: listener, t: t, backlog: make(chan net.Conn, 1000)}
 		server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			if time.Sleep(10 * time.Millisecond); r.URL.Path == "/slow" {
+			switch time.Sleep(10 * time.Millisecond); r.URL.Path {
+			case "/slow":
 				time.Sleep(600 * time.Millisecond)
+			case "/slower":
+				time.Sleep(2 * idleGrace)
 			}
 		})}
 		l := limitConnections(server, shares.MaxConnections)
@@ -177,5 +180,32 @@ func TestSlowWritesDelayAProbeByLessThanASecond(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestWritesThatOutlastAPauseGetNoClientDisplaced(t *testing.T) {
+	for range 5 { // two timers end the pause together, and either can win
+		for _, busy := range []int{0, descriptors.Step() * 5 / 4} {
+			withCrowdedPort(t, byCount, func(t *testing.T, p *crowdedPort) {
+				const handshake = 20 * time.Millisecond
+				var clients sync.WaitGroup
+				var displaced atomic.Int32
+				for _, burst := range []int{busy, 300} {
+					for range burst {
+						c := p.dial()
+						clients.Go(func() {
+							io.WriteString(c, "PUT") // returns when the port has accepted c
+							if time.Sleep(handshake); statusOf(c, " /slower") == 0 {
+								displaced.Add(1)
+							}
+						})
+					}
+					time.Sleep(2 * handshake)
+				}
+				if clients.Wait(); displaced.Load() != 0 {
+					t.Errorf("after %d earlier writes, %d writes got no response", busy, displaced.Load())
+				}
+			})
+		}
 	}
 }
