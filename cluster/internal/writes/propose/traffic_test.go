@@ -174,3 +174,16 @@ func TestArrivalsNearTheEndOfAFastCommitKeepTheWait(t *testing.T) {
 		})
 	}
 }
+
+// Omitting the wait on a mostly idle leader would shorten the tail of sparse writes, but these writers would then alternate.
+func TestShortSequencesShareCommitsAfterSparseWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const writes = 3
+		l := startModelLeader(t, modelFlush)
+		l.loop(1, 200, time.Second)
+		time.Sleep(time.Second)
+		if got, want := writes*l.loop(2, writes, modelRoundTrip), (writes+2)*(modelCommit+modelRoundTrip); got > want {
+			t.Errorf("two writers take %v for %d writes each, want at most %v", got, writes, want)
+		}
+	})
+}
