@@ -131,6 +131,27 @@ func TestSilentConnectionsDelayAProbeByLessThanASecond(t *testing.T) {
 	})
 }
 
+// The first pause shows only that the port is busy, and the second that the queued clients are silent.
+func TestSilentConnectionsBehindSlowWritesDelayAProbeByTwoPauses(t *testing.T) {
+	withCrowdedPort(t, byCount, func(t *testing.T, p *crowdedPort) {
+		var clients sync.WaitGroup
+		defer clients.Wait()
+		for range descriptors.Step() * 5 / 4 {
+			c := p.dial()
+			clients.Go(func() { statusOf(c, "PUT /slower") })
+			synctest.Wait()
+		}
+		time.Sleep(time.Millisecond)
+		for range 400 {
+			p.dial()
+		}
+		time.Sleep(time.Millisecond)
+		if began := time.Now(); !succeeds(p.dial(), "GET /healthz") || time.Since(began) > idleGrace*9/4 {
+			t.Errorf("the probe has failed or was late, after %v", time.Since(began))
+		}
+	})
+}
+
 func TestAbandonedKeepAliveDelaysNobody(t *testing.T) {
 	withCrowdedPort(t, descriptors.Scarce, func(t *testing.T, p *crowdedPort) {
 		for i := range 200 {
