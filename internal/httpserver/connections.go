@@ -23,7 +23,8 @@ import (
 // there always is one to displace: further requests get status 429 instead. Reads, which
 // can wait for long, leave another eighth to writes, so that locks can be renewed and released.
 //
-// crowding.go has the rules for a process that is running out of file descriptors.
+// crowding.go has the rules for a process that is running out of file descriptors. Such a process
+// queues new connections, so slow clients can delay a probe.
 type connectionLimiter struct {
 	limit int
 	// pressureOn is descriptors.PressureOn, except in tests.
