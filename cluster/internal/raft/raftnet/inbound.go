@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/shared/progress"
 	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/internal/receipts"
 	"example.com/gstate/tree"
 )
 
@@ -117,6 +119,7 @@ var errTakingSnapshot = errors.New("this member is busy taking its own snapshot"
 // install handles an InstallSnapshot RPC. A snapshot that is not installed is drained on a
 // goroutine tracked by skipping, so that it does not block other RPCs.
 func (t *Transport) install(ctx context.Context, request raft.RPC, skipping *sync.WaitGroup) {
+	request.Reader = readAhead(request.Reader)
 	locked := t.opt.Stores.WithSnapshotLock(func() {
 		if t.logCoversSnapshot(ctx, request.Command.(*raft.InstallSnapshotRequest)) {
 			skipping.Go(func() { discardSnapshot(request, nil) })
@@ -128,6 +131,14 @@ func (t *Transport) install(ctx context.Context, request raft.RPC, skipping *syn
 	if !locked {
 		skipping.Go(func() { discardSnapshot(request, errTakingSnapshot) }) // the leader retries
 	}
+}
+
+// readAhead reads enough of a snapshot to send the first receipt, and returns a reader of the whole snapshot.
+// The leader measures the round trip by that receipt, so it must not wait until Raft has created the snapshot's files.
+func readAhead(snapshot io.Reader) io.Reader {
+	buffered := bufio.NewReaderSize(snapshot, receipts.Bytes)
+	_, _ = buffered.Peek(receipts.Bytes) // a later read meets the same error, or the snapshot is short
+	return buffered
 }
 
 // receiveSnapshot is like ask for an InstallSnapshot RPC, and reports its progress.

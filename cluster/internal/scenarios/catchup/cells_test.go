@@ -14,7 +14,7 @@ type gridCell struct {
 	queue, bucket int
 	// far is the round trip to the member, and near that between the others. Each direction adds up to jitter.
 	far, near, jitter int
-	// flush is the member's.
+	// flush is the member's. A snapshot needs two flushes before its first byte is read, and one after its last.
 	flush int
 	// The member misses count writes of size bytes.
 	count, size int
@@ -81,6 +81,9 @@ var gridCells = []gridCell{
 	{"10M-deep-all80-jitter", 10, 1000, 0, 80, 80, 20, 100, 800, 8000, 128, ""},
 	{"10M-deep-1MB", 10, 1000, 0, 10, 10, 0, 2, 8, 900_000, 128, ""},
 	{"10M-deep-snapshot", 10, 1000, 0, 10, 10, 0, 2, 160, 50_000, 128, "snapshot"},
+	{"10M-deep-snapshot-flush200", 10, 1000, 0, 10, 10, 0, 200, 320, 50_000, 128, "snapshot"},
+	{"10M-deep-far150-snapshot-flush400", 10, 1000, 0, 150, 10, 0, 400, 160, 50_000, 128, "snapshot tls"},
+	{"2M-deep-snapshot-flush200", 2, 1000, 0, 10, 10, 0, 200, 100, 10_000, 128, "snapshot fast"},
 	{"10M-deep-needed", 10, 1000, 0, 30, 30, 0, 100, 800, 8000, 0, "needed"},
 	{"10M-deep-two", 10, 1000, 0, 20, 20, 0, 2, 800, 8000, 128, "two"},
 	{"10M-deep-drop", 10, 1000, 0, 20, 20, 0, 2, 800, 8000, 128, "drop"},
@@ -111,11 +114,14 @@ func gridMs(ms int) time.Duration { return time.Duration(ms) * time.Millisecond 
 
 const gridFirstWindow = 14_480
 
-// bound is the least time without compression: a dial, a handshake, TCP's slow start, the values and one flush.
+// bound is the least time without compression: a dial, a handshake, TCP's slow start, the values and the flushes.
 func (c gridCell) bound() time.Duration {
 	const entryBytes = 120 // about what an entry adds to its value on the wire
 	bytes, rate, trip := float64(c.count*(c.size+entryBytes)), c.mbit*125_000, float64(c.far+c.jitter)/1000
 	seconds := 2.5*trip + float64(c.flush)/1000
+	if c.has("snapshot") {
+		seconds += snapshotFlushes * float64(c.flush) / 1000
+	}
 	if c.has("two") {
 		bytes *= 2
 	}

@@ -160,6 +160,10 @@ func (c *gridConn) Write(p []byte) (written int, err error) {
 			c.changed.Wait()
 		}
 	}
+	// TCP sends a write at once if its window has room, and does not join it with the next one.
+	for !c.closed && len(c.unsent) == len(p) && c.flight == 0 && len(p) > 0 {
+		c.changed.Wait()
+	}
 	return written, nil
 }
 
@@ -174,6 +178,7 @@ func (c *gridConn) transmit() {
 		n, closed := min(len(c.unsent), c.segment, max(c.window-c.flight, 1448)), c.closed
 		data := c.unsent[:n]
 		c.unsent, c.flight, c.peak = c.unsent[n:], c.flight+n, max(c.peak, c.flight+n)
+		c.changed.Broadcast()
 		if c.changed.L.Unlock(); closed {
 			return
 		}

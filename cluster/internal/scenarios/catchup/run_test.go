@@ -129,6 +129,11 @@ func (c gridCell) configure(world *gridWorld) func(*cluster.Config) {
 		}
 		if c.has("snapshot") {
 			cfg.SnapshotEntries, cfg.TrailingLogs = uint64(c.count), 20
+			tune, id := cfg.Tune, cfg.ID
+			cfg.Tune = func(e *cluster.Engine) {
+				tune(e)
+				e.Snapshots = gridSnapshots{e.Snapshots, world, id}
+			}
 		}
 		if c.has("old") {
 			cfg.Network = oldNetwork{cfg.Network}
