@@ -227,7 +227,7 @@ func (p *migration[T]) rewriteEntry(recipes mapRecipes, key string, stored tree.
 	if unreadable != nil {
 		return tree.Value{}, unreadable, nil
 	}
-	if data, err = p.rewrite(data, value); err != nil {
+	if data, err = p.rewrite(key, data, value); err != nil {
 		return tree.Value{}, nil, err
 	}
 	rewritten, unreadable = items.joined(data)
@@ -235,7 +235,7 @@ func (p *migration[T]) rewriteEntry(recipes mapRecipes, key string, stored tree.
 }
 
 // rewrite returns the new form of stored, which has been decoded as value.
-func (p *migration[T]) rewrite(stored tree.Value, value T) (tree.Value, error) {
+func (p *migration[T]) rewrite(key string, stored tree.Value, value T) (tree.Value, error) {
 	known, err := tree.ValueOf(value) // before change, which may modify what value points to
 	if err != nil {
 		return tree.Value{}, err
@@ -249,6 +249,7 @@ func (p *migration[T]) rewrite(stored tree.Value, value T) (tree.Value, error) {
 	}
 	reader := preserve.NewReader[T](written, tree.ValueOf)
 	rewritten, err := preserve.Rewrite(stored, known, written, reader.Type())
+	warnOfGuess(p.entries.node, reader, p.entries.path.Child(key))
 	if err != nil || p.sorts || rewritten.Equal(stored) {
 		return rewritten, err
 	}

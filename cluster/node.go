@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -87,6 +88,8 @@ type Node struct {
 	shared  *sharedValues
 
 	settingChecks settingChecks
+	// guessedTypes has a key for each reflect.Type for which warnOfGuess has logged.
+	guessedTypes sync.Map
 
 	queues  queuelayout.Host[Op]
 	workers *presence.Directory

@@ -234,7 +234,7 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // changed: stored fields that T lacks remain, and absent fields remain absent. In an array, such
 // fields follow their element when change edits, moves, adds or removes elements. An element is
 // recognized by its content, then by a string or ID that no other element has, such as a name,
-// and then by its position.
+// and then by its position. The last two are guesses, of which the node warns once for each T.
 //
 // A conversion that T's marshal methods make is not a change; [Map.Migrate] stores it. Update stores
 // it only if the result would otherwise read back differently. For the same reason, Update deletes
@@ -277,7 +277,9 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	}
 	written, err := codec.Encode(value)
 	if err == nil {
-		written, err = preserve.Merge(stored, known, written, preserve.NewReader[T](written, tree.ValueOf).Type())
+		reader := preserve.NewReader[T](written, tree.ValueOf)
+		written, err = preserve.Merge(stored, known, written, reader.Type())
+		warnOfGuess(r.node, reader, r.path)
 	}
 	if err != nil {
 		return r.failed("update", tx.committed, err)

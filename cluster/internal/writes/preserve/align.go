@@ -15,7 +15,9 @@ const none = -1
 // content that differs only in the order of arrays if the type reorders them, then a string or number that
 // no other element has, then the position. DESIGN.md gives the exceptions for sets.
 // It takes time linear in the size of the arrays, apart from sorting.
-func origins(before, after []tree.Value, reorders bool) []int {
+//
+// guessed lists the elements of before for which equal content has not decided.
+func origins(before, after []tree.Value, reorders bool) (origin, guessed []int) {
 	a := alignment{before: before, after: after, origin: slices.Repeat([]int{none}, len(after)), used: make([]bool, len(before))}
 	if len(before) == len(after) {
 		// Probably an edit in place, which may have made an element equal to another.
@@ -30,17 +32,19 @@ func origins(before, after []tree.Value, reorders bool) []int {
 		byKey(&a, setHash)
 	}
 	if !a.complete() {
+		guessed = a.unused()
 		a.byLeaves(reorders)
 	}
 	a.byPosition()
-	return a.origin
+	return a.origin, guessed
 }
 
 // sourcesOf is like origins, for the elements of a stored array and those of its round trip through the type.
 // If the type reorders, it compares only what both can have, because a set may have no other evidence than equal content.
-func sourcesOf(stored, known []tree.Value, reorders bool) []int {
+func sourcesOf(stored, known []tree.Value, reorders bool) (sources []int, guessed bool) {
 	if !reorders {
-		return origins(stored, known, false)
+		sources, _ = origins(stored, known, false)
+		return sources, false // the type has kept the order
 	}
 	keys := make(map[string]bool)
 	var collect func(tree.Value)
@@ -56,7 +60,8 @@ func sourcesOf(stored, known []tree.Value, reorders bool) []int {
 	for _, v := range known {
 		collect(v)
 	}
-	return origins(allReduced(stored, keys), allReduced(known, keys), true)
+	sources, undecided := origins(allReduced(stored, keys), allReduced(known, keys), true)
+	return sources, len(undecided) > 0
 }
 
 // allReduced returns the values with only the fields that have one of the keys and are not zero.
@@ -104,6 +109,16 @@ func (a *alignment) pair(i, j int) {
 // complete reports whether either array has no unpaired element left.
 func (a *alignment) complete() bool {
 	return !slices.Contains(a.origin, none) || !slices.Contains(a.used, false)
+}
+
+// unused returns the indexes of the unpaired elements of before.
+func (a *alignment) unused() (indexes []int) {
+	for j, used := range a.used {
+		if !used {
+			indexes = append(indexes, j)
+		}
+	}
+	return indexes
 }
 
 // byKey pairs the elements that have equal keys, in order.

@@ -32,7 +32,7 @@ func Merge(stored, known, written tree.Value, t Type) (tree.Value, error) {
 
 // Differences is like Merge, but returns false if the differences alone fail t.ReadsBack.
 func Differences(stored, known, written tree.Value, t Type) (tree.Value, bool) {
-	for _, m := range []merger{{keepOmitted: true, reorders: t.Reorders}, {reorders: t.Reorders}} {
+	for _, m := range []merger{{keepOmitted: true, typ: t}, {typ: t}} {
 		if merged := m.value(stored, known, written); t.ReadsBack(merged) {
 			return merged, true
 		}
@@ -44,8 +44,7 @@ type merger struct {
 	// keepOmitted assumes that an object that has disappeared is a struct that became zero under
 	// omitzero, and keeps its unknown fields. Otherwise it was deleted, as a map's entry can be.
 	keepOmitted bool
-	// reorders is Type.Reorders.
-	reorders bool
+	typ         Type
 }
 
 // value merges one value. An absent stored or known value is null.
@@ -112,14 +111,17 @@ func (m merger) object(stored, known, written tree.Value) tree.Value {
 
 func (m merger) array(stored, known, written tree.Value) tree.Value {
 	was, old, elements := children(stored), children(known), children(written)
-	if m.reorders {
-		was = inKnownOrder(was, old)
+	var sourcesGuessed bool
+	if m.typ.Reorders {
+		was, sourcesGuessed = inKnownOrder(was, old)
 	}
 	if len(was) < len(old) {
 		// A Go array is padded with zeros.
 		was = append(was, old[len(was):]...)
 	}
-	for i, origin := range origins(old, elements, m.reorders) {
+	from, guessed := origins(old, elements, m.typ.Reorders)
+	m.typ.noteGuess(old, func(j int) tree.Value { return was[j] }, guessed, sourcesGuessed)
+	for i, origin := range from {
 		if origin != none {
 			elements[i] = m.value(was[origin], old[origin], elements[i])
 		}
@@ -129,23 +131,23 @@ func (m merger) array(stored, known, written tree.Value) tree.Value {
 }
 
 // inKnownOrder returns the stored elements in the order of known, which a method may have sorted or filtered.
-// It returns stored if an element of known has no source.
-func inKnownOrder(stored, known []tree.Value) []tree.Value {
+// It returns stored if an element of known has no source. guessed is that of sourcesOf.
+func inKnownOrder(stored, known []tree.Value) (ordered []tree.Value, guessed bool) {
 	if slices.EqualFunc(stored, known, extends) {
-		return stored // the usual case, which needs no reduced copies
+		return stored, false // the usual case, which needs no reduced copies
 	}
-	sources := sourcesOf(stored, known, true)
+	sources, guessed := sourcesOf(stored, known, true)
 	if len(sources) == 0 || slices.Contains(sources, none) {
-		return stored
+		return stored, guessed
 	}
-	ordered := make([]tree.Value, len(known))
+	ordered = make([]tree.Value, len(known))
 	for i, source := range sources {
 		ordered[i] = stored[source]
 	}
 	if slices.Max(sources) >= len(known) {
-		return ordered
+		return ordered, guessed
 	}
-	return append(ordered, stored[len(known):]...)
+	return append(ordered, stored[len(known):]...), guessed
 }
 
 // extends reports whether stored equals known, apart from additional fields and absent zero ones.

@@ -28,6 +28,8 @@ type Reader[T any] struct {
 	form  tree.Value
 	// valueNoise and formNoise have the places at which other samples have differed from the first.
 	valueNoise, formNoise places
+	// guessed is the result of Guessed.
+	guessed bool
 }
 
 // NewReader returns a Reader for written, which is a result of encode.
@@ -37,8 +39,11 @@ func NewReader[T any](written tree.Value, encode func(any) (tree.Value, error)) 
 
 // Type describes T for a merge into the written value.
 func (r *Reader[T]) Type() Type {
-	return Type{ReadsBack: r.ReadsBack, Reorders: MayReorder(reflect.TypeFor[T]())}
+	return Type{ReadsBack: r.ReadsBack, Reorders: MayReorder(reflect.TypeFor[T]()), Guessed: &r.guessed}
 }
+
+// Guessed reports whether a merge with r's Type had to guess which element of an array gets unknown fields.
+func (r *Reader[T]) Guessed() bool { return r.guessed }
 
 // ReadsBack reports whether a T reads candidate as it reads the written value.
 func (r *Reader[T]) ReadsBack(candidate tree.Value) bool {

@@ -210,8 +210,17 @@ func (r *rewriter) salvaged(stored tree.Value) (tree.Value, bool) {
 func (r *rewriter) array(stored, known, written tree.Value) tree.Value {
 	was, old, elements := children(stored), children(known), children(written)
 	// An unmarshal method may have sorted or filtered the elements.
-	sources := sourcesOf(was, old, r.typ.Reorders)
-	for i, origin := range origins(old, elements, r.typ.Reorders) {
+	sources, sourcesGuessed := sourcesOf(was, old, r.typ.Reorders)
+	from, guessed := origins(old, elements, r.typ.Reorders)
+	if sourcesGuessed || !written.Equal(known) {
+		r.typ.noteGuess(old, func(j int) tree.Value {
+			if sources[j] == none {
+				return old[j]
+			}
+			return was[sources[j]]
+		}, guessed, sourcesGuessed)
+	}
+	for i, origin := range from {
 		if origin != none && sources[origin] != none {
 			elements[i] = r.value(was[sources[origin]], old[origin], elements[i])
 		}

@@ -15,6 +15,8 @@ type Type struct {
 	ReadsBack func(tree.Value) bool
 	// Reorders is the result of MayReorder. If it is false, another order of an array is an edit.
 	Reorders bool
+	// Guessed, if not nil, is set when a guess decides which element of an array gets unknown fields.
+	Guessed *bool
 }
 
 // reordering maps a reflect.Type to the result of MayReorder. The search can take longer than the rest of a merge.
