@@ -9,10 +9,15 @@ import (
 	"example.com/gstate/tree"
 )
 
+// This file is step 2 of the pairing in DESIGN.md: it pairs edited elements by the values that only one of them has.
+// Throughout, i indexes the array after the edit, and j the array before it.
+
 // nameWeight is the weight of a string or an ID. Any other number has the weight 1.
 const nameWeight = 16
 
 // digest is a pair of hashes of content and its path. loose ignores any order that may be a set's.
+// For example, "p" has two exact hashes in {"l":["p","q"]} and {"l":["q","p"]}, but one loose hash if the type
+// may reorder lists. The strings "p,q" and "q,p" always have one loose hash.
 type digest struct{ exact, loose uint64 }
 
 // leaf is a string or number that could identify an array's element.
@@ -88,23 +93,29 @@ func hashParts(s string) (sum uint64) {
 	return sum
 }
 
-// holders maps a hash to the index of the element that has it, or to none if several do.
+// holders maps a hash to the index of the element that has it, or to several.
 type holders map[uint64]int
+
+// several replaces the index if more than one element has a hash.
+const several = -2
 
 func (h holders) add(value uint64, index int) {
 	if other, exists := h[value]; exists && other != index {
-		index = none
+		index = several
 	}
 	h[value] = index
 }
 
-// only returns the index of the only element that has the value, or none.
+// only returns the index of the only element that has the value, or none if no element or several have it.
 func (h holders) only(value uint64) int {
-	if index, exists := h[value]; exists {
+	if index, exists := h[value]; exists && index != several {
 		return index
 	}
 	return none
 }
+
+// shared reports whether several elements have the value.
+func (h holders) shared(value uint64) bool { return h[value] == several }
 
 // holdersOf indexes the elements by one hash of each leaf. It omits zero hashes.
 func holdersOf(elements [][]leaf, hashOf func(leaf) uint64) holders {
@@ -143,7 +154,7 @@ func newEvidence(before, after [][]leaf) *evidence {
 			if l.weight == nameWeight && l.list == (digest{}) && e.loose.only(l.loose) == j {
 				e.named[j] = true
 			}
-			if e.lists[l.list.loose] == none && (k == 0 || leaves[k-1].field != l.field) {
+			if e.lists.shared(l.list.loose) && (k == 0 || leaves[k-1].field != l.field) {
 				e.sharing[l.field]++
 			}
 		}
@@ -152,19 +163,33 @@ func newEvidence(before, after [][]leaf) *evidence {
 }
 
 // reliable reports whether l, which after[i] shares with before[j] alone, owes that to more than the order of a set.
-// Either its value is unique in any position, or its list is unchanged and unique in any order.
 func (e *evidence) reliable(l leaf, i, j int) bool {
-	return e.loose.only(l.loose) == j ||
-		e.exactLists.only(l.list.exact) == j && e.lists.only(l.list.loose) == j && e.listsAfter.only(l.list.loose) == i
+	return e.uniqueInAnyPosition(l, j) || e.inUnchangedUniqueList(l, i, j)
+}
+
+// uniqueInAnyPosition reports whether only before[j] has the value of l, wherever in its list.
+func (e *evidence) uniqueInAnyPosition(l leaf, j int) bool { return e.loose.only(l.loose) == j }
+
+// inUnchangedUniqueList reports whether before[j] and after[i] have the same list around l, and no other element has it in any order.
+func (e *evidence) inUnchangedUniqueList(l leaf, i, j int) bool {
+	return e.exactLists.only(l.list.exact) == j && e.lists.only(l.list.loose) == j && e.listsAfter.only(l.list.loose) == i
 }
 
 // byLeaves pairs edited elements. The order of what may be a set counts last, and only for elements without a name.
 func (a *alignment) byLeaves(reorders bool) {
 	e := newEvidence(a.leaves(reorders))
-	a.byUniqueLeaves(e, e.reliable)
+	a.byReliableLeaves(e)
 	if ordersDiffer := len(e.exactLists) > len(e.lists); ordersDiffer && !a.complete() {
 		a.byCombination(e)
 	}
+	a.byOrderOfLists(e)
+}
+
+// byReliableLeaves pairs elements by the unique leaves that owe nothing to the order of a set.
+func (a *alignment) byReliableLeaves(e *evidence) { a.byUniqueLeaves(e, e.reliable) }
+
+// byOrderOfLists pairs the elements without a name by any unique leaf, which tells the two directions of a route apart.
+func (a *alignment) byOrderOfLists(e *evidence) {
 	a.byUniqueLeaves(e, func(_ leaf, _, j int) bool { return !e.named[j] })
 }
 
@@ -197,7 +222,11 @@ func (a *alignment) byUniqueLeaves(e *evidence, counts func(l leaf, i, j int) bo
 	}
 	distance := func(c candidate) int { return max(c.i-c.j, c.j-c.i) }
 	slices.SortFunc(candidates, func(x, y candidate) int {
-		return cmp.Or(y.own/nameWeight-x.own/nameWeight, y.weight-x.weight, distance(x)-distance(y), x.i-y.i, x.j-y.j)
+		moreOwnNames := y.own/nameWeight - x.own/nameWeight
+		moreWeight := y.weight - x.weight
+		nearer := distance(x) - distance(y)
+		earlierAfter, earlierBefore := x.i-y.i, x.j-y.j // these make the order total
+		return cmp.Or(moreOwnNames, moreWeight, nearer, earlierAfter, earlierBefore)
 	})
 	for _, c := range candidates {
 		a.pair(c.i, c.j)
@@ -226,7 +255,7 @@ func (a *alignment) byCombination(e *evidence) {
 	}
 	former := combinations(before)
 	for combination, i := range combinations(after) {
-		if j := former.only(combination); i != none && j != none && !e.named[j] {
+		if j := former.only(combination); i != several && j != none && !e.named[j] {
 			a.pair(i, j)
 		}
 	}
