@@ -33,7 +33,9 @@ const (
 
 // Store implements [backup.Store] with the objects directly below one prefix of a bucket.
 type Store struct {
-	client         *minio.Client
+	client *minio.Client
+	// role, if not nil, lends the clients that are used instead of client.
+	role           *roleClients
 	bucket, prefix string
 }
 
@@ -42,7 +44,15 @@ func New(client *minio.Client, bucket, prefix string) *Store {
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"
 	}
-	return &Store{client, bucket, prefix}
+	return &Store{client: client, bucket: bucket, prefix: prefix}
+}
+
+// borrow returns the client for one operation, which must call release after its last request.
+func (s *Store) borrow(ctx context.Context) (_ *minio.Client, release func(), _ error) {
+	if s.role != nil {
+		return s.role.borrow(ctx)
+	}
+	return s.client, func() {}, nil
 }
 
 // Locate returns the URL of an object, without the parameters of [Open].
@@ -81,6 +91,9 @@ func (s *Store) resolve(dir string) (prefix string, ok bool) {
 // AWS_SESSION_TOKEN. AWS_CA_BUNDLE names a file with the CAs to trust instead of the system's.
 // A line ending after a variable's value is ignored.
 // Errors never quote the URL, which may hold a secret by mistake.
+//
+// A role's credentials are retrieved when an operation needs them, as the process's own environment
+// directs. That ends with the operation's context, or fails after 20 s.
 func Open(location string, getenv func(string) string) (*Store, error) {
 	env := func(name string) string { return strings.TrimRight(getenv(name), "\r\n") }
 	u, err := url.Parse(location)
@@ -106,25 +119,30 @@ func Open(location string, getenv func(string) string) (*Store, error) {
 		return nil, errors.New("the S3 endpoint must be https://host[:port] or http://host[:port]")
 	}
 	id, secret := env("AWS_ACCESS_KEY_ID"), env("AWS_SECRET_ACCESS_KEY")
-	keys := credentials.NewStaticV4(id, secret, env("AWS_SESSION_TOKEN"))
-	if query.Has("credentials") {
-		keys = credentials.NewIAM("")
-	} else if id == "" || secret == "" {
+	if !query.Has("credentials") && (id == "" || secret == "") {
 		return nil, errors.New("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add ?credentials=role to the URL")
 	}
 	transport, err := newTransport(server.Scheme == "https", env("AWS_CA_BUNDLE"))
 	if err != nil {
 		return nil, err
 	}
-	client, err := minio.New(server.Host, &minio.Options{
-		Transport: transport,
-		Creds:     keys, Secure: server.Scheme == "https", Region: cmp.Or(query.Get("region"), env("AWS_REGION"), env("AWS_DEFAULT_REGION")),
-		MaxRetries: 3, // the node retries too, and reports the reason meanwhile
-	})
+	region := cmp.Or(query.Get("region"), env("AWS_REGION"), env("AWS_DEFAULT_REGION"))
+	connect := func(keys *credentials.Credentials) (*minio.Client, error) {
+		return minio.New(server.Host, &minio.Options{
+			Transport: transport, Creds: keys, Secure: server.Scheme == "https", Region: region,
+			MaxRetries: 3, // the node retries too, and reports the reason meanwhile
+		})
+	}
+	// With a role, this client only validates the endpoint.
+	client, err := connect(credentials.NewStaticV4(id, secret, env("AWS_SESSION_TOKEN")))
 	if err != nil {
 		return nil, fmt.Errorf("the S3 endpoint: %w", err)
 	}
-	return New(client, u.Host, u.Path), nil
+	store := New(client, u.Host, u.Path)
+	if query.Has("credentials") {
+		store.client, store.role = nil, &roleClients{connect: connect}
+	}
+	return store, nil
 }
 
 // BufferBytes returns the memory that Put holds.
@@ -142,9 +160,14 @@ func (s *Store) Put(ctx context.Context, name string, content io.Reader) error {
 	} else if content = buffered; err != nil {
 		return err
 	}
+	client, release, err := s.borrow(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
 	// Every compatible server knows Content-MD5, and a bucket with object lock requires a checksum.
 	options := minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: true}
-	if s3utils.IsGoogleEndpoint(*s.client.EndpointURL()) {
+	if s3utils.IsGoogleEndpoint(*client.EndpointURL()) {
 		// Without TLS, the client would sign each chunk, which Google does not support.
 		options.DisableContentSha256 = true
 		if size < 0 {
@@ -154,19 +177,29 @@ func (s *Store) Put(ctx context.Context, name string, content io.Reader) error {
 			content, options.SendContentMd5 = body, false
 		}
 	}
-	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, content, size, options)
+	_, err = client.PutObject(ctx, s.bucket, s.prefix+name, content, size, options)
 	return explain(err)
 }
 
 // Get implements [backup.Store].
 func (s *Store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	body, _, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
+	client, release, err := s.borrow(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	body, _, _, err := minio.Core{Client: client}.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
 	return body, explain(err)
 }
 
 // List implements [backup.Store].
 func (s *Store) List(ctx context.Context) (objects []backup.Object, _ error) {
-	for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix}) {
+	client, release, err := s.borrow(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	for object := range client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix}) {
 		if object.Err != nil {
 			return nil, explain(object.Err)
 		}
@@ -183,17 +216,22 @@ func (s *Store) Browse(ctx context.Context, dir string) (names []string, _ error
 	if !ok {
 		return nil, fs.ErrNotExist
 	}
+	client, release, err := s.borrow(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	if dir == "." && prefix != "" {
 		key := strings.TrimSuffix(prefix, "/")
 		// Some tools represent a directory by an empty object, and a policy may allow only the prefix.
-		switch info, err := s.client.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{}); {
+		switch info, err := client.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{}); {
 		case err == nil && info.Size > 0:
 			return nil, fmt.Errorf("s3://%s/%s is an object, not a prefix: the name of a single backup must end in .gstate or .age", s.bucket, key)
 		case err != nil && minio.ToErrorResponse(err).StatusCode/100 != 4:
 			return nil, explain(err)
 		}
 	}
-	for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: prefix}) {
+	for object := range client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: prefix}) {
 		if minio.ToErrorResponse(object.Err).StatusCode == http.StatusForbidden {
 			return nil, fmt.Errorf("%w: %w", fs.ErrPermission, object.Err)
 		} else if object.Err != nil {
@@ -210,5 +248,10 @@ func (s *Store) Browse(ctx context.Context, dir string) (names []string, _ error
 
 // Delete implements [backup.Store].
 func (s *Store) Delete(ctx context.Context, name string) error {
-	return explain(s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
+	client, release, err := s.borrow(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return explain(client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
 }
