@@ -285,5 +285,9 @@ func (n Name) Confirm(certificate *x509.Certificate) error {
 	if slices.Contains(names, n) {
 		return nil
 	}
+	if len(names) == 0 {
+		return fmt.Errorf("the certificate %q has no gstate identity: it needs the URI %v as a subject alternative name, because the common name is not used",
+			certificate.Subject, n)
+	}
 	return fmt.Errorf("the certificate was issued for %q, not for %v", names, n)
 }

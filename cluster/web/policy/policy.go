@@ -87,7 +87,7 @@ func (p *Policy) find(r *http.Request) (*policyEntry, error) {
 			return &p.callers[at], nil
 		}
 	}
-	return nil, fmt.Errorf("%w: a bearer token or a client certificate listed in the policy is required", web.ErrUnauthenticated)
+	return nil, unidentified(r, "a bearer token or a client certificate listed in the policy")
 }
 
 // byToken returns the caller with the given token hash. It compares all entries in constant time, to
@@ -145,7 +145,7 @@ func allowAll(web.Right, tree.Path) bool { return true }
 func Certificates(r *http.Request) (web.Rights, error) {
 	names := Clients(r)
 	if len(names) == 0 {
-		return nil, fmt.Errorf("%w: a client certificate is required", web.ErrUnauthenticated)
+		return nil, unidentified(r, "a client certificate")
 	}
 	web.SetAuthor(r, names[0])
 	return allowAll, nil
