@@ -52,6 +52,9 @@ type BackupStatus struct {
 	Age time.Duration
 	// Problem is why the last attempt failed, or that another cluster writes to the store, or empty.
 	Problem string
+	// RetentionProblem is why the last attempt to delete old backups failed, or empty. New backups are
+	// still taken, so the store grows. The leader tries again at each interval.
+	RetentionProblem string
 }
 
 func (n *Node) backupMetrics(s BackupStatus) []Metric {

@@ -51,7 +51,10 @@ func (h *handler) status(_ context.Context, c *call) error {
 		Staleness:     s.Staleness.Seconds(),
 	}
 	if b := s.Backup; b.Every > 0 {
-		body.Backup = api.BackupStatus{Every: b.Every.Seconds(), Age: b.Age.Seconds(), Name: b.Name, Taken: b.Taken.UTC(), Revision: b.Revision, Problem: b.Problem}
+		body.Backup = api.BackupStatus{
+			Every: b.Every.Seconds(), Age: b.Age.Seconds(), Name: b.Name, Taken: b.Taken.UTC(), Revision: b.Revision,
+			Problem: b.Problem, RetentionProblem: b.RetentionProblem,
+		}
 	}
 	body.ServesStoredState, body.Progress = s.ServesStoredState, s.Progress
 	if s.NotReady != nil {

@@ -74,6 +74,8 @@ type BackupStatus struct {
 	Revision uint64    `json:"revision,omitempty"`
 	// Problem is why the last attempt failed, or empty.
 	Problem string `json:"problem,omitempty"`
+	// RetentionProblem is why the last attempt to delete old backups failed, or empty.
+	RetentionProblem string `json:"retention_problem,omitempty"`
 }
 
 // Memory compares the size of the state with the memory available for it, in bytes.

@@ -33,6 +33,8 @@ type Status struct {
 	Revision uint64
 	Age      time.Duration
 	Problem  string
+
+	RetentionProblem string
 }
 
 // backupRecord is what the leader knows about the last backup, and the response to peer.KindBackup.
@@ -43,6 +45,8 @@ type backupRecord struct {
 	// Current is when the backup was last known to equal the state.
 	Current time.Time `json:"current"`
 	Problem string    `json:"problem"`
+	// RetentionProblem lasts until the next attempt to delete old backups, also under another leader.
+	RetentionProblem string `json:"retention_problem,omitempty"`
 }
 
 // Taker takes the automatic backups while its node is the leader. The store is the only durable
@@ -105,7 +109,7 @@ func (t *Taker) Status() Status {
 		return Status{}
 	}
 	r := t.record()
-	s := Status{Every: t.Every, Name: r.Name, Taken: r.Taken, Revision: r.Revision, Problem: r.Problem}
+	s := Status{Every: t.Every, Name: r.Name, Taken: r.Taken, Revision: r.Revision, Problem: r.Problem, RetentionProblem: r.RetentionProblem}
 	if t.Applied.Tree().Revision() > 0 {
 		s.Age = max(time.Since(cmp.Or(r.Current, t.Opened)), 0)
 	}
@@ -212,11 +216,23 @@ func (t *Taker) backUpIfDue(ctx context.Context) (_ time.Duration, warning strin
 		return 0, "", err
 	}
 	t.found(latest, began)
-	if err := t.Archive.Prune(ctx, latest); err != nil && ctx.Err() == nil {
+	t.prune(ctx, latest)
+	return t.Every - time.Since(began), warning, nil
+}
+
+// prune deletes the backups that latest has made unnecessary, and records the result.
+func (t *Taker) prune(ctx context.Context, latest backup.Entry) {
+	err := t.Archive.Prune(ctx, latest)
+	if ctx.Err() != nil {
+		return
+	}
+	var problem string
+	if err != nil {
+		problem = err.Error()
 		t.failures.Add(1)
 		t.Log.Warn("old backups were not deleted", "error", err)
 	}
-	return t.Every - time.Since(began), warning, nil
+	t.update(func(r *backupRecord) { r.RetentionProblem = problem })
 }
 
 // checkDescent returns an error unless this cluster may add its first backup to entries. A backup

@@ -168,6 +168,7 @@ func TestDiagnosis(t *testing.T) {
 		{"memory to spare", `{memory: {state: 79, limit: 100}}`, `{}`, ""},
 		{"memory low", `{memory: {state: 80, limit: 100}}`, `{}`, "warn memory low"},
 		{"several problems", `{memory: {state: 100, limit: 100}}`, `{}, {revision: 5000}, ` + down, "bad memory full,warn catching up,warn degraded"},
+		{"failing retention", `{backup: {every: 60, age: 1, name: 'n', retention_problem: 'denied'}}`, `{}`, "warn old backups kept"},
 		{"three zones", `{}`, `{zone: 'x'}, {zone: 'y'}, {zone: 'z'}, {zone: 'x', voter: false}, {voter: false}`, ""},
 		{"two zones", `{}`, `{zone: 'x'}, {zone: 'x'}, {zone: 'z'}`, "warn critical zone"},
 		{"one of three zones down", `{}`, `{zone: 'x'}, {zone: 'y'}, {zone: 'z', error: 'down'}`, "warn degraded,warn critical zone"},

@@ -34,7 +34,7 @@ export const rateLimited = () => ({
 /** diagnose returns the findings for the responses of /v1/status and /v1/survey, the most severe first. */
 export function diagnose(status, members) {
   if (status.role === 'stopped') return [notReady('closed', status.error)];
-  const found = [withStaleness(status, availability(status, members)), memory(status.memory, status.memory_warning), disks(status, members), peers(status, members), backups(status.backup), criticalZones(members), missingZones(members)].filter(Boolean);
+  const found = [withStaleness(status, availability(status, members)), memory(status.memory, status.memory_warning), disks(status, members), peers(status, members), backups(status.backup), retention(status.backup), criticalZones(members), missingZones(members)].filter(Boolean);
   return [...found.filter(({ kind }) => kind === 'bad'), ...found.filter(({ kind }) => kind !== 'bad')];
 }
 
@@ -111,6 +111,13 @@ function backups(backup) {
   return backup && (backup.problem || backup.age > 2 * backup.every) && {
     kind: 'warn', label: 'backups failing', title: `Automatic backups are failing: ${backupAge(backup)}.`,
     effect: 'Reads and writes still work. Losing all disks would lose the changes since the last good backup.', reason: backup.problem,
+  };
+}
+
+function retention(backup) {
+  return backup?.retention_problem && {
+    kind: 'warn', label: 'old backups kept', title: 'Old backups are not being deleted.',
+    effect: 'This does not stop new backups, so the store keeps growing. Check that the nodes may delete from it.', reason: backup.retention_problem,
   };
 }
 

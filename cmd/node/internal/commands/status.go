@@ -242,7 +242,7 @@ func levelText(reports []report) (text string) {
 	return text
 }
 
-// backupText returns a line about the last good backup and one about a failure, preferably as the
+// backupText returns a line about the last good backup and one about each failure, preferably as the
 // leader reports them, or "" without automatic backups.
 func backupText(reports []report) (text string) {
 	var b api.BackupStatus
@@ -258,6 +258,9 @@ func backupText(reports []report) (text string) {
 	}
 	if b.Problem != "" {
 		text += "backup problem: " + term.EscapeUnprintable(b.Problem) + "\n"
+	}
+	if b.RetentionProblem != "" {
+		text += "old backups are not deleted: " + term.EscapeUnprintable(b.RetentionProblem) + "\n"
 	}
 	return text
 }
