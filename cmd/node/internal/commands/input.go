@@ -26,6 +26,9 @@ const MaxInputBytes = 8 << 20
 // error can describe the mistake better.
 func readValue(cmd *cobra.Command, arg string) ([]byte, error) {
 	data, err := readInput(arg, cmd.InOrStdin())
+	if _, undecodable := errors.AsType[*textfile.Error](err); undecodable {
+		return nil, cli.Usagef(cmd, "VALUE: %w; to store it unchanged, add --raw", err)
+	}
 	if err != nil {
 		return nil, cli.Usagef(cmd, "VALUE: %w", err)
 	}
@@ -59,7 +62,7 @@ func valueHint(arg string, text []byte) string {
 	case lower == "true" || lower == "false" || lower == "null":
 		return "write " + lower + " in lower case"
 	case !literal:
-		return "to store it as text, pipe it through 'jq -Rs .'; for YAML, use import --prefix"
+		return "to store it unchanged, add --raw; for YAML, use import --prefix"
 	case strings.HasPrefix(value, "{") || strings.HasPrefix(value, "["):
 		return `keys and strings need double quotes, which the shell must keep: '{"name": "Anna"}'; or use @FILE`
 	}

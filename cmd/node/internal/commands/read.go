@@ -90,7 +90,7 @@ func (r *readFlags) options(cmd *cobra.Command) ([]client.Option, error) {
 
 func newGetCommand() *cobra.Command {
 	var flags readFlags
-	var unquoted bool
+	var unquoted, noNewline bool
 	cmd := &cobra.Command{
 		Use:   "get PATH",
 		Short: "Print the value at a path",
@@ -100,10 +100,15 @@ exist.
 With --json it prints the full response, which includes the tree's revision
 and the item's "modified" revision. Pass the latter to --if-unmodified of a
 write for a compare-and-swap. If the item has a lease, "ttl" is its remaining
-time in seconds.`,
+time in seconds.
+
+--raw prints a string without its quotes, followed by a newline. With
+--no-newline too, get prints exactly the content of a string or a bytes value,
+such as a file that put --raw has stored. Other values are printed as JSON.`,
 		Example: `  node get users.anna
   node get users.anna --json
   node get settings.motd --raw
+  node get files.logo --raw --no-newline >logo.png
   node get users.anna --rev 17
   node get users.anna --at 10m
   node get "" --read linearizable`,
@@ -111,20 +116,33 @@ time in seconds.`,
 		ValidArgsFunction: flags.CompletePath,
 	}
 	cmd.Flags().BoolVar(&unquoted, "raw", false, "print a string without its quotes")
+	cmd.Flags().BoolVar(&noNewline, "no-newline", false, "with --raw, print exactly the bytes of a string or a bytes value")
 	registerRev(cmd, readPast)
 	flags.register(cmd)
-	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
+	flags.Register(cmd)
+	cmd.RunE = flags.WithClient(func(nodes *client.Client, _ []string) error {
+		if noNewline && (!unquoted || flags.JSON) {
+			return cli.Usagef(cmd, "--no-newline needs --raw, and cannot be combined with --json")
+		}
 		options, err := flags.options(cmd)
 		if err != nil {
-			return "", err
+			return err
 		}
-		item, err := nodes.Get(ctx, flags.Path, append(options, raw)...)
+		var response []byte
+		item, err := nodes.Get(cmd.Context(), flags.Path, append(options, client.RawResponse(&response))...)
+		if err != nil {
+			return err
+		}
+		if noNewline {
+			return printRawValue(cmd.OutOrStdout(), item.Value)
+		}
 		var text string
 		if !unquoted || json.Unmarshal(item.Value, &text) != nil {
 			text = term.Indented(item.Value)
 		}
-		return text, err
+		return flags.PrintResponse(cmd, response, text)
 	})
+	return cmd
 }
 
 // newQueryCommand returns the query command. If the query finds nothing, --json still prints the

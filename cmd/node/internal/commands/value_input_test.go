@@ -23,16 +23,17 @@ func TestInvalidValueExplainsHowToWriteIt(t *testing.T) {
 		"True":        "write true in lower case",
 		"{name:Anna}": `which the shell must keep: '{"name": "Anna"}'`,
 		file:          "to read that file, write @" + file,
-		"@" + file:    "jq -Rs",
+		"@" + file:    "add --raw",
 		"@" + clitest.File(t, "settings.json", "{"):       "settings.json is not valid JSON",
 		"@" + clitest.File(t, "settings.json", `{"_":1}`): "settings.json: line 1, column ",
 		"18446744073709551615":                            `the string "18446744073709551615", which is how a Go uint64 is stored`,
 		"[9223372036854775808]":                           `the string "09223372036854775808"`,
 		"184467440737095516150":                           "or add .0 to round it",
 		"[-9223372036854775809]":                          "or add .0 to round it",
-		"@anna":                                           `@ names a file; a string needs double quotes: '"@text"'`,
-		"@" + clitest.File(t, "settings.json", " "):       "settings.json is empty",
-		"@" + clitest.File(t, "settings.json", "[1,\n]"):  "line 2, column 1: expected a value (remove the trailing comma)",
+		"@" + clitest.File(t, "logo.png", "\x89PNG"):      "to store it unchanged, add --raw",
+		"@anna": `@ names a file; a string needs double quotes: '"@text"'`,
+		"@" + clitest.File(t, "settings.json", " "):      "settings.json is empty",
+		"@" + clitest.File(t, "settings.json", "[1,\n]"): "line 2, column 1: expected a value (remove the trailing comma)",
 	} {
 		clitest.Run(t.Context(), "", "set", "a", value).Check(t, cli.ExitUsage, "", want)
 	}

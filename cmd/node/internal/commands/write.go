@@ -41,7 +41,8 @@ var verbs = []verb{
 overwritten, so keys that VALUE omits are removed. It keeps its TTL and its
 owners; --ttl sets a new TTL.`,
 		example: `  node put users.anna '{"name": "Anna", "age": 41}'
-  node put tokens.t1 '"anna"' --ttl 30s`,
+  node put tokens.t1 '"anna"' --ttl 30s
+  node put files.logo - --raw <logo.png`,
 	},
 	{
 		name: "set", send: (*client.Client).Set, value: true, merges: true,
@@ -58,7 +59,10 @@ value replaces the old one. To overwrite an object, use put.`,
 		short: "Create an item that must not exist yet",
 		long: `insert creates the item at PATH with VALUE. It exits with status 4 if PATH
 already exists.`,
-		example: `  node insert locks.nightly '{"by": "worker-7"}'`,
+		example: `  node insert users.anna '{"name": "Anna"}'
+
+  # run a job on only one host each day
+  node insert "runs.nightly.$(date -u +%F)" true --ttl 48h && ./nightly.sh`,
 	},
 	{
 		name: "update", send: (*client.Client).Update, value: true, merges: true,
@@ -91,7 +95,7 @@ if PATH does not exist.`,
 func newWriteCommand(v verb) *cobra.Command {
 	var flags cli.ClientFlags
 	var unmodified uint64
-	var dry, yes bool
+	var dry, yes, verbatim bool
 	names, usage, help := []string{"PATH"}, v.name+" PATH", v.long+"\n\n"
 	if v.value {
 		names, usage, help = append(names, "VALUE"), usage+" VALUE|-", help+valueHelp
@@ -106,6 +110,7 @@ func newWriteCommand(v verb) *cobra.Command {
 	held := cmd.Flags().String("if-held", "", "write only if the lock is still held: `PATH:TOKEN`, as exported by the lock command")
 	cli.CompleteFlag(cmd, "if-held", flags.CompletePathFlag)
 	if v.value {
+		cmd.Flags().BoolVar(&verbatim, "raw", false, "store the bytes of VALUE unchanged, instead of parsing them as JSON")
 		cmd.Flags().Duration("ttl", 0, "remove the item after this `duration`, unless the TTL is renewed")
 		cmd.Flags().String("while", "", "remove the item when its owner, the item at this `path`, is removed")
 		cmd.Flags().Duration("ephemeral", 0,
@@ -118,7 +123,9 @@ func newWriteCommand(v verb) *cobra.Command {
 	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
 		var value json.RawMessage
 		var err error
-		if v.value {
+		if verbatim {
+			value, err = readRawValue(cmd, args[1])
+		} else if v.value {
 			value, err = readValue(cmd, args[1])
 		}
 		if err == nil && cmd.Flags().Changed("if-held") {
@@ -133,7 +140,7 @@ func newWriteCommand(v verb) *cobra.Command {
 				options = append(options, client.Param(name, cmd.Flag(name).Value.String()))
 			}
 		}
-		merge := v.merges && bytes.HasPrefix(bytes.TrimSpace(value), []byte("{"))
+		merge := v.merges && !verbatim && bytes.HasPrefix(bytes.TrimSpace(value), []byte("{"))
 		if warnOfLostHistory(cmd, &flags, flags.Path, len(value), merge) && !dry && !yes && isInteractive(cmd) {
 			if err := askToProceed(cmd, fmt.Sprintf("Proceed with %s %v?", v.name, flags.Path)); err != nil {
 				return "", err
@@ -154,6 +161,10 @@ func newWriteCommand(v verb) *cobra.Command {
 const (
 	valueHelp = `VALUE is JSON. Use @FILE to read it from a file, or - to read it from standard
 input. Put -- before a negative number.
+
+With --raw, VALUE is any content of up to 1 MiB. UTF-8 text is stored as a
+string, and anything else as a bytes value. get --raw --no-newline prints the
+same bytes.
 
 `
 	writeHelp = `If the change is too large for the history, so that it cannot be reverted,

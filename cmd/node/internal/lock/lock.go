@@ -53,6 +53,10 @@ db.users are independent.
 Keep the lock outside the data that it guards: lock orders.x at
 locks.orders.x. Replacing an item deletes any lock within it.
 
+A lock prevents overlapping runs, but not repeated ones. Even with --wait 0, a
+host that starts after a short job has ended runs that job again. To run a job
+on only one host each day, insert a key with the date, as in the last example.
+
 COMMAND gets GSTATE_LOCK_PATH and the fencing token GSTATE_LOCK_TOKEN in its
 environment. A write with --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN" is
 rejected once another process holds the lock, however late the write arrives.
@@ -82,11 +86,14 @@ Exit status: that of COMMAND, or 128+n if signal n terminated it, or:
 
 If another error prevents COMMAND from starting, the program's usual exit
 statuses apply.`,
-		Example: `  node lock locks.nightly -- ./nightly.sh --full
-  node lock locks.nightly --wait 0 -- ./nightly.sh
+		Example: `  node lock locks.migration -- ./migrate.sh --full
+  node lock locks.sync --wait 0 -- ./sync.sh  # skip it while another runs
   node lock locks.deploy --ttl 30s --wait 10m -- sh -c '
     node set deploy.state "\"running\"" \
-      --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN"'`,
+      --if-held "$GSTATE_LOCK_PATH:$GSTATE_LOCK_TOKEN"'
+
+  # once a day: insert exits with status 4 on all hosts but the first
+  node insert "runs.nightly.$(date -u +%F)" true --ttl 48h && ./nightly.sh`,
 		Args: flags.WithPath(lockArguments),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 			if len(args) > 0 {
