@@ -147,9 +147,9 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 // Either is an ordinary error if it is joined with an error of another kind, and so is a Postpone whose delay is not positive.
 //
 // No cause of calls and no parent makes another wait for its whole backlog. Changes, dependencies, takeovers, retries,
-// After and resyncs share the workers equally while they have calls that are due, and within each the parents of a Group
-// take turns. A takeover begins with the entries that were written last. reconcile must be idempotent, and should bound
-// its duration, as with [ReconcilerConfig.Timeout], because it occupies a worker. A call that has run for a minute is logged.
+// After and resyncs share the workers equally while they have calls that are due, and the parents of a Group divide each
+// cause's workers equally. A takeover begins with the entries that were written last. reconcile must be idempotent, and should
+// bound its duration, as with [ReconcilerConfig.Timeout], because it occupies a worker. A call that has run for a minute is logged.
 //
 // When ctx is done or a partition is to move, no further call starts, and running calls keep their context for
 // [ReconcilerConfig.Grace]. A lost lease and a closed node cancel it at once, so close the node only after Run has
