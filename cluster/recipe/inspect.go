@@ -135,7 +135,8 @@ func (in *Inspector) State(d cluster.Declaration, entries int) State {
 		if isReconciler {
 			summary = "reconciler with " + summary
 		}
-		summary = summarize(summary, unlessZero(len(a.Unowned()), "unowned"), unlessZero(b.waiting, "waiting"), unlessZero(b.failing, "failing"))
+		summary = summarize(summary, unlessZero(len(a.Unowned()), "unowned"),
+			unlessZero(b.waiting, "waiting"), unlessZero(b.failing, "failing"), unlessZero(b.givenUp, "given up"))
 		return State{Summary: summary, Partitions: &a}
 	case KindBarrier:
 		return State{Summary: fmt.Sprint(size("waiting"), " waiting")}

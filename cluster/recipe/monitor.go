@@ -105,7 +105,7 @@ func (m *Monitor) scan(in *Inspector) []cluster.Metric {
 				path := d.Path.String()
 				sets.add(path, partitionsReading{a.Count(), len(a.Unowned()), len(a.Instances)})
 				if b, isReconciler := backlogAt(in.tree, d.Path); isReconciler {
-					reconcilers.add(path, reconcilerReading{b.waiting, b.failing, b.age(in.now)})
+					reconcilers.add(path, reconcilerReading{b.waiting, b.failing, b.givenUp, b.age(in.now)})
 				}
 				running[path] = true
 				m.remember(path, seenSet{a.Count(), in.now})

@@ -110,17 +110,19 @@ var partitionGauges = []gauge[partitionsReading]{
 }
 
 type reconcilerReading struct {
-	waiting, failing int
-	oldest           time.Duration
+	waiting, failing, givenUp int
+	oldest                    time.Duration
 }
 
 var reconcilerGauges = []gauge[reconcilerReading]{
 	{name: "gstate_recipe_reconciler_waiting_entries", help: "Entries that wait for a call on instances where one has waited for a second, or whose call has run for a minute.",
 		value: func(r reconcilerReading) float64 { return float64(r.waiting) }},
-	{name: "gstate_recipe_reconciler_failing_entries", help: "Entries whose last call has failed.",
+	{name: "gstate_recipe_reconciler_failing_entries", help: "Entries whose last call has failed, and will be retried.",
 		value: func(r reconcilerReading) float64 { return float64(r.failing) }, trouble: 1},
-	{name: "gstate_recipe_reconciler_oldest_age_seconds", help: "Time for which the oldest of those entries has waited or failed.",
+	{name: "gstate_recipe_reconciler_oldest_age_seconds", help: "Time for which the oldest waiting or failing entry has waited or failed.",
 		value: func(r reconcilerReading) float64 { return r.oldest.Seconds() }, maximum: true, trouble: 60},
+	{name: "gstate_recipe_reconciler_given_up_entries", help: "Entries whose last call has returned GiveUp.",
+		value: func(r reconcilerReading) float64 { return float64(r.givenUp) }},
 }
 
 func oneIf(condition bool) float64 {

@@ -142,8 +142,9 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 //     Each delay is shortened at random by up to half. A change of the entry or of a dependency shortens it to at most
 //     a second, so an entry that keeps failing gets about one call a second at most, whatever changes it.
 //
-// The result [Postpone] is no failure, and acts as [Reconciliation.After]. [GiveUp] is a failure without a retry: the
-// entry counts as failing, and waits for a change of itself or a dependency, a resync or a takeover. Both can be wrapped.
+// The result [Postpone] is no failure, and requests a call as [Reconciliation.After] does. A change or a resync causes an
+// earlier call, but waits for up to a second, as after an error. [GiveUp] is a failure without a retry: the entry counts as
+// given up, not as failing, and waits for a change of itself or a dependency, a resync or a takeover. Both can be wrapped.
 // Either is an ordinary error if it is joined with an error of another kind, and so is a Postpone whose delay is not positive.
 //
 // No cause of calls and no parent makes another wait for its whole backlog. Changes, dependencies, takeovers, retries,
@@ -157,8 +158,8 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 //
 // Run keeps the keys of all entries in memory, and has no goroutine or timer for an entry. The cost of a change does not
 // depend on the number of entries. Without a quorum, resyncs continue only until the lease ends, by default after about 11 s.
-// While entries fail, have waited for a second or have been in one call for a minute, the instance publishes that for
-// [Monitor] and [Inspector.StuckEntries], at most every 5 s. Otherwise it only renews its lease.
+// While entries fail, are given up, have waited for a second or have been in one call for a minute, the instance publishes that
+// for [Monitor], [Inspector.StuckEntries] and [Inspector.GivenUpEntries], at most every 5 s. Otherwise it only renews its lease.
 //
 // Run always returns an error, as [Partitions.Run] does, after all calls have returned.
 func (r *Reconciler[T]) Run(ctx context.Context, name string, reconcile func(ctx context.Context, entry *Reconciliation[T]) error) error {

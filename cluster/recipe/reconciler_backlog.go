@@ -14,16 +14,20 @@ const (
 	// backlogKey is the field of an instance's entry that has its backlog. Only the instances of a Reconciler have it.
 	backlogKey    = "backlog"
 	backlogPeriod = 5 * time.Second
+	// givenUpKey is the field that counts the given-up entries in a backlog, and lists them in its stuck entries.
+	// Releases that do not know it ignore it.
+	givenUpKey = "given-up"
 	// stuckRetryDelay is how long an instance publishes only its numbers after a limit has rejected its list of entries.
 	stuckRetryDelay = time.Minute
 )
 
-// backlog describes the entries of a Reconciler that wait for a call or for the end of a long one, or whose last call has failed.
+// backlog describes the entries of a Reconciler that wait for a call or for the end of a long one, or whose last call has
+// failed or given up.
 type backlog struct {
-	waiting, failing int
-	// oldest is since when the oldest of them has waited or failed, or zero.
+	waiting, failing, givenUp int
+	// oldest is since when the oldest waiting or failing entry has waited or failed, or zero.
 	oldest time.Time
-	// stuck is the stored list of the oldest hung and failing entries, or null.
+	// stuck is the stored list of the oldest hung, failing and given-up entries, or null.
 	stuck tree.Value
 }
 
@@ -35,6 +39,9 @@ func (b backlog) value() tree.Value {
 	}
 	fields := map[string]tree.Value{
 		"waiting": tree.IntValue(int64(b.waiting)), "failing": tree.IntValue(int64(b.failing)), "oldest": tree.IntValue(oldest),
+	}
+	if b.givenUp > 0 {
+		fields[givenUpKey] = tree.IntValue(int64(b.givenUp))
 	}
 	if b.stuck.Kind() == tree.Object {
 		fields[stuckKey] = b.stuck
@@ -61,6 +68,7 @@ func backlogAt(t *tree.Tree, path tree.Path) (sum backlog, isReconciler bool) {
 		}
 		isReconciler = isReconciler || exists
 		sum.waiting, sum.failing = sum.waiting+int(field("waiting")), sum.failing+int(field("failing"))
+		sum.givenUp += int(field(givenUpKey))
 		if oldest := time.UnixMilli(field("oldest")); field("oldest") != 0 && (sum.oldest.IsZero() || oldest.Before(sum.oldest)) {
 			sum.oldest = oldest
 		}
@@ -106,7 +114,7 @@ func (b backlog) store(ctx context.Context, entry *lease, room cluster.Op) error
 	return err
 }
 
-// backlog returns the entries that wait or fail. A short wait is normal, and reporting it would make each resync write.
+// backlog returns the entries that wait, fail or are given up. A short wait is normal, and reporting it would make each resync write.
 func (r *reconcilerRun) backlog() (b backlog) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,25 +131,35 @@ func (r *reconcilerRun) backlog() (b backlog) {
 	if now-oldest < time.Second {
 		b.waiting, oldest = 0, now
 	}
-	var stuck []StuckEntry
+	var stuck, givenUp []StuckEntry
 	for e, call := range r.running {
 		if now-call.began >= longCall {
 			b.waiting, oldest = b.waiting+1, min(oldest, call.began)
 			stuck = addStuck(stuck, StuckEntry{Key: e.key, Hung: true, Since: r.began.Add(call.began)}, storedStuck)
 		}
 	}
-	for e, streak := range r.failing {
-		oldest = min(oldest, streak.since)
-		if call, running := r.running[e]; !running || now-call.began < longCall {
-			stuck = addStuck(stuck, StuckEntry{Key: e.key, Since: r.began.Add(streak.since)}, storedStuck)
+	for e, s := range r.streaks {
+		call, running := r.running[e]
+		listedAsHung := running && now-call.began >= longCall
+		entry := StuckEntry{Key: e.key, Since: r.began.Add(s.since)}
+		switch s.outcome {
+		case outcomeFailed:
+			b.failing, oldest = b.failing+1, min(oldest, s.since)
+			if !listedAsHung {
+				stuck = addStuck(stuck, entry, storedStuck)
+			}
+		case outcomeGivenUp:
+			b.givenUp++
+			if !listedAsHung {
+				givenUp = addStuck(givenUp, entry, storedStuck)
+			}
 		}
 	}
-	b.failing = len(r.failing)
 	if b.waiting+b.failing > 0 {
 		b.oldest = r.began.Add(oldest)
 	}
-	if len(stuck) > 0 {
-		b.stuck = r.entries.stuckValue(stuck)
+	if len(stuck)+len(givenUp) > 0 {
+		b.stuck = r.entries.stuckValue(stuck, givenUp)
 	}
 	return b
 }

@@ -13,11 +13,14 @@ import (
 const (
 	// stuckKey is the field of a backlog that lists its stuck entries.
 	stuckKey = "stuck"
-	// storedStuck bounds the list of one instance, and listedStuck that of a reconciler.
+	// entriesKey is the field of those that has the hung and failing ones.
+	entriesKey = "entries"
+	// storedStuck bounds each list of one instance, and listedStuck each list of a reconciler.
 	storedStuck, listedStuck = 5, 20
 )
 
 // StuckEntry is an entry of a [Reconciler] whose last call has failed, or whose call has run for a minute.
+// An entry whose last call has returned [GiveUp] is a [GivenUpEntry] instead.
 type StuckEntry struct {
 	// Key is empty if the entry has been deleted, or if the [Access] rejects its path.
 	Key string
@@ -25,6 +28,16 @@ type StuckEntry struct {
 	Instance string
 	// Hung reports that a call has been running from Since on. Otherwise all calls have failed since then.
 	Hung  bool
+	Since time.Time
+}
+
+// GivenUpEntry is an entry of a [Reconciler] whose last call has returned [GiveUp].
+type GivenUpEntry struct {
+	// Key is empty if the entry has been deleted, or if the [Access] rejects its path.
+	Key string
+	// Instance is the name of the entry's owner.
+	Instance string
+	// Since is the time from which all of that instance's calls for the entry have given up.
 	Since time.Time
 }
 
@@ -50,15 +63,24 @@ func keyDigest(key string) string {
 	return hex.EncodeToString(sum[:12])
 }
 
-// stuckValue returns the stored form of a list of the set's entries.
-func (s entrySet) stuckValue(list []StuckEntry) tree.Value {
+// stuckValue returns the stored form of the two lists of the set's entries.
+func (s entrySet) stuckValue(stuck, givenUp []StuckEntry) tree.Value {
+	fields := map[string]tree.Value{
+		"collection": tree.StringValue(s.String()), "map": tree.BoolValue(s.isMap), entriesKey: listValue(stuck),
+	}
+	if len(givenUp) > 0 {
+		fields[givenUpKey] = listValue(givenUp)
+	}
+	return tree.ObjectValue(fields)
+}
+
+// listValue returns the stored form of one list.
+func listValue(list []StuckEntry) tree.Value {
 	entries := make(map[string]tree.Value, len(list))
 	for _, e := range list {
 		entries[keyDigest(e.Key)] = tree.ObjectValue(map[string]tree.Value{"since": tree.IntValue(e.Since.UnixMilli()), "hung": tree.BoolValue(e.Hung)})
 	}
-	return tree.ObjectValue(map[string]tree.Value{
-		"collection": tree.StringValue(s.String()), "map": tree.BoolValue(s.isMap), "entries": tree.ObjectValue(entries),
-	})
+	return tree.ObjectValue(entries)
 }
 
 func childValue(item tree.Item, key string) tree.Value {
@@ -82,17 +104,35 @@ func collectionOf(stored tree.Item) (tree.Group, error) {
 // The recipe stores hashes of the keys, so a caller that may read only its path can test a guess, but cannot list them.
 // If any entry is stuck, finding the keys takes time proportional to the size of the collection.
 func (in *Inspector) StuckEntries(path tree.Path) []StuckEntry {
+	return in.publishedEntries(path, entriesKey)
+}
+
+// GivenUpEntries returns the entries of the [Reconciler] at path that have been given up for the longest: at most 5 for each
+// instance, and 20 in all. It does not block, and finds the keys as [Inspector.StuckEntries] does, at the same cost.
+func (in *Inspector) GivenUpEntries(path tree.Path) []GivenUpEntry {
+	var list []GivenUpEntry
+	for _, e := range in.publishedEntries(path, givenUpKey) {
+		list = append(list, GivenUpEntry{Key: e.Key, Instance: e.Instance, Since: e.Since})
+	}
+	return list
+}
+
+// publishedEntries merges the lists that the instances store in the given field, and finds their keys.
+func (in *Inspector) publishedEntries(path tree.Path, field string) []StuckEntry {
 	var list []StuckEntry // with digests for keys
 	var last tree.Item
 	instances, _ := in.tree.Get(path.Child("instances"))
 	for name, instance := range instances.Children() {
 		published, _ := instance.Child(backlogKey)
 		stored, _ := published.Child(stuckKey)
-		entries, _ := stored.Child("entries")
+		entries, _ := stored.Child(field)
 		for digest, e := range entries.Children() {
 			entry := StuckEntry{Key: digest, Instance: name, Hung: childValue(e, "hung").Bool(), Since: time.UnixMilli(childValue(e, "since").Int())}
 			list, last = addStuck(list, entry, listedStuck), stored
 		}
+	}
+	if len(list) == 0 {
+		return nil
 	}
 	wanted := make(map[string][]int, len(list))
 	for i, e := range list {

@@ -72,6 +72,9 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 //
 // Its change of the entry causes no further call, and does not end the back-off. Deleting or creating the entry does cause
 // a call, and so can a change of a dependency. Unlike Update, Transact needs a quorum even if it changes nothing.
+//
+// What run reads or writes does not become a dependency. To repair an item when somebody changes or deletes it,
+// pass its path to [Reconciliation.DependOn].
 func (r *Reconciliation[T]) Transact(ctx context.Context, run func(tx *cluster.Tx) error) (cluster.Result, error) {
 	switch {
 	case r.call == nil:

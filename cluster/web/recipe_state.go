@@ -85,13 +85,13 @@ func (h *handler) recipe(ctx context.Context, c *call) error {
 	}
 	page := statePage{in: in, detailed: true}
 	page.add(d, c.limit)
-	stuck := page.stuckOf(d)
+	stuck, givenUp := page.stuckOf(d), page.givenUpOf(d)
 	recipes := []api.Recipe{recipeOf(d)}
 	if err := page.fill(ctx, c, recipes); err != nil {
 		return err
 	}
 	if partitions := recipes[0].Partitions; partitions != nil {
-		partitions.Stuck = stuck
+		partitions.Stuck, partitions.GivenUp = stuck, givenUp
 	}
 	h.addRates(recipes)
 	return respond(c.w, http.StatusOK, recipes[0])
@@ -161,6 +161,18 @@ func (p *statePage) stuckOf(d cluster.Declaration) (stuck []api.StuckEntry) {
 		stuck, p.bytes = append(stuck, shown), p.bytes+stateBytes+int64(len(shown.Key)+len(shown.Instance))
 	}
 	return stuck
+}
+
+// givenUpOf returns the given-up entries of a reconciler, and counts their size.
+func (p *statePage) givenUpOf(d cluster.Declaration) (givenUp []api.GivenUpEntry) {
+	if d.Kind != recipe.KindPartitions {
+		return nil
+	}
+	for _, e := range p.in.GivenUpEntries(d.Path) {
+		shown := api.GivenUpEntry{Key: shownText(e.Key), Instance: shownText(e.Instance), Since: shownTime(e.Since)}
+		givenUp, p.bytes = append(givenUp, shown), p.bytes+stateBytes+int64(len(shown.Key)+len(shown.Instance))
+	}
+	return givenUp
 }
 
 func (p *statePage) full() bool {

@@ -142,6 +142,8 @@ type PartitionsState struct {
 	UnownedPartitions []int            `json:"unowned_partitions,omitempty"`
 	// Stuck has a reconciler's oldest hung entries, and then its oldest failing ones. It is omitted in a list of recipes.
 	Stuck []StuckEntry `json:"stuck,omitempty"`
+	// GivenUp has a reconciler's oldest given-up entries, which are not in Stuck. It is omitted in a list of recipes.
+	GivenUp []GivenUpEntry `json:"given_up,omitempty"`
 }
 
 // StuckEntry is an entry of a reconciler whose last call has failed, or whose call has run for a minute.
@@ -151,6 +153,15 @@ type StuckEntry struct {
 	Instance string `json:"instance"`
 	// Hung reports that a call has been running from Since on. Otherwise all calls have failed since then.
 	Hung  bool      `json:"hung"`
+	Since time.Time `json:"since"`
+}
+
+// GivenUpEntry is an entry of a reconciler whose last call has failed and asked for no retry.
+type GivenUpEntry struct {
+	// Key is omitted if the entry has been deleted, or if the caller may not read it.
+	Key      string `json:"key,omitempty"`
+	Instance string `json:"instance"`
+	// Since is the time from which all of the instance's calls for the entry have given up.
 	Since time.Time `json:"since"`
 }
 

@@ -50,31 +50,94 @@ func (l *nodeLog) expect(t *testing.T, text string, want int) {
 }
 
 func TestControllersThatRecordFailuresInOneEntryPause(t *testing.T) {
-	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		node := c.Node("a")
-		putApps(t, node, 1, 1)
-		ctx, stop := context.WithCancel(t.Context())
-		var calls atomic.Int64
-		var running sync.WaitGroup
-		defer running.Wait()
-		defer stop()
-		for _, name := range []string{"dns", "deploy"} {
-			reconciler := scenarios.Must(recipe.NewReconciler[app](node, tree.Path{name}, nestedApps(node).collection, quickConfig()))
-			running.Go(func() {
-				_ = reconciler.Run(ctx, "a", func(ctx context.Context, entry *reconciliation) error {
-					time.Sleep(10 * time.Millisecond)
-					return errors.Join(errRefused, setStatus(ctx, entry, int(calls.Add(1))))
-				})
+	throttled := recipe.Postpone(30 * time.Second)
+	for name, results := range map[string][]error{
+		"error":              {errRefused},
+		"GiveUp":             {recipe.GiveUp(errRefused)},
+		"Postpone":           {throttled},
+		"Postpone and error": {throttled, errRefused},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				node := c.Node("a")
+				putApps(t, node, 1, 1)
+				ctx, stop := context.WithCancel(t.Context())
+				var calls atomic.Int64
+				var running sync.WaitGroup
+				defer running.Wait()
+				defer stop()
+				for _, name := range []string{"dns", "deploy"} {
+					reconciler := scenarios.Must(recipe.NewReconciler[app](node, tree.Path{name}, nestedApps(node).collection, quickConfig()))
+					running.Go(func() {
+						ownCalls := 0
+						_ = reconciler.Run(ctx, "a", func(ctx context.Context, entry *reconciliation) error {
+							time.Sleep(10 * time.Millisecond)
+							ownCalls++
+							return errors.Join(results[ownCalls%len(results)], setStatus(ctx, entry, int(calls.Add(1))))
+						})
+					})
+				}
+				c.Advance(10 * time.Second)
+				first := calls.Load()
+				c.Advance(10 * time.Second)
+				second := calls.Load() - first
+				t.Logf("%d and %d calls in 10 s", first, second)
+				if first > 28 || second < 18 || second > 20 {
+					t.Error("want about one call a second from each controller")
+				}
 			})
-		}
-		c.Advance(10 * time.Second)
-		first := calls.Load()
-		c.Advance(10 * time.Second)
-		second := calls.Load() - first
-		if t.Logf("%d and %d calls in 10 s", first, second); first > 28 || second < 18 || second > 20 {
-			t.Error("want about one call a second from each controller")
-		}
-	})
+		})
+	}
+}
+
+func TestPauseHoldsUpOnlyChangesThatFollowAPostponement(t *testing.T) {
+	const short = 200 * time.Millisecond
+	for name, test := range map[string]struct {
+		result      func(*reconciliation) error
+		least, most int64 // calls in 10 s, with a change every 50 ms
+	}{
+		"Postpone":       {func(*reconciliation) error { return recipe.Postpone(time.Hour) }, 9, 11},
+		"short Postpone": {func(*reconciliation) error { return recipe.Postpone(short) }, 49, 51},
+		"After":          {func(entry *reconciliation) error { entry.After(time.Hour); return nil }, 199, 201},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				node := c.Node("a")
+				putApps(t, node, 1, 1)
+				var calls atomic.Int64
+				var throttled atomic.Bool
+				throttled.Store(true)
+				defer reconcile(t, node, "a", func(_ context.Context, entry *reconciliation) error {
+					calls.Add(1)
+					entry.DependOn(settingPath)
+					if throttled.Load() {
+						return test.result(entry)
+					}
+					return nil
+				})()
+				callsDuring := func(d time.Duration) int64 {
+					before, ticks := calls.Load(), time.NewTicker(50*time.Millisecond)
+					defer ticks.Stop()
+					for range d / (50 * time.Millisecond) {
+						scenarios.MustApply(t, node, cluster.Put(settingPath, time.Now().UnixNano()))
+						<-ticks.C
+					}
+					return calls.Load() - before
+				}
+				callsDuring(4 * time.Second)
+				if got := callsDuring(10 * time.Second); got < test.least || got > test.most {
+					t.Errorf("%d calls, want %d to %d", got, test.least, test.most)
+				}
+				expectMetric(t, node, "failing_entries", 0, 0)
+				expectMetric(t, node, "oldest_age_seconds", 0, 0)
+				throttled.Store(false)
+				callsDuring(1100 * time.Millisecond)
+				if got := callsDuring(time.Second); got < 19 {
+					t.Errorf("%d calls for 20 changes after a success", got)
+				}
+			})
+		})
+	}
 }
 
 func TestManyFailuresAreSummarizedAndWriteNothing(t *testing.T) {
@@ -157,19 +220,20 @@ func TestPostponeGiveUpAndTimeout(t *testing.T) {
 		result      error // nil waits for the timeout
 		resync      time.Duration
 		least, most int64
-		failing     int64
+		failing     int64 // 1 if Failed gets each call
+		givenUp     bool
 	}{
-		"Postpone":            {fmt.Errorf("busy: %w", recipe.Postpone(6*time.Second)), 0, 4, 4, 0},
-		"Postpone by 0":       {recipe.Postpone(0), 0, 8, 9, 1},
-		"Postpone and nil":    {errors.Join(recipe.Postpone(6*time.Second), nil), 0, 4, 4, 0},
-		"Postpone twice":      {errors.Join(recipe.Postpone(time.Hour), recipe.Postpone(6*time.Second)), 0, 4, 4, 0},
-		"Postpone and error":  {fmt.Errorf("app: %w", errors.Join(recipe.Postpone(time.Hour), errRefused)), 0, 8, 9, 1},
-		"Postpone and GiveUp": {errors.Join(recipe.Postpone(time.Hour), recipe.GiveUp(nil)), 0, 8, 9, 1},
-		"GiveUp and error":    {errors.Join(recipe.GiveUp(nil), errRefused), 0, 8, 9, 1},
-		"GiveUp twice":        {errors.Join(recipe.GiveUp(nil), recipe.GiveUp(errors.Join(errRefused, errRefused))), 0, 1, 1, 1},
-		"GiveUp":              {fmt.Errorf("bad: %w", recipe.GiveUp(errRefused)), 0, 1, 1, 1},
-		"GiveUp and resync":   {recipe.GiveUp(nil), 10 * time.Second, 2, 3, 1},
-		"Timeout":             {nil, 0, 2, 2, 1},
+		"Postpone":            {fmt.Errorf("busy: %w", recipe.Postpone(6*time.Second)), 0, 4, 4, 0, false},
+		"Postpone by 0":       {recipe.Postpone(0), 0, 8, 9, 1, false},
+		"Postpone and nil":    {errors.Join(recipe.Postpone(6*time.Second), nil), 0, 4, 4, 0, false},
+		"Postpone twice":      {errors.Join(recipe.Postpone(time.Hour), recipe.Postpone(6*time.Second)), 0, 4, 4, 0, false},
+		"Postpone and error":  {fmt.Errorf("app: %w", errors.Join(recipe.Postpone(time.Hour), errRefused)), 0, 8, 9, 1, false},
+		"Postpone and GiveUp": {errors.Join(recipe.Postpone(time.Hour), recipe.GiveUp(nil)), 0, 8, 9, 1, false},
+		"GiveUp and error":    {errors.Join(recipe.GiveUp(nil), errRefused), 0, 8, 9, 1, false},
+		"GiveUp twice":        {errors.Join(recipe.GiveUp(nil), recipe.GiveUp(errors.Join(errRefused, errRefused))), 0, 1, 1, 1, true},
+		"GiveUp":              {fmt.Errorf("bad: %w", recipe.GiveUp(errRefused)), 0, 1, 1, 1, true},
+		"GiveUp and resync":   {recipe.GiveUp(nil), 10 * time.Second, 2, 3, 1, true},
+		"Timeout":             {nil, 0, 2, 2, 1, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
@@ -191,7 +255,12 @@ func TestPostponeGiveUpAndTimeout(t *testing.T) {
 				if got := calls.Load(); got < test.least || got > test.most || failures.Load() != got*test.failing {
 					t.Errorf("%d calls and %d failures", got, failures.Load())
 				}
-				expectMetric(t, node, "failing_entries", float64(test.failing), float64(test.failing))
+				failing, givenUp := float64(test.failing), 0.0
+				if test.givenUp {
+					failing, givenUp = 0, 1
+				}
+				expectMetric(t, node, "failing_entries", failing, failing)
+				expectMetric(t, node, "given_up_entries", givenUp, givenUp)
 				putApps(t, node, 1, 1)
 				c.Advance(3 * time.Second)
 				expectReconciled(t, node, "after a correction", 1)

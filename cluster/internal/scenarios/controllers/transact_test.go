@@ -98,3 +98,41 @@ func TestLiteralReconciliation(t *testing.T) {
 		t.Errorf("Transact: %v, want ErrInvalid", err)
 	}
 }
+
+// The function is that of "Writing child objects" in docs/controllers.md.
+func TestChildObjectIsRepairedOnlyIfItIsADependency(t *testing.T) {
+	for _, depends := range []bool{false, true} {
+		clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+			node, route := c.Node("a"), tree.Path{"routes", "t0000", "a00"}
+			putApps(t, node, 1, 1)
+			var calls atomic.Int64
+			defer reconcile(t, node, "a", func(ctx context.Context, entry *reconciliation) error {
+				calls.Add(1)
+				if depends {
+					entry.DependOn(route)
+				}
+				_, err := entry.Transact(ctx, func(tx *cluster.Tx) error {
+					if err := tx.Put(route, entry.Value.Spec); err != nil {
+						return err
+					}
+					return nestedApps(node).Ref(entry.Key).UpdateIn(tx, func(current app) (app, error) {
+						current.Status = entry.Value.Spec
+						return current, nil
+					})
+				})
+				return err
+			})()
+			c.Advance(3 * time.Second)
+			scenarios.MustApply(t, node, cluster.Delete(route))
+			c.Advance(10 * time.Second)
+			wantCalls := int64(1)
+			if depends {
+				wantCalls = 4 // each of the two writes of the route causes one more
+			}
+			_, exists := node.Tree().Get(route)
+			if exists != depends || calls.Load() != wantCalls {
+				t.Errorf("with DependOn %t, the route exists: %t, after %d calls; want %d", depends, exists, calls.Load(), wantCalls)
+			}
+		})
+	}
+}

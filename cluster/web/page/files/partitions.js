@@ -16,19 +16,23 @@ function detail() {
     { name: 'Partitions', style: 'long', text: (owner) => ranges(owner.partitions), tone },
     countColumn('Count', (owner) => owner.partitions.length),
   ]);
-  const entries = new Table('Hung and failing entries', (entry) => entry.position, [
+  const entries = new Table('Hung, failing and given-up entries', (entry) => entry.position, [
     { name: 'Entry', style: 'long', text: (entry) => entry.key ?? 'deleted or not readable', tone: (entry) => !entry.key && 'faint' },
-    { name: 'State', text: (entry) => (entry.hung ? 'hung' : 'failing'), tone: () => 'bad' },
+    { name: 'State', text: (entry) => entry.state, tone: (entry) => entry.tone },
     { name: 'Since', text: (entry) => localTime(entry.since) },
     { name: 'Instance', style: 'long', text: (entry) => entry.instance },
   ]);
   entries.element.hidden = true;
   return {
     elements: [table.element, entries.element],
-    show: ({ partitions: { owners = [], unowned_partitions: unowned, stuck = [] } }) => {
+    show: ({ partitions: { owners = [], unowned_partitions: unowned, stuck = [], given_up: givenUp = [] } }) => {
       table.show(unowned ? [{ partitions: unowned }, ...owners] : owners, 'No instance is running.');
-      entries.show(stuck.map((entry, position) => ({ ...entry, position })), '');
-      set(entries.element, 'hidden', !stuck.length);
+      const listed = [
+        ...stuck.map((entry) => ({ ...entry, state: entry.hung ? 'hung' : 'failing', tone: 'bad' })),
+        ...givenUp.map((entry) => ({ ...entry, state: 'given up', tone: 'warn' })),
+      ];
+      entries.show(listed.map((entry, position) => ({ ...entry, position })), '');
+      set(entries.element, 'hidden', !listed.length);
     },
   };
 }

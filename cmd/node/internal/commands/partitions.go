@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -28,7 +29,8 @@ without an owner. A set whose instances are all gone stores nothing, and is
 not listed.
 
 If PATH is itself a set, a second table has the partitions of each instance.
-For a reconciler, a third has the entries that have hung or failed longest.`,
+For a reconciler, a third has the entries that have hung or failed longest,
+and then those that have been given up longest.`,
 		Example: `  node partitions
   node partitions shards.customers`,
 	})
@@ -53,24 +55,31 @@ func partitionsDetail(_ context.Context, _ *client.Client, _ tree.Path, r api.Re
 	if unowned := r.Partitions.UnownedPartitions; len(unowned) > 0 {
 		rows = append(rows, fmt.Sprintf("(no owner)\t%d\t%s", len(unowned), numberRanges(unowned)))
 	}
-	return term.Table("INSTANCE\tCOUNT\tPARTITIONS", rows) + stuckTable(r.Partitions.Stuck), nil
+	return term.Table("INSTANCE\tCOUNT\tPARTITIONS", rows) + entriesTable(r.Partitions), nil
 }
 
-// stuckTable formats a reconciler's stuck entries, if there are any, to follow another table.
-func stuckTable(entries []api.StuckEntry) string {
-	if len(entries) == 0 {
-		return ""
-	}
+// entriesTable formats a reconciler's stuck and given-up entries, if there are any, to follow another table.
+func entriesTable(p *api.PartitionsState) string {
 	var rows []string
-	for _, e := range entries {
-		key, state := "(deleted or not readable)", "failing"
-		if e.Key != "" {
-			key = formatWord(e.Key)
+	addRow := func(key, state string, since time.Time, instance string) {
+		shownKey := "(deleted or not readable)"
+		if key != "" {
+			shownKey = formatWord(key)
 		}
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s", shownKey, state, timeCell(since), formatWord(instance)))
+	}
+	for _, e := range p.Stuck {
+		state := "failing"
 		if e.Hung {
 			state = "hung"
 		}
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s", key, state, timeCell(e.Since), formatWord(e.Instance)))
+		addRow(e.Key, state, e.Since, e.Instance)
+	}
+	for _, e := range p.GivenUp {
+		addRow(e.Key, "given-up", e.Since, e.Instance)
+	}
+	if len(rows) == 0 {
+		return ""
 	}
 	return "\n\n" + term.Table("ENTRY\tSTATE\tSINCE\tINSTANCE", rows)
 }

@@ -209,6 +209,21 @@ func TestStuckEntriesAreShownAsText(t *testing.T) {
 	c.expect(0, `\n\nENTRY STATE SINCE INSTANCE\n".*forged" hung .* w\n\(deleted or not readable\) failing .* w$`, "partitions", "p")
 }
 
+func TestGivenUpEntriesFollowTheFailingOnes(t *testing.T) {
+	c := openRecipeConsole(t)
+	list := func(key string, since int) map[string]any {
+		return map[string]any{fmt.Sprintf("%.12x", sha256.Sum256([]byte(key))): map[string]any{"since": since}}
+	}
+	instance := tree.Path{"p", "instances", "w"}
+	stuck := instance.Child("backlog").Child("stuck")
+	c.check(c.Apply(t.Context(), cluster.Declare(cluster.Recipe{Path: tree.Path{"p"}, Kind: recipe.KindPartitions}),
+		cluster.Put(tree.Path{"apps"}, map[string]int{hostileText: 1, "shop": 1}), cluster.Put(instance.Child("count"), 1),
+		cluster.Put(stuck, map[string]any{"collection": "apps", "map": true, "given-up": list(hostileText, 1000)})))
+	c.expect(0, `\n\nENTRY STATE SINCE INSTANCE\n".*forged" given-up .* w$`, "partitions", "p")
+	c.check(c.Apply(t.Context(), cluster.Put(stuck.Child("entries"), list("shop", 2000))))
+	c.expect(0, `\n\nENTRY STATE SINCE INSTANCE\nshop failing .* w\n".*forged" given-up .* w$`, "partitions", "p")
+}
+
 func TestUnusedRecipePathsAreExplained(t *testing.T) {
 	c := openRecipeConsole(t)
 	c.expect(0, `no queue has been in use at mial`, "queues", "pause", "mial")
