@@ -2,6 +2,7 @@ package policy
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -52,14 +53,13 @@ func parseFile(name string, content []byte) (*Policy, error) {
 func parseJSON(text []byte) (*Policy, error) {
 	var offset int64 // of the last error that the JSON reader found
 	r := reader{strictjson.NewReader(text, func(at int64, err error) error { offset = at; return err })}
-	p := new(Policy)
+	p := &Policy{byToken: map[Sum]*policyEntry{}, byCertificate: map[string]*policyEntry{}}
 	err := r.object(func(name string) error {
-		c := policyEntry{name: name}
-		if err := r.caller(&c); err != nil {
+		c := &policyEntry{name: name}
+		if err := r.caller(c); err != nil {
 			return err
 		}
-		p.callers = append(p.callers, c)
-		return p.checkLast()
+		return p.add(c)
 	})
 	if err == nil {
 		err = r.End("policy object")
@@ -74,19 +74,28 @@ func parseJSON(text []byte) (*Policy, error) {
 	return nil, located
 }
 
-// checkLast rejects the last caller if it has no credentials or shares one with another caller.
-func (p *Policy) checkLast() error {
-	last := p.callers[len(p.callers)-1]
-	if last.tokens == nil && last.certificate == "" {
+// add adds a caller, unless it has no credentials or shares one with another caller.
+func (p *Policy) add(c *policyEntry) error {
+	if c.tokens == nil && c.certificate == "" {
 		return errors.New(`expected "token", "certificate" or both to identify the caller`)
 	}
-	for _, other := range p.callers[:len(p.callers)-1] {
+	other := p.byCertificate[c.certificate]
+	for _, sum := range c.tokens {
+		other = cmp.Or(other, p.byToken[sum])
+	}
+	if other != nil {
+		return fmt.Errorf("same token or certificate as caller %q", other.name)
+	}
+	for _, sum := range c.tokens {
 		// No token has the zero hash, so several callers may use it as a placeholder.
-		shared := func(sum Sum) bool { return sum != Sum{} && slices.Contains(other.tokens, sum) }
-		if slices.ContainsFunc(last.tokens, shared) || last.certificate == other.certificate && last.certificate != "" {
-			return fmt.Errorf("same token or certificate as caller %q", other.name)
+		if sum != (Sum{}) {
+			p.byToken[sum] = c
 		}
 	}
+	if c.certificate != "" {
+		p.byCertificate[c.certificate] = c
+	}
+	p.callers = append(p.callers, c)
 	return nil
 }
 

@@ -3,7 +3,6 @@ package policy
 import (
 	"crypto/rand"
 	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/base64"
 	"fmt"
 	"net"
@@ -24,7 +23,11 @@ import (
 // It is safe for concurrent use, and immutable except for the callers' use of their rate
 // limits, which all handlers with the same Policy share.
 type Policy struct {
-	callers []policyEntry
+	callers []*policyEntry
+	// byToken and byCertificate find a caller by its credentials. The time of a lookup in byToken depends only
+	// on hashes, which are no secret.
+	byToken       map[Sum]*policyEntry
+	byCertificate map[string]*policyEntry
 }
 
 // policyEntry describes one caller.
@@ -79,32 +82,17 @@ func (p *Policy) find(r *http.Request) (*policyEntry, error) {
 		if !strings.EqualFold(scheme, "bearer") {
 			return nil, fmt.Errorf("%w: unsupported scheme, use Authorization: Bearer TOKEN", web.ErrUnauthenticated)
 		}
-		return p.byToken(SumOf(strings.TrimSpace(token)))
+		if found := p.byToken[SumOf(strings.TrimSpace(token))]; found != nil {
+			return found, nil
+		}
+		return nil, fmt.Errorf("%w: unknown token", web.ErrUnauthenticated)
 	}
 	for _, name := range Clients(r) {
-		at := slices.IndexFunc(p.callers, func(c policyEntry) bool { return c.certificate == name })
-		if at >= 0 {
-			return &p.callers[at], nil
+		if found := p.byCertificate[name]; found != nil {
+			return found, nil
 		}
 	}
 	return nil, unidentified(r, "a bearer token or a client certificate listed in the policy")
-}
-
-// byToken returns the caller with the given token hash. It compares all entries in constant time, to
-// avoid a timing side channel.
-func (p *Policy) byToken(sum Sum) (*policyEntry, error) {
-	var found *policyEntry
-	for i := range p.callers {
-		for _, token := range p.callers[i].tokens {
-			if subtle.ConstantTimeCompare(token[:], sum[:]) == 1 {
-				found = &p.callers[i]
-			}
-		}
-	}
-	if found == nil {
-		return nil, fmt.Errorf("%w: unknown token", web.ErrUnauthenticated)
-	}
-	return found, nil
 }
 
 // levels has the permissions that include those before them.
