@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/httpapi/strictjson"
 	"example.com/gstate/tree"
 )
@@ -35,9 +36,13 @@ func checkCount(n int) error {
 	return nil
 }
 
+// readBody decodes the request body into dst. It fails if the caller has been revoked meanwhile.
 func (c *call) readBody(dst any) error {
 	text, err := c.readText()
 	if err != nil {
+		return err
+	}
+	if err := c.permit.Confirm(); err != nil {
 		return err
 	}
 	return decode(text, dst)
@@ -51,7 +56,7 @@ func (c *call) readText() ([]byte, error) {
 	deadline, _ := c.ctx.Deadline()
 	// If w does not support deadlines, only the server's own timeouts apply.
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
-	body, length := http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength
+	body, length := http.MaxBytesReader(permit.Unguarded(c.w), c.r.Body, MaxBodyBytes), c.r.ContentLength
 	switch encoding := strings.ToLower(strings.Join(c.r.Header.Values("Content-Encoding"), ",")); encoding {
 	case "", "identity":
 	case "gzip", "x-gzip":
@@ -59,7 +64,7 @@ func (c *call) readText() ([]byte, error) {
 		if err != nil {
 			return nil, readError(err)
 		}
-		body, length = http.MaxBytesReader(c.w, expanded, MaxBodyBytes), -1
+		body, length = http.MaxBytesReader(permit.Unguarded(c.w), expanded, MaxBodyBytes), -1
 	default:
 		return nil, &couchError{http.StatusUnsupportedMediaType, "bad_content_type", fmt.Sprintf("Content-Encoding %.40q is not gzip or identity.", encoding)}
 	}

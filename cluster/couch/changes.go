@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/internal/longpoll"
@@ -315,6 +316,10 @@ func (f *feed) follow(first listing) error {
 		ctx, cancel = context.WithTimeoutCause(ctx, f.options.timeout, errFeedComplete)
 		defer cancel()
 	}
+	if err := f.call.permit.Confirm(); err != nil {
+		return err
+	}
+	f.call.w = permit.BeginStream(f.call.w)
 	if err := f.open(); err != nil {
 		return err
 	}
@@ -334,14 +339,15 @@ func (f *feed) follow(first listing) error {
 
 // advance sends the changes up to at least revision, or a heartbeat if there are none.
 func (f *feed) advance(ctx context.Context, revision uint64) error {
-	if err := f.handler.authorize(f.call); err != nil {
+	t, err := f.handler.node.ReadAt(ctx, revision)
+	if err != nil {
+		return err
+	}
+	// The tree comes first, because it must not be newer than the permission.
+	if err := f.call.permit.Renew(); err != nil {
 		return err
 	}
 	if err := f.call.require(web.Read, f.call.db.path); err != nil {
-		return err
-	}
-	t, err := f.handler.node.ReadAt(ctx, revision)
-	if err != nil {
 		return err
 	}
 	if !f.sequences.timed { // a feed may outlast an upgrade

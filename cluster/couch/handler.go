@@ -12,11 +12,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/caller"
 	"example.com/gstate/cluster/internal/httpapi/intake"
+	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/resources/ratelimit"
 	"example.com/gstate/cluster/web"
@@ -62,8 +64,9 @@ type Config struct {
 	// of the tree.
 	Root tree.Path
 	// Authorize authenticates a request and returns the caller's permissions, under
-	// the same rules as [web.Config.Authorize]. A changes feed calls it again
-	// before each batch of changes. If it is nil, every caller has full access.
+	// the same rules as [web.Config.Authorize], so a request that has waited calls it
+	// again. A changes feed also calls it before each batch of changes and each heartbeat.
+	// If it is nil, every caller has full access.
 	Authorize func(r *http.Request) (web.Rights, error)
 	// MaxFeeds limits the number of longpoll and continuous feeds waiting on this
 	// handler. Further feeds get status 429. Zero or less means [DefaultMaxFeeds].
@@ -101,8 +104,10 @@ type call struct {
 	ctx context.Context
 	db  database
 	// id is the document ID in the URL, if any.
-	id     string
-	query  url.Values
+	id    string
+	query url.Values
+	// permit is nil without Config.Authorize. rights asks the permit, which records the answers.
+	permit *permit.Permit[web.Right]
 	rights web.Rights
 	// memory is what the request holds of the node's memory.
 	memory *intake.Request
@@ -174,14 +179,22 @@ func (h *handler) serve(c *call) error {
 	return c.rights.Redact(serve(h, c))
 }
 
+// authorize authorizes a request that has arrived.
 func (h *handler) authorize(c *call) (err error) {
-	c.rights = func(web.Right, tree.Path) bool { return true }
 	if h.cfg.Authorize != nil {
-		c.rights, err = h.cfg.Authorize(c.r)
+		c.permit, err = permit.New(permit.Source[web.Right]{
+			Authorize: func() (func(web.Right, tree.Path) bool, error) {
+				rights, err := h.cfg.Authorize(c.r)
+				if err == nil && rights == nil {
+					err = web.ErrUnauthenticated
+				}
+				return rights, err
+			},
+			Revision: h.gate.Revision,
+			Lost:     errPermissionLost,
+		})
 	}
-	if c.rights == nil && err == nil {
-		return web.ErrUnauthenticated
-	}
+	c.rights, c.db.beforeWrite = c.permit.Allows, sync.OnceValue(c.permit.Confirm)
 	return err
 }
 
@@ -198,12 +211,22 @@ type resource map[string]func(h *handler, c *call) error
 // reading restricts serve to callers that may read the whole database.
 func reading(serve func(*handler, *call) error) func(*handler, *call) error {
 	return func(h *handler, c *call) error {
-		if err := c.require(web.Read, c.db.path); err != nil {
-			return err
-		}
-		h.gate.RecordRead(c.r, c.db.path)
-		return serve(h, c)
+		return h.serveRead(c, c.db.path, serve)
 	}
+}
+
+// serveRead calls serve if the caller may read path, and withholds the response if that has changed meanwhile.
+func (h *handler) serveRead(c *call, path tree.Path, serve func(*handler, *call) error) error {
+	if err := c.require(web.Read, path); err != nil {
+		return err
+	}
+	h.gate.RecordRead(c.r, path)
+	w := c.w
+	defer func() { c.w = w }()
+	return c.permit.ServeRead(w, func(guarded http.ResponseWriter) error {
+		c.w = guarded
+		return serve(h, c)
+	})
 }
 
 func (r resource) allowed() string {
@@ -338,6 +361,8 @@ var (
 	errResource = &couchError{http.StatusNotFound, "not_found", "No such resource."}
 	errFeeds    = &couchError{http.StatusTooManyRequests, "too_many_requests", "Too many feeds are open."}
 	errExists   = &couchError{http.StatusPreconditionFailed, "file_exists", "The database could not be created, the file already exists."}
+
+	errPermissionLost = &couchError{http.StatusForbidden, "forbidden", "The caller lost a permission while the request waited."}
 )
 
 func badRequest(format string, args ...any) error {

@@ -74,6 +74,9 @@ func (h *handler) changeLocal(c *call, status int, revision string, change func(
 		if err != nil {
 			return err
 		}
+		if err := c.permit.Confirm(); err != nil {
+			return err
+		}
 		item, _ := t.Get(c.db.local(c.id))
 		number := localNumber(item)
 		if revision != localHistory(number).revision() {

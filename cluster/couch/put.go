@@ -162,6 +162,10 @@ func (h *handler) bulkDocs(c *call) error {
 			fail(docs[i].place, made.id, made.err)
 		}
 	}
+	// Nothing was written. A replicator would skip for good the documents that are refused one by one.
+	if err := c.permit.Refusal(); err != nil {
+		return err
+	}
 	if replicates {
 		results = slices.DeleteFunc(results, func(r writeResult) bool { return r.OK })
 	}

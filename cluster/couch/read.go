@@ -11,15 +11,12 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
 )
 
-func (h *handler) get(c *call) error {
-	if err := c.require(web.Read, c.db.at(c.id)); err != nil {
-		return err
-	}
-	h.gate.RecordRead(c.r, c.db.at(c.id))
+func (h *handler) get(c *call) error { return h.serveRead(c, c.db.at(c.id), (*handler).serveDocument) }
+
+func (h *handler) serveDocument(c *call) error {
 	found, err := h.find(c, c.id, c.flag("revs"))
 	if err != nil {
 		return err

@@ -105,6 +105,9 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 			if len(transaction.Then) == 0 {
 				return outcomes
 			}
+			if refusal := d.beforeWrite(); refusal != nil {
+				return failAll(updates, refusal)
+			}
 			if _, err = h.node.Decide(ctx, transaction); err == nil {
 				return outcomes
 			}
@@ -123,6 +126,11 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 		d.dropsFields = true
 		return h.writeRound(ctx, d, updates)
 	}
+	return failAll(updates, err)
+}
+
+// failAll returns err as the outcome of each update.
+func failAll(updates []update, err error) []outcome {
 	outcomes := make([]outcome, len(updates))
 	for i, u := range updates {
 		outcomes[i] = outcome{id: u.id, err: err}

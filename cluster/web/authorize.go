@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/caller"
+	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/tree"
 )
 
@@ -102,6 +103,8 @@ var (
 	ErrUnauthenticated = errors.New("authentication failed")
 
 	errForbidden = errors.New("permission denied")
+	// errPermissionLost omits the path, which may come from a link that the caller may no longer read.
+	errPermissionLost = fmt.Errorf("%w: the caller lost a permission while the request waited", errForbidden)
 )
 
 // audience is the class of callers that may use an endpoint, regardless of the paths in the request.
@@ -123,20 +126,27 @@ const (
 // requiredRights maps an audience to the permission that it requires on the root.
 var requiredRights = map[audience]Right{administrators: Admin, readers: Read, writers: Write}
 
-// authorize sets c.rights, and rejects a caller that is not in the endpoint's audience.
+// authorize sets c.permit and c.rights for a request that has arrived, and rejects a caller that is not in the endpoint's audience.
 func (h *handler) authorize(c *call, who audience) error {
 	c.rights = allowAll
 	if h.cfg.Authorize == nil || who == anybody {
 		return nil
 	}
-	rights, err := h.cfg.Authorize(c.r)
+	granted, err := permit.New(permit.Source[Right]{
+		Authorize: func() (func(Right, tree.Path) bool, error) {
+			rights, err := h.cfg.Authorize(c.r)
+			if err == nil && rights == nil {
+				err = ErrUnauthenticated
+			}
+			return rights, err
+		},
+		Revision: h.gate.Revision,
+		Lost:     errPermissionLost,
+	})
 	if err != nil {
 		return err
 	}
-	if rights == nil {
-		return ErrUnauthenticated
-	}
-	c.rights = rights
+	c.permit, c.rights = granted, granted.Allows
 	if right, whole := requiredRights[who]; whole {
 		return c.require(right, nil)
 	}
@@ -187,15 +197,6 @@ func (h *handler) evaluate(ctx context.Context, c *call, query tree.Query, t *tr
 	return result, result.Err()
 }
 
-// authorizeWatch checks the paths that a watch has read. It authorizes the caller again,
-// since a watch may last for months.
-func (h *handler) authorizeWatch(c *call, query tree.Query, reads []tree.Path) error {
-	if err := h.authorize(c, callers); err != nil || c.rights(Read, nil) {
-		return err
-	}
-	return c.requireReads(append([]tree.Path{query.Path()}, reads...))
-}
-
 // commit checks the caller's permissions and commits the transaction.
 func (h *handler) commit(ctx context.Context, c *call, transaction cluster.Transaction) (cluster.Result, error) {
 	reads, writes := transaction.Access()
@@ -203,6 +204,9 @@ func (h *handler) commit(ctx context.Context, c *call, transaction cluster.Trans
 		return cluster.Result{}, err
 	}
 	if err := c.require(Read, reads...); err != nil {
+		return cluster.Result{}, err
+	}
+	if err := c.permit.Confirm(); err != nil {
 		return cluster.Result{}, err
 	}
 	result, err := h.node.Decide(ctx, transaction)

@@ -39,7 +39,7 @@ func (h *handler) backup(ctx context.Context, c *call) error {
 	}
 	out := &deadlineWriter{w: c.w, control: http.NewResponseController(c.w), timeout: h.cfg.EventTimeout}
 	_, err := h.node.Backup(c.r.Context(), out)
-	if err != nil && out.started {
+	if err != nil && out.started && c.permit.Refusal() == nil {
 		// The status has been sent, so only an aborted connection can signal a truncated backup.
 		panic(http.ErrAbortHandler)
 	}
@@ -87,6 +87,9 @@ func (h *handler) restore(waiting context.Context, c *call) error {
 	}
 	backup, err := c.readBackup(waiting, h.node)
 	if err != nil {
+		return err
+	}
+	if err := c.permit.Confirm(); err != nil {
 		return err
 	}
 	if c.dryRun {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/httpapi/strictjson"
 	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/internal/errtext"
@@ -24,7 +25,8 @@ import (
 const MaxBodyBytes = 6 << 20
 
 // readBody returns the whole request body as UTF-8. It reads only until ctx's deadline, so that a stalled
-// client cannot hold the connection forever. Later calls return the same result.
+// client cannot hold the connection forever. It fails if the caller has been revoked meanwhile.
+// Later calls return the same result.
 func (c *call) readBody(ctx context.Context) ([]byte, error) {
 	if !c.bodyRead {
 		c.body, c.bodyErr = c.receiveBody(ctx)
@@ -44,12 +46,15 @@ func (c *call) receiveBody(ctx context.Context) ([]byte, error) {
 	// keeps the server from blocking while it discards the rest of the body.
 	deadline, _ := ctx.Deadline()
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
-	body, err := c.memory.ReadBody(ctx, http.MaxBytesReader(c.w, c.r.Body, MaxBodyBytes), c.r.ContentLength)
+	body, err := c.memory.ReadBody(ctx, http.MaxBytesReader(permit.Unguarded(c.w), c.r.Body, MaxBodyBytes), c.r.ContentLength)
 	if err != nil {
 		return nil, bodyError(err)
 	}
 	// If middleware has read the body, the server is already reading to detect a disconnect, and would mistake a timeout for one.
 	_ = http.NewResponseController(c.w).SetReadDeadline(time.Time{})
+	if err := c.permit.Confirm(); err != nil {
+		return nil, err
+	}
 	return body, nil
 }
 

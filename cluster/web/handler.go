@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/caller"
 	"example.com/gstate/cluster/internal/httpapi/intake"
+	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
@@ -116,10 +117,19 @@ type Config struct {
 	// error also get status 401. If Authorize is nil,
 	// every caller has full access. It may name the caller with [SetAuthor].
 	//
-	// Authorize is called for every request except /healthz, /healthz/node, /readyz,
-	// /readyz/node and /v1/openapi.json, and again before each event of a watch. It must be safe for
-	// concurrent use, and must not block or read the request body. Package policy
-	// has implementations.
+	// Authorize is called when a request arrives, except for /healthz, /healthz/node, /readyz,
+	// /readyz/node and /v1/openapi.json. It is called again for the same request:
+	//
+	//   - after the body has arrived, before a write is submitted, before a read responds, and before a
+	//     waiting caller gets a lock or a task, but only if the node's state has changed or 1 ms has
+	//     passed since the last call returned. A request that does not wait usually causes one call.
+	//   - before each event and keep-alive comment of a watch.
+	//
+	// The request fails if a later call fails, or withholds a permission that the request has used.
+	// A write that has been submitted to the cluster is completed, and its result is reported.
+	//
+	// Authorize must be safe for concurrent use, and must not block or read the request body.
+	// Package policy has implementations.
 	Authorize func(r *http.Request) (Rights, error)
 	// CORSOrigins lists the origins, such as "https://app.example.com", whose pages may
 	// use the API from a browser, with all permissions that Authorize gives them. Pages
@@ -127,7 +137,7 @@ type Config struct {
 	// [CheckOrigin] rejects matches no page.
 	CORSOrigins []string
 	// KeepAlive is the interval between keep-alive comments on a watch stream. A
-	// shorter interval detects vanished clients sooner. The default is
+	// shorter interval detects vanished clients and revoked callers sooner. The default is
 	// [DefaultKeepAlive].
 	KeepAlive time.Duration
 	// EventTimeout is how long a client may take to accept one watch event,
@@ -203,7 +213,9 @@ type call struct {
 	// route is the URL path without an item's path or a member's ID.
 	route string
 	// path is the item's path for /v1/state/ or a query, or the member ID as a single key for /v1/members/.
-	path   tree.Path
+	path tree.Path
+	// permit is nil if the request needs no authorization. rights asks the permit, which records the answers.
+	permit *permit.Permit[Right]
 	rights Rights
 	// memory is what the request holds of the node's memory.
 	memory *intake.Request
@@ -297,8 +309,15 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if err := h.limitRate(ctx, c, endpoint); err != nil {
 		return err
 	}
-	if (c.head || r.Method == http.MethodGet) && !endpoint.tagged {
-		return h.serveUntagged(ctx, c, endpoint)
+	gets := c.head || r.Method == http.MethodGet
+	if !gets && endpoint.reads == nil {
+		return endpoint.serve(h, h.dropUnsupportedKey(ctx, c), c)
 	}
-	return endpoint.serve(h, h.dropUnsupportedKey(ctx, c), c)
+	return c.permit.ServeRead(w, func(guarded http.ResponseWriter) error {
+		c.w = guarded
+		if gets && !endpoint.tagged {
+			return h.serveUntagged(ctx, c, endpoint)
+		}
+		return endpoint.serve(h, ctx, c)
+	})
 }

@@ -24,6 +24,10 @@ import (
 
 // acquireLock waits for a lock. A request that names the lock gets an entry that lasts only if it
 // acquires the lock. One that names an entry keeps its place for the next request.
+//
+// A caller that is revoked while it waits does not get the lock. If it has named its entry or has an idempotency
+// key, the entry is left to expire: a repetition of the request, with a new token or on a node whose policy is
+// older, may have acquired the lock with it.
 func (h *handler) acquireLock(ctx context.Context, c *call) error {
 	body, waiter, err := c.readWaiter(ctx, []string{"ttl"}, "path", "entry", "token", "value", "wait")
 	if err != nil {
@@ -58,11 +62,11 @@ func (h *handler) acquireLock(ctx context.Context, c *call) error {
 	var token uint64
 	switch {
 	case !body.has("path"):
-		token, err = waiter.Acquire(ctx, lockStore{h, c}, wait)
+		token, err = waiter.Acquire(ctx, &lockStore{h: h, c: c}, wait)
 	case idempotency.FromContext(ctx) != nil:
 		token, err = h.acquireWithKey(ctx, c, waiter, wait)
 	default:
-		if token, err = waiter.Acquire(ctx, lockStore{h, c}, wait); err != nil && !errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrWrongKind) {
+		if token, err = waiter.Acquire(ctx, &lockStore{h: h, c: c}, wait); err != nil && !errors.Is(err, cluster.ErrNoLeader) && !errors.Is(err, cluster.ErrWrongKind) {
 			_ = h.leaveQueue(ctx, c, waiter) // otherwise the entry expires
 		}
 	}
@@ -107,7 +111,7 @@ func (h *handler) acquireWithKey(ctx context.Context, c *call, w lockqueue.Waite
 	if w.TTL > keyedWaitTTL {
 		w.WaitTTL = keyedWaitTTL
 	}
-	store := lockStore{h, c}
+	store := &lockStore{h: h, c: c}
 	token, rejection := w.Acquire(ctx, store, wait)
 	locked, ok := errors.AsType[*api.Problem](rejection)
 	if !ok || locked.Code != api.CodeLocked {
@@ -143,12 +147,13 @@ func isMoved(err error) bool {
 	return errors.Is(err, cluster.ErrNotFound) || errors.Is(err, cluster.ErrConflict)
 }
 
-// leaveQueue removes the entry of a request that has failed, even if its client has disconnected.
+// leaveQueue removes the entry of a request that has failed, even if its client has disconnected or its
+// caller has been revoked.
 func (h *handler) leaveQueue(ctx context.Context, c *call, w lockqueue.Waiter, conditions ...cluster.Condition) error {
 	ctx, cancel := context.WithTimeout(idempotency.NewContext(context.WithoutCancel(ctx), nil), min(c.timeout, w.TTL))
 	defer cancel()
-	_, err := h.commit(ctx, c, cluster.Transaction{Then: []cluster.Op{cluster.Delete(w.Entry).If(conditions...)}})
-	return err
+	_, err := h.node.Decide(ctx, cluster.Transaction{Then: []cluster.Op{cluster.Delete(w.Entry).If(conditions...)}})
+	return c.rights.Redact(err)
 }
 
 func (h *handler) refreshLock(ctx context.Context, c *call) error {
@@ -254,9 +259,12 @@ func (h *handler) lockEntries(t *tree.Tree, lock tree.Path) (entries []lockqueue
 type lockStore struct {
 	h *handler
 	c *call
+	// waited reports that the request has waited for another entry. Until then it is a plain write, whose
+	// result must be reported.
+	waited bool
 }
 
-func (s lockStore) Insert(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
+func (s *lockStore) Insert(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
 	join := []cluster.Op{cluster.Insert(w.Entry, w.Value), cluster.Expire(w.Entry, cmp.Or(w.WaitTTL, w.TTL)), cluster.DeleteWhenEmpty(w.Lock()),
 		cluster.Consume(s.h.lockRecipe(w.Lock(), w.Value))}
 	result, err := s.h.commit(ctx, s.c, cluster.Transaction{Then: join})
@@ -267,7 +275,7 @@ func (s lockStore) Insert(ctx context.Context, w lockqueue.Waiter) (uint64, erro
 }
 
 // Refresh uses no idempotency key, with which a repeated request would not restart the lease.
-func (s lockStore) Refresh(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
+func (s *lockStore) Refresh(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
 	refresh := cluster.Expire(w.Entry, w.TTL)
 	if w.Behind != nil {
 		refresh = cluster.Expire(w.Entry, w.WaitTTL).If(entryHeld(w, *w.Behind))
@@ -282,15 +290,19 @@ func (s lockStore) Refresh(ctx context.Context, w lockqueue.Waiter) (uint64, err
 	return result.Revision, err
 }
 
-func (s lockStore) List(ctx context.Context, lock tree.Path, revision uint64) ([]lockqueue.Entry, error) {
+func (s *lockStore) List(ctx context.Context, lock tree.Path, revision uint64) ([]lockqueue.Entry, error) {
 	t, err := s.h.node.ReadAt(ctx, revision)
+	if err == nil && s.waited {
+		err = s.c.permit.Confirm()
+	}
 	if err != nil {
 		return nil, err
 	}
 	return s.h.lockEntries(t, lock), nil
 }
 
-func (s lockStore) AwaitDeletion(ctx context.Context, path tree.Path, _ uint64) (uint64, error) {
+func (s *lockStore) AwaitDeletion(ctx context.Context, path tree.Path, _ uint64) (uint64, error) {
+	s.waited = true
 	for event, err := range s.h.node.Watch(ctx, tree.Subtree(path)) {
 		if err != nil || !event.Exists {
 			return event.Revision, err

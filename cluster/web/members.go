@@ -64,7 +64,13 @@ func (h *handler) changeMember(ctx context.Context, c *call) error {
 
 // changeMembers makes a membership change, and responds with the new membership.
 func (h *handler) changeMembers(ctx context.Context, c *call, change func() error) error {
-	if err := h.changeOnce(ctx, change); err != nil {
+	err := h.changeOnce(ctx, func() error {
+		if err := c.permit.Confirm(); err != nil {
+			return err
+		}
+		return change()
+	})
+	if err != nil {
 		return err
 	}
 	return h.members(ctx, c)

@@ -82,6 +82,10 @@ func (h *handler) planRelocation(ctx context.Context, c *call, r relocation) (wr
 	if err != nil {
 		return write, err
 	}
+	// The errors below describe the new tree.
+	if err := c.permit.Confirm(); err != nil {
+		return write, err
+	}
 	item, exists := t.Get(r.from)
 	if !exists {
 		return write, &cluster.Error{Operation: "source", Path: r.from, Revision: t.Revision(), Err: cluster.ErrNotFound}

@@ -14,7 +14,6 @@ import (
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/tree"
 )
 
 // The queue routes keep no state in the node, so each request of a worker may go to another one. The cluster does
@@ -105,6 +104,9 @@ func (h *handler) takeTask(ctx context.Context, c *call) error {
 		taking = author.With(taking, name)
 	}
 	task, err := q.Poll(taking, wait)
+	if err == nil && task == nil {
+		err = c.permit.Confirm()
+	}
 	if err != nil {
 		return c.rights.Redact(err)
 	} else if task == nil && refused {
@@ -113,20 +115,23 @@ func (h *handler) takeTask(ctx context.Context, c *call) error {
 		return respond(c.w, http.StatusOK, api.TaskTaken{Revision: h.queueRevision()})
 	}
 	defer task.Detach()
-	if err = h.deliver(c, b.recipe, task); err != nil {
+	if err = c.deliver(task); err != nil {
 		_ = task.Release(taking) // otherwise the claim expires
 	}
 	return err
 }
 
 // deliver sends a task, unless the caller has disconnected or lost its permission while it waited.
-func (h *handler) deliver(c *call, queue tree.Path, task *recipe.Task) error {
-	if err := cmp.Or(context.Cause(c.r.Context()), h.authorize(c, callers), c.require(Write, queue)); err != nil {
+func (c *call) deliver(task *recipe.Task) error {
+	if err := context.Cause(c.r.Context()); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), c.timeout)
 	defer cancel()
 	if err := c.memory.Buffer(ctx, builtMemory*int64(task.Value().Size().Items)); err != nil {
+		return err
+	}
+	if err := c.permit.Confirm(); err != nil {
 		return err
 	}
 	return respondStreamed(ctx, c.w, func(j *jsonWriter) {
@@ -154,6 +159,9 @@ func (h *handler) changeDelivery(ctx context.Context, c *call, b *recipeBody, ch
 	task, err := q.Attach(ctx, key, token)
 	if err == nil {
 		defer task.Detach()
+		err = c.permit.Confirm() // Attach can wait for this node to catch up
+	}
+	if err == nil {
 		err = change(task)
 	}
 	if errors.Is(err, recipe.ErrLost) {

@@ -73,10 +73,13 @@ func control(do func(recipe.Operator, context.Context, tree.Path) error) func(*h
 			return err
 		}
 		node, err := h.operatorNode(ctx)
-		if err == nil {
-			err = do(recipe.NewOperator(node, c.access(Write)), ctx, b.recipe)
-		}
 		if err != nil {
+			return err
+		}
+		if err := c.permit.Confirm(); err != nil {
+			return err
+		}
+		if err := do(recipe.NewOperator(node, c.access(Write)), ctx, b.recipe); err != nil {
 			return c.rights.Redact(err)
 		}
 		return respond(c.w, http.StatusOK, api.Intervention{Revision: node.Tree().Revision()})
@@ -102,6 +105,9 @@ func setPaused(paused bool) func(*handler, context.Context, *call) error {
 		if err != nil {
 			return err
 		}
+		if err := c.permit.Confirm(); err != nil {
+			return err
+		}
 		// The write stores the result under an idempotency key, and replaces the note of a repetition.
 		request := cmp.Or(idempotency.FromContext(ctx), new(idempotency.Request))
 		request.Note = idempotency.Note{1, 0} // a note must not be zero
@@ -123,11 +129,14 @@ func (h *handler) intervene(ctx context.Context, c *call, b *recipeBody, do acti
 	if err != nil {
 		return err
 	}
+	if err := c.permit.Confirm(); err != nil {
+		return err
+	}
 	var affected int
 	if o := recipe.NewOperator(node, c.access(Write)); idempotency.FromContext(ctx) == nil {
 		affected, err = do(ctx, o)
 	} else {
-		affected, err = h.interveneOnce(ctx, o, b.recipe, do)
+		affected, err = h.interveneOnce(ctx, c, o, b.recipe, do)
 	}
 	if err != nil {
 		return c.rights.Redact(err)
@@ -140,7 +149,7 @@ func (h *handler) intervene(ctx context.Context, c *call, b *recipeBody, do acti
 //
 //  1. The cutoff of the first attempt. A repetition finishes that attempt's work, and spares later holders and tasks.
 //  2. The result, which a repetition returns without doing anything.
-func (h *handler) interveneOnce(ctx context.Context, o recipe.Operator, path tree.Path, do action) (affected int, err error) {
+func (h *handler) interveneOnce(ctx context.Context, c *call, o recipe.Operator, path tree.Path, do action) (affected int, err error) {
 	const notFound = -1
 	request, attempt := idempotency.FromContext(ctx), rand.Int64()|1 // a note must not be zero
 	// agree returns the number that the first attempt to get here has proposed, and whether that is this attempt.
@@ -151,6 +160,9 @@ func (h *handler) interveneOnce(ctx context.Context, o recipe.Operator, path tre
 	}
 	cutoff, err := o.Cutoff(ctx, path)
 	if err != nil {
+		return 0, err
+	}
+	if err := c.permit.Confirm(); err != nil {
 		return 0, err
 	}
 	agreed, first, err := agree(request, int64(cutoff))

@@ -95,6 +95,9 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 	if c.unmodified != nil && plan.Old.Exists() && !h.onlyRecipesChanged(ctx, path, *c.unmodified, plan) { // if it is gone, the revert overwrites nothing
 		conditions = append(conditions, cluster.Unmodified(path, *c.unmodified))
 	}
+	if err := c.permit.Confirm(); err != nil {
+		return result, err
+	}
 	if c.dryRun {
 		err = plan.Check(ctx)
 	} else {

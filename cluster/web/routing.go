@@ -42,6 +42,7 @@ type endpoint struct {
 	// its effect. Such requests have a rate limit of their own.
 	checksWrite func(c *call) bool
 	// reads, if not nil, returns the path at which the load report counts a finished request as a read.
+	// A POST that has it is authorized as a GET is: again before its response.
 	reads func(c *call) tree.Path
 	// doc is the route's part of the OpenAPI description.
 	doc operationDoc

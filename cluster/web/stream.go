@@ -33,6 +33,8 @@ type stream struct {
 	// framing limits how many large events all streams of the handler encode at a time. A thousand
 	// watches of one large result must not starve the node's own goroutines.
 	framing semaphore
+	// authorize is called on the timer's goroutine before each keep-alive comment. An error ends the stream.
+	authorize func() error
 }
 
 func newStream(w http.ResponseWriter, cfg Config, framing semaphore) *stream {
@@ -63,21 +65,24 @@ func setStreamHeader(header http.Header) {
 }
 
 // open sets the header and starts the keep-alive comments, unless it has done so already. They continue
-// until close. If one cannot be written, the stream calls cancel.
+// until close. If one cannot be written, or authorize fails, the stream calls cancel with the error.
 //
 // The header is sent with the first frame. A flush before any write would bypass middleware that
 // completes the header in Write, as for compression.
-func (s *stream) open(cancel context.CancelFunc) {
+func (s *stream) open(authorize func() error, cancel context.CancelCauseFunc) {
 	if s.opened {
 		return
 	}
-	s.opened = true
+	s.opened, s.authorize = true, authorize
 	setStreamHeader(s.w.Header())
 	s.timerMu.Lock()
 	defer s.timerMu.Unlock()
 	s.timer = time.AfterFunc(s.cfg.KeepAlive, func() {
-		if s.rearm() && s.keepAlive() != nil {
-			cancel()
+		if !s.rearm() {
+			return
+		}
+		if err := s.keepAlive(); err != nil {
+			cancel(err)
 		}
 	})
 }
@@ -123,6 +128,9 @@ func (s *stream) keepAlive() error {
 	select {
 	case s.turn <- struct{}{}:
 		defer s.turn.release()
+		if err := s.authorize(); err != nil {
+			return err
+		}
 		return s.write([]byte(": keep-alive\n\n"), s.cfg.EventTimeout)
 	default:
 		return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/tree"
 )
@@ -107,32 +108,30 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 // A slow client blocks only this goroutine. The node queues no events for it: every=true replays from the
 // history that the node retains anyway.
 func (h *handler) follow(c *call, query tree.Query, since *cluster.Position, reset bool) error {
-	ctx, cancel := context.WithCancel(c.r.Context())
-	out := newStream(c.w, h.cfg, h.framing)
+	ctx, cancel := context.WithCancelCause(c.r.Context())
+	access := &watchAccess{c: c, query: query}
+	defer access.repanic()
+	out := newStream(permit.BeginStream(c.w), h.cfg, h.framing)
 	defer out.close()
-	defer cancel()
+	defer cancel(nil)
 	encoder := &eventEncoder{
 		resumed: since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
 		onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions, onlyChildren: c.options.onlyChildren,
 	}
 	withPosition := h.positionWriter(c)
-	var denied error // the authorization error, without the node's wrapping
-	guard := cluster.GuardLinks(func(reads []tree.Path) error {
-		denied = h.authorizeWatch(c, query, reads)
-		return denied
-	})
+	guard := cluster.GuardLinks(access.check)
 	c.memory.Stream()
 	c.memory.Idle()
 	for event, err := range h.node.Watch(ctx, query, append(c.options.watchOptions(since), guard)...) {
 		c.memory.Busy()
 		event.Reset, reset = event.Reset || reset, false
-		if err = cmp.Or(denied, err); err == nil {
-			err = h.authorizeWatch(c, query, event.Reads())
+		if err == nil {
+			err = access.check(event.Reads())
 		}
 		var frame content
 		first := !out.opened
 		if err == nil {
-			out.open(cancel)
+			out.open(access.checkIdle, cancel)
 			frame, err = h.frame(ctx, c, encoder, event)
 		}
 		if err == nil {
@@ -142,7 +141,7 @@ func (h *handler) follow(c *call, query tree.Query, since *cluster.Position, res
 			err = out.send(ctx, frame)
 		}
 		if err != nil {
-			return out.end(err)
+			return out.end(cmp.Or(access.refusal(), err))
 		}
 		c.memory.Idle()
 		if c.pace > 0 { // no events are queued meanwhile: the watch continues with the latest result

@@ -37,6 +37,14 @@ func NewGate(node *nodeapi.Adapter) *Gate {
 	})}
 }
 
+// Revision returns the node's local revision without waiting, or 0 if the node cannot tell.
+func (g *Gate) Revision() uint64 {
+	if t := g.node.Tree(); t != nil {
+		return t.Revision()
+	}
+	return g.node.Status().Revision
+}
+
 // Request is the memory of one request. It is not safe for concurrent use.
 //
 // The account may shed a request while its body arrives, and from a call of Repeatable on. That

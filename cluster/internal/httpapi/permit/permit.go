@@ -1,0 +1,127 @@
+// Package permit keeps the authorization of an HTTP request valid across the request's waits.
+//
+// A request can wait in many places: for its body, for memory, for a revision, for a quorum or for another
+// client. A Permit does not track these. It records every permission on which the request has relied, and
+// [Permit.Confirm] checks them all again if the last authorization is out of date. Handlers confirm at the
+// two points after which nothing can be taken back:
+//
+//   - A read confirms before the first byte of its response, when its data is fixed. [Permit.ServeRead] does
+//     that for every route.
+//   - A write confirms before it is submitted, and never afterwards, because a refusal means that nothing
+//     was applied.
+package permit
+
+import (
+	"time"
+
+	"example.com/gstate/tree"
+)
+
+// maxAge is how long an authorization stays valid while the state does not change. A handler cannot observe
+// whether it has blocked, in the read of a body for example, so elapsed time stands in for that. It exceeds
+// the time that a small request needs, and is about the time that the fastest commit leaves for a revocation
+// to go unnoticed anyway.
+const maxAge = time.Millisecond
+
+// Source supplies the permissions of one request's caller. R is the type of a permission level.
+type Source[R any] struct {
+	// Authorize returns the caller's current permissions.
+	Authorize func() (func(R, tree.Path) bool, error)
+	// Revision returns the node's local revision.
+	Revision func() uint64
+	// Lost is the error for a caller that is still authenticated, but has lost a permission.
+	Lost error
+}
+
+// Permit is the authorization of one request. It is not safe for concurrent use.
+// A nil Permit allows everything.
+type Permit[R any] struct {
+	source Source[R]
+	rights func(R, tree.Path) bool
+	// at and revision are the time and the local revision at the end of the last authorization.
+	at       time.Time
+	revision uint64
+	// used lists what Allows has granted, unless the request is a stream.
+	used   []use[R]
+	stream bool
+	// refusal is the first error of Confirm.
+	refusal error
+}
+
+type use[R any] struct {
+	right R
+	path  tree.Path
+}
+
+// New authorizes a request that has just arrived.
+func New[R any](source Source[R]) (*Permit[R], error) {
+	p := &Permit[R]{source: source}
+	return p, p.authorize()
+}
+
+func (p *Permit[R]) authorize() error {
+	rights, err := p.source.Authorize()
+	if err != nil {
+		return err
+	}
+	// These are taken afterwards, so that a slow Authorize does not outdate its own result.
+	p.rights, p.at, p.revision = rights, time.Now(), p.source.Revision()
+	return nil
+}
+
+// Allows reports whether the caller has right on path, and if so records that the request relies on it.
+// The caller must not modify path afterwards.
+func (p *Permit[R]) Allows(right R, path tree.Path) bool {
+	if p == nil {
+		return true
+	}
+	if !p.rights(right, path) {
+		return false
+	}
+	if !p.stream {
+		p.used = append(p.used, use[R]{right, path})
+	}
+	return true
+}
+
+// Confirm returns an error unless the caller still has all that Allows has granted. It authorizes the
+// caller again only if the state has changed or maxAge has passed. After an error it always returns that error.
+func (p *Permit[R]) Confirm() error {
+	if p == nil {
+		return nil
+	}
+	if p.refusal == nil && (time.Since(p.at) >= maxAge || p.source.Revision() != p.revision) {
+		p.refusal = p.recheck()
+	}
+	return p.refusal
+}
+
+func (p *Permit[R]) recheck() error {
+	if err := p.authorize(); err != nil {
+		return err
+	}
+	for _, u := range p.used {
+		if !p.rights(u.right, u.path) {
+			return p.source.Lost
+		}
+	}
+	return nil
+}
+
+// Refusal returns the error with which Confirm has failed, or nil.
+func (p *Permit[R]) Refusal() error {
+	if p == nil {
+		return nil
+	}
+	return p.refusal
+}
+
+// Renew authorizes the caller of a stream for its next part. A stream checks its paths anew for each part, so
+// the permit records no more of them.
+func (p *Permit[R]) Renew() error {
+	if p == nil {
+		return nil
+	}
+	p.used, p.stream = nil, true
+	return p.authorize()
+}

@@ -1,0 +1,65 @@
+package web
+
+import (
+	"errors"
+	"sync"
+
+	"example.com/gstate/tree"
+)
+
+// watchAccess authorizes the caller of an open watch, which may last for months. The request's goroutine
+// and the keep-alive timer both use it.
+type watchAccess struct {
+	c     *call
+	query tree.Query
+
+	// mu guards the call's permit and the fields below. It is held while Config.Authorize runs.
+	mu sync.Mutex
+	// refused is the first error of check.
+	refused error
+	// panicked is the value with which Config.Authorize has panicked on the timer's goroutine, or nil.
+	panicked any
+}
+
+// check authorizes the caller again, for the query's path and for the other paths that the watch has read.
+func (a *watchAccess) check(reads []tree.Path) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.refused == nil {
+		a.refused = a.c.permit.Renew()
+	}
+	if a.refused == nil && !a.c.rights(Read, nil) {
+		a.refused = a.c.requireReads(append([]tree.Path{a.query.Path()}, reads...))
+	}
+	return a.refused
+}
+
+// refusal returns the error of check without the node's wrapping, or nil.
+func (a *watchAccess) refusal() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.refused
+}
+
+var errAuthorizePanicked = errors.New("panic in Config.Authorize")
+
+// checkIdle is check for the keep-alive timer. A panic there would end the process, so checkIdle keeps it for repanic.
+func (a *watchAccess) checkIdle() (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			a.panicked, err = value, errAuthorizePanicked
+		}
+	}()
+	return a.check(nil)
+}
+
+// repanic continues a panic of checkIdle on the request's goroutine, where the HTTP server recovers from it.
+func (a *watchAccess) repanic() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.panicked != nil {
+		panic(a.panicked)
+	}
+}
