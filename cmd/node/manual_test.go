@@ -35,6 +35,8 @@ var (
 	shownCommand = regexp.MustCompile("(?m)^ *(?:\\w+=\\S+ )?gstate ([^#\\n]*)|`gstate ([^`\\\\]*)")
 	// shellWord matches one argument, which may be quoted.
 	shellWord = regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
+	// shellOperator matches a word that ends the arguments: a redirection or &&.
+	shellOperator = regexp.MustCompile(`^([<>]|&&$)`)
 )
 
 // shownCommands returns the arguments of each call of the program on a page.
@@ -42,6 +44,9 @@ func shownCommands(page string) (calls [][]string) {
 	page = strings.NewReplacer("\\\n", " ", "$PEERS", "a=127.0.0.1:7001").Replace(page)
 	for _, match := range shownCommand.FindAllStringSubmatch(page, -1) {
 		args := shellWord.FindAllString(match[1]+match[2], -1)
+		if end := slices.IndexFunc(args, shellOperator.MatchString); end >= 0 {
+			args = args[:end]
+		}
 		for i, arg := range args {
 			args[i] = strings.Trim(arg, "'")
 		}
