@@ -118,7 +118,7 @@ func (v *view) reaches(other *view, selector string, age int) {
 	v.Helper()
 	var took time.Duration
 	for try := range 5 {
-		v.edit(fmt.Sprintf(`{"anna": {"age": %d}}`, age+try))
+		v.edit("anna", fmt.Sprintf(`{"age": %d}`, age+try))
 		took = other.await(fmt.Sprintf(`document.querySelector('%s').textContent.includes('"age": %d')`, selector, age+try))
 		v.Logf("%v after the write it is on the other page", took.Round(time.Millisecond))
 		if took < time.Second {
@@ -128,14 +128,17 @@ func (v *view) reaches(other *view, selector string, age int) {
 	v.Errorf("the other page shows a write after %v", took)
 }
 
-// edit saves a new value of the item that is shown.
-func (v *view) edit(value string) {
+// edit merges fields into one child of the item that is shown, and saves the item.
+func (v *view) edit(key, fields string) {
 	v.Helper()
 	if v.text(`String(document.querySelector('.edit').open)`) == "false" {
-		v.click(".edit summary")
+		v.expand("edit")
 	}
-	v.click(".edit button:nth-child(2)")
-	v.do(chromedp.SetValue(chromedp.CSS(".edit textarea"), value))
-	v.click(".edit button:nth-child(1)")
-	v.await(`document.querySelector('.edit [role=status]').textContent.startsWith('Saved')`)
+	v.push(".edit", "Reload")
+	v.run(fmt.Sprintf(`{
+		const area = document.querySelector('.edit textarea');
+		area.value = JSON.stringify({ ...JSON.parse(area.value), [%q]: { ...JSON.parse(area.value)[%[1]q], ...%s } });
+	}`, key, fields))
+	v.click(".edit .main")
+	v.see(".edit .outcome", "Saved")
 }

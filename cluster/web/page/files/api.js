@@ -135,11 +135,20 @@ function eventOf(frame) {
   for (const line of frame.split('\n')) {
     const colon = line.indexOf(': ');
     const [name, value] = [line.slice(0, colon), line.slice(colon + 2)];
-    if (name === 'data') event.data = parse(value);
+    if (name === 'data') event.data = eventData(value);
     if (name === 'event') event.type = value;
     if (name === 'id') event.id = value;
   }
   return event;
+}
+
+/** eventData parses the data of an event. A failure is a Problem, so that no caller takes it for a lost connection. */
+function eventData(text) {
+  try {
+    return parse(text);
+  } catch (error) {
+    throw new Problem({ detail: `The response cannot be read: ${error.message}` });
+  }
 }
 
 /** pause waits, for milliseconds or until the signal. */

@@ -43,14 +43,6 @@ export function arrange(parent, elements) {
 /** flash marks what has just changed, for a moment. */
 export const flash = (element) => element.animate({ backgroundColor: ['var(--flash)', 'transparent'] }, 1400);
 
-/** showLines gives an element a text, and marks the lines that the text before did not have. */
-export function showLines(element, text) {
-  if (element.textContent === text) return;
-  const known = new Set(element.textContent.split('\n'));
-  const first = element.textContent === '';
-  element.replaceChildren(...text.split('\n').flatMap((line, i) => [i > 0 && '\n', first || known.has(line) ? line : h('mark', {}, line)]).filter(Boolean));
-}
-
 const numbers = new Intl.NumberFormat('en');
 
 /** count is a number with the noun that it counts. */

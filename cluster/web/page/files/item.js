@@ -1,10 +1,12 @@
 // One item: its value, its metadata, and what has become of it so far.
+import { AddForm } from './add.js';
 import { Problem, get, post } from './api.js';
-import { bytes, count, format, h, set, showLines, write } from './dom.js';
-import { editor } from './edit.js';
+import { bytes, count, format, h, set, write } from './dom.js';
+import { EditForm, discardConfirmed } from './edit.js';
 import { History } from './history.js';
+import { showLines, showValue } from './lines.js';
 import { steady } from './live.js';
-import { pathText, pretty, shownKey, shownPath } from './text.js';
+import { pathText, shownKey, shownPath } from './text.js';
 import { showTTL } from './ttl.js';
 
 // More than this is shown when it is asked for.
@@ -24,29 +26,26 @@ const factsOf = (item, memory) => [item.kind, item.items && count(item.items, 'd
 
 /** Item is the view of the item that was chosen. */
 export class Item {
-  #path = [];
+  #path;
+  /** modified is the revision of the value that is shown. */
   #modified;
   #whole = false;
+  #forms = [];
 
   constructor(element, { go, watch, edit }) {
-    Object.assign(this, { element, go });
+    Object.assign(this, { element, go, edit });
     this.trail = h('nav', { 'aria-label': 'Path' });
     this.facts = h('p', { class: 'facts' });
     this.ttl = h('p', { class: 'ttl' });
     this.value = h('pre', { tabindex: '0', role: 'region', 'aria-label': 'Value' });
-    this.all = h('button', { type: 'button', hidden: true, onclick: () => { this.#whole = true; this.#modified = undefined; this.refresh(); } });
+    this.all = h('button', { type: 'button', hidden: true, onclick: () => this.#showAll() });
     this.history = new History(edit);
     element.append(
       h('h2', { id: 'item-title' }, 'Item'), this.trail, this.facts, this.ttl,
       h('p', { class: 'actions' },
         h('button', { type: 'button', onclick: () => navigator.clipboard?.writeText(shownPath(this.#path)) }, 'Copy path'),
         h('button', { type: 'button', onclick: () => watch(this.#path) }, 'Add to watch list')),
-      this.value, this.all);
-    if (edit) {
-      this.editor = editor(() => ({ path: this.#path, modified: this.#modified, text: this.value.textContent }));
-      element.append(this.editor);
-    }
-    element.append(this.history.element);
+      this.value, this.all, this.history.element);
     this.refresh = steady(() => this.#look().catch((error) => {
       this.#modified = undefined; // so that it is looked at again
       if (error instanceof Problem) write(this.facts, error.message);
@@ -54,23 +53,46 @@ export class Item {
     this.show([]);
   }
 
-  /** show turns to another item. */
+  get path() { return this.#path; }
+
+  /** hasDraft reports whether a form has input that is not saved. */
+  get hasDraft() { return this.#forms.some((form) => form.hasDraft); }
+
+  /** mayShow reports whether the view may turn to a path. If that would drop a draft, it asks the user. */
+  async mayShow(path) {
+    return this.#shows(path) || !this.hasDraft || discardConfirmed(this.#path);
+  }
+
+  #shows(path) { return this.#path !== undefined && pathText(path) === pathText(this.#path); }
+
+  /** show turns to an item, and drops the drafts for any other. */
   show(path) {
+    if (this.#shows(path)) return this.refresh();
     this.#path = path;
     this.#modified = undefined;
     this.#whole = false;
-    if (this.editor) this.editor.open = false; // what it has is of another item
+    for (const form of this.#forms) form.element.remove();
+    this.#forms = this.edit ? [new AddForm(path), new EditForm(path)] : [];
+    this.all.after(...this.#forms.map((form) => form.element));
+    set(this.all, 'hidden', true);
     const step = (keys, text) => h('button', { type: 'button', onclick: () => this.go(keys) }, text);
     this.trail.replaceChildren(step([], 'root'), ...path.map((key, i) => step(path.slice(0, i + 1), shownKey(key))));
-    write(this.value, '');
+    this.value.replaceChildren();
     showTTL(this.ttl, undefined);
     this.history.show(path);
     return this.refresh();
   }
 
+  #showAll() {
+    this.#whole = true;
+    this.#modified = undefined;
+    this.value.replaceChildren(); // otherwise every line would be marked as new
+    this.refresh();
+  }
+
   async #look() {
     const path = this.#path;
-    const { exists, item } = await get('v1/children', { path: pathText(path), limit: 0 });
+    const { revision, exists, item } = await get('v1/children', { path: pathText(path), limit: 0 });
     const memory = exists && await storedMemory(path, item);
     if (path !== this.#path) return;
     showTTL(this.ttl, item);
@@ -79,15 +101,21 @@ export class Item {
     if (item?.modified !== this.#modified) this.history.changed();
     this.#modified = item?.modified;
     set(this.element, 'data-gone', !exists);
-    if (!exists) {
-      write(this.facts, 'This item does not exist.');
-      write(this.value, '');
-      return;
-    }
-    const large = (item.items > shown || (item.items > 0 && item.memory > shownMemory)) && !this.#whole;
+    const large = exists && (item.items > shown || (item.items > 0 && item.memory > shownMemory)) && !this.#whole;
     set(this.all, 'hidden', !large);
-    write(this.all, `Show all ${format(item.items)} items`);
-    const value = large ? 'This item is large. Expand it in the tree to browse it.' : pretty((await post('v1/query', `{"path":${JSON.stringify(path)}}`)).result);
-    if (path === this.#path) showLines(this.value, value);
+    if (large) write(this.all, `Show all ${format(item.items)} items`);
+    if (!exists) write(this.facts, 'This item does not exist.');
+    const read = exists && !large ? await post('v1/query', JSON.stringify({ path })) : { revision };
+    if (path !== this.#path) return;
+    // The revision is that of the value, so that a save cannot overwrite a change that the user has not seen.
+    const state = { kind: item?.kind, items: item?.items, revision: read.revision, value: read.exists ? read.result : undefined };
+    try {
+      if (read.exists) showValue(this.value, state.value);
+      else if (large) showLines(this.value, 'This item is large. Expand it in the tree to browse it.');
+      else this.value.replaceChildren();
+    } catch (error) {
+      showLines(this.value, `The value cannot be shown: ${error.message}`); // it is not read again until it changes
+    }
+    for (const form of this.#forms) form.update(state);
   }
 }

@@ -24,9 +24,11 @@ const config = await (await fetch('page/config.json')).json();
 const element = (id) => document.getElementById(id);
 if (config.nodes.length) through(config.nodes[0].url);
 
-const tree = new Tree(element('tree'), (path) => {
+const tree = new Tree(element('tree'), async (path) => {
+  if (!await item.mayShow(path)) return false;
   pushPath(path);
   item.show(path);
+  return true;
 });
 let confined = false; // to a part of the state
 
@@ -40,8 +42,9 @@ function show(path) {
   return tree.reveal(path);
 }
 
-/** go selects an item and records it in the browser's history. */
-function go(path) {
+/** go selects an item and records it in the browser's history, unless the user prefers to keep a draft. */
+async function go(path) {
+  if (!await item.mayShow(path)) return;
   pushPath(path);
   showView();
   return show(path);
@@ -55,7 +58,7 @@ element('rank').addEventListener('click', ({ target }) => {
   set(target, 'aria-pressed', String(tree.ranked));
 });
 
-const recipes = new Recipes({ edit: config.edit, browse: go, narrowed: (path) => confined && path.length && show(path) });
+const recipes = new Recipes({ edit: config.edit, browse: go, narrowed });
 const inRecipes = () => inURL('view') === 'recipes';
 const views = choices('View', [['', 'Overview'], ['recipes', 'Recipes']], (view) => {
   pushURL({ view });
@@ -63,6 +66,11 @@ const views = choices('View', [['', 'Overview'], ['recipes', 'Recipes']], (view)
   refreshOverview();
 });
 element('where').before(views);
+
+/** narrowed follows the filter of the recipes, for a user who may read only a subtree. */
+async function narrowed(path) {
+  if (confined && path.length && await item.mayShow(path)) show(path);
+}
 
 /** showView shows the view that the URL selects. */
 function showView() {
@@ -78,16 +86,19 @@ function refreshOverview() {
 }
 
 /** showURL shows all that the URL selects. A user who may read only a subtree starts at any path that the URL names. */
-function showURL() {
-  const path = pathInURL();
-  show(confined && !path.length ? parsePath(inURL('below') || inURL('recipe')) ?? [] : path);
+async function showURL() {
+  const named = pathInURL();
+  const path = confined && !named.length ? parsePath(inURL('below') || inURL('recipe')) ?? [] : named;
+  if (await item.mayShow(path)) show(path);
+  else pushPath(item.path); // the browser has already changed the URL
   showView();
+  refreshOverview();
 }
 
 onChange(refreshOverview);
-addEventListener('popstate', () => {
-  showURL();
-  refreshOverview();
+addEventListener('popstate', showURL);
+addEventListener('beforeunload', (event) => {
+  if (item.hasDraft) event.preventDefault();
 });
 document.addEventListener('keydown', (event) => {
   if (event.key !== '/' || event.target.closest('input, textarea')) return;

@@ -1,7 +1,7 @@
 // A query whose result is watched: one stream, which tells each new result.
 import { Problem, pauseToReconnect, stream, visibleAgain } from './api.js';
-import { set, showLines, write } from './dom.js';
-import { pretty } from './text.js';
+import { set, write } from './dom.js';
+import { showLines, showValue } from './lines.js';
 
 const section = document.getElementById('query');
 const [note, result] = [section.querySelector('.note'), section.querySelector('pre')];
@@ -28,10 +28,7 @@ async function watch(text) {
     await visibleAgain();
     try {
       for await (const { data } of stream({ [json.test(text) ? 'query' : 'text']: text, pace: '200ms' }, signal)) {
-        const lines = data.exists ? pretty(data.result) : 'no result';
-        set(result, 'hidden', false);
-        showLines(result, lines);
-        write(note, `Revision ${data.revision}${data.reasons ? ', cause: ' + data.reasons.join(', ') : ''}`);
+        if (!show(data)) return; // the same result would fail again
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -41,4 +38,19 @@ async function watch(text) {
     }
     await pauseToReconnect(signal);
   }
+}
+
+/** show displays the data of an event, and returns whether it could. */
+function show({ exists, result: value, revision, reasons }) {
+  try {
+    if (exists) showValue(result, value);
+    else showLines(result, 'no result');
+  } catch (error) {
+    set(result, 'hidden', true);
+    write(note, `The result cannot be shown: ${error.message}. Narrow the query, for example with a limit.`);
+    return false;
+  }
+  set(result, 'hidden', false);
+  write(note, `Revision ${revision}${reasons ? ', cause: ' + reasons.join(', ') : ''}`);
+  return true;
 }

@@ -3,8 +3,8 @@
 // What a reader would not see, or would see in the wrong place.
 const hidden = /[\p{C}\p{Zl}\p{Zp}]/gu;
 
-/** visible writes characters that nobody sees as JSON escapes them. */
-export const visible = (text, keep = '') => text.replace(hidden, (c) => (c === keep ? c : escaped(c)));
+/** visible writes characters that nobody sees as JSON escapes them, except those in keep. */
+export const visible = (text, keep = '') => text.replace(hidden, (c) => (keep.includes(c) ? c : escaped(c)));
 
 const escaped = (c) => Array.from({ length: c.length }, (_, i) => '\\u' + c.charCodeAt(i).toString(16).padStart(4, '0')).join('');
 
@@ -20,6 +20,9 @@ export const parse = (text) => JSON.parse(text, (_, value, context) =>
 
 /** pretty is a value as JSON, a line for each leaf. */
 export const pretty = (value) => visible(JSON.stringify(value, null, 2), '\n');
+
+/** hasLines reports whether a value is a string of several lines. */
+export const hasLines = (value) => typeof value === 'string' && value.includes('\n');
 
 /** brief is a value on one line. */
 export const brief = (value) => visible(JSON.stringify(value));

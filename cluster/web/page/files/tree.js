@@ -15,23 +15,37 @@ class Branch {
   count = page;
   total = 0;
   rows = new Map();
+  /** moves counts the moves of the window, so that a response for an earlier position is not shown. */
+  #moves = 0;
 
   constructor(tree, path, list) {
     Object.assign(this, { tree, path, list });
-    this.earlier = this.#more(() => this.move(-page));
-    this.later = this.#more(() => this.move(page));
+    this.earlier = this.#more(-page);
+    this.later = this.#more(page);
     list.append(this.earlier, this.later);
   }
 
-  /** refresh shows what is there now, here and in what is open beneath. from is a key to begin with. */
-  async refresh(from) {
-    const anchor = from ?? (this.offset > 0 ? this.list.querySelector('[data-key]')?.dataset.key : undefined);
+  /** refresh shows what is there now, here and in what is open beneath. */
+  async refresh() {
+    const moves = this.#moves;
+    const anchor = this.offset > 0 ? this.list.querySelector('[data-key]')?.dataset.key : undefined;
     const at = anchor === undefined ? { offset: this.offset } : { from: anchor };
     const { ranked } = this.tree;
     const answer = await (ranked ? largest(this.path, this.count) : get('v1/children', { path: pathText(this.path), limit: this.count, ...at }));
     if (ranked !== this.tree.ranked) return;
-    const changed = this.#show(answer);
+    if (moves !== this.#moves) return this.refresh();
+    // A list that the user has just opened or ranked may displace the selected row. Other clients' writes may not.
+    const live = this.rows.size > 0 && !ranked && !this.ranked;
+    const changed = this.#showAround(live ? this.tree.selectedInSight() : undefined, answer);
     await Promise.all(changed.map((row) => row.branch?.refresh()));
+  }
+
+  /** showAround is like show, and keeps the element anchor, if there is one, where it is on the screen. */
+  #showAround(anchor, answer) {
+    const before = anchor?.getBoundingClientRect().top;
+    const changed = this.#show(answer);
+    if (anchor?.isConnected) this.tree.element.scrollTop += anchor.getBoundingClientRect().top - before;
+    return changed;
   }
 
   #show({ item, offset, children }) {
@@ -66,10 +80,12 @@ class Branch {
     this.rows.delete(key);
   }
 
-  #more(load) {
+  #more(by) {
+    const load = () => this.move(by);
     const element = h('li', { role: 'treeitem', tabindex: '-1', class: 'more', hidden: true, onclick: (event) => { event.stopPropagation(); load(); } });
     this.tree.sight.observe(element);
     element.load = load;
+    element.seen = () => this.move(by, () => !this.tree.wouldDisplace(element, by));
     return element;
   }
 
@@ -82,21 +98,23 @@ class Branch {
     if (n > 0) this.tree.sight.observe(element);
   }
 
-  /** move lets the window grow to one side, and at its greatest size go there. What is in sight stays where it is. */
-  async move(by) {
-    if (this.moving) return;
+  /**
+   * move lets the window grow to one side, and at its greatest size go there. The rows that it has stay where they are.
+   * It does nothing unless allowed returns true, both before and after the request.
+   */
+  async move(by, allowed = () => true) {
+    if (this.moving || !allowed()) return;
     if (this.tree.ranked) return this.#grow();
     this.moving = true;
+    const moves = this.#moves;
     const grown = Math.min(this.count + page, most);
     const offset = by < 0 ? Math.max(0, this.offset + by) : this.offset + this.count + page - grown;
     const answer = await get('v1/children', { path: pathText(this.path), offset, limit: grown }).finally(() => { this.moving = false; });
-    if (this.tree.ranked) return;
+    if (this.tree.ranked || moves !== this.#moves || !allowed()) return;
     const rows = this.list.querySelectorAll(':scope > [data-key]');
-    const anchor = rows[by < 0 ? 0 : rows.length - 1];
-    const before = anchor?.getBoundingClientRect().top;
+    this.#moves++;
     this.count = grown;
-    this.#show(answer);
-    if (anchor) this.tree.element.scrollTop += anchor.getBoundingClientRect().top - before;
+    this.#showAround(rows[by < 0 ? 0 : rows.length - 1], answer);
   }
 
   /** grow lists more of the largest children. A ranking has no offsets, so its window cannot slide. */
@@ -110,8 +128,15 @@ class Branch {
   /** around brings a child into the window, with some before it. */
   async around(key) {
     if (this.rows.has(key)) return;
-    await this.refresh(key);
-    if (this.offset > 0) await this.move(-page);
+    if (this.tree.ranked) return this.refresh();
+    const path = pathText(this.path);
+    const { offset } = await get('v1/children', { path, from: key, limit: 0 });
+    const limit = offset < page ? this.count : Math.max(this.count, 2 * page);
+    const answer = await get('v1/children', { path, offset: Math.max(0, offset - page), limit });
+    if (this.tree.ranked) return;
+    this.#moves++;
+    this.count = limit;
+    await Promise.all(this.#show(answer).map((row) => row.branch?.refresh()));
   }
 }
 
@@ -181,13 +206,15 @@ export function summary(entry) {
   return entry.kind === 'array' ? `array of ${format(entry.length)}` : count(entry.length, 'item');
 }
 
-/** Tree is the whole view. select is called with the path of the item that the user chooses. */
+/** Tree is the whole view. select is called with the path of the item that the user chooses, and resolves to whether it accepts the choice. */
 export class Tree {
   ranked = false;
+  /** jumps is the number of calls of reveal in progress. */
+  #jumps = 0;
 
   constructor(element, select) {
     Object.assign(this, { element, select });
-    this.sight = new IntersectionObserver((seen) => seen.forEach(({ target, isIntersecting }) => isIntersecting && target.load()),
+    this.sight = new IntersectionObserver((seen) => seen.forEach(({ target, isIntersecting }) => isIntersecting && target.seen()),
       { root: element, rootMargin: '200px' });
     this.base([]);
     this.refresh = steady(async () => {
@@ -219,7 +246,8 @@ export class Tree {
   reveal(path) {
     this.wanted = path;
     this.#mark(undefined);
-    const done = Promise.resolve(this.revealing).then(() => this.#expand(path));
+    this.#jumps++;
+    const done = Promise.resolve(this.revealing).then(() => this.#expand(path)).finally(() => this.#jumps--);
     this.revealing = done.catch(() => {});
     return done;
   }
@@ -240,11 +268,28 @@ export class Tree {
     this.#mark(row?.element);
   }
 
-  #choose(element) {
-    if (!element?.row) return;
+  /** selectedInSight returns the line of the selected row, unless it is scrolled out of the tree's box. */
+  selectedInSight() {
+    const line = this.element.querySelector('[aria-selected]')?.row.line;
+    if (!line) return undefined;
+    const [{ top, bottom }, box] = [line.getBoundingClientRect(), this.element.getBoundingClientRect()];
+    return bottom > box.top && top < box.bottom ? line : undefined;
+  }
+
+  /**
+   * wouldDisplace reports whether loading rows at one end of a list could push the selected row out of sight. New rows push away
+   * what lies beyond that end: the rows below it if by is positive, and otherwise the rows above it.
+   */
+  wouldDisplace(end, by) {
+    if (this.#jumps > 0) return true;
+    const line = this.selectedInSight();
+    return !!line && !!(end.compareDocumentPosition(line) & (by > 0 ? Node.DOCUMENT_POSITION_FOLLOWING : Node.DOCUMENT_POSITION_PRECEDING));
+  }
+
+  async #choose(element) {
+    if (!element?.row || !await this.select(element.row.path)) return;
     this.wanted = element.row.path;
     this.#mark(element);
-    this.select(element.row.path);
   }
 
   #mark(element) {
