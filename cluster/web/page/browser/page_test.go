@@ -139,6 +139,6 @@ func (v *view) edit(key, fields string) {
 		const area = document.querySelector('.edit textarea');
 		area.value = JSON.stringify({ ...JSON.parse(area.value), [%q]: { ...JSON.parse(area.value)[%[1]q], ...%s } });
 	}`, key, fields))
-	v.click(".edit .main")
+	v.push(".edit", "Save") // a click could miss, because the value above the form changes its height
 	v.see(".edit .outcome", "Saved")
 }

@@ -35,6 +35,7 @@ export class EditForm {
 
   /** update takes the item's latest state. A value that is already in the field stays. */
   update(state) {
+    if (state.revision < this.#latest?.revision) return; // it was read before the last save
     this.#latest = state;
     set(this.element, 'hidden', !this.path.length || (!state.kind && !this.element.open && !this.hasDraft)); // the root cannot be replaced
     if (this.element.open && this.#json === undefined) this.#load(state);
@@ -69,8 +70,9 @@ export class EditForm {
     if (removed.length && !await removalConfirmed(this.path, removed)) return;
     const response = await this.submitter.send({ operation: 'replace', path: this.path, json, since: base.revision });
     if (!response) return;
-    this.#base = { revision: response.revision, value };
+    this.#base = { ...base, revision: response.revision, value };
     this.#json = json;
+    this.update(this.#base); // a reload must not bring back the previous value
     this.submitter.say('good', `Saved at revision ${response.revision}.`);
   }
 

@@ -1,7 +1,7 @@
 // The writes of the forms that edit and add items.
 import { Problem, post } from './api.js';
 import { h, set, write } from './dom.js';
-import { visible } from './text.js';
+import { parse, visible } from './text.js';
 
 /** Submitter sends the transactions of one form, one at a time. Its element shows their outcome. */
 export class Submitter {
@@ -16,7 +16,7 @@ export class Submitter {
   /** parse returns the value of a JSON text. Otherwise it says what is wrong, and returns undefined. */
   parse(json) {
     try {
-      return JSON.parse(json);
+      return parse(json);
     } catch (error) {
       this.say('bad', `The value is not valid JSON: ${error.message}`);
       return undefined;
