@@ -13,9 +13,10 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// credentialsTimeout limits one retrieval of a role's credentials. It is shorter than the time after
-// which a backup.Archive blames the store for a lack of progress.
-const credentialsTimeout = 20 * time.Second
+// credentialsTimeout limits one retrieval of a role's credentials. It is longer than the minute for
+// which the transport awaits a response's header, so that a slow endpoint still works. It is shorter than
+// the 2 minutes after which a backup.Archive blames the store for a lack of progress.
+const credentialsTimeout = 90 * time.Second
 
 var errCredentialsTimeout = fmt.Errorf("no complete response within %v", credentialsTimeout)
 

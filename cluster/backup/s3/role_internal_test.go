@@ -40,9 +40,26 @@ func TestCredentialsEndpointThatHangsIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		_, err := retrieveFrom(t, "", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-		const want = "credentials endpoint 127.0.0.1: no complete response within 20s"
+		const want = "credentials endpoint 127.0.0.1: no complete response within 1m30s"
 		if err == nil || !strings.HasSuffix(err.Error(), want) || time.Since(began) != credentialsTimeout {
 			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+// The transport waits a minute for a response, and an endpoint that needs most of it still works.
+func TestSlowCredentialsEndpointIsAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		value, err := retrieveFrom(t, "", func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == credentials.DefaultIAMSecurityCredsPath+"backups" {
+				time.Sleep(59 * time.Second)
+				fmt.Fprint(w, `{"Code": "Success", "AccessKeyId": "id", "SecretAccessKey": "secret"}`)
+			} else {
+				fmt.Fprint(w, "backups") // the session token and the role's name
+			}
+		})
+		if err != nil || value.AccessKeyID != "id" {
+			t.Errorf("key %q, %v", value.AccessKeyID, err)
 		}
 	})
 }
@@ -57,7 +74,6 @@ func TestInstanceWithoutASessionTokenGetsCredentials(t *testing.T) {
 			case credentials.DefaultIAMSecurityCredsPath:
 				fmt.Fprint(w, "backups")
 			default:
-				time.Sleep(credentialsTimeout - 2*time.Second)
 				fmt.Fprint(w, `{"Code": "Success", "AccessKeyId": "id", "SecretAccessKey": "secret"}`)
 			}
 		})

@@ -92,8 +92,8 @@ func (s *Store) resolve(dir string) (prefix string, ok bool) {
 // A line ending after a variable's value is ignored.
 // Errors never quote the URL, which may hold a secret by mistake.
 //
-// A role's credentials are retrieved when an operation needs them, as the process's own environment
-// directs. That ends with the operation's context, or fails after 20 s.
+// A role's credentials are retrieved when an operation needs them. The process's environment, not getenv,
+// selects the credentials endpoint. The retrieval ends with the operation's context, and takes at most 90 s.
 func Open(location string, getenv func(string) string) (*Store, error) {
 	env := func(name string) string { return strings.TrimRight(getenv(name), "\r\n") }
 	u, err := url.Parse(location)
