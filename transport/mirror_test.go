@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"testing"
 
 	"example.com/gstate/transport/certs"
@@ -85,7 +86,7 @@ func TestMirrorCertificateOpensOnlyMirrorConnections(t *testing.T) {
 		t.Error(err)
 	}
 	for _, name := range []certs.Name{certs.Member("b"), certs.Client("b")} {
-		if _, err := OpenMirror(MirrorConfig{ID: "b", Cluster: "c", Network: as(name)}); !errors.Is(err, ErrConfig) {
+		if _, err := OpenMirror(MirrorConfig{ID: "b", Cluster: "c", Network: as(name)}); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "gstate://mirror/NAME") {
 			t.Errorf("%v opens a mirror: %v", name, err)
 		}
 		m, _ := OpenMirror(MirrorConfig{ID: "b", Cluster: "c", Token: "token"})

@@ -3,7 +3,9 @@
 package nodeflags
 
 import (
+	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -161,8 +163,8 @@ func (c *Node) Connect(logger hclog.Logger) error {
 		return err
 	}
 	leaf := dir.Credentials().Certificate.Leaf
-	if names := certs.Names(leaf); !slices.ContainsFunc(names, func(name certs.Name) bool { return name.Role == c.Role() }) {
-		return fmt.Errorf("the certificate was issued for %q, not for a %s", names, c.Role())
+	if err := c.checkRole(leaf); err != nil {
+		return err
 	}
 	if end := dir.Credentials().Expires(); time.Until(end) < certExpiryWarning {
 		advice := "certificate must be renewed: peers reject an expired certificate"
@@ -173,6 +175,20 @@ func (c *Node) Connect(logger hclog.Logger) error {
 	}
 	c.Config.Network = transport.TLS{Credentials: dir.Credentials}
 	return nil
+}
+
+// checkRole returns an error unless leaf has an identity with the node's role.
+func (c *Node) checkRole(leaf *x509.Certificate) error {
+	names := certs.Names(leaf)
+	switch {
+	case slices.ContainsFunc(names, func(name certs.Name) bool { return name.Role == c.Role() }):
+		return nil
+	case len(names) > 0:
+		return fmt.Errorf("the certificate was issued for %q, not for a %s", names, c.Role())
+	case c.Config.Mirror:
+		return certs.Mirror("NAME").Confirm(leaf) // the name need not be the mirror's ID
+	}
+	return certs.Member(cmp.Or(c.Config.ID, "ID")).Confirm(leaf)
 }
 
 // HTTPS returns the TLS configuration with which a node that has config serves HTTP, or nil if it has no certificate.
