@@ -2,7 +2,9 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -92,6 +94,16 @@ func TestRefusalOfAPodsTokenHasItsStatusAndReason(t *testing.T) {
 		http.Error(w, "<Error><Code>AccessDenied</Code><Message>not authorized</Message></Error>", http.StatusForbidden)
 	})
 	if err == nil || !strings.HasSuffix(err.Error(), "credentials endpoint 127.0.0.1: 403 Forbidden: not authorized") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// Unlike the error for a container's token file, this one matches fs.ErrNotExist in minio-go.
+func TestMissingTokenFileOfAPodIsNotAMissingObject(t *testing.T) {
+	_, err := retrieveFrom(t, filepath.Join(t.TempDir(), "token"), func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("unexpected request: %s", r.URL)
+	})
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("got %v", err)
 	}
 }
