@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/internal/descriptors"
 	"example.com/gstate/internal/longpoll"
 	"example.com/gstate/tree"
 )
@@ -302,6 +303,10 @@ const maxIdle = 45 * time.Second
 func (f *feed) follow(first listing) error {
 	if err := web.CheckStreaming(f.call.w); err != nil && f.options.feed == "continuous" {
 		return err
+	}
+	if !descriptors.MayWait(f.call.r.Context(), len(f.handler.feeds)) {
+		f.call.w.Header().Set("Connection", "close")
+		return &couchError{http.StatusTooManyRequests, "too_many_requests", descriptors.WaitReason}
 	}
 	select {
 	case f.handler.feeds <- struct{}{}:

@@ -70,6 +70,8 @@ type Config struct {
 	Authorize func(r *http.Request) (web.Rights, error)
 	// MaxFeeds limits the number of longpoll and continuous feeds waiting on this
 	// handler. Further feeds get status 429. Zero or less means [DefaultMaxFeeds].
+	// Under package service, a feed can also get that status when the process is
+	// running out of file descriptors.
 	MaxFeeds int
 }
 

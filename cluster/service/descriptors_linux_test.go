@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -36,9 +37,10 @@ func TestLastDescriptorsServeTheServiceAndOnlyAFewWatches(t *testing.T) {
 				done <- err
 				t.Fatal(err)
 			}
-			expect := func(method, path string, want int) {
+			expect := func(method, path, body string, want int) {
 				t.Helper()
-				request, _ := http.NewRequestWithContext(ctx, method, "http://"+listener.Addr().String()+path, nil)
+				request, _ := http.NewRequestWithContext(ctx, method, "http://"+listener.Addr().String()+path, strings.NewReader(body))
+				request.Header.Set("Content-Type", "application/json")
 				response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
 				if err != nil {
 					t.Fatal(err)
@@ -49,15 +51,18 @@ func TestLastDescriptorsServeTheServiceAndOnlyAFewWatches(t *testing.T) {
 				}
 			}
 			release := descriptorstest.Leave(t, 80)
-			expect("GET", "/own", 200)
-			expect("GET", "/healthz", 200)
+			expect("GET", "/own", "", 200)
+			expect("GET", "/healthz", "", 200)
 			for range 16 {
-				expect("GET", "/admin/v1/watch?path=", 200)
+				expect("GET", "/admin/v1/watch?path=", "", 200)
 			}
-			expect("GET", "/admin/v1/watch?path=", 429)
-			expect("POST", "/admin/v1/queue/take", 429)
+			expect("GET", "/admin/v1/watch?path=", "", 429)
+			expect("GET", "/admin/metrics", "", 200)
+			expect("POST", "/admin/v1/queue/put", `{"path":"jobs","value":1}`, 200)
+			expect("POST", "/admin/v1/queue/take", `{"path":"jobs"}`, 200) // it need not wait
+			expect("GET", "/own", "", 200)
 			release()
-			expect("GET", "/admin/v1/watch?path=", 200)
+			expect("GET", "/admin/v1/watch?path=", "", 200)
 		})
 	}
 }

@@ -25,7 +25,7 @@ const (
 	Read = "read"
 	// IdempotencyKey is in an error with the code "level" if the write would succeed without its key.
 	IdempotencyKey = "Idempotency-Key"
-	// Descriptors is in descriptors.Reason, and thus in the error "busy" of a request that was not allowed to wait.
+	// Descriptors is in descriptors.WaitReason, and thus in the error "busy" of a request that was not allowed to wait.
 	Descriptors = "running out of file descriptors"
 	// DiskFull and CatchingUp are in the reason that a node is not ready. The web UI has copies in diagnose.js.
 	DiskFull, CatchingUp = "disk is full", "catching up"

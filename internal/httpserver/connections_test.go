@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"example.com/gstate/internal/descriptors"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/transport/memnet"
 )
@@ -58,7 +59,7 @@ func probeBeside(t *testing.T, sent string, other int) {
 			<-release
 		}
 	})}
-	limiter := limitConnections(server, 16)
+	limiter := new(Ports).limitConnections(server, 16)
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return network.Host("client").Dial(ctx, "server:80")
 	}
@@ -99,9 +100,9 @@ func probeBeside(t *testing.T, sent string, other int) {
 	_ = server.Close()
 	running.Wait()
 	time.Sleep(time.Second) // a server lingers on connections that it has closed
-	limiter.mu.Lock()
-	defer limiter.mu.Unlock()
-	if open, waiting := len(limiter.mu.open), len(limiter.mu.waiting); open != 0 || waiting != 0 {
+	limiter.ports.mu.Lock()
+	defer limiter.ports.mu.Unlock()
+	if open, waiting := len(limiter.open), len(limiter.waiting); open != 0 || waiting != 0 {
 		t.Errorf("%d connections are counted after the end, %d of them waiting", open, waiting)
 	}
 }
@@ -159,7 +160,7 @@ func TestHTTP2RequestsCountLikeConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release })}
-		limitConnections(server, 16)
+		new(Ports).limitConnections(server, 16)
 		conn, _ := net.Pipe()
 		var rejected atomic.Int32
 		for range 20 {
@@ -176,6 +177,61 @@ func TestHTTP2RequestsCountLikeConnections(t *testing.T) {
 			t.Errorf("%d of 20 requests were rejected, want 8", rejected.Load())
 		}
 	})
+}
+
+func TestWaitsAreRefusedBeforeReadsAtEveryLimit(t *testing.T) {
+	for limit, want := range map[int]int{8: 5, 16: 11, 100: 69, shares.MinConnections: 1056} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newTestPorts(t, nil, limit)[0]
+			for range limit {
+				p.send("GET /wait")
+			}
+			if got := int(p.waits.Load()); got != want {
+				t.Errorf("%d requests wait on %d connections, want %d", got, limit, want)
+			}
+			p.expect("GET /", http.StatusOK)
+			p.expect("PUT /", http.StatusOK)
+		})
+	}
+}
+
+func TestOnlyRequestsThatStillWaitCountAsWaiters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestPorts(t, nil, 32)[0]
+		for range 50 {
+			c := p.dial()
+			go statusOf(c, "GET /wait")
+			synctest.Wait()
+			c.Close()
+			synctest.Wait()
+		}
+		p.send("PUT /slow")
+		p.send("PUT /slow")
+		for range 30 {
+			p.send("GET /wait")
+		}
+		if got := p.waits.Load(); got != 22 {
+			t.Errorf("%d requests wait, want 22", got)
+		}
+	})
+}
+
+func TestOneKindOfWaiterLeavesAFewPlacesToAnother(t *testing.T) {
+	for limit, want := range map[int]int{16: 0, 256: 4, shares.MinConnections: 16} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newTestPorts(t, nil, limit)[0]
+			for range limit * 3 / 4 {
+				p.send("GET /wait")
+			}
+			for range 20 {
+				p.send("GET /watch")
+			}
+			if got := int(p.watches.Load()); got != min(want, descriptors.Few()) {
+				t.Errorf("%d watches are open on %d connections, want %d", got, limit, want)
+			}
+			p.expect("GET /", http.StatusOK)
+		})
+	}
 }
 
 func serverFor(handler http.Handler) *http.Server {

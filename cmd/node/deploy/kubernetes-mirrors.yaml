@@ -116,7 +116,7 @@ spec:
           livenessProbe:
             httpGet: { path: /healthz/node, port: http, scheme: HTTPS }
             periodSeconds: 10
-            timeoutSeconds: 10 # a node that is short of descriptors queues new connections
+            timeoutSeconds: 10 # a node that is only overloaded must not be restarted
             failureThreshold: 6
           # Succeeds while the mirror follows a ready member. The threshold outlasts
           # an election or a move to another member.

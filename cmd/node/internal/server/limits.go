@@ -47,6 +47,6 @@ func (f limitFlags) connectionLimit(config cluster.Config) int {
 	if f.connections != 0 {
 		return f.connections
 	}
-	// Reads may take three quarters of the connections, so other reads still pass beside all watches.
+	// Requests that wait may take 11/16 of the connections, so all watches fit.
 	return max(httpserver.Connections(config), f.watches+f.watches/2)
 }

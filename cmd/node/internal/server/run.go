@@ -106,13 +106,14 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	}
 	forPages := security
 	forPages.origins = config.origins // the CouchDB port has no CORS
-	server, middleware := newServer(forPages, config.limits.connectionLimit(config.Config), logger.Named("http"))
+	ports := new(httpserver.Ports)
+	server, middleware := newServer(ports, forPages, config.limits.connectionLimit(config.Config), logger.Named("http"))
 	couchAPI := newCouchPort(security, config)
 	err = service.Run(ctx, config.Config, service.Options{
 		Server: server, Listener: listeners[0], Middleware: middleware, DrainDelay: -1, ShutdownTimeout: ShutdownTimeout,
 		Starting: func(s *service.Service) error {
 			if config.couch != "" {
-				server, middleware := newServer(security, httpserver.Connections(config.Config), logger.Named("couch"))
+				server, middleware := newServer(ports, security, httpserver.Connections(config.Config), logger.Named("couch"))
 				server.Handler = middleware(couchAPI)
 				s.Serve(listeners[1], httpserver.NewPort(server))
 			}
@@ -140,10 +141,10 @@ func (c *runConfig) admin(authorize func(*http.Request) (web.Rights, error)) ser
 	return service.Admin{Authorize: authorize, Page: c.page, CORSOrigins: c.origins, MaxWatches: c.limits.watches, MaxQueryWork: c.limits.queryWork}
 }
 
-// newServer returns an HTTP server for a node, and the middleware that must wrap its handler before it
+// newServer returns an HTTP server for one of the ports of a node, and the middleware that must wrap its handler before it
 // serves.
-func newServer(security securityConfig, connections int, logger hclog.Logger) (*http.Server, func(http.Handler) http.Handler) {
-	server, limit := httpserver.NewAPI(connections, logger)
+func newServer(ports *httpserver.Ports, security securityConfig, connections int, logger hclog.Logger) (*http.Server, func(http.Handler) http.Handler) {
+	server, limit := ports.NewAPI(connections, logger)
 	server.TLSConfig = security.https
 	return server, func(handler http.Handler) http.Handler {
 		// This comes outermost, so that a page can also read the rejections of the limiter and of a starting node.

@@ -69,7 +69,7 @@ func TestCouchRequestsWaitBrieflyForTheNodeToOpen(t *testing.T) {
 
 // serverFor returns the server that serve builds around handler.
 func serverFor(handler http.Handler, security securityConfig, connections int, logger hclog.Logger) *http.Server {
-	server, middleware := newServer(security, connections, logger)
+	server, middleware := newServer(new(httpserver.Ports), security, connections, logger)
 	server.Handler = middleware(handler)
 	return server
 }
