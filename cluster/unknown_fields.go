@@ -8,8 +8,9 @@ import (
 )
 
 // warnOfGuess logs a warning if a merge through reader had to guess. A node logs it once for each T.
+// n is nil for a handle that is used only in transactions, which then logs nothing.
 func warnOfGuess[T any](n *Node, reader *preserve.Reader[T], path tree.Path) {
-	if !reader.Guessed() {
+	if n == nil || !reader.Guessed() {
 		return
 	}
 	typ := reflect.TypeFor[T]()

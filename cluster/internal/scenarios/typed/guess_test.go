@@ -60,3 +60,21 @@ func TestAGuessAboutUnknownFieldsIsLoggedOnceForEachType(t *testing.T) {
 		})
 	}
 }
+
+// UpdateIn needs only its transaction, so a program may use a handle without a node.
+func TestAGuessDoesNotCrashAHandleWithoutANode(t *testing.T) {
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+		node, path := v.Node(v.Leader()), tree.Path{"list"}
+		scenarios.Must(node.Put(t.Context(), path, []map[string]any{{"title": "t", "points": 9, "owner": "anna"}}))
+		scenarios.Must(node.Transact(t.Context(), func(tx *cluster.Tx) error {
+			return cluster.NewRef[[]cardV4](nil, path).UpdateIn(tx, func(cards []cardV4) ([]cardV4, error) {
+				cards[0].Title = "renamed"
+				return cards, nil
+			})
+		}))
+		item, _ := node.Tree().Get(path)
+		if got, want := item.Value().String(), `[{"owner":"anna","points":9,"title":"renamed"}]`; got != want {
+			t.Errorf("the list is %s, want %s", got, want)
+		}
+	})
+}
