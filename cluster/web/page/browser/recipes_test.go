@@ -193,14 +193,21 @@ func TestUnmeasuredQueueKeepsItsRow(t *testing.T) {
 func TestStuckEntriesAreShownAsText(t *testing.T) {
 	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})
 	apps := cluster.NewMap[string](node, tree.Path{"apps"})
-	must(apps.Put(t.Context(), hostile, ""))
+	must(apps.Put(t.Context(), hostile, "invalid"))
+	must(apps.Put(t.Context(), "shop", ""))
 	reconciler := must(recipe.NewReconciler(node, tree.Path{"deployer"}, apps, recipe.ReconcilerConfig{}))
 	background(t, func(ctx context.Context) {
-		_ = reconciler.Run(ctx, "w", func(context.Context, *recipe.Reconciliation[string]) error { return recipe.GiveUp(nil) })
+		_ = reconciler.Run(ctx, "w", func(_ context.Context, app *recipe.Reconciliation[string]) error {
+			if app.Value == "invalid" {
+				return recipe.GiveUp(nil)
+			}
+			return errors.New("refused")
+		})
 	})
 	v := openWindow(t, browser, serveWritable(t, node)+"#view=recipes")
 	v.push("#listing", "deployer")
-	v.see("#recipe tr", hostileShown, "failing")
+	v.see("#recipe tr", hostileShown, "given up")
+	v.see("#recipe tr", "shop", "failing")
 	v.checkHarmless()
 }
 
