@@ -127,3 +127,17 @@ func TestChangesOfOneTenantGetHalfOfTheWorkersBesideABacklogOfMany(t *testing.T)
 		expectWithin(t, (changed/8+1)*slowCall, "the changed apps", &s.urgent, changed)
 	})
 }
+
+func TestHungCallHoldsUpItsOwnTenantForAMinuteAtMost(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, cfg := c.Node("a"), quickConfig()
+		cfg.Workers = 2
+		var done atomic.Int64
+		defer reconcileWith(t, node, "a", cfg, timeOutOnBadSpec(&done))()
+		c.Advance(2 * time.Second)
+		importApps(t, node, 1, badSpec, ofTenant("hung"))
+		importApps(t, node, 1000, 1, ofTenants("quick", 5)) // 100 s of work for the other worker
+		importApps(t, node, 1, urgentSpec, func(int) string { return ofTenant("hung")(1) })
+		expectWithin(t, 66*time.Second, "the new app", &done, 1)
+	})
+}
