@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -82,18 +83,20 @@ func TestTenantWhoseCallsTimeOutKeepsItsShare(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node, cfg := c.Node("a"), quickConfig()
 		cfg.Timeout = 2 * time.Second
-		var slowCalls, corrected atomic.Int64
-		call := timeOutOnBadSpec(&corrected)
+		var slowApps atomic.Int64
+		var seen sync.Map
+		call := timeOutOnBadSpec(new(atomic.Int64))
 		defer reconcileWith(t, node, "a", cfg, func(ctx context.Context, entry *reconciliation) error {
-			if entry.Value.Spec == badSpec {
-				slowCalls.Add(1)
+			// Retries have their own share of the workers, so only first calls count.
+			if _, again := seen.Swap(entry.Key, true); !again && entry.Value.Spec == badSpec {
+				slowApps.Add(1)
 			}
 			return call(ctx, entry)
 		})()
 		c.Advance(2 * time.Second)
+		importApps(t, node, 1500, 1, ofTenants("quick", 30)) // over 9 s of work
 		importApps(t, node, 20, badSpec, ofTenant("slow"))
-		importApps(t, node, 1500, 1, ofTenants("quick", 30))
-		expectWithin(t, 9*time.Second, "the slow tenant's calls", &slowCalls, 20)
+		expectWithin(t, 3*cfg.Timeout, "the slow tenant's apps", &slowApps, 3)
 	})
 }
 
