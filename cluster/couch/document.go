@@ -37,11 +37,10 @@ const (
 type database struct {
 	// reserve waits for the memory to build one document or index.
 	reserve func(bytes int64)
-	// beforeWrite confirms the caller's permissions before the request's first write. Later calls return
-	// the same result: the request may have changed something by then, so it is completed.
-	beforeWrite func() error
-	name        string
-	path        tree.Path
+	// access authorizes the request's writes to documents.
+	access *writeAccess
+	name   string
+	path   tree.Path
 	// dropsFields makes deletions keep no fields.
 	dropsFields bool
 }

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -196,7 +195,7 @@ func (h *handler) authorize(c *call) (err error) {
 			Lost:     errPermissionLost,
 		})
 	}
-	c.rights, c.db.beforeWrite = c.permit.Allows, sync.OnceValue(c.permit.Confirm)
+	c.rights, c.db.access = c.permit.Allows, &writeAccess{permit: c.permit}
 	return err
 }
 

@@ -123,6 +123,32 @@ func TestRequestThatWaitsForALaggingNodeIsAuthorizedAgain(t *testing.T) {
 	}
 }
 
+// The lagging node plans each write for an outdated document. It then waits until it has caught up, and plans again.
+func TestWriteThatIsPlannedAgainIsAuthorizedAgain(t *testing.T) {
+	for _, request := range []string{
+		`PUT /db/secret {}`,
+		`PUT /db/secret {"_rev":"1-a"}`,
+		`PUT /db/secret?new_edits=false {"_rev":"9-a"}`,
+		`POST /db/_bulk_docs {"docs":[{"_id":"secret","_rev":"9-a"}],"new_edits":false}`,
+	} {
+		forEachRevocation(t, request, 3, func(t *testing.T, c *clustertest.Cluster, status int32) {
+			leader, lagging := newRevocable(c.Node(c.Leader())), c.Followers()[0]
+			leader.mustPut(t, "/db/first")
+			c.Converged()
+			c.Lag(lagging, 200*time.Millisecond)
+			leader.mustPut(t, "/db/secret")
+			h, parts := newRevocable(c.Node(lagging)), strings.SplitN(request, " ", 3)
+			response := h.start(t, parts[0], parts[1], strings.NewReader(parts[2]))
+			h.status.Store(status)
+			w := response()
+			served := w.Code == http.StatusCreated || w.Code == http.StatusConflict
+			if status == 0 && !served || status != 0 && (w.Code != int(status) || c.Converged().Revision() != 2) {
+				t.Errorf("%d %s at revision %d", w.Code, w.Body, c.Converged().Revision())
+			}
+		})
+	}
+}
+
 func TestFeedOfARevokedCallerEnds(t *testing.T) {
 	for _, feed := range []string{"longpoll", "continuous"} {
 		forEachRevocation(t, feed, 1, func(t *testing.T, c *clustertest.Cluster, status int32) {

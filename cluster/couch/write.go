@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/permit"
+	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
 )
 
@@ -41,6 +43,25 @@ const (
 type outcome struct {
 	id, revision string
 	err          error
+}
+
+// writeAccess confirms the caller's permissions before each attempt to write, until an attempt may have been
+// applied. From then on the request is completed, because a refusal means that nothing was applied.
+type writeAccess struct {
+	permit  *permit.Permit[web.Right]
+	applied bool
+}
+
+func (a *writeAccess) confirm() error {
+	if a.applied {
+		return nil
+	}
+	return a.permit.Confirm()
+}
+
+// record notes the result of an attempt.
+func (a *writeAccess) record(err error) {
+	a.applied = a.applied || err == nil || errors.Is(err, cluster.ErrOutcomeUnknown)
 }
 
 // write applies updates, each of which succeeds or fails independently, and returns their outcomes in
@@ -102,13 +123,15 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 	for current := false; err == nil; current = true {
 		transaction, outcomes := d.plan(t, updates)
 		if current || !slices.ContainsFunc(outcomes, func(o outcome) bool { return o.err != nil }) {
+			if refusal := d.access.confirm(); refusal != nil {
+				return failAll(updates, refusal)
+			}
 			if len(transaction.Then) == 0 {
 				return outcomes
 			}
-			if refusal := d.beforeWrite(); refusal != nil {
-				return failAll(updates, refusal)
-			}
-			if _, err = h.node.Decide(ctx, transaction); err == nil {
+			_, err = h.node.Decide(ctx, transaction)
+			d.access.record(err)
+			if err == nil {
 				return outcomes
 			}
 			if !isStale(err) {
