@@ -121,12 +121,13 @@ type Config struct {
 	// /readyz/node and /v1/openapi.json. It is called again for the same request:
 	//
 	//   - after the body has arrived, before a write is submitted, before a read responds, and before a
-	//     waiting caller gets a lock or a task, but only if the node's state has changed or 1 ms has
-	//     passed since the last call returned. A request that does not wait usually causes one call.
+	//     waiting caller gets a lock or a task, but only if the node's state has changed since the last call
+	//     began, or 1 ms has passed since it returned. A request that does not wait usually causes one call.
 	//   - before each event and keep-alive comment of a watch.
 	//
 	// The request fails if a later call fails, or withholds a permission that the request has used.
 	// A write that has been submitted to the cluster is completed, and its result is reported.
+	// Whatever must happen once for each request, such as counting it or using up a nonce, belongs in middleware.
 	//
 	// Authorize must be safe for concurrent use, and must not block or read the request body.
 	// Package policy has implementations.

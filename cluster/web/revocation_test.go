@@ -166,6 +166,29 @@ func TestFormerOwnerDoesNotReadTheNextOwnersRecord(t *testing.T) {
 	}
 }
 
+// Authorize finds that the caller may read, and then takes a moment, as for the check of a signature.
+func TestDataWrittenWhileAuthorizeRunsIsWithheld(t *testing.T) {
+	for _, request := range []string{
+		"GET /v1/state/record", "GET /v1/state/record?revision=2", "GET /v1/history?path=record", `POST /v1/query {"path":"record"}`,
+	} {
+		for owner, status := range map[string]int32{"anna": 0, "bert": http.StatusForbidden} {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				node, proceed := c.Node("a"), make(chan struct{})
+				apply(t, node, cluster.Set(tree.Path{"record", "owner"}, "anna"))
+				handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
+					found, _ := node.Tree().Get(tree.Path{"record", "owner"})
+					<-proceed
+					return func(web.Right, tree.Path) bool { return found.Value().Str() == "anna" }, nil
+				}})
+				response := startRequest(t, handler, request, nil)
+				apply(t, node, cluster.Set(tree.Path{"record"}, map[string]any{"owner": owner, "note": "secret"}))
+				close(proceed)
+				expectRevoked(t, response(), status)
+			})
+		}
+	}
+}
+
 func TestWriteWhoseBodyArrivesAfterARevocationIsRefused(t *testing.T) {
 	for _, request := range []string{
 		`PUT /v1/state/config/password "new"`,
@@ -426,18 +449,34 @@ func TestRequestThatDoesNotWaitIsAuthorizedOnce(t *testing.T) {
 	})
 }
 
-func TestSlowAuthorizeIsNotRepeated(t *testing.T) {
+func TestSlowAuthorizeIsNotRepeatedWhileTheStateIsUnchanged(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		calls := 0
 		handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
 			calls++
 			time.Sleep(time.Second)
-			apply(t, node, cluster.Set(tree.Path{"other"}, calls))
 			return func(web.Right, tree.Path) bool { return true }, nil
 		}})
 		for i, request := range []string{"GET /v1/state/users", "PUT /v1/state/n 1"} {
 			if response := (exchange{request: request}).perform(t, handler); response.StatusCode != http.StatusOK || calls != i+1 {
 				t.Errorf("%s: %s after %d calls of Authorize in all", request, response.Status, calls)
+			}
+		}
+	})
+}
+
+func TestSlowAuthorizeEndsAlthoughTheStateKeepsChanging(t *testing.T) {
+	onReal(t, func(t *testing.T, node web.Node) {
+		calls := 0
+		handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
+			calls++
+			apply(t, node, cluster.Add(tree.Path{"other"}, 1))
+			return func(web.Right, tree.Path) bool { return true }, nil
+		}})
+		for request, most := range map[string]int{"GET /v1/state/users": 2, "PUT /v1/state/n 1": 3} {
+			calls = 0
+			if response := (exchange{request: request}).perform(t, handler); response.StatusCode != http.StatusOK || calls > most {
+				t.Errorf("%s: %s after %d calls of Authorize", request, response.Status, calls)
 			}
 		}
 	})

@@ -18,9 +18,9 @@ import (
 )
 
 // maxAge is how long an authorization stays valid while the state does not change. A handler cannot observe
-// whether it has blocked, in the read of a body for example, so elapsed time stands in for that. It exceeds
-// the time that a small request needs, and is about the time that the fastest commit leaves for a revocation
-// to go unnoticed anyway.
+// whether it has blocked, in the read of a body for example, so it takes elapsed time as the sign of a wait.
+// A small request needs less time than this. No read depends on maxAge to withhold data that was written
+// after a revocation, because that write changes the revision.
 const maxAge = time.Millisecond
 
 // Source supplies the permissions of one request's caller. R is the type of a permission level.
@@ -38,9 +38,10 @@ type Source[R any] struct {
 type Permit[R any] struct {
 	source Source[R]
 	rights func(R, tree.Path) bool
-	// at and revision are the time and the local revision at the end of the last authorization.
-	at       time.Time
+	// revision is the local revision before the last call of Authorize, which may not have seen any later one.
 	revision uint64
+	// at is when that call returned, so that a slow Authorize does not outdate its own result.
+	at time.Time
 	// used lists what Allows has granted, unless the request is a stream.
 	used   []use[R]
 	stream bool
@@ -60,12 +61,12 @@ func New[R any](source Source[R]) (*Permit[R], error) {
 }
 
 func (p *Permit[R]) authorize() error {
+	revision := p.source.Revision()
 	rights, err := p.source.Authorize()
 	if err != nil {
 		return err
 	}
-	// These are taken afterwards, so that a slow Authorize does not outdate its own result.
-	p.rights, p.at, p.revision = rights, time.Now(), p.source.Revision()
+	p.rights, p.revision, p.at = rights, revision, time.Now()
 	return nil
 }
 
