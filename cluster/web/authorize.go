@@ -188,6 +188,10 @@ func (h *handler) evaluate(ctx context.Context, c *call, query tree.Query, t *tr
 	if err := h.reserveEvaluation(ctx, c, query, t); err != nil {
 		return nil, err
 	}
+	// The shortcut below must not rely on a permission for the root that the caller has lost while it waited.
+	if err := c.permit.Confirm(); err != nil {
+		return nil, err
+	}
 	result := query.Evaluate(ctx, t, h.cfg.MaxQueryWork)
 	if !c.rights(Read, nil) {
 		if err := c.requireReads(result.Reads()); err != nil {

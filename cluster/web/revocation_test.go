@@ -142,6 +142,23 @@ func TestConditionalReadRevealsNothingAfterARevocation(t *testing.T) {
 	}
 }
 
+func TestWaitingQueryNeedsOnlyThePathsThatItReads(t *testing.T) {
+	for query, status := range map[string]int32{`{"path":"config"}`: 0, `{"path":"config","query":{"#":{"other":1}}}`: http.StatusForbidden} {
+		clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+			var granted atomic.Pointer[tree.Path]
+			granted.Store(&tree.Path{})
+			handler := web.Handler(c.Node("a"), web.Config{Authorize: func(*http.Request) (web.Rights, error) {
+				subtree := *granted.Load()
+				return func(_ web.Right, path tree.Path) bool { return path.HasPrefix(subtree) }, nil
+			}})
+			response := startRequest(t, handler, "POST /v1/query?revision=1 "+query, nil)
+			granted.Store(&tree.Path{"config"})
+			apply(t, c.Node("a"), cluster.Set(password, "secret"))
+			expectRevoked(t, response(), status)
+		})
+	}
+}
+
 func TestFormerOwnerDoesNotReadTheNextOwnersRecord(t *testing.T) {
 	for _, request := range []string{
 		"GET /v1/state/record?read=linearizable",
