@@ -43,8 +43,9 @@ func (p *Ports) accepted(free int) (displaced []net.Conn) {
 	if capacity <= p.capacity || now.Sub(p.measured) > capacityLifetime {
 		p.capacity, p.step, p.measured = capacity, step, now
 	}
-	// The newest connections stay even if others hold nearly all descriptors, because one may be a probe's.
-	for range min(open-(p.capacity-step), waiting-step/2) {
+	// A few new connections always stay, because one may be a probe's. They must fit in the reserve even if an
+	// overstated capacity has let all other connections become busy.
+	for range min(open-(p.capacity-step), waiting-step/8) {
 		displaced = append(displaced, displaceLocked(p.limiters...))
 	}
 	return displaced

@@ -30,7 +30,7 @@ type fileTable struct {
 func (f *fileTable) open(c net.Conn) net.Conn {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	number := slices.Index(f.taken[:1000], false)
+	number := slices.Index(f.taken[:1008], false)
 	if number < 0 {
 		f.t.Error("the ports have taken the descriptors of the peers")
 		return c
