@@ -216,6 +216,43 @@ func TestOnlyRequestsThatStillWaitCountAsWaiters(t *testing.T) {
 	})
 }
 
+func TestHTTP2WaitersCountLikeConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &testPort{t: t, backlog: make(chan net.Conn, 100)}
+		defer close(p.backlog)
+		var protocols http.Protocols
+		protocols.SetUnencryptedHTTP2(true)
+		server := &http.Server{Handler: p, Protocols: &protocols}
+		limiter := new(Ports).limitConnections(server, 16)
+		go server.Serve(p)
+		transport := &http.Transport{Protocols: &protocols, DialContext: func(context.Context, string, string) (net.Conn, error) { return p.dial(), nil }}
+		status := func(ctx context.Context, path string) int {
+			request, _ := http.NewRequestWithContext(ctx, "GET", "http://server"+path, nil)
+			response, err := transport.RoundTrip(request)
+			if err != nil {
+				return 0
+			}
+			response.Body.Close()
+			return response.StatusCode
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		for range 20 {
+			go status(ctx, "/wait")
+			synctest.Wait()
+		}
+		if waits, read := p.waits.Load(), status(ctx, "/"); waits != 11 || read != http.StatusOK {
+			t.Errorf("%d requests wait, want 11; a read has status %d", waits, read)
+		}
+		cancel()
+		synctest.Wait()
+		limiter.ports.mu.Lock()
+		defer limiter.ports.mu.Unlock()
+		if limiter.waiters != 0 || len(limiter.waitersOn) != 0 {
+			t.Errorf("%d waiters on %d connections are counted after the end", limiter.waiters, len(limiter.waitersOn))
+		}
+	})
+}
+
 func TestOneKindOfWaiterLeavesAFewPlacesToAnother(t *testing.T) {
 	for limit, want := range map[int]int{16: 0, 256: 4, shares.MinConnections: 16} {
 		synctest.Test(t, func(t *testing.T) {

@@ -2,11 +2,13 @@ package server
 
 import (
 	"bufio"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,8 +16,11 @@ import (
 
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/couch"
+	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport/memnet"
+	"example.com/gstate/tree"
 )
 
 // crowd is the number of waiters, which is more than a port with the default limit lets become busy.
@@ -208,6 +213,53 @@ func TestCrowdOfFeedsLeavesConnectionsToEndTheirWait(t *testing.T) {
 		p.call("PUT /db/released", "{}", http.StatusCreated)
 		if served, refused := received(conns, "released"); served != crowd-refused || served != waiting {
 			t.Errorf("%d feeds are served, want %d; %d are refused", served, waiting, refused)
+		}
+	})
+}
+
+func TestRefusedLockWaiterKeepsItsPlace(t *testing.T) {
+	withAPI(t, "--max-connections=16", func(t *testing.T, p virtualPort, refresh string) {
+		var queued api.Problem
+		text := p.call("POST /v1/lock/acquire", `{"entry":"held.next","ttl":"3s","wait":"0s"}`, http.StatusConflict)
+		if err := json.Unmarshal([]byte(text), &queued); err != nil {
+			t.Fatal(err)
+		}
+		for range 11 {
+			const take = `{"path":"jobs","wait":"1m"}`
+			io.WriteString(p.begin("POST /v1/queue/take", take), take)
+		}
+		again := fmt.Sprintf(`{"entry":"held.next","token":%d,"ttl":"3s","wait":"1s"}`, queued.Revision)
+		for range 10 { // several TTLs
+			time.Sleep(time.Second)
+			p.call("POST /v1/lock/acquire", again, http.StatusTooManyRequests)
+		}
+		p.call("POST /v1/lock/release", strings.Replace(refresh, `"ttl":"10m",`, "", 1), http.StatusOK)
+		p.call("POST /v1/lock/acquire", again, http.StatusOK)
+	})
+}
+
+func TestRevokedWatchesFreeTheirPlaces(t *testing.T) {
+	config := defaultLimits(t, "--max-connections=16")
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		var revoked atomic.Bool
+		p := serveVirtually(t, config, config.admin(func(*http.Request) (web.Rights, error) {
+			if revoked.Load() {
+				return nil, web.ErrUnauthenticated
+			}
+			return func(web.Right, tree.Path) bool { return true }, nil
+		}).Handler(c.Node("a")))
+		for round := range 2 {
+			revoked.Store(false)
+			var conns []net.Conn
+			for range 14 {
+				conns = append(conns, p.begin("GET /v1/watch?path=n", ""))
+				time.Sleep(time.Millisecond)
+			}
+			if served, refused := received(conns, ""); served != 11 || refused != 3 {
+				t.Errorf("in round %d, %d watches are served and %d refused, want 11 and 3", round, served, refused)
+			}
+			revoked.Store(true)
+			time.Sleep(time.Minute) // past a keep-alive
 		}
 	})
 }
