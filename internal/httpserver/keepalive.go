@@ -24,8 +24,10 @@ func LimitKeepAlive(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	// The step before the scarce descriptors stays available to watches and mirrors.
-	step := descriptors.Step()
-	if descriptors.Free(r.Context().Value(connectionKey{}).(net.Conn)) < (descriptors.ScarceSteps+1)*step && l.idle() > step {
+	step, free := descriptors.Step(), descriptors.Free(r.Context().Value(connectionKey{}).(net.Conn))
+	crowded := free < (descriptors.ScarceSteps+1)*step && l.idle() > step
+	// The connections of a burst become idle only after their responses, so the last descriptors are never kept.
+	if crowded || free < step*3/2 {
 		w.Header().Set("Connection", "close")
 	}
 }

@@ -218,6 +218,31 @@ func TestServerForAnyHandlerClosesNoConnectionForItsDescriptor(t *testing.T) {
 	})
 }
 
+func TestBurstLeavesNoIdleConnectionOnTheLastDescriptors(t *testing.T) {
+	descriptorstest.Leave(t, 100)
+	synctest.Test(t, func(t *testing.T) {
+		files := &fileTable{t: t}
+		files.set(0, 832, true)
+		p := &testPort{t: t, backlog: make(chan net.Conn, 1000), accept: files.open}
+		defer close(p.backlog)
+		server := New(shares.MinConnections, hclog.NewNullLogger())
+		server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			LimitKeepAlive(w, r)
+			p.ServeHTTP(w, r)
+		})
+		go server.Serve(p)
+		for range 170 { // no connection is idle when the next request arrives
+			p.send("GET /slow")
+		}
+		time.Sleep(3 * time.Second)
+		files.mu.Lock()
+		defer files.mu.Unlock()
+		if kept := slices.Index(files.taken[:], false) - 832; kept != 96 {
+			t.Errorf("idle connections keep %d of the last 192 descriptors, want 96", kept)
+		}
+	})
+}
+
 func TestLastDescriptorsServeOnlyProbes(t *testing.T) {
 	for _, c := range []struct{ free, other int }{{80, 200}, {50, 429}, {20, 429}} {
 		server := httptest.NewUnstartedServer(nil)
