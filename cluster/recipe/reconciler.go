@@ -37,7 +37,8 @@ type ReconcilerConfig struct {
 	Partitions PartitionsConfig
 	// Failed is called, possibly concurrently, when a call fails or panics, or with [cluster.ErrWrongKind] when an
 	// entry cannot be decoded. The key is empty if a Map is not an object. The default logs the first 10 failures of
-	// each minute to [cluster.Node.Logger], and then one line with the number of the others.
+	// each minute to [cluster.Node.Logger], and then one line with the number of the others. The line of a call that
+	// has returned [GiveUp] has the field given_up=true.
 	Failed func(key string, err error)
 }
 

@@ -33,9 +33,14 @@ func (l *reconcilerLog) failed(key string, err error) {
 	l.lastKey, l.lastErr = key, err
 	logged := l.failures <= loggedFailures
 	l.mu.Unlock()
-	if logged {
-		logFailure(l.node, "reconciliation failed", l.path, err, "key", key)
+	if !logged {
+		return
 	}
+	attrs := []any{"key", key}
+	if outcome, _ := classify(err); outcome == outcomeGivenUp {
+		attrs = append(attrs, "given_up", true)
+	}
+	logFailure(l.node, "reconciliation failed", l.path, err, attrs...)
 }
 
 // summarize ends a period. It logs the number of failures that got no line, and the last of them.

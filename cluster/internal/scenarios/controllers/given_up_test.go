@@ -3,6 +3,8 @@ package controllers
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -41,6 +43,35 @@ func getController(t *testing.T, node *cluster.Node, denied string) (state api.R
 		t.Fatalf("the response is %s: %v", response.Body, err)
 	}
 	return state
+}
+
+func TestLogMarksTheCallsThatHaveGivenUp(t *testing.T) {
+	for name, test := range map[string]struct {
+		result error
+		marked int
+	}{
+		"GiveUp":           {recipe.GiveUp(errRefused), 10},
+		"wrapped GiveUp":   {fmt.Errorf("bad: %w", recipe.GiveUp(nil)), 10},
+		"error":            {errRefused, 0},
+		"GiveUp and error": {errors.Join(recipe.GiveUp(nil), errRefused), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var log nodeLog
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				node := c.Node("a")
+				putApps(t, node, 12, invalidSpec)
+				stop := reconcileWith(t, node, "a", recipe.ReconcilerConfig{}, func(context.Context, *reconciliation) error { return test.result })
+				c.Advance(20 * time.Second)
+				stop()
+				c.Advance(time.Second)
+				log.expect(t, "reconciliation failed", 10)
+				log.expect(t, "given_up=true", test.marked)
+				// The summary counts failures of both kinds, so it has no such field.
+				log.expect(t, "more reconciliations failed", 1)
+				log.expect(t, "given_up", test.marked)
+			}, log.configure)
+		})
+	}
 }
 
 func TestGivenUpEntriesHideNoLaterFailure(t *testing.T) {
