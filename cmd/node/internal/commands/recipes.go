@@ -39,7 +39,7 @@ more about each kind.`,
   node recipes --limit 0 --json`,
 	}
 	view := &recipeView{plural: "recipes", kinds: []string{""}, heading: "KIND\tSTATE", row: func(r api.Recipe) string {
-		return textCell(r.Kind) + "\t" + textCell(r.State)
+		return textCell(r.Kind) + "\t" + summaryCell(r.State)
 	}}
 	cmd.Flags().StringVar(&view.kinds[0], "kind", "", "list only the recipes of this `kind`, such as lock or queue")
 	cli.CompleteFlag(cmd, "kind", cobra.FixedCompletions([]string{
@@ -200,6 +200,13 @@ func parseWord(text string) (word string) {
 func textCell(text string) string {
 	const width = 60
 	return cmp.Or(term.FitToWidth(text, width), "-")
+}
+
+// summaryCell formats a recipe's summary for the last column of a table. Each summary that a node composes fits,
+// because a reconciler's ends with the counts that matter most.
+func summaryCell(summary string) string {
+	const width = 250
+	return cmp.Or(term.FitToWidth(summary, width), "-")
 }
 
 // textBlock formats all of an untrusted text. Each line is indented, so that none can pass for the program's own.

@@ -224,6 +224,14 @@ func TestGivenUpEntriesFollowTheFailingOnes(t *testing.T) {
 	c.expect(0, `\n\nENTRY STATE SINCE INSTANCE\nshop failing .* w\n".*forged" given-up .* w$`, "partitions", "p")
 }
 
+func TestRecipesPrintsAllCountsOfAReconciler(t *testing.T) {
+	c := openRecipeConsole(t)
+	backlog := map[string]int{"waiting": 1_000_000, "failing": 2_000_000, "given-up": 3_000_000}
+	c.check(c.Apply(t.Context(), cluster.Declare(cluster.Recipe{Path: tree.Path{"p"}, Kind: recipe.KindPartitions}),
+		cluster.Put(tree.Path{"p", "instances", "w"}, map[string]any{"count": 256, "backlog": backlog})))
+	c.expect(0, `\np partitions reconciler with .* 256 unowned, 1000000 waiting, 2000000 failing, 3000000 given up$`, "recipes")
+}
+
 func TestUnusedRecipePathsAreExplained(t *testing.T) {
 	c := openRecipeConsole(t)
 	c.expect(0, `no queue has been in use at mial`, "queues", "pause", "mial")
