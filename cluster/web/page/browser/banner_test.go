@@ -3,15 +3,19 @@
 package browser
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/page"
 	"example.com/gstate/cluster/web/policy"
@@ -147,6 +151,36 @@ func TestPageShowsTheAgeAndFailureOfBackups(t *testing.T) {
 	picture(t, v, "backups-failing")
 }
 
+// appendOnlyStore refuses every deletion until mayDelete is set.
+type appendOnlyStore struct {
+	backup.Store
+	mayDelete atomic.Bool
+}
+
+func (s *appendOnlyStore) Delete(ctx context.Context, name string) error {
+	if !s.mayDelete.Load() {
+		return os.ErrPermission
+	}
+	return s.Store.Delete(ctx, name)
+}
+
+func TestBannerReportsAFailingRetentionUntilItSucceeds(t *testing.T) {
+	store := &appendOnlyStore{Store: backup.Dir(t.TempDir())}
+	node := embed(t, cluster.Config{
+		ID: "a", Dir: t.TempDir(), Peers: []cluster.Peer{{ID: "a", Address: "127.0.0.1:0"}},
+		Backups: cluster.BackupConfig{To: &backup.Archive{Store: store, Recent: 1, Daily: -1}, Every: time.Second},
+	})
+	v := openWindow(t, openBrowser(t), serveWritable(t, node))
+	must(node.Set(t.Context(), tree.Path{"a"}, 1))
+	v.see("#where", "backed up")
+	must(node.Set(t.Context(), tree.Path{"a"}, 2))
+	v.awaitBanner("retention failing", "Old backups are not being deleted", "permission denied")
+	picture(t, v, "retention-failing")
+	store.mayDelete.Store(true)
+	v.awaitLive()
+	v.said.check(t)
+}
+
 // TestDiagnosis covers the states that a real node passes through too quickly, or reaches too slowly, for a browser test.
 func TestDiagnosis(t *testing.T) {
 	v := openWindow(t, openBrowser(t), openNode(t))
@@ -168,7 +202,7 @@ func TestDiagnosis(t *testing.T) {
 		{"memory to spare", `{memory: {state: 79, limit: 100}}`, `{}`, ""},
 		{"memory low", `{memory: {state: 80, limit: 100}}`, `{}`, "warn memory low"},
 		{"several problems", `{memory: {state: 100, limit: 100}}`, `{}, {revision: 5000}, ` + down, "bad memory full,warn catching up,warn degraded"},
-		{"failing retention", `{backup: {every: 60, age: 1, name: 'n', retention_problem: 'denied'}}`, `{}`, "warn old backups kept"},
+		{"failing retention", `{backup: {every: 60, age: 1, name: 'n', retention_problem: 'denied'}}`, `{}`, "warn retention failing"},
 		{"three zones", `{}`, `{zone: 'x'}, {zone: 'y'}, {zone: 'z'}, {zone: 'x', voter: false}, {voter: false}`, ""},
 		{"two zones", `{}`, `{zone: 'x'}, {zone: 'x'}, {zone: 'z'}`, "warn critical zone"},
 		{"one of three zones down", `{}`, `{zone: 'x'}, {zone: 'y'}, {zone: 'z', error: 'down'}`, "warn degraded,warn critical zone"},

@@ -116,7 +116,7 @@ function backups(backup) {
 
 function retention(backup) {
   return backup?.retention_problem && {
-    kind: 'warn', label: 'old backups kept', title: 'Old backups are not being deleted.',
+    kind: 'warn', label: 'retention failing', title: 'Old backups are not being deleted.',
     effect: 'This does not stop new backups, so the store keeps growing. Check that the nodes may delete from it.', reason: backup.retention_problem,
   };
 }
