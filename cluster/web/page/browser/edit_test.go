@@ -4,6 +4,7 @@ package browser
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -273,5 +274,20 @@ func TestTextIsShownAndEditedAsLines(t *testing.T) {
 	v.push(".edit", "Text")
 	v.see(".edit .field .note", "Only JSON")
 	v.await(`document.querySelector('.edit textarea').value === '"␍\\r\\n\\n"'`)
+	v.said.check(t)
+}
+
+func TestTextOfVeryManyLinesOpensAsJSON(t *testing.T) {
+	node := embedWith(t, map[string]any{"short": strings.Repeat("\n", 64_999), "long": strings.Repeat("\n", 65_000)})
+	v := openWindow(t, openBrowser(t), serveWritable(t, node))
+	for _, test := range []struct{ key, lines string }{{"short", "65000"}, {"long", "1"}} {
+		v.jump(test.key)
+		v.expand("edit")
+		if got := v.text(`String(document.querySelector('.edit textarea').value.split('\n').length)`); got != test.lines {
+			t.Errorf("the form has %s lines for %s, want %s", got, test.key, test.lines)
+		}
+	}
+	v.push(".edit", "Text")
+	v.await(`document.querySelector('.edit textarea').value === '\n'.repeat(65000)`)
 	v.said.check(t)
 }

@@ -1,13 +1,11 @@
 // The form that replaces or removes an item. The cluster rejects either if another client has modified the item meanwhile.
 import { confirmed } from './confirm.js';
 import { count, format, h, set, write } from './dom.js';
-import { ValueField } from './field.js';
+import { ValueField, maxLines } from './field.js';
 import { Submitter } from './submit.js';
 import { shorten, shownPath } from './text.js';
 
 const namedRemovals = 5;
-/** maxEdited is the most descendants that an edited value may have. A textarea with more lines blocks the page for many seconds. */
-const maxEdited = 65_000;
 
 /** EditForm edits the item at a path. */
 export class EditForm {
@@ -47,7 +45,7 @@ export class EditForm {
   }
 
   #load(state) {
-    const tooLarge = state.items > maxEdited;
+    const tooLarge = state.items > maxLines; // each descendant takes at least one line
     const editable = state.value !== undefined && !tooLarge;
     this.#base = state;
     if (editable) this.field.load(state.value);

@@ -3,6 +3,9 @@ import { h, set, write } from './dom.js';
 import { choices, markChoice } from './table.js';
 import { hasLines, pretty } from './text.js';
 
+/** maxLines is the most lines that a field should be given. A textarea with more blocks the page for many seconds. */
+export const maxLines = 65_000;
+
 // A textarea turns every CRLF and CR into LF. Each of these forms holds a string in it without that loss.
 const lf = { note: 'Lines end with LF.', encode: (text) => text, decode: (text) => text };
 const crlf = { note: 'Lines end with CRLF.', encode: (text) => text.replaceAll('\r\n', '\n'), decode: (text) => text.replaceAll('\n', '\r\n') };
@@ -43,7 +46,8 @@ export class ValueField {
   load(value) {
     this.#loaded = true;
     set(this.bar, 'hidden', typeof value !== 'string');
-    this.#show(value, hasLines(value) ? formOf(value) : undefined);
+    const asText = hasLines(value) && value.split('\n').length <= maxLines;
+    this.#show(value, asText ? formOf(value) : undefined);
   }
 
   /** choose converts a stored string to the other format. For a new value, it only selects how the input is read. */
