@@ -33,7 +33,8 @@ func TestTreeListsTheLargestChildrenFirst(t *testing.T) {
 	v.see("#tree .key", hostileShown)
 	picture(t, v, "largest")
 
-	v.click(`[data-key="config"] .row`) // scrolls to the end, which lists the rest
+	// Scrolling to the end lists the rest. A click would also select the row, and a list does not grow by itself above a selected row.
+	v.run(`void document.querySelector('[data-key="config"] .row').scrollIntoView({ block: 'nearest' })`)
 	v.awaitCount(`[data-key="accounts"] [data-key]`, len(users))
 	v.fill("#search input", "config\n")
 	v.await(`document.activeElement.dataset.key === 'config'`)
