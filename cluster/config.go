@@ -185,6 +185,8 @@ type Config struct {
 	// before it starts an election. The minimum is 10 ms and the default is
 	// DefaultHeartbeatTimeout. The wait is skipped in a cluster with one voter, and
 	// when the leader's process has died but its host still refuses connections.
+	// A leader steps down after the same time without a quorum's responses. While the
+	// service overloads the process, this and ElectionTimeout grow by up to 2 s.
 	HeartbeatTimeout time.Duration
 	// ElectionTimeout is how long a candidate waits for votes. It must be at least
 	// HeartbeatTimeout. The default is the larger of DefaultElectionTimeout and
@@ -397,8 +399,7 @@ func (c Config) Validate() error {
 	return fmt.Errorf("%w configuration: %w", ErrInvalid, p)
 }
 
-// raftTimeoutMin is twice hashicorp/raft's minimum, because the leader lease is half the heartbeat
-// timeout.
+// raftTimeoutMin is twice hashicorp/raft's minimum, so that Config.Tune can halve the leader's lease.
 const raftTimeoutMin = 10 * time.Millisecond
 
 // clusterNameMax leaves space for the hash suffix of the cluster ID.

@@ -64,7 +64,9 @@ func (n *Node) ObserveLeader(ctx context.Context) iter.Seq2[Leader, error] {
 // [*Error] with the cause. It may be called any number of times.
 //
 // Mutual exclusion is not guaranteed: a partitioned or paused leader learns late
-// that it was deposed, and its run can briefly overlap with its successor's. Guard
+// that it was deposed, and its run can briefly overlap with its successor's. A
+// leader that is cut off cancels run after [Config].HeartbeatTimeout, or up to 2 s
+// later if its process is overloaded; run itself may then wait for a CPU. Guard
 // writes to the tree with a [Condition]. For external systems, use the term as a
 // fencing token: they must reject a term lower than the highest they have seen.
 //

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"io/fs"
 	"math"
 	"path/filepath"
@@ -324,9 +323,6 @@ func boolGauge(name, help string, is bool) Metric { return gauge(name, help, pee
 func distribution(name, help string, counted Sample) Metric {
 	return Metric{Name: name, Help: help, Kind: Histogram, Samples: []Sample{counted}}
 }
-
-// measureScheduling measures the scheduling delay until ctx is done.
-func (n *Node) measureScheduling(ctx context.Context) { n.scheduling.Run(ctx, n.cfg.stall) }
 
 // runtimeMetrics returns the Go runtime's metrics, which cover the whole process.
 func (n *Node) runtimeMetrics() []Metric {

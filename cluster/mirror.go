@@ -122,6 +122,7 @@ func startMirror(ctx context.Context, n *Node, known fsm.Level) error {
 	m := &mirrorPart{Node: n, link: link}
 	n.part = m
 	m.assemble(known)
+	n.measureScheduling(nil)
 	opening.LoadingWhile(ctx, n.leaders.HasLeader)
 	if err = m.follower.Start(ctx); err == nil {
 		m.run()
@@ -143,7 +144,7 @@ func (n *mirrorPart) assemble(known fsm.Level) {
 	n.leaders = leadership.NewTracker(leadership.Options{
 		Obstacle: func() error { return n.follower.Outgrown() }, ElectionTimeout: cfg.ElectionTimeout, LeaderWait: cfg.LeaderWait, Tasks: n.tasks, Log: n.log,
 	})
-	n.peers = &peer.Client{Caller: n, Timeout: cfg.ElectionTimeout, Tasks: n.tasks}
+	n.peers = &peer.Client{Caller: n, Timeout: cfg.ElectionTimeout, Scheduling: &n.scheduling, Tasks: n.tasks}
 	n.memory = &memory.Monitor{Env: n.env(), Mirror: true, Budget: cfg.MemoryBudget}
 	n.memory.Self = cfg.ID // for Memory.LimitedBy
 	n.history = history.NewReader(history.ReaderOptions{Applied: n.applied, Account: n.account, Peers: n.peers, Others: n.historySources})
@@ -171,7 +172,6 @@ func (n *mirrorPart) run() {
 	n.tasks.Go(n.watches.Run)
 	n.tasks.Go(n.load.Run)
 	n.tasks.Go(n.refreshNames)
-	n.tasks.Go(n.measureScheduling)
 	n.tasks.Go(n.runAccount)
 	n.tasks.Go(n.memory.Run)
 	n.tasks.Go(n.workers.Run)

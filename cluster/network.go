@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/cluster/internal/shared/scheduling"
 	"example.com/gstate/internal/names"
 	"example.com/gstate/transport"
 )
@@ -22,7 +23,7 @@ type peerNetwork struct {
 }
 
 // newPeerNetwork returns a network whose cache the caller must close.
-func newPeerNetwork(configured transport.Network, log hclog.Logger) peerNetwork {
+func newPeerNetwork(configured transport.Network, monitor *scheduling.Monitor, log hclog.Logger) peerNetwork {
 	p, fallback := peerNetwork{sockets: configured}, transport.Loopback
 	if secure, ok := configured.(transport.TLS); ok {
 		p.sockets, p.secure, fallback = secure.Network, &secure, transport.Plaintext
@@ -31,6 +32,7 @@ func newPeerNetwork(configured transport.Network, log hclog.Logger) peerNetwork 
 		p.sockets = fallback
 	}
 	p.names = names.NewCache(p.sockets, log.Warn)
+	p.sockets = scheduling.Network{Sockets: p.sockets, Monitor: monitor}
 	return p
 }
 

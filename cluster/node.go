@@ -187,7 +187,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	n := &Node{cfg: cfg, logs: logs, log: logs.Named("gstate"), opened: time.Now(), shared: newSharedValues()}
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
 	n.tasks.FlushLog = n.flushLog
-	n.network = newPeerNetwork(cfg.Network, n.log.Named("transport"))
+	n.network = newPeerNetwork(cfg.Network, &n.scheduling, n.log.Named("transport"))
 	n.audited = make(chan struct{}, 1)
 	n.load = load.NewMeter(cfg.ID)
 	n.hostQueues()
@@ -228,7 +228,7 @@ func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine
 // env returns what the components share. Its Leaders field is nil until Raft has started.
 func (n *Node) env() component.Env {
 	return component.Env{
-		Self: n.part.memberID(), Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers, Names: n.network.names, Tasks: n.tasks, Log: n.log,
+		Self: n.part.memberID(), Applied: n.applied, Members: n.members, Leaders: n.leaders, Peers: n.peers, Names: n.network.names, Scheduling: &n.scheduling, Tasks: n.tasks, Log: n.log,
 		HeartbeatTimeout: n.cfg.HeartbeatTimeout, ElectionTimeout: n.cfg.ElectionTimeout, LeaderWait: n.cfg.LeaderWait, StartIndex: n.startIndex, Steps: n.steps,
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/raft/raftstate"
 	"example.com/gstate/cluster/internal/recovery/autobackup"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/cluster/internal/shared/scheduling"
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/transport"
 )
@@ -130,7 +131,7 @@ func (r *Recovery) probeVoters(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	network := newPeerNetwork(cfg.Network, cfg.Logger)
+	network := newPeerNetwork(cfg.Network, new(scheduling.Monitor), cfg.Logger)
 	defer network.names.Close()
 	cfg.Network = network.direct()
 	var addresses []string

@@ -95,7 +95,7 @@ func (t *Transport) HandleGuests(kind Kind, h Handler) { t.guestHandlers[kind].S
 // serveGuest serves a guest's single request and closes the connection.
 func (t *Transport) serveGuest(c *conn, p handshakeRequest) {
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
+	c.SetDeadline(time.Now().Add(t.handshakeTimeout()))
 	if oldest := t.addPending(c); oldest != nil {
 		oldest.Close() // an idle guest counts as a pending handshake
 	}
@@ -108,7 +108,7 @@ func (t *Transport) serveGuest(c *conn, p handshakeRequest) {
 	if reply.body = response; failed != nil {
 		reply.typ, reply.body = frameFailure, failed.encode()
 	}
-	c.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
+	c.SetDeadline(time.Now().Add(t.handshakeTimeout()))
 	w := bufio.NewWriter(c)
 	if writeFrame(w, reply) == nil {
 		_ = w.Flush() // on failure the guest retries

@@ -40,6 +40,8 @@ type Transport struct {
 	stateLog *stateLog
 	listener net.Listener
 	dialer   dialer
+	// scheduler stretches the timeouts of the configuration.
+	scheduler scheduler
 	// handlers holds the handler for each kind, or nil.
 	handlers [kinds]atomic.Pointer[Handler]
 	// guestHandlers holds the handlers for guests. The channel is a semaphore that limits
@@ -117,6 +119,7 @@ func newTransport(cfg Config) *Transport {
 		localWindow: newWindow(cfg.MaxRequests, cfg.MaxRequestBytes),
 		guests:      make(chan struct{}, maxGuests),
 	}
+	t.scheduler = schedulerOf(t.dialer)
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	t.dialRequests = func(id string) (*conn, serverLimits, error) {
 		return t.dial(t.ctx, id, streamRequests, t.cfg.MaxBodyBytes)

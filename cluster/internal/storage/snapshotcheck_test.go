@@ -223,7 +223,7 @@ func TestSnapshotThatIsDamagedWhileItIsWrittenIsNotKept(t *testing.T) {
 	if err := errors.Join(err, logErr); err != nil {
 		t.Fatal(err)
 	}
-	store := &snapshotStore{SnapshotStore: files, log: log, dir: dir}
+	store := &snapshotStore{sticky: new(stickyError), SnapshotStore: files, log: log, dir: dir}
 	sink, err := store.Create(raft.SnapshotVersionMax, 7, 1, raft.Configuration{}, 1, nil)
 	if err != nil {
 		t.Fatal(err)

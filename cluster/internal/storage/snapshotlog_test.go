@@ -40,7 +40,7 @@ func openGuard(t *testing.T, logs raft.LogStore, store raft.SnapshotStore) *snap
 // receive stores a snapshot from the leader, without restoring it.
 func receive(t *testing.T, s *snapshotLog, below raft.SnapshotStore, index, term uint64) {
 	t.Helper()
-	store := &snapshotStore{SnapshotStore: below, log: s}
+	store := &snapshotStore{sticky: new(stickyError), SnapshotStore: below, log: s}
 	sink, err := store.Create(1, index, term, raft.Configuration{}, 1, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func install(t *testing.T, s *snapshotLog, below raft.SnapshotStore, index, term
 // take restores the last received snapshot into the state machine.
 func take(t *testing.T, s *snapshotLog, below raft.SnapshotStore) {
 	t.Helper()
-	store := &snapshotStore{SnapshotStore: below, log: s}
+	store := &snapshotStore{sticky: new(stickyError), SnapshotStore: below, log: s}
 	list, err := store.List()
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ func TestSnapshotWithoutDescriptorsLeavesNoFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		store, release := &snapshotStore{SnapshotStore: files, dir: dir}, func() {}
+		store, release := &snapshotStore{sticky: new(stickyError), SnapshotStore: files, dir: dir}, func() {}
 		if c.step == "create" {
 			release = descriptorstest.Leave(t, c.free)
 		}
@@ -44,7 +44,7 @@ func TestLackOfDescriptorsDoesNotCondemnASnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store := &snapshotStore{SnapshotStore: files, log: log, dir: dir, initialMembers: testMembers}
+	store := &snapshotStore{sticky: new(stickyError), SnapshotStore: files, log: log, dir: dir, initialMembers: testMembers}
 	before, err := store.List()
 	if err != nil {
 		t.Fatal(err)

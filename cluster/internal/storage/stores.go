@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/histogram"
 	"example.com/gstate/cluster/internal/shared/progress"
+	"example.com/gstate/cluster/internal/shared/scheduling"
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/storage/logfile"
 	"example.com/gstate/fsm"
@@ -45,8 +46,9 @@ type Options struct {
 	// SpareBytes is the disk space that RetainFor leaves free, beyond what CheckSpace requires.
 	SpareBytes      uint64
 	Log, RaftLogger hclog.Logger
-	// Steps may be nil.
-	Steps *progress.Tracker
+	// Steps and Scheduling may be nil.
+	Scheduling *scheduling.Monitor
+	Steps      *progress.Tracker
 }
 
 // Stores holds a node's three stores. The log's layers are, from Raft down: snapshotLog, logCache,
@@ -79,7 +81,7 @@ func Open(opt Options) (s *Stores, err error) {
 	}
 	step.Next("opening the log", progress.Uncounted, 0)
 	s = &Stores{steps: opt.Steps}
-	sticky := &stickyError{failed: opt.OnFailure}
+	sticky := &stickyError{failed: opt.OnFailure, scheduling: opt.Scheduling}
 	if opt.Logs == nil || opt.Stable == nil {
 		file, err := datadir.AfterStop(opt.Dir, func() (logfile.Store, error) {
 			return opt.Backend.OpenVerified(opt.Dir, from.index, opt.Identity.Bootstrapped, sticky.guard, step.Attach(opt.Log))

@@ -19,7 +19,8 @@ import (
 // for a dead process.
 //
 // If the members have the same timeouts, this deposes no leader that Raft would keep: a leader steps down when it has had
-// no response from a quorum for its lease, which is at most its heartbeat timeout. After an objection, Raft's own timers
+// no response from a quorum for its lease, which is at most its heartbeat timeout. Only an overloaded leader has a longer
+// one, and voters that are not overloaded should replace it. After an objection, Raft's own timers
 // still apply.
 //
 // They also apply for a while after a silent leader has responded to a probe. Silence then probably means load or

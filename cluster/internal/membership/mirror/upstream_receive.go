@@ -116,7 +116,7 @@ func (r *receiver) run() error {
 		if err := r.Machine.State().Err; err != nil {
 			return err
 		}
-		w.silence = silence
+		w.silence = r.Scheduling.Stretch(silence)
 		typ, payload, err := w.receive()
 		if err == nil {
 			err = r.handle(typ, payload)

@@ -293,7 +293,7 @@ func (f *Follower) switchTo(ctx context.Context, up *upstream, clusterID string,
 
 // greet connects to a member and reads its status.
 func (f *Follower) greet(ctx context.Context, address string) (*upstream, error) {
-	timeout := max(2*f.ElectionTimeout, time.Second)
+	timeout := f.Scheduling.Stretch(max(2*f.ElectionTimeout, time.Second))
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	conn, err := f.Transport.Subscribe(ctx, address)

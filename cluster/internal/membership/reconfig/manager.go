@@ -73,8 +73,6 @@ type Options struct {
 	ConfirmLeadership func(ctx context.Context) (readIndex uint64, err error)
 	// CheckDisk returns the reason that this node cannot store entries, or nil.
 	CheckDisk func() error
-	// SchedulingDelay is scheduling.Monitor.Delay.
-	SchedulingDelay func() time.Duration
 	// RunsLeaderWork reports whether this node is doing work that the loss of its leadership would cancel.
 	RunsLeaderWork func() bool
 	// OwnWrites is outbox.Forwarder.Originated.

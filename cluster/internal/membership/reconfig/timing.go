@@ -61,7 +61,7 @@ func (m *Manager) runSampler(ctx context.Context) {
 			}
 			continue
 		}
-		last, flush, delay := m.Raft.LastIndex(), m.Disk.LatestWrite(false), m.SchedulingDelay()
+		last, flush, delay := m.Raft.LastIndex(), m.Disk.LatestWrite(false), m.Scheduling.Delay()
 		writing := last != previous
 		previous = last
 		if len(m.Members.Voters()) < 2 {
@@ -156,7 +156,7 @@ func (m *Manager) ownTiming(probe bool) timing {
 	now := time.Now()
 	return timing{
 		Flush: m.Disk.LatestWrite(probe), Writes: m.OwnWrites(), Declines: m.preference.declines(m.leaderZones(), now), Pause: m.pause.get(now),
-		Delay: m.SchedulingDelay(), HasDelay: true,
+		Delay: m.Scheduling.Delay(), HasDelay: true,
 	}
 }
 
@@ -184,7 +184,7 @@ func (m *Manager) ServeTiming(ctx context.Context, _ string, body []byte) ([]byt
 	return json.Marshal(own)
 }
 
-// timeRoundTrips returns the round-trip time to each of the given voters that responds within a leader's lease.
+// timeRoundTrips returns the round-trip time to each of the given voters that responds within half of a leader's lease.
 func (m *Manager) timeRoundTrips(ctx context.Context, voters []string) map[string]time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout/2)
 	defer cancel()

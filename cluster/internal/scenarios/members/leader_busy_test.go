@@ -22,11 +22,11 @@ import (
 func stallBy(cfg *cluster.Config, stall func()) { testhook.StallBy(cfg, stall) }
 
 // A round trip between two members takes up to four times the sum of their mean scheduling delays, and Raft pauses
-// for up to 200 ms between heartbeats. If the total exceeds the leader's lease of 500 ms for both followers at once,
+// for up to 200 ms between heartbeats. If the total exceeds the leader's lease for both followers at once,
 // Raft holds an election that is not a transfer. The constants below are mean delays, in milliseconds, that keep
-// the total within the lease. The points with a leader at 50 ms and busy followers can exceed it, but very rarely.
+// the total within half of the lease.
 const (
-	// leaderDelay is about the largest sum of the leader's and a follower's delay that fits in the lease.
+	// leaderDelay is about the largest sum of the leader's and a follower's delay that fits in that time.
 	leaderDelay = 70
 	// newLeaderDelay is lower, because a new leader must also open its connections.
 	newLeaderDelay = 50
@@ -63,7 +63,6 @@ func busyPoints() (points []speedPoint) {
 	add(speedPoint{mostElections: 2, fast: true}, followingTheLeader(newLeaderDelay), "while-leading")
 	add(speedPoint{prefer: true}, followingTheLeader(newLeaderDelay), "while-leading,preferred")
 	add(speedPoint{prefer: true, zones: "c,b,a", mostElections: 6}, followingTheLeader(newLeaderDelay), "while-leading,all-listed")
-	// At 100 ms, a leader sometimes loses its lease. Writes must continue despite those elections.
 	add(speedPoint{least: 250, mostElections: 6}, followingTheLeader(100), "while-leading=100")
 	add(speedPoint{prefer: true, zones: "c,b,a", stays: true}, steadyFlushes(50, 50, 50), "all=50,all-listed")
 	return points

@@ -66,7 +66,7 @@ func TestMemberThatLostItsDiskFollowsNoFormerLeader(t *testing.T) {
 	var hidden atomic.Value // an address that only a can reach
 	tune := func(cfg *cluster.Config) {
 		if cfg.ID == "a" {
-			cfg.HeartbeatTimeout = time.Minute // the leader lease is half of this
+			cfg.HeartbeatTimeout = time.Minute // this is also the leader's lease
 		} else {
 			cfg.Network = scenarios.RefusingNetwork{Network: cfg.Network, Address: &hidden}
 		}

@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/shared/progress"
+	"example.com/gstate/cluster/internal/shared/scheduling"
 	"example.com/gstate/internal/names"
 )
 
@@ -30,6 +31,8 @@ type Env struct {
 	Log   hclog.Logger
 	// Steps reports the work that takes long. It may be nil.
 	Steps *progress.Tracker
+	// Scheduling stretches timeouts while the process is overloaded. It may be nil.
+	Scheduling *scheduling.Monitor
 	// StartIndex is the index of the state that a member has loaded from its snapshot at the start, or 0.
 	StartIndex uint64
 	// The timeouts are those of cluster.Config.

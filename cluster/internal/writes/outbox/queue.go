@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/histogram"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/shared/scheduling"
 	"example.com/gstate/cluster/internal/writes/author"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
@@ -77,8 +78,10 @@ type Outbox struct {
 
 // Options configures an Outbox.
 type Options struct {
-	Leaders Leaders
-	Router  Router
+	// Scheduling may be nil.
+	Scheduling *scheduling.Monitor
+	Leaders    Leaders
+	Router     Router
 	// Author is the author of a write whose context names none. Level, if not nil, returns the applied
 	// feature level, which determines whether authors are sent.
 	Author string

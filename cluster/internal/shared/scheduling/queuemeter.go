@@ -1,0 +1,108 @@
+package scheduling
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// alarms is the number of timers that watch a measurement. The goroutine of any one timer can be held up too.
+	alarms = 4
+	// alarmGap separates the alarms. It is longer than Go's time slice, so that they do not displace each other.
+	alarmGap = 30 * time.Millisecond
+	// A wait counts for memoryFactor times its length, but for at least recent and at most kept measurements.
+	// Under frequent garbage collections, several short waits can lie between two long ones.
+	memoryFactor, kept = 4, 16
+)
+
+// queueMeter times the waits of a measuring goroutine in the run queue.
+//
+// A wait begins when the process first runs after the measurement was due, so a paused process has no wait. Alarms
+// report a wait while it lasts, because a sudden overload must be known before Raft's timeouts expire.
+type queueMeter struct {
+	// mu guards the fields, and is held during report.
+	mu     sync.Mutex
+	report func(longest time.Duration)
+	alarms [alarms]*time.Timer
+	// due is when the next or current measurement is due, and zero between two. began is when its wait began, or zero.
+	due, began time.Time
+	// waits has the latest complete waits, newest first.
+	waits [kept]time.Duration
+}
+
+// newQueueMeter returns a meter that reports the longest recent wait. The caller must stop it.
+func newQueueMeter(report func(longest time.Duration)) *queueMeter {
+	return &queueMeter{report: report}
+}
+
+// expect announces a measurement that is due after the given time.
+func (q *queueMeter) expect(after time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.due, q.began = time.Now().Add(after), time.Time{}
+	for i, timer := range q.alarms {
+		first := after + time.Duration(i+1)*alarmGap
+		if timer == nil {
+			q.alarms[i] = time.AfterFunc(first, func() { q.alarm(i) })
+		} else {
+			timer.Reset(first)
+		}
+	}
+}
+
+// enter begins the wait, unless an alarm has done so.
+func (q *queueMeter) enter() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.began.IsZero() {
+		q.began = time.Now()
+	}
+}
+
+// leave ends the wait, and reports.
+func (q *queueMeter) leave() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	copy(q.waits[1:], q.waits[:])
+	q.waits[0], q.due = time.Since(q.began), time.Time{}
+	q.report(q.longest())
+}
+
+// longest returns the longest complete wait that still counts. q.mu must be held.
+func (q *queueMeter) longest() (longest time.Duration) {
+	for age, wait := range q.waits {
+		if age < recent || time.Duration(age)*interval < memoryFactor*wait {
+			longest = max(longest, wait)
+		}
+	}
+	return longest
+}
+
+// alarm reports the current wait if it is the longest, and sets timer i again.
+func (q *queueMeter) alarm(i int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.due.IsZero() || time.Until(q.due) > 0 {
+		return // the measurement that set this alarm has ended
+	}
+	q.alarms[i].Reset(alarms * alarmGap)
+	if q.began.IsZero() {
+		q.began = time.Now()
+	}
+	if wait := time.Since(q.began); wait > q.longest() {
+		q.report(wait)
+	}
+}
+
+// stop reports that there is no wait. Nothing is reported afterwards.
+func (q *queueMeter) stop() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.due = time.Time{}
+	for _, timer := range q.alarms {
+		if timer != nil {
+			timer.Stop()
+		}
+	}
+	q.report(0)
+}
