@@ -211,7 +211,7 @@ func (r *Registry) advanceLocked() *tree.Tree {
 	r.mu.tree, r.mu.hold = state.Tree, hold
 	var touched []*watchedQuery
 	if known {
-		touched = r.route(segments, old, r.affected(segments, old.Revision()))
+		touched = r.routeChanges(segments, old, r.affected(segments, old.Revision()))
 	} else {
 		r.routeUnknown(old)
 		touched = slices.Collect(maps.Values(r.mu.queries))

@@ -31,10 +31,10 @@ type route struct {
 	id uint64
 	// users counts the subscribers, including those that are being added.
 	users int
-	// ready is closed once the route has its first slice, or starts without one. narrowed reports that it has had a slice.
-	// For a route of Options.Entries, that is then final.
+	// ready is closed once the route has its first slice, or starts without one. hadSlice stays set if it loses the slice.
+	// For a route of Options.Entries, hadSlice is final once ready is closed.
 	ready    chan struct{}
-	narrowed bool
+	hadSlice bool
 	// slice reflects the registry's tree. It is nil if the route has none, or has lost it for lack of memory.
 	slice   atomic.Pointer[tree.Slice]
 	queries map[string]*watchedQuery // by text
@@ -76,33 +76,14 @@ func (r *Registry) useRoute(ctx context.Context, query tree.Query, entries *tree
 			return nil, nil
 		}
 	}
-	r.mu.Lock()
-	x := r.routerFor(terms, query)
-	rt, exists := x.routes[terms.Values]
-	if !exists {
-		r.mu.lastRoute++
-		rt = &route{Route: terms, id: r.mu.lastRoute, holding: holding{job: r.account.BeginCache()}, router: x, ready: make(chan struct{})}
-		x.routes[terms.Values], rt.queries = rt, make(map[string]*watchedQuery)
-		if entries != nil {
-			rt.addOwners(1) // the results of its subscribers are the slice itself, so they cannot do without
-		} else if len(x.routes) <= minCrowd {
-			x.early = append(x.early, rt)
-		}
-		_ = r.chargeRoute(rt, nil) // never refused
-	}
-	rt.users++
-	crowded := len(x.routes) > minCrowd
-	r.mu.Unlock()
+	rt, created, crowded := r.registerRoute(terms, query, entries != nil)
 	var err error
-	if exists {
-		err = receive(ctx, rt.ready)
-	} else {
+	if created {
 		err = r.narrow(ctx, rt, crowded)
 		close(rt.ready)
-		for early := r.takeEarly(ctx, x); early != nil; early = r.takeEarly(ctx, x) {
-			_ = r.narrowInTurn(ctx, early) // without a slice, it is only slower
-			r.leaveRoute(early)
-		}
+		r.narrowEarlyRoutes(ctx, rt.router)
+	} else {
+		err = receive(ctx, rt.ready)
 	}
 	if err != nil {
 		r.leaveRoute(rt)
@@ -111,12 +92,42 @@ func (r *Registry) useRoute(ctx context.Context, query tree.Query, entries *tree
 	return rt, nil
 }
 
+// registerRoute counts the caller as a user of the route with the given terms. If it has created the route, the caller
+// must close its channel ready. crowded reports that the axis has more than minCrowd routes.
+func (r *Registry) registerRoute(terms *tree.Route, query tree.Query, typed bool) (rt *route, created, crowded bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	x := r.routerFor(terms, query)
+	rt, exists := x.routes[terms.Values]
+	if !exists {
+		r.mu.lastRoute++
+		rt = &route{Route: terms, id: r.mu.lastRoute, holding: holding{job: r.account.BeginCache()}, router: x, ready: make(chan struct{})}
+		x.routes[terms.Values], rt.queries = rt, make(map[string]*watchedQuery)
+		if typed {
+			rt.addOwners(1) // the results of its subscribers are the slice itself, so they cannot do without
+		} else if len(x.routes) <= minCrowd {
+			x.early = append(x.early, rt)
+		}
+		_ = r.chargeRoute(rt, nil) // never refused
+	}
+	rt.users++
+	return rt, !exists, len(x.routes) > minCrowd
+}
+
+// narrowEarlyRoutes gives slices to the routes that have started before the crowd, once x examines each change.
+func (r *Registry) narrowEarlyRoutes(ctx context.Context, x *router) {
+	for early := r.takeEarly(ctx, x); early != nil; early = r.takeEarly(ctx, x) {
+		_ = r.narrowInTurn(ctx, early) // without a slice, it is only slower
+		r.leaveRoute(early)
+	}
+}
+
 // takeEarly returns a route that has started before the crowd, once x examines each change. It counts the caller as
 // a user of that route. It returns nil if there is none, or if ctx has ended.
 func (r *Registry) takeEarly(ctx context.Context, x *router) *route {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if x.departures == nil || len(x.early) == 0 || ctx.Err() != nil {
+	if !x.examinesEachChange() || len(x.early) == 0 || ctx.Err() != nil {
 		return nil
 	}
 	rt := x.early[0]
@@ -170,11 +181,19 @@ func (r *Registry) attach(rt *route, slice *tree.Slice, t *tree.Tree) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	x, now := rt.router, r.advanceLocked()
-	if slice = slice.Next(t, now); rt.narrowed || rt.owned > 0 && !r.mayPin(slice) || r.chargeRoute(rt, slice) != nil {
-		return
+	if rt.hadSlice {
+		return // another watch has been faster, or the slice was dropped for lack of memory
 	}
-	rt.narrowed = true
-	if rt.slice.Store(slice); x.match == nil {
+	slice = slice.Next(t, now) // the slice was built without the mutex
+	if rt.owned > 0 && !r.mayPin(slice) {
+		return // a typed watch could never give the slice up
+	}
+	if err := r.chargeRoute(rt, slice); err != nil {
+		return // the route's queries stay on the whole tree
+	}
+	rt.hadSlice = true
+	rt.slice.Store(slice)
+	if x.match == nil {
 		x.match, x.buckets = r.mu.routed.Add(tree.Subtree(x.path).Result(noItems), x), make(map[uint64]*bucket)
 	}
 	for _, key := range rt.Keys {
@@ -183,7 +202,7 @@ func (r *Registry) attach(rt *route, slice *tree.Slice, t *tree.Tree) {
 		}
 		x.buckets[key].routes[rt.id] = rt
 	}
-	if x.departures == nil && len(x.all().routes) >= minCrowd {
+	if !x.examinesEachChange() && len(x.all().routes) >= minCrowd {
 		x.departures = &departures{job: r.account.Begin(), after: now.Revision(), extending: newTurn()}
 		for _, other := range x.all().routes {
 			for _, q := range other.queries {
@@ -213,14 +232,16 @@ func (r *Registry) detach(rt *route) {
 	_ = r.chargeRoute(rt, nil) // it shrinks
 	x := rt.router
 	for _, key := range rt.Keys {
-		if delete(x.buckets[key].routes, rt.id); len(x.buckets[key].routes) == 0 {
+		delete(x.buckets[key].routes, rt.id)
+		if len(x.buckets[key].routes) == 0 {
 			delete(x.buckets, key)
 		}
 	}
 	if len(x.buckets) > 0 {
 		return
 	}
-	if r.mu.routed.Remove(x.match); x.departures != nil {
+	r.mu.routed.Remove(x.match)
+	if x.examinesEachChange() {
 		x.departures.job.End()
 	}
 	x.match, x.buckets, x.departures = nil, nil, nil
@@ -248,13 +269,15 @@ func (r *Registry) releaseRoute(rt *route) {
 	if rt == nil {
 		return
 	}
-	if rt.users--; rt.users > 0 {
+	rt.users--
+	if rt.users > 0 {
 		return
 	}
 	r.detach(rt)
 	rt.job.End()
 	rt.router.early = slices.DeleteFunc(rt.router.early, func(other *route) bool { return other == rt })
-	if delete(rt.router.routes, rt.Values); len(rt.router.routes) == 0 {
+	delete(rt.router.routes, rt.Values)
+	if len(rt.router.routes) == 0 {
 		delete(r.mu.routers, rt.Axis)
 		r.dropIfUnwatched()
 	}
@@ -262,7 +285,7 @@ func (r *Registry) releaseRoute(rt *route) {
 
 // rematch puts q into the matcher, unless its router reports all the changes that concern it.
 func (r *Registry) rematch(q *watchedQuery) {
-	switch routed := q.slice != nil && q.route.router.departures != nil; {
+	switch routed := q.slice != nil && q.route.router.examinesEachChange(); {
 	case routed && q.match != nil:
 		r.mu.matcher.Remove(q.match)
 		q.match = nil

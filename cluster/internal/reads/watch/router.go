@@ -24,10 +24,14 @@ type router struct {
 	match   *tree.Match[*router]
 	buckets map[uint64]*bucket // by key
 	index   *routerIndex
-	// departures is set while the router examines each change. It then replaces the matcher.
+	// departures is nil unless the router examines each change.
 	departures *departures
 	routerPass
 }
+
+// examinesEachChange reports whether x compares the trees around each change, and takes the place of the matcher
+// for its queries. Otherwise it compares only the trees around a pass, to update its slices.
+func (x *router) examinesEachChange() bool { return x.departures != nil }
 
 // routerPass is what one update of the registry records for a router. It is zero between updates.
 type routerPass struct {
@@ -59,8 +63,8 @@ type routedChange struct {
 	before, after *tree.Tree
 }
 
-// route is like affected for the queries that are not in the matcher, and appends them to touched. It also updates the slices.
-func (r *Registry) route(segments []applied.Segment, old *tree.Tree, touched []*watchedQuery) []*watchedQuery {
+// routeChanges is like affected for the queries that are not in the matcher, and appends them to touched. It also updates the slices.
+func (r *Registry) routeChanges(segments []applied.Segment, old *tree.Tree, touched []*watchedQuery) []*watchedQuery {
 	if len(r.mu.routers) == 0 {
 		return touched
 	}
@@ -82,7 +86,7 @@ func (r *Registry) route(segments []applied.Segment, old *tree.Tree, touched []*
 		before = segment.After
 	}
 	for _, x := range routers {
-		if x.departures == nil {
+		if !x.examinesEachChange() {
 			x.compare(old, r.mu.tree)
 		}
 		r.advanceRouter(x, old)
@@ -96,7 +100,8 @@ func (r *Registry) routeUnknown(old *tree.Tree) {
 		if x.match == nil {
 			continue
 		}
-		if x.compare(old, r.mu.tree); x.departures != nil {
+		x.compare(old, r.mu.tree)
+		if x.examinesEachChange() {
 			x.departures.restart(r.mu.tree.Revision())
 		}
 		r.advanceRouter(x, old)
@@ -117,10 +122,10 @@ func (r *Registry) routedChanges(changes []fsm.Change, after uint64, routers []*
 				if x.revision == 0 {
 					routers = append(routers, x)
 				}
-				if x.departures != nil && x.revision != change.Revision {
+				if x.examinesEachChange() && x.revision != change.Revision {
 					next.routers = append(next.routers, x)
 				}
-				x.revision, needed = change.Revision, needed || x.departures != nil
+				x.revision, needed = change.Revision, needed || x.examinesEachChange()
 			})
 			if needed {
 				next.needed = append(next.needed, write)
@@ -222,7 +227,8 @@ func (r *Registry) advanceRouter(x *router, old *tree.Tree) {
 	pass, now := x.routerPass, r.mu.tree
 	x.routerPass = routerPass{}
 	store := func(rt *route, slice *tree.Slice) {
-		if rt.slice.Store(slice); rt.takeShed() != nil || r.chargeRoute(rt, slice) != nil {
+		rt.slice.Store(slice)
+		if rt.takeShed() != nil || r.chargeRoute(rt, slice) != nil {
 			r.detach(rt)
 		}
 	}
@@ -237,7 +243,8 @@ func (r *Registry) advanceRouter(x *router, old *tree.Tree) {
 		}
 		b.changed = nil
 	}
-	if r.advanceIndex(x, old, now); x.departures != nil {
+	r.advanceIndex(x, old, now)
+	if x.examinesEachChange() {
 		x.departures.charge()
 	}
 }

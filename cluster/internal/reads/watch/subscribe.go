@@ -69,7 +69,7 @@ func (r *Registry) Subscribe(ctx context.Context, query tree.Query, options Opti
 		return nil, err
 	}
 	s := &Subscriber{options: options, route: rt, Wake: make(chan struct{}, 1)}
-	if options.Entries != nil && !rt.narrowed {
+	if options.Entries != nil && !rt.hadSlice {
 		rt = nil // the subscriber shares the query of the whole subtree
 	}
 	key := keyOf(query, rt)
