@@ -3,7 +3,8 @@ package cluster
 import (
 	"context"
 	"iter"
-	"sync"
+
+	"example.com/gstate/cluster/internal/shared/lifecycle"
 )
 
 // Leader describes the cluster's leader as seen by one node.
@@ -125,11 +126,9 @@ func RequireLeader() WatchOption { return func(o *watchOptions) { o.requireLeade
 
 // runWithLeader is like run, but ends as RequireLeader describes.
 func (w *watchLoop) runWithLeader(ctx context.Context) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	var monitor sync.WaitGroup
-	defer monitor.Wait()
-	defer cancel(nil)
-	monitor.Go(func() { cancel(w.node.leaders.AwaitLoss(ctx, leaderlessTimeouts*w.node.cfg.ElectionTimeout)) })
+	loss := w.node.leaderLoss.Next(w.node.leaders, leaderlessTimeouts*w.node.cfg.ElectionTimeout)
+	ctx, cancel := lifecycle.Merge(ctx, loss)
+	defer cancel()
 	if _, err := w.node.leaders.Await(ctx); err != nil {
 		return err
 	}

@@ -66,6 +66,8 @@ type Node struct {
 	leaders *leadership.Tracker
 	bootID  *bootid.Store
 	zones   zones.Table
+	// leaderLoss ends the watches with RequireLeader.
+	leaderLoss leadership.LossMonitor
 	// leaderWork counts the running functions of WhileLeading and the running automatic backups.
 	leaderWork atomic.Int32
 	scheduling scheduling.Monitor
