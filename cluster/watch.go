@@ -118,6 +118,9 @@ func (e Event) Reads() []tree.Path {
 // Results returns the result of this event, and the result that [Event.Changes]
 // compares it with, or nil. With [OnlyChanges], use them to read or stream a large
 // result without building its value.
+//
+// Only the content of a result is guaranteed. The revisions of its items may be those
+// of another tree with an equal result, even a later one. Use Event.Revision instead.
 func (e Event) Results() (current, previous *tree.Result) { return e.result, e.before }
 
 // value returns the whole result, even with OnlyChanges.
@@ -221,7 +224,8 @@ func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 // fit, at its start or later; retry with [Since] after a delay. That does not happen to a
 // watch that takes less than 32 KiB, such as one of a [tree.Subtree] with [OnlyChanges].
 //
-// Watches of the same query share one result, which is updated incrementally. Pages with
+// Watches of the same query share one result, which is updated incrementally. Each watch
+// with [EveryChange] also applies the writes again for itself, even while it keeps up. Pages with
 // the same path, filter and order share one sorted list. If many watches filter the item at
 // their path by equality on the same fields, a change costs work only for those whose values
 // the changed child has or had. That covers "in" with up to 1,024 combinations of values, but not
