@@ -25,6 +25,8 @@ type agentRun struct {
 	duration time.Duration
 	// writer is the member that issues all writes.
 	writer int
+	// term is the Raft term when all agents had started.
+	term uint64
 }
 
 func agentFleet(ctx context.Context, f *fleet, o Options) (all []Figure, err error) {
@@ -37,7 +39,7 @@ func agentFleet(ctx context.Context, f *fleet, o Options) (all []Figure, err err
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
-	for _, step := range []func(context.Context) ([]Figure, error){r.startAgents, r.deliver, r.loseMember} {
+	for _, step := range []func(context.Context) ([]Figure, error){r.startAgents, r.deliver, r.loseMember, r.countElections} {
 		figures, err := step(ctx)
 		if err != nil {
 			return nil, err
@@ -84,6 +86,9 @@ func (r *agentRun) startAgents(ctx context.Context) ([]Figure, error) {
 		return r.call(ctx, agentsProcess, "StartAgents", AgentsSpec{r.nodeSpec(agentsProcess), r.size}, new(struct{}))
 	})
 	if err != nil {
+		return nil, err
+	}
+	if r.term, err = r.highestTerm(ctx); err != nil {
 		return nil, err
 	}
 	after, err := r.liveBytes(ctx)
@@ -156,6 +161,27 @@ func (r *agentRun) loseMember(ctx context.Context) ([]Figure, error) {
 		timeFigure("member killed, all its agents have resumed", resumed.Sub(killed)),
 		timeFigure("member killed, slowest unrelated request", slowest),
 	}, err
+}
+
+// countElections measures the rise of the Raft term since the agents started.
+func (r *agentRun) countElections(ctx context.Context) ([]Figure, error) {
+	term, err := r.highestTerm(ctx)
+	return []Figure{{Name: "elections after the start", Value: float64(term - r.term), Unit: "terms", Less: true}}, err
+}
+
+// highestTerm returns the Raft term of the living members. It collects their garbage, so no measured phase calls it.
+func (r *agentRun) highestTerm(ctx context.Context) (term uint64, _ error) {
+	for number, p := range r.processes[:nodes] {
+		if p == nil {
+			continue
+		}
+		var usage Usage
+		if err := r.call(ctx, number, "Usage", struct{}{}, &usage); err != nil {
+			return 0, err
+		}
+		term = max(term, usage.Term)
+	}
+	return term, nil
 }
 
 // phase calls work, and returns its duration and the CPU time that the members have used meanwhile.

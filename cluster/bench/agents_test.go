@@ -21,13 +21,13 @@ func TestFleetIsMeasuredForGstateAndEtcd(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
 	r, err := load(filepath.Join(dir, resultsName))
-	if err != nil || len(r.Series) != 8 {
-		t.Fatalf("%d figures and error %v, want 8:\n%s", len(r.Series), err, out.String())
+	if err != nil || len(r.Series) != 9 {
+		t.Fatalf("%d figures and error %v, want 9:\n%s", len(r.Series), err, out.String())
 	}
 	for _, s := range r.Series {
 		for _, name := range r.Systems {
-			// The memory of so few agents is within the noise.
-			if value, known := s.median(name); !known || value <= 0 && s.Unit != "kB" {
+			// The memory of so few agents is within the noise, and there should be no election.
+			if value, known := s.median(name); !known || value <= 0 && s.Unit != "kB" && s.Unit != "terms" {
 				t.Errorf("%s is %v for %s", s.Name, value, name)
 			}
 		}

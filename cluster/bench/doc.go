@@ -61,8 +61,8 @@
 //	              one is ready and until all are, elections and the members' peak memory
 //	              meanwhile, idle CPU use, and time from issuing a write until all have seen it
 //	fleet         -agents network clients that each watch their own records, for gstate and etcd:
-//	              time and memory to start them, time from a write to its agent, and time until
-//	              the agents of a killed member have resumed
+//	              time and memory to start them, time from a write to its agent, time until
+//	              the agents of a killed member have resumed, and elections
 //	endurance     growth of heap, goroutines and files under 256 writers, and the number of
 //	              Raft terms; use -time 10m
 //
