@@ -21,8 +21,9 @@
 //	sim, simulate, swarm    drive, draw and shrink simulations
 //	overlay                 patches the standard library for one build
 //	overload                sends expensive requests
+//	internal/runqueue/...   fill the run queues of real processes
 //	mutants, mutation, fake inject bugs to test the harness itself
 //
-// Only the simulator and overload/instance import the library. The others know a node only
-// through its HTTP API and its process.
+// Only the simulator and the two packages named instance import the library, and internal/runqueue/table
+// its certificates. The others know a node only through its HTTP API and its process.
 package main

@@ -11,8 +11,11 @@ import (
 
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/harness"
+	"example.com/gstate/jepsen-like/internal/runqueue"
+	"example.com/gstate/jepsen-like/internal/runqueue/fault"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/nodes"
+	"example.com/gstate/jepsen-like/overlay"
 	"example.com/gstate/jepsen-like/report"
 	"example.com/gstate/jepsen-like/scratch"
 )
@@ -46,7 +49,11 @@ func execute(ctx context.Context, config options, out io.Writer) (v harness.Verd
 			return harness.Verdict{}, fmt.Errorf("%w: -other-commit: %w", errNotStarted, err)
 		}
 	}
-	program, err := nodes.Build(ctx, runDir.Path())
+	var changes []overlay.Set
+	if slices.Contains(config.Nemeses, runqueue.FaultName) {
+		changes = append(changes, fault.Overlay())
+	}
+	program, err := nodes.Build(ctx, runDir.Path(), changes...)
 	if err != nil {
 		return harness.Verdict{}, fmt.Errorf("%w: %w", errNotStarted, err)
 	}
@@ -85,7 +92,7 @@ func onProcesses(ctx context.Context, config options, program nodes.Program, dir
 	transport := client.Transport()
 	transport.DialContext = processes.Network().Dial(transport.DialContext)
 	defer transport.CloseIdleConnections()
-	h, err := harness.New(config.Config, processes, faultsOf(processes, client.New(processes.Addresses(), transport)), transport, file, out)
+	h, err := harness.New(config.Config, processes, faultsOf(processes, client.New(processes.Addresses(), transport), dir), transport, file, out)
 	if err != nil {
 		return harness.Verdict{}, fmt.Errorf("%w: %w", errNotStarted, err)
 	}
@@ -117,12 +124,12 @@ func (m members) Spares() []string { return m.Cluster.Spares()[:spares-1] }
 // Victim implements nemesis.OpenFiles.
 func (m members) Victim() string { return m.Cluster.Spares()[spares-1] }
 
-// faultsOf returns every fault of real processes. c sends the membership changes.
-func faultsOf(processes *nodes.Cluster, c *client.Client) []nemesis.Nemesis {
+// faultsOf returns every fault of real processes. c sends the membership changes, and dir is the run directory.
+func faultsOf(processes *nodes.Cluster, c *client.Client, dir string) []nemesis.Nemesis {
 	changing := members{processes, c.Operator(processes.IDs())}
 	links := processes.ZonedLinks()
 	return slices.Concat(nemesis.OfNodes(processes), []nemesis.Nemesis{nemesis.NewLoneRestart(processes)},
 		nemesis.OfServices(processes), nemesis.OfFiles(processes), nemesis.OfDisks(processes),
 		nemesis.OfReleases(processes), nemesis.OfMembers(changing), nemesis.OfOpenFiles(changing), nemesis.OfClocks(processes), nemesis.OfNetwork(links),
-		nemesis.OfMirrors(processes, links), nemesis.OfHosts(processes))
+		nemesis.OfMirrors(processes, links), nemesis.OfHosts(processes), []nemesis.Nemesis{fault.New(dir, processes.IDs())})
 }

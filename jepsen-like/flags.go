@@ -63,6 +63,7 @@ const runUsage = `Usage:
   jepsen-like mutate [flags]     inject random one-line bugs and report which are found
   jepsen-like coverage [flags]   measure the library's coverage under the simulation
   jepsen-like overload [flags]   send expensive requests to nodes with a memory limit
+  jepsen-like run-queue [flags]  measure processes whose run queues are full
 
 Exit status: 0 pass, 1 violation, 2 inconclusive, 3 harness error.
 The manual is docs/internals/harness.md.
@@ -164,7 +165,7 @@ func (c options) validate(p *problems) {
 	p.addIf(c.Storage != "bolt" && c.Storage != "wal", "-storage is %q, want bolt or wal", c.Storage)
 	_, err := workload.Choose(workload.All(nil), c.Workloads)
 	p.addIf(err != nil, "-workload: %w", err)
-	err = nemesis.Know(faultsOf(new(nodes.Cluster), nil), c.Nemeses)
+	err = nemesis.Know(faultsOf(new(nodes.Cluster), nil, ""), c.Nemeses)
 	p.addIf(err != nil, "-nemesis: %w", err)
 	p.addIf(c.Period < minPeriod, "-period is %v, want at least %v", c.Period, minPeriod)
 	p.addIf(c.Time < c.Period, "-time is %v, want at least one -period (%v)", c.Time, c.Period)

@@ -41,12 +41,13 @@ func main() {
 
 // commands are the subcommands. Without one, the harness runs real processes.
 var commands = map[string]func(ctx context.Context, args []string, stdout, stderr io.Writer) int{
-	"check":    check,
-	"simulate": runSimulations,
-	"mutants":  runHunt,
-	"mutate":   runMutate,
-	"coverage": runCoverage,
-	"overload": runOverload,
+	"check":     check,
+	"simulate":  runSimulations,
+	"mutants":   runHunt,
+	"mutate":    runMutate,
+	"coverage":  runCoverage,
+	"overload":  runOverload,
+	"run-queue": runTable,
 }
 
 // run executes a command line and returns the exit status. If ctx is done, it stops all nodes

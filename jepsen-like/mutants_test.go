@@ -24,7 +24,7 @@ func TestRealMutantsNameKnownWorkloadsAndFaults(t *testing.T) {
 	for _, share := range workload.All([]string{"a", "b", "c"}) {
 		workloads = append(workloads, share.Workload.Name())
 	}
-	for _, fault := range faultsOf(&nodes.Cluster{}, nil) {
+	for _, fault := range faultsOf(&nodes.Cluster{}, nil, "") {
 		faults = append(faults, fault.Name())
 	}
 	for _, patch := range all {

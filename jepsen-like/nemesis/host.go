@@ -1,6 +1,10 @@
 package nemesis
 
-import "errors"
+import (
+	"errors"
+
+	"example.com/gstate/jepsen-like/internal/runqueue"
+)
 
 // The names of the faults of a node's host.
 const (
@@ -9,10 +13,10 @@ const (
 	NoDescriptorsName = "no-descriptors"
 )
 
-// IsOfHost reports whether the named fault is one of OfHosts. These run only if they are named, because
+// IsOfHost reports whether the named fault is run-queue or one of OfHosts. These run only if they are named, because
 // older releases do not survive them, and because a closed log loses the lines that explain a finding.
 func IsOfHost(name string) bool {
-	return name == StalledLogName || name == ClosedLogName || name == NoDescriptorsName
+	return name == StalledLogName || name == ClosedLogName || name == NoDescriptorsName || name == runqueue.FaultName
 }
 
 // LogReader is the state of the program that reads a node's output.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/runqueue"
 	"example.com/gstate/jepsen-like/internal/wait"
 )
 
@@ -112,7 +113,7 @@ func (s Schedule) Run(ctx context.Context) error {
 // lanes splits the schedule by the kinds of its faults.
 func (s Schedule) lanes() []lane {
 	var lanes []lane
-	for _, kind := range []Kind{Node, Member, Network, Clock, Mirror, Log} {
+	for _, kind := range []Kind{Node, Member, Network, Clock, Mirror, Log, runqueue.FaultName} {
 		l := lane{Schedule: s}
 		l.Faults = nil
 		if kind == Mirror {

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -61,8 +62,8 @@ func BuildCommit(ctx context.Context, dir, commit string) (path string, err erro
 }
 
 // BuildClient compiles a main package of the working tree into dir, and returns the binary's path. source
-// is the package's directory, from the repository's root. If commit is not empty, the package is compiled
-// against the library at that commit. BuildClient blocks like [BuildCommit].
+// is the package's directory, from the repository's root. If commit is not empty, the package and the harness's
+// packages that it imports are compiled against the library at that commit. BuildClient blocks like [BuildCommit].
 func BuildClient(ctx context.Context, dir, source, commit string) (path string, err error) {
 	if commit == "" {
 		path = filepath.Join(dir, filepath.Base(source))
@@ -71,39 +72,48 @@ func BuildClient(ctx context.Context, dir, source, commit string) (path string, 
 	}
 	path = filepath.Join(dir, "other-"+filepath.Base(source))
 	return path, inCommit(ctx, dir, commit, func(root, sources string) error {
-		target := filepath.Join(sources, source)
-		if err := errors.Join(os.RemoveAll(target), os.CopyFS(target, os.DirFS(filepath.Join(root, source)))); err != nil {
+		imported, err := output(ctx, "go", "list", "-deps", module+"/"+source)
+		if err != nil {
 			return err
 		}
-		if err := adaptImports(ctx, target); err != nil {
-			return err
+		for name := range strings.FieldsSeq(imported) {
+			relative := strings.TrimPrefix(name, module+"/")
+			if relative == source || strings.HasPrefix(name, module+"/jepsen-like/") {
+				if err := copyPackage(ctx, filepath.Join(sources, relative), filepath.Join(root, relative)); err != nil {
+					return err
+				}
+			}
 		}
-		_, err := output(ctx, "go", "build", "-C", target, "-trimpath", "-o", path, ".")
+		_, err = output(ctx, "go", "build", "-C", filepath.Join(sources, source), "-trimpath", "-o", path, ".")
 		return err
 	})
 }
 
-// adaptImports makes the package in dir import the library by the path of the module that contains dir.
-// A release keeps the module path that it was made with.
-func adaptImports(ctx context.Context, dir string) error {
-	former, err := output(ctx, "go", "list", "-C", dir, "-m")
-	if err != nil {
+// copyPackage copies the package in the directory from over the one in target, which belongs to another commit.
+func copyPackage(ctx context.Context, target, from string) error {
+	if err := os.MkdirAll(target, 0o755); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
-	for _, entry := range entries {
-		if filepath.Ext(entry.Name()) != ".go" {
-			continue
+	// The subdirectories are other packages, which may have been copied already.
+	outdated, _ := fs.Glob(os.DirFS(target), "*.go") // the pattern is valid
+	for _, name := range outdated {
+		if err := os.Remove(filepath.Join(target, name)); err != nil {
+			return err
 		}
-		file := filepath.Join(dir, entry.Name())
-		text, err := os.ReadFile(file)
+	}
+	former, err := output(ctx, "go", "list", "-C", target, "-m")
+	if err != nil {
+		return err
+	}
+	current, _ := fs.Glob(os.DirFS(from), "*.go")
+	for _, name := range current {
+		text, err := os.ReadFile(filepath.Join(from, name))
 		if err != nil {
 			return err
 		}
-		if err := os.WriteFile(file, bytes.ReplaceAll(text, []byte(`"`+module+"/"), []byte(`"`+former+"/")), 0o600); err != nil {
+		// A release keeps the module path that it was made with.
+		text = bytes.ReplaceAll(text, []byte(`"`+module+"/"), []byte(`"`+former+"/"))
+		if err := os.WriteFile(filepath.Join(target, name), text, 0o600); err != nil {
 			return err
 		}
 	}

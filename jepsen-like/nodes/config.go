@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
+
+	"example.com/gstate/jepsen-like/internal/runqueue"
 )
 
 // maxNodes is the number of one-letter IDs. It includes the spares.
@@ -97,6 +100,7 @@ func (c *Cluster) environment(n *node) []string {
 	common := []string{
 		// In namespaces the nodes do not use loopback addresses.
 		"GSTATE_INSECURE_PLAINTEXT=true", "GSTATE_INSECURE_ANONYMOUS=true",
+		fmt.Sprint(runqueue.Variable, "=", runqueue.ControlOf(filepath.Dir(n.log), n.id)),
 	}
 	if c.config.Budget > 0 {
 		common = append(common, fmt.Sprint("GSTATE_MEMORY_BUDGET=", c.config.Budget))
