@@ -267,3 +267,14 @@ func TestShippedManifestsLetOnlyTheNodeDecideLiveness(t *testing.T) {
 		}
 	}
 }
+
+// A probe waits for the run queue twice, and the node survives a queue of 2.5 s.
+func TestShippedProbesOutlastALongRunQueue(t *testing.T) {
+	for name, want := range map[string]int{"kubernetes.yaml": 3, "kubernetes-mirrors.yaml": 2} {
+		manifest, err := os.ReadFile("../../cmd/node/deploy/" + name)
+		probes := regexp.MustCompile(`Probe:\s+httpGet: .*\s+periodSeconds: \d+\s+timeoutSeconds: ([6-9]|\d\d)\s`).FindAll(manifest, -1)
+		if len(probes) != want {
+			t.Errorf("%s has %d probes with a timeout above 5 s, want %d; error: %v", name, len(probes), want, err)
+		}
+	}
+}

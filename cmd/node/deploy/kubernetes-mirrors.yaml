@@ -123,6 +123,7 @@ spec:
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: HTTPS }
             periodSeconds: 2
+            timeoutSeconds: 6 # a probe waits behind the goroutines of an overloaded service
             failureThreshold: 5
           # The members' memory limits the state, so a mirror needs as much.
           resources:

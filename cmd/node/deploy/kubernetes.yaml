@@ -117,11 +117,13 @@ spec:
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: HTTPS }
             periodSeconds: 2
+            timeoutSeconds: 6 # a probe waits behind the goroutines of an overloaded service
           # Reading the log after a crash can take longer than the liveness probe
           # allows.
           startupProbe:
             httpGet: { path: /healthz/node, port: http, scheme: HTTPS }
             periodSeconds: 5
+            timeoutSeconds: 6
             failureThreshold: 120
           resources:
             requests: { cpu: "1", memory: 1Gi }
