@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -184,6 +185,9 @@ type MemberReport struct {
 	Revision uint64
 	Items    int
 	DiskLow  bool
+	// SchedulingDelay is positive if the member is short of CPU time; see Status.SchedulingDelay. It is
+	// 0 if the member runs v0.9.0 or earlier, or if a mirror polls it through such a member.
+	SchedulingDelay time.Duration
 	// Writes is the number of writes completed through the member since it was
 	// opened.
 	Writes uint64
@@ -200,8 +204,8 @@ type MemberReport struct {
 
 // Survey polls the health of all members, including this one, and returns their
 // reports in the order of [Node.Members]. It blocks until all have responded, ctx
-// is done or the election timeout passes; members that have not responded have Err
-// set. Comparing revisions gives an estimate of each member's lag.
+// is done or the election timeout passes, which takes longer in an overloaded process. Members
+// that have not responded have Err set. Comparing revisions gives an estimate of each member's lag.
 func (n *Node) Survey(ctx context.Context) []MemberReport {
 	members := n.Members()
 	reports, err := peer.All(ctx, n.peers, members, n.askReport)
@@ -220,6 +224,11 @@ func (n *Node) askReport(ctx context.Context, member Member) MemberReport {
 		report.fill(n)
 		return report
 	}
+	// An overloaded member may have time for only one round trip, so this call does not wait for the others.
+	var delay time.Duration
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	asking.Go(func() { delay = n.askScheduling(ctx, member.ID) })
 	began := time.Now()
 	response, err := n.peers.Call(ctx, member.ID, peer.KindReport, nil)
 	if err == nil {
@@ -233,6 +242,8 @@ func (n *Node) askReport(ctx context.Context, member Member) MemberReport {
 	if response, err := n.peers.Call(ctx, member.ID, peer.KindVersion, nil); err == nil {
 		report.KnownLevel, report.Version, _ = peer.DecodeVersion(response)
 	}
+	asking.Wait()
+	report.SchedulingDelay = delay
 	return report
 }
 
@@ -252,7 +263,7 @@ func (n *Node) serveReport(context.Context, string, []byte) ([]byte, error) {
 func (r *MemberReport) fill(n *Node) {
 	s := n.Status()
 	r.Role, r.Term, r.Ready, r.Revision, r.Items, r.DiskLow = s.Role, s.Term, s.Ready, s.Revision, s.Items, s.DiskLow
-	r.Version, r.KnownLevel = version.String(), s.KnownLevel
+	r.Version, r.KnownLevel, r.SchedulingDelay = version.String(), s.KnownLevel, s.SchedulingDelay
 	writes, microseconds := n.outbox.All.Totals()
 	r.Writes, r.WriteTime = writes, time.Duration(microseconds)*time.Microsecond
 }
@@ -260,7 +271,7 @@ func (r *MemberReport) fill(n *Node) {
 // reportRoles lists the roles in the order of their wire values.
 var reportRoles = []Role{RoleStopped, RoleFollower, RoleCandidate, RoleLeader}
 
-// encode returns the response to peer.KindReport, which does not include the version.
+// encode returns the response to peer.KindReport, which includes neither the version nor the scheduling delay.
 func (r *MemberReport) encode() []byte {
 	return peer.EncodeNumbers(uint64(slices.Index(reportRoles, r.Role)), r.Term, peer.Flag(r.Ready), r.Revision, uint64(r.Items), peer.Flag(r.DiskLow),
 		r.Writes, uint64(r.WriteTime.Microseconds()))

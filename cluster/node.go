@@ -71,6 +71,7 @@ type Node struct {
 	// leaderWork counts the running functions of WhileLeading and the running automatic backups.
 	leaderWork atomic.Int32
 	scheduling scheduling.Monitor
+	shortage   cpuShortage
 
 	// Writes, in the order in which they pass.
 	contended turns.Contended

@@ -83,6 +83,10 @@ type Status struct {
 	DiskFree uint64
 	// DiskLow reports whether DiskFree is below Config.DiskLow.
 	DiskLow bool
+	// SchedulingDelay is how long the node's goroutines wait for a CPU while its process is short of CPU time,
+	// and otherwise 0. A shortage begins after about 5 s with waits of 25 ms or more, and ends after about as long
+	// without them. One pause of the process is no shortage. A shortage alone does not make the node unready.
+	SchedulingDelay time.Duration
 	// Upstream is the ID of the member that a mirror follows. It is empty on a member, and
 	// while the mirror is not connected.
 	Upstream string
@@ -135,13 +139,13 @@ func (n *Node) Status() Status {
 		status.Staleness = age
 	}
 	n.part.addStatus(&status)
-	status.Progress = n.steps.Report()
+	status.Progress, status.SchedulingDelay = n.steps.Report(), n.shortage.delay()
 	if status.Progress != "" && status.NotReady != nil {
 		status.NotReady = fmt.Errorf("%w; %s", status.NotReady, status.Progress)
 	}
 	select {
 	case <-n.tasks.Done():
-		status.Role, status.Progress = RoleStopped, ""
+		status.Role, status.Progress, status.SchedulingDelay = RoleStopped, "", 0
 	default:
 	}
 	switch {

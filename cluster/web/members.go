@@ -82,7 +82,7 @@ func (h *handler) survey(ctx context.Context, c *call) error {
 	for _, r := range h.node.Survey(ctx) {
 		report := api.MemberReport{
 			Member: memberJSON(r.Member), RoundTrip: r.RoundTrip.Seconds(), Role: string(r.Role), Term: r.Term,
-			Ready: r.Ready, Revision: r.Revision, Items: r.Items, DiskLow: r.DiskLow,
+			Ready: r.Ready, Revision: r.Revision, Items: r.Items, DiskLow: r.DiskLow, SchedulingDelay: r.SchedulingDelay.Seconds(),
 			Writes: r.Writes, WriteTime: r.WriteTime.Seconds(), Version: r.Version, KnownLevel: r.KnownLevel,
 		}
 		if r.Err != nil {

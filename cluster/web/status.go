@@ -57,6 +57,7 @@ func (h *handler) status(_ context.Context, c *call) error {
 		}
 	}
 	body.ServesStoredState, body.Progress = s.ServesStoredState, s.Progress
+	body.SchedulingDelay = s.SchedulingDelay.Seconds()
 	if s.NotReady != nil {
 		body.NotReady = s.NotReady.Error()
 	}

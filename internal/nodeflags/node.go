@@ -81,7 +81,7 @@ func (c *Node) Register(flags *pflag.FlagSet) {
 	flags.DurationVar(&c.Config.ElectionTimeout, "election", 0,
 		"how long a candidate waits for votes (default: the greater of 1s and --heartbeat)")
 	flags.Uint64Var(&c.Config.SnapshotEntries, "snapshot-entries", cluster.DefaultSnapshotEntries,
-		"take a snapshot after this many log entries; unless it is set, the number grows with a large state")
+		"take a snapshot after this many log entries since the last compaction; unless it is set, the number grows with a large state")
 	flags.Uint64Var(&c.Config.SnapshotBytes, "snapshot-bytes", 0,
 		"take a snapshot when the log entries reach this `size` (default: a quarter of a snapshot's size, and at least 16MiB)")
 	flags.DurationVar(&c.Config.SnapshotAge, "snapshot-age", cluster.DefaultSnapshotAge,

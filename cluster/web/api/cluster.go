@@ -36,6 +36,8 @@ type Status struct {
 	// DiskFree is in bytes. DiskLow reports that it is below the warning threshold.
 	DiskFree uint64 `json:"disk_free"`
 	DiskLow  bool   `json:"disk_low"`
+	// SchedulingDelay is how long the node's goroutines wait for a CPU, in seconds. It is 0 unless the node is short of CPU time.
+	SchedulingDelay float64 `json:"scheduling_delay,omitempty"`
 	// Error is the failure that stopped the node, if any.
 	Error string `json:"error"`
 	// NotReady is why Ready is false, as GET /readyz reports it, or empty.
@@ -155,6 +157,8 @@ type MemberReport struct {
 	Revision uint64 `json:"revision"`
 	Items    int    `json:"items"`
 	DiskLow  bool   `json:"disk_low"`
+	// SchedulingDelay is as in [Status]. A member of v0.9.0 or earlier does not report it.
+	SchedulingDelay float64 `json:"scheduling_delay,omitempty"`
 	// Writes counts the node's writes since its start. WriteTime is their total
 	// latency in seconds.
 	Writes    uint64  `json:"writes"`

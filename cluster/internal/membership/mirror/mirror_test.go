@@ -265,7 +265,7 @@ func TestRelayPassesOnlyHarmlessRequests(t *testing.T) {
 			}
 		}
 	}
-	if want := []transport.Kind{peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindMirrors, peer.KindLoad, peer.KindTurn, peer.KindEndTurn, peer.KindOwnWorkers}; !slices.Equal(passed, want) {
+	if want := []transport.Kind{peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindMirrors, peer.KindLoad, peer.KindTurn, peer.KindEndTurn, peer.KindOwnWorkers, peer.KindScheduling}; !slices.Equal(passed, want) {
 		t.Errorf("passed %v, want %v", passed, want)
 	}
 	for want, operation := range map[error]fsm.Operation{

@@ -49,7 +49,7 @@ func (s *Server) Relay(ctx context.Context, from string, kind transport.Kind, re
 		return s.Reads.Relay(ctx)
 	case peer.KindWorkers:
 		return s.ServeWorkers(ctx, from, body)
-	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindLoad, peer.KindMirrors, peer.KindTurn, peer.KindEndTurn, peer.KindOwnWorkers:
+	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindLoad, peer.KindMirrors, peer.KindTurn, peer.KindEndTurn, peer.KindOwnWorkers, peer.KindScheduling:
 		return s.Caller.Call(ctx, id, kind, body)
 	}
 	return nil, fmt.Errorf("%s requests of kind %d", errtext.NotRelayed, kind)

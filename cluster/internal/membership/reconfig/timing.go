@@ -50,11 +50,10 @@ func (m *Manager) runSampler(ctx context.Context) {
 	// slowAt is when this leader was last slow enough to be outrun. Polling continues for a window's length
 	// after that, so that the window also has the times in which the leader was fast.
 	var slowAt time.Time
-	var shortage cpuShortage
 	for lifecycle.AwaitTick(ctx, sampleInterval) {
 		if leader, _, changed := m.Leaders.Current(); leader != m.Self {
 			m.window.Store(nil)
-			slowAt, shortage.samples = time.Time{}, 0
+			slowAt = time.Time{}
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -66,9 +65,6 @@ func (m *Manager) runSampler(ctx context.Context) {
 		previous = last
 		if len(m.Members.Voters()) < 2 {
 			continue
-		}
-		if shortage.observe(delay, time.Now()) {
-			m.Log.Warn("the leader's process is short of CPU, which delays all members", "scheduling_delay", delay.Round(time.Millisecond))
 		}
 		slowDisk, busy := clearlyShorter(0, flush, keepPause), clearlyShorter(0, leaderWakeUps*delay, keepPause)
 		if busy || writing && slowDisk {
@@ -83,28 +79,6 @@ func (m *Manager) runSampler(ctx context.Context) {
 			m.window.Store(&w)
 		}
 	}
-}
-
-// cpuShortage decides when a leader warns of its scheduling delay.
-type cpuShortage struct {
-	// samples counts the consecutive delays of warnDelay or more.
-	samples int
-	warned  time.Time
-}
-
-// warnDelay is the scheduling delay from which a leader warns.
-const warnDelay = 25 * time.Millisecond
-
-// observe records a delay, and reports whether a warning is due.
-func (c *cpuShortage) observe(delay time.Duration, now time.Time) bool {
-	if c.samples++; delay < warnDelay {
-		c.samples = 0
-	}
-	due := c.samples >= leastSamples && now.Sub(c.warned) >= explainInterval
-	if due {
-		c.warned = now
-	}
-	return due
 }
 
 // takeSample polls those of the members that respond to heartbeats, until all have responded or ctx is done.
@@ -184,7 +158,7 @@ func (m *Manager) ServeTiming(ctx context.Context, _ string, body []byte) ([]byt
 	return json.Marshal(own)
 }
 
-// timeRoundTrips returns the round-trip time to each of the given voters that responds within half of a leader's lease.
+// timeRoundTrips returns the round-trip time to each of the given voters that responds within half of the heartbeat timeout.
 func (m *Manager) timeRoundTrips(ctx context.Context, voters []string) map[string]time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout/2)
 	defer cancel()

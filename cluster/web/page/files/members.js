@@ -71,6 +71,7 @@ function healthOf(member, behind) {
   if (!member.ready) return { kind: 'warn', text: member.role === 'candidate' ? 'election in progress' : 'not ready' };
   if (member.disk_low) return { kind: 'warn', text: 'disk almost full' };
   if (behind > maxLag) return { kind: 'warn', text: 'catching up' };
+  if (member.scheduling_delay) return { kind: 'warn', text: 'short of CPU' };
   return { kind: 'good', text: 'healthy' };
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
@@ -15,8 +16,8 @@ import (
 type memberHealth []api.MemberReport
 
 // pollHealth has a node poll all members. It returns nil if that fails, because the rest of the output is still useful.
-func pollHealth(ctx context.Context, nodes *client.Client) memberHealth {
-	reports, _ := nodes.WithTimeout(min(pollTimeout, nodes.Timeout())).Survey(ctx)
+func pollHealth(ctx context.Context, nodes *client.Client, timeout time.Duration) memberHealth {
+	reports, _ := nodes.WithTimeout(min(timeout, nodes.Timeout())).Survey(ctx)
 	return reports
 }
 
@@ -40,11 +41,13 @@ func (h memberHealth) cells(id string) string {
 		state = "not ready"
 	case m.DiskLow:
 		state = "disk low"
+	case m.SchedulingDelay > 0:
+		state = "short of CPU"
 	}
 	return fmt.Sprintf("%s\t%d", state, m.Revision)
 }
 
-// notes returns a line for each member that has not responded or is short of disk space.
+// notes returns a line for each member that has not responded or is short of disk space or CPU time.
 func (h memberHealth) notes() string {
 	var notes strings.Builder
 	for _, m := range h {
@@ -53,8 +56,18 @@ func (h memberHealth) notes() string {
 		} else if m.DiskLow {
 			notes.WriteString("member " + m.ID + " is low on disk space\n")
 		}
+		notes.WriteString(shortageText(m.ID, m.SchedulingDelay))
 	}
 	return term.EscapeUnprintable(notes.String())
+}
+
+// shortageText returns a line about a node with the given scheduling delay in seconds, or "" if that is 0.
+func shortageText(id string, delay float64) string {
+	if delay == 0 {
+		return ""
+	}
+	wait := time.Duration(delay * float64(time.Second)).Round(time.Millisecond)
+	return fmt.Sprintf("%s is short of CPU time: its goroutines wait %v; see docs/overload.md\n", term.EscapeUnprintable(id), wait)
 }
 
 // pollOthers has one of the responding nodes, preferably a ready one, poll the members that have no report.
@@ -67,7 +80,11 @@ func pollOthers(ctx context.Context, nodes *client.Client, reports []report) {
 	if via < 0 {
 		via = slices.IndexFunc(reports, func(r report) bool { return len(r.Members) > 0 })
 	}
-	reports[via].Others = slices.DeleteFunc(pollHealth(ctx, nodes.Nodes()[via]), func(m api.MemberReport) bool { return !slices.Contains(ids, m.ID) })
+	timeout := pollTimeout
+	if reports[via].status.SchedulingDelay > 0 {
+		timeout = nodes.Timeout() // the request waits in that node's run queue, and the node's own poll takes longer too
+	}
+	reports[via].Others = slices.DeleteFunc(pollHealth(ctx, nodes.Nodes()[via], timeout), func(m api.MemberReport) bool { return !slices.Contains(ids, m.ID) })
 }
 
 // otherRows returns the rows of the status table for the members that the node of r has polled.

@@ -71,7 +71,7 @@ func listMembers(cmd *cobra.Command) *cobra.Command {
 		if !flags.JSON {
 			polls.Go(func() { mirrors = mirrorSummaryTable(pollMirrors(cmd.Context(), nodes)) })
 		}
-		health := pollHealth(cmd.Context(), nodes)
+		health := pollHealth(cmd.Context(), nodes, pollTimeout)
 		polls.Wait()
 		response, err := json.Marshal(struct {
 			Members []api.Member `json:"members"`

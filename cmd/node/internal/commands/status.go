@@ -31,6 +31,7 @@ reports. Nodes at the same revision have the same digest. Below the table, it
 says why a node is not ready, the oldest revision in each node's history, and
 how much of the memory limit the state uses. It also gives the number and the
 worst lag of each member's mirrors, and says how stale a mirror is.
+It names each node that is short of CPU time.
 
 If nodes have zones, it shows them, and warns when the loss of one zone would
 lose the quorum. The warning does not affect the exit status.
@@ -213,7 +214,7 @@ func printNotes(out io.Writer, reports []report) error {
 		} else if s.Progress != "" {
 			fmt.Fprintf(&notes, "%s is %s\n", s.ID, term.EscapeUnprintable(s.Progress))
 		}
-		notes.WriteString(r.Others.notes())
+		notes.WriteString(shortageText(s.ID, s.SchedulingDelay) + r.Others.notes())
 		if note := mirrorNote(s); note != "" {
 			notes.WriteString(note + "\n")
 		}

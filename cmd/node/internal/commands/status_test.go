@@ -223,3 +223,22 @@ func TestStatusDoesNotTakeARejectedTokenForAnOutage(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestStatusAndMembersNameEachNodeThatIsShortOfCPU(t *testing.T) {
+	a := clitest.Script(t, func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, map[string]string{
+			"/v1/status":  `{"id":"a","role":"leader","ready":true,"scheduling_delay":1.001}`,
+			"/v1/members": `{"members":[{"id":"a"},{"id":"b"},{"id":"c"}]}`,
+			"/v1/survey": `{"members":[{"id":"a","ready":true,"scheduling_delay":1.001},` +
+				`{"id":"b","ready":true,"scheduling_delay":0.3},{"id":"c","ready":true}]}`,
+		}[r.URL.Path])
+	})
+	for command, mentions := range map[string]int{"status": 2, "members": 4} {
+		got := clitest.Run(t.Context(), "", command, "--addr", a.URL)
+		if got.Code != cli.ExitOK || strings.Count(got.Stdout, "short of CPU") != mentions ||
+			!strings.Contains(got.Stdout, "a is short of CPU time: its goroutines wait 1.001s;") ||
+			!strings.Contains(got.Stdout, "b is short of CPU time: its goroutines wait 300ms;") {
+			t.Errorf("%s: exit status %d, output:\n%s", command, got.Code, got.Stdout)
+		}
+	}
+}

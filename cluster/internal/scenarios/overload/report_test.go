@@ -1,0 +1,134 @@
+package overload
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/cluster/internal/testhook"
+	"example.com/gstate/transport"
+)
+
+// runStalled runs a test on a cluster whose nodes all call stall in each measurement of their scheduling delay.
+// warnings returns the number of a node's warnings of a shortage since the last call.
+func runStalled(t *testing.T, members int, stall func(id string), test func(t *testing.T, c *clustertest.Cluster, warnings func(id string) int)) {
+	var logs sync.Map
+	clustertest.Run(t, members, func(t *testing.T, c *clustertest.Cluster) {
+		test(t, c, func(id string) int {
+			log, _ := logs.Load(id)
+			return len(slices.DeleteFunc(log.(*scenarios.LogRecorder).Take(), func(line string) bool {
+				return !strings.HasPrefix(line, "WARN") || !strings.Contains(line, "short of CPU")
+			}))
+		})
+	}, func(cfg *cluster.Config) {
+		id, log := cfg.ID, new(scenarios.LogRecorder)
+		logs.Store(id, log)
+		cfg.Logger = cluster.Slog(slog.New(slog.NewJSONHandler(log, nil)))
+		testhook.StallBy(cfg, func() { stall(id) })
+	})
+}
+
+func TestEveryOverloadedNodeWarnsAtABoundedRate(t *testing.T) {
+	for _, members := range []int{1, 3} {
+		var q queues
+		runStalled(t, members, q.wait, func(t *testing.T, c *clustertest.Cluster, warnings func(string) int) {
+			ids := append(c.IDs(), c.AddMirror())
+			expect := func(when string, lines int, delay time.Duration) {
+				t.Helper()
+				for _, id := range ids {
+					if got, s := warnings(id), c.Node(id).Status(); got != lines || s.SchedulingDelay != delay || !s.Ready {
+						t.Errorf("%s, %s has %d warnings, a delay of %v and the error %v; want %d and %v", when, id, got, s.SchedulingDelay, s.NotReady, lines, delay)
+					}
+				}
+			}
+			q.set(24*time.Millisecond, ids...)
+			time.Sleep(10 * time.Second)
+			expect("with a short queue", 0, 0)
+			q.set(300*time.Millisecond, ids...)
+			time.Sleep(10 * time.Second)
+			expect("with a long queue", 1, 300*time.Millisecond)
+			time.Sleep(3 * time.Minute)
+			expect("3 minutes later", 1, 300*time.Millisecond)
+			q.set(0, ids...)
+			time.Sleep(7 * time.Second)
+			expect("after the load", 0, 0)
+		})
+	}
+}
+
+func TestOnePauseIsNoShortage(t *testing.T) {
+	var pause atomic.Int64
+	stall := func(string) { time.Sleep(time.Duration(pause.Swap(0))) }
+	runStalled(t, 1, stall, func(t *testing.T, c *clustertest.Cluster, warnings func(string) int) {
+		for _, length := range []time.Duration{600 * time.Millisecond, 6 * time.Second, time.Minute} {
+			pause.Store(int64(length))
+			time.Sleep(length + 10*time.Second)
+			if got := warnings("a"); got != 0 {
+				t.Errorf("%d warnings for a pause of %v", got, length)
+			}
+		}
+	})
+}
+
+func TestLoadWithShortGapsIsAShortage(t *testing.T) {
+	var q queues
+	runStalled(t, 1, q.wait, func(t *testing.T, c *clustertest.Cluster, warnings func(string) int) {
+		for round := range 8 {
+			q.set(100*time.Millisecond, "a")
+			time.Sleep(3 * time.Second)
+			q.set(0, "a")
+			time.Sleep(1500 * time.Millisecond)
+			if round >= 2 && c.Node("a").Status().SchedulingDelay == 0 {
+				t.Errorf("no shortage in gap %d", round)
+			}
+		}
+		if got := warnings("a"); got != 1 {
+			t.Errorf("%d warnings, want 1", got)
+		}
+	})
+}
+
+func TestSurveyShowsWhichMemberIsShortOfCPU(t *testing.T) {
+	runQueued(t, func(t *testing.T, c *clustertest.Cluster, q *queues) {
+		askers, busy := append(c.IDs(), c.AddMirror()), c.Followers()[0]
+		// The member that is not overloaded has time for two round trips at most.
+		const queue = 400 * time.Millisecond
+		q.set(queue, busy)
+		time.Sleep(10 * time.Second)
+		for _, r := range c.Node(c.Leader()).Survey(t.Context()) {
+			if want := map[string]time.Duration{busy: queue}[r.ID]; r.Err != nil || r.SchedulingDelay != want {
+				t.Errorf("%s has the delay %v and the error %v, want %v", r.ID, r.SchedulingDelay, r.Err, want)
+			}
+		}
+		q.set(50*time.Millisecond, busy)
+		time.Sleep(10 * time.Second)
+		for _, asker := range askers {
+			for _, r := range c.Node(asker).Survey(t.Context()) {
+				if r.Err != nil || (r.SchedulingDelay > 0) != (r.ID == busy) {
+					t.Errorf("%s sees %s with the delay %v and the error %v, and %s is busy", asker, r.ID, r.SchedulingDelay, r.Err, busy)
+				}
+			}
+		}
+	})
+}
+
+func TestSurveyShowsAMemberThatReportsNoSchedulingDelay(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		testhook.ComponentsOf(c.Node("b")).Transport.Handle(peer.KindScheduling, func(context.Context, string, []byte) ([]byte, error) {
+			return nil, transport.ErrNoHandler
+		})
+		r := c.Node("a").Survey(t.Context())[1]
+		if r.ID != "b" || r.Err != nil || !r.Ready || r.Version == "" || r.SchedulingDelay != 0 {
+			t.Errorf("the report is %+v", r)
+		}
+	})
+}
