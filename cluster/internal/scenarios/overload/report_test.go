@@ -98,26 +98,25 @@ func TestLoadWithShortGapsIsAShortage(t *testing.T) {
 }
 
 func TestSurveyShowsWhichMemberIsShortOfCPU(t *testing.T) {
-	runQueued(t, func(t *testing.T, c *clustertest.Cluster, q *queues) {
+	var q queues
+	runStalled(t, 3, q.wait, func(t *testing.T, c *clustertest.Cluster, _ func(string) int) {
 		askers, busy := append(c.IDs(), c.AddMirror()), c.Followers()[0]
-		// The member that is not overloaded has time for two round trips at most.
-		const queue = 400 * time.Millisecond
-		q.set(queue, busy)
-		time.Sleep(10 * time.Second)
-		for _, r := range c.Node(c.Leader()).Survey(t.Context()) {
-			if want := map[string]time.Duration{busy: queue}[r.ID]; r.Err != nil || r.SchedulingDelay != want {
-				t.Errorf("%s has the delay %v and the error %v, want %v", r.ID, r.SchedulingDelay, r.Err, want)
-			}
-		}
-		q.set(50*time.Millisecond, busy)
-		time.Sleep(10 * time.Second)
-		for _, asker := range askers {
+		const queue = 300 * time.Millisecond
+		expect := func(asker string) {
+			t.Helper()
 			for _, r := range c.Node(asker).Survey(t.Context()) {
-				if r.Err != nil || (r.SchedulingDelay > 0) != (r.ID == busy) {
-					t.Errorf("%s sees %s with the delay %v and the error %v, and %s is busy", asker, r.ID, r.SchedulingDelay, r.Err, busy)
+				if want := map[string]time.Duration{busy: queue}[r.ID]; r.Err != nil || r.SchedulingDelay != want {
+					t.Errorf("%s sees %s with the delay %v and the error %v, want %v", asker, r.ID, r.SchedulingDelay, r.Err, want)
 				}
 			}
 		}
+		q.set(queue, busy)
+		time.Sleep(10 * time.Second)
+		for _, asker := range askers {
+			expect(asker)
+		}
+		c.Lag(busy, 400*time.Millisecond) // the poll has time for only two round trips
+		expect(c.Leader())
 	})
 }
 
