@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/shared/progress"
+	"example.com/gstate/cluster/internal/shared/scheduling"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -116,7 +117,7 @@ func (r *receiver) run() error {
 		if err := r.Machine.State().Err; err != nil {
 			return err
 		}
-		w.silence = r.Scheduling.Stretch(silence)
+		w.silence = silence + min(r.Scheduling.Extension(), scheduling.MaxLeaderExtension)
 		typ, payload, err := w.receive()
 		if err == nil {
 			err = r.handle(typ, payload)

@@ -6,18 +6,17 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/shared/scheduling"
 )
 
-// maxExtension keeps a failover short. It is enough, because an overloaded node polls for heartbeats.
-const maxExtension = 2 * time.Second
-
 // Stretch makes Raft's heartbeat timeout, election timeout and lease longer than configured, by extension or
-// at most maxExtension. Only availability depends on them. Stretch must be called repeatedly, because it does
-// nothing before Raft has started, and may postpone a reduction.
+// at most scheduling.MaxLeaderExtension. Only availability depends on them. Stretch must be called repeatedly,
+// because it does nothing before Raft has started, and may postpone a reduction.
 func (ref *Ref) Stretch(extension time.Duration) {
 	ref.reloading.Lock()
 	defer ref.reloading.Unlock()
-	r, change := ref.raft.Load(), min(extension, maxExtension)-ref.extension
+	r, change := ref.raft.Load(), min(extension, scheduling.MaxLeaderExtension)-ref.extension
 	if r == nil || change == 0 {
 		return
 	}

@@ -67,6 +67,26 @@ func TestOverloadStretchesNoLeaseStalenessOrDeadline(t *testing.T) {
 	})
 }
 
+func TestRequireLeaderSoonEndsTheWatchOfAnOverloadedMirrorThatIsCutOff(t *testing.T) {
+	runQueued(t, func(t *testing.T, c *clustertest.Cluster, q *queues) {
+		id := c.AddMirror()
+		q.set(2500*time.Millisecond, id)
+		time.Sleep(ttl)
+		var cut time.Time
+		for _, err := range c.Node(id).Watch(testcluster.Within(t, time.Minute), tree.Subtree(nil), cluster.RequireLeader()) {
+			if err == nil {
+				c.Partition(id)
+				cut = time.Now()
+				continue
+			}
+			// The feed times out after 3 s plus the extension, and the watch 3 s later. A last message may wait in the queue.
+			if took := time.Since(cut); !errors.Is(err, cluster.ErrNoLeader) || took > 11*time.Second {
+				t.Errorf("the watch ended after %v with %v", took, err)
+			}
+		}
+	})
+}
+
 func TestTuneMayShortenOnlyTheHeartbeatTimeout(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		scenarios.MustApply(t, c.Node(c.Leader()), cluster.Add(tree.Path{"n"}, 1))
