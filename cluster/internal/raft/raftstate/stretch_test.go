@@ -96,7 +96,7 @@ func TestVaryingExtensionDoesNotKeepACandidateFromRetrying(t *testing.T) {
 		_, ref := startRaft(t, a)
 		attempts := 0
 		for i, began := 0, time.Now(); time.Since(began) < time.Minute; i++ {
-			ref.Stretch(time.Duration(i%2) * 500 * time.Millisecond)
+			ref.Stretch(time.Duration(3-i%4) * 100 * time.Millisecond)
 			select {
 			case request := <-b.Consumer():
 				request.Respond(&raft.RequestPreVoteResponse{}, nil)

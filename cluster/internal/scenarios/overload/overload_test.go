@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
 
@@ -71,8 +72,14 @@ func TestOverloadedClusterKeepsItsLeaderLocksAndSessions(t *testing.T) {
 					term := termOf(c, ids[0])
 					q.set(queue, ids[busy.first:busy.last+1]...)
 					serve(t, c, 35*time.Second, ids...)
-					if elections := termOf(c, ids[0]) - term; elections > busy.elections {
-						t.Errorf("%d elections, want at most %d", elections, busy.elections)
+					allowed := busy.elections
+					// The idle successor needs an overloaded member's vote. Without polling, a request on a new
+					// connection waits about five times in that member's queue, so the first attempt can time out.
+					if busy.name == "leader and follower" && 5*queue > cluster.DefaultElectionTimeout {
+						allowed++
+					}
+					if elections := termOf(c, ids[0]) - term; elections > allowed {
+						t.Errorf("%d elections, want at most %d", elections, allowed)
 					}
 				})
 			})
@@ -91,6 +98,24 @@ func TestLeaderThatAloneIsOverloadedHandsOver(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOverloadedMemberReconnectsAndPollsTheOthers(t *testing.T) {
+	runQueued(t, func(t *testing.T, c *clustertest.Cluster, q *queues) {
+		id := c.Followers()[0]
+		// A dial and its handshake wait once each, and so take longer than the configured timeout.
+		q.set(transport.DefaultHandshakeTimeout*2/3, id)
+		time.Sleep(ttl)
+		for _, other := range c.IDs() {
+			c.Network().Reset(id, other)
+		}
+		time.Sleep(ttl)
+		for _, report := range c.Node(id).Survey(t.Context()) {
+			if report.Err != nil {
+				t.Error(report.Err)
+			}
+		}
+	})
 }
 
 // awaitSuccessor returns the time until a follower can write again.

@@ -122,6 +122,31 @@ func TestPolledListenerAcceptsAndCloses(t *testing.T) {
 	}
 }
 
+func TestPollerWakesAllReadersThatAreReadyTogether(t *testing.T) {
+	for _, count := range []int{mostInTurn / 2, 2 * mostInTurn} {
+		n, l := newNetwork(t)
+		n.setWait(time.Second)
+		var readers sync.WaitGroup
+		var peers []net.Conn
+		for range count {
+			peer, reader := connect(t, n, l)
+			peers = append(peers, peer)
+			readers.Go(func() {
+				if _, err := reader.Read(make([]byte, 1)); err != nil {
+					t.Error(err)
+				}
+			})
+			awaitPolled(reader.socket)
+		}
+		n.poller.mu.Lock() // no poll begins before all have data
+		for _, peer := range peers {
+			peer.Write([]byte{1})
+		}
+		n.poller.mu.Unlock()
+		readers.Wait()
+	}
+}
+
 func TestStreamsStayIntactWhileTheOverloadComesAndGoes(t *testing.T) {
 	n, l := newNetwork(t)
 	sent := make([]byte, 256<<10)
