@@ -156,8 +156,8 @@ func (n *memberPart) awaitRaftFutures() {
 }
 
 // raftStopTimeout is the time allowed for Raft to complete its futures, and again to shut down: a few
-// heartbeat timeouts to step down (the leader lease is one, and up to 2 s more in an overloaded process), plus time to sync a slow disk
-// or finish a snapshot.
+// heartbeat timeouts to step down (the leader lease is one, and up to 2 s more in an overloaded process),
+// plus time to sync a slow disk or finish a snapshot.
 func (n *memberPart) raftStopTimeout() time.Duration {
 	return 4*n.cfg.HeartbeatTimeout + 10*time.Second
 }

@@ -118,7 +118,8 @@ const leaderlessTimeouts = 3
 
 // RequireLeader ends a watch with [ErrNoLeader] once this node has had no leader
 // for three times [Config].ElectionTimeout, like etcd's WithRequireLeader. The
-// first event waits for a leader, up to the same limit.
+// first event waits for a leader, up to the same limit. That limit never grows, but
+// an overloaded node takes a few seconds longer to notice that it has no leader.
 //
 // Without this option, a watch on a node that is partitioned from the quorum
 // yields neither events nor an error until the partition heals.

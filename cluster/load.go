@@ -46,8 +46,8 @@ type LoadRow struct {
 }
 
 // Load polls all members and their mirrors for their recent writes, reads and watches. It needs no quorum, and
-// blocks until all members have responded, ctx is done or the election timeout passes. It fails only
-// with the cause of ctx or [ErrClosed].
+// blocks until all members have responded, ctx is done or the election timeout passes. That timeout grows
+// while the process is overloaded. Load fails only with the cause of ctx or [ErrClosed].
 //
 // The figures are estimates from a random sample once a node has more than 128 operations of one kind in
 // a second, or 1,024 watches. Rejected writes count too. [Node.RecordRead] says which reads count.

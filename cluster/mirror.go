@@ -56,8 +56,9 @@ type MirrorReport struct {
 }
 
 // Mirrors polls all members for their mirrors, and returns those sorted by ID. It blocks until
-// all members have responded, ctx is done or the election timeout passes. It omits the mirrors
-// of members that have not responded; [Node.Survey] reports which those are.
+// all members have responded, ctx is done or the election timeout passes, which grows while the
+// process is overloaded. It omits the mirrors of members that have not responded; [Node.Survey]
+// reports which those are.
 func (n *Node) Mirrors(ctx context.Context) []MirrorReport {
 	lists, _ := peer.All(ctx, n.peers, n.Members(), func(ctx context.Context, member Member) (list []mirror.Report) {
 		if response, err := n.peers.Call(ctx, member.ID, peer.KindMirrors, nil); err == nil {
