@@ -65,12 +65,14 @@ func startService(ctx context.Context, node *cluster.Node, config protocol.Confi
 	var running sync.WaitGroup
 	running.Go(func() {
 		// The pauses keep the new goroutines from displacing each other, which would delay them before they are timed.
-		for !stopped.Load() {
+		// This loop can wait in the queue too. It then catches up, so that the rate does not fall with the load.
+		for due := runqueue.Now(); !stopped.Load(); due += period {
+			time.Sleep(due - runqueue.Now())
 			s.sample()
-			running.Go(func() { s.write(ctx) })
-			time.Sleep(period / 2)
-			running.Go(func() { s.read(ctx) })
-			time.Sleep(period / 2)
+			running.Go(func() { s.write(ctx, registerAt(due)) })
+			time.Sleep(due + period/2 - runqueue.Now())
+			// The writes of this register are in flight or have just completed.
+			running.Go(func() { s.read(ctx, registerAt(due-rand.N(2*registerLife))) })
 		}
 	})
 	s.stop = sync.OnceFunc(func() {
@@ -136,17 +138,16 @@ func (s *service) perform(ctx context.Context, request history.Request, call fun
 // registerAt returns the item that the instances write at a time of runqueue.Now.
 func registerAt(at time.Duration) string { return fmt.Sprintf("%s/r%d", registers, at/registerLife) }
 
-func (s *service) write(ctx context.Context) {
-	request := history.Request{Function: history.Put, Item: registerAt(runqueue.Now())}
+func (s *service) write(ctx context.Context, item string) {
+	request := history.Request{Function: history.Put, Item: item}
 	s.perform(ctx, request, func(ctx context.Context, path tree.Path, number int64) (history.Answer, error) {
 		result, err := s.node.Apply(ctx, cluster.Put(path, number))
 		return history.Answer{Revision: result.Revision}, err
 	})
 }
 
-// read reads a register whose writes are in flight or have just completed.
-func (s *service) read(ctx context.Context) {
-	request := history.Request{Function: history.Get, Item: registerAt(runqueue.Now() - rand.N(2*registerLife)), Linearizable: true}
+func (s *service) read(ctx context.Context, item string) {
+	request := history.Request{Function: history.Get, Item: item, Linearizable: true}
 	s.perform(ctx, request, func(ctx context.Context, path tree.Path, _ int64) (history.Answer, error) {
 		state, err := s.node.Read(ctx)
 		if err != nil {
