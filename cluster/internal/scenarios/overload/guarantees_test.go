@@ -87,14 +87,19 @@ func TestRequireLeaderSoonEndsTheWatchOfAnOverloadedMirrorThatIsCutOff(t *testin
 	})
 }
 
-func TestTuneMayShortenOnlyTheHeartbeatTimeout(t *testing.T) {
-	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		scenarios.MustApply(t, c.Node(c.Leader()), cluster.Add(tree.Path{"n"}, 1))
-	}, func(cfg *cluster.Config) {
-		tune := cfg.Tune
-		cfg.Tune = func(e *cluster.Engine) {
-			tune(e)
-			e.Config.HeartbeatTimeout = 600 * time.Millisecond
-		}
-	})
+func TestTuneMayAssumeALeaseOfHalfTheHeartbeatTimeout(t *testing.T) {
+	for _, change := range []func(*cluster.Engine){
+		func(e *cluster.Engine) { e.Config.HeartbeatTimeout = 600 * time.Millisecond },
+		func(e *cluster.Engine) { e.Config.LeaderLeaseTimeout *= 2 },
+	} {
+		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+			scenarios.MustApply(t, c.Node(c.Leader()), cluster.Add(tree.Path{"n"}, 1))
+		}, func(cfg *cluster.Config) {
+			tune := cfg.Tune
+			cfg.Tune = func(e *cluster.Engine) {
+				tune(e)
+				change(e)
+			}
+		})
+	}
 }
