@@ -174,6 +174,7 @@ func Handler(node Node, cfg Config) http.Handler {
 		node:      full,
 		cfg:       cfg,
 		watches:   make(chan struct{}, cfg.MaxWatches),
+		openings:  newOpenings(),
 		framing:   make(semaphore, max(runtime.GOMAXPROCS(0)/2, 1)),
 		gate:      intake.NewGate(full.Adapter),
 		restoring: make(chan struct{}, 1),
@@ -192,7 +193,8 @@ type handler struct {
 	// waits counts the requests that beginWait has allowed to wait.
 	waits atomic.Int32
 	// framing limits the concurrent encoding of large events to half of the CPUs.
-	framing semaphore
+	framing  semaphore
+	openings openings
 	// gate charges the requests to the node's memory account.
 	gate *intake.Gate
 	// restoring holds a token during a restore, which a second one would supersede.

@@ -46,6 +46,9 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	if err := h.openings.admit(ctx); err != nil {
+		return err
+	}
 	release, err := h.checkQuery(ctx, c, query)
 	defer release()
 	if err != nil {
