@@ -28,12 +28,15 @@ type Load struct {
 	Spin bool
 	// Allocate is the number of bytes that each turn allocates.
 	Allocate int
+	// Limited makes each turn wait for a semaphore of Processors, as docs/overload.md advises, instead of yielding.
+	Limited bool
 }
 
 // run applies the load until ctx is done. It passes the duration of one yield to measured, unless the load ends first.
 func (l Load) run(ctx context.Context, measured func(wait time.Duration)) {
 	var running sync.WaitGroup
 	var garbage atomic.Pointer[[]byte] // moves the allocations to the heap
+	semaphore := make(chan struct{}, Processors)
 	for range l.Goroutines {
 		running.Go(func() {
 			runtime.Gosched() // a new goroutine would otherwise run before those that already wait
@@ -41,7 +44,7 @@ func (l Load) run(ctx context.Context, measured func(wait time.Duration)) {
 				if l.Allocate > 0 {
 					garbage.Store(new(make([]byte, l.Allocate)))
 				}
-				l.takeTurn()
+				l.takeTurn(semaphore)
 			}
 		})
 	}
@@ -54,14 +57,18 @@ func (l Load) run(ctx context.Context, measured func(wait time.Duration)) {
 	running.Wait()
 }
 
-func (l Load) takeTurn() {
+func (l Load) takeTurn(semaphore chan struct{}) {
+	if l.Limited {
+		semaphore <- struct{}{}
+		defer func() { <-semaphore }()
+	}
 	if l.Spin {
 		for began := time.Now(); time.Since(began) < l.Turn; {
 		}
 	} else {
 		holdProcessor(l.Turn)
 	}
-	if !l.NoYield {
+	if !l.NoYield && !l.Limited {
 		runtime.Gosched()
 	}
 }

@@ -55,8 +55,8 @@ func leaderAndFollower(rank int) bool { return rank < 2 }
 func Rows() []Row {
 	yielding := func(n int) runqueue.Load { return runqueue.Load{Goroutines: n, Turn: time.Millisecond} }
 	preempted := func(n int) runqueue.Load { return runqueue.Load{Goroutines: n, Turn: time.Millisecond, NoYield: true} }
-	spinning, allocating := preempted(100), yielding(2000)
-	spinning.Spin, allocating.Allocate = true, 32<<10
+	spinning, allocating, limited := preempted(100), yielding(2000), yielding(5000)
+	spinning.Spin, allocating.Allocate, limited.Limited = true, 32<<10, true
 	var (
 		steady     = requirements{noFailures: true}
 		fast       = requirements{noFailures: true, median: 500 * time.Millisecond}
@@ -69,6 +69,7 @@ func Rows() []Row {
 		{Name: "all-600", load: yielding(600), loaded: all, required: fast},
 		{Name: "all-2000", load: yielding(2000), loaded: all, required: fast},
 		{Name: "all-5000", load: yielding(5000), loaded: all, required: fast},
+		{Name: "semaphore-5000", load: limited, loaded: all, required: fast},
 		{Name: "preempted-100", load: preempted(100), loaded: all, required: steady},
 		{Name: "preempted-200", load: preempted(200), loaded: all, required: steady},
 		{Name: "tls-mirror", load: yielding(2000), loaded: all, secure: true, required: ready},
