@@ -3,12 +3,16 @@ package web
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"example.com/gstate/cluster/clustertest"
 )
 
 // On one processor, each yield of the test is one pass of the run queue.
@@ -78,5 +82,26 @@ func TestCanceledOpeningLeavesOnlyIfItHasToWait(t *testing.T) {
 		if err := o.admit(ctx); !errors.Is(err, context.Canceled) {
 			t.Errorf("without a free turn: %v", err)
 		}
+	})
+}
+
+func TestOnlyWatchesWaitForATurn(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		h := Handler(c.Node(c.Leader()), Config{}).(*handler)
+		expect := func(target string, want int) {
+			t.Helper()
+			w := httptest.NewRecorder()
+			h.ServeHTTP(w, httptest.NewRequest(http.MethodHead, "http://localhost"+target, nil))
+			if w.Code != want {
+				t.Errorf("%s: status %d, want %d: %s", target, w.Code, want, w.Body)
+			}
+		}
+		for range openingTurns {
+			h.openings <- struct{}{}
+		}
+		expect("/v1/status", http.StatusOK)
+		expect("/v1/watch?path=a&timeout=1s", http.StatusGatewayTimeout)
+		time.AfterFunc(time.Second/2, semaphore(h.openings).release)
+		expect("/v1/watch?path=a&timeout=1s", http.StatusOK)
 	})
 }
