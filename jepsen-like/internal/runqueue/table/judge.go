@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/runqueue"
 	"example.com/gstate/jepsen-like/internal/runqueue/protocol"
 )
 
@@ -14,7 +15,7 @@ import (
 type Result struct {
 	// Violations lists the requirements that the row missed, and the findings of the checkers.
 	Violations []string
-	// Undecided lists what the checkers could not decide.
+	// Undecided lists what the checkers could not decide, and says if the load was too light.
 	Undecided []string
 
 	row   Row
@@ -28,7 +29,7 @@ type Result struct {
 	median, longest time.Duration
 	// outage is the longest time in which one of observation.resuming had no write acknowledged.
 	outage time.Duration
-	// unready counts the probes, and the status samples during the load, that found a node not ready.
+	// unready counts the probes, and the status samples during the load, that found a node not ready. A late probe counts too.
 	unready                   int
 	medianProbe, longestProbe time.Duration
 }
@@ -53,6 +54,9 @@ func (r Row) judge(o observation) Result {
 	if o.unfinished != nil {
 		result.Violations = append(result.Violations, fmt.Sprint("after the load: ", o.unfinished))
 	}
+	if least := r.leastQueue(); o.queue < least {
+		result.Undecided = append(result.Undecided, fmt.Sprintf("queue: %s, want at least %v", seconds(o.queue), least))
+	}
 	// The locks take revisions that are not in the history, so the final revision is not compared with the number of writes.
 	for _, finding := range slices.Concat(checker.Linearizable(calls), checker.Items(calls, dumps), checker.Revisions(calls, 0),
 		checker.Digests(o.events), checker.Agreement(dumps)) {
@@ -63,6 +67,14 @@ func (r Row) judge(o observation) Result {
 		}
 	}
 	return result
+}
+
+// leastQueue returns half of the queue that the row intends. It is 0 if the load does not yield, because its queue then varies.
+func (r Row) leastQueue() time.Duration {
+	if r.load.NoYield || r.load.Limited {
+		return 0
+	}
+	return time.Duration(r.load.Goroutines) * r.load.Turn / runqueue.Processors / 2
 }
 
 func count(is bool) int {
@@ -109,7 +121,7 @@ func (r *Result) measureStatus(o observation) {
 	var durations []time.Duration
 	for _, p := range o.probes {
 		durations = append(durations, p.took)
-		r.unready += count(!p.ready)
+		r.unready += count(!p.ready || p.took >= probeLimit)
 	}
 	r.medianProbe, r.longestProbe = medianAndLongest(durations)
 }

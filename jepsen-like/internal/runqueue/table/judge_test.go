@@ -104,6 +104,8 @@ func TestRowIsJudged(t *testing.T) {
 		{name: "lost lock", row: "leader-killed", change: func(s *script) { s.finals[0].LostLock = true }, want: "lost locks: 1"},
 		{name: "lost session", row: "leader-killed", change: func(s *script) { s.finals[0].LostSession = true }, want: "lost sessions: 1"},
 		{name: "failed probe", row: "tls-mirror", change: func(s *script) { s.probes = []probe{{ready: true}, {}} }, want: "probes and samples"},
+		{name: "slow probe", row: "tls-mirror", change: func(s *script) { s.probes = []probe{{took: 5999 * ms, ready: true}} }},
+		{name: "late probe", row: "tls-mirror", change: func(s *script) { s.probes = []probe{{took: 6000 * ms, ready: true}} }, want: "probes and samples"},
 		{name: "unready sample", row: "tls-mirror", change: func(s *script) { s.look(9000*ms, 2, protocol.NotReady) }, want: "probes and samples"},
 		{name: "no final state", row: "followers", change: func(s *script) { s.unfinished = errNoReply }, want: "after the load"},
 		{name: "stale read", row: "followers", change: func(s *script) { s.call(read, 9500*ms, ms, history.OK) }, want: "linearizable"},
@@ -115,7 +117,7 @@ func TestRowIsJudged(t *testing.T) {
 				t.Fatal(err)
 			}
 			s := script{observation: observation{
-				from: time.Second, to: 21 * time.Second, outageFrom: time.Second,
+				from: time.Second, to: 21 * time.Second, outageFrom: time.Second, queue: 3 * time.Second,
 				survivors: []string{"a"}, resuming: []string{"a"}, finals: make([]protocol.Reply, 1),
 			}}
 			s.look(0, 2, protocol.NotReady)
@@ -129,6 +131,29 @@ func TestRowIsJudged(t *testing.T) {
 				t.Errorf("got\n%v\nwant the violation %q", result, test.want)
 			}
 		})
+	}
+}
+
+func TestRowWhoseQueueStayedShortIsInconclusive(t *testing.T) {
+	for _, test := range []struct {
+		row       string
+		queue     time.Duration
+		undecided int
+	}{
+		{"all-2000", 499 * ms, 1},
+		{"all-2000", 500 * ms, 0},
+		{"preempted-200", ms, 0},
+		{"semaphore-5000", ms, 0},
+		{"leader-stalls", 0, 0},
+	} {
+		s := script{observation: observation{
+			from: time.Second, to: 21 * time.Second, queue: test.queue, survivors: []string{"a"}, finals: make([]protocol.Reply, 1),
+		}}
+		s.writes(ms, 0)
+		result := s.judge(Rows()[slices.Index(Names(), test.row)])
+		if len(result.Undecided) != test.undecided || len(result.Violations) > 0 {
+			t.Errorf("got\n%v\nwant %d undecided findings", result, test.undecided)
+		}
 	}
 }
 

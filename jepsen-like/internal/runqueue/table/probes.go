@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// probePeriod is that of the Kubernetes manifests.
-	probePeriod = 2 * time.Second
+	// probePeriod and probeLimit are the period and the timeout in the Kubernetes manifests.
+	probePeriod, probeLimit = 2 * time.Second, 6 * time.Second
 	// probeTimeout is long, so that the duration of a probe is measured and not cut off.
 	probeTimeout = 10 * time.Second
 )
