@@ -18,7 +18,8 @@ func (n *Node) measureScheduling(stretchRaft func(extension time.Duration)) {
 		if stretchRaft != nil {
 			stretchRaft(extension)
 		}
-		n.shortage.observe(n.scheduling.Delay(), time.Now())
+		// The mean alone would show nothing until a long wait has ended.
+		n.shortage.observe(max(n.scheduling.Delay(), n.scheduling.LongWait()), time.Now())
 		if delay := n.shortage.delay(); delay > 0 && warnings.Due() {
 			n.log.Warn("this process is short of CPU time; limit the service's concurrent computations or add CPUs; see docs/overload.md", "scheduling_delay", delay)
 		}

@@ -65,17 +65,28 @@ func TestEveryOverloadedNodeWarnsAtABoundedRate(t *testing.T) {
 	}
 }
 
-func TestOnePauseIsNoShortage(t *testing.T) {
-	var pause atomic.Int64
-	stall := func(string) { time.Sleep(time.Duration(pause.Swap(0))) }
+func TestOneShortBurstIsNoShortage(t *testing.T) {
+	var burst atomic.Int64
+	stall := func(string) { time.Sleep(time.Duration(burst.Swap(0))) }
 	runStalled(t, 1, stall, func(t *testing.T, c *clustertest.Cluster, warnings func(string) int) {
-		for _, length := range []time.Duration{600 * time.Millisecond, 6 * time.Second, time.Minute} {
-			pause.Store(int64(length))
-			time.Sleep(length + 10*time.Second)
-			if got := warnings("a"); got != 0 {
-				t.Errorf("%d warnings for a pause of %v", got, length)
-			}
+		burst.Store(int64(600 * time.Millisecond))
+		time.Sleep(10 * time.Second)
+		if got := warnings("a"); got != 0 {
+			t.Errorf("%d warnings", got)
 		}
+	})
+}
+
+func TestShortageIsReportedBeforeALongWaitEnds(t *testing.T) {
+	var wait atomic.Int64
+	stall := func(string) { time.Sleep(time.Duration(wait.Swap(0))) }
+	runStalled(t, 1, stall, func(t *testing.T, c *clustertest.Cluster, warnings func(string) int) {
+		wait.Store(int64(20 * time.Second))
+		time.Sleep(7 * time.Second)
+		if got, delay := warnings("a"), c.Node("a").Status().SchedulingDelay; got != 1 || delay < 6*time.Second {
+			t.Errorf("%d warnings and a delay of %v, want 1 and over 6 s", got, delay)
+		}
+		time.Sleep(15 * time.Second)
 	})
 }
 

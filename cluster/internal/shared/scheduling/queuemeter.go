@@ -78,7 +78,7 @@ func (q *queueMeter) longest() (longest time.Duration) {
 	return longest
 }
 
-// alarm reports the current wait if it is the longest, and sets timer i again.
+// alarm reports the longest wait including the current one, and sets timer i again.
 func (q *queueMeter) alarm(i int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -89,9 +89,7 @@ func (q *queueMeter) alarm(i int) {
 	if q.began.IsZero() {
 		q.began = time.Now()
 	}
-	if wait := time.Since(q.began); wait > q.longest() {
-		q.report(wait)
-	}
+	q.report(max(time.Since(q.began), q.longest()))
 }
 
 // stop reports that there is no wait. Nothing is reported afterwards.
