@@ -84,6 +84,9 @@ func (t conjunct) untyped(wider bool) (_ Condition, exact bool) {
 		inner, exact := t.of[0].untyped(!wider)
 		return Not(inner), exact
 	case wordOr:
+		if len(t.of) == 0 { // a query has no empty "$or"
+			return Not(Condition{}), true
+		}
 		all, exact := untypedList(t.of, wider, condition.untyped)
 		return Or(all...), exact
 	}

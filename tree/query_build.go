@@ -278,7 +278,7 @@ func formsOf(conditions []Condition) []any {
 }
 
 // Operand is a field of each child, to be tested in a [Condition]. Create one with
-// [Field]. Its methods accept any value that [ValueOf] accepts.
+// [Field] or [FieldAt]. Its methods accept any value that [ValueOf] accepts.
 //
 // A struct field matches its own Go value. Equality is that of [Item.Equivalent], except
 // that a string and a Value of kind Bytes differ; a []byte equals both. Inequalities
@@ -289,7 +289,22 @@ type Operand struct{ text string }
 
 // Field returns the operand for a path relative to each child, in the syntax of
 // [ParsePath]. The empty path is the child's own value, and "$key" is its key.
+// For a key that comes from a user, use [FieldAt].
 func Field(path string) Operand { return Operand{path} }
+
+// FieldAt returns the operand for the given keys below each child. Each key is literal, so
+// that a user's name cannot change the condition, whatever dots, quotes or $ it contains:
+//
+//	tree.FieldAt("members", name).Equals(true)
+//
+// A key that [Path.Validate] rejects makes the query or the search fail.
+func FieldAt(keys ...string) Operand {
+	if Path(keys).Validate() != nil {
+		// The text of such a path may be that of a valid one. operandOf rejects this form.
+		return Operand{invalidOperand + Path(keys).String()}
+	}
+	return Operand{operand{path: keys}.String()}
+}
 
 // Equals returns the condition field = v.
 func (o Operand) Equals(v any) Condition { return o.test("=", v) }

@@ -246,10 +246,16 @@ func conditionsOf(v Value) ([]condition, error) {
 	return list, nil
 }
 
+// invalidOperand begins the text of an operand whose keys FieldAt has rejected.
+const invalidOperand = "$invalid "
+
 // operandOf parses an operand: "$key" or a path. The empty path is the child itself.
 func operandOf(text string) (operand, error) {
 	if text == keyForm {
 		return operand{key: true}, nil
+	}
+	if path, invalid := strings.CutPrefix(text, invalidOperand); invalid {
+		return operand{}, queryError(fmt.Sprintf("the field %.40s is too deep, or has a key that is reserved, too long or not UTF-8", path))
 	}
 	if strings.HasPrefix(text, "$") {
 		return operand{}, queryError(fmt.Sprintf("unknown operand %.40q; quote a key that begins with $", text))

@@ -97,14 +97,18 @@ func SetAuthor(r *http.Request, name string) { caller.SetName(r.Context(), name)
 func allowAll(Right, tree.Path) bool { return true }
 
 var (
-	// ErrUnauthenticated reports missing or invalid credentials. When
-	// [Config.Authorize] returns an error that wraps it, the handler responds with
+	// ErrUnauthenticated reports missing or invalid credentials. When [Config.Authorize]
+	// or [FeedConfig.Select] returns an error that wraps it, the handler responds with
 	// status 401 and that error's text.
 	ErrUnauthenticated = errors.New("authentication failed")
 
-	errForbidden = errors.New("permission denied")
+	// ErrForbidden reports that an authenticated caller lacks a permission. When
+	// [Config.Authorize] or [FeedConfig.Select] returns an error that wraps it, the handler
+	// responds with status 403 and that error's text.
+	ErrForbidden = errors.New("permission denied")
+
 	// errPermissionLost omits the path, which may come from a link that the caller may no longer read.
-	errPermissionLost = fmt.Errorf("%w: the caller lost a permission while the request waited", errForbidden)
+	errPermissionLost = fmt.Errorf("%w: the caller lost a permission while the request waited", ErrForbidden)
 )
 
 // audience is the class of callers that may use an endpoint, regardless of the paths in the request.
@@ -129,12 +133,16 @@ var requiredRights = map[audience]Right{administrators: Admin, readers: Read, wr
 // authorize sets c.permit and c.rights for a request that has arrived, and rejects a caller that is not in the endpoint's audience.
 func (h *handler) authorize(c *call, who audience) error {
 	c.rights = allowAll
-	if h.cfg.Authorize == nil || who == anybody {
+	authorize := h.cfg.Authorize
+	if h.feed != nil {
+		authorize = h.feed.authorizer(c)
+	}
+	if authorize == nil || who == anybody {
 		return nil
 	}
 	granted, err := permit.New(permit.Source[Right]{
 		Authorize: func() (func(Right, tree.Path) bool, error) {
-			rights, err := h.cfg.Authorize(c.r)
+			rights, err := authorize(c.r)
 			if err == nil && rights == nil {
 				err = ErrUnauthenticated
 			}
@@ -156,7 +164,7 @@ func (h *handler) authorize(c *call, who audience) error {
 func (c *call) require(right Right, paths ...tree.Path) error {
 	for _, path := range paths {
 		if !c.rights(right, path) {
-			return fmt.Errorf("%w: this request needs %v permission on %q", errForbidden, right, path)
+			return fmt.Errorf("%w: this request needs %v permission on %q", ErrForbidden, right, path)
 		}
 	}
 	return nil
@@ -164,7 +172,7 @@ func (c *call) require(right Right, paths ...tree.Path) error {
 
 // errForbiddenLink rejects a query that starts at a readable path and leads to an unreadable one. It omits the
 // target path, which may itself come from a link that the caller may not read.
-var errForbiddenLink = fmt.Errorf(`%w: the query follows a link or "#" to a path that the caller may not read`, errForbidden)
+var errForbiddenLink = fmt.Errorf(`%w: the query follows a link or "#" to a path that the caller may not read`, ErrForbidden)
 
 // requireReads returns an error unless the caller may read every path that a query has read. paths[0] is
 // the query's own path.

@@ -19,7 +19,7 @@ func TestEndpointIsForAdministratorsByDefault(t *testing.T) {
 			return func(right Right, path tree.Path) bool { return right <= has }, nil
 		}}).(*handler)
 		err := h.authorize(&call{r: httptest.NewRequest("GET", "/v1/added", nil)}, added.who)
-		if allowed := err == nil; allowed != (has == Admin) || !allowed && !errors.Is(err, errForbidden) {
+		if allowed := err == nil; allowed != (has == Admin) || !allowed && !errors.Is(err, ErrForbidden) {
 			t.Errorf("with the right to %v: %v", has, err)
 		}
 	}

@@ -149,6 +149,10 @@ type Config struct {
 	// watches get status 429 with code "busy". The cluster-wide Watches setting can
 	// lower the limit. The default is [DefaultMaxWatches].
 	MaxWatches int
+	// MaxCallerWatches limits the open watch streams of each caller that has a name (see
+	// [SetAuthor]), so that one caller cannot take all of MaxWatches. Further watches get
+	// status 429 with code "busy". The default is no limit.
+	MaxCallerWatches int
 	// MaxQueryWork limits the number of items that a query, a search or the first
 	// evaluation of a watch may visit, as counted by [tree.Query.EvalWithin]. A
 	// query or watch over the limit gets status 413 with code "too_large"; a search
@@ -164,7 +168,9 @@ type Config struct {
 // The handler is safe for concurrent use and does not need to be closed. No
 // goroutine outlives its request. A watch stays open until the client disconnects
 // or the node stops.
-func Handler(node Node, cfg Config) http.Handler {
+func Handler(node Node, cfg Config) http.Handler { return newHandler(node, cfg) }
+
+func newHandler(node Node, cfg Config) *handler {
 	cfg.KeepAlive = cmp.Or(max(cfg.KeepAlive, 0), DefaultKeepAlive)
 	cfg.EventTimeout = cmp.Or(max(cfg.EventTimeout, 0), DefaultEventTimeout)
 	cfg.MaxWatches = cmp.Or(max(cfg.MaxWatches, 0), DefaultMaxWatches)
@@ -179,6 +185,7 @@ func Handler(node Node, cfg Config) http.Handler {
 		gate:      intake.NewGate(full.Adapter),
 		restoring: make(chan struct{}, 1),
 
+		callerWatches: callerWatches{limit: max(cfg.MaxCallerWatches, 0), open: map[string]int{}},
 		description:   sync.OnceValue(describeAPI),
 		recipeMetrics: recipeMetricsOf(full.monitor),
 	}
@@ -188,8 +195,11 @@ func Handler(node Node, cfg Config) http.Handler {
 type handler struct {
 	node *fullNode
 	cfg  Config
+	// feed is nil unless the handler is a Feed, which serves only feedResource.
+	feed *FeedConfig
 	// watches is a semaphore with one token for each open watch stream.
-	watches chan struct{}
+	watches       chan struct{}
+	callerWatches callerWatches
 	// waits counts the requests that beginWait has allowed to wait.
 	waits atomic.Int32
 	// framing limits the concurrent encoding of large events to half of the CPUs.
@@ -220,6 +230,8 @@ type call struct {
 	// permit is nil if the request needs no authorization. rights asks the permit, which records the answers.
 	permit *permit.Permit[Right]
 	rights Rights
+	// selected is nil unless a feed has chosen the request's query.
+	selected *selection
 	// memory is what the request holds of the node's memory.
 	memory *intake.Request
 	// body and bodyErr are the result of readBody, if bodyRead is set.
@@ -244,7 +256,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set(api.RequireKeyHeader, "since")
-	switch err := h.serve(w, r); {
+	err := h.serve(w, r)
+	for attempt := 1; attempt < selectAttempts && errors.Is(err, errReselected); attempt++ {
+		err = h.serve(w, r)
+	}
+	switch {
 	case errors.Is(err, errNotModified):
 		w.WriteHeader(http.StatusNotModified)
 	case errors.Is(err, errDescriptors):
@@ -264,8 +280,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 		}
 		return err
 	}
-	escaped := r.URL.EscapedPath()
-	resource, path, err := locate(escaped)
+	resource, route, path, err := h.locate(r)
 	if err != nil {
 		return err
 	}
@@ -273,10 +288,10 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if err != nil {
 		return err
 	}
-	if h.cfg.Authorize != nil {
+	if h.cfg.Authorize != nil || h.feed != nil {
 		r = r.WithContext(caller.Open(r.Context()))
 	}
-	c := &call{w: w, r: r, route: routeOf(escaped), path: path, head: r.Method == http.MethodHead}
+	c := &call{w: w, r: r, route: route, path: path, head: r.Method == http.MethodHead}
 	defer func() { h.record(c, endpoint, err) }()
 	writes := endpoint.writes(r.Method)
 	if err := checkOrigin(r, writes); err != nil {

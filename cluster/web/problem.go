@@ -39,7 +39,7 @@ var errorMappings = []errorMapping{
 	{errMethod, http.StatusMethodNotAllowed, api.CodeInvalid},
 	{errCrossOrigin, http.StatusForbidden, api.CodeInvalid},
 	{ErrUnauthenticated, http.StatusUnauthorized, api.CodeUnauthenticated},
-	{errForbidden, http.StatusForbidden, api.CodeForbidden},
+	{ErrForbidden, http.StatusForbidden, api.CodeForbidden},
 	{cluster.ErrQuota, http.StatusInsufficientStorage, api.CodeQuota},
 	{cluster.ErrLevel, http.StatusConflict, api.CodeLevel},
 	{cluster.ErrSlow, http.StatusGone, api.CodeSlow}, // also matches ErrCompacted
@@ -78,6 +78,11 @@ func problemOf(err error) api.Problem {
 		Status: mapping.status,
 		Code:   mapping.code,
 		Detail: err.Error(),
+	}
+	if _, concealed := errors.AsType[concealedError](err); concealed {
+		body.Detail = fmt.Sprintf("the feed has failed with the code %q", string(mapping.code))
+		body.RetryAfter = ratelimit.RetryAfter(err)
+		return body
 	}
 	if rejected, ok := errors.AsType[*cluster.Error](err); ok {
 		body.Path, body.Revision = rejected.Path.String(), rejected.Revision

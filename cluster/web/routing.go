@@ -82,6 +82,16 @@ func (r resource) methods() []string {
 	return methods
 }
 
+// locate returns the resource of r, the route under which it is reported and, for an item or a member, its path.
+func (h *handler) locate(r *http.Request) (_ resource, route string, _ tree.Path, _ error) {
+	if h.feed != nil {
+		return feedResource, "/v1/watch", nil, nil
+	}
+	escaped := r.URL.EscapedPath()
+	found, path, err := locate(escaped)
+	return found, routeOf(escaped), path, err
+}
+
 // locate returns the resource for an escaped URL path and, for an item or a member, its path.
 func locate(escaped string) (resource, tree.Path, error) {
 	if found, ok := resources[escaped]; ok {

@@ -109,7 +109,7 @@ func (s *stream) close() {
 }
 
 // permanentErrors lists the errors after which a client must not simply reconnect.
-var permanentErrors = []error{cluster.ErrSlow, cluster.ErrNoLeader, cluster.ErrTooLarge, ErrUnauthenticated, errForbidden}
+var permanentErrors = []error{cluster.ErrSlow, cluster.ErrNoLeader, cluster.ErrTooLarge, ErrUnauthenticated, ErrForbidden}
 
 // end returns err if the stream has not been opened, so that it becomes an error response. Otherwise it
 // returns nil, after sending an error event if the client must not simply reconnect.

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// errWatches rejects a watch that exceeds Config.MaxWatches or the cluster's Watches setting.
+// errWatches rejects a watch that exceeds Config.MaxWatches, Config.MaxCallerWatches or the cluster's Watches setting.
 var errWatches = errors.New("busy: too many watches are open")
 
 func (h *handler) watch(ctx context.Context, c *call) error {
@@ -33,6 +33,11 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if lacksDescriptors(ctx, len(h.watches)) {
 		return errDescriptors
 	}
+	leave, err := h.callerWatches.admit(c.callerName(ctx))
+	if err != nil {
+		return err
+	}
+	defer leave()
 	select {
 	case h.watches <- struct{}{}:
 		defer func() { <-h.watches }()
@@ -42,7 +47,7 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if limit := h.maxWatches(); len(h.watches) > limit {
 		return fmt.Errorf("%w: the cluster's setting is %d (gstate settings --watches)", errWatches, limit)
 	}
-	since, reset, err := h.resume(ctx, c)
+	from, err := h.startOf(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -52,7 +57,7 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	release, err := h.checkQuery(ctx, c, query)
 	defer release()
 	if err != nil {
-		return err
+		return c.selected.conceal(err)
 	}
 	h.reportIdentity(c.w) // the node may have learned it while the request waited
 	if err := CheckStreaming(c.w); err != nil {
@@ -62,12 +67,33 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 		setStreamHeader(c.w.Header())
 		return nil
 	}
-	return h.follow(c, query, since, reset)
+	return h.follow(c, query, from)
 }
 
-// watched returns the query in the URL, which is in JSON or text form.
+// watchStart is how a watch begins.
+type watchStart struct {
+	// since is the position to resume from, or nil.
+	since *cluster.Position
+	// reset and rolledBack set the fields of the same names in the first event.
+	reset, rolledBack bool
+}
+
+// startOf waits until the node can continue the client's earlier stream, if there was one.
+func (h *handler) startOf(ctx context.Context, c *call) (from watchStart, err error) {
+	if c.selected != nil {
+		from.reset = true
+		from.rolledBack, err = h.resumeFeed(ctx, c)
+	} else {
+		from.since, from.reset, err = h.resume(ctx, c)
+	}
+	return from, err
+}
+
+// watched returns the query that a feed has chosen, or else the one in the URL, which is in JSON or text form.
 func (c *call) watched() (tree.Query, error) {
 	switch {
+	case c.selected != nil:
+		return c.selected.query, nil
 	case c.text == "":
 		return newQuery(span{text: c.options.query, body: c.options.query}, c.options.path)
 	case c.options.query != nil || c.options.path != nil:
@@ -106,11 +132,11 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 }
 
 // follow streams events until the client disconnects or times out, or the node is closed. It returns an
-// error only if the stream was never opened. reset marks the first event as following a gap.
+// error only if the stream was never opened.
 //
 // A slow client blocks only this goroutine. The node queues no events for it: every=true replays from the
 // history that the node retains anyway.
-func (h *handler) follow(c *call, query tree.Query, since *cluster.Position, reset bool) error {
+func (h *handler) follow(c *call, query tree.Query, from watchStart) error {
 	ctx, cancel := context.WithCancelCause(c.r.Context())
 	access := &watchAccess{c: c, query: query}
 	defer access.repanic()
@@ -118,21 +144,26 @@ func (h *handler) follow(c *call, query tree.Query, since *cluster.Position, res
 	defer out.close()
 	defer cancel(nil)
 	encoder := &eventEncoder{
-		resumed: since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
+		resumed: from.since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
 		onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions, onlyChildren: c.options.onlyChildren,
 	}
 	withPosition := h.positionWriter(c)
-	guard := cluster.GuardLinks(access.check)
+	guard := cluster.GuardLinks(access.checkLinks)
 	c.memory.Stream()
 	c.memory.Idle()
-	for event, err := range h.node.Watch(ctx, query, append(c.options.watchOptions(since), guard)...) {
+	for event, err := range h.node.Watch(ctx, query, append(c.options.watchOptions(from.since), guard)...) {
 		c.memory.Busy()
-		event.Reset, reset = event.Reset || reset, false
+		first := !out.opened
+		if first {
+			event.Reset, event.RolledBack = event.Reset || from.reset, event.RolledBack || from.rolledBack
+		}
 		if err == nil {
 			err = access.check(event.Reads())
 		}
+		if err == nil {
+			event, err = c.selected.restrict(event)
+		}
 		var frame content
-		first := !out.opened
 		if err == nil {
 			out.open(access.checkIdle, cancel)
 			frame, err = h.frame(ctx, c, encoder, event)
@@ -144,7 +175,7 @@ func (h *handler) follow(c *call, query tree.Query, since *cluster.Position, res
 			err = out.send(ctx, frame)
 		}
 		if err != nil {
-			return out.end(cmp.Or(access.refusal(), err))
+			return out.end(cmp.Or(access.refusal(), c.selected.conceal(err)))
 		}
 		c.memory.Idle()
 		if c.pace > 0 { // no events are queued meanwhile: the watch continues with the latest result

@@ -34,6 +34,16 @@ func (a *watchAccess) check(reads []tree.Path) error {
 	return a.refused
 }
 
+// checkLinks is check for the reads of one result that follows links.
+func (a *watchAccess) checkLinks(reads []tree.Path) error {
+	a.mu.Lock()
+	if a.refused == nil && a.c.selected.refusesLinks() {
+		a.refused = errFeedLink
+	}
+	a.mu.Unlock()
+	return a.check(reads)
+}
+
 // refusal returns the error of check without the node's wrapping, or nil.
 func (a *watchAccess) refusal() error {
 	a.mu.Lock()

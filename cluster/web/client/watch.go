@@ -50,6 +50,9 @@ const (
 // If the cluster was bootstrapped again meanwhile, so that it has another [api.Status].Identity, the
 // next event has Reset set, and its revision may be lower. If the cluster's history was rolled
 // back, as when all members restart from older copies of their disks, RolledBack is set too.
+//
+// Watch also works with a feed of package web, whose service decides what path means. A feed begins each stream
+// with Reset set. That event repeats the last revision if the service has chosen another query meanwhile.
 func (c *Client) Watch(ctx context.Context, path tree.Path, options ...Option) iter.Seq2[api.Event, error] {
 	r := request{caller: "Watch", query: url.Values{"path": {path.String()}}}
 	r.checkPath(path)
@@ -179,7 +182,8 @@ func (p *position) advance(e event) bool {
 		p.since, p.last = nil, nil // the node has started over
 	}
 	p.identity = cmp.Or(e.identity, p.identity)
-	if p.since != nil && e.Revision <= *p.since {
+	// A feed can have another result at the same revision, if the caller or its query has changed.
+	if p.since != nil && (e.Revision < *p.since || e.Revision == *p.since && (!e.Reset || p.every)) {
 		return false
 	}
 	p.since, p.time = &e.Revision, e.time

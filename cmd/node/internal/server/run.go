@@ -138,7 +138,10 @@ func (c *runConfig) admin(authorize func(*http.Request) (web.Rights, error)) ser
 	if authorize == nil {
 		authorize = func(*http.Request) (web.Rights, error) { return service.FullAccess, nil }
 	}
-	return service.Admin{Authorize: authorize, Page: c.page, CORSOrigins: c.origins, MaxWatches: c.limits.watches, MaxQueryWork: c.limits.queryWork}
+	return service.Admin{
+		Authorize: authorize, Page: c.page, CORSOrigins: c.origins,
+		MaxWatches: c.limits.watches, MaxCallerWatches: c.limits.callerWatches, MaxQueryWork: c.limits.queryWork,
+	}
 }
 
 // newServer returns an HTTP server for one of the ports of a node, and the middleware that must wrap its handler before it

@@ -1,0 +1,20 @@
+package cluster
+
+import "example.com/gstate/tree"
+
+// Query returns a query for the entries that [Map.Find] would select with the condition. Its result is an object of
+// the whole stored entries by key, including fields that T lacks. Use it where a [tree.Query] is needed, as in a feed
+// of package web:
+//
+//	query, err := rooms.Query(tree.FieldAt("members", user).Equals(true))
+//
+// Fields and values are checked against T, and a missing field has its zero value. The error matches [ErrInvalid] if
+// the condition does not fit T, or needs a comparison that only Go can make, as of durations, decimal types and types with
+// a Compare method. Query reads no data and does not block.
+func (m Map[T]) Query(where tree.Condition) (tree.Query, error) {
+	query, err := tree.QueryFor[T](m.path, where)
+	if err != nil {
+		return tree.Query{}, &Error{Operation: "query", Path: m.Path(), Err: err}
+	}
+	return query, nil
+}
