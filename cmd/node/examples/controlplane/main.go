@@ -13,6 +13,10 @@
 //	curl -X PUT http://127.0.0.1:8002/agents/west
 //	curl 'http://127.0.0.1:8003/apps?agent=west'
 //
+// An agent follows its own apps in a feed. Its token is its name:
+//
+//	curl -N -H 'Authorization: Bearer west' 'http://127.0.0.1:8003/v1/watch?only-children=true'
+//
 // A change needs the app's current ETag, which the first of these requests prints:
 //
 //	curl -i http://127.0.0.1:8003/tenants/acme/apps/shop
@@ -32,6 +36,7 @@ package main
 import (
 	"context"
 	"log"
+	"net/http"
 	"sync"
 
 	"example.com/gstate/cluster"
@@ -45,7 +50,14 @@ func main() {
 			log.Fatal(err)
 		}
 		c := controller{s, &loggedDNS{}}
-		return local.Service{Handler: newAPI(s), Work: func(ctx context.Context) { log.Printf("%s: %v", id, c.run(ctx, id)) }}
+		stopping, stop := context.WithCancel(context.Background())
+		mux := http.NewServeMux()
+		mux.Handle("/", newAPI(s))
+		mux.Handle("GET /v1/watch", newFeed(stopping, s))
+		return local.Service{Handler: mux, Work: func(ctx context.Context) {
+			context.AfterFunc(ctx, stop)
+			log.Printf("%s: %v", id, c.run(ctx, id))
+		}}
 	})
 }
 

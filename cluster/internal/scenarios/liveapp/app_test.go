@@ -1,0 +1,178 @@
+package liveapp
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/gstate/cluster/clustertest"
+	"example.com/gstate/cluster/web/api"
+)
+
+func TestManualHasTheTestedCode(t *testing.T) {
+	read := func(file string) string {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	sources := map[string]string{"go": read("app.go"), "html": indexPage}
+	blocks := regexp.MustCompile("(?s)```(go|html)\n(.*?)```").FindAllStringSubmatch(read("../../../../docs/live-applications.md"), -1)
+	for _, block := range blocks {
+		if !strings.Contains(sources[block[1]], block[2]) {
+			t.Errorf("this code of the manual is not tested:\n%s", block[2])
+		}
+		sources[block[1]] = strings.Replace(sources[block[1]], block[2], "", 1)
+	}
+	_, declarations, _ := strings.Cut(sources["go"], "\n)\n") // after the imports
+	if rest := strings.TrimSpace(declarations + sources["html"]); rest != "" {
+		t.Errorf("the manual lacks this code:\n%s", rest)
+	}
+}
+
+// visitor is a browser that sends its requests to one node.
+type visitor struct {
+	t       *testing.T
+	app     http.Handler
+	cookies []*http.Cookie
+}
+
+func visit(t *testing.T, c *clustertest.Cluster, id string) *visitor {
+	verify := func(r *http.Request) (string, bool) {
+		return r.PostFormValue("user"), r.PostFormValue("password") == "secret"
+	}
+	return &visitor{t: t, app: NewHandler(c.Node(id), verify)}
+}
+
+func (v *visitor) request(ctx context.Context, line, form string) *http.Request {
+	method, target, _ := strings.Cut(line, " ")
+	r := httptest.NewRequestWithContext(ctx, method, target, strings.NewReader(form))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	for _, cookie := range v.cookies {
+		r.AddCookie(cookie)
+	}
+	return r
+}
+
+// send checks the status of a request such as "POST /rooms".
+func (v *visitor) send(want int, line, form string) {
+	v.t.Helper()
+	w := httptest.NewRecorder()
+	v.app.ServeHTTP(w, v.request(v.t.Context(), line, form))
+	if w.Code != want {
+		v.t.Fatalf("%s: status %d, want %d: %s", line, w.Code, want, w.Body)
+	}
+	if cookies := w.Result().Cookies(); len(cookies) > 0 {
+		v.cookies = cookies
+	}
+}
+
+func (v *visitor) signIn(user string) *visitor {
+	v.t.Helper()
+	v.send(200, "POST /session", "password=secret&user="+url.QueryEscape(user))
+	return v
+}
+
+// watch opens the feed. The returned function closes it, and returns all that it has sent.
+func (v *visitor) watch() func() string {
+	ctx, cancel := context.WithCancel(v.t.Context())
+	r, w, done := v.request(ctx, "GET /v1/watch?only-children=true", ""), httptest.NewRecorder(), make(chan struct{})
+	go func() {
+		defer close(done)
+		v.app.ServeHTTP(w, r)
+	}()
+	time.Sleep(time.Second) // virtual time
+	return func() string {
+		cancel()
+		<-done
+		return w.Body.String()
+	}
+}
+
+// childrenOf returns the children of all events in a stream.
+func childrenOf(t *testing.T, stream string) (children []api.ChildChange) {
+	for line := range strings.Lines(stream) {
+		if data, ok := strings.CutPrefix(line, "data: "); ok {
+			var event api.Event
+			if err := json.Unmarshal([]byte(data), &event); err != nil {
+				t.Fatal(err)
+			}
+			children = append(children, event.Children...)
+		}
+	}
+	return children
+}
+
+func TestUserGetsARoomOnlyWhileAMember(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		const name = "bert = true or members.anna"
+		anna, bert := visit(t, c, "a").signIn("anna"), visit(t, c, "b").signIn(name)
+		anna.send(200, "POST /rooms", "topic=lunch")
+		key := childrenOf(t, anna.watch()())[0].Key
+		member := " /rooms/" + key + "/members/" + url.PathEscape(name)
+		stop := bert.watch()
+		anna.send(200, "POST /rooms", "topic=private")
+		bert.send(403, "PUT"+member, "")
+		bert.send(403, "PUT /rooms/missing/members/bert", "")
+		anna.send(200, "PUT"+member, "")
+		c.Advance(time.Second)
+		anna.send(200, "DELETE"+member, "")
+		bert.send(403, "PUT"+member, "")
+		c.Advance(time.Second)
+
+		stream := stop()
+		var got []string
+		for _, child := range childrenOf(t, stream) {
+			got = append(got, child.Key+string(child.Value))
+		}
+		want := []string{key + `{"members":{"anna":true,"` + name + `":true},"topic":"lunch"}`, key}
+		if !slices.Equal(got, want) {
+			t.Errorf("the feed has sent %q, want %q", got, want)
+		}
+	})
+}
+
+func TestRemovedMemberCannotWriteThroughALaggingNode(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		lagging := c.Followers()[0]
+		anna, bert := visit(t, c, c.Leader()).signIn("anna"), visit(t, c, lagging).signIn("bert")
+		anna.send(200, "POST /rooms", "topic=lunch")
+		members := " /rooms/" + childrenOf(t, anna.watch()())[0].Key + "/members/"
+		anna.send(200, "PUT"+members+"bert", "")
+		c.Advance(time.Second)
+		c.Lag(lagging, 100*time.Millisecond)
+		anna.send(200, "DELETE"+members+"bert", "")
+		bert.send(403, "PUT"+members+"cleo", "")
+	})
+}
+
+func TestStreamEndsWithItsSession(t *testing.T) {
+	for name, end := range map[string]func(*visitor){
+		"sign-out":     func(v *visitor) { v.send(200, "DELETE /session", "") },
+		"another user": func(v *visitor) { v.signIn("bert") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				v := visit(t, c, "a")
+				v.send(401, "GET /v1/watch", "")
+				v.send(401, "POST /session", "user=anna&password=guess")
+				v.send(401, "POST /rooms", "topic=lunch")
+				stop := v.signIn("anna").watch()
+				end(v)
+				c.Advance(10 * time.Second)
+				if stream := stop(); !strings.Contains(stream, "event: error") || !strings.Contains(stream, "unauthenticated") {
+					t.Errorf("the stream has not ended:\n%s", stream)
+				}
+			})
+		})
+	}
+}
