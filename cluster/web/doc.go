@@ -20,7 +20,7 @@
 // Without [Config.Authorize], every client has full access, including
 // administration. Package [example.com/gstate/cluster/web/policy] provides token
 // and certificate authentication, and package [example.com/gstate/cluster/web/page]
-// adds a web UI.
+// adds a web UI. For browsers and agents that may see only some records of a collection, use [Feed].
 //
 // Two settings of the surrounding [http.Server] need care. Its WriteTimeout should
 // be zero or longer than [MaxTimeout]. Its Shutdown method waits for open watches,

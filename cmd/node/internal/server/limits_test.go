@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
@@ -31,11 +32,38 @@ func TestConnectionLimitLeavesRoomForTheWatches(t *testing.T) {
 }
 
 func TestInvalidLimitsAreNamed(t *testing.T) {
-	for _, flag := range []string{"--max-watches 0", "--max-watches 2000000000", "--max-query-work -1", "--max-connections 7", "--max-connections -1"} {
+	for _, flag := range []string{"--max-watches 0", "--max-watches 2000000000", "--max-caller-watches -1", "--max-query-work -1", "--max-connections 7", "--max-connections -1"} {
 		if _, err := parseRunConfig(t, strings.Fields("--dev "+flag)...); err == nil || !strings.Contains(err.Error(), flag+": want") {
 			t.Errorf("%s: %v", flag, err)
 		}
 	}
+}
+
+func TestTheLimitOfACallersWatchesReachesTheAPI(t *testing.T) {
+	config, err := parseRunConfig(t, "--dev", "--max-caller-watches=1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		handler := config.admin(nil).Handler(c.Node("a"))
+		var watches sync.WaitGroup
+		defer watches.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for _, test := range []struct {
+			caller string
+			status int
+		}{{"anna", http.StatusOK}, {"anna", http.StatusTooManyRequests}, {"bob", http.StatusOK}} {
+			watches.Go(func() {
+				response := httptest.NewRecorder()
+				handler.ServeHTTP(response, httptest.NewRequestWithContext(cluster.WithAuthor(ctx, test.caller), "GET", "/v1/watch?path=a", nil))
+				if response.Code != test.status {
+					t.Errorf("watch of %s: status %d, want %d", test.caller, response.Code, test.status)
+				}
+			})
+			synctest.Wait()
+		}
+	})
 }
 
 func TestLimitsReachTheAPI(t *testing.T) {
