@@ -65,7 +65,8 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 // If Find would reject the condition, the watch ends with that error.
 //
 // Many watches with [tree.Operand.Equals] or [tree.Operand.In] on the same fields cost only the changes of their own entries, as in
-// [Node.Watch]. That excludes durations, decimal types and the "$key" of a [Group]. With [EveryChange], a watch that resumes or lags
+// [Node.Watch]. That includes a [tree.Or] of such conditions, and the tests for different members of a map of booleans.
+// It excludes durations, decimal types and the "$key" of a [Group]. With [EveryChange], a watch that resumes or lags
 // behind changes of its entries reads all changes of the map meanwhile.
 func (m Map[T]) WatchWhere(ctx context.Context, where tree.Condition, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
 	return entryWatch[T]{node: m.node, entries: tree.ChildrenOf(m.path), isMap: true, where: &where}.run(ctx, options)

@@ -228,8 +228,9 @@ func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 // with [EveryChange] also applies the writes again for itself, even while it keeps up. Pages with
 // the same path, filter and order share one sorted list. If many watches filter the item at
 // their path by equality on the same fields, a change costs work only for those whose values
-// the changed child has or had. That covers "in" with up to 1,024 combinations of values, but not
-// a comparison with a link, an array or an object. All
+// the changed child has or had. That covers "in" with up to 1,024 combinations of values, an "or" of
+// up to 8 such filters, and the tests for different members of a set with up to 256 keys, such as
+// members.anna = true. It does not cover a comparison with a link, an array or an object. All
 // queries are updated sequentially, so one that follows links over a large part of
 // the tree, and is re-evaluated on each change there, delays the events of the
 // others.

@@ -12,6 +12,9 @@ import (
 // values can pass the filter, so the old and new values of a changed entry tell which filters the change can concern.
 // Such an entry is on the route. A Route is immutable.
 //
+// A route also covers an "or" of equalities, and the test for a member of a set, such as members.anna = true.
+// That test requires the value "anna" of the field members, so it shares its axis with members.bert = true.
+//
 // It is exported for gstate's own packages.
 type Route struct {
 	// Axis is equal for routes that test the same fields of the same entries in the same way. Among those, Values is
@@ -20,21 +23,23 @@ type Route struct {
 	// Keys has the keys of the entries on the route, sorted; see [Route.Changes]. All routes have the same first
 	// key, which is that of an entry whose values depend on the target of a link.
 	Keys []uint64
+	// ManyKeys reports that the axis has a set or an "or", so that an entry can have several keys; see [Route.KeyChanges].
+	ManyKeys bool
 
 	at Path
-	// terms has the pattern, and one conjunct with one test for each field.
+	// terms has the pattern, and one conjunct with one test for each field outside an "or". The indexes use it.
 	terms selection
+	// An entry is on the route if it satisfies one of the alternatives. They are sorted by axis.
+	alternatives []alternative
 	// typed filters follow no links.
 	typed bool
 }
 
 const (
-	// noEntry and linkedEntry are the keys that are no hashes.
-	noEntry, linkedEntry = 0, 1
 	// maxRouteKeys limits the combinations of values in "in" terms. A term that would exceed it is left to the filter.
 	maxRouteKeys = 1024
-	// tagMissing stands for a missing field in the input of a key. No equivalence key begins with it.
-	tagMissing = 0xfe
+	// maxAlternatives limits the arguments of an "or". A longer one is left to the filter.
+	maxAlternatives = 8
 )
 
 // noItems is the tree in which the links of a route's fields are resolved. It is immutable.
@@ -64,57 +69,131 @@ func RouteFor[T any](g Group, where Condition) *Route {
 
 // newRoute uses all equalities together, because it cannot know which of them tells the watches apart.
 func newRoute(at Path, s *selection, typed bool) *Route {
-	terms := s.where.routable()
-	if terms == nil {
-		return nil
+	common, combinations := s.where.routable(maxRouteKeys)
+	branches := s.where.branches(maxRouteKeys / combinations)
+	r := &Route{
+		Keys: []uint64{linkedEntry}, ManyKeys: branches != nil,
+		at: at, terms: selection{match: s.match, where: common, limit: noLimit}, typed: typed,
 	}
-	axis := appendString(fmt.Append(AppendPath(nil, at), typed), s.match.String())
-	values, sums := []byte(nil), []keySum{emptyKeySum}
-	for _, t := range terms {
-		if axis = appendString(axis, t.word); typed {
-			axis = t.operand.view.zero.AppendEquivalenceKey(axis)
+	if branches == nil {
+		if common == nil {
+			return nil
 		}
-		required := t.tests[0].required()
-		values = binary.AppendUvarint(values, uint64(len(required)))
-		var combined []keySum
-		for _, v := range required {
-			values = AppendValue(values, v)
-			for _, sum := range sums {
-				combined = append(combined, sum.withValue(v))
+		branches = []condition{nil}
+	}
+	for _, branch := range branches {
+		r.alternatives = append(r.alternatives, newAlternative(slices.Concat(common, branch)))
+	}
+	slices.SortStableFunc(r.alternatives, func(a, b alternative) int { return strings.Compare(a.axis, b.axis) })
+	axis, values := appendString(fmt.Append(AppendPath(nil, at), typed, r.ManyKeys), s.match.String()), []byte(nil)
+	for i, a := range r.alternatives {
+		if !r.repeatsAxis(i) {
+			axis = appendString(axis, a.axis)
+		}
+		values = binary.AppendUvarint(values, uint64(len(axis))) // tells which part of the axis the values belong to
+		for _, t := range a.terms {
+			r.ManyKeys = r.ManyKeys || t.set
+			values = binary.AppendUvarint(values, uint64(len(t.required)))
+			for _, v := range t.required {
+				values = AppendValue(values, v)
 			}
 		}
-		sums = combined
+		r.Keys = a.appendRequiredKeys(r.Keys)
 	}
-	keys := []uint64{linkedEntry}
-	for _, sum := range sums {
-		keys = append(keys, sum.key())
-	}
-	slices.Sort(keys)
-	return &Route{
-		Axis: string(axis), Values: string(values), Keys: slices.Compact(keys),
-		at: at, terms: selection{match: s.match, where: terms, limit: noLimit}, typed: typed,
-	}
+	r.Axis, r.Values, r.Keys = string(axis), string(values), sortedKeys(r.Keys)
+	return r
 }
 
-// routable returns the equalities of c that compare a stored leaf, sorted by field.
-func (c condition) routable() (terms condition) {
-	combinations := 1
+// repeatsAxis reports whether alternative i tests the same fields as the one before it, and so gives an entry the same keys.
+func (r *Route) repeatsAxis(i int) bool {
+	return i > 0 && r.alternatives[i].axis == r.alternatives[i-1].axis
+}
+
+// alternative is equalities that must all hold.
+type alternative struct {
+	terms []routeTerm
+	// axis describes the fields of the terms. Its hash, first, begins each key.
+	axis  string
+	first keySum
+}
+
+// routeTerm is a field that must have one of the required values. The values of a set are the names of its members,
+// and a term requires exactly one of those.
+type routeTerm struct {
+	field    operand
+	set      bool
+	required []Value
+}
+
+func newAlternative(equalities condition) alternative {
+	a, axis := alternative{first: emptyKeySum}, []byte(nil)
+	for _, equality := range equalities {
+		t := equality.routeTerm()
+		axis = fmt.Append(appendString(axis, t.field.String()), t.set)
+		if t.field.view != nil {
+			axis = t.field.view.zero.AppendEquivalenceKey(axis)
+		}
+		a.terms = append(a.terms, t)
+	}
+	a.axis, a.first = string(axis), a.first.withBytes(axis)
+	return a
+}
+
+// routeTerm returns the term of a conjunct whose first test is an equality.
+func (t conjunct) routeTerm() routeTerm {
+	required, path, view := t.tests[0].required(), t.operand.path, t.operand.view
+	if len(path) < 2 || len(required) > 1 || !isTrue(required[0]) || view != nil && isTrue(view.zero) {
+		return routeTerm{field: t.operand, required: required}
+	}
+	last := len(path) - 1
+	return routeTerm{field: operand{path: path[:last]}, set: true, required: []Value{StringValue(path[last])}}
+}
+
+func isTrue(v Value) bool { return v.Kind() == Bool && v.Bool() }
+
+// branches returns the equalities in each argument of the first "or" of c that has some in all its arguments, or nil
+// if there is no such "or". Together they have at most limit keys.
+func (c condition) branches(limit int) []condition {
+	for _, t := range c {
+		if t.word != wordOr || len(t.of) == 0 || len(t.of) > maxAlternatives {
+			continue
+		}
+		var branches []condition
+		for _, argument := range t.of {
+			if equalities, _ := argument.routable(limit / len(t.of)); equalities != nil {
+				branches = append(branches, equalities)
+			}
+		}
+		if len(branches) == len(t.of) {
+			return branches
+		}
+	}
+	return nil
+}
+
+// routable returns the equalities of c that compare a stored leaf, sorted by field, and the number of their keys.
+// It omits an equality with which that number would exceed limit.
+func (c condition) routable(limit int) (terms condition, combinations int) {
+	combinations = 1
 	for _, t := range c {
 		if view := t.operand.view; view != nil && (view.convert != nil || view.order != nil) {
 			continue
 		}
 		i := slices.IndexFunc(t.tests, func(t test) bool {
 			values := t.required()
-			return len(values) > 0 && len(values) <= maxRouteKeys/combinations &&
+			return len(values) > 0 && len(values) <= limit/combinations &&
 				!slices.ContainsFunc(values, func(v Value) bool { return v.Kind() >= Link })
 		})
-		if i >= 0 {
-			t.tests = t.tests[i : i+1]
-			terms, combinations = append(terms, t), combinations*len(t.tests[0].required())
+		if i < 0 {
+			continue
+		}
+		t.tests = t.tests[i : i+1]
+		if keys := t.routeTerm().keys(); keys <= limit/combinations {
+			terms, combinations = append(terms, t), combinations*keys
 		}
 	}
 	slices.SortStableFunc(terms, func(a, b conjunct) int { return strings.Compare(a.word, b.word) })
-	return terms
+	return terms, combinations
 }
 
 // required returns the values of which the operand must equal one, or nil if t is no such test.
@@ -123,51 +202,6 @@ func (t test) required() []Value {
 		return []Value{t.value}
 	}
 	return t.sorted
-}
-
-// keySum is the FNV-1a hash of the values of some fields. A collision only puts an entry on a route that does not need it.
-type keySum uint64
-
-const emptyKeySum keySum = 14695981039346656037
-
-func (s keySum) withByte(b byte) keySum { return (s ^ keySum(b)) * 1099511628211 }
-
-func (s keySum) withValue(v Value) keySum {
-	var buf [64]byte
-	for _, b := range v.AppendEquivalenceKey(buf[:0]) {
-		s = s.withByte(b)
-	}
-	return s
-}
-
-func (s keySum) key() uint64 { return max(uint64(s), linkedEntry+1) }
-
-// keyOf returns the key of an entry, which may be nil. e comes from newKeyEvaluation.
-func (r *Route) keyOf(e *evaluation, entry *record) uint64 {
-	if entry == nil {
-		return noEntry
-	}
-	sum := emptyKeySum
-	*e.followed = (*e.followed)[:0]
-	for i := range r.terms.where {
-		if f := r.terms.where[i].operand.find(e, entry); f.exists {
-			sum = sum.withValue(f.value)
-		} else {
-			sum = sum.withByte(tagMissing)
-		}
-	}
-	if len(*e.followed) > 0 && !r.typed {
-		return linkedEntry
-	}
-	return sum.key()
-}
-
-func newKeyEvaluation() *evaluation { return &evaluation{root: noItems.root, followed: new([]Path)} }
-
-// has reports whether the entries with the given key are on r.
-func (r *Route) has(key uint64) bool {
-	_, found := slices.BinarySearch(r.Keys, key)
-	return found
 }
 
 // parent returns the collection's item if it has entries, and otherwise nil. A typed map rejects an array.
@@ -188,25 +222,49 @@ func (r *Route) appendPath(dst, relative Path, key string) Path {
 
 // Changes calls yield for each entry that differs between two trees, whether or not it is on r. The path is valid only
 // during the call. from and to are the entry's old and new key: a hash of its values on the axis of r, or 0 if it is missing.
+// Of several keys, Changes yields one that is in r.Keys if the entry is on r, and otherwise one that is not.
 //
 // replaced reports that the collection's item has changed, and is missing or is no collection in one of the trees.
 // Such a change concerns all routes.
 func (r *Route) Changes(old, new *Tree, yield func(entry Path, from, to uint64)) (replaced bool) {
+	e := newKeyEvaluation()
+	return r.differences(old, new, func(entry Path, x, y *record) { yield(entry, r.keyOf(e, x), r.keyOf(e, y)) })
+}
+
+// KeyChanges is like [Route.Changes], but yields all keys of an entry, sorted, and none for a missing entry. They are the same
+// for all routes of the axis, and valid only during the call. An entry that is on a route has one of that route's Keys.
+//
+// A set that is too large for a key for each member counts as one value, which every test for a member accepts.
+// large reports that the old entry has such a set. The entry may then have left a route although it has kept its keys.
+func (r *Route) KeyChanges(old, new *Tree, yield func(entry Path, from, to []uint64, large bool)) (replaced bool) {
+	e := newKeyEvaluation()
+	var from, to []uint64
+	return r.differences(old, new, func(entry Path, x, y *record) {
+		var large bool
+		from, large = r.allKeys(from, e, x)
+		to, _ = r.allKeys(to, e, y)
+		yield(entry, from, to, large)
+	})
+}
+
+// differences implements [Route.Changes]. It yields the old and the new record of each entry, of which one may be nil.
+func (r *Route) differences(old, new *Tree, yield func(entry Path, x, y *record)) (replaced bool) {
 	a, b := old.root.descend(r.at), new.root.descend(r.at)
 	if sameRecord(a, b) {
 		return false
 	}
 	a, b = r.parent(a), r.parent(b)
-	e, path := newKeyEvaluation(), Path(nil)
+	var path Path
 	r.terms.pairs(a, b, func(relative Path, x, y *record) bool {
 		path = r.appendPath(path[:0], relative, keyOf(x, y))
-		yield(path, r.keyOf(e, x), r.keyOf(e, y))
+		yield(path, x, y)
 		return true
 	})
 	return a == nil || b == nil
 }
 
-// IndexQuery returns the query of an [Index] that serves all routes with the axis of r.
+// IndexQuery returns the query of an [Index] that serves all routes with the axis of r. An index has each entry once,
+// so if ManyKeys is set, it serves only r, and only by the terms outside an "or".
 func (r *Route) IndexQuery() Query {
 	var order []ordering
 	for _, t := range r.terms.where {

@@ -14,7 +14,8 @@ import (
 	"example.com/gstate/tree"
 )
 
-// departures lists the entries that have lost their key, because they were deleted or got other values. An entry in a slice
+// departures lists the entries that have lost a key, because they were deleted or got other values. The keys of an entry with
+// a large set do not show its members, so each of its changes counts as a departure. An entry in a slice
 // shows by its revision whether it has changed. Both together tell a watch which entries it must read from the history.
 // The registry's mutex guards it.
 type departures struct {
@@ -61,8 +62,11 @@ func (x *router) departureLimit() int64 {
 	return min(int64(len(x.routes))*departureBytes, maxDepartureBytes)
 }
 
-// departs reports whether an entry with this old and new key has left a route.
-func departs(from, to uint64) bool { return from != 0 && from != to }
+// lacks reports whether key is not among the sorted keys.
+func lacks(keys []uint64, key uint64) bool {
+	_, found := slices.BinarySearch(keys, key)
+	return !found
+}
 
 // newDeparture copies the keys of entry, which can point into the storage of its siblings.
 func newDeparture(revision uint64, entry tree.Path, key uint64) departure {
@@ -167,10 +171,12 @@ func (x *router) readDepartures(ctx context.Context, session *history.Session, a
 	read, steps, more := departures{after: revision}, 0, true
 	err := session.Backward(ctx, after, revision, history.Scope{x.path}, func(step history.Step) bool {
 		list, bytes := read.list, read.bytes
-		replaced := x.axis.Changes(step.Before, step.After, func(entry tree.Path, from, to uint64) {
-			if departs(from, to) && bytes <= room {
-				list = append(list, newDeparture(step.Revision, entry, from))
-				bytes += list[len(list)-1].memory()
+		replaced := x.axis.KeyChanges(step.Before, step.After, func(entry tree.Path, from, to []uint64, large bool) {
+			for _, key := range from {
+				if (large || lacks(to, key)) && bytes <= room {
+					list = append(list, newDeparture(step.Revision, entry, key))
+					bytes += list[len(list)-1].memory()
+				}
 			}
 		})
 		switch steps++; {

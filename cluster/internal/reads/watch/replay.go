@@ -225,6 +225,9 @@ func (r *Replayer) replay(ctx context.Context, goal Goal, each func(Step) error)
 			return false, err
 		}
 		step := Step{Change: change.Change, Result: r.result, Concerned: change.Leap || slices.ContainsFunc(change.Writes, r.concerns)}
+		if !step.Concerned && change.Revision != goal.Revision {
+			continue // most changes are those of other watches, and handing one to the consumer costs more than this test
+		}
 		// A slow watch may still have changes in memory that a compaction has discarded since.
 		if step.Concerned && change.Revision < r.session.Applied.Floor() {
 			return false, r.session.CheckFloor(change.Revision)

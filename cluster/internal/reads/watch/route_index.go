@@ -15,6 +15,8 @@ const scansPerIndex, longScan = 8, 256
 // routerIndex has the entries of a router by value. It only makes watches start sooner, so it yields its memory to them.
 type routerIndex struct {
 	holding
+	// byKey serves an axis with ManyKeys. Any other has query and result, which take less memory.
+	byKey  *keyIndex
 	query  tree.Query
 	result *tree.Result
 }
@@ -26,16 +28,15 @@ func (r *Registry) narrowInTurn(ctx context.Context, rt *route) error {
 	if err := x.opening.take(ctx); err != nil {
 		return err
 	}
-	t, indexes := r.indexOf(x)
-	if t != nil {
+	if t, found := r.lookUp(rt); t != nil {
 		x.opening.end()
-		r.buildSlice(rt, t, indexes)
+		r.buildSlice(rt, t, found)
 		return nil
 	}
 	defer x.opening.end()
-	t, indexes = r.Indexed()
+	t, indexes := r.Indexed()
 	t = cmp.Or(t, r.states.Tree())
-	if r.buildSlice(rt, t, indexes) >= longScan {
+	if r.buildSlice(rt, t, candidates{indexes: indexes}) >= longScan {
 		if x.scans++; x.scans%scansPerIndex == 0 {
 			r.buildIndex(x)
 		}
@@ -43,13 +44,28 @@ func (r *Registry) narrowInTurn(ctx context.Context, rt *route) error {
 	return nil
 }
 
+// candidates tells where to look for the entries of a route.
+type candidates struct {
+	indexes []tree.Index
+	// If listed is set, entries includes all that are on the route.
+	entries []tree.Path
+	listed  bool
+}
+
 // buildSlice gives rt its slice of t if that saves work, and returns how many entries it has skipped for it.
-func (r *Registry) buildSlice(rt *route, t *tree.Tree, indexes []tree.Index) (skipped int) {
-	// Only routes with several values can share entries. The first key is that of the links.
-	if len(rt.Keys) > 2 && !rt.Indexed(t, indexes) && rt.coversMost(t) {
+func (r *Registry) buildSlice(rt *route, t *tree.Tree, found candidates) (skipped int) {
+	// Only routes with several keys can share entries. The first key is that of the links.
+	few := found.listed && len(found.entries) <= fewEntries
+	if len(rt.Keys) > 2 && !few && !rt.Indexed(t, found.indexes) && rt.coversMost(t) {
 		return 0
 	}
-	slice, skipped := rt.Slice(t, indexes)
+	var slice *tree.Slice
+	if found.listed {
+		slice, _ = rt.Slice(noItems, nil)
+		slice = slice.Emptied(t).With(t, found.entries)
+	} else {
+		slice, skipped = rt.Slice(t, found.indexes)
+	}
 	r.attach(rt, slice, t)
 	return skipped
 }
@@ -70,24 +86,47 @@ func (rt *route) coversMost(t *tree.Tree) bool {
 	return own > max(all/2, fewEntries)
 }
 
-// indexOf returns the registry's tree with the index of x, or nil if x has none.
-func (r *Registry) indexOf(x *router) (*tree.Tree, []tree.Index) {
+// lookUp returns the registry's tree with what the router's index has for rt, or nil if there is no index.
+func (r *Registry) lookUp(rt *route) (*tree.Tree, candidates) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if x.index == nil {
-		return nil, nil
+	switch index := rt.router.index; {
+	case index == nil:
+		return nil, candidates{}
+	case index.byKey != nil:
+		entries, err := index.byKey.find(rt.Keys)
+		return r.mu.tree, candidates{entries: entries, listed: err == nil}
+	default:
+		return r.mu.tree, candidates{indexes: []tree.Index{tree.IndexOf(index.result, r.mu.tree)}}
 	}
-	return r.mu.tree, []tree.Index{tree.IndexOf(x.index.result, r.mu.tree)}
+}
+
+// fillIndex makes a new index reflect t, and reports whether that was possible. It needs no mutex.
+func (r *Registry) fillIndex(x *router, index *routerIndex, t *tree.Tree) bool {
+	if x.axis.ManyKeys {
+		index.byKey = newKeyIndex(x.axis, x.path)
+		return r.advanceKeyIndex(index, noItems, t) == nil
+	}
+	index.query = x.axis.IndexQuery()
+	if index.query.MayFollowLinks(t) || index.job.TryPromise(index.query.ResultMemory(t), 0) != nil {
+		return false
+	}
+	index.result = index.query.Result(t)
+	return true
+}
+
+// advanceKeyIndex updates index.byKey, which is unusable after an error.
+func (r *Registry) advanceKeyIndex(index *routerIndex, old, new *tree.Tree) error {
+	return index.byKey.update(old, new, func(bytes int64) error { return r.tryCharge(&index.holding, bytes, 0, false) })
 }
 
 // buildIndex gives x an index, if the memory for that is free. The caller has the turn of x.
 func (r *Registry) buildIndex(x *router) {
-	t, index := r.states.Tree(), &routerIndex{holding: holding{job: r.account.BeginCache()}, query: x.axis.IndexQuery()}
-	if index.query.MayFollowLinks(t) || index.job.TryPromise(index.query.ResultMemory(t), 0) != nil {
+	t, index := r.states.Tree(), &routerIndex{holding: holding{job: r.account.BeginCache()}}
+	if !r.fillIndex(x, index, t) {
 		index.job.End()
 		return
 	}
-	index.result = index.query.Result(t)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.advanceLocked()
@@ -101,6 +140,12 @@ func (r *Registry) buildIndex(x *router) {
 func (r *Registry) advanceIndex(x *router, old, new *tree.Tree) {
 	index := x.index
 	if index == nil {
+		return
+	}
+	if index.byKey != nil {
+		if index.takeShed() != nil || r.advanceKeyIndex(index, old, new) != nil {
+			x.dropIndex()
+		}
 		return
 	}
 	if cmp.Or(index.takeShed(), checkGrowth(&index.holding, index.query, old, new)) != nil {

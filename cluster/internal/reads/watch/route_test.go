@@ -41,6 +41,7 @@ func TestAWriteReachesOnlyItsOwnRoutes(t *testing.T) {
 	for _, format := range []string{
 		`users[score = %d]`, `users[name = 0 and score = %d and $key != "x"]`, `users[score in [-1, %d]]`,
 		`users[score = %d order name limit 3]`, `.[score = %d match users.*]`,
+		`users[score = %d or name = -1]`, `.[score = -1 or score = %d match users.*]`,
 	} {
 		h := newFixture(t)
 		h.addUsers(0, 300)

@@ -140,22 +140,31 @@ func (r *Registry) routedChanges(changes []fsm.Change, after uint64, routers []*
 
 // compare records the entries that differ between two trees.
 func (x *router) compare(old, new *tree.Tree) {
-	x.replaced = x.axis.Changes(old, new, func(entry tree.Path, from, to uint64) { x.record(entry, from, to) })
+	x.replaced = x.axis.KeyChanges(old, new, func(entry tree.Path, from, to []uint64, _ bool) { x.record(nil, entry, from, to) })
 }
 
-// record adds a changed entry to the buckets of its old and new key, and returns those. Either may be nil.
-func (x *router) record(entry tree.Path, from, to uint64) (buckets [2]*bucket) {
-	if buckets[0] = x.buckets[from]; to != from {
-		buckets[1] = x.buckets[to]
-	}
-	for _, b := range buckets {
+// record adds a changed entry to the buckets of its old and new keys, and appends those to buckets.
+func (x *router) record(buckets []*bucket, entry tree.Path, from, to []uint64) []*bucket {
+	var kept tree.Path
+	add := func(b *bucket) {
 		if b == nil {
-			continue
+			return
+		}
+		if kept == nil {
+			kept = slices.Clone(entry)
 		}
 		if b.changed == nil {
 			x.reached = append(x.reached, b)
 		}
-		b.changed = append(b.changed, slices.Clone(entry))
+		b.changed, buckets = append(b.changed, kept), append(buckets, b)
+	}
+	for _, key := range from {
+		add(x.buckets[key])
+	}
+	for _, key := range to {
+		if lacks(from, key) {
+			add(x.buckets[key])
+		}
 	}
 	return buckets
 }
@@ -164,22 +173,26 @@ func (x *router) record(entry tree.Path, from, to uint64) (buckets [2]*bucket) {
 // pass would not do, because an entry can enter a route and leave it within the pass.
 func (x *router) examine(change routedChange, touched []*watchedQuery) []*watchedQuery {
 	removals := newRemovals(change)
-	replaced := x.axis.Changes(change.before, change.after, func(entry tree.Path, from, to uint64) {
+	var buckets []*bucket
+	replaced := x.axis.KeyChanges(change.before, change.after, func(entry tree.Path, from, to []uint64, large bool) {
 		gone := removals.of(entry)
 		if gone != nil {
 			touched = x.reportToFormer(change, entry, gone, touched)
 		}
-		if departs(from, to) {
-			one := newDeparture(change.Revision, entry, from)
-			if to != 0 {
+		for _, key := range from {
+			lost := lacks(to, key)
+			if !lost && !large {
+				continue
+			}
+			one := newDeparture(change.Revision, entry, key)
+			if lost && len(to) > 0 {
 				one.mover = hashEntry(entry)
 			}
 			x.departures.add(one, x.departureLimit())
 		}
-		for _, b := range x.record(entry, from, to) {
-			if b != nil {
-				touched = b.report(change, gone, touched)
-			}
+		buckets = x.record(buckets[:0], entry, from, to)
+		for _, b := range buckets {
+			touched = b.report(change, gone, touched)
 		}
 	})
 	if replaced {

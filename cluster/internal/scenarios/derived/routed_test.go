@@ -40,10 +40,17 @@ var routedShapes = []shape{
 	mapShape("set", `age in [0, 10, 33] keyed`, "{age}"),
 	mapShape("two fields", `team = "blue" and age in [20, 30, 40]`, "{v}"),
 	mapShape("pattern", `a = 1 match *.apps keyed`, "$value"),
+	mapShape("member", `members.anna = true keyed`, "{age, v}"),
+	mapShape("member and equality", `team = "red" and members.bert = true`, "{v}"),
+	mapShape("or", `team = "blue" or age = 10 keyed`, "{age, team, v}"),
+	mapShape("or of members", `members.anna = true or members.bert = true order -age limit 2`, "{age, v}"),
 }
 
 // crowdClauses has a filter for each set of fields in routedShapes.
-var crowdClauses = []string{`team = "%d"`, `age = %d`, `team = "red" and age = %d`, `a = %d match *.apps`}
+var crowdClauses = []string{
+	`team = "%d"`, `age = %d`, `team = "red" and age = %d`, `a = %d match *.apps`,
+	`members.m%d = true`, `team = "red" and members.m%d = true`, `team = "none" or age = %d`, `members.m%d = true or members.none = true`,
+}
 
 // typedFilters pair a condition with its meaning. A field that is not stored has its zero value.
 var typedFilters = []struct {
@@ -53,9 +60,14 @@ var typedFilters = []struct {
 	{tree.Field("team").Equals("red"), func(r record) bool { return r.Team == "red" }},
 	{tree.Field("team").Equals(""), func(r record) bool { return r.Team == "" }},
 	{tree.Field("age").In(0, 20), func(r record) bool { return r.Age == 0 || r.Age == 20 }},
+	{tree.Field("members.anna").Equals(true), func(r record) bool { return r.Members["anna"] }},
+	{tree.Or(tree.Field("team").Equals("blue"), tree.Field("age").Equals(0)), func(r record) bool { return r.Team == "blue" || r.Age == 0 }},
 }
 
 var routedSteps = []func(*world){
+	func(w *world) {
+		w.write(put(w.random.IntN(3) > 0, w.someKey(), "members", pick(w, []string{"anna", "bert"})))
+	},
 	func(w *world) {
 		w.fill()
 		for _, e := range moves("a") {
@@ -87,7 +99,19 @@ func moves(key string) []edit {
 		put(record{Team: "red", Age: 10, Apps: map[string]int{"a": 1}}, key), put(7, key, "v"),
 		put("blue", key, "team"), put(20, key, "age"), put(2, key, "apps", "a"), remove(key, "team"), put(50, key, "age"),
 		remove(key, "age"), put("red", key, "team"), put(nil, key, "team"), remove(key), put(record{Team: "red", V: 101}, key),
+		put(true, key, "members", "anna"), put(true, key, "members", "bert"), put(102, key, "v"), put(false, key, "members", "anna"),
+		put(largeSet("anna"), key, "members"), put(true, key, "members", "bert"), remove(key, "members", "anna"), put(103, key, "v"),
+		put(map[string]bool{"anna": true}, key, "members"), put(largeSet("bert"), key, "members"), remove(key, "members", "bert"),
 	}
+}
+
+// largeSet returns a set with the given member, which is too large for a routing key for each of its members.
+func largeSet(member string) map[string]bool {
+	set := map[string]bool{member: true}
+	for i := range 260 {
+		set[fmt.Sprint("x", i)] = true
+	}
+	return set
 }
 
 // addCrowd makes node route routedShapes, with views that select nothing.
@@ -139,7 +163,8 @@ type watchWhere func(context.Context, tree.Condition, ...cluster.WatchOption) en
 // filteredWatches adds a crowd, and then open and resumed watches of typedFilters. all returns the unfiltered entries.
 func (s site) filteredWatches(handle string, watch watchWhere, all func(*tree.Tree) map[string]record) {
 	for i := range crowdSize {
-		for _, where := range []tree.Condition{tree.Field("team").Equals(fmt.Sprint(i)), tree.Field("age").Equals(1000 + i)} {
+		team, age := tree.Field("team").Equals(fmt.Sprint(i)), tree.Field("age").Equals(1000+i)
+		for _, where := range []tree.Condition{team, age, tree.Or(team, age), tree.Field(fmt.Sprint("members.m", i)).Equals(true)} {
 			s.entryWatch("idle watch", watch(s.watching, where), func(*tree.Tree) map[string]record { return map[string]record{} })
 		}
 	}

@@ -57,6 +57,8 @@ type record struct {
 	Team string         `json:"team"`
 	Apps map[string]int `json:"apps,omitempty"`
 	V    int            `json:"v"`
+	// Members is a set. Only the tests of routed watches store it.
+	Members map[string]bool `json:"members,omitempty"`
 }
 
 func (w *world) newRecord() record {

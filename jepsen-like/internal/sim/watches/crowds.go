@@ -11,7 +11,10 @@ import (
 // crowdSize is the number of filters on one field from which a node routes changes by that field.
 const crowdSize = 16
 
-// crowds makes nodes route the watchedQueries that have an equality filter.
+// crowdFilters has a filter for each set of fields in watchedQueries. With a negative number, it selects nothing.
+var crowdFilters = []string{`{"on": %d}`, `{"n": %d}`, `{"members.m%d": true}`, `{"$or": [{"n": %d}, {"on": -1}]}`}
+
+// crowds makes nodes route the watchedQueries that filter by equality, by a member of a set, or by an "or" of equalities.
 type crowds struct {
 	mu sync.Mutex
 	// current has the last node that was seen with each ID, and starts counts all that were seen.
@@ -26,9 +29,9 @@ func (c *crowds) ensure(n world.Node) {
 	if !ok || !c.isDue(n.Status().ID, node) {
 		return
 	}
-	for _, field := range []string{"on", "n"} {
+	for _, filter := range crowdFilters {
 		for i := range crowdSize {
-			query := watchedQuery(fmt.Sprintf(`{"_": 1, "where": {%q: %d}}`, field, -1-i))
+			query := watchedQuery(`{"_": 1, "where": ` + fmt.Sprintf(filter, -1-i) + `}`)
 			cluster.NewView(node, query, func(struct{}, cluster.Event) struct{} { return struct{}{} })
 		}
 	}

@@ -20,6 +20,8 @@ var watchedQueries = []tree.Query{
 	watchedQuery(`{"_": {"n": 1, "more": {"_": "$key"}}, "order": [{"desc": "n"}], "limit": 3}`),
 	watchedQuery(`{"_": "$count", "where": {"n": {">": 1}}}`),
 	watchedQuery(`{"_": 1, "where": {"n": 0}, "keyed": true}`),
+	watchedQuery(`{"_": 1, "where": {"members.anna": true}, "keyed": true}`),
+	watchedQuery(`{"_": 1, "where": {"$or": [{"n": 3}, {"on": false}]}, "keyed": true}`),
 	watchedQuery(`{"_": {"n": 1, "on": 1}, "where": {"n": {"in": [1, 2]}}, "order": [{"desc": "n"}], "limit": 2}`),
 	watchedQuery(`{"0": 1, "1": {"more": {"_": "$count"}}, "none": 1}`),
 	watchedQuery(`{"2": {"#": {"beside": 1}}}`),
@@ -265,7 +267,8 @@ func (w *Workload) ops(c *world.Client) []cluster.Op {
 }
 
 func (w *Workload) value(c *world.Client) map[string]any {
-	return map[string]any{"n": c.Random.IntN(4), "on": c.Random.IntN(2) == 0}
+	members := map[string]any{"anna": c.Random.IntN(2) == 0, "bert": c.Random.IntN(2) == 0}
+	return map[string]any{"n": c.Random.IntN(4), "on": c.Random.IntN(2) == 0, "members": members}
 }
 
 // ReadBack lets every stream reach the end on each node.
