@@ -3,6 +3,7 @@ package watch
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -205,7 +206,82 @@ func TestWatchesStartWithoutAKeyIndexThatDoesNotFit(t *testing.T) {
 	}
 }
 
-// BenchmarkCrowdOfRooms measures a write that concerns a few of n watches of 20,000 rooms, and the start of a further watch.
+func TestTypedFiltersOnMembersAndAlternativesAreRouted(t *testing.T) {
+	type typedRoom struct {
+		From    int             `json:"from"`
+		To      int             `json:"to"`
+		Members map[string]bool `json:"members"`
+	}
+	for name, where := range map[string]func(int) tree.Condition{
+		"member": func(i int) tree.Condition { return tree.Field(fmt.Sprint("members.u", i)).Equals(true) },
+		"or":     func(i int) tree.Condition { return tree.Or(tree.Field("from").Equals(i), tree.Field("to").Equals(i)) },
+	} {
+		h, rooms := newFixture(t), tree.Path{"rooms"}
+		h.addRooms(300)
+		var crowd []*Subscriber
+		for i := range 30 {
+			crowd = append(crowd, h.subscribe(tree.Subtree(rooms), Options{Entries: tree.RouteFor[typedRoom](tree.ChildrenOf(rooms), where(i))}))
+		}
+		h.Set(room(20, "n"), 1)
+		h.registry.Advance()
+		for i := minCrowd; i < len(crowd); i++ {
+			if woken := len(crowd[i].Wake) > 0; woken != (i == 20 || i == 21) {
+				t.Errorf("%s: watch %d: woken %v", name, i, woken)
+			}
+		}
+	}
+}
+
+func TestIndexOfOneAlternativeHidesNoEntryOfAnother(t *testing.T) {
+	h := newFixture(t)
+	h.addRooms(300)
+	for _, field := range []string{"from", "members.u7"} {
+		index, _ := tree.IndexQuery(tree.Path{"rooms"}, field)
+		h.registry.AddIndex(index)
+	}
+	for _, format := range manyKeyFilters {
+		for _, s := range h.crowd(20, format, Options{}) {
+			if want, _ := s.Query().Eval(h.Applied.Tree()); h.value(s) != want.String() {
+				t.Errorf("%v has %s, want %s", s.Query(), h.value(s), want)
+			}
+		}
+	}
+}
+
+// resume replays the changes of s since a revision, and returns the revisions of the steps.
+func (h *fixture) resume(s *Subscriber, since uint64) (steps []uint64) {
+	ctx, session := history.NewReader(history.ReaderOptions{Applied: h.Applied}).Begin(h.tb.Context())
+	defer session.End()
+	latest, current, update, _ := h.registry.Take(s)
+	replayer, err := Resume(ctx, session, s.Query(), since, h.registry.Span(ctx, session, s, update, since), current)
+	if err != nil {
+		h.tb.Fatal(err)
+	}
+	defer replayer.Close()
+	err = replayer.Replay(ctx, Goal{Query: s.Query(), Revision: current.Revision(), Result: latest.Load()}, func(step Step) error {
+		steps = append(steps, step.Revision)
+		return nil
+	})
+	if err != nil {
+		h.tb.Fatal(err)
+	}
+	return steps
+}
+
+func TestReplaySkipsTheChangesOfOtherWatches(t *testing.T) {
+	h := newFixture(t)
+	h.addRooms(30)
+	s, since := h.crowd(20, manyKeyFilters[0], Options{})[19], h.Applied.Tree().Revision()
+	for n, i := range []int{19, 1, 2, 18, 3, 19} {
+		h.Set(room(i, "n"), int64(1+n))
+	}
+	if got, want := h.resume(s, since), []uint64{since + 1, since + 4, since + 6}; !slices.Equal(got, want) {
+		t.Errorf("the replay has the revisions %v, want %v", got, want)
+	}
+}
+
+// BenchmarkCrowdOfRooms measures, among n watches of 20,000 rooms, a write that concerns one or two of them, the start of
+// a further watch, and a start that resumes after 500 writes.
 func BenchmarkCrowdOfRooms(b *testing.B) {
 	for _, filter := range []struct{ name, format string }{
 		{"equality", `rooms[from = %d keyed] {n}`}, {"member", manyKeyFilters[0]}, {"or", manyKeyFilters[1]},
@@ -226,6 +302,18 @@ func BenchmarkCrowdOfRooms(b *testing.B) {
 				b.Run("start", func(b *testing.B) {
 					for i := 0; b.Loop(); i++ {
 						h.registry.Unsubscribe(h.subscribe(h.query(filter.format, n+i%n), Options{}))
+					}
+				})
+				b.Run("resume", func(b *testing.B) {
+					since := h.Applied.Tree().Revision()
+					for i := range 500 {
+						writes++
+						h.Set(room(n+i, "n"), int64(writes))
+					}
+					for i := 0; b.Loop(); i++ {
+						s := h.subscribe(h.query(filter.format, n+i%500), Options{})
+						h.resume(s, since)
+						h.registry.Unsubscribe(s)
 					}
 				})
 			})
