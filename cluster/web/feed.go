@@ -32,7 +32,8 @@ type FeedConfig struct {
 	// another name or another query ends the stream, so the query must not contain the current time. Unless the
 	// error is one of the two above, clients reconnect by themselves.
 	//
-	// Select must be safe for concurrent use, and must not block.
+	// Select must be safe for concurrent use, and must not block. If it looks up sessions in the tree, use
+	// [cluster.Map.Get] and return its error: a node that has not caught up then responds with 503 instead of 401.
 	Select func(r *http.Request, path tree.Path) (caller string, query tree.Query, err error)
 	// FollowLinks lets the query follow links to any item of the tree. Set it only if callers cannot store
 	// links. Without it, a stream ends with status 403 if its query would follow a link, even one that its filter
