@@ -185,6 +185,19 @@ func TestFeedConcealsTheNodesErrors(t *testing.T) {
 	})
 }
 
+// failedNode is a node that has stopped with an error about bob's room.
+type failedNode struct{ *cluster.Node }
+
+func (failedNode) Err() error { return errors.New("cannot apply the write to rooms.bob") }
+
+func TestFeedConcealsWhyItsNodeHasStopped(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		node.Close()
+		openAs(t, web.Feed(failedNode{node}, web.FeedConfig{Select: roomsBySession(node)}), "anna", "").expect(t, 503, "closed", "bob")
+		openAs(t, web.Handler(failedNode{node}, web.Config{}), "", "path=rooms").expect(t, 503, "rooms.bob")
+	})
+}
+
 func TestFeedEndsWhenTheSelectionChanges(t *testing.T) {
 	room := func(user string) tree.Query { return tree.Subtree(tree.Path{"rooms", user}) }
 	for name, test := range map[string]struct {

@@ -21,14 +21,14 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	// The stream holds the parsed query until it ends.
 	parsed := parsedMemory(c.options.query) + parsedMemory([]byte(c.text))
 	if err := c.memory.Retain(c.memory.Held(account.Watches) + parsed); err != nil {
-		return err
+		return c.selected.conceal(err)
 	}
 	query, err := c.watched()
 	if err != nil {
 		return err
 	}
 	if err := h.stoppedErr(); err != nil {
-		return err
+		return c.selected.conceal(err)
 	}
 	if lacksDescriptors(ctx, len(h.watches)) {
 		return errDescriptors
@@ -52,7 +52,7 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 		return err
 	}
 	if err := h.openings.admit(ctx); err != nil {
-		return err
+		return c.selected.conceal(err)
 	}
 	release, err := h.checkQuery(ctx, c, query)
 	defer release()
