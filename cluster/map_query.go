@@ -12,9 +12,20 @@ import "example.com/gstate/tree"
 // the condition does not fit T, or needs a comparison that only Go can make, as of durations, decimal types and types with
 // a Compare method. Query reads no data and does not block.
 func (m Map[T]) Query(where tree.Condition) (tree.Query, error) {
-	query, err := tree.QueryFor[T](m.path, where)
+	query, err := tree.QueryFor[T](tree.ChildrenOf(m.path), where)
 	if err != nil {
 		return tree.Query{}, &Error{Operation: "query", Path: m.Path(), Err: err}
+	}
+	return query, nil
+}
+
+// Query is like [Map.Query] for the entries of the group. The keys of its result omit the part of the pattern before
+// the first *: the entry tenants.acme.apps.web of tenants.*.apps has the key acme.apps.web. If there is such a part,
+// a condition on "$key" fails with [ErrInvalid].
+func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
+	query, err := tree.QueryFor[T](g.entries, where)
+	if err != nil {
+		return tree.Query{}, g.failed("query", 0, err)
 	}
 	return query, nil
 }

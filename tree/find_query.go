@@ -5,12 +5,13 @@ import (
 	"reflect"
 )
 
-// QueryFor returns the query for an object of the children of the item at p that [Find] would select with where.
-// It fails if Find would reject the condition for an item without children, or if only T can evaluate it.
+// QueryFor returns the query for an object of the entries of g that [FindInGroup] would select with where.
+// The keys are relative to [Group.Root]. It fails if Find would reject the condition for an item without children,
+// or if only T can evaluate it.
 //
 // It is exported for gstate's own packages.
-func QueryFor[T any](p Path, where Condition) (Query, error) {
-	s, err := Search{Where: where}.selection(planOf(reflect.TypeFor[T]()), Group{at: p})
+func QueryFor[T any](g Group, where Condition) (Query, error) {
+	s, err := Search{Where: where}.selection(planOf(reflect.TypeFor[T]()), g)
 	if err != nil {
 		return Query{}, err
 	}
@@ -19,8 +20,12 @@ func QueryFor[T any](p Path, where Condition) (Query, error) {
 	}
 	stored, exact := s.where.untyped(false)
 	if !exact {
-		return Query{}, fmt.Errorf("a query cannot compare a field as its Go type does, such as a duration or a decimal; "+
+		return Query{}, fmt.Errorf("a query cannot compare a field as its Go type does, such as a duration, a decimal or a group's $key; "+
 			"filter on another field, or on the stored form with Query.Select: %w", ErrInvalid)
 	}
-	return Subtree(p).Select(Each(Whole()).Keyed().Where(stored))
+	shape := Each(Whole()).Keyed().Where(stored)
+	if g.match != nil {
+		shape = shape.Match(g.match.String())
+	}
+	return Subtree(g.at).Select(shape)
 }

@@ -27,8 +27,7 @@ func (s store) selectApps(r *http.Request, _ tree.Path) (string, tree.Query, err
 	if err != nil {
 		return "", tree.Query{}, err
 	}
-	placed := tree.Each(tree.Whole()).Match("*.apps.*").Keyed().Where(tree.Field("status.agent").Equals(agent))
-	query, err := tree.Subtree(s.tenants.Path()).Select(placed)
+	query, err := s.apps.Query(tree.Field("status.agent").Equals(agent))
 	return agent, query, err
 }
 
