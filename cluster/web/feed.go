@@ -21,16 +21,20 @@ type FeedConfig struct {
 	// Select authenticates r, and returns the caller's name and the query whose result the caller gets. path is
 	// the request's parameter "path", or empty. The client chooses it, and Select decides what it means.
 	//
-	// Build the query with [cluster.Map.Query] or [tree.Query.Select], and pass names to [tree.FieldAt] or as
-	// values. Never concatenate them with the text of a query or of a field.
+	// Build the query with [cluster.Map.Query], [cluster.Group.Query] or [tree.Query.Select], and pass names to
+	// [tree.FieldAt] or as values. Never concatenate them with the text of a query or of a field.
 	//
 	// To refuse the caller, return an error that wraps [ErrUnauthenticated] (status 401) or [ErrForbidden] (403).
 	// The client sees the text of these errors. Of any other error it sees only the status of [StatusOf] and the
-	// code, so log it in Select. An empty name gets 401. The zero Query, which reads the whole tree, gets 403.
+	// code. The feed does not log it either, because it may quote credentials, so log it in Select. An empty name
+	// gets 401. The zero Query, which reads the whole tree, gets 403.
 	//
 	// Select is called again for the same request, at least before each event and keep-alive comment. An error,
 	// another name or another query ends the stream, so the query must not contain the current time. Unless the
 	// error is one of the two above, clients reconnect by themselves.
+	//
+	// r keeps the credentials with which the stream began. When a user signs out or changes, end the session on
+	// the server: deleting or replacing a cookie does not end the streams that are open.
 	//
 	// Select must be safe for concurrent use, and must not block. If it looks up sessions in the tree, use
 	// [cluster.Map.Get] and return its error: a node that has not caught up then responds with 503 instead of 401.

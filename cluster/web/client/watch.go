@@ -52,7 +52,7 @@ const (
 // back, as when all members restart from older copies of their disks, RolledBack is set too.
 //
 // Watch also works with a feed of package web, whose service decides what path means. A feed begins each stream
-// with Reset set. That event repeats the last revision if the service has chosen another query meanwhile.
+// with Reset set. That event may repeat the last revision, because the service may have chosen another query.
 func (c *Client) Watch(ctx context.Context, path tree.Path, options ...Option) iter.Seq2[api.Event, error] {
 	r := request{caller: "Watch", query: url.Values{"path": {path.String()}}}
 	r.checkPath(path)

@@ -7,6 +7,7 @@ import (
 	_ "embed"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"time"
 
@@ -64,6 +65,9 @@ func (a app) selectRooms(r *http.Request, _ tree.Path) (string, tree.Query, erro
 		return "", tree.Query{}, err
 	}
 	query, err := a.rooms.Query(tree.FieldAt("members", user).Equals(true))
+	if err != nil {
+		slog.Error("cannot select rooms", "user", user, "error", err) // the feed neither sends nor logs the text
+	}
 	return user, query, err
 }
 

@@ -176,3 +176,22 @@ func TestStreamEndsWithItsSession(t *testing.T) {
 		})
 	}
 }
+
+func TestNodeThatHasNotCaughtUpDoesNotDenyASession(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		id := c.Followers()[0]
+		c.Kill(id)
+		cookies := visit(t, c, c.Leader()).signIn("anna").cookies
+		c.Partition(id)
+		c.Restart(id)
+		anna := visit(t, c, id)
+		anna.cookies = cookies
+		anna.send(503, "GET /v1/watch", "")
+		anna.send(503, "POST /rooms", "topic=lunch")
+		c.Heal()
+		c.Advance(30 * time.Second)
+		if stream := anna.watch()(); !strings.Contains(stream, `"reset":true`) {
+			t.Errorf("the node has caught up, and sends:\n%s", stream)
+		}
+	})
+}
