@@ -27,7 +27,7 @@ func (w *callerWatches) admit(name string) (release func(), _ error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.open[name] >= w.limit {
-		return nil, fmt.Errorf("%w: the limit for one caller is %d (--max-caller-watches, or MaxCallerWatches in a service)", errWatches, w.limit)
+		return nil, fmt.Errorf("%w: the limit for one caller is %d (MaxCallerWatches, or --max-caller-watches for gstate run)", errWatches, w.limit)
 	}
 	w.open[name]++
 	return func() {
