@@ -38,6 +38,8 @@ type Route struct {
 const (
 	// maxRouteKeys limits the combinations of values in "in" terms. A term that would exceed it is left to the filter.
 	maxRouteKeys = 1024
+	// memberKeys is the factor by which a test for a member multiplies the keys of a route: the member, and any large set.
+	memberKeys = 2
 	// maxAlternatives limits the arguments of an "or". A longer one is left to the filter.
 	maxAlternatives = 8
 )
@@ -172,9 +174,11 @@ func (c condition) branches(limit int) []condition {
 }
 
 // routable returns the equalities of c that compare a stored leaf, sorted by field, and the number of their keys.
-// It omits an equality with which that number would exceed limit.
+// It omits an equality with which that number would exceed limit, beginning with the tests for a member.
+// It keeps only the first test of each set, because an entry would need a key for each combination of members.
 func (c condition) routable(limit int) (terms condition, combinations int) {
 	combinations = 1
+	var members condition
 	for _, t := range c {
 		if view := t.operand.view; view != nil && (view.convert != nil || view.order != nil) {
 			continue
@@ -188,8 +192,17 @@ func (c condition) routable(limit int) (terms condition, combinations int) {
 			continue
 		}
 		t.tests = t.tests[i : i+1]
-		if keys := t.routeTerm().keys(); keys <= limit/combinations {
-			terms, combinations = append(terms, t), combinations*keys
+		term := t.routeTerm()
+		sameSet := func(other conjunct) bool { return other.routeTerm().field.path.Equal(term.field.path) }
+		if !term.set {
+			terms, combinations = append(terms, t), combinations*len(term.required)
+		} else if !slices.ContainsFunc(members, sameSet) {
+			members = append(members, t)
+		}
+	}
+	for _, t := range members {
+		if memberKeys <= limit/combinations {
+			terms, combinations = append(terms, t), combinations*memberKeys
 		}
 	}
 	slices.SortStableFunc(terms, func(a, b conjunct) int { return strings.Compare(a.word, b.word) })

@@ -46,14 +46,6 @@ func sortedKeys(keys []uint64) []uint64 {
 	return slices.Compact(keys)
 }
 
-// keys returns the factor by which t multiplies the keys of a route.
-func (t routeTerm) keys() int {
-	if t.set {
-		return 2 // the member, and any large set
-	}
-	return len(t.required)
-}
-
 // appendRequiredKeys appends the keys of which an entry that satisfies a has one.
 func (a alternative) appendRequiredKeys(keys []uint64) []uint64 {
 	sums := []keySum{a.first}
