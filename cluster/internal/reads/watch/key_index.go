@@ -12,6 +12,8 @@ type keyIndex struct {
 	axis *tree.Route
 	path tree.Path // of the collection
 	keys map[uint64]postings
+	// entries is the length of the collection.
+	entries int
 	// mostKeys is the greatest length of keys so far, because a map does not shrink. bytes is the memory of the postings.
 	mostKeys int
 	bytes    int64
@@ -56,6 +58,11 @@ func (x *keyIndex) update(old, new *tree.Tree, charge func(bytes int64) error) (
 
 // move changes the keys of an entry.
 func (x *keyIndex) move(entry string, from, to []uint64) {
+	if len(from) == 0 {
+		x.entries++
+	} else if len(to) == 0 {
+		x.entries--
+	}
 	for _, key := range from {
 		if lacks(to, key) {
 			x.remove(key, entry)
@@ -102,6 +109,15 @@ func (p postings) remaining() []string {
 		}
 	}
 	return remaining
+}
+
+// count returns the number of entries with each of the keys, summed over the keys.
+func (x *keyIndex) count(keys []uint64) (n int) {
+	for _, key := range keys {
+		p := x.keys[key]
+		n += len(p.added) - len(p.removed)
+	}
+	return n
 }
 
 // find returns the entries that have one of the keys. It may repeat some, and add some that have lost their key.

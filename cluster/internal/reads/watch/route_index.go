@@ -50,13 +50,14 @@ type candidates struct {
 	// If listed is set, entries includes all that are on the route.
 	entries []tree.Path
 	listed  bool
+	// most reports that the index has too many entries for the route to list them; see route.isMost.
+	most bool
 }
 
 // buildSlice gives rt its slice of t if that saves work, and returns how many entries it has skipped for it.
 func (r *Registry) buildSlice(rt *route, t *tree.Tree, found candidates) (skipped int) {
 	// Only routes with several keys can share entries. The first key is that of the links.
-	few := found.listed && len(found.entries) <= fewEntries
-	if len(rt.Keys) > 2 && !few && !rt.Indexed(t, found.indexes) && rt.coversMost(t) {
+	if found.most || !found.listed && len(rt.Keys) > 2 && !rt.Indexed(t, found.indexes) && rt.coversMost(t) {
 		return 0
 	}
 	var slice *tree.Slice
@@ -71,10 +72,19 @@ func (r *Registry) buildSlice(rt *route, t *tree.Tree, found candidates) (skippe
 }
 
 // fewEntries is how many entries say nothing about a route's share of a collection that may still grow.
-const fewEntries = 1024
+// fewSharedEntries takes its place for a set or an "or", where a whole crowd often has the same entries, such as the public ones.
+const fewEntries, fewSharedEntries = 1024, 128
 
-// coversMost reports whether over half of the entries in t are on rt. A slice doubles the cost of their
+// isMost reports whether rt has too many of the entries of its collection for a slice. A slice doubles the cost of their
 // changes, which outweighs what it saves on the others.
+func (rt *route) isMost(own, all int) bool {
+	if rt.ManyKeys {
+		return own > max(all/2, fewSharedEntries)
+	}
+	return own > max(all/2, fewEntries)
+}
+
+// coversMost is like isMost, but counts the entries in t.
 func (rt *route) coversMost(t *tree.Tree) bool {
 	own, all := 0, 0
 	rt.Changes(noItems, t, func(_ tree.Path, _, key uint64) {
@@ -83,7 +93,7 @@ func (rt *route) coversMost(t *tree.Tree) bool {
 		}
 		all++
 	})
-	return own > max(all/2, fewEntries)
+	return rt.isMost(own, all)
 }
 
 // lookUp returns the registry's tree with what the router's index has for rt, or nil if there is no index.
@@ -93,6 +103,8 @@ func (r *Registry) lookUp(rt *route) (*tree.Tree, candidates) {
 	switch index := rt.router.index; {
 	case index == nil:
 		return nil, candidates{}
+	case index.byKey != nil && rt.isMost(index.byKey.count(rt.Keys), index.byKey.entries):
+		return r.mu.tree, candidates{most: true}
 	case index.byKey != nil:
 		entries, err := index.byKey.find(rt.Keys)
 		return r.mu.tree, candidates{entries: entries, listed: err == nil}

@@ -109,7 +109,7 @@ func TestWatchesThatStartFromAKeyIndexEqualTheTree(t *testing.T) {
 			t.Fatalf("%s: %d routes have scanned the collection", format, x.scans)
 		}
 		h.remove(tree.Path{"rooms"})
-		if h.registry.Advance(); len(x.index.byKey.keys) > 0 || x.index.byKey.bytes != 0 {
+		if h.registry.Advance(); len(x.index.byKey.keys) > 0 || x.index.byKey.entries != 0 || x.index.byKey.bytes != 0 {
 			t.Errorf("%s: the index of no entries has %d keys and %d bytes", format, len(x.index.byKey.keys), x.index.byKey.bytes)
 		}
 		for _, s := range crowd {
@@ -318,5 +318,47 @@ func BenchmarkCrowdOfRooms(b *testing.B) {
 				})
 			})
 		}
+	}
+}
+
+func TestWatchOfMostEntriesGetsNoSlice(t *testing.T) {
+	const format = `rooms[from = %d or to = -1] $count`
+	for _, indexed := range []bool{false, true} {
+		h := newFixture(t)
+		h.addRooms(300)
+		users := minCrowd
+		if indexed {
+			users = 20
+		}
+		x := h.crowd(users, format, Options{})[0].route.router
+		for i := range 200 {
+			h.Set(room(100+i, "to"), -1)
+			if i != 100 && i != 199 {
+				continue
+			}
+			h.registry.Advance()
+			s := h.subscribe(h.query(format, 1000+i), Options{})
+			if sliced := s.query.slice != nil; sliced != (i == 100) || h.value(s) != fmt.Sprint(i+1) || (x.index != nil) != indexed {
+				t.Errorf("indexed %v: a watch of %d of 300 rooms counts %s; sliced: %v", indexed, i+1, h.value(s), sliced)
+			}
+		}
+	}
+}
+
+func TestWatchesOutliveAKeyIndexThatNoLongerFits(t *testing.T) {
+	const format = `rooms[members.u%d = true] $count`
+	h := newFixtureWithin(t, 1<<20)
+	h.addRooms(300)
+	old := h.crowd(20, format, Options{})[19]
+	if old.route.router.index == nil {
+		t.Fatal("the crowd has no index")
+	}
+	h.addRooms(10_000)
+	h.setValue(room(9000, "members"), setOf(19, 2))
+	if h.value(old) != "3" || old.route.router.index != nil {
+		t.Errorf("a running watch counts %s; indexed: %v", h.value(old), old.route.router.index != nil)
+	}
+	if got := h.value(h.subscribe(h.query(format, 20), Options{})); got != "3" {
+		t.Errorf("a new watch counts %s", got)
 	}
 }
