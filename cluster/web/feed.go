@@ -137,7 +137,7 @@ func (f *FeedConfig) authorizer(c *call) func(*http.Request) (Rights, error) {
 }
 
 // resumeFeed waits, as resume does, until the node is as recent as the client's last event. The watch then starts
-// afresh, because that event may belong to another query or caller. rolledBack reports that the cluster does not
+// with a reset, because that event may belong to another query or caller. rolledBack reports that the cluster does not
 // have the event's revision.
 func (h *handler) resumeFeed(ctx context.Context, c *call) (rolledBack bool, _ error) {
 	since, seen, err := c.lastPosition()

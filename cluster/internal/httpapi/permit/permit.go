@@ -117,7 +117,7 @@ func (p *Permit[R]) Refusal() error {
 	return p.refusal
 }
 
-// Renew authorizes the caller of a stream for its next part. A stream checks its paths anew for each part, so
+// Renew authorizes the caller of a stream for its next part. A stream checks its paths again for each part, so
 // the permit records no more of them.
 func (p *Permit[R]) Renew() error {
 	if p == nil {
