@@ -42,6 +42,8 @@ const (
 	memberKeys = 2
 	// maxAlternatives limits the arguments of an "or". A longer one is left to the filter.
 	maxAlternatives = 8
+	// sampledEntries is the number of entries that Route.KeysPerEntry reads.
+	sampledEntries = 64
 )
 
 // noItems is the tree in which the links of a route's fields are resolved. It is immutable.
@@ -123,14 +125,16 @@ type alternative struct {
 // and a term requires exactly one of those.
 type routeTerm struct {
 	field    operand
-	set      bool
 	required []Value
+	// If field is a set, member is the required child of it.
+	set    bool
+	member operand
 }
 
 func newAlternative(equalities condition) alternative {
 	a, axis := alternative{first: emptyKeySum}, []byte(nil)
 	for _, equality := range equalities {
-		t := equality.routeTerm()
+		t := equality.routeTerm(equalities)
 		axis = fmt.Append(appendString(axis, t.field.String()), t.set)
 		if t.field.view != nil {
 			axis = t.field.view.zero.AppendEquivalenceKey(axis)
@@ -141,14 +145,34 @@ func newAlternative(equalities condition) alternative {
 	return a
 }
 
-// routeTerm returns the term of a conjunct whose first test is an equality.
-func (t conjunct) routeTerm() routeTerm {
+// routeTerm returns the term of t, which is one of the equalities.
+func (t conjunct) routeTerm(equalities condition) routeTerm {
+	if !t.testsMember(equalities) {
+		return routeTerm{field: t.operand, required: t.tests[0].required()}
+	}
+	path := t.operand.path
+	return routeTerm{
+		field: operand{path: t.flagParent()}, required: []Value{StringValue(path[len(path)-1])},
+		set: true, member: operand{path: path},
+	}
+}
+
+// testsMember reports whether t is the only one of the equalities that requires a child of its object to be true.
+// Several such tests are ordinary equalities, because an entry would need a key for each combination of members.
+func (t conjunct) testsMember(equalities condition) bool {
+	parent := t.flagParent()
+	return parent != nil && !slices.ContainsFunc(equalities, func(other conjunct) bool {
+		return parent.Equal(other.flagParent()) && !other.operand.path.Equal(t.operand.path)
+	})
+}
+
+// flagParent returns the path of an object if the first test of t requires one of its children to be true, and otherwise nil.
+func (t conjunct) flagParent() Path {
 	required, path, view := t.tests[0].required(), t.operand.path, t.operand.view
 	if len(path) < 2 || len(required) > 1 || !isTrue(required[0]) || view != nil && isTrue(view.zero) {
-		return routeTerm{field: t.operand, required: required}
+		return nil
 	}
-	last := len(path) - 1
-	return routeTerm{field: operand{path: path[:last]}, set: true, required: []Value{StringValue(path[last])}}
+	return path[:len(path)-1]
 }
 
 func isTrue(v Value) bool { return v.Kind() == Bool && v.Bool() }
@@ -175,10 +199,9 @@ func (c condition) branches(limit int) []condition {
 
 // routable returns the equalities of c that compare a stored leaf, sorted by field, and the number of their keys.
 // It omits an equality with which that number would exceed limit, beginning with the tests for a member.
-// It keeps only the first test of each set, because an entry would need a key for each combination of members.
 func (c condition) routable(limit int) (terms condition, combinations int) {
 	combinations = 1
-	var members condition
+	var flags condition
 	for _, t := range c {
 		if view := t.operand.view; view != nil && (view.convert != nil || view.order != nil) {
 			continue
@@ -192,16 +215,16 @@ func (c condition) routable(limit int) (terms condition, combinations int) {
 			continue
 		}
 		t.tests = t.tests[i : i+1]
-		term := t.routeTerm()
-		sameSet := func(other conjunct) bool { return other.routeTerm().field.path.Equal(term.field.path) }
-		if !term.set {
-			terms, combinations = append(terms, t), combinations*len(term.required)
-		} else if !slices.ContainsFunc(members, sameSet) {
-			members = append(members, t)
+		if t.flagParent() != nil {
+			flags = append(flags, t)
+		} else {
+			terms, combinations = append(terms, t), combinations*len(t.tests[0].required())
 		}
 	}
-	for _, t := range members {
-		if memberKeys <= limit/combinations {
+	for _, t := range flags {
+		if !t.testsMember(flags) {
+			terms = append(terms, t)
+		} else if memberKeys <= limit/combinations {
 			terms, combinations = append(terms, t), combinations*memberKeys
 		}
 	}
@@ -255,9 +278,31 @@ func (r *Route) KeyChanges(old, new *Tree, yield func(entry Path, from, to []uin
 	return r.differences(old, new, func(entry Path, x, y *record) {
 		var large bool
 		from, large = r.allKeys(from, e, x)
+		if r.ManyKeys && r.sameFields(e, x, y) { // most writes leave a set alone, and its keys are costly
+			yield(entry, from, from, large)
+			return
+		}
 		to, _ = r.allKeys(to, e, y)
 		yield(entry, from, to, large)
 	})
+}
+
+// KeysPerEntry estimates how many keys an entry of t has on the axis of r, from the first entries. It returns 0 if there are none.
+func (r *Route) KeysPerEntry(t *Tree) int {
+	parent := r.parent(t.root.descend(r.at))
+	if parent == nil {
+		return 0
+	}
+	var keys []uint64
+	e, entries, total := newKeyEvaluation(), 0, 0
+	for _, entry := range r.terms.items(nil, parent) {
+		keys, _ = r.allKeys(keys, e, entry)
+		entries, total = entries+1, total+len(keys)
+		if entries == sampledEntries {
+			break
+		}
+	}
+	return total / max(entries, 1)
 }
 
 // differences implements [Route.Changes]. It yields the old and the new record of each entry, of which one may be nil.

@@ -70,6 +70,17 @@ func (a alternative) appendRequiredKeys(keys []uint64) []uint64 {
 // isMember reports whether a child of a set, which may be nil, counts as a member. A link does, because its target may be true.
 func isMember(child *record) bool { return child != nil && (child.isLink() || isTrue(child.value)) }
 
+// hasMember is like isMember for the child of the set of an entry that t requires. It does not copy a packed set.
+func (t *routeTerm) hasMember(e *evaluation, entry *record) bool {
+	followed := len(*e.followed)
+	f := t.member.find(e, entry)
+	if f.link != nil {
+		*e.followed = (*e.followed)[:followed] // the key does not depend on the target
+		return true
+	}
+	return f.exists && isTrue(f.value)
+}
+
 // keyOf returns a key of an entry, which may be nil. That key is one of r if the entry is on r. keyOf looks up only
 // the members that r requires, so the size of a set does not matter. e comes from newKeyEvaluation.
 func (r *Route) keyOf(e *evaluation, entry *record) uint64 {
@@ -84,7 +95,7 @@ func (r *Route) keyOf(e *evaluation, entry *record) uint64 {
 			switch t := &a.terms[i]; {
 			case !t.set:
 				sum = sum.withField(t.field.find(e, entry))
-			case isMember(t.field.find(e, entry).unbuilt.child(t.required[0].Str())):
+			case t.hasMember(e, entry):
 				sum = sum.withValue(t.required[0])
 			default:
 				sum = sum.withByte(tagMissing)
@@ -137,6 +148,23 @@ func (r *Route) allKeys(buffer []uint64, e *evaluation, entry *record) (keys []u
 	return sortedKeys(keys), large
 }
 
+// sameFields reports whether two entries, which may be nil, certainly have the same keys. e comes from newKeyEvaluation.
+func (r *Route) sameFields(e *evaluation, x, y *record) bool {
+	if x == nil || y == nil {
+		return false
+	}
+	*e.followed = (*e.followed)[:0]
+	for _, a := range r.alternatives {
+		for _, t := range a.terms {
+			was, is := t.field.find(e, x), t.field.find(e, y)
+			if t.set && !sameRecord(was.unbuilt, is.unbuilt) || !t.set && a.first.withField(was) != a.first.withField(is) {
+				return false
+			}
+		}
+	}
+	return len(*e.followed) == 0
+}
+
 func withTag(sums []keySum, tag byte) []keySum {
 	for i := range sums {
 		sums[i] = sums[i].withByte(tag)
@@ -149,7 +177,7 @@ func withMembers(sums []keySum, set *record) []keySum {
 	if set == nil {
 		return withTag(sums, tagMissing)
 	}
-	var combined []keySum
+	combined := make([]keySum, 0, len(sums)*set.children.len())
 	for child := range set.children.all() {
 		if isMember(child) {
 			for _, sum := range sums {
@@ -157,7 +185,7 @@ func withMembers(sums []keySum, set *record) []keySum {
 			}
 		}
 	}
-	if combined == nil {
+	if len(combined) == 0 {
 		return withTag(sums, tagMissing)
 	}
 	return combined

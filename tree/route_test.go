@@ -27,9 +27,11 @@ func TestMemberTestLeavesTheKeysToALongList(t *testing.T) {
 }
 
 // With a key for each pair of members, a set of 17 would be large.
-func TestSecondTestOfASetAddsNoKeys(t *testing.T) {
-	one, two := routeOfText(t, `rooms[members.anna = true]`), routeOfText(t, `rooms[members.bert = true and members.anna = true]`)
-	if one.Axis != two.Axis || one.Values != two.Values {
-		t.Errorf("the routes differ: %d and %d keys", len(one.Keys), len(two.Keys))
+func TestSeveralFlagsOfOneObjectAreOrdinaryEqualities(t *testing.T) {
+	for _, text := range []string{`apps[spec.enabled = true and spec.urgent = true]`, `apps[spec.urgent = true and spec.enabled = true]`} {
+		r := routeOfText(t, text)
+		if r.ManyKeys || len(r.Keys) != 2 || len(r.terms.where) != 2 {
+			t.Errorf("%s has %d keys and %d terms for indexes; many keys: %v", text, len(r.Keys), len(r.terms.where), r.ManyKeys)
+		}
 	}
 }

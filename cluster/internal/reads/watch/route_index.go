@@ -9,7 +9,7 @@ import (
 )
 
 // A router builds an index after scansPerIndex of its routes have each skipped at least longScan entries.
-// By then, the scans have cost about as much as the index does.
+// By then, the scans have cost about as much as the index does. An index of sets waits for a scan for each key of an entry.
 const scansPerIndex, longScan = 8, 256
 
 // routerIndex has the entries of a router by value. It only makes watches start sooner, so it yields its memory to them.
@@ -37,7 +37,7 @@ func (r *Registry) narrowInTurn(ctx context.Context, rt *route) error {
 	t, indexes := r.Indexed()
 	t = cmp.Or(t, r.states.Tree())
 	if r.buildSlice(rt, t, candidates{indexes: indexes}) >= longScan {
-		if x.scans++; x.scans%scansPerIndex == 0 {
+		if x.scans++; x.scans%scansPerIndex == 0 && x.scans >= x.axis.KeysPerEntry(t) {
 			r.buildIndex(x)
 		}
 	}
@@ -50,14 +50,17 @@ type candidates struct {
 	// If listed is set, entries includes all that are on the route.
 	entries []tree.Path
 	listed  bool
-	// most reports that the index has too many entries for the route to list them; see route.isMost.
+	// most reports that the route has too many entries for a slice; see route.isMost.
 	most bool
 }
 
 // buildSlice gives rt its slice of t if that saves work, and returns how many entries it has skipped for it.
 func (r *Registry) buildSlice(rt *route, t *tree.Tree, found candidates) (skipped int) {
 	// Only routes with several keys can share entries. The first key is that of the links.
-	if found.most || !found.listed && len(rt.Keys) > 2 && !rt.Indexed(t, found.indexes) && rt.coversMost(t) {
+	if !found.most && !found.listed && len(rt.Keys) > 2 && !rt.Indexed(t, found.indexes) {
+		found, skipped = rt.scan(t)
+	}
+	if found.most {
 		return 0
 	}
 	var slice *tree.Slice
@@ -84,16 +87,23 @@ func (rt *route) isMost(own, all int) bool {
 	return own > max(all/2, fewEntries)
 }
 
-// coversMost is like isMost, but counts the entries in t.
-func (rt *route) coversMost(t *tree.Tree) bool {
-	own, all := 0, 0
-	rt.Changes(noItems, t, func(_ tree.Path, _, key uint64) {
-		if _, found := slices.BinarySearch(rt.Keys, key); found {
-			own++
+// scan finds the entries of t that are on rt, and counts the others. It stops listing once most entries so far are on rt.
+func (rt *route) scan(t *tree.Tree) (found candidates, skipped int) {
+	own := 0
+	found.listed = true
+	rt.Changes(noItems, t, func(entry tree.Path, _, key uint64) {
+		if lacks(rt.Keys, key) {
+			skipped++
+			return
 		}
-		all++
+		own++
+		found.listed = found.listed && !rt.isMost(own, own+skipped)
+		if found.listed {
+			found.entries = append(found.entries, slices.Clone(entry))
+		}
 	})
-	return rt.isMost(own, all)
+	found.most = rt.isMost(own, own+skipped)
+	return found, skipped
 }
 
 // lookUp returns the registry's tree with what the router's index has for rt, or nil if there is no index.

@@ -362,3 +362,31 @@ func TestWatchesOutliveAKeyIndexThatNoLongerFits(t *testing.T) {
 		t.Errorf("a new watch counts %s", got)
 	}
 }
+
+func TestIndexOfAnyFlagFindsTheEntriesOfALoneWatch(t *testing.T) {
+	h := newFixture(t)
+	h.addRooms(300)
+	index, _ := tree.IndexQuery(tree.Path{"rooms"}, "members.u7")
+	h.registry.AddIndex(index)
+	s := h.subscribe(h.query(`rooms[members.all = true and members.u7 = true] $count`), Options{})
+	if s.query.slice == nil || h.value(s) != "2" {
+		t.Errorf("the watch counts %s; sliced: %v", h.value(s), s.query.slice != nil)
+	}
+}
+
+// An index of sets of 40 costs as much as 40 scans, which a few watches never need.
+func TestKeyIndexWaitsUntilTheScansHaveCostAsMuch(t *testing.T) {
+	const members = 40
+	h := newFixture(t)
+	for i := range 400 {
+		h.setValue(room(i, "members"), setOf(i, members-1))
+	}
+	x := h.crowd(30, manyKeyFilters[0], Options{})[0].route.router
+	if x.index != nil {
+		t.Errorf("the router has an index after %d scans", x.scans)
+	}
+	h.crowd(100, manyKeyFilters[0], Options{})
+	if x.index == nil || x.scans != members {
+		t.Errorf("%d routes have scanned the collection; indexed: %v", x.scans, x.index != nil)
+	}
+}
