@@ -30,8 +30,8 @@ type FeedConfig struct {
 	// gets 401. The zero Query, which reads the whole tree, gets 403.
 	//
 	// Select is called again for the same request, at least before each event and keep-alive comment. An error,
-	// another name or another query ends the stream, so the query must not contain the current time. Unless the
-	// error is one of the two above, clients reconnect by themselves.
+	// another name or another query ends the stream, so the query must not contain the current time. Only a
+	// refusal is sent as an error event. Otherwise the stream just closes, and clients reconnect by themselves.
 	//
 	// r keeps the credentials with which the stream began. When a user signs out or changes, end the session on
 	// the server: deleting or replacing a cookie does not end the streams that are open.

@@ -207,8 +207,12 @@ func TestFeedEndsWhenTheSelectionChanges(t *testing.T) {
 		"another caller": {selecting("bob", room("anna"), nil), ""},
 		"another query":  {selecting("anna", room("bob"), nil), ""},
 		"a failure":      {selecting("anna", room("anna"), errors.New("failure")), ""},
-		"a logout":       {selecting("anna", room("anna"), web.ErrUnauthenticated), `"unauthenticated"`},
-		"a ban":          {selecting("anna", room("anna"), web.ErrForbidden), `"forbidden"`},
+		// The node's own errors of these kinds are sent as events.
+		"too large": {selecting("anna", room("anna"), fmt.Errorf("bob: %w", cluster.ErrTooLarge)), ""},
+		"no leader": {selecting("anna", room("anna"), fmt.Errorf("bob: %w", cluster.ErrNoLeader)), ""},
+		"slow":      {selecting("anna", room("anna"), fmt.Errorf("bob: %w", cluster.ErrSlow)), ""},
+		"a logout":  {selecting("anna", room("anna"), web.ErrUnauthenticated), `"unauthenticated"`},
+		"a ban":     {selecting("anna", room("anna"), web.ErrForbidden), `"forbidden"`},
 	} {
 		for _, idle := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", idle ", idle), func(t *testing.T) {

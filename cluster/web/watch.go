@@ -175,6 +175,9 @@ func (h *handler) follow(c *call, query tree.Query, from watchStart) error {
 			err = out.send(ctx, frame)
 		}
 		if err != nil {
+			if out.opened && access.selectFailed() {
+				return nil // an error event would describe the watch, and could keep the client from reconnecting
+			}
 			return out.end(cmp.Or(access.refusal(), c.selected.conceal(err)))
 		}
 		c.memory.Idle()

@@ -51,6 +51,12 @@ func (a *watchAccess) refusal() error {
 	return a.refused
 }
 
+// selectFailed reports whether FeedConfig.Select has returned an error that does not refuse the caller.
+func (a *watchAccess) selectFailed() bool {
+	_, failed := errors.AsType[concealedError](a.refusal())
+	return failed
+}
+
 var errAuthorizePanicked = errors.New("panic in Config.Authorize")
 
 // checkIdle is check for the keep-alive timer. A panic there would end the process, so checkIdle keeps it for repanic.
