@@ -25,9 +25,9 @@ type FeedConfig struct {
 	// [tree.FieldAt] or as values. Never concatenate them with the text of a query or of a field.
 	//
 	// To refuse the caller, return an error that wraps [ErrUnauthenticated] (status 401) or [ErrForbidden] (403).
-	// The client sees the text of these errors. Of any other error it sees only the status of [StatusOf] and the
-	// code. The feed does not log it either, because it may quote credentials, so log it in Select. An empty name
-	// gets 401. The zero Query, which reads the whole tree, gets 403.
+	// The client sees the whole text of such an error, including any cause that it wraps. Of any other error it
+	// sees only the status of [StatusOf] and the code. The feed does not log that error either, because it may quote
+	// credentials, so log it in Select. An empty name gets 401. The zero Query, which reads the whole tree, gets 403.
 	//
 	// Select is called again for the same request, at least before each event and keep-alive comment. An error,
 	// another name or another query ends the stream, so the query must not contain the current time. Only a
@@ -187,10 +187,28 @@ type concealedError struct{ error }
 // Unwrap returns the error with its details.
 func (e concealedError) Unwrap() error { return e.error }
 
-// conceal hides the details of err from the client, unless err is a refusal, whose text is meant for it.
+// refusalError is a refusal without the causes that it wrapped, which would decide the response's status and fields.
+type refusalError struct {
+	// kind is ErrUnauthenticated or ErrForbidden.
+	kind error
+	text string
+}
+
+// Error implements error.
+func (e refusalError) Error() string { return e.text }
+
+// Unwrap returns the kind of the refusal.
+func (e refusalError) Unwrap() error { return e.kind }
+
+// conceal hides the details of err from the client. A refusal keeps its text, which is meant for the client.
 func conceal(err error) error {
-	if err == nil || errors.Is(err, ErrUnauthenticated) || errors.Is(err, ErrForbidden) {
-		return err
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, ErrUnauthenticated):
+		return refusalError{ErrUnauthenticated, err.Error()}
+	case errors.Is(err, ErrForbidden):
+		return refusalError{ErrForbidden, err.Error()}
 	}
 	return concealedError{err}
 }

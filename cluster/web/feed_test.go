@@ -154,6 +154,8 @@ func TestFeedRefusals(t *testing.T) {
 			{selecting("", rooms, nil), 401, "unauthenticated"},
 			{selecting("anna", rooms, fmt.Errorf("%w: log in", web.ErrUnauthenticated)), 401, "log in"},
 			{selecting("anna", rooms, fmt.Errorf("%w: banned", web.ErrForbidden)), 403, "banned"},
+			{selecting("anna", rooms, fmt.Errorf("%w: %w", web.ErrUnauthenticated, cluster.ErrInvalid)), 401, "authentication failed: invalid"},
+			{selecting("anna", rooms, fmt.Errorf("%w: %w", web.ErrForbidden, cluster.ErrNotFound)), 403, "permission denied: item not found"},
 			{selecting("anna", rooms, errors.New("cannot decode bob")), 500, "internal"},
 			{selecting("anna", rooms, &cluster.Error{Path: tree.Path{"rooms", "bob"}, Err: cluster.ErrNotFound}), 404, "not_found"},
 		} {
@@ -208,11 +210,12 @@ func TestFeedEndsWhenTheSelectionChanges(t *testing.T) {
 		"another query":  {selecting("anna", room("bob"), nil), ""},
 		"a failure":      {selecting("anna", room("anna"), errors.New("failure")), ""},
 		// The node's own errors of these kinds are sent as events.
-		"too large": {selecting("anna", room("anna"), fmt.Errorf("bob: %w", cluster.ErrTooLarge)), ""},
-		"no leader": {selecting("anna", room("anna"), fmt.Errorf("bob: %w", cluster.ErrNoLeader)), ""},
-		"slow":      {selecting("anna", room("anna"), fmt.Errorf("bob: %w", cluster.ErrSlow)), ""},
-		"a logout":  {selecting("anna", room("anna"), web.ErrUnauthenticated), `"unauthenticated"`},
-		"a ban":     {selecting("anna", room("anna"), web.ErrForbidden), `"forbidden"`},
+		"too large":          {selecting("anna", room("anna"), fmt.Errorf("bob: %w", cluster.ErrTooLarge)), ""},
+		"no leader":          {selecting("anna", room("anna"), fmt.Errorf("bob: %w", cluster.ErrNoLeader)), ""},
+		"slow":               {selecting("anna", room("anna"), fmt.Errorf("bob: %w", cluster.ErrSlow)), ""},
+		"a logout":           {selecting("anna", room("anna"), web.ErrUnauthenticated), `"unauthenticated"`},
+		"a ban":              {selecting("anna", room("anna"), web.ErrForbidden), `"forbidden"`},
+		"a ban with a cause": {selecting("anna", room("anna"), errors.Join(web.ErrForbidden, cluster.ErrNotFound)), `"forbidden"`},
 	} {
 		for _, idle := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", idle ", idle), func(t *testing.T) {
