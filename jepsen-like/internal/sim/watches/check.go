@@ -50,7 +50,7 @@ func (w *Workload) checkStreams(moments []moment) (findings []string, done int) 
 			findings = append(findings, fmt.Sprintf("the tree of %s at revision %d differs from a replay of the log", end.of, end.state.Revision()))
 		}
 	}
-	for query, text := range watchedQueries {
+	for query, text := range streamQueries {
 		all := outcomes(text, moments)
 		for _, s := range w.streams {
 			if s.query != query {
@@ -150,7 +150,7 @@ func (s *stream) checkExpelled(moments []moment, last, e received) string {
 	if e.fresh || e.Reset {
 		return ""
 	}
-	path := watchedQueries[s.query].Path()
+	path := streamQueries[s.query].Path()
 	var all []string
 	var required []fsm.Expelled
 	for revision := last.Revision + 1; revision <= e.Revision; revision++ {
@@ -159,7 +159,7 @@ func (s *stream) checkExpelled(moments []moment, last, e received) string {
 				continue
 			}
 			all = append(all, fmt.Sprint(gone))
-			if s.delivery != latest && s.query < readsAll && shows(watchedQueries[s.query], moments[revision-1].tree, gone.Path) {
+			if s.delivery != latest && s.query < readsAll && shows(streamQueries[s.query], moments[revision-1].tree, gone.Path) {
 				required = append(required, gone)
 			}
 		}

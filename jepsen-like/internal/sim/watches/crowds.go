@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/jepsen-like/internal/sim/world"
+	"example.com/gstate/tree"
 )
 
 // crowdSize is the number of filters on one field from which a node routes changes by that field.
@@ -31,10 +32,14 @@ func (c *crowds) ensure(n world.Node) {
 	}
 	for _, filter := range crowdFilters {
 		for i := range crowdSize {
-			query := watchedQuery(`{"_": 1, "where": ` + fmt.Sprintf(filter, -1-i) + `}`)
-			cluster.NewView(node, query, func(struct{}, cluster.Event) struct{} { return struct{}{} })
+			idleView(node, watchedQuery(`{"_": 1, "where": `+fmt.Sprintf(filter, -1-i)+`}`))
 		}
 	}
+}
+
+// idleView watches query, and discards the events.
+func idleView(node *cluster.Node, query tree.Query) *cluster.View[struct{}] {
+	return cluster.NewView(node, query, func(struct{}, cluster.Event) struct{} { return struct{}{} })
 }
 
 // isDue records a node, and reports whether it is new and should get a crowd.

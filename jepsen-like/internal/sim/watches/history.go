@@ -29,6 +29,8 @@ type History struct {
 	// absence is the number of revisions for which each absentee stays away.
 	absence   uint64
 	absentees []*absentee
+	// moves is the stream of resumeAfterMoves.
+	moves *stream
 
 	// Workload.mu guards these fields, and absentee.busy.
 	trees    []pastTree
@@ -71,6 +73,8 @@ func NewHistory(absence uint64) *History {
 		a := &absentee{stream: stream{query: query, delivery: []delivery{every, strict}[query%2]}}
 		p.absentees, p.streams = append(p.absentees, a), append(p.streams, &a.stream)
 	}
+	p.moves = &stream{query: len(watchedQueries), delivery: every}
+	p.streams = append(p.streams, p.moves)
 	return p
 }
 
@@ -204,6 +208,7 @@ func (p *History) ReadBack(c *world.Client, n world.Node) {
 		p.readPast(ctx, c, n)
 		p.changeOrRevert(ctx, c, n)
 	}
+	p.resumeAfterMoves(ctx, c, n)
 	p.Workload.ReadBack(c, n)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,6 +27,9 @@ var watchedQueries = []tree.Query{
 	watchedQuery(`{"0": 1, "1": {"more": {"_": "$count"}}, "none": 1}`),
 	watchedQuery(`{"2": {"#": {"beside": 1}}}`),
 }
+
+// streamQueries has the query of each stream: watchedQueries, and then that of History.moves.
+var streamQueries = append(slices.Clip(watchedQueries), movedQuery(0))
 
 // The first readsAll queries read everything at their path.
 const readsAll = 8
@@ -163,7 +167,7 @@ func (w *Workload) put(s *stream) {
 func (s *stream) follow(ctx context.Context, c *world.Client, n world.Node, more func(received) bool) {
 	next := received{on: n.Status().ID, begins: true, fresh: s.lost || len(s.received) == 0, floor: n.Tree().Revision()}
 	asked := c.Clock()
-	for event, err := range n.Watch(ctx, watchedQueries[s.query], s.options(c, n, next.fresh)...) {
+	for event, err := range n.Watch(ctx, streamQueries[s.query], s.options(c, n, next.fresh)...) {
 		if s.lost = errors.Is(err, cluster.ErrSlow) && s.delivery == strict; s.lost || event.Reset {
 			s.gaps = append(s.gaps, gapSince(c.World, asked, fmt.Sprintf("a watch on %s after revision %d", next.on, s.revision())))
 		}
