@@ -390,3 +390,23 @@ func TestKeyIndexWaitsUntilTheScansHaveCostAsMuch(t *testing.T) {
 		t.Errorf("%d routes have scanned the collection; indexed: %v", x.scans, x.index != nil)
 	}
 }
+
+func TestScanFindsAllEntriesOfARouteThatHasTheFirstOnes(t *testing.T) {
+	const format, first = `rooms[from = %d or to = -1 keyed] {n}`, fewSharedEntries + 20
+	h := newFixture(t)
+	h.addRooms(400)
+	for i := range first {
+		h.Set(tree.Path{"rooms", fmt.Sprint("a", i), "to"}, -1)
+	}
+	h.Set(room(99, "to"), -1) // the last entry
+	s := h.crowd(minCrowd+1, format, Options{})[minCrowd]
+	if found, skipped := s.route.scan(h.Applied.Tree()); found.listed || found.most || skipped != 398 {
+		t.Errorf("the scan has skipped %d entries; listed %v, most %v", skipped, found.listed, found.most)
+	}
+	for n := range int64(2) {
+		h.Set(room(99, "n"), n)
+		if want, _ := s.Query().Eval(h.Applied.Tree()); h.value(s) != want.String() || want.Len() != first+2 || s.query.slice == nil {
+			t.Errorf("the watch has %s, want %s; sliced: %v", h.value(s), want, s.query.slice != nil)
+		}
+	}
+}
