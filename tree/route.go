@@ -75,6 +75,11 @@ func RouteFor[T any](g Group, where Condition) *Route {
 func newRoute(at Path, s *selection, typed bool) *Route {
 	common, combinations := s.where.routable(maxRouteKeys)
 	branches := s.where.branches(maxRouteKeys / combinations)
+	// The path of a nested field can differ for each watch, as in roles.anna = "editor". Each would then
+	// have an axis of its own, and the common equalities would route nothing.
+	if common != nil && slices.ContainsFunc(branches, condition.hasNestedField) {
+		branches = nil
+	}
 	r := &Route{
 		Keys: []uint64{linkedEntry}, ManyKeys: branches != nil,
 		at: at, terms: selection{match: s.match, where: common, limit: noLimit}, typed: typed,
@@ -173,6 +178,11 @@ func (t conjunct) flagParent() Path {
 		return nil
 	}
 	return path[:len(path)-1]
+}
+
+// hasNestedField reports whether one of the equalities c tests a field or a set that is not a child of the entry.
+func (c condition) hasNestedField() bool {
+	return slices.ContainsFunc(c, func(t conjunct) bool { return len(t.routeTerm(c).field.path) > 1 })
 }
 
 func isTrue(v Value) bool { return v.Kind() == Bool && v.Bool() }

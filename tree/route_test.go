@@ -35,3 +35,18 @@ func TestSeveralFlagsOfOneObjectAreOrdinaryEqualities(t *testing.T) {
 		}
 	}
 }
+
+func TestOrOnAFieldOfEachUserLeavesTheAxisToTheOtherEqualities(t *testing.T) {
+	for format, usesOr := range map[string]bool{
+		`docs[team = 1 and (owner = "%[1]s" or roles.%[1]s = "editor")]`:        false,
+		`docs[team = 1 and (owner = "%[1]s" or rights.%[1]s.read = true)]`:      false,
+		`docs[team = 1 and (public = true or (is.%s = true and is.on = true))]`: false,
+		`docs[team = 1 and (owner = "%[1]s" or members.%[1]s = true)]`:          true,
+		`docs[spec.from = "%[1]s" or spec.to = "%[1]s"]`:                        true,
+	} {
+		anna, bert := routeOfText(t, fmt.Sprintf(format, "anna")), routeOfText(t, fmt.Sprintf(format, "bert"))
+		if anna.Axis != bert.Axis || (anna.Values != bert.Values) != usesOr {
+			t.Errorf("%s: same axis %v, same values %v", format, anna.Axis == bert.Axis, anna.Values == bert.Values)
+		}
+	}
+}
