@@ -11,7 +11,7 @@ import (
 )
 
 // movedItem changes its value, but is never deleted. Each watched item is deleted many times during an absence, and
-// that alone makes a node replay its changes, so those items do not reveal a node that overlooks a move.
+// that alone makes a node replay its changes, so those items rarely reveal a node that overlooks a move.
 var movedItem = tree.Path{"moved", "item"}
 
 // movedQuery selects movedItem while its field n has the given value.
