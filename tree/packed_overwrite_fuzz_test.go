@@ -50,7 +50,7 @@ func (w writer) applyOneByOne(old *record, key string, v Value) (r *record, chan
 		r, changed = w.dropSurplus(old, v)
 	}
 	for key, value := range v.children() {
-		child := r.children.get(key)
+		child := r.contents.get(key)
 		before := child.totals()
 		if next, childChanged := w.applyOneByOne(child, key, value); childChanged {
 			r, changed = r.own(w.owner), true

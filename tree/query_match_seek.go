@@ -38,10 +38,10 @@ func (m *patternSeeker) from(r *record, at patternState, path, cursor Path) bool
 		return m.e.spend(1) && (!matches || m.match(child, path)) && (next == 0 || child.isLeaf() || m.from(child, next, path, rest))
 	}
 	if key, only := m.pattern.onlyKey(at); only {
-		child := r.children.get(key)
+		child := r.contents.get(key)
 		return m.e.spend(1) && (child == nil || visit(child))
 	}
-	keys := keyRange{r.children.pages(), 0, r.children.len()}
+	keys := keyRange{r.contents.pages(), 0, r.contents.len()}
 	switch {
 	case len(cursor) == 0:
 	case m.backwards:

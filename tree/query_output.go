@@ -97,7 +97,7 @@ func (w *jsonWriter) shape(e *evaluation, r *record, s *shape) {
 func (w *jsonWriter) fields(e *evaluation, r *record, fields []field) {
 	list := w.open(Object)
 	for _, f := range fields {
-		child := r.children.item(f.key)
+		child := r.contents.item(f.key)
 		if f.key == anchorKey {
 			child = Item{rec: e.root}
 		}

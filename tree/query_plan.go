@@ -28,7 +28,7 @@ func (s *selection) source(e *evaluation, r *record) (items iter.Seq2[Path, *rec
 		}
 		return s.items(e, r), true
 	}
-	inOrder, narrowest := scan{size: r.children.len()}, scan{}
+	inOrder, narrowest := scan{size: r.contents.len()}, scan{}
 	switch {
 	case s.ordered():
 	case s.match != nil:
@@ -36,7 +36,7 @@ func (s *selection) source(e *evaluation, r *record) (items iter.Seq2[Path, *rec
 	default:
 		inOrder = s.keyScan(e, r)
 	}
-	total, counted := r.children.len(), false
+	total, counted := r.contents.len(), false
 	for _, x := range e.indexes {
 		if !sameRecord(x.record, r) || !x.mayServe(s) {
 			continue
@@ -66,7 +66,7 @@ func (s *selection) source(e *evaluation, r *record) (items iter.Seq2[Path, *rec
 
 // wanted returns how many selected children of r it takes to fill the window.
 func (s *selection) wanted(r *record) int {
-	_, to := s.window(r.children.len())
+	_, to := s.window(r.contents.len())
 	return to
 }
 

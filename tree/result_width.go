@@ -62,13 +62,13 @@ func (s *shape) wideSteps(r *record) (steps int64) {
 		return 0
 	case s.form == formFields:
 		for _, f := range s.fields {
-			steps += f.shape.wideSteps(r.children.get(f.key))
+			steps += f.shape.wideSteps(r.contents.get(f.key))
 		}
 		return steps
 	case s.selection != nil && s.selection.match != nil || s.each.hasMap():
 		return int64(s.width) * int64(r.size())
 	}
-	return int64(s.width) * int64(r.children.len())
+	return int64(s.width) * int64(r.contents.len())
 }
 
 // hasMap reports whether s does work for each child of an item, at any level.

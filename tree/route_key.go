@@ -68,7 +68,7 @@ func (a alternative) appendRequiredKeys(keys []uint64) []uint64 {
 }
 
 // isMember reports whether a child of a set, which may be nil, counts as a member. A link does, because its target may be true.
-func isMember(child *record) bool { return child != nil && (child.isLink() || isTrue(child.value)) }
+func isMember(child *record) bool { return child != nil && (child.isLink() || isTrue(child.value())) }
 
 // hasMember is like isMember for the child of the set of an entry that t requires. It does not copy a packed set.
 func (t *routeTerm) hasMember(e *evaluation, entry *record) bool {
@@ -132,7 +132,7 @@ func (r *Route) allKeys(buffer []uint64, e *evaluation, entry *record) (keys []u
 				for j := range sums {
 					sums[j] = sums[j].withField(f)
 				}
-			case set != nil && set.children.len() > maxEntryKeys/len(sums):
+			case set != nil && set.contents.len() > maxEntryKeys/len(sums):
 				sums, large = withTag(sums, tagLarge), true
 			default:
 				sums = withMembers(sums, set)
@@ -177,8 +177,8 @@ func withMembers(sums []keySum, set *record) []keySum {
 	if set == nil {
 		return withTag(sums, tagMissing)
 	}
-	combined := make([]keySum, 0, len(sums)*set.children.len())
-	for child := range set.children.all() {
+	combined := make([]keySum, 0, len(sums)*set.contents.len())
+	for child := range set.contents.all() {
 		if isMember(child) {
 			for _, sum := range sums {
 				combined = append(combined, sum.withValue(StringValue(child.key)))

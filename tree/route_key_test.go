@@ -137,10 +137,10 @@ func (r routedFilter) checkEntry(t *testing.T, axis *Route, tr *Tree, entry *rec
 	keys, large := r.allKeys(nil, newKeyEvaluation(), entry)
 	sliced, routed := r.has(r.keyOf(newKeyEvaluation(), entry)), slices.ContainsFunc(keys, r.has)
 	if passes && !sliced || sliced && !routed || routed && !sliced && !large {
-		t.Fatalf("%s on %.300s: passes %v, by keyOf %v, by allKeys %v", r.name, entry.content(), passes, sliced, routed)
+		t.Fatalf("%s on %.300s: passes %v, by keyOf %v, by allKeys %v", r.name, entry.wholeValue(), passes, sliced, routed)
 	}
 	if shared, _ := axis.allKeys(nil, newKeyEvaluation(), entry); !slices.Equal(shared, keys) {
-		t.Fatalf("%s on %.300s: another route of the axis has other keys", r.name, entry.content())
+		t.Fatalf("%s on %.300s: another route of the axis has other keys", r.name, entry.wholeValue())
 	}
 	return passes
 }
@@ -179,7 +179,7 @@ func TestRouteKeysAgreeWithTheFilter(t *testing.T) {
 					from, wasLarge := r.allKeys(nil, newKeyEvaluation(), x)
 					to, large := r.allKeys(nil, newKeyEvaluation(), y)
 					if !slices.Equal(from, to) || large != wasLarge {
-						t.Fatalf("seed %d: %s: the keys of %.300s and %.300s differ", seed, r.name, x.content(), y.content())
+						t.Fatalf("seed %d: %s: the keys of %.300s and %.300s differ", seed, r.name, x.wholeValue(), y.wholeValue())
 					}
 					seen[fmt.Sprint("same fields, large ", large)]++
 				})
