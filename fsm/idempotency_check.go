@@ -1,0 +1,80 @@
+package fsm
+
+import (
+	"encoding/hex"
+	"fmt"
+	"strconv"
+
+	"example.com/gstate/tree"
+)
+
+// indexStoredKeys checks the idempotency keys in the lifetime index of a snapshot, and returns their index.
+// The code in idempotency_store.go relies on all that it checks. The error wraps tree.ErrCorrupt.
+func indexStoredKeys(lives *tree.Tree, level Level) (*keyIndex, error) {
+	index := new(keyIndex)
+	all, exists := lives.Get(atKeys)
+	if exists && all.Len() == 0 {
+		return nil, fmt.Errorf("%w: the list of groups is empty", tree.ErrCorrupt)
+	}
+	for name, stored := range all.Children() {
+		group, known := parseKeyGroup(name)
+		if !known {
+			return nil, fmt.Errorf("%w: unknown group %q", tree.ErrCorrupt, name)
+		}
+		numbers, err := checkKeyGroup(stored, lives.Revision(), level)
+		if err != nil {
+			return nil, fmt.Errorf("group %s: %w", name, err)
+		}
+		index.groups[group].numbers = numbers
+	}
+	return index, nil
+}
+
+// checkKeyGroup checks one group in a lifetime index of the given revision, and returns the N of each inline key.
+func checkKeyGroup(group tree.Item, revision uint64, level Level) (map[keyID]uint64, error) {
+	order, _ := group.Child(keyOrder)
+	ids, _ := group.Child(keyIDs)
+	inline, split := make(map[keyID]uint64), make(map[keyID]bool)
+	for name, entry := range order.Children() {
+		n := keyNumber(entry)
+		if n == 0 || n > revision || strconv.FormatUint(n, 10) != name {
+			return nil, fmt.Errorf("%w: %q is not a revision from 1 to %d", tree.ErrCorrupt, name, revision)
+		}
+		id, record, ok := resolveKeyEntry(entry.Value(), ids)
+		if !ok || record.inline && level < inlineKeyLevel {
+			return nil, fmt.Errorf("%w: entry %d is not a key of feature level %d", tree.ErrCorrupt, n, level)
+		}
+		if _, err := record.decode(); err != nil {
+			return nil, fmt.Errorf("%w: entry %d has a malformed result: %v", tree.ErrCorrupt, n, err)
+		}
+		switch {
+		case inline[id] != 0 || split[id]:
+			return nil, fmt.Errorf("%w: entry %d repeats the ID %x", tree.ErrCorrupt, n, id)
+		case record.inline:
+			inline[id] = n
+		default:
+			split[id] = true
+		}
+	}
+	items := 1 + order.Len()
+	if len(split) > 0 {
+		items += 1 + len(split)
+	}
+	if order.Len() == 0 || group.Count() != items {
+		return nil, fmt.Errorf("%w: %d items for %d keys", tree.ErrCorrupt, group.Count(), order.Len())
+	}
+	return inline, nil
+}
+
+// resolveKeyEntry returns the ID and the record of an entry of "order", and reports whether it has both.
+func resolveKeyEntry(entry tree.Value, ids tree.Item) (keyID, keyRecord, bool) {
+	if id, inline := inlineID(entry); inline {
+		return id, keyRecord{value: entry, inline: true}, true
+	}
+	id, err := hex.DecodeString(entry.Str())
+	if err != nil || len(id) != len(keyID{}) || hex.EncodeToString(id) != entry.Str() {
+		return keyID{}, keyRecord{}, false
+	}
+	rest, found := ids.Child(entry.Str())
+	return keyID(id), keyRecord{value: rest.Value()}, found
+}
