@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"net/url"
 	"runtime"
 	"slices"
 	"sync"
@@ -307,7 +308,11 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 		return err
 	}
 	h.reportIdentity(w)
-	if c.options, err = parseOptions(r.URL.RawQuery, endpoint); err != nil {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return invalid("URL parameters: %v", err)
+	}
+	if c.options, err = parseOptions(query, endpoint); err != nil {
 		return err
 	}
 	c.memory, c.r = h.gate.Begin(w, r)
@@ -318,7 +323,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if c.head || r.Method == http.MethodGet {
 		c.memory.Repeatable()
 	} else if writes {
-		if err := c.attachKey(); err != nil {
+		if err := c.attachKey(query); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/writes/author"
@@ -16,8 +17,9 @@ import (
 
 const maxKeyBytes = 255
 
-// attachKey makes the writes of a request with an Idempotency-Key header carry that key.
-func (c *call) attachKey() error {
+// attachKey makes the writes of a request with an Idempotency-Key header carry that key. It modifies
+// query, the request's URL parameters.
+func (c *call) attachKey(query url.Values) error {
 	key, given, err := single(c.r.Header, api.KeyHeader)
 	if len(key) > 1 && key[0] == '"' && key[len(key)-1] == '"' { // the form of a structured field
 		key = key[1 : len(key)-1]
@@ -32,7 +34,6 @@ func (c *call) attachKey() error {
 	if c.retrySince == nil {
 		request.FirstSince = c.firstSince
 	}
-	query := c.r.URL.Query()
 	for _, name := range []string{"timeout", "progress", api.RetryParameter, api.FirstParameter} { // a retry may change these
 		query.Del(name)
 	}

@@ -198,12 +198,8 @@ func pointerTo[T any](v T, err error) (*T, error) { return &v, err }
 
 // parseOptions parses the URL parameters. It rejects any but timeout that e does not accept, because
 // ignoring a misspelled one would silently weaken a read or widen a write.
-func parseOptions(rawQuery string, e endpoint) (options, error) {
+func parseOptions(values url.Values, e endpoint) (options, error) {
 	parsed := options{timeout: DefaultTimeout, limit: defaultListed}
-	values, err := url.ParseQuery(rawQuery)
-	if err != nil {
-		return parsed, invalid("URL parameters: %v", err)
-	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		_, own := e.own[name]
 		if !own && name != "timeout" && !slices.Contains(e.takes, name) {

@@ -124,8 +124,7 @@ func readResponse(ctx context.Context, base string, r request, response io.Reade
 
 // openOnce is like openRoute, but sends r to its own URL path, unchecked.
 func (c *Client) openOnce(ctx context.Context, base string, r request, budget time.Duration) (*http.Response, error) {
-	r.set("timeout", max(budget, time.Millisecond).Round(time.Millisecond).String()) // nodes reject zero
-	response, err := c.send(ctx, base, r)
+	response, err := c.send(ctx, base, r, budget)
 	if err != nil {
 		return nil, err
 	}
@@ -139,18 +138,30 @@ func (c *Client) openOnce(ctx context.Context, base string, r request, budget ti
 	}
 	err = readProblem(base, r, response, body)
 	if r.query.Has(r.optional) && errors.Is(err, ErrInvalid) && errtext.IsUnknownParameter(err, r.optional) {
+		r.query = maps.Clone(r.query)
 		r.query.Del(r.optional)
 		return c.openOnce(ctx, base, r, budget)
 	}
 	return nil, err
 }
 
+// url returns the URL of r at base, for a node that may take up to budget.
+func (r request) url(base string, budget time.Duration) string {
+	query, separator := r.query.Encode(), "&"
+	if query == "" {
+		separator = ""
+	}
+	// Nodes reject zero. A whole number of milliseconds needs no escapes.
+	timeout := max(budget, time.Millisecond).Round(time.Millisecond)
+	return base + r.path + "?" + query + separator + "timeout=" + timeout.String()
+}
+
 // send sends r and waits for the response headers. The error is a *dialError if no part
 // of the request left this process, and otherwise a *lostError.
-func (c *Client) send(ctx context.Context, base string, r request) (*http.Response, error) {
+func (c *Client) send(ctx context.Context, base string, r request, budget time.Duration) (*http.Response, error) {
 	var trace dialTrace
 	ctx = trace.attach(ctx, len(c.bases) > 1 && !r.hedged && !c.untraced)
-	out, err := http.NewRequestWithContext(ctx, r.method, base+r.path+"?"+r.query.Encode(), cmp.Or[io.Reader](r.file, bytes.NewReader(r.body)))
+	out, err := http.NewRequestWithContext(ctx, r.method, r.url(base, budget), cmp.Or[io.Reader](r.file, bytes.NewReader(r.body)))
 	if err != nil {
 		return nil, err
 	}
