@@ -60,6 +60,10 @@ func (s *scanner) uvarint() uint64 {
 	if s.err != nil {
 		return 0
 	}
+	if s.at < len(s.src) && s.src[s.at] < 0x80 { // most lengths and versions
+		s.at++
+		return uint64(s.src[s.at-1])
+	}
 	x, n := binary.Uvarint(s.rest())
 	switch {
 	case n <= 0:
