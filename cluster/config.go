@@ -201,6 +201,9 @@ type Config struct {
 	// a snapshot and a compaction. The default is DefaultSnapshotEntries, or more for a large
 	// state: the log may then grow until replaying it takes almost as long as loading
 	// the snapshot. A value other than zero applies whatever the size of the state.
+	//
+	// If SnapshotEntries, SnapshotBytes and SnapshotAge all have their defaults, the members of a cluster stagger
+	// their snapshots: after a start, each takes one snapshot early, at a point that follows from the order of their IDs.
 	SnapshotEntries uint64
 	// SnapshotBytes is the size of the log entries since the last snapshot that
 	// triggers a new one. The default is about a quarter of the size of a snapshot, and
@@ -367,6 +370,15 @@ func (c Config) snapshotThresholds() raftfsm.Thresholds {
 		t.Bytes.Most = min(t.Bytes.Most, replay)
 	}
 	return t
+}
+
+// snapshotPlace returns raftfsm.SnapshotterOptions.Place. It is nil if a threshold is set, which then applies exactly.
+func (c Config) snapshotPlace(configuration func() raft.Configuration) func() raftfsm.Place {
+	if c.SnapshotEntries != 0 || c.SnapshotBytes != 0 || c.SnapshotAge != DefaultSnapshotAge {
+		return nil
+	}
+	id := raft.ServerID(c.ID)
+	return func() raftfsm.Place { return raftfsm.PlaceOf(id, configuration()) }
 }
 
 // joins reports whether the node joins an existing cluster instead of bootstrapping one.

@@ -45,7 +45,9 @@ type SnapshotterOptions struct {
 	AheadOfRaft func() bool
 	// DiskFull reports that the disk is so full that producers are stopped.
 	DiskFull func() bool
-	Log      hclog.Logger
+	// Place returns the member's place, by which its snapshots are staggered. If it is nil, they are not.
+	Place func() Place
+	Log   hclog.Logger
 }
 
 // Snapshotter takes a snapshot when the log exceeds a threshold of entries, bytes or age; see DESIGN.md.
@@ -68,6 +70,7 @@ type Snapshotter struct {
 	// pause doubles with each failed snapshot, and is 0 after a successful one.
 	pause    time.Duration
 	failures logpace.Pacer
+	stagger  stagger
 }
 
 // NewSnapshotter returns a snapshotter.
@@ -94,7 +97,7 @@ func (s *Snapshotter) Run(ctx context.Context) {
 	}
 }
 
-// due reports whether a threshold is reached, or the newest snapshot is damaged or missing. A
+// due reports whether a threshold or the member's turn is reached, or the newest snapshot is damaged or missing. A
 // snapshot installed from the leader counts like a local one.
 func (s *Snapshotter) due() bool {
 	state := s.Applied.State()
@@ -103,7 +106,9 @@ func (s *Snapshotter) due() bool {
 	}
 	if installed := s.Stores.SnapshotIndex(); installed > s.index {
 		s.index, s.compactedIndex = installed, installed
+		s.stagger = stagger{} // the member now has the leader's phase
 	}
+	s.trackOrigin(state)
 	s.peak = max(s.peak, state.Memory())
 	switch {
 	case state.Err != nil || s.CheckDisk() != nil || time.Now().Before(s.retryAt):
@@ -125,7 +130,8 @@ func (s *Snapshotter) due() bool {
 	return state.Index-s.compactedIndex >= entries ||
 		// Staged parts of a restore are temporary, so they do not count toward the threshold.
 		state.Bytes-from >= bytes+state.Staged() ||
-		time.Since(s.at) >= s.SnapshotAge
+		time.Since(s.at) >= s.SnapshotAge ||
+		s.turnDue(state)
 }
 
 // take takes a snapshot. After a failure it backs off, so that retries become rarer and use at most a tenth of the
@@ -149,6 +155,7 @@ func (s *Snapshotter) take() {
 	s.index = max(state.Index, s.Stores.SnapshotIndex()) // the snapshot can be newer than state, and must not count as installed
 	s.bytes, s.at, s.peak = state.Bytes, began, state.Memory()
 	s.keptLog.Store(keepLog)
+	s.countAsTurn(state)
 	if !keepLog {
 		s.compacted, s.compactedIndex = state.Bytes, s.index
 	}

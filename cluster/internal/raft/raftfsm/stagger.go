@@ -1,0 +1,98 @@
+package raftfsm
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"example.com/gstate/fsm"
+)
+
+// Place is the position of a member among all members, in the order of their IDs.
+type Place struct{ Index, Members int }
+
+// PlaceOf returns the place of a member in a configuration.
+func PlaceOf(id raft.ServerID, configuration raft.Configuration) Place {
+	place := Place{Members: 1}
+	for _, server := range configuration.Servers {
+		if server.ID != id {
+			place.Members++
+		}
+		if server.ID < id {
+			place.Index++
+		}
+	}
+	return place
+}
+
+// point is a moment in the log: fsm.State.Index and Bytes, and the time.
+type point struct {
+	index, bytes uint64
+	at           time.Time
+}
+
+// stagger moves the snapshots of a member away from those of the other members, which apply the same log and
+// would otherwise reach each threshold together. It adds one snapshot, the member's turn, to the interval that follows
+// origin. The thresholds then count from that snapshot. See DESIGN.md.
+type stagger struct {
+	// origin is where the members were last in step. pending says that the turn after it is still to come.
+	origin  point
+	pending bool
+	// last is the last check that found new entries. It is zero until the member has caught up.
+	last point
+}
+
+// progress returns the part of a snapshot interval that has passed since a point, and the same by bytes alone.
+func (s *Snapshotter) progress(since point, state fsm.State) (part, byBytes float64) {
+	entries, bytes := s.Thresholds.at(state, false)
+	byBytes = (float64(state.Bytes) - float64(since.bytes) - float64(state.Staged())) / float64(bytes)
+	byEntries := (float64(state.Index) - float64(since.index)) / float64(entries)
+	return max(byEntries, byBytes, float64(time.Since(since.at))/float64(s.SnapshotAge)), byBytes
+}
+
+// trackOrigin sets the origin once the member has caught up, and again if a whole interval has passed in one
+// step. All members then take a snapshot at once, whatever their phases were.
+func (s *Snapshotter) trackOrigin(state fsm.State) {
+	if s.Place == nil || s.Applied.IsBehind() || state.Index == s.stagger.last.index {
+		return
+	}
+	now := point{state.Index, state.Bytes, time.Now()}
+	if step, _ := s.progress(s.stagger.last, state); step >= 1 || s.stagger.last.at.IsZero() {
+		s.stagger.origin, s.stagger.pending = now, true
+	}
+	s.stagger.last = now
+}
+
+// untilTurn returns how far the member's turn is, in units of the distance between two members' turns, and the same
+// by bytes alone. Both are 1 if no turn is pending.
+func (s *Snapshotter) untilTurn(state fsm.State) (distance, byBytes float64) {
+	if !s.stagger.pending {
+		return 1, 1
+	}
+	place := s.Place()
+	if place.Members < 2 {
+		return 1, 1
+	}
+	part, partByBytes := s.progress(s.stagger.origin, state)
+	turn, members := float64(place.Index+1), float64(place.Members)
+	return turn - part*members, turn - partByBytes*members
+}
+
+// turnDue reports whether the member's turn has come. A full disk has no space for an additional snapshot.
+func (s *Snapshotter) turnDue(state fsm.State) bool {
+	distance, _ := s.untilTurn(state)
+	return distance <= 0 && !s.DiskFull()
+}
+
+// turnDueByBytes reports whether the bytes logged have brought the member's turn.
+func (s *Snapshotter) turnDueByBytes(state fsm.State) bool {
+	_, distance := s.untilTurn(state)
+	return distance <= 0
+}
+
+// countAsTurn lets a snapshot of state serve as the member's turn, unless it was nearer to the turn before.
+func (s *Snapshotter) countAsTurn(state fsm.State) {
+	if distance, _ := s.untilTurn(state); distance < 0.5 {
+		s.stagger.pending = false
+	}
+}
