@@ -19,6 +19,8 @@ type router struct {
 	// opening guards scans, which counts the long scans of the collection.
 	opening turn
 	scans   int
+	// typed reports that a typed watch has used one of the routes.
+	typed bool
 
 	// The other fields are zero while no route has a slice.
 	match   *tree.Match[*router]
@@ -40,6 +42,8 @@ type routerPass struct {
 	// reached has the buckets with changed entries. replaced is as in tree.Route.Changes.
 	reached  []*bucket
 	replaced bool
+	// recorded is a buffer for examineEntry.
+	recorded []*bucket
 }
 
 // bucket has the routes with one key.
@@ -56,9 +60,9 @@ func (x *router) all() *bucket { return x.buckets[x.axis.Keys[0]] }
 
 // routedChange is a change, with what is needed to examine it.
 type routedChange struct {
-	fsm.Change
+	*fsm.Change
 	routers []*router
-	// needed has the writes that concern the routers. before and after are correct for their collections.
+	// needed has the writes that concern the routers. before and after are correct for their collections, and nil in examineBatch.
 	needed        []tree.Write
 	before, after *tree.Tree
 }
@@ -73,16 +77,7 @@ func (r *Registry) routeChanges(segments []applied.Segment, old *tree.Tree, touc
 	for _, segment := range segments {
 		var changes []routedChange
 		changes, routers = r.routedChanges(segment.Changes, old.Revision(), routers)
-		for _, change := range changes {
-			// A rebuilt tree shares no changed entry with a published one, so the last of several changes is redone too.
-			if change.before, change.after = before, segment.After; len(changes) > 1 {
-				change.after = redo(before, change.needed)
-			}
-			for _, x := range change.routers {
-				touched = x.examine(change, touched)
-			}
-			before = change.after
-		}
+		touched = examineSegment(changes, before, segment.After, touched)
 		before = segment.After
 	}
 	for _, x := range routers {
@@ -90,6 +85,26 @@ func (r *Registry) routeChanges(segments []applied.Segment, old *tree.Tree, touc
 			x.compare(old, r.mu.tree)
 		}
 		r.advanceRouter(x, old)
+	}
+	return touched
+}
+
+// examineSegment has the routers examine the changes of one segment, which lead from before to after.
+func examineSegment(changes []routedChange, before, after *tree.Tree, touched []*watchedQuery) []*watchedQuery {
+	if len(changes) > 1 {
+		if touched, done := examineBatch(changes, before, after, touched); done {
+			return touched
+		}
+	}
+	for _, change := range changes {
+		// A rebuilt tree shares no changed entry with a published one, so the last of several changes is redone too.
+		if change.before, change.after = before, after; len(changes) > 1 {
+			change.after = redo(before, change.needed)
+		}
+		for _, x := range change.routers {
+			touched = x.examine(change, touched)
+		}
+		before = change.after
 	}
 	return touched
 }
@@ -111,12 +126,13 @@ func (r *Registry) routeUnknown(old *tree.Tree) {
 // routedChanges returns those of the changes after a revision that a router must examine. It appends the routers
 // that they may affect to routers, without duplicates.
 func (r *Registry) routedChanges(changes []fsm.Change, after uint64, routers []*router) (routed []routedChange, _ []*router) {
-	for _, change := range changes {
+	for i := range changes {
+		change := &changes[i]
 		if change.Revision <= after {
 			continue
 		}
 		next := routedChange{Change: change}
-		for _, write := range change.Writes {
+		for j, write := range change.Writes {
 			needed := false
 			r.mu.routed.Concerned(write, func(x *router) {
 				if x.revision == 0 {
@@ -127,7 +143,10 @@ func (r *Registry) routedChanges(changes []fsm.Change, after uint64, routers []*
 				}
 				x.revision, needed = change.Revision, needed || x.examinesEachChange()
 			})
-			if needed {
+			switch {
+			case needed && len(next.needed) == j: // usually all writes are needed, and are not copied
+				next.needed = change.Writes[: j+1 : j+1]
+			case needed:
 				next.needed = append(next.needed, write)
 			}
 		}
@@ -173,27 +192,8 @@ func (x *router) record(buckets []*bucket, entry tree.Path, from, to []uint64) [
 // pass would not do, because an entry can enter a route and leave it within the pass.
 func (x *router) examine(change routedChange, touched []*watchedQuery) []*watchedQuery {
 	removals := newRemovals(change)
-	var buckets []*bucket
 	replaced := x.axis.KeyChanges(change.before, change.after, func(entry tree.Path, from, to []uint64, large bool) {
-		gone := removals.of(entry)
-		if gone != nil {
-			touched = x.reportToFormer(change, entry, gone, touched)
-		}
-		for _, key := range from {
-			lost := lacks(to, key)
-			if !lost && !large {
-				continue
-			}
-			one := newDeparture(change.Revision, entry, key)
-			if lost && len(to) > 0 {
-				one.mover = hashEntry(entry)
-			}
-			x.departures.add(one, x.departureLimit())
-		}
-		buckets = x.record(buckets[:0], entry, from, to)
-		for _, b := range buckets {
-			touched = b.report(change, gone, touched)
-		}
+		touched = x.examineEntry(change, changedEntry{path: entry, from: from, to: to, large: large}, removals.of(entry), touched)
 	})
 	if replaced {
 		x.replaced, touched = true, x.all().report(change, removals.above(x.path), touched)
@@ -201,6 +201,29 @@ func (x *router) examine(change routedChange, touched []*watchedQuery) []*watche
 	if replaced || change.Opaque {
 		x.departures.restart(change.Revision)
 		x.departures.floor = change.Revision
+	}
+	return touched
+}
+
+// examineEntry is examine for one entry that change has written. gone has the automatic deletions that concern the entry.
+func (x *router) examineEntry(change routedChange, entry changedEntry, gone []*removal, touched []*watchedQuery) []*watchedQuery {
+	if gone != nil {
+		touched = x.reportToFormer(change, entry.path, gone, touched)
+	}
+	for _, key := range entry.from {
+		lost := lacks(entry.to, key)
+		if !lost && !entry.large {
+			continue
+		}
+		one := newDeparture(change.Revision, entry.path, key)
+		if lost && len(entry.to) > 0 {
+			one.mover = hashEntry(entry.path)
+		}
+		x.departures.add(one, x.departureLimit())
+	}
+	x.recorded = x.record(x.recorded[:0], entry.path, entry.from, entry.to)
+	for _, b := range x.recorded {
+		touched = b.report(change, gone, touched)
 	}
 	return touched
 }
@@ -229,7 +252,7 @@ func (b *bucket) report(change routedChange, removals []*removal, touched []*wat
 			if q.touched == 0 {
 				q.first = [2]*tree.Tree{change.before, change.after}
 			}
-			touched, q.removals = q.touch(change.Change, touched), append(q.removals, removals...)
+			touched, q.removals = q.touch(*change.Change, touched), append(q.removals, removals...)
 		}
 	}
 	return touched

@@ -51,7 +51,7 @@ func TestRoutesShareNoDeletionsWhenTheCollectionGoesWithItsLastEntry(t *testing.
 	q := h.crowd(n, `sessions[n = %d]`, Options{})[n-1].query
 	before := h.Applied.Tree()
 	h.Operate(fsm.Operation{Kind: fsm.OpDelete, Path: owner})
-	q.route.router.examine(routedChange{Change: h.Machine.State().Changes[0], before: before, after: h.Applied.Tree()}, nil)
+	q.route.router.examine(routedChange{Change: &h.Machine.State().Changes[0], before: before, after: h.Applied.Tree()}, nil)
 	given := make(map[string]bool)
 	for _, one := range q.removals {
 		given[one.gone.Path.String()] = true

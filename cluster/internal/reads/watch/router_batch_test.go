@@ -1,0 +1,95 @@
+package watch
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"example.com/gstate/fsm"
+	"example.com/gstate/tree"
+)
+
+// randomUserOperation changes one of the first n users, or rarely something that examineBatch must leave alone.
+func randomUserOperation(random *rand.Rand, n int) fsm.Operation {
+	i, number := random.IntN(n), tree.IntValue(int64(random.IntN(20)))
+	switch kind := random.IntN(40); {
+	case kind == 0:
+		return fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"users"}, Value: tree.ObjectValue(map[string]tree.Value{
+			user(i)[1]: tree.ObjectValue(map[string]tree.Value{"score": number}),
+		})}
+	case kind < 4:
+		return fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"other"}, Value: number}
+	case kind < 16:
+		return fsm.Operation{Kind: fsm.OpDelete, Path: user(i)}
+	case kind < 22:
+		return fsm.Operation{Kind: fsm.OpSet, Path: user(i, "name"), Value: number}
+	case kind < 28:
+		return fsm.Operation{Kind: fsm.OpSet, Path: user(i, "sub", "score"), Value: number}
+	}
+	return fsm.Operation{Kind: fsm.OpSet, Path: user(i, "score"), Value: number}
+}
+
+// routedBatches applies random batches to a collection of n users, and describes what a crowd learns of each.
+func routedBatches(t *testing.T, format string, n int, redone bool) (trace []string) {
+	h, random := newFixture(t), rand.New(rand.NewPCG(uint64(n), 1))
+	h.addUsers(0, n)
+	crowd := h.crowd(20, format, Options{Every: true})
+	x := crowd[19].route.router
+	if x.typed = redone; !x.examinesEachChange() {
+		t.Fatalf("%s: the router does not examine each change", format)
+	}
+	for range 150 {
+		since := h.Applied.Tree().Revision()
+		var commands [][]byte
+		for range 2 + random.IntN(3) {
+			operations := []fsm.Operation{randomUserOperation(random, n)}
+			if random.IntN(4) == 0 {
+				operations = append(operations, randomUserOperation(random, n))
+			}
+			commands = append(commands, h.Command(operations...))
+		}
+		h.Entry(commands...)
+		for i, s := range crowd {
+			result, _, update, err := h.registry.Take(s)
+			value, exists := result.Load().Value()
+			trace = append(trace, fmt.Sprintln("after", since, "watch", i, value, exists, update.woken, update.Sole, update.UnchangedUntil, update.Causes, err))
+		}
+		list := slices.DeleteFunc(slices.Clone(x.departures.list), func(d departure) bool { return d.revision <= since })
+		for _, d := range list {
+			trace = append(trace, fmt.Sprintln("departure", d.revision, d.entry, d.mover))
+		}
+		trace = append(trace, fmt.Sprintln("departures after", x.departures.after))
+	}
+	return trace
+}
+
+func TestBatchThatIsNotRedoneGivesTheSameUpdates(t *testing.T) {
+	for _, format := range []string{`users[score = %d]`, `users[score = %d or name = 7]`, `users[score = %d match *.sub]`, `.[score = %d match users.*]`} {
+		for _, users := range []int{2, 3, 8, 40} {
+			got, want := routedBatches(t, format, users, false), routedBatches(t, format, users, true)
+			for i := range min(len(got), len(want)) {
+				if got[i] != want[i] {
+					t.Fatalf("%s of %d users: got %swant %s", format, users, got[i], want[i])
+				}
+			}
+		}
+	}
+}
+
+func TestBatchOfWritesToDifferentEntriesIsNotRedone(t *testing.T) {
+	allocations := func(redone bool) uint64 {
+		h := newFixture(t)
+		h.addUsers(0, 5000)
+		h.crowd(20, `users[score = %d]`, Options{})[0].route.router.typed = redone
+		var commands [][]byte
+		for i := range 40 {
+			commands = append(commands, h.Command(fsm.Operation{Kind: fsm.OpSet, Path: user(100+100*i, "name"), Value: tree.IntValue(1)}))
+		}
+		h.Entry(commands...)
+		return h.allocationsOfPass()
+	}
+	if got, redone := allocations(false), allocations(true); got > redone*3/4 {
+		t.Errorf("the pass allocates %d objects, and %d if the writes are redone", got, redone)
+	}
+}
