@@ -35,6 +35,8 @@ type watchLoop struct {
 	unreported watch.Causes
 	// whole is the current subtree while a narrowed subscriber handles an update. Its events describe that subtree.
 	whole *tree.Result
+	// idle fires when a progress event is due. It is nil until await first needs it.
+	idle *time.Timer
 }
 
 // run yields events until the watch ends. It returns errStopped if the consumer stops it.
@@ -123,12 +125,16 @@ func (w *watchLoop) await(ctx context.Context) (due bool, err error) {
 		<-w.subscriber.Wake
 		return false, w.ended(ctx)
 	}
-	idle := time.NewTimer(time.Until(w.lastSentAt.Add(w.options.progress)))
-	defer idle.Stop()
+	if left := time.Until(w.lastSentAt.Add(w.options.progress)); w.idle == nil {
+		w.idle = time.NewTimer(left)
+	} else {
+		w.idle.Reset(left)
+	}
+	defer w.idle.Stop()
 	select {
 	case <-w.subscriber.Wake:
 		return false, w.ended(ctx)
-	case <-idle.C:
+	case <-w.idle.C:
 		return true, nil
 	}
 }

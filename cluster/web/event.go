@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"math"
 
@@ -19,8 +18,30 @@ func frameOf(fields string, data any) content {
 
 func eventField(name string) string { return "event: " + name + "\n" }
 
-// idField returns the SSE id field, which holds the revision that a client can resume from.
-func idField(revision uint64) string { return fmt.Sprintf("id: %d\n", revision) }
+// markFrame returns an event without a result, whose data is an api.Mark.
+func markFrame(name string, revision uint64, synced bool, expired []api.Expiry) content {
+	return func(j *jsonWriter) {
+		beginData(j.text("event: ").text(name).text("\n"), revision)
+		if synced {
+			j.text(`,"synced":true`)
+		}
+		writeExpired(j, expired)
+		j.text("}\n\n")
+	}
+}
+
+// beginData writes the SSE id field, which holds the revision that a client can resume from, and the
+// beginning of the data field.
+func beginData(j *jsonWriter, revision uint64) {
+	j.text("id: ").number(revision).text("\ndata: {\"revision\":").number(revision)
+}
+
+// writeExpired writes the field "expelled", unless the list is empty.
+func writeExpired(j *jsonWriter, expired []api.Expiry) {
+	if len(expired) > 0 {
+		writeList(j.text(`,"expelled":`), expired, func(gone api.Expiry) { j.small(gone) })
+	}
+}
 
 type eventEncoder struct {
 	// resumed reports that the client already has the result at the revision it resumes from.
@@ -47,9 +68,9 @@ func (t *eventEncoder) frame(e cluster.Event) content {
 	t.existed, t.value, t.held = e.Exists, e.Value, 0
 	switch {
 	case e.Progress:
-		return frameOf(eventField(api.EventProgress)+idField(e.Revision), api.Mark{Revision: e.Revision, Expired: expiriesOf(e)})
+		return markFrame(api.EventProgress, e.Revision, false, expiriesOf(e))
 	case t.resumed && isOnlySynced(e):
-		return frameOf(eventField(api.EventSynced)+idField(e.Revision), api.Mark{Revision: e.Revision, Synced: true, Expired: expiriesOf(e)})
+		return markFrame(api.EventSynced, e.Revision, true, expiriesOf(e))
 	case t.onlyChildren:
 		children := childChangesOf(e, t.path)
 		t.held = children.memory()
@@ -78,7 +99,7 @@ func (t *eventEncoder) frame(e cluster.Event) content {
 // writes the field "result", "patch" or "children", and is nil for none.
 func eventFrame(e cluster.Event, result content, changes []tree.Delta) content {
 	return func(j *jsonWriter) {
-		j.text(idField(e.Revision)).text(`data: {"revision":`).number(e.Revision)
+		beginData(j, e.Revision)
 		if result != nil {
 			result(j)
 		}
@@ -93,11 +114,10 @@ func eventFrame(e cluster.Event, result content, changes []tree.Delta) content {
 			j.text(`,"rolled_back":true`)
 		}
 		if reasons := e.Reasons.List(); len(reasons) > 0 {
-			j.text(`,"reasons":`).small(reasons)
+			j.text(`,"reasons":`)
+			writeList(j, reasons, func(reason string) { j.quoted(reason) })
 		}
-		if len(e.Expelled) > 0 {
-			writeList(j.text(`,"expelled":`), expiriesOf(e), func(gone api.Expiry) { j.small(gone) })
-		}
+		writeExpired(j, expiriesOf(e))
 		if len(changes) > 0 {
 			writeList(j.text(`,"changes":`), changes, func(d tree.Delta) { writeChange(j, d) })
 		}

@@ -123,6 +123,8 @@ func (s *stream) end(err error) error {
 	return nil
 }
 
+var keepAliveComment = []byte(": keep-alive\n\n")
+
 // keepAlive writes an SSE comment, which clients ignore, unless an event is being written.
 func (s *stream) keepAlive() error {
 	select {
@@ -131,30 +133,37 @@ func (s *stream) keepAlive() error {
 		if err := s.authorize(); err != nil {
 			return err
 		}
-		return s.write([]byte(": keep-alive\n\n"), s.cfg.EventTimeout)
+		return s.write(keepAliveComment, s.cfg.EventTimeout)
 	default:
 		return nil
 	}
 }
 
 func (s *stream) send(ctx context.Context, frame content) error {
-	small := measure{ctx: ctx, limit: bufferBytes, keep: bufferBytes}
-	err := frame.writeTo(&small)
+	small := frameBuffers.Get().(*frameBuffer)
+	err := small.fill(ctx, frame)
 	if errors.Is(err, errTooLong) {
-		job := account.JobOf(ctx)
-		if err := job.Reserve(ctx, account.Queries, streamingBytes); err != nil {
-			return err
-		}
-		defer job.Release(account.Queries, streamingBytes)
+		small.release()
+		return s.sendLarge(ctx, frame)
+	}
+	defer small.release()
+	if err != nil {
+		return err
 	}
 	s.turn <- struct{}{}
 	defer s.turn.release()
-	switch {
-	case err == nil:
-		return s.write(small.kept, s.cfg.EventTimeout)
-	case !errors.Is(err, errTooLong):
+	return s.write(small.text.kept, s.cfg.EventTimeout)
+}
+
+// sendLarge sends a frame of more than bufferBytes.
+func (s *stream) sendLarge(ctx context.Context, frame content) error {
+	job := account.JobOf(ctx)
+	if err := job.Reserve(ctx, account.Queries, streamingBytes); err != nil {
 		return err
 	}
+	defer job.Release(account.Queries, streamingBytes)
+	s.turn <- struct{}{}
+	defer s.turn.release()
 	pieces := &largeFrame{stream: s, ctx: ctx, timeLeft: s.cfg.EventTimeout}
 	if err := pieces.resume(); err != nil {
 		return err

@@ -186,7 +186,10 @@ func (p *position) advance(e event) bool {
 	if p.since != nil && (e.Revision < *p.since || e.Revision == *p.since && (!e.Reset || p.every)) {
 		return false
 	}
-	p.since, p.time = &e.Revision, e.time
+	if p.since == nil {
+		p.since = new(uint64)
+	}
+	*p.since, p.time = e.Revision, e.time
 	omitted := e.Exists && e.Result == nil // as with OnlyChildren
 	same := !omitted && p.last != nil && e.Exists == p.last.Exists && bytes.Equal(e.Result, p.last.Result)
 	if e.mark || same && !(p.every && e.Reset) {
@@ -225,13 +228,23 @@ func readEvents(r io.Reader) iter.Seq2[event, error] {
 			if !known {
 				continue
 			}
-			e := event{mark: mark, time: sent.time}
-			e.Exists = true // a node may omit it
-			if err := unmarshal(sent.data, &e.Event); !yield(e, err) || err != nil {
+			decoded, err := decodeEvent(sent.data)
+			if !yield(event{Event: decoded, mark: mark, time: sent.time}, err) || err != nil {
 				return
 			}
 		}
 	}
+}
+
+// decodeEvent decodes the data of an event. Most events of an idle watch have only a revision, and need no decoder.
+func decodeEvent(data []byte) (api.Event, error) {
+	text, closed := bytes.CutSuffix(data, []byte("}"))
+	if rest, revision, ok := cutNumber(text, `{"revision":`); closed && ok && len(rest) == 0 {
+		return api.Event{Revision: revision, Exists: true}, nil
+	}
+	e := api.Event{Exists: true} // a node may omit it
+	err := unmarshal(data, &e)
+	return e, err
 }
 
 // frame is an undecoded server-sent event.
@@ -271,12 +284,16 @@ func readFrames(r io.Reader) iter.Seq2[frame, error] {
 	}
 }
 
-// readLine returns the next line without its terminator. A line longer than limit is an error.
+// readLine returns the next line without its terminator, which is valid until the next read of r. A line longer than limit is an error.
 func readLine(r *bufio.Reader, limit int) ([]byte, error) {
 	var line []byte
 	for {
 		part, err := r.ReadSlice('\n')
-		line = append(line, part...)
+		if line == nil && err == nil {
+			line = part
+		} else {
+			line = append(line, part...)
+		}
 		switch {
 		case len(line) > limit:
 			return nil, fmt.Errorf("%w: an event has more than %d bytes", ErrTooLarge, maxResponseBytes)
