@@ -73,8 +73,10 @@ func (w *watchLoop) run(ctx context.Context) error {
 			return err
 		}
 		before := w.lastSentAt
-		if err := w.poll(ctx); err != nil {
-			return err
+		if !due || !w.skipUnchanged() {
+			if err := w.poll(ctx); err != nil {
+				return err
+			}
 		}
 		if due && w.lastSentAt == before {
 			if err := w.emit(Event{Progress: true}, w.result, w.revision); err != nil {
@@ -148,6 +150,17 @@ func (w *watchLoop) ended(ctx context.Context) error {
 		return context.Cause(running)
 	}
 	return nil
+}
+
+// skipUnchanged is a cheaper poll for an idle watch. It returns false if poll is needed, as it is for
+// the whole subtree in each event of a narrowed subscriber.
+func (w *watchLoop) skipUnchanged() bool {
+	revision, unchanged := w.node.watches.UnchangedUntil(w.subscriber)
+	if !unchanged || w.options.entries != nil {
+		return false
+	}
+	w.revision = max(w.revision, revision)
+	return true
 }
 
 // poll yields the changes since the last call.

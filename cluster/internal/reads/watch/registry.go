@@ -34,6 +34,8 @@ type Registry struct {
 	stop    context.CancelCauseFunc
 	// indexes is a registry of its own for the indexes, so that a search never waits for the watches. Its own field is nil.
 	indexes *Registry
+	// settled is a revision up to which all subscribers have been notified.
+	settled atomic.Uint64
 
 	mu struct {
 		sync.Mutex
@@ -217,6 +219,7 @@ func (r *Registry) advanceLocked() *tree.Tree {
 		touched = slices.Collect(maps.Values(r.mu.queries))
 	}
 	r.update(touched, segments, old, since)
+	r.settled.Store(state.Tree.Revision())
 	return state.Tree
 }
 

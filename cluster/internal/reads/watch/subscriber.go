@@ -3,6 +3,7 @@ package watch
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
@@ -19,6 +20,8 @@ type Subscriber struct {
 	// Wake receives a value when an update is pending or the watch ends.
 	Wake    chan struct{}
 	pending Update
+	// notified reports that Take may have news. It is set before the registry's settled revision passes the cause.
+	notified atomic.Bool
 	// taken is the result that Take has last returned, which the consumer holds too. It is nil with Options.Every.
 	taken *LastResult
 	// expelled bounds the automatic deletions that are pending, or taken and not yet reported.
@@ -84,6 +87,7 @@ func (c *Causes) Add(more Causes) {
 // notify adds the causes of the changes after the revision of since to the pending update. It wakes
 // the subscriber if the result has changed or wake is set. old and new are the trees around the pass.
 func (s *Subscriber) notify(causes Causes, changed, wake bool, since *applied.Hold, old, new *tree.Tree) {
+	s.notified.Store(true)
 	s.pending.Sole, s.pending.After = 0, nil
 	if !changed {
 		causes.Reasons = 0 // these changes did not affect the result
@@ -126,7 +130,32 @@ func (r *Registry) Reported(s *Subscriber) {
 }
 
 // WakeUp wakes the subscriber. It does not block.
-func (s *Subscriber) WakeUp() { lifecycle.Wake(s.Wake) }
+func (s *Subscriber) WakeUp() {
+	s.notified.Store(true)
+	lifecycle.Wake(s.Wake)
+}
+
+// UnchangedUntil returns the revision of the registry's last complete pass, if nothing has concerned s since it last
+// called Take. That is the current revision, unless the registry is busy. It can then be lower than the one that Take has returned.
+//
+// It never waits for the mutex. Thousands of idle watches call it for their progress events, and on a busy
+// machine a queue of them at the mutex would delay the watches that have a change.
+func (r *Registry) UnchangedUntil(s *Subscriber) (revision uint64, unchanged bool) {
+	r.tryAdvance()
+	revision = r.settled.Load() // first, so that notified covers it
+	return revision, !s.notified.Load()
+}
+
+// tryAdvance updates all results to the current state, unless another goroutine holds the mutex.
+func (r *Registry) tryAdvance() {
+	if !r.mu.TryLock() {
+		return
+	}
+	defer r.mu.Unlock()
+	if !r.idle() {
+		r.advanceLocked()
+	}
+}
 
 // Take returns the subscriber's current result and the tree that it reflects, and removes and
 // returns the pending update. It fails once a Watch has ended for lack of memory.
@@ -139,6 +168,7 @@ func (r *Registry) Take(s *Subscriber) (*LastResult, *tree.Tree, Update, error) 
 	if err := s.query.err; err != nil {
 		return nil, nil, Update{}, err
 	}
+	s.notified.Store(false)
 	taken := s.pending
 	taken.to = s.query.slice
 	s.Replayed()
