@@ -40,9 +40,6 @@ func examineBatch(changes []routedChange, before, after *tree.Tree, touched []*w
 			writers[write.Path[depth]] = i
 		}
 	}
-	if collection.Len() <= len(writers) { // the collection may be missing between two changes
-		return touched, false
-	}
 	entries, attributed := make([]changedEntry, 0, len(writers)), true
 	replaced := x.axis.KeyChanges(before, after, func(entry tree.Path, from, to []uint64, large bool) {
 		writer, written := 0, false
