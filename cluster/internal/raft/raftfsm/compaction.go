@@ -12,7 +12,7 @@ import (
 func (s *Snapshotter) keepsLog(state fsm.State) bool {
 	entries, bytes := s.Thresholds.at(state, false)
 	limit := s.Thresholds.Compaction
-	if limit == 0 || s.DiskFull() || state.Bytes-s.bytes < bytes && !s.turnDueByBytes(state) {
+	if limit == 0 || s.DiskFull() || state.Bytes-s.bytes < bytes || s.isTurn(state) {
 		return false
 	}
 	if state.Index-s.compactedIndex >= entries || state.Bytes-s.compacted >= limit+state.Staged() {

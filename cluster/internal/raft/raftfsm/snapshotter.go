@@ -91,6 +91,7 @@ func (s *Snapshotter) Run(ctx context.Context) {
 			if s.due() {
 				s.Stores.WithSnapshotLock(s.take)
 			}
+		case <-s.awaitOrigin():
 		case <-ctx.Done():
 			return
 		}
@@ -155,7 +156,7 @@ func (s *Snapshotter) take() {
 	s.index = max(state.Index, s.Stores.SnapshotIndex()) // the snapshot can be newer than state, and must not count as installed
 	s.bytes, s.at, s.peak = state.Bytes, began, state.Memory()
 	s.keptLog.Store(keepLog)
-	s.countAsTurn(state)
+	s.stagger.pending = s.stagger.pending && !s.isTurn(state)
 	if !keepLog {
 		s.compacted, s.compactedIndex = state.Bytes, s.index
 	}

@@ -42,12 +42,23 @@ type stagger struct {
 	last point
 }
 
-// progress returns the part of a snapshot interval that has passed since a point, and the same by bytes alone.
-func (s *Snapshotter) progress(since point, state fsm.State) (part, byBytes float64) {
+// progress returns the part of a snapshot interval that has passed since a point.
+func (s *Snapshotter) progress(since point, state fsm.State) float64 {
 	entries, bytes := s.Thresholds.at(state, false)
-	byBytes = (float64(state.Bytes) - float64(since.bytes) - float64(state.Staged())) / float64(bytes)
+	byBytes := (float64(state.Bytes) - float64(since.bytes) - float64(state.Staged())) / float64(bytes)
 	byEntries := (float64(state.Index) - float64(since.index)) / float64(entries)
-	return max(byEntries, byBytes, float64(time.Since(since.at))/float64(s.SnapshotAge)), byBytes
+	return max(byEntries, byBytes, float64(time.Since(since.at))/float64(s.SnapshotAge))
+}
+
+// awaitOrigin sets the first origin if it can, and otherwise returns a channel that says when to try again. The
+// next check would be too late, because a service may load its data as soon as it is ready.
+func (s *Snapshotter) awaitOrigin() <-chan struct{} {
+	if s.Place == nil || !s.stagger.last.at.IsZero() {
+		return nil
+	}
+	state, changed, _ := s.Applied.Observe()
+	s.trackOrigin(state)
+	return changed
 }
 
 // trackOrigin sets the origin once the member has caught up, and again if a whole interval has passed in one
@@ -57,42 +68,27 @@ func (s *Snapshotter) trackOrigin(state fsm.State) {
 		return
 	}
 	now := point{state.Index, state.Bytes, time.Now()}
-	if step, _ := s.progress(s.stagger.last, state); step >= 1 || s.stagger.last.at.IsZero() {
+	if s.stagger.last.at.IsZero() || s.progress(s.stagger.last, state) >= 1 {
 		s.stagger.origin, s.stagger.pending = now, true
 	}
 	s.stagger.last = now
 }
 
-// untilTurn returns how far the member's turn is, in units of the distance between two members' turns, and the same
-// by bytes alone. Both are 1 if no turn is pending.
-func (s *Snapshotter) untilTurn(state fsm.State) (distance, byBytes float64) {
+// untilTurn returns how far the member's turn is, in units of the distance between two members' turns.
+// It returns 1 if no turn is pending.
+func (s *Snapshotter) untilTurn(state fsm.State) float64 {
 	if !s.stagger.pending {
-		return 1, 1
+		return 1
 	}
 	place := s.Place()
 	if place.Members < 2 {
-		return 1, 1
+		return 1
 	}
-	part, partByBytes := s.progress(s.stagger.origin, state)
-	turn, members := float64(place.Index+1), float64(place.Members)
-	return turn - part*members, turn - partByBytes*members
+	return float64(place.Index+1) - s.progress(s.stagger.origin, state)*float64(place.Members)
 }
 
 // turnDue reports whether the member's turn has come. A full disk has no space for an additional snapshot.
-func (s *Snapshotter) turnDue(state fsm.State) bool {
-	distance, _ := s.untilTurn(state)
-	return distance <= 0 && !s.DiskFull()
-}
+func (s *Snapshotter) turnDue(state fsm.State) bool { return s.untilTurn(state) <= 0 && !s.DiskFull() }
 
-// turnDueByBytes reports whether the bytes logged have brought the member's turn.
-func (s *Snapshotter) turnDueByBytes(state fsm.State) bool {
-	_, distance := s.untilTurn(state)
-	return distance <= 0
-}
-
-// countAsTurn lets a snapshot of state serve as the member's turn, unless it was nearer to the turn before.
-func (s *Snapshotter) countAsTurn(state fsm.State) {
-	if distance, _ := s.untilTurn(state); distance < 0.5 {
-		s.stagger.pending = false
-	}
-}
+// isTurn reports whether a snapshot of state serves as the member's turn, which it does unless it is nearer to the turn before.
+func (s *Snapshotter) isTurn(state fsm.State) bool { return s.untilTurn(state) < 0.5 }

@@ -35,7 +35,7 @@ type instantRaft struct{ fakeRaft }
 func (r *instantRaft) Snapshot() raft.SnapshotFuture { r.fakeRaft.Snapshot(); return r }
 func (*instantRaft) Error() error                    { return nil }
 
-// The thresholds are 300 entries, 3,000 bytes and 60 s. The first check, at 1 s, sets the origin.
+// The thresholds are 300 entries, 3,000 bytes and 60 s. The origin is the state of the first second.
 func TestMembersTakeSnapshotsInTurn(t *testing.T) {
 	steady := func(entries, bytes uint64) func(uint64) (uint64, uint64) {
 		return func(second uint64) (uint64, uint64) { return entries * second, bytes * second }
@@ -47,11 +47,12 @@ func TestMembersTakeSnapshotsInTurn(t *testing.T) {
 		full    bool
 		readyAt uint64
 		want    [][]int // the seconds of each member's snapshots
-		keepLog bool    // whether the first snapshot keeps the log
 	}{
 		{name: "entries", log: steady(10, 1), want: [][]int{{11, 41, 71}, {21, 51, 81}, {30, 60, 90}}},
-		{name: "bytes", log: steady(1, 100), want: [][]int{{11, 41, 71}, {21, 51, 81}, {30, 60, 90}}, keepLog: true},
+		{name: "bytes", log: steady(1, 100), want: [][]int{{11, 41, 71}, {21, 51, 81}, {30, 60, 90}}},
 		{name: "age", log: steady(1, 1), want: [][]int{{21, 81}, {41}, {60}}},
+		{name: "bytes, then entries", log: func(s uint64) (uint64, uint64) { return 10 * s, 250 * min(s, 14) },
+			want: [][]int{{5, 35, 65, 95}, {9, 39, 69, 99}, {12, 42, 72}}},
 		{name: "alone", log: steady(10, 1), want: [][]int{{30, 60, 90}}},
 		{name: "full disk", log: steady(10, 1), full: true, want: [][]int{{30, 60, 90}, {30, 60, 90}, {30, 60, 90}}},
 		{name: "an interval each second", log: func(s uint64) (uint64, uint64) { return 300 * min(s, 3), 0 }, want: [][]int{{1, 2, 3}, {1, 2, 3}}},
@@ -93,8 +94,8 @@ func TestMembersTakeSnapshotsInTurn(t *testing.T) {
 				if !slices.Equal(r.at, want) {
 					t.Fatalf("%s: member %d takes snapshots at %v s, want %v", c.name, index, r.at, want)
 				}
-				if kept := trailing[0] == math.MaxUint64; kept != c.keepLog {
-					t.Errorf("%s: the first snapshot of member %d keeps the log: %v", c.name, index, kept)
+				if trailing[0] == math.MaxUint64 {
+					t.Errorf("%s: the first snapshot of member %d keeps the log", c.name, index)
 				}
 			})
 		}

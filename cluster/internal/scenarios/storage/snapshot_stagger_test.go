@@ -16,7 +16,6 @@ import (
 func snapshotWrites(t *testing.T, v *testcluster.Virtual, budget, writes int) map[string][]int {
 	t.Helper()
 	value, taken := make([]byte, budget/16/18), map[string][]int{}
-	time.Sleep(2 * time.Second)
 	for i := 1; i <= writes; i++ {
 		before := map[string]uint64{}
 		for id, node := range v.Nodes {
@@ -45,6 +44,7 @@ func TestMembersStaggerTheirSnapshots(t *testing.T) {
 	}
 	tune := func(cfg *cluster.Config) { cfg.MemoryBudget, cfg.NoHistory = budget, true }
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
+		v.Converged()
 		expect(t, "after the first start", snapshotWrites(t, v, budget, 26), map[string][]int{"a": {6, 24}, "b": {12}, "c": {18}})
 		for _, id := range []string{"a", "b", "c"} {
 			v.Kill(id)
