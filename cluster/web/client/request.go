@@ -37,7 +37,7 @@ type request struct {
 	method, path string
 	// keys is the path of the item for itemRoute, or a member's ID that a proxy could turn into another.
 	keys tree.Path
-	// query holds the URL parameters other than the timeout. It and header may be nil.
+	// query holds the URL parameters. Each attempt overrides the timeout among them. It and header may be nil.
 	query  url.Values
 	header http.Header
 	// accept, if not empty, is the Accept header.
@@ -147,13 +147,10 @@ func (c *Client) openOnce(ctx context.Context, base string, r request, budget ti
 
 // url returns the URL of r at base, for a node that may take up to budget.
 func (r request) url(base string, budget time.Duration) string {
-	query, separator := r.query.Encode(), "&"
-	if query == "" {
-		separator = ""
-	}
-	// Nodes reject zero. A whole number of milliseconds needs no escapes.
-	timeout := max(budget, time.Millisecond).Round(time.Millisecond)
-	return base + r.path + "?" + query + separator + "timeout=" + timeout.String()
+	query := url.Values{}
+	maps.Copy(query, r.query)
+	query.Set("timeout", max(budget, time.Millisecond).Round(time.Millisecond).String()) // nodes reject zero
+	return base + r.path + "?" + query.Encode()
 }
 
 // send sends r and waits for the response headers. The error is a *dialError if no part
