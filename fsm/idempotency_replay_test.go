@@ -87,7 +87,9 @@ func TestKeysReplayAsInTheRelease(t *testing.T) {
 			for i, log := range newKeyedPlan(t, seed, 1500).logs(level) {
 				sum.Write(AppendAnswers(nil, applied(t, m, log)))
 				if i%50 == 0 {
-					sum.Write(fmt.Append(persist(t, m), m.State().Lives.Digest(), m.State().KeyMemory()))
+					snapshot := persist(t, m)
+					sum.Write(fmt.Append(snapshot, m.State().Lives.Digest(), m.State().KeyMemory()))
+					m = restored(t, snapshot) // the release's snapshots must pass indexStoredKeys
 				}
 			}
 		}
