@@ -79,7 +79,12 @@ func TestLargestBlockFitsItsTotals(t *testing.T) {
 	saved := savedUnits(limits.items * (itemMemory - packedItemMemory) / savedUnit)
 	want := totals{bytes: limits.bytes, count: int32(limits.items), saved: savedMemory{saved.bytes(), saved, saved - 1}}
 	if got := totalsOfWord(want.word()); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+		t.Errorf("in a block: got %+v, want %+v", got, want)
+	}
+	c := noChildren(0, false)
+	c.add(totals{}, want)
+	if got := c.totals(); got != want {
+		t.Errorf("in a record: got %+v, want %+v", got, want)
 	}
 }
 

@@ -18,12 +18,14 @@ import "unsafe"
 // These invariants keep that safe:
 //
 //   - Only this file reads ref, or writes ref, stored and packedSize. It changes the three together, and
-//     converts ref only to the type that it was converted from. packedSize is 0 unless the children are packed.
+//     dereferences ref only as the type that it was converted from. packedSize is 0 unless the children are
+//     packed, so block returns no bytes for any other ref.
 //   - ref is always an ordinary pointer, which the garbage collector follows. No number is stored in it, no
 //     pointer is stored in a number, and there is no pointer arithmetic. A block is never empty, so its
 //     address is not the end of an allocation. The pointer of an empty Value may be nil, and is never dereferenced.
 //   - The contents of a leaf are replaced as a whole, because newest is the length of its data. Code that
-//     modifies children must first make sure that the record is not a leaf.
+//     modifies children must first make sure that the record is not a leaf. For reading, a leaf has no
+//     children and zero totals.
 //   - An assignment shares the pagedChildren. Use clone for a copy that will be modified.
 type contents struct {
 	ref        unsafe.Pointer
