@@ -40,6 +40,8 @@ type stagger struct {
 	pending bool
 	// last is the last check that found new entries. It is zero until the member has caught up.
 	last point
+	// alone says that there was no other member at last.
+	alone bool
 }
 
 // progress returns the part of a snapshot interval that has passed since a point.
@@ -62,16 +64,17 @@ func (s *Snapshotter) awaitOrigin() <-chan struct{} {
 }
 
 // trackOrigin sets the origin once the member has caught up, and again if a whole interval has passed in one
-// step. All members then take a snapshot at once, whatever their phases were.
+// step. All members then take a snapshot at once, whatever their phases were. While the member is alone, the origin
+// follows the log. Its turn would otherwise be overdue when another member joins.
 func (s *Snapshotter) trackOrigin(state fsm.State) {
 	if s.Place == nil || s.Applied.IsBehind() || state.Index == s.stagger.last.index {
 		return
 	}
-	now := point{state.Index, state.Bytes, time.Now()}
-	if s.stagger.last.at.IsZero() || s.progress(s.stagger.last, state) >= 1 {
-		s.stagger.origin, s.stagger.pending = now, true
+	now, alone := point{state.Index, state.Bytes, time.Now()}, s.Place().Members < 2
+	if s.stagger.last.at.IsZero() || alone || s.stagger.alone || s.progress(s.stagger.last, state) >= 1 {
+		s.stagger.origin, s.stagger.pending = now, !alone
 	}
-	s.stagger.last = now
+	s.stagger.last, s.stagger.alone = now, alone
 }
 
 // untilTurn returns how far the member's turn is, in units of the distance between two members' turns.
@@ -81,9 +84,6 @@ func (s *Snapshotter) untilTurn(state fsm.State) float64 {
 		return 1
 	}
 	place := s.Place()
-	if place.Members < 2 {
-		return 1
-	}
 	return float64(place.Index+1) - s.progress(s.stagger.origin, state)*float64(place.Members)
 }
 

@@ -46,7 +46,9 @@ func TestMembersTakeSnapshotsInTurn(t *testing.T) {
 		log     func(second uint64) (entries, bytes uint64)
 		full    bool
 		readyAt uint64
-		want    [][]int // the seconds of each member's snapshots
+		// joinAt is the second until which the member is alone.
+		joinAt float64
+		want   [][]int // the seconds of each member's snapshots
 	}{
 		{name: "entries", log: steady(10, 1), want: [][]int{{11, 41, 71}, {21, 51, 81}, {30, 60, 90}}},
 		{name: "bytes", log: steady(1, 100), want: [][]int{{11, 41, 71}, {21, 51, 81}, {30, 60, 90}}},
@@ -54,6 +56,7 @@ func TestMembersTakeSnapshotsInTurn(t *testing.T) {
 		{name: "bytes, then entries", log: func(s uint64) (uint64, uint64) { return 10 * s, 250 * min(s, 14) },
 			want: [][]int{{5, 35, 65, 95}, {9, 39, 69, 99}, {12, 42, 72}}},
 		{name: "alone", log: steady(10, 1), want: [][]int{{30, 60, 90}}},
+		{name: "a join does not cause a snapshot", log: steady(10, 1), joinAt: 33, want: [][]int{{30, 43, 73}, {30, 53, 83}, {30, 60, 90}}},
 		{name: "full disk", log: steady(10, 1), full: true, want: [][]int{{30, 60, 90}, {30, 60, 90}, {30, 60, 90}}},
 		{name: "an interval each second", log: func(s uint64) (uint64, uint64) { return 300 * min(s, 3), 0 }, want: [][]int{{1, 2, 3}, {1, 2, 3}}},
 		{name: "a replay does not count", log: steady(10, 1), readyAt: 25, want: [][]int{{30, 35, 65, 95}, {30, 45, 75}, {30, 55, 85}}},
@@ -77,7 +80,12 @@ func TestMembersTakeSnapshotsInTurn(t *testing.T) {
 					Thresholds:  raftfsm.Thresholds{Entries: raftfsm.Fixed(300), Bytes: raftfsm.Fixed(3000), Compaction: 12_000},
 					SnapshotAge: time.Minute, Raft: r, Applied: states, Log: hclog.NewNullLogger(),
 					Stores: storagetest.Open(t, storage.Options{}), CheckDisk: func() error { return nil }, DiskFull: func() bool { return c.full },
-					Place: func() raftfsm.Place { return raftfsm.Place{Index: index, Members: len(c.want)} },
+					Place: func() raftfsm.Place {
+						if time.Since(r.began).Seconds() < c.joinAt {
+							return raftfsm.Place{Members: 1}
+						}
+						return raftfsm.Place{Index: index, Members: len(c.want)}
+					},
 				}).Run(ctx)
 				time.Sleep(time.Second / 2)
 				for second := uint64(1); second < 100; second++ {
