@@ -20,7 +20,35 @@ func TestRoutedWatchesYieldTheEventsOfUnroutedOnes(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newRouteTrial(t, seed).run() })
 		})
+		t.Run(fmt.Sprint(seed, " untyped"), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRouteTrial(t, seed)
+				r.onlyUntyped = true
+				r.run()
+			})
+		})
 	}
+}
+
+func TestProgressOfARoutedTypedWatchHasTheWholeMap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRouteTrial(t, 0)
+		for i := range 40 {
+			r.Set(tree.Path{"all", fmt.Sprint("a", i), "agent"}, int64(i))
+		}
+		var next func() (MapEvent[any], error, bool)
+		for i := range 20 {
+			where := tree.Field("agent").Equals(i)
+			w := entryWatch[any]{node: r.node, entries: tree.ChildrenOf(tree.Path{"all"}), isMap: true, where: &where}
+			var stop func()
+			next, stop = iter.Pull2(w.run(t.Context(), pullOptions(false, nil)))
+			defer stop()
+			_, _, _ = next()
+		}
+		if e, err, _ := next(); err != nil || !e.Progress || e.value().Len() != 40 {
+			t.Errorf("got %v, progress %v and %v, want a progress event with 40 entries", err, e.Progress, e.value())
+		}
+	})
 }
 
 // routeTrial applies random batches to a collection, while twins of watches start, lag and resume.
@@ -30,7 +58,9 @@ type routeTrial struct {
 	t *testing.T
 	// nested puts the entries at all.*.apps.* instead of all.*.
 	nested, links bool
-	twins         []watchTwins
+	// onlyUntyped omits the typed watches, with which a router redoes every batch.
+	onlyUntyped bool
+	twins       []watchTwins
 }
 
 type watchTwins struct {
@@ -73,9 +103,12 @@ func (r *routeTrial) run() {
 	size, start := []int{5, 8, 16, 16}[r.IntN(4)], r.IntN(2)*30
 	for step := range start + 60 {
 		for i := 0; step == start && i < size; i++ {
-			crowd = append(crowd, r.untyped(fmt.Sprint("agent = ", 100+i), "]", false), r.typed(tree.Field("agent").Equals(100+i), false))
-			crowd[2*i].drain()
-			crowd[2*i+1].drain()
+			crowd = append(crowd, r.untyped(fmt.Sprint("agent = ", 100+i), "]", false))
+			crowd[len(crowd)-1].drain()
+			if !r.onlyUntyped {
+				crowd = append(crowd, r.typed(tree.Field("agent").Equals(100+i), false))
+				crowd[len(crowd)-1].drain()
+			}
 		}
 		for i := 0; step == start+20 && size < 8 && i < 12; i++ {
 			crowd = append(crowd, r.untyped(fmt.Sprint("agent = ", 200+i), "]", false))
@@ -113,7 +146,7 @@ func (r *routeTrial) addTwins() {
 		options = append(options, Since(since))
 	}
 	var twins watchTwins
-	if r.IntN(3) == 0 {
+	if r.IntN(3) == 0 && !r.onlyUntyped {
 		agent := tree.Field("agent")
 		where := []tree.Condition{agent.Equals(a), agent.In(a, b), agent.Missing(), tree.And(agent.Equals(a), tree.Field("n").Differs(1))}[r.IntN(4)]
 		twins = watchTwins{fmt.Sprint(where), r.typed(where, every, options...), r.typed(tree.Not(tree.Not(where)), every, options...)}

@@ -10,29 +10,42 @@ import (
 	"example.com/gstate/tree"
 )
 
-// randomUserOperation changes one of the first n users, or rarely something that examineBatch must leave alone.
-func randomUserOperation(random *rand.Rand, n int) fsm.Operation {
+// randomUserOperations changes one of the first n users, or sometimes does something that examineBatch must leave alone.
+func randomUserOperations(random *rand.Rand, n int) []fsm.Operation {
 	i, number := random.IntN(n), tree.IntValue(int64(random.IntN(20)))
-	switch kind := random.IntN(40); {
-	case kind == 0:
-		return fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"users"}, Value: tree.ObjectValue(map[string]tree.Value{
-			user(i)[1]: tree.ObjectValue(map[string]tree.Value{"score": number}),
-		})}
-	case kind < 4:
-		return fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"other"}, Value: number}
-	case kind < 16:
-		return fsm.Operation{Kind: fsm.OpDelete, Path: user(i)}
-	case kind < 22:
-		return fsm.Operation{Kind: fsm.OpSet, Path: user(i, "name"), Value: number}
-	case kind < 28:
-		return fsm.Operation{Kind: fsm.OpSet, Path: user(i, "sub", "score"), Value: number}
+	users, owner := tree.Path{"users"}, tree.Path{"owner"}
+	set := func(p tree.Path, v tree.Value) fsm.Operation {
+		return fsm.Operation{Kind: fsm.OpSet, Path: p, Value: v}
 	}
-	return fsm.Operation{Kind: fsm.OpSet, Path: user(i, "score"), Value: number}
+	remove := func(p tree.Path) fsm.Operation { return fsm.Operation{Kind: fsm.OpDelete, Path: p} }
+	object := func(key string, v tree.Value) tree.Value { return tree.ObjectValue(map[string]tree.Value{key: v}) }
+	switch kind := random.IntN(50); {
+	case kind == 0:
+		return []fsm.Operation{set(users, object(user(i)[1], object("score", number)))}
+	case kind == 1:
+		return []fsm.Operation{set(nil, object("users", object(user(i)[1], object("score", number))))}
+	case kind == 2:
+		return []fsm.Operation{set(user(i, "name"), number), {Kind: fsm.OpDeleteWhenEmpty, Path: users}}
+	case kind == 3:
+		return []fsm.Operation{remove(user(i)), set(user(i, "score"), tree.LinkValue(user(random.IntN(n), "name")))}
+	case kind < 7:
+		return []fsm.Operation{set(owner, number), remove(user(i)), set(user(i, "score"), number), {Kind: fsm.OpKeepWhile, Path: user(i), Keeper: owner}}
+	case kind < 10:
+		return []fsm.Operation{remove(owner)}
+	case kind < 22:
+		return []fsm.Operation{remove(user(i))}
+	case kind < 28:
+		return []fsm.Operation{set(user(i, "name"), number)}
+	case kind < 34:
+		return []fsm.Operation{set(user(i, "sub", "score"), number)}
+	}
+	return []fsm.Operation{set(user(i, "score"), number)}
 }
 
 // routedBatches applies random batches to a collection of n users, and describes what a crowd learns of each.
 func routedBatches(t *testing.T, format string, n int, redone bool) (trace []string) {
 	h, random := newFixture(t), rand.New(rand.NewPCG(uint64(n), 1))
+	h.Entry(fsm.EncodeRaise(fsm.KnownLevel))
 	h.addUsers(0, n)
 	crowd := h.crowd(20, format, Options{Every: true})
 	x := crowd[19].route.router
@@ -43,9 +56,9 @@ func routedBatches(t *testing.T, format string, n int, redone bool) (trace []str
 		since := h.Applied.Tree().Revision()
 		var commands [][]byte
 		for range 2 + random.IntN(3) {
-			operations := []fsm.Operation{randomUserOperation(random, n)}
+			operations := randomUserOperations(random, n)
 			if random.IntN(4) == 0 {
-				operations = append(operations, randomUserOperation(random, n))
+				operations = append(operations, randomUserOperations(random, n)...)
 			}
 			commands = append(commands, h.Command(operations...))
 		}
@@ -74,6 +87,24 @@ func TestBatchThatIsNotRedoneGivesTheSameUpdates(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// Removing an element changes the later ones too, although no write names them.
+func TestBatchOnAnArrayReportsEachChange(t *testing.T) {
+	h := newFixture(t)
+	h.Entry(fsm.EncodeRaise(fsm.KnownLevel))
+	var elements []tree.Value
+	for i := range int64(40) {
+		elements = append(elements, tree.ObjectValue(map[string]tree.Value{"score": tree.IntValue(i)}))
+	}
+	h.setValue(tree.Path{"users"}, tree.ArrayValue(elements...))
+	s := h.crowd(20, `users[score = %d]`, Options{Every: true})[19]
+	h.Entry(h.Command(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"users", "30", "score"}, Value: tree.IntValue(19)}),
+		h.Command(fsm.Operation{Kind: fsm.OpRemoveAt, Path: tree.Path{"users"}, Value: tree.IntValue(0)}),
+		h.Command(fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"users", "29", "score"}, Value: tree.IntValue(30)}))
+	if _, _, update, err := h.registry.Take(s); err != nil || !update.woken || update.Sole != 0 {
+		t.Errorf("woken %v for the sole change %d, %v; want several changes", update.woken, update.Sole, err)
 	}
 }
 

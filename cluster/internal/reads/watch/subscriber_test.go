@@ -1,6 +1,8 @@
 package watch
 
 import (
+	"runtime"
+	"sync"
 	"testing"
 
 	"example.com/gstate/cluster/internal/shared/errs"
@@ -31,5 +33,30 @@ func TestIdleSubscriberLearnsItsProgressWithoutTheMutex(t *testing.T) {
 		if revision, unchanged := h.registry.UnchangedUntil(crowd[i]); revision != passed+1 || unchanged != want {
 			t.Errorf("watch %d: unchanged %v until %d, want %v until %d", i, unchanged, revision, want, passed+1)
 		}
+	}
+}
+
+func TestProgressNeverPassesAChangeDuringAPass(t *testing.T) {
+	h := newFixture(t)
+	h.addUsers(0, 50)
+	crowd := h.crowd(200, `users[score != %d]`, Options{})
+	last := crowd[len(crowd)-1]
+	for round := range int64(10) {
+		h.value(last)
+		h.Set(user(30, "name"), round+1)
+		changed := h.Applied.Tree().Revision()
+		var pass sync.WaitGroup
+		h.registry.mu.Lock() // so that the pass is not this goroutine's
+		pass.Go(func() {
+			defer h.registry.mu.Unlock()
+			h.registry.advanceLocked()
+		})
+		for revision, unchanged := uint64(0), true; unchanged; runtime.Gosched() {
+			if revision, unchanged = h.registry.UnchangedUntil(last); unchanged && revision >= changed {
+				t.Errorf("unchanged until %d, with a change at %d", revision, changed)
+				break
+			}
+		}
+		pass.Wait()
 	}
 }
