@@ -152,15 +152,17 @@ func (w *watchLoop) ended(ctx context.Context) error {
 	return nil
 }
 
-// skipUnchanged is a cheaper poll for an idle watch. It returns false if poll is needed, as it is for
-// the whole subtree in each event of a narrowed subscriber.
+// skipUnchanged is a cheaper poll for an idle watch. It returns false if poll is needed. A narrowed
+// subscriber always needs poll, because each of its events has the whole subtree.
 func (w *watchLoop) skipUnchanged() bool {
-	revision, unchanged := w.node.watches.UnchangedUntil(w.subscriber)
-	if !unchanged || w.options.entries != nil {
+	if w.options.entries != nil {
 		return false
 	}
-	w.revision = max(w.revision, revision)
-	return true
+	revision, unchanged := w.node.watches.UnchangedUntil(w.subscriber)
+	if unchanged {
+		w.revision = max(w.revision, revision)
+	}
+	return unchanged
 }
 
 // poll yields the changes since the last call.
