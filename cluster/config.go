@@ -202,8 +202,9 @@ type Config struct {
 	// state: the log may then grow until replaying it takes almost as long as loading
 	// the snapshot. A value other than zero applies whatever the size of the state.
 	//
-	// If SnapshotEntries, SnapshotBytes and SnapshotAge all have their defaults, the members of a cluster stagger
-	// their snapshots: after a start, each takes one snapshot early, at a point that follows from the order of their IDs.
+	// If SnapshotEntries and SnapshotBytes are zero, and SnapshotAge is zero or DefaultSnapshotAge, the members of a
+	// cluster stagger their snapshots. After a start or a bulk load, each takes one snapshot and compacts its log
+	// before a threshold is reached, at a point that follows from the order of their IDs.
 	SnapshotEntries uint64
 	// SnapshotBytes is the size of the log entries since the last snapshot that
 	// triggers a new one. The default is about a quarter of the size of a snapshot, and

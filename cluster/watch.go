@@ -185,7 +185,8 @@ func Since(revision uint64) WatchOption {
 
 // Progress requests progress notifications: an event with Progress set whenever
 // there has been no event for the given interval. Its revision tells the consumer
-// how far the result is known to be unchanged. The minimum interval is 1 ms.
+// how far the result is known to be unchanged, and on a busy node can be lower than
+// that of Node.Tree. The minimum interval is 1 ms.
 func Progress(every time.Duration) WatchOption {
 	return func(o *watchOptions) { o.progress = max(every, time.Millisecond) }
 }
