@@ -18,8 +18,13 @@ func (n *Node) measureScheduling(stretchRaft func(extension time.Duration)) {
 		if stretchRaft != nil {
 			stretchRaft(extension)
 		}
-		// The mean alone would show nothing until a long wait has ended.
-		n.shortage.observe(max(n.scheduling.Delay(), n.scheduling.LongWait()), time.Now())
+		// The mean alone would show nothing until a long wait has ended. LongWait outlasts a single burst
+		// by seconds, so it supplies only the reported figure.
+		observed := max(n.scheduling.Delay(), n.scheduling.CurrentWait())
+		if observed >= longDelay {
+			observed = max(observed, n.scheduling.LongWait())
+		}
+		n.shortage.observe(observed, time.Now())
 		if delay := n.shortage.delay(); delay > 0 && warnings.Due() {
 			n.log.Warn("this process is short of CPU time; limit the service's concurrent computations or add CPUs; see docs/overload.md", "scheduling_delay", delay)
 		}

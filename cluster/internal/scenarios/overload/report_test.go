@@ -69,10 +69,12 @@ func TestOneShortBurstIsNoShortage(t *testing.T) {
 	var burst atomic.Int64
 	stall := func(string) { time.Sleep(time.Duration(burst.Swap(0))) }
 	runStalled(t, 1, stall, func(t *testing.T, c *clustertest.Cluster, warnings func(string) int) {
-		burst.Store(int64(600 * time.Millisecond))
-		time.Sleep(10 * time.Second)
-		if got := warnings("a"); got != 0 {
-			t.Errorf("%d warnings", got)
+		for _, length := range []time.Duration{600 * time.Millisecond, 1200 * time.Millisecond, 3 * time.Second} {
+			burst.Store(int64(length))
+			time.Sleep(length + 15*time.Second)
+			if got := warnings("a"); got != 0 {
+				t.Fatalf("%d warnings for a burst of %v", got, length)
+			}
 		}
 	})
 }

@@ -95,7 +95,7 @@ func TestTimeoutsShrinkSoonAfterTheOverload(t *testing.T) {
 func TestPauseOfTheProcessIsNoWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var longest time.Duration
-		q := newQueueMeter(func(wait time.Duration) { longest = max(longest, wait) })
+		q := newQueueMeter(func(wait, _ time.Duration) { longest = max(longest, wait) })
 		defer q.stop()
 		q.expect(interval)
 		for _, timer := range q.alarms {

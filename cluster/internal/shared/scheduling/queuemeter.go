@@ -22,7 +22,7 @@ const (
 type queueMeter struct {
 	// mu guards the fields, and is held during report.
 	mu     sync.Mutex
-	report func(longest time.Duration)
+	report func(longest, current time.Duration)
 	alarms [alarms]*time.Timer
 	// due is when the next or current measurement is due, and zero between two. began is when its wait began, or zero.
 	due, began time.Time
@@ -30,8 +30,9 @@ type queueMeter struct {
 	waits [kept]time.Duration
 }
 
-// newQueueMeter returns a meter that reports the longest recent wait. The caller must stop it.
-func newQueueMeter(report func(longest time.Duration)) *queueMeter {
+// newQueueMeter returns a meter that reports the longest recent wait, and the length so far of one that has
+// not ended. The caller must stop it.
+func newQueueMeter(report func(longest, current time.Duration)) *queueMeter {
 	return &queueMeter{report: report}
 }
 
@@ -65,7 +66,7 @@ func (q *queueMeter) leave() {
 	defer q.mu.Unlock()
 	copy(q.waits[1:], q.waits[:])
 	q.waits[0], q.due = time.Since(q.began), time.Time{}
-	q.report(q.longest())
+	q.report(q.longest(), 0)
 }
 
 // longest returns the longest complete wait that still counts. q.mu must be held.
@@ -89,7 +90,8 @@ func (q *queueMeter) alarm(i int) {
 	if q.began.IsZero() {
 		q.began = time.Now()
 	}
-	q.report(max(time.Since(q.began), q.longest()))
+	current := time.Since(q.began)
+	q.report(max(current, q.longest()), current)
 }
 
 // stop reports that there is no wait. Nothing is reported afterwards.
@@ -102,5 +104,5 @@ func (q *queueMeter) stop() {
 			timer.Stop()
 		}
 	}
-	q.report(0)
+	q.report(0, 0)
 }
