@@ -15,6 +15,14 @@ import (
 // memberHealth is what one node has found out about all members.
 type memberHealth []api.MemberReport
 
+// pollTimeoutFor returns the timeout for a poll of the members by the node with the given status.
+func pollTimeoutFor(nodes *client.Client, status api.Status) time.Duration {
+	if status.SchedulingDelay > 0 {
+		return nodes.Timeout() // the request waits in that node's run queue, and the node's own poll takes longer too
+	}
+	return pollTimeout
+}
+
 // pollHealth has a node poll all members. It returns nil if that fails, because the rest of the output is still useful.
 func pollHealth(ctx context.Context, nodes *client.Client, timeout time.Duration) memberHealth {
 	reports, _ := nodes.WithTimeout(min(timeout, nodes.Timeout())).Survey(ctx)
@@ -80,10 +88,7 @@ func pollOthers(ctx context.Context, nodes *client.Client, reports []report) {
 	if via < 0 {
 		via = slices.IndexFunc(reports, func(r report) bool { return len(r.Members) > 0 })
 	}
-	timeout := pollTimeout
-	if reports[via].status.SchedulingDelay > 0 {
-		timeout = nodes.Timeout() // the request waits in that node's run queue, and the node's own poll takes longer too
-	}
+	timeout := pollTimeoutFor(nodes, reports[via].status)
 	reports[via].Others = slices.DeleteFunc(pollHealth(ctx, nodes.Nodes()[via], timeout), func(m api.MemberReport) bool { return !slices.Contains(ids, m.ID) })
 }
 

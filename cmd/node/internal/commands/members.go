@@ -65,13 +65,15 @@ func listMembers(cmd *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		status, _ := nodes.Status(cmd.Context(), client.AllowStale()) // without it, the polls get the usual timeout
+		timeout := pollTimeoutFor(nodes, status)
 		// Each poll can wait for a member that is down.
 		var polls sync.WaitGroup
 		var mirrors string
 		if !flags.JSON {
-			polls.Go(func() { mirrors = mirrorSummaryTable(pollMirrors(cmd.Context(), nodes)) })
+			polls.Go(func() { mirrors = mirrorSummaryTable(pollMirrors(cmd.Context(), nodes, timeout)) })
 		}
-		health := pollHealth(cmd.Context(), nodes, pollTimeout)
+		health := pollHealth(cmd.Context(), nodes, timeout)
 		polls.Wait()
 		response, err := json.Marshal(struct {
 			Members []api.Member `json:"members"`
@@ -216,8 +218,8 @@ func mirrorTable(mirrors []api.Mirror) string {
 
 // pollMirrors returns the summaries of the members' mirrors, or nil if the request fails, as it
 // does on a node of a release without mirrors.
-func pollMirrors(ctx context.Context, nodes *client.Client) []api.MirrorSummary {
-	summaries, _ := nodes.WithTimeout(min(pollTimeout, nodes.Timeout())).MirrorSummaries(ctx, client.AllowStale())
+func pollMirrors(ctx context.Context, nodes *client.Client, timeout time.Duration) []api.MirrorSummary {
+	summaries, _ := nodes.WithTimeout(min(timeout, nodes.Timeout())).MirrorSummaries(ctx, client.AllowStale())
 	return summaries
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
@@ -239,6 +240,33 @@ func TestStatusAndMembersNameEachNodeThatIsShortOfCPU(t *testing.T) {
 			!strings.Contains(got.Stdout, "a is short of CPU time: its goroutines wait 1.001s;") ||
 			!strings.Contains(got.Stdout, "b is short of CPU time: its goroutines wait 300ms;") {
 			t.Errorf("%s: exit status %d, output:\n%s", command, got.Code, got.Stdout)
+		}
+	}
+}
+
+func TestPollsGetTheWholeTimeoutOnlyOnANodeThatIsShortOfCPU(t *testing.T) {
+	for status, wantLong := range map[string]bool{`{"id":"a"}`: false, `{"id":"a","scheduling_delay":1}`: true} {
+		for command, wantPolls := range map[string]int64{"status": 1, "members": 2} {
+			var polls atomic.Int64
+			a := clitest.Script(t, func(w http.ResponseWriter, r *http.Request) {
+				switch r.URL.Path {
+				case "/v1/status":
+					io.WriteString(w, status)
+				case "/v1/members":
+					io.WriteString(w, `{"members":[{"id":"a"},{"id":"b"}]}`)
+				default:
+					polls.Add(1)
+					timeout, err := time.ParseDuration(r.URL.Query().Get("timeout"))
+					if err != nil || (timeout > 2*time.Second) != wantLong {
+						t.Errorf("%s requests %s from a node with the status %s", command, r.URL, status)
+					}
+					io.WriteString(w, `{}`)
+				}
+			})
+			clitest.MustRun(t, "", command, "--addr", a.URL, "--timeout", "1m")
+			if got := polls.Load(); got != wantPolls {
+				t.Errorf("%s made %d polls, want %d", command, got, wantPolls)
+			}
 		}
 	}
 }

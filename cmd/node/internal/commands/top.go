@@ -160,7 +160,7 @@ func takeSample(ctx context.Context, c *client.Client) sample {
 	requests.Go(func() {
 		taken.status, _ = c.WithTimeout(min(pollTimeout, c.Timeout())).Status(ctx, client.AllowStale())
 	})
-	requests.Go(func() { taken.mirrors = pollMirrors(ctx, c) })
+	requests.Go(func() { taken.mirrors = pollMirrors(ctx, c, pollTimeout) })
 	requests.Go(func() { taken.largest = largestItems(ctx, c) })
 	requests.Go(func() { taken.load, taken.loadErr = c.Load(ctx) })
 	metrics := make([][]byte, len(c.Addresses()))
