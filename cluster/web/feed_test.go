@@ -9,6 +9,7 @@ import (
 	"iter"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -198,6 +199,28 @@ func TestFeedConcealsWhyItsNodeHasStopped(t *testing.T) {
 		openAs(t, web.Feed(failedNode{node}, web.FeedConfig{Select: roomsBySession(node)}), "anna", "").expect(t, 503, "closed", "bob")
 		openAs(t, web.Handler(failedNode{node}, web.Config{}), "", "path=rooms").expect(t, 503, "rooms.bob")
 	})
+}
+
+// The node's refusal states how much memory all its watches use.
+func TestFeedConcealsARefusalForMemory(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, rooms := c.Node("a"), map[string]feedRoom{}
+		for i := range 1000 {
+			rooms[fmt.Sprint(i)] = feedRoom{Secret: fmt.Sprint(i)}
+		}
+		mustApply(t, node, cluster.Put(tree.Path{"rooms"}, rooms))
+		const text = `rooms[secret > "1"] {secret}`
+		query, err := tree.ParseQueryText(text)
+		feed := web.Feed(node, web.FeedConfig{Select: selecting("anna", query, err)})
+		api := web.Handler(node, web.Config{})
+		for node.WorkMemory().Used < node.WorkMemory().Limit { // small watches are never refused for memory
+			if s := openAs(t, api, "", "path=idle"); s.status != 200 {
+				t.Fatalf("%s with %+v", s.text(), node.WorkMemory())
+			}
+		}
+		openAs(t, api, "", "text="+url.QueryEscape(text)).expect(t, 429, "watches use")
+		openAs(t, feed, "", "").expect(t, 429, `"busy"`, "memory", "watches use")
+	}, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget })
 }
 
 func TestFeedEndsWhenTheSelectionChanges(t *testing.T) {
