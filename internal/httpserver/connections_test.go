@@ -173,14 +173,14 @@ func TestHTTP2RequestsCountLikeConnections(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		if close(release); rejected.Load() != 8 {
-			t.Errorf("%d of 20 requests were rejected, want 8", rejected.Load())
+		if close(release); rejected.Load() != 7 {
+			t.Errorf("%d of 20 requests were rejected, want 7", rejected.Load())
 		}
 	})
 }
 
 func TestWaitsAreRefusedBeforeReadsAtEveryLimit(t *testing.T) {
-	for limit, want := range map[int]int{8: 5, 16: 11, 100: 69, shares.MinConnections: 1056} {
+	for limit, want := range map[int]int{8: 5, 16: 12, 100: 75, shares.MinConnections: 1152} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newTestPorts(t, nil, limit)[0]
 			for range limit {
@@ -210,8 +210,8 @@ func TestOnlyRequestsThatStillWaitCountAsWaiters(t *testing.T) {
 		for range 30 {
 			p.send("GET /wait")
 		}
-		if got := p.waits.Load(); got != 22 {
-			t.Errorf("%d requests wait, want 22", got)
+		if got := p.waits.Load(); got != 24 {
+			t.Errorf("%d requests wait, want 24", got)
 		}
 	})
 }
@@ -240,8 +240,8 @@ func TestHTTP2WaitersCountLikeConnections(t *testing.T) {
 			go status(ctx, "/wait")
 			synctest.Wait()
 		}
-		if waits, read := p.waits.Load(), status(ctx, "/"); waits != 11 || read != http.StatusOK {
-			t.Errorf("%d requests wait, want 11; a read has status %d", waits, read)
+		if waits, read := p.waits.Load(), status(ctx, "/"); waits != 12 || read != http.StatusOK {
+			t.Errorf("%d requests wait, want 12; a read has status %d", waits, read)
 		}
 		cancel()
 		synctest.Wait()

@@ -52,6 +52,6 @@ func (f limitFlags) connectionLimit(config cluster.Config) int {
 	if f.connections != 0 {
 		return f.connections
 	}
-	// Requests that wait may take 11/16 of the connections, so all watches fit.
+	// Requests that wait may take 3/4 of the connections, so all watches fit.
 	return max(httpserver.Connections(config), f.watches+f.watches/2)
 }

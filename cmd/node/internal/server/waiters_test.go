@@ -121,7 +121,7 @@ func received(conns []net.Conn, text string) (served, refused int) {
 }
 
 // waiting is how many of a crowd may wait on 4,096 connections.
-const waiting = 2816
+const waiting = 3072
 
 func TestCrowdOfWaitersLeavesConnectionsToEndTheirWait(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -224,7 +224,7 @@ func TestRefusedLockWaiterKeepsItsPlace(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &queued); err != nil {
 			t.Fatal(err)
 		}
-		for range 11 {
+		for range 12 {
 			const take = `{"path":"jobs","wait":"1m"}`
 			io.WriteString(p.begin("POST /v1/queue/take", take), take)
 		}
@@ -255,8 +255,8 @@ func TestRevokedWatchesFreeTheirPlaces(t *testing.T) {
 				conns = append(conns, p.begin("GET /v1/watch?path=n", ""))
 				time.Sleep(time.Millisecond)
 			}
-			if served, refused := received(conns, ""); served != 11 || refused != 3 {
-				t.Errorf("in round %d, %d watches are served and %d refused, want 11 and 3", round, served, refused)
+			if served, refused := received(conns, ""); served != 12 || refused != 2 {
+				t.Errorf("in round %d, %d watches are served and %d refused, want 12 and 2", round, served, refused)
 			}
 			revoked.Store(true)
 			time.Sleep(time.Minute) // past a keep-alive
