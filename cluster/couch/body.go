@@ -42,7 +42,7 @@ func (c *call) readBody(dst any) error {
 	if err != nil {
 		return err
 	}
-	if err := c.permit.Confirm(); err != nil {
+	if err := c.permit.ConfirmIfOld(); err != nil {
 		return err
 	}
 	return decode(text, dst)

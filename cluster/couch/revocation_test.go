@@ -85,6 +85,7 @@ func TestRequestWhoseBodyArrivesAfterARevocationIsRefused(t *testing.T) {
 			response := h.start(t, parts[0], parts[1], slow)
 			h.status.Store(status)
 			newRevocable(c.Node("a")).mustPut(t, "/db/secret")
+			c.Advance(100 * time.Millisecond)
 			_, err := io.WriteString(sender, parts[2])
 			sender.CloseWithError(err)
 			w := response()

@@ -52,11 +52,15 @@ type writeAccess struct {
 	applied bool
 }
 
-func (a *writeAccess) confirm() error {
-	if a.applied {
+// confirm confirms an attempt. waited reports that its plan has waited for a linearizable read.
+func (a *writeAccess) confirm(waited bool) error {
+	switch {
+	case a.applied:
 		return nil
+	case waited:
+		return a.permit.Confirm()
 	}
-	return a.permit.Confirm()
+	return a.permit.ConfirmIfOld()
 }
 
 // record notes the result of an attempt.
@@ -123,7 +127,7 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 	for current := false; err == nil; current = true {
 		transaction, outcomes := d.plan(t, updates)
 		if current || !slices.ContainsFunc(outcomes, func(o outcome) bool { return o.err != nil }) {
-			if refusal := d.access.confirm(); refusal != nil {
+			if refusal := d.access.confirm(current); refusal != nil {
 				return failAll(updates, refusal)
 			}
 			if len(transaction.Then) == 0 {

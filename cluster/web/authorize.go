@@ -218,7 +218,7 @@ func (h *handler) commit(ctx context.Context, c *call, transaction cluster.Trans
 	if err := c.require(Read, reads...); err != nil {
 		return cluster.Result{}, err
 	}
-	if err := c.permit.Confirm(); err != nil {
+	if err := c.permit.ConfirmIfOld(); err != nil {
 		return cluster.Result{}, err
 	}
 	result, err := h.node.Decide(ctx, transaction)

@@ -52,7 +52,7 @@ func (c *call) receiveBody(ctx context.Context) ([]byte, error) {
 	}
 	// If middleware has read the body, the server is already reading to detect a disconnect, and would mistake a timeout for one.
 	_ = http.NewResponseController(c.w).SetReadDeadline(time.Time{})
-	if err := c.permit.Confirm(); err != nil {
+	if err := c.permit.ConfirmIfOld(); err != nil {
 		return nil, err
 	}
 	return body, nil

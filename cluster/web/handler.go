@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/caller"
@@ -121,9 +122,10 @@ type Config struct {
 	// Authorize is called when a request arrives, except for /healthz, /healthz/node, /readyz,
 	// /readyz/node and /v1/openapi.json. It is called again for the same request:
 	//
-	//   - after the body has arrived, before a write is submitted, before a read responds, and before a
-	//     waiting caller gets a lock or a task, but only if the node's state has changed since the last call
-	//     began, or 1 ms has passed since it returned. A request that does not wait usually causes one call.
+	//   - if 100 ms have passed since the last call when the body has arrived, a write is submitted, a read
+	//     responds, or a waiting caller gets a lock or a task.
+	//   - before the request reveals or relies on state that is newer than the last call, as after a wait for a
+	//     revision or a quorum. A plain write, and a local read of an item, its children or a query, never do that.
 	//   - before each event and keep-alive comment of a watch.
 	//
 	// The request fails if a later call fails, or withholds a permission that the request has used.
@@ -231,6 +233,9 @@ type call struct {
 	// permit is nil if the request needs no authorization. rights asks the permit, which records the answers.
 	permit *permit.Permit[Right]
 	rights Rights
+	// arrival is the node's tree from before the authorization of a read, if it had one to serve. The pointer is weak, because
+	// the node's account does not cover an old tree that a waiting request keeps.
+	arrival weak.Pointer[tree.Tree]
 	// selected is nil unless a feed has chosen the request's query.
 	selected *selection
 	// memory is what the request holds of the node's memory.
@@ -303,6 +308,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	}
 	if writes && r.Header.Get(api.RequireKeyHeader) != "" {
 		endpoint.takes = append(slices.Clip(endpoint.takes), api.FirstParameter)
+	}
+	if h.cfg.Authorize != nil && endpoint.reads != nil {
+		c.arrival = h.treeOnArrival()
 	}
 	if err := h.authorize(c, endpoint.who); err != nil {
 		return err

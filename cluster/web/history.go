@@ -32,6 +32,9 @@ func (h *handler) readFor(ctx context.Context, c *call, query tree.Query) (*tree
 	if err := h.resolveTime(ctx, c); err != nil {
 		return nil, err
 	}
+	if t := h.pinnedTree(c); t != nil {
+		return t, nil
+	}
 	t, err := h.read(ctx, c.options)
 	if err != nil || !c.exact || t.Revision() == c.revision {
 		return t, err

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -200,7 +202,9 @@ func TestDataWrittenWhileAuthorizeRunsIsWithheld(t *testing.T) {
 				response := startRequest(t, handler, request, nil)
 				apply(t, node, cluster.Set(tree.Path{"record"}, map[string]any{"owner": owner, "note": "secret"}))
 				close(proceed)
-				expectRevoked(t, response(), status)
+				if w := response(); w.Code != http.StatusOK || strings.Contains(w.Body.String(), "secret") {
+					expectRevoked(t, w, status)
+				}
 			})
 		}
 	}
@@ -233,7 +237,7 @@ func TestWriteWhoseBodyArrivesAfterARevocationIsRefused(t *testing.T) {
 			slow, sender := io.Pipe()
 			response := startRequest(t, h, request, slow)
 			h.status.Store(status)
-			c.Advance(2 * time.Millisecond)
+			c.Advance(100 * time.Millisecond)
 			_, err := body.WriteTo(sender)
 			sender.CloseWithError(err)
 			expectRevoked(t, response(), status)
@@ -493,6 +497,30 @@ func TestSlowAuthorizeEndsAlthoughTheStateKeepsChanging(t *testing.T) {
 		for request, most := range map[string]int{"GET /v1/state/users": 2, "PUT /v1/state/n 1": 3} {
 			calls = 0
 			if response := (exchange{request: request}).perform(t, handler); response.StatusCode != http.StatusOK || calls > most {
+				t.Errorf("%s: %s after %d calls of Authorize", request, response.Status, calls)
+			}
+		}
+	})
+}
+
+// An Authorize that accepts each nonce once must keep working while other clients write.
+func TestOrdinaryRequestOnABusyNodeIsAuthorizedOnce(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection may take the tree of the request's arrival
+	runtime.GC()                                     // completes one that is in progress
+	onReal(t, func(t *testing.T, node web.Node) {
+		calls := 0
+		handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
+			calls++
+			apply(t, node, cluster.Add(tree.Path{"other"}, 1))
+			return func(web.Right, tree.Path) bool { return true }, nil
+		}})
+		for _, request := range []string{
+			"GET /v1/state/users", "GET /v1/state/other?revision=3", "GET /v1/children?path=users", `POST /v1/query {"path":"users"}`,
+			"GET /v1/status", "GET /metrics", "PUT /v1/state/n 1", "DELETE /v1/state/n", addOne,
+			`POST /v1/queue/put {"path":"queue","value":1}`, `POST /v1/lock/acquire {"path":"lock","ttl":"1m"}`,
+		} {
+			calls = 0
+			if response := (exchange{request: request}).perform(t, handler); response.StatusCode != http.StatusOK || calls != 1 {
 				t.Errorf("%s: %s after %d calls of Authorize", request, response.Status, calls)
 			}
 		}

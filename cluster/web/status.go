@@ -24,6 +24,7 @@ func (h *handler) reportIdentity(w http.ResponseWriter) (identity string) {
 
 // status serves the local node's status, even if the node has stopped.
 func (h *handler) status(_ context.Context, c *call) error {
+	c.permit.Pin() // the response has no items
 	s := h.node.Status()
 	body := api.Status{
 		ID:            s.ID,
@@ -105,6 +106,7 @@ const textFormat = "text/plain; version=0.0.4; charset=utf-8"
 
 // metrics serves the node's metrics. It also works on a stopped node, to help diagnose the failure.
 func (h *handler) metrics(_ context.Context, c *call) error {
+	c.permit.Pin() // the response has no items
 	var text strings.Builder
 	all := c.rights(Read, nil) || c.rights(Metrics, nil)
 	for _, metric := range h.node.Metrics() {

@@ -17,11 +17,11 @@ import (
 	"example.com/gstate/tree"
 )
 
-// maxAge is how long an authorization stays valid while the state does not change. A handler cannot observe
+// maxAge is how long an authorization stays valid for a request that reads no newer state. A handler cannot observe
 // whether it has blocked, in the read of a body for example, so it takes elapsed time as the sign of a wait.
-// A small request needs less time than this. No read depends on maxAge to withhold data that was written
-// after a revocation, because that write changes the revision.
-const maxAge = time.Millisecond
+// An ordinary request needs less time than this, even on a busy node. No read depends on maxAge to withhold data
+// that was written after a revocation, because that write changes the revision.
+const maxAge = 100 * time.Millisecond
 
 // Source supplies the permissions of one request's caller. R is the type of a permission level.
 type Source[R any] struct {
@@ -45,6 +45,10 @@ type Permit[R any] struct {
 	// used lists what Allows has granted, unless the request is a stream.
 	used   []use[R]
 	stream bool
+	// renewed reports that the permit has been out of date.
+	renewed bool
+	// pinned reports that the request reveals no item that is newer than its authorization.
+	pinned bool
 	// refusal is the first error of Confirm.
 	refusal error
 }
@@ -88,16 +92,36 @@ func (p *Permit[R]) Allows(right R, path tree.Path) bool {
 // Confirm returns an error unless the caller still has all that Allows has granted. It authorizes the
 // caller again only if the state has changed or maxAge has passed. After an error it always returns that error.
 func (p *Permit[R]) Confirm() error {
+	if p != nil && p.refusal == nil && !p.pinned && p.source.Revision() != p.revision {
+		p.refusal = p.recheck()
+	}
+	return p.ConfirmIfOld()
+}
+
+// ConfirmIfOld is like Confirm, but ignores changes of the state, which a busy node has at any time. It is for a step
+// that reveals no state, such as the arrival of a body or the submission of a write.
+func (p *Permit[R]) ConfirmIfOld() error {
 	if p == nil {
 		return nil
 	}
-	if p.refusal == nil && (time.Since(p.at) >= maxAge || p.source.Revision() != p.revision) {
+	if p.refusal == nil && time.Since(p.at) >= maxAge {
 		p.refusal = p.recheck()
 	}
 	return p.refusal
 }
 
+// Pin declares that the request will reveal no items, or only those of a tree that it took before New, so that Confirm
+// may ignore later changes of the state. If the request has waited, Pin declares nothing and returns false.
+func (p *Permit[R]) Pin() bool {
+	if p == nil {
+		return true
+	}
+	p.pinned = !p.renewed && time.Since(p.at) < maxAge
+	return p.pinned
+}
+
 func (p *Permit[R]) recheck() error {
+	p.renewed = true
 	if err := p.authorize(); err != nil {
 		return err
 	}

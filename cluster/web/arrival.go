@@ -1,0 +1,29 @@
+package web
+
+import (
+	"context"
+	"weak"
+
+	"example.com/gstate/tree"
+)
+
+// treeOnArrival returns the tree that a local read would get now, or nothing if that read would wait.
+func (h *handler) treeOnArrival() weak.Pointer[tree.Tree] {
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
+	t, err := h.node.ReadAt(now, 0)
+	if err != nil {
+		return weak.Pointer[tree.Tree]{}
+	}
+	return weak.Make(t)
+}
+
+// pinnedTree returns the tree from before the request's authorization if that satisfies the read, and otherwise nil.
+// It has no data that is newer than the caller's permissions, so other clients' writes cause no further call of Config.Authorize.
+func (h *handler) pinnedTree(c *call) *tree.Tree {
+	t := c.arrival.Value()
+	if t == nil || c.linearizable || c.exact || t.Revision() < c.revision || h.stoppedErr() != nil || !c.permit.Pin() {
+		return nil
+	}
+	return t
+}
