@@ -18,11 +18,17 @@ func (h *handler) treeOnArrival() weak.Pointer[tree.Tree] {
 	return weak.Make(t)
 }
 
-// pinnedTree returns the tree from before the request's authorization if that satisfies the read, and otherwise nil.
-// It has no data that is newer than the caller's permissions, so other clients' writes cause no further call of Config.Authorize.
-func (h *handler) pinnedTree(c *call) *tree.Tree {
+// pinnedTree returns the tree from before the request's authorization if that satisfies a read at path, and otherwise nil.
+// It has no data that is newer than the caller's permissions, so writes to other items cause no further call of Config.Authorize.
+func (h *handler) pinnedTree(c *call, path tree.Path) *tree.Tree {
 	t := c.arrival.Value()
-	if t == nil || c.linearizable || c.exact || t.Revision() < c.revision || h.stoppedErr() != nil || !c.permit.Pin() {
+	if t == nil || c.linearizable || c.exact || t.Revision() < c.revision || h.stoppedErr() != nil {
+		return nil
+	}
+	// A changed item is read anew, because Authorize itself may have written it.
+	was, existed := t.Get(path)
+	is, exists := h.node.Tree().Get(path)
+	if existed != exists || exists && was.Newest() != is.Newest() || !c.permit.Pin() {
 		return nil
 	}
 	return t

@@ -125,7 +125,8 @@ type Config struct {
 	//   - if 100 ms have passed since the last call when the body has arrived, a write is submitted, a read
 	//     responds, or a waiting caller gets a lock or a task.
 	//   - before the request reveals or relies on state that is newer than the last call, as after a wait for a
-	//     revision or a quorum. A plain write, and a local read of an item, its children or a query, never do that.
+	//     revision or a quorum. A plain write never does that. A local read of an item, its children or a query does
+	//     only if that item has changed meanwhile.
 	//   - before each event and keep-alive comment of a watch.
 	//
 	// The request fails if a later call fails, or withholds a permission that the request has used.

@@ -202,9 +202,7 @@ func TestDataWrittenWhileAuthorizeRunsIsWithheld(t *testing.T) {
 				response := startRequest(t, handler, request, nil)
 				apply(t, node, cluster.Set(tree.Path{"record"}, map[string]any{"owner": owner, "note": "secret"}))
 				close(proceed)
-				if w := response(); w.Code != http.StatusOK || strings.Contains(w.Body.String(), "secret") {
-					expectRevoked(t, w, status)
-				}
+				expectRevoked(t, response(), status)
 			})
 		}
 	}
@@ -515,13 +513,32 @@ func TestOrdinaryRequestOnABusyNodeIsAuthorizedOnce(t *testing.T) {
 			return func(web.Right, tree.Path) bool { return true }, nil
 		}})
 		for _, request := range []string{
-			"GET /v1/state/users", "GET /v1/state/other?revision=3", "GET /v1/children?path=users", `POST /v1/query {"path":"users"}`,
+			"GET /v1/state/users", "GET /v1/state/users?revision=3", "GET /v1/children?path=users", `POST /v1/query {"path":"users"}`,
 			"GET /v1/status", "GET /metrics", "PUT /v1/state/n 1", "DELETE /v1/state/n", addOne,
 			`POST /v1/queue/put {"path":"queue","value":1}`, `POST /v1/lock/acquire {"path":"lock","ttl":"1m"}`,
 		} {
 			calls = 0
 			if response := (exchange{request: request}).perform(t, handler); response.StatusCode != http.StatusOK || calls != 1 {
 				t.Errorf("%s: %s after %d calls of Authorize", request, response.Status, calls)
+			}
+		}
+	})
+}
+
+// An Authorize may create its caller's record at the first request.
+func TestReadSeesWhatAuthorizeHasWritten(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		apply(t, node, cluster.Set(tree.Path{"other"}, 1))
+		for _, name := range []string{"created", "changed"} {
+			handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
+				apply(t, node, cluster.Set(tree.Path{"profile", "name"}, name))
+				return func(web.Right, tree.Path) bool { return true }, nil
+			}})
+			w := httptest.NewRecorder()
+			handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/state/profile", nil))
+			if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), name) {
+				t.Errorf("the profile was %s, but the response is %d %s", name, w.Code, w.Body)
 			}
 		}
 	})
