@@ -89,6 +89,7 @@ func probeBeside(t *testing.T, sent string, other int) {
 	}
 	get("/", other)
 	if strings.HasPrefix(sent, "GET") {
+		synctest.Wait() // the last probe counts as busy until the server has closed its connection
 		if response, err := client.Post("http://server/", "", nil); err != nil || response.StatusCode != http.StatusOK {
 			t.Errorf("a write beside the reads: %v, %v", response, err)
 		} else {

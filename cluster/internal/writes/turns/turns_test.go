@@ -133,7 +133,8 @@ func TestConflictsOnDifferentKeysDoNotWaitForEachOther(t *testing.T) {
 	inRegion(t, func(t *testing.T, _ *clustertest.Cluster, nodes []*cluster.Node) {
 		one := together(2, func(int) { must(t, nodes[1], add(hot)) })
 		many := together(200, func(i int) { must(t, nodes[1], add(tree.Path{"many", fmt.Sprint(i / 2)})) })
-		if t.Log(one, many); many > 2*one {
+		// The scheduler can split the calls over a few more commits. Keys that waited for each other would take 50 times as long.
+		if t.Log(one, many); many > 5*one {
 			t.Errorf("one key took %v, and 100 keys %v", one, many)
 		}
 	})
