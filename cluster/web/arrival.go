@@ -25,7 +25,7 @@ func (h *handler) pinnedTree(c *call, path tree.Path) *tree.Tree {
 	if t == nil || c.linearizable || c.exact || t.Revision() < c.revision || h.stoppedErr() != nil {
 		return nil
 	}
-	// A changed item is read anew, because Authorize itself may have written it.
+	// A changed item must come from the current tree, because Authorize itself may have written it.
 	was, existed := t.Get(path)
 	is, exists := h.node.Tree().Get(path)
 	if existed != exists || exists && was.Newest() != is.Newest() || !c.permit.Pin() {
