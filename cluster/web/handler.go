@@ -126,7 +126,7 @@ type Config struct {
 	//     responds, or a waiting caller gets a lock or a task.
 	//   - before the request reveals or relies on state that is newer than the last call, as after a wait for a
 	//     revision or a quorum. A plain write never does that. A local read of an item, its children or a query does
-	//     only if that item has changed meanwhile.
+	//     only if it follows a link, or if what it reads has changed meanwhile.
 	//   - before each event and keep-alive comment of a watch.
 	//
 	// The request fails if a later call fails, or withholds a permission that the request has used.
@@ -316,6 +316,12 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if err := h.authorize(c, endpoint.who); err != nil {
 		return err
 	}
+	return h.serveAuthorized(c, endpoint, writes)
+}
+
+// serveAuthorized admits and serves a request whose caller may use endpoint.
+func (h *handler) serveAuthorized(c *call, endpoint endpoint, writes bool) error {
+	w, r := c.w, c.r
 	h.reportIdentity(w)
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {

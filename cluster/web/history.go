@@ -32,7 +32,7 @@ func (h *handler) readFor(ctx context.Context, c *call, query tree.Query) (*tree
 	if err := h.resolveTime(ctx, c); err != nil {
 		return nil, err
 	}
-	if t := h.pinnedTree(c, query.Path()); t != nil {
+	if t := h.pinnedTree(c, query); t != nil {
 		return t, nil
 	}
 	t, err := h.read(ctx, c.options)

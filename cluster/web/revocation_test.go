@@ -527,19 +527,28 @@ func TestOrdinaryRequestOnABusyNodeIsAuthorizedOnce(t *testing.T) {
 
 // An Authorize may create its caller's record at the first request.
 func TestReadSeesWhatAuthorizeHasWritten(t *testing.T) {
-	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		node := c.Node("a")
-		apply(t, node, cluster.Set(tree.Path{"other"}, 1))
-		for _, name := range []string{"created", "changed"} {
-			handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
-				apply(t, node, cluster.Set(tree.Path{"profile", "name"}, name))
-				return func(web.Right, tree.Path) bool { return true }, nil
-			}})
-			w := httptest.NewRecorder()
-			handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/state/profile", nil))
-			if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), name) {
-				t.Errorf("the profile was %s, but the response is %d %s", name, w.Code, w.Body)
+	for _, request := range []string{
+		"GET /v1/state/profile",
+		`POST /v1/query {"path":"session","query":{"user":{"name":1}}}`,
+		`POST /v1/query {"path":"other","query":{"#":{"profile":{"name":1}}}}`,
+	} {
+		clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+			node := c.Node("a")
+			apply(t, node, cluster.Set(tree.Path{"other", "n"}, 1))
+			if strings.Contains(request, "session") {
+				apply(t, node, cluster.Set(tree.Path{"session", "user"}, tree.LinkValue(tree.Path{"profile"})))
 			}
-		}
-	})
+			for _, name := range []string{"created", "changed"} {
+				handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
+					apply(t, node, cluster.Set(tree.Path{"profile", "name"}, name))
+					return func(web.Right, tree.Path) bool { return true }, nil
+				}})
+				response := exchange{request: request}.perform(t, handler)
+				body, _ := io.ReadAll(response.Body)
+				if response.StatusCode != http.StatusOK || !strings.Contains(string(body), name) {
+					t.Errorf("%s: the profile was %s, but the response is %s %s", request, name, response.Status, body)
+				}
+			}
+		})
+	}
 }
