@@ -126,7 +126,9 @@ type Config struct {
 	//     responds, or a waiting caller gets a lock or a task.
 	//   - before the request reveals or relies on state that is newer than the last call, as after a wait for a
 	//     revision or a quorum. A plain write never does that. A local read of an item, its children or a query does
-	//     only if it follows a link, or if what it reads has changed meanwhile.
+	//     only if what it reads has changed meanwhile, or if the query may follow a link. Any link counts
+	//     that is below a map of the query, or anywhere in the tree if the query has "#". TTLs, /v1/status
+	//     and /metrics describe the present state without a further call.
 	//   - before each event and keep-alive comment of a watch.
 	//
 	// The request fails if a later call fails, or withholds a permission that the request has used.
