@@ -85,12 +85,16 @@ func startService(ctx context.Context, node *cluster.Node, config protocol.Confi
 
 func (s *service) ephemeral() tree.Path { return tree.Path{"sessions", s.id} }
 
-// holdsLock reports whether both the holder and the cluster consider the lock held.
+// holdsLock reports whether both the holder and the cluster consider the lock held. It logs why they do not.
 func (s *service) holdsLock(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, ttl)
 	defer cancel()
 	_, err := s.node.Apply(ctx, cluster.Put(tree.Path{"fenced", s.id}, true).If(s.held.Condition()))
-	return err == nil && s.held.Context().Err() == nil
+	cause := context.Cause(s.held.Context())
+	if err != nil || cause != nil {
+		fmt.Fprintf(os.Stderr, "instance: the lock is lost: in the cluster: %v; at its holder: %v\n", err, cause)
+	}
+	return err == nil && cause == nil
 }
 
 // record appends an event to the history at once, so that it survives a kill.

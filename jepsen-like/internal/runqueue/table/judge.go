@@ -157,7 +157,7 @@ func (r Result) missed() (missed []string) {
 	addIf(want.elections != unlimited && r.elections > want.elections, "elections: %d, want at most %d", r.elections, want.elections)
 	addIf(want.noFailures && r.failedWrites > 0, "failed writes: %d, want none", r.failedWrites)
 	addIf(want.noFailures && r.failedReads > 0, "failed reads: %d, want none", r.failedReads)
-	addIf(r.lostLocks > 0, "lost locks: %d, want none", r.lostLocks)
+	addIf(r.lostLocks > 0 && (want.lockLimit == 0 || r.longest < want.lockLimit), "lost locks: %d, want none", r.lostLocks)
 	addIf(r.lostSessions > 0, "lost sessions: %d, want none", r.lostSessions)
 	addIf(want.median > 0 && r.median >= want.median, "median write: %s, want under %v", seconds(r.median), want.median)
 	addIf(want.outage > 0 && r.outage >= want.outage, "time until writes resume: %s, want under %v", seconds(r.outage), want.outage)

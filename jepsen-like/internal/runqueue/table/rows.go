@@ -28,7 +28,8 @@ type Row struct {
 	required requirements
 }
 
-// requirements are what a row must meet in addition to the checkers. No surviving instance may ever lose its lock or its session.
+// requirements are what a row must meet in addition to the checkers. No surviving instance may lose its session,
+// or its lock except as lockLimit allows.
 type requirements struct {
 	// elections is the most new terms, or unlimited.
 	elections int
@@ -36,6 +37,8 @@ type requirements struct {
 	noFailures bool
 	// median and outage, if not 0, are exclusive limits of the figures of the same names.
 	median, outage time.Duration
+	// lockLimit, if not 0, is the duration of the longest write from which a lock may be lost.
+	lockLimit time.Duration
 	// ready requires that every probe and every status finds its node ready.
 	ready bool
 }
@@ -64,6 +67,9 @@ func Rows() []Row {
 		noFailures = requirements{elections: unlimited, noFailures: true}
 		handover   = requirements{elections: unlimited, outage: 4 * time.Second}
 		failover   = requirements{elections: unlimited, outage: 10 * time.Second}
+		// A holder refreshes its lock every 5 s, and gives it up 12 s after it has sent the last successful refresh.
+		// Writes that take longer than that interval use up its margin.
+		slow = requirements{noFailures: true, lockLimit: 5 * time.Second}
 	)
 	return []Row{
 		{Name: "all-600", load: yielding(600), loaded: all, required: fast},
@@ -71,7 +77,7 @@ func Rows() []Row {
 		{Name: "all-5000", load: yielding(5000), loaded: all, required: fast},
 		{Name: "semaphore-5000", load: limited, loaded: all, required: fast},
 		{Name: "preempted-100", load: preempted(100), loaded: all, required: steady},
-		{Name: "preempted-200", load: preempted(200), loaded: all, required: steady},
+		{Name: "preempted-200", load: preempted(200), loaded: all, required: slow},
 		{Name: "tls-mirror", load: yielding(2000), loaded: all, secure: true, required: ready},
 		{Name: "followers", load: yielding(2000), loaded: followers, required: requirements{elections: 1}},
 		{Name: "leader-and-follower", load: yielding(2000), loaded: leaderAndFollower, required: requirements{elections: 1}},
