@@ -181,5 +181,7 @@ func (s *service) finish(ctx context.Context) (protocol.Reply, error) {
 		}
 	}
 	_, hasSession := state.Get(s.ephemeral())
-	return protocol.Reply{LostLock: s.lostLock, LostSession: !hasSession, Dump: dump}, nil
+	// The library has no error value for this cause.
+	late := s.lostLock && strings.HasSuffix(fmt.Sprint(context.Cause(s.held.Context())), "not refreshed before its deadline")
+	return protocol.Reply{LostLock: s.lostLock, LateRefresh: late, LostSession: !hasSession, Dump: dump}, nil
 }

@@ -42,6 +42,8 @@ type Reply struct {
 	Leader string
 	// LostLock and LostSession are set if the instance no longer has the lock or the ephemeral item that it began with.
 	LostLock, LostSession bool
+	// LateRefresh is set if the holder has given up the lock because no refresh completed in time.
+	LateRefresh bool
 	// Dump is the result of a linearizable read.
 	Dump history.Dump
 }

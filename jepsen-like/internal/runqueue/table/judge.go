@@ -25,6 +25,8 @@ type Result struct {
 	// The counts of calls cover those that a survivor invoked during the load.
 	writes, failedWrites, failedReads int
 	lostLocks, lostSessions           int
+	// excusedLocks counts the lost locks that the row allows.
+	excusedLocks int
 	// median and longest are durations of those writes, including the failed ones.
 	median, longest time.Duration
 	// outage is the longest time in which one of observation.resuming had no write acknowledged.
@@ -48,6 +50,7 @@ func (r Row) judge(o observation) Result {
 	for _, final := range o.finals {
 		dumps = append(dumps, final.Dump)
 		result.lostLocks += count(final.LostLock)
+		result.excusedLocks += count(final.LateRefresh && r.required.lateRefreshes)
 		result.lostSessions += count(final.LostSession)
 	}
 	result.Violations = result.missed()
@@ -157,7 +160,7 @@ func (r Result) missed() (missed []string) {
 	addIf(want.elections != unlimited && r.elections > want.elections, "elections: %d, want at most %d", r.elections, want.elections)
 	addIf(want.noFailures && r.failedWrites > 0, "failed writes: %d, want none", r.failedWrites)
 	addIf(want.noFailures && r.failedReads > 0, "failed reads: %d, want none", r.failedReads)
-	addIf(r.lostLocks > 0 && (want.lockLimit == 0 || r.longest < want.lockLimit), "lost locks: %d, want none", r.lostLocks)
+	addIf(r.lostLocks > r.excusedLocks, "lost locks: %d, want none", r.lostLocks)
 	addIf(r.lostSessions > 0, "lost sessions: %d, want none", r.lostSessions)
 	addIf(want.median > 0 && r.median >= want.median, "median write: %s, want under %v", seconds(r.median), want.median)
 	addIf(want.outage > 0 && r.outage >= want.outage, "time until writes resume: %s, want under %v", seconds(r.outage), want.outage)

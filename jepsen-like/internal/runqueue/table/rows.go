@@ -29,7 +29,7 @@ type Row struct {
 }
 
 // requirements are what a row must meet in addition to the checkers. No surviving instance may lose its session,
-// or its lock except as lockLimit allows.
+// or its lock except as lateRefreshes allows.
 type requirements struct {
 	// elections is the most new terms, or unlimited.
 	elections int
@@ -37,8 +37,8 @@ type requirements struct {
 	noFailures bool
 	// median and outage, if not 0, are exclusive limits of the figures of the same names.
 	median, outage time.Duration
-	// lockLimit, if not 0, is the duration of the longest write from which a lock may be lost.
-	lockLimit time.Duration
+	// lateRefreshes allows a holder to give up its lock because no refresh has completed in time.
+	lateRefreshes bool
 	// ready requires that every probe and every status finds its node ready.
 	ready bool
 }
@@ -67,9 +67,8 @@ func Rows() []Row {
 		noFailures = requirements{elections: unlimited, noFailures: true}
 		handover   = requirements{elections: unlimited, outage: 4 * time.Second}
 		failover   = requirements{elections: unlimited, outage: 10 * time.Second}
-		// A holder refreshes its lock every 5 s, and gives it up 12 s after it has sent the last successful refresh.
-		// Writes that take longer than that interval use up its margin.
-		slow = requirements{noFailures: true, lockLimit: 5 * time.Second}
+		// Two consecutive refreshes of a lock must complete within 12 s, and each write can take over 6 s.
+		slow = requirements{noFailures: true, lateRefreshes: true}
 	)
 	return []Row{
 		{Name: "all-600", load: yielding(600), loaded: all, required: fast},
