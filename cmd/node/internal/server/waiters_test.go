@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -65,6 +66,8 @@ func (p virtualPort) begin(request, body string) net.Conn {
 // call makes a request on a new connection, and returns the body of the response.
 func (p virtualPort) call(request, body string, want int) string {
 	p.t.Helper()
+	// net/http reports a connection as idle only after it has sent the response, so earlier calls may still count as busy.
+	synctest.Wait()
 	conn := p.begin(request, body)
 	defer conn.Close()
 	io.WriteString(conn, body)
