@@ -23,7 +23,8 @@ type queueMeter struct {
 	// mu guards the fields, and is held during report.
 	mu     sync.Mutex
 	report func(longest, current time.Duration)
-	alarms [alarms]*time.Timer
+	// alarms watch the next or current measurement. spare has the stopped timers of the previous one.
+	alarms, spare [alarms]*time.Timer
 	// due is when the next or current measurement is due, and zero between two. began is when its wait began, or zero.
 	due, began time.Time
 	// waits has the latest complete waits, newest first.
@@ -41,6 +42,10 @@ func (q *queueMeter) expect(after time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.due, q.began = time.Now().Add(after), time.Time{}
+	// Go wakes an idle process at the former time of a postponed timer, but soon discards a stopped one. So two sets
+	// of timers take turns. New timers would be simpler, but an allocation can wait in the queue, with no alarm set.
+	q.stopAlarms()
+	q.alarms, q.spare = q.spare, q.alarms
 	for i, timer := range q.alarms {
 		first := after + time.Duration(i+1)*alarmGap
 		if timer == nil {
@@ -99,10 +104,15 @@ func (q *queueMeter) stop() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.due = time.Time{}
+	q.stopAlarms()
+	q.report(0, 0)
+}
+
+// stopAlarms stops the timers of the latest measurement. q.mu must be held.
+func (q *queueMeter) stopAlarms() {
 	for _, timer := range q.alarms {
 		if timer != nil {
 			timer.Stop()
 		}
 	}
-	q.report(0, 0)
 }
