@@ -39,9 +39,9 @@ type service struct {
 	held    *recipe.Held
 	// number is the number of the next operation.
 	number atomic.Int64
-	// stop ends the operations. It returns when all have completed and lostLock is set.
-	stop     func()
-	lostLock bool
+	// stop ends the operations. It returns when all have completed and lostLock and lateRefresh are set.
+	stop                  func()
+	lostLock, lateRefresh bool
 }
 
 // startService takes the lock, creates the ephemeral item and starts the operations.
@@ -78,23 +78,26 @@ func startService(ctx context.Context, node *cluster.Node, config protocol.Confi
 	s.stop = sync.OnceFunc(func() {
 		stopped.Store(true)
 		running.Wait()
-		s.lostLock = !s.holdsLock(ctx)
+		s.lostLock, s.lateRefresh = s.checkLock(ctx)
 	})
 	return s, nil
 }
 
 func (s *service) ephemeral() tree.Path { return tree.Path{"sessions", s.id} }
 
-// holdsLock reports whether both the holder and the cluster consider the lock held. It logs why they do not.
-func (s *service) holdsLock(ctx context.Context) bool {
+// checkLock reports whether the holder or the cluster considers the lock lost, and whether the holder has given it up
+// because no refresh completed in time. It logs the cause of a loss.
+func (s *service) checkLock(ctx context.Context) (lost, lateRefresh bool) {
 	ctx, cancel := context.WithTimeout(ctx, ttl)
 	defer cancel()
 	_, err := s.node.Apply(ctx, cluster.Put(tree.Path{"fenced", s.id}, true).If(s.held.Condition()))
 	cause := context.Cause(s.held.Context())
-	if err != nil || cause != nil {
-		fmt.Fprintf(os.Stderr, "instance: the lock is lost: in the cluster: %v; at its holder: %v\n", err, cause)
+	if err == nil && cause == nil {
+		return false, false
 	}
-	return err == nil && cause == nil
+	fmt.Fprintf(os.Stderr, "instance: the lock is lost: in the cluster: %v; at its holder: %v\n", err, cause)
+	// The library has no error value for this cause.
+	return true, cause != nil && strings.HasSuffix(cause.Error(), "not refreshed before its deadline")
 }
 
 // record appends an event to the history at once, so that it survives a kill.
@@ -181,7 +184,5 @@ func (s *service) finish(ctx context.Context) (protocol.Reply, error) {
 		}
 	}
 	_, hasSession := state.Get(s.ephemeral())
-	// The library has no error value for this cause.
-	late := s.lostLock && strings.HasSuffix(fmt.Sprint(context.Cause(s.held.Context())), "not refreshed before its deadline")
-	return protocol.Reply{LostLock: s.lostLock, LateRefresh: late, LostSession: !hasSession, Dump: dump}, nil
+	return protocol.Reply{LostLock: s.lostLock, LateRefresh: s.lateRefresh, LostSession: !hasSession, Dump: dump}, nil
 }

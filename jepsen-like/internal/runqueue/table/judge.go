@@ -50,7 +50,7 @@ func (r Row) judge(o observation) Result {
 	for _, final := range o.finals {
 		dumps = append(dumps, final.Dump)
 		result.lostLocks += count(final.LostLock)
-		result.excusedLocks += count(final.LateRefresh && r.required.lateRefreshes)
+		result.excusedLocks += count(final.LateRefresh && r.required.slowWrite > 0 && result.longest >= r.required.slowWrite)
 		result.lostSessions += count(final.LostSession)
 	}
 	result.Violations = result.missed()

@@ -75,7 +75,12 @@ func (s *script) judge(row Row) Result {
 func TestRowIsJudged(t *testing.T) {
 	read := history.Request{Function: history.Get, Item: put(time.Second).Item, Linearizable: true}
 	onB := func(r history.Request) history.Request { r.Node = "b"; return r }
-	refreshLate := func(s *script) { s.finals[0].LostLock, s.finals[0].LateRefresh = true, true }
+	loseLock := func(lateRefresh bool, write time.Duration) func(*script) {
+		return func(s *script) {
+			s.call(put(0), 9500*ms, write, history.OK)
+			s.finals[0].LostLock, s.finals[0].LateRefresh = true, lateRefresh
+		}
+	}
 	for _, test := range []struct {
 		name, row string
 		// took and skipped are the arguments of script.writes.
@@ -103,9 +108,10 @@ func TestRowIsJudged(t *testing.T) {
 			s.call(onB(put(0)), 9500*ms, 0, "")
 		}},
 		{name: "lost lock", row: "leader-killed", change: func(s *script) { s.finals[0].LostLock = true }, want: "lost locks: 1"},
-		{name: "late refresh", row: "preempted-200", change: refreshLate},
-		{name: "late refresh under a lighter load", row: "preempted-100", change: refreshLate, want: "lost locks: 1"},
-		{name: "lock lost for another reason", row: "preempted-200", change: func(s *script) { s.finals[0].LostLock = true }, want: "lost locks: 1"},
+		{name: "late refresh beside a slow write", row: "preempted-200", change: loseLock(true, 5000*ms)},
+		{name: "late refresh beside faster writes", row: "preempted-200", change: loseLock(true, 4999*ms), want: "lost locks: 1"},
+		{name: "late refresh under a lighter load", row: "preempted-100", change: loseLock(true, 5000*ms), want: "lost locks: 1"},
+		{name: "lock lost for another reason", row: "preempted-200", change: loseLock(false, 5000*ms), want: "lost locks: 1"},
 		{name: "lost session", row: "leader-killed", change: func(s *script) { s.finals[0].LostSession = true }, want: "lost sessions: 1"},
 		{name: "failed probe", row: "tls-mirror", change: func(s *script) { s.probes = []probe{{ready: true}, {}} }, want: "probes and samples"},
 		{name: "slow probe", row: "tls-mirror", change: func(s *script) { s.probes = []probe{{took: 5999 * ms, ready: true}} }},

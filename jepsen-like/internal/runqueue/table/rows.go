@@ -29,7 +29,7 @@ type Row struct {
 }
 
 // requirements are what a row must meet in addition to the checkers. No surviving instance may lose its session,
-// or its lock except as lateRefreshes allows.
+// or its lock except as slowWrite allows.
 type requirements struct {
 	// elections is the most new terms, or unlimited.
 	elections int
@@ -37,8 +37,9 @@ type requirements struct {
 	noFailures bool
 	// median and outage, if not 0, are exclusive limits of the figures of the same names.
 	median, outage time.Duration
-	// lateRefreshes allows a holder to give up its lock because no refresh has completed in time.
-	lateRefreshes bool
+	// slowWrite, if not 0, allows a holder to give up its lock because no refresh has completed in time, provided
+	// that a write has taken this long. Beside faster writes, a missed refresh is a fault of the holder.
+	slowWrite time.Duration
 	// ready requires that every probe and every status finds its node ready.
 	ready bool
 }
@@ -68,7 +69,7 @@ func Rows() []Row {
 		handover   = requirements{elections: unlimited, outage: 4 * time.Second}
 		failover   = requirements{elections: unlimited, outage: 10 * time.Second}
 		// Two consecutive refreshes of a lock must complete within 12 s, and each write can take over 6 s.
-		slow = requirements{noFailures: true, lateRefreshes: true}
+		slow = requirements{noFailures: true, slowWrite: 5 * time.Second}
 	)
 	return []Row{
 		{Name: "all-600", load: yielding(600), loaded: all, required: fast},
