@@ -34,7 +34,16 @@ type queueMeter struct {
 // newQueueMeter returns a meter that reports the longest recent wait, and the length so far of one that has
 // not ended. The caller must stop it.
 func newQueueMeter(report func(longest, current time.Duration)) *queueMeter {
-	return &queueMeter{report: report}
+	q := &queueMeter{report: report}
+	stopped := func(i int) *time.Timer {
+		timer := time.AfterFunc(time.Hour, func() { q.alarm(i) })
+		timer.Stop()
+		return timer
+	}
+	for i := range alarms {
+		q.alarms[i], q.spare[i] = stopped(i), stopped(i)
+	}
+	return q
 }
 
 // expect announces a measurement that is due after the given time.
@@ -43,16 +52,11 @@ func (q *queueMeter) expect(after time.Duration) {
 	defer q.mu.Unlock()
 	q.due, q.began = time.Now().Add(after), time.Time{}
 	// Go wakes an idle process at the former time of a postponed timer, but soon discards a stopped one. So two sets
-	// of timers take turns. New timers would be simpler, but an allocation can wait in the queue, with no alarm set.
+	// of timers take turns. Allocating new ones could wait for the garbage collector while no alarm is set.
 	q.stopAlarms()
 	q.alarms, q.spare = q.spare, q.alarms
 	for i, timer := range q.alarms {
-		first := after + time.Duration(i+1)*alarmGap
-		if timer == nil {
-			q.alarms[i] = time.AfterFunc(first, func() { q.alarm(i) })
-		} else {
-			timer.Reset(first)
-		}
+		timer.Reset(after + time.Duration(i+1)*alarmGap)
 	}
 }
 
@@ -111,8 +115,6 @@ func (q *queueMeter) stop() {
 // stopAlarms stops the timers of the latest measurement. q.mu must be held.
 func (q *queueMeter) stopAlarms() {
 	for _, timer := range q.alarms {
-		if timer != nil {
-			timer.Stop()
-		}
+		timer.Stop()
 	}
 }

@@ -8,7 +8,6 @@ import (
 func TestAlarmsAreSetWithoutAllocating(t *testing.T) {
 	q := newQueueMeter(func(_, _ time.Duration) {})
 	defer q.stop()
-	q.expect(time.Hour) // AllocsPerRun's warm-up creates the second set
 	allocations := testing.AllocsPerRun(100, func() { q.expect(time.Hour) })
 	if allocations != 0 {
 		t.Errorf("setting the alarms takes %v allocations, want none", allocations)

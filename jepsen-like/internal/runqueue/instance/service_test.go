@@ -11,7 +11,7 @@ import (
 )
 
 // The service recognizes a late refresh by the text of an error, which the library may change.
-func TestLateRefreshIsToldFromOtherLosses(t *testing.T) {
+func TestLateRefreshIsDistinguishedFromOtherLosses(t *testing.T) {
 	for name, test := range map[string]struct {
 		fault             func(t *testing.T, c *clustertest.Cluster)
 		lost, lateRefresh bool

@@ -38,7 +38,7 @@ type requirements struct {
 	// median and outage, if not 0, are exclusive limits of the figures of the same names.
 	median, outage time.Duration
 	// slowWrite, if not 0, allows a holder to give up its lock because no refresh has completed in time, provided
-	// that a write has taken this long. Beside faster writes, a missed refresh is a fault of the holder.
+	// that a write has taken this long. If all writes were faster, a missed refresh indicates a bug in the holder.
 	slowWrite time.Duration
 	// ready requires that every probe and every status finds its node ready.
 	ready bool
