@@ -51,8 +51,9 @@ func (q *queueMeter) expect(after time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.due, q.began = time.Now().Add(after), time.Time{}
-	// Go wakes an idle process at the former time of a postponed timer, but soon discards a stopped one. So two sets
-	// of timers take turns. Allocating new ones could wait for the garbage collector while no alarm is set.
+	// Go wakes an idle process at a timer's old deadline even after Reset has postponed it. It discards stopped timers
+	// without waking, if they are over a quarter of the processor's timers. So two sets take turns. Both are allocated
+	// in advance, because an allocation here could wait for the garbage collector while no alarm is set.
 	q.stopAlarms()
 	q.alarms, q.spare = q.spare, q.alarms
 	for i, timer := range q.alarms {

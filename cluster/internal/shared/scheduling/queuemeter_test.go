@@ -14,6 +14,19 @@ func TestAlarmsAreSetWithoutAllocating(t *testing.T) {
 	}
 }
 
+func TestTwoInitialSetsOfAlarmsTakeTurns(t *testing.T) {
+	q := newQueueMeter(func(_, _ time.Duration) {})
+	defer q.stop()
+	next, other := q.spare, q.alarms
+	for i := range 3 {
+		q.expect(time.Hour)
+		if q.alarms != next || q.spare != other {
+			t.Fatalf("measurement %d does not use the spare set of timers", i)
+		}
+		next, other = other, next
+	}
+}
+
 func TestOnlyTheLatestMeasurementHasAlarms(t *testing.T) {
 	q := newQueueMeter(func(_, _ time.Duration) {})
 	defer q.stop()
