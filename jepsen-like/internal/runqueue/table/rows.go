@@ -69,6 +69,7 @@ func Rows() []Row {
 		handover   = requirements{elections: unlimited, outage: 4 * time.Second}
 		failover   = requirements{elections: unlimited, outage: 10 * time.Second}
 		// Two consecutive refreshes of a lock must complete within 12 s, and each write can take over 6 s.
+		// The threshold is lower, because the timed writes are not the refreshes themselves.
 		slow = requirements{noFailures: true, slowWrite: 5 * time.Second}
 	)
 	return []Row{
