@@ -69,7 +69,6 @@ func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.Sta
 	// The lifetimes are listed, and then encoded, in memory. The tree is streamed.
 	state := n.applied.State()
 	// The model of level 6 omits what on-leave operations reserve for wide records, which takes no memory here.
-	//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 	lifetimes := fsm.MemoryModel(6).State(state) - state.Tree.Root().NarrowMemory()
 	if state.Level < fsm.SmallRecordsLevel {
 		lifetimes /= 2 // the records of those levels are several times larger than their listing

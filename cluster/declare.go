@@ -218,16 +218,6 @@ func (n *Node) Declared(path tree.Path) (Declaration, bool) {
 // was taken below feature level 5 has none.
 func (b Backup) Declarations() []Declaration { return fsm.Backup{Lives: b.lifetimes}.Declarations() }
 
-// WithDeclarationsOf returns a copy of b that also has the declarations of the given class in other, and the
-// [DeleteWhenEmpty] marks within them, wherever b has an item at the declared path. Use it after copying
-// the items of recipes from other to b, so that they are still recipes once b is restored.
-//
-// Deprecated: This method served the command "gstate import". Apply [Declare] after the restore instead.
-func (b Backup) WithDeclarationsOf(other Backup, class Class) Backup {
-	b.lifetimes = slices.Concat(b.lifetimes, owned.DeclarationsFor(b.Tree, other.lifetimes, class))
-	return b
-}
-
 // CheckRecipe returns the error with which [Declare] would fail in the node's local state, or nil if the path
 // of r is free or belongs to that recipe. It changes nothing and does not block.
 func (n *Node) CheckRecipe(r Recipe) error {

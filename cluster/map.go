@@ -87,13 +87,6 @@ func (m Map[T]) Put(ctx context.Context, key string, value T, conditions ...Cond
 	return m.Ref(key).Put(ctx, value, conditions...)
 }
 
-// Set is the same as [Map.Put].
-//
-// Deprecated: Use [Map.Put]. The name suggests that it merges, as [Node.Set] does.
-func (m Map[T]) Set(ctx context.Context, key string, value T, conditions ...Condition) (uint64, error) {
-	return m.Put(ctx, key, value, conditions...)
-}
-
 // Insert creates the entry for key, and fails with [ErrExists] if it already
 // exists. It blocks and returns as [Ref.Insert] does.
 func (m Map[T]) Insert(ctx context.Context, key string, value T, conditions ...Condition) (uint64, error) {

@@ -39,7 +39,6 @@ func storedMemory(ops []Op) (memory int64) {
 		o := op.operation
 		isTimes := o.Value.Kind() == tree.Bytes && len(o.Path) > 0 && o.Path[len(o.Path)-1] == queuelayout.Times
 		if o.Kind.CarriesValue() && o.Kind != fsm.OpDeclare && !isTimes {
-			//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 			memory += o.Value.UnpackedMemoryAt("")
 		}
 	}

@@ -36,7 +36,7 @@ func (n *Node) QueueRates(path tree.Path) (rates QueueRates, ok bool) {
 // the last hour. An empty queue stores nothing, so it is not declared.
 // It omits the other empty queues without workers, which stay declared only because data or recipes remain below their paths.
 //
-// Deprecated: This method exists for the metrics and listings of packages recipe and web. Use [Node.Declarations],
+// It is exported for gstate's own packages. Programs use [Node.Declarations],
 // or recipe.Monitor for metrics that include empty queues.
 func (n *Node) RecentDeclarations(filter DeclarationFilter) iter.Seq[Declaration] {
 	state := n.applied.State()

@@ -197,24 +197,10 @@ func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint
 	return result.Revision, err
 }
 
-// Set is the same as [Ref.Put].
-//
-// Deprecated: Use [Ref.Put]. The name suggests that it merges, as [Node.Set] does.
-func (r Ref[T]) Set(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	return r.Put(ctx, value, conditions...)
-}
-
 // PutIn creates or overwrites the item as part of a transaction. It fails as
 // [Tx.Do] does.
 func (r Ref[T]) PutIn(tx *Tx, value T, conditions ...Condition) error {
 	return tx.Do(r.PutOps(value, conditions...)...)
-}
-
-// SetIn is the same as [Ref.PutIn].
-//
-// Deprecated: Use [Ref.PutIn].
-func (r Ref[T]) SetIn(tx *Tx, value T, conditions ...Condition) error {
-	return r.PutIn(tx, value, conditions...)
 }
 
 // Insert creates the item, and fails with [ErrExists] if it already exists. It

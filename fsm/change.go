@@ -209,17 +209,9 @@ func (d *Draft) noteChange(revision uint64, temporary temporaryList, leased []tr
 	d.ends = append(d.ends, changeEnd{len(d.edit.Journal()), len(d.expelled)})
 }
 
-// Changes returns the changes committed since the draft was created, or nil if a
-// backup was restored on it or the changes were too large to keep. Change.Writes is
-// filled only in the drafts that a [Machine] uses.
-func (d *Draft) Changes() []Change {
-	if d.restored || d.opaque {
-		return nil
-	}
-	return slices.Clone(d.listChanges())
-}
-
-// listChanges is like Changes, and includes opaque ones. The result may share memory with the draft.
+// listChanges returns the changes committed since the draft was created, including opaque ones, or nil
+// if they were too large to keep. Change.Writes is filled only in the drafts that a [Machine] uses.
+// The result may share memory with the draft.
 func (d *Draft) listChanges() []Change {
 	if d.journalOverflowed() {
 		return nil

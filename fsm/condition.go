@@ -67,9 +67,9 @@ func (k ConditionKind) String() string {
 }
 
 // ConditionKindOf returns the kind with the given name and reports whether there is
-// one. It exists for tests and is not meant for users.
+// one.
 //
-// Deprecated: It serves only gstate's own tests.
+// It is exported for gstate's own packages.
 func ConditionKindOf(name string) (ConditionKind, bool) {
 	for kind, known := range conditionKinds {
 		if kind > 0 && known.name == name {

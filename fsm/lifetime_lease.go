@@ -225,7 +225,9 @@ func (s State) Lease(path tree.Path) (left uint64, ok bool) {
 
 // SessionLease returns the remaining time of a session's shortest lease, in milliseconds on
 // the replicated clock. A session has a lease only while it owns ephemeral items;
-// otherwise ok is false. SessionLease exists for tests and is not meant for users.
+// otherwise ok is false.
+//
+// It is exported for gstate's own packages.
 func (s State) SessionLease(session uint64) (left uint64, ok bool) {
 	return s.session(session).remaining(s.Clock)
 }

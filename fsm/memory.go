@@ -2,8 +2,6 @@ package fsm
 
 import "example.com/gstate/tree"
 
-//lint:file-ignore SA1019 package tree exports its other memory estimates for this accounting
-
 // The estimates in this file measure a state, and those in memory_price.go what a command adds. They let
 // a leader reject a command before proposing it. They play no part in applying commands, but other
 // releases rely on those in this file; see MemoryModel.
@@ -157,9 +155,3 @@ func restoredMemory(m MemoryModel, level Level, b Backup, held []portableLifetim
 // DiskFull returns the result for a command that the leader rejected because too few voters have
 // disk space.
 func DiskFull() Answer { return (&QuotaError{What: QuotaDisk}).Rejection() }
-
-// MemoryFull returns the result for a command that the leader rejected because the resulting state
-// would exceed the memory limit. Both sizes are in bytes.
-func MemoryFull(would, limit int64) Answer {
-	return (&QuotaError{What: QuotaMemory, Would: uint64(would), Limit: uint64(limit)}).Rejection()
-}

@@ -7,8 +7,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-//lint:file-ignore SA1019 package tree exports its other memory estimates for this accounting
-
 // MemoryDelta estimates how much a transaction adds to [State.Memory], in bytes. Unlike
 // [Growth], it takes into account what the state already contains.
 //
@@ -32,10 +30,6 @@ type MemoryDelta struct {
 	Unpacking int64
 	// Freed is the unpacked size of the items that the transaction removes or replaces.
 	Freed int64
-	// Leases reports whether the transaction sets a lifetime.
-	//
-	// Deprecated: That no longer gives a write more room. See [State.Coordination].
-	Leases bool
 }
 
 // MemoryDelta estimates the effect of t on s without applying it, in time proportional to
@@ -49,7 +43,7 @@ func (s State) branchGrowth(model MemoryModel, operations []Operation) MemoryDel
 	freed := outermost(first.freed)
 	written := gross - first.maxUnpacking
 	gross = max(gross, net) // a replaced value can unpack many items
-	g := MemoryDelta{Gross: gross, Net: net, Alone: net, Unpacking: gross - written, Leases: first.leases}
+	g := MemoryDelta{Gross: gross, Net: net, Alone: net, Unpacking: gross - written}
 	for _, path := range freed {
 		item, _ := s.Tree.Get(path)
 		g.Freed += item.UnpackedMemory()
@@ -121,7 +115,6 @@ type growthPass struct {
 	rules int64
 	// creditsAlone reports that the pass has withheld credit that an exclusive one gives.
 	creditsAlone bool
-	leases       bool
 }
 
 // alone returns MemoryDelta.Alone. It repeats the pass on a tree without the freed items, so that no
@@ -176,7 +169,7 @@ func (p *growthPass) add(operations []Operation) (gross, net int64) {
 			gross, net = gross+most, net+min(p.write(o), full)+p.unpackingOnce(o, len(operations) > 1)
 			p.stored, p.maxUnpacking = append(p.stored, o.Path), p.maxUnpacking+most
 		case full > 0:
-			if p.leases = p.leases || operationKinds[o.Kind].lifetime; generated && o.Kind != OpDeclare {
+			if generated && o.Kind != OpDeclare {
 				p.rules += full
 			} else {
 				p.rules += min(p.missing(o, full), full)

@@ -7,8 +7,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-//lint:file-ignore SA1019 package tree exports its other memory estimates for this accounting
-
 // MemoryModel estimates memory as one release stores the state. Its value is the [KnownLevel] of that
 // release. The same state takes different amounts of memory in different releases, so during an upgrade
 // the leader must admit a command under the model of each member.
@@ -111,7 +109,7 @@ func (m MemoryModel) Delta(s State, t Transaction) MemoryDelta {
 		e := s.branchGrowth(m, t.Else)
 		written := max(g.Gross-g.Unpacking, e.Gross-e.Unpacking)
 		g.Gross, g.Net, g.Alone = max(g.Gross, e.Gross), max(g.Net, e.Net), max(g.Alone, e.Alone)
-		g.Unpacking, g.Freed, g.Leases = g.Gross-written, min(g.Freed, e.Freed), g.Leases || e.Leases
+		g.Unpacking, g.Freed = g.Gross-written, min(g.Freed, e.Freed)
 	}
 	return g
 }

@@ -84,7 +84,6 @@ type operationSize struct {
 func (m MemoryModel) sizeOf(o Operation) operationSize {
 	size := operationSize{path: sizeOfPath(o.Path), owner: sizeOfPath(o.Keeper)}
 	if o.Kind.CarriesValue() {
-		//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 		size.value, size.elements = o.Value.UnpackedMemoryAt(""), int64(o.Value.Len())
 	}
 	if len(o.Leave) > 0 {

@@ -7,8 +7,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-//lint:file-ignore SA1019 package tree exports its other memory estimates for this accounting
-
 // A small write can end the packing of an array or object (see tree.Item.Memory), and so add more
 // memory than it writes. The functions in this file bound that part of a MemoryDelta.
 

@@ -84,7 +84,6 @@ func TestUnpackingOfOneItemIsChargedOnce(t *testing.T) {
 	d := newDriver(t, KnownLevel)
 	d.must(write(OpSet, counters(50), "map"))
 	additions := series(100, func(i int) Operation { return write(OpSet, text(1), "map", fmt.Sprint("new", i)) })
-	//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 	if g := d.State().MemoryDelta(Transaction{Operations: additions}); g.Net > 100*fieldMemory+tree.MaxUnpackingMemory {
 		t.Errorf("100 new leaves are charged %+v", g)
 	}

@@ -169,9 +169,9 @@ func (k OperationKind) changesSettings() bool {
 }
 
 // OperationKindOf returns the kind with the given name and reports whether there is
-// one. It exists for tests and is not meant for users.
+// one.
 //
-// Deprecated: It serves only gstate's own tests.
+// It is exported for gstate's own packages.
 func OperationKindOf(name string) (OperationKind, bool) {
 	for kind, known := range operationKinds {
 		if kind > 0 && known.name == name {

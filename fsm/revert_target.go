@@ -74,14 +74,6 @@ func (s State) RevertTarget(past *tree.Tree, path tree.Path, persists func(tree.
 	return target
 }
 
-// KeepTemporary returns the Tree and Shared of [State.RevertTarget].
-//
-// Deprecated: Use RevertTarget, which also reports when data is displaced.
-func (s State) KeepTemporary(t *tree.Tree, path tree.Path) (_ *tree.Tree, shared []tree.Path) {
-	target := s.RevertTarget(t, path, func(tree.Path) bool { return false })
-	return target.Tree, target.Shared
-}
-
 // Temporary returns the paths of the temporary items at or below path, sorted by [slices.Compare]. It takes
 // time proportional to the number of lifetimes there, or of items below feature level 5.
 func (s State) Temporary(path tree.Path) (paths []tree.Path) {

@@ -22,9 +22,9 @@ type Kept struct {
 }
 
 // CountKept reads a whole snapshot into memory and counts its bookkeeping records.
-// It fails like [VerifySnapshot]. It exists for tests and is not meant for users.
+// It fails like [VerifySnapshot].
 //
-// Deprecated: It serves only gstate's own tests.
+// It is exported for gstate's own packages.
 func CountKept(source io.Reader) (Kept, error) {
 	state, table, err := readSnapshot(source, nil)
 	if err != nil {

@@ -94,12 +94,6 @@ const (
 // It is exported for gstate's own packages.
 func (e *Edit) KeepJournal() { e.journaling = true }
 
-// DropJournal discards the journal and stops recording. Marks set earlier must not
-// be used afterwards.
-//
-// It is exported for gstate's own packages.
-func (e *Edit) DropJournal() { e.journaling, e.journal = false, nil }
-
 // LimitJournal makes the draft discard its journal and stop recording as soon as
 // [Edit.JournalBytes] exceeds limit. A rollback to an earlier mark undoes that too.
 //

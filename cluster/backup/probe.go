@@ -28,7 +28,7 @@ func probeName(probe uint64) string { return fmt.Sprintf(".gstate-probe-%016x", 
 // that identifies the file. If [Archive.FindProbe] finds it on another machine, both machines share the
 // directory. PutProbe returns 0 with an error, and for other stores, to which it writes nothing.
 //
-// Deprecated: Programs need no probes. Nodes with cluster.BackupConfig.RestoreFrom test their store themselves.
+// It is exported for gstate's own packages. Nodes with cluster.BackupConfig.RestoreFrom test their store themselves.
 func (a *Archive) PutProbe(ctx context.Context) (probe uint64, _ error) {
 	if _, ok := a.Store.(mountable); !ok {
 		return 0, nil
@@ -45,7 +45,7 @@ func (a *Archive) PutProbe(ctx context.Context) (probe uint64, _ error) {
 
 // FindProbe returns an error unless the store holds the file of [Archive.PutProbe], or probe is 0.
 //
-// Deprecated: Programs need no probes. Nodes with cluster.BackupConfig.RestoreFrom test their store themselves.
+// It is exported for gstate's own packages.
 func (a *Archive) FindProbe(ctx context.Context, probe uint64) error {
 	if probe == 0 {
 		return nil
@@ -60,7 +60,7 @@ func (a *Archive) FindProbe(ctx context.Context, probe uint64) error {
 // DeleteProbe tries to delete the file of [Archive.PutProbe], even if ctx is done. A file that remains
 // does not keep the store from being empty.
 //
-// Deprecated: Programs need no probes. Nodes with cluster.BackupConfig.RestoreFrom test their store themselves.
+// It is exported for gstate's own packages.
 func (a *Archive) DeleteProbe(ctx context.Context, probe uint64) {
 	if probe != 0 {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeDeleteTimeout)

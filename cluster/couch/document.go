@@ -242,7 +242,6 @@ func (d document) content() tree.Value {
 // grows and again into its row.
 func (d document) memory() int64 {
 	item := cmp.Or(d.item, d.kept)
-	//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 	return item.UnpackedMemory() + 4*int64(item.Bytes())
 }
 

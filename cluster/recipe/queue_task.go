@@ -158,7 +158,6 @@ func (t *Task) acknowledge() []cluster.Op {
 // values. Such an acknowledgement drains the queue, and needs room only for containers and lifetimes.
 func (t *Task) paysFor(ops []cluster.Op, full *cluster.QuotaError) bool {
 	item, _ := t.queue.node.Tree().Get(t.parent().Child(t.key))
-	//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 	return t.parent().HasPrefix(full.Path) && t.queue.host().Stores(ops) <= item.UnpackedMemory()
 }
 

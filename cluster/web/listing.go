@@ -21,7 +21,6 @@ const (
 
 func entryOf(key string, item tree.Item) api.Entry {
 	e := api.Entry{
-		//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 		Key: key, Kind: item.Kind().String(), Length: item.Len(), Items: item.Count(), Memory: item.StoredMemory(),
 		Created: item.Created(), Modified: item.Newest(), Version: item.Version(),
 	}

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"io"
@@ -33,9 +32,6 @@ var (
 
 // TestSimulate performs one run per seed, each with its own kind, size and faults.
 func TestSimulate(t *testing.T) {
-	for i, name := range given.Nemeses {
-		given.Nemeses[i] = cmp.Or(catalog.FaultAliases[name], name)
-	}
 	if err := catalog.Menu().Check(given); err != nil {
 		t.Fatal(err)
 	}

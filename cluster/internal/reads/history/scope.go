@@ -58,7 +58,6 @@ func (s Scope) memory(t, other items) (bytes int64) {
 	for _, p := range s {
 		item, _ := t.Get(p)
 		shared, _ := other.Get(p)
-		//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 		bytes += item.MemoryBeyond(shared)
 	}
 	return bytes

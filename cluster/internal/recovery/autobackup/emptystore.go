@@ -25,7 +25,7 @@ import (
 // confirmTimeout bounds one round of requests, in which each member lists its store.
 const confirmTimeout = 30 * time.Second
 
-// prober is the part of a backup.Archive that exists only for this agreement, and is deprecated for other callers.
+// prober is the part of a backup.Archive that exists only for this agreement.
 type prober interface {
 	PutProbe(ctx context.Context) (probe uint64, _ error)
 	FindProbe(ctx context.Context, probe uint64) error

@@ -92,7 +92,6 @@ func (m *Monitor) UpgradedUsage() Usage { return m.ownBound(m.Applied.State()).U
 func (m *Monitor) ownBound(state fsm.State) Bound {
 	b := Bound{Model: fsm.MemoryModel(fsm.KnownLevel)}
 	b.Budget, b.State, b.LimitedBy = int64(m.Budget), b.Model.State(state), m.Self
-	//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 	b.wideSavings = state.Tree.Root().NarrowMemory() - state.Tree.Root().Memory()
 	smallest := b.Budget
 	if id, budget := m.budgets.smallest(); id != "" && (budget < smallest || m.Mirror) {

@@ -15,7 +15,6 @@ type reservation struct {
 
 // reservationOf returns the reservation for a growth of gross bytes, of which the given part is for unpacking.
 func reservationOf(gross, unpacking int64) reservation {
-	//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 	return reservation{gross, gross - unpacking + unpacking*narrowUnpacking/tree.MaxUnpackingMemory}
 }
 

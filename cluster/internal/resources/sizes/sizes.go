@@ -18,8 +18,6 @@ type Subtree struct {
 }
 
 // Of measures the item at path.
-//
-//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 func Of(path tree.Path, item tree.Item) Subtree { return Subtree{path, item, item.StoredMemory()} }
 
 // Largest returns the n largest children of s, largest first and otherwise in key order. It visits every

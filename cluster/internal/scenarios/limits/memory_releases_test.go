@@ -17,8 +17,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-//lint:file-ignore SA1019 package tree exports its other memory estimates for this accounting
-
 // unpackedRelease is the level of a release that stores a flatRecord in almost four times the memory.
 const unpackedRelease fsm.Level = 3
 

@@ -271,8 +271,7 @@ func TestMapWatchResumesFromARevision(t *testing.T) {
 		v.Stop("a")
 		users = cluster.NewMap[user](v.Start("a"), tree.Path{"users"})
 		v.Leader()
-		//lint:ignore SA1019 the released name must keep working
-		if _, err := users.Set(testcluster.Within(t, time.Minute), "bert", user{"bert", 7}); err != nil {
+		if _, err := users.Put(testcluster.Within(t, time.Minute), "bert", user{"bert", 7}); err != nil {
 			t.Fatal(err)
 		}
 		if got, want := first(), "5 true false [{bert { 0} false {bert 7} true} {carl { 0} false {carl 2} true}]\n"; got != want {

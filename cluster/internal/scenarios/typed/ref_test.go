@@ -283,8 +283,7 @@ func TestRefsTakePartInATransaction(t *testing.T) {
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		node := v.Nodes[v.Leader()]
 		from, to := cluster.NewRef[int](node, tree.Path{"accounts", "a"}), cluster.NewRef[int](node, tree.Path{"accounts", "b"})
-		//lint:ignore SA1019 the released name must keep working
-		if _, err := from.Set(testcluster.Within(t, time.Minute), 10); err != nil {
+		if _, err := from.Put(testcluster.Within(t, time.Minute), 10); err != nil {
 			t.Fatal(err)
 		}
 		move := func(tx *cluster.Tx) error {
@@ -295,8 +294,7 @@ func TestRefsTakePartInATransaction(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			//lint:ignore SA1019 the released name must keep working
-			return to.SetIn(tx, had+3)
+			return to.PutIn(tx, had+3)
 		}
 		m := &scenarios.Meanwhile{Write: func() {
 			if _, err := to.Put(testcluster.Within(t, time.Minute), 100); err != nil {

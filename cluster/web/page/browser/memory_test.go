@@ -57,7 +57,6 @@ func TestTreeAndItemShowOneSize(t *testing.T) {
 	for _, sibling := range []int{1, 100_000} { // the large one unpacks the parent
 		must(node.Put(t.Context(), tree.Path{"sessions", "s2"}, strings.Repeat("x", sibling)))
 		item, _ := node.Tree().Get(path)
-		//lint:ignore SA1019 package tree exports this estimate for gstate's own packages
 		size := fmt.Sprint(item.StoredMemory(), " bytes")
 		v.see(`[data-key="s1"] .memory`, size)
 		v.see(".facts", " "+size+" of memory")

@@ -68,13 +68,6 @@ func Menu() swarm.Menu {
 // longestLists is shorter, because the history keeps every read of the growing lists.
 const longestLists = 10 * time.Second
 
-// FaultAliases maps names that -nemesis accepted in earlier releases to the closest fault.
-var FaultAliases = map[string]string{
-	"crash": nemesis.KillName, "close": nemesis.RestartName, "isolate": nemesis.PartitionOneName,
-	"cut": nemesis.PartitionOneWayName, "hold": nemesis.PartitionOneWayName, "delay": nemesis.LinkSlowName,
-	"reset": nemesis.LostRepliesName, "lose-replies": nemesis.LostRepliesName, "deceive": nemesis.DeceptionName,
-}
-
 // recipeFaults returns those faults of service runs that the recipes tolerate. Their leases rely on
 // the rate of monotonic clocks.
 func recipeFaults(service []string) []string {

@@ -170,6 +170,5 @@ func (s *soak) kept(id string) (fsm.Kept, error) {
 		return fsm.Kept{}, err
 	}
 	defer source.Close()
-	//lint:ignore SA1019 it exists for this test
 	return fsm.CountKept(source)
 }
