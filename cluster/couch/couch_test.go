@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -200,7 +201,9 @@ func TestEndpoints(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) { serve(t, c, couch.Config{}).play(test.script) })
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				serve(t, c, couch.Config{Authorize: policy.Everyone}).play(test.script)
+			})
 		})
 	}
 }
@@ -209,7 +212,7 @@ func TestEndpoints(t *testing.T) {
 // latest revision.
 func TestStaleRevisionIsRejectedByTheCluster(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		client := serve(t, c, couch.Config{})
+		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
 		leader, late := c.Leader(), c.Followers()[0]
 		client.play("PUT " + leader + `/db/items.1 {"by":"first"}` + "\n" + `201 {"ok":true,"id":"items.1","rev":"1-#"}`)
 		c.Converged()
@@ -228,7 +231,7 @@ func TestStaleRevisionIsRejectedByTheCluster(t *testing.T) {
 // TestOneOfManyUpdatesWins updates one revision through all nodes at once.
 func TestOneOfManyUpdatesWins(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		client := serve(t, c, couch.Config{})
+		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
 		client.play("PUT a/db/x {}\n" + `201 {"ok":true,"id":"x","rev":"1-#"}`)
 		c.Converged()
 		var won atomic.Int32
@@ -253,7 +256,7 @@ func TestOneOfManyUpdatesWins(t *testing.T) {
 
 func TestWriteWaitsForTheNextLeader(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		client, node := serve(t, c, couch.Config{}), c.Followers()[0]
+		client, node := serve(t, c, couch.Config{Authorize: policy.Everyone}), c.Followers()[0]
 		c.Kill(c.Leader())
 		client.play("PUT " + node + "/db/x {}\n" + `201 {"ok":true,"id":"x","rev":"1-#"}`)
 	})
@@ -261,7 +264,7 @@ func TestWriteWaitsForTheNextLeader(t *testing.T) {
 
 func TestBulkOfAnySize(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		client := serve(t, c, couch.Config{})
+		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
 		bulk := func(docs ...string) string {
 			return client.call(`POST a/db/_bulk_docs {"docs":[` + strings.Join(docs, ",") + "]}")
 		}
@@ -290,7 +293,7 @@ func TestBulkOfAnySize(t *testing.T) {
 		}
 		request, answer := httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/db/x", strings.NewReader("{}")), httptest.NewRecorder()
 		request.ContentLength = couch.MaxBodyBytes + 1
-		couch.Handler(c.Node("a"), couch.Config{}).ServeHTTP(answer, request)
+		couch.Handler(c.Node("a"), couch.Config{Authorize: policy.Everyone}).ServeHTTP(answer, request)
 		if answer.Code != http.StatusRequestEntityTooLarge {
 			t.Errorf("%d %s", answer.Code, answer.Body)
 		}
@@ -301,7 +304,7 @@ func TestBulkOfAnySize(t *testing.T) {
 // them.
 func TestServicesAndClientsShareTheTree(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		client, node, at := serve(t, c, couch.Config{Root: tree.Path{"couch"}}), c.Node("a"), tree.Path{"couch", "db", "items", "1"}
+		client, node, at := serve(t, c, couch.Config{Authorize: policy.Everyone, Root: tree.Path{"couch"}}), c.Node("a"), tree.Path{"couch", "db", "items", "1"}
 		next := client.follow("GET a/db/_changes?feed=continuous&heartbeat=5000&include_docs=true")
 		expect := func(want string) {
 			t.Helper()
@@ -340,7 +343,7 @@ func TestServicesAndClientsShareTheTree(t *testing.T) {
 // replicator must see the second write as a descendant of the first.
 func TestHistoryOfDirectWritesIsStable(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		client, at := serve(t, c, couch.Config{}), tree.Path{"db", "a", "v"}
+		client, at := serve(t, c, couch.Config{Authorize: policy.Everyone}), tree.Path{"db", "a", "v"}
 		for n := range 3 {
 			if _, err := c.Node("a").Set(t.Context(), at, n); err != nil {
 				t.Fatal(err)
@@ -362,7 +365,7 @@ func TestHistoryOfDirectWritesIsStable(t *testing.T) {
 // object twice.
 func TestLinksOfTheOriginalAreLinks(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		serve(t, c, couch.Config{}).play(`PUT a/db/x {"v":{"a":{"n":1},"b":{"_":"$ref","path":["x","v","a"]}}}
+		serve(t, c, couch.Config{Authorize: policy.Everyone}).play(`PUT a/db/x {"v":{"a":{"n":1},"b":{"_":"$ref","path":["x","v","a"]}}}
 			201 {"ok":true,"id":"x","rev":"1-#"}
 			GET a/db/x
 			200 {"_id":"x","_rev":"1-#","v":{"a":{"n":1},"b":{"_":"$ref","path":["x","v","a"]}}}`)
@@ -383,7 +386,7 @@ func TestDocumentOverQuotaDoesNotFailTheOthers(t *testing.T) {
 		if err := c.Node("a").SetQuota(t.Context(), tree.Path{"db"}, cluster.Quota{Children: 2}); err != nil {
 			t.Fatal(err)
 		}
-		serve(t, c, couch.Config{}).play(`POST a/db/_bulk_docs {"docs":[{"_id":"x"},{"_id":"y"},{"_id":"z"}]}
+		serve(t, c, couch.Config{Authorize: policy.Everyone}).play(`POST a/db/_bulk_docs {"docs":[{"_id":"x"},{"_id":"y"},{"_id":"z"}]}
 			201 [{"ok":true,"id":"x","rev":"1-#"},{"ok":true,"id":"y","rev":"1-#"},{"id":"z","error":"insufficient_storage",...
 			PUT a/db/z {}
 			507 {"error":"insufficient_storage",...`)
@@ -432,7 +435,7 @@ func TestCallerHasTheRightsThatItWasGiven(t *testing.T) {
 
 func TestIdleFeedSendsHeartbeats(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		lines := bufio.NewReader(serve(t, c, couch.Config{}).send("GET a/db/_changes?feed=longpoll&heartbeat=5000").Body)
+		lines := bufio.NewReader(serve(t, c, couch.Config{Authorize: policy.Everyone}).send("GET a/db/_changes?feed=longpoll&heartbeat=5000").Body)
 		started := time.Now()
 		for n, want := range []string{"{\"results\":[\n", "\n", "\n", "\n"} {
 			got, err := lines.ReadString('\n')
@@ -448,7 +451,7 @@ func TestIdleFeedSendsHeartbeats(t *testing.T) {
 
 func TestIdleFeedStaysWithinTheReadTimeoutOfNginx(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		client := serve(t, c, couch.Config{})
+		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
 		for _, parameter := range []string{"timeout=60000", "heartbeat=true", "heartbeat=600000"} {
 			lines := bufio.NewReader(client.send("GET a/db/_changes?feed=continuous&" + parameter).Body)
 			for range 3 {
@@ -465,7 +468,7 @@ func TestIdleFeedStaysWithinTheReadTimeoutOfNginx(t *testing.T) {
 // the feed.
 func TestFilteredFeedOutlivesTheBodyDeadline(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		client := serve(t, c, couch.Config{})
+		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
 		next := client.follow(`POST a/db/_changes?feed=continuous&heartbeat=5000&filter=_doc_ids {"doc_ids":["x"]}`)
 		c.Advance(10 * couch.Timeout)
 		client.play(`PUT a/db/y {}
@@ -480,7 +483,7 @@ func TestFilteredFeedOutlivesTheBodyDeadline(t *testing.T) {
 
 func TestFeedsAreBounded(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		client := serve(t, c, couch.Config{MaxFeeds: 1})
+		client := serve(t, c, couch.Config{Authorize: policy.Everyone, MaxFeeds: 1})
 		client.send("GET a/db/_changes?feed=continuous&heartbeat=5000")
 		client.play(`GET a/db/_changes?feed=longpoll
 			429 {"error":"too_many_requests","reason":"Too many feeds are open."}`)
@@ -491,7 +494,7 @@ func TestFeedsAreBounded(t *testing.T) {
 // change.
 func TestFeedResumesAtAnotherNode(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		client := serve(t, c, couch.Config{})
+		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
 		since := "0"
 		for n := range 9 {
 			node := string("abc"[n%3])

@@ -7,13 +7,14 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/couch"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
 // A replication filter sees a deletion only through the fields that the deletion keeps.
 func TestDeletionKeepsItsFieldsForReplicationFilters(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		client := serve(t, c, couch.Config{})
+		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
 		client.play(`PUT a/db/x.y {"owner":"anna","text":"t"}
 			201 ...
 			PUT a/db/x.y {"_rev":"REV","_deleted":true,"owner":"anna"}
@@ -68,7 +69,7 @@ func TestFeedReportsADocumentThatAServiceReplacesWithOtherData(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 				node, at := c.Node("a"), tree.Path{"db", "x", "y"}
-				next := serve(t, c, couch.Config{}).follow("GET a/db/_changes?feed=continuous&timeout=5000")
+				next := serve(t, c, couch.Config{Authorize: policy.Everyone}).follow("GET a/db/_changes?feed=continuous&timeout=5000")
 				for _, step := range []struct {
 					value any
 					want  string

@@ -3,7 +3,7 @@
 // nano, and by PouchDB replication. JavaScript and Go services can then share one
 // state, and offline devices can sync with it.
 //
-//	err := http.ListenAndServe("127.0.0.1:5984", couch.Handler(node, couch.Config{}))
+//	err := http.ListenAndServe("127.0.0.1:5984", couch.Handler(node, couch.Config{Authorize: policy.Local}))
 //
 // Each child of [Config.Root] is a database. A document's ID is its dotted path in
 // the database, so this request writes the item gstate.items.17:

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -83,7 +84,7 @@ func FuzzRequest(f *testing.F) {
 	if err := edit.Set(tree.Path{"db", "a"}, tree.ObjectValue(map[string]tree.Value{"n": tree.IntValue(1)})); err != nil {
 		f.Fatal(err)
 	}
-	handler := Handler(fixture{edit.Tree()}, Config{})
+	handler := Handler(fixture{edit.Tree()}, Config{Authorize: policy.Everyone})
 	f.Fuzz(func(t *testing.T, method, target, body string) {
 		parsed, err := url.ParseRequestURI(target)
 		if err != nil {

@@ -57,7 +57,7 @@ const Timeout = 30 * time.Second
 // DefaultMaxFeeds is the default for [Config.MaxFeeds].
 const DefaultMaxFeeds = 1024
 
-// Config configures a [Handler]. The zero value is valid.
+// Config configures a [Handler]. Authorize is required.
 type Config struct {
 	// Root is the path whose children are served as databases. Nil means the root
 	// of the tree.
@@ -65,7 +65,7 @@ type Config struct {
 	// Authorize authenticates a request and returns the caller's permissions, under
 	// the same rules as [web.Config.Authorize], so a request that has waited calls it
 	// again. A changes feed also calls it before each batch of changes and each heartbeat.
-	// If it is nil, every caller has full access.
+	// If it is nil, every request gets status 401.
 	Authorize func(r *http.Request) (web.Rights, error)
 	// MaxFeeds limits the number of longpoll and continuous feeds waiting on this
 	// handler. Further feeds get status 429. Zero or less means [DefaultMaxFeeds].
@@ -107,7 +107,7 @@ type call struct {
 	// id is the document ID in the URL, if any.
 	id    string
 	query url.Values
-	// permit is nil without Config.Authorize. rights asks the permit, which records the answers.
+	// rights asks the permit, which records the answers.
 	permit *permit.Permit[web.Right]
 	rights web.Rights
 	// memory is what the request holds of the node's memory.
@@ -180,21 +180,24 @@ func (h *handler) serve(c *call) error {
 	return c.rights.Redact(serve(h, c))
 }
 
+var errNoAuthorize = fmt.Errorf("%w: the service has not set couch.Config.Authorize; set it to a function of package policy, such as policy.Local or policy.Everyone, or to its own", web.ErrUnauthenticated)
+
 // authorize authorizes a request that has arrived.
 func (h *handler) authorize(c *call) (err error) {
-	if h.cfg.Authorize != nil {
-		c.permit, err = permit.New(permit.Source[web.Right]{
-			Authorize: func() (func(web.Right, tree.Path) bool, error) {
-				rights, err := h.cfg.Authorize(c.r)
-				if err == nil && rights == nil {
-					err = web.ErrUnauthenticated
-				}
-				return rights, err
-			},
-			Revision: h.gate.Revision,
-			Lost:     errPermissionLost,
-		})
+	if h.cfg.Authorize == nil {
+		return errNoAuthorize
 	}
+	c.permit, err = permit.New(permit.Source[web.Right]{
+		Authorize: func() (func(web.Right, tree.Path) bool, error) {
+			rights, err := h.cfg.Authorize(c.r)
+			if err == nil && rights == nil {
+				err = web.ErrUnauthenticated
+			}
+			return rights, err
+		},
+		Revision: h.gate.Revision,
+		Lost:     errPermissionLost,
+	})
 	c.rights, c.db.access = c.permit.Allows, &writeAccess{permit: c.permit}
 	return err
 }

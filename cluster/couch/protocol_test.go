@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -31,7 +32,7 @@ type treeServer struct {
 
 func newTreeServer(t testing.TB) *treeServer {
 	s := &treeServer{fixture: fixture{tree.New()}, t: t}
-	s.handler = Handler(s, Config{})
+	s.handler = Handler(s, Config{Authorize: policy.Everyone})
 	return s
 }
 

@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/couch"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // feedPage has the fields of a database's information and of a page of its changes.
@@ -31,7 +32,7 @@ func (p feedPage) ids() (ids string) {
 func getPage(t *testing.T, node couch.Node, target string) (page feedPage) {
 	t.Helper()
 	response := httptest.NewRecorder()
-	couch.Handler(node, couch.Config{}).ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, target, nil))
+	couch.Handler(node, couch.Config{Authorize: policy.Everyone}).ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, target, nil))
 	if err := json.Unmarshal(response.Body.Bytes(), &page); err != nil || response.Code != http.StatusOK {
 		t.Fatalf("GET %s: %d %s", target, response.Code, response.Body)
 	}
@@ -40,7 +41,7 @@ func getPage(t *testing.T, node couch.Node, target string) (page feedPage) {
 
 // putDocuments writes one document for each letter, each in a revision of its own.
 func putDocuments(t *testing.T, c *clustertest.Cluster, ids string) {
-	client := serve(t, c, couch.Config{})
+	client := serve(t, c, couch.Config{Authorize: policy.Everyone})
 	for _, id := range ids {
 		client.play(fmt.Sprintf("PUT a/db/%c {}\n201 ...", id))
 	}

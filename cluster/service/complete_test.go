@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/service"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -154,7 +155,7 @@ func TestShutdownCompletesCouchDBFeeds(t *testing.T) {
 		for _, middleware := range []func(http.Handler) http.Handler{nil, detach} {
 			synctest.Test(t, func(t *testing.T) {
 				r := run(t, cluster.Config{Dev: true}, service.Options{Middleware: middleware}, func(s *service.Service) error {
-					s.Mux.Handle("/couch/", http.StripPrefix("/couch", couch.Handler(s.Node, couch.Config{})))
+					s.Mux.Handle("/couch/", http.StripPrefix("/couch", couch.Handler(s.Node, couch.Config{Authorize: policy.Everyone})))
 					_, err := s.Node.Put(s.Context(), tree.Path{"db", "a"}, map[string]int{"n": 1})
 					return err
 				})
@@ -198,7 +199,7 @@ func TestShutdownDrainsACouchDBLongPollThatIsSendingItsResult(t *testing.T) {
 			}
 			nodes := make(chan *cluster.Node, 1)
 			r := run(t, cluster.Config{Dev: true}, service.Options{Middleware: slow}, func(s *service.Service) error {
-				s.Mux.Handle("/couch/", http.StripPrefix("/couch", couch.Handler(s.Node, couch.Config{})))
+				s.Mux.Handle("/couch/", http.StripPrefix("/couch", couch.Handler(s.Node, couch.Config{Authorize: policy.Everyone})))
 				_, err := s.Node.Put(s.Context(), tree.Path{"db", "a"}, map[string]int{"n": 1})
 				nodes <- s.Node
 				return err
@@ -212,7 +213,7 @@ func TestShutdownDrainsACouchDBLongPollThatIsSendingItsResult(t *testing.T) {
 			}
 			write, written := httptest.NewRequest("POST", "/db/_bulk_docs", strings.NewReader(`{"docs":[`+strings.Join(documents, ",")+`]}`)), httptest.NewRecorder()
 			write.Header.Set("Content-Type", "application/json")
-			if couch.Handler(node, couch.Config{}).ServeHTTP(written, write); written.Code != http.StatusCreated {
+			if couch.Handler(node, couch.Config{Authorize: policy.Everyone}).ServeHTTP(written, write); written.Code != http.StatusCreated {
 				t.Fatal(written.Body)
 			}
 			time.Sleep(100 * time.Millisecond)

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/service"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -98,7 +99,7 @@ func TestHeapOfTheServiceDoesNotEndAWatchThatHoldsNothing(t *testing.T) {
 	}
 
 	// A client's sorted list would take real memory, for which there is no room.
-	server := httptest.NewServer(web.Handler(node, web.Config{}))
+	server := httptest.NewServer(web.Handler(node, web.Config{Authorize: policy.Everyone}))
 	defer server.Close()
 	response, err := http.Get(server.URL + "/v1/watch?text=" + url.QueryEscape("customers[order Balance, Name]"))
 	if err != nil {

@@ -90,7 +90,7 @@ func TestHistoryFiltersExamineABoundedNumberOfChanges(t *testing.T) {
 			"author=anna": "[2002] 3", "author=anna&before=3": "[1] 0", "author=carl": "[] 3", "since=30s": "[2002] 0", "since=30s&author=bert": "[] 0",
 		} {
 			var page api.History
-			response := exchange{request: "GET /v1/history?path=n&" + query}.perform(t, web.Handler(node, web.Config{}))
+			response := exchange{request: "GET /v1/history?path=n&" + query}.perform(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 			err, revisions := json.NewDecoder(response.Body).Decode(&page), []uint64{}
 			for _, change := range page.Changes {
 				revisions = append(revisions, change.Revision)

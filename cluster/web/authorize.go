@@ -13,13 +13,13 @@ import (
 )
 
 // Right is a permission level on a subtree. The levels are ordered: [Write]
-// includes [Read], and [Admin] includes both. [Metrics] is outside that order,
+// includes [Read], and [Admin] includes both. [Metrics] and [History] are outside that order,
 // and [Declare] ranks between Write and Admin although its number is higher.
 type Right uint8
 
 const (
-	// Read permits gets, queries, watches, reads of the history and the conditions
-	// of a write.
+	// Read permits gets, queries, watches and the conditions of a write. It covers only
+	// the present state.
 	Read Right = iota + 1
 	// Write permits creating, changing and deleting items.
 	Write
@@ -33,10 +33,14 @@ const (
 	// a caller builds its own recipes and uses the room beyond quotas and the memory
 	// limit. It includes [Write], and [Admin] includes it.
 	Declare
+	// History, together with [Read], permits reading the past: /v1/history, a read with "rev" or
+	// "at", and a watch that replays changes from before it began. With [Write], it permits a revert.
+	// It covers all retained history of the path, also from before the grant. [Admin] includes it.
+	History
 )
 
 // String returns the name used in policy files: "read", "write", "declare",
-// "admin" or "metrics".
+// "admin", "metrics" or "history".
 func (r Right) String() string {
 	switch r {
 	case Read:
@@ -47,6 +51,8 @@ func (r Right) String() string {
 		return "metrics"
 	case Declare:
 		return "declare"
+	case History:
+		return "history"
 	}
 	return "admin"
 }
@@ -93,7 +99,6 @@ func (r Rights) Redact(err error) error {
 // that the request's context names (see [cluster.WithAuthor]), or else the node.
 func SetAuthor(r *http.Request, name string) { caller.SetName(r.Context(), name) }
 
-// allowAll grants all permissions. It applies when Config.Authorize is nil.
 func allowAll(Right, tree.Path) bool { return true }
 
 var (
@@ -106,6 +111,8 @@ var (
 	// [Config.Authorize] or [FeedConfig.Select] returns an error that wraps it, the handler
 	// responds with status 403 and that error's text.
 	ErrForbidden = errors.New("permission denied")
+
+	errNoAuthorize = fmt.Errorf("%w: the service has not set web.Config.Authorize; set it to a function of package policy, such as policy.Local or policy.Everyone, or to its own", ErrUnauthenticated)
 
 	// errPermissionLost omits the path, which may come from a link that the caller may no longer read.
 	errPermissionLost = fmt.Errorf("%w: the caller lost a permission while the request waited", ErrForbidden)
@@ -132,13 +139,15 @@ var requiredRights = map[audience]Right{administrators: Admin, readers: Read, wr
 
 // authorize sets c.permit and c.rights for a request that has arrived, and rejects a caller that is not in the endpoint's audience.
 func (h *handler) authorize(c *call, who audience) error {
-	c.rights = allowAll
+	if who == anybody {
+		return nil
+	}
 	authorize := h.cfg.Authorize
 	if h.feed != nil {
 		authorize = h.feed.authorizer(c)
 	}
-	if authorize == nil || who == anybody {
-		return nil
+	if authorize == nil {
+		return errNoAuthorize
 	}
 	granted, err := permit.New(permit.Source[Right]{
 		Authorize: func() (func(Right, tree.Path) bool, error) {

@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -33,7 +34,7 @@ func (n scriptedBackups) ReadBackup(r io.Reader) (cluster.Backup, error) {
 func postRestore(node web.Node, body io.Reader, length int64) *httptest.ResponseRecorder {
 	response, request := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/restore", body)
 	request.ContentLength = length
-	web.Handler(node, web.Config{}).ServeHTTP(response, request)
+	web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(response, request)
 	return response
 }
 

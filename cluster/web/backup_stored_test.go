@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -24,7 +25,7 @@ func TestBackupOfStoredStateIsRefusedWithinTheTimeout(t *testing.T) {
 		}
 		node := c.Restart(id)
 		response, began := httptest.NewRecorder(), time.Now()
-		web.Handler(node, web.Config{}).ServeHTTP(response, httptest.NewRequest("GET", "http://localhost/v1/backup?timeout=1s", nil))
+		web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(response, httptest.NewRequest("GET", "http://localhost/v1/backup?timeout=1s", nil))
 		if took := time.Since(began); !node.Status().ServesStoredState || response.Code != http.StatusServiceUnavailable || took > time.Second {
 			t.Errorf("got %d after %v: %s", response.Code, took, response.Body)
 		}

@@ -16,12 +16,13 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
 func TestABackupOverHTTPIsRestoredOverHTTP(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		response := exchange{request: "GET /v1/backup?read=linearizable"}.perform(t, handler)
 		data, err := io.ReadAll(response.Body)
 		if err != nil || response.StatusCode != http.StatusOK || response.Header.Get("Content-Type") != "application/octet-stream" {
@@ -48,7 +49,7 @@ func TestABackupOverHTTPIsRestoredOverHTTP(t *testing.T) {
 }
 
 func TestRestoreReportsProgress(t *testing.T) {
-	server := httptest.NewServer(web.Handler(newFakeNode(), web.Config{}))
+	server := httptest.NewServer(web.Handler(newFakeNode(), web.Config{Authorize: policy.Everyone}))
 	defer server.Close()
 	var progress []string
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
@@ -88,7 +89,7 @@ func (brokenBackup) Backup(_ context.Context, w io.Writer) (cluster.Backup, erro
 
 // A client must not mistake a truncated backup for a complete one.
 func TestABackupThatFailsBreaksTheConnection(t *testing.T) {
-	server := httptest.NewServer(web.Handler(brokenBackup{newFakeNode()}, web.Config{}))
+	server := httptest.NewServer(web.Handler(brokenBackup{newFakeNode()}, web.Config{Authorize: policy.Everyone}))
 	defer server.Close()
 	response, err := server.Client().Get(server.URL + "/v1/backup")
 	if err != nil {
@@ -117,7 +118,7 @@ func TestRestoreThatMakesProgressOutlastsItsTimeout(t *testing.T) {
 		if _, err := (cluster.Backup{Tree: tree.New()}).WriteTo(&backup); err != nil {
 			t.Fatal(err)
 		}
-		client := serve(t, &http.Server{Handler: web.Handler(slowRestore{newFakeNode()}, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(slowRestore{newFakeNode()}, web.Config{Authorize: policy.Everyone})})
 		response, err := client.Post("http://server/v1/restore?timeout=5s", "application/octet-stream", &backup)
 		if err != nil {
 			t.Fatal(err)

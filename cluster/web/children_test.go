@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // listings are GET requests that include the children's metadata.
@@ -32,7 +33,7 @@ func TestChildrenOfARealNode(t *testing.T) { runOnReal(t, listings) }
 // modified, but not when it is recreated.
 func TestRecreatedChildHasANewToken(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		exchange{request: "POST /v1/state/line/k 1", status: 201, want: `{"revision":4}`}.check(t, handler)
 		exchange{request: "PUT /v1/state/line/k true", status: 200, want: `{"revision":5}`}.check(t, handler)
 		exchange{request: "GET /v1/state/line?children=true", status: 200,

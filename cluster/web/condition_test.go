@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 func TestReadsHonorConditionalHeaders(t *testing.T) {
@@ -13,7 +14,7 @@ func TestReadsHonorConditionalHeaders(t *testing.T) {
 	}
 	const users = "/v1/state/users" // its tag is "2", and the tree's revision is 3
 	onReal(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, test := range []struct {
 			target string
 			header http.Header
@@ -44,7 +45,7 @@ func TestReadsHonorConditionalHeaders(t *testing.T) {
 }
 
 func TestHeadOfAStreamReturnsOnlyItsHeader(t *testing.T) {
-	handler := web.Handler(populated(t), web.Config{})
+	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 	for target, want := range map[string]string{"/v1/watch?path=users": "text/event-stream", "/v1/backup": "application/octet-stream"} {
 		got := exchange{request: "HEAD " + target}.perform(t, handler)
 		if body := readAll(t, got.Body); got.StatusCode != 200 || got.Header.Get("Content-Type") != want || body != "" {

@@ -19,6 +19,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -59,7 +60,7 @@ func (w *hashingWriter) open(t *testing.T, node web.Node, parameters string) (st
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		web.Handler(node, web.Config{}).ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/v1/watch?"+parameters, nil))
+		web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/v1/watch?"+parameters, nil))
 	}()
 	select {
 	case <-w.frames:
@@ -108,7 +109,7 @@ func TestLargeResponsesAreStreamed(t *testing.T) {
 		} {
 			parts, w := strings.SplitN(request, " ", 3), newHashingWriter()
 			r := httptest.NewRequestWithContext(t.Context(), parts[0], parts[1], strings.NewReader(parts[2]))
-			allocated := bytesAllocated(func() { web.Handler(node, web.Config{}).ServeHTTP(w, r) })
+			allocated := bytesAllocated(func() { web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(w, r) })
 			check(request, w, allocated, want+"}\n")
 			if length := w.Header().Get("Content-Length"); length != strconv.Itoa(w.length) {
 				t.Errorf("%s: Content-Length %s for %d bytes", request, length, w.length)
@@ -160,18 +161,18 @@ func TestAQueryStopsAtItsTimeout(t *testing.T) {
 	}
 	endless := strings.Repeat(`{"_":`, 20) + "1" + strings.Repeat("}", 20)
 	exchange{request: `POST /v1/query?timeout=10ms {"path":"loops","query":` + endless + `}`, status: 504, code: "timeout"}.
-		check(t, web.Handler(node, web.Config{MaxQueryWork: math.MaxInt}))
+		check(t, web.Handler(node, web.Config{Authorize: policy.Everyone, MaxQueryWork: math.MaxInt}))
 }
 
 func TestASearchCountsLongValues(t *testing.T) {
 	node := populated(t)
 	apply(t, node, cluster.Set(tree.Path{"long"}, strings.Repeat("x", 1<<20)))
 	exchange{request: `GET /v1/search?text=y&path=long`, status: 200, want: `{"revision":4,"found":[],"complete":false}`}.
-		check(t, web.Handler(node, web.Config{MaxQueryWork: 1000}))
+		check(t, web.Handler(node, web.Config{Authorize: policy.Everyone, MaxQueryWork: 1000}))
 }
 
 func TestOversizedQueriesAreRejectedBeforeTheyAreParsed(t *testing.T) {
-	handler := web.Handler(populated(t), web.Config{})
+	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 	order := func(fields int) string { return `{"_":1,"order":[` + strings.Repeat(`"",`, fields) + `"\"a, [b\""]}` }
 	matches := `{"matches":` + order(2000) + `,"result":1}`
 	for name, request := range map[string]string{

@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -21,7 +22,7 @@ func TestAWatchWithDeltasReportsTheChanges(t *testing.T) {
 			on(t, func(t *testing.T, node web.Node) {
 				anna := tree.Path{"users", "anna"}
 				apply(t, node, cluster.Set(anna, map[string]any{"town": "a town with a long name", "tags": []string{"a", "b", "c"}}))
-				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 				w := watch(t, client, "/v1/watch?path=users.anna&delta=true", nil)
 				const whole = `{"age":41,"tags":["a","b","c"],"town":"a town with a long name"}`
 				w.expect("id: 4\ndata: {\"revision\":4,\"result\":" + whole + ",\"exists\":true,\"synced\":true}\n")
@@ -44,7 +45,7 @@ func TestAWatchWithDeltasReportsTheChanges(t *testing.T) {
 // it received.
 func TestADeltaIsFromTheEventBefore(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		w := watch(t, client, "/v1/watch?path=&delta=true", nil)
 		const writes = 20
 		for i := range writes {

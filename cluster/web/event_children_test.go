@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -52,7 +53,7 @@ func (w *watcher) expectChildren(want ...string) api.Event {
 func TestWatchOfChildrenFromAnEmptyCluster(t *testing.T) {
 	withCluster(t, 1, func(t *testing.T, nodes []*cluster.Node) {
 		node, app := nodes[0], tree.Path{"apps", "a.b"}
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		w := watch(t, client, "/v1/watch?path=apps&only-children=true", nil)
 		w.expect("id: 0\n" + `data: {"revision":0,"children":[],"exists":false,"synced":true}` + "\n")
 		apply(t, node, cluster.Set(app, map[string]any{"image": "x", "port": 1}))
@@ -75,7 +76,7 @@ func TestWatchOfChildrenFromAnEmptyCluster(t *testing.T) {
 func TestWatchOfChildrenWithAPatternResumes(t *testing.T) {
 	withCluster(t, 1, func(t *testing.T, nodes []*cluster.Node) {
 		node := nodes[0]
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		set := func(tenant string, n int) { apply(t, node, cluster.Set(tree.Path{"t", tenant, "apps", "x", "n"}, n)) }
 		target := childrenOf("t[n > 0 match *.apps.* keyed] $value")
 		set("a", 1)
@@ -136,7 +137,7 @@ func TestRevisionOfAChildMatchesUntilItChanges(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			onReal(t, func(t *testing.T, node web.Node) {
-				handler, parent := web.Handler(node, web.Config{}), tree.Path{"a/b"}
+				handler, parent := web.Handler(node, web.Config{Authorize: policy.Everyone}), tree.Path{"a/b"}
 				client := serve(t, &http.Server{Handler: handler})
 				set := func(key string, n int) {
 					apply(t, node, cluster.Set(parent.Child(key), map[string]any{"n": n, "link": tree.LinkValue(tree.Path{"users", "anna"})}))
@@ -186,7 +187,7 @@ func TestWatchOfChildrenUnderAPolicy(t *testing.T) {
 }
 
 func TestOnlyChildrenExcludesOtherForms(t *testing.T) {
-	handler := web.Handler(populated(t), web.Config{})
+	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 	for _, other := range []string{"delta", "changes", "only-changes", "only-revisions"} {
 		exchange{name: other, request: "GET " + childrenOf("users") + "&" + other + "=true", status: 400, code: "invalid", says: "conflicts"}.check(t, handler)
 	}

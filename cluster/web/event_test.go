@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -13,7 +14,7 @@ import (
 // unless the client is resuming.
 func TestOnlyChangesWatchSendsTheInitialResult(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		const target = "/v1/watch?path=users.anna&only-changes=true"
 		w := watch(t, client, target, nil)
 		w.expect(sent(3, `"result":{"age":41},"exists":true,"synced":true`))
@@ -37,7 +38,7 @@ func TestOnlyChangesWatchSendsTheInitialResult(t *testing.T) {
 
 func TestAWatchReportsReasonsAndChanges(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		w := watch(t, client, "/v1/watch?path=users&changes=true&query=%7B%22_%22:%7B%22age%22:1%7D%7D", nil)
 		w.expect(sent(3, `"result":[{"age":41},{"age":7.0}],"exists":true,"synced":true`))
 		apply(t, node, cluster.Set(age, 42))

@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -92,7 +93,7 @@ func readStreamLine(r *bufio.Reader) (string, error) {
 func TestAnEventSourceThatConnectsAgainMissesNothing(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		source := &eventSource{
-			client: serve(t, &http.Server{Handler: web.Handler(node, web.Config{})}),
+			client: serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})}),
 			target: "/v1/watch?path=users.anna.age&every=true&progress=1s",
 		}
 		written := []any{41, "a\nb", "\r", "\r\ndata: x\r\n\r\n", "\ufeff", "\x00", "\u2028\u2029", "id: 1\n\n", ": comment", "event: error"}
@@ -148,7 +149,7 @@ func TestAWatchWhoseLinksBlowUpReportsWhyItEnds(t *testing.T) {
 		}
 		decide(whole)
 		source := &eventSource{
-			client: serve(t, &http.Server{Handler: web.Handler(node, web.Config{})}),
+			client: serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})}),
 			target: "/v1/watch?path=m&query=%7B%22_%22:%7B%22_%22:%7B%22_%22:1%7D%7D%7D",
 		}
 		var names []string
@@ -167,20 +168,20 @@ func TestAWatchWhoseLinksBlowUpReportsWhyItEnds(t *testing.T) {
 			t.Errorf("%+v with id %s", got, last.lastID)
 		}
 		exchange{request: "GET " + source.target, header: from(4), status: 413, code: "too_large", says: "exceeds the work limit of 1048576 items"}.
-			check(t, web.Handler(node, web.Config{}))
+			check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 	})
 }
 
 func TestAnEventSourceGetsAResetFromARecreatedCluster(t *testing.T) {
 	const target = "/v1/watch?path=users.anna.age&every=true"
 	first := func(t *testing.T, node web.Node, target, lastID string) (got message) {
-		source := &eventSource{client: serve(t, &http.Server{Handler: web.Handler(node, web.Config{})}), target: target, lastID: lastID}
+		source := &eventSource{client: serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})}), target: target, lastID: lastID}
 		source.receive(t, func(m message) bool { got = m; return false })
 		return got
 	}
 	var id string
 	onReal(t, func(t *testing.T, node web.Node) {
-		w := watch(t, serve(t, &http.Server{Handler: web.Handler(node, web.Config{})}), target, http.Header{"Accept": {"text/event-stream"}})
+		w := watch(t, serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})}), target, http.Header{"Accept": {"text/event-stream"}})
 		if event := w.frame(); !strings.HasPrefix(event, "id: 3\n") {
 			t.Errorf("the event is %q", event)
 		}
@@ -202,7 +203,7 @@ func TestAnEventSourceGetsAResetFromARecreatedCluster(t *testing.T) {
 
 func TestEventSourcesGetDifferentReconnectionTimes(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		client, times := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})}), make(map[int]bool)
+		client, times := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})}), make(map[int]bool)
 		for range 20 {
 			w := watch(t, client, "/v1/watch?path=users.anna.age", http.Header{"Accept": {"text/event-stream"}})
 			w.frame() // the event

@@ -13,6 +13,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/transport/memnet"
 )
 
@@ -37,7 +38,7 @@ func ExampleHandler() {
 	}
 	defer node.Close()
 
-	server := httptest.NewServer(http.StripPrefix("/gstate", web.Handler(node, web.Config{})))
+	server := httptest.NewServer(http.StripPrefix("/gstate", web.Handler(node, web.Config{Authorize: policy.Everyone})))
 	defer server.Close()
 
 	send := func(method, path, body string) {

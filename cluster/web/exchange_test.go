@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // exchange is a request and its expected response.
@@ -27,7 +28,9 @@ type exchange struct {
 // run performs the exchange as a subtest, on a node of its own.
 func (e exchange) run(t *testing.T, on bench) {
 	t.Run(e.name, func(t *testing.T) {
-		on(t, func(t *testing.T, node web.Node) { e.check(t, web.Handler(node, web.Config{})) })
+		on(t, func(t *testing.T, node web.Node) {
+			e.check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
+		})
 	})
 }
 
@@ -39,7 +42,7 @@ func (e exchange) mayWrite() bool {
 // runOnReal performs the exchanges on real nodes. Each exchange that may write gets its own node.
 func runOnReal(t *testing.T, exchanges []exchange) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, e := range exchanges {
 			if !e.mayWrite() {
 				e.check(t, handler)
@@ -62,7 +65,7 @@ func rejectionsChangeNothing(t *testing.T, exchanges []exchange) {
 		}
 		node := populated(t)
 		before := node.Status()
-		e.perform(t, web.Handler(node, web.Config{}))
+		e.perform(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 		if after := node.Status(); after != before {
 			t.Errorf("%s: %+v became %+v", e.name, before, after)
 		}

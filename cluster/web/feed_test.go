@@ -20,6 +20,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
@@ -197,7 +198,7 @@ func TestFeedConcealsWhyItsNodeHasStopped(t *testing.T) {
 	withRooms(t, func(t *testing.T, node *cluster.Node) {
 		node.Close()
 		openAs(t, web.Feed(failedNode{node}, web.FeedConfig{Select: roomsBySession(node)}), "anna", "").expect(t, 503, "closed", "bob")
-		openAs(t, web.Handler(failedNode{node}, web.Config{}), "", "path=rooms").expect(t, 503, "rooms.bob")
+		openAs(t, web.Handler(failedNode{node}, web.Config{Authorize: policy.Everyone}), "", "path=rooms").expect(t, 503, "rooms.bob")
 	})
 }
 
@@ -212,7 +213,7 @@ func TestFeedConcealsARefusalForMemory(t *testing.T) {
 		const text = `rooms[secret > "1"] {secret}`
 		query, err := tree.ParseQueryText(text)
 		feed := web.Feed(node, web.FeedConfig{Select: selecting("anna", query, err)})
-		api := web.Handler(node, web.Config{})
+		api := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for node.WorkMemory().Used < node.WorkMemory().Limit { // small watches are never refused for memory
 			if s := openAs(t, api, "", "path=idle"); s.status != 200 {
 				t.Fatalf("%s with %+v", s.text(), node.WorkMemory())
@@ -316,7 +317,7 @@ func TestMaxCallerWatches(t *testing.T) {
 			"a feed":           {web.Feed(node, web.FeedConfig{Select: roomsBySession(node), MaxCallerWatches: 2, MaxWatches: 3}), 2},
 			"the API":          {web.Handler(node, web.Config{Authorize: named, MaxCallerWatches: 2}), 2},
 			"the default":      {web.Handler(node, web.Config{Authorize: named}), many},
-			"unnamed callers":  {web.Handler(node, web.Config{MaxCallerWatches: 2}), many},
+			"unnamed callers":  {web.Handler(node, web.Config{Authorize: policy.Everyone, MaxCallerWatches: 2}), many},
 		} {
 			t.Log(name)
 			var last *openStream

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // codes lists, by status, the error codes that a healthy node may return.
@@ -56,7 +57,7 @@ func FuzzRequest(f *testing.F) {
 		node := populated(t)
 		before := node.Status()
 		recorder := httptest.NewRecorder()
-		web.Handler(node, web.Config{}).ServeHTTP(recorder, request)
+		web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(recorder, request)
 		if recorder.Code < 400 {
 			if parsed.EscapedPath() == "/v1/transaction" {
 				checkResults(t, body, recorder.Body.String())

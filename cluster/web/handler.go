@@ -110,14 +110,14 @@ const (
 	DefaultMaxQueryWork = 1 << 20
 )
 
-// Config configures a [Handler]. The zero value is valid. A numeric field that is
+// Config configures a [Handler]. Authorize is required. A numeric field that is
 // zero or negative takes its default.
 type Config struct {
 	// Authorize authenticates a request and returns the caller's permissions. It
 	// returns an error that wraps [ErrUnauthenticated] if the credentials are
 	// missing or invalid; the error's text is sent to the client. Nil rights without an
-	// error also get status 401. If Authorize is nil,
-	// every caller has full access. It may name the caller with [SetAuthor].
+	// error also get status 401. It may name the caller with [SetAuthor].
+	// If Authorize is nil, each request that it would be asked about gets status 401.
 	//
 	// Authorize is called when a request arrives, except for /healthz, /healthz/node, /readyz,
 	// /readyz/node and /v1/openapi.json. It is called again for the same request:
@@ -233,7 +233,7 @@ type call struct {
 	route string
 	// path is the item's path for /v1/state/ or a query, or the member ID as a single key for /v1/members/.
 	path tree.Path
-	// permit is nil if the request needs no authorization. rights asks the permit, which records the answers.
+	// permit and rights are nil if the request needs no authorization. rights asks the permit, which records the answers.
 	permit *permit.Permit[Right]
 	rights Rights
 	// arrival is the node's tree from before the authorization of a read, if it had one to serve. The pointer is weak, because
@@ -297,9 +297,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if err != nil {
 		return err
 	}
-	if h.cfg.Authorize != nil || h.feed != nil {
-		r = r.WithContext(caller.Open(r.Context()))
-	}
+	r = r.WithContext(caller.Open(r.Context()))
 	c := &call{w: w, r: r, route: route, path: path, head: r.Method == http.MethodHead}
 	defer func() { h.record(c, endpoint, err) }()
 	writes := endpoint.writes(r.Method)
@@ -312,7 +310,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if writes && r.Header.Get(api.RequireKeyHeader) != "" {
 		endpoint.takes = append(slices.Clip(endpoint.takes), api.FirstParameter)
 	}
-	if h.cfg.Authorize != nil && endpoint.reads != nil {
+	if h.feed == nil && endpoint.reads != nil {
 		c.arrival = h.treeOnArrival()
 	}
 	if err := h.authorize(c, endpoint.who); err != nil {

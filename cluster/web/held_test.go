@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // heldWrites are writes with an if-held condition. users.bert was created at revision 2, and "a/b" at 1.
@@ -43,7 +44,7 @@ func TestRejectedWritesUnderALockChangeNothing(t *testing.T) {
 
 func TestKeyOfALockMayHaveAColon(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		exchange{request: "POST /v1/state/locks/a:1 true", status: 201, want: `{"revision":4}`}.check(t, handler)
 		exchange{request: "PUT /v1/state/report?if-held=locks.%22a:1%22:4 1", status: 200, want: `{"revision":5}`}.check(t, handler)
 	})
@@ -51,7 +52,7 @@ func TestKeyOfALockMayHaveAColon(t *testing.T) {
 
 func TestErrorNamesTheFailedCondition(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for request, want := range map[string]string{
 			`DELETE /v1/state/job?if-held=users.carl:2 `:                                         "held",
 			`DELETE /v1/state/job?if-held=users.bert:1 `:                                         "held",

@@ -26,7 +26,7 @@ import (
 // TestPastReadsEqualTheResponsesOfTheirTime records each read route after every write.
 func TestPastReadsEqualTheResponsesOfTheirTime(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		handler, random := web.Handler(node, web.Config{}), rand.New(rand.NewPCG(1, 2))
+		handler, random := web.Handler(node, web.Config{Authorize: policy.Everyone}), rand.New(rand.NewPCG(1, 2))
 		requests := []string{
 			"GET /v1/state/?%s", "GET /v1/state/users?children=true&%s", "GET /v1/state/users/anna/age?%s", "GET /v1/state/list/1?%s",
 			"GET /v1/children?path=users&depth=2&%s", "GET /v1/children?path=list.0&%s", "GET /v1/search?path=users&text=1&%s",
@@ -58,7 +58,7 @@ func TestPastReadsEqualTheResponsesOfTheirTime(t *testing.T) {
 
 func TestPastReadsHaveNoTTL(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		exchange{request: "PUT /v1/state/users/anna/age?ttl=1h 42", status: 200, want: `{"revision":4}`}.check(t, handler)
 		for _, target := range []string{"/v1/state/users/anna/age?", "/v1/children?depth=3&", "/v1/children?path=users.anna.age&", "/v1/search?text=age&"} {
 			for parameter, want := range map[string]bool{"revision=3": true, "rev=3": false, "rev=4": false} {
@@ -95,7 +95,7 @@ func TestHistoryOfARestoredClusterBeginsWithTheRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, request := range []string{"GET /v1/history?path=a", "GET /v1/state/a?rev=0"} {
 			if body := readAll(t, exchange{request: request}.perform(t, handler).Body); !strings.Contains(body, fmt.Sprintf(`"oldest":%d`, first)) {
 				t.Errorf("%s after a restore at revision %d: %s", request, first, body)
@@ -115,7 +115,7 @@ func TestHistoryRequests(t *testing.T) {
 			list    = "GET /v1/history?path=users.anna"
 			compact = "POST /v1/history/compact "
 		)
-		handler := withoutStamps(web.Handler(node, web.Config{}))
+		handler := withoutStamps(web.Handler(node, web.Config{Authorize: policy.Everyone}))
 		for _, e := range []exchange{
 			{request: list, status: 200, want: `{"changes":[` + deleted + "," + changed + "," + created + `],"oldest":0}`},
 			{request: list + "&limit=2", status: 200, want: `{"changes":[` + deleted + "," + changed + `],"next":4,"oldest":0}`},
@@ -153,7 +153,7 @@ func TestHistoryRequests(t *testing.T) {
 func TestANodeWithoutHistoryMethodsRejectsThePast(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
 		for _, request := range []string{"GET /v1/state/?rev=1", "GET /v1/state/?at=1m", "POST /v1/history/revert?path=a&rev=1", "GET /v1/history", `POST /v1/history/compact {"revision":1}`} {
-			exchange{name: request, request: request, status: 400, code: "invalid", says: "does not serve its history"}.check(t, web.Handler(node, web.Config{}))
+			exchange{name: request, request: request, status: 400, code: "invalid", says: "does not serve its history"}.check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 		}
 	})
 }
@@ -165,7 +165,7 @@ func TestHistoryOfALargeItemHasBoundedPagesOfDifferences(t *testing.T) {
 		for i := 5; i <= last; i++ {
 			apply(t, node, cluster.Set(tree.Path{"big", "text"}, strings.Repeat(fmt.Sprintf("%02d", i), 15<<10)))
 		}
-		handler, revision, pages := web.Handler(node, web.Config{}), uint64(last), 0
+		handler, revision, pages := web.Handler(node, web.Config{Authorize: policy.Everyone}), uint64(last), 0
 		for before := uint64(0); pages == 0 || before > 0; pages++ {
 			body := readAll(t, exchange{request: fmt.Sprint("GET /v1/history?path=big&before=", before)}.perform(t, handler).Body)
 			page := decode[api.History](t, body)
@@ -209,7 +209,7 @@ func (s stalledHistory) History(ctx context.Context, path tree.Path, before uint
 
 func TestStalledPastReadsTimeOutAndDelayNoOthers(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(stalledHistory{node.(*cluster.Node)}, web.Config{})
+		handler := web.Handler(stalledHistory{node.(*cluster.Node)}, web.Config{Authorize: policy.Everyone})
 		var running sync.WaitGroup
 		for _, request := range slices.Repeat([]string{"GET /v1/state/?rev=99", "GET /v1/state/?rev=1"}, 8) {
 			running.Go(func() { exchange{name: request, request: request, status: 504, code: "timeout"}.check(t, handler) })
@@ -286,7 +286,7 @@ func TestWatchResumesFromBeyondTheChangesInMemory(t *testing.T) {
 			})
 		}
 		writing.Wait()
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		watch(t, client, "/v1/watch?path=users.anna.age&every=true", from(3)).
 			expect(sent(4, `"result":42,"exists":true,"reasons":["write"]`), marked("synced", 4+writers*each))
 	})

@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -23,7 +24,7 @@ func ask(t *testing.T, node *cluster.Node, request string, pairs ...string) stri
 	for i := 0; i < len(pairs); i += 2 {
 		header.Set(pairs[i], pairs[i+1])
 	}
-	response := exchange{request: request, header: header}.perform(t, web.Handler(node, web.Config{}))
+	response := exchange{request: request, header: header}.perform(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 	return fmt.Sprint(response.StatusCode, " ", readAll(t, response.Body))
 }
 
@@ -150,7 +151,7 @@ func TestKeyFollowsItsAuthorToANewToken(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		for i, step := range []struct{ author, token, sum string }{{"anna", "old", "[1,"}, {"anna", "new", "[1,"}, {"bert", "new", "[2,"}} {
 			handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				web.Handler(c.Node("a"), web.Config{}).ServeHTTP(w, r.WithContext(cluster.WithAuthor(r.Context(), step.author)))
+				web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}).ServeHTTP(w, r.WithContext(cluster.WithAuthor(r.Context(), step.author)))
 			})
 			response := exchange{request: addOne, header: http.Header{keyHeader: {"k"}, "Authorization": {step.token}}}.perform(t, handler)
 			if body := readAll(t, response.Body); !strings.Contains(body, step.sum) {

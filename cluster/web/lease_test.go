@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // TestItemExpiresWithItsLease covers every kind of write that accepts a TTL.
@@ -21,7 +22,7 @@ func TestItemExpiresWithItsLease(t *testing.T) {
 		t.Run(e.name, func(t *testing.T) {
 			withCluster(t, 1, func(t *testing.T, nodes []*cluster.Node) {
 				populate(t, nodes[0])
-				handler := web.Handler(nodes[0], web.Config{})
+				handler := web.Handler(nodes[0], web.Config{Authorize: policy.Everyone})
 				e.check(t, handler)
 				time.Sleep(time.Second)
 				exchange{request: `PATCH /v1/state/leased?ttl=3s 2`, status: 200, want: `{"revision":5}`}.check(t, handler)
@@ -51,7 +52,7 @@ func TestInvalidLease(t *testing.T) {
 
 func TestReadsShowTheRemainingTTL(t *testing.T) {
 	withCluster(t, 1, func(t *testing.T, nodes []*cluster.Node) {
-		handler := web.Handler(nodes[0], web.Config{})
+		handler := web.Handler(nodes[0], web.Config{Authorize: policy.Everyone})
 		exchange{request: `PUT /v1/state/a/leased?ttl=1d 1`, status: 200, want: `{"revision":1}`}.check(t, handler)
 		exchange{request: `PUT /v1/state/a/permanent 2`, status: 200, want: `{"revision":2}`}.check(t, handler)
 		time.Sleep(10 * time.Second)

@@ -10,12 +10,13 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // TestDependentItemsAreDeletedWithTheirOwner also checks the reason in watch events.
 func TestDependentItemsAreDeletedWithTheirOwner(t *testing.T) {
 	withCluster(t, 3, func(t *testing.T, nodes []*cluster.Node) {
-		on := func(i int) http.Handler { return web.Handler(nodes[i], web.Config{}) }
+		on := func(i int) http.Handler { return web.Handler(nodes[i], web.Config{Authorize: policy.Everyone}) }
 		exchange{request: `PUT /v1/state/instances/a?ephemeral=5s 1`, status: 200, want: `{"revision":1}`}.check(t, on(0))
 		exchange{request: `POST /v1/state/jobs/1?while=instances.a&ttl=1h 1`, status: 201, want: `{"revision":2}`}.check(t, on(1))
 		exchange{request: `PATCH /v1/state/jobs/1?while=instances.none 2`, status: 404, code: "not_found", path: "jobs.1"}.check(t, on(1))

@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -13,7 +14,7 @@ import (
 func TestLinksAreValuesThatQueriesFollow(t *testing.T) {
 	const link = `{"_":"$ref","path":"users.anna"}`
 	onReal(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, e := range []exchange{
 			{name: "write", request: `PUT /v1/state/jobs {"1":{"owner":{"path":"#.users.anna","_":"$ref"}},"2":{"owner":{"_":"$ref","path":"users.carl"}}}`,
 				status: 200, want: `{"revision":4}`},
@@ -45,7 +46,7 @@ func TestAWatchSeesWhatALinkLeadsTo(t *testing.T) {
 		t.Run("of a "+name+" node", func(t *testing.T) {
 			on(t, func(t *testing.T, node web.Node) {
 				apply(t, node, cluster.Set(tree.Path{"boss"}, tree.Path{"users", "anna"}))
-				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 				w := watch(t, client, "/v1/watch?query=1&path=boss", nil)
 				w.expect("id: 4\ndata: {\"revision\":4,\"result\":{\"age\":41},\"exists\":true,\"synced\":true}\n")
 				apply(t, node, cluster.Set(age, 42))

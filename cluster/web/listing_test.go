@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -73,7 +74,7 @@ func TestListsHaveNoLongValues(t *testing.T) {
 	exchange{request: "GET /v1/children", status: 200,
 		want: `{"revision":1,"exists":true,"item":{"key":"","kind":"object","length":2,"items":2,"memory":852,"created":0,"modified":1,"version":2},"offset":0,"children":[` +
 			`{"key":"bytes","kind":"bytes","length":257,"items":0,"memory":306,"created":1,"modified":1,"version":1},` +
-			`{"key":"text","kind":"string","length":257,"items":0,"memory":305,"created":1,"modified":1,"version":1}]}`}.check(t, web.Handler(node, web.Config{}))
+			`{"key":"text","kind":"string","length":257,"items":0,"memory":305,"created":1,"modified":1,"version":1}]}`}.check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 }
 
 // TestListsOfSeveralLevelsHaveALimit checks that a listing is filled breadth-first up to the limit.
@@ -85,7 +86,7 @@ func TestListsOfSeveralLevelsHaveALimit(t *testing.T) {
 	}
 	apply(t, node, cluster.Set(nil, map[string]any{"many": thirty, "few": []any{[]any{7}}}))
 	answer := httptest.NewRecorder()
-	web.Handler(node, web.Config{}).ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/v1/children?depth=9", nil))
+	web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/v1/children?depth=9", nil))
 	leaves, branches := strings.Count(answer.Body.String(), `"value"`), strings.Count(answer.Body.String(), `"children"`)
 	// 2, 1 and 30, 1 and 24 times 40 items are 994; the next 40 would be too many.
 	if leaves != 1+24*40 || branches != 1+2+1+24 {
@@ -102,7 +103,7 @@ func TestASearchLooksAtNoMoreThanAQuery(t *testing.T) {
 	apply(t, node, cluster.Set(tree.Path{"many"}, many))
 	for work, complete := range map[int]bool{101: false, 102: true} { // the root and many are items too
 		exchange{name: fmt.Sprint(work), request: "GET /v1/search?text=none", status: 200,
-			want: fmt.Sprintf(`{"revision":1,"found":[],"complete":%v}`, complete)}.check(t, web.Handler(node, web.Config{MaxQueryWork: work}))
+			want: fmt.Sprintf(`{"revision":1,"found":[],"complete":%v}`, complete)}.check(t, web.Handler(node, web.Config{Authorize: policy.Everyone, MaxQueryWork: work}))
 	}
 }
 
@@ -110,14 +111,14 @@ func TestSurveyReportsAllMembers(t *testing.T) {
 	exchange{request: "GET /v1/survey", status: 200, want: `{"members":[` +
 		`{"id":"a","address":"host:7001","voter":true,"leader":true,"self":true,"round_trip":0.0015,"role":"leader","term":2,"ready":true,"revision":3,"items":9,"disk_low":true,"writes":4,"write_time":0.25,"version":"v1.2.0","known_level":3},` +
 		`{"id":"b","address":"","voter":false,"leader":false,"self":false,"error":"member b does not answer","round_trip":0,"role":"","term":0,"ready":false,"revision":0,"items":0,"disk_low":false,"writes":0,"write_time":0}]}`,
-	}.check(t, web.Handler(populated(t), web.Config{}))
+	}.check(t, web.Handler(populated(t), web.Config{Authorize: policy.Everyone}))
 }
 
 // TestRevisionWatchIsLimitedByItsPace writes faster than the watch's pace, and checks that the
 // last write is still reported.
 func TestRevisionWatchIsLimitedByItsPace(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{MaxQueryWork: 1})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone, MaxQueryWork: 1})})
 		w := watch(t, client, "/v1/watch?path=&only-revisions=true&pace=1s", nil)
 		w.expect("id: 3\ndata: {\"revision\":3,\"exists\":true,\"synced\":true}\n")
 		for n := range 5 {
@@ -135,7 +136,7 @@ func TestRevisionWatchIsLimitedByItsPace(t *testing.T) {
 
 func TestWatchAcceptsATextQuery(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		watch(t, client, "/v1/watch?text=users%5Bage+%3E+10%5D+$key", nil).
 			expect("id: 3\ndata: {\"revision\":3,\"result\":[\"anna\"],\"exists\":true,\"synced\":true}\n")
 	})

@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -83,7 +84,7 @@ func TestElectionOverTheLockRoutes(t *testing.T) {
 		expect(t, 409, ask(t, b, `POST /v1/lock/acquire {"path": "e", "ttl": "5s", "wait": "0s"}`, keyHeader, "try"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		web.Handler(b, web.Config{}).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", "/v1/lock/acquire", strings.NewReader(`{"path": "e", "ttl": "1h"}`)))
+		web.Handler(b, web.Config{Authorize: policy.Everyone}).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "POST", "/v1/lock/acquire", strings.NewReader(`{"path": "e", "ttl": "1h"}`)))
 		if queue, _ := b.Tree().Get(tree.Path{"e"}); queue.Len() != 1 {
 			t.Errorf("the queue is %v", queue.Value())
 		}
@@ -187,7 +188,7 @@ func disconnectAfter(t *testing.T, node *cluster.Node, body string, d time.Durat
 	defer time.AfterFunc(d, cancel).Stop()
 	request := httptest.NewRequestWithContext(ctx, "POST", "/v1/lock/acquire", strings.NewReader(body))
 	request.Header.Set(keyHeader, "k")
-	web.Handler(node, web.Config{}).ServeHTTP(httptest.NewRecorder(), request)
+	web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(httptest.NewRecorder(), request)
 }
 
 func TestKeyedWaiterThatDisconnected(t *testing.T) {

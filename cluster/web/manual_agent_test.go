@@ -14,6 +14,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -63,7 +64,7 @@ func TestPythonAgentServesOtherTenantsBesideOneAtItsQuota(t *testing.T) {
 	deploy("full", "web:1")
 	deploy("other", "web:1")
 	apply(t, node, cluster.SetQuota(tree.Path{"tenants", "full"}, cluster.Quota{Items: 3}))
-	server := httptest.NewServer(web.Handler(node, web.Config{}))
+	server := httptest.NewServer(web.Handler(node, web.Config{Authorize: policy.Everyone}))
 	defer server.Close()
 	lines, stop := startManualAgent(ctx, t, server.URL)
 	defer stop()
@@ -103,7 +104,7 @@ func TestPythonAgentOfTheManual(t *testing.T) {
 		}
 	}
 
-	handler := web.Handler(node, web.Config{})
+	handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 	var writes, resumes atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPatch && writes.Add(1) == 1 {

@@ -6,11 +6,12 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 func TestMembersAreListed(t *testing.T) {
 	node := newFakeNode()
-	handler := web.Handler(node, web.Config{})
+	handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 	e := exchange{request: "GET /v1/members?timeout=1s", status: 200, want: `{"members":[` +
 		`{"id":"a","address":"host:7001","voter":true,"leader":true,"self":true},` +
 		`{"id":"b","address":"","voter":false,"leader":false,"self":false}]}`}
@@ -28,7 +29,7 @@ func TestMembersAreListed(t *testing.T) {
 func TestMembersAreChanged(t *testing.T) {
 	node := newFakeNode()
 	node.mu.members = nil
-	handler := web.Handler(node, web.Config{})
+	handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 	d := func(voter, leader string) string {
 		return `{"members":[{"id":"d/1","address":"host:7004","voter":` + voter + `,"leader":` + leader + `,"self":false}]}`
 	}

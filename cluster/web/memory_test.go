@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -39,7 +40,7 @@ func TestRequestsThatDoNotFitInMemoryAreRejected(t *testing.T) {
 			t.Fatal(err)
 		}
 		objects := func(n int) string { return "[" + strings.Repeat("{},", n) + "{}]" }
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, c := range []struct {
 			path, body string
 			status     int

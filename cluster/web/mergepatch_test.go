@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -40,7 +41,7 @@ func jsonText(v any) string {
 func checkMergePatch(t *testing.T, node web.Node, patch, want string) {
 	t.Helper()
 	before, revision := storedJSON(t, node)
-	response := exchange{request: "PATCH /v1/state/doc " + patch, header: contentType(mergePatchType)}.perform(t, web.Handler(node, web.Config{}))
+	response := exchange{request: "PATCH /v1/state/doc " + patch, header: contentType(mergePatchType)}.perform(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 	if got, after := storedJSON(t, node); response.StatusCode != 200 || got != want || after > revision+1 {
 		t.Fatalf("%.200s patched with %.200s is %.200s after %d revisions, want %.200s: %s", before, patch, got, after-revision, want, readAll(t, response.Body))
 	}
@@ -148,7 +149,7 @@ func TestMergePatchAppliesToTheStateAtItsCommit(t *testing.T) {
 			for _, committed := range states {
 				putDoc(t, node, planned)
 				racing := interruptedNode{node, sync.OnceFunc(func() { putDoc(t, node, committed) })}
-				response := exchange{request: "PATCH /v1/state/doc " + patch, header: contentType(mergePatchType)}.perform(t, web.Handler(racing, web.Config{}))
+				response := exchange{request: "PATCH /v1/state/doc " + patch, header: contentType(mergePatchType)}.perform(t, web.Handler(racing, web.Config{Authorize: policy.Everyone}))
 				want := jsonText(mergeOracle(decode[any](t, committed), decode[any](t, patch)))
 				if got, _ := storedJSON(t, node); response.StatusCode != 200 || got != want {
 					t.Errorf("planned on %s, committed on %s: status %d, %s, want %s", planned, committed, response.StatusCode, got, want)

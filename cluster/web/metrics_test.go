@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 func TestMetricsAreTextThatPrometheusReads(t *testing.T) {
@@ -24,7 +25,7 @@ func TestMetricsAreTextThatPrometheusReads(t *testing.T) {
 			Buckets: []cluster.Bucket{{UpTo: math.Inf(1)}},
 		}}},
 	}
-	response := exchange{request: "GET /metrics"}.perform(t, web.Handler(node, web.Config{}))
+	response := exchange{request: "GET /metrics"}.perform(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 	const want = `# HELP items Items\nof "all" \\ kinds.
 # TYPE items gauge
 items 1.234567e+06
@@ -57,7 +58,7 @@ apply_seconds_count 0
 func TestMetricsOfARealNode(t *testing.T) {
 	line := regexp.MustCompile(`^(# (HELP|TYPE) gstate_\w+ .+|gstate_\w+(\{[a-z]+="[^"]*"(,le="[^"]+")?\})? [-+.e0-9]+)$`)
 	onReal(t, func(t *testing.T, node web.Node) {
-		text := readAll(t, exchange{request: "GET /metrics"}.perform(t, web.Handler(node, web.Config{})).Body)
+		text := readAll(t, exchange{request: "GET /metrics"}.perform(t, web.Handler(node, web.Config{Authorize: policy.Everyone})).Body)
 		lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 		for _, got := range lines {
 			if !line.MatchString(got) {

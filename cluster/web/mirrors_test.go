@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // mirroredNode is a node with a fixed list of mirrors.
@@ -18,13 +19,13 @@ type mirroredNode struct {
 func (n mirroredNode) Mirrors(context.Context) []cluster.MirrorReport { return n.reports }
 
 func TestMirrorsAreSummarizedByMember(t *testing.T) {
-	exchange{request: "GET /v1/mirrors?list=true", status: 200, want: `{"members":[]}`}.check(t, web.Handler(newFakeNode(), web.Config{}))
+	exchange{request: "GET /v1/mirrors?list=true", status: 200, want: `{"members":[]}`}.check(t, web.Handler(newFakeNode(), web.Config{Authorize: policy.Everyone}))
 
 	handler := web.Handler(mirroredNode{newFakeNode(), []cluster.MirrorReport{
 		{ID: "x", Member: "b", Address: "h:1", Version: "v1", KnownLevel: 3, Revision: 5, Behind: 7, Delay: time.Second / 2},
 		{ID: "y", Member: "a"},
 		{ID: "z", Member: "b", Behind: 2, Delay: 2 * time.Second, Zone: "west"},
-	}}, web.Config{})
+	}}, web.Config{Authorize: policy.Everyone})
 	const summary = `{"members":[{"member":"a","count":1,"behind":0,"delay":0},{"member":"b","count":2,"behind":7,"delay":2}]`
 	for _, e := range []exchange{
 		{request: "GET /v1/mirrors", status: 200, want: summary + `}`},

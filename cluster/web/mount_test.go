@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // mounted are requests to a handler mounted at /gstate.
@@ -20,19 +21,19 @@ var mounted = []exchange{
 func TestTheHandlerServesBeneathAPrefix(t *testing.T) {
 	for _, e := range mounted {
 		t.Run(e.name, func(t *testing.T) {
-			stripped := http.StripPrefix("/gstate", web.Handler(populated(t), web.Config{}))
+			stripped := http.StripPrefix("/gstate", web.Handler(populated(t), web.Config{Authorize: policy.Everyone}))
 			e.check(t, stripped)
 		})
 		t.Run(e.name+" on a ServeMux", func(t *testing.T) {
 			mux := http.NewServeMux()
-			mux.Handle("/gstate/", http.StripPrefix("/gstate", web.Handler(populated(t), web.Config{})))
+			mux.Handle("/gstate/", http.StripPrefix("/gstate", web.Handler(populated(t), web.Config{Authorize: policy.Everyone})))
 			e.check(t, mux)
 		})
 	}
 }
 
 func TestWithoutAServeMuxNothingIsCleaned(t *testing.T) {
-	stripped := http.StripPrefix("/gstate", web.Handler(populated(t), web.Config{}))
+	stripped := http.StripPrefix("/gstate", web.Handler(populated(t), web.Config{Authorize: policy.Everyone}))
 	exchange{request: "DELETE /gstate/v1/state/users//anna", status: 400, code: "invalid", says: "empty key"}.check(t, stripped)
 	exchange{request: "DELETE /gstate/v1/state/users/./anna", status: 404, code: "not_found", path: `users.".".anna`}.check(t, stripped)
 }
@@ -40,7 +41,7 @@ func TestWithoutAServeMuxNothingIsCleaned(t *testing.T) {
 // This is ServeMux's behavior and not this package's, but the documentation warns about it.
 func TestAServeMuxRedirectsToAnotherItem(t *testing.T) {
 	mux := http.NewServeMux()
-	mux.Handle("/", web.Handler(populated(t), web.Config{}))
+	mux.Handle("/", web.Handler(populated(t), web.Config{Authorize: policy.Everyone}))
 	for _, request := range []string{"DELETE /v1/state/users//anna", "DELETE /v1/state/users/./anna"} {
 		response := exchange{request: request}.perform(t, mux)
 		if at := response.Header.Get("Location"); response.StatusCode != http.StatusTemporaryRedirect || at != "/v1/state/users/anna" {

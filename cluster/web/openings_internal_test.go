@@ -87,7 +87,7 @@ func TestCanceledOpeningLeavesOnlyIfItHasToWait(t *testing.T) {
 
 func TestOnlyWatchesWaitForATurn(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		h := Handler(c.Node(c.Leader()), Config{}).(*handler)
+		h := Handler(c.Node(c.Leader()), Config{Authorize: func(*http.Request) (Rights, error) { return allowAll, nil }}).(*handler)
 		expect := func(target string, want int) {
 			t.Helper()
 			w := httptest.NewRecorder()

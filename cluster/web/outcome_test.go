@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 func TestOutcome(t *testing.T) {
@@ -30,7 +31,7 @@ func TestOutcome(t *testing.T) {
 // /v1/outcome.
 func TestProblemOfAnUnknownOutcomeHasTheIDToAskWith(t *testing.T) {
 	withFake(t, func(t *testing.T, node *fakeNode) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		node.fail(&cluster.Error{Operation: "set", Err: &cluster.UnknownOutcome{ID: unknownWrite, Err: context.DeadlineExceeded}})
 		response := exchange{request: "PUT /v1/state/n 1"}.perform(t, handler)
 		var problem struct{ Code, Write string }

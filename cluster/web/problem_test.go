@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // TestAProblemDoesNotRepeatALongRequest puts long text into each part of a request.
 func TestAProblemDoesNotRepeatALongRequest(t *testing.T) {
 	long := strings.Repeat("a+b%22", 20_000)
 	header := func(name string) http.Header { return http.Header{name: {strings.Repeat("x", 100_000)}} }
-	handler := web.Handler(populated(t), web.Config{})
+	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 	for _, e := range []exchange{
 		{name: "resource", request: "GET /" + long},
 		{name: "method", request: strings.Repeat("X", 100_000) + " /v1/query"},

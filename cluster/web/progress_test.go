@@ -7,12 +7,13 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
 func TestIdleWatchReportsProgress(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{KeepAlive: time.Hour})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Hour})})
 		w := watch(t, client, "/v1/watch?path=users.anna.age&progress=10s", nil)
 		w.expect(sent(3, `"result":41,"exists":true,"synced":true`))
 		start := time.Now()
@@ -31,7 +32,7 @@ func TestIdleWatchReportsProgress(t *testing.T) {
 // change the base of the next patch.
 func TestProgressEventsDoNotAffectDeltas(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{KeepAlive: time.Hour})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Hour})})
 		w := watch(t, client, "/v1/watch?path=users.bert&delta=true&progress=1s", nil)
 		w.expect(sent(3, `"result":{"age":7.0,"key":{"_":"$bytes","base64":"AP8="}},"exists":true,"synced":true`), marked("progress", 3))
 		apply(t, node, cluster.Delete(tree.Path{"users", "bert", "key"}))

@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 func TestQuotas(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, e := range []exchange{
 			{name: "none", request: "GET /v1/quotas", status: 200, want: `{"quotas":[]}`},
 			{name: "set", request: `PUT /v1/quotas {"path":["new"],"items":2,"bytes":90}`, status: 200, want: `{"revision":3}`},

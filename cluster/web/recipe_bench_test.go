@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -38,7 +39,7 @@ func BenchmarkRecipePages(b *testing.B) {
 				ops = nil
 			}
 		}
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, page := range [][2]string{
 			{"locks", fmt.Sprint("recipes?state=true&after=lock:locks.", n/2)},
 			{"waiting", fmt.Sprint("queue/tasks?path=waiting&after=tasks.%22%22.", n/2)},

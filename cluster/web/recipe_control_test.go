@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -26,7 +27,7 @@ func expectAs(t *testing.T, handler http.Handler, token string, pairs ...string)
 func TestRecipeRoutesFollowThePolicy(t *testing.T) {
 	onOneNode(t, func(t *testing.T, node *cluster.Node) {
 		h := withPolicy(t, node, "read q", "write q")
-		open := web.Handler(node, web.Config{})
+		open := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		expectAs(t, open, "", `POST /v1/queue/put {"path":"q","value":1}`, `0002-0000`, `POST /v1/queue/take {"path":"q"}`, `"token":3`)
 		const task = `"path":"q","key":"0000000000000002-0000","token":3`
 		for route, body := range map[string]string{
@@ -48,7 +49,7 @@ func TestRecipeRoutesFollowThePolicy(t *testing.T) {
 
 func TestRecipeRoutesNameTheBadInput(t *testing.T) {
 	onOneNode(t, func(t *testing.T, node *cluster.Node) {
-		expectAs(t, web.Handler(node, web.Config{}), "",
+		expectAs(t, web.Handler(node, web.Config{Authorize: policy.Everyone}), "",
 			"GET /v1/recipe", "parameter path", "GET /v1/recipes?state=x", "neither true nor false", "GET /v1/recipe?path=data", "wrong_kind",
 			"GET /v1/queue/tasks?path=q&after=x", "after is", "GET /v1/queue/tasks?path=q&state=x", "state is", "GET /v1/queue/tasks?path=q&limit=0", "limit is",
 			`POST /v1/lock/break {"path":""}`, "below the root", `POST /v1/lock/break {"path":"l","token":"7"}`, "fencing token",
@@ -79,7 +80,7 @@ func TestListingsBoundAndTolerateMalformedItems(t *testing.T) {
 				}
 			}
 		}
-		h := web.Handler(node, web.Config{})
+		h := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, target := range []string{"recipes?state=true", "recipe?path=partitions.object", "queue/tasks?path=queue.object", "queue/tasks?path=queue.leaf"} {
 			if got := askAs(t, h, "", "GET /v1/"+target); !strings.HasPrefix(got, "200") || len(got) > 30_000 {
 				t.Errorf("%s: %d bytes: %.300s", target, len(got), got)
@@ -107,7 +108,7 @@ func TestRepetitionOfAnInterruptedBreakSparesTheNextHolder(t *testing.T) {
 		}
 		exhaustQuota(t, node)
 		request := exchange{request: `POST /v1/lock/break {"path":"lock"}`, header: http.Header{"Idempotency-Key": {"k"}}}
-		first, second := request.perform(t, web.Handler(doubtfulNode{node}, web.Config{})), request.perform(t, web.Handler(node, web.Config{}))
+		first, second := request.perform(t, web.Handler(doubtfulNode{node}, web.Config{Authorize: policy.Everyone})), request.perform(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 		if item, _ := node.Tree().Get(lock); item.Len() != 1 || first.StatusCode != 504 || second.StatusCode != 200 {
 			t.Errorf("the lock has %v after the statuses %d and %d", item.Value(), first.StatusCode, second.StatusCode)
 		}
@@ -122,7 +123,7 @@ func (level4Node) Status() cluster.Status { return cluster.Status{Level: 4} }
 func TestRecipeRoutesNameTheMissingLevel(t *testing.T) {
 	onOneNode(t, func(t *testing.T, node *cluster.Node) {
 		const want = "need feature level 5"
-		expectAs(t, web.Handler(level4Node{node}, web.Config{}), "", "GET /v1/recipes?state=true", want, "GET /v1/recipe?path=q", want,
+		expectAs(t, web.Handler(level4Node{node}, web.Config{Authorize: policy.Everyone}), "", "GET /v1/recipes?state=true", want, "GET /v1/recipe?path=q", want,
 			`POST /v1/lock/break {"path":"q"}`, want, `POST /v1/queue/pause {"path":"q"}`, want, `POST /v1/queue/put {"path":"q","value":1}`, "200 ")
 	})
 }

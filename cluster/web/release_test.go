@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/release"
 	"example.com/gstate/tree"
 )
@@ -41,7 +42,7 @@ func TestReleasedFieldsOfStreamedResponsesRemain(t *testing.T) {
 			parts := append(strings.SplitN(request, " ", 3), "")
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			response := httptest.NewRecorder()
-			web.Handler(node, web.Config{}).ServeHTTP(response, httptest.NewRequestWithContext(ctx, parts[0], parts[1], strings.NewReader(parts[2])))
+			web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(response, httptest.NewRequestWithContext(ctx, parts[0], parts[1], strings.NewReader(parts[2])))
 			cancel()
 			for line := range strings.Lines(response.Body.String()) {
 				var value any

@@ -16,6 +16,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -107,7 +108,7 @@ func TestRejectedRequests(t *testing.T) {
 }
 
 func TestEachResourceAllowsItsMethods(t *testing.T) {
-	handler := web.Handler(populated(t), web.Config{})
+	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 	for target, allow := range map[string]string{
 		"/v1/state/users": "DELETE, GET, HEAD, PATCH, POST, PUT",
 		"/v1/state/":      "DELETE, GET, HEAD, PATCH, POST, PUT",
@@ -137,7 +138,7 @@ func TestEachResourceAllowsItsMethods(t *testing.T) {
 func TestJSONContentTypesAreAccepted(t *testing.T) {
 	for _, value := range []string{"application/json", "application/json; charset=utf-8", "Application/JSON", "application/x-www-form-urlencoded"} {
 		exchange{request: "PUT /v1/state/x 1", header: contentType(value), status: 200, want: `{"revision":4}`}.
-			check(t, web.Handler(populated(t), web.Config{}))
+			check(t, web.Handler(populated(t), web.Config{Authorize: policy.Everyone}))
 	}
 }
 
@@ -179,7 +180,7 @@ func TestErrorsOfTheNodeKeepTheirMeaning(t *testing.T) {
 				node := populated(t)
 				node.fail(&cluster.Error{Operation: "test", Path: tree.Path{"users", "a.b"}, Revision: 17, Err: outcome.err})
 				e := exchange{request: request, status: outcome.status, code: outcome.code, path: `users."a.b"`, says: outcome.err.Error()}
-				header := e.check(t, web.Handler(node, web.Config{}))
+				header := e.check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 				if again := header.Get("Retry-After"); (again == "1") != (outcome.status == 429) {
 					t.Errorf("Retry-After: %q", again)
 				}
@@ -203,7 +204,7 @@ func TestARequestWaitsForItsTimeoutAndNoLonger(t *testing.T) {
 				on(t, func(t *testing.T, node web.Node) {
 					start := time.Now()
 					exchange{request: test.request, status: 504, code: "timeout", says: test.wait.String()}.
-						check(t, web.Handler(node, web.Config{}))
+						check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 					if waited := time.Since(start); waited != test.wait {
 						t.Errorf("waited %v, want %v", waited, test.wait)
 					}
@@ -221,7 +222,7 @@ func TestAReadAtARevisionWaitsForIt(t *testing.T) {
 			apply(t, node, cluster.Set(tree.Path{"x"}, 1))
 		})
 		exchange{request: "GET /v1/state/x?revision=4", status: 200, want: `{"revision":4,"value":1,"modified":4,"version":1}`}.
-			check(t, web.Handler(node, web.Config{}))
+			check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 		writer.Wait()
 	})
 }
@@ -232,7 +233,7 @@ func TestAClientThatLeavesEndsItsRequest(t *testing.T) {
 		time.AfterFunc(time.Second, cancel)
 		start := time.Now()
 		recorder := httptest.NewRecorder()
-		web.Handler(node, web.Config{}).ServeHTTP(recorder, httptest.NewRequestWithContext(ctx, "GET", "/v1/state/?revision=9", nil))
+		web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(recorder, httptest.NewRequestWithContext(ctx, "GET", "/v1/state/?revision=9", nil))
 		if waited := time.Since(start); waited != time.Second || recorder.Code != 503 {
 			t.Errorf("waited %v, status %d", waited, recorder.Code)
 		}
@@ -247,7 +248,7 @@ func TestABodyOverTheLimitIsNotRead(t *testing.T) {
 	}
 	for length, want := range map[int64]int{web.MaxBodyBytes + 1: 413, web.MaxBodyBytes: 400} {
 		recorder := httptest.NewRecorder()
-		web.Handler(populated(t), web.Config{}).ServeHTTP(recorder, unread(length))
+		web.Handler(populated(t), web.Config{Authorize: policy.Everyone}).ServeHTTP(recorder, unread(length))
 		if recorder.Code != want {
 			t.Errorf("%d bytes: status %d, want %d: %s", length, recorder.Code, want, recorder.Body)
 		}
@@ -270,7 +271,7 @@ func TestABodyOfUnknownLengthIsReadUpToTheLimit(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			withFake(t, func(t *testing.T, node *fakeNode) {
-				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 				// net/http cannot determine the length of a reader whose type it does not know.
 				if got := put(t, client, "http://server/v1/state/x", io.MultiReader(test.body)); got != test.want {
 					t.Errorf("status %d, want %d", got, test.want)
@@ -302,7 +303,7 @@ func put(t *testing.T, client *http.Client, url string, body io.Reader) int {
 func TestABodyThatStallsIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := populated(t)
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		body, stalled := io.Pipe()
 		defer stalled.Close()
 		go func() { _, _ = stalled.Write([]byte(`{"a":`)) }()
@@ -321,7 +322,7 @@ func TestABodyThatStallsIsGivenUp(t *testing.T) {
 
 func TestTheDeadlineOfABodyDoesNotEndTheWaitAfterIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		client := serve(t, &http.Server{Handler: web.Handler(populated(t), web.Config{}), ReadTimeout: time.Second})
+		client := serve(t, &http.Server{Handler: web.Handler(populated(t), web.Config{Authorize: policy.Everyone}), ReadTimeout: time.Second})
 		for range 2 {
 			request := strings.NewReader(`{"path":"users"}`)
 			response, err := client.Post("http://server/v1/query?revision=4&timeout=3s", "application/json", request)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // deadlineRecorder records the write deadline of a response.
@@ -24,7 +25,7 @@ func TestResponseHasAWriteDeadline(t *testing.T) {
 	for _, target := range []string{"/v1/state/users", "/v1/state/nobody"} {
 		recorder := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
 		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, target, nil)
-		web.Handler(populated(t), web.Config{}).ServeHTTP(recorder, request)
+		web.Handler(populated(t), web.Config{Authorize: policy.Everyone}).ServeHTTP(recorder, request)
 		if left := time.Until(recorder.until); left <= 0 || left > time.Minute {
 			t.Errorf("%s: the answer of status %d may take %v", target, recorder.Code, left)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -24,7 +25,7 @@ func (endlessRestore) Restore(ctx context.Context, _ cluster.Backup, progress fu
 }
 
 func TestRestoreProgressArrivesEvenIfTheWriterCannotFlush(t *testing.T) {
-	handler := web.Handler(endlessRestore{newFakeNode()}, web.Config{})
+	handler := web.Handler(endlessRestore{newFakeNode()}, web.Config{Authorize: policy.Everyone})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler.ServeHTTP(struct{ http.ResponseWriter }{w}, r)
 	}))

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -33,7 +34,7 @@ func sent(revision uint64, data string) string {
 
 func TestResumedWatchSendsOnlyNewChanges(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		const target = "/v1/watch?path=users.anna"
 		w := watch(t, client, target, from(3))
 		w.expect(marked("synced", 3))
@@ -56,7 +57,7 @@ func TestResumedWatchSendsOnlyNewChanges(t *testing.T) {
 
 func TestAResumedWatchNeverGoesBack(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		written := make(chan struct{})
 		time.AfterFunc(3*time.Second, func() {
 			defer close(written)
@@ -66,7 +67,7 @@ func TestAResumedWatchNeverGoesBack(t *testing.T) {
 		<-written
 	})
 	onFake(t, func(t *testing.T, node web.Node) {
-		start, handler := time.Now(), web.Handler(node, web.Config{})
+		start, handler := time.Now(), web.Handler(node, web.Config{Authorize: policy.Everyone})
 		exchange{request: "GET /v1/watch?path=none&timeout=5s", header: from(4), status: 504, code: "timeout"}.check(t, handler)
 		exchange{request: "GET /v1/watch?path=none&timeout=5s&since=4", status: 504, code: "timeout"}.check(t, handler)
 		if waited := time.Since(start); waited != 10*time.Second {
@@ -79,7 +80,7 @@ func TestAResumedWatchWithDeltas(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		anna := tree.Path{"users", "anna"}
 		apply(t, node, cluster.Set(anna, map[string]any{"town": "a town with quite a long name"}))
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		const target = "/v1/watch?path=users.anna&delta=true"
 		unchanged := watch(t, client, target, from(4))
 		unchanged.expect(marked("synced", 4))
@@ -95,7 +96,7 @@ func TestAResumedWatchWithDeltas(t *testing.T) {
 func TestWatchOfEveryChangeResumesAtAnotherNode(t *testing.T) {
 	withCluster(t, 2, func(t *testing.T, nodes []*cluster.Node) {
 		populate(t, nodes[0])
-		first := watch(t, serve(t, &http.Server{Handler: web.Handler(nodes[0], web.Config{})}), "/v1/watch?path=users.anna.age&every=true", nil)
+		first := watch(t, serve(t, &http.Server{Handler: web.Handler(nodes[0], web.Config{Authorize: policy.Everyone})}), "/v1/watch?path=users.anna.age&every=true", nil)
 		first.expect(sent(3, `"result":41,"exists":true,"synced":true`))
 		apply(t, nodes[0], cluster.Set(age, 42))
 		first.expect(sent(4, `"result":42,"exists":true,"reasons":["write"]`))
@@ -108,7 +109,7 @@ func TestWatchOfEveryChangeResumesAtAnotherNode(t *testing.T) {
 		if _, err := nodes[1].ReadAt(t.Context(), 8); err != nil {
 			t.Fatal(err)
 		}
-		second := watch(t, serve(t, &http.Server{Handler: web.Handler(nodes[1], web.Config{})}), "/v1/watch?path=users.anna.age&every=true&changes=true", from(4))
+		second := watch(t, serve(t, &http.Server{Handler: web.Handler(nodes[1], web.Config{Authorize: policy.Everyone})}), "/v1/watch?path=users.anna.age&every=true&changes=true", from(4))
 		second.expect(
 			sent(5, `"result":43,"exists":true,"reasons":["write"],"changes":[{"path":"users.anna.age","old":42,"new":43}]`),
 			sent(7, `"result":42,"exists":true,"reasons":["write"],"changes":[{"path":"users.anna.age","old":43,"new":42}]`),
@@ -129,7 +130,7 @@ func TestResumeFromACompactedRevisionIsReported(t *testing.T) {
 		if err := node.(*cluster.Node).CompactHistory(t.Context(), 4); err != nil {
 			t.Fatal(err)
 		}
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		client := serve(t, &http.Server{Handler: handler})
 		reset := sent(3+writes, `"result":41,"exists":true,"synced":true,"reset":true`)
 		for _, delivery := range []string{"", "&every=true", "&delta=true", "&changes=true", "&only-changes=true"} {
@@ -143,7 +144,7 @@ func TestResumeFromACompactedRevisionIsReported(t *testing.T) {
 
 func TestAWatchThatIsTooSlowEndsWithAnError(t *testing.T) {
 	withFake(t, func(t *testing.T, node *fakeNode) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		w := watch(t, client, "/v1/watch?path=none&end-when-slow=true", nil)
 		w.expect(sent(3, `"result":null,"exists":true,"synced":true`))
 		node.fail(&cluster.Error{Operation: "watch", Path: tree.Path{"none"}, Err: cluster.ErrSlow})

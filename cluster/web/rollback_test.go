@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
@@ -30,7 +31,7 @@ var watchedDatabase = tree.Path{"db"}
 func addDocuments(t *testing.T, node *cluster.Node, prefix string, n int) {
 	for i := range n {
 		response := httptest.NewRecorder()
-		couch.Handler(node, couch.Config{}).ServeHTTP(response, httptest.NewRequest("PUT", fmt.Sprint("/db/", prefix, i), strings.NewReader("{}")))
+		couch.Handler(node, couch.Config{Authorize: policy.Everyone}).ServeHTTP(response, httptest.NewRequest("PUT", fmt.Sprint("/db/", prefix, i), strings.NewReader("{}")))
 		if response.Code != http.StatusCreated {
 			t.Fatal(response.Body)
 		}
@@ -42,7 +43,7 @@ func addDocuments(t *testing.T, node *cluster.Node, prefix string, n int) {
 // client at another node, and returns whether that client reports a rollback.
 func followWithEachClient(t *testing.T, node *cluster.Node) map[string]func(*cluster.Node) bool {
 	transport := fakehttp.Func(func(r *http.Request) (*http.Response, error) {
-		return fakehttp.Handler(web.Handler(node, web.Config{}).ServeHTTP).RoundTrip(r)
+		return fakehttp.Handler(web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP).RoundTrip(r)
 	})
 	remote, err := client.New(client.Config{Addresses: []string{"localhost"}, Transport: transport, Timeout: time.Minute})
 	if err != nil {
@@ -66,7 +67,7 @@ func followWithEachClient(t *testing.T, node *cluster.Node) map[string]func(*clu
 	}
 	poll := func(at *cluster.Node) bool {
 		response := httptest.NewRecorder()
-		couch.Handler(at, couch.Config{}).ServeHTTP(response, httptest.NewRequest("GET", "/db/_changes?since="+page.Last, nil))
+		couch.Handler(at, couch.Config{Authorize: policy.Everyone}).ServeHTTP(response, httptest.NewRequest("GET", "/db/_changes?since="+page.Last, nil))
 		if err := json.Unmarshal(response.Body.Bytes(), &page); err != nil || response.Code != http.StatusOK {
 			t.Fatal(response.Body)
 		}
@@ -162,7 +163,7 @@ func TestClientsReportARollback(t *testing.T) {
 					}
 					for _, target := range []string{"/v1/state/db?revision=", "/v1/watch?path=db&since="} {
 						response := httptest.NewRecorder()
-						web.Handler(node, web.Config{}).ServeHTTP(response, httptest.NewRequest("GET", fmt.Sprint(target, seen), nil))
+						web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(response, httptest.NewRequest("GET", fmt.Sprint(target, seen), nil))
 						if response.Code != http.StatusGatewayTimeout || !strings.Contains(response.Body.String(), "rolled back") {
 							t.Errorf("%s: %s", target, response.Body)
 						}

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -25,8 +26,8 @@ import (
 func smallServer(t *testing.T, test func(t *testing.T, node *cluster.Node, dial func() net.Conn)) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node, mux := c.Node("a"), http.NewServeMux()
-		mux.Handle("/v1/", web.Handler(node, web.Config{}))
-		mux.Handle("/", couch.Handler(node, couch.Config{}))
+		mux.Handle("/v1/", web.Handler(node, web.Config{Authorize: policy.Everyone}))
+		mux.Handle("/", couch.Handler(node, couch.Config{Authorize: policy.Everyone}))
 		listener, err := c.Network().Host("server").Listen(t.Context(), "server:80")
 		if err != nil {
 			t.Fatal(err)

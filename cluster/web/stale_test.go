@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // served is a client of a cluster with one HTTP server per node, on the cluster's network.
@@ -25,7 +26,7 @@ func serveCluster(t *testing.T, c *clustertest.Cluster) *served {
 		if err != nil {
 			t.Fatal(err)
 		}
-		server := &http.Server{Handler: web.Handler(c.Node(id), web.Config{})}
+		server := &http.Server{Handler: web.Handler(c.Node(id), web.Config{Authorize: policy.Everyone})}
 		go server.Serve(listener)
 		t.Cleanup(func() { server.Close() })
 	}

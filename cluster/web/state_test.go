@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // wholeTree is the value of the root after populate.
@@ -144,7 +145,7 @@ func TestEachMethodMakesItsOperation(t *testing.T) {
 		{"DELETE removes all beneath", `DELETE /v1/state/users/bert`, `{"anna":{"age":41}}`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			handler := web.Handler(populated(t), web.Config{})
+			handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 			exchange{request: test.request}.perform(t, handler)
 			exchange{request: `POST /v1/query {"path":"users"}`, status: 200,
 				want: `{"revision":4,"result":` + test.users + `,"exists":true}`}.check(t, handler)
@@ -154,7 +155,7 @@ func TestEachMethodMakesItsOperation(t *testing.T) {
 
 func TestANodeThatLagsReadsAsItIsAsked(t *testing.T) {
 	withFake(t, func(t *testing.T, node *fakeNode) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		node.lag()
 		apply(t, node, cluster.Set(age, 42))
 		const old, fresh = `{"revision":3,"value":41,"modified":1,"version":1}`, `{"revision":4,"value":42,"modified":4,"version":2}`
@@ -180,18 +181,18 @@ func TestAnyNodeTakesWritesAndLinearizableReads(t *testing.T) {
 	withCluster(t, 3, func(t *testing.T, nodes []*cluster.Node) {
 		for i, node := range nodes {
 			exchange{request: fmt.Sprintf("POST /v1/state/k%d %d", i, i), status: 201, want: fmt.Sprintf(`{"revision":%d}`, i+1)}.
-				check(t, web.Handler(node, web.Config{}))
+				check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 			exchange{request: fmt.Sprintf("GET /v1/state/k%d?read=linearizable", i), status: 200,
 				want: fmt.Sprintf(`{"revision":%d,"value":%d,"modified":%d,"version":1}`, i+1, i, i+1)}.
-				check(t, web.Handler(nodes[(i+1)%3], web.Config{}))
+				check(t, web.Handler(nodes[(i+1)%3], web.Config{Authorize: policy.Everyone}))
 			exchange{request: fmt.Sprintf("PATCH /v1/state/missing%d 1", i), status: 404, code: "not_found", path: fmt.Sprintf("missing%d", i)}.
-				check(t, web.Handler(node, web.Config{}))
+				check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 		}
 	})
 }
 
 func TestAnEntityTagOfAReadIsTheConditionOfAWrite(t *testing.T) {
-	handler := web.Handler(populated(t), web.Config{})
+	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 	exchange{request: `PUT /v1/state/users/bert/age/years 8`, status: 200, want: `{"revision":4}`}.check(t, handler)
 	read := exchange{request: "GET /v1/state/users", status: 200,
 		want: `{"revision":4,"value":{"anna":{"age":41},"bert":{"age":{"years":8},"key":{"_":"$bytes","base64":"AP8="}}},"modified":4,"version":2}`}
@@ -206,7 +207,7 @@ func TestAnEntityTagOfAReadIsTheConditionOfAWrite(t *testing.T) {
 }
 
 func TestRejectionReportsTheRevision(t *testing.T) {
-	handler := web.Handler(populated(t), web.Config{})
+	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 	for _, request := range []string{"GET /v1/state/x", "DELETE /v1/state/x"} {
 		body := readAll(t, exchange{request: request}.perform(t, handler).Body)
 		if got := decode[problem](t, body).Revision; got != 3 {
@@ -216,7 +217,7 @@ func TestRejectionReportsTheRevision(t *testing.T) {
 }
 
 func TestHeadAnswersLikeGet(t *testing.T) {
-	handler := web.Handler(populated(t), web.Config{})
+	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 	for _, target := range []string{"/v1/state/users", "/v1/state/x", "/v1/status", "/v1/members", "/healthz", "/readyz", "/v1/children", "/v1/search?text=a"} {
 		get := exchange{request: "GET " + target}.perform(t, handler)
 		head := exchange{request: "HEAD " + target}.perform(t, handler)
@@ -228,7 +229,7 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 }
 
 func TestResponsesAreNotCacheable(t *testing.T) {
-	handler := web.Handler(populated(t), web.Config{})
+	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 	for _, target := range []string{"/v1/state/users", "/v1/state/x", "/healthz"} {
 		header := exchange{request: "GET " + target}.perform(t, handler).Header
 		if header.Get("Cache-Control") != "no-store" || header.Get("X-Content-Type-Options") != "nosniff" {
@@ -239,7 +240,7 @@ func TestResponsesAreNotCacheable(t *testing.T) {
 
 func TestResponsesAreExactJSON(t *testing.T) {
 	node := newFakeNode()
-	handler := web.Handler(node, web.Config{})
+	handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 	text := `"<a href=\"x\">&\u2028\n\\ü</a>"`
 	exchange{request: "PUT /v1/state/html " + strings.ReplaceAll(text, " ", `\u0020`), status: 200, want: `{"revision":1}`}.check(t, handler)
 	body := readAll(t, exchange{request: "GET /v1/state/html"}.perform(t, handler).Body)

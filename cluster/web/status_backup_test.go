@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 func TestStatusReportsAFailingRetention(t *testing.T) {
@@ -16,7 +17,7 @@ func TestStatusReportsAFailingRetention(t *testing.T) {
 		s.Backup = cluster.BackupStatus{Every: time.Minute, RetentionProblem: "denied"}
 	})
 	response := httptest.NewRecorder()
-	web.Handler(node, web.Config{}).ServeHTTP(response, httptest.NewRequest("GET", "http://localhost/v1/status", nil))
+	web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(response, httptest.NewRequest("GET", "http://localhost/v1/status", nil))
 	if want := `"backup":{"every":60,"age":0,"retention_problem":"denied"}`; !strings.Contains(response.Body.String(), want) {
 		t.Errorf("no %s in %s", want, response.Body)
 	}

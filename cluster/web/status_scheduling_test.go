@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/testhook"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 func TestStatusAndSurveyReportAShortageOfCPU(t *testing.T) {
@@ -17,7 +18,7 @@ func TestStatusAndSurveyReportAShortageOfCPU(t *testing.T) {
 		c.Advance(10 * time.Second)
 		for _, path := range []string{"/v1/status", "/v1/survey"} {
 			response := httptest.NewRecorder()
-			web.Handler(c.Node("a"), web.Config{}).ServeHTTP(response, httptest.NewRequest("GET", "http://localhost"+path, nil))
+			web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}).ServeHTTP(response, httptest.NewRequest("GET", "http://localhost"+path, nil))
 			if want := `"scheduling_delay":0.3`; !strings.Contains(response.Body.String(), want) {
 				t.Errorf("%s: no %s in %s", path, want, response.Body)
 			}

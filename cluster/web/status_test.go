@@ -7,12 +7,13 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 func TestStatusHasAllFields(t *testing.T) {
 	node := populated(t)
 	digest := node.Status().Digest.String()
-	handler := web.Handler(node, web.Config{})
+	handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 	e := exchange{request: "GET /v1/status", status: 200, want: `{"id":"a","cluster":"test","role":"leader","leader":"a","term":2,"ready":true,` +
 		`"revision":3,"digest":"` + digest + `","remembered":0,"items":9,"level":1,"known_level":2,"commit_index":8,"applied_index":7,"snapshot_index":4,"disk_free":1000,"disk_low":true,"error":""}`}
 	e.check(t, handler)
@@ -56,7 +57,7 @@ func TestHealthAndReadiness(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			node := populated(t)
 			test.change(node)
-			handler := web.Handler(node, web.Config{})
+			handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 			for _, probe := range []exchange{test.health, test.ready} {
 				probe.check(t, handler)
 				probe.request += "/node"
@@ -68,7 +69,7 @@ func TestHealthAndReadiness(t *testing.T) {
 
 func TestARealNodeIsHealthyReadyAndThenClosed(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
-		handler := web.Handler(node, web.Config{})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		healthy.check(t, handler)
 		ready.check(t, handler)
 		exchange{request: "GET /v1/members", status: 200,

@@ -9,6 +9,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -65,7 +66,7 @@ func TestTransactionMakesEachOperation(t *testing.T) {
 	for _, test := range operationForms {
 		t.Run(test.name, func(t *testing.T) {
 			node := populated(t)
-			handler := web.Handler(node, web.Config{})
+			handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 			body := readAll(t, transaction(test.name, `{"then": [`+test.operation+`]}`).perform(t, handler).Body)
 			revision := node.Status().Revision
 			if want := fmt.Sprintf(`{"revision":%d,"else":false,"results":[%s]}`+"\n", revision, test.result); body != want {
@@ -232,7 +233,7 @@ func TestATransactionTakesNoConditionOfAHeader(t *testing.T) {
 func TestATransactionIsJSON(t *testing.T) {
 	e := transaction("", `{"then": [{"remove": "users"}]}`).malformed("is not application/json")
 	e.header = contentType("text/plain")
-	e.check(t, web.Handler(populated(t), web.Config{}))
+	e.check(t, web.Handler(populated(t), web.Config{Authorize: policy.Everyone}))
 }
 
 // repeated returns a JSON array with n copies of clause.
@@ -268,7 +269,7 @@ func nested(n int) string { return strings.Repeat(`{"k":`, n) + "1" + strings.Re
 func TestEveryOperationAndConditionHasAForm(t *testing.T) {
 	check := func(list, name string) {
 		body := `{"` + list + `": [{"` + name + `": "x"}]}`
-		answer := readAll(t, transaction(name, body).perform(t, web.Handler(newFakeNode(), web.Config{})).Body)
+		answer := readAll(t, transaction(name, body).perform(t, web.Handler(newFakeNode(), web.Config{Authorize: policy.Everyone})).Body)
 		if strings.Contains(answer, "is unknown here") {
 			t.Errorf("%s: %s", name, answer)
 		}
@@ -287,7 +288,7 @@ func TestEveryOperationAndConditionHasAForm(t *testing.T) {
 
 func TestTransactionThroughAnyNodeOfACluster(t *testing.T) {
 	withCluster(t, 3, func(t *testing.T, nodes []*cluster.Node) {
-		on := func(i int) http.Handler { return web.Handler(nodes[i], web.Config{}) }
+		on := func(i int) http.Handler { return web.Handler(nodes[i], web.Config{Authorize: policy.Everyone}) }
 		exchange{request: `PUT /v1/state/accounts {"anna": 100, "bert": 0}`, status: 200, want: `{"revision":1}`}.check(t, on(0))
 		const transfer = `{"if": [{"matches": 1, "path": "accounts", "result": {"anna": %d, "bert": %d}}],
 			"then": [{"add": "accounts.anna", "value": -30}, {"add": "accounts.bert", "value": 30}, {"create": "transfers", "value": 30}],
@@ -304,7 +305,7 @@ func TestTransactionThroughAnyNodeOfACluster(t *testing.T) {
 }
 
 func TestRemoveAtRejectsWhatIsNotAnIndex(t *testing.T) {
-	handler := web.Handler(populated(t), web.Config{})
+	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
 	for _, index := range []string{`-1`, `0.5`, `"0"`, `null`, `4294967296`} {
 		transaction(index, `{"then": [{"remove-at": "list", "index": `+index+`}]}`).malformed("is not an integer from 0").check(t, handler)
 	}

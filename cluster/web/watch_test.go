@@ -13,6 +13,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -93,7 +94,7 @@ func TestAWatchSendsTheResultAndThenEachChangeOfIt(t *testing.T) {
 	for name, on := range map[string]bench{"fake": onFake, "real": onReal} {
 		t.Run("of a "+name+" node", func(t *testing.T) {
 			on(t, func(t *testing.T, node web.Node) {
-				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 				w := watch(t, client, "/v1/watch?path=users.anna", nil)
 				header := w.response.Header
 				if header.Get("Content-Type") != "text/event-stream" || header.Get("X-Accel-Buffering") != "no" {
@@ -116,7 +117,7 @@ func TestNoTextBreaksAnEventIntoLines(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
 		const text = "a\nb\r\n\ndata: c\rd\u2028e"
 		apply(t, node, cluster.Set(age, text))
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		frame := watch(t, client, "/v1/watch?path=users.anna.age", nil).frame()
 		data, ok := strings.CutPrefix(frame, "id: 4\ndata: ")
 		if !ok || strings.ContainsAny(strings.TrimSuffix(data, "\n"), "\r\n") {
@@ -136,7 +137,7 @@ func TestNoTextBreaksAnEventIntoLines(t *testing.T) {
 
 func TestAWatchTakesAQueryAndAPath(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		const keys = `%7B%22_%22:%22$key%22%7D`
 		watch(t, client, `/v1/watch?query=`+keys, nil).
 			expect("id: 3\ndata: {\"revision\":3,\"result\":[\"a/b\",\"none\",\"users\"],\"exists\":true,\"synced\":true}\n")
@@ -151,8 +152,8 @@ func TestAWatchTakesAQueryAndAPath(t *testing.T) {
 
 func TestIdleWatchIsKeptAlive(t *testing.T) {
 	for name, cfg := range map[string]web.Config{
-		"with defaults":        {},
-		"with negative values": {KeepAlive: -1, EventTimeout: -1, MaxWatches: -1},
+		"with defaults":        {Authorize: policy.Everyone},
+		"with negative values": {Authorize: policy.Everyone, KeepAlive: -1, EventTimeout: -1, MaxWatches: -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onFake(t, func(t *testing.T, node web.Node) {
@@ -171,7 +172,7 @@ func TestIdleWatchIsKeptAlive(t *testing.T) {
 func TestAWatchOutlivesTheTimeoutsOfItsServer(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
 		client := serve(t, &http.Server{
-			Handler:     web.Handler(node, web.Config{KeepAlive: time.Hour}),
+			Handler:     web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Hour}),
 			ReadTimeout: time.Second, WriteTimeout: time.Second,
 		})
 		w := watch(t, client, "/v1/watch?path=users.anna.age", nil)
@@ -186,7 +187,7 @@ func TestAWatchOverHTTP2IsNotEndedBetweenItsEvents(t *testing.T) {
 	onFake(t, func(t *testing.T, node web.Node) {
 		protocols := new(http.Protocols)
 		protocols.SetUnencryptedHTTP2(true)
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{KeepAlive: time.Hour}), Protocols: protocols})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Hour}), Protocols: protocols})
 		w := watch(t, client, "/v1/watch?path=users.anna.age", nil)
 		if w.response.ProtoMajor != 2 {
 			t.Fatal(w.response.Proto)
@@ -203,7 +204,7 @@ func TestASlowReaderGetsWiderStepsAndTheLastResult(t *testing.T) {
 	for name, on := range map[string]bench{"fake": onFake, "real": onReal} {
 		t.Run("of a "+name+" node", func(t *testing.T) {
 			on(t, func(t *testing.T, node web.Node) {
-				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 				w := watch(t, client, "/v1/watch?path=big", nil)
 				const writes = 20
 				for i := range writes {
@@ -225,7 +226,7 @@ func TestASlowReaderGetsWiderStepsAndTheLastResult(t *testing.T) {
 
 func TestAReaderThatStopsIsCutOffAndHoldsUpNobody(t *testing.T) {
 	withFake(t, func(t *testing.T, node *fakeNode) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		apply(t, node, cluster.Set(tree.Path{"big"}, strings.Repeat("x", 1<<20)))
 		stuck := watch(t, client, "/v1/watch?path=big", nil)
 		other := watch(t, client, "/v1/watch?path=users.anna.age", nil)
@@ -249,7 +250,7 @@ func TestAReaderThatStopsIsCutOffAndHoldsUpNobody(t *testing.T) {
 func TestAReaderThatStopsIsCutOffByAComment(t *testing.T) {
 	withFake(t, func(t *testing.T, node *fakeNode) {
 		// Comments fill the buffers of the connection when nobody reads.
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{KeepAlive: time.Millisecond, EventTimeout: time.Second})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Millisecond, EventTimeout: time.Second})})
 		watch(t, client, "/v1/watch?path=none", nil)
 		time.Sleep(time.Minute)
 		synctest.Wait()
@@ -270,7 +271,7 @@ func (w gatedWriter) Write(frame []byte) (int, error) { return len(frame), w.gat
 func TestACommentThatFailsEndsTheWatch(t *testing.T) {
 	withFake(t, func(t *testing.T, node *fakeNode) {
 		start := time.Now()
-		web.Handler(node, web.Config{}).ServeHTTP(gatedWriter{httptest.NewRecorder(), func(frame string) error {
+		web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(gatedWriter{httptest.NewRecorder(), func(frame string) error {
 			if strings.HasPrefix(frame, ":") {
 				return io.ErrClosedPipe
 			}
@@ -287,7 +288,7 @@ func TestAWatchThatHasEndedWritesNoMore(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(web.DefaultKeepAlive+time.Second, cancel)
 		var written time.Time
-		web.Handler(node, web.Config{}).ServeHTTP(gatedWriter{httptest.NewRecorder(), func(frame string) error {
+		web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(gatedWriter{httptest.NewRecorder(), func(frame string) error {
 			if strings.HasPrefix(frame, ":") {
 				time.Sleep(5 * time.Second)
 				written = time.Now()
@@ -307,7 +308,7 @@ func TestAnEventWaitsForACommentAndNotTheOtherWay(t *testing.T) {
 		time.AfterFunc(9800*time.Millisecond, cancel)
 		var writing int
 		var frames strings.Builder
-		web.Handler(node, web.Config{KeepAlive: time.Second}).ServeHTTP(gatedWriter{httptest.NewRecorder(), func(frame string) error {
+		web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Second}).ServeHTTP(gatedWriter{httptest.NewRecorder(), func(frame string) error {
 			if writing++; writing != 1 {
 				t.Error("two frames are written at once")
 			}
@@ -328,7 +329,7 @@ func TestAnEventWaitsForACommentAndNotTheOtherWay(t *testing.T) {
 
 func TestAWatchEndsWithItsClient(t *testing.T) {
 	withFake(t, func(t *testing.T, node *fakeNode) {
-		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		w := watch(t, client, "/v1/watch?path=none", nil)
 		w.frame()
 		w.disconnect()
@@ -341,7 +342,7 @@ func TestAWatchEndsWithItsClient(t *testing.T) {
 func TestAWatchEndsWithTheNode(t *testing.T) {
 	t.Run("that is fake", func(t *testing.T) {
 		withFake(t, func(t *testing.T, node *fakeNode) {
-			client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+			client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 			w := watch(t, client, "/v1/watch?path=none", nil)
 			w.frame()
 			node.stop(nil)
@@ -350,7 +351,7 @@ func TestAWatchEndsWithTheNode(t *testing.T) {
 	})
 	t.Run("that is real", func(t *testing.T) {
 		onReal(t, func(t *testing.T, node web.Node) {
-			client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{})})
+			client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 			w := watch(t, client, "/v1/watch?path=none", nil)
 			w.frame()
 			node.(*cluster.Node).Close()
@@ -362,7 +363,7 @@ func TestAWatchEndsWithTheNode(t *testing.T) {
 func TestStoppedNodeRejectsAWatch(t *testing.T) {
 	node := populated(t)
 	node.stop(nil)
-	exchange{request: "GET /v1/watch?path=none", status: 503, code: "closed"}.check(t, web.Handler(node, web.Config{}))
+	exchange{request: "GET /v1/watch?path=none", status: 503, code: "closed"}.check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 }
 
 func TestWatchesAreLimited(t *testing.T) {
@@ -373,7 +374,7 @@ func TestWatchesAreLimited(t *testing.T) {
 func watchesAreLimited(t *testing.T, configured, chosen int) {
 	withFake(t, func(t *testing.T, node *fakeNode) {
 		node.settings.Watches = chosen
-		handler := web.Handler(node, web.Config{MaxWatches: configured})
+		handler := web.Handler(node, web.Config{Authorize: policy.Everyone, MaxWatches: configured})
 		client := serve(t, &http.Server{Handler: handler})
 		first := watch(t, client, "/v1/watch?path=none", nil)
 		watch(t, client, "/v1/watch?path=none", nil)
@@ -400,7 +401,7 @@ func TestWatchFailsIfTheWriterCannotFlush(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	request := httptest.NewRequestWithContext(ctx, "GET", "/v1/watch?path=none", nil)
-	web.Handler(populated(t), web.Config{}).ServeHTTP(struct{ http.ResponseWriter }{recorder}, request)
+	web.Handler(populated(t), web.Config{Authorize: policy.Everyone}).ServeHTTP(struct{ http.ResponseWriter }{recorder}, request)
 	if got := decode[problem](t, recorder.Body.String()); recorder.Code != 500 || got.Code != "internal" || recorder.Flushed {
 		t.Errorf("status %d, flushed %v: %+v", recorder.Code, recorder.Flushed, got)
 	}
@@ -424,7 +425,7 @@ func (w *absentReader) FlushError() error {
 func TestAClientThatIsGoneGetsOneHeader(t *testing.T) {
 	writer := &absentReader{ResponseWriter: httptest.NewRecorder()}
 	request := httptest.NewRequestWithContext(t.Context(), "GET", "/v1/watch?path=none", nil)
-	web.Handler(populated(t), web.Config{}).ServeHTTP(writer, request)
+	web.Handler(populated(t), web.Config{Authorize: policy.Everyone}).ServeHTTP(writer, request)
 	if writer.headers != 1 {
 		t.Errorf("the header was written %d times", writer.headers)
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // TestQueriesOverTheWorkLimitAreRejected exceeds the work limit by one item.
@@ -13,10 +14,12 @@ func TestQueriesOverTheWorkLimitAreRejected(t *testing.T) {
 		{name: "query", request: `POST /v1/query {"path":"users"}`, status: 413, code: "too_large", says: "exceeds the work limit of 2 items"},
 		{name: "watch", request: `GET /v1/watch?path=users`, status: 413, code: "too_large", says: "exceeds the work limit of 2 items"},
 	} {
-		t.Run(e.name, func(t *testing.T) { e.check(t, web.Handler(node, web.Config{MaxQueryWork: 2})) })
+		t.Run(e.name, func(t *testing.T) {
+			e.check(t, web.Handler(node, web.Config{Authorize: policy.Everyone, MaxQueryWork: 2}))
+		})
 	}
 	exchange{request: `POST /v1/query {"query":{"users":{"_":"$count"}}}`, status: 200, want: `{"revision":3,"result":{"users":2},"exists":true}`}.
-		check(t, web.Handler(node, web.Config{MaxQueryWork: 2}))
+		check(t, web.Handler(node, web.Config{Authorize: policy.Everyone, MaxQueryWork: 2}))
 	exchange{request: `POST /v1/query {"query":{"_":"$key","where":{"age":{">":40}}},"path":"users"}`, status: 200, want: `{"revision":3,"result":["anna"],"exists":true}`}.
-		check(t, web.Handler(node, web.Config{}))
+		check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 }

@@ -26,6 +26,7 @@ import (
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
@@ -151,7 +152,7 @@ func TestCommandsAndFeedsWorkBehindNginx(t *testing.T) {
 			p.send("PUT", item, `{"new":2}`, 412, "If-Match", tag)
 
 			// nginx holds back 102 responses, which goes unnoticed unless a restore outlasts the timeout.
-			slow := startNginx(t, serveForTest(t, web.Handler(slowRestorer{p.node.Node}, web.Config{})), settings)
+			slow := startNginx(t, serveForTest(t, web.Handler(slowRestorer{p.node.Node}, web.Config{Authorize: policy.Everyone})), settings)
 			if got := clitest.Run(clitest.Context(t), `{"a":1}`, "import", "-", "--timeout=2s", "--addr", slow); got.Code != cli.ExitOK {
 				t.Errorf("a slow import: %+v", got)
 			}
@@ -251,7 +252,7 @@ type proxied struct {
 
 func openProxied(t *testing.T, front func(http.Handler) string) proxied {
 	node := clitest.OpenNode(t)
-	return proxied{t, node, front(node.Handler), front(couch.Handler(node.Node, couch.Config{})) + "/gstate"}
+	return proxied{t, node, front(node.Handler), front(couch.Handler(node.Node, couch.Config{Authorize: policy.Everyone})) + "/gstate"}
 }
 
 // arguments adds the proxy's address, before any "--".

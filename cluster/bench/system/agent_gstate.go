@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/internal/httpserver"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
@@ -24,7 +25,7 @@ func (g gstate) ServeAgents(address string, agents int) error {
 		return err
 	}
 	server, limit := httpserver.NewAPI(max(2*agents, shares.MaxConnections), hclog.NewNullLogger())
-	server.Handler = limit(web.Handler(g.node, web.Config{MaxWatches: agents}))
+	server.Handler = limit(web.Handler(g.node, web.Config{Authorize: policy.Everyone, MaxWatches: agents}))
 	go server.Serve(httpserver.LimitHeaders(listener)) // the agents see any failure
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // Server is a [Member] with a network API.
@@ -43,7 +44,7 @@ func (g gstate) Connect() (Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &gstateClient{server: &http.Server{Handler: web.Handler(g.node, web.Config{})}}
+	c := &gstateClient{server: &http.Server{Handler: web.Handler(g.node, web.Config{Authorize: policy.Everyone})}}
 	if c.client, err = client.New(client.Config{Addresses: []string{listener.Addr().String()}}); err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}

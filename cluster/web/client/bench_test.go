@@ -14,6 +14,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -69,7 +70,7 @@ func clientOverLoopback(b *testing.B, withTLS bool) *Client {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { node.Close() })
-	server := httptest.NewUnstartedServer(web.Handler(node, web.Config{}))
+	server := httptest.NewUnstartedServer(web.Handler(node, web.Config{Authorize: policy.Everyone}))
 	b.Cleanup(server.Close)
 	var config *tls.Config
 	if withTLS {

@@ -44,10 +44,9 @@ type Config struct {
 	// It is called for each call and each connection of a watch, so locks and watches outlast a rotation.
 	// It must be safe for concurrent use, and return promptly. Reading a local file is fast enough.
 	//
-	// If TokenFunc fails, or returns a token that is empty, malformed or unknown to the node, the client
-	// uses the last other token that a node has accepted. If that fails too, the error is
-	// [ErrUnauthenticated]. All tokens must therefore belong to one caller. A call that a node rejects for
-	// a token that was replaced meanwhile starts again, with a new timeout.
+	// If TokenFunc fails, or returns a token that is empty, malformed or unknown to the node, the error is
+	// [ErrUnauthenticated], and a watch ends. Replace a token's file by renaming, so that it is never empty.
+	// A call that a node rejects for a token that was replaced meanwhile starts again, with a new timeout.
 	TokenFunc func() (string, error)
 	// Transport, if not nil, replaces the client's connection pool and its use of TLS and Credentials.
 	// It must not resend requests. A write then fails over only if the transport
@@ -63,7 +62,7 @@ type Client struct {
 	timeout time.Duration
 	// token is sent with each request. If tokens is not nil, withToken sets it in a copy of the client.
 	token  string
-	tokens *tokenSource
+	tokens tokenSource
 	http   *http.Client
 	// untraced reports that the transport may not report its connections to httptrace.
 	untraced bool
@@ -96,9 +95,7 @@ func New(cfg Config) (*Client, error) {
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
-	if cfg.TokenFunc != nil {
-		c.tokens = &tokenSource{read: cfg.TokenFunc}
-	}
+	c.tokens = cfg.TokenFunc
 	switch {
 	case cfg.Transport != nil:
 	case cfg.Credentials != nil:

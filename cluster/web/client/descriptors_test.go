@@ -15,6 +15,7 @@ import (
 
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/internal/descriptors"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
@@ -67,7 +68,7 @@ func TestWaitsOutlastALackOfDescriptors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 				var requests atomic.Int32
-				node := web.Handler(c.Node("a"), web.Config{})
+				node := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone})
 				others := succeeds(New(Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(node.ServeHTTP)})).WithTimeout(time.Minute)
 				refused := succeeds(New(Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
 					requests.Add(1)

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -23,7 +24,7 @@ func Example() {
 	ctx := context.Background()
 	node, stop := openNode(ctx)
 	defer stop()
-	server := httptest.NewServer(web.Handler(node, web.Config{}))
+	server := httptest.NewServer(web.Handler(node, web.Config{Authorize: policy.Everyone}))
 	defer server.Close()
 
 	c, err := client.New(client.Config{Addresses: []string{server.URL}})

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
@@ -24,7 +25,7 @@ import (
 // clientOfMembers returns a client of the members with these IDs, in this order.
 func clientOfMembers(c *clustertest.Cluster, ids ...string) *Client {
 	nodes := &Client{route: new(route), timeout: api.DefaultTimeout, http: &http.Client{Transport: fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
-		web.Handler(c.Node(r.URL.Host), web.Config{}).ServeHTTP(w, r)
+		web.Handler(c.Node(r.URL.Host), web.Config{Authorize: policy.Everyone}).ServeHTTP(w, r)
 	})}}
 	for _, id := range ids {
 		nodes.bases = append(nodes.bases, "http://"+id)
@@ -133,7 +134,7 @@ func TestWriteIsNeverAppliedTwice(t *testing.T) {
 			{"broken error", respond(504, func() io.Reader { return iotest.ErrReader(io.ErrUnexpectedEOF) }), true, true},
 		} {
 			for _, earlier := range []bool{false, true} {
-				handler, counter := web.Handler(c.Node("a"), web.Config{}), tree.Path{fmt.Sprint(test.name, earlier)}
+				handler, counter := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}), tree.Path{fmt.Sprint(test.name, earlier)}
 				if earlier {
 					handler = asEarlierRelease(handler)
 				}
@@ -195,7 +196,7 @@ func TestWaiterKeepsItsPlaceWhileNodesFail(t *testing.T) {
 				ids, path := append(c.Followers(), c.Leader()), tree.Path{"locks", "a"}
 				var transactions atomic.Int64
 				nodes, _ := New(Config{Addresses: ids, Transport: fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
-					handler := web.Handler(c.Node(r.URL.Host), web.Config{})
+					handler := web.Handler(c.Node(r.URL.Host), web.Config{Authorize: policy.Everyone})
 					if earlier {
 						handler = asEarlierRelease(handler)
 					}

@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
@@ -27,8 +28,8 @@ func TestWriteAppliesOnceBehindABalancerWithMixedVersions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 				follower, counter := c.Followers()[0], tree.Path{"n"}
-				old := withoutFirstSince(web.Handler(c.Node(follower), web.Config{}))
-				upgraded := fakehttp.Handler(web.Handler(c.Node(c.Leader()), web.Config{}).ServeHTTP)
+				old := withoutFirstSince(web.Handler(c.Node(follower), web.Config{Authorize: policy.Everyone}))
+				upgraded := fakehttp.Handler(web.Handler(c.Node(c.Leader()), web.Config{Authorize: policy.Everyone}).ServeHTTP)
 				nodes, _ := New(Config{Addresses: []string{"balancer", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 					switch {
 					case r.Host == "second" || r.URL.Path != "/v1/transaction":

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
@@ -24,7 +25,7 @@ import (
 
 func TestWriteLeavesAVanishedNodeAndAppliesOnce(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		node := fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP)
+		node := fakehttp.Handler(web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}).ServeHTTP)
 		for _, arrives := range []string{"never", "before the repetition", "after the repetition"} {
 			nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 				if r.Host == "second" || r.URL.Path != "/v1/transaction" {
@@ -127,7 +128,7 @@ func TestLateFirstAttemptIsNotAppliedAfterItsKeyIsGone(t *testing.T) {
 func testLateFirstAttempt(t *testing.T, knowsRevision, oldNode bool) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		follower, leader, counter := c.Followers()[0], c.Leader(), tree.Path{"n"}
-		first, second := web.Handler(c.Node(follower), web.Config{}), fakehttp.Handler(web.Handler(c.Node(leader), web.Config{}).ServeHTTP)
+		first, second := web.Handler(c.Node(follower), web.Config{Authorize: policy.Everyone}), fakehttp.Handler(web.Handler(c.Node(leader), web.Config{Authorize: policy.Everyone}).ServeHTTP)
 		if oldNode {
 			first = http.HandlerFunc(withoutFirstSince(first))
 		}
@@ -172,7 +173,7 @@ func testLateFirstAttempt(t *testing.T, knowsRevision, oldNode bool) {
 
 func TestWriteSucceedsAlthoughKeysWereDiscardedMeanwhile(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		node, delay, requests := fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP), time.Duration(0), 0
+		node, delay, requests := fakehttp.Handler(web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}).ServeHTTP), time.Duration(0), 0
 		nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 			if r.Host == "first" {
 				requests++
@@ -252,7 +253,7 @@ func TestErrorNamesTheOnlyAttemptThatMayApply(t *testing.T) {
 // A revision that the cluster has not reached has the same effect as a discarded key.
 func TestRecipeWritesAreSentAgainAfterGivenUp(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		node, rejected := fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP), 0
+		node, rejected := fakehttp.Handler(web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}).ServeHTTP), 0
 		nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 			response, err := node.RoundTrip(r)
 			if err == nil && response.StatusCode == http.StatusGone {

@@ -7,13 +7,14 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
 
 func TestChangeBeyondTheHistoryLimitLeavesOtherPathsReadable(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, nodes *clustertest.Cluster) {
-		c, err := New(Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(web.Handler(nodes.Node("a"), web.Config{}).ServeHTTP)})
+		c, err := New(Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(web.Handler(nodes.Node("a"), web.Config{Authorize: policy.Everyone}).ServeHTTP)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
@@ -28,7 +29,7 @@ var mailQueue, reportLock = tree.Path{"mail"}, tree.Path{"report"}
 // write other than a take is lost.
 func rotating(t *testing.T, c *clustertest.Cluster, lossy bool) *Client {
 	succeeds(c.Node("a").Set(t.Context(), tree.Path{"data"}, 1))
-	handlers := []http.Handler{web.Handler(c.Node("a"), web.Config{}), web.Handler(c.Node(c.AddMirror()), web.Config{})}
+	handlers := []http.Handler{web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}), web.Handler(c.Node(c.AddMirror()), web.Config{Authorize: policy.Everyone})}
 	var n atomic.Int64
 	return succeeds(New(Config{Addresses: []string{"n"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 		response, err := fakehttp.Handler(handlers[n.Add(1)%2].ServeHTTP).RoundTrip(r)

@@ -4,10 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"unicode"
-
-	"example.com/gstate/cluster/web/api"
 )
 
 // cleanToken removes what editors put around a token, and rejects one that an HTTP header cannot hold.
@@ -21,18 +18,12 @@ func cleanToken(text string) (string, error) {
 	return token, nil
 }
 
-// tokenSource supplies the tokens of Config.TokenFunc.
-type tokenSource struct {
-	read func() (string, error)
-
-	mu sync.Mutex
-	// latest and previous are the last two different tokens that nodes have accepted, or empty.
-	latest, previous string
-}
+// tokenSource is Config.TokenFunc.
+type tokenSource func() (string, error)
 
 // current returns a token that can be sent, or "" and an ErrUnauthenticated.
-func (s *tokenSource) current() (string, error) {
-	token, err := s.read()
+func (read tokenSource) current() (string, error) {
+	token, err := read()
 	if err == nil {
 		token, err = cleanToken(token)
 	}
@@ -45,35 +36,13 @@ func (s *tokenSource) current() (string, error) {
 	return token, nil
 }
 
-// record notes the result of a call with token.
-func (s *tokenSource) record(token string, err error) {
-	if _, responded := errors.AsType[*api.Problem](err); err != nil && !responded || errors.Is(err, ErrUnauthenticated) {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if token != s.latest {
-		s.latest, s.previous = token, s.latest
-	}
-}
-
-// fallback returns the last accepted token other than rejected, or "".
-func (s *tokenSource) fallback(rejected string) string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.latest == rejected {
-		return s.previous
-	}
-	return s.latest
-}
-
 // needsOtherToken reports whether a call has failed for its token, and has applied nothing.
 func needsOtherToken(err error) bool {
 	return errors.Is(err, ErrUnauthenticated) && !errors.Is(err, ErrOutcomeUnknown)
 }
 
 // withToken calls do with a client whose token is fixed. If that token is rejected, it tries the one that has
-// replaced it meanwhile, and then the last accepted one.
+// replaced it meanwhile. It never returns to an earlier token, which may be another user's.
 //
 // do must include all attempts of a write. With another token, a repetition might count as another
 // caller's, whose idempotency keys are separate, and be applied again.
@@ -84,25 +53,19 @@ func withToken[T any](c *Client, do func(*Client) (T, error)) (result T, err err
 	try := func(token string) (T, error) {
 		fixed := *c
 		fixed.token, fixed.tokens = token, nil
-		result, err := do(&fixed)
-		c.tokens.record(token, err)
-		return result, err
+		return do(&fixed)
 	}
 	token, err := c.tokens.current()
-	if err == nil {
-		if result, err = try(token); !needsOtherToken(err) {
-			return result, err
-		}
-		if next, unusable := c.tokens.current(); unusable == nil && next != token {
-			if result, err = try(next); !needsOtherToken(err) {
-				return result, err
-			}
-		}
+	if err != nil {
+		return result, err
 	}
-	if earlier := c.tokens.fallback(token); earlier != "" {
-		if result, err := try(earlier); !needsOtherToken(err) {
-			return result, err
-		}
+	result, err = try(token)
+	if !needsOtherToken(err) {
+		return result, err
 	}
-	return result, err
+	next, unusable := c.tokens.current()
+	if unusable != nil || next == token {
+		return result, err
+	}
+	return try(next)
 }

@@ -62,7 +62,7 @@ func TestLockAndWatchOutlastRotations(t *testing.T) {
 		next, end := iter.Pull2(nodes.Watch(ctx, path, EveryChange()))
 		defer end()
 		next()
-		for _, step := range [][2]string{{"missing", "old"}, {"", "old"}, {"ne", "old"}, {"a\nb", "old"}, {"new\n", "old"}, {"new\n", "new"}, {"third", "third"}} {
+		for _, step := range [][2]string{{"old", "old"}, {"new\n", "new"}, {"third", "third"}} {
 			s.set(step[0], step[1])
 			for n := range 3 {
 				succeeds(nodes.Put(ctx, path, n))
@@ -85,6 +85,25 @@ func TestLockAndWatchOutlastRotations(t *testing.T) {
 	})
 }
 
+func TestUnusableTokenDoesNotActAsThePreviousUser(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		s, ctx, path := newRotation(c), t.Context(), tree.Path{"n"}
+		nodes := s.client(s.node)
+		succeeds(nodes.Put(ctx, path, 1))
+		for _, token := range []string{"missing", "", "unknown", "a\nb"} {
+			s.set(token, "old")
+			_, getErr := nodes.Get(ctx, path)
+			_, putErr := nodes.Put(ctx, path, 2)
+			next, end := iter.Pull2(nodes.Watch(ctx, path))
+			_, watchErr, _ := next()
+			end()
+			if !errors.Is(getErr, ErrUnauthenticated) || !errors.Is(putErr, ErrUnauthenticated) || !errors.Is(watchErr, ErrUnauthenticated) {
+				t.Errorf("token %q: Get: %v; Put: %v; Watch: %v", token, getErr, putErr, watchErr)
+			}
+		}
+	})
+}
+
 func TestCallsStartAgainWithAnotherToken(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		s, ctx := newRotation(c), t.Context()
@@ -100,16 +119,15 @@ func TestCallsStartAgainWithAnotherToken(t *testing.T) {
 		if err := <-taken; err != nil {
 			t.Errorf("a take that has waited with the old token: %v", err)
 		}
-		s.set("early", "new")
 		download := succeeds(nodes.Backup(ctx))
 		defer download.Close()
 		backup := succeeds(io.ReadAll(download))
 		draining := s.client(fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
 			r = r.Clone(r.Context())
 			r.Body = io.NopCloser(bytes.NewReader(succeeds(io.ReadAll(r.Body))))
+			s.set("third", "third")
 			s.node(w, r)
 		}))
-		draining.tokens = nodes.tokens
 		succeeds(draining.Restore(ctx, bytes.NewReader(backup), int64(len(backup))))
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
@@ -18,7 +19,7 @@ import (
 
 // behindProxy returns a client whose URLs pass through rewrites on their way to the node a.
 func behindProxy(c *clustertest.Cluster, rewrites ...func(*url.URL)) *Client {
-	node := web.Handler(c.Node("a"), web.Config{})
+	node := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone})
 	return succeeds(New(Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
 		r = r.Clone(r.Context())
 		for _, rewrite := range rewrites {

@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
@@ -24,7 +25,7 @@ import (
 func breaking(nodes *clustertest.Cluster) (c *Client, streams *int) {
 	streams = new(int)
 	return &Client{route: &route{probed: true}, bases: []string{"http://a", "http://b"}, timeout: time.Minute, http: &http.Client{Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
-		response, err := fakehttp.Handler(web.Handler(nodes.Node(r.URL.Host), web.Config{}).ServeHTTP).RoundTrip(r)
+		response, err := fakehttp.Handler(web.Handler(nodes.Node(r.URL.Host), web.Config{Authorize: policy.Everyone}).ServeHTTP).RoundTrip(r)
 		if err != nil {
 			return nil, err
 		}
@@ -95,7 +96,7 @@ func TestWatchResetsWhenTheClusterIsRecreated(t *testing.T) {
 			restart("first", 2)
 			defer func() { node.Close() }()
 			watching := &Client{route: &route{probed: true}, bases: []string{"http://n"}, timeout: time.Minute, http: &http.Client{Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
-				return fakehttp.Handler(web.Handler(node, web.Config{}).ServeHTTP).RoundTrip(r)
+				return fakehttp.Handler(web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP).RoundTrip(r)
 			})}}
 			starts := []struct {
 				value     string

@@ -127,23 +127,31 @@ var headers = map[string]string{
 }
 
 // ReadOnly wraps a [web.Config.Authorize] function so that requests from browsers
-// get at most [web.Read] permission, whichever page sent them, unless its origin is
+// get at most the permissions [web.Read] and [web.History], whichever page sent them, unless its origin is
 // one of [web.Config.CORSOrigins]. A request counts as a browser's if it has an Origin
 // or Sec-Fetch-Site header. Other requests keep the permissions that authorize returns,
-// and its errors are passed on. A nil authorize grants full access to those other requests.
+// and its errors are passed on. If authorize is nil, so is the result, and the handler refuses all requests.
 func ReadOnly(authorize func(*http.Request) (web.Rights, error)) func(*http.Request) (web.Rights, error) {
+	if authorize == nil {
+		return nil
+	}
 	return func(r *http.Request) (web.Rights, error) {
-		rights := web.Rights(func(web.Right, tree.Path) bool { return true })
-		if authorize != nil {
-			var err error
-			if rights, err = authorize(r); err != nil || rights == nil {
-				return nil, err
-			}
+		rights, err := authorize(r)
+		if err != nil || rights == nil {
+			return nil, err
 		}
 		if !fromBrowser(r) || web.FromTrustedOrigin(r) {
 			return rights, nil
 		}
-		return func(right web.Right, path tree.Path) bool { return right == web.Read && rights(right, path) }, nil
+		return func(right web.Right, path tree.Path) bool {
+			switch right {
+			case web.Read:
+				return rights(right, path)
+			case web.History:
+				return rights(right, path) || rights(web.Admin, path)
+			}
+			return false
+		}, nil
 	}
 }
 

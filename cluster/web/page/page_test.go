@@ -152,7 +152,7 @@ func TestPageReceivesItsConfig(t *testing.T) {
 // TestABrowserOnlyReads compares requests from a browser with those from other clients.
 func TestABrowserOnlyReads(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		api := web.Handler(c.Node(c.Leader()), web.Config{Authorize: page.ReadOnly(policy.Local)})
+		api := web.Handler(c.Node(c.Leader()), web.Config{Authorize: page.ReadOnly(policy.Everyone)})
 		program := http.Header{}
 		trusted := http.Header{"Sec-Fetch-Site": {"same-origin"}}
 		plain := http.Header{"Origin": {"http://127.0.0.1"}}
@@ -185,7 +185,7 @@ func TestABrowserCannotInterveneInRecipes(t *testing.T) {
 		"queue/take": "", "queue/extend": claim + `,"ttl":"1m"`, "queue/ack": claim, "queue/fail": claim,
 	}
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		api := web.Handler(c.Node(c.Leader()), web.Config{Authorize: page.ReadOnly(policy.Local)})
+		api := web.Handler(c.Node(c.Leader()), web.Config{Authorize: page.ReadOnly(policy.Everyone)})
 		for route, more := range fields {
 			for _, browser := range []bool{true, false} {
 				body := strings.NewReader(`{"path":["` + route + `"]` + more + "}")

@@ -1,5 +1,5 @@
 // Package policy provides authentication and path-based access control for the HTTP
-// API. Each of [File.Authorize], [Policy.Authorize], [Certificates] and [Local] can
+// API. Each of [File.Authorize], [Policy.Authorize], [Certificates], [Local] and [Everyone] can
 // be used as [web.Config.Authorize].
 //
 //	file, err := policy.OpenFile("policy.json", func(err error) { log.Print(err) })
@@ -13,19 +13,20 @@
 //	{
 //	  "ops":     {"certificate": "ops", "may": {"": "admin"}},
 //	  "billing": {"token": "sha256:2c26b46b68ffc68ff99b453c1d30413413422d706483bfa0f98a5e886266e7ae",
-//	              "may": {"invoices": "write", "users": "read"}}
+//	              "may": {"invoices": "write", "users": ["read", "history"]}}
 //	}
 //
 // A caller is identified by the hash of its bearer token ([NewToken], [SumOf]), by
 // the name in its client certificate ([certs.Client]), or by either if both are
 // given. "may" maps paths, in the syntax of [tree.ParsePath], to "read", "write",
 // "declare" or "admin", each of which includes those before it; "" is the root.
-// A grant covers the item and its descendants. There are
+// Reading the past and reverting need "history" too, which only "admin" includes. Grant it in a list beside
+// "read" or "write". A grant covers the item and its descendants. There are
 // no deny rules, and anything not granted is denied.
 //
 // "token" can also be a list of hashes, so that a token can be replaced without an
 // interruption. All of them identify the same caller, with one name, rate limit and set of
-// idempotency keys. An empty list accepts no token. Releases up to v0.8.0 reject a list.
+// idempotency keys. An empty list accepts no token.
 //
 // "rate", such as "100/s", "600/m" or "50/h", limits a caller's requests to the handlers of
 // packages web and couch. "burst" is how many it may send at once, by default the number

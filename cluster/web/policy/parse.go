@@ -23,7 +23,7 @@ const sumPrefix = "sha256:"
 var errNoText = errors.New("expected a non-empty string")
 
 // rights lists the permissions that a policy can grant.
-var rights = []web.Right{web.Read, web.Write, web.Declare, web.Admin, web.Metrics}
+var rights = []web.Right{web.Read, web.Write, web.Declare, web.Admin, web.Metrics, web.History}
 
 // Parse parses a policy in the format shown in the package documentation: JSON if it
 // begins with a brace, and YAML otherwise. content is UTF-8 or UTF-16, with or without
@@ -117,13 +117,13 @@ func (r reader) caller(c *policyEntry) error {
 	err := r.object(func(name string) (err error) {
 		switch name {
 		case "token":
-			c.tokens, err = r.sums()
+			c.tokens, err = oneOrList(r, parseSum)
 		case "certificate":
 			c.certificate, err = r.text()
 		case "may":
 			err = r.object(func(path string) error {
-				made, err := r.grant(path)
-				c.grants = append(c.grants, made)
+				made, err := r.grants(path)
+				c.grants = append(c.grants, made...)
 				return err
 			})
 		case "rate":
@@ -141,45 +141,52 @@ func (r reader) caller(c *policyEntry) error {
 	return err
 }
 
-func (r reader) grant(path string) (made grant, err error) {
-	if made.path, err = tree.ParsePath(path); err != nil {
-		return made, err
-	}
-	text, err := r.text()
+// grants reads the permission, or the list of permissions, on a path.
+func (r reader) grants(text string) ([]grant, error) {
+	path, err := tree.ParsePath(text)
 	if err != nil {
-		return made, err
+		return nil, err
+	}
+	return oneOrList(r, func(value json.Token) (grant, error) { return parseGrant(path, value) })
+}
+
+func parseGrant(path tree.Path, value json.Token) (grant, error) {
+	text, _ := value.(string)
+	if text == "" {
+		return grant{}, errNoText
 	}
 	at := slices.IndexFunc(rights, func(right web.Right) bool { return right.String() == text })
 	if at < 0 {
-		return made, fmt.Errorf("unknown permission %.20q, expected read, write, declare, admin or metrics", text)
+		return grant{}, fmt.Errorf("unknown permission %.20q, expected read, write, declare, admin, history or metrics", text)
 	}
-	if made.right = rights[at]; made.right == web.Metrics && path != "" {
-		return made, errors.New(`the permission "metrics" can be granted only on the root, ""`)
+	if rights[at] == web.Metrics && len(path) > 0 {
+		return grant{}, errors.New(`the permission "metrics" can be granted only on the root, ""`)
 	}
-	return made, nil
+	return grant{rights[at], path}, nil
 }
 
-// sums reads a token's hash or a list of hashes. The list may be empty, because an error would keep the
-// previous policy in effect, and with it the token that was just removed.
-func (r reader) sums() ([]Sum, error) {
+// oneOrList reads a value or a list of values. The list may be empty, because an error would keep the
+// previous policy in effect, and with it the token or permission that was just removed. The result is not nil then.
+func oneOrList[T any](r reader, parse func(json.Token) (T, error)) ([]T, error) {
 	token, err := r.Token()
 	if err != nil {
 		return nil, err
 	}
 	if token != json.Delim('[') {
-		sum, err := parseSum(token)
-		return []Sum{sum}, err
+		value, err := parse(token)
+		return []T{value}, err
 	}
-	sums := []Sum{}
+	values := []T{}
 	for {
-		if token, err = r.Token(); err != nil || token == json.Delim(']') {
-			return sums, err
+		token, err = r.Token()
+		if err != nil || token == json.Delim(']') {
+			return values, err
 		}
-		sum, err := parseSum(token)
+		value, err := parse(token)
 		if err != nil {
 			return nil, err
 		}
-		sums = append(sums, sum)
+		values = append(values, value)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -102,7 +103,7 @@ var levels = []web.Right{web.Read, web.Write, web.Declare, web.Admin}
 func (c *policyEntry) may(right web.Right, path tree.Path) bool {
 	return slices.ContainsFunc(c.grants, func(g grant) bool {
 		asked := slices.Index(levels, right)
-		included := g.right == right || asked >= 0 && slices.Index(levels, g.right) > asked
+		included := g.right == right || asked >= 0 && slices.Index(levels, g.right) > asked || right == web.History && g.right == web.Admin
 		return included && path.HasPrefix(g.path)
 	})
 }
@@ -139,23 +140,33 @@ func Certificates(r *http.Request) (web.Rights, error) {
 	return allowAll, nil
 }
 
-// Local grants full access to any request whose Host header is "localhost" or an IP
-// address. For other host names it returns an error that wraps
-// [web.ErrUnauthenticated], which stops DNS rebinding attacks by web pages.
+// Everyone grants full access to every request, including backups, restores and changes of
+// membership. Use it as [web.Config.Authorize] in tests, or where something in front of the handler
+// admits only callers that may do all that.
+func Everyone(*http.Request) (web.Rights, error) { return allowAll, nil }
+
+// Local grants full access to a request that comes from a loopback address or through a Unix socket,
+// and whose Host header is "localhost" or an IP address. The second condition stops DNS rebinding attacks
+// by web pages. For other requests, Local returns an error that wraps [web.ErrUnauthenticated].
 //
-// Local does not check where a request comes from. Use it as [web.Config.Authorize]
-// only on a server that listens on a loopback address.
+// A proxy on the same machine is a local peer, whoever its own callers are.
 func Local(r *http.Request) (web.Rights, error) {
-	host := r.Host
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
+	if !isLocalPeer(r) {
+		return nil, fmt.Errorf("%w: unauthenticated access is allowed only from this machine, not from %.60q", web.ErrUnauthenticated, r.RemoteAddr)
 	}
-	host = strings.Trim(host, "[]")
-	if _, err := netip.ParseAddr(host); err != nil && !strings.EqualFold(host, "localhost") {
+	host := (&url.URL{Host: r.Host}).Hostname()
+	_, err := netip.ParseAddr(host)
+	if err != nil && !strings.EqualFold(host, "localhost") {
 		return nil, fmt.Errorf("%w: unauthenticated access is allowed only through localhost or an IP address, not host %.60q",
 			web.ErrUnauthenticated, host)
 	}
 	return allowAll, nil
+}
+
+func isLocalPeer(r *http.Request) bool {
+	_, unix := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
+	peer, err := netip.ParseAddrPort(r.RemoteAddr)
+	return unix || err == nil && peer.Addr().IsLoopback()
 }
 
 // NewToken returns a new bearer token: 256 random bits in base64url, after the

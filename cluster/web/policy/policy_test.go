@@ -1,13 +1,17 @@
 package policy_test
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -124,7 +128,7 @@ func TestParseRejectsWithTheLine(t *testing.T) {
 		{"{\n\"a\": {\n\"certificate\": \"x\"", `line 3, column 19: "a": unexpected EOF`},
 		{"{\n\"a\": {\"certificate\": \"x\"}\n}\n1", "line 4, column 1: unexpected data after the policy object"},
 		{"{\n\"a\": {\"may\": {\"\": \"read\"}}}", `line 2: "a": expected "token", "certificate" or both`},
-		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u\": \"read\",\n\"v\": \"raed\"}}}", `line 3: "a": "may": "v": unknown permission "raed", expected read, write, declare, admin or metrics`},
+		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u\": \"read\",\n\"v\": \"raed\"}}}", `line 3: "a": "may": "v": unknown permission "raed", expected read, write, declare, admin, history or metrics`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"may\": {\"u..v\": \"read\"}}}", `line 2: "a": "may": "u..v": path byte 2`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"mya\": {}}}", `line 2: "a": "mya": unknown field, expected "token", "certificate", "may", "rate" or "burst"`},
 		{"{\"a\": {\"certificate\": \"x\",\n\"certificate\": \"y\"}}", `line 2: "a": "certificate" appears twice`},
@@ -229,9 +233,55 @@ func TestDNSRebindingIsRejected(t *testing.T) {
 		"evil.example:8001": false, "localhost.evil.example": false, "127.0.0.1.evil.example:80": false, "": false,
 	} {
 		r := httptest.NewRequest("GET", "/v1/state/", nil)
-		r.Host = host
+		r.Host, r.RemoteAddr = host, "127.0.0.1:50000"
 		if _, err := policy.Local(r); (err == nil) != allowed {
 			t.Errorf("%q: %v", host, err)
+		}
+	}
+}
+
+func TestLocalRefusesRemotePeers(t *testing.T) {
+	for peer, allowed := range map[string]bool{
+		"127.0.0.1:50000": true, "127.8.0.1:50000": true, "[::1]:50000": true, "[::ffff:127.0.0.1]:50000": true,
+		"192.0.2.1:50000": false, "[fe80::1%eth0]:50000": false, "0.0.0.0:50000": false, "": false, "@": false,
+		"127.0.0.1": false, // middleware has copied it from a header
+	} {
+		r := httptest.NewRequest("GET", "http://localhost/v1/state/", nil)
+		r.RemoteAddr = peer
+		_, err := policy.Local(r)
+		if allowed && err != nil || !allowed && !errors.Is(err, web.ErrUnauthenticated) {
+			t.Errorf("%q: %v", peer, err)
+		}
+	}
+	socket := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.UnixAddr{Net: "unix", Name: "api.sock"})
+	r := httptest.NewRequestWithContext(socket, "GET", "http://localhost/v1/state/", nil)
+	r.RemoteAddr = "@"
+	_, err := policy.Local(r)
+	if err != nil {
+		t.Errorf("through a Unix socket: %v", err)
+	}
+}
+
+func TestHistoryIsGrantedOnItsOwnOrByAdmin(t *testing.T) {
+	for granted, want := range map[string][]web.Right{
+		`"read"`:               {web.Read},
+		`"declare"`:            {web.Read, web.Write, web.Declare},
+		`"history"`:            {web.History},
+		`["read", "history"]`:  {web.Read, web.History},
+		`["history", "write"]`: {web.Read, web.Write, web.History},
+		`"admin"`:              {web.Read, web.Write, web.Declare, web.Admin, web.History},
+		`[]`:                   nil,
+	} {
+		for _, format := range []string{`{"a": {"token": "%v", "may": {"x": %s}}}`, "a:\n  token: %v\n  may:\n    x: %s\n"} {
+			rights, err := parse(t, fmt.Sprintf(format, policy.SumOf(token), granted)).Authorize(withToken("Bearer " + token))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, right := range []web.Right{web.Read, web.Write, web.Declare, web.Admin, web.Metrics, web.History} {
+				if rights(right, tree.Path{"x", "y"}) != slices.Contains(want, right) || rights(right, nil) {
+					t.Errorf("%s: wrong result for %v", granted, right)
+				}
+			}
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // serve passes a request of the form "METHOD URL BODY" to a handler, with ROLE replaced by the node's role.
@@ -41,7 +42,7 @@ func TestConcurrentRequestsWithOneKeyGetOneResponse(t *testing.T) {
 		"acquire":     `POST /v1/lock/acquire {"path": "ROLE.lock", "ttl": "1h"}`,
 		"put a task":  `POST /v1/queue/put {"path": "ROLE.queue", "value": 1}`,
 	}, func(f *fixture, request string) {
-		handler := web.Handler(f.node, web.Config{})
+		handler := web.Handler(f.node, web.Config{Authorize: policy.Everyone})
 		f.ok(f.apply(cluster.Put(f.path, 1)))
 		var responses [callers]*httptest.ResponseRecorder
 		together(func(caller int) { responses[caller] = f.serve(handler, request, "Idempotency-Key", f.role) })
@@ -74,7 +75,7 @@ func TestOneOfConcurrentConditionalRequestsWins(t *testing.T) {
 		"patch":       {"PATCH", "application/json"},
 		"merge patch": {"PATCH", "application/merge-patch+json"},
 	}, func(f *fixture, w write) {
-		handler := web.Handler(f.node, web.Config{})
+		handler := web.Handler(f.node, web.Config{Authorize: policy.Everyone})
 		f.ok(f.apply(cluster.Put(f.path.Child("n"), -1)))
 		for round := range rounds {
 			tag := f.serve(handler, "GET /v1/state/ROLE/items/x").Header().Get("ETag")
@@ -88,7 +89,7 @@ func TestOneOfConcurrentConditionalRequestsWins(t *testing.T) {
 
 func TestOneOfConcurrentDocumentUpdatesWins(t *testing.T) {
 	onEachRole(t, func(f *fixture) {
-		handler := couch.Handler(f.node, couch.Config{})
+		handler := couch.Handler(f.node, couch.Config{Authorize: policy.Everyone})
 		document := map[string]any{}
 		for round := range rounds {
 			f.oneSucceeds(http.StatusConflict, func(caller int) *httptest.ResponseRecorder {
@@ -113,7 +114,7 @@ func (p inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (f *fixture) client() *client.Client {
-	return scenarios.Must(client.New(client.Config{Addresses: []string{"localhost:80"}, Transport: inProcess{web.Handler(f.node, web.Config{})}}))
+	return scenarios.Must(client.New(client.Config{Addresses: []string{"localhost:80"}, Transport: inProcess{web.Handler(f.node, web.Config{Authorize: policy.Everyone})}}))
 }
 
 func TestConcurrentClientsHoldALockInTurn(t *testing.T) {

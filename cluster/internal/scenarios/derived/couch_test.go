@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/couch"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -65,7 +66,7 @@ func (c *couchCopy) check(t *tree.Tree) error {
 
 // couchFeeds maintains a copy of the database from a continuous feed, and another from a request for each verification.
 func (s site) couchFeeds() {
-	handler := couch.Handler(s.node, couch.Config{Root: database[:1]})
+	handler := couch.Handler(s.node, couch.Config{Authorize: policy.Everyone, Root: database[:1]})
 	streamed, polled := &couchCopy{documents: map[string]string{}, since: "0"}, &couchCopy{documents: map[string]string{}, since: "0"}
 
 	o := s.add("continuous CouchDB feed")

@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -209,7 +210,7 @@ func (w *world) observe(generation string) {
 	var sites []site
 	for _, id := range w.hosts {
 		node := w.cluster.Node(id)
-		s := site{w, generation + " on " + id, node, web.Handler(node, web.Config{})}
+		s := site{w, generation + " on " + id, node, web.Handler(node, web.Config{Authorize: policy.Everyone})}
 		sites = append(sites, s)
 		s.typedWatches()
 		s.indexes()

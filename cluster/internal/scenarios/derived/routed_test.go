@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -131,7 +132,7 @@ func (w *world) observeRouted(generation string) {
 	for _, id := range w.hosts {
 		node := w.cluster.Node(id)
 		addCrowd(w.t, node)
-		sites = append(sites, site{w, generation + " on " + id, node, web.Handler(node, web.Config{})})
+		sites = append(sites, site{w, generation + " on " + id, node, web.Handler(node, web.Config{Authorize: policy.Everyone})})
 	}
 	if len(w.observers) > 0 { // each observer runs on both nodes, and a late one starts a new route
 		slices.Reverse(sites)

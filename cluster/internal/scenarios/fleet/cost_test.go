@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -91,7 +92,7 @@ func TestPatternOverHTTPVisitsOnlyItsOwnRecords(t *testing.T) {
 	for name, prepare := range shortcuts {
 		t.Run(name, func(t *testing.T) {
 			pattern.run(t, 200, func(f *fleet) {
-				handler := web.Handler(f.node, web.Config{MaxQueryWork: 500})
+				handler := web.Handler(f.node, web.Config{Authorize: policy.Everyone, MaxQueryWork: 500})
 				watch := func() *httptest.ResponseRecorder {
 					ctx, cancel := context.WithTimeout(f.ctx, time.Second)
 					defer cancel()

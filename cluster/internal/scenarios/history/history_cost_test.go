@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -220,7 +221,7 @@ func TestOldLeafCostsLittleAfterItsParentWasReloaded(t *testing.T) {
 		f.leaveMemory()
 		oneTree := tree.EstimateMemory(f.users, 16*f.users)
 		for where, node := range map[string]*cluster.Node{"member": f.node, "mirror": f.Node(f.AddMirror())} {
-			handler := web.Handler(node, web.Config{})
+			handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 			for _, test := range []struct {
 				url, want string
 				// most is what eight clients may allocate together.

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -74,7 +75,7 @@ func TestCouchSequenceOutlastsARelease(t *testing.T) {
 		}
 		call := func(method, target string) (p page) {
 			response := httptest.NewRecorder()
-			couch.Handler(node, couch.Config{}).ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader("{}")))
+			couch.Handler(node, couch.Config{Authorize: policy.Everyone}).ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader("{}")))
 			if err := json.Unmarshal(response.Body.Bytes(), &p); err != nil || response.Code >= http.StatusMultipleChoices {
 				t.Fatalf("%s %s: %d %s", method, target, response.Code, response.Body)
 			}

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -91,7 +92,7 @@ func TestNewClusterHasAllFeaturesWithAQuorum(t *testing.T) {
 			r, w := httptest.NewRequest(http.MethodPost, "http://localhost/v1/transaction", strings.NewReader(`{"then":[{"add":"n","value":30}]}`)), httptest.NewRecorder()
 			r.Header.Set("Idempotency-Key", "k")
 			r.Header.Set("Content-Type", "application/json")
-			if web.Handler(node, web.Config{}).ServeHTTP(w, r); w.Code != http.StatusOK {
+			if web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(w, r); w.Code != http.StatusOK {
 				t.Fatal(w.Code, w.Body)
 			}
 		}

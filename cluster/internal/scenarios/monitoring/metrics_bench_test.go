@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -62,7 +63,7 @@ func BenchmarkScraping(b *testing.B) {
 }
 
 func scrape(ctx context.Context, node *cluster.Node) {
-	handler := web.Handler(node, web.Config{})
+	handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 	for ctx.Err() == nil {
 		answer := httptest.NewRecorder()
 		handler.ServeHTTP(answer, httptest.NewRequestWithContext(ctx, http.MethodGet, "/metrics", nil))

@@ -8,12 +8,13 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 )
 
 func TestMirrorServesTheAPIAndReportsWhenItIsCutOff(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.AddMirror()
-		mirror, member := readDescription(t, web.Handler(c.Node(id), web.Config{})), readDescription(t, web.Handler(c.Node("a"), web.Config{}))
+		mirror, member := readDescription(t, web.Handler(c.Node(id), web.Config{Authorize: policy.Everyone})), readDescription(t, web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}))
 		status := func(d *description) api.Status { return decode[api.Status](t, d.send(200, "GET", "/v1/status", "")) }
 
 		mirror.send(200, "PUT", "/v1/state/n", "1")

@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 )
 
 // description checks exchanges against the OpenAPI description that a handler serves.
@@ -147,7 +148,7 @@ func (d *description) watch(parameters string) {
 
 func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		d := readDescription(t, web.Handler(c.Node(c.Leader()), web.Config{}))
+		d := readDescription(t, web.Handler(c.Node(c.Leader()), web.Config{Authorize: policy.Everyone}))
 		d.send(201, "POST", "/v1/state/users/anna", `{"age": 41, "bio": "`+strings.Repeat("x", 300)+`", "tags": ["a"], "none": null}`)
 		d.send(409, "POST", "/v1/state/users/anna", `1`)
 		d.send(200, "PUT", "/v1/state/users/bert?ttl=1s", `{"key": {"_": "$bytes", "base64": "AA=="}}`)

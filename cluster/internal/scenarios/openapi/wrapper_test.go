@@ -9,6 +9,7 @@ import (
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -29,7 +30,7 @@ func TestWrappedNodeListsRecipesAndIsNotBypassed(t *testing.T) {
 			t.Fatal(err)
 		}
 		var log strings.Builder
-		handler := web.Handler(nodeWithLogger{struct{ web.Node }{c.Node("a")}, slog.New(slog.NewTextHandler(&log, nil))}, web.Config{})
+		handler := web.Handler(nodeWithLogger{struct{ web.Node }{c.Node("a")}, slog.New(slog.NewTextHandler(&log, nil))}, web.Config{Authorize: policy.Everyone})
 		if page := decode[api.Recipes](t, readDescription(t, handler).send(200, "GET", "/v1/recipes", "")); len(page.Recipes) != 1 {
 			t.Errorf("the recipes are %+v", page)
 		}

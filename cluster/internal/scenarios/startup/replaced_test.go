@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/tier"
 )
@@ -102,7 +103,7 @@ func wantResponse(t *testing.T, node *cluster.Node, key, request string, status 
 	if key != "" {
 		r.Header.Set("Idempotency-Key", key)
 	}
-	web.Handler(node, web.Config{}).ServeHTTP(response, r)
+	web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(response, r)
 	if response.Code != status || !strings.Contains(response.Body.String(), text) {
 		t.Errorf("%s on %s: got %d %s, want %d with %s", request, node.Status().ID, response.Code, response.Body, status, text)
 	}

@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -69,8 +70,8 @@ func checkNotReady(t *testing.T, node *cluster.Node) {
 		}
 	}
 	for handler, targets := range map[http.Handler][]string{
-		web.Handler(node, web.Config{}):     {"/v1/state/db/n", "/v1/watch?path=db", "/v1/backup?read=local", "/v1/quotas", "/v1/settings"},
-		couch.Handler(node, couch.Config{}): {"/db", "/db/n", "/db/_changes", "/db/_all_docs", "/db/_local/x"},
+		web.Handler(node, web.Config{Authorize: policy.Everyone}):     {"/v1/state/db/n", "/v1/watch?path=db", "/v1/backup?read=local", "/v1/quotas", "/v1/settings"},
+		couch.Handler(node, couch.Config{Authorize: policy.Everyone}): {"/db", "/db/n", "/db/_changes", "/db/_all_docs", "/db/_local/x"},
 	} {
 		for _, target := range targets {
 			response := httptest.NewRecorder()

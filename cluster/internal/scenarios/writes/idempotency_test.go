@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
@@ -21,7 +22,7 @@ func TestClientWritesWithoutKeysUntilTheUpgradeEnds(t *testing.T) {
 		v.MustApply(v.Leader(), cluster.Put(tree.Path{"data"}, true))
 		v.Stop("c") // the level cannot rise, and nobody can tell when it will
 		v.Leader()
-		nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(web.Handler(v.Nodes["a"], web.Config{}).ServeHTTP)})
+		nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(web.Handler(v.Nodes["a"], web.Config{Authorize: policy.Everyone}).ServeHTTP)})
 		add := func(options ...client.Option) (string, error) {
 			result, err := nodes.Transact(t.Context(), client.Transaction{Then: []client.Op{client.Add(tree.Path{"n"}, 1)}}, options...)
 			if err != nil {
@@ -40,7 +41,7 @@ func TestClientWritesWithoutKeysUntilTheUpgradeEnds(t *testing.T) {
 		for value := range 2 {
 			request, response := httptest.NewRequest("PUT", "/v1/state/m", strings.NewReader(fmt.Sprint(value))), httptest.NewRecorder()
 			request.Header.Set("Idempotency-Key", "same")
-			web.Handler(v.Nodes["a"], web.Config{}).ServeHTTP(response, request)
+			web.Handler(v.Nodes["a"], web.Config{Authorize: policy.Everyone}).ServeHTTP(response, request)
 			if m, _ := v.Nodes["a"].Tree().Get(tree.Path{"m"}); !m.Exists() || m.Value().Int() != int64(value) {
 				t.Errorf("with an ignored key: status %d, %s", response.Code, response.Body)
 			}

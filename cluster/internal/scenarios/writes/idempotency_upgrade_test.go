@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -25,7 +26,7 @@ func TestRepeatedWriteIsAppliedOnceThroughoutAnUpgrade(t *testing.T) {
 			request := httptest.NewRequest("POST", "/v1/transaction", strings.NewReader(`{"then":[{"add":"n","value":1}]}`))
 			request.Header.Set("Idempotency-Key", fmt.Sprint(key))
 			response := httptest.NewRecorder()
-			web.Handler(v.Nodes[id], web.Config{}).ServeHTTP(response, request)
+			web.Handler(v.Nodes[id], web.Config{Authorize: policy.Everyone}).ServeHTTP(response, request)
 			if response.Code != http.StatusOK {
 				t.Fatalf("key %d at %s: status %d, %s", key, id, response.Code, response.Body)
 			}

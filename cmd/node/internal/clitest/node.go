@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/transport/memnet"
 )
 
@@ -42,7 +43,7 @@ func OpenNode(t *testing.T, changes ...func(*cluster.Config)) *Node {
 	if err := node.WaitReady(Context(t)); err != nil {
 		t.Fatal(err)
 	}
-	handler := web.Handler(node, web.Config{})
+	handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 	return &Node{Node: node, Handler: handler, URL: serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if !RejectsProbe(w, BodyOf(r)) {
 			handler.ServeHTTP(w, r)

@@ -6,6 +6,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -17,6 +18,9 @@ type staticNode struct {
 
 // ReadAt implements web.Node.
 func (s staticNode) ReadAt(context.Context, uint64) (*tree.Tree, error) { return s.tree, nil }
+
+// Tree returns the fixed tree.
+func (s staticNode) Tree() *tree.Tree { return s.tree }
 
 // Done implements web.Node.
 func (s staticNode) Done() <-chan struct{} { return nil }
@@ -38,5 +42,5 @@ func ServeStaticTree(t *testing.T, json string) string {
 		t.Fatal(err)
 	}
 	edit.Commit()
-	return serve(t, web.Handler(staticNode{tree: edit.Tree()}, web.Config{}).ServeHTTP)
+	return serve(t, web.Handler(staticNode{tree: edit.Tree()}, web.Config{Authorize: policy.Everyone}).ServeHTTP)
 }

@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/internal/owned"
@@ -187,7 +188,7 @@ func TestMoveLosesNoConcurrentWrite(t *testing.T) {
 	m := mover{clitest.OpenNode(t), t}
 	for path, code := range map[string]int{"a.b": cli.ExitConflict, "z": cli.ExitExists, "unrelated": cli.ExitOK} {
 		m.apply(cluster.Put(dotted("a.b"), 1), cluster.Delete(dotted("z")))
-		m.through(web.Handler(overtaken{m.Node.Node, cluster.Put(dotted(path), 2)}, web.Config{}))
+		m.through(web.Handler(overtaken{m.Node.Node, cluster.Put(dotted(path), 2)}, web.Config{Authorize: policy.Everyone}))
 		got := m.run("mv a z")
 		if item, _ := m.Tree().Get(dotted(path)); got.Code != code || item.Value().Int() != 2 {
 			t.Errorf("%s is %v after %+v", path, item.Value(), got)
@@ -254,7 +255,7 @@ func TestMoveStopsLookingForLinksWhenItsRequestEnds(t *testing.T) {
 	m.apply(cluster.Put(dotted("a"), 1), cluster.Put(dotted("x.link"), dotted("a")))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	got := m.post(ctx, web.Handler(abandoned{m.Node.Node, cancel}, web.Config{}), "", "a", "b")
+	got := m.post(ctx, web.Handler(abandoned{m.Node.Node, cancel}, web.Config{Authorize: policy.Everyone}), "", "a", "b")
 	if !strings.Contains(got.Body.String(), "looking for links") || strings.Contains(got.Body.String(), "outcome_unknown") {
 		t.Errorf("the response is %s", got.Body)
 	}

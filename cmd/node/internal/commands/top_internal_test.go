@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
@@ -19,7 +20,7 @@ import (
 // clientOf returns a client of the clustertest nodes with the given IDs.
 func clientOf(c *clustertest.Cluster, ids ...string) *client.Client {
 	nodes, _ := client.New(client.Config{Addresses: ids, Timeout: 10 * time.Second, Transport: fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
-		web.Handler(c.Node(r.URL.Host), web.Config{}).ServeHTTP(w, r)
+		web.Handler(c.Node(r.URL.Host), web.Config{Authorize: policy.Everyone}).ServeHTTP(w, r)
 	})})
 	return nodes
 }

@@ -13,6 +13,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/commands"
@@ -122,6 +123,8 @@ type transactionNode struct {
 	tree *tree.Tree
 }
 
+func (l *transactionNode) Tree() *tree.Tree { return l.tree }
+
 func (l *transactionNode) Decide(_ context.Context, transaction cluster.Transaction) (result cluster.Result, err error) {
 	l.tree, result, err = transaction.Try(l.tree)
 	return result, err
@@ -145,7 +148,7 @@ func TestTransactionsOfTheHelpWork(t *testing.T) {
 		edit.Commit()
 		before = edit.Tree()
 	}
-	server := httptest.NewServer(web.Handler(&transactionNode{tree: before}, web.Config{}))
+	server := httptest.NewServer(web.Handler(&transactionNode{tree: before}, web.Config{Authorize: policy.Everyone}))
 	t.Cleanup(server.Close)
 	run := func(stdin string, args ...string) clitest.Result {
 		return clitest.Run(t.Context(), stdin, append([]string{"transaction", "--addr", server.URL}, args...)...)

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/tree"
 )
@@ -98,7 +99,7 @@ func TestLongLeaseIsRefreshed(t *testing.T) {
 }
 
 func testLongLeaseIsRefreshed(t *testing.T, c *clustertest.Cluster) {
-	nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Timeout: api.DefaultTimeout, Transport: fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP)})
+	nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Timeout: api.DefaultTimeout, Transport: fakehttp.Handler(web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}).ServeHTTP)})
 	lock, err := nodes.Acquire(t.Context(), testLock, time.Hour, "a test")
 	if err != nil {
 		t.Fatal(err)
@@ -114,7 +115,7 @@ func testLongLeaseIsRefreshed(t *testing.T, c *clustertest.Cluster) {
 
 func TestBreakEndsTheLeaseBeforeItsRefresh(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(web.Handler(c.Node("a"), web.Config{}).ServeHTTP)})
+		nodes, _ := client.New(client.Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}).ServeHTTP)})
 		lock, err := nodes.Acquire(t.Context(), testLock, time.Hour, "a test")
 		if err != nil {
 			t.Fatal(err)

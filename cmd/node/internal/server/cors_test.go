@@ -14,6 +14,7 @@ import (
 
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
@@ -63,7 +64,7 @@ func TestPageOfAnAllowedOriginCanReadThatItIsNotAuthorized(t *testing.T) {
 func TestPageOfAnAllowedOriginCanReadThatANodeIsShuttingDown(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node(c.Leader())
-		server := serverForPages(node, nil)
+		server := serverForPages(node, policy.Everyone)
 		// Without a quorum, these requests are in progress when the shutdown begins.
 		for _, id := range c.Followers() {
 			c.Kill(id)

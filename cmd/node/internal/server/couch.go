@@ -21,7 +21,7 @@ type couchPort struct {
 }
 
 func newCouchPort(security securityConfig, config *runConfig) *couchPort {
-	return &couchPort{authorize: couchAuthorizer(security.authorize), detail: httpserver.StartDetail(config.Config.Mirror), opened: make(chan struct{})}
+	return &couchPort{authorize: security.authorize, detail: httpserver.StartDetail(config.Config.Mirror), opened: make(chan struct{})}
 }
 
 // open passes all waiting and later requests to node.
@@ -33,8 +33,20 @@ func (p *couchPort) open(node *cluster.Node) {
 // ServeHTTP implements http.Handler.
 func (p *couchPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if httpserver.AwaitStart(r, time.Now(), p.opened) {
-		p.api.ServeHTTP(w, r)
+		p.api.ServeHTTP(w, withBearerToken(r))
 		return
 	}
 	httpserver.Respond(w, http.StatusServiceUnavailable, "application/json", map[string]string{"error": "service_unavailable", "reason": p.detail})
+}
+
+// withBearerToken gives CouchDB clients the same permissions as on the main HTTP port. They pass the token as
+// the password of any user, as in http://x:TOKEN@host:5984.
+func withBearerToken(r *http.Request) *http.Request {
+	_, token, ok := r.BasicAuth()
+	if !ok {
+		return r
+	}
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", "Bearer "+token)
+	return r
 }

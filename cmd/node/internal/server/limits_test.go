@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -45,7 +46,7 @@ func TestTheLimitOfACallersWatchesReachesTheAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		handler := config.admin(nil).Handler(c.Node("a"))
+		handler := config.admin(policy.Everyone).Handler(c.Node("a"))
 		var watches sync.WaitGroup
 		defer watches.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -75,7 +76,7 @@ func TestLimitsReachTheAPI(t *testing.T) {
 		if _, err := c.Node("a").Set(t.Context(), tree.Path{"large"}, make([]int, 100)); err != nil {
 			t.Fatal(err)
 		}
-		handler := config.admin(nil).Handler(c.Node("a"))
+		handler := config.admin(policy.Everyone).Handler(c.Node("a"))
 		var watches sync.WaitGroup
 		defer watches.Wait()
 		ctx, cancel := context.WithCancel(t.Context())

@@ -133,11 +133,8 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 	return err
 }
 
-// admin returns the options of the HTTP API. A nil authorize gives every client full access.
+// admin returns the options of the HTTP API.
 func (c *runConfig) admin(authorize func(*http.Request) (web.Rights, error)) service.Admin {
-	if authorize == nil {
-		authorize = func(*http.Request) (web.Rights, error) { return service.FullAccess, nil }
-	}
 	return service.Admin{
 		Authorize: authorize, Page: c.page, CORSOrigins: c.origins,
 		MaxWatches: c.limits.watches, MaxCallerWatches: c.limits.callerWatches, MaxQueryWork: c.limits.queryWork,

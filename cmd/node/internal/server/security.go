@@ -39,8 +39,7 @@ func (p *securityFlags) check() error {
 // securityConfig is the TLS and authorization configuration of a running node.
 type securityConfig struct {
 	// https is nil for plain HTTP.
-	https *tls.Config
-	// authorize is nil if every client has full access.
+	https     *tls.Config
 	authorize func(*http.Request) (web.Rights, error)
 	// origins are those whose pages may read the responses.
 	origins []string
@@ -57,12 +56,11 @@ func (c *runConfig) loadSecurity(logger hclog.Logger) (s securityConfig, err err
 	return s, err
 }
 
-// authorization returns the function that determines a client's permissions. The default,
-// policy.Local, relies on the listener being restricted to loopback.
+// authorization returns the function that determines a client's permissions.
 func (c *runConfig) authorization(logger hclog.Logger) (func(*http.Request) (web.Rights, error), error) {
 	switch {
 	case c.security.anonymous:
-		return nil, nil
+		return policy.Everyone, nil
 	case c.security.policy != "":
 		file, err := policy.OpenFile(c.security.policy, func(err error) { logger.Warn("failed to reload the policy", "error", err) })
 		if err != nil {
@@ -94,19 +92,4 @@ func (c *runConfig) checkListener(listener net.Listener) error {
 		return errAnonymousHTTP
 	}
 	return nil
-}
-
-// couchAuthorizer adapts authorize for CouchDB clients, which get the same permissions as on the main
-// HTTP port. They pass the token as the password of any user, as in http://x:TOKEN@host:5984.
-func couchAuthorizer(authorize func(*http.Request) (web.Rights, error)) func(*http.Request) (web.Rights, error) {
-	if authorize == nil {
-		return nil
-	}
-	return func(r *http.Request) (web.Rights, error) {
-		if _, token, ok := r.BasicAuth(); ok {
-			r = r.Clone(r.Context())
-			r.Header.Set("Authorization", "Bearer "+token)
-		}
-		return authorize(r)
-	}
 }

@@ -19,6 +19,7 @@ import (
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
@@ -170,7 +171,7 @@ func TestCrowdOfWaitersLeavesConnectionsToEndTheirWait(t *testing.T) {
 func withAPI(t *testing.T, flags string, test func(t *testing.T, p virtualPort, refresh string)) {
 	config := defaultLimits(t, flags)
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		p := serveVirtually(t, config, config.admin(nil).Handler(c.Node("a")))
+		p := serveVirtually(t, config, config.admin(policy.Everyone).Handler(c.Node("a")))
 		held := p.call("POST /v1/lock/acquire", `{"path":"held","ttl":"10m"}`, http.StatusOK)
 		test(t, p, strings.Replace(held, "{", `{"ttl":"10m",`, 1))
 	})
@@ -207,7 +208,7 @@ func TestCrowdOfLockWaitersLeavesConnectionsForTheHolder(t *testing.T) {
 func TestCrowdOfFeedsLeavesConnectionsToEndTheirWait(t *testing.T) {
 	config := defaultLimits(t, "")
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		p := serveVirtually(t, config, couch.Handler(c.Node("a"), couch.Config{MaxFeeds: crowd}))
+		p := serveVirtually(t, config, couch.Handler(c.Node("a"), couch.Config{Authorize: policy.Everyone, MaxFeeds: crowd}))
 		p.call("PUT /db/old", "{}", http.StatusCreated)
 		conns := p.fill(func(i int) (string, string) {
 			return "GET /db/_changes?since=now&feed=" + []string{"longpoll", "continuous"}[i%2], ""

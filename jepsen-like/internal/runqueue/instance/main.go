@@ -18,6 +18,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/internal/runqueue/protocol"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/certs"
@@ -98,7 +99,7 @@ func open(ctx context.Context, config protocol.Config) (*cluster.Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		go func() { exit(http.Serve(listener, web.Handler(node, web.Config{}))) }()
+		go func() { exit(http.Serve(listener, web.Handler(node, web.Config{Authorize: policy.Everyone}))) }()
 	}
 	return node, node.WaitReady(ctx)
 }

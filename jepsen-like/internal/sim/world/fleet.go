@@ -14,6 +14,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/files"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/nodes"
@@ -198,7 +199,7 @@ func (f *Fleet) begin(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Handler: web.Handler(f.Plant(node), web.Config{})}
+	server := &http.Server{Handler: web.Handler(f.Plant(node), web.Config{Authorize: policy.Everyone})}
 	f.state.Lock()
 	f.state.servers[id] = server
 	f.state.starts[id]++
