@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/intake"
 	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web"
@@ -325,6 +326,9 @@ func (f *feed) follow(first listing) error {
 		return err
 	}
 	f.call.w = permit.BeginStream(f.call.w)
+	if f.options.ids == nil || f.call.r.Method != http.MethodPost { // otherwise the filter has read the body
+		defer intake.DiscardBody(f.call.w, f.call.r)()
+	}
 	if err := f.open(); err != nil {
 		return err
 	}
@@ -334,7 +338,13 @@ func (f *feed) follow(first listing) error {
 		return nil
 	}
 	longpoll.SetWaiting(ctx, true)
-	for event, err := range f.handler.node.Watch(ctx, tree.Subtree(f.call.db.path), options...) {
+	// The age ends only the wait for the next change, so it interrupts no write of a tombstone.
+	waiting, stop := context.WithTimeoutCause(ctx, intake.StreamAge(f.handler.cfg.MaxStreamAge), errAged)
+	defer stop()
+	for event, err := range f.handler.node.Watch(waiting, tree.Subtree(f.call.db.path), options...) {
+		if errors.Is(err, errAged) {
+			f.coverReconnect()
+		}
 		if err != nil || f.advance(ctx, event.Revision) != nil {
 			return nil
 		}
@@ -378,22 +388,30 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 	return errors.Join(err, f.flush())
 }
 
-// changedIn advances the feed to t and returns the changed documents that pass the filter, in order. For each
+// changedIn is changedBetween for the documents that the feed has yet to send, in order. It advances the feed to t.
+func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
+	changed, gone = f.call.db.changedBetween(f.current, t)
+	f.current = t
+	changed = slices.DeleteFunc(changed, func(d document) bool {
+		return d.position().compare(f.at) <= 0 || f.options.ids != nil && !f.options.ids[d.id]
+	})
+	slices.SortFunc(changed, func(a, b document) int { return a.position().compare(b.position()) })
+	return changed, gone
+}
+
+// changedBetween returns the documents of t that have changed since before. For each
 // document that a write which bypassed this package has deleted, or replaced with an item that is no document,
 // it returns an update that writes a tombstone. The deletion then appears as a later change.
-func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
-	db, before := f.call.db, f.current
-	f.current = t
-	touched := db.touched(before, t)
-	db.reserve(int64(len(touched)) * documentBytes)
+func (d database) changedBetween(before, t *tree.Tree) (changed []document, gone []update) {
+	touched := d.touched(before, t)
+	d.reserve(int64(len(touched)) * documentBytes)
 	for id := range touched {
-		was, is := db.get(before, id), db.get(t, id)
-		if was.item.Exists() && !is.item.Exists() && !db.isContent(t, id) && is.changed <= before.Revision() {
+		was, is := d.get(before, id), d.get(t, id)
+		if was.item.Exists() && !is.item.Exists() && !d.isContent(t, id) && is.changed <= before.Revision() {
 			gone = append(gone, writeTombstone(was, before.Revision()))
-		} else if len(is.history.ids) > 0 && is.position().compare(f.at) > 0 && (f.options.ids == nil || f.options.ids[id]) {
+		} else if len(is.history.ids) > 0 {
 			changed = append(changed, is)
 		}
 	}
-	slices.SortFunc(changed, func(a, b document) int { return a.position().compare(b.position()) })
 	return changed, gone
 }

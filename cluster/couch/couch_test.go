@@ -470,7 +470,7 @@ func TestFilteredFeedOutlivesTheBodyDeadline(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		client := serve(t, c, couch.Config{Authorize: policy.Everyone})
 		next := client.follow(`POST a/db/_changes?feed=continuous&heartbeat=5000&filter=_doc_ids {"doc_ids":["x"]}`)
-		c.Advance(10 * couch.Timeout)
+		c.Advance(5 * couch.Timeout)
 		client.play(`PUT a/db/y {}
 			201 {"ok":true,"id":"y","rev":"1-#"}
 			PUT a/db/x {}

@@ -72,13 +72,18 @@ type Config struct {
 	// Under package service, a feed can also get that status when the process is
 	// running out of file descriptors.
 	MaxFeeds int
+	// MaxStreamAge limits how long a longpoll or continuous feed stays open, even with a heartbeat, so that its client
+	// passes through the service's middleware again. A feed ends with its last_seq at a random time in the last fifth
+	// of this age. Zero or less means 5 minutes.
+	MaxStreamAge time.Duration
 }
 
 // Handler returns an [http.Handler] that serves node over the CouchDB protocol. To
 // serve it below a prefix, wrap it in [http.StripPrefix].
 //
-// The handler is safe for concurrent use and does not need to be closed. No
-// goroutine outlives its request. The handler keeps an index of each database in
+// The handler is safe for concurrent use and does not need to be closed. Only a timer outlives
+// a request: 30 s after a feed has reached [Config.MaxStreamAge], it records the deletions that the client could
+// have missed while it reconnected. The handler keeps an index of each database in
 // memory until the database has not been listed for 5 minutes or memory is short, so create one
 // handler and reuse it.
 func Handler(node Node, cfg Config) http.Handler {

@@ -33,8 +33,8 @@ type FeedConfig struct {
 	// another name or another query ends the stream, so the query must not contain the current time. Only a
 	// refusal is sent as an error event. Otherwise the stream just closes, and clients reconnect by themselves.
 	//
-	// r keeps the credentials with which the stream began. When a user signs out or changes, end the session on
-	// the server: deleting or replacing a cookie does not end the streams that are open.
+	// r keeps the credentials and the context with which the stream began. If Select looks the session up itself, a stream
+	// sends nothing after that session has ended on the server. Otherwise it continues for up to MaxStreamAge.
 	//
 	// Select must be safe for concurrent use, and must not block. If it looks up sessions in the tree, use
 	// [cluster.Map.Get] and return its error: a node that has not caught up then responds with 503 instead of 401.
@@ -50,6 +50,10 @@ type FeedConfig struct {
 	MaxWatches int
 	// KeepAlive is as in [Config]. It bounds how long the idle stream of a revoked caller stays open.
 	KeepAlive time.Duration
+	// MaxStreamAge limits how long a stream stays open, and so how long it outlasts a session that only middleware
+	// or a gateway checks. A stream ends at a random time in the last fifth of this age, and its client reconnects
+	// at once. The default is 5 minutes.
+	MaxStreamAge time.Duration
 	// CORSOrigins is as in [Config].
 	CORSOrigins []string
 }
@@ -71,7 +75,7 @@ type FeedConfig struct {
 func Feed(node Node, cfg FeedConfig) http.Handler {
 	h := newHandler(node, Config{
 		MaxWatches: cfg.MaxWatches, MaxCallerWatches: cmp.Or(max(cfg.MaxCallerWatches, 0), defaultFeedWatches),
-		KeepAlive: cfg.KeepAlive, CORSOrigins: cfg.CORSOrigins,
+		KeepAlive: cfg.KeepAlive, MaxStreamAge: cfg.MaxStreamAge, CORSOrigins: cfg.CORSOrigins,
 	})
 	h.feed = &cfg
 	return h

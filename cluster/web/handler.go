@@ -147,6 +147,10 @@ type Config struct {
 	// shorter interval detects vanished clients and revoked callers sooner. The default is
 	// [DefaultKeepAlive].
 	KeepAlive time.Duration
+	// MaxStreamAge limits how long a watch stream stays open, so that its client passes through the
+	// service's middleware again. A stream ends at a random time in the last fifth of this age, and clients resume it.
+	// A watch of every change is exempt, because it could miss one meanwhile. The default is 5 minutes.
+	MaxStreamAge time.Duration
 	// EventTimeout is how long a client may take to accept one watch event,
 	// keep-alive comment or chunk of a backup before the handler closes the stream.
 	// The default is [DefaultEventTimeout].
@@ -172,8 +176,8 @@ type Config struct {
 // [http.StripPrefix].
 //
 // The handler is safe for concurrent use and does not need to be closed. No
-// goroutine outlives its request. A watch stays open until the client disconnects
-// or the node stops.
+// goroutine outlives its request. A watch stays open until the client disconnects,
+// the node stops, or it reaches [Config.MaxStreamAge].
 func Handler(node Node, cfg Config) http.Handler { return newHandler(node, cfg) }
 
 func newHandler(node Node, cfg Config) *handler {

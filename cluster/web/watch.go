@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/intake"
 	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/tree"
@@ -131,8 +132,8 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 	return release, err
 }
 
-// follow streams events until the client disconnects or times out, or the node is closed. It returns an
-// error only if the stream was never opened.
+// follow streams events until the client disconnects or times out, the stream is too old, or the node is closed.
+// It returns an error only if the stream was never opened.
 //
 // A slow client blocks only this goroutine. The node queues no events for it: every=true replays from the
 // history that the node retains anyway.
@@ -141,8 +142,12 @@ func (h *handler) follow(c *call, query tree.Query, from watchStart) error {
 	access := &watchAccess{c: c, query: query}
 	defer access.repanic()
 	out := newStream(permit.BeginStream(c.w), h.cfg, h.framing)
+	defer intake.DiscardBody(c.w, c.r)()
 	defer out.close()
 	defer cancel(nil)
+	// The age ends only the wait for the next event, so it never cuts an event short.
+	waiting, age := withStreamAge(ctx)
+	defer age.stop()
 	encoder := &eventEncoder{
 		resumed: from.since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
 		onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions, onlyChildren: c.options.onlyChildren,
@@ -151,7 +156,7 @@ func (h *handler) follow(c *call, query tree.Query, from watchStart) error {
 	guard := cluster.GuardLinks(access.checkLinks)
 	c.memory.Stream()
 	c.memory.Idle()
-	for event, err := range h.node.Watch(ctx, query, append(c.options.watchOptions(from.since), guard)...) {
+	for event, err := range h.node.Watch(waiting, query, append(c.options.watchOptions(from.since), guard)...) {
 		c.memory.Busy()
 		first := !out.opened
 		if first {
@@ -180,11 +185,16 @@ func (h *handler) follow(c *call, query tree.Query, from watchStart) error {
 			}
 			return out.end(cmp.Or(access.refusal(), c.selected.conceal(err)))
 		}
+		// A watch of every change could miss one while it reconnects: the history may be compacted meanwhile,
+		// or its caller may not read the past.
+		if first && !c.every && !c.endWhenSlow {
+			age.start(h.cfg.MaxStreamAge)
+		}
 		c.memory.Idle()
 		if c.pace > 0 { // no events are queued meanwhile: the watch continues with the latest result
 			select {
 			case <-time.After(c.pace):
-			case <-ctx.Done():
+			case <-waiting.Done():
 			}
 		}
 	}

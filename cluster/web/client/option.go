@@ -149,7 +149,8 @@ func WithChanges() Option { return only("WithChanges", Param("changes", "true"),
 func OnlyChildren() Option { return only("OnlyChildren", Param("only-children", "true"), watches...) }
 
 // OnConnect makes Watch or WatchQuery call f with a node's URL when it opens a stream, and
-// with "" when that stream ends. f runs on the iterating goroutine.
+// with "" when that stream ends. f is not called for a stream that only replaces one which the
+// node has ended because of its age. f runs on the iterating goroutine.
 func OnConnect(f func(address string)) Option {
 	return only("OnConnect", func(r *request) { r.onConnect = f }, watches...)
 }

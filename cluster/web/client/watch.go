@@ -45,6 +45,8 @@ const (
 // event, so are unreachable nodes, and busy ones with a growing delay: a node that is short of
 // memory ends watches. To continue after an error, pass the last revision to [Since].
 //
+// A node ends a stream after a few minutes, unless EveryChange is set. The watch then resumes at the same address.
+//
 // Each attempt follows a random pause, so that the clients of a lost node do not return together.
 //
 // If the cluster was bootstrapped again meanwhile, so that it has another [api.Status].Identity, the
@@ -83,12 +85,21 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 		}
 		at, order, giveUp := position{every: every}, c.order(), time.Now().Add(c.timeout)
 		var failed unreachableError
+		link := connection{report: r.onConnect}
+		defer link.set("")
+		r := r // the sequence may be iterated more than once
+		r.onConnect = link.set
 		for n, backoff := 0, reconnectDelay; len(failed) < len(order); n++ {
 			received, delay := false, jittered(reconnectDelay)
 			err := c.stream(ctx, c.bases[order[n%len(order)]], at.resume(r), func(e event) bool {
 				received = true
 				return !at.advance(e) || yield(e.Event, nil)
 			})
+			if received && errors.Is(err, errAged) {
+				n-- // this node works, whereas the next one may take a whole timeout to fail
+			} else {
+				link.set("")
+			}
 			switch {
 			case err == nil:
 				return
@@ -116,6 +127,21 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 	}
 }
 
+// connection reports to the function of [OnConnect] which node a watch uses.
+type connection struct {
+	// report may be nil.
+	report func(address string)
+	// address is the last one reported.
+	address string
+}
+
+func (c *connection) set(address string) {
+	if c.report != nil && address != c.address {
+		c.address = address
+		c.report(address)
+	}
+}
+
 // stream passes the events of one node to receive. It returns the error that broke the
 // stream, or nil if receive returned false.
 func (c *Client) stream(ctx context.Context, base string, r request, receive func(event) bool) error {
@@ -128,7 +154,6 @@ func (c *Client) stream(ctx context.Context, base string, r request, receive fun
 	defer response.Body.Close()
 	if r.onConnect != nil {
 		r.onConnect(base)
-		defer r.onConnect("")
 	}
 	source := &idleTimeoutReader{response.Body, timer, streamIdleTimeout}
 	if r.query.Get("progress") == failoverProgress {
@@ -216,7 +241,7 @@ type event struct {
 
 // readEvents yields the events of a server-sent event stream. It ignores the id field, because the
 // data includes the revision, and skips unknown event names, as the standard requires. It ends with
-// an error, which is io.EOF if the node closed the stream.
+// an error, which matches io.EOF if the node closed the stream.
 func readEvents(r io.Reader) iter.Seq2[event, error] {
 	return func(yield func(event, error) bool) {
 		for sent, err := range readFrames(r) {
@@ -253,20 +278,27 @@ type frame struct {
 	data       []byte
 }
 
+// errAged is the end of a stream whose last field is "retry". A node sends that when the stream has reached its maximum age.
+var errAged = fmt.Errorf("the node has ended the stream because of its age: %w", io.EOF)
+
 // readFrames yields the events that have data, as the standard requires, and ends like readEvents.
 // It skips comments and other fields.
 func readFrames(r io.Reader) iter.Seq2[frame, error] {
 	return func(yield func(frame, error) bool) {
 		lines := bufio.NewReader(r)
 		var next frame
-		for {
+		for aged := false; ; {
 			line, err := readLine(lines, maxResponseBytes-len(next.data))
 			switch {
+			case err == io.EOF && aged:
+				yield(frame{}, errAged)
+				return
 			case err != nil:
 				yield(frame{}, err)
 				return
 			case len(line) > 0:
 				field, value, _ := bytes.Cut(line, []byte(":"))
+				aged = string(field) == "retry" || aged && len(field) == 0 // a keep-alive comment may follow
 				switch value = bytes.TrimPrefix(value, []byte(" ")); string(field) {
 				case "event":
 					next.name = string(value)

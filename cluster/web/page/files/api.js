@@ -105,23 +105,31 @@ function askToken(reason) {
 
 /**
  * stream yields the events of a watch until the connection ends, each as {type, id, data}.
- * An EventSource cannot say who asks.
+ * An EventSource cannot say who asks. If the node ends the stream because of its age, a new one
+ * follows at once, and begins with the current result.
  */
 export async function* stream(parameters, signal) {
+  while (yield* eventsOf(parameters, signal));
+}
+
+/** eventsOf yields the events of one response, and returns whether the node has asked for a new request. */
+async function* eventsOf(parameters, signal) {
   const response = await ask(address('v1/watch', parameters), { signal });
   // What the page shows is kept by revision, and a cluster that was created anew repeats the revisions.
   const now = response.headers.get('Gstate-Identity');
   if (now && now !== (identity ??= now)) location.reload();
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let text = '';
+  let aged = false;
   try {
     for (;;) {
       const { value, done } = await reader.read();
-      if (done) return;
+      if (done) return aged;
       text += value;
       for (let end; (end = text.indexOf('\n\n')) >= 0; text = text.slice(end + 2)) {
         const event = eventOf(text.slice(0, end));
         if (event.type === 'error') throw new Problem(event.data);
+        aged ||= Boolean(event.retry);
         if (event.data) yield event;
       }
     }
@@ -138,6 +146,7 @@ function eventOf(frame) {
     if (name === 'data') event.data = eventData(value);
     if (name === 'event') event.type = value;
     if (name === 'id') event.id = value;
+    if (name === 'retry') event.retry = value;
   }
   return event;
 }

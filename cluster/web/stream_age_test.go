@@ -1,0 +1,231 @@
+package web_test
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/jepsen-like/fakehttp"
+	"example.com/gstate/transport/memnet"
+	"example.com/gstate/tree"
+)
+
+// streamHandlers returns a feed and an API that both serve the path rooms.anna, to one stream at a time if single is set.
+func streamHandlers(node *cluster.Node, age time.Duration, single bool, refused *atomic.Bool) map[string]http.Handler {
+	limit := 1000
+	if single {
+		limit = 1
+	}
+	check := func() error {
+		if refused != nil && refused.Load() {
+			return web.ErrUnauthenticated
+		}
+		return nil
+	}
+	return map[string]http.Handler{
+		"feed": web.Feed(node, web.FeedConfig{MaxStreamAge: age, MaxCallerWatches: limit, Select: func(*http.Request, tree.Path) (string, tree.Query, error) {
+			return "anna", tree.Subtree(tree.Path{"rooms", "anna"}), check()
+		}}),
+		"API": web.Handler(node, web.Config{MaxStreamAge: age, MaxWatches: limit, Authorize: func(*http.Request) (web.Rights, error) {
+			return func(web.Right, tree.Path) bool { return true }, check()
+		}}),
+	}
+}
+
+func TestStreamsEndInTheLastFifthOfTheirAge(t *testing.T) {
+	for configured, age := range map[time.Duration]time.Duration{0: 5 * time.Minute, -1: 5 * time.Minute, 10 * time.Second: 10 * time.Second} {
+		withRooms(t, func(t *testing.T, node *cluster.Node) {
+			var streams []*openStream
+			for _, h := range streamHandlers(node, configured, false, nil) {
+				for i := range 30 {
+					streams = append(streams, openAs(t, h, "", []string{"path=rooms", "path=rooms&pace=1m", "path=rooms&progress=7s&since=1"}[i%3]))
+				}
+			}
+			endedAfter := func(d time.Duration) (n int) {
+				time.Sleep(d)
+				synctest.Wait()
+				for _, s := range streams {
+					if s.ended.Load() {
+						n++
+					}
+				}
+				return n
+			}
+			early, middle, late := endedAfter(age*8/10-1), endedAfter(age/10), endedAfter(age/10+1)
+			if early != 0 || middle == 0 || middle == len(streams) || late != len(streams) {
+				t.Errorf("age %v: %d, %d and %d of %d streams have ended at 80, 90 and 100%%", age, early, middle, late, len(streams))
+			}
+			for _, s := range streams {
+				s.expect(t, 200, "\n\nretry: 100\n\n", "event: error")
+			}
+		})
+	}
+}
+
+func TestStreamsThatDoNotEndForAge(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		short, endless := streamHandlers(node, time.Second, false, nil), streamHandlers(node, math.MaxInt64, false, nil)
+		streams := []*openStream{
+			openAs(t, short["API"], "", "path=rooms&every=true"), openAs(t, short["API"], "", "path=rooms&end-when-slow=true"),
+			openAs(t, endless["API"], "", "path=rooms"), openAs(t, endless["feed"], "", ""),
+		}
+		time.Sleep(6 * time.Minute)
+		for i, s := range streams {
+			if s.ended.Load() {
+				t.Errorf("stream %d has ended:\n%s", i, s.text())
+			}
+		}
+	})
+}
+
+func TestAgeDoesNotCutAnEventShort(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		feed := streamHandlers(node, time.Second, false, nil)["feed"]
+		response, err := (&http.Client{Transport: fakehttp.Handler(feed.ServeHTTP)}).Get("http://a/")
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines := bufio.NewReader(response.Body)
+		_, _ = lines.Peek(1)
+		secret := strings.Repeat("x", 300_000) + "end"
+		mustApply(t, node, cluster.Put(tree.Path{"rooms", "anna", "secret"}, secret))
+		time.Sleep(2 * time.Second)
+		text, _ := io.ReadAll(lines)
+		if !strings.HasSuffix(string(text), secret+`"},"exists":true}`+"\n\nretry: 100\n\n") {
+			t.Errorf("the stream ends with %q", text[max(len(text)-80, 0):])
+		}
+	})
+}
+
+// The client's other address never responds, so a visit there would be a long pause.
+func TestGoClientPassesThroughMiddlewareWithoutAPause(t *testing.T) {
+	for _, name := range []string{"feed", "API"} {
+		withRooms(t, func(t *testing.T, node *cluster.Node) {
+			var signedOut atomic.Bool
+			var requests atomic.Int64
+			h := streamHandlers(node, 5*time.Second, true, nil)[name]
+			middleware := fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
+				if requests.Add(1); signedOut.Load() {
+					w.WriteHeader(http.StatusUnauthorized)
+					return
+				}
+				h.ServeHTTP(w, r)
+			})
+			nodes, err := client.New(client.Config{Addresses: []string{"a", "frozen"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+				if strings.HasPrefix(r.URL.Host, "frozen") {
+					<-r.Context().Done()
+					return nil, context.Cause(r.Context())
+				}
+				return middleware.RoundTrip(r)
+			})})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var watching sync.WaitGroup
+			var revision atomic.Uint64
+			var connections []string
+			var ended error
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+			watching.Go(func() {
+				for event, err := range nodes.Watch(ctx, tree.Path{"rooms", "anna"}, client.OnConnect(func(at string) { connections = append(connections, at) })) {
+					if ended = err; err == nil && revision.Swap(event.Revision) >= event.Revision {
+						t.Errorf("%s: revision %d is repeated", name, event.Revision)
+					}
+				}
+			})
+			time.Sleep(20 * time.Second)
+			for n := range 100 {
+				mustApply(t, node, cluster.Put(tree.Path{"rooms", "anna", "secret"}, n))
+				time.Sleep(250 * time.Millisecond)
+				if got, want := revision.Load(), node.Tree().Revision(); got != want {
+					t.Errorf("%s: the client has revision %d, want %d", name, got, want)
+				}
+			}
+			signedOut.Store(true)
+			time.Sleep(5 * time.Second)
+			mustApply(t, node, cluster.Put(tree.Path{"rooms", "anna", "secret"}, "after the sign-out"))
+			watching.Wait()
+			if ended == nil || ctx.Err() != nil || revision.Load() == node.Tree().Revision() || requests.Load() < 6 {
+				t.Errorf("%s: the watch ends at revision %d after %d requests with %v", name, revision.Load(), requests.Load(), ended)
+			}
+			if len(connections) != 2 || slices.Index(connections, "") != 1 {
+				t.Errorf("%s: OnConnect got %q", name, connections)
+			}
+		})
+	}
+}
+
+func TestStreamWithAnUnsentBodyIsLikeAnyOther(t *testing.T) {
+	for _, name := range []string{"feed", "API"} {
+		for _, body := range []string{"Content-Length: 1\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n", "Content-Length: 1\r\n\r\nx"} {
+			for _, end := range []string{"revocation", "disconnect", "age"} {
+				t.Run(fmt.Sprintf("%s %q %s", name, body, end), func(t *testing.T) {
+					withRooms(t, func(t *testing.T, node *cluster.Node) {
+						var refused atomic.Bool
+						h := streamHandlers(node, 30*time.Second, true, &refused)[name]
+						conn := dialServer(t, &http.Server{Handler: h})
+						fmt.Fprint(conn, "GET /v1/watch?path=rooms.anna HTTP/1.1\r\nHost: a\r\n", body)
+						var received feedStream
+						var closed atomic.Bool
+						go func() {
+							io.Copy(&received, conn)
+							closed.Store(true)
+						}()
+						time.Sleep(5 * time.Second)
+						openAs(t, h, "", "path=rooms").expect(t, 429, "busy")
+						switch end {
+						case "revocation":
+							refused.Store(true)
+							time.Sleep(web.DefaultKeepAlive)
+							refused.Store(false)
+						case "disconnect":
+							conn.Close()
+							time.Sleep(time.Second)
+						case "age":
+							time.Sleep(30 * time.Second)
+						}
+						openAs(t, h, "", "path=rooms").expect(t, 200, "of anna")
+						if !closed.Load() || !strings.Contains(received.bytes.String(), "of anna") {
+							t.Errorf("closed: %v, after the response %q", closed.Load(), &received.bytes)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+// dialServer starts server on an in-memory network, and returns a connection to it.
+func dialServer(t *testing.T, server *http.Server) net.Conn {
+	network := memnet.New()
+	listener, err := network.Host("server").Listen(t.Context(), "server:80")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go server.Serve(listener)
+	conn, err := network.Host("client").Dial(t.Context(), "server:80")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		conn.Close()
+		server.Close()
+		time.Sleep(time.Second) // net/http lingers for 500 ms on a connection that it closes
+	})
+	return conn
+}
