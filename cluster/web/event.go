@@ -51,6 +51,8 @@ type eventEncoder struct {
 	sentResult                                                bool
 	// path is that of the query.
 	path tree.Path
+	// view is nil unless the stream is a feed's.
+	view *feedView
 	// existed and value are Exists and Value of the previous event.
 	existed bool
 	value   tree.Value
@@ -72,9 +74,9 @@ func (t *eventEncoder) frame(e cluster.Event) content {
 	case t.resumed && isOnlySynced(e):
 		return markFrame(api.EventSynced, e.Revision, true, expiriesOf(e))
 	case t.onlyChildren:
-		children := childChangesOf(e, t.path)
-		t.held = children.memory()
-		return eventFrame(e, children.write, nil)
+		children, held := t.view.children(e, before, t.path)
+		t.held = held
+		return eventFrame(e, children, nil)
 	}
 	var result content
 	var steps []step
@@ -82,14 +84,14 @@ func (t *eventEncoder) frame(e cluster.Event) content {
 	case t.onlyRevisions:
 	case t.onlyChanges && !e.Reset && (t.resumed || t.sentResult): // the client has a result to apply the changes to
 	case t.deltas && !e.Reset && existed && e.Exists:
-		steps = stepsTo(e, before)
+		steps = t.view.steps(e, before)
 		t.sentResult, result = true, shorter(steps, resultOf(e))
 	default:
 		t.sentResult, result = true, resultField(resultOf(e))
 	}
 	var changes []tree.Delta
 	if t.changes || t.onlyChanges {
-		changes = e.Changes()
+		changes = t.view.changes(e, before)
 	}
 	t.held = changesMemory(changes, steps)
 	return eventFrame(e, result, changes)

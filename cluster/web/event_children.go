@@ -14,6 +14,8 @@ type childChanges struct {
 	previous, current *tree.Result
 	// parent is the path of the query.
 	parent tree.Path
+	// byKey makes a child's path from parent and its key in the result, instead of the path of its item.
+	byKey bool
 	// revision is that of the event. If-Match means "unchanged since", so it is right for every child. The
 	// revisions in a result's items are not: they can be those of an older or a rebuilt tree with equal content.
 	revision uint64
@@ -46,6 +48,9 @@ func (c childChanges) write(j *jsonWriter) {
 			c.writeChild(j, child.Key, c.parent.Child(child.Key), item, item != tree.Item{})
 		} else {
 			delta := child.Delta()
+			if c.byKey {
+				delta.Path = c.parent.Child(child.Key)
+			}
 			c.writeChild(j, child.Key, delta.Path, delta.New, delta.Is)
 		}
 		if separator = ","; j.err != nil {

@@ -68,6 +68,10 @@ type FeedConfig struct {
 // "expelled" nor "reasons", and the node's errors have no details, because those can describe other items.
 // Revisions are those of the whole tree.
 //
+// No parameter adds to the result. The paths in "changes" and "children" begin with the request's parameter path, and
+// continue with the keys of the result, or with positions if it is a list. A collection that does not exist is sent as
+// an empty one, so a caller does not learn when another caller stores the first record.
+//
 // The feed accepts the parameters path, since, delta, changes, only-changes, only-children, pace, progress,
 // require-leader and timeout. Any other, such as query, text, rev or every, gets status 400.
 //

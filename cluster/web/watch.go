@@ -151,12 +151,16 @@ func (h *handler) follow(c *call, query tree.Query, from watchStart) error {
 	encoder := &eventEncoder{
 		resumed: from.since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
 		onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions, onlyChildren: c.options.onlyChildren,
+		view: viewOf(c),
 	}
 	withPosition := h.positionWriter(c)
-	guard := cluster.GuardLinks(access.checkLinks)
+	options := append(c.options.watchOptions(from.since), cluster.GuardLinks(access.checkLinks))
+	if !encoder.view.needsValues() { // results are streamed from the tree
+		options = append(options, cluster.OnlyChanges())
+	}
 	c.memory.Stream()
 	c.memory.Idle()
-	for event, err := range h.node.Watch(waiting, query, append(c.options.watchOptions(from.since), guard)...) {
+	for event, err := range h.node.Watch(waiting, query, options...) {
 		c.memory.Busy()
 		first := !out.opened
 		if first {
@@ -167,6 +171,14 @@ func (h *handler) follow(c *call, query tree.Query, from watchStart) error {
 		}
 		if err == nil {
 			event, err = c.selected.restrict(event)
+		}
+		visible := true
+		if err == nil {
+			event, visible = encoder.view.show(event, encoder.value)
+		}
+		if !visible {
+			c.memory.Idle()
+			continue
 		}
 		var frame content
 		if err == nil {
@@ -246,9 +258,7 @@ func isLarge(e cluster.Event) bool {
 const MinProgress = time.Second
 
 // watchOptions returns the watch options for the request. since is the position to resume from, or nil.
-func (o *options) watchOptions(since *cluster.Position) []cluster.WatchOption {
-	// Results are streamed from the tree, so no watch needs their values.
-	list := []cluster.WatchOption{cluster.OnlyChanges()}
+func (o *options) watchOptions(since *cluster.Position) (list []cluster.WatchOption) {
 	if since != nil {
 		list = append(list, cluster.SincePosition(*since))
 	}

@@ -46,6 +46,7 @@ type Mark struct {
 }
 
 // Change is a difference at one path. Old is nil for a new item, and New for a deleted one.
+// In a feed, Path is the watched path followed by the keys or positions in the result.
 type Change struct {
 	Path string          `json:"path"`
 	Old  json.RawMessage `json:"old,omitempty"`
@@ -58,6 +59,7 @@ type ChildChange struct {
 	// query's. If the result is a list, it is the position; make the query keyed to get the items' keys.
 	Key string `json:"key"`
 	// Path is the absolute path of the child's item, as the parameter "path" of /v1/item takes it.
+	// A feed hides where its result is stored, and sends the watched path followed by Key.
 	Path string `json:"path"`
 	// Revision is for If-Match: a write at Path then applies only if neither that item nor a descendant
 	// has changed since the event. It is the event's revision, so it can be later than the item's last change.

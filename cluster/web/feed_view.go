@@ -1,0 +1,208 @@
+package web
+
+import (
+	"strconv"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/tree"
+)
+
+// feedView makes the events of a feed depend only on the values of its query's results. The differences that
+// package tree computes also describe the items behind a result: the query's path, and the keys and the identity of
+// the records in a list. A nil feedView belongs to a watch of the API. A feedView is immutable.
+type feedView struct {
+	// base is the request's parameter "path". Events address the result as if it were stored there.
+	base tree.Path
+	// depth is the length of the query's path.
+	depth int
+	// stored reports that the result is a whole stored value, which hides nothing below the query's path.
+	stored      bool
+	collections *collections
+}
+
+// viewOf returns the view for a request of a feed, and otherwise nil.
+func viewOf(c *call) *feedView {
+	if c.selected == nil {
+		return nil
+	}
+	shape := shapeOf(c.selected.text)
+	return &feedView{base: c.pathOrRoot(), depth: len(c.selected.query.Path()), stored: shape == nil, collections: collectionsOf(shape, true)}
+}
+
+// needsValues reports whether the view works on Event.Value, because it changes more than the top of a result.
+func (v *feedView) needsValues() bool { return v != nil && v.collections.nested() }
+
+// show returns e with its missing collections as empty ones, and whether the caller can see a change in it. before
+// is the Value of the previous event that show has returned.
+func (v *feedView) show(e cluster.Event, before tree.Value) (_ cluster.Event, visible bool) {
+	if v == nil || v.collections == nil {
+		return e, true
+	}
+	if !e.Exists && v.collections.hidesAbsence() {
+		e.Exists, e.Value = true, v.collections.empty
+	} else if v.needsValues() {
+		e.Value = v.collections.fill(e.Value)
+	}
+	now, previous := e.Results()
+	switch {
+	case e.Progress || e.Reset || previous == nil:
+		return e, true
+	case v.needsValues():
+		return e, !e.Value.Equal(before) || !v.collections.hidesAbsence() && now.Exists() != previous.Exists()
+	}
+	return e, now.Exists() == previous.Exists() || !v.isEmpty(now) || !v.isEmpty(previous)
+}
+
+// isEmpty reports whether r is missing, or equal to the empty collection. It builds no large value.
+func (v *feedView) isEmpty(r *tree.Result) bool {
+	if !r.Exists() {
+		return true
+	}
+	if !fits(r, len("{}")) {
+		return false
+	}
+	value, _ := r.Value()
+	return value.Equal(v.collections.empty)
+}
+
+// changes is like Event.Changes. before is the Value of the previous event.
+func (v *feedView) changes(e cluster.Event, before tree.Value) []tree.Delta {
+	if v == nil {
+		return e.Changes()
+	}
+	var changes []tree.Delta
+	skip := 0
+	if v.stored {
+		changes, skip = e.Changes(), v.depth
+	} else {
+		changes, _ = v.differences(e, before)
+	}
+	for i := range changes {
+		changes[i].Path = v.base.Child(changes[i].Path[skip:]...)
+	}
+	return changes
+}
+
+// steps is like stepsTo.
+func (v *feedView) steps(e cluster.Event, before tree.Value) []step {
+	if _, previous := e.Results(); v == nil || v.stored || previous == nil {
+		return stepsTo(e, before)
+	}
+	differences, isList := v.differences(e, before)
+	if isList {
+		return splicePatch(runsOf(differences))
+	}
+	splices := make([]tree.Splice, len(differences))
+	for i, d := range differences {
+		splices[i] = tree.Splice{Path: d.Path, Old: d.Old, New: d.New, Was: d.Was, Is: d.Is}
+	}
+	return splicePatch(splices)
+}
+
+// children returns the field "children" of an event, and the memory that it holds. path is that of the query.
+func (v *feedView) children(e cluster.Event, before tree.Value, path tree.Path) (_ content, held int64) {
+	children := childChangesOf(e, path)
+	if v != nil {
+		children.parent, children.byKey = v.base, true
+	}
+	if !v.needsValues() {
+		return children.write, children.memory()
+	}
+	if e.Reset {
+		before = tree.Value{}
+	}
+	changed := changedChildren(before, e.Value)
+	return func(j *jsonWriter) {
+		writeList(j.text(`,"children":`), changed, func(d tree.Delta) {
+			children.writeChild(j, d.Path[0], v.base.Child(d.Path...), d.New, d.Is)
+		})
+	}, changesMemory(changed, nil)
+}
+
+// differences returns one Delta for each child of the result that has changed, or a single one if the result has
+// appeared, vanished, changed its kind or is a leaf. The paths are relative to the result. isList reports that they are
+// the positions of a list.
+func (v *feedView) differences(e cluster.Event, before tree.Value) (_ []tree.Delta, isList bool) {
+	now, previous := e.Results()
+	if previous == nil {
+		return nil, false
+	}
+	whole := tree.Delta{Old: before, New: e.Value, Was: previous.Exists() || v.collections.hidesAbsence(), Is: e.Exists}
+	if !v.needsValues() {
+		splices := now.Splices(previous)
+		if len(splices) != 1 || len(splices[0].Path) > 0 || splices[0].Elements { // both are lists, or both are objects
+			return childDeltas(previous, now), v.collections != nil && v.collections.empty.Kind() == tree.Array
+		}
+		if splices[0].Was {
+			whole.Old = splices[0].Old
+		}
+		if splices[0].Is {
+			whole.New = splices[0].New
+		}
+	}
+	if kind := whole.New.Kind(); kind == whole.Old.Kind() && (kind == tree.Object || kind == tree.Array) {
+		return changedChildren(whole.Old, whole.New), kind == tree.Array
+	}
+	return []tree.Delta{whole}, false
+}
+
+// childDeltas is changedChildren for two results, whose unchanged children it does not build.
+func childDeltas(previous, now *tree.Result) (list []tree.Delta) {
+	for child := range tree.DiffChildren(previous, now) {
+		d := child.Delta()
+		d.Path = tree.Path{child.Key}
+		list = append(list, d)
+	}
+	return list
+}
+
+// changedChildren returns the children that differ between two values, in key order. Each path has only the child's key.
+func changedChildren(before, now tree.Value) (list []tree.Delta) {
+	old, current := childrenIn(before), childrenIn(now)
+	for len(old) > 0 || len(current) > 0 {
+		var d tree.Delta
+		order := compareFirst(old, current)
+		if order <= 0 {
+			d.Path, d.Old, d.Was, old = tree.Path{old[0].key}, old[0].value, true, old[1:]
+		}
+		if order >= 0 {
+			d.Path, d.New, d.Is, current = tree.Path{current[0].key}, current[0].value, true, current[1:]
+		}
+		if order != 0 || !d.Old.Equal(d.New) {
+			list = append(list, d)
+		}
+	}
+	return list
+}
+
+// childrenIn returns the members of an object, or the elements of an array under their positions.
+func childrenIn(v tree.Value) (list []keyed) {
+	for key, member := range v.Members() {
+		list = append(list, keyed{key, member})
+	}
+	for i, element := range v.Elements() {
+		list = append(list, keyed{strconv.Itoa(i), element})
+	}
+	return list
+}
+
+// runsOf joins the changes of neighboring positions in a list, so that a patch can recognize elements that have shifted.
+// Only the last run can change the list's length.
+func runsOf(positions []tree.Delta) (runs []tree.Splice) {
+	for len(positions) > 0 {
+		first, _ := strconv.Atoi(positions[0].Path[0])
+		var old, now []tree.Value
+		for next := first; len(positions) > 0 && positions[0].Path[0] == strconv.Itoa(next); next++ {
+			d := positions[0]
+			if d.Was {
+				old = append(old, d.Old)
+			}
+			if d.Is {
+				now = append(now, d.New)
+			}
+			positions = positions[1:]
+		}
+		runs = append(runs, tree.Splice{Old: tree.ArrayValue(old...), New: tree.ArrayValue(now...), Was: true, Is: true, Elements: true, Index: first})
+	}
+	return runs
+}
