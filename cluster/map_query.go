@@ -3,10 +3,14 @@ package cluster
 import "example.com/gstate/tree"
 
 // Query returns a query for the entries that [Map.Find] would select with the condition. Its result is an object of
-// the whole stored entries by key, including fields that T lacks. Use it where a [tree.Query] is needed, as in a feed
-// of package web:
+// the entries by key. Use it where a [tree.Query] is needed, as in a feed of package web:
 //
 //	query, err := rooms.Query(tree.FieldAt("members", user).Equals(true))
+//
+// The entries omit the stored fields that [Map.Get] would ignore, at any depth. Maps keep their keys, and a value of
+// type any or of a type with a marshal or unmarshal method stays whole. A link in an entry is returned as it is, although
+// the condition follows links as in Find. [tree.Query.Select] narrows the query further, and keeps its filter and omissions.
+// Conditions and the HTTP API get the query as JSON; see [tree.Query.MarshalJSON].
 //
 // Fields and values are checked against T, and a missing field has its zero value. The error matches [ErrInvalid] if
 // the condition does not fit T, or needs a comparison that only Go can make, as of durations, decimal types and types with

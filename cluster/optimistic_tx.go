@@ -99,15 +99,18 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	for _, array := range tx.moving {
 		tx.readBase(array, fsm.CondUnmodified)
 	}
-	if err := tx.readResult(query.String(), query); err != nil {
+	// The members know no Go types, so they compare the whole entries.
+	stored := query.Untyped()
+	err := tx.readResult(stored.String(), stored)
+	if err != nil {
 		const advice = `a transaction uses no index, so read a lookup key instead; see "Unique fields" in docs/typed-data.md`
 		tx.err = errors.Join(tx.err, fmt.Errorf("%w; %s", err, advice))
 		return tree.Value{}, false
 	}
-	tx.readQueryInputs(query)
+	tx.readQueryInputs(stored)
 	// The transaction's own writes, such as links, can make the query far more expensive.
 	tx.draft.SetQueryLevel(tx.level())
-	value, exists, err := tx.draft.EvalWithin(query, tree.MaxAfreshWork)
+	value, exists, err = tx.draft.EvalWithin(query, tree.MaxAfreshWork)
 	if err != nil {
 		tx.err = errors.Join(tx.err, err)
 	}

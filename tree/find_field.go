@@ -193,17 +193,7 @@ func (f typedField) condition(operator string, given []any) (condition, error) {
 	case "=":
 		return f.oneOf(given)
 	case "in":
-		elements, isList := soleList(given)
-		if !isList {
-			return f.oneOf(given)
-		}
-		if p.isDynamic() {
-			return f.oneOf(append(elements, given[0]))
-		}
-		if c, err := f.oneOf(elements); err == nil && reflect.TypeOf(given[0]) != p.typ || !p.isList() {
-			return c, err
-		}
-		return f.oneOf(given)
+		return f.oneOf(alternatives(given))
 	}
 	o, err := f.ordered()
 	if err != nil {
@@ -233,6 +223,7 @@ func (f typedField) oneOf(given []any) (condition, error) {
 			values = append(values, o.view.of(value))
 		}
 	}
+	values = distinctValues(values)
 	// A number has several spellings. Other values are equal only if they are stored alike, because a
 	// comparison may tie distinct values, and because any index can then serve the search.
 	if slices.ContainsFunc(values, isDecimal) {

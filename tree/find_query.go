@@ -6,12 +6,13 @@ import (
 )
 
 // QueryFor returns the query for an object of the entries of g that [FindInGroup] would select with where.
-// The keys are relative to [Group.Root]. It fails if Find would reject the condition for an item without children,
-// or if only T can evaluate it.
+// It omits the fields that T ignores. The keys are relative to [Group.Root]. It fails if Find would reject the
+// condition for an item without children, or if only T can evaluate it.
 //
 // It is exported for gstate's own packages.
 func QueryFor[T any](g Group, where Condition) (Query, error) {
-	s, err := Search{Where: where}.selection(planOf(reflect.TypeFor[T]()), g)
+	of := planOf(reflect.TypeFor[T]())
+	s, err := Search{Where: where}.selection(of, g)
 	if err != nil {
 		return Query{}, err
 	}
@@ -27,5 +28,10 @@ func QueryFor[T any](g Group, where Condition) (Query, error) {
 	if g.match != nil {
 		shape = shape.Match(g.match.String())
 	}
-	return Subtree(g.at).Select(shape)
+	query, err := Subtree(g.at).Select(shape)
+	if err != nil {
+		return Query{}, err
+	}
+	query.shape.each = of.typedShape()
+	return query, nil
 }

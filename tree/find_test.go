@@ -176,7 +176,7 @@ func TestFindWithNilAndLists(t *testing.T) {
 	tr := treeOf(t, `{"hooks":{"a":{},"b":{"owner_id":null,"tags":[],"tenant":null},"c":{"owner_id":"","tags":["x"],"tenant":"x"}}}`)
 	for want, conditions := range map[string][]Condition{
 		"ab": {Field("owner_id").Equals(nil), Field("owner_id").Missing(), Field("tags").Equals([]string{}), Field("tenant").Equals(""), Field("$key").AtMost("b")},
-		"c":  {Field("owner_id").Equals(""), Field("owner_id").Exists(), Field("owner_id").AtMost("z"), Field("tags").In([]string{"x"}), Field("tags").In([][]string{{"x"}}), Field("tags.0").Equals("x"), Field("tenant").In([]string{"x", "y"})},
+		"c":  {Field("owner_id").Equals(""), Field("owner_id").Exists(), Field("owner_id").AtMost("z"), Field("tags").Equals([]string{"x"}), Field("tags").In([][]string{{"x"}}), Field("tags.0").Equals("x"), Field("tenant").In([]string{"x", "y"})},
 		"":   {Field("tenant").In([]string(nil)), Field("tenant").In()},
 	} {
 		for _, c := range conditions {
@@ -322,15 +322,6 @@ func TestPagesByKeyMatchAFullScan(t *testing.T) {
 			if got, _ := q.Eval(tr); !got.Equal(want) {
 				t.Fatalf("seed %d: %v\ngot  %v\nwant %v", seed, q, got, want)
 			}
-		}
-	}
-}
-
-func TestInWithOneSliceMatchesItsElements(t *testing.T) {
-	tr := treeOf(t, `{"all":{"a":{"F":"x"},"b":{"F":["x","y"]},"c":{"F":"z"}}}`)
-	for _, list := range []any{[]string{"x", "y"}, []any{"x", "y"}, [2]string{"x", "y"}} {
-		if got := selectKeys(t, tr, Field("F").In(list)); !slices.Equal(got, []string{"a", "b"}) {
-			t.Errorf("a %T selects %v", list, got)
 		}
 	}
 }

@@ -1,14 +1,14 @@
 package tree
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 )
 
-// Select returns a query that applies shape at the path of q, replacing any shape
-// that q has. For example,
+// Select returns a query that applies shape at the path of q. For example,
 //
 //	tree.Subtree(tree.Path{"users"}).Select(
 //		tree.Each(tree.Fields("name", "team")).
@@ -19,6 +19,19 @@ import (
 // builds the query users[age >= 18 order team limit 10] {name, team}. Shapes can
 // express every form of [ParseQuery]. The builder functions never fail: Select
 // reports a mistake in any part of the shape, with the errors of ParseQuery.
+//
+// If q already has a shape, Select narrows it. The filters, patterns and pages of q stay, and so do
+// its omissions, at every level:
+//
+//   - [Whole] stands for all that q returns there.
+//   - [Each], [Keys] and [Count] apply to the children that q selects. Their conditions are
+//     added to those of q, the lower limit applies, and their order replaces that of q.
+//     The result is an object only with [MapShape.Keyed].
+//   - [Fields] chooses among the fields that q returns.
+//
+// The error matches [ErrInvalid] if shape asks for something that q omits, has another pattern,
+// or adds anything but a limit to a limit, offset or cursor of q. To replace the shape of q,
+// use Subtree(q.Path()).Select(shape).
 func (q Query) Select(shape Shape) (Query, error) {
 	if err := q.at.Validate(); err != nil {
 		return Query{}, fmt.Errorf("query: %w", err)
@@ -31,7 +44,11 @@ func (q Query) Select(shape Shape) (Query, error) {
 	if err != nil {
 		return Query{}, err
 	}
-	return selected.At(q.at).checked()
+	q.shape, err = q.shape.narrowed(selected.shape)
+	if err != nil {
+		return Query{}, err
+	}
+	return q.checked()
 }
 
 // Shape describes what a query returns for one item. Create one with [Fields],
@@ -226,8 +243,12 @@ func (c Condition) form() map[string]any {
 	case wordNot:
 		return map[string]any{wordNot: c.of[0].form()}
 	case "in":
-		elements, _ := soleList(c.values)
-		return test("in", storedForms(slices.Concat(c.values, elements)...))
+		forms := storedForms(alternatives(c.values)...)
+		list, err := queryRules.valueOf(forms, 0)
+		if err != nil {
+			return test("in", forms) // Select reports the error with its position
+		}
+		return test("in", arrayOf(distinctValues(slices.Clone(list.elements()))))
 	}
 	switch forms := storedForms(c.values...); {
 	case len(forms) > 1 && c.operator == "=":
@@ -238,20 +259,30 @@ func (c Condition) form() map[string]any {
 	return test(c.operator, c.values[0])
 }
 
-// soleList returns the elements of the only value, if that is a slice or array other than bytes or a Path.
-func soleList(values []any) (elements []any, ok bool) {
-	if len(values) != 1 || values[0] == nil {
-		return nil, false
+// alternatives returns the values that the arguments of [Operand.In] stand for.
+func alternatives(arguments []any) []any {
+	if len(arguments) != 1 || arguments[0] == nil {
+		return arguments
 	}
-	list := reflect.ValueOf(values[0])
-	p := planOf(list.Type())
-	if !p.isList() || p.marshal != byKind || p.unmarshal == asPath || p.elem.typ == reflect.TypeFor[byte]() {
-		return nil, false
+	list := reflect.ValueOf(arguments[0])
+	switch p := planOf(list.Type()); {
+	case p.kind == reflect.Slice && list.IsNil():
+		return nil
+	case !p.isList() || p.marshal != byKind || p.unmarshal == asPath || p.elem.typ == reflect.TypeFor[byte]():
+		return arguments
 	}
-	for i := range list.Len() {
-		elements = append(elements, list.Index(i).Interface())
+	elements := make([]any, list.Len())
+	for i := range elements {
+		elements[i] = list.Index(i).Interface()
 	}
-	return elements, true
+	return elements
+}
+
+// distinctValues sorts values and removes duplicates, in place, so that equal sets make equal queries.
+// The parser must not do that: the log has queries with any order, and accepts only their canonical form.
+func distinctValues(values []Value) []Value {
+	slices.SortFunc(values, func(a, b Value) int { return cmp.Or(compareLiterally(a, b), compareExactly(a, b)) })
+	return slices.CompactFunc(values, Value.Equal)
 }
 
 // And returns a condition that is true if all the conditions are true. With no
@@ -325,8 +356,12 @@ func (o Operand) Above(v any) Condition { return o.test(">", v) }
 // AtLeast returns the condition field >= v.
 func (o Operand) AtLeast(v any) Condition { return o.test(">=", v) }
 
-// In returns the condition that the field equals one of the values. If the only value is a
-// slice or array, other than bytes or a Path, the field may equal that value or one of its elements.
+// In returns the condition that the field equals one of the values. Their order and any
+// repetitions do not matter. With no values, the condition selects nothing.
+//
+// A sole slice or array stands for its elements, so an empty one selects nothing. Bytes, a [Path]
+// and a type with a marshal method count as one value instead. A sole nil slice of any type selects
+// nothing. To compare a field with a whole slice, use [Operand.Equals].
 func (o Operand) In(values ...any) Condition { return o.test("in", values...) }
 
 // HasPrefix returns the condition that the field is a string that starts with

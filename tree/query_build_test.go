@@ -265,7 +265,8 @@ func (m queryMaker) test() (Condition, any) {
 	case 4:
 		return f.AtLeast(text), of(">=", text)
 	case 5:
-		return f.In(v, n), of("in", []any{v, n})
+		value, _ := ValueOf(v)
+		return f.In(v, n), of("in", distinctValues([]Value{value, IntValue(int64(n))}))
 	case 6:
 		return f.HasPrefix(text), of("prefix", text)
 	case 7:

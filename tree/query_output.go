@@ -67,11 +67,12 @@ func (o *Output) WriteTo(w io.Writer) (int64, error) {
 
 // shape writes what e.shape would return for r and s, which must exist.
 func (w *jsonWriter) shape(e *evaluation, r *record, s *shape) {
-	if s != nil {
-		r = e.target(r)
+	if s.copies() {
+		w.typed(s, Item{rec: r})
+		return
 	}
-	switch {
-	case s == nil || r.isLeaf():
+	switch r = e.target(r); {
+	case r.isLeaf():
 		w.item(Item{rec: r})
 	case s.form == formCount:
 		w.value(e.count(r, s.selection))
@@ -101,7 +102,7 @@ func (w *jsonWriter) fields(e *evaluation, r *record, fields []field) {
 		if f.key == anchorKey {
 			child = Item{rec: e.root}
 		}
-		if !child.Exists() || f.shape != nil && child.rec.isLink() && e.target(child.rec) == nil {
+		if !child.Exists() || !f.shape.copies() && child.rec.isLink() && e.target(child.rec) == nil {
 			continue
 		}
 		if !list.next(f.key) {
@@ -124,7 +125,7 @@ func (w *jsonWriter) each(e *evaluation, r *record, s *shape) {
 	}
 	list := w.open(s.selection.kind())
 	for child := range children {
-		if (s.form == formKeys || s.each != nil) && e.target(child) == nil {
+		if (s.form == formKeys || !s.each.copies()) && e.target(child) == nil {
 			continue
 		}
 		if !list.next(child.key) {

@@ -109,7 +109,7 @@ func queryOf(v Value) (Query, error) {
 // checked returns q, or an error if its canonical JSON exceeds the limits. The canonical form can
 // nest deeper than the input did, and must always parse back.
 func (q Query) checked() (Query, error) {
-	if _, err := queryRules.parseJSON([]byte(q.String()), 0); err != nil {
+	if _, err := queryRules.parseJSON([]byte(q.Untyped().String()), 0); err != nil {
 		return Query{}, fmt.Errorf("canonical JSON of query %.40s...: %w", q, err)
 	}
 	return q, nil
@@ -210,12 +210,22 @@ func (q Query) String() string { return q.value().String() }
 
 // MarshalJSON returns the canonical JSON form of q, which [ParseQuery] reads back
 // as the same query. Equal queries have identical JSON.
+//
+// A query from Map.Query or Group.Query of package cluster depends on a Go type, for which
+// the JSON has a list of fields. That list follows a link that is stored in place of a struct
+// or of a collection of structs. It has each field under its name, in lower case, with a
+// lower-case initial, and under its Go name if that differs only in case. It returns whole
+// values below 16 levels, or below fewer if the list would otherwise exceed 512 entries.
 func (q Query) MarshalJSON() ([]byte, error) { return q.value().MarshalJSON() }
 
-// UnmarshalJSON sets q to the query that [ParseQuery] reads from data.
-func (q *Query) UnmarshalJSON(data []byte) (err error) {
-	*q, err = ParseQuery(data)
-	return err
+// UnmarshalJSON sets q to the query that [ParseQuery] reads from data. After an error, q is unchanged.
+func (q *Query) UnmarshalJSON(data []byte) error {
+	parsed, err := ParseQuery(data)
+	if err != nil {
+		return err
+	}
+	*q = parsed
+	return nil
 }
 
 // value returns the canonical JSON form of q.
@@ -237,6 +247,8 @@ func (s *shape) value() Value {
 		return StringValue(valueForm)
 	}
 	switch s.form {
+	case formTyped:
+		return s.portable().value()
 	case formLeaves:
 		return IntValue(1)
 	case formKeys:

@@ -7,7 +7,8 @@ import (
 )
 
 // Text returns the canonical one-line text form of q, which [ParseQueryText] reads
-// back as the same query. Equal queries have identical text.
+// back as the same query. Equal queries have identical text. For a query that
+// depends on a Go type, see [Query.MarshalJSON].
 func (q Query) Text() string {
 	path := textSelf
 	if len(q.at) > 0 {
@@ -32,6 +33,8 @@ func (s *shape) text() string {
 		return " " + valueForm
 	}
 	switch s.form {
+	case formTyped:
+		return s.portable().text()
 	case formLeaves:
 		return ""
 	case formKeys:

@@ -89,6 +89,13 @@ func (w *removalWalker) item(s *shape, p *part, x *record, rest Path) {
 	case s == nil || len(rest) == 0:
 		removed, _ := w.removal.above(nil)
 		w.certain = w.certain || removed != nil
+	case s.form == formTyped:
+		child, _ := w.removal.above(rest[1:])
+		inner, child := s.typedChild(child)
+		w.item(inner, nil, child, rest[1:])
+		// An omitted element can decide whether the item is an array.
+		_, y := w.removal.above(rest)
+		w.possible = w.possible || y != nil && s.typedKind(x.kind()) != s.typedKind(y.kind())
 	case s.form == formLeaves:
 		child, _ := w.removal.above(rest[1:])
 		w.certain = w.certain || len(rest) == 1 && child != nil && child.isLeaf()

@@ -97,6 +97,8 @@ func (w resultGenerator) shape(depth int) *shape {
 		return &shape{form: formCount, selection: w.selection(false)}
 	case 3, 4:
 		return w.fields(depth)
+	case 5:
+		return &shape{form: formEach, each: w.typed(), selection: w.selection(true)}
 	}
 	return &shape{form: formEach, each: w.shape(depth - 1), selection: w.selection(true)}
 }

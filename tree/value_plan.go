@@ -21,6 +21,7 @@ type typePlan struct {
 	values    reflect.Type   // of a map: a slice of its elements
 	fields    []fieldPlan    // of a struct, in CompareKeys order
 	byName    map[string]int // indexes into fields
+	shape     shape          // see typedShape
 
 	form atomic.Pointer[marshaledForm] // set by the first search that needs it
 }
@@ -66,6 +67,7 @@ func (b planner) plan(t reflect.Type) *typePlan {
 		return p
 	}
 	p := &typePlan{typ: t, kind: t.Kind(), duration: t.PkgPath() == "time" && t.Name() == "Duration"}
+	p.shape = shape{form: formTyped, plan: p}
 	b[t] = p
 	switch t {
 	case reflect.TypeFor[Value]():

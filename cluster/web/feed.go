@@ -108,7 +108,7 @@ var (
 type selection struct {
 	caller string
 	query  tree.Query
-	// text is the canonical form of query.
+	// text identifies query.
 	text        string
 	followLinks bool
 }
@@ -131,8 +131,8 @@ func (f *FeedConfig) authorizer(c *call) func(*http.Request) (Rights, error) {
 		case caller == "":
 			return nil, ErrUnauthenticated
 		}
-		switch text := query.String(); {
-		case text == tree.Query{}.String():
+		switch text := query.Key(); {
+		case text == tree.Query{}.Key():
 			return nil, errZeroQuery
 		case c.selected == nil:
 			SetAuthor(r, caller)

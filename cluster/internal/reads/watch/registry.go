@@ -116,7 +116,7 @@ type queryKey struct {
 }
 
 func keyOf(query tree.Query, rt *route) queryKey {
-	key := queryKey{path: query.Path().String(), text: query.String()}
+	key := queryKey{path: query.Path().String(), text: query.Key()}
 	if rt != nil {
 		key.route = rt.id
 	}

@@ -79,7 +79,7 @@ func filterTargets(query tree.Query, t *tree.Tree) ([]tree.Path, error) {
 	if len(tests) == 0 {
 		return nil, nil
 	}
-	probe, err := query.Select(tree.Count().Where(tree.Or(tests...)))
+	probe, err := tree.Subtree(query.Path()).Select(tree.Count().Where(tree.Or(tests...)))
 	if err != nil {
 		return nil, err
 	}
