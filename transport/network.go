@@ -64,6 +64,14 @@ var keepAlive = net.KeepAliveConfig{
 	Count:    3,
 }
 
+// ackTimeout ends an accepted connection on Linux whose peer has vanished. The kernel sends no keep-alive probes while
+// data is unacknowledged, and would retransmit for about 15 minutes. On an idle connection it replaces keepAlive.Count.
+//
+// It also ends a connection whose peer has not read for this long. Dialed connections therefore lack it: they carry
+// Raft's entries and snapshots, which a busy member may leave unread for longer, and have deadlines that allow for that.
+// An accepted one carries responses, or the stream of a mirror, which has the same limit anyway.
+const ackTimeout = 30 * time.Second
+
 // tcp is a Network over TCP. Go enables TCP_NODELAY by default, which suits the transport because
 // it batches frames itself.
 type tcp struct {
@@ -72,7 +80,14 @@ type tcp struct {
 }
 
 func (n tcp) Listen(ctx context.Context, address string) (net.Listener, error) {
-	config := net.ListenConfig{KeepAliveConfig: keepAlive, Control: n.control}
+	config := net.ListenConfig{KeepAliveConfig: keepAlive, Control: func(network, address string, c syscall.RawConn) error {
+		setAckTimeout(c)
+		if n.control == nil {
+			return nil
+		}
+		return n.control(network, address, c)
+	}}
+	config.SetMultipathTCP(false) // such a socket has no TCP_USER_TIMEOUT
 	return config.Listen(ctx, "tcp", address)
 }
 

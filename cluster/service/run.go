@@ -42,7 +42,8 @@ type Options struct {
 	// GSTATE_HTTP or else on 127.0.0.1:8001, and with the node's certificate if it has one. An address without a host
 	// means all interfaces, except in dev mode without GSTATE_CERTS or GSTATE_INSECURE_PLAINTEXT.
 	Server *http.Server
-	// Listener, if not nil, is used instead of the server's address. Run closes it.
+	// Listener, if not nil, is used instead of the server's address. Run closes it. Only on a port that Run opens itself
+	// does Linux end the connection of a vanished client within a minute.
 	Listener net.Listener
 	// Middleware, if not nil, wraps the handler of all requests, including the probes and the admin API.
 	Middleware func(http.Handler) http.Handler
@@ -194,14 +195,14 @@ func (o Options) withListener(cfg cluster.Config) (_ Options, err error) {
 	switch variable := nodeflags.EnvironmentName("http"); {
 	case o.Listener != nil:
 	case o.Server.Addr != "":
-		o.Listener, err = net.Listen("tcp", o.Server.Addr)
+		o.Listener, err = httpserver.Listen(o.Server.Addr)
 	default:
 		o.Server.TLSConfig = cmp.Or(o.Server.TLSConfig, nodeflags.HTTPS(cfg))
 		address := nodeflags.WithColon(cmp.Or(os.Getenv(variable), nodeflags.DefaultHTTPAddress))
 		if cfg.Dev && cfg.Network == nil {
 			nodeflags.OnLoopback(&address)
 		}
-		if o.Listener, err = net.Listen("tcp", address); err != nil {
+		if o.Listener, err = httpserver.Listen(address); err != nil {
 			return o, fmt.Errorf("%w; set %s to another host:port", err, variable)
 		}
 		cfg.Logger.Info("serving HTTP", "address", o.Listener.Addr().String(), "tls", o.Server.TLSConfig != nil)

@@ -265,7 +265,7 @@ func (c *runConfig) listen() (listeners []net.Listener, err error) {
 		addresses = append(addresses, c.couch)
 	}
 	for _, address := range addresses {
-		listener, err := net.Listen("tcp", address)
+		listener, err := httpserver.Listen(address)
 		if err == nil {
 			listeners = append(listeners, httpserver.LimitHeaders(listener))
 			err = c.checkListener(listener)
