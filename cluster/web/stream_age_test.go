@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"net"
 	"net/http"
@@ -228,4 +229,89 @@ func dialServer(t *testing.T, server *http.Server) net.Conn {
 		time.Sleep(time.Second) // net/http lingers for 500 ms on a connection that it closes
 	})
 	return conn
+}
+
+// readsAndWrites grants no permission for the past.
+func readsAndWrites(*http.Request) (web.Rights, error) {
+	return func(right web.Right, _ tree.Path) bool { return right == web.Read || right == web.Write }, nil
+}
+
+// agingClient returns a client of h. Each request takes 300 ms to arrive, so that writes fall between two streams.
+func agingClient(t *testing.T, h http.Handler) *client.Client {
+	nodes, err := client.New(client.Config{Addresses: []string{"a"}, Transport: fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
+		time.Sleep(300 * time.Millisecond)
+		if r.Body == nil {
+			r.Body = http.NoBody
+		}
+		h.ServeHTTP(w, r)
+	})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return nodes
+}
+
+func TestGoClientMissesNoChildBetweenStreams(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		at := tree.Path{"items"}
+		api := web.Handler(node, web.Config{Authorize: readsAndWrites, MaxStreamAge: time.Second})
+		feed := web.Feed(node, web.FeedConfig{Select: selecting("anna", tree.Subtree(at), nil), MaxStreamAge: time.Second})
+		ctx, cancel := context.WithCancel(t.Context())
+		var watching sync.WaitGroup
+		copies := []map[string]bool{{}, {}}
+		for i, h := range []http.Handler{api, feed} {
+			nodes := agingClient(t, h)
+			watching.Go(func() {
+				for event, err := range nodes.Watch(ctx, at, client.OnlyChildren()) {
+					if err != nil && ctx.Err() == nil {
+						t.Error(err)
+					}
+					if event.Reset {
+						clear(copies[i])
+					}
+					for _, child := range event.Children {
+						if copies[i][child.Key] = true; child.Deleted {
+							delete(copies[i], child.Key)
+						}
+					}
+				}
+			})
+		}
+		want := map[string]bool{}
+		for n := range 100 {
+			added, deleted := fmt.Sprint("k", n), fmt.Sprint("k", n/2-1)
+			mustApply(t, node, cluster.Put(at.Child(added), n), cluster.Delete(at.Child(deleted)))
+			want[added] = true
+			delete(want, deleted)
+			time.Sleep(130 * time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		cancel()
+		watching.Wait()
+		for i, got := range copies {
+			if !maps.Equal(got, want) {
+				t.Errorf("client %d has %v, want %v", i, got, want)
+			}
+		}
+	})
+}
+
+func TestLockOutlastsTheStreamsThatWatchIt(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		nodes := agingClient(t, web.Handler(node, web.Config{Authorize: readsAndWrites, MaxStreamAge: time.Second}))
+		lock, err := nodes.Acquire(t.Context(), tree.Path{"locks", "a"}, 15*time.Second, "anna")
+		if err != nil {
+			t.Fatal(err)
+		}
+		held, stop := nodes.Hold(t.Context(), lock)
+		defer stop()
+		if time.Sleep(time.Minute); held.Err() != nil {
+			t.Fatal(context.Cause(held))
+		}
+		mustApply(t, node, cluster.Delete(lock.Entry))
+		if time.Sleep(600 * time.Millisecond); held.Err() == nil {
+			t.Error("the holder has not noticed that its lock is broken")
+		}
+		time.Sleep(time.Second)
+	})
 }
