@@ -147,6 +147,7 @@ type watchOptions struct {
 	sinceTime          int64
 	progress           time.Duration
 	guard              func(reads []tree.Path) error
+	pastGuard          func(reads []tree.Path) error
 	// entries is the route of a typed watch's filter, or nil.
 	entries *tree.Route
 }
@@ -202,6 +203,15 @@ func OnlyChanges() WatchOption { return func(o *watchOptions) { o.onlyChanges = 
 // events reveals information about a link's target.
 func GuardLinks(allowed func(reads []tree.Path) error) WatchOption {
 	return func(o *watchOptions) { o.guard = allowed }
+}
+
+// GuardHistory authorizes the use of the history by a watch with [Since]. allowed is called as in [GuardLinks].
+// If it returns an error, the watch begins with a reset, unless the present tree shows that nothing it reads has
+// changed. A watch with [EveryChange] ends with that error instead of the reset.
+//
+// It is exported for gstate's own packages.
+func GuardHistory(allowed func(reads []tree.Path) error) WatchOption {
+	return func(o *watchOptions) { o.pastGuard = allowed }
 }
 
 // Watch returns an iterator that yields the query's current result immediately, and

@@ -20,6 +20,10 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 	job.Keep(current) // the watch may wait long for its turn
 	defer job.Drop(current)
 	since := w.options.since
+	refusal := w.authorizePast(latest.Load())
+	if refusal != nil {
+		return w.resumeWithoutPast(latest, current, refusal)
+	}
 	span := w.node.watches.Span(ctx, w.past, w.subscriber, update, since)
 	if span.Unchanged() {
 		w.lastSent = latest
@@ -32,6 +36,10 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 		return err
 	}
 	defer replayer.Close()
+	refusal = w.authorizePast(replayer.Result()) // its links may have had other targets
+	if refusal != nil {
+		return replayer.Await(func() error { return w.resumeWithoutPast(latest, current, refusal) })
+	}
 	if err := w.authorize(replayer.Result()); err != nil {
 		return err
 	}
@@ -52,6 +60,26 @@ func (w *watchLoop) resume(ctx context.Context, latest *watch.LastResult, curren
 	}
 	replayer.Close()
 	return w.emit(synced, latest, revision)
+}
+
+// authorizePast calls the GuardHistory callback for what result reads.
+func (w *watchLoop) authorizePast(result *tree.Result) error {
+	if w.options.pastGuard == nil {
+		return nil
+	}
+	return w.options.pastGuard(result.Reads())
+}
+
+// resumeWithoutPast is resume for a consumer that may not see the history.
+func (w *watchLoop) resumeWithoutPast(latest *watch.LastResult, current *tree.Tree, refusal error) error {
+	switch {
+	case watch.UnchangedSince(current, latest.Load().Reads(), w.options.since):
+		w.lastSent = latest
+		return w.emit(Event{Synced: true}, latest, current.Revision())
+	case w.options.every:
+		return refusal
+	}
+	return w.emit(Event{Synced: true, Reset: true}, latest, current.Revision())
 }
 
 // each yields every change since the last call.

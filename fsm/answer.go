@@ -48,6 +48,8 @@ const (
 	CodeQuota Code = 10
 	// CodeKeyReused means that the command's [Key] belongs to another request.
 	CodeKeyReused Code = 11
+	// CodeProtected means that the operation would replace a leaf that [Operation].Protected covers.
+	CodeProtected Code = 12
 )
 
 // Errors for command outcomes, in addition to those of package tree.
@@ -66,6 +68,8 @@ var (
 	// ErrKeyReused means that the command's [Key] belongs to another request. It matches
 	// [tree.ErrInvalid].
 	ErrKeyReused = fmt.Errorf("%w: the idempotency key was already used for a different request", tree.ErrInvalid)
+	// ErrProtected is the error of [CodeProtected]. It matches [ErrWrongKind].
+	ErrProtected = fmt.Errorf("%w: an item on the path is a leaf, and replacing it needs write permission on that item", ErrWrongKind)
 )
 
 // sentinels maps each code to its sentinel error.
@@ -81,6 +85,7 @@ var sentinels = map[Code]error{
 	CodeGivenUp:        ErrGivenUp,
 	CodeQuota:          ErrQuota,
 	CodeKeyReused:      ErrKeyReused,
+	CodeProtected:      ErrProtected,
 }
 
 // Err returns the sentinel error for c, or nil for CodeOK. For an unknown code the
@@ -106,6 +111,8 @@ func codeOf(err error) Code {
 		return CodeExists
 	case errors.Is(err, tree.ErrTooLarge):
 		return CodeTooLarge
+	case errors.Is(err, ErrProtected):
+		return CodeProtected
 	case errors.Is(err, ErrWrongKind):
 		return CodeWrongKind
 	}

@@ -195,6 +195,18 @@ func (d *Draft) checkNoLeafOnPath(o Operation) error {
 	return nil
 }
 
+// hasLeafOn reports whether the item at path, or an ancestor of it, is a leaf other than null.
+func (d *Draft) hasLeafOn(path tree.Path) bool {
+	item, _ := d.edit.Get(nil)
+	for _, key := range path {
+		item, _ = item.Child(key)
+		if item.IsLeaf() {
+			return item.Kind() != tree.Null
+		}
+	}
+	return false
+}
+
 // create inserts a child under a generated key and returns the key.
 func (d *Draft) create(o Operation) (tree.Value, error) {
 	key := createdKey(d.edit.Revision()+1, d.created)

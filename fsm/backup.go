@@ -156,7 +156,7 @@ func readLifetimes(source io.Reader, limit int64) ([]Operation, error) {
 func leastMemory(section []byte) (memory int64) {
 	e := estimator{decoder: decoder{rest: section}}
 	for n := e.uvarint(); n > 0 && len(e.rest) > 0; n-- {
-		kind := OperationKind(e.byte())
+		kind, _ := e.operationKind()
 		e.skipPath()
 		if kind == OpDeclare || kind == OpExpire {
 			items, _, _ := e.skipValue()

@@ -70,9 +70,15 @@ func appendCondition(dst []byte, c Condition) []byte {
 	return dst
 }
 
+// protectedPrefix and Operation.Protected precede the kind of an operation, unless that field is 0.
+const protectedPrefix = 128
+
 func appendOperations(dst []byte, operations []Operation) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(operations)))
 	for _, o := range operations {
+		if o.Protected > 0 {
+			dst = append(dst, protectedPrefix, o.Protected)
+		}
 		dst = append(dst, byte(o.Kind))
 		dst = tree.AppendPath(dst, o.Path)
 		if o.Kind.CarriesValue() {
@@ -252,8 +258,19 @@ func decodeFlatOperation(d *decoder) (o Operation) {
 }
 
 func (d *decoder) flatOperation(o *Operation) {
-	o.Kind, o.Path = OperationKind(d.byte()), d.path()
+	o.Kind, o.Protected = d.operationKind()
+	o.Path = d.path()
 	if o.Kind.CarriesValue() {
 		o.Value = d.value()
 	}
+}
+
+// operationKind decodes the start of an operation. A prefix that protects nothing is returned as an unknown kind.
+func (d *decoder) operationKind() (kind OperationKind, protected uint8) {
+	kind = OperationKind(d.byte())
+	if kind == protectedPrefix && len(d.rest) > 0 && d.rest[0] > 0 {
+		protected = d.byte()
+		kind = OperationKind(d.byte())
+	}
+	return kind, protected
 }

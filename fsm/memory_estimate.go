@@ -121,7 +121,7 @@ func (e *estimator) onLeaveMemory() (memory deferredMemory) {
 	written := 0 // the encoded size of the last path, to which an empty path may refer
 	for n := e.count(); n > 0; n-- {
 		before := len(e.rest)
-		kind := OperationKind(e.byte())
+		kind, _ := e.operationKind()
 		items := e.skipPath()
 		if items > 0 {
 			written = before - len(e.rest)
@@ -196,7 +196,8 @@ func (e *estimator) condition() {
 // operation scans the kind, path and value of an operation, and adds their cost. It also returns the
 // number of arrays and objects in the value.
 func (e *estimator) operation() (kind OperationKind, size operationSize, parents int) {
-	kind, size.path = OperationKind(e.byte()), e.path()
+	kind, _ = e.operationKind()
+	size.path = e.path()
 	e.cost += operationCost + (size.path.keys+1)*(itemCost+parentCost) // every key may become an item
 	if kind.CarriesValue() {
 		value := e.rest

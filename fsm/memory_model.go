@@ -15,7 +15,7 @@ import (
 //	0 to 3   Every item has its own record; see [tree.Item.UnpackedMemory].
 //	4        Small objects and arrays of leaves are packed; see [tree.Item.FlatMemory].
 //	5 and 6  Small nested objects and arrays are packed too; see [tree.Item.NarrowMemory].
-//	7 and 8  Objects and arrays of up to 60 children and 4 KiB are packed; see [tree.Item.Memory].
+//	7 to 9   Objects and arrays of up to 60 children and 4 KiB are packed; see [tree.Item.Memory].
 //
 // The memory of lifetimes depends on the feature level of the state instead, which determines their layout.
 //

@@ -153,6 +153,11 @@ func (k OperationKind) String() string {
 // CarriesValue reports whether operations of this kind use [Operation].Value.
 func (k OperationKind) CarriesValue() bool { return k.known() && operationKinds[k].value }
 
+// ReplacesLeaves reports whether an operation of this kind can turn a leaf above its path into an object.
+//
+// It is exported for gstate's own packages.
+func (k OperationKind) ReplacesLeaves() bool { return k == OpSet || k == OpPut }
+
 // allowedOnLeave reports whether this kind is allowed as an on-leave operation.
 func (k OperationKind) allowedOnLeave() bool {
 	return k.known() && k != OpKeepWhile && k != OpEphemeral && k != OpOnLeave && k != OpDeleteWhenEmpty && k != OpDeclare && !k.changesSettings()
@@ -185,6 +190,9 @@ func OperationKindOf(name string) (OperationKind, bool) {
 type Operation struct {
 	// Kind is the action to perform.
 	Kind OperationKind
+	// Protected is a number of ancestors of Path, counted from the top, for OpSet and OpPut. If one of
+	// them is a leaf other than null, the operation fails with [ErrProtected] instead of replacing it.
+	Protected uint8
 	// Path is the target item, or the parent for OpCreate. An empty path is the root,
 	// except in the lifetime operations (OpExpire to OpOnLeave, and OpDeleteWhenEmpty). There
 	// it means the item that the previous operation wrote, such as the child made by OpCreate.
@@ -216,6 +224,9 @@ func (o *Operation) validate(from provenance) error {
 	}
 	if len(o.Path) == 0 && !operationKinds[o.Kind].root && !o.OfWritten() {
 		return fmt.Errorf("%w: %v needs a non-empty path: it cannot be applied to the root", tree.ErrInvalid, o.Kind)
+	}
+	if o.Protected > 0 && (!o.Kind.ReplacesLeaves() || int(o.Protected) >= len(o.Path)) {
+		return fmt.Errorf("%w: %v cannot protect %d ancestors", tree.ErrInvalid, o.Kind, o.Protected)
 	}
 	path := o.valuePath()
 	if from == fromCaller || len(path) > tree.MaxDepth {

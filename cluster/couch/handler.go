@@ -88,12 +88,17 @@ type Config struct {
 // handler and reuse it.
 func Handler(node Node, cfg Config) http.Handler {
 	full := fullNode{node, nodeapi.Adapt(node)}
-	return &handler{node: full, cfg: cfg, gate: intake.NewGate(full.Adapter), feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds))}
+	return &handler{
+		node: full, cfg: cfg, catchUp: permit.ReadFor(cfg.Authorize, full), gate: intake.NewGate(full.Adapter),
+		feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds)),
+	}
 }
 
 type handler struct {
 	node fullNode
 	cfg  Config
+	// catchUp is permit.Source.Read.
+	catchUp func(context.Context) (*tree.Tree, error)
 	// feeds is a semaphore with one token for each feed that is waiting for changes.
 	feeds chan struct{}
 	// gate charges the requests to the node's memory account.
@@ -201,6 +206,7 @@ func (h *handler) authorize(c *call) (err error) {
 			return rights, err
 		},
 		Revision: h.gate.Revision,
+		Read:     h.catchUp,
 		Lost:     errPermissionLost,
 	})
 	c.rights, c.db.access = c.permit.Allows, &writeAccess{permit: c.permit}
@@ -324,7 +330,11 @@ func (h *handler) create(c *call) error {
 	if err := c.require(web.Write, c.db.path); err != nil {
 		return err
 	}
-	_, err := h.node.Decide(c.ctx, cluster.Transaction{Then: []cluster.Op{cluster.Insert(c.db.path, map[string]any{})}})
+	err := c.permit.CatchUp(c.ctx)
+	if err != nil {
+		return err
+	}
+	_, err = h.node.Decide(c.ctx, cluster.Transaction{Then: []cluster.Op{cluster.Insert(c.db.path, map[string]any{})}})
 	if isStale(err) {
 		return errExists
 	}

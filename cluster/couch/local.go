@@ -89,7 +89,8 @@ func (h *handler) changeLocal(c *call, status int, revision string, change func(
 		if err := h.checkLocalQuota(t, c.db, &write); err != nil {
 			return err
 		}
-		if _, err = h.node.Decide(c.ctx, write); isStale(err) {
+		err = c.db.access.decide(c.ctx, h.node, write)
+		if isStale(err) {
 			continue // this or another local document has changed
 		} else if err != nil {
 			return err

@@ -180,6 +180,10 @@ func TestBatchThatHasBegunIsCompletedAfterARevocation(t *testing.T) {
 		h := newRevocable(c.Node("a"))
 		const n = 1100 // more than one write holds
 		response := h.start(t, "POST", "/db/_bulk_docs", strings.NewReader(`{"docs":[{}`+strings.Repeat(",{}", n-1)+`]}`))
+		for h.calls.Load() < 2 { // the node catches up and authorizes again before the first write
+			time.Sleep(time.Millisecond)
+		}
+		synctest.Wait()
 		h.status.Store(http.StatusUnauthorized)
 		if w := response(); w.Code != http.StatusCreated || strings.Count(w.Body.String(), `"ok":true`) != n || c.Converged().Revision() != 2 {
 			t.Errorf("%d %.300s at revision %d", w.Code, w.Body, c.Converged().Revision())
@@ -187,13 +191,18 @@ func TestBatchThatHasBegunIsCompletedAfterARevocation(t *testing.T) {
 	})
 }
 
-func TestRequestThatDoesNotWaitIsAuthorizedOnce(t *testing.T) {
+func TestReadIsAuthorizedOnceAndWriteTwice(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		h := newRevocable(c.Node("a"))
 		for _, request := range []string{"PUT /db/doc", "GET /db/doc", "POST /db/_all_docs", "GET /db/_changes"} {
 			h.calls.Store(0)
 			method, target, _ := strings.Cut(request, " ")
-			if w := h.start(t, method, target, strings.NewReader("{}"))(); w.Code >= 300 || h.calls.Load() != 1 {
+			want := int32(1)
+			if method == "PUT" {
+				want = 2
+			}
+			w := h.start(t, method, target, strings.NewReader("{}"))()
+			if w.Code >= 300 || h.calls.Load() != want {
 				t.Errorf("%s: %d after %d calls of Authorize", request, w.Code, h.calls.Load())
 			}
 		}

@@ -63,9 +63,14 @@ func (a *writeAccess) confirm(waited bool) error {
 	return a.permit.ConfirmIfOld()
 }
 
-// record notes the result of an attempt.
-func (a *writeAccess) record(err error) {
+// decide commits a transaction for the caller.
+func (a *writeAccess) decide(ctx context.Context, node Node, transaction cluster.Transaction) error {
+	if !a.permit.Allows(web.Write, nil) {
+		transaction = transaction.ProtectLeaves(func(path tree.Path) bool { return a.permit.Allows(web.Write, path) })
+	}
+	_, err := node.Decide(ctx, transaction)
 	a.applied = a.applied || err == nil || errors.Is(err, cluster.ErrOutcomeUnknown)
+	return err
 }
 
 // write applies updates, each of which succeeds or fails independently, and returns their outcomes in
@@ -133,8 +138,13 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 			if len(transaction.Then) == 0 {
 				return outcomes
 			}
-			_, err = h.node.Decide(ctx, transaction)
-			d.access.record(err)
+			if !current && !d.access.applied {
+				refusal := d.access.permit.CatchUp(ctx)
+				if refusal != nil {
+					return failAll(updates, refusal)
+				}
+			}
+			err = d.access.decide(ctx, h.node, transaction)
 			if err == nil {
 				return outcomes
 			}

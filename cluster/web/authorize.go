@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -158,6 +159,7 @@ func (h *handler) authorize(c *call, who audience) error {
 			return rights, err
 		},
 		Revision: h.gate.Revision,
+		Read:     h.catchUp,
 		Lost:     errPermissionLost,
 	})
 	if err != nil {
@@ -178,6 +180,36 @@ func (c *call) require(right Right, paths ...tree.Path) error {
 	}
 	return nil
 }
+
+// requireHistory is require for History. It also accepts Admin, since a service's own Rights may not know that Admin includes History.
+func (c *call) requireHistory(paths ...tree.Path) error {
+	for _, path := range paths {
+		err := c.require(History, path)
+		if err != nil && !c.rights(Admin, path) {
+			return err
+		}
+	}
+	return nil
+}
+
+// requirePastReads is like requireReads, for History.
+func (c *call) requirePastReads(paths []tree.Path) error {
+	err := c.requireHistory(paths[0])
+	if err == nil && c.requireHistory(paths[1:]...) != nil {
+		return errForbiddenPastLink
+	}
+	return err
+}
+
+// protectLeaves keeps a transaction from replacing a leaf that the caller may not write.
+func (c *call) protectLeaves(transaction cluster.Transaction) cluster.Transaction {
+	if c.rights(Write, nil) {
+		return transaction
+	}
+	return transaction.ProtectLeaves(func(path tree.Path) bool { return c.rights(Write, path) })
+}
+
+var errForbiddenPastLink = fmt.Errorf(`%w: the query follows a link or "#" to a path on which the caller lacks history permission`, ErrForbidden)
 
 // errForbiddenLink rejects a query that starts at a readable path and leads to an unreadable one. It omits the
 // target path, which may itself come from a link that the caller may not read.
@@ -215,6 +247,12 @@ func (h *handler) evaluate(ctx context.Context, c *call, query tree.Query, t *tr
 			return nil, err
 		}
 	}
+	if c.exact {
+		err := c.requirePastReads(result.Reads())
+		if err != nil {
+			return nil, err
+		}
+	}
 	return result, result.Err()
 }
 
@@ -227,7 +265,9 @@ func (h *handler) commit(ctx context.Context, c *call, transaction cluster.Trans
 	if err := c.require(Read, reads...); err != nil {
 		return cluster.Result{}, err
 	}
-	if err := c.permit.ConfirmIfOld(); err != nil {
+	transaction = c.protectLeaves(transaction)
+	err := cmp.Or(c.permit.CatchUp(ctx), c.permit.ConfirmIfOld())
+	if err != nil {
 		return cluster.Result{}, err
 	}
 	result, err := h.node.Decide(ctx, transaction)

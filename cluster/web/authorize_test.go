@@ -12,13 +12,13 @@ import (
 	"example.com/gstate/tree"
 )
 
-// guest authenticates only the caller "guest", who may read the item mine and write to the box in it.
+// guest authenticates only the caller "guest", who may read the item mine with its history, and write to the box in it.
 func guest(r *http.Request) (web.Rights, error) {
 	if r.Header.Get("Authorization") != "guest" {
 		return nil, fmt.Errorf("%w: say that you are the guest", web.ErrUnauthenticated)
 	}
 	return func(right web.Right, path tree.Path) bool {
-		return right == web.Read && path.HasPrefix(tree.Path{"mine"}) || right <= web.Write && path.HasPrefix(tree.Path{"mine", "box"})
+		return (right == web.Read || right == web.History) && path.HasPrefix(tree.Path{"mine"}) || right <= web.Write && path.HasPrefix(tree.Path{"mine", "box"})
 	}, nil
 }
 
@@ -168,7 +168,10 @@ func TestIdleWatchDoesNotLeakALinkTarget(t *testing.T) {
 				t.Errorf("with %q the watch continues: %q", parameters, frame)
 			}
 			apply(t, node, cluster.Delete(tree.Path{"mine", "own"}))
-			if later := watch(t, client, query+parameters+"&since=7", asGuest); later.response.StatusCode != http.StatusForbidden {
+			later := watch(t, client, query+parameters+"&since=7", asGuest)
+			if parameters == "" {
+				later.expect("id: 8\ndata: {\"revision\":8,\"result\":[],\"exists\":true,\"synced\":true,\"reset\":true}\n")
+			} else if later.response.StatusCode != http.StatusForbidden {
 				t.Errorf("with %q the watch resumes from there: %s", parameters, later.response.Status)
 			}
 		})
@@ -181,9 +184,7 @@ func TestResumedWatchDoesNotLeakAnOldLinkTarget(t *testing.T) {
 		apply(t, node, cluster.Delete(tree.Path{"mine", "link"}))
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: guest})})
 		w := watch(t, client, `/v1/watch?path=mine&query={%22link%22:1}&changes=true&since=5`, asGuest)
-		if w.response.StatusCode != http.StatusForbidden {
-			t.Errorf("status %s: %s", w.response.Status, w.frame())
-		}
+		w.expect("id: 6\ndata: {\"revision\":6,\"result\":{},\"exists\":true,\"synced\":true,\"reset\":true}\n")
 	})
 }
 

@@ -125,11 +125,15 @@ type Config struct {
 	//   - if 100 ms have passed since the last call when the body has arrived, a write is submitted, a read
 	//     responds, or a waiting caller gets a lock or a task.
 	//   - before the request reveals or relies on state that is newer than the last call, as after a wait for a
-	//     revision or a quorum. A plain write never does that. A local read of an item, its children or a query does
+	//     revision or a quorum. A local read of an item, its children or a query does
 	//     only if what it reads has changed meanwhile, or if the query may follow a link. Any link counts
 	//     that is below a map of the query, or anywhere in the tree if the query has "#". TTLs, /v1/status
 	//     and /metrics describe the present state without a further call.
 	//   - before each event and keep-alive comment of a watch.
+	//
+	// Authorize may read permissions from the node's tree. Before a write to items that it has admitted, the node
+	// therefore makes a linearizable read, and calls it again. That costs one round
+	// trip to a quorum, unless Authorize is itself a function of package policy.
 	//
 	// The request fails if a later call fails, or withholds a permission that the request has used.
 	// A write that has been submitted to the cluster is completed, and its result is reported.
@@ -189,6 +193,7 @@ func newHandler(node Node, cfg Config) *handler {
 	return &handler{
 		node:      full,
 		cfg:       cfg,
+		catchUp:   permit.ReadFor(cfg.Authorize, full),
 		watches:   make(chan struct{}, cfg.MaxWatches),
 		openings:  newOpenings(),
 		framing:   make(semaphore, max(runtime.GOMAXPROCS(0)/2, 1)),
@@ -205,6 +210,8 @@ func newHandler(node Node, cfg Config) *handler {
 type handler struct {
 	node *fullNode
 	cfg  Config
+	// catchUp is permit.Source.Read.
+	catchUp func(context.Context) (*tree.Tree, error)
 	// feed is nil unless the handler is a Feed, which serves only feedResource.
 	feed *FeedConfig
 	// watches is a semaphore with one token for each open watch stream.

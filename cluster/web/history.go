@@ -29,6 +29,12 @@ func (h *handler) readFor(ctx context.Context, c *call, query tree.Query) (*tree
 	if err := c.require(Read, query.Path()); err != nil {
 		return nil, err
 	}
+	if c.exact {
+		err := c.requireHistory(query.Path())
+		if err != nil {
+			return nil, err
+		}
+	}
 	if err := h.resolveTime(ctx, c); err != nil {
 		return nil, err
 	}
@@ -62,6 +68,12 @@ func (h *handler) history(ctx context.Context, c *call) error {
 	path := c.pathOrRoot()
 	if err := c.require(Read, path); err != nil {
 		return err
+	}
+	if !c.asksOnlySizes() {
+		err := c.requireHistory(path)
+		if err != nil {
+			return err
+		}
 	}
 	if c.limit == 0 {
 		return invalid("limit 0 is not an integer from 1 to %d", MaxListed)
@@ -116,6 +128,10 @@ func (h *handler) history(ctx context.Context, c *call) error {
 	}
 	return respond(c.w, http.StatusOK, page)
 }
+
+// asksOnlySizes reports whether a request for the history is for the part before revision 1, which is empty.
+// The response has only the present sizes.
+func (c *call) asksOnlySizes() bool { return c.before == 1 }
 
 // itemChangeOf returns the JSON form of a change, and its approximate size.
 func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChange, size int) {

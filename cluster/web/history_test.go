@@ -226,7 +226,7 @@ func TestStalledPastReadsTimeOutAndDelayNoOthers(t *testing.T) {
 
 func TestPolicyAppliesToThePast(t *testing.T) {
 	var entries []string
-	for name, grant := range map[string]string{"guest": `"mine":"read"`, "writer": `"":"write"`, "admin": `"":"admin"`} {
+	for name, grant := range map[string]string{"guest": `"mine":["read","history"]`, "writer": `"":"write"`, "admin": `"":"admin"`} {
 		entries = append(entries, fmt.Sprintf(`%q:{"token":%q,"may":{%s}}`, name, policy.SumOf(name), grant))
 	}
 	rules, err := policy.Parse([]byte("{" + strings.Join(entries, ",") + "}"))

@@ -63,7 +63,11 @@ func (h *handler) putTask(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	result, err := h.node.Decide(ctx, cluster.Transaction{Then: ops})
+	err = c.permit.CatchUp(ctx)
+	if err != nil {
+		return err
+	}
+	result, err := h.node.Decide(ctx, c.protectLeaves(cluster.Transaction{Then: ops}))
 	if err != nil {
 		return c.rights.Redact(err)
 	}
@@ -121,7 +125,8 @@ func (h *handler) takeTask(ctx context.Context, c *call) error {
 	return err
 }
 
-// deliver sends a task, unless the caller has disconnected or lost its permission while it waited.
+// deliver sends a task, unless the caller has disconnected or lost its permission while it waited. The node has
+// applied the claim, so it need not catch up for that.
 func (c *call) deliver(task *recipe.Task) error {
 	if err := context.Cause(c.r.Context()); err != nil {
 		return err
@@ -159,7 +164,7 @@ func (h *handler) changeDelivery(ctx context.Context, c *call, b *recipeBody, ch
 	task, err := q.Attach(ctx, key, token)
 	if err == nil {
 		defer task.Detach()
-		err = c.permit.Confirm() // Attach can wait for this node to catch up
+		err = cmp.Or(c.permit.CatchUp(ctx), c.permit.Confirm()) // Attach can wait for this node to catch up
 	}
 	if err == nil {
 		err = change(task)
@@ -194,6 +199,7 @@ func (h *handler) ackTask(ctx context.Context, c *call) error {
 	if err := cmp.Or(b.err, c.require(Write, writes...), c.require(Read, reads...), c.requireDeclare(effects)); err != nil {
 		return err
 	}
+	effects = c.protectLeaves(effects)
 	return h.changeDelivery(ctx, c, b, func(task *recipe.Task) error { return task.Ack(ctx, effects.Then...) })
 }
 

@@ -76,7 +76,8 @@ func control(do func(recipe.Operator, context.Context, tree.Path) error) func(*h
 		if err != nil {
 			return err
 		}
-		if err := c.permit.Confirm(); err != nil {
+		err = cmp.Or(c.permit.CatchUp(ctx), c.permit.Confirm())
+		if err != nil {
 			return err
 		}
 		if err := do(recipe.NewOperator(node, c.access(Write)), ctx, b.recipe); err != nil {
@@ -129,7 +130,8 @@ func (h *handler) intervene(ctx context.Context, c *call, b *recipeBody, do acti
 	if err != nil {
 		return err
 	}
-	if err := c.permit.Confirm(); err != nil {
+	err = cmp.Or(c.permit.CatchUp(ctx), c.permit.Confirm())
+	if err != nil {
 		return err
 	}
 	var affected int

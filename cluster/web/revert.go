@@ -22,7 +22,8 @@ func (h *handler) revert(ctx context.Context, c *call) error {
 	if c.dryRun {
 		right = Read
 	}
-	if err := cmp.Or(c.require(right, path), rejectConditions(c.r.Header), h.stoppedErr()); err != nil {
+	err := cmp.Or(c.require(right, path), c.requireHistory(path), rejectConditions(c.r.Header), h.stoppedErr())
+	if err != nil {
 		return err
 	}
 	request := idempotency.FromContext(ctx)
@@ -72,6 +73,10 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 		return result, err
 	}
 	plan.Elsewhere = slices.DeleteFunc(plan.Elsewhere, func(other tree.Path) bool { return c.require(Write, other) != nil })
+	err = c.requireHistory(plan.Elsewhere...)
+	if err != nil {
+		return result, err
+	}
 	differences, _ := itemChangeOf(path, cluster.ItemChange{Old: plan.Old, New: plan.New})
 	result.Revert = api.Revert{Revision: plan.Revision, Target: c.revision, Changes: differences.Changes, Omitted: differences.Omitted, Skipped: plan.Skipped}
 	result.Summaries, result.Persisted, result.Leased = differences.Summaries, plan.Persisted, plan.Leased

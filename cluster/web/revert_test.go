@@ -17,7 +17,7 @@ import (
 )
 
 func TestRevertAndReadsByTime(t *testing.T) {
-	rules, err := policy.Parse(fmt.Appendf(nil, `{"anna":{"token":%q,"may":{"users":"write"}},"guest":{"token":%q,"may":{"":"read"}}}`, policy.SumOf("anna"), policy.SumOf("guest")))
+	rules, err := policy.Parse(fmt.Appendf(nil, `{"anna":{"token":%q,"may":{"users":["write","history"]}},"guest":{"token":%q,"may":{"":["read","history"]}}}`, policy.SumOf("anna"), policy.SumOf("guest")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestRepeatedRevertGetsTheFirstResponse(t *testing.T) {
 func TestRevertRewindsOnlyTheLettersThatTheCallerMayWrite(t *testing.T) {
 	for right, want := range map[string]int{"read": 1, "write": 0} {
 		onReal(t, func(t *testing.T, node web.Node) {
-			rules, parseErr := policy.Parse(fmt.Appendf(nil, `{"anna":{"token":%q,"may":{"mail":"write","failed":%q}}}`, policy.SumOf("anna"), right))
+			rules, parseErr := policy.Parse(fmt.Appendf(nil, `{"anna":{"token":%q,"may":{"mail":["write","history"],"failed":[%q,"history"]}}}`, policy.SumOf("anna"), right))
 			queue, _ := recipe.NewQueue(node.(*cluster.Node), []string{"mail"}, recipe.QueueConfig{DeadLetters: []string{"failed"}})
 			_, putErr := queue.Put(t.Context(), "A")
 			revert := exchange{request: fmt.Sprint("POST /v1/history/revert?path=mail&rev=", node.(*cluster.Node).Tree().Revision()), header: http.Header{"Authorization": {"Bearer anna"}}}

@@ -282,6 +282,9 @@ func TestSubmittedWriteIsReportedAfterARevocation(t *testing.T) {
 			c.SetLatency(20*time.Millisecond, 0)
 			h := newRevocable(c.Node("a"))
 			response := startRequest(t, h, request, nil)
+			for h.calls.Load() < 2 { // the node catches up before it submits the write
+				c.Advance(time.Millisecond)
+			}
 			h.status.Store(http.StatusUnauthorized)
 			if w := response(); w.Code != http.StatusOK || c.Converged().Revision() != 1 {
 				t.Errorf("%s: %d %s at revision %d", request, w.Code, w.Body, c.Converged().Revision())
@@ -452,13 +455,12 @@ func TestPanicOfAuthorizeAtAKeepAliveReachesTheServer(t *testing.T) {
 	})
 }
 
-func TestRequestThatDoesNotWaitIsAuthorizedOnce(t *testing.T) {
+func TestReadThatDoesNotWaitIsAuthorizedOnce(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		h := newRevocable(node)
 		for _, request := range []string{
 			"GET /v1/state/users", "GET /v1/state/users?revision=3", "GET /v1/history?path=users", "GET /v1/status", "GET /metrics",
-			`POST /v1/query {"path":"users"}`, "PUT /v1/state/n 1", "DELETE /v1/state/n", addOne,
-			`POST /v1/queue/put {"path":"queue","value":1}`, `POST /v1/lock/acquire {"path":"lock","ttl":"1m"}`,
+			`POST /v1/query {"path":"users"}`,
 		} {
 			h.calls.Store(0)
 			if response := (exchange{request: request}).perform(t, h); response.StatusCode != http.StatusOK || h.calls.Load() != 1 {
@@ -468,7 +470,7 @@ func TestRequestThatDoesNotWaitIsAuthorizedOnce(t *testing.T) {
 	})
 }
 
-func TestSlowAuthorizeIsNotRepeatedWhileTheStateIsUnchanged(t *testing.T) {
+func TestSlowAuthorizeIsNotRepeatedForItsOwnDelay(t *testing.T) {
 	onReal(t, func(t *testing.T, node web.Node) {
 		calls := 0
 		handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
@@ -477,7 +479,7 @@ func TestSlowAuthorizeIsNotRepeatedWhileTheStateIsUnchanged(t *testing.T) {
 			return func(web.Right, tree.Path) bool { return true }, nil
 		}})
 		for i, request := range []string{"GET /v1/state/users", "PUT /v1/state/n 1"} {
-			if response := (exchange{request: request}).perform(t, handler); response.StatusCode != http.StatusOK || calls != i+1 {
+			if response := (exchange{request: request}).perform(t, handler); response.StatusCode != http.StatusOK || calls != []int{1, 3}[i] {
 				t.Errorf("%s: %s after %d calls of Authorize in all", request, response.Status, calls)
 			}
 		}
@@ -501,8 +503,8 @@ func TestSlowAuthorizeEndsAlthoughTheStateKeepsChanging(t *testing.T) {
 	})
 }
 
-// An Authorize that accepts each nonce once must keep working while other clients write.
-func TestOrdinaryRequestOnABusyNodeIsAuthorizedOnce(t *testing.T) {
+// Other clients' writes cause no further calls of Authorize: a read makes one, and a write another after it has caught up.
+func TestOrdinaryRequestOnABusyNodeNeedsNoFurtherAuthorization(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection may take the tree of the request's arrival
 	runtime.GC()                                     // completes one that is in progress
 	onReal(t, func(t *testing.T, node web.Node) {
@@ -512,14 +514,16 @@ func TestOrdinaryRequestOnABusyNodeIsAuthorizedOnce(t *testing.T) {
 			apply(t, node, cluster.Add(tree.Path{"other"}, 1))
 			return func(web.Right, tree.Path) bool { return true }, nil
 		}})
-		for _, request := range []string{
-			"GET /v1/state/users", "GET /v1/state/users?revision=3", "GET /v1/children?path=users", `POST /v1/query {"path":"users"}`,
-			"GET /v1/status", "GET /metrics", "PUT /v1/state/n 1", "DELETE /v1/state/n", addOne,
-			`POST /v1/queue/put {"path":"queue","value":1}`, `POST /v1/lock/acquire {"path":"lock","ttl":"1m"}`,
+		for want, requests := range map[int][]string{
+			1: {"GET /v1/state/users", "GET /v1/state/users?revision=3", "GET /v1/children?path=users", `POST /v1/query {"path":"users"}`, "GET /v1/status", "GET /metrics"},
+			2: {"PUT /v1/state/n 1", "DELETE /v1/state/n", addOne, `POST /v1/queue/put {"path":"queue","value":1}`, `POST /v1/lock/acquire {"path":"lock","ttl":"1m"}`},
 		} {
-			calls = 0
-			if response := (exchange{request: request}).perform(t, handler); response.StatusCode != http.StatusOK || calls != 1 {
-				t.Errorf("%s: %s after %d calls of Authorize", request, response.Status, calls)
+			for _, request := range requests {
+				calls = 0
+				response := exchange{request: request}.perform(t, handler)
+				if response.StatusCode != http.StatusOK || calls != want {
+					t.Errorf("%s: %s after %d calls of Authorize", request, response.Status, calls)
+				}
 			}
 		}
 	})

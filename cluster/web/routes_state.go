@@ -141,9 +141,8 @@ var stateRoutes = map[string]resource{
 	}},
 	"/v1/history": {http.MethodGet: {
 		serve: (*handler).history, who: callers, own: stampParameters, takes: append([]string{"path", "before", "limit"}, consistency...),
-		reads: (*call).pathOrRoot,
-		// The history before revision 1 is empty, so that response has only sizes.
-		checksWrite: func(c *call) bool { return c.before == 1 },
+		reads:       (*call).pathOrRoot,
+		checksWrite: (*call).asksOnlySizes,
 		doc:         operationDoc{id: "listHistory", summary: "List one page of an item's changes, newest first", response: jsonNamed("History")},
 	}},
 	"/v1/history/revert": {http.MethodPost: {

@@ -154,7 +154,7 @@ func (h *handler) follow(c *call, query tree.Query, from watchStart) error {
 		view: viewOf(c),
 	}
 	withPosition := h.positionWriter(c)
-	options := append(c.options.watchOptions(from.since), cluster.GuardLinks(access.checkLinks))
+	options := append(c.options.watchOptions(from.since), cluster.GuardLinks(access.checkLinks), cluster.GuardHistory(access.checkPast))
 	if !encoder.view.needsValues() { // results are streamed from the tree
 		options = append(options, cluster.OnlyChanges())
 	}
@@ -167,7 +167,7 @@ func (h *handler) follow(c *call, query tree.Query, from watchStart) error {
 			event.Reset, event.RolledBack = event.Reset || from.reset, event.RolledBack || from.rolledBack
 		}
 		if err == nil {
-			err = access.check(event.Reads())
+			err = access.checkEvent(event)
 		}
 		if err == nil {
 			event, err = c.selected.restrict(event)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
 )
 
@@ -17,6 +18,8 @@ type watchAccess struct {
 	mu sync.Mutex
 	// refused is the first error of check.
 	refused error
+	// replaying reports that the watch has been allowed to use the history, and has not caught up yet.
+	replaying bool
 	// panicked is the value with which Config.Authorize has panicked on the timer's goroutine, or nil.
 	panicked any
 }
@@ -31,7 +34,30 @@ func (a *watchAccess) check(reads []tree.Path) error {
 	if a.refused == nil && !a.c.rights(Read, nil) {
 		a.refused = a.c.requireReads(append([]tree.Path{a.query.Path()}, reads...))
 	}
+	if a.refused == nil && a.replaying {
+		a.refused = a.c.requirePastReads(append([]tree.Path{a.query.Path()}, reads...))
+	}
 	return a.refused
+}
+
+// checkEvent is check for an event. After the Synced one, the watch needs no more history from before it began.
+func (a *watchAccess) checkEvent(event cluster.Event) error {
+	err := a.check(event.Reads())
+	if event.Synced {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.replaying = false
+	}
+	return err
+}
+
+// checkPast is the function for cluster.GuardHistory. Its error ends the watch only if it has to replay a change.
+func (a *watchAccess) checkPast(reads []tree.Path) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	err := a.c.requirePastReads(append([]tree.Path{a.query.Path()}, reads...))
+	a.replaying = err == nil
+	return err
 }
 
 // checkLinks is check for the reads of one result that follows links.

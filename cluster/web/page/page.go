@@ -10,6 +10,7 @@ import (
 	"path"
 	"time"
 
+	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
 )
@@ -135,7 +136,7 @@ func ReadOnly(authorize func(*http.Request) (web.Rights, error)) func(*http.Requ
 	if authorize == nil {
 		return nil
 	}
-	return func(r *http.Request) (web.Rights, error) {
+	limited := func(r *http.Request) (web.Rights, error) {
 		rights, err := authorize(r)
 		if err != nil || rights == nil {
 			return nil, err
@@ -153,6 +154,10 @@ func ReadOnly(authorize func(*http.Request) (web.Rights, error)) func(*http.Requ
 			return false
 		}, nil
 	}
+	if permit.IsPolicy(authorize) {
+		return permit.AsPolicy(limited)
+	}
+	return limited
 }
 
 // fromBrowser reports whether r came from a browser. Browsers send Origin with every request that could

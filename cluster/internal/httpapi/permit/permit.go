@@ -8,10 +8,11 @@
 //   - A read confirms before the first byte of its response, when its data is fixed. [Permit.ServeRead] does
 //     that for every route.
 //   - A write confirms before it is submitted, and never afterwards, because a refusal means that nothing
-//     was applied.
+//     was applied. If the caller's permissions may come from the tree, it calls [Permit.CatchUp] first.
 package permit
 
 import (
+	"context"
 	"time"
 
 	"example.com/gstate/tree"
@@ -29,6 +30,8 @@ type Source[R any] struct {
 	Authorize func() (func(R, tree.Path) bool, error)
 	// Revision returns the node's local revision.
 	Revision func() uint64
+	// Read makes a linearizable read. It is nil if Authorize does not depend on the tree.
+	Read func(context.Context) (*tree.Tree, error)
 	// Lost is the error for a caller that is still authenticated, but has lost a permission.
 	Lost error
 }
@@ -49,6 +52,8 @@ type Permit[R any] struct {
 	renewed bool
 	// pinned reports that the request reveals no item that is newer than its authorization.
 	pinned bool
+	// caughtUp reports that CatchUp has made its read.
+	caughtUp bool
 	// refusal is the first error of Confirm.
 	refusal error
 }
@@ -96,6 +101,24 @@ func (p *Permit[R]) Confirm() error {
 		p.refusal = p.recheck()
 	}
 	return p.ConfirmIfOld()
+}
+
+// CatchUp confirms a write to items against a tree that has every write acknowledged before the request began.
+// The local tree may still show a record's former owner. CatchUp waits for a quorum once for each request, and returns
+// the error of that read, or a refusal as Confirm does. It does nothing without Source.Read.
+func (p *Permit[R]) CatchUp(ctx context.Context) error {
+	if p == nil || p.source.Read == nil || p.caughtUp {
+		return p.Refusal()
+	}
+	_, err := p.source.Read(ctx)
+	if err != nil {
+		return err
+	}
+	p.caughtUp = true
+	if p.refusal == nil {
+		p.refusal = p.recheck()
+	}
+	return p.refusal
 }
 
 // ConfirmIfOld is like Confirm, but ignores changes of the state, which a busy node has at any time. It is for a step

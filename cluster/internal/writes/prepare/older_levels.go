@@ -8,10 +8,10 @@ import (
 )
 
 // NeedsLevel reports whether a new cluster should get time to raise its feature level before the preparation.
-// At level 0, the write would lose a declaration or a cleanup, or its expanded puts could exceed a limit.
+// At level 0, the write would lose a declaration, a cleanup or the protection of leaves, or its expanded puts could exceed a limit.
 func (w *Write) NeedsLevel() bool {
 	then, otherwise := w.Command.Operations, w.Command.Else
-	return len(w.Declarations) > 0 || endsWithCleanup(then) || endsWithCleanup(otherwise) ||
+	return len(w.Declarations) > 0 || w.Command.Level() >= fsm.ProtectLevel || endsWithCleanup(then) || endsWithCleanup(otherwise) ||
 		len(then)+len(otherwise) > 1 && (hasPut(then) || hasPut(otherwise))
 }
 
@@ -48,4 +48,14 @@ func withoutPuts(operations []fsm.Operation) (expanded []fsm.Operation) {
 		expanded = append(expanded, o)
 	}
 	return expanded
+}
+
+// unprotected returns a copy of operations for a cluster below fsm.ProtectLevel, whose older members
+// let their own callers replace any leaf.
+func unprotected(operations []fsm.Operation) []fsm.Operation {
+	operations = slices.Clone(operations)
+	for i := range operations {
+		operations[i].Protected, operations[i].Leave = 0, unprotected(operations[i].Leave)
+	}
+	return operations
 }

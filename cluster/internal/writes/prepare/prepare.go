@@ -41,7 +41,8 @@ type Prepared struct {
 
 // Plain reports that the command needs no preparation at the given feature level.
 func (w *Write) Plain(level fsm.Level) bool {
-	return len(w.Declarations) == 0 && len(w.Groups) == 0 && level >= max(fsm.PutLevel, fsm.DeleteWhenEmptyLevel)
+	return len(w.Declarations) == 0 && len(w.Groups) == 0 && level >= max(fsm.PutLevel, fsm.DeleteWhenEmptyLevel) &&
+		(level >= fsm.ProtectLevel || w.Command.Level() < fsm.ProtectLevel)
 }
 
 // Validate checks the command as the caller wrote it, so that an error names the caller's operation and position.
@@ -93,6 +94,9 @@ type pass struct {
 func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, err error) {
 	if len(operations) == 0 {
 		return sent, nil
+	}
+	if p.state.Level < fsm.ProtectLevel {
+		operations = unprotected(operations)
 	}
 	sent.operations = make([]fsm.Operation, 0, len(operations))
 	duplicates := predictor{groups: p.groups, tree: p.state.Tree}

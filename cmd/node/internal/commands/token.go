@@ -32,6 +32,8 @@ Put it in the policy file that 'node run' reads with --policy:
 
 The permissions are read, write, declare and admin; each includes the ones
 before it. Only clients that build their own recipes need declare.
+Reading the past and reverting also need history, which admin includes. Grant
+it in a list: "users": ["read", "history"].
 A permission covers the item at a path and all its descendants. Everything
 else is denied. Nodes reload the policy file when it changes.
 
