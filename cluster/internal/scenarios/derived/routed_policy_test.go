@@ -60,12 +60,12 @@ func TestRoutedWatchOverHTTPObeysThePolicy(t *testing.T) {
 	}
 }
 
-// handlerWithPolicy serves each request as one caller, which may read only the path that was last passed to grant.
+// handlerWithPolicy serves each request as one caller, which may read only the path that was last passed to grant, and its past.
 func handlerWithPolicy(node *cluster.Node) (_ http.Handler, grant func(path string)) {
 	var current atomic.Pointer[policy.Policy]
 	handler := web.Handler(node, web.Config{Authorize: func(r *http.Request) (web.Rights, error) { return current.Load().Authorize(r) }})
 	grant = func(path string) {
-		current.Store(scenarios.Must(policy.Parse(fmt.Appendf(nil, `{"agent": {"token": %q, "may": {%q: "read"}}}`, policy.SumOf("token"), path))))
+		current.Store(scenarios.Must(policy.Parse(fmt.Appendf(nil, `{"agent": {"token": %q, "may": {%q: ["read", "history"]}}}`, policy.SumOf("token"), path))))
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Set("Authorization", "Bearer token")
