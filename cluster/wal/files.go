@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft-wal/fs"
@@ -30,6 +31,8 @@ type segmentFiles struct {
 	spare []*os.File
 	// tail is the segment that gets new entries, or nil.
 	tail *datadir.OpenFile
+	// open has the segments that raft-wal has not closed.
+	open []*segmentFile
 }
 
 func openSegmentFiles(path string, failed func(error)) (*segmentFiles, error) {
@@ -77,17 +80,47 @@ func (f *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile
 	f.reserve()
 	if created, ok := file.(*fs.File); ok { // its Sync would open the directory
 		f.setTail(&created.File)
-		return &newSegment{File: &created.File, dir: f.dir}, nil
+		return f.remember(&segmentFile{file: &created.File, unnamed: true}), nil
 	}
 	return file, nil
 }
 
 func (f *segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
-	file, err := f.FS.OpenWriter(dir, name)
-	if opened, ok := file.(*os.File); ok && err == nil {
-		f.setTail(opened)
+	file, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
+	if err != nil {
+		return nil, err
 	}
-	return file, err
+	f.setTail(file)
+	return f.remember(&segmentFile{file: file}), nil
+}
+
+func (f *segmentFiles) OpenReader(dir, name string) (types.ReadableFile, error) {
+	file, err := os.Open(filepath.Join(dir, name))
+	if err != nil {
+		return nil, err
+	}
+	return f.remember(&segmentFile{file: file}), nil
+}
+
+// remember adds a segment to the open ones, and returns it.
+func (f *segmentFiles) remember(segment *segmentFile) *segmentFile {
+	segment.owner, segment.path = f, segment.file.Name()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.open = append(f.open, segment)
+	return segment
+}
+
+func (f *segmentFiles) forget(segment *segmentFile) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.open = slices.DeleteFunc(f.open, func(other *segmentFile) bool { return other == segment })
+}
+
+func (f *segmentFiles) openSegments() []*segmentFile {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.open)
 }
 
 func (f *segmentFiles) setTail(file *os.File) {
@@ -122,22 +155,4 @@ func (f *segmentFiles) close() error {
 	for f.releaseSpare() {
 	}
 	return f.dir.Close()
-}
-
-// newSegment is a file whose first Sync also makes its name durable.
-type newSegment struct {
-	*os.File
-	// dir is nil once it has been synced. raft-wal has one writer.
-	dir *os.File
-}
-
-func (s *newSegment) Sync() error {
-	if err := s.File.Sync(); err != nil || s.dir == nil {
-		return err
-	}
-	if err := s.dir.Sync(); err != nil {
-		return err
-	}
-	s.dir = nil
-	return nil
 }

@@ -62,6 +62,10 @@ func open(dir string, log hclog.Logger) (cluster.LogStore, error) {
 	if err := recoverTail(dir); err != nil {
 		return nil, err
 	}
+	err := datadir.RemoveFile(filepath.Join(dir, erasingName)) // left by a crash
+	if err != nil {
+		return nil, err
+	}
 	s := new(store)
 	files, err := openSegmentFiles(dir, s.noteFailure)
 	if err != nil {
@@ -98,6 +102,16 @@ type store struct {
 }
 
 func (s *store) noteFailure(err error) { s.failure.Store(&err) }
+
+// GetLog hides the deleted entries of the last segment, which raft-wal still reads. They may have been erased.
+func (s *store) GetLog(index uint64, entry *raft.Log) error {
+	err := s.WAL.GetLog(index, entry)
+	first, firstErr := s.FirstIndex() // afterwards, in case of a concurrent deletion
+	if firstErr == nil && index < first {
+		return raft.ErrLogNotFound
+	}
+	return err
+}
 
 func (s *store) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 

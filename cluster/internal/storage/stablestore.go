@@ -24,11 +24,16 @@ type stableStore struct {
 }
 
 func (s *stableStore) Set(key, value []byte) error {
-	err := s.sticky.guard(func() error { return s.StableStore.Set(key, logfile.ChecksummedValue(key, value)) })
+	err := s.set(key, value)
 	if err != nil {
 		runtime.Goexit()
 	}
 	return nil
+}
+
+// set is like Set, but returns the error.
+func (s *stableStore) set(key, value []byte) error {
+	return s.sticky.guard(func() error { return s.StableStore.Set(key, logfile.ChecksummedValue(key, value)) })
 }
 
 // Get implements raft.StableStore. It returns nil and no error for a missing key.

@@ -88,7 +88,20 @@ func (f *file) commit(start uint64, entries []*raft.Log, length uint64) error {
 	buf := f.buffer(int(sectorsFor(length)) * sectorBytes)
 	encodeEntries(buf, entries)
 	f.initial.stamp(buf, start, start, uint32(length))
-	// The loop repeats only for a commit that wraps around the end of the file.
+	return f.write(start, buf)
+}
+
+// erase durably marks the given number of sectors from position start on as unused, and clears their content.
+func (f *file) erase(start, sectors uint64) error {
+	buf := f.buffer(int(sectors) * sectorBytes)
+	clear(buf)
+	f.initial.stamp(buf, start, 0, 0)
+	return f.write(start, buf)
+}
+
+// write durably writes the sectors in buf at position start.
+func (f *file) write(start uint64, buf []byte) error {
+	// The loop repeats only for sectors that wrap around the end of the file.
 	for at := f.initial.offset(start); len(buf) > 0; at = 0 {
 		n, err := f.device.WriteAt(buf[:min(int64(len(buf)), f.initial.fileBytes()-at)], at)
 		if err != nil {

@@ -50,7 +50,7 @@ func openBolt(path string, snapshot uint64, bootstrapped bool, log hclog.Logger)
 		return nil, errors.Join(boltError(path, err), unlock())
 	}
 	closeFile := func() error { return errors.Join(bolt.Close(), unlock()) }
-	return &mappedStore{inner: bolt, path: path, close: closeFile, check: datadir.Track(file).Check}, nil
+	return &mappedStore{inner: bolt, path: path, bolt: file, close: closeFile, check: datadir.Track(file).Check}, nil
 }
 
 // viewBolt opens the bbolt file and its journal read-only.

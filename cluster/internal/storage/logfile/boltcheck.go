@@ -53,22 +53,31 @@ func checkBoltFile(path string) error {
 }
 
 func checkBolt(file io.ReaderAt, size int64) error {
-	meta, err := newestMeta(file)
+	c, err := walkBolt(file, size)
 	if err != nil {
 		return err
 	}
+	return c.visitFreelist()
+}
+
+// walkBolt checks the pages that are in use, and returns the check, which has claimed exactly those.
+func walkBolt(file io.ReaderAt, size int64) (*boltCheck, error) {
+	meta, err := newestMeta(file)
+	if err != nil {
+		return nil, err
+	}
 	if held := uint64(size) / uint64(meta.pageBytes); meta.pages > held {
-		return corruptPage(meta.transaction%2, "meta page declares %d pages, but the file holds %d", meta.pages, held)
+		return nil, corruptPage(meta.transaction%2, "meta page declares %d pages, but the file holds %d", meta.pages, held)
 	}
 	c := &boltCheck{file: file, meta: meta, claimed: make([]uint64, meta.pages/64+1)}
 	c.claimed[0] = 1<<0 | 1<<1 // the meta pages
 	if err := c.visitPage(meta.root, boltNode{}); err != nil {
-		return err
+		return nil, err
 	}
 	if c.buckets != 0 && c.buckets != len(logBuckets) {
-		return corruptPage(meta.root, "file has %d buckets, expected %d", c.buckets, len(logBuckets))
+		return nil, corruptPage(meta.root, "file has %d buckets, expected %d", c.buckets, len(logBuckets))
 	}
-	return c.visitFreelist()
+	return c, nil
 }
 
 // visitPage checks page id and its descendants. n holds the constraints set by the parent.
@@ -279,6 +288,11 @@ func (c *boltCheck) claim(id uint64, overflow uint32) error {
 		*word |= bit
 	}
 	return nil
+}
+
+// isClaimed reports whether a page was visited.
+func (c *boltCheck) isClaimed(id uint64) bool {
+	return id < c.meta.pages && c.claimed[id/64]&(1<<(id%64)) != 0
 }
 
 func (c *boltCheck) offset(id uint64) int64 { return int64(id) * int64(c.meta.pageBytes) }

@@ -63,6 +63,9 @@ type boltBase struct{ Store }
 // CheckFiles implements datadir.FileChecker.
 func (b boltBase) CheckFiles() error { return datadir.CheckFiles(b.Store) }
 
+// EraseDeleted implements datadir.Eraser.
+func (b boltBase) EraseDeleted(step datadir.Step) error { return datadir.EraseDeleted(b.Store, step) }
+
 func (b boltBase) marker() (marker, error) {
 	index, err := b.Store.FirstIndex()
 	if err != nil {

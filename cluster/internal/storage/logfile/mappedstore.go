@@ -2,9 +2,13 @@ package logfile
 
 import (
 	"fmt"
+	"os"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"example.com/gstate/cluster/internal/storage/datadir"
 )
 
 // mappedStore converts faults to errors for a store that memory-maps its file, as bbolt does, also
@@ -19,11 +23,17 @@ type mappedStore struct {
 	close func() error
 	// check implements CheckFiles.
 	check func() error
+	// bolt is the file of a bbolt store, and otherwise nil.
+	bolt  *os.File
 	fault atomic.Pointer[error]
+	// calls is read-locked during each call to inner.
+	calls sync.RWMutex
 }
 
 // call runs one call to the underlying store, and converts a fault to an error.
 func (s *mappedStore) call(call func() error) (err error) {
+	s.calls.RLock()
+	defer s.calls.RUnlock()
 	if fault := s.fault.Load(); fault != nil {
 		return *fault
 	}
@@ -33,6 +43,17 @@ func (s *mappedStore) call(call func() error) (err error) {
 		return fault
 	}
 	return err
+}
+
+// exclusively runs f while no call to the underlying store is in progress, unless there was a fault.
+func (s *mappedStore) exclusively(f func() error) error {
+	s.calls.Lock()
+	defer s.calls.Unlock()
+	fault := s.fault.Load()
+	if fault != nil {
+		return *fault
+	}
+	return f()
 }
 
 // readMapped is like mappedStore.call for a call that returns a value.
@@ -46,6 +67,14 @@ func readMapped[T any](s *mappedStore, call func() (T, error)) (result T, err er
 
 // CheckFiles implements datadir.FileChecker.
 func (s *mappedStore) CheckFiles() error { return s.check() }
+
+// EraseDeleted implements datadir.Eraser.
+func (s *mappedStore) EraseDeleted(step datadir.Step) error {
+	if s.bolt != nil {
+		return eraseFreePages(s, s.bolt, step)
+	}
+	return datadir.EraseDeleted(s.inner, step)
+}
 
 // The methods below implement Store.
 
