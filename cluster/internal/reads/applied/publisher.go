@@ -37,6 +37,8 @@ type Publisher struct {
 		err error
 		// history holds the most recent changes.
 		history history
+		// expired is the highest argument of Expire.
+		expired uint64
 		// holds may include some that have ended. wanted is when a reader last needed more than the young changes.
 		holds  []*Hold
 		wanted time.Time
@@ -104,7 +106,7 @@ func (p *Publisher) Publish(state fsm.State) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.history.add(state, bytes)
-	p.floor.Store(max(p.mu.history.lost, state.Compacted()))
+	p.floor.Store(max(p.mu.history.lost, p.mu.expired, state.Compacted()))
 	p.barrier.Store(max(p.mu.history.barrier, state.Restored()))
 	state.Undo = nil
 	p.state.Store(&state)
@@ -145,7 +147,15 @@ func (p *Publisher) OldestTree() *tree.Tree {
 	return p.mu.history.oldest()
 }
 
-// Floor returns the revision before which no node serves the history, because it was compacted or
+// Expire raises the Floor to revision, because the changes up to it are too old.
+func (p *Publisher) Expire(revision uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.expired = max(p.mu.expired, revision)
+	p.floor.Store(max(p.floor.Load(), revision))
+}
+
+// Floor returns the revision before which no node serves the history, because it was compacted, it has expired, or
 // the changes were not recorded.
 func (p *Publisher) Floor() uint64 { return p.floor.Load() }
 

@@ -197,7 +197,7 @@ func (s *Store) flush() {
 			change.AllTemporary() // see fsm.Machine.DeferTemporary
 		}
 		for _, change := range b.changes {
-			s.record(change, now)
+			s.record(change, timeOf(change.Time, now))
 		}
 	}
 	s.start()
@@ -220,8 +220,9 @@ func (s *Store) start() {
 	}
 }
 
-func (s *Store) record(change fsm.Change, now time.Time) {
-	if skipped := (span{s.mu.open.last, change.Revision - 1, now.UnixMilli()}); skipped.after < skipped.last {
+// record adds a change that was made at the given time.
+func (s *Store) record(change fsm.Change, at time.Time) {
+	if skipped := (span{s.mu.open.last, change.Revision - 1, at.UnixMilli()}); skipped.after < skipped.last {
 		s.recordAlone(skipped, 0, func(io.Writer) {})
 	}
 	if change.Opaque {
@@ -236,14 +237,17 @@ func (s *Store) record(change fsm.Change, now time.Time) {
 		defer job.End()
 		job.Record(account.History, bytes) // the change keeps what it removed alive
 		size, body := streamChange(change)
-		s.recordAlone(span{s.mu.open.last, change.Revision, now.UnixMilli()}, size, body)
+		s.recordAlone(span{s.mu.open.last, change.Revision, at.UnixMilli()}, size, body)
 		return
 	}
+	if len(s.mu.open.body) > 0 && at.Sub(s.mu.first) > maxSegmentSpan {
+		s.seal() // the node is catching up faster than trim runs
+	}
 	if len(s.mu.open.body) == 0 {
-		s.mu.opened = now
+		s.mu.opened, s.mu.first = time.Now(), at
 	}
 	s.mu.open.add(change)
-	s.mu.open.at = now.UnixMilli()
+	s.mu.open.at = at.UnixMilli()
 	if target := int(min(s.opt.Bytes/segmentsPerLimit, segmentBytes)); len(s.mu.open.body) >= target {
 		// A busy node will fill the next segment soon.
 		body, size := s.mu.open.body, target+target/16

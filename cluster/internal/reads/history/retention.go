@@ -17,7 +17,7 @@ func (s *Store) trim() {
 	state := s.opt.Applied.State()
 	cursors := state.Cursors()
 	s.dropUpTo(min(max(s.opt.Applied.Floor(), s.mu.floor), s.mu.open.last))
-	if s.mu.open.last > s.mu.open.after && (span{at: s.mu.opened.UnixMilli()}).age() > s.opt.Age/segmentsPerLimit {
+	if s.mu.open.last > s.mu.open.after && s.sealDue() {
 		s.seal()
 	}
 	for shortage := s.opt.Shortage(); len(s.mu.files) > 0; {
@@ -36,7 +36,7 @@ func (s *Store) trim() {
 		if !forced && (!expired || oldest.last > slowest(cursors, s.mu.floor)) {
 			break
 		}
-		s.mu.floor = oldest.last
+		s.mu.floor, s.mu.dropped = oldest.last, append(s.mu.dropped, oldest.span)
 		for range count {
 			shortage -= s.mu.files[0].space()
 			s.remove(0)
@@ -45,6 +45,7 @@ func (s *Store) trim() {
 	s.writeUnwritten()
 	if !behind {
 		s.reportOverruns(cursors, state.Compacted())
+		s.expireRecent(slowest(cursors, s.opt.Applied.Floor()))
 	}
 	s.mu.held = s.heldBytes(cursors)
 }

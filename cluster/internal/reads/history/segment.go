@@ -34,7 +34,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // span is the range of a segment: the changes from revision after+1 to last.
 type span struct {
 	after, last uint64
-	// at is the Unix time in milliseconds at which the newest change was recorded. It
+	// at is the Unix time in milliseconds of the newest change. It
 	// determines the segment's age.
 	at int64
 }

@@ -62,13 +62,16 @@ type Store struct {
 		files       []file
 		bytes, held int64
 		// open has the newest changes, which are in no file yet. Its body is only appended to.
-		open   segment
-		opened time.Time
+		open segment
+		// opened is when open got its first change, and first is the time of that change.
+		opened, first time.Time
 		// shared reports that a reader has been given open, so that its memory cannot be reused.
 		shared bool
 		// rescued has the released changes that no file has any more. opaque is the revision of the last opaque change.
 		rescued []segment
 		opaque  uint64
+		// dropped has the files that trim has removed, as long as their changes are still served as recent ones.
+		dropped []span
 		// unsynced names the files written since the last Sync.
 		unsynced []string
 		// floor is the revision up to which changes were dropped on purpose or are lost on all
