@@ -117,7 +117,7 @@ func (r *Reaction) OnLeader(ctx context.Context, react func(ctx context.Context,
 		if err != nil {
 			return err
 		}
-		s := &reactionRun{Reaction: r, leadership: leadership, react: react}
+		s := &reactionRun{Reaction: r, leadership: leadership, react: react, storedAt: time.Now()}
 		err = s.run(ctx)
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
@@ -156,9 +156,10 @@ const (
 	// storeChanges and storeWithin bound how many changes are redelivered after a crash.
 	storeChanges = 64
 	storeWithin  = time.Second
-	// storeRevisions bounds the cursor's lag while no change affects the query, and so the history
-	// that it holds.
+	// storeRevisions and storeIdle bound the cursor's lag while no change affects the query, and so the history
+	// that it holds. Without storeIdle, a quiet cluster would keep its removed values beyond HistoryAge.
 	storeRevisions = 1024
+	storeIdle      = 15 * time.Minute
 	// progressInterval is the interval of the progress events that advance an idle reaction.
 	progressInterval = storeWithin / 10
 
@@ -178,6 +179,8 @@ type reactionRun struct {
 	resumed bool
 	// done is the revision up to which all changes are handled. stored is the stored cursor.
 	done, stored uint64
+	// storedAt is when this run began or last stored the cursor.
+	storedAt time.Time
 	// handled counts the changes handled since the cursor was stored, and since is when the first of them
 	// arrived.
 	handled int
@@ -253,7 +256,8 @@ func (s *reactionRun) process(ctx context.Context, event cluster.Event) error {
 	}
 	s.done = event.Revision
 	late := s.handled > 0 && time.Since(s.since) >= storeWithin
-	if whole || late || s.handled >= storeChanges || s.done-s.stored >= storeRevisions {
+	lags := s.done-s.stored >= storeRevisions || s.done > s.stored && time.Since(s.storedAt) >= storeIdle
+	if whole || late || lags || s.handled >= storeChanges {
 		return s.store(ctx)
 	}
 	return nil
@@ -270,7 +274,7 @@ func (s *reactionRun) store(ctx context.Context) error {
 		s.leadership.lease.lose(err)
 	}
 	if err == nil {
-		s.stored, s.handled = s.done, 0
+		s.stored, s.storedAt, s.handled = s.done, time.Now(), 0
 		s.hold(ctx)
 	}
 	return err
