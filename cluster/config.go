@@ -259,8 +259,10 @@ type Config struct {
 	// HistoryAge and HistoryBytes limit the history of changes, from which watches resume
 	// and Node.TreeAt reads. The node drops changes that exceed either limit, unless a
 	// cursor holds them (see HoldHistory). It also drops them to keep DiskLow free. The
-	// last 8,192 changes, up to 32 MiB, stay available regardless. A node without Dir
-	// keeps the history in memory, in at most 1/64 of MemoryBudget. The defaults are
+	// last 8,192 changes, up to 32 MiB, stay available until an hour after HistoryAge.
+	// A node without Dir keeps the history in memory, in at most 1/64 of MemoryBudget.
+	// Two hours after HistoryAge has passed since a value was removed, no file of a
+	// running member contains it, unless a cursor holds the change. The defaults are
 	// DefaultHistoryAge and DefaultHistoryBytes, and the minimum size is MinHistoryBytes.
 	HistoryAge   time.Duration
 	HistoryBytes uint64

@@ -186,7 +186,8 @@ func HoldHistory(path tree.Path) Op { return bareOp(fsm.OpHoldHistory, path) }
 // CompactHistory discards the history before the given revision on all members, including those
 // that are down, and regardless of cursors. The revision itself stays readable. Members stop
 // serving the older revisions when they apply the call, and delete them within a second or so.
-// Old values remain in the Raft log and in snapshots until those are replaced.
+// Within two hours, the values that were removed up to the revision have also left the Raft log and
+// the snapshots of every running member. They remain in backups.
 //
 // CompactHistory is idempotent, and blocks and fails as [Node.Apply] does. The error matches
 // [ErrInvalid] for a future revision, and [ErrLevel] below feature level 3.

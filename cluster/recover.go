@@ -225,8 +225,8 @@ func (r *Recovery) buildCluster(ctx context.Context, cfg Config, dir string) err
 // Rejoin prepares the data directory of a member that stopped with [ErrDiverged],
 // so that it can be opened again. It moves the log, the snapshots and the diverged
 // state to the subdirectory "diverged.former", where [Inspect] can read them until
-// the next Rejoin. If [Config].Tune supplies the stores, the caller must empty
-// them.
+// the member runs again. The member deletes that subdirectory when it next erases removed
+// values, typically after half an hour. If [Config].Tune supplies the stores, the caller must empty them.
 //
 // The next [Open] blocks until a quorum of the voters responds, not counting this
 // member, and the member then receives the leader's state. Open fails with

@@ -11,6 +11,7 @@ import (
 
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/cluster/internal/storage"
+	"example.com/gstate/fsm"
 	"example.com/gstate/internal/logpace"
 )
 
@@ -61,6 +62,8 @@ type Snapshotter struct {
 	compacted, compactedIndex uint64
 	// keptLog says whether the last snapshot left the log as it was. TakeFinal reads it, possibly before Run has returned.
 	keptLog atomic.Bool
+	// requested says that an Eraser needs a snapshot, even if nothing was logged since the last one.
+	requested atomic.Bool
 	// peak is the largest size of the state since the last snapshot.
 	peak int64
 	// trailing is the most entries to keep in the log after a compaction, however small they are.
@@ -90,6 +93,8 @@ func (s *Snapshotter) Run(ctx context.Context) {
 		case <-ticker.C:
 			if s.due() {
 				s.Stores.WithSnapshotLock(s.take)
+			} else if s.requested.Load() && s.possible(s.Applied.State()) {
+				s.Stores.WithSnapshotLock(func() { s.takeKeeping(!s.DiskFull()) })
 			}
 		case <-s.awaitOrigin():
 		case <-ctx.Done():
@@ -112,9 +117,7 @@ func (s *Snapshotter) due() bool {
 	s.trackOrigin(state)
 	s.peak = max(s.peak, state.Memory())
 	switch {
-	case state.Err != nil || s.CheckDisk() != nil || time.Now().Before(s.retryAt):
-		return false
-	case s.AheadOfRaft != nil && s.AheadOfRaft():
+	case !s.possible(state):
 		return false
 	case s.Stores.SnapshotMissing():
 		return true
@@ -135,11 +138,21 @@ func (s *Snapshotter) due() bool {
 		s.turnDue(state)
 }
 
-// take takes a snapshot. After a failure it backs off, so that retries become rarer and use at most a tenth of the
-// time. The only cost of the delay is a longer log.
-func (s *Snapshotter) take() {
+// possible reports whether a snapshot of state may be attempted now.
+func (s *Snapshotter) possible(state fsm.State) bool {
+	if state.Err != nil || s.CheckDisk() != nil || time.Now().Before(s.retryAt) {
+		return false
+	}
+	return s.AheadOfRaft == nil || !s.AheadOfRaft()
+}
+
+// take takes the snapshot that is due.
+func (s *Snapshotter) take() { s.takeKeeping(s.keepsLog(s.Applied.State())) }
+
+// takeKeeping takes a snapshot, and compacts the log unless keepLog is set. After a failure it backs off, so that retries
+// become rarer and use at most a tenth of the time. The only cost of the delay is a longer log.
+func (s *Snapshotter) takeKeeping(keepLog bool) {
 	state, began := s.Applied.State(), time.Now()
-	keepLog := s.keepsLog(state)
 	err := s.snapshot(keepLog)
 	switch {
 	case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
@@ -153,6 +166,7 @@ func (s *Snapshotter) take() {
 		return
 	}
 	s.pause = 0
+	s.requested.Store(false)
 	s.index = max(state.Index, s.Stores.SnapshotIndex()) // the snapshot can be newer than state, and must not count as installed
 	s.bytes, s.at, s.peak = state.Bytes, began, state.Memory()
 	s.keptLog.Store(keepLog)

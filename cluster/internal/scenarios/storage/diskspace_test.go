@@ -167,7 +167,8 @@ func TestSnapshotLeavesDiskSpaceForTheLog(t *testing.T) {
 			t.Error(err)
 		}
 		free.Store(1 << 40)
-		if time.Sleep(2 * time.Second); v.Nodes["a"].Status().SnapshotIndex == 0 {
+		time.Sleep(31 * time.Second) // the longest pause after a failed snapshot
+		if v.Nodes["a"].Status().SnapshotIndex == 0 {
 			t.Error("with room none is taken")
 		}
 	})

@@ -244,8 +244,8 @@ that are down. REVISION itself stays readable, and the current items do not
 change. Watches and reactions that have not reached REVISION miss changes.
 
 Nodes discard old history on their own. Use compact to remove deleted or
-overwritten values sooner. They remain in the Raft log and in snapshots until
-those are replaced, and in backups.
+overwritten values sooner. Within two hours, they have left all files of the
+running members. They remain in backups.
 
 On a terminal, the command asks first, unless --yes is given. It never asks if
 standard input or standard error is redirected.`,

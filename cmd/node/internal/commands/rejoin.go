@@ -22,7 +22,8 @@ of voters, not counting itself, is reachable. If another process is running
 under the same ID, 'node run' exits and prints that process's address.
 
 The diverged state is kept in DIR/diverged.former. Examine it with
-'node inspect' and include it in a bug report.`,
+'node inspect' and copy it for a bug report: the running node deletes it,
+typically after half an hour, because it can contain removed values.`,
 		Example:           "  node rejoin ./c",
 		Args:              cli.Arguments("DIR"),
 		ValidArgsFunction: cli.CompleteDirectory,

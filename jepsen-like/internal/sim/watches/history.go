@@ -81,6 +81,7 @@ func NewHistory(absence uint64) *History {
 // Tune lets the workload see what the nodes store, and makes them keep their whole history.
 func (p *History) Tune(cfg *cluster.Config) {
 	p.Workload.Tune(cfg)
+	cfg.SnapshotAge, cfg.HistoryAge = 0, 0
 	// A history in memory gets a small share of the budget, and must drop nothing here.
 	cfg.NoHistory, cfg.MemoryBudget = false, 64*cluster.DefaultHistoryBytes
 }

@@ -109,9 +109,13 @@ func New() *Workload {
 	return w
 }
 
-// Tune lets the workload see what the nodes store, and disables their history.
+// Tune lets the workload see what the nodes store, and disables their history. Nodes that take
+// snapshots also erase their old entries and snapshots every few seconds.
 func (w *Workload) Tune(cfg *cluster.Config) {
 	cfg.NoHistory = true
+	if cfg.SnapshotEntries > 0 {
+		cfg.SnapshotAge, cfg.HistoryAge = 2*time.Second, time.Second
+	}
 	stores := cfg.Tune
 	cfg.Tune = func(e *cluster.Engine) {
 		stores(e)
