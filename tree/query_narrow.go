@@ -29,6 +29,10 @@ func (s *shape) narrowed(asked *shape) (*shape, error) {
 	case s.isMap() && !asked.isMap():
 		return nil, errNotNarrower("the query selects children; to choose their fields, use Each(Fields(...))")
 	case s.isMap() && (s.form == formEach || asked.form == s.form || asked.form == formCount):
+		err := s.each.checkOperands(asked.selection)
+		if err != nil {
+			return nil, err
+		}
 		which, err := s.selection.narrowed(asked.selection)
 		if err != nil {
 			return nil, err
@@ -48,11 +52,35 @@ func (s *shape) narrowedTyped(asked *shape) (*shape, error) {
 		return &shape{form: formTyped, plan: s.plan, onlyLeaves: true}, nil
 	case s.onlyLeaves:
 	case asked.form == formFields:
-		return asked.withinFields(s.typedKey)
+		return asked.withinFields(func(key string) (*shape, bool) {
+			_, exact := s.plan.byName[key] // decoding ignores case, but a query would find nothing
+			inner, read := s.typedKey(key)
+			return inner, read && (exact || kind != reflect.Struct)
+		})
 	case (kind == reflect.Map || kind == reflect.Slice) && (asked.selection == nil || asked.selection.match == nil):
-		return asked.withinMap(asked.selection, s.plan.elem.typedShape())
+		each := s.plan.elem.typedShape()
+		err := each.checkOperands(asked.selection)
+		if err != nil {
+			return nil, err
+		}
+		return asked.withinMap(asked.selection, each)
 	}
 	return nil, errNotNarrower(fmt.Sprintf("the shape can return more than the query reads of a %v", s.plan.typ))
+}
+
+// checkOperands fails if s is typed, and which filters or sorts by a field that the type lacks. Such a field is
+// always missing, so a filter that should exclude records would admit them all. Either may be nil.
+func (s *shape) checkOperands(which *selection) error {
+	if s == nil || s.form != formTyped || which == nil {
+		return nil
+	}
+	for _, o := range which.operands() {
+		_, err := fieldOf(s.plan, o.String())
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // withinFields narrows each field of s to the shape that allowed returns for its key.

@@ -79,6 +79,9 @@ func TestSelectKeepsTheOmissionsOfAType(t *testing.T) {
 		{Fields().With("visits", Each(Whole()).Limit(1)), `{"visits":[{"city":"d"}]}`},
 		{Fields().With("visits", Count()), `{"visits":1}`},
 		{Fields("invite"), ""},
+		{Fields("Home"), ""},
+		{Fields().With("visits", Each(Whole()).Where(Field("city").Equals("d"))), `{"visits":[{"city":"d"}]}`},
+		{Fields().With("visits", Each(Whole()).Where(Field("City").Differs("d"))), ""},
 		{Fields().With("home", Fields("door")), ""},
 		{Fields().With("visits", Each(Whole()).Match("**")), ""},
 		{Fields().With("#", Whole()), ""},
@@ -91,6 +94,16 @@ func TestSelectKeepsTheOmissionsOfAType(t *testing.T) {
 		} else if err == nil {
 			checkResult(t, got, tr, "["+test.want+"]")
 			checkResult(t, reparsed(t, got), tr, "["+test.want+"]")
+		}
+	}
+}
+
+func TestSelectChecksItsConditionsAgainstTheType(t *testing.T) {
+	q := queryFor[typedUser](t, Field("Name").Differs("x"))
+	for field, valid := range map[string]bool{"Name": true, "home.city": true, "name": false, "Home.city": false, "invite": false} {
+		_, err := q.Select(Each(Fields("Name")).Where(Field(field).Differs("b")))
+		if valid && err != nil || !valid && !errors.Is(err, ErrInvalid) {
+			t.Errorf("a condition on %s gave the error %v", field, err)
 		}
 	}
 }

@@ -113,7 +113,7 @@ var (
 	// responds with status 403 and that error's text.
 	ErrForbidden = errors.New("permission denied")
 
-	errNoAuthorize = fmt.Errorf("%w: the service has not set web.Config.Authorize; set it to a function of package policy, such as policy.Local or policy.Everyone, or to its own", ErrUnauthenticated)
+	errNoAuthorize = fmt.Errorf("%w: the service has not set web.Config.Authorize; set it to a function of package web/policy, such as policy.Local, or to its own; policy.Everyone gives all callers full access", ErrUnauthenticated)
 
 	// errPermissionLost omits the path, which may come from a link that the caller may no longer read.
 	errPermissionLost = fmt.Errorf("%w: the caller lost a permission while the request waited", ErrForbidden)

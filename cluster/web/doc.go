@@ -17,8 +17,8 @@
 // RFC 9457 problem documents with a stable "code" field. A write that fails with
 // any code other than outcome_unknown was not applied.
 //
-// Without [Config.Authorize], every client has full access, including
-// administration. Package [example.com/gstate/cluster/web/policy] provides token
+// Without [Config.Authorize], every request but the probes gets status 401.
+// Package [example.com/gstate/cluster/web/policy] provides token
 // and certificate authentication, and package [example.com/gstate/cluster/web/page]
 // adds a web UI. For browsers and agents that may see only some records of a collection, use [Feed].
 //

@@ -103,7 +103,12 @@ func readProblem(base string, r request, response *http.Response, body []byte) e
 	if r.path == itemRoute {
 		err = fmt.Errorf("%w (a proxy must admit %s for this key)", err, itemRoute)
 	}
-	if response.StatusCode == http.StatusNotFound || response.StatusCode == http.StatusMethodNotAllowed {
+	switch response.StatusCode {
+	case http.StatusUnauthorized: // the service's middleware or a gateway has refused the caller
+		return &api.Problem{Status: response.StatusCode, Code: api.CodeUnauthenticated, Detail: fmt.Sprint(base, " ", err)}
+	case http.StatusForbidden:
+		return &api.Problem{Status: response.StatusCode, Code: api.CodeForbidden, Detail: fmt.Sprint(base, " ", err)}
+	case http.StatusNotFound, http.StatusMethodNotAllowed:
 		return fmt.Errorf("%s %w: if a service mounts the API below a prefix such as /admin, the address must end with that prefix", base, err)
 	}
 	return fmt.Errorf("%s %w", base, err)

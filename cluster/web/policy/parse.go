@@ -157,7 +157,7 @@ func parseGrant(path tree.Path, value json.Token) (grant, error) {
 	}
 	at := slices.IndexFunc(rights, func(right web.Right) bool { return right.String() == text })
 	if at < 0 {
-		return grant{}, fmt.Errorf("unknown permission %.20q, expected read, write, declare, admin, history or metrics", text)
+		return grant{}, fmt.Errorf("unknown permission %.20q, expected read, write, declare, admin, history or metrics, or a list of them", text)
 	}
 	if rights[at] == web.Metrics && len(path) > 0 {
 		return grant{}, errors.New(`the permission "metrics" can be granted only on the root, ""`)

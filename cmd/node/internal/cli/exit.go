@@ -104,7 +104,7 @@ var Outcomes = map[api.Code]Outcome{
 	api.CodeInvalid:         {ExitUsage, ""},
 	api.CodeTooLarge:        {ExitUsage, "split the value across several paths, or narrow the query"},
 	api.CodeUnauthenticated: {ExitForbidden, "authenticate with --certs, --token-file or GSTATE_TOKEN"},
-	api.CodeForbidden:       {ExitForbidden, "grant the permission in the nodes' policy file: see 'node token --help'"},
+	api.CodeForbidden:       {ExitForbidden, "if the nodes have a policy file, add the permission there: see 'node token --help'"},
 	api.CodeQuota:           {ExitUnavailable, "see the usage and the limits with 'node quotas'"},
 	api.CodeLevel:           {ExitUnavailable, "upgrade that member: 'node status --json' shows the feature level that each node supports"},
 	api.CodeNoLeader:        {ExitUnavailable, "a quorum of the voters must be up: check with 'node status'"},
