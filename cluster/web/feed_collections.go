@@ -19,9 +19,10 @@ type collections struct {
 }
 
 // shapeOf returns the decoded JSON form of the query's shape, or nil if the query reads a whole value.
-func shapeOf(text string) any {
+// The part of a shape that a Go type describes has no filter, so it counts as a whole value.
+func shapeOf(query tree.Query) any {
 	var form any
-	_ = json.Unmarshal([]byte(text), &form) // the text is from Query.String
+	_ = json.Unmarshal([]byte(query.Untyped().String()), &form) // that text is always JSON
 	if at, _ := form.(map[string]any); at["_"] == "$at" {
 		return at["query"]
 	}

@@ -1,10 +1,13 @@
 package web_test
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"testing"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
 )
@@ -26,4 +29,58 @@ func TestFeedOfATypedQuery(t *testing.T) {
 		typed.expect(t, http.StatusOK, "changed", "invite", "of bob", `"revision":3`)
 		fewer.expect(t, http.StatusOK, "changed", "invite", "of bob", "members")
 	})
+}
+
+// A query that depends on a Go type hides as much as any other, in each form of the events.
+func TestFeedOfATypedQueryRevealsOnlyItsResult(t *testing.T) {
+	type user struct {
+		Online  bool `json:"online"`
+		Rank    int  `json:"rank"`
+		Profile struct {
+			Nick string `json:"nick"`
+		} `json:"profile"`
+	}
+	for name, test := range map[string]struct {
+		shape  tree.Shape
+		hidden string
+	}{
+		"by key":        {tree.Whole(), "offline@"},
+		"a list":        {tree.Each(tree.Whole()), "@"},
+		"a page":        {tree.Each(tree.Whole()).OrderBy("rank").Limit(2), "@"},
+		"a struct only": {tree.Each(tree.Fields("profile")), "@"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+				node, users, random := c.Node("a"), tree.Path{"users"}, rand.New(rand.NewPCG(5, 6))
+				query, err := cluster.NewMap[user](node, users).Query(tree.Field("online").Equals(true))
+				if err == nil {
+					query, err = query.Select(test.shape)
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				streams := openFormsOf(t, node, query)
+				mustApply(t, node, cluster.Put(users.Child("offline@example.com", "online"), false))
+				for i, s := range streams {
+					if len(s.events(t)) != 1 {
+						t.Errorf("%q reveals the first record:\n%s", feedForms[i], s.text())
+					}
+				}
+				for step := range 100 {
+					at := users.Child(fmt.Sprintf("user%d@example.com", random.IntN(4)))
+					mustApply(t, node, []cluster.Op{
+						cluster.Put(at, map[string]any{"online": true, "rank": random.IntN(3), "invite": step, "profile": map[string]any{"nick": "anna", "invite": step}}),
+						cluster.Put(at.Child("online"), random.IntN(2) == 0),
+						cluster.Put(at.Child("profile", "nick"), fmt.Sprint("nick", step)),
+						cluster.Put(at.Child("profile", "invite"), step),
+						cluster.Delete(at),
+					}[random.IntN(5)])
+				}
+				for _, s := range streams {
+					s.expect(t, http.StatusOK, "anna", "invite", test.hidden)
+				}
+				checkForms(t, streams)
+			})
+		})
+	}
 }

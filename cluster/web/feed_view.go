@@ -25,7 +25,7 @@ func viewOf(c *call) *feedView {
 	if c.selected == nil {
 		return nil
 	}
-	shape := shapeOf(c.selected.text)
+	shape := shapeOf(c.selected.query)
 	return &feedView{base: c.pathOrRoot(), depth: len(c.selected.query.Path()), stored: shape == nil, collections: collectionsOf(shape, true)}
 }
 

@@ -24,11 +24,15 @@ import (
 var feedForms = []string{"", "delta=true", "changes=true", "only-changes=true", "only-children=true", "delta=true&changes=true"}
 
 // openForms opens one stream of the query for each of feedForms, with the parameter path=view.
-func openForms(t *testing.T, node *cluster.Node, text string) (streams []*openStream) {
+func openForms(t *testing.T, node *cluster.Node, text string) []*openStream {
 	query, err := tree.ParseQueryText(text)
 	if err != nil {
 		t.Fatal(text, err)
 	}
+	return openFormsOf(t, node, query)
+}
+
+func openFormsOf(t *testing.T, node *cluster.Node, query tree.Query) (streams []*openStream) {
 	feed := web.Feed(node, web.FeedConfig{Select: selecting("anna", query, nil), KeepAlive: time.Hour})
 	for _, form := range feedForms {
 		streams = append(streams, openAs(t, feed, "", "path=view&"+form))
