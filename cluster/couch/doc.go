@@ -14,7 +14,7 @@
 // from the local replica and can be stale. Views, Mango queries, attachments and
 // conflicting revisions are not supported.
 //
-// Without [Config.Authorize], every client can read and write every database.
+// Without [Config.Authorize], every request gets status 401.
 // http.Server.Shutdown waits for open changes feeds, so close the node first.
 //
 // See docs/couchdb.md for the endpoints, the data mapping and the differences from
