@@ -22,8 +22,8 @@ func (h *handler) limitRate(ctx context.Context, c *call, e endpoint) error {
 	if limit == nil {
 		return nil
 	}
-	if e.checksWrite != nil && !c.head && e.checksWrite(c) {
-		return limit.ForChecks().Admit()
+	if e.countsApart != nil && !c.head && e.countsApart(c) {
+		limit = limit.Second()
 	}
 	exceeded := limit.Admit()
 	if c.r.ContentLength > maxExemptBytes {
@@ -70,6 +70,13 @@ func (h *handler) deletesLockEntry(ctx context.Context, c *call) bool {
 		return h.releases(ctx, c, *c.options.path)
 	}
 	return h.releases(ctx, c, c.path)
+}
+
+// resumes reports whether a watch continues an earlier stream. The node ends each stream after a few minutes, and the
+// caller's other requests must not keep the watch from returning.
+func (c *call) resumes() bool {
+	since, _, _ := c.lastEventID() // the endpoint gets the same error
+	return since != nil
 }
 
 // watchesLockEntry reports whether a watch is the one with which a holder notices that its lock is broken.

@@ -79,7 +79,7 @@ var clusterRoutes = map[string]resource{
 	"/v1/quotas": {
 		http.MethodGet: {
 			serve: (*handler).quotas, who: readers,
-			checksWrite: func(*call) bool { return true },
+			countsApart: func(*call) bool { return true },
 			doc:         operationDoc{id: "listQuotas", summary: "List the quotas with their usage", response: jsonNamed("Quotas")},
 		},
 		http.MethodPut: {

@@ -115,7 +115,7 @@ var stateRoutes = map[string]resource{
 	}},
 	"/v1/watch": {http.MethodGet: {
 		serve: (*handler).watch, who: callers, takes: watchParameters,
-		exempt: (*handler).watchesLockEntry,
+		exempt: (*handler).watchesLockEntry, countsApart: (*call).resumes,
 		doc: operationDoc{
 			id: "watch", summary: "Watch a path or a query",
 			note: "The response is a stream of server-sent events. The data is an Event in unnamed events, a Mark in synced and progress, and a Problem in error. " +
@@ -142,7 +142,7 @@ var stateRoutes = map[string]resource{
 	"/v1/history": {http.MethodGet: {
 		serve: (*handler).history, who: callers, own: stampParameters, takes: append([]string{"path", "before", "limit"}, consistency...),
 		reads:       (*call).pathOrRoot,
-		checksWrite: (*call).asksOnlySizes,
+		countsApart: (*call).asksOnlySizes,
 		doc:         operationDoc{id: "listHistory", summary: "List one page of an item's changes, newest first", response: jsonNamed("History")},
 	}},
 	"/v1/history/revert": {http.MethodPost: {

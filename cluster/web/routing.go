@@ -38,9 +38,9 @@ type endpoint struct {
 	keyless bool
 	// exempt, if not nil, reports whether a request is exempt from its caller's rate limit.
 	exempt func(h *handler, ctx context.Context, c *call) bool
-	// checksWrite, if not nil, reports whether a GET is one that the CLI sends before a write, in order to warn of
-	// its effect. Such requests have a rate limit of their own.
-	checksWrite func(c *call) bool
+	// countsApart, if not nil, reports whether a GET counts against the caller's second rate limit: it is one that
+	// the CLI sends before a write in order to warn of its effect, or a watch that resumes.
+	countsApart func(c *call) bool
 	// reads, if not nil, returns the path at which the load report counts a finished request as a read.
 	// A POST that has it is authorized as a GET is: again before its response.
 	reads func(c *call) tree.Path

@@ -20,6 +20,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
@@ -313,5 +314,36 @@ func TestLockOutlastsTheStreamsThatWatchIt(t *testing.T) {
 			t.Error("the holder has not noticed that its lock is broken")
 		}
 		time.Sleep(time.Second)
+	})
+}
+
+func TestWatchResumesWhileItsCallerExceedsItsRate(t *testing.T) {
+	onOneNode(t, func(t *testing.T, node *cluster.Node) {
+		rules, err := policy.Parse(fmt.Appendf(nil, `{"caller":{"token":%q,"may":{"":"read"},"rate":"2/h"}}`, policy.SumOf("caller")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		handler := web.Handler(node, web.Config{Authorize: rules.Authorize})
+		for range 2 {
+			expectAs(t, handler, "caller", "GET /v1/state/data", "200 ")
+		}
+		client := serve(t, &http.Server{Handler: handler})
+		resuming := http.Header{"Authorization": asCaller["Authorization"], "Last-Event-Id": {"1"}}
+		for i, step := range []struct {
+			target string
+			header http.Header
+			status int
+		}{
+			{"/v1/watch?path=data", asCaller, 429},
+			{"/v1/watch?path=data", resuming, 200},
+			{"/v1/watch?path=data&since=1", asCaller, 200},
+			{"/v1/watch?path=data", resuming, 429}, // resuming is no way around the limit
+		} {
+			w := watch(t, client, step.target, step.header)
+			if w.response.StatusCode != step.status {
+				t.Errorf("request %d: %s, want %d", i, w.response.Status, step.status)
+			}
+			w.disconnect()
+		}
 	})
 }

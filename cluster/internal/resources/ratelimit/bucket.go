@@ -19,8 +19,8 @@ type Bucket struct {
 	// used is the number of tokens that were missing at the time updated.
 	used    float64
 	updated time.Time
-	// checks is the bucket of Limit.ForChecks, or nil before its first use.
-	checks *Bucket
+	// second is the bucket of Limit.Second, or nil before its first use.
+	second *Bucket
 }
 
 // Take takes a token and returns 0, or returns the time until there is one. It does not wait.

@@ -26,15 +26,15 @@ func (l *Limit) Admit() error {
 	return nil
 }
 
-// ForChecks returns a second limit of the same caller, with the same rate. It counts the reads with which a client
-// checks a write, which would otherwise take the token that the write needs.
-func (l *Limit) ForChecks() *Limit {
+// Second returns a second limit of the same caller, with the same rate. It counts the reads with which a client
+// checks a write, which would otherwise take the token that the write needs, and the watches that resume.
+func (l *Limit) Second() *Limit {
 	l.Bucket.mu.Lock()
 	defer l.Bucket.mu.Unlock()
-	if l.Bucket.checks == nil {
-		l.Bucket.checks = new(Bucket)
+	if l.Bucket.second == nil {
+		l.Bucket.second = new(Bucket)
 	}
-	return &Limit{Rate: l.Rate, Bucket: l.Bucket.checks}
+	return &Limit{Rate: l.Rate, Bucket: l.Bucket.second}
 }
 
 type exceeded struct {
