@@ -73,3 +73,23 @@ func TestFeedWithAnUnsentBodyFreesItsPlace(t *testing.T) {
 		})
 	}
 }
+
+func TestAgedFeedDoesNotReplaceALeafWithTombstones(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, db := c.Node("a"), tree.Path{"db"}
+		_, err := node.Apply(t.Context(), cluster.Put(db.Child("doc", "v"), 1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		serve(t, c, couch.Config{Authorize: readOnly, MaxStreamAge: time.Second}).call("GET a/db/_changes?heartbeat=1000&since=1&feed=longpoll")
+		_, err = node.Apply(t.Context(), cluster.Put(db, "archived"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		item, _ := node.Tree().Get(db)
+		if item.Value().Str() != "archived" {
+			t.Errorf("the leaf has become %v", item.Value())
+		}
+	})
+}

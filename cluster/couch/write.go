@@ -48,6 +48,7 @@ type outcome struct {
 // writeAccess confirms the caller's permissions before each attempt to write, until an attempt may have been
 // applied. From then on the request is completed, because a refusal means that nothing was applied.
 type writeAccess struct {
+	// permit is nil for a write that outlives its request.
 	permit  *permit.Permit[web.Right]
 	applied bool
 }
@@ -65,8 +66,9 @@ func (a *writeAccess) confirm(waited bool) error {
 
 // decide commits a transaction for the caller.
 func (a *writeAccess) decide(ctx context.Context, node Node, transaction cluster.Transaction) error {
-	if !a.permit.Allows(web.Write, nil) {
-		transaction = transaction.ProtectLeaves(func(path tree.Path) bool { return a.permit.Allows(web.Write, path) })
+	mayWrite := func(path tree.Path) bool { return a.permit != nil && a.permit.Allows(web.Write, path) }
+	if !mayWrite(nil) {
+		transaction = transaction.ProtectLeaves(mayWrite)
 	}
 	_, err := node.Decide(ctx, transaction)
 	a.applied = a.applied || err == nil || errors.Is(err, cluster.ErrOutcomeUnknown)
