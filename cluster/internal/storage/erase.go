@@ -2,7 +2,11 @@ package storage
 
 import (
 	"context"
+	"errors"
+	"io"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/storage/datadir"
@@ -42,6 +46,31 @@ func (s *Stores) OlderSnapshotIndex() (uint64, error) {
 		return 0, err
 	}
 	return saved[len(saved)-1].Index, err
+}
+
+// CopyNewestSnapshot stores the newest snapshot a second time, which supersedes the older one. The snapshot lock must be held.
+func (s *Stores) CopyNewestSnapshot(transport raft.Transport) error {
+	list, err := s.snapshots.List()
+	if err != nil {
+		return err
+	}
+	if len(list) == 0 {
+		return raft.ErrNothingNewToSnapshot
+	}
+	meta, source, err := s.snapshots.Open(list[0].ID)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	sink, err := s.snapshots.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, transport)
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyN(sink, source, meta.Size)
+	if err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	return sink.Close()
 }
 
 // DeleteCovered deletes the entries up to last that precede the newest snapshot's last entry, whose term Raft

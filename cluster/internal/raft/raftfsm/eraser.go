@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/fsm"
@@ -33,6 +35,7 @@ type erasure struct {
 // Eraser removes the values that have left the history from the member's snapshots and log; see DESIGN.md.
 type Eraser struct {
 	Snapshotter *Snapshotter
+	Transport   raft.Transport
 	// History is nil if the member stores none.
 	History    *history.Store
 	HistoryAge time.Duration
@@ -131,11 +134,26 @@ func (e *Eraser) advance(ctx context.Context, state fsm.State) error {
 	}
 	// The newest snapshot's last entry stays in the log, so that should be a later one.
 	lacking := older < index || newest == index && state.Index > index
-	s.requested.Store(lacking)
-	if lacking {
-		return nil
+	idle := state.Index <= newest
+	s.requested.Store(lacking && !idle)
+	switch {
+	case !lacking:
+		return e.finish(ctx)
+	case idle:
+		return e.copySnapshot()
 	}
-	return e.finish(ctx)
+	return nil
+}
+
+// copySnapshot replaces the older snapshot by a copy of the newest. Raft takes no snapshot until it has applied an entry
+// since the start, which a follower in an idle cluster never does. Failures use at most a tenth of the time.
+func (e *Eraser) copySnapshot() (err error) {
+	stores, began := e.Snapshotter.Stores, time.Now()
+	stores.WithSnapshotLock(func() { err = stores.CopyNewestSnapshot(e.Transport) })
+	if err != nil {
+		e.retryAt = e.retryAt.Add(10 * time.Since(began))
+	}
+	return err
 }
 
 // finish erases the log, once both snapshots are recent enough.

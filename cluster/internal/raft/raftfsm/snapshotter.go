@@ -62,7 +62,7 @@ type Snapshotter struct {
 	compacted, compactedIndex uint64
 	// keptLog says whether the last snapshot left the log as it was. TakeFinal reads it, possibly before Run has returned.
 	keptLog atomic.Bool
-	// requested says that an Eraser needs a snapshot, even if nothing was logged since the last one.
+	// requested says that an Eraser needs a snapshot, although no threshold is reached.
 	requested atomic.Bool
 	// peak is the largest size of the state since the last snapshot.
 	peak int64

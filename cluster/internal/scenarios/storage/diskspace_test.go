@@ -167,7 +167,8 @@ func TestSnapshotLeavesDiskSpaceForTheLog(t *testing.T) {
 			t.Error(err)
 		}
 		free.Store(1 << 40)
-		time.Sleep(31 * time.Second) // the longest pause after a failed snapshot
+		// The shortage has dropped the history, so an erasure has asked for snapshots too, and the pause after each failure has doubled.
+		time.Sleep(31 * time.Second)
 		if v.Nodes["a"].Status().SnapshotIndex == 0 {
 			t.Error("with room none is taken")
 		}

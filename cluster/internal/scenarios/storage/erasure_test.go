@@ -287,6 +287,28 @@ func TestMemberThatWasDownErasesSoonAfterItsStart(t *testing.T) {
 	})
 }
 
+// Such a follower applies no entry after its start.
+func TestRestartedFollowerOfAnIdleClusterErases(t *testing.T) {
+	t.Parallel()
+	// A low SnapshotAge shortens the erasure to a minute.
+	runErasure(t, 3, func(cfg *cluster.Config) { cfg.SnapshotAge = 2 * time.Minute }, func(t *testing.T, c *erasureCluster) {
+		c.store()
+		c.compact(c.remove())
+		time.Sleep(45 * time.Second)
+		follower := "a"
+		if c.Leader() == follower {
+			follower = "b"
+		}
+		c.Stop(follower)
+		c.Start(follower)
+		time.Sleep(time.Minute)
+		c.expectErased()
+		c.crash(follower)
+		c.write()
+		c.Converged()
+	})
+}
+
 func TestErasureDeletesTheDataOfADivergence(t *testing.T) {
 	t.Parallel()
 	runErasure(t, 1, nil, func(t *testing.T, c *erasureCluster) {
