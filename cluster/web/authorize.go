@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/caller"
@@ -257,7 +258,8 @@ func (h *handler) evaluate(ctx context.Context, c *call, query tree.Query, t *tr
 }
 
 // commit checks the caller's permissions and commits the transaction.
-func (h *handler) commit(ctx context.Context, c *call, transaction cluster.Transaction) (cluster.Result, error) {
+// guards are further conditions, which are the handler's own and need no permission.
+func (h *handler) commit(ctx context.Context, c *call, transaction cluster.Transaction, guards ...cluster.Condition) (cluster.Result, error) {
 	reads, writes := transaction.Access()
 	if err := c.require(Write, writes...); err != nil {
 		return cluster.Result{}, err
@@ -265,6 +267,7 @@ func (h *handler) commit(ctx context.Context, c *call, transaction cluster.Trans
 	if err := c.require(Read, reads...); err != nil {
 		return cluster.Result{}, err
 	}
+	transaction.If = slices.Concat(transaction.If, guards)
 	transaction = c.protectLeaves(transaction)
 	err := cmp.Or(c.permit.CatchUp(ctx), c.permit.ConfirmIfOld())
 	if err != nil {

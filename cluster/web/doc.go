@@ -9,7 +9,7 @@
 //
 // Any HTTP client can then use the tree:
 //
-//	curl -X PUT -d '{"age": 41}' http://127.0.0.1:8001/v1/state/users/anna
+//	curl -X PUT -d '{"age": 41}' 'http://127.0.0.1:8001/v1/state/users/anna?merge=false'
 //	curl 'http://127.0.0.1:8001/v1/state/users/anna?read=linearizable'
 //	curl -N 'http://127.0.0.1:8001/v1/watch?path=users'
 //

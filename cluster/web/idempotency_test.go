@@ -74,7 +74,7 @@ func TestRepeatedWriteGetsTheFirstResponse(t *testing.T) {
 			first = append(first, send(a, i))
 			expect(t, r.status, first[i])
 		}
-		expect(t, 200, ask(t, a, `PUT /v1/state/ {"later": {}, "gone": 2, "new": 4, "doc": {"list": [2]}}`))
+		expect(t, 200, ask(t, a, `PUT /v1/state/?merge=true {"later": {}, "gone": 2, "new": 4, "doc": {"list": [2]}}`))
 		expect(t, 200, ask(t, a, `PUT /v1/settings {"watches": 100}`))
 		revision := a.Tree().Revision()
 		for _, id := range c.IDs() {

@@ -27,8 +27,7 @@ func isMergePatch(r *http.Request) bool {
 // mergePatch applies the JSON merge patch in the body as one write.
 //
 // The operations depend on the stored state: an object in the patch replaces an array, whereas
-// cluster.Update merges it by index. The write is therefore planned on the local tree, guarded by
-// conditions, and planned again if a guard fails.
+// cluster.Update merges it by index.
 func (h *handler) mergePatch(ctx context.Context, c *call) error {
 	patch, err := c.readValue(ctx)
 	if err != nil {
@@ -37,11 +36,17 @@ func (h *handler) mergePatch(ctx context.Context, c *call) error {
 	if patch.Kind() != tree.Object {
 		return h.write(ctx, c, http.StatusOK, cluster.Update(c.path, patch))
 	}
+	return h.writePlanned(ctx, c, patch, func(t *tree.Tree) mergePlan { return planMerge(t, c.path, patch) })
+}
+
+// writePlanned makes a write of body that depends on the stored state. It plans the write on the local
+// tree, and plans it again if a guard fails.
+func (h *handler) writePlanned(ctx context.Context, c *call, body tree.Value, planOn func(*tree.Tree) mergePlan) error {
 	// The plan may write only below the path, and its errors must reveal nothing to other callers.
 	if err := c.require(Write, c.path); err != nil {
 		return err
 	}
-	if err := patch.ValidateAt(c.path); err != nil {
+	if err := body.ValidateAt(c.path); err != nil {
 		return err
 	}
 	conditions, lifetimes, err := h.writeOptions(ctx, c)
@@ -50,11 +55,11 @@ func (h *handler) mergePatch(ctx context.Context, c *call) error {
 	}
 	t, err := h.read(ctx, options{})
 	for err == nil {
-		plan := planMerge(t, c.path, patch)
+		plan := planOn(t)
 		var result cluster.Result
 		result, err = h.commit(ctx, c, cluster.Transaction{
-			If: slices.Concat(conditions, plan.guards), Then: slices.Concat(plan.operations, lifetimes), Else: []cluster.Op{},
-		})
+			If: conditions, Then: slices.Concat(plan.operations, lifetimes), Else: []cluster.Op{},
+		}, plan.guards...)
 		if err != nil {
 			break
 		}
@@ -75,7 +80,7 @@ func (h *handler) mergePatch(ctx context.Context, c *call) error {
 // maxMergeGuards keeps a plan's conditions well below the limit of a transaction.
 const maxMergeGuards = 1024
 
-// mergePlan is a write that has the effect of a merge patch while its guards hold.
+// mergePlan is a write that has the effect of a request while its guards hold.
 type mergePlan struct {
 	guards     []cluster.Condition
 	operations []cluster.Op

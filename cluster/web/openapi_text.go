@@ -79,7 +79,7 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"before":              {integerSchema, "List only changes before this revision, or audit records before this sequence number. Pass the previous page's next."},
 		"children":            {booleanSchema, "Also return the metadata of each child."},
 		"replace":             {booleanSchema, "Overwrite the item, which must exist, instead of merging into it."},
-		"merge":               {booleanSchema, "If false, create the item or overwrite it instead of merging into it."},
+		"merge":               {booleanSchema, "If true, merge into the item. If false, overwrite it. Without it, the request fails with status 409 if the two would differ."},
 		"if-held":             {stringSchema, "PATH:TOKEN. Write only if the item at PATH is the one that revision TOKEN created."},
 		"ttl":                 {durationSchema, "Delete the item after this time."},
 		"ephemeral":           {durationSchema, "Delete the item when this node, not the client, shuts down or has been unreachable for this time."},

@@ -53,15 +53,17 @@ func (h *handler) read(ctx context.Context, o options) (*tree.Tree, error) {
 	return h.awaitRevision(ctx, o.revision)
 }
 
-// set merges the body into the item at the path, or overwrites the item if replace or noMerge is set.
+// set merges the body into the item at the path or overwrites the item, as the parameters say.
 func (h *handler) set(ctx context.Context, c *call) error {
-	operation := cluster.Set
-	if c.replace {
-		operation = cluster.Replace
-	} else if c.noMerge {
-		operation = cluster.Put
+	switch {
+	case c.replace:
+		return h.store(ctx, c, http.StatusOK, cluster.Replace)
+	case c.merge == nil:
+		return h.plainPut(ctx, c)
+	case *c.merge:
+		return h.store(ctx, c, http.StatusOK, cluster.Set)
 	}
-	return h.store(ctx, c, http.StatusOK, operation)
+	return h.store(ctx, c, http.StatusOK, cluster.Put)
 }
 
 // insert creates an item from the body. The path must not exist.

@@ -59,10 +59,10 @@ var reads = []exchange{
 }
 
 var writes = []exchange{
-	{name: "set", request: `PUT /v1/state/users/anna {"town":"Ulm"}`, status: 200, want: `{"revision":4}`},
+	{name: "set", request: `PUT /v1/state/users/anna?merge=true {"town":"Ulm"}`, status: 200, want: `{"revision":4}`},
 	{name: "set of what is there already", request: `PUT /v1/state/users/anna {"age":41}`, status: 200, want: `{"revision":3}`},
 	{name: "set of a missing item", request: `PUT /v1/state/x%2Fy/z?replace=false&timeout=3s 1`, status: 200, want: `{"revision":4}`},
-	{name: "set into the root", request: `PUT /v1/state/ {"new":[1,2]}`, status: 200, want: `{"revision":4}`},
+	{name: "set into the root", request: `PUT /v1/state/?merge=true {"new":[1,2]}`, status: 200, want: `{"revision":4}`},
 	{name: "set of a leaf at the root", request: `PUT /v1/state/ 1`, status: 400, code: "invalid"},
 	{name: "replace", request: `PUT /v1/state/users?replace=true {"x":1}`, status: 200, want: `{"revision":4}`},
 	{name: "replace of a missing item", request: `PUT /v1/state/users/carl?replace=true 1`, status: 404,
@@ -83,16 +83,16 @@ var writes = []exchange{
 // conditions are writes with conditional headers.
 var conditions = []exchange{
 	{name: "unmodified since its revision", request: `PATCH /v1/state/users {"x":1}`, header: match("2"), status: 200, want: `{"revision":4}`},
-	{name: "unmodified since an entity tag", request: `PUT /v1/state/users {"x":1}`, header: match(`"2"`), status: 200, want: `{"revision":4}`},
+	{name: "unmodified since an entity tag", request: `PUT /v1/state/users?merge=true {"x":1}`, header: match(`"2"`), status: 200, want: `{"revision":4}`},
 	{name: "modified beneath", request: `PUT /v1/state/users?replace=true {"x":1}`, header: match(`"1"`), status: 412,
 		code: "conflict", path: "users"},
 	{name: "remove of what was modified", request: `DELETE /v1/state/users`, header: match("1"), status: 412, code: "conflict", path: "users"},
 	{name: "remove of what was not", request: `DELETE /v1/state/users`, header: match(" 2 "), status: 200, want: `{"revision":4}`},
 	{name: "unmodified, and missing", request: `PUT /v1/state/users/carl 1`, header: match("3"), status: 404,
 		code: "not_found", path: "users.carl"},
-	{name: "any, and there", request: `PUT /v1/state/users/anna {"x":1}`, header: match("*"), status: 200, want: `{"revision":4}`},
+	{name: "any, and there", request: `PUT /v1/state/users/anna?merge=true {"x":1}`, header: match("*"), status: 200, want: `{"revision":4}`},
 	{name: "any, and missing", request: `PUT /v1/state/users/carl 1`, header: match("*"), status: 404, code: "not_found", path: "users.carl"},
-	{name: "the root, unmodified", request: `PUT /v1/state/ {"x":1}`, header: match("3"), status: 200, want: `{"revision":4}`},
+	{name: "the root, unmodified", request: `PUT /v1/state/?merge=true {"x":1}`, header: match("3"), status: 200, want: `{"revision":4}`},
 	{name: "the root, modified", request: `PUT /v1/state/ {"x":1}`, header: match("2"), status: 412, code: "conflict"},
 	{name: "none, and missing", request: `PUT /v1/state/users/carl 1`, header: noneMatch("*"), status: 200, want: `{"revision":4}`},
 	{name: "none, and there", request: `PUT /v1/state/users/anna 1`, header: noneMatch("*"), status: 409, code: "exists", path: "users.anna"},
@@ -135,7 +135,7 @@ func TestARejectedWriteChangesNothing(t *testing.T) {
 
 func TestEachMethodMakesItsOperation(t *testing.T) {
 	for _, test := range []struct{ name, request, users string }{
-		{"PUT merges", `PUT /v1/state/users {"anna":{"town":"Ulm"},"bert":1}`, `{"anna":{"age":41,"town":"Ulm"},"bert":1}`},
+		{"PUT merges at every depth", `PUT /v1/state/users?merge=true {"anna":{"town":"Ulm"},"bert":1}`, `{"anna":{"age":41,"town":"Ulm"},"bert":1}`},
 		{"PUT with replace drops the rest", `PUT /v1/state/users?replace=true {"anna":{"town":"Ulm"}}`, `{"anna":{"town":"Ulm"}}`},
 		{"PUT without merging overwrites", `PUT /v1/state/users?merge=false {"anna":{"town":"Ulm"}}`, `{"anna":{"town":"Ulm"}}`},
 		{"PUT with merge=true merges", `PUT /v1/state/users?merge=true {"bert":1}`, `{"anna":{"age":41},"bert":1}`},
@@ -193,14 +193,14 @@ func TestAnyNodeTakesWritesAndLinearizableReads(t *testing.T) {
 
 func TestAnEntityTagOfAReadIsTheConditionOfAWrite(t *testing.T) {
 	handler := web.Handler(populated(t), web.Config{Authorize: policy.Everyone})
-	exchange{request: `PUT /v1/state/users/bert/age/years 8`, status: 200, want: `{"revision":4}`}.check(t, handler)
+	exchange{request: `PUT /v1/state/users/bert/age/years?merge=true 8`, status: 200, want: `{"revision":4}`}.check(t, handler)
 	read := exchange{request: "GET /v1/state/users", status: 200,
 		want: `{"revision":4,"value":{"anna":{"age":41},"bert":{"age":{"years":8},"key":{"_":"$bytes","base64":"AP8="}}},"modified":4,"version":2}`}
 	tag := read.check(t, handler).Get("ETag")
 	if tag != `"4"` {
 		t.Fatalf("ETag %s, want the newest revision beneath", tag)
 	}
-	write := exchange{request: `PUT /v1/state/users {"x":1}`, header: match(tag), status: 200, want: `{"revision":5}`}
+	write := exchange{request: `PUT /v1/state/users?merge=true {"x":1}`, header: match(tag), status: 200, want: `{"revision":5}`}
 	write.check(t, handler)
 	write.status, write.code, write.path, write.says = 412, "conflict", "users", "conflict"
 	write.check(t, handler)

@@ -41,8 +41,8 @@ type options struct {
 	deleteEmptyParent bool
 	// replace makes a set delete the fields that the value omits.
 	replace bool
-	// noMerge makes a set overwrite the item, which need not exist.
-	noMerge bool
+	// merge says whether a set merges into the item or overwrites it. It is nil if the request does not say.
+	merge *bool
 	// children makes a get include the metadata of the item's children.
 	children bool
 	// from and offset select the first child of a listing. limit is the page size, and depth the number
@@ -187,7 +187,7 @@ func (o *options) setBool(name, text string) error {
 	case err != nil:
 		return invalid("%s %.40q is neither true nor false", name, text)
 	case name == "merge":
-		o.noMerge = !on
+		o.merge = &on
 	default:
 		*boolParameters[name](o) = on
 	}
@@ -224,7 +224,7 @@ func parseOptions(values url.Values, e endpoint) (options, error) {
 		return parsed, invalid("parameter changes=false conflicts with only-changes=true")
 	case parsed.onlyChildren && (parsed.delta || parsed.changes || parsed.onlyChanges || parsed.onlyRevisions):
 		return parsed, invalid("parameter only-children=true conflicts with delta, changes, only-changes and only-revisions")
-	case parsed.replace && values.Has("merge") && !parsed.noMerge:
+	case parsed.replace && parsed.merge != nil && *parsed.merge:
 		return parsed, invalid("parameter merge=true conflicts with replace=true")
 	case parsed.endWhenSlow && values.Has("every") && !parsed.every:
 		return parsed, invalid("parameter every=false conflicts with end-when-slow=true")

@@ -148,8 +148,8 @@ func TestCommandsAndFeedsWorkBehindNginx(t *testing.T) {
 			}
 			p.send("GET", item, "", 304, "If-None-Match", tag)
 			p.send("HEAD", p.api+"/v1/watch?path=users", "", 200)
-			p.send("PUT", item, `{"new":1}`, 200, "If-Match", tag)
-			p.send("PUT", item, `{"new":2}`, 412, "If-Match", tag)
+			p.send("PUT", item+"?merge=true", `{"new":1}`, 200, "If-Match", tag)
+			p.send("PUT", item+"?merge=true", `{"new":2}`, 412, "If-Match", tag)
 
 			// nginx holds back 102 responses, which goes unnoticed unless a restore outlasts the timeout.
 			slow := startNginx(t, serveForTest(t, web.Handler(slowRestorer{p.node.Node}, web.Config{Authorize: policy.Everyone})), settings)

@@ -75,6 +75,9 @@ func pathText(item string) string { return strings.ReplaceAll(item, "/", ".") }
 
 func options(request history.Request) url.Values {
 	query := url.Values{"timeout": {cmp.Or(request.Timeout, nodeTimeout).String()}}
+	if request.Function == history.Put {
+		query.Set("merge", "true")
+	}
 	if request.Linearizable {
 		query.Set("read", "linearizable")
 	}

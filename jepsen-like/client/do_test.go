@@ -103,7 +103,7 @@ func TestDoEncodesRequests(t *testing.T) {
 		want    string
 	}{
 		{"insert", request(history.Insert), "POST /v1/state/set/s1?timeout=1.5s  7"},
-		{"put of a field", history.Request{Number: 7, Function: history.Put, Node: "a", Item: "users/u1", Field: "write"}, `PUT /v1/state/users/u1?timeout=1.5s  {"write":7}`},
+		{"put of a field", history.Request{Number: 7, Function: history.Put, Node: "a", Item: "users/u1", Field: "write"}, `PUT /v1/state/users/u1?merge=true&timeout=1.5s  {"write":7}`},
 		{"update on a condition", history.Request{Number: 7, Function: history.Update, Node: "a", Item: "users/u1", IfMatch: 4}, "PATCH /v1/state/users/u1?timeout=1.5s 4 7"},
 		{"removal", request(history.Remove), "DELETE /v1/state/set/s1?timeout=1.5s  "},
 		{"linearizable read", history.Request{Function: history.Get, Node: "a", Item: "x", Linearizable: true}, "GET /v1/state/x?read=linearizable&timeout=1.5s  "},
@@ -111,7 +111,7 @@ func TestDoEncodesRequests(t *testing.T) {
 		{"insert with a lease", history.Request{Number: 7, Function: history.Insert, Node: "a", Item: "x", TTL: 1500 * time.Millisecond}, "POST /v1/state/x?timeout=1.5s&ttl=1.5s  7"},
 		{"insert of an ephemeral item", history.Request{Number: 7, Function: history.Insert, Node: "a", Item: "x", Ephemeral: 2 * time.Second}, "POST /v1/state/x?ephemeral=2s&timeout=1.5s  7"},
 		{"insert of a dependent item", history.Request{Number: 7, Function: history.Insert, Node: "a", Item: "x", While: "y/z"}, "POST /v1/state/x?timeout=1.5s&while=y.z  7"},
-		{"write under a lock", history.Request{Number: 7, Function: history.Put, Node: "a", Item: "x", Held: "y/z", Token: 17}, "PUT /v1/state/x?if-held=y.z%3A17&timeout=1.5s  7"},
+		{"write under a lock", history.Request{Number: 7, Function: history.Put, Node: "a", Item: "x", Held: "y/z", Token: 17}, "PUT /v1/state/x?if-held=y.z%3A17&merge=true&timeout=1.5s  7"},
 		{"transaction", history.Request{Function: history.Transact, Node: "a", Timeout: time.Millisecond,
 			If: []history.Clause{
 				{Function: history.Unmodified, Item: "lists/k1", Since: 7}, {Function: history.Missing, Item: "bank"},

@@ -38,7 +38,7 @@ func (g *generator) writeRequest(w Write) client.Message {
 		for _, key := range slices.Backward(w.Then[0].Path) {
 			value = map[string]any{key: value}
 		}
-		return client.Message{Method: http.MethodPut, Path: statePath(nil), Query: url.Values{}, Body: g.spell(value)}
+		return client.Message{Method: http.MethodPut, Path: statePath(nil), Query: url.Values{"merge": {"true"}}, Body: g.spell(value)}
 	case ViaQuota:
 		quota := w.Then[0]
 		body := map[string]any{"path": g.pathForm(quota.Path)}
@@ -68,6 +68,8 @@ func (g *generator) itemRequest(t oracle.Transaction) client.Message {
 		m.Body = g.spell(operation.Value.V)
 	}
 	switch operation.Kind {
+	case "set":
+		m.Query.Set("merge", "true")
 	case "put":
 		m.Query.Set("merge", "false")
 	case "replace":

@@ -19,7 +19,14 @@ func couch(req request) request        { req.couch = true; return req }
 func text(size int) string             { return `"` + strings.Repeat("x", size) + `"` }
 func repeat(n int, s string) string    { return strings.Repeat(s+",", n-1) + s }
 
+// put merges body into the item at path, unless the parameters in path say otherwise.
 func put(path, body string) request {
+	switch {
+	case !strings.Contains(path, "?"):
+		path += "?merge=true"
+	case !strings.Contains(path, "merge=") && !strings.Contains(path, "replace="):
+		path += "&merge=true"
+	}
 	return request{method: "PUT", target: "/v1/state/" + path, body: body}
 }
 

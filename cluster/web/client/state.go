@@ -52,7 +52,7 @@ func (c *Client) Put(ctx context.Context, path tree.Path, value any, options ...
 // Set merges value into the item at path, creating it if needed. Keys that value omits
 // keep their values. Like all writes, it returns the revision after the write.
 func (c *Client) Set(ctx context.Context, path tree.Path, value any, options ...Option) (revision uint64, err error) {
-	return c.store(ctx, request{caller: "Set", method: http.MethodPut}, path, value, options)
+	return c.store(ctx, request{caller: "Set", method: http.MethodPut, query: url.Values{"merge": {"true"}}}, path, value, options)
 }
 
 // Insert creates the item at path. It returns [ErrExists] if the path exists.

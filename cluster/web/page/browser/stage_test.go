@@ -147,7 +147,7 @@ func runNode(t *testing.T, settings ...string) (url string, stop func()) {
 // set merges a value into the root, as a non-browser client with full access.
 func set(t *testing.T, url, value string) {
 	t.Helper()
-	put(t, url+"/v1/state/?timeout=60s", value)
+	put(t, url+"/v1/state/?merge=true&timeout=60s", value)
 }
 
 // put sends a PUT request with full access.

@@ -14,7 +14,7 @@ func TestWriteUnderALockNamesItsToken(t *testing.T) {
 		args []string
 		want clitest.Request
 	}{
-		{"set", []string{"set", "a", "1"}, clitest.Request{Method: "PUT", Path: "/v1/state/a", Query: "if-held=locks.K%3A17", Body: "1"}},
+		{"set", []string{"set", "a", "1"}, clitest.Request{Method: "PUT", Path: "/v1/state/a", Query: "if-held=locks.K%3A17&merge=true", Body: "1"}},
 		{"insert with a lease", []string{"insert", "a", "1", "--ttl", "1s"},
 			clitest.Request{Method: "POST", Path: "/v1/state/a", Query: "if-held=locks.K%3A17&ttl=1s", Body: "1"}},
 		{"replace", []string{"replace", "a", "1"},
