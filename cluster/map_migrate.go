@@ -37,7 +37,8 @@ const (
 // Migrate applies change to every entry, and rewrites each entry whose stored form differs from
 // that of the result. Unlike [Map.Update], it stores the whole result, including fields that
 // were absent and conversions that only T's marshal methods have made. Like Update, it keeps
-// the stored fields that T lacks. It neither starts nor renews a TTL, even after [Map.WithTTL].
+// the stored fields that T lacks, and stops with [ErrInvalid] at an edit of an array that could
+// misplace them; see [Ref.Update]. It neither starts nor renews a TTL, even after [Map.WithTTL].
 //
 // change must be idempotent: given its own result, it must change nothing. It runs on the
 // caller's goroutine, and may run several times for an entry. Migrate can then be interrupted
@@ -227,7 +228,7 @@ func (p *migration[T]) rewriteEntry(recipes mapRecipes, key string, stored tree.
 	if unreadable != nil {
 		return tree.Value{}, unreadable, nil
 	}
-	if data, err = p.rewrite(key, data, value); err != nil {
+	if data, err = p.rewrite(data, value); err != nil {
 		return tree.Value{}, nil, err
 	}
 	rewritten, unreadable = items.joined(data)
@@ -235,7 +236,7 @@ func (p *migration[T]) rewriteEntry(recipes mapRecipes, key string, stored tree.
 }
 
 // rewrite returns the new form of stored, which has been decoded as value.
-func (p *migration[T]) rewrite(key string, stored tree.Value, value T) (tree.Value, error) {
+func (p *migration[T]) rewrite(stored tree.Value, value T) (tree.Value, error) {
 	known, err := tree.ValueOf(value) // before change, which may modify what value points to
 	if err != nil {
 		return tree.Value{}, err
@@ -249,7 +250,6 @@ func (p *migration[T]) rewrite(key string, stored tree.Value, value T) (tree.Val
 	}
 	reader := preserve.NewReader[T](written, tree.ValueOf)
 	rewritten, err := preserve.Rewrite(stored, known, written, reader.Type())
-	warnOfGuess(p.entries.node, reader, p.entries.path.Child(key))
 	if err != nil || p.sorts || rewritten.Equal(stored) {
 		return rewritten, err
 	}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -91,8 +90,6 @@ type Node struct {
 	shared  *sharedValues
 
 	settingChecks settingChecks
-	// guessedTypes has a key for each reflect.Type for which warnOfGuess has logged.
-	guessedTypes sync.Map
 
 	queues  queuelayout.Host[Op]
 	workers *presence.Directory

@@ -217,10 +217,12 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // error unchanged. Update fails with [ErrNotFound] if the item does not exist.
 //
 // Unlike [Node.Update], it takes a function and not a value to merge. It writes only what change
-// changed: stored fields that T lacks remain, and absent fields remain absent. In an array, such
-// fields follow their element when change edits, moves, adds or removes elements. An element is
-// recognized by its content, then by a string or ID that no other element has, such as a name,
-// and then by its position. The last two are guesses, of which the node warns once for each T.
+// changed: stored fields that T lacks remain, and absent fields remain absent.
+//
+// An element of an array that change edits is written whole. Embed [tree.Unknown] in its type, so that it
+// carries the fields that the type lacks. Otherwise, while any element has such fields, change can only add,
+// remove and move elements, which are recognized by equal content. Update then fails with [ErrInvalid] if
+// change edits or replaces an element, both adds and removes some, or leaves in doubt which of two equal ones is which.
 //
 // A conversion that T's marshal methods make is not a change; [Map.Migrate] stores it. Update stores
 // it only if the result would otherwise read back differently. For the same reason, Update deletes
@@ -265,7 +267,6 @@ func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condit
 	if err == nil {
 		reader := preserve.NewReader[T](written, tree.ValueOf)
 		written, err = preserve.Merge(stored, known, written, reader.Type())
-		warnOfGuess(r.node, reader, r.path)
 	}
 	if err != nil {
 		return r.failed("update", tx.committed, err)

@@ -101,7 +101,6 @@ func firstDifference(at tree.Path, got, want tree.Value) tree.Path {
 // keepUnchanged returns stored, which is null if missing, with the differences between known and written.
 func (s *Setting[T]) keepUnchanged(stored, known, written tree.Value) (tree.Value, error) {
 	reader := preserve.NewReader[T](written, tree.FullValueOf)
-	defer warnOfGuess(s.ref.node, reader, s.ref.path)
 	typ := reader.Type()
 	typ.ReadsBack = func(merged tree.Value) bool { return reader.ReadsBackBy(s.read, merged) }
 	written = reader.Unshuffled(known) // an unchanged set must keep following the default

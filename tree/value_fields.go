@@ -26,7 +26,8 @@ type fieldPlan struct {
 type zeroReporter interface{ IsZero() bool }
 
 // fields returns the fields of the struct type t that encoding/json uses, in CompareKeys order.
-func (b planner) fields(t reflect.Type) []fieldPlan {
+// unknown is the index of the shallowest embedded Unknown, or nil.
+func (b planner) fields(t reflect.Type) (_ []fieldPlan, unknown []int) {
 	type embedded struct {
 		typ   reflect.Type
 		index []int
@@ -51,6 +52,12 @@ func (b planner) fields(t reflect.Type) []fieldPlan {
 					target = target.Elem()
 				}
 				embeds := field.Anonymous && target.Kind() == reflect.Struct
+				if embeds && field.IsExported() && target == reflect.TypeFor[Unknown]() {
+					if unknown == nil {
+						unknown = append(slices.Clone(s.index), i)
+					}
+					continue
+				}
 				if field.Tag.Get("json") == "-" || !field.IsExported() && !embeds {
 					continue
 				}
@@ -69,7 +76,7 @@ func (b planner) fields(t reflect.Type) []fieldPlan {
 		}
 		level = next
 	}
-	return visibleFields(found)
+	return visibleFields(found), unknown
 }
 
 // parseField reads the tag of a field whose type is, or points to, the given kind.

@@ -153,7 +153,11 @@ func (e *goEncoder) pointer(p *typePlan, v reflect.Value, depth int) (Value, err
 }
 
 func (e *goEncoder) structure(p *typePlan, v reflect.Value, depth int) (Value, error) {
-	members := make([]member, 0, len(p.fields))
+	unknown, err := p.unknownMembers(v, depth)
+	if err != nil {
+		return Value{}, err
+	}
+	members := make([]member, 0, len(p.fields)+len(unknown))
 	for i := range p.fields {
 		f := &p.fields[i]
 		field, err := v.FieldByIndexErr(f.index)
@@ -177,7 +181,7 @@ func (e *goEncoder) structure(p *typePlan, v reflect.Value, depth int) (Value, e
 		}
 		members = append(members, member{f.name, value})
 	}
-	return objectOf(members), nil
+	return objectOf(mergedMembers(members, unknown)), nil
 }
 
 // field converts v, the value of the field f.

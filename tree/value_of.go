@@ -22,6 +22,7 @@ import (
 //     special forms of [ParseJSON]. Inside any other type, a Path is an array of
 //     keys, and a []byte is a base64 string unless that would exceed
 //     [MaxValueBytes].
+//   - A struct that embeds [Unknown] also writes the fields that Decode has kept there.
 //   - A time.Time whose zone offset has seconds is stored in UTC.
 //   - A *big.Int is an Int, and is rejected outside the int64 range.
 //   - A number in a json.Number or in the result of MarshalJSON is rejected if it would lose digits as

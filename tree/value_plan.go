@@ -21,6 +21,7 @@ type typePlan struct {
 	values    reflect.Type   // of a map: a slice of its elements
 	fields    []fieldPlan    // of a struct, in CompareKeys order
 	byName    map[string]int // indexes into fields
+	unknown   []int          // of a struct: the index of the Unknown that it embeds, or nil
 	shape     shape          // see typedShape
 
 	form atomic.Pointer[marshaledForm] // set by the first search that needs it
@@ -85,7 +86,7 @@ func (b planner) plan(t reflect.Type) *typePlan {
 	case reflect.Pointer, reflect.Slice, reflect.Array:
 		p.elem = b.plan(t.Elem())
 	case reflect.Struct:
-		p.fields = b.fields(t)
+		p.fields, p.unknown = b.fields(t)
 		p.byName = make(map[string]int, len(p.fields))
 		for i, f := range p.fields {
 			p.byName[f.name] = i

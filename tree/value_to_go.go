@@ -25,6 +25,7 @@ import (
 //   - A string such as "30m" decodes into a time.Duration, in the syntax of time.ParseDuration.
 //     A number counts nanoseconds, and is the form that ValueOf produces.
 //   - A destination of type Value receives the value itself.
+//   - A struct that embeds [Unknown] keeps there the members for which it has no field.
 //   - If dst is a *any, it receives the result of [Value.Any]. In nested values of
 //     type any, numbers become json.Number, so they lose no digits, and Bytes and
 //     Link values become strings. An UnmarshalJSON method also sees them as strings.
@@ -392,6 +393,7 @@ func decodeMapKey(name string, p *typePlan, key reflect.Value, unmarshals bool) 
 
 func (s *source) decodeStruct(p *typePlan, v reflect.Value, depth int) (first error) {
 	next := 0 // fields and children have the same order, so this field usually matches
+	var unknown []member
 	var children sourceChildren
 	children.start(s)
 	for range children.length {
@@ -399,6 +401,9 @@ func (s *source) decodeStruct(p *typePlan, v reflect.Value, depth int) (first er
 		at := next
 		if at == len(p.fields) || p.fields[at].name != key {
 			if at = p.fieldFor(key); at < 0 {
+				if p.unknown != nil {
+					unknown = append(unknown, member{key, child.content()})
+				}
 				continue
 			}
 		}
@@ -408,6 +413,9 @@ func (s *source) decodeStruct(p *typePlan, v reflect.Value, depth int) (first er
 				first = firstError(first, key, err)
 			}
 		}
+	}
+	if p.unknown != nil {
+		p.decodeUnknown(v, unknown)
 	}
 	return first
 }

@@ -104,8 +104,8 @@ func TestUpdateKeepsUnknownFieldsDespiteMarshalMethods(t *testing.T) {
 			{"overriding name", `{"a":1,"caption":"a","v":2,"x":1}`, retitle, `{"a":1,"title":"b","v":2,"x":1}`},
 			{"sorted", `{"steps":[{"name":"q","x":1},{"name":"p","x":2}]}`, retitle,
 				`{"steps":[{"name":"q","x":1},{"name":"p","x":2}],"title":"b","v":2}`},
-			{"sorted and edited", `{"steps":[{"name":"q","x":1},{"name":"p","x":2}]}`, func(u *upgrading) { u.Steps[0].Name = "o" },
-				`{"steps":[{"name":"o","x":2},{"name":"q","x":1}]}`},
+			{"sorted and shortened", `{"steps":[{"name":"q","x":1},{"name":"p","x":2}]}`, func(u *upgrading) { u.Steps = u.Steps[:1] },
+				`{"steps":[{"name":"p","x":2}]}`},
 			{"moved", `{"meta":{"title":"a","x":1},"v":2}`, func(u *upgrading) { u.Title = "" }, `{"meta":{"x":1},"title":"","v":2}`},
 		} {
 			path := tree.Path{test.name}

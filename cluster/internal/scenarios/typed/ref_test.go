@@ -419,6 +419,7 @@ func TestRefWatchContinuesAfterADecodeError(t *testing.T) {
 
 func TestUpdateChangesOnlyWhatItsFunctionChanged(t *testing.T) {
 	type route struct {
+		tree.Unknown
 		Up bool `json:"up"`
 	}
 	type config struct {

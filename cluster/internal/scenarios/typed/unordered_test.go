@@ -234,6 +234,7 @@ func TestMigrateAndUpdateKeepTheUnknownFieldOfEveryRecordWithASet(t *testing.T) 
 }
 
 type endpoint struct {
+	tree.Unknown
 	Host  string
 	Port  int
 	Down  bool
@@ -310,24 +311,6 @@ func TestEditedElementsWithEqualSetsKeepTheirUnknownFields(t *testing.T) {
 			scenarios.Must(lists.Update(ctx, key, toggle))
 			for i, member := range members {
 				expectText(t, node, migratedPath.Child(key, fmt.Sprint(i), "x"), fmt.Sprintf("%q", member["Host"]))
-			}
-		}
-	})
-}
-
-func TestANewElementDoesNotInheritFromOneWithTheSameWords(t *testing.T) {
-	type element struct{ Name string }
-	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		ctx, node := testcluster.Within(t, time.Minute), c.Node(c.Leader())
-		lists := cluster.NewMap[[]element](node, migratedPath)
-		for removed, added := range map[string]string{"10.0.1.2": "10.0.2.1", "2030-01-03": "2030-03-01", "EUR/USD": "USD/EUR"} {
-			list := fmt.Sprintf(`[{"Name":%q,"x":1},{"Name":"kept","x":2}]`, removed)
-			storeText(t, node, migratedPath, fmt.Sprintf(`{"a":%s,"b":%[1]s}`, list))
-			replace := func([]element) ([]element, error) { return []element{{"kept"}, {added}}, nil }
-			scenarios.Must(lists.Update(ctx, "a", replace))
-			expectMigrated(t, lists, replace, 1)
-			for _, key := range []string{"a", "b"} {
-				expectText(t, node, migratedPath.Child(key), fmt.Sprintf(`[{"Name":"kept","x":2},{"Name":%q}]`, added))
 			}
 		}
 	})

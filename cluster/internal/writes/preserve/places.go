@@ -118,6 +118,12 @@ func unorderedHash(v tree.Value) uint64 { return hashWith(v, hashWords) }
 // setHash is like unorderedHash, but tells 10.0.1.2 from 10.0.2.1. It suits a comparison that no sample confirms.
 func setHash(v tree.Value) uint64 { return hashWith(v, hashString) }
 
+// exactHash returns a hash of v to which every order matters.
+func exactHash(v tree.Value) uint64 {
+	var buf [256]byte
+	return maphash.Bytes(hashSeed, tree.AppendValue(buf[:0], v))
+}
+
 func hashString(s string) uint64 { return maphash.String(hashSeed, s) }
 
 func hashWords(s string) (sum uint64) {

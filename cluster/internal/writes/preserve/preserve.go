@@ -7,7 +7,6 @@
 package preserve
 
 import (
-	"slices"
 	"strings"
 
 	"example.com/gstate/tree"
@@ -18,33 +17,51 @@ import (
 // The differences alone may fail t.ReadsBack, for example if an unmarshal method would upgrade the
 // record again and undo the change. Merge then returns the result or the error of Rewrite, without
 // the conversions and absent fields that the check does not need.
+//
+// Merge fails with ErrAmbiguous if it could misplace or drop what the type lacks of an array's elements.
 func Merge(stored, known, written tree.Value, t Type) (tree.Value, error) {
-	if merged, ok := Differences(stored, known, written, t); ok {
-		return merged, nil
+	if stored.Equal(known) {
+		return written, nil // there is nothing to preserve
 	}
-	r := rewriter{stored: stored, known: known, written: written, typ: t}
-	if err := r.keepUnknown(); err != nil {
+	p := newPairing(stored, known, t)
+	merged, ok, err := p.differences(stored, known, written)
+	if ok || err != nil {
+		return merged, err
+	}
+	r := rewriter{stored: stored, known: known, written: written, pairing: p}
+	err = r.keepUnknown()
+	if err != nil {
 		return tree.Value{}, err
 	}
 	r.maximize(&r.leave, baseTrials)
 	return r.best, nil
 }
 
-// Differences is like Merge, but returns false if the differences alone fail t.ReadsBack.
+// Differences is like Merge, but returns false if the differences alone are ambiguous or fail t.ReadsBack.
 func Differences(stored, known, written tree.Value, t Type) (tree.Value, bool) {
-	for _, m := range []merger{{keepOmitted: true, typ: t}, {typ: t}} {
-		if merged := m.value(stored, known, written); t.ReadsBack(merged) {
-			return merged, true
+	merged, ok, _ := newPairing(stored, known, t).differences(stored, known, written)
+	return merged, ok
+}
+
+func (p *pairing) differences(stored, known, written tree.Value) (merged tree.Value, ok bool, err error) {
+	err = p.check(stored, known, written, false)
+	if err != nil {
+		return tree.Value{}, false, err
+	}
+	for _, m := range []merger{{keepOmitted: true, pairing: p}, {pairing: p}} {
+		merged = m.value(stored, known, written)
+		if p.ReadsBack(merged) {
+			return merged, true, nil
 		}
 	}
-	return tree.Value{}, false
+	return tree.Value{}, false, nil
 }
 
 type merger struct {
 	// keepOmitted assumes that an object that has disappeared is a struct that became zero under
 	// omitzero, and keeps its unknown fields. Otherwise it was deleted, as a map's entry can be.
 	keepOmitted bool
-	typ         Type
+	pairing     *pairing
 }
 
 // value merges one value. An absent stored or known value is null.
@@ -110,64 +127,22 @@ func (m merger) object(stored, known, written tree.Value) tree.Value {
 }
 
 func (m merger) array(stored, known, written tree.Value) tree.Value {
-	was, old, elements := children(stored), children(known), children(written)
-	var sourcesGuessed bool
-	if m.typ.Reorders {
-		was, sourcesGuessed = inKnownOrder(was, old)
-	}
-	if len(was) < len(old) {
-		// A Go array is padded with zeros.
-		was = append(was, old[len(was):]...)
-	}
-	from, guessed := origins(old, elements, m.typ.Reorders)
-	m.typ.noteGuess(old, func(j int) tree.Value { return was[j] }, guessed, sourcesGuessed)
-	for i, origin := range from {
+	old, elements := children(known), children(written)
+	sources := m.pairing.sourcesOf(stored, old)
+	for i, origin := range m.pairing.origins(old, elements) {
 		if origin != none {
-			elements[i] = m.value(was[origin], old[origin], elements[i])
+			elements[i] = m.value(sources.of[origin], old[origin], elements[i])
 		}
 	}
-	// A Go array that is too short has not seen the last elements.
-	return tree.ArrayValue(append(elements, was[len(old):]...)...)
-}
-
-// inKnownOrder returns the stored elements in the order of known, which a method may have sorted or filtered.
-// It returns stored if an element of known has no source. guessed is that of sourcesOf.
-func inKnownOrder(stored, known []tree.Value) (ordered []tree.Value, guessed bool) {
-	if slices.EqualFunc(stored, known, extends) {
-		return stored, false // the usual case, which needs no reduced copies
-	}
-	sources, guessed := sourcesOf(stored, known, true)
-	if len(sources) == 0 || slices.Contains(sources, none) {
-		return stored, guessed
-	}
-	ordered = make([]tree.Value, len(known))
-	for i, source := range sources {
-		ordered[i] = stored[source]
-	}
-	if slices.Max(sources) >= len(known) {
-		return ordered, guessed
-	}
-	return append(ordered, stored[len(known):]...), guessed
-}
-
-// extends reports whether stored equals known, apart from additional fields and absent zero ones.
-func extends(stored, known tree.Value) bool {
-	if stored.Equal(known) || stored.Kind() == tree.Null && isZero(known) {
-		return true
-	}
-	if known.Kind() == tree.Array {
-		return slices.EqualFunc(children(stored), children(known), extends)
-	}
-	for key, member := range known.Members() {
-		if was, _ := stored.Get(key); !extends(was, member) {
-			return false
-		}
-	}
-	return known.Kind() == tree.Object
+	return tree.ArrayValue(sources.withUnseen(elements)...)
 }
 
 // children returns the elements of an array, which is an object if it has gaps.
-func children(v tree.Value) (list []tree.Value) {
+func children(v tree.Value) []tree.Value {
+	if !isParent(v) {
+		return nil
+	}
+	list := make([]tree.Value, 0, v.Len())
 	for _, element := range v.Elements() {
 		list = append(list, element)
 	}

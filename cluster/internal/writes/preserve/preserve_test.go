@@ -34,7 +34,11 @@ func updateBy(t *testing.T, merge mergeFunc, stored tree.Value, typ reflect.Type
 	change(value)
 	written := valueOf(t, value)
 	readsBack := func(v tree.Value) bool { return valueOf(t, read(v)).Equal(written) }
-	merged, err := merge(stored, known, written, preserve.Type{ReadsBack: readsBack, Reorders: preserve.MayReorder(typ)})
+	fullRoundTrip := func(v tree.Value) tree.Value {
+		full, _ := tree.FullValueOf(read(v).Interface())
+		return full
+	}
+	merged, err := merge(stored, known, written, preserve.Type{ReadsBack: readsBack, FullRoundTrip: fullRoundTrip})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,8 +58,6 @@ func TestMerge(t *testing.T) {
 	type route struct {
 		Path string `json:"path,omitempty"`
 		Up   bool   `json:"up"`
-		N    int    `json:"n,omitempty"`
-		ID   int    `json:"id,omitempty"`
 	}
 	type config struct {
 		Note   string           `json:"note"`
@@ -74,25 +76,10 @@ func TestMerge(t *testing.T) {
 		want         string
 	}{
 		{"absent fields stay absent", `{"note":"x"}`, func(c *config) { c.Note = "y" }, `{"note":"y"}`},
-		{"an element is edited", routes, func(c *config) { c.Routes[0].Up = false },
-			`{"routes":[{"auth":1,"path":"a","up":false},{"auth":2,"path":"b","up":false}]}`},
-		{"an element is renamed", routes, func(c *config) { c.Routes[0].Path = "z" },
-			`{"routes":[{"auth":1,"path":"z","up":true},{"auth":2,"path":"b","up":false}]}`},
-		{"one is removed and one is edited", routes, func(c *config) { c.Routes = c.Routes[1:]; c.Routes[0].Up = true },
-			`{"routes":[{"auth":2,"path":"b","up":true}]}`},
-		{"a new element inherits nothing", routes, func(c *config) { c.Routes = append(c.Routes[1:], route{Path: "z", Up: true}) },
-			`{"routes":[{"auth":2,"path":"b","up":false},{"path":"z","up":true}]}`},
-		{"a number is equal by chance", `{"routes":[{"auth":1,"n":1,"path":"a"},{"auth":2,"n":2,"path":"b"}]}`,
-			func(c *config) { c.Routes = append(c.Routes[1:], route{Path: "z", N: 1}) },
-			`{"routes":[{"auth":2,"n":2,"path":"b"},{"n":1,"path":"z","up":false}]}`},
-		{"an ID outlasts a new name", `{"routes":[{"auth":1,"id":1,"path":"a"},{"auth":2,"id":2,"path":"b"}]}`,
-			func(c *config) { c.Routes = c.Routes[1:]; c.Routes[0].Path = "z" }, `{"routes":[{"auth":2,"id":2,"path":"z"}]}`},
 		{"elements are reversed", routes, func(c *config) { slices.Reverse(c.Routes) },
 			`{"routes":[{"auth":2,"path":"b","up":false},{"auth":1,"path":"a","up":true}]}`},
-		{"an edit makes elements equal", `{"routes":[{"auth":1,"up":true},{"auth":2,"up":false}]}`, func(c *config) { c.Routes[0].Up = false },
-			`{"routes":[{"auth":1,"up":false},{"auth":2,"up":false}]}`},
-		{"an array with a gap", `{"routes":{"0":{"auth":1,"path":"a"},"2":{"auth":2,"path":"b"}}}`, func(c *config) { c.Routes[1].Up = true },
-			`{"routes":[{"auth":1,"path":"a"},{"auth":2,"path":"b","up":true}]}`},
+		{"an array with a gap", `{"routes":{"0":{"auth":1,"path":"a"},"2":{"auth":2,"path":"b"}}}`, func(c *config) { slices.Reverse(c.Routes) },
+			`{"routes":[{"auth":2,"path":"b"},{"auth":1,"path":"a"}]}`},
 		{"a struct becomes zero", `{"main":{"auth":1,"up":true}}`, func(c *config) { c.Main.Up = false }, `{"main":{"auth":1}}`},
 		{"a struct was zero", `{"main":{"auth":1}}`, func(c *config) { c.Main.Up = true }, `{"main":{"auth":1,"up":true}}`},
 		{"a pointer becomes nil", `{"backup":{"auth":1},"x":1}`, func(c *config) { c.Backup = nil }, `{"x":1}`},
@@ -109,25 +96,6 @@ func TestMerge(t *testing.T) {
 		got := update(t, stored, reflect.TypeFor[config](), func(v reflect.Value) { c.change(v.Addr().Interface().(*config)) })
 		if got.String() != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
-		}
-	}
-}
-
-func TestANewElementDoesNotInheritFromOneInAnotherOrder(t *testing.T) {
-	type edge struct {
-		Ends  []int
-		Since time.Time `json:",omitzero"`
-	}
-	stored, err := tree.ParseJSON([]byte(`[{"Ends":[1,2],"x":1},{"Ends":[3,4],"x":2}]`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, merge := range []mergeFunc{preserve.Merge, preserve.Rewrite} {
-		got := updateBy(t, merge, stored, reflect.TypeFor[[]edge](), func(v reflect.Value) {
-			v.Set(reflect.ValueOf([]edge{{Ends: []int{3, 4}}, {Ends: []int{2, 1}}}))
-		})
-		if want := `[{"Ends":[3,4],"x":2},{"Ends":[2,1]}]`; got.String() != want {
-			t.Errorf("got %v, want %v", got, want)
 		}
 	}
 }
@@ -177,7 +145,7 @@ func TestTypeIsSearchedForJSONMethodsOnlyOnce(t *testing.T) {
 func TestMergeChangesOnlyWhatTheFunctionChanged(t *testing.T) {
 	for seed := range uint64(500) {
 		g := generator{Rand: rand.New(rand.NewPCG(seed, 0))}
-		both, writer, updater := g.versions(0)
+		both, writer, updater := g.versions(0, false)
 		state := reflect.New(writer).Elem()
 		g.fill(state)
 		stored := valueOf(t, state)
@@ -216,17 +184,18 @@ type generator struct {
 }
 
 // versions returns two random versions of a struct, and a struct with the fields of both. Each has
-// the field ID.
-func (g *generator) versions(depth int) (both, first, second reflect.Type) {
+// the field ID. Inside an array, the second version embeds tree.Unknown.
+func (g *generator) versions(depth int, inArray bool) (both, first, second reflect.Type) {
 	id := reflect.StructField{Name: "ID", Type: reflect.TypeFor[string]()}
 	fields := [3][]reflect.StructField{{id}, {id}, {id}}
 	for i := range 1 + g.IntN(5) {
 		var types [3]reflect.Type
 		if depth < 3 && g.IntN(2) == 0 {
-			types[0], types[1], types[2] = g.versions(depth + 1)
+			kind := g.IntN(4)
+			types[0], types[1], types[2] = g.versions(depth+1, inArray || kind == 0)
 			wrap := []func(reflect.Type) reflect.Type{reflect.SliceOf, reflect.PointerTo,
 				func(t reflect.Type) reflect.Type { return reflect.MapOf(id.Type, t) },
-				func(t reflect.Type) reflect.Type { return t }}[g.IntN(4)]
+				func(t reflect.Type) reflect.Type { return t }}[kind]
 			types = [3]reflect.Type{wrap(types[0]), wrap(types[1]), wrap(types[2])}
 		} else {
 			leaf := reflect.TypeOf([]any{"", 0, false}[g.IntN(3)])
@@ -238,6 +207,9 @@ func (g *generator) versions(depth int) (both, first, second reflect.Type) {
 				fields[version] = append(fields[version], reflect.StructField{Name: fmt.Sprint("F", i), Type: types[version], Tag: tag})
 			}
 		}
+	}
+	if inArray {
+		fields[2] = append(fields[2], reflect.StructField{Name: "Unknown", Type: reflect.TypeFor[*tree.Unknown](), Anonymous: true})
 	}
 	return reflect.StructOf(fields[0]), reflect.StructOf(fields[1]), reflect.StructOf(fields[2])
 }
@@ -300,7 +272,7 @@ func (e editor) edit(v reflect.Value) {
 			inner(e.typ.Elem()).edit(v.Elem())
 		}
 	case reflect.Struct:
-		for i := 1; i < e.typ.NumField(); i++ { // ID stays
+		for i := 1; i < e.typ.NumField() && !e.typ.Field(i).Anonymous; i++ { // ID stays
 			inner(e.typ.Field(i).Type).edit(v.FieldByName(e.typ.Field(i).Name))
 		}
 	case reflect.Map:

@@ -28,8 +28,6 @@ type Reader[T any] struct {
 	form  tree.Value
 	// valueNoise and formNoise have the places at which other samples have differed from the first.
 	valueNoise, formNoise places
-	// guessed is the result of Guessed.
-	guessed bool
 }
 
 // NewReader returns a Reader for written, which is a result of encode.
@@ -39,11 +37,60 @@ func NewReader[T any](written tree.Value, encode func(any) (tree.Value, error)) 
 
 // Type describes T for a merge into the written value.
 func (r *Reader[T]) Type() Type {
-	return Type{ReadsBack: r.ReadsBack, Reorders: MayReorder(reflect.TypeFor[T]()), Guessed: &r.guessed}
+	return Type{
+		ReadsBack:     r.mergeReadsBack,
+		Reorders:      MayReorder(reflect.TypeFor[T]()),
+		RoundTrip:     func(v tree.Value) tree.Value { return roundTrip[T](v, r.encode) },
+		FullRoundTrip: func(v tree.Value) tree.Value { return roundTrip[T](v, tree.FullValueOf) },
+		Varies:        r.varies,
+	}
 }
 
-// Guessed reports whether a merge with r's Type had to guess which element of an array gets unknown fields.
-func (r *Reader[T]) Guessed() bool { return r.guessed }
+// mergeReadsBack is ReadsBack for the result of a merge. Without a JSON method, its arrays need no check, because each
+// element is either the written one or the stored form of an equal one.
+func (r *Reader[T]) mergeReadsBack(merged tree.Value) bool {
+	if MayReorder(reflect.TypeFor[T]()) || !hasLongArray(r.written) {
+		return r.ReadsBack(merged)
+	}
+	want := roundTrip[T](withoutLongArrays(r.written), r.encode)
+	return want.Kind() != tree.Null && roundTrip[T](withoutLongArrays(merged), r.encode).Equal(want) || r.ReadsBack(merged)
+}
+
+// longArray is the length from which an array is worth leaving out of a check.
+const longArray = 64
+
+func hasLongArray(v tree.Value) bool {
+	for _, member := range v.Members() {
+		if hasLongArray(member) {
+			return true
+		}
+	}
+	return v.Kind() == tree.Array && v.Len() >= longArray
+}
+
+// withoutLongArrays returns v with an empty array in place of each long one.
+func withoutLongArrays(v tree.Value) tree.Value {
+	switch {
+	case !hasLongArray(v):
+		return v
+	case v.Kind() == tree.Array:
+		return tree.ArrayValue()
+	}
+	members := make(map[string]tree.Value, v.Len())
+	for key, member := range v.Members() {
+		members[key] = withoutLongArrays(member)
+	}
+	return tree.ObjectValue(members)
+}
+
+// roundTrip returns what encode makes of v as a T, or null if there is an error.
+func roundTrip[T any](v tree.Value, encode func(any) (tree.Value, error)) (form tree.Value) {
+	value, err := codec.Decode[T](v)
+	if err == nil {
+		form, _ = encode(value)
+	}
+	return form
+}
 
 // ReadsBack reports whether a T reads candidate as it reads the written value.
 func (r *Reader[T]) ReadsBack(candidate tree.Value) bool {
@@ -151,7 +198,12 @@ func (r *Reader[T]) Shuffled(a, b tree.Value) bool {
 	if errA != nil || errB != nil || len(valueDifferences(first, second)) > 0 {
 		return false
 	}
-	for differences := formDifferences(a, b); len(differences.beyond(r.formNoise)) > 0; r.sample() {
+	return r.varies(formDifferences(a, b))
+}
+
+// varies samples until the noise of the stored form explains the differences, and reports whether it does.
+func (r *Reader[T]) varies(differences places) bool {
+	for ; len(differences.beyond(r.formNoise)) > 0; r.sample() {
 		if r.Exhausted() {
 			return false
 		}

@@ -3,7 +3,6 @@ package preserve
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -19,12 +18,13 @@ var ErrUndecided = fmt.Errorf("%w: too many stored fields would override the res
 //
 // It drops a stored field with which the result would fail t.ReadsBack. The type does read such a
 // field: it is, for example, a former name that an unmarshal method prefers to the current one.
-// It fails with ErrUndecided if there are too many such fields to tell them from the others.
+// It fails with ErrUndecided if there are too many such fields to tell them from the others, and with
+// ErrAmbiguous as Merge does.
 func Rewrite(stored, known, written tree.Value, t Type) (tree.Value, error) {
 	if stored.Equal(written) {
 		return stored, nil
 	}
-	r := rewriter{stored: stored, known: known, written: written, typ: t}
+	r := rewriter{stored: stored, known: known, written: written, pairing: newPairing(stored, known, t)}
 	err := r.keepUnknown()
 	return r.best, err
 }
@@ -35,7 +35,7 @@ func Rewrite(stored, known, written tree.Value, t Type) (tree.Value, error) {
 // The lists of choices are decided in the order below. Which choices a list has may depend on earlier lists only.
 type rewriter struct {
 	stored, known, written tree.Value
-	typ                    Type
+	pairing                *pairing
 	// best is the value for the choices that have passed a trial.
 	best tree.Value
 	// keep has a choice for each part of stored that the type does not write.
@@ -70,6 +70,10 @@ const (
 
 // keepUnknown sets best to written with the stored parts that ReadsBack allows.
 func (r *rewriter) keepUnknown() error {
+	err := r.pairing.check(r.stored, r.known, r.written, true)
+	if err != nil {
+		return err
+	}
 	r.best = r.build()
 	trials := baseTrials + extraItems/r.stored.Size().Items
 	if !r.maximize(&r.keep, trials) {
@@ -96,7 +100,7 @@ func (r *rewriter) maximize(c *choices, trials int) bool {
 		for i := range list {
 			list[i] = true
 		}
-		if value := r.build(); r.typ.ReadsBack(value) {
+		if value := r.build(); r.pairing.ReadsBack(value) {
 			r.best = value
 			return true
 		}
@@ -136,8 +140,11 @@ func (r *rewriter) value(stored, known, written tree.Value) tree.Value {
 // isOtherForm reports whether stored has a form that a round trip through Go loses, such as a link
 // that is read as a string. That difference is not a conversion.
 func isOtherForm(stored, written tree.Value) bool {
-	return stored.Kind() != written.Kind() &&
-		(stored.Kind() == tree.Link || bytes.Equal(stored.AppendEquivalenceKey(nil), written.AppendEquivalenceKey(nil)))
+	return stored.Kind() != written.Kind() && (stored.Kind() == tree.Link || equivalent(stored, written))
+}
+
+func equivalent(a, b tree.Value) bool {
+	return bytes.Equal(a.AppendEquivalenceKey(nil), b.AppendEquivalenceKey(nil))
 }
 
 func (r *rewriter) object(stored, known, written tree.Value) tree.Value {
@@ -208,30 +215,18 @@ func (r *rewriter) salvaged(stored tree.Value) (tree.Value, bool) {
 }
 
 func (r *rewriter) array(stored, known, written tree.Value) tree.Value {
-	was, old, elements := children(stored), children(known), children(written)
-	// An unmarshal method may have sorted or filtered the elements.
-	sources, sourcesGuessed := sourcesOf(was, old, r.typ.Reorders)
-	from, guessed := origins(old, elements, r.typ.Reorders)
-	if sourcesGuessed || !written.Equal(known) {
-		r.typ.noteGuess(old, func(j int) tree.Value {
-			if sources[j] == none {
-				return old[j]
-			}
-			return was[sources[j]]
-		}, guessed, sourcesGuessed)
-	}
-	for i, origin := range from {
-		if origin != none && sources[origin] != none {
-			elements[i] = r.value(was[sources[origin]], old[origin], elements[i])
+	old, elements := children(known), children(written)
+	sources := r.pairing.sourcesOf(stored, old)
+	for i, origin := range r.pairing.origins(old, elements) {
+		if origin != none {
+			elements[i] = r.value(sources.of[origin], old[origin], elements[i])
 		}
 	}
-	// A Go array that is too short has not seen the last elements.
-	unseen := len(was) > len(old) && !slices.ContainsFunc(sources, func(i int) bool { return i >= len(old) })
-	if unseen && r.keep.taken() {
-		elements = append(elements, was[len(old):]...)
+	if len(sources.unseen) > 0 && r.keep.taken() {
+		elements = sources.withUnseen(elements)
 	}
 	// Closing the gaps of an unchanged array would separate its elements from their TTLs.
-	if hasGaps(stored) && len(was) == len(old) && written.Equal(known) && r.keep.taken() {
+	if hasGaps(stored) && stored.Len() == len(old) && written.Equal(known) && r.keep.taken() {
 		members := make(map[string]tree.Value, len(elements))
 		for key := range stored.Members() {
 			members[key] = elements[len(members)]

@@ -15,8 +15,11 @@ type Type struct {
 	ReadsBack func(tree.Value) bool
 	// Reorders is the result of MayReorder. If it is false, another order of an array is an edit.
 	Reorders bool
-	// Guessed, if not nil, is set when a guess decides which element of an array gets unknown fields.
-	Guessed *bool
+	// RoundTrip decodes a value and encodes it again. FullRoundTrip also writes the fields that omitempty and
+	// omitzero leave out. Both return null if they fail.
+	RoundTrip, FullRoundTrip func(tree.Value) tree.Value
+	// Varies reports whether round trips of the written value differ by themselves in the given way.
+	Varies func(places) bool
 }
 
 // reordering maps a reflect.Type to the result of MayReorder. The search can take longer than the rest of a merge.
