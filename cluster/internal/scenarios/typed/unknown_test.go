@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -83,8 +82,7 @@ func TestUnknownSurvivesPutAndStaysOutOfQueries(t *testing.T) {
 }
 
 // BenchmarkUpdateOfALongList changes one field in a list of 10,000 elements on a real node. It reports the
-// time of Ref.Update, including its commit, in round trips of that list through encoding/json: for all runs, and
-// for the fastest run of each, on which a busy machine has less effect.
+// time of Ref.Update, including its commit, in round trips of that list through encoding/json.
 func BenchmarkUpdateOfALongList(b *testing.B) {
 	type fields struct {
 		ID     int    `json:"id"`
@@ -118,23 +116,18 @@ func benchmarkUpdate[S, E any](b *testing.B, stored []S, edit func([]E)) {
 	node, path := scenarios.OpenReal(b, 1, nil)[0], tree.Path{"list"}
 	scenarios.Must(node.Put(b.Context(), path, stored))
 	list := cluster.NewRef[[]E](node, path)
-	var updates, inJSON []time.Duration
-	var allJSON time.Duration
+	var inJSON time.Duration
 	for b.Loop() {
-		start := time.Now()
 		scenarios.Must(list.Update(b.Context(), func(l []E) ([]E, error) { edit(l); return l, nil }))
-		updates = append(updates, time.Since(start))
 
 		b.StopTimer()
-		start = time.Now()
+		start := time.Now()
 		err := json.Unmarshal(scenarios.Must(json.Marshal(stored)), new([]S))
 		if err != nil {
 			b.Fatal(err)
 		}
-		took := time.Since(start)
-		inJSON, allJSON = append(inJSON, took), allJSON+took
+		inJSON += time.Since(start)
 		b.StartTimer()
 	}
-	b.ReportMetric(float64(slices.Min(updates))/float64(slices.Min(inJSON)), "json-round-trips/fastest-op")
-	b.ReportMetric(float64(b.Elapsed())/float64(allJSON), "json-round-trips/op")
+	b.ReportMetric(float64(b.Elapsed())/float64(inJSON), "json-round-trips/op")
 }

@@ -81,6 +81,9 @@ func (p *pairing) atRiskInArray(stored tree.Value, known, written []tree.Value, 
 			continue
 		}
 		kept++
+		if !p.Reorders && !rewrites { // the pair is equal, and stays as it is stored
+			continue
+		}
 		h := p.atRisk(s.of[j], known[j], written[i], at, rewrites)
 		if h != nil {
 			return h.under(strconv.Itoa(j))
@@ -175,8 +178,11 @@ func (p *pairing) hiddenIn(stored, known tree.Value, at string) *hidden {
 		return nil
 	}
 	for key, member := range stored.Members() {
-		place := at + separator + key
 		_, old, written := fieldOf(known, key)
+		if written && member.Equal(old) {
+			continue
+		}
+		place := at + separator + key
 		if !written && !p.fields()[strings.ToLower(place)] {
 			return &hidden{tree.Path{key}, remedyForField}
 		}

@@ -130,8 +130,12 @@ func (m merger) array(stored, known, written tree.Value) tree.Value {
 	old, elements := children(known), children(written)
 	sources := m.pairing.sourcesOf(stored, old)
 	for i, origin := range m.pairing.origins(old, elements) {
-		if origin != none {
+		switch {
+		case origin == none:
+		case m.pairing.Reorders: // a list in the element may have another order
 			elements[i] = m.value(sources.of[origin], old[origin], elements[i])
+		default:
+			elements[i] = sources.of[origin]
 		}
 	}
 	return tree.ArrayValue(sources.withUnseen(elements)...)
