@@ -68,7 +68,9 @@ func (c *Counter) Get(ctx context.Context) (int64, error) {
 // exits. An IDs is safe for concurrent use.
 //
 // Neither a revert nor a restore makes it repeat a number. After a restore, the numbers may
-// continue above the Unix time in microseconds. Deleting its path starts it again at 1.
+// continue above the Unix time in microseconds. A new generator starts at 1, or at that time if the
+// cluster has been restored, because the backup may be older than the generator. To choose the start,
+// insert the number before it at the path. Deleting the path makes the generator a new one.
 type IDs struct {
 	node   Node
 	recipe cluster.Recipe
@@ -112,6 +114,10 @@ func (s *IDs) Next(ctx context.Context) (int64, error) {
 	}
 	defer func() { s.left <- b }()
 	if b.next > b.last {
+		err := s.skipLostNumbers(ctx)
+		if err != nil {
+			return 0, wrap("next id", s.path, err)
+		}
 		// The condition always holds. A full cluster below feature level 5 needs it to tell this write
 		// from an ordinary increment.
 		result, err := s.node.Apply(ctx, cluster.Add(s.path, s.size).If(cluster.Missing(tree.Path{rand.Text()})), cluster.Consume(s.recipe))
@@ -124,4 +130,28 @@ func (s *IDs) Next(ctx context.Context) (int64, error) {
 	id := b.next
 	b.next++
 	return id, nil
+}
+
+// restoredRevision is a revision that only a restore reaches, by moving the revision to the Unix time in microseconds.
+const restoredRevision = 1 << 49
+
+// skipLostNumbers starts a generator that has no number yet at the current revision, if the cluster has been restored.
+// The backup's cluster may have used the generator after the backup. A restore raises the generators that it
+// knows to the same floor.
+func (s *IDs) skipLostNumbers(ctx context.Context) error {
+	isNew := func(t *tree.Tree) bool {
+		item, exists := t.Get(s.path)
+		return !exists || item.Kind() == tree.Null
+	}
+	for isNew(s.node.Tree()) {
+		now, err := s.node.Read(ctx) // this node may not have applied the restore yet
+		if err != nil || !isNew(now) || now.Revision() < restoredRevision {
+			return err
+		}
+		_, err = s.node.Apply(ctx, cluster.Add(s.path, int64(now.Revision())).If(unchanged(now, s.path)), cluster.Consume(s.recipe))
+		if !rejected(err) {
+			return err
+		}
+	}
+	return nil
 }

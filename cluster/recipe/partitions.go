@@ -24,6 +24,9 @@ const (
 
 	// conflictReportInterval is how often an instance reports that it waits for instances with another Count.
 	conflictReportInterval = time.Minute
+
+	// pathsKey is the field that marks the entry of an instance with hashesPaths.
+	pathsKey = "paths"
 )
 
 // PartitionsConfig configures [Partitions]. A zero field other than Count takes its default.
@@ -67,6 +70,9 @@ type Partitions struct {
 	stopGrace time.Duration
 	// backlog is set for one run of a Reconciler, which publishes the result in its instance's entry.
 	backlog func() backlog
+	// hashesPaths is set for the Reconciler of a Group, whose keys are paths. The same entry has another key in a Map,
+	// and so another partition.
+	hashesPaths bool
 }
 
 // Partition is one period of ownership of a partition.
@@ -259,7 +265,29 @@ func (s *Partitions) Run(ctx context.Context, name string, work func(ctx context
 	}
 }
 
-// join adds the instance's entry. Its condition keeps the counts of all entries equal. If the entry of
+// conflictWith returns one of the instances that could assign a key to another partition than the named one does,
+// and an error that describes the difference. The error is nil if there is none.
+func (s *Partitions) conflictWith(instances tree.Item, name string) (other string, err error) {
+	first := childAt(instances, 0)
+	if first.Exists() && countOf(first) != s.cfg.Count {
+		return first.Key(), fmt.Errorf("%w: instance %q has Count %d, and waits until %q and all others with Count %d have stopped",
+			cluster.ErrConflict, name, s.cfg.Count, first.Key(), countOf(first))
+	}
+	// The keys of the running instances can differ, because an earlier release joins without comparing them.
+	for other, entry := range instances.Children() {
+		_, hashesPaths := entry.Child(pathsKey)
+		switch {
+		case s.hashesPaths && !hashesPaths:
+			return other, fmt.Errorf("%w: instance %q reconciles a Group, and waits until %q and all others with a Map or an earlier release have stopped",
+				cluster.ErrConflict, name, other)
+		case !s.hashesPaths && hashesPaths:
+			return other, fmt.Errorf("%w: instance %q waits until %q and all others that reconcile a Group have stopped", cluster.ErrConflict, name, other)
+		}
+	}
+	return "", nil
+}
+
+// join adds the instance's entry. Its conditions keep the counts and the kinds of keys of all entries equal. If the entry of
 // the instance's last lease still exists, join resumes that lease instead. last may be nil.
 func (s *Partitions) join(ctx context.Context, name string, last *lease) (*lease, error) {
 	path := s.instances.Child(name)
@@ -277,25 +305,26 @@ func (s *Partitions) join(ctx context.Context, name string, last *lease) (*lease
 		if taken && last != nil && entry.Created() == last.token {
 			return last.resume(ctx)
 		}
-		same, other := unchanged(now, s.instances), childAt(instances, 0)
-		conflict := other.Exists() && countOf(other) != s.cfg.Count
+		blocker, difference := s.conflictWith(instances, name)
+		conflict := difference != nil
 		if conflict && time.Since(reported) >= conflictReportInterval {
 			reported = time.Now()
-			s.cfg.Failed(0, fmt.Errorf("%w: instance %q has Count %d, and waits until %q and all others with Count %d have stopped",
-				cluster.ErrConflict, name, s.cfg.Count, other.Key(), countOf(other)))
+			s.cfg.Failed(0, difference)
 		}
 		if conflict || taken {
 			awaited, until := path, time.Time{}
 			if conflict {
-				awaited, until = s.instances.Child(other.Key()), reported.Add(conflictReportInterval)
+				awaited, until = s.instances.Child(blocker), reported.Add(conflictReportInterval)
 			}
 			if err := awaitChange(ctx, s.node, awaited, now, until); err != nil {
 				return nil, err
 			}
 			continue
 		}
+		same, other := []cluster.Condition{unchanged(now, s.instances)}, childAt(instances, 0)
 		if other.Exists() {
-			same = cluster.Equals(s.instances.Child(other.Key()).Child("count"), s.cfg.Count)
+			at := s.instances.Child(other.Key())
+			same = []cluster.Condition{cluster.Equals(at.Child("count"), s.cfg.Count), unchanged(now, at.Child(pathsKey))}
 		}
 		state := newOwnership(s, s.cfg.Count)
 		state.update(now)
@@ -303,8 +332,11 @@ func (s *Partitions) join(ctx context.Context, name string, last *lease) (*lease
 		if s.backlog != nil {
 			value[backlogKey] = backlog{}.value()
 		}
+		if s.hashesPaths {
+			value[pathsKey] = true
+		}
 		joined, err := acquireLease(ctx, s.node, s.recipe, path, value, s.cfg.TTL,
-			cluster.DeleteWhenEmpty(s.instances).If(same), cluster.DeleteWhenEmpty(s.path))
+			cluster.DeleteWhenEmpty(s.instances).If(same...), cluster.DeleteWhenEmpty(s.path))
 		if !rejected(err) {
 			return joined, err
 		}

@@ -122,7 +122,7 @@ func NewReconciler[T any](node Node, path tree.Path, entries cluster.Collection[
 		return nil, wrap("new reconciler", path, err)
 	}
 	path, cfg.Workers = slices.Clone(path), cmp.Or(cfg.Workers, defaultReconcilerWorkers)
-	partitions.stopGrace = cmp.Or(cfg.Grace, DefaultJobGrace)
+	partitions.stopGrace, partitions.hashesPaths = cmp.Or(cfg.Grace, DefaultJobGrace), !set.isMap
 	return &Reconciler[T]{node: node, path: path, collection: entries, entries: set, partitions: partitions, cfg: cfg}, nil
 }
 
@@ -161,6 +161,9 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 // depend on the number of entries. Without a quorum, resyncs continue only until the lease ends, by default after about 11 s.
 // While entries fail, are given up, have waited for a second or have been in one call for a minute, the instance publishes that
 // for [Monitor], [Inspector.StuckEntries] and [Inspector.GivenUpEntries], at most every 5 s. Otherwise it only renews its lease.
+//
+// In a deploy from a Map to a Group or back, Run waits until the old instances have stopped, as for another
+// [PartitionsConfig.Count].
 //
 // Run always returns an error, as [Partitions.Run] does, after all calls have returned.
 func (r *Reconciler[T]) Run(ctx context.Context, name string, reconcile func(ctx context.Context, entry *Reconciliation[T]) error) error {

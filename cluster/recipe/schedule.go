@@ -127,13 +127,16 @@ func newSchedule(node Node, path tree.Path, cfg ScheduleConfig) *Schedule {
 // the firing's result, and is not retried. A function that hangs delays all later times.
 //
 // Run always returns an error: the cause of ctx, [cluster.ErrClosed], or a failure such as
-// [cluster.ErrWrongKind] when the path holds other data.
+// [cluster.ErrWrongKind] when the path holds other data. It fails at once with [cluster.ErrInvalid] if the
+// timetable has no time in the past or the future, like 30 February. A timetable that has ended is no error.
 func (s *Schedule) Run(ctx context.Context, fire func(ctx context.Context, f Firing) error) error {
 	switch {
 	case fire == nil:
 		return wrap("run", s.path, fmt.Errorf("%w: the function is nil", cluster.ErrInvalid))
 	case s.cfg.When == nil:
 		return wrap("run", s.path, fmt.Errorf("%w: the schedule has no timetable; use NewSchedule", cluster.ErrInvalid))
+	case neverHadTime(s.cfg.When, time.Now().UTC()):
+		return wrap("run", s.path, errNoTime)
 	}
 	run := &scheduleRun{Schedule: s, fire: fire, started: time.Now().UTC()}
 	for ctx.Err() == nil {

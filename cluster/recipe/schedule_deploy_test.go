@@ -69,7 +69,7 @@ func TestDeployChangesTheTimetable(t *testing.T) {
 		"rollback":              {[]deployment{{fine, 1, 12}, {coarse, 13, 34}, {fine, 35, 42}}, []string{"00:10", "00:40"}},
 		"canary, twice":         {[]deployment{{coarse, 0, 52}, {fine, 5, 12}, {fine, 35, 42}}, []string{"00:10", "00:40"}},
 		"after the last time":   {[]deployment{{timesAt{5}, 0, 34}, {fine, 35, 42}}, []string{"00:05", "00:40"}},
-		"after no time at all":  {[]deployment{{timesAt{}, 0, 34}, {fine, 35, 42}}, []string{"00:40"}},
+		"after only past times": {[]deployment{{timesAt{-5}, 0, 34}, {fine, 35, 42}}, []string{"00:40"}},
 		"across a shared time":  {[]deployment{{coarse, 0, 59}, {fine, 61, 72}}, []string{"01:00", "01:10"}},
 		// Kubernetes runs a CronJob at once when its new schedule has a time between the last run and the edit.
 		"moved into the past": {[]deployment{{timesAt{5, 45}, 0, 31}, {timesAt{29, 50}, 32, 52}}, []string{"00:05", "00:50"}},
@@ -118,7 +118,7 @@ func TestNextFollowsTheRunningInstances(t *testing.T) {
 	}{
 		"later":                 {[]deployment{{timesAt{100}, 0, 8}, {timesAt{200}, 5, 30}}, secondOfTest(200)},
 		"later, after a firing": {[]deployment{{timesAt{7, 100}, 0, 8}, {timesAt{200}, 5, 30}}, secondOfTest(200)},
-		"no more times":         {[]deployment{{timesAt{100}, 0, 8}, {timesAt{}, 5, 30}}, time.Time{}},
+		"no more times":         {[]deployment{{timesAt{100}, 0, 8}, {timesAt{-5}, 5, 30}}, time.Time{}},
 		"the old one has ended": {[]deployment{{timesAt{7}, 0, 8}, {timesAt{200}, 5, 9}}, secondOfTest(200)},
 		"canary withdrawn":      {[]deployment{{timesAt{200}, 0, 30}, {timesAt{100}, 5, 8}}, secondOfTest(200)},
 		"side by side":          {[]deployment{{timesAt{100}, 0, 30}, {timesAt{200}, 5, 30}, {timesAt{200}, 7, 30}}, secondOfTest(100)},

@@ -11,7 +11,7 @@ import (
 type Timetable interface {
 	// Next returns the first time after t, or the zero time if there is none. The result may have random
 	// jitter; the schedule then keeps one result for each firing.
-	// t is in the local time zone, which may differ between instances.
+	// t is in UTC, so a cron expression that names no zone means UTC on every instance.
 	//
 	// If Next panics or returns a time that is not after t, the schedule reports that to
 	// [ScheduleConfig].Failed, and continues from the first later t for which Next works.
@@ -41,6 +41,26 @@ func validateTimetable(when Timetable) error {
 	return nil
 }
 
+// errNoTime is the error for a timetable that neverHadTime.
+var errNoTime = fmt.Errorf("%w: When has no time in the past or the future, like 30 February; correct it, "+
+	"or give it a time in the year 9999 if only RunNow is to fire", cluster.ErrInvalid)
+
+// neverHadTime reports whether a timetable has no time at all, as opposed to having ended. It asks once for each
+// year back to 1970, because cron libraries look only a few years ahead.
+func neverHadTime(when Timetable, now time.Time) bool {
+	for t := now; t.Year() >= 1970; t = t.AddDate(-1, 0, 0) {
+		var next time.Time
+		err := protect(func() error {
+			next = when.Next(t)
+			return nil
+		})
+		if err != nil || !next.IsZero() {
+			return false
+		}
+	}
+	return true
+}
+
 // guardedTimetable steps over the faults of a Timetable, and remembers the first.
 type guardedTimetable struct {
 	when Timetable
@@ -53,7 +73,7 @@ type guardedTimetable struct {
 
 // call calls Next once. The result is in UTC.
 func (g *guardedTimetable) call(t time.Time) (next time.Time, ok bool) {
-	t = t.Round(0).Local()
+	t = t.Round(0).UTC()
 	err := protect(func() error {
 		if next = g.when.Next(t).UTC(); reached(next, t) {
 			return fmt.Errorf("the result %v is not later", next)
