@@ -230,10 +230,10 @@ func linkOf(v map[string]any) (keys []string, ok bool) {
 func (d database) exportLinks(v tree.Value) tree.Value {
 	switch v.Kind() {
 	case tree.Link:
-		path := v.Link()
-		if !path.HasPrefix(d.path) {
+		if d.isOutside(v) {
 			return tree.NullValue()
 		}
+		path := v.Link()
 		keys := make([]tree.Value, 0, len(path))
 		for _, key := range path[len(d.path):] {
 			keys = append(keys, tree.StringValue(key))

@@ -44,7 +44,10 @@ func (h *handler) changes(c *call) error {
 	if t.Revision() < since.revision || since != feedStart && h.isReissued(c.ctx, options.since) { // the sequence is not from this history
 		since = feedStart
 	}
-	x := h.indexes.get(c.db, t, c.memory.Account())
+	x, err := h.settledIndex(c, t)
+	if err != nil {
+		return err
+	}
 	t = x.tree
 	if options.now {
 		since = c.db.last(t)
@@ -339,12 +342,9 @@ func (f *feed) follow(first listing) error {
 	}
 	longpoll.SetWaiting(ctx, true)
 	// The age ends only the wait for the next change, so it interrupts no write of a tombstone.
-	waiting, stop := context.WithTimeoutCause(ctx, intake.StreamAge(f.handler.cfg.MaxStreamAge), errAged)
+	waiting, stop := context.WithTimeout(ctx, intake.StreamAge(f.handler.cfg.MaxStreamAge))
 	defer stop()
 	for event, err := range f.handler.node.Watch(waiting, tree.Subtree(f.call.db.path), options...) {
-		if errors.Is(err, errAged) {
-			f.coverReconnect()
-		}
 		if err != nil || f.advance(ctx, event.Revision) != nil {
 			return nil
 		}
@@ -368,11 +368,24 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 	if !f.sequences.timed { // a feed may outlast an upgrade
 		f.sequences = f.handler.sequencer()
 	}
+	before := f.current
 	changed, gone := f.changedIn(t)
-	for _, made := range f.handler.write(ctx, f.call.db, gone) {
-		if made.err != nil {
-			return made.err
+	// After a failure the client reconnects, and its next feed writes the tombstones.
+	err = f.handler.settleAll(ctx, f.call.db, before, gone)
+	if err != nil {
+		return err
+	}
+	var uncopied []string
+	for _, found := range changed {
+		if found.item.Exists() && found.missingCopy() != "" {
+			uncopied = append(uncopied, found.id)
 		}
+	}
+	_ = f.handler.settleAll(ctx, f.call.db, t, uncopied) // what fails is left to the next feed
+	// Those writes may have waited.
+	err = f.call.permit.ConfirmIfOld()
+	if err != nil {
+		return err
 	}
 	if f.options.feed == "longpoll" && len(changed) > 0 {
 		longpoll.SetWaiting(ctx, false) // an array that is canceled halfway is no valid JSON
@@ -389,7 +402,7 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 }
 
 // changedIn is changedBetween for the documents that the feed has yet to send, in order. It advances the feed to t.
-func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
+func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []string) {
 	changed, gone = f.call.db.changedBetween(f.current, t)
 	f.current = t
 	changed = slices.DeleteFunc(changed, func(d document) bool {
@@ -399,16 +412,16 @@ func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []update) {
 	return changed, gone
 }
 
-// changedBetween returns the documents of t that have changed since before. For each
-// document that a write which bypassed this package has deleted, or replaced with an item that is no document,
-// it returns an update that writes a tombstone. The deletion then appears as a later change.
-func (d database) changedBetween(before, t *tree.Tree) (changed []document, gone []update) {
+// changedBetween returns the documents of t that have changed since before. gone has the IDs of those
+// that a write which bypassed this package has deleted, or replaced with an item that is no document.
+// Their tombstones appear as later changes.
+func (d database) changedBetween(before, t *tree.Tree) (changed []document, gone []string) {
 	touched := d.touched(before, t)
 	d.reserve(int64(len(touched)) * documentBytes)
 	for id := range touched {
 		was, is := d.get(before, id), d.get(t, id)
 		if was.item.Exists() && !is.item.Exists() && !d.isContent(t, id) && is.changed <= before.Revision() {
-			gone = append(gone, writeTombstone(was, before.Revision()))
+			gone = append(gone, id)
 		} else if len(is.history.ids) > 0 {
 			changed = append(changed, is)
 		}

@@ -42,7 +42,7 @@ func TestFeedEndsForAgeAndItsClientMissesNothing(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			next := client.follow("GET b" + request + "continuous")
 			for _, want := range []string{
-				`{"seq":"2-kept","id":"kept","changes":[{"rev":"1-#"}]}`, `{"seq":"3-gone","id":"gone","changes":[{"rev":"2-#"}],"deleted":true}`,
+				`{"seq":"3-kept","id":"kept","changes":[{"rev":"1-#"}]}`, `{"seq":"4-gone","id":"gone","changes":[{"rev":"2-#"}],"deleted":true}`,
 			} {
 				if got := next(); got != want {
 					t.Fatalf("%s: the next feed says %s\nwant %s", kind, got, want)
@@ -74,19 +74,20 @@ func TestFeedWithAnUnsentBodyFreesItsPlace(t *testing.T) {
 	}
 }
 
-func TestAgedFeedDoesNotReplaceALeafWithTombstones(t *testing.T) {
+func TestNextFeedDoesNotReplaceALeafWithTombstones(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node, db := c.Node("a"), tree.Path{"db"}
 		_, err := node.Apply(t.Context(), cluster.Put(db.Child("doc", "v"), 1))
 		if err != nil {
 			t.Fatal(err)
 		}
-		serve(t, c, couch.Config{Authorize: readOnly, MaxStreamAge: time.Second}).call("GET a/db/_changes?heartbeat=1000&since=1&feed=longpoll")
+		client := serve(t, c, couch.Config{Authorize: readOnly, MaxStreamAge: time.Second})
+		client.call("GET a/db/_changes?heartbeat=1000&since=1&feed=longpoll")
 		_, err = node.Apply(t.Context(), cluster.Put(db, "archived"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute)
+		client.call("GET a/db/_changes?since=1")
 		item, _ := node.Tree().Get(db)
 		if item.Value().Str() != "archived" {
 			t.Errorf("the leaf has become %v", item.Value())

@@ -156,7 +156,7 @@ func TestEndpoints(t *testing.T) {
 			GET a/db/_local/x
 			200 {"_id":"_local/x","_rev":"0-2","last_seq":"7"}
 			GET a/db/_changes
-			200 {"results":[],"last_seq":"0","pending":0}
+			200 {"results":[],"last_seq":"1","pending":0}
 			DELETE a/db/_local/x?rev=0-2
 			200 {"ok":true,"id":"_local/x","rev":"0-3"}
 			GET a/db/_local/x
@@ -322,17 +322,17 @@ func TestServicesAndClientsShareTheTree(t *testing.T) {
 		expect(`{"seq":"1-items.1","id":"items.1","changes":[{"rev":"1-#"}],"doc":{"_id":"items.1","_rev":"1-#","v":{"text":"go"}}}`)
 		client.play(`PUT a/db/items.1?rev=REV {"v":{"text":"js"}}
 			201 {"ok":true,"id":"items.1","rev":"2-#"}`)
-		expect(`{"seq":"2-items.1","id":"items.1","changes":[{"rev":"2-#"}],"doc":{"_id":"items.1","_rev":"2-#","v":{"text":"js"}}}`)
+		expect(`{"seq":"3-items.1","id":"items.1","changes":[{"rev":"2-#"}],"doc":{"_id":"items.1","_rev":"2-#","v":{"text":"js"}}}`)
 		must(node.Update(t.Context(), at.Child("v", "text"), "go again"))
-		expect(`{"seq":"3-items.1","id":"items.1","changes":[{"rev":"3-#"}],"doc":{"_id":"items.1","_rev":"3-#","v":{"text":"go again"}}}`)
+		expect(`{"seq":"4-items.1","id":"items.1","changes":[{"rev":"3-#"}],"doc":{"_id":"items.1","_rev":"3-#","v":{"text":"go again"}}}`)
 		client.play(`PUT a/db/items.1?rev=OLD {"v":{"text":"js"}}
 			409 {"error":"conflict","reason":"Document update conflict."}`)
 		must(node.Insert(t.Context(), tree.Path{"couch", "db", "items", "2"}, map[string]any{"v": 2}))
-		expect(`{"seq":"4-items.2","id":"items.2","changes":[{"rev":"1-#"}],"doc":{"_id":"items.2","_rev":"1-#","v":2}}`)
+		expect(`{"seq":"5-items.2","id":"items.2","changes":[{"rev":"1-#"}],"doc":{"_id":"items.2","_rev":"1-#","v":2}}`)
 		must(node.Remove(t.Context(), at))
-		expect(`{"seq":"6-items.1","id":"items.1","changes":[{"rev":"4-#"}],"deleted":true,"doc":{"_id":"items.1","_rev":"4-#","_deleted":true}}`)
+		expect(`{"seq":"8-items.1","id":"items.1","changes":[{"rev":"4-#"}],"deleted":true,"doc":{"_id":"items.1","_rev":"4-#","_deleted":true}}`)
 		must(node.Set(t.Context(), tree.Path{"couch", "db", "items", "v"}, "all of this is one document now"))
-		expect(`{"seq":"7-items","id":"items","changes":[{"rev":"1-#"}],"doc":{"_id":"items","_rev":"1-#","2":{"v":2},"v":"all of this is one document now"}}`)
+		expect(`{"seq":"9-items","id":"items","changes":[{"rev":"1-#"}],"doc":{"_id":"items","_rev":"1-#","2":{"v":2},"v":"all of this is one document now"}}`)
 		if _, there := node.Tree().Get(tree.Path{"couch", "db", "items", "2", "v"}); !there {
 			t.Error("what a service has written is gone")
 		}
@@ -499,11 +499,12 @@ func TestFeedResumesAtAnotherNode(t *testing.T) {
 		for n := range 9 {
 			node := string("abc"[n%3])
 			client.play(fmt.Sprintf("PUT %s/db/x%d {}\n201 ...", node, n))
+			written := c.Node(node).Tree().Revision()
 			got := client.call("GET " + string("abc"[(n+1)%3]) + "/db/_changes?feed=longpoll&since=" + since)
-			if want := fmt.Sprintf(`{"seq":"%d-x%d","id":"x%d",`, n+1, n, n); strings.Count(got, `"seq"`) != 1 || !strings.Contains(got, want) {
+			if want := fmt.Sprintf(`{"seq":"%d-x%d","id":"x%d",`, written, n, n); strings.Count(got, `"seq"`) != 1 || !strings.Contains(got, want) {
 				t.Errorf("since %s: %s, want %s", since, got, want)
 			}
-			since = fmt.Sprint(n + 1)
+			since = fmt.Sprint(written)
 		}
 	})
 }

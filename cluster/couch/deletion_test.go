@@ -75,8 +75,8 @@ func TestFeedReportsADocumentThatAServiceReplacesWithOtherData(t *testing.T) {
 					want  string
 				}{
 					{map[string]int{"v": 1}, `{"seq":"1-x.y","id":"x.y","changes":[{"rev":"1-#"}]}`},
-					{other, `{"seq":"3-x.y","id":"x.y","changes":[{"rev":"2-#"}],"deleted":true}`},
-					{map[string]int{"v": 2}, `{"seq":"4-x.y","id":"x.y","changes":[{"rev":"3-#"}]}`},
+					{other, `{"seq":"4-x.y","id":"x.y","changes":[{"rev":"2-#"}],"deleted":true}`},
+					{map[string]int{"v": 2}, `{"seq":"5-x.y","id":"x.y","changes":[{"rev":"3-#"}]}`},
 				} {
 					if _, err := node.Apply(t.Context(), cluster.Put(at, step.value)); err != nil {
 						t.Fatal(err)

@@ -43,6 +43,8 @@ type database struct {
 	path   tree.Path
 	// dropsFields makes deletions keep no fields.
 	dropsFields bool
+	// allOrNothing makes a batch of updates fail as a whole at a quota, instead of being tried in parts.
+	allOrNothing bool
 }
 
 // at returns the path of a document. A document's ID is its dotted path relative to the database.
@@ -64,6 +66,13 @@ func (d database) local(id string) tree.Path { return d.locals().Child(id) }
 func (d database) last(t *tree.Tree) position {
 	root, _ := t.Get(d.path)
 	return position{root.Newest(), afterAllIDs}
+}
+
+// isSame reports whether the database has been neither removed nor replaced with another kind of item between two trees.
+func (d database) isSame(before, after *tree.Tree) bool {
+	was, _ := before.Get(d.path)
+	is, _ := after.Get(d.path)
+	return was.Created() == is.Created() && was.Kind() == is.Kind()
 }
 
 func (d database) checkID(id string) error {
@@ -95,6 +104,8 @@ type document struct {
 	item tree.Item
 	// kept is the item in keptFields, if it belongs to the tombstone's revision. An older release does not update it.
 	kept tree.Item
+	// copy is the copy of the history that outlives the item; see known.go.
+	copy historyCopy
 	// recorded reports whether history is stored in the tree. It is false if the last write bypassed this
 	// package, in which case history is derived.
 	recorded bool
@@ -137,7 +148,7 @@ func (d database) isContent(t *tree.Tree, id string) bool {
 func (d database) get(t *tree.Tree, id string) document {
 	item, tombstone := d.lookup(t, id)
 	was, _ := parseHistory(tombstone.Value().Str())
-	found := document{id: id, item: item, history: was, changed: item.Newest()}
+	found := document{id: id, item: item, history: was, copy: d.copyOf(t, id, tombstone), changed: item.Newest()}
 	if tombstone.Exists() {
 		kept, _ := t.Get(d.kept(id))
 		if rev, _ := kept.Child(revMember); rev.Value().Str() == was.revision() {
@@ -146,11 +157,17 @@ func (d database) get(t *tree.Tree, id string) document {
 	}
 	if !item.Exists() {
 		found.recorded, found.changed = tombstone.Exists(), tombstone.Newest()
+		// The tombstone that a feed is yet to write must already keep a device from pushing the document back.
+		if len(found.copy.history.ids) > 0 {
+			found.history, found.recorded, found.kept = found.copy.history.next(tree.Value{}, true), false, tree.Item{}
+		}
 		return found
 	}
 	rev, _ := item.Child(revMember)
 	if parsed, err := parseHistory(rev.Value().Str()); err == nil {
 		found.history, found.recorded = parsed, rev.Modified() == item.Newest()
+	} else if len(found.copy.history.ids) > 0 && !found.copy.derived {
+		found.history = found.copy.history // a service has overwritten the whole document
 	}
 	if !found.history.has(was) {
 		found.closed = was

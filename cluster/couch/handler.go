@@ -81,16 +81,14 @@ type Config struct {
 // Handler returns an [http.Handler] that serves node over the CouchDB protocol. To
 // serve it below a prefix, wrap it in [http.StripPrefix].
 //
-// The handler is safe for concurrent use and does not need to be closed. Only a timer outlives
-// a request: 30 s after a feed has reached [Config.MaxStreamAge], it records the deletions that the client could
-// have missed while it reconnected. The handler keeps an index of each database in
+// The handler is safe for concurrent use and does not need to be closed. It keeps an index of each database in
 // memory until the database has not been listed for 5 minutes or memory is short, so create one
 // handler and reuse it.
 func Handler(node Node, cfg Config) http.Handler {
 	full := fullNode{node, nodeapi.Adapt(node)}
 	return &handler{
 		node: full, cfg: cfg, catchUp: permit.ReadFor(cfg.Authorize, full), gate: intake.NewGate(full.Adapter),
-		feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds)),
+		feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds)), turns: newTurns(),
 	}
 }
 
@@ -106,6 +104,7 @@ type handler struct {
 	// indexes serves listings and document counts.
 	indexes indexCache
 	times   timeCache
+	turns   turns
 }
 
 type call struct {

@@ -20,6 +20,19 @@ type index struct {
 	byID *sorted
 	// byChange holds the positions of the existing and the deleted documents.
 	byChange *sorted
+	// unsettled holds the documents for which isUnsettled is true, all with revision 0.
+	unsettled *sorted
+}
+
+// unsettledIDs returns the unsettled documents that exist, or those that do not.
+func (x index) unsettledIDs(existing bool) (ids []string) {
+	for n := range x.unsettled.len() {
+		p := x.unsettled.at(n)
+		if x.byID.has(p) == existing {
+			ids = append(ids, p.id)
+		}
+	}
+	return ids
 }
 
 // entry returns the position of a document, whether it has one, and whether the document exists.
@@ -52,8 +65,15 @@ func (d database) buildIndex(t *tree.Tree) index {
 	for id := range buried.Children() {
 		ids[id] = true
 	}
-	var byID, byChange []position
+	copies, _ := t.Get(d.known())
+	for id := range copies.Children() {
+		ids[id] = true
+	}
+	var byID, byChange, unsettled []position
 	for id := range ids {
+		if d.isUnsettled(t, id) {
+			unsettled = append(unsettled, position{id: id})
+		}
 		at, listed, exists := d.entry(t, id)
 		if listed {
 			byChange = append(byChange, at)
@@ -64,13 +84,20 @@ func (d database) buildIndex(t *tree.Tree) index {
 	}
 	slices.SortFunc(byID, position.compare)
 	slices.SortFunc(byChange, position.compare)
-	return index{t, sortedOf(byID), sortedOf(byChange)}
+	slices.SortFunc(unsettled, position.compare)
+	return index{t, sortedOf(byID), sortedOf(byChange), sortedOf(unsettled)}
 }
 
 // advanceIndex returns the index of t, given that of another tree.
 func (d database) advanceIndex(x index, t *tree.Tree) index {
 	ids := d.touched(x.tree, t)
-	if len(ids) > x.byChange.len()/2 {
+	copies := d.known()
+	for difference := range tree.DiffAt(x.tree, t, copies) {
+		if len(difference.Path) > len(copies) {
+			ids[difference.Path[len(copies)]] = true
+		}
+	}
+	if len(ids) > x.byChange.len()/2 || !d.isSame(x.tree, t) {
 		return d.buildIndex(t) // a scan is cheaper than that many updates
 	}
 	for id := range ids {
@@ -86,6 +113,12 @@ func (d database) advanceIndex(x index, t *tree.Tree) index {
 			x.byID = x.byID.without(position{id: id})
 		} else if exists && !existed {
 			x.byID = x.byID.with(position{id: id})
+		}
+		if x.unsettled.has(position{id: id}) {
+			x.unsettled = x.unsettled.without(position{id: id})
+		}
+		if d.isUnsettled(t, id) {
+			x.unsettled = x.unsettled.with(position{id: id})
 		}
 	}
 	x.tree = t
@@ -129,7 +162,7 @@ func (c *indexCache) get(d database, t *tree.Tree, memory *account.Account) inde
 	} else if slot.index.tree.Revision() < t.Revision() {
 		slot.index = d.advanceIndex(slot.index, t)
 	}
-	slot.job.Record(account.Watches, int64(slot.index.byID.len()+slot.index.byChange.len())*idBytes)
+	slot.job.Record(account.Watches, int64(slot.index.byID.len()+slot.index.byChange.len()+slot.index.unsettled.len())*idBytes)
 	slot.job.Keep(slot.index.tree)
 	return slot.index
 }
@@ -234,6 +267,8 @@ func (s *sorted) rank(p position, inclusive bool) (n int) {
 	}
 	return n
 }
+
+func (s *sorted) has(p position) bool { return s.rank(p, true) > s.rank(p, false) }
 
 // with returns s and p, which must not be in s.
 func (s *sorted) with(p position) *sorted {

@@ -11,7 +11,8 @@ import (
 )
 
 // Local documents hold replicators' checkpoints. They appear in no listing or feed and have no history:
-// their revision is a counter.
+// their revision is a counter. They are deleted with their database, because a device whose checkpoint survived
+// would not push its documents again.
 
 // localNumber returns the revision counter of a local document, or 0 if it does not exist.
 func localNumber(item tree.Item) int64 {
@@ -32,8 +33,8 @@ func (h *handler) getLocal(c *call) error {
 	if err != nil {
 		return err
 	}
-	item, exists := t.Get(c.db.local(c.id))
-	if !exists {
+	item := c.db.beside(t, c.db.local(c.id))
+	if !item.Exists() {
 		return errMissing
 	}
 	found := document{id: locals + "/" + c.id, item: item, history: localHistory(localNumber(item))}
@@ -53,19 +54,23 @@ func (h *handler) putLocal(c *call) error {
 	if err != nil {
 		return err
 	}
-	return h.changeLocal(c, http.StatusCreated, own.Rev, func(number int64) cluster.Op {
+	return h.changeLocal(c, http.StatusCreated, own.Rev, func(t *tree.Tree, number int64) (operations []cluster.Op) {
+		root, _ := t.Get(c.db.path)
+		if root.Kind() == tree.Null { // also if it is missing
+			operations = append(operations, cluster.Set(c.db.path, map[string]any{}))
+		}
 		content[revMember] = tree.IntValue(number)
-		return cluster.Set(c.db.local(c.id), tree.ObjectValue(content))
+		return append(operations, cluster.Set(c.db.local(c.id), tree.ObjectValue(content)), cluster.KeepWhile(c.db.locals(), c.db.path))
 	})
 }
 
 func (h *handler) deleteLocal(c *call) error {
-	return h.changeLocal(c, http.StatusOK, c.query.Get("rev"), func(int64) cluster.Op { return cluster.Delete(c.db.local(c.id)) })
+	return h.changeLocal(c, http.StatusOK, c.query.Get("rev"), func(*tree.Tree, int64) []cluster.Op { return nil })
 }
 
 // changeLocal writes the next revision of a local document, if revision matches the current one, and
-// responds with status.
-func (h *handler) changeLocal(c *call, status int, revision string, change func(number int64) cluster.Op) error {
+// responds with status. change returns the operations that follow the removal of the current revision.
+func (h *handler) changeLocal(c *call, status int, revision string, change func(t *tree.Tree, number int64) []cluster.Op) error {
 	if err := c.require(web.Write, c.db.path); err != nil {
 		return err
 	}
@@ -77,14 +82,13 @@ func (h *handler) changeLocal(c *call, status int, revision string, change func(
 		if err := c.permit.Confirm(); err != nil {
 			return err
 		}
-		item, _ := t.Get(c.db.local(c.id))
-		number := localNumber(item)
+		number := localNumber(c.db.beside(t, c.db.local(c.id)))
 		if revision != localHistory(number).revision() {
 			return errConflict
 		}
 		write := cluster.Transaction{
 			If:   []cluster.Condition{unchanged(t, c.db.local(c.id))},
-			Then: []cluster.Op{cluster.Delete(c.db.local(c.id)), change(number + 1)},
+			Then: append([]cluster.Op{cluster.Delete(c.db.local(c.id))}, change(t, number+1)...),
 		}
 		if err := h.checkLocalQuota(t, c.db, &write); err != nil {
 			return err

@@ -194,11 +194,11 @@ func TestBatchThatHasBegunIsCompletedAfterARevocation(t *testing.T) {
 func TestReadIsAuthorizedOnceAndWriteTwice(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		h := newRevocable(c.Node("a"))
-		for _, request := range []string{"PUT /db/doc", "GET /db/doc", "POST /db/_all_docs", "GET /db/_changes"} {
+		for i, request := range []string{"PUT /db/doc", "GET /db/_changes", "GET /db/doc", "POST /db/_all_docs", "GET /db/_changes"} {
 			h.calls.Store(0)
 			method, target, _ := strings.Cut(request, " ")
 			want := int32(1)
-			if method == "PUT" {
+			if i < 2 { // the first feed of a database writes too
 				want = 2
 			}
 			w := h.start(t, method, target, strings.NewReader("{}"))()

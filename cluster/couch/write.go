@@ -18,6 +18,11 @@ type update struct {
 	id string
 	// size is the approximate size of the write in bytes.
 	size int
+	// within, if not zero, is the creation revision of the only database to which the update applies. Otherwise
+	// the update creates the database if necessary.
+	within uint64
+	// replicates reports that a replicator has or is about to get the document's history.
+	replicates bool
 	// decide computes the document's next state from its current one. It is called again after a conflict
 	// with a concurrent write.
 	decide func(found document) (nextState, error)
@@ -25,10 +30,11 @@ type update struct {
 
 // nextState is the state that an update gives a document.
 type nextState struct {
-	// history is empty if nothing needs to be written.
+	// history is empty if the document needs no write.
 	history history
 	effect  contentEffect
 	content tree.Value // unused with contentUnchanged
+	copy    string     // for copied: the text of the copy, or empty to remove it
 }
 
 type contentEffect uint8
@@ -37,6 +43,7 @@ const (
 	contentReplaced  contentEffect = iota
 	contentUnchanged               // only the history changes
 	deleted
+	copied // only the copy of the history changes
 )
 
 // outcome is the result of an update: the document's revision, or an error.
@@ -48,7 +55,7 @@ type outcome struct {
 // writeAccess confirms the caller's permissions before each attempt to write, until an attempt may have been
 // applied. From then on the request is completed, because a refusal means that nothing was applied.
 type writeAccess struct {
-	// permit is nil for a write that outlives its request.
+	// permit is nil for a write that is not the caller's.
 	permit  *permit.Permit[web.Right]
 	applied bool
 }
@@ -156,6 +163,9 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 		}
 		t, err = h.node.Read(ctx)
 	}
+	if d.allOrNothing && errors.Is(err, cluster.ErrQuota) {
+		return failAll(updates, err)
+	}
 	// One document may be the cause, so the others get another try.
 	if half := len(updates) / 2; half > 0 && (errors.Is(err, cluster.ErrQuota) || isPermanent(err)) {
 		return append(h.writeRound(ctx, d, updates[:half]), h.writeRound(ctx, d, updates[half:])...)
@@ -187,43 +197,79 @@ func isStale(err error) bool {
 
 // plan evaluates updates against t and returns a transaction for those that are not rejected.
 func (d database) plan(t *tree.Tree, updates []update) (all cluster.Transaction, outcomes []outcome) {
+	root, _ := t.Get(d.path)
+	_, hasCopies := t.Get(d.known())
+	copies, bound := false, false
 	for _, u := range updates {
+		if u.within != 0 && (u.within != root.Created() || root.Kind() != tree.Object) {
+			outcomes = append(outcomes, outcome{id: u.id}) // nothing of a removed database is left
+			continue
+		}
+		u.replicates = u.replicates || hasCopies
 		one, revision, err := d.planOne(t, u)
+		copies, bound = copies || one.storesCopy, bound || u.within != 0
 		all.If, all.Then = append(all.If, one.If...), append(all.Then, one.Then...)
 		outcomes = append(outcomes, outcome{u.id, revision, err})
+	}
+	if bound {
+		all.If = append(all.If, cluster.Held(d.path, root.Created()))
+	}
+	if copies {
+		all.Then = append(all.Then, cluster.KeepWhile(d.known(), d.path))
 	}
 	return all, outcomes
 }
 
+// planned is the transaction of one update.
+type planned struct {
+	cluster.Transaction
+	storesCopy bool
+}
+
 // planOne evaluates one update against t, and returns its transaction and resulting revision.
-func (d database) planOne(t *tree.Tree, u update) (cluster.Transaction, string, error) {
+func (d database) planOne(t *tree.Tree, u update) (made planned, revision string, err error) {
 	found := d.get(t, u.id)
 	become, err := u.decide(found)
-	if err != nil || len(become.history.ids) == 0 {
-		return cluster.Transaction{}, found.history.revision(), err
+	if err != nil || len(become.history.ids) == 0 && become.effect != copied {
+		return planned{}, found.history.revision(), err
 	}
 	at, tombstone := d.at(u.id), d.tombstone(u.id)
-	made := cluster.Transaction{If: []cluster.Condition{unchanged(t, at), unchanged(t, tombstone)}}
+	if become.effect == copied { // a service that keeps changing the document must not prevent this
+		made.If = []cluster.Condition{unchanged(t, d.known().Child(u.id)), unchanged(t, tombstone)}
+		made.Then, made.storesCopy = d.storeCopy(t, found, become.copy), become.copy != ""
+		return made, found.history.revision(), nil
+	}
+	made.If = []cluster.Condition{unchanged(t, at), unchanged(t, tombstone)}
 	if become.effect == deleted {
-		made.Then = append(d.deletion(found, become.history), d.keepFields(t, u.id, become)...)
+		made.Then = slices.Concat(d.deletion(found, become.history), d.keepFields(t, u.id, become), d.storeCopy(t, found, ""))
 		return made, become.history.revision(), nil
 	}
+	if become.effect == contentReplaced && found.item.Exists() {
+		d.reserve(found.memory())
+		become.content, err = d.keepHidden(found, become.content)
+		if err != nil {
+			return planned{}, "", err
+		}
+	}
 	if err := become.content.ValidateAt(at); err != nil {
-		return cluster.Transaction{}, "", err
+		return planned{}, "", err
 	}
 	existing, occupied := t.Get(at)
 	if occupied && !found.item.Exists() && !isVacant(existing) {
-		return cluster.Transaction{}, "", forbidden("Cannot write %q: its path holds other documents or a value that is not a document.", u.id)
+		return planned{}, "", forbidden("Cannot write %q: its path holds other documents or a value that is not a document.", u.id)
 	}
 	for _, parent := range parentsOf(u.id) {
 		above, exists := t.Get(d.at(parent))
 		if exists && (above.IsLeaf() || isDocument(above)) {
-			return cluster.Transaction{}, "", forbidden("Cannot write %q: it would be inside the document or value %q.", u.id, parent)
+			return planned{}, "", forbidden("Cannot write %q: it would be inside the document or value %q.", u.id, parent)
 		}
 		// The parent must not become a document meanwhile. The key exists if an ID has it as a segment.
 		made.If = append(made.If, unchanged(t, d.at(parent).Child(revMember)))
 	}
 	made.Then = []cluster.Op{become.operation(at, occupied)}
+	if u.replicates {
+		made.Then, made.storesCopy = append(made.Then, d.storeCopy(t, found, become.history.String())...), true
+	}
 	// A deletion from which the new revision does not descend stays, as the closed branch.
 	if len(found.closed.ids) == 0 && (!found.deleted() || become.history.has(found.history)) {
 		made.Then = append(made.Then, cluster.Delete(tombstone))
@@ -293,7 +339,7 @@ func (s clientDocument) toState(h history) nextState {
 
 // edit returns the update for an ordinary write, which must name the current revision.
 func edit(doc clientDocument) update {
-	return update{doc.id, doc.size, func(found document) (nextState, error) {
+	return update{id: doc.id, size: doc.size, decide: func(found document) (nextState, error) {
 		given, present := doc.revision.revision(), found.history.revision()
 		switch {
 		case !found.item.Exists() && doc.deleted && found.deleted():
@@ -314,7 +360,7 @@ func edit(doc clientDocument) update {
 // incoming revision remains as a conflict on its source. The exception is a stored deletion, which loses
 // to a live document.
 func replicated(doc clientDocument) update {
-	return update{doc.id, doc.size, func(found document) (nextState, error) {
+	return update{id: doc.id, size: doc.size, replicates: true, decide: func(found document) (nextState, error) {
 		theirs, ours := doc.revision, found.history
 		switch {
 		case len(theirs.ids) == 0:
@@ -372,21 +418,10 @@ func (d database) sortReplicated(t *tree.Tree, docs []bulkDocument) {
 // record returns the update that stores the derived history of a document changed outside this package.
 // It must precede replication, so that later revisions descend from the replicated one.
 func record(id string) update {
-	return update{id, historyBytes, func(found document) (nextState, error) {
+	return update{id: id, size: historyBytes, replicates: true, decide: func(found document) (nextState, error) {
 		if found.recorded || !found.item.Exists() {
 			return nextState{}, nil
 		}
 		return nextState{history: found.history, effect: contentUnchanged}, nil
-	}}
-}
-
-// writeTombstone returns the update that writes a tombstone for a document that was deleted outside this package
-// after tree revision since.
-func writeTombstone(gone document, since uint64) update {
-	return update{gone.id, historyBytes, func(found document) (nextState, error) {
-		if found.item.Exists() || found.changed > since {
-			return nextState{}, nil
-		}
-		return nextState{history: gone.history.next(tree.Value{}, true), effect: deleted}, nil
 	}}
 }
