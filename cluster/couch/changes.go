@@ -403,7 +403,16 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 
 // changedIn is changedBetween for the documents that the feed has yet to send, in order. It advances the feed to t.
 func (f *feed) changedIn(t *tree.Tree) (changed []document, gone []string) {
-	changed, gone = f.call.db.changedBetween(f.current, t)
+	db := f.call.db
+	changed, gone = db.changedBetween(f.current, t)
+	// A database that was removed gets no tombstones, so the feed reports its documents' deletions without them.
+	// A replicator would fail to fetch those revisions.
+	root, _ := t.Get(db.path)
+	if !f.options.allLeaves && (root.Kind() != tree.Object || !db.isSame(f.current, t)) {
+		for _, id := range gone {
+			changed = append(changed, document{id: id, history: db.get(f.current, id).history.next(tree.Value{}, true), changed: t.Revision()})
+		}
+	}
 	f.current = t
 	changed = slices.DeleteFunc(changed, func(d document) bool {
 		return d.position().compare(f.at) <= 0 || f.options.ids != nil && !f.options.ids[d.id]

@@ -224,8 +224,13 @@ func TestRemovedDatabaseLeavesNothing(t *testing.T) {
 					201 ...
 					GET a/db/_local/secret-device
 					200 ...`)
-				client.follow("GET a/db/_changes?feed=continuous&heartbeat=1000")()
+				next := client.follow("GET a/db/_changes?feed=continuous&timeout=5000")
+				next()
 				applyOps(t, node, ops...)
+				rows := next() + next()
+				if !strings.Contains(rows, `"id":"secret","changes":[{"rev":"2-#"}],"deleted":true`) {
+					t.Errorf("the open feed says %s", rows)
+				}
 				c.Advance(time.Minute)
 				client.call("GET a/db/_changes")
 				state := node.Tree().Root().Value().String()

@@ -83,7 +83,14 @@ func (s site) couchFeeds() {
 
 	poll := s.add("normal CouchDB feed")
 	poll.maxLag = o.maxLag
+	var last tree.Item
 	poll.check = s.whileWorking(func(t *tree.Tree) error {
+		// As with CouchDB, a client must start over after its database was removed, because no tombstone is left.
+		db, _ := t.Get(database)
+		if db.Kind() != tree.Object || last.Kind() != tree.Object || db.Created() != last.Created() {
+			polled = &couchCopy{documents: map[string]string{}, since: "0"}
+		}
+		last = db
 		var body bytes.Buffer
 		for line := range lines(s.working, handler, polled.target("feed=normal")) {
 			body.Write(line)
