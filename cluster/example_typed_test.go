@@ -207,10 +207,11 @@ func ExampleSetting() {
 		if _, err := node.Put(ctx, path, value); err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println(idle.Get(), errors.Is(idle.Err(), cluster.ErrWrongKind))
+		timeout, err := idle.Get() // with an error, timeout is the last good value
+		fmt.Println(timeout, errors.Is(err, cluster.ErrWrongKind))
 	}
 	// Output:
-	// 1h0m0s
+	// 1h0m0s <nil>
 	// 30m0s false
 	// 30m0s true
 }

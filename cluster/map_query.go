@@ -13,7 +13,7 @@ import "example.com/gstate/tree"
 // Conditions and the HTTP API get the query as JSON; see [tree.Query.MarshalJSON].
 //
 // Fields and values are checked against T, and a missing field has its zero value. The error matches [ErrInvalid] if
-// the condition does not fit T, or needs a comparison that only Go can make, as of durations, decimal types and types with
+// the condition does not fit T, or needs a comparison that only Go can make, as of durations and types with
 // a Compare method. Query reads no data and does not block.
 func (m Map[T]) Query(where tree.Condition) (tree.Query, error) {
 	query, err := tree.QueryFor[T](tree.ChildrenOf(m.path), where)

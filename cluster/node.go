@@ -141,8 +141,11 @@ type part interface {
 // because the other members may be waiting for this one; use [Node.WaitReady] for
 // that. The same call bootstraps a new cluster from [Config].Peers, joins an
 // existing one through Config.Join, and restarts a member. Until the node has
-// caught up, local reads wait or fail with [ErrNotReady]; see [Node.ReadLocal]. With Config.ServeWithoutQuorum,
-// Open waits briefly for a restarted member to catch up, and loads its stored state if that fails or ctx is done.
+// caught up, local reads wait or fail with [ErrNotReady]; see [Node.ReadLocal].
+//
+// A member with stored state waits for up to 5 s to catch up, so that [Node.Tree] has its earlier writes. It does not
+// wait once it finds that no quorum is running, so one goroutine can open several members. With
+// Config.ServeWithoutQuorum, it loads its stored state if it does not catch up or ctx is done.
 //
 // With [Config].Dev, Open needs no other setting and blocks until the node is ready:
 //

@@ -68,7 +68,9 @@ func startMember(ctx context.Context, n *Node, known fsm.Level) error {
 	o.tasks.Go(n.refreshNames)
 	o.tasks.MarkStarted()
 	o.log.Info("member started", "id", cfg.ID, "cluster", o.identity.Initial().ClusterID, "address", o.transport.Addr())
-	if !cfg.Dev {
+	if !cfg.Dev && !cfg.ServeWithoutQuorum && o.hadEntries {
+		o.awaitRestart(ctx)
+	} else if !cfg.Dev {
 		o.awaitSoleVoter(ctx)
 	} else if err := o.awaitDev(ctx); err != nil {
 		return errors.Join(fmt.Errorf("opening member %q: %w", cfg.ID, err), o.Close())

@@ -101,6 +101,9 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	}
 	// The members know no Go types, so they compare the whole entries.
 	stored := query.Untyped()
+	if query.Respelled(tx.base) {
+		tx.readBase(query.Path(), fsm.CondUnmodified)
+	}
 	err := tx.readResult(stored.String(), stored)
 	if err != nil {
 		const advice = `a transaction uses no index, so read a lookup key instead; see "Unique fields" in docs/typed-data.md`

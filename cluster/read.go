@@ -16,10 +16,9 @@ import (
 // leader or after Close. The tree includes every write that has returned on this
 // node, but may lag behind other nodes; use [Node.Read] for a linearizable read.
 //
-// Between [Open] and the moment when the node has caught up, the tree is an earlier
-// committed revision: empty, the node's last snapshot, or a step of the replay. It
-// can lack acknowledged writes, even ones that the node served before a restart.
-// Call [Node.WaitReady] first, or use [Node.ReadLocal], which reports that case.
+// A member that restarts in a working cluster has caught up when [Open] returns, unless that takes
+// more than 5 s. Until a node has caught up, the tree is an earlier committed revision, which can be
+// empty. [Node.WaitReady] waits for that moment, and [Node.ReadLocal] fails before it.
 func (n *Node) Tree() *tree.Tree { return n.applied.Tree() }
 
 // ReadLocal is like [Node.Tree], but fails with [ErrNotReady] until the node has

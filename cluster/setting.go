@@ -20,8 +20,8 @@ const (
 )
 
 // Setting is a typed configuration value with a default, which operators can change while
-// the service runs. A bad value never reaches the service: the Setting keeps the last good one,
-// logs the error once to [Node.Logger], and returns it from [Setting.Err]. A Setting has no
+// the service runs. A bad value never reaches the service: [Setting.Get] returns the last good one with
+// an error, which the Setting also logs once to [Node.Logger]. A Setting has no
 // goroutine and needs no closing. Create it once and share it; it is safe for concurrent use.
 //
 // While the item does not exist, the value is the default. If T is a struct or a pointer to one, a
@@ -70,19 +70,20 @@ func NewSetting[T any](node *Node, path tree.Path, fallback T) *Setting[T] {
 	return s
 }
 
-// Get returns the last good value in this node's local state, which can be stale: it may lack a
-// write that another node has acknowledged. Until the node has caught up since it started, Get
-// returns the default, unless [Config].ServeWithoutQuorum provides the stored value.
+// Get returns the value in this node's local state, which can be stale: it may lack a write that
+// another node has acknowledged. It returns the default if nothing is stored.
 // Callers share the value, and must not modify its maps, slices or pointers.
+//
+// With an error, the value is not the stored one, but the last good value or the default. The error matches
+// [ErrWrongKind] if the stored value cannot be decoded, [ErrInvalid] and the error of Validate if that
+// rejects it, and [ErrNotReady] as for [Node.ReadLocal].
 //
 // Get decodes the item only after a change, and otherwise takes no lock and does not allocate. It
 // blocks only when it first meets a bad value, for at most 1 s, while it searches the history.
-func (s *Setting[T]) Get() T { return s.current().value }
-
-// Err returns why [Setting.Get] does not return the stored value, or nil if it does or none is
-// stored. The error matches [ErrWrongKind] if the value cannot be decoded, [ErrInvalid] and the
-// error of Validate if that rejects it, and [ErrNotReady] as for [Node.ReadLocal]. Err blocks as Get does.
-func (s *Setting[T]) Err() error { return s.current().err }
+func (s *Setting[T]) Get() (T, error) {
+	state := s.current()
+	return state.value, state.err
+}
 
 // Ref returns a handle for the stored value. Its methods neither apply the default nor call Validate, so
 // write with [Setting.Put] or [Setting.Update]. Deleting the item restores the default.
@@ -92,7 +93,7 @@ func (s *Setting[T]) Ref() Ref[T] { return s.ref }
 // the item. While the item does not exist, Value is the default. Watch blocks between events and takes the
 // same options as [Node.Watch]. The consumer must not modify the value's maps, slices or pointers.
 //
-// For a bad value it yields the last good one, with the error of [Setting.Err]. That error does not end the
+// For a bad value it yields the last good one, with the same error as Get. That error does not end the
 // watch. Any other error is final.
 func (s *Setting[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[RefEvent[T], error] {
 	return func(yield func(RefEvent[T], error) bool) {

@@ -36,7 +36,7 @@ func (s *Setting[T]) addCheck() {
 	if c.isBad == nil {
 		c.isBad = make(map[settingKey]func(*tree.Tree) bool)
 	}
-	// Unlike Setting.Err, the check does not search the history, so it never waits.
+	// Unlike Setting.Get, the check does not search the history, so it never waits.
 	var last atomic.Pointer[settingState[T]]
 	c.isBad[key] = func(t *tree.Tree) bool {
 		item, exists := t.Get(s.ref.path)

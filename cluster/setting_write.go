@@ -37,7 +37,7 @@ func (s *Setting[T]) Update(ctx context.Context, change func(T) (T, error), cond
 		stored, exists := tx.Get(s.ref.path)
 		value, bad := s.evaluate(stored, exists)
 		if bad != nil {
-			value = s.Get()
+			value = s.current().value
 		}
 		known, err := tree.FullValueOf(value)
 		if err == nil {

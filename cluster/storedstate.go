@@ -14,7 +14,7 @@ import (
 const (
 	// catchUpPoll is how often tryCatchUp checks whether to give up.
 	catchUpPoll = 10 * time.Millisecond
-	// maxLeaderlessWait limits the wait of tryCatchUp for a leader. A working leader reaches a restarted member sooner,
+	// maxLeaderlessWait limits the wait of Open for a sign of a leader. A working leader reaches a restarted member sooner,
 	// even with long timeouts, and package service serves requests after 2 s whether or not Open has returned.
 	maxLeaderlessWait = time.Second
 )
@@ -23,7 +23,9 @@ const (
 // that the member knew to be committed, and lets local reads serve the result.
 func (o *opener) catchUpOrReplay(ctx context.Context) error {
 	opening.LoadingWhile(ctx, o.leaders.HasLeader)
-	caughtUp := o.tryCatchUp(ctx)
+	// A leader's entries can take longer to arrive, so the limit with a leader is LeaderWait.
+	leaderless := o.leaderlessWait()
+	caughtUp := o.tryCatchUp(ctx, max(o.cfg.LeaderWait, leaderless), func() bool { return o.leaders.Leaderless() >= leaderless })
 	opening.SetLoading(ctx, true)
 	if caughtUp || o.Err() != nil { // Node.Err reports a failure, as it does without the option
 		return nil
@@ -43,19 +45,19 @@ func (o *opener) catchUpOrReplay(ctx context.Context) error {
 	return nil
 }
 
-// tryCatchUp reports whether the member has caught up. It gives up soon without a leader, or if the disk is full.
-// A leader's entries can take longer to arrive, so the limit with a leader is LeaderWait.
-func (o *opener) tryCatchUp(ctx context.Context) bool {
-	leaderless := min(o.cfg.ElectionTimeout, maxLeaderlessWait)
+func (o *opener) leaderlessWait() time.Duration { return min(o.cfg.ElectionTimeout, maxLeaderlessWait) }
+
+// tryCatchUp reports whether the member has caught up within limit. It stops early if the disk is full or giveUp returns true.
+func (o *opener) tryCatchUp(ctx context.Context, limit time.Duration, giveUp func() bool) bool {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
-	ctx, cancel := context.WithTimeout(ctx, max(o.cfg.LeaderWait, leaderless))
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	watcher.Go(func() {
 		defer cancel()
 		for lifecycle.Sleep(ctx, catchUpPoll) {
 			// A member that has failed stops only when Open returns.
-			if o.Err() != nil || o.disk.Err() != nil || o.leaders.Leaderless() >= leaderless {
+			if o.Err() != nil || o.disk.Err() != nil || giveUp() {
 				return
 			}
 		}

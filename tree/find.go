@@ -28,14 +28,14 @@ type Search struct {
 // cursor of the next page, or "" if no further child matches. It evaluates search as a query would, except:
 //
 //   - Fields and values are checked against T. Nothing is checked inside an interface or a [Value].
+//   - A field of a struct is read from the key that [Value.Decode] reads, which can be in another case.
 //   - A field that is missing or null has its zero value. Empty slices and maps equal nil ones.
 //     [Operand.Exists] is true for a field that is stored and not null.
 //   - A nil pointer equals only nil, sorts before all values, and is neither below nor above any.
 //   - Numbers, durations and bytes that are stored as strings are ordered by their Go values.
 //   - A string type, or a non-numeric type with a marshal method, is ordered by its method Compare, Cmp, Less or
-//     LessThan. Without one, it is ordered as a number if its zero value is stored as a quoted number, and otherwise
-//     by its stored form. That order also decides whether two quoted numbers are equal. If the method panics, Find
-//     returns [ErrInvalid].
+//     LessThan, which also decides whether two quoted numbers are equal. If a type with a marshal method has none,
+//     an order or an inequality on it fails with [ErrInvalid], as does a search in which the method panics.
 //
 // If a struct has a MarshalJSON method, Find calls it on sample values to learn which fields it stores unchanged.
 // The rules above apply to those. Fields that the method converts or adds are compared in their stored form, and equal

@@ -67,6 +67,9 @@ func fieldOf(of *typePlan, text string) (f typedField, err error) {
 	for depth, key := range f.stored.path {
 		p := f.plan.pointee()
 		i, named := p.byName[key]
+		if named && p.marshal != byTextMethod && !p.isDynamic() {
+			f.stored.spelling = f.stored.spelling.with(of, p, depth, len(f.stored.path))
+		}
 		switch plain := p.marshal == byKind; {
 		case p.marshal == byJSONMethod && p.kind == reflect.Struct:
 			f.enterMarshaled(p, depth)
@@ -77,7 +80,7 @@ func fieldOf(of *typePlan, text string) (f typedField, err error) {
 		case plain && (p.kind == reflect.Map || p.isList() && !p.isBytes() && isIndex(key)):
 			f.fieldPlan = fieldPlan{plan: p.elem}
 		default:
-			unknown := fmt.Errorf("%v has no field %q; %s: %w", of.typ, text, p.spelling(f.stored.path[:depth], key), ErrInvalid)
+			unknown := fmt.Errorf("%v has no field %q; %s: %w", of.typ, text, p.advice(f.stored.path[:depth], key), ErrInvalid)
 			if f.marshaled == nil {
 				return f, unknown
 			}
@@ -87,8 +90,8 @@ func fieldOf(of *typePlan, text string) (f typedField, err error) {
 	return f, nil
 }
 
-// spelling says what to write instead of key, which the type at the given path does not have.
-func (p *typePlan) spelling(at Path, key string) string {
+// advice says what to write instead of key, which the type at the given path does not have.
+func (p *typePlan) advice(at Path, key string) string {
 	if p.marshal != byKind || len(p.fields) == 0 {
 		return fmt.Sprintf("%v has no named fields", p.typ)
 	}
@@ -148,6 +151,9 @@ func (f typedField) ordered() (operand, error) {
 	}
 	o := f.operand(f.quoted || p.duration || p.isBytes() || p.isNumeric() && p.unmarshal != byKind)
 	o.view.order = f.ownOrder()
+	if o.view.order == nil && f.hasCustomForm() {
+		return operand{}, f.errorf("%w; give it the method Compare(%s) int, or use another field", errNoComparison, p.typ.Name())
+	}
 	return o, nil
 }
 
@@ -224,9 +230,9 @@ func (f typedField) oneOf(given []any) (condition, error) {
 		}
 	}
 	values = distinctValues(values)
-	// A number has several spellings. Other values are equal only if they are stored alike, because a
-	// comparison may tie distinct values, and because any index can then serve the search.
-	if slices.ContainsFunc(values, isDecimal) {
+	// A quoted number has several forms, such as 9.5 and 9.50, which the type's comparison can tie. Other values are equal
+	// only if they are stored alike, because a comparison may tie distinct values, and any index can then serve the search.
+	if slices.ContainsFunc(values, func(v Value) bool { return isNumber(v.Str()) && !strings.ContainsAny(v.Str(), "eE") }) {
 		o.view.order = f.ownOrder()
 	}
 	if len(values) == 1 {

@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -177,7 +178,7 @@ func (f typedField) marshaledCondition(operator string, given []any) (condition,
 		return not(equal), err
 	}
 	c, refusal := f.condition(operator, given)
-	if operator == "exists" || refusal == nil && !f.plan.isDynamic() {
+	if operator == "exists" || errors.Is(refusal, errNoComparison) || refusal == nil && !f.plan.isDynamic() {
 		return c, refusal
 	}
 	loose := f
@@ -219,7 +220,7 @@ func (o operand) checkStored(e *evaluation, s *selection, r *record) error {
 	wrong := o.view.mistaken
 	if r != nil && !r.isLeaf() {
 		for _, child := range s.items(e, r) {
-			f := operand{path: o.path}.find(e, child)
+			f := operand{path: o.path, spelling: o.spelling}.find(e, child)
 			if f.exists && (o.view.kind == 0 || o.view.kind == kindRank(f.value)) {
 				return nil
 			}

@@ -105,7 +105,6 @@ func checkOwnOrder[V any](t *testing.T, ascending ...V) {
 
 func TestFindUsesTheOrderOfTheType(t *testing.T) {
 	a := []quotedAmount{{-20}, {-3}, {0}, {9.5}, {500}, {1200}}
-	checkOwnOrder(t, a...)
 	checkOwnOrder(t, cmpAmount{a[1]}, cmpAmount{}, cmpAmount{a[3]}, cmpAmount{a[4]}, cmpAmount{a[5]})
 	checkOwnOrder(t, &cmpAmount{a[3]}, &cmpAmount{a[4]}, &cmpAmount{a[5]})
 	checkOwnOrder[shortFirst](t, "", "z", "aa", "ab")
@@ -128,6 +127,52 @@ func TestFindUsesTheOrderOfTheType(t *testing.T) {
 			t.Errorf("objects: got %s, want %s", got, want)
 		}
 	}
+}
+
+// nullAmount is a nullable decimal.
+type nullAmount struct {
+	amount quotedAmount
+	valid  bool
+}
+
+func (a nullAmount) MarshalJSON() ([]byte, error) {
+	if !a.valid {
+		return []byte("null"), nil
+	}
+	return json.Marshal(a.amount)
+}
+
+func (a *nullAmount) UnmarshalJSON(text []byte) error {
+	a.valid = string(text) != "null"
+	return json.Unmarshal(text, &a.amount)
+}
+
+// marshaledTotal is a record with a MarshalJSON method that keeps its field.
+type marshaledTotal holding[quotedAmount]
+
+func (m marshaledTotal) MarshalJSON() ([]byte, error) { return json.Marshal(holding[quotedAmount](m)) }
+
+func checkNeedsCompare[T any](t *testing.T, nine any) {
+	t.Helper()
+	tr, total := treeOf(t, `{"hooks":{"a":{"total":"9.00"},"b":{"total":"1200.00"}}}`), Field("total")
+	for _, search := range []Search{{OrderBy: "total"}, {Where: total.Above(nine)}, {Where: Not(total.AtMost(nine))}} {
+		_, _, err := Find[T](tr, hooksPath, search)
+		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "Compare") {
+			t.Errorf("%T, %+v: got %v, want an error that names Compare", *new(T), search, err)
+		}
+	}
+	got := pagedKeys[T](t, tr, Search{Where: total.Equals(nine)})
+	if got != "a" {
+		t.Errorf("%T: Equals finds %q", *new(T), got)
+	}
+}
+
+func TestOrderOfACustomFormNeedsCompare(t *testing.T) {
+	nine := quotedAmount{9}
+	checkNeedsCompare[holding[nullAmount]](t, nullAmount{nine, true})
+	checkNeedsCompare[holding[quotedAmount]](t, nine)
+	checkNeedsCompare[holding[*quotedAmount]](t, nine)
+	checkNeedsCompare[marshaledTotal](t, nine)
 }
 
 func TestIndexServesATypeWhileItsTextSortsCorrectly(t *testing.T) {
@@ -160,14 +205,14 @@ func TestCheckedOrdersDoNotEnlargeChunks(t *testing.T) {
 
 // marshaledHook keeps, converts, renames and adds fields.
 type marshaledHook struct {
-	Tenant   string       `json:"tenant"`
-	Disabled bool         `json:"disabled,omitempty"`
-	Tries    int          `json:"tries,omitempty"`
-	Quota    *int         `json:"quota,omitempty"`
-	Total    quotedAmount `json:"total,omitzero"`
-	Seen     time.Time    `json:"seen"`
-	Created  time.Time    `json:"created"`
-	Hidden   bool         `json:"hidden,omitempty"`
+	Tenant   string    `json:"tenant"`
+	Disabled bool      `json:"disabled,omitempty"`
+	Tries    int       `json:"tries,omitempty"`
+	Quota    *int      `json:"quota,omitempty"`
+	Total    cmpAmount `json:"total,omitzero"`
+	Seen     time.Time `json:"seen"`
+	Created  time.Time `json:"created"`
+	Hidden   bool      `json:"hidden,omitempty"`
 }
 
 func (h marshaledHook) MarshalJSON() ([]byte, error) {
@@ -186,15 +231,15 @@ func (h marshaledHook) MarshalJSON() ([]byte, error) {
 
 func TestFindInRecordsWithMarshalJSON(t *testing.T) {
 	v, err := ValueOf(map[string]marshaledHook{
-		"a": {Total: quotedAmount{9.5}},
-		"b": {"x", true, 9, new(0), quotedAmount{1200}, time.Unix(1e9, 0), time.Unix(7, 0), true},
+		"a": {Total: cmpAmount{quotedAmount{9.5}}},
+		"b": {"x", true, 9, new(0), cmpAmount{quotedAmount{1200}}, time.Unix(1e9, 0), time.Unix(7, 0), true},
 	})
 	must(t, err)
 	tr := treeOf(t, `{"hooks":`+v.String()+`}`)
 	for want, conditions := range map[string][]Condition{
 		"a": {Field("disabled").Equals(false), Field("disabled").Equals(nil), Field("disabled").Missing(), Field("tries").Below(2), Field("tries").Below(2.5),
 			Field("tries").In([]int{0, 1}), Field("visible").Equals(true), Field("tried").Equals(false), Field("quota").Equals(nil)},
-		"b": {Field("disabled").Differs(false), Field("quota").Equals(0), Field("total").AtLeast(quotedAmount{500}), Field("created").Equals(7),
+		"b": {Field("disabled").Differs(false), Field("quota").Equals(0), Field("total").AtLeast(cmpAmount{quotedAmount{500}}), Field("created").Equals(7),
 			Field("seen").Above("2001-01-01"), Field("tried").Equals(true), Field("visible").Equals(false)},
 		"": {Field("broken").Equals(true), Field("tenants").Equals(true), Field("tenants").Exists()},
 		"invalid": {Field("disabeld").Equals(false), Not(Field("Tenant").Equals("x")),

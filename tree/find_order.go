@@ -2,6 +2,7 @@ package tree
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -11,7 +12,7 @@ import (
 // typeOrder orders the stored values of a field as the field's Go type does. It belongs to one search.
 type typeOrder struct {
 	plan *typePlan
-	// method compares two pointers to the type. It is nil for a decimal type without such a method.
+	// method compares two pointers to the type.
 	method  func(a, b reflect.Value) int
 	decoded map[string]reflect.Value // recent results of decode, because a sort compares each value many times
 	err     error                    // set if a method of the type has panicked
@@ -20,17 +21,25 @@ type typeOrder struct {
 // maxDecoded bounds typeOrder.decoded.
 const maxDecoded = 4 * sortBatch
 
-// ownOrder returns the order of the field's type, or nil if the stored form or fieldView.convert gives the order.
+var errNoComparison = errors.New("whose stored form need not have the order of its values")
+
+// hasCustomForm reports whether a marshal method stores the field, and only a comparison method can tell its order.
+func (f typedField) hasCustomForm() bool {
+	p := f.plan.pointee()
+	return (p.marshal == byJSONMethod || p.marshal == byTextMethod) && !f.quoted && !p.isNumeric() && !p.isDynamic()
+}
+
+// ownOrder returns the order of the field's type, or nil if it has no comparison method or needs none.
 func (f typedField) ownOrder() *typeOrder {
 	p := f.plan.pointee()
-	custom := p.marshal == byJSONMethod || p.marshal == byTextMethod
-	if f.quoted || p.isNumeric() || p.isDynamic() || !custom && p.kind != reflect.String {
+	if !f.hasCustomForm() && (f.quoted || p.kind != reflect.String) {
 		return nil
 	}
-	if method := comparisonOf(p.typ); method != nil || custom && isDecimal(zeroOf(&fieldPlan{plan: p})) {
-		return &typeOrder{plan: p, method: method, decoded: map[string]reflect.Value{}}
+	method := comparisonOf(p.typ)
+	if method == nil {
+		return nil
 	}
-	return nil
+	return &typeOrder{plan: p, method: method, decoded: map[string]reflect.Value{}}
 }
 
 // comparisonOf returns a function that compares two pointers to t by a method of t, or nil if t has none.
@@ -75,28 +84,6 @@ func argumentOf(t, parameter reflect.Type) func(reflect.Value) reflect.Value {
 	return nil
 }
 
-// isDecimal reports whether v is a quoted number without padding or exponent, such as "-9.50".
-func isDecimal(v Value) bool {
-	digits := func(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
-	whole, fraction, point := strings.Cut(strings.TrimPrefix(v.Str(), "-"), ".")
-	return v.Kind() == String && digits(whole) && (whole == "0" || whole[0] != '0') && (!point || digits(fraction))
-}
-
-// compareDecimals exactly compares the texts of two values that satisfy isDecimal.
-func compareDecimals(a, b string) int {
-	split := func(s string) (sign int, whole, fraction string) {
-		s, negative := strings.CutPrefix(s, "-")
-		whole, fraction, _ = strings.Cut(s, ".")
-		if fraction = strings.TrimRight(fraction, "0"); whole != "0" || fraction != "" {
-			sign = 1 - 2*boolOrder(negative)
-		}
-		return sign, whole, fraction
-	}
-	signA, wholeA, fractionA := split(a)
-	signB, wholeB, fractionB := split(b)
-	return cmp.Or(signA-signB, signA*cmp.Or(len(wholeA)-len(wholeB), strings.Compare(wholeA, wholeB), strings.Compare(fractionA, fractionB)))
-}
-
 // decode returns a pointer to the Go value of stored, or the zero reflect.Value if stored is null or does not decode.
 func (o *typeOrder) decode(stored Value) reflect.Value {
 	if v, ok := o.decoded[stored.Str()]; ok && stored.Kind() == String {
@@ -116,29 +103,13 @@ func (o *typeOrder) decode(stored Value) reflect.Value {
 }
 
 // covers reports whether stored is a value of the type.
-func (o *typeOrder) covers(stored Value) bool {
-	_, covered := o.argument(stored)
-	return covered
-}
-
-// argument is like covers, and also returns the argument for o.method, if there is a method.
-func (o *typeOrder) argument(stored Value) (v reflect.Value, covered bool) {
-	if o.method == nil {
-		return v, isDecimal(stored)
-	}
-	v = o.decode(stored)
-	return v, v.IsValid()
-}
+func (o *typeOrder) covers(stored Value) bool { return o.decode(stored).IsValid() }
 
 // compare orders two stored values. Those that o does not cover come first, in their stored order.
 func (o *typeOrder) compare(a, b Value) int {
-	x, hasA := o.argument(a)
-	y, hasB := o.argument(b)
-	if !hasA || !hasB {
-		return cmp.Or(boolOrder(hasA)-boolOrder(hasB), compareValues(a, b))
-	}
-	if o.method == nil {
-		return compareDecimals(a.Str(), b.Str())
+	x, y := o.decode(a), o.decode(b)
+	if !x.IsValid() || !y.IsValid() {
+		return cmp.Or(boolOrder(x.IsValid())-boolOrder(y.IsValid()), compareValues(a, b))
 	}
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -183,39 +154,51 @@ func (o *typeOrder) testBounds(x indexRange, t test) (from, to int) {
 	return x.testBounds(t)
 }
 
-// checkedOrder is a list of the results of typeOrder.sorts for one chunk.
-type checkedOrder struct {
+// chunkCheck names a property that a column of an index can have for a Go type.
+type chunkCheck struct {
 	typ    reflect.Type
 	column int
-	sorts  bool
-	next   *checkedOrder
+	// spelling is set for operand.indexed, and clear for typeOrder.sorts.
+	spelling bool
 }
 
-// sorts reports whether a column of an index, which is sorted by stored values, is also sorted by o. That is always
-// so for a type such as a ULID. Each chunk keeps its result, so only the chunks that writes replace are checked again.
-func (o *typeOrder) sorts(c *chunk, column int) bool {
-	if c == nil {
-		return true
-	}
+// checkedOrder is a list of the results of the checks of one chunk.
+type checkedOrder struct {
+	chunkCheck
+	holds bool
+	next  *checkedOrder
+}
+
+// check returns the result of holds. Each chunk keeps its results, so only the chunks that writes replace are checked again.
+func (c *chunk) check(what chunkCheck, holds func() bool) bool {
 	var checked *checkedOrder
 	if mark := c.mark.Load(); mark != nil {
 		checked = mark.orders
 	}
 	for known := checked; known != nil; known = known.next {
-		if known.typ == o.plan.typ && known.column == column {
-			return known.sorts
+		if known.chunkCheck == what {
+			return known.holds
 		}
 	}
-	sorts := true
-	for i, one := range c.entries {
-		v := one.by[column] // of an array or object, an index has only a placeholder
-		sorts = sorts && (v.Kind() == Null || v.Kind() != Array && o.covers(v)) && (i == 0 || o.agrees(c.entries[i-1], one, column))
-	}
-	for i, inner := range c.chunks {
-		sorts = sorts && o.sorts(inner, column) && (i == 0 || o.agrees(entryList{c.chunks[i-1]}.at(c.chunks[i-1].size-1), inner.first(), column))
-	}
-	c.mark.Store(&chunkMark{&checkedOrder{o.plan.typ, column, sorts, checked}})
-	return sorts
+	result := holds()
+	c.mark.Store(&chunkMark{&checkedOrder{what, result, checked}})
+	return result
+}
+
+// sorts reports whether a column of an index, which is sorted by stored values, is also sorted by o. That is always
+// so for a type such as a ULID.
+func (o *typeOrder) sorts(c *chunk, column int) bool {
+	return c == nil || c.check(chunkCheck{typ: o.plan.typ, column: column}, func() bool {
+		sorts := true
+		for i, one := range c.entries {
+			v := one.by[column] // of an array or object, an index has only a placeholder
+			sorts = sorts && (v.Kind() == Null || v.Kind() != Array && o.covers(v)) && (i == 0 || o.agrees(c.entries[i-1], one, column))
+		}
+		for i, inner := range c.chunks {
+			sorts = sorts && o.sorts(inner, column) && (i == 0 || o.agrees(entryList{c.chunks[i-1]}.at(c.chunks[i-1].size-1), inner.first(), column))
+		}
+		return sorts
+	})
 }
 
 // agrees reports whether o orders two neighbors in an index as their stored values do, or an earlier column separates them.

@@ -33,5 +33,6 @@ func QueryFor[T any](g Group, where Condition) (Query, error) {
 		return Query{}, err
 	}
 	query.shape.each = of.typedShape()
+	query.shape.selection.where = query.shape.selection.where.spelledFor(of)
 	return query, nil
 }

@@ -8,7 +8,7 @@ import (
 // FindReads returns what the page and the cursor of [Find] depend on, in a form that can be checked without T. If
 // subtrees is empty, the page has the same keys and values in every tree in which query has the same result as in t.
 // Otherwise that holds for every tree with the same subtrees, and query is unused. That is the case if the search
-// fails or follows a link, or if the item at p is not an object.
+// fails, follows a link or meets a field in another case, or if the item at p is not an object.
 //
 // The query can select more children than the page has. It omits the tests that only T can evaluate, such as those
 // that need a Compare method. FindReads takes as long as Find.
@@ -24,6 +24,9 @@ func FindReads[T any](t *Tree, p Path, search Search, indexes ...Index) (query Q
 		return Query{}, distinctPaths(append(subtrees, p))
 	}
 	s, _ := search.selection(of, Group{at: p}) // run has accepted it
+	if s.meetsRespelled(&evaluation{root: t.root}, t.root.descend(p)) {
+		return Query{}, []Path{p}
+	}
 	full := search.Limit > 0 && len(page) == search.Limit
 	if full && s.ordered() {
 		s.where = append(s.where, s.order[0].upTo(e, page[len(page)-1].rec)...)

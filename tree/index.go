@@ -43,7 +43,7 @@ func IndexQueryFor[T any](p Path, fields ...string) (Query, error) {
 		if f.stored.key {
 			return Query{}, errAt("index", p, fmt.Errorf("$key needs no index, because children are already sorted by key: %w", ErrInvalid))
 		}
-		order[i].by = f.stored
+		order[i].by = operand{path: f.stored.path}
 	}
 	which := &selection{limit: noLimit}
 	which.setOrder(order)

@@ -37,6 +37,11 @@ func (s *shape) narrowed(asked *shape) (*shape, error) {
 		if err != nil {
 			return nil, err
 		}
+		if which != nil && s.each != nil && s.each.form == formTyped {
+			which.where = which.where.spelledFor(s.each.plan)
+		} else if s.selection.hasSpelling() { // an earlier Select has replaced the typed shape
+			which.where = which.where.spelledFor(s.selection.recordType())
+		}
 		return asked.withinMap(which, s.each)
 	}
 	return nil, errNotNarrower("the shape can return more than the query's own")

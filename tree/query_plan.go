@@ -109,8 +109,12 @@ func (s *selection) resume(c candidate) {
 func (x Index) scan(e *evaluation, s *selection) scan {
 	ranges := []indexRange{{list: x.state.list, to: x.state.list.length()}}
 	fields, order := x.fields(), s.order
-	// The index is sorted by stored values, which says nothing about strings that a typed search converts.
+	// The index is sorted by stored values, which says nothing about strings that a typed search converts,
+	// or about keys in another case.
 	unordered := func(o operand) bool {
+		if !o.indexed(x.state.list.root, len(x.fields())-len(fields)) {
+			return true
+		}
 		if own := o.ownOrder(); own != nil {
 			return !own.sorts(x.state.list.root, len(x.fields())-len(fields))
 		}

@@ -162,7 +162,7 @@ func patchTyped(s *shape, was Value, a, b *record) Value {
 }
 
 // Untyped returns q without the omissions that a Go type makes in the result of [QueryFor]. Its result determines
-// that of q, and its JSON form is exact.
+// that of q unless [Query.Respelled] holds, and its JSON form is exact.
 //
 // It is exported for gstate's own packages.
 func (q Query) Untyped() Query {
@@ -186,10 +186,15 @@ func (s *shape) untyped() *shape {
 		}
 		fields[i].shape = inner
 	}
-	if each == s.each && !cloned {
+	spelled := s.selection.hasSpelling()
+	if each == s.each && !cloned && !spelled {
 		return s
 	}
 	changed := *s
+	if spelled {
+		changed.selection = new(*s.selection)
+		changed.selection.where = s.selection.where.spelledFor(nil)
+	}
 	changed.each, changed.fields = each, fields
 	return &changed
 }
@@ -208,6 +213,9 @@ func (q Query) Key() string {
 
 // appendTypes appends a word for each whole value and each typed shape in s.
 func (s *shape) appendTypes(dst []byte) []byte {
+	if s != nil && s.selection.hasSpelling() {
+		dst = fmt.Appendf(dst, " as %p", s.selection.recordType().typ)
+	}
 	switch {
 	case s == nil:
 		return append(dst, " whole"...)

@@ -140,7 +140,7 @@ func newAlternative(equalities condition) alternative {
 	a, axis := alternative{first: emptyKeySum}, []byte(nil)
 	for _, equality := range equalities {
 		t := equality.routeTerm(equalities)
-		axis = fmt.Append(appendString(axis, t.field.String()), t.set)
+		axis = t.field.spelling.appendKey(fmt.Append(appendString(axis, t.field.String()), t.set))
 		if t.field.view != nil {
 			axis = t.field.view.zero.AppendEquivalenceKey(axis)
 		}
@@ -155,10 +155,10 @@ func (t conjunct) routeTerm(equalities condition) routeTerm {
 	if !t.testsMember(equalities) {
 		return routeTerm{field: t.operand, required: t.tests[0].required()}
 	}
-	path := t.operand.path
+	path, spelling := t.operand.path, t.operand.spelling
 	return routeTerm{
-		field: operand{path: t.flagParent()}, required: []Value{StringValue(path[len(path)-1])},
-		set: true, member: operand{path: path},
+		field: operand{path: t.flagParent(), spelling: spelling}, required: []Value{StringValue(path[len(path)-1])},
+		set: true, member: operand{path: path, spelling: spelling},
 	}
 }
 
@@ -174,6 +174,10 @@ func (t conjunct) testsMember(equalities condition) bool {
 // flagParent returns the path of an object if the first test of t requires one of its children to be true, and otherwise nil.
 func (t conjunct) flagParent() Path {
 	required, path, view := t.tests[0].required(), t.operand.path, t.operand.view
+	// The fields of a struct are no set: decoding finds them under keys in any case.
+	if s := t.operand.spelling; s != nil && s.structs[len(path)-1] != nil {
+		return nil
+	}
 	if len(path) < 2 || len(required) > 1 || !isTrue(required[0]) || view != nil && isTrue(view.zero) {
 		return nil
 	}

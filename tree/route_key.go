@@ -132,7 +132,8 @@ func (r *Route) allKeys(buffer []uint64, e *evaluation, entry *record) (keys []u
 				for j := range sums {
 					sums[j] = sums[j].withField(f)
 				}
-			case set != nil && set.contents.len() > maxEntryKeys/len(sums):
+			// The keys of a respelled set need not be the names of its members, so it counts as large.
+			case set != nil && set.contents.len() > maxEntryKeys/len(sums), t.field.respelled(entry):
 				sums, large = withTag(sums, tagLarge), true
 			default:
 				sums = withMembers(sums, set)
@@ -157,7 +158,8 @@ func (r *Route) sameFields(e *evaluation, x, y *record) bool {
 	for _, a := range r.alternatives {
 		for _, t := range a.terms {
 			was, is := t.field.find(e, x), t.field.find(e, y)
-			if t.set && !sameRecord(was.unbuilt, is.unbuilt) || !t.set && a.first.withField(was) != a.first.withField(is) {
+			if t.set && (!sameRecord(was.unbuilt, is.unbuilt) || t.field.respelled(x) || t.field.respelled(y)) ||
+				!t.set && a.first.withField(was) != a.first.withField(is) {
 				return false
 			}
 		}

@@ -1,6 +1,7 @@
 package tree_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -25,6 +26,8 @@ type signup struct {
 type price struct{ amount float64 }
 
 func (p price) MarshalText() ([]byte, error) { return fmt.Appendf(nil, "%.2f", p.amount), nil }
+
+func (p price) Compare(other price) int { return cmp.Compare(p.amount, other.amount) }
 
 func (p *price) UnmarshalText(text []byte) (err error) {
 	p.amount, err = strconv.ParseFloat(string(text), 64)

@@ -153,6 +153,10 @@ func (e *goEncoder) pointer(p *typePlan, v reflect.Value, depth int) (Value, err
 }
 
 func (e *goEncoder) structure(p *typePlan, v reflect.Value, depth int) (Value, error) {
+	err := p.checkUnstored(v)
+	if err != nil {
+		return Value{}, err
+	}
 	unknown, err := p.unknownMembers(v, depth)
 	if err != nil {
 		return Value{}, err

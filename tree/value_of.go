@@ -24,6 +24,9 @@ import (
 //     [MaxValueBytes].
 //   - A struct that embeds [Unknown] also writes the fields that Decode has kept there.
 //   - A time.Time whose zone offset has seconds is stored in UTC.
+//   - A struct that has no field to store is rejected if it has content, which would be lost whole. An example is a
+//     type that is defined as time.Time and has no marshal method. The same holds for an exported embedded struct.
+//     Fields with the tag json:"-" and the locks of package sync are no content.
 //   - A *big.Int is an Int, and is rejected outside the int64 range.
 //   - A number in a json.Number or in the result of MarshalJSON is rejected if it would lose digits as
 //     a float64, as 1.000000000000000001 would. A float64 that was printed with any precision is accepted,

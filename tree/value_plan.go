@@ -17,12 +17,13 @@ type typePlan struct {
 	byPointer          bool // the marshal method has a pointer receiver
 	duration           bool // the type is time.Duration
 
-	key, elem *typePlan      // of a map; elem also of a pointer, slice or array
-	values    reflect.Type   // of a map: a slice of its elements
-	fields    []fieldPlan    // of a struct, in CompareKeys order
-	byName    map[string]int // indexes into fields
-	unknown   []int          // of a struct: the index of the Unknown that it embeds, or nil
-	shape     shape          // see typedShape
+	key, elem *typePlan       // of a map; elem also of a pointer, slice or array
+	values    reflect.Type    // of a map: a slice of its elements
+	fields    []fieldPlan     // of a struct, in CompareKeys order
+	byName    map[string]int  // indexes into fields
+	unknown   []int           // of a struct: the index of the Unknown that it embeds, or nil
+	shape     shape           // see typedShape
+	unstored  []unstoredField // of a struct
 
 	form atomic.Pointer[marshaledForm] // set by the first search that needs it
 }
@@ -87,6 +88,7 @@ func (b planner) plan(t reflect.Type) *typePlan {
 		p.elem = b.plan(t.Elem())
 	case reflect.Struct:
 		p.fields, p.unknown = b.fields(t)
+		p.unstored = unstoredFields(t, p.fields)
 		p.byName = make(map[string]int, len(p.fields))
 		for i, f := range p.fields {
 			p.byName[f.name] = i

@@ -25,7 +25,10 @@ var paymentsPath = tree.Path{"payments"}
 // servePayments serves a setting whose default is true.
 func servePayments(s *service.Service) error {
 	payments := cluster.NewSetting(s.Node, paymentsPath, true)
-	s.Mux.HandleFunc("/payments", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, payments.Get()) })
+	s.Mux.HandleFunc("/payments", func(w http.ResponseWriter, _ *http.Request) {
+		enabled, _ := payments.Get() // the tests expect the default from a member without state
+		fmt.Fprint(w, enabled)
+	})
 	return nil
 }
 

@@ -67,7 +67,7 @@ func TestLocalReadsIncludeEachCallersWrite(t *testing.T) {
 				"Ref.Get":         scenarios.Must(f.ref().Get()).Value,
 				"Map.Get":         scenarios.Must(f.items().Get("x")).Value,
 				"Map.Find":        scenarios.Must(f.items().Find(cluster.Search{})).Entries[0].Value,
-				"Setting.Get":     setting.Get(),
+				"Setting.Get":     scenarios.Must(setting.Get()),
 				"View.Get":        viewed,
 			} {
 				if got < sum {

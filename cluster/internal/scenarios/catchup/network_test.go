@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"math"
 	"math/rand/v2"
@@ -82,6 +83,14 @@ type gridNetwork struct {
 
 func (n gridNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
 	to, _, _ := strings.Cut(address, ":")
+	returned, away := n.world.away.Load(n.host)
+	if away {
+		select {
+		case <-returned.(chan struct{}):
+		default: // Open would otherwise wait for the catch-up, which the run has yet to set up
+			return nil, errors.New("the member has not returned yet")
+		}
+	}
 	if returned, away := n.world.away.Load(to); away { // so that the phase of the leader's retries adds no noise
 		select {
 		case <-returned.(chan struct{}):

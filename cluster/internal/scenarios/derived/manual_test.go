@@ -250,10 +250,11 @@ func TestManualsSettingOnAnEmptyCluster(t *testing.T) {
 	onEmptyCluster(t, func(e *example) {
 		path := tree.Path{"config", "idle"}
 		idle := cluster.NewSetting(e.node, path, time.Hour)
-		got := []time.Duration{idle.Get()}
+		got := []time.Duration{scenarios.Must(idle.Get())}
 		for _, op := range []cluster.Op{cluster.Put(path, "30m"), cluster.Put(path, "soon"), cluster.Delete(path[:1])} {
 			scenarios.MustApply(e, e.node, op)
-			got = append(got, idle.Get())
+			value, _ := idle.Get() // "soon" is an error
+			got = append(got, value)
 		}
 		if err := equal(got, []time.Duration{time.Hour, 30 * time.Minute, 30 * time.Minute, time.Hour}); err != nil {
 			e.Fatal(err)

@@ -61,7 +61,10 @@ func (w *world) checkSetting(t *tree.Tree, got limits, gotErr error) error {
 
 func (s site) settings() {
 	setting := cluster.NewSetting(s.node, settingPath, defaultLimits)
-	s.add("Setting.Get").check = func(t *tree.Tree) error { return s.checkSetting(t, setting.Get(), setting.Err()) }
+	s.add("Setting.Get").check = func(t *tree.Tree) error {
+		value, err := setting.Get()
+		return s.checkSetting(t, value, err)
+	}
 
 	for mode, options := range modes {
 		var last limits

@@ -204,7 +204,8 @@ func TestBadSettingDoesNotWaitForTheDefaultLogger(t *testing.T) {
 		log.blocked.Store(true)
 		slog.SetDefault(slog.New(log))
 		scenarios.StoreSetting(t, node, `"no duration"`)
-		if got := cluster.NewSetting(node, tree.Path{"setting"}, time.Hour).Get(); got != time.Hour {
+		got, err := cluster.NewSetting(node, tree.Path{"setting"}, time.Hour).Get()
+		if got != time.Hour || err == nil {
 			t.Errorf("got %v", got)
 		}
 		log.resume()

@@ -32,7 +32,8 @@ func countUp(v *testcluster.Virtual, n int) {
 func wantCount(t *testing.T, node *cluster.Node, want int) {
 	t.Helper()
 	setting := cluster.NewSetting(node, storedCount, -1)
-	if got, err := setting.Get(), setting.Err(); got != want || err != nil {
+	got, err := setting.Get()
+	if got != want || err != nil {
 		t.Fatalf("the setting is %d, %v; want %d", got, err, want)
 	}
 }

@@ -93,8 +93,10 @@ func TestSettingWritesAndWatchAgreeWithGet(t *testing.T) {
 		defer stop()
 		check := func(want retries, wantErr error) {
 			t.Helper()
-			if event, err, _ := next(); !reflect.DeepEqual(event.Value, want) || !reflect.DeepEqual(s.Get(), want) || !errors.Is(err, wantErr) {
-				t.Fatalf("Get gives %v and Watch %v, %v; want %v, %v", s.Get(), event.Value, err, want, wantErr)
+			event, err, _ := next()
+			got, getErr := s.Get()
+			if !reflect.DeepEqual(event.Value, want) || !reflect.DeepEqual(got, want) || !errors.Is(getErr, wantErr) || !errors.Is(err, wantErr) {
+				t.Fatalf("Get gives %v and Watch %v, %v; want %v, %v", got, event.Value, err, want, wantErr)
 			}
 		}
 		check(defaultRetries(), nil)
@@ -132,9 +134,8 @@ func TestSettingWritesAndWatchAgreeWithGet(t *testing.T) {
 		check(defaultRetries(), nil)
 
 		limit := cluster.NewSetting(node, tree.Path{"limit"}, 1)
-		if scenarios.Must(limit.Update(ctx, func(n int) (int, error) { return n - 1, nil })); limit.Get() != 0 {
-			t.Errorf("the limit is %d, want 0", limit.Get())
-		}
+		scenarios.Must(limit.Update(ctx, func(n int) (int, error) { return n - 1, nil }))
+		expectSetting(t, limit, 0, nil)
 	})
 }
 

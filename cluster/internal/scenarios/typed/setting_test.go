@@ -18,7 +18,8 @@ import (
 
 func expectSetting[T any](t *testing.T, s *cluster.Setting[T], want T, wantErr error) {
 	t.Helper()
-	if got, err := s.Get(), s.Err(); !reflect.DeepEqual(got, want) || !errors.Is(err, wantErr) {
+	got, err := s.Get()
+	if !reflect.DeepEqual(got, want) || !errors.Is(err, wantErr) {
 		t.Errorf("got %+v, %v, want %+v, %v", got, err, want, wantErr)
 	}
 }

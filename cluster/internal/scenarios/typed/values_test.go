@@ -46,8 +46,10 @@ func TestSettingWithALongDecimalInItsDefaultFollowsTheItem(t *testing.T) {
 		node, path := c.Node("a"), tree.Path{"fees"}
 		s := cluster.NewSetting(node, path, fees{third, 1})
 		for stored, want := range map[string]fees{`{"Rate":0.5}`: {"0.5", 1}, `{"Days":2}`: {third, 2}} {
-			if scenarios.Must(node.Put(t.Context(), path, json.RawMessage(stored))); s.Get() != want || s.Err() != nil {
-				t.Errorf("with %s: got %v, %v", stored, s.Get(), s.Err())
+			scenarios.Must(node.Put(t.Context(), path, json.RawMessage(stored)))
+			got, err := s.Get()
+			if got != want || err != nil {
+				t.Errorf("with %s: got %v, %v", stored, got, err)
 			}
 		}
 	})
@@ -71,8 +73,8 @@ func TestSettingNamesTheFieldThatItCannotOmit(t *testing.T) {
 			}
 		}
 		value.Sender.Retry = new(Retry)
-		if _, err := setting.Put(t.Context(), value); err != nil || setting.Get().Sender.Attempts != 0 {
-			t.Errorf("Put of a zero struct: %v, with %d attempts", err, setting.Get().Sender.Attempts)
+		if _, err := setting.Put(t.Context(), value); err != nil || scenarios.Must(setting.Get()).Sender.Attempts != 0 {
+			t.Errorf("Put of a zero struct: %v, with %d attempts", err, scenarios.Must(setting.Get()).Sender.Attempts)
 		}
 	})
 }

@@ -40,7 +40,9 @@ func (a *app) login(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "user is missing", http.StatusBadRequest)
 		return
 	}
-	ttl := a.settings.Get().SessionTTL
+	// With an error, Get returns the last good value or the default. Either will do for a TTL, and Get logs a bad value.
+	current, _ := a.settings.Get()
+	ttl := current.SessionTTL
 	_, err := a.sessions.WithTTL(ttl).Put(r.Context(), hash(token), session{user, time.Now().Add(ttl)})
 	a.respond(w, token, err)
 }

@@ -1,0 +1,185 @@
+package typed
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/tree"
+)
+
+// retagged is a record whose tags have changed the case of its keys.
+type retagged struct {
+	Blocked bool            `json:"blocked,omitempty"`
+	UserID  int             `json:"userID"`
+	Members map[string]bool `json:"members"`
+	Status  struct {
+		Ready bool `json:"ready"`
+		Tries *int `json:"tries"`
+	} `json:"status"`
+}
+
+// randomRetagged returns a stored record. If respelled is set, each field can have any number of spellings.
+func randomRetagged(r *rand.Rand, respelled bool) map[string]any {
+	add := func(to map[string]any, value func() any, keys ...string) map[string]any {
+		for i, key := range keys {
+			if (i == 0 || respelled) && r.IntN(3) > 0 {
+				to[key] = []any{nil, value(), value(), value()}[r.IntN(4)]
+			}
+		}
+		return to
+	}
+	flag, number := func() any { return r.IntN(2) == 0 }, func() any { return r.IntN(3) }
+	record := add(map[string]any{}, flag, "blocked", "Blocked")
+	add(record, number, "userID", "userId", "USERID")
+	add(record, func() any { return add(map[string]any{}, flag, "anna", "Anna") }, "members", "Members")
+	return add(record, func() any { return add(add(map[string]any{}, flag, "ready", "Ready"), number, "tries", "Tries") }, "status", "Status")
+}
+
+var retaggedFilters = []struct {
+	where tree.Condition
+	holds func(retagged) bool
+}{
+	{tree.Field("blocked").Equals(false), func(r retagged) bool { return !r.Blocked }},
+	{tree.Field("blocked").Equals(true), func(r retagged) bool { return r.Blocked }},
+	{tree.Field("userID").Equals(2), func(r retagged) bool { return r.UserID == 2 }},
+	{tree.Field("userID").Below(1), func(r retagged) bool { return r.UserID < 1 }},
+	{tree.Field("members.anna").Equals(true), func(r retagged) bool { return r.Members["anna"] }},
+	{tree.Field("status.ready").Equals(true), func(r retagged) bool { return r.Status.Ready }},
+	{tree.Field("status.tries").Equals(nil), func(r retagged) bool { return r.Status.Tries == nil }},
+	{tree.Or(tree.Field("userID").Equals(1), tree.Field("blocked").Equals(true)), func(r retagged) bool { return r.UserID == 1 || r.Blocked }},
+}
+
+// follow keeps a set of keys up to date from a watch.
+func follow[E any](watch iter.Seq2[E, error], update func(E, map[string]bool)) map[string]bool {
+	keys := map[string]bool{}
+	go func() {
+		for event, err := range watch {
+			if err == nil {
+				update(event, keys)
+			}
+		}
+	}()
+	return keys
+}
+
+func TestSearchesAgreeWithGetOnKeysInAnotherCase(t *testing.T) {
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		node, r := v.Node(v.Leader()), rand.New(rand.NewPCG(1, 2))
+		records := cluster.NewMap[retagged](node, tree.Path{"records"})
+		for _, fields := range [][]string{{"blocked", "userID"}, {"userID"}, {"status.ready"}} {
+			scenarios.Must(records.AddIndex(fields...))
+		}
+		var filtered, queried []map[string]bool
+		for _, f := range retaggedFilters {
+			filtered = append(filtered, follow(records.WatchWhere(ctx, f.where), func(e cluster.MapEvent[retagged], keys map[string]bool) {
+				for _, c := range e.Changes {
+					keys[c.Key] = c.Is
+				}
+				maps.DeleteFunc(keys, func(_ string, is bool) bool { return !is })
+			}))
+			// The untyped twin of a query must not share its result.
+			query := scenarios.Must(scenarios.Must(records.Query(f.where)).Select(tree.Each(tree.Fields("userID")).Keyed()))
+			follow(node.Watch(ctx, query.Untyped()), func(cluster.Event, map[string]bool) {})
+			synctest.Wait()
+			queried = append(queried, follow(node.Watch(ctx, query), func(e cluster.Event, keys map[string]bool) {
+				clear(keys)
+				for key := range e.Value.Members() {
+					keys[key] = true
+				}
+			}))
+		}
+		for step := range 300 { // the indexes serve the searches during the first 100 steps
+			scenarios.Must(node.Put(ctx, records.Path().Child(fmt.Sprint("k", r.IntN(40))), randomRetagged(r, step >= 100 && r.IntN(2) == 0)))
+			synctest.Wait()
+			all := scenarios.Must(records.Find(cluster.Search{})).Entries
+			for i, f := range retaggedFilters {
+				matches := slices.DeleteFunc(slices.Clone(all), func(e cluster.Entry[retagged]) bool { return !f.holds(e.Value) })
+				want := keysOfRetagged(matches)
+				evaluated, _ := node.Eval(scenarios.Must(records.Query(f.where)))
+				selected, _ := node.Eval(scenarios.Must(scenarios.Must(records.Query(tree.Condition{})).Select(tree.Each(tree.Whole()).Keyed().Where(retaggedFilters[1].where))))
+				results := map[string][]string{
+					"Find":       keysOfRetagged(scenarios.Must(records.Find(cluster.Search{Where: f.where})).Entries),
+					"Query":      slices.Sorted(maps.Keys(maps.Collect(evaluated.Members()))),
+					"WatchWhere": slices.Sorted(maps.Keys(filtered[i])),
+					"Watch":      slices.Sorted(maps.Keys(queried[i])),
+				}
+				if i == 1 {
+					results["Select"] = slices.Sorted(maps.Keys(maps.Collect(selected.Members())))
+				}
+				for call, got := range results {
+					if !slices.Equal(got, want) {
+						t.Fatalf("step %d, filter %d: %s has %v, want %v", step, i, call, got, want)
+					}
+				}
+				slices.SortStableFunc(matches, func(a, b cluster.Entry[retagged]) int { return a.Value.UserID - b.Value.UserID })
+				sorted := keysOfRetagged(scenarios.Must(records.Find(cluster.Search{Where: f.where, OrderBy: "userID"})).Entries)
+				if !slices.Equal(sorted, keysOfRetagged(matches)) {
+					t.Fatalf("step %d, filter %d: the order is %v, want %v", step, i, sorted, keysOfRetagged(matches))
+				}
+			}
+		}
+	})
+}
+
+func keysOfRetagged(entries []cluster.Entry[retagged]) (keys []string) {
+	for _, e := range entries {
+		keys = append(keys, e.Key)
+	}
+	return keys
+}
+
+func TestTransactionValidatesKeysInAnotherCase(t *testing.T) {
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+		ctx, node := t.Context(), v.Node(v.Leader())
+		records, blocked := cluster.NewMap[retagged](node, tree.Path{"records"}), tree.Field("blocked").Equals(true)
+		for call, count := range map[string]func(*cluster.Tx) int{
+			"FindIn": func(tx *cluster.Tx) int {
+				return len(scenarios.Must(records.FindIn(tx, cluster.Search{Where: blocked})).Entries)
+			},
+			"Query": func(tx *cluster.Tx) int {
+				value, _ := tx.Query(scenarios.Must(records.Query(blocked)))
+				return value.Len()
+			},
+		} {
+			scenarios.Must(node.Put(ctx, records.Path(), json.RawMessage(`{"a":{"Blocked":true},"b":{"Blocked":false}}`)))
+			var counts []int
+			scenarios.Must(node.Transact(ctx, func(tx *cluster.Tx) error {
+				counts = append(counts, count(tx))
+				if len(counts) == 1 {
+					scenarios.Must(node.Put(ctx, tree.Path{"records", "b", "Blocked"}, true))
+				}
+				return tx.Put(tree.Path{"count"}, counts[len(counts)-1])
+			}))
+			if !slices.Equal(counts, []int{1, 2}) {
+				t.Errorf("%s counted %v, want [1 2]", call, counts)
+			}
+		}
+	})
+}
+
+func TestMigrateStoresKeysInTheCaseOfTheType(t *testing.T) {
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+		ctx, node := t.Context(), v.Node(v.Leader())
+		records := cluster.NewMap[retagged](node, tree.Path{"records"})
+		scenarios.Must(node.Put(ctx, records.Path(), json.RawMessage(`{"a":{"Blocked":true,"userId":2,"Status":{"Ready":true}}}`)))
+		scenarios.Must(records.Migrate(ctx, func(r retagged) (retagged, error) { return r, nil }))
+		for _, f := range retaggedFilters {
+			if scenarios.Must(records.Query(f.where)).Respelled(node.Tree()) {
+				item, _ := node.Tree().Get(records.Path())
+				t.Fatalf("Migrate has left %v", item.Value())
+			}
+		}
+	})
+}

@@ -1,0 +1,176 @@
+package tree
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// spelling makes an operand read the key that decoding reads. Decoding ignores the case of a struct's keys, so
+// a record that was stored before a tag changed is "respelled": it has the field under another key than the operand's.
+// A spelling is immutable. The JSON and text of a query do not contain it.
+type spelling struct {
+	record *typePlan
+	// structs has, for each key of the operand's path, the struct whose field that key names, or else nil.
+	structs []*typePlan
+}
+
+// with returns the spelling in which the key at the given depth, of a path with n keys, names a field of p.
+func (s *spelling) with(record, p *typePlan, depth, n int) *spelling {
+	structs := make([]*typePlan, n)
+	if s != nil {
+		copy(structs, s.structs)
+	}
+	structs[depth] = p
+	return &spelling{record, structs}
+}
+
+// appendKey appends a text that tells the spellings of one operand apart within this process. s may be nil.
+func (s *spelling) appendKey(dst []byte) []byte {
+	if s == nil {
+		return dst
+	}
+	return fmt.Appendf(dst, " as %p", s.record.typ)
+}
+
+// reads reports whether decoding takes the stored key for the key at the given depth of the path.
+func (o operand) reads(depth int, key string) bool {
+	name, p := o.path[depth], o.spelling.structs[depth]
+	return key == name || p != nil && strings.EqualFold(key, name) && p.fieldFor(key) == p.byName[name]
+}
+
+// respelled reports whether child has a key on the path of o in another case.
+func (o operand) respelled(child *record) bool {
+	if o.spelling == nil {
+		return false
+	}
+	item := Item{rec: child}
+	for depth, name := range o.path {
+		if o.spelling.structs[depth] == nil {
+			item, _ = item.Child(name)
+			continue
+		}
+		var next Item
+		for key, inner := range item.Children() {
+			if key == name {
+				next = inner
+			} else if o.reads(depth, key) {
+				return true
+			}
+		}
+		item = next
+	}
+	return false
+}
+
+// storedPath returns the path at which child has the value of o.
+func (o operand) storedPath(child *record) Path {
+	if !o.respelled(child) {
+		return o.path
+	}
+	path := slices.Clone(o.path)
+	o.lastWritten(Item{rec: child}, 0, path)
+	return path
+}
+
+// lastWritten sets path[depth:] to the keys of the last item below parent that decoding writes to the field of o, and
+// reports whether there is such an item. Decoding proceeds in key order, and merges objects.
+func (o operand) lastWritten(parent Item, depth int, path Path) (found bool) {
+	for key, item := range parent.Children() {
+		if !o.reads(depth, key) {
+			continue
+		}
+		p := o.spelling.structs[depth]
+		if item.Kind() == Null && p != nil && p.fields[p.byName[o.path[depth]]].plan.ignoresNull() {
+			continue
+		}
+		if item.IsLeaf() || depth == len(path)-1 {
+			copy(path[depth:], o.path[depth:])
+		} else if !o.lastWritten(item, depth+1, path) {
+			continue
+		}
+		path[depth], found = key, true
+	}
+	return found
+}
+
+// ignoresNull reports whether decoding null leaves a value of the type as it is.
+func (p *typePlan) ignoresNull() bool {
+	return p.kind != reflect.Pointer && p.kind != reflect.Map && p.kind != reflect.Slice && !p.isDynamic()
+}
+
+// indexed reports whether the column of an index, which has the values at the exact path of o, has those of o.
+func (o operand) indexed(c *chunk, column int) bool {
+	if o.spelling == nil || c == nil {
+		return true
+	}
+	return c.check(chunkCheck{o.spelling.record.typ, column, true}, func() bool {
+		return !slices.ContainsFunc(c.entries, func(one *listEntry) bool { return o.respelled(one.record) }) &&
+			!slices.ContainsFunc(c.chunks, func(inner *chunk) bool { return !o.indexed(inner, column) })
+	})
+}
+
+// spelledFor returns c with operands that read the keys of an untyped query as the type does, or exactly if of is nil.
+func (c condition) spelledFor(of *typePlan) condition {
+	c = slices.Clone(c)
+	for i := range c {
+		t := &c[i]
+		t.of, t.operand.spelling = slices.Clone(t.of), nil
+		for j, inner := range t.of {
+			t.of[j] = inner.spelledFor(of)
+		}
+		if of != nil && t.tests != nil {
+			f, _ := fieldOf(of, t.word) // a key that the type lacks is read exactly
+			t.operand.spelling = f.stored.spelling
+		}
+	}
+	return c
+}
+
+// recordType returns the type by which the operands of s, which may be nil, read keys, or nil if they read them exactly.
+func (s *selection) recordType() *typePlan {
+	if s == nil {
+		return nil
+	}
+	for _, o := range s.operands() {
+		if o.spelling != nil {
+			return o.spelling.record
+		}
+	}
+	return nil
+}
+
+func (s *selection) hasSpelling() bool { return s.recordType() != nil }
+
+// meetsRespelled reports whether the result of s for r, which may be nil, depends on a respelled child.
+func (s *selection) meetsRespelled(e *evaluation, r *record) bool {
+	if !s.hasSpelling() || r == nil || r.isLeaf() {
+		return false
+	}
+	items, left := s.items(e, r), -1
+	if !s.ordered() && s.match == nil {
+		items, left = s.keyScan(e, r).items, s.wanted(r)
+	}
+	operands := s.operands()
+	for _, child := range items {
+		if left == 0 {
+			break
+		}
+		if slices.ContainsFunc(operands, func(o operand) bool { return o.respelled(child) }) {
+			return true
+		}
+		if left > 0 && s.where.holds(e, child) {
+			left--
+		}
+	}
+	return false
+}
+
+// Respelled reports whether the filter of a query from [QueryFor] reads a field that an entry of t has in another
+// case. The result of [Query.Untyped] then does not determine that of q.
+//
+// It is exported for gstate's own packages.
+func (q Query) Respelled(t *Tree) bool {
+	return q.shape != nil && q.shape.selection.meetsRespelled(&evaluation{root: t.root}, t.root.descend(q.at))
+}

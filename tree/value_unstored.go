@@ -1,0 +1,59 @@
+package tree
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+)
+
+// unstoredField is a field of a struct of which nothing is stored. That struct is lost whole unless all such fields are zero.
+type unstoredField struct {
+	index []int        // as for reflect.Value.FieldByIndex
+	of    reflect.Type // the struct, which may be embedded
+}
+
+// unstoredFields returns the unstored fields of t and of its exported embedded structs. An unexported field beside a
+// stored one is not among them, because it is Go's usual way to keep a field out of the stored form.
+func unstoredFields(t reflect.Type, stored []fieldPlan) (unstored []unstoredField) {
+	var visit func(parents []reflect.Type, at []int, exported bool, lost reflect.Type)
+	visit = func(parents []reflect.Type, at []int, exported bool, lost reflect.Type) {
+		t := parents[len(parents)-1]
+		isBelow := func(f fieldPlan) bool { return len(f.index) >= len(at) && slices.Equal(f.index[:len(at)], at) }
+		if lost == nil && exported && !slices.ContainsFunc(stored, isBelow) {
+			lost = t
+		}
+		for i := range t.NumField() {
+			field, index := t.Field(i), append(slices.Clone(at), i)
+			inner := field.Type
+			if inner.Kind() == reflect.Pointer {
+				inner = inner.Elem()
+			}
+			switch {
+			case field.Tag.Get("json") == "-" || field.Name == "_" || isLock(t) || isLock(inner):
+			case field.Anonymous && inner == reflect.TypeFor[Unknown](): // stored with its parent
+			case slices.ContainsFunc(stored, func(f fieldPlan) bool { return slices.Equal(f.index, index) }):
+			case field.Anonymous && inner.Kind() == reflect.Struct && !slices.Contains(parents, inner):
+				visit(append(slices.Clone(parents), inner), index, field.IsExported(), lost)
+			case lost != nil && (!field.IsExported() || len(stored) == 0): // an outer field may hide an exported one on purpose
+				unstored = append(unstored, unstoredField{index, lost})
+			}
+		}
+	}
+	visit([]reflect.Type{t}, nil, true, nil)
+	return unstored
+}
+
+// isLock reports whether t only synchronizes goroutines. A program may hold a lock while it stores a value.
+func isLock(t reflect.Type) bool { return t.PkgPath() == "sync" && t.Name() != "Map" }
+
+// checkUnstored fails if the struct v, or a struct that it embeds, would be lost whole.
+func (p *typePlan) checkUnstored(v reflect.Value) error {
+	for _, f := range p.unstored {
+		field, err := v.FieldByIndexErr(f.index)
+		if err == nil && !field.IsZero() { // the error means that an embedded pointer is nil
+			return fmt.Errorf(`%v has no exported field or marshal method to store, so its content would be lost; `+
+				`use a named field of a type with marshal methods, or tag the field with json:"-": %w`, f.of, ErrInvalid)
+		}
+	}
+	return nil
+}
