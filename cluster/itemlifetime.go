@@ -25,7 +25,8 @@ var Written tree.Path
 // deleted after ttl, which is rounded up to a millisecond. Another Expire renews
 // the lease and [Persist] cancels it. Other writes to the item keep the lease, and
 // deleting the item ends it. The operation fails with [ErrNotFound] if the item
-// does not exist. To create an item and its lease atomically:
+// does not exist, and with [ErrWrongKind] if it would give a first lease to an item
+// inside an array, whose elements can be renumbered. To create an item and its lease atomically:
 //
 //	node.Apply(ctx, Insert(path, value), Expire(path, ttl))
 //
@@ -58,7 +59,8 @@ func Persist(path tree.Path) Op { return bareOp(fsm.OpPersist, path) }
 // keeper, similar to an owner reference in Kubernetes. When the keeper is deleted
 // for any reason, the item is deleted in the same revision. Repeated calls add
 // keepers, and deleting any one of them deletes the item. Deletions cascade. The
-// operation fails with [ErrNotFound] unless both items exist.
+// operation fails with [ErrNotFound] unless both items exist, and with [ErrWrongKind]
+// if either is inside an array.
 //
 // If more than 1,024 dependents must be deleted at once, the rest follow in later
 // revisions, at up to 20,000 per second, and later cascades queue behind them.
@@ -79,8 +81,8 @@ const MinSessionTTL = time.Second
 // background. Time is measured as for [Expire].
 //
 // ttl should be longer than an election. The operation fails with [ErrInvalid] if
-// ttl is less than [MinSessionTTL], and with [ErrNotFound] if the item does not
-// exist.
+// ttl is less than [MinSessionTTL], with [ErrNotFound] if the item does not
+// exist, and with [ErrWrongKind] if it is inside an array.
 //
 // Each item has its own ttl, which counts from this write or a later keepalive. Below
 // feature level 4, all items of a node share the ttl of its latest Ephemeral.
@@ -109,8 +111,11 @@ func Ephemeral(path tree.Path, ttl time.Duration) Op {
 //	node.Apply(ctx, Insert(me, info), Ephemeral(me, ttl), OnLeave(me, Add(left, 1)))
 //
 // The operations are applied atomically in the revision that deletes the item,
-// after its dependents are deleted. If one fails, none is applied and no error is
-// reported. There may be at most 64, totaling 1 MiB. They cannot have conditions,
+// after its dependents are deleted. One whose item is missing is skipped. After any other
+// failure none is applied, which each node logs and counts in the metric gstate_on_leave_failures_total.
+// OnLeave fails with [ErrWrongKind] for an item inside an array.
+//
+// There may be at most 64, totaling 1 MiB. They cannot have conditions,
 // or include KeepWhile, Ephemeral, DeleteWhenEmpty, Declare or OnLeave.
 func OnLeave(path tree.Path, ops ...Op) Op {
 	op := bareOp(fsm.OpOnLeave, path)
@@ -169,7 +174,7 @@ func (n *Node) Owners(path tree.Path) (ephemeral, dependent bool) {
 // Up to 8 parents that the same write created are deleted with the object, if they
 // have no other children by then. [Persist] removes the mark, and backups have it only within a recipe.
 // The operation fails with [ErrNotFound] if the item does not exist, and with
-// [ErrWrongKind] if it is not an object.
+// [ErrWrongKind] if it is not an object or is inside an array.
 //
 // It needs feature level 3. Below that level, it is skipped if it is at the end
 // of a write with other operations, so that such writes keep working during an

@@ -145,6 +145,7 @@ func (n *Node) stateMetrics(part partStats) []Metric {
 		gauge("gstate_quota_taken_ratio", "Highest usage of any quota, as a fraction of its limit. 1 means full.", taken),
 		n.settingMetric(),
 		gauge("gstate_sessions", "Client sessions in the replicated state.", state.Sessions),
+		counter("gstate_on_leave_failures_total", "Deleted items whose on-leave operations failed, and so were not applied. A restart counts those in the log again.", n.droppedLeaves.total.Load()),
 		gauge("gstate_watches", "Active watches, views and indexes on this node.", watches),
 		gauge("gstate_watched_queries", "Distinct queries among the watches, views and indexes on this node.", queries),
 		distribution("gstate_apply_seconds", "Time to apply a batch of committed log entries.", durations(part.applies)),

@@ -81,6 +81,8 @@ type Node struct {
 	memory    *memory.Monitor
 	keepalive *outbox.Keepalive
 
+	droppedLeaves droppedLeaves
+
 	// Reads and watches.
 	applied *applied.Publisher
 	account *account.Account
@@ -214,6 +216,7 @@ func (n *Node) newMachine(known fsm.Level, publish func(fsm.State)) *fsm.Machine
 	machine := fsm.NewAt(known, publish)
 	shares := n.cfg.shares()
 	machine.OnFailedCondition(func(c fsm.Condition) { n.contended.Mark(turns.KeyOf(c)) })
+	machine.OnDroppedLeave(func(err error) { n.droppedLeaves.report(n.log, err) })
 	machine.LimitChanges(shares.AppliedChanges)
 	if !n.cfg.NoHistory && !n.cfg.Mirror {
 		machine.DeferTemporary() // to the history store

@@ -39,6 +39,10 @@ type Op struct {
 // value omits are deleted. Writing the current value changes nothing. The root
 // cannot be overwritten.
 //
+// Put fails with [ErrWrongKind] if an ancestor is a leaf other than null, which [Set] would
+// overwrite. Like any operation that stores a value, it also does so if it would remove the holder
+// of a lock, or an entry of another recipe of [ClassLive], at or below path.
+//
 // An overwritten item is still the same item: it keeps its TTL, which is not
 // renewed, its owners and its fencing token. Add [Persist] or [Expire] to the write
 // to change that.
@@ -154,7 +158,7 @@ func Difference(path tree.Path, elements ...any) Op { return newOp(fsm.OpDiffere
 // an earlier read. The index does not count gaps, so it is the index in the decoded slice.
 //
 // Each later element counts towards [fsm.MaxCost] like a written one. Only the values
-// move: a TTL or an owner stays with its index.
+// move, which is why items in an array cannot get a lifetime.
 func RemoveAt(path tree.Path, index int) Op { return newOp(fsm.OpRemoveAt, path, index) }
 
 // Create returns an operation that inserts value as a child of path under a

@@ -49,6 +49,12 @@ func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (fsm.Answer
 			}
 		}
 	}
+	if n.applied.Level() == 0 && w.PutsBelowAnItem() { // a node that has just started sees level 0 in any cluster
+		err := n.levels.Require(ctx, fsm.PutLevel, "put")
+		if err != nil && !errors.Is(err, ErrLevel) {
+			return fsm.Answer{}, err
+		}
+	}
 	if w.NeedsLevel() {
 		n.levels.Initialized(ctx)
 	}

@@ -15,7 +15,7 @@ import (
 // A [Matches] condition on anything but a plain subtree requires read access to the
 // whole tree, because the targets of links are not known until it is evaluated.
 //
-// A [Set] or [Put] can also replace a leaf above its path. Commit the result of
+// A [Set] can also replace a leaf above its path. Commit the result of
 // [Transaction.ProtectLeaves] to prevent that.
 func (t Transaction) Access() (reads, writes []tree.Path) {
 	conditions := slices.Clone(t.If)
@@ -54,7 +54,7 @@ func readBy(c fsm.Condition) tree.Path {
 	return nil
 }
 
-// ProtectLeaves returns t for a caller that may write only some subtrees. If a [Set] or [Put] of the
+// ProtectLeaves returns t for a caller that may write only some subtrees. If a [Set] of the
 // result would turn a leaf above its path into an object, and mayWrite is false for that leaf, the write fails with
 // [ErrWrongKind]. That includes the operations in [OnLeave], when they run. A null leaf is always replaced.
 //
@@ -75,7 +75,7 @@ func protectLeaves(o *fsm.Operation, mayWrite func(tree.Path) bool) {
 	for i := range o.Leave {
 		protectLeaves(&o.Leave[i], mayWrite)
 	}
-	if !o.Kind.ReplacesLeaves() {
+	if o.Kind != fsm.OpSet {
 		return
 	}
 	for n := 1; n < min(len(o.Path), tree.MaxDepth) && !mayWrite(o.Path[:n:n]); n++ {

@@ -50,6 +50,10 @@ const (
 	CodeKeyReused Code = 11
 	// CodeProtected means that the operation would replace a leaf that [Operation].Protected covers.
 	CodeProtected Code = 12
+	// CodeRecipeInUse means that the operation's value would overwrite an entry of a recipe of [ClassLive].
+	CodeRecipeInUse Code = 13
+	// CodeInArray means that the operation would give a new lifetime to an item in an array.
+	CodeInArray Code = 14
 )
 
 // Errors for command outcomes, in addition to those of package tree.
@@ -70,6 +74,9 @@ var (
 	ErrKeyReused = fmt.Errorf("%w: the idempotency key was already used for a different request", tree.ErrInvalid)
 	// ErrProtected is the error of [CodeProtected]. It matches [ErrWrongKind].
 	ErrProtected = fmt.Errorf("%w: an item on the path is a leaf, and replacing it needs write permission on that item", ErrWrongKind)
+
+	errRecipeInUse = fmt.Errorf("%w: the value would overwrite a lock or a similar recipe that is in use; keep the recipe outside the item, write only the item's other fields, or delete the recipe first", ErrWrongKind)
+	errInArray     = fmt.Errorf("%w: an item in an array cannot have a lifetime or own another item, because elements are renumbered; store the elements in an object", ErrWrongKind)
 )
 
 // sentinels maps each code to its sentinel error.
@@ -86,6 +93,8 @@ var sentinels = map[Code]error{
 	CodeQuota:          ErrQuota,
 	CodeKeyReused:      ErrKeyReused,
 	CodeProtected:      ErrProtected,
+	CodeRecipeInUse:    errRecipeInUse,
+	CodeInArray:        errInArray,
 }
 
 // Err returns the sentinel error for c, or nil for CodeOK. For an unknown code the
@@ -113,6 +122,10 @@ func codeOf(err error) Code {
 		return CodeTooLarge
 	case errors.Is(err, ErrProtected):
 		return CodeProtected
+	case errors.Is(err, errRecipeInUse):
+		return CodeRecipeInUse
+	case errors.Is(err, errInArray):
+		return CodeInArray
 	case errors.Is(err, ErrWrongKind):
 		return CodeWrongKind
 	}

@@ -176,8 +176,8 @@ func (d *Draft) push(o Operation, item tree.Item, exists bool) (tree.Value, erro
 }
 
 // checkNoLeafOnPath returns ErrWrongKind if o, by creating its item, would turn a leaf on
-// its path into an object. From feature level 3 on, only OpSet and OpPut may do that,
-// unless the leaf is null.
+// its path into an object. From feature level 3 on, only OpSet and, below ProtectLevel, OpPut
+// may do that, unless the leaf is null.
 func (d *Draft) checkNoLeafOnPath(o Operation) error {
 	if !d.cost.enforced {
 		return nil
@@ -193,18 +193,6 @@ func (d *Draft) checkNoLeafOnPath(o Operation) error {
 		return errKind(o, item)
 	}
 	return nil
-}
-
-// hasLeafOn reports whether the item at path, or an ancestor of it, is a leaf other than null.
-func (d *Draft) hasLeafOn(path tree.Path) bool {
-	item, _ := d.edit.Get(nil)
-	for _, key := range path {
-		item, _ = item.Child(key)
-		if item.IsLeaf() {
-			return item.Kind() != tree.Null
-		}
-	}
-	return false
 }
 
 // create inserts a child under a generated key and returns the key.

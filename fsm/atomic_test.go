@@ -122,8 +122,9 @@ func TestRemoveAtClosesTheGap(t *testing.T) {
 }
 
 func TestRemoveAtDeletesTheDependentsOfTheLastIndex(t *testing.T) {
-	d := newDriver(t, KnownLevel)
+	d := newDriver(t, ProtectLevel-1)
 	d.must(set(t, "v", `[1,2]`), set(t, "dependent", `1`), Operation{Kind: OpKeepWhile, Keeper: tree.Path{"v", "1"}})
+	d.step(EncodeRaise(KnownLevel))
 	d.must(write(OpRemoveAt, tree.IntValue(1), "v"))
 	if got := d.item().Value().String(); got != `{"v":[1]}` {
 		t.Errorf("the tree is %s", got)

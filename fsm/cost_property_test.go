@@ -40,7 +40,7 @@ func (a *adversary) state(d *driver) {
 	record := parseValue(a.t, `{"a":[1,{}],"b":"text"}`)
 	d.must(write(OpSet, tree.ArrayValue(series(n, word)...), a.base.Child("words")...))
 	d.must(write(OpSet, tree.ArrayValue(slices.Repeat([]tree.Value{record}, n/5)...), a.base.Child("records")...))
-	d.must(write(OpSet, nulls(n), a.base.Child("owners")...), write(OpSet, tree.IntValue(0), a.base.Child("n")...))
+	d.must(write(OpSet, numbered(n), a.base.Child("owners")...), write(OpSet, tree.IntValue(0), a.base.Child("n")...))
 	onLeave := []Operation{write(OpCreate, nulls(100_000/a.scale), "left")}
 	var lifetimes []Operation
 	for i := range min(4*a.count(0, 7500), 30_000/len(a.base)) {

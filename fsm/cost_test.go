@@ -88,6 +88,15 @@ func word(i int) tree.Value { return tree.StringValue(fmt.Sprintf("word-%06d", i
 
 func nulls(n int) tree.Value { return tree.ArrayValue(make([]tree.Value, n)...) }
 
+// numbered is like nulls, but returns an object, whose children can have lifetimes.
+func numbered(n int) tree.Value {
+	members := make(map[string]tree.Value, n)
+	for i := range n {
+		members[strconv.Itoa(i)] = tree.NullValue()
+	}
+	return tree.ObjectValue(members)
+}
+
 func write(kind OperationKind, value tree.Value, path ...string) Operation {
 	return Operation{Kind: kind, Path: path, Value: value}
 }
@@ -297,7 +306,7 @@ func TestLargeCleanupsPauseAndFinish(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDriver(t, KnownLevel)
-			d.must(write(OpSet, word(0), "owner"), write(OpSet, nulls(test.n), owners...), write(OpSet, nulls(test.n), dependent...))
+			d.must(write(OpSet, word(0), "owner"), write(OpSet, numbered(test.n), owners...), write(OpSet, numbered(test.n), dependent...))
 			d.must(series(test.n, func(i int) Operation { return test.link(strconv.Itoa(i)) })...)
 			answer, allocated := d.try(test.end)
 			if wait, ok := d.State().NextTick(); answer.Code != CodeOK || !ok || wait > 0 {

@@ -107,12 +107,14 @@ func (o Operation) explainCause(cause error) error {
 		return cause
 	}
 	switch {
+	case errors.Is(cause, errRecipeInUse), errors.Is(cause, errInArray):
+		return cause
 	case o.Kind == OpDeclare:
 		declare, _ := o.Declare()
 		return fmt.Errorf("%w: the path cannot be used for a recipe of kind %q", cause, declare.Kind)
 	case o.Kind == OpKeepWhile:
 		return fmt.Errorf("%w: the item or its owner %v", cause, truncated(o.Keeper.String()))
-	case (o.Kind == OpInsert || o.Kind == OpCreate) && errors.Is(cause, ErrWrongKind):
+	case (o.Kind == OpInsert || o.Kind == OpCreate || o.Kind == OpPut) && errors.Is(cause, ErrWrongKind):
 		return fmt.Errorf("%w: an item on the path is a leaf, which would be overwritten; remove it first or use set", cause)
 	case o.Kind == OpAdd && errors.Is(cause, tree.ErrTooLarge):
 		return fmt.Errorf("%w: adding %v overflows 64 bits", cause, o.Value)

@@ -68,16 +68,16 @@ func (d *driver) step(command []byte) Answer {
 	return applied(d.t, d.Machine, commandLog(d.index, command))[0]
 }
 
-// The hashes are what release 86f8da97 computes. Never change them: its members apply the same log.
+// The hashes are what release 86f8da97 computes, and f897c8ae for level 8. Never change them: its members apply the same log.
 func TestLifetimesOfReleasedLevelsAreUnchanged(t *testing.T) {
 	for _, c := range []struct {
 		level           Level
 		commands, group int
 		want            string
 	}{
-		{2, 300, 70, "fbe29d014a467d4c"}, {3, 300, 70, "92afa70dd1bd0c62"}, {4, 600, 70, "6edc6b33b6dbf17a"},
+		{2, 300, 70, "fbe29d014a467d4c"}, {3, 300, 70, "92afa70dd1bd0c62"}, {4, 600, 70, "6edc6b33b6dbf17a"}, {8, 1500, 70, "3538ed4102b2110b"},
 		{3, 20_000, 70, "9852e76d29f5a9c6"}, {4, 20_000, 70, "3f8d8c3b79d8440d"}, {4, 2000, 2000, "3485904f2915ac26"},
-	}[:tier.Pick(3, 6)] {
+	}[:tier.Pick(4, 7)] {
 		w, d, sum := lifetimeWorkload{rand.New(rand.NewPCG(uint64(c.level), 5)), c.group}, newDriver(t, c.level), sha256.New()
 		for range c.commands {
 			answer, s := d.step(w.command(d)), d.State()

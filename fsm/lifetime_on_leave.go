@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 
 	"example.com/gstate/tree"
@@ -8,7 +9,8 @@ import (
 
 // An item's on-leave operations run when it is removed by a write, by lease expiry
 // or with its owner. They run atomically as part of the cascade, after the item's
-// dependents are removed. If one fails, all are dropped without an error. They
+// dependents are removed. From ProtectLevel on, one whose item is missing is skipped. After any
+// other failure all are dropped, and no caller is there to get the error. They
 // cannot register further on-leave operations, so every chain terminates.
 
 const (
@@ -55,27 +57,47 @@ func (d *Draft) runOnLeave(encoded []byte, cost int64) int {
 		outer.cleanup = d.cost.cleanup + d.cost.spent
 		d.cost = outer
 	}()
-	if d.cost.spend(0) != nil {
+	err := d.cost.spend(0)
+	if err != nil {
+		d.reportDroppedLeave(Answer{Code: CodeTooLarge, Results: limitValue(err)}, nil)
 		return 0
 	}
 	decoder := decoder{rest: encoded}
 	operations := decodeList(&decoder, MaxLeave, decodeFlatOperation)
 	d.lifetimes.must(decoder.end())
 	undo, before := d.savepoint()
-	for _, operation := range operations {
-		if _, err := d.operateWithinBudget(operation); err != nil {
+	for i, operation := range operations {
+		_, err = d.operateWithinBudget(operation)
+		switch {
+		case err == nil:
+		case d.level < ProtectLevel || !errors.Is(err, tree.ErrNotFound):
 			undo()
+			d.reportDroppedLeave(Answer{Code: codeOf(err), At: uint32(i + 1), Results: limitValue(err)}, operations)
 			return len(operations)
+		case !operation.OfWritten():
+			d.written = operation.Path // or a following lifetime would go to an earlier operation's item
 		}
 	}
-	if d.cost.enforced && d.overQuota(operations, before, d.onLeaveExcuse) != nil {
+	if !d.cost.enforced {
+		return len(operations)
+	}
+	over := d.overQuota(operations, before, d.onLeaveExcuse)
+	if over != nil {
 		undo()
+		d.reportDroppedLeave(over.answer(operations, 0, false), operations)
 	}
 	return len(operations)
 }
 
-// forOnLeave returns the quota that applies to on-leave operations. It is higher than q because their
-// rejection is silent, and a full quota must not suppress a record of an item's removal. It is
+// reportDroppedLeave reports on-leave operations that were dropped, with the rejection that a write of them would get.
+func (d *Draft) reportDroppedLeave(rejection Answer, operations []Operation) {
+	if d.onDroppedLeave != nil {
+		d.onDroppedLeave(rejection.Explain(Transaction{Operations: operations}))
+	}
+}
+
+// forOnLeave returns the quota that applies to on-leave operations. It is higher than q because no caller
+// can repeat them, and a full quota must not suppress a record of an item's removal. It is
 // finite because on-leave operations would otherwise bypass quotas.
 func (q Quota) forOnLeave() Quota {
 	widen := func(limit, slack uint64) uint64 {

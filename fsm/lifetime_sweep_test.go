@@ -26,7 +26,7 @@ func TestRemovalDoesNotVisitUnrelatedLeases(t *testing.T) {
 	d := newDriver(t, KnownLevel)
 	d.fill(tree.Path{"sessions"}, 1000, day())
 	for _, removal := range []Operation{deletion("session"), write(OpPut, tree.ObjectValue(nil), "session"), write(OpSet, word(0), "session")} {
-		d.must(write(OpSet, nulls(2000), "session"), day("session", "7"))
+		d.must(write(OpSet, numbered(2000), "session"), day("session", "7"))
 		_, allocated := d.try(removal)
 		if removed := unreverted(d.State()); allocated > 32<<10 || d.records().Len() != 1000 || len(removed) != 1 {
 			t.Errorf("%v allocated %d bytes, left %d records and lists %v as temporary", removal.Kind, allocated, d.records().Len(), removed)

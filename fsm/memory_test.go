@@ -110,11 +110,12 @@ func TestRemovalFreesLifetimes(t *testing.T) {
 		"on-leave":        {onLeave(tree.Path{"trigger"}, deletion("p")), deletion("trigger")},
 	} {
 		for kind := range lifetimeKinds(nil) {
-			d := newDriver(t, KnownLevel)
+			d := newDriver(t, ProtectLevel-1) // elements can still get lifetimes
 			d.must(write(OpSet, tree.Value{}, "owner"), write(OpSet, tree.Value{}, "trigger"), write(OpSet, nulls(n), "p", "items"))
 			for i := range n {
 				d.must(lifetimeKinds(tree.Path{"p", "items", strconv.Itoa(i)})[kind]...)
 			}
+			d.step(EncodeRaise(KnownLevel))
 			d.must(removal...)
 			d.drain()
 			d.send(EncodeTick(5))

@@ -65,8 +65,9 @@ const (
 	// session. Value is the TTL of the session's lease in milliseconds.
 	OpEphemeral OperationKind = 17
 	// OpOnLeave registers Leave as the operations to apply when the item is removed for
-	// any reason, replacing any registered earlier. They are applied atomically. If one
-	// fails, all are dropped and no error is reported.
+	// any reason, replacing any registered earlier. They are applied atomically. From feature
+	// level 9 on, one whose item is missing is skipped. After any other failure all are dropped; see
+	// [Machine.OnDroppedLeave].
 	OpOnLeave OperationKind = 18
 	// OpQuota sets the [Quota] of Path, whether or not an item exists there. An empty
 	// object removes the quota. It requires feature level 1.
@@ -78,8 +79,8 @@ const (
 	// together with the otherwise empty parents that the same command created. It is a
 	// lifetime operation, and requires feature level 3.
 	OpDeleteWhenEmpty OperationKind = 21
-	// OpPut overwrites the item with Value, or creates it as OpSet does. The item keeps
-	// its lifetime. It requires feature level 3.
+	// OpPut overwrites the item with Value, or creates it as OpInsert does, or below feature
+	// level 9 as OpSet does. The item keeps its lifetime. It requires feature level 3.
 	OpPut OperationKind = 22
 	// OpRemoveAt removes the element with the index Value from the array at Path, and
 	// moves the later elements up. It fails with [tree.ErrNotFound] if there is no such
@@ -153,11 +154,6 @@ func (k OperationKind) String() string {
 // CarriesValue reports whether operations of this kind use [Operation].Value.
 func (k OperationKind) CarriesValue() bool { return k.known() && operationKinds[k].value }
 
-// ReplacesLeaves reports whether an operation of this kind can turn a leaf above its path into an object.
-//
-// It is exported for gstate's own packages.
-func (k OperationKind) ReplacesLeaves() bool { return k == OpSet || k == OpPut }
-
 // allowedOnLeave reports whether this kind is allowed as an on-leave operation.
 func (k OperationKind) allowedOnLeave() bool {
 	return k.known() && k != OpKeepWhile && k != OpEphemeral && k != OpOnLeave && k != OpDeleteWhenEmpty && k != OpDeclare && !k.changesSettings()
@@ -190,7 +186,7 @@ func OperationKindOf(name string) (OperationKind, bool) {
 type Operation struct {
 	// Kind is the action to perform.
 	Kind OperationKind
-	// Protected is a number of ancestors of Path, counted from the top, for OpSet and OpPut. If one of
+	// Protected is a number of ancestors of Path, counted from the top, for OpSet. If one of
 	// them is a leaf other than null, the operation fails with [ErrProtected] instead of replacing it.
 	Protected uint8
 	// Path is the target item, or the parent for OpCreate. An empty path is the root,
@@ -225,7 +221,7 @@ func (o *Operation) validate(from provenance) error {
 	if len(o.Path) == 0 && !operationKinds[o.Kind].root && !o.OfWritten() {
 		return fmt.Errorf("%w: %v needs a non-empty path: it cannot be applied to the root", tree.ErrInvalid, o.Kind)
 	}
-	if o.Protected > 0 && (!o.Kind.ReplacesLeaves() || int(o.Protected) >= len(o.Path)) {
+	if o.Protected > 0 && (o.Kind != OpSet || int(o.Protected) >= len(o.Path)) {
 		return fmt.Errorf("%w: %v cannot protect %d ancestors", tree.ErrInvalid, o.Kind, o.Protected)
 	}
 	path := o.valuePath()

@@ -44,6 +44,10 @@ func (d *Draft) onlyFirstCanFail(operations []Operation) bool {
 			if !stores || !o.OfWritten() && !o.Path.Equal(first.Path) {
 				return false
 			}
+			// The first operation turns no ancestor of its item into an array.
+			if d.level >= ProtectLevel && d.inArray(first.Path) {
+				return false
+			}
 		case OpRemove, OpDelete:
 			if first.Kind != OpRemove && first.Kind != OpDelete || o.Kind == OpRemove && !d.outlasts(o.Path, operations[:i+1]) {
 				return false

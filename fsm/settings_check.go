@@ -22,13 +22,17 @@ func (d *Draft) operateWithinLimits(operations []Operation, i int, run *setRun) 
 	return d.operateWithinBudget(run.next(d, operations[i:]))
 }
 
-// operateWithinBudget applies o unless the command has exceeded MaxCost. A removal
-// is exempt, except when it has to examine lifetimes that the same change created.
+// operateWithinBudget applies o unless checkProtection refuses it or the command has exceeded MaxCost. A removal
+// is exempt from that limit, except when it has to examine lifetimes that the same change created.
 func (d *Draft) operateWithinBudget(o Operation) (result tree.Value, err error) {
 	if removal := o.Kind == OpRemove || o.Kind == OpDelete; !removal || len(d.newRecords) > 0 {
 		if err := d.cost.spend(0); err != nil {
 			return tree.Value{}, err
 		}
+	}
+	err = d.checkProtection(o)
+	if err != nil {
+		return tree.Value{}, err
 	}
 	return d.operate(o)
 }

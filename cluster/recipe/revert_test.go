@@ -88,6 +88,7 @@ func TestRevertBringsBackDurableRecipesWithTheirDeclarations(t *testing.T) {
 				case "remove":
 					must(node.Remove(ctx, r))(t)
 				case "overwrite":
+					c.Advance(30 * time.Second) // no value overwrites a lock until its lease expires
 					must(node.Set(ctx, r, 1))(t)
 				case "restore":
 					must(node.Restore(ctx, empty, nil))(t)

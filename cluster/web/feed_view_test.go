@@ -215,10 +215,10 @@ func TestFeedFormsAgreeOnEachShape(t *testing.T) {
 				for range 150 {
 					at := tree.Path{"t", "r", string(rune('a' + random.IntN(4)))}
 					mustApply(t, node, []cluster.Op{
-						cluster.Put(at, map[string]any{"n": random.IntN(3), "text": strings.Repeat("x", 50)}),
-						cluster.Put(at.Child("n"), random.IntN(3)),
-						cluster.Put(at.Child("m", "x", "k"), random.IntN(2)),
-						cluster.Put(at.Child("m", "y", "k"), 1),
+						cluster.Set(at, map[string]any{"n": random.IntN(3), "text": strings.Repeat("x", 50)}),
+						cluster.Set(at.Child("n"), random.IntN(3)),
+						cluster.Set(at.Child("m", "x", "k"), random.IntN(2)),
+						cluster.Set(at.Child("m", "y", "k"), 1),
 						cluster.Delete(at),
 						cluster.Put(at[:2], []any{7, map[string]any{}}[random.IntN(2)]),
 					}[random.IntN(6)])

@@ -31,13 +31,16 @@ func TestWriteBelowALeafNeedsPermissionOnTheLeaf(t *testing.T) {
 		handler.Handle("/", couch.Handler(node, couch.Config{Authorize: authorize, Root: notes}))
 		expectAs(t, handler, "caller", `POST /v1/queue/put {"path":"q","value":1}`, `0003-0000`, `POST /v1/queue/take {"path":"q"}`, `"token":4`)
 		for request, status := range map[string]int{
-			`PUT /v1/state/files/notes/bak 1`:                                                                                      403,
-			`PUT /v1/state/files/notes/bak/deep/er?merge=false&ttl=1m {"a":1}`:                                                     403,
-			`POST /v1/transaction {"then":[{"put":"files.notes.bak","value":1}]}`:                                                  403,
+			`PUT /v1/state/files/notes/bak?merge=true 1`:                                                                           403,
+			`PUT /v1/state/files/notes/bak/deep/er?merge=true&ttl=1m {"a":1}`:                                                      403,
+			`POST /v1/transaction {"then":[{"set":"files.notes.bak","value":1}]}`:                                                  403,
 			`POST /v1/transaction {"if":[{"missing":"q"}],"else":[{"set":"files.notes.bak","value":1}]}`:                           403,
 			`POST /v1/queue/ack {"path":"q","key":"0000000000000003-0000","token":4,"then":[{"set":"files.notes.bak","value":1}]}`: 403,
 			`PUT /bak/doc {}`: 403,
 			// These are refused for every caller.
+			`PUT /v1/state/files/notes/bak?merge=false 1`:                         409,
+			`PUT /v1/state/files/notes/bak 1`:                                     409,
+			`POST /v1/transaction {"then":[{"put":"files.notes.bak","value":1}]}`: 409,
 			`POST /v1/state/files/notes/bak 1`:                                    409,
 			`POST /v1/transaction {"then":[{"add":"files.notes.bak","value":1}]}`: 409,
 			`POST /v1/queue/put {"path":"files.notes.bak","value":1}`:             409,
@@ -69,7 +72,7 @@ func TestWritesThatDestroyNothingOfOthersSucceed(t *testing.T) {
 	} {
 		onOneNode(t, func(t *testing.T, node *cluster.Node) {
 			apply(t, node, cluster.Put(notes, test.notes))
-			expectAs(t, web.Handler(node, web.Config{Authorize: granting(t, test.may)}), "caller", "PUT /v1/state/files/notes/bak/x 1", "200 ")
+			expectAs(t, web.Handler(node, web.Config{Authorize: granting(t, test.may)}), "caller", "PUT /v1/state/files/notes/bak/x?merge=true 1", "200 ")
 		})
 	}
 }
@@ -83,7 +86,7 @@ func TestLeafIsProtectedFromANodeThatLagsAndFromLaterOperations(t *testing.T) {
 		c.Lag(lagging, 40*time.Millisecond)
 		apply(t, leader, cluster.Put(notes, "precious"))
 		expectNotes(t, leader.Tree(), "the removal of the session")
-		expectAs(t, handler, "caller", "PUT /v1/state/files/notes/bak 1", "forbidden")
+		expectAs(t, handler, "caller", "PUT /v1/state/files/notes/bak?merge=true 1", "forbidden")
 		expectNotes(t, c.Converged(), "a write through a node that lags")
 	})
 }

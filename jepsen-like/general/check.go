@@ -129,7 +129,9 @@ func (r *Report) checkStep(t *timeline, step Step) error {
 // timeline is the model's history of one episode. The workload keeps one to draw
 // meaningful requests, and the checker builds it again from the steps.
 type timeline struct {
-	root oracle.Path
+	// level is Write.Level of the last successful write.
+	level uint64
+	root  oracle.Path
 	// state is the newest one. It differs from that of the last change in lifetimes
 	// and quotas, which take no revision.
 	state   oracle.State
@@ -202,6 +204,7 @@ func (t *timeline) write(writes []Write) error {
 			return nil
 		}
 		t.advance(matching[0], w.Reply.revision())
+		t.level = w.Level
 		states = append(states, t.state)
 	}
 	for _, w := range writes {
@@ -284,7 +287,7 @@ func checkRejection(w Write, want oracle.Outcome, floor uint64) error {
 func (t *timeline) observe(r Read) {
 	modified, _ := r.Reply.field("modified").(int64)
 	if path := t.expiring(); path != nil && uint64(modified) > t.changes[len(t.changes)-1].revision {
-		t.advance(t.state.Expire(path, uint64(modified)), uint64(modified))
+		t.advance(t.state.Expire(path, uint64(modified), t.level < protectionFrom), uint64(modified))
 	}
 	t.known = max(t.known, r.Reply.revision())
 }

@@ -320,7 +320,7 @@ func (w *watcherModel) showed(path oracle.Path, revision uint64) bool {
 		return false
 	}
 	var without result
-	without.value, without.exists = before.Items().Expire(path, revision).State.Eval(q)
+	without.value, without.exists = before.Items().Expire(path, revision, false).State.Eval(q)
 	was := w.resultAt(revision - 1)
 	return was.exists != without.exists || !oracle.Equal(was.value, without.value)
 }

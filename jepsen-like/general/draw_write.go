@@ -303,9 +303,13 @@ func (g *generator) ending(path oracle.Path) []oracle.Clause {
 // leave draws on-leave operations. They commute with those of other items.
 func (g *generator) leave() []oracle.Clause {
 	own := g.root.Child(leftKey, fmt.Sprint("n", g.next()))
+	removal := "remove"
+	if g.level < protectionFrom {
+		removal = "delete" // nothing shows at which level a lease expires, so the result must not depend on it
+	}
 	return several(g, 0, 3, func() oracle.Clause {
 		return pick(g,
 			clause("add", g.root.Child(leftKey, "count"), int64(1)), clause("append", own, g.leaf()),
-			clause("append", own, g.leaf()), clause(g.kind("insert", "put", "set", "remove"), own, g.leaf()))
+			clause("append", own, g.leaf()), clause(g.kind("insert", "put", "set", removal, removal), own, g.leaf()))
 	})
 }

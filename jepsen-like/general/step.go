@@ -96,8 +96,11 @@ type Write struct {
 	Reply Reply  `json:"reply"`
 }
 
-// newestRulesFrom is the feature level from which the oracle's default rules apply.
+// newestRulesFrom is the feature level from which the oracle's default rules apply, except for those of protectionFrom.
 const newestRulesFrom = 3
+
+// protectionFrom is the feature level that oracle.Transaction.BelowLevel9 refers to.
+const protectionFrom = 9
 
 // needsLevel3 reports whether the write has an operation that older releases lack.
 func (w Write) needsLevel3() bool {
@@ -109,14 +112,20 @@ func needsLevel3(c oracle.Clause) bool {
 }
 
 // outcomes returns what the write may do to a state: the outcome by the newest rules
-// and, unless the cluster is known to have them, the one by the earlier rules.
+// and, unless the cluster is known to have them, those by the earlier rules.
 func (w Write) outcomes(s oracle.State, revision uint64) []oracle.Outcome {
 	outcomes := []oracle.Outcome{s.Apply(w.Transaction, revision)}
-	if w.Level < newestRulesFrom {
-		w.BelowLevel3 = true
-		if earlier := s.Apply(w.Transaction, revision); !reflect.DeepEqual(earlier, outcomes[0]) {
+	add := func() {
+		earlier := s.Apply(w.Transaction, revision)
+		if !slices.ContainsFunc(outcomes, func(o oracle.Outcome) bool { return reflect.DeepEqual(o, earlier) }) {
 			outcomes = append(outcomes, earlier)
 		}
+	}
+	if w.BelowLevel9 = w.Level < protectionFrom; w.BelowLevel9 {
+		add()
+	}
+	if w.BelowLevel3 = w.Level < newestRulesFrom; w.BelowLevel3 {
+		add()
 	}
 	return outcomes
 }

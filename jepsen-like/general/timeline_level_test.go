@@ -1,6 +1,7 @@
 package general
 
 import (
+	"math/rand/v2"
 	"net/http"
 	"testing"
 
@@ -22,6 +23,32 @@ func TestWriteWhoseRulesAreUnknownIsIndeterminate(t *testing.T) {
 		}
 		if model.indeterminate != want {
 			t.Errorf("at level %d, %d writes are indeterminate, want %d", level, model.indeterminate, want)
+		}
+	}
+}
+
+func TestWritesMeetEachRuleOfLevel9(t *testing.T) {
+	met := map[string]bool{}
+	for seed := range uint64(60) {
+		g, s := newGenerator(rand.New(rand.NewPCG(seed, 9)), "e"), oracle.State{}
+		g.level, g.width, g.lifetimes = protectionFrom, 0, true
+		for revision := uint64(1); revision <= 100; revision++ {
+			w := g.writes(s, revision-1)[0]
+			now := s.Apply(w.Transaction, revision)
+			w.BelowLevel9 = true
+			switch earlier := s.Apply(w.Transaction, revision); {
+			case earlier.Code != "":
+			case now.Code == oracle.WrongKind && !w.HasElse:
+				met[w.Then[len(w.Then)-1].Kind] = true
+			case now.Code == "" && !(&timeline{root: g.root}).sameEffect(now, earlier):
+				met["skipped on leave"] = true
+			}
+			s = now.State
+		}
+	}
+	for _, rule := range []string{"put", "expire", "keep-while", "on-leave", "skipped on leave"} {
+		if !met[rule] {
+			t.Errorf("no write meets the rule for %q", rule)
 		}
 	}
 }

@@ -40,6 +40,9 @@ func (d *draft) setLifetime(o Clause, item *Item) (code string) {
 		return NotFound
 	}
 	l := d.lifetimes[item.id]
+	if !d.belowLevel9 && d.addsLifetime(o, l) && (d.inArray(o.Path) || d.inArray(o.Keeper)) {
+		return WrongKind
+	}
 	l.path = o.Path
 	switch o.Kind {
 	case "expire":
@@ -58,6 +61,30 @@ func (d *draft) setLifetime(o Clause, item *Item) (code string) {
 	}
 	d.lifetimes[item.id] = l
 	return ""
+}
+
+// addsLifetime reports whether o gives an item with the lifetime l a rule that it does not have yet.
+func (d *draft) addsLifetime(o Clause, l lifetime) bool {
+	switch o.Kind {
+	case "expire":
+		return l.ttl == 0
+	case "on-leave":
+		return len(o.Leave) > 0 && len(l.leave) == 0
+	case "keep-while":
+		keeper := d.root.Get(o.Keeper)
+		return keeper != nil && !slices.ContainsFunc(l.keepers, func(r reference) bool { return r.id == keeper.id })
+	}
+	return false
+}
+
+// inArray reports whether an ancestor of path is an array.
+func (d *draft) inArray(path Path) bool {
+	for n := range path {
+		if d.root.Get(path[:n]).isArrayWithAnyGaps() {
+			return true
+		}
+	}
+	return false
 }
 
 // Leased returns the path of an item whose lease is no longer than limit, or nil.
@@ -107,8 +134,10 @@ func (s State) Lasting() (operations []Clause) {
 }
 
 // Expire returns the outcome of the expiry of the lease of an existing item.
-func (s State) Expire(path Path, revision uint64) Outcome {
+// belowLevel9 is as in [Transaction].
+func (s State) Expire(path Path, revision uint64, belowLevel9 bool) Outcome {
 	d := s.draft(revision)
+	d.belowLevel9 = belowLevel9
 	d.remove(path)
 	return d.finish(s, Outcome{Reasons: []string{"lease"}, Expelled: []Expelled{{Path: path, Reason: "lease"}}})
 }
@@ -150,11 +179,12 @@ func (d *draft) removeKept(ids []int) (removed []Path) {
 	return removed
 }
 
-// leave applies all the on-leave operations of one item, or none.
+// leave applies all the on-leave operations of one item, or none. From level 9 on, it skips those whose item is missing.
 func (d *draft) leave(operations []Clause) {
 	root := d.root
 	for _, operation := range operations {
-		if _, code := d.operate(operation); code != "" {
+		_, code := d.operate(operation)
+		if code != "" && (code != NotFound || d.belowLevel9) {
 			d.root = root
 			return
 		}

@@ -45,6 +45,9 @@ type Transaction struct {
 	// an item turns a leaf on its path into an object, values are compared exactly, an
 	// integer accepts no float, null does not count as missing, and an array has no gaps.
 	BelowLevel3 bool `json:"-"`
+	// BelowLevel9 selects the rules below feature level 9: a put turns a leaf on its path into an object, an item in
+	// an array can get a lifetime, and a missing item drops all on-leave operations. BelowLevel3 does not imply it.
+	BelowLevel9 bool `json:"-"`
 }
 
 // State is the replicated state at one revision. The zero State is empty.
@@ -91,6 +94,7 @@ type draft struct {
 	created     int
 	written     Path
 	belowLevel3 bool
+	belowLevel9 bool
 }
 
 func (s State) draft(revision uint64) *draft {
@@ -120,7 +124,7 @@ func (s State) Apply(t Transaction, revision uint64) Outcome {
 		return failed
 	}
 	d := s.draft(revision)
-	d.belowLevel3 = t.BelowLevel3
+	d.belowLevel3, d.belowLevel9 = t.BelowLevel3, t.BelowLevel9
 	for _, operation := range operations {
 		result, code := d.operate(operation)
 		if code != "" {
@@ -229,12 +233,12 @@ func (d *draft) operate(o Clause) (result any, code string) {
 	return result, code
 }
 
-// destroysLeaf reports whether an operation other than set and put would create an item
+// destroysLeaf reports whether an operation other than set would create an item
 // below a leaf other than null.
 func (d *draft) destroysLeaf(o Clause) bool {
 	for n := range o.Path {
 		if holdsValue(d.root.Get(o.Path[:n])) {
-			return slices.Contains([]string{"insert", "create", "add", "min", "max", "append", "union"}, o.Kind)
+			return slices.Contains([]string{"insert", "create", "add", "min", "max", "append", "union"}, o.Kind) || o.Kind == "put" && !d.belowLevel9
 		}
 	}
 	return o.Kind == "create" && holdsValue(d.root.Get(o.Path))

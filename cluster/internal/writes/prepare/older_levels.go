@@ -15,6 +15,16 @@ func (w *Write) NeedsLevel() bool {
 		len(then)+len(otherwise) > 1 && (hasPut(then) || hasPut(otherwise))
 }
 
+// PutsBelowAnItem reports whether the write has a put that could meet a leaf above its path. Below fsm.PutLevel
+// it is sent as a set, which would replace that leaf.
+func (w *Write) PutsBelowAnItem() bool {
+	return slices.ContainsFunc(w.Command.Operations, putsBelowAnItem) || slices.ContainsFunc(w.Command.Else, putsBelowAnItem)
+}
+
+func putsBelowAnItem(o fsm.Operation) bool {
+	return o.Kind == fsm.OpPut && len(o.Path) > 1 || slices.ContainsFunc(o.Leave, putsBelowAnItem)
+}
+
 // endsWithCleanup reports whether the last operation is one that a cluster below fsm.DeleteWhenEmptyLevel can do without.
 func endsWithCleanup(operations []fsm.Operation) bool {
 	return len(operations) > 1 && operations[len(operations)-1].Kind == fsm.OpDeleteWhenEmpty

@@ -41,11 +41,11 @@ func TestTemporaryItemsAreNotExportedAsPermanent(t *testing.T) {
 func TestArraysWithGapsAreStillArraysAfterExportAndImport(t *testing.T) {
 	from, to := clitest.OpenNode(t), clitest.OpenNode(t)
 	t.Setenv("GSTATE_ADDR", from.URL)
-	clitest.MustRun(t, "", "set", "", `{"list": ["gone", [0, 1, 2], "leased", {"_": "$ref", "path": "list.1.2"}], "object": {"0": 0, "2": 2},
+	clitest.MustRun(t, "", "set", "", `{"list": ["gone", [0, 1, 2], "gone too", {"_": "$ref", "path": "list.1.2"}], "object": {"0": 0, "2": 2},
 		"dangling": {"_": "$ref", "path": "list.0"}}`)
 	clitest.MustRun(t, "", "remove", "list.0")
 	clitest.MustRun(t, "", "remove", "list.1.1")
-	clitest.MustRun(t, "", "put", "list.2", "1", "--ttl", "1h")
+	clitest.MustRun(t, "", "remove", "list.2")
 	exported := clitest.Run(t.Context(), "", "export", "-")
 	if !strings.Contains(exported.Stderr, "renumbered 2 arrays") {
 		t.Errorf("export says %q", exported.Stderr)

@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/internal/sim/leases"
 	"example.com/gstate/jepsen-like/internal/sim/ownership"
 	"example.com/gstate/jepsen-like/internal/sim/world"
@@ -104,12 +106,16 @@ func (l *Locks) Step(c *world.Client, n world.Node) {
 	gate := &gate{Node: n.Recipes()}
 	ctx, cancel := c.Timeout()
 	defer cancel()
+	protected := n.Status().Level >= uint64(fsm.ProtectLevel)
 	h, err := l.take(ctx, c, n, gate, lock, l.chooseWay(c, lock))
 	if err != nil {
 		if !world.Expected(err) && !errors.Is(err, recipe.ErrLocked) {
 			c.Find("acquiring a lock failed unexpectedly: %v", err)
 		}
 		return
+	}
+	if protected && h.Token%8 == 0 {
+		h.overwrite(c, n, lock)
 	}
 	switch c.Choose("hold", 4, 1, 1, 4) {
 	case 0:
@@ -154,6 +160,16 @@ func (l *Locks) pause(c *world.Client, n world.Node, gate *gate, h *ownership.Ho
 	}
 	l.Try(c, n, h)
 	gate.open()
+}
+
+// overwrite makes a fenced put of the item that contains the lock, which must not succeed.
+func (h lockHold) overwrite(c *world.Client, n world.Node, lock int) {
+	ctx, cancel := c.Timeout()
+	defer cancel()
+	_, err := n.Apply(ctx, cluster.Put(lockPath(lock)[:1], map[string]any{}).If(h.Condition))
+	if err == nil {
+		c.Violate("a put does not overwrite a held lock", "%s was held by %v, and a put of its parent succeeded; want ErrWrongKind", h.Resource, h)
+	}
 }
 
 // unlock releases the lock. A lock that is held at the call cannot be lost within the lease's

@@ -1,0 +1,181 @@
+package fsm
+
+import (
+	"strconv"
+
+	"example.com/gstate/tree"
+)
+
+// From ProtectLevel on, an operation is refused if it would harm an item that its caller has not named:
+//
+//	operation                 refused if it would
+//	OpPut                     turn a leaf above its path into an object
+//	OpSet                     do the same to a leaf that Operation.Protected covers
+//	one that stores a value   remove an entry of a live recipe at or below its path, such as the holder of a lock
+//	one that sets a lifetime  add it to an item in an array, where it would stay with the index and not the value
+//
+// The rules apply to writes and on-leave operations. A restore and a prepared revert bypass them, because
+// they bring back what a cluster has already stored.
+
+// checkProtection returns the reason why o must not be applied now, or nil.
+func (d *Draft) checkProtection(o Operation) error {
+	if d.level < ProtectLevel {
+		return nil
+	}
+	if o.OfWritten() {
+		o.Path = d.written
+	}
+	switch o.Kind {
+	case OpSet, OpUpdate, OpReplace, OpPut:
+		if d.hasLeafOn(o.Path[:o.Protected]) {
+			return ErrProtected
+		}
+		if o.Kind == OpPut && d.hasLeafOn(o.Path[:len(o.Path)-1]) {
+			return ErrWrongKind
+		}
+		return d.checkRecipesSurvive(o)
+	case OpExpire, OpEphemeral, OpKeepWhile, OpOnLeave, OpDeleteWhenEmpty:
+		// A view has no lifetimes, so it cannot tell a renewal from a new one.
+		if !d.view && (d.inArray(o.Path) || d.inArray(o.Keeper)) && d.addsLifetime(o) {
+			return errInArray
+		}
+	}
+	return nil
+}
+
+// hasLeafOn reports whether the item at path, or an ancestor of it, is a leaf other than null.
+func (d *Draft) hasLeafOn(path tree.Path) bool {
+	item, _ := d.edit.Get(nil)
+	for _, key := range path {
+		item, _ = item.Child(key)
+		if item.IsLeaf() {
+			return item.Kind() != tree.Null
+		}
+	}
+	return false
+}
+
+// inArray reports whether an ancestor of path is an array, with or without gaps.
+func (d *Draft) inArray(path tree.Path) bool {
+	item, _ := d.edit.Get(nil)
+	for n := 1; n < len(path); n++ {
+		item, _ = item.Child(path[n-1])
+		if d.isArray(item) {
+			return true
+		}
+	}
+	return false
+}
+
+// addsLifetime reports whether the lifetime operation o would succeed, and do more than renew or replace
+// a rule that its item already has.
+func (d *Draft) addsLifetime(o Operation) bool {
+	find := func(path tree.Path) (key string, record tree.Item, exists bool) {
+		item, exists := d.edit.Get(path)
+		key, record = findRecord(d.lifetimes.records(), path, true)
+		if decodeFields(record).created != item.Created() {
+			record = tree.Item{} // of an earlier item
+		}
+		return key, record, exists
+	}
+	_, record, exists := find(o.Path)
+	if !exists {
+		return false
+	}
+	owners, _ := record.Child(fieldOwners)
+	switch o.Kind {
+	case OpExpire:
+		return !hasLease(record)
+	case OpEphemeral:
+		return owners.Position(sessionPrefix) == owners.Len() // the keys of sessions sort last
+	case OpKeepWhile:
+		ownerKey, owner, exists := find(o.Keeper)
+		link, linked := owners.Child(ownerKey)
+		return exists && !(linked && owner.Exists() && uint64(link.Value().Int()) == decodeFields(owner).created)
+	case OpOnLeave:
+		return len(o.Leave) > 0 && !has(record, fieldOnLeave)
+	}
+	return decodeFields(record).empty != markedObject
+}
+
+// checkRecipesSurvive returns errRecipeInUse if the value of o would remove an entry of a live recipe at or below
+// the path of o. It visits the declarations that Draft.dropDeclarations would.
+func (d *Draft) checkRecipesSurvive(o Operation) error {
+	for _, trie := range d.declarations().Children() {
+		node, depth := descend(trie, o.Path)
+		if !node.Exists() || depth < len(o.Path) {
+			continue
+		}
+		item, _ := d.edit.Get(o.Path)
+		value := o.Value
+		if len(o.Path) == 0 && value.Kind() == tree.Array { // the root is merged by index
+			members := make(map[string]tree.Value, value.Len())
+			for i, element := range value.Elements() {
+				members[strconv.Itoa(i)] = element
+			}
+			value = tree.ObjectValue(members)
+		}
+		err := d.checkEntriesSurvive(d.removed.extensible(o.Path), node, item, value, o.Kind == OpSet || o.Kind == OpUpdate)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkEntriesSurvive is checkRecipesSurvive for one node of a trie, whose item at path gets value. Below the recipe's
+// path, node remains the recipe's leaf. It may write to the spare capacity of path.
+func (d *Draft) checkEntriesSurvive(path tree.Path, node, item tree.Item, value tree.Value, merged bool) error {
+	err := d.cost.spend(lookupCost)
+	if err != nil || item.Len() == 0 || node.IsLeaf() && classOf(node) != ClassLive {
+		return err
+	}
+	switch {
+	case merged && value.Kind() == tree.Object:
+		for key, member := range value.Members() {
+			below := node
+			if !node.IsLeaf() {
+				below, _ = node.Child(key)
+			}
+			if child, _ := item.Child(key); below.Exists() && err == nil {
+				err = d.checkEntriesSurvive(append(path, key), below, child, member, true)
+			}
+		}
+	case node.IsLeaf():
+		return d.checkEntriesIn(path, item, value)
+	default:
+		for key, below := range node.Children() {
+			child, _ := item.Child(key)
+			member, _ := value.Get(key)
+			err = d.checkEntriesSurvive(append(path, key), below, child, member, false)
+			if err != nil {
+				break
+			}
+		}
+	}
+	return err
+}
+
+// checkEntriesIn returns errRecipeInUse if value lacks a leased or owned descendant of item, which is at root.
+func (d *Draft) checkEntriesIn(root tree.Path, item tree.Item, value tree.Value) error {
+	records := d.lifetimes.records()
+	keys, _ := rangeOf(root)
+	visits := min(keys.count(records)+hashedRange.count(records), 2*item.Count())
+	err := d.cost.spend(int64(visits) * pathCost(root))
+	if err != nil {
+		return err
+	}
+	visitRecords(records, root, item, func(path tree.Path, record tree.Item) {
+		if err != nil || !hasLease(record) && !has(record, fieldOwners) {
+			return
+		}
+		member, kept := value, true
+		for _, key := range path[len(root):] {
+			member, kept = member.Get(key)
+		}
+		if !kept && d.alive(decodeLifetime(record)) {
+			err = errRecipeInUse
+		}
+	})
+	return err
+}
