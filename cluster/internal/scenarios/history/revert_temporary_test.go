@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
@@ -62,7 +63,11 @@ func TestRevertKeepsALockOrRefusesWhateverThePastWas(t *testing.T) {
 			if _, err := mutex.Lock(testcluster.Within(t, time.Second)); err == nil {
 				t.Fatalf("%.40s: the lock has two holders", test.past)
 			}
-			if err := errors.Join(held.Unlock(ctx), scenarios.Must(mutex.Lock(testcluster.Within(t, time.Minute))).Unlock(ctx)); err != nil {
+			err = held.Unlock(ctx)
+			if test.lock == "job.lock" { // the other paths are in an array now, where no lock can be taken
+				err = errors.Join(err, scenarios.Must(mutex.Lock(testcluster.Within(t, time.Minute))).Unlock(ctx))
+			}
+			if err != nil {
 				t.Fatalf("%.40s: %v", test.past, err)
 			}
 			scenarios.ExpectReverted(t, node, job, past)
@@ -103,8 +108,9 @@ func expectLeavesOf(t *testing.T, now *tree.Tree, at tree.Path, want tree.Item) 
 }
 
 func TestRevertOfAnyValueKeepsTemporaryItemsAndDataOrRefuses(t *testing.T) {
-	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		node, ctx, root, refused, seeds := c.Node("a"), t.Context(), tree.Path{"r"}, 0, tier.Pick(300, 10000)
+	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
+		v.StartAt(fsm.ProtectLevel - 1) // so that elements of arrays get lifetimes too
+		node, ctx, root, refused, seeds := v.Nodes["a"], t.Context(), tree.Path{"r"}, 0, tier.Pick(300, 10000)
 		for seed := range seeds {
 			random := rand.New(rand.NewPCG(52, uint64(seed)))
 			applyAll(ctx, t, node, cluster.Delete(root), cluster.Put(root, anyValue(random, 3)))
@@ -191,7 +197,7 @@ func TestRevertRestoresTheKindOfEachContainer(t *testing.T) {
 			case 1, 2:
 				applyAll(ctx, t, node, cluster.Delete(at))
 			default:
-				applyAll(ctx, t, node, cluster.Put(at, anyValue(random, 2)))
+				applyAll(ctx, t, node, cluster.Set(at, anyValue(random, 2)))
 			}
 			trees = append(trees, node.Tree())
 		}

@@ -144,7 +144,7 @@ func TestRevertCheckAgreesWithApply(t *testing.T) {
 		}
 		outcomes := make(map[[2]bool]int)
 		for range 400 {
-			applyAll(ctx, t, node, []cluster.Op{cluster.Delete(anyPath(1)), cluster.Put(anyPath(1), "leaf"), cluster.Put(anyPath(2), []int{1, 2})}[random.IntN(3)])
+			applyAll(ctx, t, node, []cluster.Op{cluster.Delete(anyPath(1)), cluster.Set(anyPath(1), "leaf"), cluster.Set(anyPath(2), []int{1, 2})}[random.IntN(3)])
 			limited, limit := anyPath(1), 1+random.Uint64N(5)
 			err := node.SetQuota(ctx, limited, []cluster.Quota{{Items: limit}, {Children: limit/3 + 1}, {Bytes: 1 + random.Uint64N(40)}}[random.IntN(3)])
 			plan, planErr := node.PlanRevert(ctx, anyPath(0), random.Uint64N(node.Tree().Revision()+1))
