@@ -95,15 +95,16 @@ type Config struct {
 	// DefaultCluster.
 	Cluster string
 	// Peers lists the initial members that bootstrap the cluster, including this
-	// one. All of them must use the same IDs; nodes bootstrapped with different
-	// lists reject each other. After bootstrap the membership is stored in the Raft
+	// one. They do so when all of them are running without data, or after [Init]. A node
+	// that lists only itself, and has a JoinToken or TLS, always needs Init.
+	//
+	// All of them must use the same IDs; nodes with different lists reject each other
+	// (ErrPeersMismatch). After bootstrap the membership is stored in the Raft
 	// log (see [Node.Members]) and Peers only supplies addresses, so adding an entry
-	// does not add a member: use Join. A list that could create a second cluster is
-	// refused with ErrPeersMismatch. Peers may be empty if Join or Discover is set.
+	// does not add a member: use Join. Peers may be empty if Join or Discover is set.
 	Peers []Peer
-	// NoBootstrap forbids this node to bootstrap a cluster, which a majority of Peers with
-	// empty data directories otherwise does if no other member reaches it. Set it on all members after the cluster's first
-	// start. A node without a log then waits, not ready, until the existing cluster readmits
+	// NoBootstrap forbids this node to bootstrap a cluster, even if all of Peers are running
+	// without data. A node without a log then waits, not ready, until the existing cluster readmits
 	// it. If it is the only entry of Peers and finds no cluster, Open fails with ErrInvalid. Joining and Recover
 	// are not affected.
 	NoBootstrap bool

@@ -68,7 +68,8 @@
 //
 // # Membership and operations
 //
-// The nodes in [Config].Peers bootstrap the cluster. Later nodes use Config.Join
+// The nodes in [Config].Peers bootstrap the cluster once all of them are running; see
+// [Init] for the exceptions. Later nodes use Config.Join
 // and start as non-voters; the leader promotes them while voters are missing. A
 // quorum is a majority of the voters: three voters tolerate one failure, five
 // tolerate two. See [Node.Members], [Node.RemoveMember], [Node.Status],

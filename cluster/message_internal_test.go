@@ -59,6 +59,7 @@ func FuzzRequestOfAMember(f *testing.F) {
 		f.Add(byte(kind), body)
 	}
 	cfg := inMemory(memnet.New(), Peer{"a", "a:7000"})
+	cfg.JoinToken = "" // so that it needs no Init
 	cfg.HeartbeatTimeout, cfg.ElectionTimeout = 100*time.Millisecond, 100*time.Millisecond
 	node, err := Open(f.Context(), cfg)
 	if err != nil {

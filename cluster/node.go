@@ -161,9 +161,9 @@ type part interface {
 // credentials, and with [ErrVersion] if the releases do not match.
 //
 // A node that is joining, or rejoining after [Rejoin], blocks until the cluster
-// admits it. So does the only initial member if it has lost its data directory. To tell
-// that from a first start, an only initial member with a join token and no log listens for
-// its cluster for up to 2.5 s. ctx bounds that wait and binding the listen address, but not reading
+// admits it. So does a node without data that is the only entry of [Config].Peers and has a
+// JoinToken or TLS: it waits for the members that have joined it, and bootstraps a cluster only
+// after [Init]. ctx bounds those waits and binding the listen address, but not reading
 // the data directory. Once Open has returned, ctx has no effect: stop the node with
 // [Node.Shutdown] or [Node.Close].
 //
@@ -188,15 +188,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("opening member %q: %w", cfg.ID, context.Cause(ctx))
 	}
-	logs := queueLogger(cfg.Logger)
-	n := &Node{cfg: cfg, logs: logs, log: logs.Named("gstate"), opened: time.Now(), shared: newSharedValues()}
-	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
-	n.tasks.FlushLog = n.flushLog
-	n.network = newPeerNetwork(cfg.Network, &n.scheduling, n.log.Named("transport"))
-	n.audited = make(chan struct{}, 1)
-	n.load = load.NewMeter(cfg.ID)
-	n.hostQueues()
-	n.steps = progress.NewTracker(n.log)
+	n := newNode(cfg)
 	n.starting = n.steps.Hold()
 	opening.SetProgress(ctx, n.steps.Report)
 	start := startMember
@@ -208,6 +200,20 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 		return nil, err
 	}
 	return n, nil
+}
+
+// newNode returns a node that has opened nothing yet. cfg must have its defaults.
+func newNode(cfg Config) *Node {
+	logs := queueLogger(cfg.Logger)
+	n := &Node{cfg: cfg, logs: logs, log: logs.Named("gstate"), opened: time.Now(), shared: newSharedValues()}
+	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
+	n.tasks.FlushLog = n.flushLog
+	n.network = newPeerNetwork(cfg.Network, &n.scheduling, n.log.Named("transport"))
+	n.audited = make(chan struct{}, 1)
+	n.load = load.NewMeter(cfg.ID)
+	n.hostQueues()
+	n.steps = progress.NewTracker(n.log)
+	return n
 }
 
 // newMachine returns the node's state machine, and builds the components that read its state.

@@ -22,7 +22,9 @@ func TestJoinRecordsAdmissionAfterAStaleLogIsDeleted(t *testing.T) {
 			}
 		}
 		network := memnet.New()
-		a, err := Open(t.Context(), inMemory(network, Peer{"a", "a:7000"}))
+		first := inMemory(network, Peer{"a", "a:7000"})
+		must(Init(first))
+		a, err := Open(t.Context(), first)
 		must(err)
 		defer a.Close()
 		_, err = a.Set(t.Context(), []string{"key"}, 1)

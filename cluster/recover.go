@@ -204,6 +204,10 @@ func (r *Recovery) voterAddresses(cfg Config) (*membership.View, error) {
 func (r *Recovery) buildCluster(ctx context.Context, cfg Config, dir string) error {
 	cfg.Dir, cfg.Peers, cfg.Join, cfg.Discover = dir, []Peer{{ID: cfg.ID, Address: cfg.Advertise}}, nil, nil
 	cfg.NoBootstrap, cfg.JoinToken, cfg.Backups = false, "", BackupConfig{}
+	err := Init(cfg)
+	if err != nil {
+		return err
+	}
 	node, err := Open(ctx, cfg)
 	if err != nil {
 		return err

@@ -195,13 +195,13 @@ func (n *memberPart) unready(s Status) error {
 	staleness, readsLag := n.reads.Freshness.Age()
 	_, commitsLag := n.commits.Age()
 	commit := max(s.CommitIndex, n.reads.LastIndex()) // Raft's own commit index ends with the entries that it has
-	switch disk, mismatch, flush := n.disk.Err(), n.starter.Mismatch(), n.stores.WriteDelay(); {
+	switch disk, blocked, flush := n.disk.Err(), n.starter.Blocked(), n.stores.WriteDelay(); {
 	case errors.Is(disk, datadir.ErrDiskFull):
 		return fmt.Errorf("%w: %w (%d bytes free, %d required)", ErrNotReady, disk, s.DiskFree, n.disk.Floor())
 	case disk != nil:
 		return fmt.Errorf("%w: %w", ErrNotReady, disk)
-	case mismatch != nil:
-		return fmt.Errorf("%w: %w", ErrNoLeader, mismatch)
+	case blocked != nil:
+		return fmt.Errorf("%w: %w", ErrNoLeader, blocked)
 	case s.Leader == "":
 		if empty := n.starter.EmptyVoters(); empty != nil {
 			return fmt.Errorf("%w: %w", ErrNoLeader, empty)

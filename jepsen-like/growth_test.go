@@ -61,16 +61,12 @@ func grow(t *testing.T, program nodes.Program, random *rand.Rand) {
 
 	must(cluster.Kill("a"))
 	cluster.ListSpares(true)
-	// b must reach a: two new nodes that reach no member cannot tell this from a first start.
 	must(cluster.Start("b"))
-	must(cluster.Start("a"))
-	if early := random.IntN(2) == 0; early {
-		time.Sleep(time.Second)
-		must(cluster.Start("c"))
-	}
-	await(t, "a rejects the longer peer list", func() bool { return !cluster.Running("a") })
 	must(cluster.Start("c"))
 	time.Sleep(2 * time.Second) // several election timeouts, in which b and c must not bootstrap
+	must(cluster.Start("a"))
+	load.awaitMore("a runs with the longer peer list", 100)
+	must(cluster.Kill("a"))
 	must(cluster.Kill("b"))
 	must(cluster.Kill("c"))
 

@@ -77,7 +77,7 @@ func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 
 func TestShellCompletionKnowsCommandsAndReadLevels(t *testing.T) {
 	tests := []struct{ name, args, want string }{
-		{"commands", "__complete in", "insert\tCreate an item that must not exist yet\n"},
+		{"commands", "__complete inse", "insert\tCreate an item that must not exist yet\n"},
 		{"read levels", "__complete get --read ", "local\nlinearizable\n"},
 	}
 	for _, test := range tests {

@@ -69,7 +69,7 @@ func TestMirrorProcessServesTheCommands(t *testing.T) {
 	dir := t.TempDir()
 	path := func(name string) string { return filepath.Join(dir, name) }
 	clitest.MustRun(t, "", "certs", "--out", dir, "--peers", "a=127.0.0.1:7001", "--mirror", "web", "--client", "ops")
-	memberArgs := clitest.SingleNode(t, t.TempDir())
+	memberArgs := clitest.Initialized(t, clitest.SingleNode(t, t.TempDir()))
 	mirrorArgs := []string{"run", "--mirror", "--id", "m", "--http", "127.0.0.1:0",
 		"--join", strings.TrimPrefix(memberArgs[slices.Index(memberArgs, "--peers")+1], "a=")}
 	member := clitest.Start(t, append(memberArgs, "--certs", path("member-a"))...)
@@ -124,7 +124,7 @@ func TestTLSAndPolicyAuthorizeClients(t *testing.T) {
 	sum := clitest.Run(t.Context(), "", "token", secret)
 	rules := clitest.File(t, "policy.json", `{"ops": {"certificate": "ops", "may": {"": "admin"}}, "billing": {"token": "`+strings.TrimSpace(sum.Stdout)+`", "may": {"invoices": "write"}}}`)
 	t.Setenv("GSTATE_JOIN_TOKEN", "open-sesame")
-	node := clitest.Start(t, append(clitest.SingleNode(t, t.TempDir()), "--certs", filepath.Join(dir, "member-a"), "--policy", rules, "--log-level", "trace")...)
+	node := clitest.Start(t, append(clitest.Initialized(t, clitest.SingleNode(t, t.TempDir())), "--certs", filepath.Join(dir, "member-a"), "--policy", rules, "--log-level", "trace")...)
 	url := node.Await(t, `ready: (https://\S+) `)[0]
 
 	ops := []string{"--addr", url, "--certs", filepath.Join(dir, "client-ops")}

@@ -137,21 +137,6 @@ func (c *Cache) Await(ctx context.Context, addresses ...string) {
 	}
 }
 
-// Uncertain reports whether DNS may be hiding a running peer: the first lookup of the name in address
-// has not finished, or DNS has stopped answering for it. A name that does not exist, or whose lookups
-// have all failed, is not uncertain, because that is how a machine looks before it is created.
-func (c *Cache) Uncertain(address string) bool {
-	e := c.entryOf(address)
-	if e == nil {
-		return false
-	}
-	state := c.read(e)
-	if state.notFound() || state.answer == nil {
-		return state.results == 0
-	}
-	return state.stale()
-}
-
 // Stale reports whether the latest lookup of the name in address has failed or is overdue, so that a
 // dial uses the remembered answer.
 func (c *Cache) Stale(address string) bool {

@@ -63,7 +63,7 @@ func (c *Node) Register(flags *pflag.FlagSet) {
 		"log storage: a bbolt file with a journal, or raft-wal's segment files; fixed when the data directory is created")
 	flags.Var((*PeerList)(&c.Config.Peers), "peers", "initial members and their peer addresses, the same on every node")
 	flags.BoolVar(&c.Config.ServeWithoutQuorum, "serve-without-quorum", false, "after a restart, serve local reads and watches from the stored state, which may be old")
-	flags.BoolVar(&c.Config.NoBootstrap, "no-bootstrap", false, "never create a new cluster from empty data directories; set it after the cluster's first start")
+	flags.BoolVar(&c.Config.NoBootstrap, "no-bootstrap", false, "never create a new cluster, even if all --peers have empty data directories")
 	flags.StringSliceVar(&c.Config.Join, "join", nil, "peer `address`es of a running cluster to join; use instead of --peers")
 	flags.StringVar(&c.discover, "discover", "", "DNS `name:port` that resolves to the peer addresses of a running cluster to join; use instead of --peers")
 	flags.StringVar(&c.Config.JoinToken, "join-token", "", "shared `secret` that lets nodes join, the same on every node; prefer GSTATE_JOIN_TOKEN")

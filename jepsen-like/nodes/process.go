@@ -48,6 +48,12 @@ func (c *Cluster) spawn(n *node) (*process, error) {
 	if n.upgraded {
 		program = c.config.Program.Path
 	}
+	if n.starts == 0 && n.upgraded && c.config.Count == 1 && n == c.nodes[0] {
+		err = c.initialize(n, output)
+		if err != nil {
+			return nil, err
+		}
+	}
 	command := exec.Command(program, c.arguments(n)...)
 	if c.config.Memory > 0 {
 		// The limit must be in place before the node starts, since it derives its budget from it.
@@ -357,4 +363,15 @@ func (p *process) thaw() error {
 	}
 	p.freezer, p.paused = nil, false
 	return f.thaw()
+}
+
+// initialize runs the init command, which a sole initial member needs because it has a join token.
+func (c *Cluster) initialize(n *node, output *os.File) error {
+	command := exec.Command(c.config.Program.Path, append([]string{"init"}, c.arguments(n)[1:]...)...)
+	command.Env, command.Stdout, command.Stderr = c.environment(n), output, output
+	err := command.Run()
+	if err != nil {
+		return fmt.Errorf("initializing %s: %w", n.id, err)
+	}
+	return nil
 }

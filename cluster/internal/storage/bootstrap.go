@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -61,29 +60,6 @@ func (s *Stores) TookPart() (bool, error) {
 	last, _, logErr := s.LastEntry()
 	voted, voteErr := s.stable.GetUint64(KeyVoteTerm)
 	return last > BootstrapIndex || voted > 0, cmp.Or(logErr, voteErr)
-}
-
-// InitialVoters returns the sorted voters of the bootstrap entry. It returns nil if
-// there is no log yet, or if the newest snapshot has a later configuration.
-func (s *Stores) InitialVoters() ([]string, error) {
-	list, err := s.snapshots.List()
-	if err != nil || len(list) > 0 && list[0].ConfigurationIndex > BootstrapIndex {
-		return nil, err
-	}
-	if len(list) > 0 {
-		return slices.Sorted(slices.Values(Voters(list[0].Configuration))), nil
-	}
-	var entry raft.Log
-	switch err := s.stored.GetLog(BootstrapIndex, &entry); {
-	case errors.Is(err, raft.ErrLogNotFound), err == nil && entry.Type != raft.LogConfiguration:
-		return nil, nil
-	case err != nil:
-		return nil, err
-	}
-	if err := CheckConfiguration(entry.Data); err != nil {
-		return nil, err
-	}
-	return slices.Sorted(slices.Values(Voters(raft.DecodeConfiguration(entry.Data)))), nil
 }
 
 // LastConfiguration returns the last configuration in the log or the newest snapshot, and its index.

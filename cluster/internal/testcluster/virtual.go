@@ -2,9 +2,11 @@ package testcluster
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +15,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/fsm"
+	"example.com/gstate/transport"
 	"example.com/gstate/transport/memnet"
 )
 
@@ -34,6 +37,9 @@ type Virtual struct {
 	Releases map[string]fsm.Level
 	// Logged sends the nodes' logs to the test's output.
 	Logged bool
+
+	// unfounded is set until the first start of a cluster that has one initial member.
+	unfounded atomic.Bool
 
 	// mu guards Nodes and Disks. It is not held while a node starts or stops, which may take
 	// virtual time, because virtual time does not advance while a goroutine waits for a mutex.
@@ -57,7 +63,9 @@ func Run(t *testing.T, n int, tune func(*cluster.Config), test func(t *testing.T
 // New returns a cluster with the n initial members "a", "b" and so on, and starts none of them. The
 // caller must be in a synctest bubble, and must call StopAll before it leaves the bubble.
 func New(t testing.TB, n int, tune func(*cluster.Config)) *Virtual {
-	return &Virtual{T: t, Net: memnet.New(), Peers: peerList(n), Disks: map[string]*Disk{}, Nodes: map[string]*cluster.Node{}, Tune: tune}
+	v := &Virtual{T: t, Net: memnet.New(), Peers: peerList(n), Disks: map[string]*Disk{}, Nodes: map[string]*cluster.Node{}, Tune: tune}
+	v.unfounded.Store(n == 1)
+	return v
 }
 
 func peerList(n int) (peers []cluster.Peer) {
@@ -113,10 +121,27 @@ func (v *Virtual) OpenWithin(id string, d time.Duration) (*cluster.Node, error) 
 }
 
 func (v *Virtual) open(ctx context.Context, id string) (*cluster.Node, error) {
-	if known, earlier := v.Releases[id]; earlier {
-		return OpenRelease(ctx, v.ConfigOf(id), known)
+	cfg := v.ConfigOf(id)
+	_, secure := cfg.Network.(transport.TLS)
+	if v.unfounded.Swap(false) && (secure || cfg.JoinToken != "") && len(cfg.Peers) == 1 {
+		err := cluster.Init(cfg)
+		if err != nil && !errors.Is(err, cluster.ErrExists) { // a test may bring its own data
+			return nil, err
+		}
 	}
-	return cluster.Open(ctx, v.ConfigOf(id))
+	if known, earlier := v.Releases[id]; earlier {
+		return OpenRelease(ctx, cfg, known)
+	}
+	return cluster.Open(ctx, cfg)
+}
+
+// Init calls cluster.Init for a stopped node. A sole initial member needs none for its first start.
+func (v *Virtual) Init(id string) {
+	v.T.Helper()
+	err := cluster.Init(v.ConfigOf(id))
+	if err != nil {
+		v.T.Fatal(err)
+	}
 }
 
 // TryStart opens a node on its disk, and adds it to Nodes. It is safe for concurrent use.

@@ -43,7 +43,7 @@ metadata:
 spec:
   serviceName: gstate
   replicas: 3
-  # Start all pods at once, because none is ready until two are running.
+  # Start all pods at once, because a new cluster forms only when all three are running.
   podManagementPolicy: Parallel
   # With that policy, a rolling update deletes a ready pod even while another is not
   # ready, which loses the quorum. Run kubernetes-update.sh after changing the template.
@@ -88,7 +88,7 @@ spec:
             # The initial members. Do not change the list: further pods join through it.
             - name: GSTATE_PEERS
               value: gstate-0=gstate-0.gstate:7000,gstate-1=gstate-1.gstate:7000,gstate-2=gstate-2.gstate:7000
-            # Set this to "true" after the first start, so that lost volumes cannot start a new cluster.
+            # With "true", the pods wait instead of starting a new cluster if all three lose their volumes.
             - name: GSTATE_NO_BOOTSTRAP
               value: "false"
             - name: GSTATE_ADVERTISE

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 // disk. Until it knows, it neither votes nor accepts entries. It asks the other initial members,
 // and it listens for the members that have joined since, whose addresses it does not know (see
 // announce.go). If any of them has a log, it must be readmitted (see readmission.go). Otherwise it
-// bootstraps together with a majority of the initial members.
+// bootstraps once all initial members respond or, after cluster.Init on one of them, a majority.
 
 // InjectCommit passes Raft an empty AppendEntries request; see raftnet.Transport.InjectCommit.
 type InjectCommit func(ctx context.Context, leader string, index, term uint64)
@@ -34,6 +35,9 @@ func (s *Starter) Probe(ctx context.Context, inject InjectCommit) {
 	if err == nil && ctx.Err() == nil && s.Voting.Probing() {
 		err = s.readmitAfterLogLoss(ctx, inject)
 	}
+	if err == nil && s.Identity.Initial().Initialized && !s.Voting.Probing() && s.BootID.Founders() == nil {
+		err = s.Identity.Update(func(i *datadir.Identity) { i.Initialized = false })
+	}
 	if err != nil && ctx.Err() == nil {
 		s.Tasks.Fail(err)
 	}
@@ -46,22 +50,21 @@ func (s *Starter) decide(ctx context.Context) error {
 	if err := s.loadExists(); err != nil {
 		return err
 	}
-	for blocked, warned := false, false; ctx.Err() == nil; s.probe.pause(ctx, retryInterval) {
-		hidden := s.hiddenByDNS() // an answer during the round may come too late for its question
-		_, _ = peer.All(ctx, s.Peers, s.Members.Others(s.Self), s.askHasLog)
-		empty := s.probe.seenEmpty(s.Self)
-		hidden = slices.DeleteFunc(append(hidden, s.hiddenByDNS()...), func(id string) bool { return slices.Contains(empty, id) })
-		if len(hidden) > 0 && s.listenLeft() <= 0 && !warned {
-			warned = true
-			s.Log.Warn("waiting for DNS before a bootstrap, because a peer may have the cluster's log", "peer", hidden[0])
-		}
+	var warned []string
+	for blocked := false; ctx.Err() == nil; s.probe.pause(ctx, retryInterval) {
+		missing := s.askAll(ctx)
 		if mismatch := s.probe.mismatch(); blocked != (mismatch != nil) {
 			blocked = !blocked
 			if err := s.recordPeersMismatch(mismatch); err != nil {
 				return err
 			}
 		}
-		agrees := s.probe.state().quorumEmpty && !blocked && len(hidden) == 0 && !s.NoBootstrap && s.finishListening(ctx)
+		waiting := s.probe.awaited()
+		if waiting != nil && !blocked && !s.NoBootstrap && s.listenLeft() <= 0 && !slices.Equal(missing, warned) && ctx.Err() == nil {
+			warned = missing
+			s.Log.Warn("not bootstrapping yet", "reason", waiting)
+		}
+		agrees := waiting == nil && !blocked && !s.NoBootstrap && s.finishListening(ctx)
 		switch {
 		case s.probe.state().exists:
 			return nil
@@ -76,11 +79,17 @@ func (s *Starter) decide(ctx context.Context) error {
 	return nil
 }
 
-// hiddenByDNS returns the other members that may be unreachable only because DNS is slow or has failed.
-func (s *Starter) hiddenByDNS() []string {
-	return slices.DeleteFunc(s.Members.Others(s.Self), func(id string) bool {
-		return !slices.ContainsFunc(s.Members.Addresses(id), s.Names.Uncertain)
-	})
+// askAll asks the other members whether they have a log. It records and returns those that do not respond.
+func (s *Starter) askAll(ctx context.Context) (missing []string) {
+	others := s.Members.Others(s.Self)
+	failures, err := peer.All(ctx, s.Peers, others, s.askHasLog)
+	for i, id := range others {
+		if err != nil || failures[i] != nil {
+			missing = append(missing, id)
+		}
+	}
+	s.probe.recordMissing(missing)
+	return missing
 }
 
 // listenTime is how long a member without a log listens for an existing cluster before it
@@ -111,19 +120,31 @@ func (s *Starter) finishListening(ctx context.Context) bool {
 
 // FindsCluster listens for an existing cluster on behalf of a sole initial member without a log, and
 // reports whether there is one. It must be called before Raft starts, because that member is a
-// quorum of its bootstrap configuration and would elect itself. It leaves the caller half of the
-// time until ctx's deadline.
+// quorum of its bootstrap configuration and would elect itself.
 func (s *Starter) FindsCluster(ctx context.Context) (bool, error) {
-	end := time.Now().Add(s.listenLeft())
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline)/2 < time.Until(end) {
-		end = time.Now().Add(time.Until(deadline) / 2)
-	}
-	for time.Until(end) > 0 && !s.probe.state().exists {
-		if s.probe.pause(ctx, time.Until(end)); ctx.Err() != nil {
-			return false, context.Cause(ctx)
+	for left := s.listenLeft(); left > 0; left = s.listenLeft() {
+		s.probe.pause(ctx, left)
+		if ctx.Err() != nil {
+			return false, fmt.Errorf("listening for an existing cluster: %w", context.Cause(ctx))
 		}
 	}
 	return s.probe.state().exists, nil
+}
+
+// SoleMemberWaits is why a sole initial member is in AwaitCluster.
+const SoleMemberWaits = "this node has no data and is its only peer, so it waits for the other members of its cluster; " +
+	"to create a new cluster instead, stop it and run 'gstate init' with the same settings (cluster.Init), once"
+
+// AwaitCluster is like FindsCluster for a member that must not bootstrap. It listens until the
+// cluster makes contact, or ctx is done.
+func (s *Starter) AwaitCluster(ctx context.Context) error {
+	for !s.probe.state().exists {
+		s.probe.pause(ctx, time.Second)
+		if ctx.Err() != nil {
+			return fmt.Errorf("%w: %s", context.Cause(ctx), SoleMemberWaits)
+		}
+	}
+	return nil
 }
 
 // awaitIdentity runs while this member is restricted to the founders; see bootid.Store.Founders. It adds
@@ -182,6 +203,9 @@ func (s *Starter) askProgress(ctx context.Context, id string) (p progress) {
 		}
 		return p
 	}
+	if request := s.hasLogRequest(); empty && request != nil {
+		_, _ = s.Peers.Call(ctx, id, peer.KindHasLog, request) // the founder may have restarted, and wait for all peers again
+	}
 	var role, term, ready uint64
 	if report, err := s.Peers.Call(ctx, id, peer.KindReport, nil); err == nil {
 		_, err = peer.ConsumeNumbers(report, &role, &term, &ready)
@@ -211,10 +235,19 @@ func (s *Starter) recordPeersMismatch(mismatch error) error {
 	return s.Identity.Update(func(i *datadir.Identity) { i.Bootstrapped = mismatch == nil })
 }
 
+// hasLogRequest returns the request of KindHasLog. It is empty unless cluster.Init has prepared this
+// member. Earlier releases ignore it.
+func (s *Starter) hasLogRequest() []byte {
+	if s.Identity.Initial().Initialized {
+		return []byte{1}
+	}
+	return nil
+}
+
 // askHasLog asks another member whether it has a log.
 func (s *Starter) askHasLog(ctx context.Context, id string) error {
 	var hasLog uint64
-	err := s.Peers.CallNumbers(ctx, id, peer.KindHasLog, nil, &hasLog)
+	err := s.Peers.CallNumbers(ctx, id, peer.KindHasLog, s.hasLogRequest(), &hasLog)
 	if errors.Is(err, transport.ErrWrongCluster) {
 		s.probe.recordForeignPeer(id, s.hasOtherLog(ctx, id))
 	} else if err == nil {
@@ -225,7 +258,10 @@ func (s *Starter) askHasLog(ctx context.Context, id string) error {
 
 // ServeHasLog reports whether this member knows the cluster to be bootstrapped. The request implies
 // that the sender has no log.
-func (s *Starter) ServeHasLog(_ context.Context, from string, _ []byte) ([]byte, error) {
+func (s *Starter) ServeHasLog(_ context.Context, from string, request []byte) ([]byte, error) {
+	if len(request) > 0 && slices.Contains(s.initial, from) {
+		s.probe.recordInitialized()
+	}
 	s.probe.recordPeer(from, false)
 	found := s.probe.state()
 	exists := found.changed || s.Raft.LastIndex() > storage.BootstrapIndex
@@ -249,11 +285,17 @@ func (s *Starter) Connected(id string) {
 var keyExists = []byte("ClusterExists")
 
 func (s *Starter) loadExists() error {
-	stored, err := s.Stores.Stable().Get(keyExists)
-	if len(stored) > 0 {
+	found, err := FoundCluster(s.Stores)
+	if found {
 		s.probe.recordExists()
 	}
 	return err
+}
+
+// FoundCluster reports whether a member without a log has found its cluster in an earlier run.
+func FoundCluster(stores *storage.Stores) (bool, error) {
+	stored, err := stores.Stable().Get(keyExists)
+	return len(stored) > 0, err
 }
 
 func (s *Starter) storeExists() error { return s.Stores.Stable().Set(keyExists, []byte{1}) }

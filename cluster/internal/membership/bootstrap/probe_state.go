@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/storage/datadir"
 )
 
 // probe holds what a member without a log has learned about its cluster.
@@ -21,6 +22,10 @@ type probe struct {
 		sync.Mutex
 		// empty holds the other initial members that have no log either.
 		empty map[string]bool
+		// missing holds the other initial members that did not respond in the last round.
+		missing []string
+		// initialized is set if cluster.Init has prepared this member, or one that has made contact.
+		initialized bool
 		// exists is set once any member is known to have a log. It is never cleared, because
 		// that member may be down by the time the rest could bootstrap without it.
 		exists bool
@@ -37,8 +42,10 @@ type probe struct {
 	}
 }
 
-func newProbe(initial []string) *probe {
-	p := &probe{initial: initial, learned: make(chan struct{}, 1)}
+func newProbe(own datadir.Identity) *probe {
+	p := &probe{initial: own.Members, learned: make(chan struct{}, 1)}
+	p.mu.missing = slices.DeleteFunc(slices.Clone(own.Members), func(id string) bool { return id == own.ID })
+	p.mu.initialized = own.Initialized
 	p.mu.empty, p.mu.foreign = make(map[string]bool), make(map[string]bool)
 	return p
 }
@@ -46,19 +53,47 @@ func newProbe(initial []string) *probe {
 // evidence is a copy of a probe's state.
 type evidence struct {
 	exists, changed bool
-	// quorumEmpty and allEmpty report that a majority, or all, of the initial members have no log.
-	quorumEmpty, allEmpty bool
-	newest                roster
+	// allEmpty reports that every initial member was seen without a log.
+	allEmpty bool
+	newest   roster
 }
 
 func (p *probe) state() evidence {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	empty := len(p.mu.empty) + 1
-	return evidence{
-		exists: p.mu.exists, changed: p.mu.changed, newest: p.mu.newest,
-		quorumEmpty: empty > len(p.initial)/2, allEmpty: empty == len(p.initial),
+	return evidence{exists: p.mu.exists, changed: p.mu.changed, newest: p.mu.newest, allEmpty: len(p.mu.empty)+1 == len(p.initial)}
+}
+
+// recordMissing records the members that did not respond in a round.
+func (p *probe) recordMissing(ids []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.missing = ids
+}
+
+// recordInitialized records that an operator has declared the cluster to be new.
+func (p *probe) recordInitialized() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.initialized = true
+}
+
+// awaited returns an error that names the peers for which a bootstrap waits, or nil. A peer that
+// does not respond may have the cluster's log, unless an operator has said that there is none.
+func (p *probe) awaited() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	quorum := len(p.initial)/2 + 1
+	switch {
+	case p.mu.exists, len(p.mu.missing) == 0:
+		return nil
+	case !p.mu.initialized:
+		return fmt.Errorf("this node has no data, and waits for peers %q, which may have the cluster's; start them with the same peer list, "+
+			"or to create a new cluster without them, stop this node and run 'gstate init' with the same settings (cluster.Init)", p.mu.missing)
+	case len(p.initial)-len(p.mu.missing) < quorum:
+		return fmt.Errorf("a new cluster needs %d of its %d peers, and waits for %q", quorum, len(p.initial), p.mu.missing)
 	}
+	return nil
 }
 
 // recordPeer records whether another member has a log.

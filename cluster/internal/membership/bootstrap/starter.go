@@ -75,20 +75,20 @@ func New(opt Options) *Starter {
 	identity, listed := opt.Identity.Initial(), slices.Sorted(maps.Keys(opt.PeerList))
 	return &Starter{
 		Options: opt, initial: identity.Members, listed: listed, clusterID: identity.ClusterID, listedClusterID: identity.WithMembers(listed).ClusterID,
-		instance: rand.Text(), probe: newProbe(identity.Members), started: time.Now(),
+		instance: rand.Text(), probe: newProbe(identity), started: time.Now(),
 		claims: make(chan string, 1), conflicts: conflicts{expiry: make(map[string]time.Time)},
 	}
 }
 
-// Mismatch returns why this node refuses to bootstrap a cluster, or nil.
-func (s *Starter) Mismatch() error {
+// Blocked returns why this node does not bootstrap a cluster, or nil.
+func (s *Starter) Blocked() error {
 	if !s.Voting.Probing() {
 		return nil
 	}
 	if s.NoBootstrap && !s.probe.state().exists {
 		return cmp.Or(s.probe.mismatch(), ErrForbidden)
 	}
-	return s.probe.mismatch()
+	return cmp.Or(s.probe.mismatch(), s.probe.awaited())
 }
 
 // ErrForbidden is why a node with Options.NoBootstrap is not ready.

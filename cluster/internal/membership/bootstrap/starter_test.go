@@ -70,20 +70,27 @@ func TestProbeOutcomes(t *testing.T) {
 	readmits, duplicate := &reconfig.Result{Leader: "b", Term: 4, Index: 9}, new(reconfig.Rejected(tree.ErrExists))
 	for _, c := range []struct {
 		name string
-		// b and c are "empty", "log", "slow log", "log, then down", "foreign", "foreign empty" or "down".
+		// b and c are "empty", "log", "slow log", "log, then down", "foreign", "foreign empty", "down" and so on.
 		b, c        string
 		readmission *reconfig.Result
 		votes       bool
 		err         error
+		// initialized makes b report cluster.Init. waits is part of the reason that the member gives.
+		initialized bool
+		waits       string
 	}{
-		{"alone", "down", "down", nil, false, nil},
-		{"quorum without logs", "empty", "down", nil, true, nil},
-		{"a log outweighs the quorum", "slow log", "empty", nil, false, nil},
-		{"a log is remembered", "log, then down", "empty", nil, false, nil},
-		{"readmitted", "log", "empty", readmits, true, nil},
-		{"ID is in use", "log", "log", duplicate, false, tree.ErrExists},
-		{"foreign cluster", "foreign", "empty", nil, false, errs.ErrPeersMismatch},
-		{"foreign peer without a log", "foreign empty", "empty", nil, true, nil},
+		{name: "alone", b: "down", c: "down", waits: `peers ["b" "c"]`},
+		{name: "quorum without logs", b: "empty", c: "down", waits: `peers ["c"]`},
+		{name: "a peer was empty, but has stopped", b: "empty, then down", c: "down, then empty", waits: `peers ["b"]`},
+		{name: "all without logs", b: "empty", c: "empty", votes: true},
+		{name: "quorum after init", b: "empty", c: "down", initialized: true, votes: true},
+		{name: "no quorum after init", b: "down", c: "down", initialized: true, waits: "needs 2 of its 3 peers"},
+		{name: "a log outweighs init", b: "slow log", c: "empty", initialized: true},
+		{name: "a log is remembered", b: "log, then down", c: "empty", initialized: true},
+		{name: "readmitted", b: "log", c: "empty", readmission: readmits, votes: true},
+		{name: "ID is in use", b: "log", c: "log", readmission: duplicate, err: tree.ErrExists},
+		{name: "foreign cluster", b: "foreign", c: "empty", initialized: true, err: errs.ErrPeersMismatch},
+		{name: "foreign peer without a log", b: "foreign empty", c: "empty", waits: `peers ["b"]`},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			network, began := memnet.New(), time.Now()
@@ -96,14 +103,14 @@ func TestProbeOutcomes(t *testing.T) {
 			n.Script[peer.KindHasLog] = func(_ context.Context, id string, _ []byte) ([]byte, error) {
 				state := map[string]string{"b": c.b, "c": c.c}[id]
 				switch {
-				case state == "down", state == "log, then down" && time.Since(began) > 0:
+				case state == "down", strings.HasSuffix(state, "then down") && time.Since(began) > 0, state == "down, then empty" && time.Since(began) == 0:
 					return nil, syscall.ECONNREFUSED
 				case strings.HasPrefix(state, "foreign"):
 					return nil, transport.ErrWrongCluster
 				case state == "slow log":
 					time.Sleep(peertest.ElectionTimeout / 2)
 				}
-				return peer.EncodeNumbers(peer.Flag(state != "empty")), nil
+				return peer.EncodeNumbers(peer.Flag(strings.Contains(state, "log"))), nil
 			}
 			n.Script[peer.KindChange] = func(_ context.Context, id string, _ []byte) ([]byte, error) {
 				if id != "b" || c.readmission == nil || time.Since(began) == 0 { // the first round always fails
@@ -113,11 +120,16 @@ func TestProbeOutcomes(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
+			if c.initialized {
+				_, _ = s.ServeHasLog(ctx, "b", []byte{1})
+			}
 			injected := ""
 			s.Probe(ctx, func(_ context.Context, leader string, _, term uint64) {
 				injected = fmt.Sprint(leader, term, s.Voting.MayVote())
 			})
-			if err := cmp.Or(n.Tasks.Err(), s.Mismatch()); s.Voting.MayVote() != c.votes || !errors.Is(err, c.err) {
+			err := cmp.Or(n.Tasks.Err(), s.Blocked())
+			explained := c.waits == "" && errors.Is(err, c.err) || c.waits != "" && strings.Contains(fmt.Sprint(err), c.waits)
+			if s.Voting.MayVote() != c.votes || !explained {
 				t.Errorf("%s: MayVote = %v, error %v", c.name, s.Voting.MayVote(), err)
 			}
 			if c.readmission == readmits && (injected != "b4 false" || s.Voting.CheckVote(4, 8) == nil) {
@@ -140,10 +152,8 @@ func TestCheckPeersPreventsASecondCluster(t *testing.T) {
 		want           error
 	}{
 		{"unchanged list", "abc", []string{"abc"}, "", "", nil},
-		{"new nodes are a minority", "abcde", []string{"abc"}, "", "", nil},
-		{"new nodes are half", "ab", []string{"a"}, "", "", nil},
-		{"new nodes are a quorum", "abc", []string{"a"}, "", "", errs.ErrPeersMismatch},
-		{"unlisted members are a quorum", "ade", []string{"abc"}, "", "", nil},
+		{"new nodes are a quorum", "abc", []string{"a"}, "", "", nil},
+		{"new nodes have bootstrapped", "abc", []string{"a"}, "bc", "", errs.ErrPeersMismatch},
 		{"a listed node has joined meanwhile", "abc", []string{"a"}, "", "b", nil},
 		{"reconfigured", "abc", []string{"a", "ad"}, "", "", nil},
 		{"reconfigured, rival without a quorum", "abc", []string{"a", "ad"}, "b", "", nil},

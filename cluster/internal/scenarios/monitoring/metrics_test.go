@@ -310,9 +310,14 @@ func TestCertificateExpiryIsAMetric(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, network := range []transport.Network{nil, transport.TLS{Credentials: func() certs.Credentials { return own }}} {
-		node, err := cluster.Open(t.Context(), cluster.Config{
+		cfg := cluster.Config{
 			ID: "a", Dir: t.TempDir(), Listen: "127.0.0.1:0", Network: network, Peers: []cluster.Peer{{ID: "a", Address: "127.0.0.1:1"}},
-		})
+		}
+		err := cluster.Init(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		node, err := cluster.Open(t.Context(), cfg)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -175,6 +175,7 @@ func TestFirstStartIsNotDelayedByOthers(t *testing.T) {
 						lose(v, peer.ID)
 					}
 					away(v)
+					v.Init("a")
 					v.Start("a")
 					time.Sleep(apart)
 					v.Start("b")

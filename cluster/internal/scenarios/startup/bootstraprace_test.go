@@ -41,8 +41,8 @@ func awaitElection(v *testcluster.Virtual) string {
 	return ""
 }
 
-// TestEmptyMajorityNeverJoinsTheSurvivor starts two empty members and c, which has data, at seeded
-// offsets. Some seeds also restart an empty member during the bootstrap.
+// TestEmptyMajorityNeverJoinsTheSurvivor starts two empty members, after Init, and c, which has data, at
+// seeded offsets. Some seeds also restart an empty member during the bootstrap.
 func TestEmptyMajorityNeverJoinsTheSurvivor(t *testing.T) {
 	for seed := range uint64(tier.Pick(8, 40)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -54,6 +54,7 @@ func TestEmptyMajorityNeverJoinsTheSurvivor(t *testing.T) {
 				v.StopAll()
 				delete(v.Disks, "a")
 				delete(v.Disks, "b")
+				v.Init("a")
 				before := storedLog(v, "c")
 				v.DelayAll(time.Duration(random.IntN(4)) * 20 * time.Millisecond)
 				for _, id := range [][]string{{"a", "b", "c"}, {"a", "b", "c"}, {"a", "c", "b"}, {"c", "a", "b"}}[seed%4] {
@@ -111,11 +112,7 @@ func TestEmptyMajorityFollowsNoFormerLeader(t *testing.T) {
 		v.Tune = func(cfg *cluster.Config) {
 			cfg.Network = scenarios.RefusingNetwork{Network: cfg.Network, Address: &hidden}
 		}
-		for _, peer := range v.Peers {
-			if peer.ID != leader {
-				startEmpty(v, peer.ID)
-			}
-		}
+		startAnew(v, letters(strings.ReplaceAll("abc", leader, ""))...)
 		time.Sleep(300 * time.Millisecond)
 		v.Net.HealAll()
 		wantForeign(t, survivor)
@@ -159,9 +156,9 @@ func TestMemberFollowsALeaderThatItNeverSawEmpty(t *testing.T) {
 			}
 			v.Net.Cut("a", "c")
 			v.Net.Cut("c", "a")
-			startEmpty(v, "b", "c")
+			startAnew(v, "b", "c")
 			time.Sleep(time.Second)
-			startEmpty(v, "a")
+			startAnew(v, "a")
 			writeNumbered(t, v.Nodes["a"], "new", 1)
 			v.Net.HealAll()
 			writeNumbered(t, v.Nodes["c"], "new", 2)

@@ -56,7 +56,7 @@ func inGrownClusterOf(t *testing.T, releases map[string]fsm.Level, initial int, 
 		if v.Releases = releases; releases != nil {
 			v.StopAll()
 			releases["a"] = releases[voters[len(voters)-1:]]
-			startEmpty(v, letters("abcde")[:initial]...)
+			startAnew(v, letters("abcde")[:initial]...)
 			delete(releases, "a")
 		}
 		ctx, ids := testcluster.Within(t, time.Hour), letters(voters)
@@ -277,6 +277,7 @@ func TestMemberWithdrawsFromABootstrapThatCannotFinish(t *testing.T) {
 	inGrownCluster(t, 3, "abefd", nil, func(t *testing.T, g grown) {
 		g.wipe("ab")
 		g.cut("ab", "def")
+		g.Init("a")
 		g.Start("a")
 		time.Sleep(10 * time.Second)
 		g.Start("b")
@@ -324,6 +325,7 @@ func TestNewerClusterStopsWhenItMeetsTheOlder(t *testing.T) {
 				older := strings.Join(slices.DeleteFunc(letters(c.voters), func(id string) bool { return strings.Contains(c.newer, id) }), "")
 				g.wipe(c.newer)
 				g.cut(c.newer, older)
+				g.Init("a")
 				g.startTogether(c.newer)
 				writeNumbered(t, g.Nodes["a"], "new", 5)
 				for _, id := range letters(c.down) {
@@ -373,6 +375,7 @@ func TestSupersededMemberDoesNotStartAgain(t *testing.T) {
 		g.Stop("a")
 		empty()
 		g.Net.Isolate("a")
+		g.Init("a")
 		writeNumbered(t, g.Start("a"), "new", 1)
 		g.Net.HealAll()
 		g.wantSuperseded("a")
@@ -437,22 +440,17 @@ func TestFirstStartWaitsOnlyAFewSeconds(t *testing.T) {
 	}{{1, nil, 0}, {1, testcluster.WithToken, 2500 * time.Millisecond}, {3, testcluster.WithToken, 7 * time.Second}} {
 		testcluster.Run(t, c.initial, c.tune, func(t *testing.T, v *testcluster.Virtual) {
 			v.StopAll()
+			clear(v.Disks)
+			if c.initial == 1 && c.tune != nil {
+				v.Init("a")
+			}
 			began := time.Now()
-			startEmpty(v, letters("abc")[:c.initial]...)
+			v.StartAll()
 			if sharedIdentity(v); time.Since(began) > c.limit+100*time.Millisecond {
 				t.Errorf("%d initial members were ready after %v, want at most %v", c.initial, time.Since(began), c.limit)
 			}
 		})
 	}
-	// A deadline that sufficed for earlier releases still does.
-	testcluster.Run(t, 1, testcluster.WithToken, func(t *testing.T, v *testcluster.Virtual) {
-		lose(v, "a")
-		node, err := v.OpenWithin("a", time.Second)
-		if err != nil {
-			t.Fatal(err)
-		}
-		node.Close()
-	})
 }
 
 // TestRecoverRefusesWhileUnknownVotersHaveAQuorum recovers from a member that has missed the growth.

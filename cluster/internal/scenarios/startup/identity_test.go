@@ -57,6 +57,15 @@ func startEmpty(v *testcluster.Virtual, ids ...string) {
 	}
 }
 
+// startAnew is like startEmpty, but calls Init for the first node, so that a quorum bootstraps.
+func startAnew(v *testcluster.Virtual, ids ...string) {
+	v.T.Helper()
+	delete(v.Disks, ids[0])
+	v.Init(ids[0])
+	v.Start(ids[0])
+	startEmpty(v, ids[1:]...)
+}
+
 // wantForeign checks that a node stops with ErrWrongIdentity, and serves nothing until then.
 func wantForeign(t *testing.T, node *cluster.Node) {
 	t.Helper()
@@ -119,7 +128,7 @@ func TestMemberOfAnotherBootstrapStopsAndKeepsItsData(t *testing.T) {
 					a.Close()
 				}
 				v.StopAll()
-				startEmpty(v, "b", "c")
+				startAnew(v, "b", "c")
 				if sharedIdentity(v) == old {
 					t.Fatal("the new cluster has the old identity")
 				}
@@ -163,7 +172,7 @@ func TestLeaderlessMajorityIgnoresAForeignCandidate(t *testing.T) {
 		writeNumbered(t, v.Nodes["a"], "old", 20)
 		v.Converged()
 		v.StopAll()
-		startEmpty(v, "c", "d", "e")
+		startAnew(v, "c", "d", "e")
 		identity := sharedIdentity(v)
 		v.StopAll()
 		// Two of five prove nothing to c, and c alone proves nothing to them.
@@ -309,7 +318,7 @@ func TestUpgradedClusterAcquiresOneIdentity(t *testing.T) {
 					t.Errorf("the identity changed from %q to %q", identity, now)
 				}
 				v.StopAll()
-				startEmpty(v, "b", "c")
+				startAnew(v, "b", "c")
 				sharedIdentity(v)
 				wantForeign(t, v.Start("a"))
 			})
@@ -349,21 +358,22 @@ func TestMirrorOfAnotherBootstrapStops(t *testing.T) {
 	})
 }
 
-func TestNoBootstrapKeepsAnEmptyMajorityWaiting(t *testing.T) {
+func TestNoBootstrapKeepsEmptyMembersWaiting(t *testing.T) {
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 		identity := sharedIdentity(v)
 		v.StopAll()
-		kept := v.Disks["b"]
+		keptA, keptB := v.Disks["a"], v.Disks["b"]
 		v.Tune = func(cfg *cluster.Config) { cfg.NoBootstrap = true }
-		startEmpty(v, "b", "c")
+		startEmpty(v, "a", "b", "c")
 		time.Sleep(time.Minute)
 		for _, node := range v.Nodes {
 			if s := node.Status(); s.Leader != "" || s.Identity != "" || !errors.Is(s.NotReady, cluster.ErrNoLeader) {
 				t.Fatalf("an empty member: %+v", s)
 			}
 		}
+		v.Stop("a")
 		v.Stop("b")
-		v.Disks["b"] = kept
+		v.Disks["a"], v.Disks["b"] = keptA, keptB
 		v.Start("a")
 		v.Start("b")
 		if now := sharedIdentity(v); now != identity {
@@ -423,7 +433,7 @@ func TestRecoveryOfAForeignMembersDirectoryCreatesAnIdentity(t *testing.T) {
 		if err := errors.Join(os.RemoveAll(configs["b"].Dir), os.RemoveAll(configs["c"].Dir)); err != nil {
 			t.Fatal(err)
 		}
-		startEmpty(v, "b", "c")
+		startAnew(v, "b", "c")
 		writeNumbered(t, v.Nodes["b"], "new", 40)
 		second := sharedIdentity(v)
 		wantForeign(t, v.Start("a"))

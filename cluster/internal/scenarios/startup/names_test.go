@@ -79,30 +79,38 @@ func (n namedNetwork) Dial(ctx context.Context, address string) (net.Conn, error
 }
 
 // withAndWithoutTLS runs a test on three members that have not been started.
+// withTLS returns a function that gives a node a certificate of a new CA.
+func withTLS(t *testing.T) func(*cluster.Config) {
+	ca, err := certs.NewAuthority()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(cfg *cluster.Config) {
+		name := certs.Member(cfg.ID)
+		if cfg.Mirror {
+			name = certs.Mirror(cfg.ID)
+		}
+		root, rootErr := ca.Pair()
+		own, issueErr := ca.Issue(certs.Request{Name: name})
+		credentials, err := certs.ParseCredentials(own, root.Certificate)
+		err = errors.Join(rootErr, issueErr, err)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg.Network = transport.TLS{Network: cfg.Network, Credentials: func() certs.Credentials { return credentials }}
+	}
+}
+
 func withAndWithoutTLS(t *testing.T, name string, test func(*testing.T, *testcluster.Virtual, *fakeDNS)) {
 	for _, secure := range []bool{false, true} {
 		t.Run(fmt.Sprint(name, ", TLS ", secure), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				dns := new(fakeDNS)
-				ca, err := certs.NewAuthority()
-				if err != nil {
-					t.Fatal(err)
-				}
+				useTLS := withTLS(t)
 				v := testcluster.New(t, 3, func(cfg *cluster.Config) {
-					if dns.tune(cfg); !secure {
-						return
+					if dns.tune(cfg); secure {
+						useTLS(cfg)
 					}
-					name := certs.Member(cfg.ID)
-					if cfg.Mirror {
-						name = certs.Mirror(cfg.ID)
-					}
-					root, rootErr := ca.Pair()
-					own, issueErr := ca.Issue(certs.Request{Name: name})
-					credentials, err := certs.ParseCredentials(own, root.Certificate)
-					if err := errors.Join(rootErr, issueErr, err); err != nil {
-						t.Fatal(err)
-					}
-					cfg.Network = transport.TLS{Network: cfg.Network, Credentials: func() certs.Credentials { return credentials }}
 				})
 				v.Logged = true
 				defer v.StopAll()
@@ -213,6 +221,7 @@ func TestQuorumBootstrapsWhileAPeerHasNoName(t *testing.T) {
 	for _, name := range []string{"NXDOMAIN", "SERVFAIL"} {
 		withAndWithoutTLS(t, name, func(t *testing.T, v *testcluster.Virtual, dns *fakeDNS) {
 			dns.set(onlyFor("c", dnsOutages[name]))
+			v.Init("a")
 			v.Start("a")
 			mustWriteWithin(t, v.Start("b"), 15*time.Second)
 		})
@@ -255,6 +264,7 @@ func TestMirrorStopsForAnotherClusterOnlyIfDNSNamesIt(t *testing.T) {
 		defer mirror.Close()
 		dns.set(serverFailure)
 		lose(v, "a")
+		v.Init("a")
 		v.Start("a")
 		time.Sleep(20 * time.Second)
 		if err := mirror.Err(); err != nil {

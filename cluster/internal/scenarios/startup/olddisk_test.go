@@ -45,6 +45,7 @@ func (r rebuilt) run(t *testing.T, test func(t *testing.T, g grown)) {
 		g.wipe(r.successor)
 		maps.DeleteFunc(releases, func(id string, _ fsm.Level) bool { return strings.Contains(r.successor, id) })
 		backups = cluster.BackupConfig{RestoreFrom: backups.To}
+		g.Init("a")
 		g.startTogether(r.successor)
 		g.identity = sharedIdentity(g.Virtual)
 		g.wantWhole()
@@ -126,6 +127,7 @@ func TestMemberThatRestoresByItselfStopsForItsCluster(t *testing.T) {
 		time.Sleep(3 * time.Second) // for a backup
 		g.StopAll()
 		g.wipe("a")
+		g.Init("a")
 		a := g.Start("a")
 		time.Sleep(5 * time.Second)
 		if n := childCount(a.Tree(), "old"); n != 3 {
@@ -262,6 +264,7 @@ func TestClusterThatWasRestoredByHandStopsForTheOldQuorum(t *testing.T) {
 		}
 		g.StopAll()
 		g.wipe("ab")
+		g.Init("a")
 		g.startTogether("ab")
 		g.Leader()
 		b, err := g.Nodes["a"].ReadBackup(saved)
@@ -282,6 +285,7 @@ func TestNewerClusterStopsForAQuorumThatItCannotReach(t *testing.T) {
 	inGrownCluster(t, 1, "abc", nil, func(t *testing.T, g grown) {
 		g.wipe("a")
 		g.cut("a", "bc")
+		g.Init("a")
 		writeNumbered(t, g.Start("a"), "new", 1)
 		g.Net.HealAll()
 		g.cut("a", "b")
@@ -300,6 +304,7 @@ func TestLeaderThatHasLostItsQuorumStopsNoCluster(t *testing.T) {
 	inGrownCluster(t, 1, "acb", slow, func(t *testing.T, g grown) {
 		g.wipe("a")
 		g.cut("a", "bc")
+		g.Init("a")
 		writeNumbered(t, g.Start("a"), "new", 1)
 		g.Net.HealAll()
 		g.Net.Isolate("b")
@@ -333,6 +338,7 @@ func TestOldDisksWithoutAQuorumDoNotStopAMemberThatListsThem(t *testing.T) {
 		g.wipe("a")
 		listed := slices.Clone(g.Peers)
 		g.Peers = listed[:1]
+		g.Init("a")
 		g.startTogether("ax")
 		sharedIdentity(g.Virtual)
 		g.Stop("a")

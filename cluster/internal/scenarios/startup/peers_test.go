@@ -71,18 +71,18 @@ func TestChangedPeerListNeverMakesTwoWritableClusters(t *testing.T) {
 		founders int
 		// kept keep running with the original list. order is started with the new one.
 		kept, peers, order string
-		refused, writable  string
+		writable           string
 		// memory leaves the nodes without a data directory, and so without an identity file.
 		memory bool
 	}{
-		{founders: 1, peers: "abc", order: "abc", refused: "a", writable: "bc"},
-		{founders: 1, peers: "abc", order: "bca", refused: "a", writable: "bc"},
-		{founders: 1, peers: "abc", order: "bca", refused: "a", writable: "bc", memory: true},
+		{founders: 1, peers: "abc", order: "abc", writable: "a"},
+		{founders: 1, peers: "abc", order: "bca", writable: "a"},
+		{founders: 1, peers: "abc", order: "bca", writable: "a", memory: true},
 		{founders: 1, kept: "a", peers: "abc", order: "bc", writable: "a"},
 		{founders: 1, peers: "ab", order: "ba", writable: "a"},
 		{founders: 3, peers: "abcde", order: "deabc", writable: "abc"},
 		{founders: 3, kept: "bc", peers: "ade", order: "ade", writable: "bc"}, // a has no address of its leader
-		{founders: 3, peers: "abcdefg", order: "defgabc", refused: "abc", writable: "defg"},
+		{founders: 3, peers: "abcdefg", order: "defgabc", writable: "abc"},
 	} {
 		t.Run(c.kept+"-"+c.peers+"-"+c.order, func(t *testing.T) {
 			tune, _ := scenarios.OnDisk(t)
@@ -101,15 +101,15 @@ func TestChangedPeerListNeverMakesTwoWritableClusters(t *testing.T) {
 				}
 				listPeers(v, c.peers)
 				rejected := startOrRefuse(v, c.order)
-				if writable, inserted := inserters(v); rejected != c.refused || writable != c.writable || inserted != 1 {
-					t.Errorf("refused %q, writable %q, %d inserts; want %q, %q, 1", rejected, writable, inserted, c.refused, c.writable)
+				if writable, inserted := inserters(v); rejected != "" || writable != c.writable || inserted != 1 {
+					t.Errorf("refused %q, writable %q, %d inserts; want none, %q, 1", rejected, writable, inserted, c.writable)
 				}
 			})
 		})
 	}
 }
 
-// The new nodes start while a is about to refuse. They must not bootstrap, even after a
+// The new nodes meet a. They must not bootstrap, even after Init and after a
 // has gone, and the advice in the error must work with their data directories.
 func TestNodesThatRefusedToBootstrapCanJoin(t *testing.T) {
 	t.Parallel()
@@ -118,17 +118,12 @@ func TestNodesThatRefusedToBootstrapCanJoin(t *testing.T) {
 		v.Set("a", 1)
 		v.Stop("a")
 		listPeers(v, "abc")
-		refusal := make(chan error)
-		go func() {
-			_, err := v.Open("a")
-			refusal <- err
-		}()
-		time.Sleep(time.Second)
+		v.Start("a")
+		v.Init("b")
 		v.Start("b")
 		v.Start("c")
-		if err := <-refusal; !errors.Is(err, cluster.ErrPeersMismatch) {
-			t.Fatalf("Open = %v, want ErrPeersMismatch", err)
-		}
+		time.Sleep(time.Second)
+		v.Stop("a")
 		v.MustHaveNoLeader()
 		if err := v.Nodes["b"].Status().NotReady; !errors.Is(err, cluster.ErrPeersMismatch) {
 			t.Errorf("NotReady = %v, want ErrPeersMismatch", err)
@@ -195,6 +190,7 @@ func TestOutdatedPeerListWorksUntilItsNodesRunAnotherCluster(t *testing.T) {
 		v.Net.Host("b") // a partition affects only hosts that exist
 		v.Net.Host("c")
 		v.Net.Partition([]string{"a"}, []string{"b", "c"})
+		v.Init("b")
 		startOrRefuse(v, "bc")
 		v.Net.HealAll()
 		time.Sleep(10 * time.Second)
@@ -206,7 +202,7 @@ func TestOutdatedPeerListWorksUntilItsNodesRunAnotherCluster(t *testing.T) {
 	})
 }
 
-func TestNewNodeWithAWrongPeerListDoesNotBlockTheBootstrap(t *testing.T) {
+func TestBootstrapResumesWhenAWrongPeerListIsCorrected(t *testing.T) {
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
 	testcluster.Run(t, 0, tune, func(t *testing.T, v *testcluster.Virtual) {
@@ -214,7 +210,7 @@ func TestNewNodeWithAWrongPeerListDoesNotBlockTheBootstrap(t *testing.T) {
 		v.Start("c")
 		listPeers(v, "abc")
 		startOrRefuse(v, "ab")
-		v.Set("a", 1)
+		v.MustHaveNoLeader()
 		v.Stop("c")
 		v.Start("c") // with the corrected list and the same directory
 		v.Set("c", 2)

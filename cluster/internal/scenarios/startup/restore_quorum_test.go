@@ -41,6 +41,7 @@ func afterTotalLoss(t *testing.T, test func(t *testing.T, l *totalLoss)) {
 			t.Fatal(err)
 		}
 		g.wipe("abc")
+		g.Init("a") // c stays down at first
 		l.grown = g
 		test(t, l)
 	})

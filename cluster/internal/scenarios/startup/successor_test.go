@@ -79,6 +79,7 @@ func TestClusterThatInheritsAnAddressOfAnotherKeepsRunning(t *testing.T) {
 					sites = []*site{staging, production}
 				}
 				for _, s := range sites {
+					s.Init("a")
 					s.startEach("a", "b")
 					s.Set(s.Leader(), 1)
 				}

@@ -39,6 +39,9 @@ type Identity struct {
 	// Rejoins reports that this member must fetch the state from the others before it may vote. See
 	// cluster.Rejoin.
 	Rejoins bool `json:"rejoins,omitempty"`
+	// Initialized reports that cluster.Init has allowed this member to bootstrap. Earlier releases
+	// reject the field, so it must not outlast the bootstrap.
+	Initialized bool `json:"init,omitempty"`
 }
 
 const identityFormat = 1

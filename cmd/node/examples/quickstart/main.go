@@ -1,5 +1,6 @@
 // Quickstart writes a job under a lock and watches all jobs. Without an argument it runs a single
-// node in memory. With a, b or c it runs that member of a three-node cluster on this machine.
+// node in memory. With a, b or c it runs that member of a three-node cluster on this machine,
+// which forms once all three are running.
 package main
 
 import (

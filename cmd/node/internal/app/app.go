@@ -70,7 +70,7 @@ Exit status (lock returns the status of its command):
 	}
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "Flags.FlagUsages", fmt.Sprintf("Flags.FlagUsagesWrapped %d", term.DefaultWidth)))
 	root.SetFlagErrorFunc(cli.FlagError)
-	addGroup(root, "Run nodes:", append([]*cobra.Command{demo.NewCommand(), server.NewRunCommand()}, commands.AdminCommands()...))
+	addGroup(root, "Run nodes:", append([]*cobra.Command{demo.NewCommand(), server.NewRunCommand(), server.NewInitCommand()}, commands.AdminCommands()...))
 	addGroup(root, "Read and write the tree:", append(commands.DataCommands(), lock.NewCommand()))
 	addGroup(root, "Inspect and control recipes:", commands.RecipeCommands())
 	addGroup(root, "Back up and restore:", commands.BackupCommands())

@@ -157,6 +157,13 @@ func SingleNode(t *testing.T, dir string) []string {
 		"--heartbeat", "100ms", "--election", "100ms"}
 }
 
+// Initialized runs the init command with the flags of a run command, and returns that run command.
+func Initialized(t *testing.T, run []string) []string {
+	t.Helper()
+	MustRun(t, "", append([]string{"init"}, run[1:]...)...)
+	return run
+}
+
 // ReadyLine matches the line that such a node prints when it is ready, and captures its URL and revision.
 const ReadyLine = `^member a is ready: (http://127\.0\.0\.1:\d+) \(cluster gstate of 1 member, leader a, revision (\d+)\)$`
 

@@ -26,7 +26,7 @@ func TestLoneMemberOfThreeNamesThoseItWaitsFor(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
 	defer cancel()
-	logs := &awaitedText{text: "no leader yet: waiting for a quorum of a, b, c\n", then: cancel}
+	logs := &awaitedText{text: `waits for peers [\"a\" \"c\"]`, then: cancel}
 	code := app.Run(ctx, []string{"node", "run", "--id", "b", "--data", t.TempDir(), "--http", "127.0.0.1:0",
 		"--peers", "a=" + addresses[0] + ",b=" + addresses[1] + ",c=" + addresses[2]}, strings.NewReader(""), io.Discard, logs)
 	if text := logs.written.String(); code != cli.ExitOK || !strings.Contains(text, logs.text) || strings.Count(text, "\n") > 15 {
@@ -93,27 +93,26 @@ func TestMemberThatCannotStartGivesAHint(t *testing.T) {
 	}
 }
 
-func TestLongerPeerListGetsCompleteAdviceOnce(t *testing.T) {
+func TestSoleNodeWithAJoinTokenNeedsInit(t *testing.T) {
 	clitest.SkipIfShort(t)
 	t.Parallel()
-	args := clitest.SingleNode(t, t.TempDir())
-	if r := runOnce(t, args); r.Code != cli.ExitOK {
-		t.Fatalf("exit status %d, stderr: %s", r.Code, r.Stderr)
+	args := append(clitest.SingleNode(t, t.TempDir()), "--join-token", "secret")
+	initArgs := append([]string{"init"}, args[1:]...)
+	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
+	defer cancel()
+	var out strings.Builder
+	logs := &awaitedText{text: "run 'gstate init'", then: cancel}
+	code := app.Run(ctx, append([]string{"node"}, args...), strings.NewReader(""), &out, logs)
+	if code != cli.ExitOK || out.Len() > 0 || !strings.Contains(logs.written.String(), logs.text) {
+		t.Fatalf("exit status %d, output %q, log:\n%s", code, out.String(), logs.written.String())
 	}
-	others, err := proc.FreeAddresses(2)
-	if err != nil {
-		t.Fatal(err)
+	clitest.Run(t.Context(), "", append(initArgs, "--no-bootstrap")...).Check(t, cli.ExitUsage, "", "--no-bootstrap")
+	clitest.MustRun(t, "", initArgs...)
+	started := runOnce(t, args)
+	if started.Code != cli.ExitOK {
+		t.Fatalf("after init: %+v", started)
 	}
-	args[slices.Index(args, "--peers")+1] += ",b=" + others[0] + ",c=" + others[1]
-	refused := clitest.Start(t, args...)
-	if code := refused.Wait(); code != cli.ExitError {
-		t.Errorf("exit status %d", code)
-	}
-	for part, want := range map[string]int{"--join": 1, "--advertise": 1, "GSTATE_JOIN_TOKEN": 1, "Config.": 0, "empty data": 0} {
-		if got := refused.Stderr.String(); strings.Count(got, part) != want {
-			t.Errorf("want %q %d times in: %s", part, want, got)
-		}
-	}
+	clitest.Run(t.Context(), "", initArgs...).Check(t, cli.ExitError, "", "has the data of a cluster")
 }
 
 // runOnce runs a node in this process until it is ready, and stops it.

@@ -1,4 +1,4 @@
-// Package server implements the run and recover commands. It turns flags into a
+// Package server implements the run, init and recover commands. It turns flags into a
 // node's configuration, and serves the node over HTTP until it shuts down.
 package server
 
@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"strings"
 	"syscall"
 	"time"
 
@@ -191,17 +190,10 @@ func (m *nodeServer) announce(ctx context.Context, out io.Writer) {
 }
 
 // remind logs warnings until the node first learns of a leader, so that a user who has started only
-// one node of three knows to start another.
+// one node of three knows to start the others.
 func (m *nodeServer) remind(ctx context.Context) {
-	var ids []string
-	for _, known := range m.node.Members() {
-		ids = append(ids, known.ID)
-	}
-	if len(ids) == 0 {
-		ids = []string{"the cluster's voters"} // a node that has just joined has no log yet
-	}
 	remindUntil(ctx, func() bool { _, ok := m.node.Leader(); return ok }, func() {
-		m.logger.Warn("no leader yet: waiting for a quorum of " + strings.Join(ids, ", "))
+		m.logger.Warn("no leader yet", "reason", m.node.Status().NotReady)
 	})
 }
 

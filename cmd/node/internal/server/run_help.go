@@ -3,10 +3,14 @@ package server
 // runHelp is the description of the run command.
 const runHelp = `run starts a node and serves the tree over HTTP. On SIGTERM, SIGINT or SIGHUP
 it transfers leadership and exits with status 0. To bootstrap a cluster,
-start every node with the same --peers, in any order. Use the same command
-for every restart. Changing --peers does not change a cluster: add nodes
-with --join. A node that is not in --peers joins through them, if it has the
-join token and its own --advertise address.
+start every node with the same --peers, in any order; it forms once all are
+running. Use the same command for every restart. Changing --peers does not
+change a cluster: add nodes with --join. A node that is not in --peers joins
+through them, if it has the join token and its own --advertise address.
+
+A node that lists only itself, and has a join token or --certs, needs
+'node init' before its first start. So does a new cluster that must start
+without some of its peers.
 
 With --dev, run needs no other flag. It starts a single node without a peer
 port, whose data is lost at exit unless --data is set.

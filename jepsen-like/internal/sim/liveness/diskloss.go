@@ -90,7 +90,8 @@ func (l *Scenario) initialFirst(ids []string) []string {
 }
 
 // splitOff empties a majority of the initial members, if that is a minority of the voters, and lets
-// it bootstrap behind a partition. That second cluster must stop when the partition heals.
+// it bootstrap behind a partition, as an operator can with a mistaken init. That second cluster must stop
+// when the partition heals.
 func (l *Scenario) splitOff(ctx context.Context) error {
 	initial := l.Initial()
 	if !l.Has(RegrowthName) || !l.Has(nemesis.DiskLossName) || !l.AwaitAllReady() {
@@ -118,7 +119,7 @@ func (l *Scenario) splitOff(ctx context.Context) error {
 	safety := l.Safety
 	l.Safety = nil // their logs are not of this cluster
 	l.AllowStop(world.ForeignData, split...)
-	err = errors.Join(err, l.Each(split, l.Start))
+	err = errors.Join(err, l.Init(split[0]), l.Each(split, l.Start))
 	l.Safety = safety
 	world.Sleep(ctx, 5*time.Second+time.Duration(l.Random.IntN(5000))*time.Millisecond)
 	newer := map[string]*cluster.Node{}

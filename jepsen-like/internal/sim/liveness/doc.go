@@ -14,7 +14,7 @@
 // This kind has some faults of its own. Those marked "First" happen before the lasting faults.
 //
 //   - balancer: Mirrors reach the members only through a TCP load balancer without health checks.
-//   - recreate: First, a quorum loses its disks and bootstraps again. The other nodes return, and must stop with
+//   - recreate: First, a quorum loses its disks and bootstraps again after Init. The other nodes return, and must stop with
 //     ErrWrongIdentity.
 //   - unequal-disks: Each voter has a different fsync delay, from 10 ms to 1.6 s, which may change. No other lasting
 //     fault is injected, and the core must still serve.
@@ -35,6 +35,6 @@
 //   - old-disks: Like regrowth, but the cluster restores the backup of a lost one with the same initial members. A
 //     minority of the lost voters then runs beside it on the old disks, and must not disturb it.
 //   - disk-loss: First, up to three minorities lose their disks in turn, and must rejoin. After regrowth, such a
-//     minority may also bootstrap a second cluster behind a partition, and must stop when the partition heals.
+//     minority may also get Init and bootstrap a second cluster behind a partition, and must stop when that heals.
 //   - upstream-restart: First, a mirror's member shuts down gracefully. The mirror must serve within 2 s.
 package liveness

@@ -264,7 +264,7 @@ func (l *Scenario) recreate(ctx context.Context) (survivors []string, err error)
 		return nil, err
 	}
 	l.ForgetRaftHistory()
-	return survivors, l.Each(emptied, l.Start)
+	return survivors, errors.Join(l.Init(emptied[0]), l.Each(emptied, l.Start))
 }
 
 // returnSurvivors lets the nodes of the earlier cluster meet the new one, whose log may by then be

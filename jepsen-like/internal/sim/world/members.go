@@ -128,6 +128,12 @@ func (f *Fleet) Join(id string) error {
 	return f.Start(id)
 }
 
+// Init is World.Init on the node's own machine.
+func (f *Fleet) Init(id string) error {
+	defer f.Enter(id)()
+	return f.World.Init(id)
+}
+
 // EmptyDisk deletes a node's stored data.
 func (f *Fleet) EmptyDisk(id string) error {
 	f.ResetDisk(id)

@@ -60,8 +60,10 @@ type World struct {
 
 	mu struct {
 		sync.Mutex
-		nodes    map[string]*cluster.Node
-		disks    map[string]MemoryDisk
+		nodes map[string]*cluster.Node
+		disks map[string]MemoryDisk
+		// opened holds the nodes that have been started at least once.
+		opened   map[string]bool
 		findings []string
 		trees    treeLog
 	}
@@ -101,7 +103,7 @@ func New(t *testing.T, run swarm.Run, b Bug, tune func(*cluster.Config)) *World 
 		}
 	})
 	w.began = time.Now()
-	w.mu.nodes, w.mu.disks = map[string]*cluster.Node{}, map[string]MemoryDisk{}
+	w.mu.nodes, w.mu.disks, w.mu.opened = map[string]*cluster.Node{}, map[string]MemoryDisk{}, map[string]bool{}
 	for i := range run.Nodes {
 		id := string(rune('a' + i))
 		w.Peers = append(w.Peers, cluster.Peer{ID: id, Address: id + ":7000"})
@@ -176,9 +178,23 @@ func (w *World) Config(id string) cluster.Config {
 	return cfg
 }
 
-// open starts a node on its disk.
+// Init lets a stopped member without data bootstrap a cluster with only a quorum of its peers.
+func (w *World) Init(id string) error { return cluster.Init(w.Config(id)) }
+
+// open starts a node on its disk. Like an operator, it initializes a sole initial member before its first start.
 func (w *World) open(ctx context.Context, id string) (*cluster.Node, error) {
-	node, err := cluster.Open(ctx, w.Config(id))
+	cfg := w.Config(id)
+	w.mu.Lock()
+	first := !w.mu.opened[id]
+	w.mu.opened[id] = true
+	w.mu.Unlock()
+	if first && len(cfg.Peers) == 1 && cfg.JoinToken != "" {
+		err := cluster.Init(cfg)
+		if err != nil {
+			return nil, err
+		}
+	}
+	node, err := cluster.Open(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
