@@ -38,7 +38,9 @@ func (d *disasters) changeBulk(c *world.Client, id string) {
 	var w *keyedWrite
 	if _, floor := d.revisions(); len(targets) < 2 || targets[len(targets)-2] <= floor {
 		body, _ := json.Marshal(slices.Repeat([][]int{slices.Repeat([]int{steps}, bulkColumns)}, bulkRows))
-		w = d.withKey(func(int) client.Message { return message(http.MethodPut, statePath(bulkPath), string(body), "merge", "true") })
+		w = d.withKey(func(int) client.Message {
+			return message(http.MethodPut, statePath(bulkPath), string(body), "merge", "true")
+		})
 	} else {
 		target := targets[len(targets)-2]
 		w = d.withKey(func(int) client.Message {
