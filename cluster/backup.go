@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"math"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"example.com/gstate/cluster/internal/audit"
 	"example.com/gstate/cluster/internal/recovery/restore"
 	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -32,19 +34,48 @@ type Backup struct {
 	lifetimes []fsm.Operation
 }
 
-// Backup streams a consistent copy of this node's current state to w, in chunks of
-// about 64 KiB, and returns the backup that it wrote. Concurrent writes do not
-// affect it. It works without a quorum; call [Node.Read] first to include every
-// acknowledged write. A complete backup is added to the audit trail (see [Node.Audit]),
-// for which Backup waits at most the election timeout.
+// Backup streams a consistent copy of the cluster's state to w, in chunks of about
+// 64 KiB, and returns the backup that it wrote. The copy includes every write that was
+// acknowledged before the call, and concurrent writes do not affect it. A complete backup
+// is added to the audit trail (see [Node.Audit]), for which Backup waits at most the
+// election timeout.
 //
-// On a node that has not caught up since it started (see [Node.ReadLocal]), Backup
+// Backup needs a quorum, and waits up to [Config].LeaderWait for it. It then fails as
+// [Node.Read] does, and writes nothing. Its other errors are those of [Node.BackupLocal].
+func (n *Node) Backup(ctx context.Context, w io.Writer) (Backup, error) {
+	if !nodehook.HasRead(ctx) {
+		err := n.readForBackup(ctx)
+		if err != nil {
+			return Backup{}, err
+		}
+	}
+	return n.BackupLocal(ctx, w)
+}
+
+func (n *Node) readForBackup(ctx context.Context) error {
+	waiting, cancel := context.WithTimeout(ctx, n.cfg.LeaderWait)
+	defer cancel()
+	err := n.awaitStart(waiting, n.isCaughtUp)
+	if err != nil {
+		return err
+	}
+	_, err = n.Read(waiting)
+	if err != nil && ctx.Err() == nil && waiting.Err() != nil {
+		return fmt.Errorf("%w; BackupLocal saves this node's state, which may lack acknowledged writes", err)
+	}
+	return err
+}
+
+// BackupLocal is like [Node.Backup], but saves this node's own state. It works without
+// a quorum, and may lack acknowledged writes.
+//
+// On a node that has not caught up since it started (see [Node.ReadLocal]), it
 // waits up to [Config].LeaderWait. It then fails with [ErrNotReady] and writes
 // nothing. It waits as long for memory (see [Node.WorkMemory]), and then fails with [ErrBusy].
 //
 // Any other error is [ErrClosed], that of w or the cause of ctx, not an [*Error].
 // After an error the output is incomplete, and [ReadBackup] rejects it.
-func (n *Node) Backup(ctx context.Context, w io.Writer) (written Backup, _ error) {
+func (n *Node) BackupLocal(ctx context.Context, w io.Writer) (written Backup, _ error) {
 	err := n.withBackup(ctx, 0, func(_ fsm.State, b restore.Backup) error {
 		written = backupOf(b)
 		_, err := b.WriteTo(contextWriter{ctx, w})
@@ -89,7 +120,8 @@ func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.Sta
 func (b Backup) WriteTo(w io.Writer) (int64, error) { return b.contents().WriteTo(w) }
 
 // ReadBackup reads a whole backup from r and verifies its checksums and the tree's
-// digest. It uses memory proportional to the input, even if the input is malformed.
+// digest. The backup may be compressed with gzip. ReadBackup uses memory proportional
+// to the uncompressed input, even if the input is malformed.
 // The error matches [ErrCorrupt] if the backup is damaged or truncated and
 // [ErrVersion] if a newer release wrote it, or it comes from r.
 func ReadBackup(r io.Reader) (Backup, error) { return readBackup(r, math.MaxInt64) }

@@ -14,8 +14,10 @@ import (
 // is in the history like any other, and may exceed the size limit of a write. Revert returns the
 // tree's revision after it. To revert to a time, call [Node.RevisionAt] first.
 //
-// A revert never brings back a temporary item: one that had a lease or was [Ephemeral] when it
-// was removed, such as the entry of a lock, or that such an item owned. Nor does it remove or
+// An item is temporary if it has a lease, is [Ephemeral], or is owned by such an item. If data of that kind
+// has been removed since the earlier revision, Revert fails with [ErrWrongKind]: call [Node.PlanRevert], and then
+// [RevertPlan.SkipTemporary] or [RevertPlan.KeepTemporary]. The entries of recipes, such as locks, and items that ended
+// with their node's session never come back. A revert does not remove a temporary item or
 // replace one: it fails with [ErrWrongKind] if past data, other than null or an empty container, cannot exist
 // together with it. A temporary item that already existed then gets its past value, unless it is ephemeral or
 // the entry of a recipe. A permanent item that a later write has both changed and made temporary becomes
@@ -49,6 +51,10 @@ type RevertPlan struct {
 	Revision uint64
 	// Old is the item at that revision, and New has the value that it would get. Either may not exist.
 	Old, New tree.Item
+	// Temporary lists the data that was temporary at the earlier revision and has been removed since. It omits the
+	// entries of recipes and the items that ended with their node's session. If it is not empty, Check and Apply fail
+	// with [ErrWrongKind] until [RevertPlan.SkipTemporary] or [RevertPlan.KeepTemporary] is called.
+	Temporary []tree.Path
 	// Skipped is the number of temporary items that are not brought back.
 	Skipped int
 	// Persisted is the number of temporary items that become permanent again. Leased is the number of those
@@ -61,7 +67,23 @@ type RevertPlan struct {
 	// the list, as a service should if its client may not write there.
 	Elsewhere []tree.Path
 
+	node *Node
 	plan revert.Plan
+	// undecided is the error of a plan whose caller has yet to choose what happens to Temporary.
+	undecided error
+}
+
+// SkipTemporary lets the plan leave out the items in Temporary.
+func (p *RevertPlan) SkipTemporary() { p.undecided = nil }
+
+// KeepTemporary replaces the plan with a new one that brings back the items in Temporary. They become permanent,
+// because the history has no TTLs. It blocks and fails as [Node.PlanRevert] does, and resets all fields.
+func (p *RevertPlan) KeepTemporary(ctx context.Context) error {
+	kept, err := p.node.planRevert(ctx, p.plan.Path, p.plan.Past, true)
+	if err == nil {
+		*p = *kept
+	}
+	return err
 }
 
 // PlanRevert prepares a [Node.Revert] and changes nothing. It blocks and fails as [Node.Read] and
@@ -69,6 +91,10 @@ type RevertPlan struct {
 // level 4. It matches [ErrCompacted] also if a change from before that level has removed a part of the item,
 // because such a change does not tell a lock from data.
 func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) (*RevertPlan, error) {
+	return n.planRevert(ctx, path, revision, false)
+}
+
+func (n *Node) planRevert(ctx context.Context, path tree.Path, revision uint64, keep bool) (*RevertPlan, error) {
 	failed := func(err error) (*RevertPlan, error) { return nil, &Error{Operation: "revert", Path: path, Err: err} }
 	if err := path.Validate(); err != nil {
 		return failed(err)
@@ -79,14 +105,19 @@ func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) 
 	if err := n.levels.Await(ctx, fsm.StampLevel); err != nil {
 		return failed(err)
 	}
-	p, err := n.reverter.Plan(ctx, path, revision)
+	p, err := n.reverter.Plan(ctx, path, revision, keep)
 	if err != nil {
 		return failed(err)
 	}
-	return &RevertPlan{
+	plan := &RevertPlan{
 		Revision: p.Revision, Old: p.Old, New: p.New, Skipped: p.Skipped, Persisted: p.Persisted, Leased: p.Leased,
-		Kept: p.Kept, Elsewhere: p.Elsewhere, plan: *p,
-	}, nil
+		Kept: p.Kept, Elsewhere: p.Elsewhere, Temporary: p.Temporary, node: n, plan: *p,
+	}
+	if len(p.Temporary) > 0 && !keep {
+		err = revert.Undecided(p.Temporary, "call PlanRevert, then SkipTemporary to leave such items out, or KeepTemporary to bring them back as permanent")
+		plan.undecided = &Error{Operation: "revert", Path: path, Err: err}
+	}
+	return plan, nil
 }
 
 // edited returns the plan with the caller's changes to the exported fields.
@@ -99,6 +130,9 @@ func (p *RevertPlan) edited() *revert.Plan {
 // Check returns the error that [RevertPlan.Apply] would get now from a quota, from the memory limit or
 // budget, or because an ancestor of the item is a leaf or a temporary item is in the way. It changes nothing.
 func (p *RevertPlan) Check(ctx context.Context) error {
+	if p.undecided != nil {
+		return p.undecided
+	}
 	if err := p.edited().Check(ctx); err != nil {
 		return &Error{Operation: "revert", Path: p.plan.Path, Err: err}
 	}
@@ -119,6 +153,9 @@ func (p *RevertPlan) Check(ctx context.Context) error {
 // A large write is uploaded in parts, and fails with [ErrConflict] if a [Node.Restore] or another such write
 // supersedes it. Below feature level 5, one that would exceed the memory budget fails with [ErrTooLarge].
 func (p *RevertPlan) Apply(ctx context.Context, conditions ...Condition) (uint64, error) {
+	if p.undecided != nil {
+		return 0, p.undecided
+	}
 	plan := p.edited()
 	var guards []Condition
 	for _, guard := range plan.Guards() {

@@ -102,6 +102,8 @@ func mistakeAt(before, rest []byte) string {
 		return "the text is empty"
 	case bytes.HasSuffix(before, []byte(",")) && len(rest) > 0 && (rest[0] == '}' || rest[0] == ']'):
 		return "remove the trailing comma"
+	case len(rest) > 0 && (rest[0] == '{' || rest[0] == '[') && json.Valid(before):
+		return "these are several JSON values, as in NDJSON or JSON Lines: join them into one array, as 'jq -s' does"
 	}
 	for _, mistake := range mistakes {
 		for _, start := range mistake.starts {

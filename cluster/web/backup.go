@@ -13,7 +13,9 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/gunzip"
 )
 
 // backupType is the media type of a backup.
@@ -24,13 +26,14 @@ const backupType = "application/octet-stream"
 // Any other node accepts every backup that fits the cluster's memory limit, and rejects the rest with 507.
 const MaxBackupBytes = 1 << 30
 
-// backup streams a backup that is at least as recent as the read options require. It disconnects a client
+// backup streams a backup with every acknowledged write, unless the request says read=local. It disconnects a client
 // that takes longer than Config.EventTimeout to accept a chunk.
 func (h *handler) backup(ctx context.Context, c *call) error {
 	// Unlike a local read, a backup needs a node that has caught up. Only this read is subject to the request's timeout.
 	read := c.options
-	read.linearizable = read.linearizable || h.node.Status().ServesStoredState
-	if _, err := h.read(ctx, read); err != nil {
+	read.linearizable = !read.local || h.node.Status().ServesStoredState
+	_, err := h.read(ctx, read)
+	if err != nil {
 		return err
 	}
 	c.w.Header().Set("Content-Type", backupType)
@@ -38,7 +41,7 @@ func (h *handler) backup(ctx context.Context, c *call) error {
 		return nil
 	}
 	out := &deadlineWriter{w: c.w, control: http.NewResponseController(c.w), timeout: h.cfg.EventTimeout}
-	_, err := h.node.Backup(c.r.Context(), out)
+	_, err = h.node.Backup(nodehook.WithRead(c.r.Context()), out)
 	if err != nil && out.started && c.permit.Refusal() == nil {
 		// The status has been sent, so only an aborted connection can signal a truncated backup.
 		panic(http.ErrAbortHandler)
@@ -123,8 +126,8 @@ func (notEmptyError) Unwrap() error { return cluster.ErrConflict }
 
 // readBackup reads and verifies the body, within the node's memory limit if it has one.
 func (c *call) readBackup(waiting context.Context, node *fullNode) (cluster.Backup, error) {
-	if encoding := c.r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
-		return cluster.Backup{}, invalid("Content-Encoding %.40q is not supported: send the body uncompressed", encoding)
+	if encoding := c.r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" && encoding != "gzip" {
+		return cluster.Backup{}, invalid("Content-Encoding %.40q is not supported: send the body uncompressed, or use gzip", encoding)
 	}
 	body := &deadlineReader{ctx: c.r.Context(), r: c.r.Body, control: http.NewResponseController(c.w), timeout: c.timeout}
 	// A node's own ReadBackup stops at the memory limit. Without it, only the length bounds the memory.
@@ -136,20 +139,42 @@ func (c *call) readBackup(waiting context.Context, node *fullNode) (cluster.Back
 		body.r = http.MaxBytesReader(c.w, c.r.Body, MaxBackupBytes)
 	}
 	// A backup is decoded as it arrives, so its memory is reserved first.
-	if node.Has.Memory {
-		needs := node.Memory().Limit
-		if c.r.ContentLength >= 0 && c.r.ContentLength <= needs/account.RestoreGrowth {
-			needs = c.r.ContentLength * account.RestoreGrowth
+	reserve := func(length int64) error {
+		if !node.Has.Memory {
+			return nil
 		}
-		if err := c.memory.Reserve(waiting, account.Snapshots, needs); err != nil {
+		needs := node.Memory().Limit
+		if length >= 0 && length <= needs/account.RestoreGrowth {
+			needs = length * account.RestoreGrowth
+		}
+		return c.memory.Reserve(waiting, account.Snapshots, max(needs-c.memory.Held(account.Snapshots), 0))
+	}
+	err := reserve(c.r.ContentLength)
+	if err != nil {
+		return cluster.Backup{}, err
+	}
+	var content io.Reader
+	var compressed bool
+	err = c.memory.Receive(c.r.Context(), func() (err error) {
+		content, compressed, err = gunzip.Open(body)
+		return err
+	})
+	if err == nil && compressed { // the length says nothing about the content
+		err = reserve(-1)
+		if err != nil {
 			return cluster.Backup{}, err
+		}
+		if !node.Has.ReadBackup {
+			content = http.MaxBytesReader(c.w, io.NopCloser(content), MaxBackupBytes)
 		}
 	}
 	var backup cluster.Backup
-	err := c.memory.Receive(c.r.Context(), func() (err error) {
-		backup, err = node.ReadBackup(body)
-		return err
-	})
+	if err == nil {
+		err = c.memory.Receive(c.r.Context(), func() (err error) {
+			backup, err = node.ReadBackup(content)
+			return err
+		})
+	}
 	switch {
 	case errors.Is(err, cluster.ErrQuota):
 		// A client that is still sending would see a connection reset instead of the error.

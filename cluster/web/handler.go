@@ -47,7 +47,7 @@ type Node interface {
 	// Watch yields the current result of query, then each change to it. An error
 	// ends the sequence.
 	Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error]
-	// Backup writes a backup of the local state to w.
+	// Backup writes a backup to w. A wrapper must pass ctx on, or a local backup needs a quorum too.
 	Backup(ctx context.Context, w io.Writer) (cluster.Backup, error)
 	// Restore replaces the cluster's state with backup b in one write and returns
 	// the resulting revision.

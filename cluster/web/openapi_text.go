@@ -71,10 +71,11 @@ var parameterDocs = map[string]map[string]parameterDoc{
 	},
 	"query": {
 		"timeout":             {durationSchema, "How long to wait for the cluster. The default is 10s and the maximum 1m."},
-		"read":                {&schema{Type: "string", Enum: []string{"local", "linearizable"}}, "A local read, the default, can be stale. A linearizable read sees every acknowledged write."},
+		"read":                {&schema{Type: "string", Enum: []string{"local", "linearizable"}}, "A local read can be stale, and is the default except for a backup. A linearizable read sees every acknowledged write."},
 		"revision":            {integerSchema, "Wait until the node has reached at least this revision."},
 		"rev":                 {integerSchema, "Read the tree as it was at exactly this revision. One that is no longer retained is the error compacted. Cannot be combined with revision."},
 		"at":                  {stringSchema, "Like rev, for the revision of a time in RFC 3339, or of a duration ago, such as 10m."},
+		"temporary":           {&schema{Type: "string", Enum: []string{"skip", "keep"}}, "Leave out removed data that had a TTL, or bring it back as permanent. Without it, a revert that meets such data fails with status 409."},
 		"if-unmodified":       {integerSchema, "Revert only if the item has not changed after this revision, or does not exist."},
 		"before":              {integerSchema, "List only changes before this revision, or audit records before this sequence number. Pass the previous page's next."},
 		"children":            {booleanSchema, "Also return the metadata of each child."},

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/recovery/revert"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -72,6 +73,10 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 	if err != nil {
 		return result, err
 	}
+	err = c.chooseTemporary(ctx, plan)
+	if err != nil {
+		return result, err
+	}
 	plan.Elsewhere = slices.DeleteFunc(plan.Elsewhere, func(other tree.Path) bool { return c.require(Write, other) != nil })
 	err = c.requireHistory(plan.Elsewhere...)
 	if err != nil {
@@ -104,7 +109,7 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 		return result, err
 	}
 	if c.dryRun {
-		err = plan.Check(ctx)
+		result.Temporary, err = len(plan.Temporary), plan.Check(ctx)
 	} else {
 		result.Revision, err = plan.Apply(ctx, conditions...)
 	}
@@ -112,6 +117,26 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 		return result, c.rights.Redact(err)
 	}
 	return result, nil
+}
+
+// chooseTemporary applies the parameter temporary to plan.
+func (c *call) chooseTemporary(ctx context.Context, plan *cluster.RevertPlan) error {
+	switch {
+	case len(plan.Temporary) == 0:
+	case c.temporary == api.KeepTemporary:
+		return plan.KeepTemporary(ctx)
+	case c.temporary == api.SkipTemporary:
+		plan.SkipTemporary()
+	default:
+		// The error has names from the past.
+		err := c.permit.Confirm()
+		if err != nil {
+			return err
+		}
+		err = revert.Undecided(plan.Temporary, "add temporary=skip to leave such items out, or temporary=keep to bring them back as permanent")
+		return &cluster.Error{Operation: "revert", Path: *c.options.path, Err: err}
+	}
+	return nil
 }
 
 // lookUpRevert returns the revision of the revert that was made with lookup's key, and sets lookup.Note.

@@ -68,7 +68,7 @@ func TestRepeatedRevertGetsTheFirstResponse(t *testing.T) {
 		apply(t, a, cluster.Remove([]string{"large"}))
 		apply(t, a, cluster.Put([]string{"small"}, map[string]int{"kept": 2}))
 		// The second changes nothing, and so has the revision of the first.
-		queries := []string{"path=small&at=30s", "path=small&rev=4", "path=large&rev=4"}
+		queries := []string{"path=small&at=30s&temporary=skip", "path=small&rev=4&temporary=skip", "path=large&rev=4"}
 		send := func(id string, i int) string {
 			return expect(t, 200, ask(t, c.Node(id), "POST /v1/history/revert?"+queries[i], keyHeader, fmt.Sprint("key", i)))
 		}

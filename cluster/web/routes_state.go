@@ -146,7 +146,7 @@ var stateRoutes = map[string]resource{
 		doc:         operationDoc{id: "listHistory", summary: "List one page of an item's changes, newest first", response: jsonNamed("History")},
 	}},
 	"/v1/history/revert": {http.MethodPost: {
-		serve: (*handler).revert, who: callers, takes: []string{"path", "rev", "at", "if-unmodified", "dry-run"},
+		serve: (*handler).revert, who: callers, takes: []string{"path", "rev", "at", "if-unmodified", "dry-run", "temporary"},
 		doc: operationDoc{
 			id: "revertItem", summary: "Make an item what it was at an earlier revision or time", note: "The request needs path, and either rev or at.", response: jsonNamed("Revert"),
 			repeat: repetition{text: "A repetition with the same key changes nothing. It counts the changes that the history no longer has as omitted."},

@@ -31,7 +31,8 @@ type options struct {
 	// before limits a page of history to older revisions. 0 means no limit.
 	before uint64
 	// linearizable requests a tree that includes every acknowledged write.
-	linearizable bool
+	// local is the explicit opposite.
+	linearizable, local bool
 	// ttl is the TTL of the written item's lease. ephemeral ties the item to this node's session, and is
 	// how long the session may go unrenewed. 0 means unset.
 	ttl, ephemeral time.Duration
@@ -78,6 +79,8 @@ type options struct {
 	empty bool
 	// dryRun makes a restore only read and check the backup, and a revert only list the differences.
 	dryRun bool
+	// temporary is what a revert does with removed data that had a TTL, or empty.
+	temporary api.TemporaryChoice
 	// retrySince is a revision from before the first attempt of a write, or nil.
 	retrySince *uint64
 	// firstSince is the same for a first attempt that its repetition may overtake.
@@ -114,8 +117,14 @@ func (o *options) set(name, text string) (err error) {
 			return invalid("at %.40q: %v", text, err)
 		}
 	case "read":
-		if o.linearizable = text == "linearizable"; !o.linearizable && text != "local" {
+		o.linearizable, o.local = text == "linearizable", text == "local"
+		if !o.linearizable && !o.local {
 			return invalid("read %.40q is neither local nor linearizable", text)
+		}
+	case "temporary":
+		o.temporary = api.TemporaryChoice(text)
+		if o.temporary != api.SkipTemporary && o.temporary != api.KeepTemporary {
+			return invalid("temporary %.40q is neither skip nor keep", text)
 		}
 	case "rev", "revision":
 		o.exact = o.exact || name == "rev"

@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"example.com/gstate/cluster/textfile"
+	"example.com/gstate/tree"
 )
 
 const (
@@ -48,6 +49,30 @@ func IsYAML(name string, text []byte) bool {
 // keys. It rejects duplicate keys, unknown tags, a second document, and aliases that
 // multiply the size by more than 16, beyond 1 MiB. Errors give the line where it is known.
 func Convert(text []byte, scalars Scalars) ([]byte, error) {
+	c := converter{scalars: scalars}
+	err := c.convert(text)
+	return c.out, err
+}
+
+// ConvertData is like [Convert] with [Typed]. It also returns a note, with its line, for each value that
+// gstate prints in another spelling, such as the number 1.20. Its author may have meant a string.
+func ConvertData(text []byte) (converted []byte, notes []string, err error) {
+	c := converter{scalars: Typed, noted: map[*yaml.Node]bool{}}
+	err = c.convert(text)
+	return c.out, c.notes, err
+}
+
+func (c *converter) convert(text []byte) error {
+	root, err := parse(text)
+	if err != nil {
+		return err
+	}
+	c.line, c.budget = 1, minBudget+maxExpansion*len(text)
+	return c.value(root, 0)
+}
+
+// parse returns the content of the only document in text.
+func parse(text []byte) (*yaml.Node, error) {
 	text, err := forParser(text)
 	if err != nil {
 		return nil, err
@@ -64,7 +89,7 @@ func Convert(text []byte, scalars Scalars) ([]byte, error) {
 		switch n := document.Content[0]; {
 		case n.ShortTag() == "!!null" && n.Value == "": // a stray "---"
 		case root != nil:
-			return nil, errorAt(&document, "a second YAML document begins: want only one")
+			return nil, errorAt(&document, "a second YAML document begins, and a stream of several is not supported: put each in a file of its own, or join them under keys or in a list")
 		case n.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 && marker.MatchString(n.Value) && marker.Match(text[len(prologue.Find(text)):]):
 			// The parser does not end an unindented block scalar at a marker.
 			return nil, errorAt(n, "a line with --- or ... follows this text: remove it, and any second YAML document")
@@ -75,9 +100,7 @@ func Convert(text []byte, scalars Scalars) ([]byte, error) {
 	if root == nil {
 		return nil, errors.New("the YAML document is empty")
 	}
-	c := converter{scalars: scalars, line: 1, budget: minBudget + maxExpansion*len(text)}
-	err = c.value(root, 0)
-	return c.out, err
+	return root, nil
 }
 
 func errorAt(n *yaml.Node, format string, args ...any) error {
@@ -91,6 +114,21 @@ type converter struct {
 	line int
 	// budget is the remaining work, in nodes visited plus bytes of their text.
 	budget int
+	// notes are those of ConvertData, and noted has their nodes, which aliases repeat. It is nil if no notes are wanted.
+	notes []string
+	noted map[*yaml.Node]bool
+}
+
+// noteSpelling adds a note if the plain scalar n, whose JSON is converted, does not print back as typed.
+func (c *converter) noteSpelling(n *yaml.Node, converted []byte) {
+	if c.noted == nil || c.noted[n] || n.Style != 0 || converted[0] == '"' || n.Value == "" || n.Value == "~" {
+		return
+	}
+	value, err := tree.ParseJSON(converted)
+	if err == nil && value.String() != n.Value {
+		c.noted[n] = true
+		c.notes = append(c.notes, fmt.Sprintf("line %d: %.40s is read as %v; quote it if it is text", n.Line, n.Value, value))
+	}
 }
 
 // visit charges n to the budget, and returns n or the node that it is an alias of.
@@ -123,7 +161,11 @@ func (c *converter) value(n *yaml.Node, depth int) error {
 	}
 	switch {
 	case n.Kind == yaml.ScalarNode:
+		start := len(c.out)
 		c.out, err = c.scalars.append(c.out, n)
+		if err == nil {
+			c.noteSpelling(n, c.out[start:])
+		}
 		return err
 	case n.ShortTag() == "!!seq":
 		c.out = append(c.out, '[')

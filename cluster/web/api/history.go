@@ -73,7 +73,9 @@ type Revert struct {
 	Summaries []ChangeSummary `json:"summaries,omitempty"`
 	// Skipped counts the leased and ephemeral items that are not brought back.
 	Skipped int `json:"skipped,omitempty"`
-	// Persisted counts those that become permanent again, and Leased those that stay temporary although
+	// Temporary, which only a dry run sets, counts the items to which a [TemporaryChoice] applies.
+	Temporary int `json:"temporary,omitempty"`
+	// Persisted counts the leased items that become permanent again, and Leased those that stay temporary although
 	// their paths existed at Target.
 	Persisted int `json:"persisted,omitempty"`
 	Leased    int `json:"leased,omitempty"`
@@ -84,6 +86,15 @@ type Revert struct {
 	// Missing reports that the item exists at neither revision.
 	Missing bool `json:"missing,omitempty"`
 }
+
+// TemporaryChoice says what happens to data with a TTL where that TTL cannot be carried over, as in a revert.
+type TemporaryChoice string
+
+// The choices. Without one, an operation that meets such data fails.
+const (
+	SkipTemporary TemporaryChoice = "skip" // leave the items out
+	KeepTemporary TemporaryChoice = "keep" // make them permanent
+)
 
 // ParseTime parses a time as the HTTP API and the CLI do: RFC 3339, or a duration before now as
 // [ParseDuration] accepts it.

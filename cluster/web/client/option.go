@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -166,6 +167,12 @@ func DryRun() Option {
 		r.write = false
 		r.set("dry-run", "true")
 	}, "Restore", "Revert")
+}
+
+// WithTemporary tells [Client.Revert] what to do with removed data that had a TTL. Without it, a revert
+// that meets such data fails with [ErrWrongKind]. Nodes of v0.10.0 or earlier reject it with [ErrInvalid].
+func WithTemporary(choice api.TemporaryChoice) Option {
+	return only("WithTemporary", Param("temporary", string(choice)), "Revert")
 }
 
 // OnProgress makes [Client.Restore] call f about once a second, on another goroutine, with

@@ -117,7 +117,7 @@ func (c *Client) History(ctx context.Context, path tree.Path, before uint64, lim
 }
 
 // Revert makes the item at path what it was at the revision of [ExactRevision] or [AtTime], in one
-// write of any size. It neither brings back nor removes leased and ephemeral items. With [DryRun] it only
+// write of any size. It removes no leased or ephemeral item, and brings one back only [WithTemporary]. With [DryRun] it only
 // lists the differences. With [IfUnmodified] and the revision of that dry run, it fails with
 // [ErrConflict] if the item exists and has changed since.
 func (c *Client) Revert(ctx context.Context, path tree.Path, options ...Option) (api.Revert, error) {

@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/progress"
+	"example.com/gstate/internal/gunzip"
 )
 
 // Env is what both components need from their node.
@@ -33,9 +34,16 @@ func (e *Env) loadBackup(ctx context.Context, job *account.Job, archive *backup.
 	defer step.End()
 	name, skipped, err = archive.Load(ctx, func(content io.Reader, size int64) (err error) {
 		step.Next("downloading and verifying a backup", progress.Bytes, size)
-		needs := min(e.Memory.ReadLimit(), size*account.RestoreGrowth)
+		content, compressed, err := gunzip.Open(step.Reader(content))
+		if err != nil {
+			return err
+		}
+		needs := e.Memory.ReadLimit()
+		if !compressed {
+			needs = min(needs, size*account.RestoreGrowth)
+		}
 		if err = job.Reserve(ctx, account.Snapshots, needs-job.Held(account.Snapshots)); err == nil {
-			b, err = restore.ReadBackup(step.Reader(content), e.Memory.ReadLimit())
+			b, err = restore.ReadBackup(content, e.Memory.ReadLimit())
 		}
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/gunzip"
 	"example.com/gstate/tree"
 )
 
@@ -21,8 +22,12 @@ type Backup struct {
 	Lifetimes []fsm.Operation
 }
 
-// ReadBackup decodes a backup, unless it needs more than limit bytes of memory.
+// ReadBackup decodes a backup, which may be compressed, unless it needs more than limit bytes of memory.
 func ReadBackup(r io.Reader, limit int64) (Backup, error) {
+	r, _, err := gunzip.Open(r)
+	if err != nil {
+		return Backup{}, err
+	}
 	read, err := fsm.DecodeBackupWithin(r, limit)
 	if err != nil {
 		return Backup{}, err

@@ -42,7 +42,7 @@ type Plan struct {
 	Old, New                   tree.Item
 	Skipped, Persisted, Leased int
 	Kept                       []fsm.Declaration
-	Elsewhere                  []tree.Path
+	Elsewhere, Temporary       []tree.Path
 
 	reverter *Reverter
 	// persist lists the Persisted items, and target is a tree that has New.
@@ -57,7 +57,8 @@ type Plan struct {
 }
 
 // Plan plans the revert of a valid path from the node's local state, which must have reached [fsm.StampLevel].
-func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64) (*Plan, error) {
+// With keep, the plan brings back the items in Temporary.
+func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64, keep bool) (*Plan, error) {
 	state := r.Applied.State()
 	plan := &Plan{Revision: state.Tree.Revision(), reverter: r, Path: path, Past: revision}
 	if revision > plan.Revision {
@@ -81,17 +82,8 @@ func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64) (*
 	if err := recipes.trace(ctx, session, original); err != nil {
 		return nil, err
 	}
-	past := original.Edit()
-	recipes.raiseSequences(past)
-	var skipped []tree.Path
-	for _, at := range slices.SortedFunc(maps.Values(temporary), slices.Compare) { // parents first
-		if recipes.skip(past, at) {
-			skipped = append(skipped, at)
-		}
-	}
-	for _, at := range skipped {
-		recipes.removeRemains(past, at)
-	}
+	past, skipped, data := recipes.withoutTemporary(original, temporary, keep)
+	plan.Temporary = data
 	for _, d := range recipes.replacePast(past) {
 		recipes.byPath[d.Path.String()] = lostRecipe{Declaration: d, inPast: true}
 	}
@@ -110,7 +102,7 @@ func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64) (*
 	}
 	plan.New, _ = target.Tree.Get(path)
 	plan.target, plan.kept, plan.obstacle = target.Tree, target.Temporary, target.Obstacle
-	plan.Skipped, plan.Kept, plan.declare = len(skipped), target.Kept, recipes.returning(target.Tree)
+	plan.Skipped, plan.Kept, plan.declare = skipped, target.Kept, recipes.returning(target.Tree)
 	plan.Persisted, plan.Leased = len(plan.persist), len(target.Shared)-len(plan.persist)
 	plan.pointToLetters(&recipes.recipeWork)
 	if err := plan.rewindLetters(ctx, session, state.Tree); err != nil {
@@ -122,11 +114,11 @@ func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64) (*
 // pastLifetimes returns what the changes up to last tell about the items at or below path at the revision after:
 // which temporary ones they have removed, and which permanent ones they have made temporary. Both maps have
 // the text of a path as their key. The earliest change decides. It passes the changes that list recipes to note, newest first.
-func pastLifetimes(ctx context.Context, session *history.Session, note func(history.Step), path tree.Path, after, last uint64) (removed map[string]tree.Path, permanent map[string]bool, err error) {
+func pastLifetimes(ctx context.Context, session *history.Session, note func(history.Step), path tree.Path, after, last uint64) (removed map[string]removedItem, permanent map[string]bool, err error) {
 	if err := session.CheckFloor(after); err != nil {
 		return nil, nil, err
 	}
-	removed, permanent = make(map[string]tree.Path), make(map[string]bool)
+	removed, permanent = make(map[string]removedItem), make(map[string]bool)
 	// Rebuilding the tree of each change takes seconds after a large mistake, and most changes have nothing to
 	// report. If the search fails, the walk below finds the same error and names the right revision.
 	reports := func(c fsm.Change) bool {
@@ -143,6 +135,7 @@ func pastLifetimes(ctx context.Context, session *history.Session, note func(hist
 			permanent[at.String()] = true
 			delete(removed, at.String())
 		}
+		removals := removalsOf(step)
 		for _, at := range step.AllTemporary() {
 			key := at.String()
 			if path.HasPrefix(at) {
@@ -152,7 +145,7 @@ func pastLifetimes(ctx context.Context, session *history.Session, note func(hist
 				at = path
 			}
 			if item, _ := step.Before.Get(at); existed(item) && at.HasPrefix(path) {
-				removed[key], permanent[key] = at, false
+				removed[key], permanent[key] = removals.describe(step, key, at), false
 			}
 		}
 		if step.Time != 0 {

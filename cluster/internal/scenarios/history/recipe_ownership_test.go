@@ -153,7 +153,11 @@ func TestDataBelowAFormerLockIsOrdinary(t *testing.T) {
 					t.Errorf("level %d has left %v", level, left)
 				}
 				scenarios.Must(u.Remove(u.ctx, dotted("orders")))
-				scenarios.Must(u.Revert(u.ctx, nil, past))
+				if level == fsm.DeclareLevel { // its history does not say that the path was a lock
+					scenarios.Must(revertSkipping(u.ctx, u.Node, nil, past))
+				} else {
+					scenarios.Must(u.Revert(u.ctx, nil, past))
+				}
 				u.expect("orders", `{"x":{"name":"anna"}}`)
 				scenarios.Must(u.Restore(u.ctx, backup, nil))
 			}

@@ -152,6 +152,7 @@ func TestLargeRevertKeepsTheGuaranteesOfASmallOne(t *testing.T) {
 			t.Fatalf("%+v, %v", plan, err)
 		}
 		plan, _ = node.PlanRevert(ctx, scenarios.UsersPath, target)
+		plan.SkipTemporary()
 		keyed := func() context.Context {
 			return idempotency.NewContext(ctx, &idempotency.Request{Key: "k", Content: sha256.New()})
 		}

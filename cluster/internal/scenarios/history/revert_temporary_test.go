@@ -128,7 +128,7 @@ func TestRevertOfAnyValueKeepsTemporaryItemsAndDataOrRefuses(t *testing.T) {
 				temporary = append(slices.DeleteFunc(temporary, func(p tree.Path) bool { return p.HasPrefix(at) }), at)
 			}
 			before := node.Tree()
-			if _, err := node.Revert(ctx, root[:random.IntN(2)], past.Revision()); errors.Is(err, cluster.ErrWrongKind) && node.Tree() == before {
+			if _, err := revertSkipping(ctx, node, root[:random.IntN(2)], past.Revision()); errors.Is(err, cluster.ErrWrongKind) && node.Tree() == before {
 				refused++
 				continue
 			} else if err != nil {
@@ -156,7 +156,7 @@ func TestRevertGivesThePastValueToLeasedDataButNotToALiveEntry(t *testing.T) {
 			cluster.Put(instance, 1), cluster.Ephemeral(instance, time.Hour), cluster.Declare(recipe.LockAt(entry[:1])))
 		target := node.Tree().Revision()
 		applyAll(ctx, t, node, cluster.Put(cached, 2), cluster.Put(entry, 2), cluster.Put(instance, 2))
-		scenarios.Must(node.Revert(ctx, nil, target))
+		scenarios.Must(revertSkipping(ctx, node, nil, target))
 		want := fmt.Sprintf(`{"cached":1,"instance":2,"members":{%q:2}}`, entry[1])
 		if _, leased := node.Lease(cached); !leased || node.Tree().Root().Value().String() != want {
 			t.Errorf("the tree is %v; leased: %t", node.Tree().Root().Value(), leased)

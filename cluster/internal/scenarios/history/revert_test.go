@@ -81,6 +81,7 @@ func TestRevertNeitherBringsBackNorRemovesALock(t *testing.T) {
 			if err != nil || plan.Skipped != 2 {
 				t.Fatalf("%s: %+v, %v", end, plan, err)
 			}
+			plan.SkipTemporary()
 			if _, err := plan.Apply(ctx); err != nil {
 				t.Fatal(err)
 			}

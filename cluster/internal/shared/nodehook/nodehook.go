@@ -25,3 +25,12 @@ type Methods interface {
 	// Queued returns a result of the node's Logger method in a form that does not wait for a blocked log.
 	Queued(*slog.Logger) *slog.Logger
 }
+
+type readKey struct{}
+
+// WithRead returns a context in which Node.Backup makes no linearizable read, because the caller has made the
+// read that its own client asked for. Calling Node.BackupLocal instead would bypass a wrapper's method Backup.
+func WithRead(ctx context.Context) context.Context { return context.WithValue(ctx, readKey{}, true) }
+
+// HasRead reports whether ctx comes from [WithRead].
+func HasRead(ctx context.Context) bool { return ctx.Value(readKey{}) != nil }

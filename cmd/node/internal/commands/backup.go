@@ -14,6 +14,7 @@ import (
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/gunzip"
 	"example.com/gstate/internal/nodeflags"
 )
 
@@ -159,7 +160,10 @@ func readBackupFile(name string, source io.Reader, keys *agekeys.Keys) (b cluste
 		defer file.Close()
 		source = file
 	}
-	source, err := keys.Decrypt(source)
+	source, _, err := gunzip.Open(source) // ReadBackup handles a file that was compressed before its encryption
+	if err == nil {
+		source, err = keys.Decrypt(source)
+	}
 	if err == nil {
 		b, err = cluster.ReadBackup(source)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/internal/owned"
@@ -26,12 +27,11 @@ func newExportCommand() *cobra.Command {
 quotas. Integers, floats, byte strings and links keep their types, so import
 restores equal values. An array with removed elements is saved without gaps.
 
-JSON has no lifetimes, so an import would make temporary items permanent, and
-a held lock would never be released. export therefore leaves out leased,
-ephemeral and keep-while items, and reports them on standard error. Use backup
-to save them with their lifetimes.
+JSON has no lifetimes. If the state has leased or keep-while items, export
+therefore exits with status 8 until --temporary says to skip them, or to keep
+them as permanent items. Use backup to save them with their lifetimes.
 
-export also leaves out the recipes that describe running processes: locks,
+export leaves out what describes running processes: ephemeral items, locks,
 elections, semaphores, barriers, members and partitions. It saves queues,
 schedules, reactions, counters and IDs. With --list-recipes, it lists their
 paths under the top-level key "$recipes", from which import declares them.`,
@@ -43,10 +43,14 @@ paths under the top-level key "$recipes", from which import declares them.`,
 	from := cmd.Flags().String("from", "", "read the state from this backup `file` instead of a node")
 	var options exportOptions
 	cmd.Flags().BoolVar(&options.listRecipes, "list-recipes", false, "add a list of the recipes, so that an import into another cluster declares them")
-	cmd.Flags().BoolVar(&options.temporary, "include-temporary", false, "also export leased, ephemeral and keep-while items, as permanent ones, and recipes such as locks")
+	cmd.Flags().BoolVar(&options.everything, "include-temporary", false, "like --temporary keep, but also export ephemeral items and recipes such as locks")
+	registerTemporary(cmd, &options.temporary, "leased and keep-while items")
 	cmd.Flags().BoolVar(&options.keepGaps, "keep-gaps", false, "export an array with removed elements as an object, with its indexes as keys")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if options.everything && options.temporary == api.SkipTemporary {
+			return cli.Usagef(cmd, "--include-temporary cannot be combined with --temporary skip")
+		}
 		var exported foundBackup
 		if *from != "" {
 			exported, err = readBackup(cmd, *from)
@@ -61,52 +65,95 @@ paths under the top-level key "$recipes", from which import declares them.`,
 	return cmd
 }
 
-// outsideRecipes returns the items that belong to no recipe. The others are claims and indexes, whose omission
-// loses no data.
-func outsideRecipes(items []cluster.TemporaryItem, recipes []cluster.Declaration) []cluster.TemporaryItem {
+// recipeItems returns a test for the temporary items that belong to a recipe. They are claims and indexes, whose
+// omission loses no data.
+func recipeItems(recipes []cluster.Declaration) func(tree.Path) bool {
 	declared := make(map[string]string, len(recipes))
 	for _, d := range recipes {
 		declared[d.Path.String()] = d.Kind
 	}
-	return slices.DeleteFunc(items, func(item cluster.TemporaryItem) bool {
-		for n := 1; n < len(item.Path); n++ {
-			if kind, ok := declared[item.Path[:n].String()]; ok && (!owned.HasParts(kind) || owned.IsPart(kind, item.Path[n])) {
+	return func(path tree.Path) bool {
+		for n := 1; n < len(path); n++ {
+			kind, ok := declared[path[:n].String()]
+			if ok && (!owned.HasParts(kind) || owned.IsPart(kind, path[n])) {
 				return true
 			}
 		}
 		return false
-	})
+	}
 }
 
 // exportOptions has the flags that select what export writes.
-type exportOptions struct{ temporary, keepGaps, listRecipes bool }
+type exportOptions struct {
+	temporary                         api.TemporaryChoice
+	everything, keepGaps, listRecipes bool
+}
+
+// selection is the part of a backup that export writes.
+type selection struct {
+	items *tree.Tree
+	// included and omitted list the temporary items to report, and live the names of the omitted recipes.
+	included, omitted []cluster.TemporaryItem
+	live              []string
+}
+
+// selectItems removes from b what describes running processes, and applies choice to the other temporary items.
+func selectItems(b cluster.Backup, choice api.TemporaryChoice) (s selection, err error) {
+	edit := b.Tree.Edit()
+	for _, r := range liveRecipes(b) {
+		err = errors.Join(err, r.removeFrom(edit))
+		s.live = append(s.live, recipeName(r.path, r.kind))
+	}
+	gone := func(item cluster.TemporaryItem) bool {
+		_, remains := edit.Get(item.Path)
+		return !remains
+	}
+	temporary := slices.DeleteFunc(b.Temporary(), func(item cluster.TemporaryItem) bool {
+		// Without its pointer, an imported queue would not show its dead letters to operators.
+		return gone(item) || !item.Leased && !item.Ephemeral && strings.HasPrefix(item.Path[len(item.Path)-1], owned.PointerPrefix)
+	})
+	inRecipe := recipeItems(b.Declarations())
+	var data []cluster.TemporaryItem
+	for _, item := range temporary {
+		switch {
+		case inRecipe(item.Path):
+		case item.Ephemeral:
+			s.omitted = append(s.omitted, item)
+		default:
+			data = append(data, item)
+			continue
+		}
+		err = errors.Join(err, edit.Delete(item.Path))
+	}
+	switch data = slices.DeleteFunc(data, gone); {
+	case choice == api.KeepTemporary:
+		s.included = data
+	case choice == api.SkipTemporary:
+		s.omitted = append(s.omitted, data...)
+		for _, item := range data {
+			err = errors.Join(err, edit.Delete(item.Path))
+		}
+	case len(data) > 0:
+		return s, &cli.HintedError{
+			Err:  fmt.Errorf("JSON cannot hold the lifetimes of %s", temporaryText(data)),
+			Hint: temporaryHint + "; backup saves them with their lifetimes", Code: cli.ExitWrongKind,
+		}
+	}
+	s.items = edit.Tree()
+	return s, err
+}
 
 // export writes the items of b to the named output.
 func export(cmd *cobra.Command, name string, b cluster.Backup, options exportOptions) error {
-	items, temporary := b.Tree, b.Temporary()
-	note := "included %s; an import makes them permanent\n"
-	var live []string
-	if !options.temporary {
-		edit := items.Edit()
-		for _, r := range liveRecipes(b) {
-			if err := r.removeFrom(edit); err != nil {
-				return err
-			}
-			live = append(live, recipeName(r.path, r.kind))
+	selected := selection{items: b.Tree, included: b.Temporary()}
+	if !options.everything {
+		var err error
+		selected, err = selectItems(b, options.temporary)
+		if err != nil {
+			return err
 		}
-		temporary = slices.DeleteFunc(temporary, func(item cluster.TemporaryItem) bool {
-			_, remains := edit.Get(item.Path)
-			// Without its pointer, an imported queue would not show its dead letters to operators.
-			return !remains || !item.Leased && !item.Ephemeral && strings.HasPrefix(item.Path[len(item.Path)-1], owned.PointerPrefix)
-		})
-		for _, item := range temporary {
-			if err := edit.Delete(item.Path); err != nil {
-				return err
-			}
-		}
-		items, temporary = edit.Tree(), outsideRecipes(temporary, b.Declarations())
-		note = "left out %s; use backup to keep their lifetimes, or --include-temporary to export them as permanent\n"
 	}
+	items, live := selected.items, selected.live
 	edit := items.Edit()
 	if !options.keepGaps {
 		closed, err := closeGaps(edit, items, items.Root(), nil)
@@ -125,8 +172,11 @@ func export(cmd *cobra.Command, name string, b cluster.Backup, options exportOpt
 	if err := writeFile(cmd.Context(), name, 0o600, cmd.OutOrStdout(), edit.Tree().Root().WriteJSON); err != nil {
 		return err
 	}
-	if len(temporary) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), note, temporaryText(temporary))
+	if len(selected.included) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "included %s; an import makes them permanent\n", temporaryText(selected.included))
+	}
+	if len(selected.omitted) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "left out %s\n", temporaryText(selected.omitted))
 	}
 	if len(live) > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "left out %s of running processes: %s\n", term.Count(len(live), "recipe"), firstNames(live))

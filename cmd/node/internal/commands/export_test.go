@@ -25,13 +25,17 @@ func TestTemporaryItemsAreNotExportedAsPermanent(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+	clitest.Run(t.Context(), "", "export", "-", "--addr", node.URL).Check(t, cli.ExitWrongKind, "", "(kept, locks.a); add --temporary skip")
 	const which = "1 leased, 1 ephemeral and 1 keep-while item (kept, locks.a, own)"
 	for flag, want := range map[string]struct{ json, note string }{
-		"--include-temporary=false": {`{"data":1,"locks":{}}`, "left out " + which},
-		"--include-temporary":       {`{"data":1,"kept":1,"locks":{"a":1},"own":1}`, "included " + which},
+		"--temporary=keep":    {`{"data":1,"kept":1,"locks":{"a":1}}`, "included 1 leased, 0 ephemeral and 1 keep-while item"},
+		"--temporary=skip":    {`{"data":1,"locks":{}}`, "left out " + which},
+		"--include-temporary": {`{"data":1,"kept":1,"locks":{"a":1},"own":1}`, "included " + which},
 	} {
 		r := clitest.Run(t.Context(), "", "export", "-", flag, "--addr", node.URL)
-		r.Check(t, cli.ExitOK, r.Stdout, want.note)
+		if r.Code != cli.ExitOK || !strings.Contains(r.Stderr, want.note) {
+			t.Errorf("%s: status %d, stderr %s", flag, r.Code, r.Stderr)
+		}
 		if got, err := tree.ParseJSON([]byte(r.Stdout)); err != nil || got.String() != want.json {
 			t.Errorf("%s exports %s, want %s", flag, r.Stdout, want.json)
 		}
@@ -50,7 +54,7 @@ func TestArraysWithGapsAreStillArraysAfterExportAndImport(t *testing.T) {
 	if !strings.Contains(exported.Stderr, "renumbered 2 arrays") {
 		t.Errorf("export says %q", exported.Stderr)
 	}
-	if exact := clitest.Run(t.Context(), "", "export", "-", "--keep-gaps"); !strings.Contains(strings.Join(strings.Fields(exact.Stdout), ""), `"1":{"0":0,"2":2}`) {
+	if exact := clitest.Run(t.Context(), "", "export", "-", "--keep-gaps", "--temporary=skip"); !strings.Contains(strings.Join(strings.Fields(exact.Stdout), ""), `"1":{"0":0,"2":2}`) {
 		t.Errorf("export --keep-gaps gives %s", exact.Stdout)
 	}
 	clitest.MustRun(t, exported.Stdout, "import", "-", "--addr", to.URL)

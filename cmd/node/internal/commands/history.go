@@ -129,9 +129,12 @@ func newRevertCommand() *cobra.Command {
 		Short: "Put an item back as it was at an earlier revision or time",
 		Long: `revert makes the item at PATH and its descendants what they were at --rev or
 --at, in one new write of any size. To undo the change with revision N, revert
-to N-1. Leased and ephemeral items, such as locks, are neither brought back
-nor removed. If one later write both changed an item and gave it a TTL, the
-item becomes permanent again.
+to N-1. Leased and ephemeral items are not removed, and locks never come back.
+If one later write both changed an item and gave it a TTL, the item becomes
+permanent again.
+
+If data that had a TTL has been removed since, revert exits with status 8 until
+--temporary says to skip such items, or to keep them as permanent ones.
 
 Recipes below PATH, such as queues and schedules, are left alone and listed.
 Revert a recipe's own path to take it back. IDs never go backwards.
@@ -149,12 +152,15 @@ the history, or precedes the recovery or restore that began this cluster.`,
 	registerRev(cmd, "revert to the item as it was at")
 	dry := cmd.Flags().Bool("dry-run", false, "show the differences and change nothing")
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation on a terminal")
+	var temporary api.TemporaryChoice
+	registerTemporary(cmd, &temporary, "removed items that had a TTL")
 	flags.Command(cmd, func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
 		options := revOption(cmd)
 		if len(options) == 0 {
 			return "", cli.Usagef(cmd, "--rev or --at is required; '%s history PATH' lists both", cmd.Root().Name())
 		}
 		revert := func(options ...client.Option) (api.Revert, error) {
+			options = append(options, optionIf(temporary != "", client.WithTemporary(temporary))...)
 			result, err := nodes.Revert(ctx, flags.Path, append(options, raw)...)
 			if result.Missing {
 				err = &cli.HintedError{Err: fmt.Errorf("%v exists neither now nor at revision %d", flags.Path, result.Target), Hint: "check the path", Code: cli.ExitNotFound}
@@ -187,6 +193,13 @@ the history, or precedes the recovery or restore that began this cluster.`,
 func explainRevert(err error, json bool) error {
 	if p, ok := errors.AsType[*api.Problem](err); ok && !json && slices.Contains([]api.Code{api.CodeConflict, api.CodeExists, api.CodeNotFound}, p.Code) {
 		return &cli.HintedError{Err: err, Hint: "the item has changed in the meantime: run revert again", Code: cli.ExitConflict}
+	}
+	if json || !errors.Is(err, client.ErrWrongKind) {
+		return err
+	}
+	cause, _, undecided := strings.Cut(err.Error(), ": add temporary=skip") // the node names its URL parameter
+	if undecided {
+		return &cli.HintedError{Err: errors.New(cause), Hint: temporaryHint, Code: cli.ExitWrongKind}
 	}
 	return err
 }

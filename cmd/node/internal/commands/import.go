@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +21,7 @@ import (
 	"example.com/gstate/cmd/node/internal/importer"
 	"example.com/gstate/cmd/node/internal/term"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/gunzip"
 	"example.com/gstate/internal/nodeflags"
 	"example.com/gstate/tree"
 )
@@ -31,7 +34,9 @@ func newImportCommand() *cobra.Command {
 		Short: "Load JSON, YAML, or an export of etcd or Consul",
 		Long: `import loads JSON, such as the output of export, or YAML, or the output of
 'etcdctl get --prefix -w json' or 'consul kv export'. Keys of etcd and Consul
-are split at slashes, and their values become strings.
+are split at slashes, and their values become strings. etcd keys with a lease
+need --temporary. import names each YAML value that it stores in another
+spelling, such as 1.20, which is the number 1.2.
 
 With --prefix, import replaces only the item at that path, in one ordinary
 write of at most 4 MiB. --if-empty and --if-unmodified then apply to that item.
@@ -54,6 +59,7 @@ permanent. To merge into the existing state, use set.` + restoreHelp,
 	cmd.Flags().Var(nodeflags.Choice(&options.Format, "name", importer.JSON, importer.YAML, importer.Etcd, importer.Consul), "format", "json, yaml, etcd or consul (default: YAML by the file's extension, the others by content)")
 	cmd.Flags().StringVar(&options.ValueKey, "value-key", "", "store the value of an etcd or Consul key that also has children in a child with this `name`")
 	cmd.Flags().BoolVar(&options.SkipInvalid, "skip-invalid", false, "leave out and list etcd or Consul keys that cannot be stored, instead of failing")
+	registerTemporary(cmd, &options.Temporary, "etcd keys that have a lease")
 	flags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		prefix, err := cli.ParsePath(*prefixText)
@@ -88,7 +94,17 @@ func readImport(cmd *cobra.Command, file string, prefix tree.Path, options impor
 	if err != nil {
 		return nil, nil, err
 	}
-	value, notes, err := importer.Parse(file, data, options)
+	content, compressed, err := gunzip.Open(bytes.NewReader(data))
+	if err == nil && compressed {
+		data, err = io.ReadAll(content)
+	}
+	if err != nil {
+		return nil, nil, cli.Usagef(cmd, "%s: %w", file, err)
+	}
+	value, notes, err := importer.Parse(strings.TrimSuffix(file, ".gz"), data, options)
+	if errors.Is(err, importer.ErrLeased) {
+		return nil, nil, &cli.HintedError{Err: fmt.Errorf("%s: %w", file, err), Hint: temporaryHint, Code: cli.ExitWrongKind}
+	}
 	var imported *tree.Tree
 	if err == nil {
 		imported, err = treeWith(prefix, value)

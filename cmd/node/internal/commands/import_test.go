@@ -38,7 +38,7 @@ nothing was changed; the cluster is at revision 2
 	if got, want := node.Tree().Root().Value().String(), `{"app":{"new":{"a":"x"},"other":[1]},"lease":1}`; got != want {
 		t.Errorf("the state is %s, want %s", got, want)
 	}
-	exported := clitest.Run(t.Context(), "", "export", "-")
+	exported := clitest.Run(t.Context(), "", "export", "-", "--temporary=skip")
 	exported.Check(t, cli.ExitOK, exported.Stdout, "left out 1 leased")
 }
 

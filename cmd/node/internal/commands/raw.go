@@ -58,12 +58,8 @@ func readRawInput(arg string, stdin io.Reader) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(source, tree.MaxValueBytes+1))
 }
 
-// printRawValue prints the content of a string or bytes value, or else the JSON text, and adds nothing.
+// printRawValue prints exactly the content of a string or bytes value, or else a line with the JSON text.
 func printRawValue(out io.Writer, text json.RawMessage) error {
-	// Escaping protects a terminal, but would corrupt a file.
-	if direct := term.Unescaped(out); !term.IsTerminal(direct) {
-		out = direct
-	}
 	var content []byte
 	value, err := tree.ParseJSON(text)
 	switch {
@@ -72,7 +68,7 @@ func printRawValue(out io.Writer, text json.RawMessage) error {
 	case err == nil && value.Kind() == tree.Bytes:
 		content = value.Bytes()
 	default:
-		content = []byte(term.Indented(text))
+		content = []byte(term.Indented(text) + "\n")
 	}
 	_, err = out.Write(content)
 	return err

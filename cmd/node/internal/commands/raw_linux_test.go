@@ -12,7 +12,7 @@ import (
 
 func TestRawOutputToATerminalIsStillEscaped(t *testing.T) {
 	url, terminal := clitest.ServeStaticTree(t, `{"file": "a\u009bb"}`), clitest.OpenTerminal(t)
-	args := []string{"node", "get", "file", "--raw", "--no-newline", "--addr", url}
+	args := []string{"node", "get", "file", "--raw", "--addr", url}
 	if code := app.Run(t.Context(), args, nil, terminal.Program, io.Discard); code != cli.ExitOK {
 		t.Fatalf("status %d", code)
 	}

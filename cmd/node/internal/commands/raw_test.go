@@ -40,7 +40,7 @@ func TestRawFileIsReadBackUnchanged(t *testing.T) {
 		for _, input := range []struct{ stdin, arg string }{{file.content, "-"}, {"", "@" + clitest.File(t, "file", file.content)}} {
 			clitest.MustRun(t, "", "put", "file", `{"former": 1}`)
 			clitest.MustRun(t, input.stdin, "put", "file", input.arg, "--raw")
-			if got := clitest.MustRun(t, "", "get", "file", "--raw", "--no-newline"); got != file.content {
+			if got := clitest.MustRun(t, "", "get", "file", "--raw"); got != file.content {
 				t.Errorf("%s from %s: got %q, want %q", file.name, input.arg, got, file.content)
 			}
 		}
@@ -57,7 +57,7 @@ func TestRawFileMayHaveTheSizeOfAnyValue(t *testing.T) {
 		content := strings.Repeat(unit, tree.MaxValueBytes)
 		clitest.MustRun(t, content, "put", "file", "-", "--raw")
 		clitest.Run(t.Context(), content+unit, "put", "file", "-", "--raw").Check(t, cli.ExitUsage, "", "standard input is larger than 1.0 MiB")
-		if got := clitest.MustRun(t, "", "get", "file", "--raw", "--no-newline"); got != content {
+		if got := clitest.MustRun(t, "", "get", "file", "--raw"); got != content {
 			t.Errorf("%q: read back %d bytes that differ", unit, len(got))
 		}
 	}
@@ -72,17 +72,13 @@ func TestRawFlags(t *testing.T) {
 	t.Setenv("GSTATE_ADDR", clitest.OpenNode(t).URL)
 	for _, verb := range []string{"insert", "set", "update", "replace", "put"} {
 		clitest.MustRun(t, "", verb, "text", "by "+verb, "--raw")
-		clitest.Run(t.Context(), "", "get", "text", "--raw").Check(t, cli.ExitOK, "by "+verb+"\n", "")
+		clitest.Run(t.Context(), "", "get", "text", "--raw").Check(t, cli.ExitOK, "by "+verb, "")
 	}
 	for _, value := range []string{"null", "41", "[\n  1\n]"} {
 		clitest.MustRun(t, value, "put", "other", "-")
-		clitest.Run(t.Context(), "", "get", "other", "--raw", "--no-newline").Check(t, cli.ExitOK, value, "")
+		clitest.Run(t.Context(), "", "get", "other", "--raw").Check(t, cli.ExitOK, value+"\n", "")
 	}
-	clitest.MustRun(t, "\xff", "put", "binary", "-", "--raw")
-	clitest.Run(t.Context(), "", "get", "binary", "--raw").Check(t, cli.ExitOK, clitest.MustRun(t, "", "get", "binary"), "")
-	clitest.Run(t.Context(), "", "get", "missing", "--raw", "--no-newline").Check(t, cli.ExitNotFound, "", "missing")
-	clitest.Run(t.Context(), "", "get", "text", "--no-newline").Check(t, cli.ExitUsage, "", "--no-newline needs --raw")
-	clitest.Run(t.Context(), "", "get", "text", "--raw", "--no-newline", "--json").Check(t, cli.ExitUsage, "", "--json")
+	clitest.Run(t.Context(), "", "get", "missing", "--raw").Check(t, cli.ExitNotFound, "", "missing")
 	clitest.Run(t.Context(), "", "put", "text", "@missing", "--raw").Check(t, cli.ExitUsage, "", "@ names a file")
 	clitest.Run(t.Context(), "", "put", "text", "@"+t.TempDir(), "--raw").Check(t, cli.ExitUsage, "", "VALUE: ")
 }

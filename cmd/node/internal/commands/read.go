@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -90,7 +91,7 @@ func (r *readFlags) options(cmd *cobra.Command) ([]client.Option, error) {
 
 func newGetCommand() *cobra.Command {
 	var flags readFlags
-	var unquoted, noNewline bool
+	var raw bool
 	cmd := &cobra.Command{
 		Use:   "get PATH",
 		Short: "Print the value at a path",
@@ -102,28 +103,24 @@ and the item's "modified" revision. Pass the latter to --if-unmodified of a
 write for a compare-and-swap. If the item has a lease, "ttl" is its remaining
 time in seconds.
 
---raw prints a string without its quotes, followed by a newline. With
---no-newline too, get prints exactly the content of a string or a bytes value,
-such as a file that put --raw has stored. Other values are printed as JSON.`,
+--raw prints exactly the content of a string or a bytes value, such as a file
+that put --raw has stored. On a terminal, it adds a newline and prints a bytes
+value as JSON. Other values are always printed as JSON.`,
 		Example: `  node get users.anna
   node get users.anna --json
   node get settings.motd --raw
-  node get files.logo --raw --no-newline >logo.png
+  node get files.logo --raw >logo.png
   node get users.anna --rev 17
   node get users.anna --at 10m
   node get "" --read linearizable`,
 		Args:              flags.WithPath(cli.Arguments("PATH")),
 		ValidArgsFunction: flags.CompletePath,
 	}
-	cmd.Flags().BoolVar(&unquoted, "raw", false, "print a string without its quotes")
-	cmd.Flags().BoolVar(&noNewline, "no-newline", false, "with --raw, print exactly the bytes of a string or a bytes value")
+	cmd.Flags().BoolVar(&raw, "raw", false, "print the content of a string or a bytes value, without quotes")
 	registerRev(cmd, readPast)
 	flags.register(cmd)
 	flags.Register(cmd)
 	cmd.RunE = flags.WithClient(func(nodes *client.Client, _ []string) error {
-		if noNewline && (!unquoted || flags.JSON) {
-			return cli.Usagef(cmd, "--no-newline needs --raw, and cannot be combined with --json")
-		}
 		options, err := flags.options(cmd)
 		if err != nil {
 			return err
@@ -133,11 +130,13 @@ such as a file that put --raw has stored. Other values are printed as JSON.`,
 		if err != nil {
 			return err
 		}
-		if noNewline {
-			return printRawValue(cmd.OutOrStdout(), item.Value)
+		// Escaping protects a terminal, but would corrupt a file.
+		direct := term.Unescaped(cmd.OutOrStdout())
+		if raw && !flags.JSON && !term.IsTerminal(direct) {
+			return printRawValue(direct, item.Value)
 		}
 		var text string
-		if !unquoted || json.Unmarshal(item.Value, &text) != nil {
+		if !raw || !bytes.HasPrefix(item.Value, []byte(`"`)) || json.Unmarshal(item.Value, &text) != nil {
 			text = term.Indented(item.Value)
 		}
 		return flags.PrintResponse(cmd, response, text)

@@ -21,7 +21,7 @@ func TestGetPrintsTheValue(t *testing.T) {
 		{"indented", object, nil, "{\n  \"age\": 41,\n  \"big\": 9007199254740993,\n  \"tags\": []\n}\n", ""},
 		{"with everything around it as JSON", object, []string{"--json"}, object + "\n", ""},
 		{"a text in quotes", text, nil, "\"good morning\"\n", ""},
-		{"a text without quotes", text, []string{"--raw"}, "good morning\n", ""},
+		{"a text without quotes", text, []string{"--raw"}, "good morning", ""},
 		{"an object although raw was asked for", object, []string{"--raw", "--json"}, object + "\n", ""},
 		{"a link although raw was asked for", `{"revision":9,"value":{"_":"$ref","path":"a.b"},"modified":7,"version":2}`, []string{"--raw"},
 			"{\n  \"_\": \"$ref\",\n  \"path\": \"a.b\"\n}\n", ""},

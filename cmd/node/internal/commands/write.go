@@ -163,8 +163,7 @@ const (
 input. Put -- before a negative number.
 
 With --raw, VALUE is any content of up to 1 MiB. UTF-8 text is stored as a
-string, and anything else as a bytes value. get --raw --no-newline prints the
-same bytes.
+string, and anything else as a bytes value. get --raw prints the same bytes.
 
 `
 	writeHelp = `If the change is too large for the history, so that it cannot be reverted,

@@ -9,12 +9,13 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
 // readEtcd reads the output of 'etcdctl get -w json', in which keys and values are base64
 // and empty fields are omitted.
-func readEtcd(text []byte) (pairs []pair, notes []string, err error) {
+func readEtcd(text []byte, temporary api.TemporaryChoice) (pairs []pair, notes []string, err error) {
 	var response struct {
 		Header json.RawMessage
 		KVs    []struct {
@@ -38,12 +39,25 @@ func readEtcd(text []byte) (pairs []pair, notes []string, err error) {
 	}
 	var leased []string
 	for _, kv := range response.KVs {
-		pairs = append(pairs, pair{string(kv.Key), kv.Value})
-		if kv.Lease != "" && kv.Lease != "0" {
+		hasLease := kv.Lease != "" && kv.Lease != "0"
+		if hasLease {
 			leased = append(leased, string(kv.Key))
 		}
+		if !hasLease || temporary != api.SkipTemporary {
+			pairs = append(pairs, pair{string(kv.Key), kv.Value})
+		}
 	}
-	notes = note("etcd keys with a lease become permanent", leased)
+	switch {
+	case len(leased) == 0:
+	case temporary == api.KeepTemporary:
+		notes = note("etcd keys with a lease become permanent", leased)
+	case temporary != api.SkipTemporary:
+		return nil, nil, fmt.Errorf("%w: %d in all, such as %.200q", ErrLeased, len(leased), leased[0])
+	case len(pairs) == 0:
+		return nil, nil, errors.New("no key can be imported, because all have a lease")
+	default:
+		notes = note("left out etcd keys with a lease", leased)
+	}
 	if !slices.ContainsFunc(pairs, func(p pair) bool { return len(p.value) > 0 }) {
 		notes = append(notes, "all values are empty: if etcdctl had --keys-only, export again without it")
 	}
@@ -64,7 +78,10 @@ func readConsul(text []byte) (pairs []pair, notes []string, err error) {
 		return nil, nil, errors.New("it has no keys: check the prefix given to consul")
 	}
 	var flagged, altered []string
-	for _, entry := range entries {
+	for i, entry := range entries {
+		if entry.Key == "" {
+			return nil, nil, fmt.Errorf("entry %d of %d has no key", i+1, len(entries))
+		}
 		pairs = append(pairs, pair{entry.Key, entry.Value})
 		if entry.Flags != 0 {
 			flagged = append(flagged, entry.Key)

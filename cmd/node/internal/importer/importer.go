@@ -2,17 +2,16 @@
 package importer
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"strings"
 
 	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/cluster/textfile/yamljson"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
@@ -35,7 +34,12 @@ type Options struct {
 	ValueKey string
 	// SkipInvalid leaves out, and reports, each etcd or Consul entry that a tree cannot hold.
 	SkipInvalid bool
+	// Temporary decides about etcd keys with a lease. If it is empty, such a key is an [ErrLeased].
+	Temporary api.TemporaryChoice
 }
+
+// ErrLeased reports keys whose leases an import cannot carry over.
+var ErrLeased = errors.New("keys have a lease, which the export does not describe")
 
 // Parse converts data, the content of the named file. notes tell the user what the
 // value does not carry over.
@@ -46,15 +50,14 @@ func Parse(name string, data []byte, options Options) (value tree.Value, notes [
 	}
 	format := options.Format
 	if format == "" {
-		if format = detect(name, text); format == JSON && emptyArray.Match(text) {
-			// Consul exports a mistyped prefix as [] and succeeds, which must not erase an item.
-			return value, nil, errors.New("it is an empty array, as from a Consul export without keys: check the prefix given to consul, or add --format json")
+		format, err = detect(name, text)
+		if err != nil {
+			return value, nil, err
 		}
 	}
 	switch format {
 	case YAML:
-		value, err = parseYAML(text)
-		return value, nil, err
+		return parseYAML(text)
 	case JSON:
 		value, err = tree.ParseJSON(text)
 		switch err = textfile.LocateJSONError(text, err); {
@@ -66,7 +69,7 @@ func Parse(name string, data []byte, options Options) (value tree.Value, notes [
 		}
 		return value, nil, err
 	}
-	read := readEtcd
+	read := func(text []byte) ([]pair, []string, error) { return readEtcd(text, options.Temporary) }
 	if format == Consul {
 		read = readConsul
 	}
@@ -85,47 +88,15 @@ func Parse(name string, data []byte, options Options) (value tree.Value, notes [
 	return value, append(notes, skipped...), err
 }
 
-var (
-	emptyArray = regexp.MustCompile(`^\s*\[\s*\]\s*$`)
-	etcdStart  = regexp.MustCompile(`^\s*\{\s*"header"\s*:\s*\{\s*"cluster_id"`)
-	// etcdKeyLine matches the start of etcdctl's default output, if keys begin with a slash.
-	etcdKeyLine = regexp.MustCompile(`^/[^/*]`)
-)
-
-// detect returns the format of a file. It never infers YAML from content: an error
-// message such as "Error: connection refused" in a pipe is valid YAML, and would
-// replace the state.
-func detect(name string, text []byte) Format {
-	var etcd struct {
-		Header struct {
-			ClusterID json.RawMessage `json:"cluster_id"`
-			MemberID  json.RawMessage `json:"member_id"`
-		}
-	}
-	var consul []struct{ Key, Flags, Value json.RawMessage }
-	switch {
-	case yamljson.HasExtension(name):
-		return YAML
-	case bytes.Contains(text, []byte(`"cluster_id"`)) && json.Unmarshal(text, &etcd) == nil && etcd.Header.ClusterID != nil && etcd.Header.MemberID != nil:
-		return Etcd
-	case etcdStart.Match(text) && !json.Valid(text): // damaged, for example by truncation
-		return Etcd
-	case bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) && json.Unmarshal(text, &consul) == nil &&
-		len(consul) > 0 && consul[0].Key != nil && consul[0].Flags != nil && consul[0].Value != nil:
-		return Consul
-	}
-	return JSON
-}
-
-func parseYAML(text []byte) (tree.Value, error) {
-	converted, err := yamljson.Convert(text, yamljson.Typed)
+func parseYAML(text []byte) (tree.Value, []string, error) {
+	converted, notes, err := yamljson.ConvertData(text)
 	if err != nil {
-		return tree.Value{}, err
+		return tree.Value{}, nil, err
 	}
 	value, err := tree.ParseJSON(converted)
 	err = textfile.LocateJSONError(converted, err)
 	if located, ok := errors.AsType[*textfile.Error](err); ok {
 		located.Column = 0 // the conversion keeps only lines
 	}
-	return value, err
+	return value, notes, err
 }

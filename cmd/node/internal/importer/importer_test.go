@@ -28,6 +28,7 @@ func consul(pairs ...string) string {
 func encode(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 
 func TestParseKeepsEveryValueOrReportsWhyNot(t *testing.T) {
+	leased := strings.Replace(etcd("a", "1", "b", "2"), `"version"`, `"lease":7,"version"`, 1)
 	for _, test := range []struct {
 		name, text string
 		options    Options
@@ -54,12 +55,34 @@ func TestParseKeepsEveryValueOrReportsWhyNot(t *testing.T) {
 		{"-", "[]\n", Options{Format: JSON}, "[] [] <nil>"},
 		{"-", "/app/db\nvalue\n", Options{}, "add -w json"},
 		{"-", etcd("a", "1")[:150], Options{}, "etcd export: line 1, column 150: unexpected end"},
-		{"-", "[\n" + `{"key":"a","flags":"x","value":""}]`, Options{}, "consul export: line 2: unexpected string in "},
+		{"-", "[\n" + `{"key":"a","flags":"x","value":""}]`, Options{Format: Consul}, "consul export: line 2: unexpected string in "},
 		{"-", etcd(), Options{}, "it has no keys"},
 		{"-", strings.Replace(etcd("a", "1"), `"count":1`, `"more":true,"count":5`, 1), Options{}, "only 1 of 5 keys"},
-		{"-", strings.Replace(etcd("a", "1"), `"version"`, `"lease":7,"version"`, 1), Options{}, `become permanent: 1 in all, such as "a"`},
+		{"-", strings.Replace(etcd("a", "1"), `"version"`, `"lease":7,"version"`, 1), Options{Temporary: "skip"}, "all have a lease"},
+		{"-", leased, Options{}, `keys have a lease, which the export does not describe: 1 in all, such as "a"`},
+		{"-", leased, Options{Temporary: "keep"}, `{"a":"1","b":"2"} [etcd keys with a lease become permanent: 1 in all`},
+		{"-", leased, Options{Temporary: "skip"}, `{"b":"2"} [left out etcd keys with a lease: 1 in all`},
+		{"-", `[{"key":"a/b","value":"eA=="}]`, Options{}, "add --format consul"},
+		{"-", `[{"key":"a/b","value":"eA=="}]`, Options{Format: Consul}, `{"a":{"b":"x"}} []`},
+		{"-", `[{"Key":"a","Flags":0,"Value":"eA==","LockIndex":0}]`, Options{}, "add --format consul"},
+		{"-", `[{"key":"a","flags":0,"value":"eA==","namespace":"default"},{"key":"b/","flags":0,"value":null}]`, Options{}, `{"a":"x","b":{}} []`},
+		{"-", `[{"key":"a","flags":0,"value":"eA==","owner":"anna"}]`, Options{}, "or --format json"},
+		{"-", `[{"key":"a","flags":0,"value":"eA=="},{"name":"b"}]`, Options{}, "or --format json"},
+		{"-", `[{"key":"a","flags":0,"value":"eA=="},{"name":"b"}]`, Options{Format: Consul}, "entry 2 of 2 has no key"},
+		{"-", `[1,{"key":"a","flags":0,"value":"eA=="}]`, Options{}, "or --format json"},
+		{"-", `[{"key":"beta","flags":1,"value":"true"}]`, Options{}, "or --format json"},
+		{"-", `[{"key":"beta","flags":["i"],"value":3}]`, Options{}, "or --format json"},
+		{"-", `[{"key":"a","value":"hello"},null]`, Options{}, `[{"key":"a","value":"hello"},null] []`},
+		{"-", `{"kvs":[{"key":"YQ==","mod_revision":2,"value":"eA=="}]}`, Options{}, "add --format etcd"},
+		{"-", strings.Replace(etcd("a", "1"), `"count"`, `"mine":1,"count"`, 1), Options{}, "or --format json"},
+		{"a.yaml", "version: 1.20\nb: &x 0x1F\nc: *x\nname: Null\n", Options{}, `"version":1.2} [line 1: 1.20 is read as 1.2; quote it if it is text ` +
+			`line 2: 0x1F is read as 31; quote it if it is text line 4: Null is read as null; quote it if it is text] <nil>`},
+		{"a.yaml", "a: [1.0, 0.25, -3, true, null, ~, '1.20', 1.2.0]\nb:\n", Options{}, "[] <nil>"},
+		{"a.yaml", "a: 1\n---\nb: 2\n", Options{}, "a second YAML document begins, and a stream of several is not supported: put each in a file"},
+		{"a.ndjson", "{\"a\":1}\r\n{\"a\":2}\r\n", Options{}, "as in NDJSON or JSON Lines: join them into one array"},
+		{"-", "[1]\n[2]\n", Options{Format: JSON}, "NDJSON"},
 		{"-", `[{"key":"a","flags":42,"value":""}]`, Options{}, "flags of Consul keys are not imported"},
-		{"-", `[{"key":"a","flags":0,"value":"?"}]`, Options{}, "illegal base64"},
+		{"-", `[{"key":"a","flags":0,"value":"?"}]`, Options{Format: Consul}, "illegal base64"},
 		{"-", `[{"key":"a","flags":0,"value":""}]`, Options{Format: JSON}, `[{"flags":0,"key":"a","value":""}] []`},
 		{"-", `{"header":{"title":"x"},"kvs":1}`, Options{}, `{"header":{"title":"x"},"kvs":1} []`},
 		{"-", `{"a":1}`, Options{Format: Etcd}, `no "header" or "kvs"`},
@@ -86,7 +109,7 @@ func TestParseReadsRealExports(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, notes, err := Parse(name, data, Options{}); err != nil || got.String() != text || len(notes) != 1 {
+		if got, notes, err := Parse(name, data, Options{Temporary: "keep"}); err != nil || got.String() != text || len(notes) != 1 {
 			t.Errorf("%s: got %v, %q, %v, want %s and one note", name, got, notes, err, text)
 		}
 	}

@@ -44,7 +44,7 @@ func (d *disasters) changeBulk(c *world.Client, id string) {
 	} else {
 		target := targets[len(targets)-2]
 		w = d.withKey(func(int) client.Message {
-			return message(http.MethodPost, "/v1/history/revert", "", "path", bulkPath.String(), "rev", fmt.Sprint(target))
+			return message(http.MethodPost, "/v1/history/revert", "", "path", bulkPath.String(), "rev", fmt.Sprint(target), "temporary", "skip")
 		})
 		w.revert = &revertRequest{path: bulkPath, target: target}
 	}

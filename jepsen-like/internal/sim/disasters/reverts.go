@@ -105,7 +105,7 @@ func (d *disasters) revert(c *world.Client, id string) {
 		return
 	}
 	w := d.withKey(func(int) client.Message {
-		return message(http.MethodPost, "/v1/history/revert", "", "path", path.String(), "rev", fmt.Sprint(target))
+		return message(http.MethodPost, "/v1/history/revert", "", "path", path.String(), "rev", fmt.Sprint(target), "temporary", "skip")
 	})
 	d.mu.Lock()
 	w.revert = &revertRequest{path, target, d.mu.newest}

@@ -48,6 +48,7 @@ func (p *History) revert(ctx context.Context, c *world.Client, n world.Node) err
 	r, asked := revert{on: n.Status().ID, target: newest - c.Random.Uint64N(newest>>c.Random.IntN(4)+1)}, c.Clock()
 	plan, err := n.PlanRevert(ctx, revertedPath, r.target)
 	if err == nil {
+		plan.SkipTemporary() // the locks of this workload are plain leased items
 		r.base = plan.Revision
 		r.revision, err = plan.Apply(ctx)
 	}
