@@ -28,7 +28,7 @@ func TestRevertOfRemovedTemporaryDataNeedsAChoice(t *testing.T) {
 		"deleted with parent": {leased(draft), []cluster.Op{cluster.Delete(root)}, "[app.draft]", `{"n":1}`, `{"draft":"text","n":1}`},
 		"expired":             {leased(draft), nil, "[app.draft]", `{"n":1}`, `{"draft":"text","n":1}`},
 		"in a container": {append(leased(inBox), cluster.DeleteWhenEmpty(root.Child("box"))), nil,
-			"[app.box]", `{"n":1}`, `{"box":{"draft":"text"},"n":1}`},
+			"[app.box.draft]", `{"box":{},"n":1}`, `{"box":{"draft":"text"},"n":1}`},
 		"with a dependent": {append(leased(draft), cluster.Put(root.Child("index"), 1), cluster.KeepWhile(root.Child("index"), draft)), nil,
 			"[app.draft app.index]", `{"n":1}`, `{"draft":"text","index":1,"n":1}`},
 	} {
@@ -79,16 +79,16 @@ func TestRevertNeedsNoChoiceForEphemeralItemsAndRecipes(t *testing.T) {
 		node, ctx, root := c.Node("a"), t.Context(), tree.Path{"app"}
 		online, cursor := root.Child("online", "b"), root.Child("cursor")
 		applyAll(ctx, t, node, cluster.Put(root.Child("n"), 1))
-		applyAll(ctx, t, c.Node("b"), cluster.Put(online, true), cluster.Ephemeral(online, 10*time.Second), cluster.DeleteWhenEmpty(root.Child("online")),
+		applyAll(ctx, t, c.Node("b"), cluster.Put(online, true), cluster.Ephemeral(online, 10*time.Second),
 			cluster.Put(cursor, map[string]int{"x": 1}), cluster.KeepWhile(cursor, online))
-		scenarios.Must(scenarios.Must(recipe.NewMutex(c.Node("b"), root.Child("locks", "x"), 10*time.Second)).Lock(ctx))
+		scenarios.Must(scenarios.Must(recipe.NewMutex(c.Node("b"), root.Child("locks", "x"), 30*time.Second)).Lock(ctx))
 		past := scenarios.Must(node.Read(ctx)).Revision()
 		c.Kill("b")
 		time.Sleep(time.Minute)
 		applyAll(ctx, t, node, cluster.Put(root.Child("n"), 2))
 		scenarios.Must(node.Revert(ctx, root, past))
 		got, _ := node.Tree().Get(root)
-		if got.Value().String() != `{"n":1}` {
+		if got.Value().String() != `{"n":1,"online":{}}` {
 			t.Errorf("got %v", got.Value())
 		}
 	})

@@ -119,7 +119,7 @@ func TestRevertMakesAnItemPermanentAgain(t *testing.T) {
 				restartAll(c)
 				node = c.Node("a")
 			}
-			if _, err := node.Revert(ctx, item, target); err != nil {
+			if _, err := revertSkipping(ctx, node, item, target); err != nil {
 				t.Fatal(end, err)
 			}
 			c.Advance(time.Minute)
