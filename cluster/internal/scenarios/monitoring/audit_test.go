@@ -108,14 +108,14 @@ func TestAuditRecordsABackupWhenTheQuorumReturns(t *testing.T) {
 		scenarios.Must(node.Put(testcluster.Within(t, time.Minute), tree.Path{"x"}, 1))
 		c.Partition(id)
 		ctx, cancel := context.WithCancel(t.Context())
-		scenarios.Must(node.Backup(ctx, io.Discard)) // the node still takes itself for the leader
+		scenarios.Must(node.BackupLocal(ctx, io.Discard)) // the node still takes itself for the leader
 		c.Advance(5 * time.Second)
 		began := time.Now()
-		if scenarios.Must(node.Backup(ctx, io.Discard)); time.Since(began) > 0 {
+		if scenarios.Must(node.BackupLocal(ctx, io.Discard)); time.Since(began) > 0 {
 			t.Errorf("without a leader, the backup took %v", time.Since(began))
 		}
 		cancel()
-		if _, err := node.Backup(ctx, io.Discard); err == nil {
+		if _, err := node.BackupLocal(ctx, io.Discard); err == nil {
 			t.Error("a cancelled backup succeeded")
 		}
 		c.Heal()

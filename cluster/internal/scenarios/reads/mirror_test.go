@@ -294,7 +294,7 @@ func TestMirrorFollowsARestore(t *testing.T) {
 		m := scenarios.OpenMirrorOn(t, c, "mirror")
 		scenarios.WriteOrders(t, m)
 		var file bytes.Buffer
-		if _, err := m.Backup(t.Context(), &file); err != nil {
+		if _, err := m.BackupLocal(t.Context(), &file); err != nil {
 			t.Fatal(err)
 		}
 		backup, err := cluster.ReadBackup(&file)

@@ -36,7 +36,7 @@ func localReads(node *cluster.Node) map[string]func(context.Context) (int64, err
 		"ReadLocal": func(context.Context) (int64, error) { return from(node.ReadLocal()) },
 		"ReadAt":    func(ctx context.Context) (int64, error) { return from(node.ReadAt(ctx, 0)) },
 		"Backup": func(ctx context.Context) (int64, error) {
-			b, err := node.Backup(ctx, new(bytes.Buffer))
+			b, err := node.BackupLocal(ctx, new(bytes.Buffer))
 			return from(b.Tree, err)
 		},
 		"Map.Get": func(context.Context) (int64, error) {

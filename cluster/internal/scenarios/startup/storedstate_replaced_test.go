@@ -83,7 +83,7 @@ func TestStoredStateFollowsSnapshotsRestoresAndRecoveries(t *testing.T) {
 					wantCount(t, v.Start("a"), want)
 				}
 				countUp(v, 3)
-				backup, err := v.Nodes["a"].Backup(ctx, io.Discard)
+				backup, err := v.Nodes["a"].BackupLocal(ctx, io.Discard)
 				must(err)
 				time.Sleep(2 * time.Second)
 				oldMark, err := os.ReadFile(markPath)

@@ -133,7 +133,7 @@ func TestDeletedDataDirsStopWritesButAllowABackup(t *testing.T) {
 				t.Errorf("a write on %s: %v, want ErrBusy", id, err)
 			}
 			scenarios.MustContain(t, node.Status().NotReady, diskFaults["a log that is removed while it is open"])
-			if backup, err := node.Backup(t.Context(), io.Discard); err != nil {
+			if backup, err := node.BackupLocal(t.Context(), io.Discard); err != nil {
 				t.Errorf("a backup of %s: %v", id, err)
 			} else if backup.Tree.Revision() != 1 {
 				t.Errorf("a backup of %s has revision %d, want 1", id, backup.Tree.Revision())
