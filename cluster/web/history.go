@@ -139,8 +139,10 @@ func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChan
 	entry.Time, entry.Author = change.Time, change.Author
 	size = len(entry.Author)
 	for delta := range tree.DiffValues(change.Old, change.New, item) {
+		deleted := max(0, itemCount(delta.Old)-itemCount(delta.New))
 		if size+changeOverheadBytes >= maxHistoryChangeBytes {
 			entry.Omitted++
+			entry.OmittedDeleted += deleted
 			continue
 		}
 		path := delta.Path.String()
@@ -152,6 +154,8 @@ func itemChangeOf(item tree.Path, change cluster.ItemChange) (entry api.ItemChan
 			if entry.Omitted++; left > 0 {
 				entry.Summaries = append(entry.Summaries, api.ChangeSummary{Path: path, OldItems: itemCount(delta.Old), NewItems: itemCount(delta.New)})
 				size += 2*changeOverheadBytes + len(path)
+			} else {
+				entry.OmittedDeleted += deleted
 			}
 			continue
 		}

@@ -86,6 +86,7 @@ func (h *handler) planAndRevert(ctx context.Context, c *call) (result plannedRev
 	result.Revert = api.Revert{Revision: plan.Revision, Target: c.revision, Changes: differences.Changes, Omitted: differences.Omitted, Skipped: plan.Skipped}
 	result.Summaries, result.Persisted, result.Leased = differences.Summaries, plan.Persisted, plan.Leased
 	result.Kept, result.KeptOmitted = keptRecipes(plan.Kept)
+	result.OmittedDeleted = differences.OmittedDeleted
 	result.Missing = !plan.Old.Exists() && !plan.New.Exists() && plan.Skipped == 0
 	if result.Missing {
 		for range h.node.Declarations(cluster.DeclarationFilter{Prefix: path}) {
@@ -165,6 +166,7 @@ func (h *handler) pastRevert(ctx context.Context, path tree.Path, revision uint6
 			if err == nil && change.Revision == revision {
 				differences, _ := itemChangeOf(path, change)
 				result.Changes, result.Omitted, result.Summaries = differences.Changes, differences.Omitted, differences.Summaries
+				result.OmittedDeleted = differences.OmittedDeleted
 			}
 			break
 		}

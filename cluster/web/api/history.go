@@ -45,6 +45,8 @@ type ItemChange struct {
 	Omitted int      `json:"omitted,omitempty"`
 	// Summaries describes omitted differences, as far as they fit in the same 64 KiB.
 	Summaries []ChangeSummary `json:"summaries,omitempty"`
+	// OmittedDeleted counts the items, including descendants, that are deleted by the omitted differences without a summary.
+	OmittedDeleted int `json:"omitted_deleted,omitempty"`
 }
 
 // ChangeSummary is a [Change] whose values are too large to send.
@@ -71,6 +73,8 @@ type Revert struct {
 	Changes   []Change        `json:"changes"`
 	Omitted   int             `json:"omitted,omitempty"`
 	Summaries []ChangeSummary `json:"summaries,omitempty"`
+	// OmittedDeleted is as in [ItemChange].
+	OmittedDeleted int `json:"omitted_deleted,omitempty"`
 	// Skipped counts the leased and ephemeral items that are not brought back.
 	Skipped int `json:"skipped,omitempty"`
 	// Temporary, which only a dry run sets, counts the items to which a [TemporaryChoice] applies.

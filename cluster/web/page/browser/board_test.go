@@ -192,3 +192,36 @@ func TestBoardExampleStaysLiveThroughAKill(t *testing.T) {
 		v.said.check(t, "Failed to load resource")
 	}
 }
+
+func TestDelayedSaveLeavesAnotherEditorAlone(t *testing.T) {
+	findBrowser(t)
+	start := buildBoard(t)
+	a, _, _ := start(0), start(1), start(2)
+	v := boardView{openWindow(t, openBrowser(t), a.url)}
+	v.shows("output", "1 / 20")
+	v.add(2, "Other")
+	v.run(`{ const real = fetch; window.fetch = async (...request) => {
+		const refusal = await new Promise((resolve) => { window.release = resolve });
+		return refusal ? new Response(refusal, { status: 409 }) : real(request[0], { ...request[1], signal: undefined });
+	} }`)
+	for _, test := range []struct{ text, refusal, notice string }{
+		{"Refused", "that column is full", "“Refused”: Not saved: that column is full"},
+		{"Delayed", "", ""},
+	} {
+		v.click(cardAt(1, 1))
+		v.save(test.text)
+		v.await(`document.querySelector('#editor input').disabled`)
+		v.click("[value=cancel]")
+		v.click(cardAt(2, 1))
+		v.do(chromedp.SetValue(chromedp.CSS("#editor input"), "Draft"))
+		v.run(fmt.Sprintf(`release(%q)`, test.refusal))
+		v.await(fmt.Sprintf(`document.querySelector('#notice').textContent === %q`, test.notice))
+		got := v.text(`((form) => [form.parentElement.open, form.text.disabled, form.text.value, form.querySelector('p').textContent].join())(document.querySelector('#editor'))`)
+		if got != "true,false,Draft," {
+			t.Fatalf("after the save of %q, the other editor's open, disabled, text and notice are %s", test.text, got)
+		}
+		v.click("[value=cancel]")
+	}
+	v.shows("article p", "Delayed|Other")
+	v.said.check(t, "Failed to load resource")
+}

@@ -109,7 +109,7 @@ func TestSaveAsksBeforeItRemovesChildren(t *testing.T) {
 		{`{"b":{"_":"$bytes","base64":"aGk="},"f":1.0,"s":"text"}`, `{"b":1,"f":2,"s":""}`, ""},
 	} {
 		key := fmt.Sprint("x", n)
-		put(t, url+"v1/state/"+key, test.before)
+		put(t, url+"v1/state/"+key+"?merge=false", test.before)
 		v.jump(key)
 		v.expand("edit")
 		v.enter("edit", test.after)

@@ -41,7 +41,7 @@ export class AddForm {
       return submitter.say('bad', 'Enter the key of the new child.');
     }
     if (submitter.parse(json) === undefined) return;
-    const response = await submitter.send(appends ? { operation: 'append', path: this.path, json } : { operation: 'insert', path: [...this.path, key], json });
+    const response = await submitter.send({ operation: appends ? { append: this.path } : { insert: [...this.path, key] }, json });
     if (!response) return;
     submitter.say('good', `Added ${shownPath([...this.path, appends ? String(response.results[0]) : key])} at revision ${response.revision}.`);
     if (this.key.value === key && field.json === json) this.key.value = field.area.value = ''; // otherwise the user has begun the next child

@@ -46,6 +46,9 @@ const address = (path, parameters) => {
 // With such a character in a header, a request fails as if the node were unreachable.
 const unsendable = /[^\t\x20-\x7e\x80-\xff]/;
 
+// No token helps if the service has no function that could check it.
+const noAuthorizeText = /has not set web\.Config\.Authorize/;
+
 async function ask(url, options = {}) {
   while (unsendable.test(token)) await askToken('The token has an invalid character, which may be invisible. Copy it from its file again.');
   // The timeout starts again with each attempt, because the user may take long to enter a token.
@@ -55,7 +58,7 @@ async function ask(url, options = {}) {
   const response = await fetch(url, { ...options, signal, headers, cache: 'no-store', credentials: 'same-origin' });
   if (response.ok) return response;
   const problem = new Problem(await response.json().catch(() => ({ detail: `${response.status} ${response.statusText}` })));
-  if (response.status === 401) {
+  if (response.status === 401 && !noAuthorizeText.test(problem.message)) {
     if (token === sent) await askToken(problem.message); // otherwise the user has just entered another
   } else if (problem.retryAfter) await obeyLimit(problem.retryAfter);
   else throw problem;

@@ -42,6 +42,7 @@ export function diagnose(status, members) {
 export function notReady(code, reason) {
   const finding = (kind, label, title, effect) => ({ kind, label, title, effect, reason });
   if (code === 'closed') return finding('bad', 'stopped', 'This node has stopped.', 'It accepts no writes and receives no updates until it is restarted. The other nodes may still be serving clients.');
+  if (code === 'unauthenticated') return finding('bad', 'no access', 'This service refuses all requests.', 'The page can show nothing until the service is configured.');
   if (code === 'no_leader') return finding('bad', 'no leader', 'This node has no leader.', `Writes and linearizable reads through this node wait for a leader, or time out. ${localReads}`);
   if (diskFullText.test(reason)) return finding('bad', 'disk full', "This node's disk is full.", 'It rejects writes and receives no updates until space is freed. Local reads and this page still work, but may show stale data.');
   if (catchingUpText.test(reason)) return { ...catchingUp(), reason };

@@ -1,9 +1,12 @@
-// The form that replaces or removes an item. The cluster rejects either if another client has modified the item meanwhile.
+// The form that replaces or removes an item. The cluster rejects either if the item has been modified meanwhile.
+import { get } from './api.js';
 import { confirmed } from './confirm.js';
 import { count, format, h, set, write } from './dom.js';
 import { ValueField, maxLines } from './field.js';
 import { Submitter } from './submit.js';
-import { shorten, shownPath } from './text.js';
+import { pathText, shorten, shownPath } from './text.js';
+import { childrenOf, descendantsOf } from './values.js';
+import { causeOf, ownWritesAfter } from './writes.js';
 
 const namedRemovals = 5;
 
@@ -14,6 +17,8 @@ export class EditForm {
   #base;
   /** json is the value of base as the field had it, or undefined if the field has no value. */
   #json;
+  /** wroteSince reports whether this tab may have written after base was read. */
+  #wroteSince;
 
   constructor(path) {
     this.path = path;
@@ -31,12 +36,12 @@ export class EditForm {
   /** hasDraft reports whether the form has input that is not saved. */
   get hasDraft() { return this.#json !== undefined && this.field.json !== this.#json; }
 
-  /** update takes the item's latest state. A value that is already in the field stays. */
+  /** update takes the item's latest state. A value that is already in the field stays, unless it is no draft and the user's own write has outdated it. */
   update(state) {
     if (state.revision < this.#latest?.revision) return; // it was read before the last save
     this.#latest = state;
     set(this.element, 'hidden', !this.path.length || (!state.kind && !this.element.open && !this.hasDraft)); // the root cannot be replaced
-    if (this.element.open && this.#json === undefined) this.#load(state);
+    if (this.element.open && (this.#json === undefined || (!this.hasDraft && this.#wroteSince()))) this.#load(state);
   }
 
   #begin() {
@@ -48,6 +53,7 @@ export class EditForm {
     const tooLarge = state.items > maxLines; // each descendant takes at least one line
     const editable = state.value !== undefined && !tooLarge;
     this.#base = state;
+    this.#wroteSince = ownWritesAfter(state.revision);
     if (editable) this.field.load(state.value);
     this.#json = editable ? this.field.json : undefined;
     for (const part of [this.field.element, this.save, this.reload]) set(part, 'hidden', !editable);
@@ -66,9 +72,10 @@ export class EditForm {
     if (value === undefined) return;
     const removed = [...removedPaths(base.value, value, this.path)];
     if (removed.length && !await removalConfirmed(this.path, removed)) return;
-    const response = await this.submitter.send({ operation: 'replace', path: this.path, json, since: base.revision });
+    const response = await this.#send({ replace: this.path }, base.revision, { json });
     if (!response) return;
     this.#base = { ...base, revision: response.revision, value };
+    this.#wroteSince = ownWritesAfter(response.revision);
     this.#json = json;
     this.update(this.#base); // a reload must not bring back the previous value
     this.submitter.say('good', `Saved at revision ${response.revision}.`);
@@ -77,12 +84,48 @@ export class EditForm {
   async #remove() {
     const { revision, value } = this.#base;
     const items = value === undefined ? this.#base.items : descendantsOf(value);
-    const effect = items ? `This also removes its ${count(items, 'descendant')}.` : 'It has no descendants.';
+    const removal = await this.#planRemoval();
+    if (!removal) return;
+    const effect = (items ? `This also removes its ${count(items, 'descendant')}.` : 'It has no descendants.') + removal.note;
     if (!await confirmed({ question: `Remove ${shownPath(this.path)}?`, effect, verb: 'Remove' })) return;
-    const response = await this.submitter.send({ operation: 'remove', path: this.path, since: revision });
+    const current = await this.#planRemoval(); // an array may have grown while the user was reading
+    const response = current && await this.#send(current.operation, revision, { conditions: current.conditions });
     if (!response) return;
-    this.#load({});
+    this.#load(this.#latest.revision >= response.revision ? this.#latest : {}); // the next element may have moved here
     this.submitter.say('good', `Removed at revision ${response.revision}.`);
+  }
+
+  /** planRemoval is like removalOf, but shows a failure and then returns undefined. */
+  async #planRemoval() {
+    try {
+      return await removalOf(this.path);
+    } catch (error) {
+      this.submitter.say('bad', `Nothing was written. ${causeOf(error)}`);
+      return undefined;
+    }
+  }
+
+  /** send applies an operation if the item is unmodified since a revision. */
+  #send(operation, since, { json, conditions = [] }) {
+    const conflict = () => (this.#wroteSince() ? 'The item has changed since this form was loaded, possibly by your own change.' : 'The item was modified by another client.') +
+      ' Reload it and try again.';
+    return this.submitter.send({ operation, json, conditions: [{ unmodified: this.path, since }, ...conditions], conflict });
+  }
+}
+
+/** removalOf returns the operation that removes an item, its conditions, and a note for the user. "remove" would turn an array into an object. */
+async function removalOf(path) {
+  const [parent, key] = [path.slice(0, -1), path.at(-1)];
+  const plain = { operation: { remove: path }, note: '' };
+  if (!parent.length || !/^(0|[1-9]\d*)$/.test(key)) return plain;
+  try {
+    const { revision, item } = await get('v1/children', { path: pathText(parent), limit: 0 });
+    if (item?.kind !== 'array') return plain;
+    // The index does not count gaps, so a gap that opens meanwhile would make it mean another element.
+    return { operation: { 'remove-at': parent, index: Number(key) }, conditions: [{ 'item-unmodified': parent, since: revision }], note: ' The later elements of the array move up.' };
+  } catch (error) {
+    if (error.code !== 'forbidden') throw error;
+    return { ...plain, note: ' You may not change its parent, so if that is an array, this leaves a gap.' };
   }
 }
 
@@ -99,14 +142,6 @@ function removalConfirmed(path, removed) {
     verb: 'Save and remove',
   });
 }
-
-/** childrenOf returns the children of a parsed value by key. Bytes and links, which have the key "_", are leaves, as are exact numbers. */
-function childrenOf(value) {
-  const isObject = value !== null && Object.getPrototypeOf(value) === Object.prototype && !Object.hasOwn(value, '_');
-  return new Map(isObject || Array.isArray(value) ? Object.entries(value) : []);
-}
-
-const descendantsOf = (value) => [...childrenOf(value).values()].reduce((sum, child) => sum + 1 + descendantsOf(child), 0);
 
 /** removedPaths yields the paths of the topmost items that exist in the value before, but not in the value after. */
 function* removedPaths(before, after, path) {

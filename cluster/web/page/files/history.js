@@ -1,8 +1,11 @@
 // The past changes of an item, as far back as the cluster retains them.
-import { Problem, get, post } from './api.js';
-import { count, h, set, write } from './dom.js';
+import { Problem, get, pause, post, visibleAgain } from './api.js';
+import { differencesOf, removalText } from './differences.js';
+import { arrange, count, h, set, write } from './dom.js';
 import { steady } from './live.js';
-import { excerpt, localTime, parsePath, pathText, shownPath, visible } from './text.js';
+import { linkTo } from './location.js';
+import { localTime, pathText, shownPath, visible } from './text.js';
+import { causeOf, submit, writeFailure } from './writes.js';
 
 const pageSize = 50;
 const shownDifferences = 5;
@@ -13,6 +16,9 @@ export class History {
   /** pages holds the "before" parameter of each page from the second to the one that is shown. */
   #pages = [];
   #next;
+  /** entries has the elements of the page by revision. They outlast updates, so that further writes do not take a link from under the pointer. */
+  #entries = new Map();
+  #forbidden = false;
 
   /** With edit, each change has a button that reverts the item to what it was before. */
   constructor(edit) {
@@ -24,9 +30,7 @@ export class History {
     this.older = h('button', { type: 'button', onclick: () => this.#turn([...this.#pages, this.#next]) }, 'Older');
     this.element = h('details', { ontoggle: () => this.#turn([]) },
       h('summary', {}, 'History'), this.note, this.outcome, this.list, h('p', { class: 'actions' }, this.newer, this.older));
-    this.refresh = steady(() => this.#read().catch((error) => {
-      write(this.note, error instanceof Problem ? error.message : 'The history could not be loaded.');
-    }));
+    this.refresh = steady(() => this.#read());
   }
 
   /** show turns to another item. */
@@ -38,11 +42,13 @@ export class History {
 
   /** changed reports that the item has changed. Only the first page can differ then. */
   changed() {
-    if (!this.#pages.length) this.refresh();
+    if (!this.#pages.length && !this.#forbidden) this.refresh(); // the node would count and log each refused request
   }
 
   #turn(pages) {
     this.#pages = pages;
+    this.#forbidden = false;
+    this.#entries.clear();
     this.list.replaceChildren();
     set(this.newer, 'disabled', !pages.length);
     set(this.older, 'disabled', true);
@@ -53,44 +59,83 @@ export class History {
   async #read() {
     if (!this.element.open) return;
     const pages = this.#pages;
-    // The node's timeout is below that of get, so a long search still returns what it has found.
-    const { changes, next, oldest } = await get('v1/history', { path: pathText(this.#path), before: pages.at(-1), limit: pageSize, timeout: '4s' });
-    if (pages !== this.#pages) return;
+    try {
+      // The node's timeout is below that of get, so a long search still returns what it has found.
+      const page = await get('v1/history', { path: pathText(this.#path), before: pages.at(-1), limit: pageSize, timeout: '4s' });
+      if (pages === this.#pages) this.#showPage(page);
+    } catch (error) {
+      if (pages !== this.#pages) return;
+      this.#forbidden = error.code === 'forbidden';
+      if (this.#forbidden) write(this.note, 'You may not read the history of this item. That needs the permission "history" in addition to "read".');
+      else write(this.note, error instanceof Problem ? error.message : 'The history could not be loaded.');
+      if (!(error instanceof Problem)) visibleAgain().then(() => pause(1000)).then(this.refresh); // the item may not change again
+    }
+  }
+
+  #showPage({ changes, next, oldest }) {
     this.#next = next;
-    this.list.replaceChildren(...changes.map((change) => entry(change, this.edit && (() => this.#revert(change.revision - 1)))));
+    this.#entries = new Map(changes.map((change) =>
+      [change.revision, this.#entries.get(change.revision) ?? entry(change, this.#path, this.edit && (() => this.#revert(change.revision - 1)))]));
+    arrange(this.list, [...this.#entries.values()]);
     set(this.older, 'disabled', !next);
-    const empty = pages.length ? ' There are no older changes.' : ' This item has not changed since then.';
+    const empty = this.#pages.length ? ' There are no older changes.' : ' This item has not changed since then.';
     write(this.note, `This node retains changes since revision ${oldest}.` + (changes.length ? '' : empty));
   }
 
   /** revert shows what reverting the item to a revision would change, and asks. */
   async #revert(rev) {
-    const path = pathText(this.#path);
-    const send = (more) => post('v1/history/revert?' + new URLSearchParams({ path, rev, timeout: '1m', ...more }));
+    const path = this.#path;
+    const address = (more) => 'v1/history/revert?' + new URLSearchParams({ path: pathText(path), rev, timeout: '1m', ...more });
+    const say = (text) => write(this.outcome, visible(text));
+    let plan;
     try {
-      const { revision, changes, omitted = 0, skipped, persisted = 0, leased, kept = [], kept_omitted: more = 0 } = await send({ 'dry-run': true });
-      const lines = changes.slice(0, shownDifferences).map((change) =>
-        `${shownPath(parsePath(change.path))}: ${'old' in change ? excerpt(change.old) : 'missing'} → ${'new' in change ? excerpt(change.new) : 'removed'}`);
-      const total = changes.length + omitted + persisted;
-      const note = [['Not brought back', skipped], ['Permanent again', persisted], ['Still temporary', leased]]
-        .map(([label, n]) => n ? ` ${label}: ${count(n, 'leased or ephemeral item')}.` : '').join('') +
-        (kept.length ? ` Left alone: ${count(kept.length + more, 'recipe')}. Revert a recipe's own path to take it back.` : '');
-      if (!total) return write(this.outcome, 'There is nothing to revert.' + note);
-      if (!confirm([`Revert ${path ? shownPath(parsePath(path)) : 'the whole tree'} to revision ${rev}? This makes ${count(total, 'change')}.${note}`, ...lines].join('\n'))) return;
-      write(this.outcome, `Reverted at revision ${(await send({ 'if-unmodified': revision })).revision}.`);
+      plan = await post(address({ 'dry-run': true }));
     } catch (error) {
-      write(this.outcome, error instanceof Problem ? error.message : 'The node did not respond. The history shows whether the item was reverted.');
+      return say(`Nothing was written. ${causeOf(error)}`);
+    }
+    if (!changeCount(plan)) return say('There is nothing to revert.' + exceptionsOf(plan));
+    if (!confirm(revertQuestion(path, rev, plan))) return;
+    say('Working…');
+    try {
+      say(`Reverted at revision ${(await submit(address({ 'if-unmodified': plan.revision }))).revision}.`);
+    } catch (error) {
+      say(writeFailure(error));
     }
   }
 }
 
-function entry({ revision, reasons, time, author, changes, omitted = 0 }, revert) {
-  const parts = changes.slice(0, shownDifferences).map((change) => h('div', {},
-    h('span', { class: 'key' }, shownPath(parsePath(change.path))), ' ',
-    'old' in change && h('del', {}, excerpt(change.old)), ' ', 'new' in change ? h('ins', {}, excerpt(change.new)) : h('em', {}, 'removed')));
-  const more = changes.length - parts.length + omitted;
+const changeCount = ({ changes, omitted = 0, persisted = 0 }) => changes.length + omitted + persisted;
+
+/** exceptionsOf describes the temporary items and the recipes that a revert treats specially. */
+function exceptionsOf({ skipped, persisted, leased, kept = [], kept_omitted: more = 0 }) {
+  return [['Not brought back', skipped], ['Permanent again', persisted], ['Still temporary', leased]]
+    .map(([label, n]) => n ? ` ${label}: ${count(n, 'leased or ephemeral item')}.` : '').join('') +
+    (kept.length ? ` Left alone: ${count(kept.length + more, 'recipe')}. Revert a recipe's own path to take it back.` : '');
+}
+
+function revertQuestion(path, rev, plan) {
+  const { listed, unlisted, deleted, deletion } = differencesOf(plan, path);
+  const lines = listed.slice(0, shownDifferences).map((one) => `${shownPath(one.path)}: ${one.before ?? 'missing'} → ${one.after ?? removalText(one)}`);
+  const more = listed.length - lines.length + unlisted;
+  if (more) lines.push(`and ${count(more, 'more difference')}`);
+  const effect = deleted ? `This deletes ${deletion}.` : `This makes ${count(changeCount(plan), 'change')}.`;
+  return [`Revert ${path.length ? shownPath(path) : 'the whole tree'} to revision ${rev}? ${effect}${exceptionsOf(plan)}`, ...lines].join('\n');
+}
+
+function entry(change, path, revert) {
+  const { revision, reasons, time, author } = change;
+  const { listed, unlisted, deleted, deletion } = differencesOf(change, path);
+  const rest = listed.slice(shownDifferences);
+  const expand = ({ target }) => target.children.length === 1 && target.append(...rest.map(line));
   return h('li', {}, h('b', {}, `revision ${revision}`), ` ${reasons.join(', ')}`,
-    time && h('div', { class: 'note' }, h('time', { datetime: time, title: time }, localTime(time)), ` by ${visible(author ?? '')}`), ...parts,
-    more > 0 && h('div', {}, `${count(more, 'difference')} not shown`),
+    time && h('div', { class: 'note' }, h('time', { datetime: time, title: time }, localTime(time)), ` by ${visible(author ?? '')}`),
+    deleted > 0 && rest.length + unlisted > 0 && h('div', {}, `Deleted ${deletion}.`),
+    ...listed.slice(0, shownDifferences).map(line),
+    rest.length > 0 && h('details', { ontoggle: expand }, h('summary', {}, count(rest.length, 'more difference'))),
+    unlisted > 0 && h('div', {}, `${count(unlisted, 'further difference')} not shown`),
     revert && h('button', { type: 'button', onclick: revert }, 'Revert to before this'));
 }
+
+/** line shows one difference. Its path links to the item, which has a history of its own even if it is deleted. */
+const line = (one) => h('div', {}, h('a', { class: 'key', href: linkTo(one.path) }, shownPath(one.path)), ' ',
+  one.before && h('del', {}, one.before), ' ', one.after ? h('ins', {}, one.after) : h('em', {}, removalText(one)));

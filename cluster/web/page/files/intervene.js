@@ -1,13 +1,13 @@
 // Actions on a recipe, with their confirmation and their outcome.
-import { Problem, post } from './api.js';
 import { confirmed } from './confirm.js';
 import { h, set, write } from './dom.js';
 import { visible } from './text.js';
+import { submit, writeFailure } from './writes.js';
 
 /**
  * Actions sends the interventions on one recipe, one at a time, and calls changed after each. An action has a label, a route,
  * and done(affected), which describes its success. It may have fields for the body, a confirm with the texts of the dialog,
- * and disabled.
+ * disabled, and several if it takes several writes.
  */
 export class Actions {
   #busy = false;
@@ -36,7 +36,7 @@ export class Actions {
   }
 
   // The action is the one that the user clicked, whatever the table shows by the time of the confirmation.
-  async #run({ route, fields, confirm, done }) {
+  async #run({ route, fields, confirm, done, several }) {
     if (this.#busy) return;
     const agreed = !confirm || await confirmed(confirm);
     if (!this.outcome.parentElement?.contains(document.activeElement)) this.outcome.focus({ preventScroll: true }); // the button is gone
@@ -44,10 +44,10 @@ export class Actions {
     this.#busy = true;
     this.#say('faint', 'Working…');
     try {
-      const { affected } = await post(`v1/${route}?timeout=1m`, JSON.stringify({ path: this.path, ...fields }), { detached: true, timeout: 65_000 });
+      const { affected } = await submit(`v1/${route}?timeout=1m`, JSON.stringify({ path: this.path, ...fields }));
       this.#say('good', done(affected));
     } catch (error) {
-      this.#say('bad', error instanceof Problem && error.code ? error.message : 'The node did not respond. Check whether the action took effect before you repeat it.');
+      this.#say('bad', writeFailure(error, several));
       this.outcome.scrollIntoView({ block: 'nearest' });
     }
     this.#busy = false;

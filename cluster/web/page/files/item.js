@@ -47,7 +47,7 @@ export class Item {
         h('button', { type: 'button', onclick: () => watch(this.#path) }, 'Add to watch list')),
       this.value, this.all, this.history.element);
     this.refresh = steady(() => this.#look().catch((error) => {
-      this.#modified = undefined; // so that it is looked at again
+      this.#modified = NaN; // differs from every revision, and from a missing item
       if (error instanceof Problem) write(this.facts, error.message);
     }));
     this.show([]);

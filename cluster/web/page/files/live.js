@@ -1,6 +1,6 @@
 // One stream tells that something has changed; who shows something then looks
 // again at what is in sight, so that a busy cluster costs the page no more.
-import { Problem, hangUp, hungUp, pauseToReconnect, stream, visibleAgain } from './api.js';
+import { Problem, get, hangUp, hungUp, pauseToReconnect, stream, visibleAgain } from './api.js';
 import { pathText } from './text.js';
 
 const listeners = new Set();
@@ -13,6 +13,22 @@ export let root = [];
 export function rootAt(path) {
   root = path;
   hangUp();
+}
+
+/** readableAround returns the topmost item at or above a path that the user may read, apart from the root of the state. It is undefined if there is none. */
+export async function readableAround(path) {
+  let readable;
+  // Going upwards costs at most one refusal, which the node counts and logs.
+  for (let above = path; above.length; above = above.slice(0, -1)) {
+    try {
+      await get('v1/children', { path: pathText(above), limit: 0 });
+    } catch (error) {
+      if (error.code !== 'forbidden') throw error;
+      break;
+    }
+    readable = above;
+  }
+  return readable;
 }
 
 /** onChange calls back after each change of the state, at most some times a second. */

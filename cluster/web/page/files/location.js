@@ -26,6 +26,9 @@ export function pushURL(changes) {
   history.pushState(null, '', url);
 }
 
+/** linkTo returns the relative URL of an item in the overview. */
+export const linkTo = (path) => `#${new URLSearchParams({ path: pathText(path) })}`;
+
 /** pushPath adds a history entry for an item in the overview. */
 export function pushPath(path) {
   report('url', []);

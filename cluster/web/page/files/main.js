@@ -7,7 +7,7 @@ import { format, h, set, write } from './dom.js';
 import { showFaults } from './faults.js';
 import { followHealth } from './health.js';
 import { Item } from './item.js';
-import { follow, onChange, rootAt } from './live.js';
+import { follow, onChange, readableAround, root, rootAt } from './live.js';
 import { inURL, pathInURL, pushPath, pushURL } from './location.js';
 import { showMembers } from './members.js';
 import { showMirrors } from './mirrors.js';
@@ -15,10 +15,10 @@ import { query } from './query.js';
 import { Recipes } from './recipes.js';
 import { search } from './search.js';
 import { choices, markChoice } from './table.js';
-import { parsePath, visible } from './text.js';
+import { isWithin, parsePath, visible } from './text.js';
 import { Tree } from './tree.js';
 import { hasTTL } from './ttl.js';
-import { watchList } from './watched.js';
+import { pollWatched, watchList } from './watched.js';
 
 const config = await (await fetch('page/config.json')).json();
 const element = (id) => document.getElementById(id);
@@ -31,15 +31,26 @@ const tree = new Tree(element('tree'), async (path) => {
   return true;
 });
 let confined = false; // to a part of the state
+let rootReadable = true;
 
 /** show selects an item without changing the URL. The item need not exist. */
-function show(path) {
-  if (confined) {
-    rootAt(path);
-    tree.base(path);
-  }
+async function show(path) {
   item.show(path);
-  return tree.reveal(path);
+  if (confined && !(rootReadable && isWithin(path, root))) {
+    const readable = await readableAround(path);
+    if (!isWithin(path, item.path) || !isWithin(item.path, path)) return; // the user has moved on
+    if (readable) confine(readable);
+  }
+  await tree.reveal(isWithin(path, root) ? path : root);
+}
+
+/** confine limits the tree, the search and the change stream to a subtree. */
+function confine(path) {
+  rootReadable = true;
+  rootAt(path);
+  tree.base(path);
+  showView();
+  refreshOverview();
 }
 
 /** go selects an item and records it in the browser's history, unless the user prefers to keep a draft. */
@@ -113,7 +124,10 @@ document.querySelector('.skip').addEventListener('click', (event) => {
 
 /** streamChanged receives the state of the change stream: true, or an error. */
 function streamChanged(state) {
-  if (state === true) return report('stream', []);
+  if (state === true) {
+    rootReadable = true;
+    return report('stream', []);
+  }
   if (state.code !== 'forbidden') {
     report('stream', [state instanceof Problem && state.code ? {
       kind: 'bad', label: 'not updating', title: 'This node rejects live updates.',
@@ -122,6 +136,7 @@ function streamChanged(state) {
     return nextNode();
   }
   report('stream', [{ kind: 'bad', code: state.code, label: 'no permission to read the whole tree: enter a path that you can read' }]);
+  rootReadable = false;
   if (confined) return;
   confined = true;
   if (['path', 'below', 'recipe'].some(inURL)) showURL();
@@ -138,6 +153,7 @@ followHealth(({ findings, status, members, mirrors, down }) => {
   report('health', findings);
   if (down) nextNode();
   else if (!inRecipes()) for (const view of [tree, item]) if (hasTTL(view.element)) view.refresh();
+  pollWatched(rootReadable ? root : undefined);
   if (config.faults) showFaults().catch(() => {}); // the banner reports a demo that has exited
   if (!status) return;
   showMembers(members);

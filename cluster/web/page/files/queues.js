@@ -35,11 +35,11 @@ const taskActions = (name, { key, state }) => [
 
 const bulkActions = (name, state, n) => [
   state === 'dead' && {
-    label: 'Retry all…', route: 'queue/retry', fields: { all: true }, disabled: !n, done: (affected) => `Retried ${count(affected, 'dead letter')}.`,
+    label: 'Retry all…', route: 'queue/retry', fields: { all: true }, several: true, disabled: !n, done: (affected) => `Retried ${count(affected, 'dead letter')}.`,
     confirm: { question: `Retry all dead letters of ${name}?`, effect: `This returns ${count(n, 'dead letter')} to the queue, and any that appear before you confirm.`, verb: 'Retry all' },
   },
   state && state !== 'running' && {
-    label: 'Purge…', route: 'queue/purge', fields: { state }, disabled: !n, done: (affected) => `Deleted ${count(affected, nounOf(state))}.`,
+    label: 'Purge…', route: 'queue/purge', fields: { state }, several: true, disabled: !n, done: (affected) => `Deleted ${count(affected, nounOf(state))}.`,
     confirm: { question: `Purge all ${nounOf(state)}s of ${name}?`, effect: `This deletes ${count(n, nounOf(state))}, and any that appear before you confirm.`, verb: 'Purge' },
   },
 ];

@@ -14,16 +14,21 @@ let stop = new AbortController();
 export function search(go) {
   const leave = () => {
     field.value = '';
-    find('', go);
+    find('');
   };
   field.addEventListener('input', () => {
     clearTimeout(timer);
-    timer = setTimeout(() => find(field.value.trim(), go), 200);
+    timer = setTimeout(() => find(field.value.trim()), 200);
   });
   form.addEventListener('submit', async (event) => {
     event.preventDefault();
-    const path = parsePath(field.value.trim());
-    if (!path?.length || !(await stands(path))) return find(field.value.trim(), go);
+    clearTimeout(timer);
+    const text = field.value.trim();
+    const path = parsePath(text);
+    // A text with a dot, such as an address, is taken for a missing item only if it matches nothing and its parent exists.
+    const meansPath = path?.length > 0 && await exists(path) ||
+      await find(text) === 0 && path?.length > 1 && await exists(path.slice(0, -1));
+    if (!meansPath || text !== field.value.trim()) return;
     leave();
     go(path);
   });
@@ -35,23 +40,34 @@ export function search(go) {
   });
 }
 
-/** stands tells whether there is an item that the user may read. */
-const stands = (path) => get('v1/children', { path: pathText(path), limit: 0 }).then(({ exists }) => exists, () => false);
+/** exists reports whether there is an item that the user may read. */
+const exists = (path) => get('v1/children', { path: pathText(path), limit: 0 }).then(({ exists }) => exists, () => false);
 
-async function find(text, go) {
+/** find shows the items that match a text, and returns their number, or undefined if no search was completed. */
+async function find(text) {
   stop.abort();
   const { signal } = (stop = new AbortController());
   const searching = text !== '';
   list.hidden = title.hidden = !searching;
   tree.hidden = searching;
-  if (!searching) return;
+  if (!searching) return undefined;
   try {
     const { found, complete } = await get('v1/search', { path: pathText(root), text, limit: 100 }, signal);
     write(title, wordsFor(found.length, complete));
-    list.replaceChildren(...found.map(buttonFor));
+    showFound(found, parsePath(text));
+    return found.length;
   } catch (error) {
-    if (!signal.aborted) write(title, error.message);
+    if (signal.aborted) return undefined;
+    write(title, error.message);
+    showFound([], parsePath(text));
+    return undefined;
   }
+}
+
+/** showFound lists the matches, and then the text as a path if it is one. A deleted item is no match, but has a history. */
+function showFound(found, path) {
+  list.replaceChildren(...found.map((entry) => choice(parsePath(entry.path), entry.kind, summary(entry))));
+  if (path?.length && !found.some((entry) => entry.path === pathText(path))) list.append(choice(path, 'gone', 'go to this path'));
 }
 
 function wordsFor(found, complete) {
@@ -59,9 +75,8 @@ function wordsFor(found, complete) {
   return found ? `${format(found)} found` : 'No matching keys or values.';
 }
 
-function buttonFor(entry) {
-  const button = h('button', { type: 'button' },
-    h('span', { class: 'key' }, shownPath(parsePath(entry.path))), h('span', { class: 'value', 'data-kind': entry.kind }, summary(entry)));
-  button.path = parsePath(entry.path);
+function choice(path, kind, text) {
+  const button = h('button', { type: 'button' }, h('span', { class: 'key' }, shownPath(path)), h('span', { class: 'value', 'data-kind': kind }, text));
+  button.path = path;
   return h('li', {}, button);
 }

@@ -1,7 +1,7 @@
 // The writes of the forms that edit and add items.
-import { Problem, post } from './api.js';
 import { h, set, write } from './dom.js';
 import { parse, visible } from './text.js';
+import { submit, writeFailure } from './writes.js';
 
 /** Submitter sends the transactions of one form, one at a time. Its element shows their outcome. */
 export class Submitter {
@@ -24,26 +24,21 @@ export class Submitter {
   }
 
   /**
-   * send applies an operation to a path, and returns the response, or undefined after a failure. json must be a text that parse has
-   * accepted. It is sent as typed, so that numbers keep their digits. With since, the item must be unmodified since that revision.
+   * send applies an operation, such as {insert: path}, and returns the response, or undefined after a failure. json is the operation's
+   * value, and must be a text that parse has accepted. It is sent as typed, so that numbers keep their digits.
+   * If one of the conditions fails, conflict returns the explanation.
    */
-  async send({ operation, path, json, since }) {
-    const conditions = JSON.stringify(since === undefined ? [] : [{ unmodified: path, since }]);
-    const change = `{"${operation}":${JSON.stringify(path)}${json === undefined ? '' : `,"value":${json}`}}`;
+  async send({ operation, json, conditions = [], conflict }) {
+    const change = JSON.stringify(operation).slice(0, -1) + (json === undefined ? '}' : `,"value":${json}}`);
     this.busy = true;
     this.say('faint', 'Working…');
     try {
-      return await post('v1/transaction', `{"if":${conditions},"then":[${change}]}`, { detached: true, timeout: 65_000 });
+      return await submit('v1/transaction', `{"if":${JSON.stringify(conditions)},"then":[${change}]}`);
     } catch (error) {
-      this.say('bad', failureText(error));
+      this.say('bad', error.code === 'conflict' && conflict ? `Nothing was written. ${conflict()}` : writeFailure(error));
       return undefined;
     } finally {
       this.busy = false;
     }
   }
-}
-
-function failureText(error) {
-  if (!(error instanceof Problem && error.code)) return 'The node did not respond. Check whether the change took effect before you repeat it.';
-  return error.code === 'conflict' ? 'The item was modified by another client. Reload it and try again.' : error.message;
 }

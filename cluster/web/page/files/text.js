@@ -53,6 +53,15 @@ export const keyText = (key) => (bare.test(key) ? key : JSON.stringify(key));
 /** pathText is the text of a path, which is an array of keys. */
 export const pathText = (path) => path.map(keyText).join('.');
 
+/** sharedPath is the longest path that is at or above both a and b. */
+export function sharedPath(a, b) {
+  const end = a.findIndex((key, i) => key !== b[i]);
+  return end < 0 ? a : a.slice(0, end);
+}
+
+/** isWithin reports whether a path is at or below another. */
+export const isWithin = (path, ancestor) => ancestor.every((key, i) => key === path[i]);
+
 /** shownKey is a key as the CLI accepts it when pasted. An escape is valid only inside quotes. */
 export function shownKey(key) {
   const text = visible(keyText(key)).replace(/(?! )\p{Zs}|(?<= ) /gu, escaped); // browsers copy these as one plain space

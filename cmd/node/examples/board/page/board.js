@@ -7,6 +7,7 @@ const { instances, columns } = await (await fetch("/config")).json();
 const state = {}; // Only events change the state, so the page shows nothing that is not committed.
 let instance = location.origin;
 let dragged;
+let editing; // identifies one opening of the editor
 
 // connect follows the events of one instance, and moves to the next if the stream ends or has no heartbeat.
 function connect() {
@@ -34,20 +35,22 @@ function connect() {
   };
 }
 
+const announce = (text) => { $("#notice").textContent = text; };
+
 // send repeats a change under one key until it has a definite result, and reports whether the change was made.
-async function send(change, notice = $("#notice")) {
+async function send(change, say = announce) {
   const key = crypto.randomUUID();
   for (const deadline = Date.now() + 60000; Date.now() < deadline; ) {
     const request = { method: "PUT", body: JSON.stringify(change), signal: AbortSignal.timeout(6000) };
     const response = await fetch(`${instance}/changes/${key}`, request).catch(() => null);
     if (response && response.status < 500) {
-      notice.textContent = response.ok ? "" : `Not saved: ${await response.text()}`;
+      say(response.ok ? "" : `Not saved: ${await response.text()}`);
       return response.ok;
     }
-    notice.textContent = "Saving…";
+    say("Saving…");
     await new Promise((resolve) => setTimeout(resolve, 300));
   }
-  notice.textContent = "The board is unavailable. Check later whether your change was saved.";
+  say("The board is unavailable. Check later whether your change was saved.");
   return false;
 }
 
@@ -85,13 +88,24 @@ function render() {
 
 // edit keeps the version that the user saw, so the server rejects the edit if the card changes meanwhile.
 function edit(card) {
-  const form = $("#editor");
+  const form = $("#editor"), opening = editing = Symbol();
+  // A response can arrive after the user has closed the editor, or opened it for another card.
+  const isOpen = () => editing === opening && $("dialog").open;
+  const lock = (locked) => { for (const control of form.elements) control.disabled = locked && !control.matches("button[value=cancel]"); };
   [form.text.value, form.column.value, $("p", form).textContent] = [card.text, card.column, ""];
+  lock(false);
   form.onsubmit = async (e) => {
     e.preventDefault();
-    const action = e.submitter.value, neighbors = cardsIn(card.column).map(({ id }) => id);
-    const change = save({ ...card, text: form.text.value, column: form.column.value }, neighbors[neighbors.indexOf(card.id) + 1]);
-    if (action === "cancel" || await send({ ...change, action }, $("p", form))) $("dialog").close();
+    const action = e.submitter.value, text = form.text.value, neighbors = cardsIn(card.column).map(({ id }) => id);
+    if (action === "cancel") return $("dialog").close();
+    const change = save({ ...card, text, column: form.column.value }, neighbors[neighbors.indexOf(card.id) + 1]);
+    const say = (message) => isOpen() ? $("p", form).textContent = message : announce(message && `“${text}”: ${message}`);
+    lock(true); // What the user typed from now on would be lost when the editor closes.
+    const saved = await send({ ...change, action }, say);
+    if (!isOpen()) return;
+    lock(false);
+    if (saved) $("dialog").close();
+    else form.text.focus();
   };
   $("dialog").showModal();
 }
