@@ -1,5 +1,6 @@
 // The past changes of an item, as far back as the cluster retains them.
 import { Problem, get, pause, post, visibleAgain } from './api.js';
+import { confirmed } from './confirm.js';
 import { differencesOf, removalText } from './differences.js';
 import { arrange, count, h, set, write } from './dom.js';
 import { steady } from './live.js';
@@ -9,6 +10,8 @@ import { causeOf, submit, writeFailure } from './writes.js';
 
 const pageSize = 50;
 const shownDifferences = 5;
+// Part of the refusal of a revert that would bring back temporary items.
+const needsChoiceText = /add temporary=skip/;
 
 /** History shows one page of the changes of an item, newest first. */
 export class History {
@@ -83,15 +86,16 @@ export class History {
   }
 
   /** revert shows what reverting the item to a revision would change, and asks. */
-  async #revert(rev) {
-    const path = this.#path;
-    const address = (more) => 'v1/history/revert?' + new URLSearchParams({ path: pathText(path), rev, timeout: '1m', ...more });
+  async #revert(rev, path = this.#path, choice = {}) {
+    const address = (more) => 'v1/history/revert?' + new URLSearchParams({ path: pathText(path), rev, timeout: '1m', ...choice, ...more });
     const say = (text) => write(this.outcome, visible(text));
     let plan;
     try {
       plan = await post(address({ 'dry-run': true }));
     } catch (error) {
-      return say(`Nothing was written. ${causeOf(error)}`);
+      if (choice.temporary || !needsChoiceText.test(error.message)) return say(`Nothing was written. ${causeOf(error)}`);
+      const effect = 'Their lifetimes cannot be restored. To bring them back as permanent items, use the command "gstate revert".';
+      return await confirmed({ question: 'Revert without the temporary items?', effect, verb: 'Leave them out' }) && this.#revert(rev, path, { temporary: 'skip' });
     }
     if (!changeCount(plan)) return say('There is nothing to revert.' + exceptionsOf(plan));
     if (!confirm(revertQuestion(path, rev, plan))) return;
