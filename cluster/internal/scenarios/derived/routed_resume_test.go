@@ -19,13 +19,13 @@ func TestRoutedWatchesResumeFromTheHistoryOnDisk(t *testing.T) {
 		node := c.Node("a")
 		addCrowd(t, node)
 		var past []*tree.Tree
-		write := func(op cluster.Op) {
-			scenarios.MustApply(t, node, op)
+		write := func(ops ...cluster.Op) {
+			scenarios.MustApply(t, node, ops...)
 			past = append(past, node.Tree())
 		}
 		write(cluster.Put(root.Child("unchanged"), record{Team: "red"}))
 		for _, e := range slices.Concat(moves("a"), moves("b")[:4]) {
-			write(e.at(root))
+			write(e.at(root)...)
 		}
 		write(cluster.Expire(root.Child("a"), time.Second))
 		c.Advance(2 * time.Second)

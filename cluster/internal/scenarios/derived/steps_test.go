@@ -100,11 +100,13 @@ func put(value any, path ...string) edit { return edit{path: path, value: value}
 
 func remove(path ...string) edit { return edit{path: path, deletes: true} }
 
-func (e edit) at(base tree.Path) cluster.Op {
+func (e edit) at(base tree.Path) []cluster.Op {
+	path := base.Child(e.path...)
 	if e.deletes {
-		return cluster.Delete(base.Child(e.path...))
+		return []cluster.Op{cluster.Delete(path)}
 	}
-	return cluster.Put(base.Child(e.path...), e.value)
+	// The set changes nothing unless an ancestor is a leaf, which the put would not replace.
+	return []cluster.Op{cluster.Set(path[:len(path)-1], map[string]any{}), cluster.Put(path, e.value)}
 }
 
 // write makes the edits in one revision, and verifies the observers.
@@ -118,7 +120,7 @@ func (w *world) writeUnverified(edits ...edit) {
 	w.t.Helper()
 	var ops []cluster.Op
 	for _, e := range edits {
-		ops = append(ops, e.at(root), e.at(database))
+		ops = append(append(ops, e.at(root)...), e.at(database)...)
 	}
 	w.apply("write", ops...)
 }
