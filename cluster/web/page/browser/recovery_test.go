@@ -109,3 +109,18 @@ func TestRevertAndHistoryNameWhatIsDeleted(t *testing.T) {
 	wantStored(t, node, `{"kept":1}`, "some")
 	v.said.check(t)
 }
+
+func TestRevertAsksBeforeItLeavesTemporaryItemsOut(t *testing.T) {
+	node := embedWith(t, map[string]any{"docs": map[string]any{"final": 1}})
+	url := serveWritable(t, node)
+	put(t, url+"v1/state/docs/draft?ttl=1h", "2")
+	must(node.Apply(t.Context(), cluster.Remove(tree.Path{"docs"})))
+	v := openWindow(t, openBrowser(t), url+"#path=docs")
+	v.openHistory()
+	v.run(`void (window.confirm = () => true)`)
+	v.push(".history li:first-child", "Revert")
+	v.answer("yes", "without the temporary items")
+	v.see(historyOutcome, "Reverted")
+	wantStored(t, node, `{"final":1}`, "docs")
+	v.said.check(t, "Failed to load resource")
+}
