@@ -209,7 +209,7 @@ func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 		for _, parameters := range []string{"changes=true", "delta=true", "only-changes=true", "only-children=true", "only-revisions=true"} {
 			d.watch("path=users&since=1&every=true&progress=1s&" + parameters)
 		}
-		d.send(200, "POST", "/v1/history/revert?path=users&rev=2&dry-run=true", "")
+		d.send(200, "POST", "/v1/history/revert?path=users&rev=2&dry-run=true&temporary=skip", "")
 		d.send(200, "PUT", "/v1/state/original", `1`)
 		d.send(200, "POST", "/v1/copy", `{"from": "original", "to": "copied"}`)
 		d.send(200, "POST", "/v1/move", `{"from": "copied", "to": ["moved"]}`)
