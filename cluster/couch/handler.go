@@ -88,7 +88,8 @@ func Handler(node Node, cfg Config) http.Handler {
 	full := fullNode{node, nodeapi.Adapt(node)}
 	return &handler{
 		node: full, cfg: cfg, catchUp: permit.ReadFor(cfg.Authorize, full), gate: intake.NewGate(full.Adapter),
-		feeds: make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds)), turns: newTurns(),
+		feeds:      make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds)),
+		writeTurns: newTurns(), backlogTurns: newTurns(),
 	}
 }
 
@@ -104,7 +105,9 @@ type handler struct {
 	// indexes serves listings and document counts.
 	indexes indexCache
 	times   timeCache
-	turns   turns
+	// writeTurns orders the single writes of feeds. backlogTurns lets one new feed make all the writes that are
+	// overdue, while open feeds write in between.
+	writeTurns, backlogTurns turns
 }
 
 type call struct {

@@ -135,7 +135,7 @@ func (d database) settle(seen *tree.Tree, id string) update {
 	}}
 }
 
-// turns lets one feed of a database write at a time, so that the others find nothing left to write. Databases
+// turns lets one feed of a database work at a time, so that the others find nothing left to do. Databases
 // share a fixed number of semaphores.
 type turns [64]chan struct{}
 
@@ -144,6 +144,19 @@ func newTurns() (t turns) {
 		t[i] = make(chan struct{}, 1)
 	}
 	return t
+}
+
+// take waits for the database's turn, for at most settleTimeout. Unless it fails, the caller must call end.
+func (t *turns) take(ctx context.Context, d database) (end func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	turn := t[crc32.ChecksumIEEE([]byte(d.name))%uint32(len(t))]
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 }
 
 // settleAll settles the given documents of seen, and stops at the first error.
@@ -166,13 +179,11 @@ func (h *handler) settleAll(ctx context.Context, d database, seen *tree.Tree, id
 func (h *handler) writeInTurn(ctx context.Context, d database, updates []update) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	turn := h.turns[crc32.ChecksumIEEE([]byte(d.name))%uint32(len(h.turns))]
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	end, err := h.writeTurns.take(ctx, d)
+	if err != nil {
+		return err
 	}
+	defer end()
 	for _, made := range h.write(ctx, d, updates) {
 		if made.err != nil {
 			return made.err
@@ -192,14 +203,27 @@ func (h *handler) settledIndex(c *call, t *tree.Tree) (index, error) {
 	if err != nil {
 		return x, err
 	}
+	// Feeds that arrive together would otherwise each visit every document, one after the other.
+	end, err := h.backlogTurns.take(c.ctx, c.db)
+	if err != nil {
+		return h.latestIndex(c, x), nil
+	}
+	defer end()
+	x = h.latestIndex(c, x)
 	gone := x.unsettledIDs(false)
 	if len(gone) > 0 {
 		_ = h.settleAll(c.ctx, c.db, x.tree, gone)
-		now, err := h.node.ReadAt(c.ctx, x.tree.Revision())
-		if err == nil {
-			x = h.indexes.get(c.db, now, c.memory.Account())
-		}
+		x = h.latestIndex(c, x)
 	}
 	_ = h.settleAll(c.ctx, c.db, x.tree, x.unsettledIDs(true))
 	return x, nil
+}
+
+// latestIndex returns the index of the node's current tree, or x if the node does not provide one.
+func (h *handler) latestIndex(c *call, x index) index {
+	now, err := h.node.ReadAt(c.ctx, x.tree.Revision())
+	if err != nil {
+		return x
+	}
+	return h.indexes.get(c.db, now, c.memory.Account())
 }

@@ -1,10 +1,13 @@
 package couch_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http/httptest"
 	"net/url"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -260,4 +263,55 @@ func TestCheckpointOfAnEarlierReleaseEndsWithItsDatabase(t *testing.T) {
 			GET a/db/_local/device
 			200 {"_id":"_local/device","_rev":"0-1","last_seq":1}`)
 	})
+}
+
+// slowWriter is a node whose writes take long enough for all feeds to arrive.
+type slowWriter struct{ *cluster.Node }
+
+func (n slowWriter) Decide(ctx context.Context, transaction cluster.Transaction) (cluster.Result, error) {
+	time.Sleep(10 * time.Millisecond)
+	return n.Node.Decide(ctx, transaction)
+}
+
+// feedWork returns the allocations of concurrent first feeds of a database that has no copies. They measure
+// the work, because looking up a document allocates.
+func feedWork(t *testing.T, feeds int) (allocations uint64) {
+	const documents = 2000
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, docs := c.Node("a"), make(map[string]any)
+		for i := range documents {
+			docs[fmt.Sprint("d", i)] = map[string]int{"v": i}
+		}
+		applyOps(t, node, cluster.Put(tree.Path{"db"}, docs))
+		handler := couch.Handler(slowWriter{node}, couch.Config{Authorize: readOnly})
+		get := func(target string) {
+			response := httptest.NewRecorder()
+			handler.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), "GET", target, nil))
+			if response.Code != 200 {
+				t.Errorf("%s gave %d %s", target, response.Code, response.Body)
+			}
+		}
+		get("/db") // builds the index
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		var callers sync.WaitGroup
+		for range feeds {
+			callers.Go(func() { get("/db/_changes?limit=1") })
+		}
+		callers.Wait()
+		runtime.ReadMemStats(&after)
+		allocations = after.Mallocs - before.Mallocs
+		copies, _ := node.Tree().Get(tree.Path{"_local", "_known", "db"})
+		if copies.Len() != documents {
+			t.Errorf("%d of %d documents have a copy", copies.Len(), documents)
+		}
+	})
+	return allocations
+}
+
+func TestConcurrentFirstFeedsDoNotEachVisitAllDocuments(t *testing.T) {
+	one, many := feedWork(t, 1), feedWork(t, 30)
+	if many > 3*one {
+		t.Errorf("%d allocations for one feed, %d for 30", one, many)
+	}
 }
