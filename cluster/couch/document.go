@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -30,7 +31,7 @@ const (
 	keptFields = "_fields"
 	// locals is a sibling of the databases. It holds their local (unreplicated) documents, by database
 	// name.
-	locals = "_local"
+	locals = owned.LocalsKey
 )
 
 // database is a subtree that is served as a CouchDB database.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -20,7 +21,7 @@ import (
 
 const (
 	// knownKey is the child of locals that holds the copies, by database name and ID.
-	knownKey = "_known"
+	knownKey = owned.KnownKey
 	// derivedMark begins the copy of a history that is not stored in its document. No replicator has that history.
 	derivedMark = "~"
 	// settleTimeout bounds one write of a feed, which must stay available without a quorum.

@@ -113,12 +113,15 @@ func selectItems(b cluster.Backup, choice api.TemporaryChoice) (s selection, err
 		return gone(item) || !item.Leased && !item.Ephemeral && strings.HasPrefix(item.Path[len(item.Path)-1], owned.PointerPrefix)
 	})
 	inRecipe := recipeItems(b.Declarations())
-	var data []cluster.TemporaryItem
+	var data, ofDatabases []cluster.TemporaryItem
 	for _, item := range temporary {
 		switch {
 		case inRecipe(item.Path):
 		case item.Ephemeral:
 			s.omitted = append(s.omitted, item)
+		case !item.Leased && owned.DatabaseOf(item.Path) != nil: // the CouchDB API ties it to its database again
+			ofDatabases = append(ofDatabases, item)
+			continue
 		default:
 			data = append(data, item)
 			continue
@@ -137,6 +140,12 @@ func selectItems(b cluster.Backup, choice api.TemporaryChoice) (s selection, err
 		return s, &cli.HintedError{
 			Err:  fmt.Errorf("JSON cannot hold the lifetimes of %s", temporaryText(data)),
 			Hint: temporaryHint + "; backup saves them with their lifetimes", Code: cli.ExitWrongKind,
+		}
+	}
+	for _, item := range ofDatabases {
+		_, remains := edit.Get(owned.DatabaseOf(item.Path))
+		if !remains {
+			err = errors.Join(err, edit.Delete(item.Path))
 		}
 	}
 	s.items = edit.Tree()

@@ -2,6 +2,8 @@ package commands_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,7 +11,9 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/tree"
@@ -133,5 +137,42 @@ func TestMemoryLimitIsShownAndFailsADryRun(t *testing.T) {
 				t.Errorf("%s with %d items:\n%s", command, items, got)
 			}
 		}
+	}
+}
+
+func TestExportHasTheLocalDocumentsOfACouchDatabase(t *testing.T) {
+	node := clitest.OpenNode(t)
+	handler := couch.Handler(node, couch.Config{Authorize: policy.Everyone, Root: tree.Path{"couch"}})
+	for _, target := range []string{"/notes/doc?new_edits=false", "/notes/_local/device", "/draft/doc?new_edits=false", "/draft/_local/device"} {
+		body := `{"v":1}`
+		if strings.Contains(target, "?") {
+			body = `{"_rev":"1-a","v":1}`
+		}
+		response := httptest.NewRecorder()
+		handler.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodPut, target, strings.NewReader(body)))
+		if response.Code != http.StatusCreated {
+			t.Fatalf("%s gave %d %s", target, response.Code, response.Body)
+		}
+	}
+	export := func(flags ...string) string {
+		r := clitest.Run(t.Context(), "", append([]string{"export", "-", "--addr", node.URL}, flags...)...)
+		got, err := tree.ParseJSON([]byte(r.Stdout))
+		if r.Code != cli.ExitOK || err != nil {
+			t.Fatalf("%v: status %d, stderr %s", flags, r.Code, r.Stderr)
+		}
+		return got.String()
+	}
+	got, want := export(), node.Tree().Root().Value().String()
+	if got != want {
+		t.Errorf("the export is %s, want %s", got, want)
+	}
+	// A database that is left out takes them with it.
+	_, err := node.Apply(clitest.Context(t), cluster.Expire(tree.Path{"couch", "draft"}, time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got = export("--temporary=skip")
+	if strings.Contains(got, "draft") || strings.Count(got, "notes") != 3 {
+		t.Errorf("without temporary items, the export is %s", got)
 	}
 }
