@@ -51,7 +51,8 @@ type historyCopy struct {
 	derived bool
 }
 
-// copyOf returns the copy of a document's history. A node of an earlier release writes a tombstone without removing it.
+// copyOf returns the copy of a document's history. It stays beside a tombstone, because a service
+// that overwrites the whole database removes the tombstones too.
 func (d database) copyOf(t *tree.Tree, id string, tombstone tree.Item) historyCopy {
 	c := historyCopy{item: d.beside(t, d.known().Child(id))}
 	if !c.item.Exists() || tombstone.Newest() > c.item.Newest() {
@@ -86,7 +87,7 @@ func (d database) isUnsettled(t *tree.Tree, id string) bool {
 	item, tombstone := d.lookup(t, id)
 	copied := d.beside(t, d.known().Child(id))
 	if !item.Exists() {
-		return copied.Exists() && d.checkID(id) == nil && !d.isContent(t, id)
+		return len(d.copyOf(t, id, tombstone).history.ids) > 0 && d.checkID(id) == nil && !d.isContent(t, id)
 	}
 	rev, _ := item.Child(revMember)
 	if copied.Exists() && rev.Value().Equal(copied.Value()) {
@@ -95,18 +96,15 @@ func (d database) isUnsettled(t *tree.Tree, id string) bool {
 	return document{item: item, copy: d.copyOf(t, id, tombstone)}.missingCopy() != ""
 }
 
-// storeCopy returns the operations that store text as the copy of a document's history, or remove the copy if text is empty.
+// storeCopy returns the operations that store text as the copy of a document's history.
 func (d database) storeCopy(t *tree.Tree, found document, text string) (operations []cluster.Op) {
 	at := d.known().Child(found.id)
 	_, exists := t.Get(at)
 	// A copy that has been ignored may have the same text, and must get a new revision.
-	if exists && (text == "" || len(found.copy.history.ids) == 0) {
+	if exists && len(found.copy.history.ids) == 0 {
 		operations = append(operations, cluster.Delete(at))
 	}
-	if text != "" {
-		operations = append(operations, cluster.Set(at, text))
-	}
-	return operations
+	return append(operations, cluster.Set(at, text))
 }
 
 // settle returns the update that copies a document's history or, if the document has been deleted outside this package,
@@ -126,13 +124,10 @@ func (d database) settle(seen *tree.Tree, id string) update {
 		if was.item.Exists() && found.changed <= seen.Revision() && (len(last.ids) == 0 || was.history.has(last)) {
 			last = was.history
 		}
-		switch {
-		case len(last.ids) > 0:
-			return nextState{history: last.next(tree.Value{}, true), effect: deleted}, nil
-		case found.copy.item.Exists():
-			return nextState{effect: copied}, nil
+		if len(last.ids) == 0 {
+			return nextState{}, nil
 		}
-		return nextState{}, nil
+		return nextState{history: last.next(tree.Value{}, true), effect: deleted}, nil
 	}}
 }
 

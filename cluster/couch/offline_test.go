@@ -165,7 +165,7 @@ func TestFeedFollowsTheWritesOfAnEarlierRelease(t *testing.T) {
 		applyOps(t, node, cluster.Delete(db.Child("x")), cluster.Delete(db.Child("_deleted")))
 		device.pull("a", "map[]")
 		device.play(`GET a/db/y
-			404 {"error":"not_found","reason":"missing"}`)
+			404 {"error":"not_found","reason":"deleted"}`)
 	})
 }
 
@@ -314,4 +314,26 @@ func TestConcurrentFirstFeedsDoNotEachVisitAllDocuments(t *testing.T) {
 	if many > 3*one {
 		t.Errorf("%d allocations for one feed, %d for 30", one, many)
 	}
+}
+
+func TestOverwritingADatabaseHidesNoEarlierDeletion(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, client := c.Node("a"), serve(t, c, couch.Config{Authorize: policy.Everyone})
+		applyOps(t, node, cluster.Put(tree.Path{"db", "x", "v"}, 1), cluster.Put(tree.Path{"db", "y", "v"}, 1))
+		online, offline := newPuller(client), newPuller(client)
+		online.pull("a", "map[x:1 y:1]")
+		offline.pull("a", "map[x:1 y:1]")
+		applyOps(t, node, cluster.Delete(tree.Path{"db", "x"}))
+		online.pull("a", "map[y:1]")
+		applyOps(t, node, cluster.Put(tree.Path{"db"}, map[string]any{}))
+		offline.pull("a", "map[]")
+
+		applyOps(t, node, cluster.Delete(tree.Path{"_local", "_known", "db"}))
+		applyOps(t, node, cluster.Delete(tree.Path{"db", "_deleted"}))
+		offline.pull("a", "map[]")
+		_, revived := node.Tree().Get(tree.Path{"db", "_deleted"})
+		if revived {
+			t.Error("the tombstones have come back after the manual's steps")
+		}
+	})
 }

@@ -34,7 +34,7 @@ type nextState struct {
 	history history
 	effect  contentEffect
 	content tree.Value // unused with contentUnchanged
-	copy    string     // for copied: the text of the copy, or empty to remove it
+	copy    string     // for copied: the text of the copy
 }
 
 type contentEffect uint8
@@ -236,12 +236,12 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 	at, tombstone := d.at(u.id), d.tombstone(u.id)
 	if become.effect == copied { // a service that keeps changing the document must not prevent this
 		made.If = []cluster.Condition{unchanged(t, d.known().Child(u.id)), unchanged(t, tombstone)}
-		made.Then, made.storesCopy = d.storeCopy(t, found, become.copy), become.copy != ""
+		made.Then, made.storesCopy = d.storeCopy(t, found, become.copy), true
 		return made, found.history.revision(), nil
 	}
 	made.If = []cluster.Condition{unchanged(t, at), unchanged(t, tombstone)}
 	if become.effect == deleted {
-		made.Then = slices.Concat(d.deletion(found, become.history), d.keepFields(t, u.id, become), d.storeCopy(t, found, ""))
+		made.Then = slices.Concat(d.deletion(found, become.history), d.keepFields(t, u.id, become))
 		return made, become.history.revision(), nil
 	}
 	if become.effect == contentReplaced && found.item.Exists() {
