@@ -41,6 +41,8 @@ func TestMain(m *testing.M) {
 	switch dir := os.Getenv(harnessDir); {
 	case len(os.Args) > 1 && os.Args[1] == "run":
 		os.Exit(playNode(os.Args[2:]))
+	case len(os.Args) > 1 && os.Args[1] == "init":
+		os.Exit(0) // a fake node needs no preparation
 	case dir != "":
 		os.Exit(playHarness(dir))
 	}
