@@ -23,6 +23,12 @@ func TestServiceTurnsReadyWhileItsFirstRestoreFails(t *testing.T) {
 				cfg = cluster.Config{Mirror: true, Join: []string{"a:7000"}}
 			}
 			cfg.MirrorToken, cfg.Network = "secret", network.Host(id)
+			if id == "a" { // so that a and b bootstrap without c
+				err := cluster.Init(cfg)
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
 			r := run(t, cfg, service.Options{ServeWithoutQuorum: true}, nil)
 			defer r.stopWithin(time.Minute)
 			time.Sleep(15 * time.Second)
