@@ -191,11 +191,12 @@ func (c *optimisticCall) submit(ctx context.Context, tx *Tx, after *fsm.Draft) (
 	c.current = min(c.current, c.node.Tree().Revision())
 	// If a condition or operation failed, the state must differ from the view, which
 	// would otherwise have shown the failure. The exception is Create, whose key the
-	// view does not know. Nor does it know all limits, and a retry would only exceed
-	// them again at the same cost.
+	// view does not know. Nor does it know lifetimes, recipes and all limits, and a retry
+	// would only be refused for them again.
 	at := int(answer.At) - 1
 	overLimit := answer.Code == fsm.CodeQuota || answer.Code == fsm.CodeTooLarge && (len(answer.Results) > 0 || at < len(command.Conditions))
-	switch stale := at >= 0 && !overLimit; {
+	unforeseeable := overLimit || answer.Code == fsm.CodeRecipeInUse || answer.Code == fsm.CodeInArray
+	switch stale := at >= 0 && !unforeseeable; {
 	case answer.Code == fsm.CodeOK:
 	case stale && (tx.followsPending() || c.node.Tree().Revision() != tx.committed):
 		if c.next.Reads = tx.conflictKeys(); at < len(command.Conditions) {

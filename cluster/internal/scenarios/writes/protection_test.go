@@ -70,6 +70,30 @@ func TestLockInARecordSurvivesItsHoldersWrites(t *testing.T) {
 	})
 }
 
+// The view of a transaction cannot predict these refusals, so they do not show that it was stale.
+func TestTransactionReportsARefusalWhileOthersWrite(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		ctx, node, record, list := t.Context(), c.Node(c.Leader()), tree.Path{"order"}, tree.Path{"list"}
+		scenarios.Must(node.Put(ctx, list, []int{1, 2}))
+		scenarios.Must(scenarios.Must(recipe.NewMutex(node, record.Child("lock"), time.Minute)).Lock(ctx))
+		for name, op := range map[string]cluster.Op{
+			"a put over a lock":  cluster.Put(record, 1),
+			"a TTL in the array": cluster.Expire(list.Child("0"), time.Hour),
+		} {
+			runs := 0
+			_, err := node.Transact(testcluster.Within(t, 5*time.Second), func(tx *cluster.Tx) error {
+				runs++
+				scenarios.Must(node.Apply(ctx, cluster.Add(tree.Path{"unrelated"}, 1)))
+				return tx.Do(op)
+			})
+			mustBeWrongKind(t, name, err)
+			if runs != 1 {
+				t.Errorf("%s: the function ran %d times, want once", name, runs)
+			}
+		}
+	})
+}
+
 func TestLifetimeOfAnElementOutlastsTheUpgrade(t *testing.T) {
 	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 		ctx, list := t.Context(), tree.Path{"list"}
