@@ -115,7 +115,7 @@ func Ephemeral(path tree.Path, ttl time.Duration) Op {
 // failure none is applied, which each node logs and counts in the metric gstate_on_leave_failures_total.
 // OnLeave fails with [ErrWrongKind] for an item inside an array.
 //
-// There may be at most 64, totaling 1 MiB. They cannot have conditions,
+// There may be at most 64 operations, totaling 1 MiB. They cannot have conditions,
 // or include KeepWhile, Ephemeral, DeleteWhenEmpty, Declare or OnLeave.
 func OnLeave(path tree.Path, ops ...Op) Op {
 	op := bareOp(fsm.OpOnLeave, path)

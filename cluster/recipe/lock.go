@@ -20,8 +20,9 @@ type Mutex struct{ queue waitQueue }
 // else. If a holder crashes, the lock is released after about ttl; zero means
 // [DefaultTTL].
 //
-// Keep the lock outside the data that it guards: lock orders.x at locks.orders.x. A write
-// that replaces or deletes an item above the lock deletes the lock, and another caller can then take it.
+// Keep the lock outside the data that it guards: lock orders.x at locks.orders.x. While the lock is in use,
+// overwriting an item above it fails with [cluster.ErrWrongKind], and deleting such an item breaks the lock.
+// A lock inside an array cannot be taken; that also fails with [cluster.ErrWrongKind].
 //
 // NewMutex does not contact the cluster. It returns an error if node is nil, path
 // is empty or invalid, or ttl is below [MinTTL].
