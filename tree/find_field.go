@@ -68,7 +68,7 @@ func fieldOf(of *typePlan, text string) (f typedField, err error) {
 		p := f.plan.pointee()
 		i, named := p.byName[key]
 		if named && p.marshal != byTextMethod && !p.isDynamic() {
-			f.stored.spelling = f.stored.spelling.with(of, p, depth, len(f.stored.path))
+			f.stored.spelling = f.stored.spelling.with(of, p, f.stored.path, depth)
 		}
 		switch plain := p.marshal == byKind; {
 		case p.marshal == byJSONMethod && p.kind == reflect.Struct:

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // spelling makes an operand read the key that decoding reads. Decoding ignores the case of a struct's keys, so
@@ -14,16 +15,19 @@ type spelling struct {
 	record *typePlan
 	// structs has, for each key of the operand's path, the struct whose field that key names, or else nil.
 	structs []*typePlan
+	// ascii is set if the path has only ASCII keys, as block.findAnyCase requires.
+	ascii bool
 }
 
-// with returns the spelling in which the key at the given depth, of a path with n keys, names a field of p.
-func (s *spelling) with(record, p *typePlan, depth, n int) *spelling {
-	structs := make([]*typePlan, n)
+// with returns the spelling in which the key of path at the given depth names a field of p.
+func (s *spelling) with(record, p *typePlan, path Path, depth int) *spelling {
+	structs := make([]*typePlan, len(path))
 	if s != nil {
 		copy(structs, s.structs)
 	}
 	structs[depth] = p
-	return &spelling{record, structs}
+	ascii := !slices.ContainsFunc(path, func(key string) bool { return utf8.RuneCountInString(key) < len(key) })
+	return &spelling{record, structs, ascii}
 }
 
 // appendKey appends a text that tells the spellings of one operand apart within this process. s may be nil.
@@ -44,6 +48,12 @@ func (o operand) reads(depth int, key string) bool {
 func (o operand) respelled(child *record) bool {
 	if o.spelling == nil {
 		return false
+	}
+	if len(o.path) == 1 && o.spelling.ascii && child.isPacked() {
+		_, other := child.contents.block().findAnyCase(o.path[0])
+		if !other {
+			return false
+		}
 	}
 	item := Item{rec: child}
 	for depth, name := range o.path {
@@ -111,21 +121,40 @@ func (o operand) indexed(c *chunk, column int) bool {
 	})
 }
 
+// spelledFor returns a copy of s whose filter and order read keys as the type does, or exactly if of is nil.
+func (s *selection) spelledFor(of *typePlan) *selection {
+	spelled, order := *s, slices.Clone(s.order)
+	for i := range order {
+		order[i].by = order[i].by.spelledFor(of)
+	}
+	spelled.where, spelled.sortBy, spelled.repeated = s.where.spelledFor(of), nil, nil
+	spelled.setOrder(order)
+	return &spelled
+}
+
 // spelledFor returns c with operands that read the keys of an untyped query as the type does, or exactly if of is nil.
 func (c condition) spelledFor(of *typePlan) condition {
 	c = slices.Clone(c)
 	for i := range c {
 		t := &c[i]
-		t.of, t.operand.spelling = slices.Clone(t.of), nil
+		t.of = slices.Clone(t.of)
 		for j, inner := range t.of {
 			t.of[j] = inner.spelledFor(of)
 		}
-		if of != nil && t.tests != nil {
-			f, _ := fieldOf(of, t.word) // a key that the type lacks is read exactly
-			t.operand.spelling = f.stored.spelling
+		if t.tests != nil {
+			t.operand = t.operand.spelledFor(of)
 		}
 	}
 	return c
+}
+
+func (o operand) spelledFor(of *typePlan) operand {
+	o.spelling = nil
+	if of != nil {
+		f, _ := fieldOf(of, o.String()) // a key that the type lacks is read exactly
+		o.spelling = f.stored.spelling
+	}
+	return o
 }
 
 // recordType returns the type by which the operands of s, which may be nil, read keys, or nil if they read them exactly.
@@ -167,7 +196,7 @@ func (s *selection) meetsRespelled(e *evaluation, r *record) bool {
 	return false
 }
 
-// Respelled reports whether the filter of a query from [QueryFor] reads a field that an entry of t has in another
+// Respelled reports whether the filter or order of a query from [QueryFor] reads a field that an entry of t has in another
 // case. The result of [Query.Untyped] then does not determine that of q.
 //
 // It is exported for gstate's own packages.

@@ -38,9 +38,9 @@ func (s *shape) narrowed(asked *shape) (*shape, error) {
 			return nil, err
 		}
 		if which != nil && s.each != nil && s.each.form == formTyped {
-			which.where = which.where.spelledFor(s.each.plan)
+			which = which.spelledFor(s.each.plan)
 		} else if s.selection.hasSpelling() { // an earlier Select has replaced the typed shape
-			which.where = which.where.spelledFor(s.selection.recordType())
+			which = which.spelledFor(s.selection.recordType())
 		}
 		return asked.withinMap(which, s.each)
 	}

@@ -216,7 +216,7 @@ func (q Query) String() string { return q.value().String() }
 // or of a collection of structs. It has each field under its name, in lower case, with a
 // lower-case initial, and under its Go name if that differs only in case. It returns whole
 // values below 16 levels, or below fewer if the list would otherwise exceed 512 entries.
-// The filter has each field under its name alone, so migrate records that have it in another case.
+// The filter and the order have each field under its name alone, so migrate records that have it in another case.
 func (q Query) MarshalJSON() ([]byte, error) { return q.value().MarshalJSON() }
 
 // UnmarshalJSON sets q to the query that [ParseQuery] reads from data. After an error, q is unchanged.

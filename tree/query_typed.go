@@ -192,8 +192,7 @@ func (s *shape) untyped() *shape {
 	}
 	changed := *s
 	if spelled {
-		changed.selection = new(*s.selection)
-		changed.selection.where = s.selection.where.spelledFor(nil)
+		changed.selection = s.selection.spelledFor(nil)
 	}
 	changed.each, changed.fields = each, fields
 	return &changed

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -138,6 +139,31 @@ func keysOfRetagged(entries []cluster.Entry[retagged]) (keys []string) {
 		keys = append(keys, e.Key)
 	}
 	return keys
+}
+
+func TestOrderOfANarrowedQueryReadsKeysInAnotherCase(t *testing.T) {
+	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		node := v.Node(v.Leader())
+		records := cluster.NewMap[retagged](node, tree.Path{"records"})
+		scenarios.Must(records.AddIndex("userID"))
+		scenarios.Must(node.Put(ctx, records.Path(), json.RawMessage(`{"a":{"userID":2},"b":{"userId":3},"c":{"userID":1}}`)))
+		lowest := scenarios.Must(scenarios.Must(records.Query(tree.Condition{})).Select(tree.Each(tree.Whole()).Keyed().OrderBy("userID").Limit(1)))
+		var watched tree.Value
+		follow(node.Watch(ctx, lowest), func(e cluster.Event, _ map[string]bool) { watched = e.Value })
+		for _, step := range []struct {
+			id   int
+			want string
+		}{{3, `"userID":1`}, {0, `"userId":0`}, {4, `"userID":1`}} {
+			scenarios.Must(node.Put(ctx, tree.Path{"records", "b", "userId"}, step.id))
+			synctest.Wait()
+			evaluated, _ := node.Eval(lowest)
+			if !strings.Contains(evaluated.String(), step.want) || !watched.Equal(evaluated) {
+				t.Errorf("Eval has %v and the watch %v, want %s", evaluated, watched, step.want)
+			}
+		}
+	})
 }
 
 func TestTransactionValidatesKeysInAnotherCase(t *testing.T) {
