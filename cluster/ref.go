@@ -190,8 +190,8 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 }
 
 // Put creates or overwrites the item, if all conditions hold. Stored fields that
-// value lacks are deleted, also those that another release of the service wrote; [Ref.Update]
-// and [Ref.Upsert] keep them. It blocks and returns as [Node.Put] does.
+// value lacks are deleted, also those that another release of the service wrote, unless a [tree.Unknown] carries
+// them; [Ref.Update] and [Ref.Upsert] keep them. It blocks and returns as [Node.Put] does.
 func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
 	result, err := r.node.Apply(ctx, r.PutOps(value, conditions...)...)
 	return result.Revision, err

@@ -244,3 +244,53 @@ func TestSlowSetupDoesNotKeepTheOtherRoutesUnready(t *testing.T) {
 		r.stopWithin(time.Minute)
 	})
 }
+
+func TestProbesRespondWhileOpenWaitsForARestartedMember(t *testing.T) {
+	for _, end := range []string{"catch-up", "limit", "shutdown"} {
+		synctest.Test(t, func(t *testing.T) {
+			m := startMembers(t)
+			m.nodes["c"].Close()
+			m.put(t, tree.Path{"large"}, strings.Repeat("x", 100_000))
+			m.put(t, paymentsPath, false)
+			began, delay := time.Now(), 3*time.Second
+			if end == "limit" {
+				delay = 8 * time.Second
+			}
+			for _, from := range []string{"a", "b"} {
+				m.network.Latency(from, "c", func(size int) time.Duration {
+					if size < 1000 { // heartbeats pass, but entries do not
+						return 0
+					}
+					return max(0, delay-time.Since(began))
+				})
+			}
+			var opened, hadWrite atomic.Bool
+			r := run(t, m.configs["c"], service.Options{Opened: func(s *service.Service) error {
+				_, exists := s.Node.Tree().Get(paymentsPath)
+				hadWrite.Store(exists)
+				opened.Store(true)
+				return nil
+			}}, servePayments)
+			for ; time.Since(began) < 2500*time.Millisecond; time.Sleep(time.Second / 4) {
+				asked := time.Now()
+				r.expect("/healthz", "200 ok")
+				r.expect("/readyz", "503 not_ready")
+				if time.Since(asked) > 100*time.Millisecond || opened.Load() {
+					t.Fatalf("%s: the probes took %v; Open has returned: %v", end, time.Since(asked), opened.Load())
+				}
+			}
+			if end == "shutdown" {
+				r.stopWithin(time.Second / 4)
+				return
+			}
+			time.Sleep(3 * time.Second)
+			if !opened.Load() || hadWrite.Load() != (end == "catch-up") {
+				t.Errorf("%s: Open has returned: %v, with the write: %v", end, opened.Load(), hadWrite.Load())
+			}
+			time.Sleep(10 * time.Second)
+			r.expect("/readyz", "200 ready")
+			r.expect("/payments", "200 false")
+			r.stopWithin(time.Minute)
+		})
+	}
+}
