@@ -56,11 +56,14 @@ func holdLock(t *testing.T, node *cluster.Node, path tree.Path) (check func()) {
 func TestMigrateSkipsRecipesAndMigratesTheDataBesideThem(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, node := testcluster.Within(t, time.Minute), c.Node(c.Leader())
-		storeText(t, node, migratedPath, `{"a":{"url":"old"},"b":{"url":"old"},"c":{"steps":[{"name":"s"}]},"d":{"url":"old"}}`)
+		storeText(t, node, migratedPath, `{"a":{"url":"old"},"b":{"url":"old"},"c":{"steps":{"0":{"name":"s"}}},"d":{"url":"old"}}`)
 		var checks []func()
 		for _, path := range []string{"migration", "locks.x.y", "b.lock", "c.steps.0.lock"} {
 			checks = append(checks, holdLock(t, node, inRecords(path)))
 		}
+		// No lock can be taken in an array, but an object that has one can become an array.
+		step, _ := node.Tree().Get(inRecords("c.steps.0"))
+		scenarios.Must(node.Put(ctx, inRecords("c.steps"), tree.ArrayValue(step.Value())))
 		scenarios.Must(scenarios.Must(recipe.NewIDs(node, inRecords("ids"), 10)).Next(ctx))
 		for _, path := range []tree.Path{inRecords("mail"), inRecords("d"), migratedPath} {
 			scenarios.Must(scenarios.Must(recipe.NewQueue(node, path, recipe.QueueConfig{TTL: time.Minute})).Put(ctx, 1))
@@ -82,6 +85,8 @@ func TestMigrateSkipsRecipesAndMigratesTheDataBesideThem(t *testing.T) {
 		if !errors.Is(err, cluster.ErrWrongKind) || !slices.Equal(result.UnreadableKeys, []string{"c"}) {
 			t.Errorf("without the element that holds a lock, Migrate returned %+v, %v", result, err)
 		}
+		step, _ = node.Tree().Get(inRecords("c.steps.0"))
+		scenarios.Must(node.Put(ctx, inRecords("c.steps"), map[string]tree.Value{"0": step.Value()}))
 		for _, check := range checks {
 			check()
 		}
