@@ -26,8 +26,9 @@ bytes of keys and values, and direct children. It also shows how much of the
 memory limit the whole state uses.
 
 With PATH, it replaces the quota at that path with the given limits; --none
-removes the quota. A write that would exceed a quota is rejected. Removals,
-and writes that do not increase usage, are always allowed.`,
+removes the quota. It fails if the quota has a limit that no flag names; 0
+removes a limit. A write that would exceed a quota is rejected. Removals, and
+writes that do not increase usage, are always allowed.`,
 		Example: `  node quotas
   node quotas users --items 100000 --bytes 67108864
   node quotas users --none`,
@@ -48,15 +49,13 @@ and writes that do not increase usage, are always allowed.`,
 	cmd.Flags().BoolVar(&none, "none", false, "remove the quota")
 	return flags.Command(cmd, func(ctx context.Context, nodes *client.Client, args []string, raw client.Option) (string, error) {
 		if len(args) > 0 {
-			var former api.Usage
 			if !none {
-				former = currentQuota(ctx, nodes, flags.Path)
+				err := checkLimitsNamed(ctx, cmd, nodes, flags.Path)
+				if err != nil {
+					return "", err
+				}
 			}
-			revision, err := nodes.SetQuota(ctx, flags.Path, limits, raw)
-			if err == nil {
-				warnOfRemovedLimits(cmd, former)
-			}
-			return revisionText(revision, err)
+			return revisionText(nodes.SetQuota(ctx, flags.Path, limits, raw))
 		}
 		quotas, err := nodes.Quotas(ctx, raw)
 		if err != nil || flags.JSON {
@@ -71,29 +70,34 @@ and writes that do not increase usage, are always allowed.`,
 	})
 }
 
-// currentQuota returns the limits at path. It leaves all errors to the write that follows.
-func currentQuota(ctx context.Context, nodes *client.Client, path tree.Path) api.Usage {
-	ctx, cancel := context.WithTimeout(ctx, historyCheckTimeout)
-	defer cancel()
-	quotas, _ := nodes.Quotas(ctx)
+// checkLimitsNamed returns an error if the quota at path has a limit that the command's flags do not name,
+// which the write would remove. Copying that limit into the write could bring back a stale one.
+func checkLimitsNamed(ctx context.Context, cmd *cobra.Command, nodes *client.Client, path tree.Path) error {
+	named := cmd.Flags().Changed
+	if named("items") && named("bytes") && named("children") {
+		return nil
+	}
+	quotas, err := nodes.Quotas(ctx)
+	if err != nil {
+		return fmt.Errorf("reading the current quota, because --items, --bytes or --children is not set: %w", err)
+	}
+	var omitted []string
+	check := func(flag string, limit uint64) {
+		if limit != 0 && !named(flag) {
+			omitted = append(omitted, fmt.Sprintf("--%s %d", flag, limit))
+		}
+	}
 	for _, q := range quotas {
 		if q.Path == path.String() {
-			return q.Quota
+			check("items", q.Quota.Items)
+			check("bytes", q.Quota.Bytes)
+			check("children", q.Quota.Children)
 		}
 	}
-	return api.Usage{}
-}
-
-// warnOfRemovedLimits names the former limits that the command's flags do not mention.
-func warnOfRemovedLimits(cmd *cobra.Command, former api.Usage) {
-	warn := func(flag string, limit uint64) {
-		if limit != 0 && !cmd.Flags().Changed(flag) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this has removed the limit on %s; to keep it, repeat the command with --%[1]s %d\n", flag, limit)
-		}
+	if len(omitted) > 0 {
+		return cli.Usagef(cmd, "the quota has other limits: add %s to keep them, or set a limit to 0 to remove it", strings.Join(omitted, " "))
 	}
-	warn("items", former.Items)
-	warn("bytes", former.Bytes)
-	warn("children", former.Children)
+	return nil
 }
 
 func quotaTable(quotas []api.Quota) string {

@@ -2,6 +2,8 @@ package commands_test
 
 import (
 	"net/http"
+	"slices"
+	"strings"
 	"testing"
 
 	"example.com/gstate/cmd/node/internal/cli"
@@ -35,5 +37,30 @@ func TestQuotaIsSetAndTakenAway(t *testing.T) {
 	}
 	for _, arguments := range [][]string{{"users"}, {"--items", "7"}, {"users", "--none", "--items", "7"}, {"users", "more"}} {
 		clitest.Run(t.Context(), "", append([]string{"quotas"}, arguments...)...).Check(t, cli.ExitUsage, "", "PATH")
+	}
+}
+
+func TestQuotasDropsNoLimitThatIsNotNamed(t *testing.T) {
+	const listing = `{"revision":18,"quotas":[{"path":"users","quota":{"items":2,"bytes":5000,"children":0}}]}`
+	for _, test := range []struct {
+		arguments string
+		status    int
+		refusal   string
+	}{
+		{"users --items 7", http.StatusOK, "add --bytes 5000 to keep"},
+		{"users --children 7", http.StatusOK, "add --items 2 --bytes 5000 to keep"},
+		{"users --items 7 --bytes 5000", http.StatusOK, ""},
+		{"users --items 7 --bytes 0", http.StatusOK, ""},
+		{"users --none", http.StatusOK, ""},
+		{"other --items 7", http.StatusOK, ""},
+		{"users --items 7", http.StatusForbidden, "reading the current quota"},
+	} {
+		node := clitest.RespondWith(t, test.status, listing)
+		got := clitest.Run(t.Context(), "", slices.Concat([]string{"quotas", "--addr", node.URL}, strings.Fields(test.arguments))...)
+		requests := node.Requests()
+		wrote, allowed := requests[len(requests)-1].Method == http.MethodPut, test.refusal == ""
+		if wrote != allowed || (got.Code == cli.ExitOK) != allowed || !strings.Contains(got.Stderr, test.refusal) {
+			t.Errorf("quotas %s with status %d: wrote is %t, and the result is %+v", test.arguments, test.status, wrote, got)
+		}
 	}
 }

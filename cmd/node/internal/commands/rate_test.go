@@ -30,8 +30,8 @@ func TestOneTokenOfARateIsEnoughForAWriteAndItsWarnings(t *testing.T) {
 		{"put a 1", ""},
 		{"remove a", ""},
 		{"quotas users --items 100 --bytes 5000", ""},
-		{"quotas users --items 200", "removed the limit on bytes; to keep it, repeat the command with --bytes 5000"},
-		{"quotas users --items 0 --children 5", ""},
+		{"quotas users --items 0 --bytes 0 --children 5", ""},
+		{"quotas users --children 6", ""},
 	} {
 		file, err := policy.OpenFile(name, func(err error) { t.Error(err) }) // with full buckets
 		if err != nil {
