@@ -155,6 +155,46 @@ func TestWaitingNodeCanStartWithAShorterPeerList(t *testing.T) {
 	})
 }
 
+// A member without its disk waits for a quorum, and the operator tries another peer list meanwhile.
+func TestChangedPeerListDoesNotMakeANodeForgetItsCluster(t *testing.T) {
+	t.Parallel()
+	for _, peers := range []string{"c", "abcd"} {
+		tune, _ := scenarios.OnDisk(t)
+		testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
+			v.Set("a", 1)
+			v.Converged()
+			identity := sharedIdentity(v)
+			v.StopAll()
+			err := os.RemoveAll(v.ConfigOf("c").Dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			v.Start("a")
+			v.Start("c")
+			v.MustHaveNoLeader()
+			v.Stop("c")
+
+			listPeers(v, peers)
+			v.Start("c")
+			v.MustHaveNoLeader()
+			v.Stop("c")
+			err = cluster.Init(v.ConfigOf("c"))
+			if !errors.Is(err, cluster.ErrExists) {
+				t.Fatalf("Init with the peers %q = %v, want ErrExists", peers, err)
+			}
+
+			listPeers(v, "abcd")
+			v.Start("c")
+			listPeers(v, "abc")
+			v.Start("b")
+			v.Set("c", 2)
+			if now := sharedIdentity(v); now != identity {
+				t.Errorf("the identity changed from %q to %q", identity, now)
+			}
+		})
+	}
+}
+
 func TestInitRefuses(t *testing.T) {
 	t.Parallel()
 	tune, _ := scenarios.OnDisk(t)
