@@ -197,7 +197,8 @@ func (r *restoreFlags) planItem(cmd *cobra.Command, nodes *client.Client, prefix
 	if w.guarded = w.exists && len(w.unmodified) == 0; w.guarded {
 		w.unmodified = []uint64{current.Revision}
 	}
-	if w.tree, w.kept, w.hasRecipes, err = keepRecipesBelow(cmd.Context(), nodes, prefix, imported); err != nil {
+	w.tree, w.kept, err = keepRecipesBelow(cmd.Context(), nodes, prefix, imported)
+	if err != nil {
 		return w, err
 	}
 	item, _ := w.tree.Get(prefix)
@@ -210,12 +211,7 @@ const maxImportAttempts = 16
 
 // commitItem sends the write, and plans it again if the item has changed, since a recipe may be the cause.
 func (r *restoreFlags) commitItem(cmd *cobra.Command, nodes *client.Client, write itemWrite, imported *tree.Tree) error {
-	sawRecipes := false
 	for attempt := 1; ; attempt++ {
-		sawRecipes = sawRecipes || write.hasRecipes
-		if write.guarded && attempt == maxImportAttempts && !sawRecipes {
-			write.unmodified = nil // data that changes all the time must not prevent the import
-		}
 		var response []byte
 		result, err := nodes.Transact(cmd.Context(), write.transaction(), client.RawResponse(&response), client.AsImport(r.source))
 		changed := write.guarded && (errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrNotFound))
@@ -228,8 +224,8 @@ func (r *restoreFlags) commitItem(cmd *cobra.Command, nodes *client.Client, writ
 		case !changed || errors.Is(err, client.ErrOutcomeUnknown):
 			return err
 		case attempt == maxImportAttempts:
-			return &cli.HintedError{Err: fmt.Errorf("%s has recipes that the import must keep, and has changed during each of %d attempts", write.path, attempt),
-				Hint: "nothing was changed: import the parts beside the recipes under their own prefixes", Code: cli.ExitConflict}
+			return &cli.HintedError{Err: fmt.Errorf("%s has changed during each of %d attempts", write.path, attempt),
+				Hint: "nothing was changed: stop its writers, or import the parts that they do not change under their own prefixes", Code: cli.ExitConflict}
 		}
 		if write, err = r.planItem(cmd, nodes, write.path, imported); err != nil {
 			return err
@@ -308,10 +304,10 @@ type itemWrite struct {
 	exists bool
 	// unmodified holds the revisions of the write's conditions.
 	unmodified []uint64
-	// guarded reports that the only condition is not the user's, but protects recipes. hasRecipes
-	// reports that there are any, and kept lists those that value has as they are in the cluster.
-	guarded, hasRecipes bool
-	kept                []protectedRecipe
+	// guarded reports that the only condition is not the user's, but protects recipes.
+	guarded bool
+	// kept lists the recipes that value has as they are in the cluster.
+	kept []protectedRecipe
 	// tree has value at path, and revision is the cluster's revision when the write was planned.
 	tree     *tree.Tree
 	revision uint64

@@ -129,36 +129,36 @@ func keepRecipes(imported, current *tree.Tree, recipes []protectedRecipe) (_ *tr
 	return edit.Tree(), kept, nil
 }
 
-// keepRecipesBelow is keepRecipes for an import at prefix. It also reports whether there are live recipes or sequences.
-func keepRecipesBelow(ctx context.Context, nodes *client.Client, prefix tree.Path, imported *tree.Tree) (_ *tree.Tree, kept []protectedRecipe, found bool, _ error) {
+// keepRecipesBelow is keepRecipes for an import at prefix.
+func keepRecipesBelow(ctx context.Context, nodes *client.Client, prefix tree.Path, imported *tree.Tree) (_ *tree.Tree, kept []protectedRecipe, _ error) {
 	recipes, progress, err := protectedRecipes(ctx, nodes, prefix)
 	if err != nil {
-		return nil, nil, false, err
+		return nil, nil, err
 	}
 	outside, err := queuesOutside(ctx, nodes, prefix)
-	if found = len(recipes) > 0; err != nil || len(recipes)+len(progress) == 0 && outside == nil {
-		return imported, nil, false, err
+	if err != nil || len(recipes)+len(progress) == 0 && outside == nil {
+		return imported, nil, err
 	}
 	current, err := readItem(ctx, nodes, prefix, client.Linearizable())
-	if errors.Is(err, client.ErrNotFound) || !found && errors.Is(err, client.ErrTooLarge) { // an item too large to read can still be replaced
-		return imported, nil, found, nil
+	if errors.Is(err, client.ErrNotFound) || len(recipes) == 0 && errors.Is(err, client.ErrTooLarge) { // an item too large to read can still be replaced
+		return imported, nil, nil
 	} else if err != nil {
-		return nil, nil, true, err
+		return nil, nil, err
 	}
 	for i, r := range recipes {
 		item, _ := current.Get(r.path)
 		if recipes[i].entries, err = r.findEntries(ctx, nodes, imported, item); err != nil {
-			return nil, nil, true, err
+			return nil, nil, err
 		}
 	}
 	recipes = slices.DeleteFunc(recipes, func(r protectedRecipe) bool { return !r.sequence && len(r.entries) == 0 })
 	merged, kept, err := keepRecipes(imported, current, recipes)
 	if err != nil {
-		return nil, nil, found, err
+		return nil, nil, err
 	}
 	edit := merged.Edit()
 	kept = slices.Concat(kept, keepPauses(edit, current, progress), keepLetters(edit, current, prefix, outside))
-	return edit.Tree(), kept, found, nil
+	return edit.Tree(), kept, nil
 }
 
 // stateWithRecipes downloads the cluster's state if that has any recipe, and otherwise returns an empty one.

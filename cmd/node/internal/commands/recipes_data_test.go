@@ -208,8 +208,17 @@ func TestImportUnderAPrefixNoticesConcurrentRecipes(t *testing.T) {
 
 	hot := func() { n.succeeds(n.Apply(t.Context(), cluster.Add(tree.Path{"app", "hot", "n"}, 1))) }
 	hot()
-	n.onTransaction(hot)
-	if clitest.MustRun(t, `{"a": 1}`, "import", "-", "--prefix", "app.hot"); n.value("hot") != `{"a":1}` {
+	attempts := 0
+	n.onTransaction(func() {
+		attempts++
+		if attempts < 16 {
+			hot()
+		} else {
+			n.succeeds(n.Apply(t.Context(), cluster.Put(tree.Path{"app", "hot", "last"}, true)))
+		}
+	})
+	clitest.Run(t.Context(), `{"a": 1}`, "import", "-", "--prefix", "app.hot").Check(t, cli.ExitConflict, "", "stop its writers")
+	if n.value("hot") != `{"last":true,"n":16}` {
 		t.Errorf("the data is %s", n.value("hot"))
 	}
 }
