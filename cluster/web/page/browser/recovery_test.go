@@ -124,3 +124,21 @@ func TestRevertAsksBeforeItLeavesTemporaryItemsOut(t *testing.T) {
 	wantStored(t, node, `{"final":1}`, "docs")
 	v.said.check(t, "Failed to load resource")
 }
+
+func TestHistoryShowsADeletionThatPrecedesTheFirstLookAtTheItem(t *testing.T) {
+	node := embedWith(t, map[string]any{"doomed": 1})
+	v := openWindow(t, openBrowser(t), serveWritable(t, node))
+	v.openHistory()
+	v.run(`{ const real = fetch, released = new Promise((resolve) => { window.release = resolve; });
+		window.fetch = async (url, options) => {
+			if (url.includes('v1/children') && url.includes('doomed')) await released;
+			return real(url, options);
+		};
+		location.hash = '#path=doomed'; }`)
+	v.see("#item nav", "doomed")
+	v.see(".history li", "doomed")
+	must(node.Apply(t.Context(), cluster.Remove(tree.Path{"doomed"})))
+	v.run(`release()`)
+	v.see(".history li:first-child", "removed")
+	v.said.check(t)
+}

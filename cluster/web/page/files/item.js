@@ -69,7 +69,7 @@ export class Item {
   show(path) {
     if (this.#shows(path)) return this.refresh();
     this.#path = path;
-    this.#modified = undefined;
+    this.#modified = NaN; // the item may be deleted after its history is read, and before it is first looked at
     this.#whole = false;
     for (const form of this.#forms) form.element.remove();
     this.#forms = this.edit ? [new AddForm(path), new EditForm(path)] : [];
