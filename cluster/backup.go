@@ -78,6 +78,14 @@ func (n *Node) readForBackup(ctx context.Context) error {
 func (n *Node) BackupLocal(ctx context.Context, w io.Writer) (written Backup, _ error) {
 	err := n.withBackup(ctx, 0, func(_ fsm.State, b restore.Backup) error {
 		written = backupOf(b)
+		sized, needsLength := w.(nodehook.LengthWriter)
+		if needsLength {
+			length, err := b.WriteTo(contextWriter{ctx, io.Discard})
+			if err != nil {
+				return err
+			}
+			sized.SetLength(length)
+		}
 		_, err := b.WriteTo(contextWriter{ctx, w})
 		return err
 	})

@@ -33,6 +33,9 @@ func (h *handler) backup(ctx context.Context, c *call) error {
 	read := c.options
 	read.linearizable = !read.local || h.node.Status().ServesStoredState
 	_, err := h.read(ctx, read)
+	if errors.Is(err, cluster.ErrNoLeader) && !c.linearizable && !c.local {
+		return fmt.Errorf("%w; read=local saves this node's state, which may lack acknowledged writes", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -41,7 +44,14 @@ func (h *handler) backup(ctx context.Context, c *call) error {
 		return nil
 	}
 	out := &deadlineWriter{w: c.w, control: http.NewResponseController(c.w), timeout: h.cfg.EventTimeout}
-	_, err = h.node.Backup(nodehook.WithRead(c.r.Context()), out)
+	var target io.Writer = out
+	if !c.r.ProtoAtLeast(1, 1) { // without chunks, only a length tells a whole body from one that broke off
+		target = nodehook.LengthWriter{Writer: out, SetLength: func(n int64) { c.w.Header().Set("Content-Length", strconv.FormatInt(n, 10)) }}
+	}
+	_, err = h.node.Backup(nodehook.WithRead(c.r.Context()), target)
+	if err != nil && !out.started {
+		c.w.Header().Del("Content-Length")
+	}
 	if err != nil && out.started && c.permit.Refusal() == nil {
 		// The status has been sent, so only an aborted connection can signal a truncated backup.
 		panic(http.ErrAbortHandler)

@@ -4,6 +4,7 @@ package nodehook
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 
 	"example.com/gstate/tree"
@@ -34,3 +35,10 @@ func WithRead(ctx context.Context) context.Context { return context.WithValue(ct
 
 // HasRead reports whether ctx comes from [WithRead].
 func HasRead(ctx context.Context) bool { return ctx.Value(readKey{}) != nil }
+
+// LengthWriter is a writer that Node.Backup tells the backup's length before it writes. Finding the length takes
+// as long as encoding the backup.
+type LengthWriter struct {
+	io.Writer
+	SetLength func(int64)
+}
