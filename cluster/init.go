@@ -66,14 +66,20 @@ func (o *opener) initialize() error {
 	case logErr != nil || stableErr != nil:
 		return cmp.Or(logErr, stableErr)
 	case tookPart || o.stores.SnapshotIndex() > 0:
-		return fmt.Errorf("%w: it has the data of a cluster; start it as usual, or choose an empty data directory", ErrExists)
+		return notEmptyError("it has the data of a cluster; start it as usual, or choose an empty data directory")
 	case found || identity.Rejoins:
-		return fmt.Errorf("%w: it has found its cluster, and waits to be readmitted; if that cluster is gone for good, move the data directory aside", ErrExists)
+		return notEmptyError("it has found its cluster, and waits to be readmitted; if that cluster is gone for good, move the data directory aside")
 	case identity.Initialized:
-		return fmt.Errorf("%w: it has been prepared already; start it as usual", ErrExists)
+		return notEmptyError("it has been prepared already; start it as usual")
 	}
 	return datadir.NewIdentityStore(identity, o.cfg.Dir, o.stores.Stable()).Update(func(i *datadir.Identity) { i.Initialized = true })
 }
+
+// notEmptyError matches ErrExists, without that error's text about an item.
+type notEmptyError string
+
+func (e notEmptyError) Error() string { return string(e) }
+func (notEmptyError) Unwrap() error   { return ErrExists }
 
 // needsInit reports whether a node that is its only peer needs Init to bootstrap. A join token or TLS
 // shows that the node is meant to have other members, which it does not know after losing its disk.

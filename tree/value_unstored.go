@@ -51,9 +51,17 @@ func (p *typePlan) checkUnstored(v reflect.Value) error {
 	for _, f := range p.unstored {
 		field, err := v.FieldByIndexErr(f.index)
 		if err == nil && !field.IsZero() { // the error means that an embedded pointer is nil
-			return fmt.Errorf(`%v has no exported field or marshal method to store, so its content would be lost; `+
-				`use a named field of a type with marshal methods, or tag the field with json:"-": %w`, f.of, ErrInvalid)
+			return lostContentError{fmt.Errorf(`%v has no exported field or marshal method to store, so its content would be lost; `+
+				`use a named field of a type with marshal methods, or tag the field with json:"-": %w`, f.of, ErrInvalid)}
 		}
 	}
 	return nil
 }
+
+// lostContentError is the error of checkUnstored.
+type lostContentError struct{ error }
+
+func (e lostContentError) Unwrap() error { return e.error }
+
+// LosesContent lets gstate's other packages recognize the error, because encoding/json would lose the content too.
+func (lostContentError) LosesContent() {}

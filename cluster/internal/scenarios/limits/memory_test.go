@@ -85,7 +85,7 @@ func TestFullClusterRejectsOnlyGrowth(t *testing.T) {
 		mustBeFull(t, err)
 
 		v.StopAll()
-		for _, id := range []string{"a", "b", "c"} {
+		for _, id := range []string{"c", "a", "b"} { // a new leader polls the budgets of the members that are running
 			v.Start(id)
 		}
 		b = v.Nodes["b"]

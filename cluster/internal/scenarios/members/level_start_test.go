@@ -63,6 +63,7 @@ func withTwoOfThree(t *testing.T, name string, test func(*testing.T, *cluster.No
 				if timeOut {
 					v.Net.Isolate("c")
 				}
+				v.Init("b")
 				v.Start("b")
 				if err := v.Start("a").WaitReady(testcluster.Within(t, time.Minute)); err != nil {
 					t.Fatal(err)

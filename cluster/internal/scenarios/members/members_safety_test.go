@@ -345,6 +345,10 @@ func TestDataDirOfAnotherClusterDoesNotJoin(t *testing.T) {
 		}
 		var log bytes.Buffer
 		cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Error})
+		err := cluster.Init(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
 		for _, join := range [][]string{nil, {"a:7000"}} {
 			cfg.Join = join
 			node, err := cluster.Open(testcluster.Within(t, time.Minute), cfg)

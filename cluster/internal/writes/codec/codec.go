@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 
@@ -70,12 +71,23 @@ func Copy[T any](value T) (copied T, err error) {
 	v, err := tree.ValueOf(value)
 	if err == nil {
 		err = v.Decode(&copied)
-	} else if text, failed := json.Marshal(&value); failed == nil {
-		decoder := json.NewDecoder(bytes.NewReader(text))
-		decoder.UseNumber()
-		err = decoder.Decode(&copied)
+		return copied, err
 	}
+	_, lost := errors.AsType[lostContent](err)
+	text, failed := json.Marshal(&value)
+	if lost || failed != nil {
+		return copied, err
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	err = decoder.Decode(&copied)
 	return copied, err
+}
+
+// lostContent is the error of tree.ValueOf for a struct whose content no encoding would keep.
+type lostContent interface {
+	error
+	LosesContent()
 }
 
 func decode[T any, V Stored](v V, dst *T) error {
