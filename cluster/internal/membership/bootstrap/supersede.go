@@ -119,6 +119,9 @@ func (s *Starter) StopIfForeign(ctx context.Context) {
 		}
 		rivals := make(map[string]origin)
 		for i, found := range s.learnFromAll(ctx, foreign) {
+			if found.Identity == s.BootID.Claim() {
+				continue // the voter has returned to this cluster since the call
+			}
 			// Old disks have not replaced this cluster, and neither has a cluster that has this ID elsewhere.
 			if address := found.Addresses[s.Self]; !s.isNewerThan(found) && (address == "" || address == s.Advertise) {
 				rivals[foreign[i]] = found
