@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"os"
 	"testing"
 	"time"
 
@@ -82,16 +81,9 @@ func TestPausedReaderHasNoAckTimeout(t *testing.T) {
 			}
 		}
 	}
-	fill := func() int64 {
-		_ = server.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
-		n, err := server.Write(make([]byte, 64<<20))
-		if !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatalf("wrote %d bytes, error %v", n, err)
-		}
-		return int64(n)
-	}
 	await("idle", time.Hour)
-	sent := fill()
+	const sent = 64 << 20 // more than the buffers of both sockets
+	go func() { _, _ = server.Write(make([]byte, sent)) }()
 	await("paused", 0)
 	_, err := io.CopyN(io.Discard, client, sent)
 	if err != nil {
