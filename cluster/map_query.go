@@ -33,3 +33,55 @@ func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
 	}
 	return query, nil
 }
+
+// SearchQuery returns a query for the page that [Map.Find] would return, for a watch or a feed of package web.
+// Its result is a list of rows in the order of the search:
+//
+//	[{"cursor": "AbC...", "key": "t17", "value": {"title": "Disk full"}}, ...]
+//
+// The key is [Entry].Key, and the value omits what [Map.Query] omits. It is the stored value, so a missing field stays
+// missing, and an entry that Find cannot decode is included. Rows have a cursor only if the search has a limit. Pass
+// that of the last row as [Search].After to get the next page. A page with fewer rows than the limit is the last.
+// The cursors are those of [Page].Next, and contain the row's key and sort field.
+//
+// [tree.Query.Select] can narrow the values and lower the limit. It fails if the rows of a page would then lack the sort field.
+// The query works only in this process: a condition, [Tx.Query] and the HTTP API refuse it with [ErrInvalid].
+//
+// The error matches [ErrInvalid] if Find would reject the search or its cursor, if a field is compared by a method such as
+// Compare, or if only the stored entries could show that a MarshalJSON method writes a field. Times and durations
+// are supported. SearchQuery reads no data and does not block.
+func (m Map[T]) SearchQuery(search Search) (tree.Query, error) {
+	query, err := tree.SearchQueryFor[T](tree.ChildrenOf(m.path), tree.Search(search))
+	if err != nil {
+		return tree.Query{}, &Error{Operation: "query", Path: m.Path(), Err: err}
+	}
+	return query, nil
+}
+
+// CountQuery returns a query for the number of entries that [Map.Find] would select with the condition.
+// It works and fails as [Map.SearchQuery] does.
+func (m Map[T]) CountQuery(where tree.Condition) (tree.Query, error) {
+	query, err := tree.CountQueryFor[T](tree.ChildrenOf(m.path), where)
+	if err != nil {
+		return tree.Query{}, &Error{Operation: "query", Path: m.Path(), Err: err}
+	}
+	return query, nil
+}
+
+// SearchQuery is like [Map.SearchQuery] for the entries of the group. The key of a row is the entry's whole path, as in [Group.Find].
+func (g Group[T]) SearchQuery(search Search) (tree.Query, error) {
+	query, err := tree.SearchQueryFor[T](g.entries, tree.Search(search))
+	if err != nil {
+		return tree.Query{}, g.failed("query", 0, err)
+	}
+	return query, nil
+}
+
+// CountQuery is like [Map.CountQuery] for the entries of the group.
+func (g Group[T]) CountQuery(where tree.Condition) (tree.Query, error) {
+	query, err := tree.CountQueryFor[T](g.entries, where)
+	if err != nil {
+		return tree.Query{}, g.failed("query", 0, err)
+	}
+	return query, nil
+}

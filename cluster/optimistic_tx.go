@@ -96,6 +96,11 @@ func (tx *Tx) Keys(path tree.Path) []string {
 // Below feature level 3, Query compares timestamps as plain strings, as the members do
 // when they validate it. On a node that has just started, it may wait to learn the level.
 func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
+	err := query.CheckPortable()
+	if err != nil {
+		tx.err = errors.Join(tx.err, err)
+		return tree.Value{}, false
+	}
 	for _, array := range tx.moving {
 		tx.readBase(array, fsm.CondUnmodified)
 	}
@@ -104,7 +109,7 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	if query.Respelled(tx.base) {
 		tx.readBase(query.Path(), fsm.CondUnmodified)
 	}
-	err := tx.readResult(stored.String(), stored)
+	err = tx.readResult(stored.String(), stored)
 	if err != nil {
 		const advice = `a transaction uses no index, so read a lookup key instead; see "Unique fields" in docs/typed-data.md`
 		tx.err = errors.Join(tx.err, fmt.Errorf("%w; %s", err, advice))

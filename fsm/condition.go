@@ -139,10 +139,13 @@ func (c *Condition) validate(from provenance) error {
 	if err := c.at().Validate(); err != nil {
 		return err
 	}
-	if c.Kind != CondEquals {
-		return nil
+	switch c.Kind {
+	case CondResult:
+		return c.Query.CheckPortable()
+	case CondEquals:
+		return c.Value.Validate()
 	}
-	return c.Value.Validate()
+	return nil
 }
 
 // ResultSum is the SHA-256 hash of a query result, including whether the result

@@ -73,8 +73,7 @@ func (search Search) run(e *evaluation, of *typePlan, g Group, indexes []Index) 
 	}
 	for child := range s.of(e, r) {
 		if len(page) == s.limit-1 {
-			s.resume(s.candidate(e, nil, page[len(page)-1].rec))
-			next = s.sealCursor(g.at, []byte(arrayOf(s.after).String()))
+			next = s.cursorAfter(e, g.at, page[len(page)-1].rec)
 			break
 		}
 		page = append(page, Item{rec: child})
@@ -166,6 +165,12 @@ func (search Search) selection(of *typePlan, g Group) (s *selection, err error) 
 
 // cursorVersion is the first byte of a cursor.
 const cursorVersion = 1
+
+// cursorAfter returns the cursor of the page that follows a selected child of the item at p.
+func (s *selection) cursorAfter(e *evaluation, p Path, child *record) string {
+	position := append(s.candidate(e, nil, child).by, StringValue(child.key))
+	return s.sealCursor(p, []byte(arrayOf(position).String()))
+}
 
 // sealCursor returns the cursor for a position, which is an after clause in JSON. The checksum also covers the
 // path, the pattern and the order. It omits the filter, which may contain the current time.

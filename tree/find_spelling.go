@@ -162,6 +162,9 @@ func (s *selection) recordType() *typePlan {
 	if s == nil {
 		return nil
 	}
+	if s.typed != nil {
+		return s.typed
+	}
 	for _, o := range s.operands() {
 		if o.spelling != nil {
 			return o.spelling.record

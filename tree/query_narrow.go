@@ -42,7 +42,14 @@ func (s *shape) narrowed(asked *shape) (*shape, error) {
 		} else if s.selection.hasSpelling() { // an earlier Select has replaced the typed shape
 			which = which.spelledFor(s.selection.recordType())
 		}
-		return asked.withinMap(which, s.each)
+		if which.hasRows() && (asked.form != formEach || which.keyed) {
+			which.rows = nil // which is a copy
+		}
+		m, err := asked.withinMap(which, s.each)
+		if err != nil {
+			return nil, err
+		}
+		return m, m.checkCursors()
 	}
 	return nil, errNotNarrower("the shape can return more than the query's own")
 }
@@ -138,6 +145,8 @@ func (s *selection) narrowed(asked *selection) (*selection, error) {
 	switch {
 	case asked.where == nil && asked.order == nil && asked.after == nil && asked.offset == 0:
 		return both.orNone(), nil
+	case s.typed != nil:
+		return nil, queryError("the query comes from SearchQuery or CountQuery, so the shape can add only a limit; pass the filter, order and cursor to that call")
 	case s.windowed() || s.after != nil:
 		// One selection filters and sorts before it counts, so it would reach children outside the page.
 		return nil, errNotNarrower("the query has a limit, an offset or a cursor, so the shape can add only a limit")

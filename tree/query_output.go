@@ -131,9 +131,13 @@ func (w *jsonWriter) each(e *evaluation, r *record, s *shape) {
 		if !list.next(child.key) {
 			break
 		}
-		if s.form == formKeys {
+		switch {
+		case s.form == formKeys:
 			w.value(StringValue(child.key))
-		} else {
+		case s.selection.hasRows():
+			v, _ := e.shape(child, s.each)
+			w.value(s.selection.row(e, child, v))
+		default:
 			w.shape(e, child, s.each)
 		}
 	}
@@ -150,4 +154,6 @@ func (s *selection) kind() Kind {
 
 // resorted reports whether the result is an object whose members are not selected in
 // key order.
-func (s *selection) resorted() bool { return s.isKeyed() && (s.ordered() || s.match != nil) }
+func (s *selection) resorted() bool {
+	return s.isKeyed() && (s.ordered() || s.match != nil || s.backwards)
+}

@@ -109,6 +109,9 @@ func queryOf(v Value) (Query, error) {
 // checked returns q, or an error if its canonical JSON exceeds the limits. The canonical form can
 // nest deeper than the input did, and must always parse back.
 func (q Query) checked() (Query, error) {
+	if q.onlyInProcess() {
+		return q, nil
+	}
 	if _, err := queryRules.parseJSON([]byte(q.Untyped().String()), 0); err != nil {
 		return Query{}, fmt.Errorf("canonical JSON of query %.40s...: %w", q, err)
 	}
@@ -217,7 +220,15 @@ func (q Query) String() string { return q.value().String() }
 // lower-case initial, and under its Go name if that differs only in case. It returns whole
 // values below 16 levels, or below fewer if the list would otherwise exceed 512 entries.
 // The filter and the order have each field under its name alone, so migrate records that have it in another case.
-func (q Query) MarshalJSON() ([]byte, error) { return q.value().MarshalJSON() }
+//
+// A query from SearchQuery or CountQuery of package cluster has no such form, and the error matches [ErrInvalid].
+// Its [Query.String] and [Query.Text] are only descriptions, which the parsers refuse.
+func (q Query) MarshalJSON() ([]byte, error) {
+	if q.onlyInProcess() {
+		return nil, errOnlyInProcess
+	}
+	return q.value().MarshalJSON()
+}
 
 // UnmarshalJSON sets q to the query that [ParseQuery] reads from data. After an error, q is unchanged.
 func (q *Query) UnmarshalJSON(data []byte) error {

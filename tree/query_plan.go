@@ -22,7 +22,8 @@ const maxMerged = 4
 // candidates are nil if they are all items, and have to be sorted.
 func (s *selection) source(e *evaluation, r *record) (items iter.Seq2[Path, *record], sorted bool) {
 	// Replicas decide by the work of a limited evaluation, so it takes no shortcut. Only a capped one is a client's.
-	if e == nil || e.limited && e.indexes == nil && (s.match == nil || !e.capped) {
+	// No replica evaluates a selection that runs backwards.
+	if e == nil || e.limited && e.indexes == nil && (s.match == nil || !e.capped) && !s.backwards {
 		if s.ordered() {
 			return nil, false
 		}

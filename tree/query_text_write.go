@@ -66,6 +66,7 @@ func (s *selection) text() string {
 			clauses = append(clauses, parts...)
 		}
 	}
+	add(s.typed != nil, "$"+selectTyped)
 	add(s.where != nil, s.where.text())
 	add(s.match != nil, selectMatch, s.match.text(isTextBare))
 	add(len(s.order) > 0, selectOrder, orderText(s.order))

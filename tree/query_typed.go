@@ -215,6 +215,9 @@ func (s *shape) appendTypes(dst []byte) []byte {
 	if s != nil && s.selection.hasSpelling() {
 		dst = fmt.Appendf(dst, " as %p", s.selection.recordType().typ)
 	}
+	if s != nil && s.selection.isTyped() {
+		dst = s.selection.appendViews(dst)
+	}
 	switch {
 	case s == nil:
 		return append(dst, " whole"...)

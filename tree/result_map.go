@@ -1,6 +1,9 @@
 package tree
 
-import "iter"
+import (
+	"iter"
+	"slices"
+)
 
 // mapState is the incremental state of a map with a selection.
 type mapState struct {
@@ -34,6 +37,8 @@ func newMapState(s *shape, r *record) *mapState {
 	if s.selection.ordered() {
 		// The entries are in the order of their names.
 		sortCandidates(&sorter{selection: s.selection, byPosition: true}, entries, func(i int) *candidate { return &entries[i].candidate })
+	} else if s.selection != nil && s.selection.backwards {
+		slices.Reverse(entries)
 	}
 	c.list = newEntryList(entries)
 	return c
@@ -148,6 +153,11 @@ func (c *mapState) entries() iter.Seq[*listEntry] {
 
 // valueOf returns the child's value in the result of the map s.
 func (one *listEntry) valueOf(s *shape, mode caching) Value {
+	return s.selection.row(nil, one.record, one.innerValue(s, mode))
+}
+
+// innerValue is like valueOf, without the row around the value.
+func (one *listEntry) innerValue(s *shape, mode caching) Value {
 	switch {
 	case s.form == formKeys:
 		return StringValue(one.record.key)

@@ -20,7 +20,7 @@ func (s *shape) isPage() bool {
 func (s *shape) sourceShape() *shape {
 	all := s.selection
 	return setWidth(&shape{form: formKeys, selection: &selection{
-		match: all.match, where: all.where, order: all.order, sortBy: all.sortBy, limit: noLimit,
+		match: all.match, where: all.where, order: all.order, sortBy: all.sortBy, limit: noLimit, backwards: all.backwards, typed: all.typed,
 	}})
 }
 
