@@ -228,6 +228,8 @@ func (f *feed) list(changed listing) error {
 // open writes the headers and the start of the response.
 func (f *feed) open() error {
 	f.call.w.Header().Set("Content-Type", "application/json")
+	// Compressing middleware and proxies would hold the changes and heartbeats back.
+	f.call.w.Header().Set("Cache-Control", "must-revalidate, no-transform")
 	f.call.w.Header().Set("X-Accel-Buffering", "no") // disable response buffering in nginx and similar proxies
 	f.call.w.WriteHeader(http.StatusOK)              // compression middleware must see the header before a flush
 	if f.options.feed == "continuous" {

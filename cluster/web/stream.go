@@ -60,6 +60,8 @@ func CheckStreaming(w http.ResponseWriter) error {
 
 func setStreamHeader(header http.Header) {
 	header.Set("Content-Type", api.EventStreamType)
+	// Compressing middleware and proxies would hold the events back.
+	header.Set("Cache-Control", "no-store, no-transform")
 	// Disable response buffering in nginx and similar proxies.
 	header.Set("X-Accel-Buffering", "no")
 }
