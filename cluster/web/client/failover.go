@@ -129,7 +129,7 @@ func (c *Client) prepare(ctx context.Context, r request, requireQuorum bool) err
 		return r.err
 	case requireQuorum && !confirmed:
 		return c.Connect(ctx)
-	case !probed && !r.allowStale && len(c.bases) > 1:
+	case !probed && !r.allowStale && !r.ofService && len(c.bases) > 1:
 		ctx, cancel := context.WithTimeout(ctx, c.brief().timeout)
 		defer cancel()
 		_ = c.brief().Connect(ctx)

@@ -21,7 +21,7 @@ var (
 	reads   = []string{"Get", "Query", "List", "History", "Audit", "Backup", "Holder", "Recipes", "Recipe", "Tasks"}
 	stores  = []string{"Put", "Set", "Insert", "Update", "Replace"}
 	writes  = slices.Concat(stores, []string{"Remove"})
-	watches = []string{"Watch", "WatchQuery"}
+	watches = []string{"Watch", "WatchQuery", "WatchFeed"}
 )
 
 // only restricts the option with the given name to some methods of Client.
@@ -47,10 +47,10 @@ func RawResponse(body *[]byte) Option { return func(r *request) { r.rawResponse 
 // was acknowledged before the call. The read then needs a quorum.
 func Linearizable() Option { return only("Linearizable", Param("read", "linearizable"), reads...) }
 
-// AtRevision makes Get, Query, List, History, Backup or Holder wait until the node has
+// AtRevision makes Get, Query, List, History, Backup, Holder or WatchFeed wait until the node has
 // applied at least the given revision. Use [ExactRevision] to read the past.
 func AtRevision(revision uint64) Option {
-	return only("AtRevision", Param("revision", strconv.FormatUint(revision, 10)), reads...)
+	return only("AtRevision", Param("revision", strconv.FormatUint(revision, 10)), slices.Concat(reads, []string{"WatchFeed"})...)
 }
 
 // ExactRevision makes Get, Query or List read the tree as it was at the given revision,
@@ -149,7 +149,7 @@ func WithChanges() Option { return only("WithChanges", Param("changes", "true"),
 // combined with [WithChanges]. A node of v0.7.0 or earlier rejects it with [ErrInvalid].
 func OnlyChildren() Option { return only("OnlyChildren", Param("only-children", "true"), watches...) }
 
-// OnConnect makes Watch or WatchQuery call f with a node's URL when it opens a stream, and
+// OnConnect makes Watch, WatchQuery or WatchFeed call f with a node's URL when it opens a stream, and
 // with "" when that stream ends. f is not called for a stream that only replaces one which the
 // node has ended because of its age. f runs on the iterating goroutine.
 func OnConnect(f func(address string)) Option {

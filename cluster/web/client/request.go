@@ -58,6 +58,8 @@ type request struct {
 	hold time.Duration
 	// hedged reports that the other addresses do not wait for this attempt.
 	hedged bool
+	// ofService reports that the addresses are those of a service, which need not serve the API.
+	ofService bool
 
 	// The remaining fields are set by the options of the same names.
 	allowStale  bool

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"example.com/gstate/cluster/web/api"
@@ -66,8 +67,34 @@ func (c *Client) WatchQuery(ctx context.Context, query tree.Query, options ...Op
 	return c.watch(ctx, request{caller: "WatchQuery", query: url.Values{"query": {query.String()}}}, options)
 }
 
+// WatchFeed is like [Client.Watch] for a feed of package web at any URL of a service. target is a URL path with optional
+// parameters, such as "/live?team=ops", and is appended to each of the client's addresses. [Param] adds a parameter
+// and escapes it. For a feed with Views, the Result of each event is an object with the whole result of every view.
+//
+// With [AtRevision], the instance applies that revision before it authenticates the caller. The error matches
+// [ErrInvalid] if target has a scheme or a host, or is malformed.
+func (c *Client) WatchFeed(ctx context.Context, target string, options ...Option) iter.Seq2[api.Event, error] {
+	r := request{caller: "WatchFeed", ofService: true}
+	r.path, r.query, r.err = parseTarget(target)
+	r.set("delta", "false") // a feed with Views would send patches
+	return c.watch(ctx, r, options)
+}
+
+// parseTarget splits the argument of WatchFeed. Its errors do not quote target, which can contain a ticket.
+func parseTarget(target string) (path string, query url.Values, _ error) {
+	u, err := url.Parse(target)
+	if err != nil || u.Scheme != "" || u.Host != "" || u.Fragment != "" || !strings.HasPrefix(u.Path, "/") {
+		return "", nil, fmt.Errorf("%w: the feed's target must be a URL path with optional parameters, such as /live?team=ops", ErrInvalid)
+	}
+	query, err = url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return "", nil, fmt.Errorf("%w: the parameters of the feed's target are malformed; pass them with Param, which escapes them", ErrInvalid)
+	}
+	return u.EscapedPath(), query, nil
+}
+
 func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Seq2[api.Event, error] {
-	r.method, r.path, r.optional = http.MethodGet, "/v1/watch", "require-leader"
+	r.method, r.path, r.optional = http.MethodGet, cmp.Or(r.path, "/v1/watch"), "require-leader"
 	r = r.with(options)
 	every := r.query.Get("every") == "true"
 	if len(c.bases) > 1 {
