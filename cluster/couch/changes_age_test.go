@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -91,6 +92,25 @@ func TestNextFeedDoesNotReplaceALeafWithTombstones(t *testing.T) {
 		item, _ := node.Tree().Get(db)
 		if item.Value().Str() != "archived" {
 			t.Errorf("the leaf has become %v", item.Value())
+		}
+	})
+}
+
+func TestFeedsForbidCompressionOnTheWay(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		_, err := node.Apply(t.Context(), cluster.Put(tree.Path{"db", "doc", "v"}, 1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		handler := couch.Handler(node, couch.Config{Authorize: readOnly})
+		for _, kind := range []string{"longpoll", "continuous"} {
+			w := httptest.NewRecorder()
+			handler.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), "GET", "/db/_changes?timeout=1&feed="+kind, nil))
+			got := w.Result().Header.Get("Cache-Control")
+			if w.Code != http.StatusOK || got != "must-revalidate, no-transform" {
+				t.Errorf("%s: status %d with Cache-Control %q", kind, w.Code, got)
+			}
 		}
 	})
 }

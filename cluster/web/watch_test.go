@@ -97,7 +97,8 @@ func TestAWatchSendsTheResultAndThenEachChangeOfIt(t *testing.T) {
 				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 				w := watch(t, client, "/v1/watch?path=users.anna", nil)
 				header := w.response.Header
-				if header.Get("Content-Type") != "text/event-stream" || header.Get("X-Accel-Buffering") != "no" {
+				if header.Get("Content-Type") != "text/event-stream" || header.Get("X-Accel-Buffering") != "no" ||
+					header.Get("Cache-Control") != "no-store, no-transform" {
 					t.Errorf("%s %v", w.response.Status, header)
 				}
 				w.expect("id: 3\ndata: {\"revision\":3,\"result\":{\"age\":41},\"exists\":true,\"synced\":true}\n")

@@ -237,3 +237,49 @@ func BenchmarkWriteForOneOfACrowd(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkOpenWatchWithIn starts a watch of three values beside a crowd that tests the same field.
+func BenchmarkOpenWatchWithIn(b *testing.B) {
+	type scored struct {
+		Score int `json:"score"`
+	}
+	users, score := tree.ChildrenOf(tree.Path{"users"}), tree.Field("score")
+	for _, kind := range []struct {
+		name  string
+		query func(tree.Condition) (tree.Query, error)
+	}{
+		{"Query", func(c tree.Condition) (tree.Query, error) { return tree.QueryFor[scored](users, c) }},
+		{"SearchQuery", func(c tree.Condition) (tree.Query, error) {
+			return tree.SearchQueryFor[scored](users, tree.Search{Where: c, OrderBy: "score", Limit: 20})
+		}},
+		{"CountQuery", func(c tree.Condition) (tree.Query, error) { return tree.CountQueryFor[scored](users, c) }},
+	} {
+		for _, form := range []string{"elements", "slice"} {
+			b.Run(kind.name+"/"+form, func(b *testing.B) {
+				h := newFixture(b)
+				h.addUsers(0, 20_000)
+				open := func(i int) *Subscriber {
+					where := score.In(i, i+1, i+2)
+					if form == "slice" {
+						where = score.In([]int{i, i + 1, i + 2})
+					}
+					query, err := kind.query(where)
+					if err != nil {
+						b.Fatal(err)
+					}
+					s, err := h.registry.Subscribe(b.Context(), query, Options{})
+					if err != nil {
+						b.Fatal(err)
+					}
+					return s
+				}
+				for i := range 2 * minCrowd {
+					open(1 + i)
+				}
+				for i := 0; b.Loop(); i++ {
+					h.registry.Unsubscribe(open(100 + i%10_000))
+				}
+			})
+		}
+	}
+}
