@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"iter"
+	"time"
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 )
@@ -126,12 +127,15 @@ const leaderlessTimeouts = 3
 func RequireLeader() WatchOption { return func(o *watchOptions) { o.requireLeader = true } }
 
 // runWithLeader is like run, but ends as RequireLeader describes.
-func (w *watchLoop) runWithLeader(ctx context.Context) error {
-	loss := w.node.leaderLoss.Next(w.node.leaders, leaderlessTimeouts*w.node.cfg.ElectionTimeout)
+func (n *Node) runWithLeader(ctx context.Context, run func(context.Context) error) error {
+	loss := n.leaderLoss.Next(n.leaders, n.leaderlessLimit())
 	ctx, cancel := lifecycle.Merge(ctx, loss)
 	defer cancel()
-	if _, err := w.node.leaders.Await(ctx); err != nil {
+	if _, err := n.leaders.Await(ctx); err != nil {
 		return err
 	}
-	return w.run(ctx)
+	return run(ctx)
 }
+
+// leaderlessLimit is how long a watch with RequireLeader lasts without a leader.
+func (n *Node) leaderlessLimit() time.Duration { return leaderlessTimeouts * n.cfg.ElectionTimeout }

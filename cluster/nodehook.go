@@ -3,7 +3,9 @@ package cluster
 import (
 	"context"
 	"log/slog"
+	"time"
 
+	"example.com/gstate/cluster/internal/reads/watch"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
 )
@@ -35,4 +37,19 @@ func (m internalMethods) Narrow(ctx context.Context, query tree.Query) (_ *tree.
 
 func (m internalMethods) CheckNoLifetimes(path tree.Path) error {
 	return m.embeddedNode().applied.State().CheckNoLifetimes(path)
+}
+
+// The methods below are for package nodeapi too. Package nodehook cannot name their types.
+
+func (m internalMethods) WatchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(Event, []Event) bool, options ...WatchOption) error {
+	return m.embeddedNode().watchAll(ctx, queries, values, yield, options)
+}
+
+func (internalMethods) ProgressAt(milestones *watch.Milestones) WatchOption {
+	return func(o *watchOptions) { o.milestones = milestones }
+}
+
+func (m internalMethods) Leaderless() (elapsed, limit time.Duration) {
+	n := m.embeddedNode()
+	return n.leaders.Leaderless(), n.leaderlessLimit()
 }

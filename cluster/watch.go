@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"example.com/gstate/cluster/internal/reads/watch"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -150,6 +151,8 @@ type watchOptions struct {
 	pastGuard          func(reads []tree.Path) error
 	// entries is the route of a typed watch's filter, or nil.
 	entries *tree.Route
+	// milestones requests further progress events, and may be nil.
+	milestones *watch.Milestones
 }
 
 // EveryChange makes a watch yield every change of the result separately, in order
@@ -255,11 +258,13 @@ func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOpti
 		if w.options.share != nil {
 			w.options.share(n.shared)
 		}
-		run := w.run
+		var err error
 		if w.options.requireLeader {
-			run = w.runWithLeader
+			err = n.runWithLeader(ctx, w.run)
+		} else {
+			err = w.run(ctx)
 		}
-		if err := run(ctx); err != nil && err != errStopped {
+		if err != nil && err != errStopped {
 			yield(Event{}, &Error{Operation: "watch", Path: query.Path(), Err: err})
 		}
 	}

@@ -23,6 +23,8 @@ type watchLoop struct {
 	yield      func(Event, error) bool
 	subscriber *watch.Subscriber
 	metered    *load.Watch
+	// wake is the subscriber's channel. The members of a watchGroup share it.
+	wake chan struct{}
 	// past is set if the watch reads the history.
 	past *history.Session
 	// result is the query's latest result, as of revision.
@@ -73,24 +75,25 @@ func (w *watchLoop) run(ctx context.Context) error {
 			return err
 		}
 		before := w.lastSentAt
-		if !due || !w.skipUnchanged() {
+		if due != dueInterval || !w.skipUnchanged() {
 			if err := w.poll(ctx); err != nil {
 				return err
 			}
 		}
-		if due && w.lastSentAt == before {
+		if due == dueMilestone || due == dueInterval && w.lastSentAt == before {
 			if err := w.emit(Event{Progress: true}, w.result, w.revision); err != nil {
 				return err
 			}
+			w.options.milestones.Pass(w.revision)
 		}
 	}
 }
 
 // subscribe registers the query, and replaces it with the form that shares sorted lists.
 func (w *watchLoop) subscribe(ctx context.Context) (err error) {
-	w.subscriber, err = w.node.watches.Subscribe(ctx, w.query, watch.Options{Every: w.options.every, Values: !w.options.onlyChanges, Entries: w.options.entries})
+	w.subscriber, err = w.node.watches.Subscribe(ctx, w.query, watch.Options{Every: w.options.every, Values: !w.options.onlyChanges, Entries: w.options.entries, Wake: w.wake})
 	if err == nil {
-		w.query = w.subscriber.Query()
+		w.query, w.wake = w.subscriber.Query(), w.subscriber.Wake
 	}
 	return err
 }
@@ -116,29 +119,67 @@ func (w *watchLoop) begin(ctx context.Context) error {
 	return w.emit(Event{Synced: true}, result, current.Revision())
 }
 
+// progressDue is why a progress event is due.
+type progressDue uint8
+
+const (
+	notDue progressDue = iota
+	// dueInterval follows the interval of the option Progress without an event.
+	dueInterval
+	// dueMilestone means that the node has applied a revision of watchOptions.milestones. Another event does not
+	// replace that progress event, because a feed may withhold the other event.
+	dueMilestone
+)
+
 // await waits for an update, or until a progress event is due, which it reports. Cancellation of
 // ctx and node shutdown also arrive through the wake channel. Their own channels are shared by many
 // watches, and a select on them would cost more than all other work per event.
-func (w *watchLoop) await(ctx context.Context) (due bool, err error) {
+func (w *watchLoop) await(ctx context.Context) (due progressDue, err error) {
 	if err := w.ended(ctx); err != nil {
-		return false, err
+		return notDue, err
 	}
-	if w.options.progress == 0 {
-		<-w.subscriber.Wake
-		return false, w.ended(ctx)
+	if w.options.progress == 0 && w.options.milestones == nil {
+		<-w.wake
+		return notDue, w.ended(ctx)
 	}
-	if left := time.Until(w.lastSentAt.Add(w.options.progress)); w.idle == nil {
-		w.idle = time.NewTimer(left)
-	} else {
-		w.idle.Reset(left)
+	var idle <-chan time.Time
+	if w.options.progress > 0 {
+		if left := time.Until(w.lastSentAt.Add(w.options.progress)); w.idle == nil {
+			w.idle = time.NewTimer(left)
+		} else {
+			w.idle.Reset(left)
+		}
+		defer w.idle.Stop()
+		idle = w.idle.C
 	}
-	defer w.idle.Stop()
-	select {
-	case <-w.subscriber.Wake:
-		return false, w.ended(ctx)
-	case <-w.idle.C:
-		return true, nil
+	for {
+		reached, added, applied := w.checkMilestones()
+		if reached {
+			return dueMilestone, nil
+		}
+		select {
+		case <-w.wake:
+			return notDue, w.ended(ctx)
+		case <-idle:
+			return dueInterval, nil
+		case <-added:
+		case <-applied:
+		}
 	}
+}
+
+// checkMilestones reports whether the node has applied a milestone. Otherwise the channels, which may be nil, report
+// when to check again.
+func (w *watchLoop) checkMilestones() (reached bool, added, applied <-chan struct{}) {
+	next, pending, added := w.options.milestones.Next()
+	if !pending {
+		return false, added, nil
+	}
+	state, applied, err := w.node.applied.Observe()
+	if err != nil { // the node is stopping, which wakes the watch
+		return false, nil, nil
+	}
+	return state.Tree.Revision() >= next, added, applied
 }
 
 // ended returns the reason that the watch must end, or nil.
@@ -179,6 +220,11 @@ func (w *watchLoop) latest() error {
 	if err != nil {
 		return err
 	}
+	return w.report(result, current, update)
+}
+
+// report yields result, which reflects current, if it has changed.
+func (w *watchLoop) report(result *watch.LastResult, current *tree.Tree, update watch.Update) error {
 	if err := w.authorize(result.Load()); err != nil {
 		return err
 	}

@@ -30,6 +30,10 @@ func markFrame(name string, revision uint64, synced bool, expired []api.Expiry) 
 	}
 }
 
+func progressFrame(e cluster.Event) content {
+	return markFrame(api.EventProgress, e.Revision, false, expiriesOf(e))
+}
+
 // beginData writes the SSE id field, which holds the revision that a client can resume from, and the
 // beginning of the data field.
 func beginData(j *jsonWriter, revision uint64) {
@@ -70,7 +74,7 @@ func (t *eventEncoder) frame(e cluster.Event) content {
 	t.existed, t.value, t.held = e.Exists, e.Value, 0
 	switch {
 	case e.Progress:
-		return markFrame(api.EventProgress, e.Revision, false, expiriesOf(e))
+		return progressFrame(e)
 	case t.resumed && isOnlySynced(e):
 		return markFrame(api.EventSynced, e.Revision, true, expiriesOf(e))
 	case t.onlyChildren:
@@ -177,12 +181,17 @@ func stepsTo(e cluster.Event, before tree.Value) []step {
 // otherwise the "result" field.
 func shorter(steps []step, result io.WriterTo) content {
 	list := content(func(j *jsonWriter) { writeSteps(j, steps) })
-	size := measure{ctx: context.Background(), limit: math.MaxInt}
-	// A value that has no JSON form fails in the result too, where it is reported.
-	if list.writeTo(&size) != nil || fits(result, size.length) {
+	if !isShorter(list, result) {
 		return resultField(result)
 	}
 	return func(j *jsonWriter) { list(j.text(`,"patch":`)) }
+}
+
+// isShorter reports whether patch is shorter than result, of which it encodes no more than that length.
+func isShorter(patch content, result io.WriterTo) bool {
+	size := measure{ctx: context.Background(), limit: math.MaxInt}
+	// A value that has no JSON form fails in the result too, where it is reported.
+	return patch.writeTo(&size) == nil && !fits(result, size.length)
 }
 
 func resultField(result io.WriterTo) content {
@@ -190,11 +199,13 @@ func resultField(result io.WriterTo) content {
 }
 
 func writeSteps(j *jsonWriter, steps []step) {
-	writeList(j, steps, func(s step) {
-		j.text(`{"op":"`).text(s.Op).text(`","path":`).quoted(s.Path)
-		if s.Value != nil {
-			j.text(`,"value":`).value(s.Value)
-		}
-		j.text("}")
-	})
+	writeList(j, steps, func(s step) { writeStep(j, s) })
+}
+
+func writeStep(j *jsonWriter, s step) {
+	j.text(`{"op":"`).text(s.Op).text(`","path":`).quoted(s.Path)
+	if s.Value != nil {
+		j.text(`,"value":`).value(s.Value)
+	}
+	j.text("}")
 }

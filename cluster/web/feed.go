@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
+	"unicode/utf8"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/tree"
@@ -16,7 +19,10 @@ import (
 // defaultFeedWatches is the default for FeedConfig.MaxCallerWatches. It allows for a user's tabs and devices.
 const defaultFeedWatches = 16
 
-// FeedConfig configures a [Feed]. Select is required. A numeric field that is zero or negative takes its default.
+// MaxViews limits the views of one stream of a [Feed].
+const MaxViews = 64
+
+// FeedConfig configures a [Feed]. Exactly one of Select and Views is required. A numeric field that is zero or negative takes its default.
 type FeedConfig struct {
 	// Select authenticates r, and returns the caller's name and the query whose result the caller gets. path is
 	// the request's parameter "path", or empty. The client chooses it, and Select decides what it means.
@@ -29,8 +35,9 @@ type FeedConfig struct {
 	// sees only the status of [StatusOf] and the code. The feed does not log that error either, because it may quote
 	// credentials, so log it in Select. An empty name gets 401. The zero Query, which reads the whole tree, gets 403.
 	//
-	// Select is called again for the same request, at least before each event and keep-alive comment. An error,
-	// another name or another query ends the stream, so the query must not contain the current time. Only a
+	// Select is called again for the same request: before each event and keep-alive comment, and within a second of
+	// any write to the tree. If it returns another query, the stream continues with an event that has "reset" and the
+	// new result, so the query must not contain the current time. An error or another name ends the stream. Only a
 	// refusal is sent as an error event. Otherwise the stream just closes, and clients reconnect by themselves.
 	//
 	// r keeps the credentials and the context with which the stream began. If Select looks the session up itself, a stream
@@ -39,16 +46,23 @@ type FeedConfig struct {
 	// Select must be safe for concurrent use, and must not block. If it looks up sessions in the tree, use
 	// [cluster.Map.Get] and return its error: a node that has not caught up then responds with 503 instead of 401.
 	Select func(r *http.Request, path tree.Path) (caller string, query tree.Query, err error)
+	// Views is like Select, with all its rules, but returns up to [MaxViews] queries by name. The stream's result is
+	// an object with the result of each view, all at one revision. A view whose item does not exist is null.
+	// After the first event, events have a JSON Patch unless the request has delta=false.
+	//
+	// More views get status 413. The names are sent to the client, and must be valid UTF-8. The feed does not modify or
+	// keep the map. Views needs a *cluster.Node or a wrapper that embeds one, and does not call the wrapper's Watch.
+	Views func(r *http.Request) (caller string, views map[string]tree.Query, err error)
 	// FollowLinks lets the query follow links to any item of the tree. Set it only if callers cannot store
 	// links. Without it, a stream ends with status 403 if its query would follow a link, even one that its filter
 	// meets in another caller's record. A link inside a whole value is sent as it is, and never followed.
 	FollowLinks bool
-	// MaxCallerWatches limits the open streams of each name that Select returns. Further streams get status 429
+	// MaxCallerWatches limits the open streams of each name that Select or Views returns. Further streams get status 429
 	// with code "busy". The default is 16.
 	MaxCallerWatches int
 	// MaxWatches is as in [Config]. It counts only the streams of this feed.
 	MaxWatches int
-	// KeepAlive is as in [Config]. It bounds how long the idle stream of a revoked caller stays open.
+	// KeepAlive is as in [Config]. It bounds how long an idle stream stays open after a revocation outside the tree.
 	KeepAlive time.Duration
 	// MaxStreamAge limits how long a stream stays open, and so how long it outlasts a session that only middleware
 	// or a gateway checks. A stream ends at a random time in the last fifth of this age, and its client reconnects
@@ -59,8 +73,8 @@ type FeedConfig struct {
 }
 
 // Feed returns a handler that streams the result of a query to callers that are not trusted with the API, such as
-// browsers and agents. The service chooses each caller's query in [FeedConfig].Select. The handler serves the
-// stream of GET /v1/watch at any URL path. Mount it at a path that ends in /v1/watch if the Go client or the CLI
+// browsers and agents. The service chooses each caller's query in [FeedConfig].Select, or several in Views. The handler
+// serves the stream of GET /v1/watch at any URL path. Mount it at a path that ends in /v1/watch if the Go client or the CLI
 // is to use it.
 //
 // A caller gets only the present result and its later changes. Every stream begins with an event that has
@@ -72,8 +86,15 @@ type FeedConfig struct {
 // continue with the keys of the result, or with positions if it is a list. A collection that does not exist is sent as
 // an empty one, so a caller does not learn when another caller stores the first record.
 //
-// The feed accepts the parameters path, since, delta, changes, only-changes, only-children, pace, progress,
-// require-leader and timeout. Any other, such as query, text, rev or every, gets status 400.
+// The feed uses the parameters since, revision, delta, pace, progress, require-leader, timeout and gstate-stream, and with
+// Select also path, changes, only-changes and only-children. It refuses rev, at, every, end-when-slow and only-revisions
+// with status 400. All other parameters are the service's own, and only Select or Views reads them.
+//
+// With the parameter revision, the node waits up to 2 seconds for that revision before it calls Select or Views, so that
+// they find a session that another node has just stored. A node that still lags responds with a status of 5xx.
+//
+// A stream closes once the node has had no leader for as long as [cluster.RequireLeader] allows, so that its client
+// moves to another node. A new stream on such a node gets the local result, and closes after the same time.
 //
 // The handler is safe for concurrent use and does not need to be closed.
 func Feed(node Node, cfg FeedConfig) http.Handler {
@@ -81,66 +102,113 @@ func Feed(node Node, cfg FeedConfig) http.Handler {
 		MaxWatches: cfg.MaxWatches, MaxCallerWatches: cmp.Or(max(cfg.MaxCallerWatches, 0), defaultFeedWatches),
 		KeepAlive: cfg.KeepAlive, MaxStreamAge: cfg.MaxStreamAge, CORSOrigins: cfg.CORSOrigins,
 	})
-	h.feed = &cfg
+	h.feed = &feed{FeedConfig: cfg, waits: make(semaphore, h.cfg.MaxWatches)}
 	return h
 }
 
-// feedResource is the only resource of a feed.
-var feedResource = resource{http.MethodGet: {
-	serve: (*handler).watch, who: callers,
-	takes: []string{"path", "since", "delta", "changes", "only-changes", "only-children", "pace", "progress", "require-leader"},
-}}
+// feed is the state of a handler that is a Feed.
+type feed struct {
+	FeedConfig
+	// waits has a token for each request that waits for a revision before its authentication.
+	waits semaphore
+	// streams maps the ID of each open stream to its *watch.Milestones.
+	streams sync.Map
+}
 
-// selectAttempts is how often a feed serves a request whose selection changes before the first event. An
+// selectAttempts is how often in a row a feed starts over because the selection changes before its first event. An
 // error response would make an EventSource give up.
 const selectAttempts = 3
 
 var (
 	// errReselected ends a stream without an error event, so that its client reconnects.
-	errReselected = errors.New("FeedConfig.Select has returned another caller or query for the same request")
-	errNoSelect   = fmt.Errorf("%w: FeedConfig.Select is nil", ErrForbidden)
-	errZeroQuery  = fmt.Errorf("%w: FeedConfig.Select has returned the zero Query, and a feed does not serve the whole tree", ErrForbidden)
-	errFeedLink   = fmt.Errorf("%w: the feed's query meets a link, and FeedConfig.FollowLinks is not set", ErrForbidden)
+	errReselected = errors.New("the function of FeedConfig has returned another caller or query for the same request")
+	// errOtherQuery is errReselected for the same caller, whose open stream continues with the new selection.
+	errOtherQuery   = fmt.Errorf("%w", errReselected)
+	errNoSelect     = fmt.Errorf("%w: FeedConfig.Select is nil, and so is Views", ErrForbidden)
+	errTwoFunctions = fmt.Errorf("%w: FeedConfig has both Select and Views; set only one", ErrForbidden)
+	errZeroQuery    = fmt.Errorf("%w: the function of FeedConfig has returned the zero Query, and a feed does not serve the whole tree", ErrForbidden)
+	errViewName     = fmt.Errorf("%w: FeedConfig.Views has returned a name that is not valid UTF-8", ErrForbidden)
+	errFeedLink     = fmt.Errorf("%w: the feed's query meets a link, and FeedConfig.FollowLinks is not set", ErrForbidden)
 )
 
 // selection is what a feed has chosen for one request. It is immutable. A nil selection belongs to a request
 // of the API, and restricts nothing.
 type selection struct {
 	caller string
-	query  tree.Query
-	// text identifies query.
-	text        string
+	// queries has the query of Select, or those of Views in the order of names. keys identifies each.
+	queries     []tree.Query
+	names, keys []string
 	followLinks bool
 }
 
+var zeroQueryKey = tree.Query{}.Key()
+
+// choose calls the service's function. path is the argument for Select.
+func (f *feed) choose(r *http.Request, path tree.Path) (_ *selection, err error) {
+	s := &selection{followLinks: f.FollowLinks}
+	var views map[string]tree.Query
+	switch {
+	case f.Select != nil && f.Views != nil:
+		return nil, errTwoFunctions
+	case f.Select != nil:
+		s.queries = make([]tree.Query, 1)
+		s.caller, s.queries[0], err = f.Select(r, slices.Clone(path))
+	case f.Views != nil:
+		s.caller, views, err = f.Views(r)
+	default:
+		return nil, errNoSelect
+	}
+	switch {
+	case err != nil:
+		return nil, conceal(err)
+	case s.caller == "":
+		return nil, ErrUnauthenticated
+	case len(views) > MaxViews:
+		return nil, fmt.Errorf("%w: FeedConfig.Views has returned %d views, and the limit is %d; combine views of one collection with In",
+			cluster.ErrTooLarge, len(views), MaxViews)
+	}
+	s.names = slices.Sorted(maps.Keys(views))
+	for _, name := range s.names {
+		if !utf8.ValidString(name) { // two such names can be the same in JSON
+			return nil, errViewName
+		}
+		s.queries = append(s.queries, views[name])
+	}
+	for _, query := range s.queries {
+		s.keys = append(s.keys, query.Key())
+	}
+	if slices.Contains(s.keys, zeroQueryKey) {
+		return nil, errZeroQuery
+	}
+	return s, nil
+}
+
 // authorizer returns the function that authorizes c. Its first call sets c.selected, and later calls fail
-// unless Select returns the same again.
-func (f *FeedConfig) authorizer(c *call) func(*http.Request) (Rights, error) {
-	path, pathErr := tree.ParsePath(c.r.URL.Query().Get("path"))
+// unless the service chooses the same again. The caller never changes, even with a new authorizer.
+func (f *feed) authorizer(c *call) func(*http.Request) (Rights, error) {
+	var path tree.Path
+	var pathErr error
+	if f.Select != nil {
+		path, pathErr = tree.ParsePath(c.r.URL.Query().Get("path"))
+	}
+	first := true
 	return func(r *http.Request) (Rights, error) {
-		switch {
-		case f.Select == nil:
-			return nil, errNoSelect
-		case pathErr != nil:
+		if pathErr != nil {
 			return nil, inField("parameter path", pathErr)
 		}
-		caller, query, err := f.Select(r, slices.Clone(path))
+		s, err := f.choose(r, path)
 		switch {
 		case err != nil:
-			return nil, conceal(err)
-		case caller == "":
-			return nil, ErrUnauthenticated
-		}
-		switch text := query.Key(); {
-		case text == tree.Query{}.Key():
-			return nil, errZeroQuery
-		case c.selected == nil:
-			SetAuthor(r, caller)
-			c.selected = &selection{caller, query, text, f.FollowLinks}
-		case caller != c.selected.caller || text != c.selected.text:
+			return nil, err
+		case c.selected != nil && s.caller != c.selected.caller:
 			return nil, errReselected
+		case first:
+			SetAuthor(r, s.caller)
+			c.selected, first = s, false
+		case !slices.Equal(s.keys, c.selected.keys) || !slices.Equal(s.names, c.selected.names):
+			return nil, errOtherQuery
 		}
-		return allowAll, nil // the query is the permission
+		return allowAll, nil // the queries are the permission
 	}
 }
 

@@ -73,6 +73,7 @@ func mustApply(t *testing.T, node *cluster.Node, ops ...cluster.Op) {
 // openStream is a request whose response is read in the background.
 type openStream struct {
 	status int
+	header http.Header
 	body   feedStream
 	ended  atomic.Bool
 	close  func()
@@ -83,7 +84,7 @@ func openAs(t *testing.T, h http.Handler, token, parameters string) *openStream 
 	r := httptest.NewRequestWithContext(ctx, "GET", "/v1/watch?"+parameters, nil)
 	r.Header.Set("Authorization", "Bearer "+token)
 	response, _ := fakehttp.Handler(h.ServeHTTP).RoundTrip(r)
-	s := &openStream{status: response.StatusCode, close: func() { cancel(); synctest.Wait() }}
+	s := &openStream{status: response.StatusCode, header: response.Header, close: func() { cancel(); synctest.Wait() }}
 	go func() {
 		io.Copy(&s.body, response.Body)
 		s.ended.Store(true)
@@ -134,11 +135,13 @@ func TestFeedRejectsParametersForOtherQueriesAndThePast(t *testing.T) {
 	withRooms(t, func(t *testing.T, node *cluster.Node) {
 		feed := web.Feed(node, web.FeedConfig{Select: roomsBySession(node)})
 		for _, parameters := range []string{
-			"text=rooms", "query=1", "rev=1", "at=1h", "every=true", "end-when-slow=true", "only-revisions=true", "path=a&path=b", "path=a..b", "since=x",
+			"revision=x", "gstate-stream=x", "rev=1", "at=1h", "every=true", "end-when-slow=true", "only-revisions=true", "path=a&path=b", "path=a..b", "since=x",
 		} {
 			openAs(t, feed, "anna", parameters).expect(t, 400, `"invalid"`)
 		}
-		openAs(t, feed, "anna", "path=rooms.bob").expect(t, 200, "of anna", "bob")
+		for _, parameters := range []string{"path=rooms.bob", "text=rooms.bob", "query=1"} {
+			openAs(t, feed, "anna", parameters).expect(t, 200, "of anna", "bob")
+		}
 	})
 }
 
@@ -231,7 +234,6 @@ func TestFeedEndsWhenTheSelectionChanges(t *testing.T) {
 		code string // of the error event, if there is one
 	}{
 		"another caller": {selecting("bob", room("anna"), nil), ""},
-		"another query":  {selecting("anna", room("bob"), nil), ""},
 		"a failure":      {selecting("anna", room("anna"), errors.New("failure")), ""},
 		// The node's own errors of these kinds are sent as events.
 		"too large":          {selecting("anna", room("anna"), fmt.Errorf("bob: %w", cluster.ErrTooLarge)), ""},

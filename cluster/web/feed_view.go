@@ -20,13 +20,9 @@ type feedView struct {
 	collections *collections
 }
 
-// viewOf returns the view for a request of a feed, and otherwise nil.
-func viewOf(c *call) *feedView {
-	if c.selected == nil {
-		return nil
-	}
-	shape := shapeOf(c.selected.query)
-	return &feedView{base: c.pathOrRoot(), depth: len(c.selected.query.Path()), stored: shape == nil, collections: collectionsOf(shape, true)}
+func newFeedView(query tree.Query, base tree.Path) *feedView {
+	shape := shapeOf(query)
+	return &feedView{base: base, depth: len(query.Path()), stored: shape == nil, collections: collectionsOf(shape, true)}
 }
 
 // needsValues reports whether the view works on Event.Value, because it changes more than the top of a result.

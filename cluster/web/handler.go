@@ -212,8 +212,8 @@ type handler struct {
 	cfg  Config
 	// catchUp is permit.Source.Read.
 	catchUp func(context.Context) (*tree.Tree, error)
-	// feed is nil unless the handler is a Feed, which serves only feedResource.
-	feed *FeedConfig
+	// feed is nil unless the handler is a Feed, which serves only one resource.
+	feed *feed
 	// watches is a semaphore with one token for each open watch stream.
 	watches       chan struct{}
 	callerWatches callerWatches
@@ -252,6 +252,8 @@ type call struct {
 	arrival weak.Pointer[tree.Tree]
 	// selected is nil unless a feed has chosen the request's query.
 	selected *selection
+	// neverIssued reports that the cluster does not have the revision that a request of a feed has named.
+	neverIssued bool
 	// memory is what the request holds of the node's memory.
 	memory *intake.Request
 	// body and bodyErr are the result of readBody, if bodyRead is set.
@@ -321,7 +323,12 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if writes && r.Header.Get(api.RequireKeyHeader) != "" {
 		endpoint.takes = append(slices.Clip(endpoint.takes), api.FirstParameter)
 	}
-	if h.feed == nil && endpoint.reads != nil {
+	if h.feed != nil {
+		done, err := h.beforeAuthentication(c)
+		if done || err != nil {
+			return err
+		}
+	} else if endpoint.reads != nil {
 		c.arrival = h.treeOnArrival()
 	}
 	if err := h.authorize(c, endpoint.who); err != nil {
@@ -337,6 +344,9 @@ func (h *handler) serveAuthorized(c *call, endpoint endpoint, writes bool) error
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return invalid("URL parameters: %v", err)
+	}
+	if h.feed != nil {
+		h.feed.prepareParameters(query, endpoint)
 	}
 	if c.options, err = parseOptions(query, endpoint); err != nil {
 		return err

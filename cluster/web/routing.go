@@ -85,7 +85,7 @@ func (r resource) methods() []string {
 // locate returns the resource of r, the route under which it is reported and, for an item or a member, its path.
 func (h *handler) locate(r *http.Request) (_ resource, route string, _ tree.Path, _ error) {
 	if h.feed != nil {
-		return feedResource, "/v1/watch", nil, nil
+		return h.feed.resource(), "/v1/watch", nil, nil
 	}
 	escaped := r.URL.EscapedPath()
 	found, path, err := locate(escaped)

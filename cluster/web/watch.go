@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/httpapi/intake"
-	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/tree"
 )
@@ -24,7 +22,7 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if err := c.memory.Retain(c.memory.Held(account.Watches) + parsed); err != nil {
 		return c.selected.conceal(err)
 	}
-	query, err := c.watched()
+	queries, err := c.watched()
 	if err != nil {
 		return err
 	}
@@ -52,11 +50,9 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := h.openings.admit(ctx); err != nil {
-		return c.selected.conceal(err)
-	}
-	release, err := h.checkQuery(ctx, c, query)
-	defer release()
+	f := &follower{h: h, c: c, queries: queries, from: from}
+	defer f.release()
+	err = f.admit(ctx)
 	if err != nil {
 		return c.selected.conceal(err)
 	}
@@ -68,7 +64,7 @@ func (h *handler) watch(ctx context.Context, c *call) error {
 		setStreamHeader(c.w.Header())
 		return nil
 	}
-	return h.follow(c, query, from)
+	return f.follow()
 }
 
 // watchStart is how a watch begins.
@@ -84,17 +80,25 @@ func (h *handler) startOf(ctx context.Context, c *call) (from watchStart, err er
 	if c.selected != nil {
 		from.reset = true
 		from.rolledBack, err = h.resumeFeed(ctx, c)
+		from.rolledBack = from.rolledBack || c.neverIssued
 	} else {
 		from.since, from.reset, err = h.resume(ctx, c)
 	}
 	return from, err
 }
 
-// watched returns the query that a feed has chosen, or else the one in the URL, which is in JSON or text form.
-func (c *call) watched() (tree.Query, error) {
+// watched returns the queries that a feed has chosen, or else the one in the URL.
+func (c *call) watched() ([]tree.Query, error) {
+	if c.selected != nil {
+		return c.selected.queries, nil
+	}
+	query, err := c.queryInURL()
+	return []tree.Query{query}, err
+}
+
+// queryInURL returns the query of a watch, which is in JSON or text form.
+func (c *call) queryInURL() (tree.Query, error) {
 	switch {
-	case c.selected != nil:
-		return c.selected.query, nil
 	case c.text == "":
 		return newQuery(span{text: c.options.query, body: c.options.query}, c.options.path)
 	case c.options.query != nil || c.options.path != nil:
@@ -132,112 +136,32 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 	return release, err
 }
 
-// follow streams events until the client disconnects or times out, the stream is too old, or the node is closed.
-// It returns an error only if the stream was never opened.
-//
-// A slow client blocks only this goroutine. The node queues no events for it: every=true replays from the
-// history that the node retains anyway.
-func (h *handler) follow(c *call, query tree.Query, from watchStart) error {
-	ctx, cancel := context.WithCancelCause(c.r.Context())
-	access := &watchAccess{c: c, query: query}
-	defer access.repanic()
-	out := newStream(permit.BeginStream(c.w), h.cfg, h.framing)
-	defer intake.DiscardBody(c.w, c.r)()
-	defer out.close()
-	defer cancel(nil)
-	// The age ends only the wait for the next event, so it never cuts an event short.
-	waiting, age := withStreamAge(ctx)
-	defer age.stop()
-	encoder := &eventEncoder{
-		resumed: from.since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
-		onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions, onlyChildren: c.options.onlyChildren,
-		view: viewOf(c),
-	}
-	withPosition := h.positionWriter(c)
-	options := append(c.options.watchOptions(from.since), cluster.GuardLinks(access.checkLinks), cluster.GuardHistory(access.checkPast))
-	if !encoder.view.needsValues() { // results are streamed from the tree
-		options = append(options, cluster.OnlyChanges())
-	}
-	c.memory.Stream()
-	c.memory.Idle()
-	for event, err := range h.node.Watch(waiting, query, options...) {
-		c.memory.Busy()
-		first := !out.opened
-		if first {
-			event.Reset, event.RolledBack = event.Reset || from.reset, event.RolledBack || from.rolledBack
-		}
-		if err == nil {
-			err = access.checkEvent(event)
-		}
-		if err == nil {
-			event, err = c.selected.restrict(event)
-		}
-		visible := true
-		if err == nil {
-			event, visible = encoder.view.show(event, encoder.value)
-		}
-		if !visible {
-			c.memory.Idle()
-			continue
-		}
-		var frame content
-		if err == nil {
-			out.open(access.checkIdle, cancel)
-			frame, err = h.frame(ctx, c, encoder, event)
-		}
-		if err == nil {
-			if frame = withPosition(frame, event.Position()); first && c.isEventSource() {
-				frame = withRetry(frame)
-			}
-			err = out.send(ctx, frame)
-		}
-		if err != nil {
-			if out.opened && access.selectFailed() {
-				return nil // an error event would describe the watch, and could keep the client from reconnecting
-			}
-			return out.end(cmp.Or(access.refusal(), c.selected.conceal(err)))
-		}
-		// A watch of every change could miss one while it reconnects: the history may be compacted meanwhile,
-		// or its caller may not read the past.
-		if first && !c.every && !c.endWhenSlow {
-			age.start(h.cfg.MaxStreamAge)
-		}
-		c.memory.Idle()
-		if c.pace > 0 { // no events are queued meanwhile: the watch continues with the latest result
-			select {
-			case <-time.After(c.pace):
-			case <-waiting.Done():
-			}
-		}
-	}
-	return nil
-}
-
-// frame returns the frame of an event. The size of its differences is known only once they are
-// computed. If they are large, it drops them, waits for their memory and computes them again.
-func (h *handler) frame(ctx context.Context, c *call, encoder *eventEncoder, event cluster.Event) (content, error) {
-	before := *encoder
-	frame, err := h.encode(ctx, encoder, event)
-	if err != nil || encoder.held <= account.SmallJob {
+// frame returns the frame that encode returns with its memory. The size of an event's differences is known only
+// once they are computed. If they are large, frame drops them, waits for their memory and calls encode again.
+// large reports that encode compares large results.
+func (h *handler) frame(ctx context.Context, c *call, large bool, encode func() (content, int64)) (content, error) {
+	frame, held, err := h.encode(ctx, large, encode)
+	if err != nil || held <= account.SmallJob {
 		return frame, err
 	}
-	if err := c.memory.Buffer(ctx, encoder.held); err != nil {
+	if err := c.memory.Buffer(ctx, held); err != nil {
 		return nil, err
 	}
-	*encoder = before
-	return h.encode(ctx, encoder, event)
+	frame, _, err = h.encode(ctx, large, encode)
+	return frame, err
 }
 
-// encode calls encoder. Comparing two large results can take much time and memory, so it waits for
+// encode calls encode. Comparing two large results can take much time and memory, so it waits for
 // a token first, and fails if ctx ends meanwhile.
-func (h *handler) encode(ctx context.Context, encoder *eventEncoder, event cluster.Event) (content, error) {
-	if encoder.compares(event) && isLarge(event) {
+func (h *handler) encode(ctx context.Context, large bool, encode func() (content, int64)) (_ content, held int64, _ error) {
+	if large {
 		if err := h.framing.acquire(ctx); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		defer h.framing.release()
 	}
-	return encoder.frame(event), nil
+	frame, held := encode()
+	return frame, held, nil
 }
 
 // isLarge reports whether the result of an event, or the previous one, is larger than a buffer.

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"errors"
 	"sync"
 
@@ -9,10 +10,11 @@ import (
 )
 
 // watchAccess authorizes the caller of an open watch, which may last for months. The request's goroutine
-// and the keep-alive timer both use it.
+// and the timers of the stream use it.
 type watchAccess struct {
-	c     *call
-	query tree.Query
+	c *call
+	// path is that of the query. A feed needs none, because its queries are the permission.
+	path tree.Path
 
 	// mu guards the call's permit and the fields below. It is held while Config.Authorize runs.
 	mu sync.Mutex
@@ -20,6 +22,8 @@ type watchAccess struct {
 	refused error
 	// replaying reports that the watch has been allowed to use the history, and has not caught up yet.
 	replaying bool
+	// interrupt ends the watch of the current selection.
+	interrupt context.CancelCauseFunc
 	// panicked is the value with which Config.Authorize has panicked on the timer's goroutine, or nil.
 	panicked any
 }
@@ -32,10 +36,10 @@ func (a *watchAccess) check(reads []tree.Path) error {
 		a.refused = a.c.permit.Renew()
 	}
 	if a.refused == nil && !a.c.rights(Read, nil) {
-		a.refused = a.c.requireReads(append([]tree.Path{a.query.Path()}, reads...))
+		a.refused = a.c.requireReads(append([]tree.Path{a.path}, reads...))
 	}
 	if a.refused == nil && a.replaying {
-		a.refused = a.c.requirePastReads(append([]tree.Path{a.query.Path()}, reads...))
+		a.refused = a.c.requirePastReads(append([]tree.Path{a.path}, reads...))
 	}
 	return a.refused
 }
@@ -55,7 +59,7 @@ func (a *watchAccess) checkEvent(event cluster.Event) error {
 func (a *watchAccess) checkPast(reads []tree.Path) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	err := a.c.requirePastReads(append([]tree.Path{a.query.Path()}, reads...))
+	err := a.c.requirePastReads(append([]tree.Path{a.path}, reads...))
 	a.replaying = err == nil
 	return err
 }
@@ -77,7 +81,7 @@ func (a *watchAccess) refusal() error {
 	return a.refused
 }
 
-// selectFailed reports whether FeedConfig.Select has returned an error that does not refuse the caller.
+// selectFailed reports whether the function of a feed has returned an error that does not refuse the caller.
 func (a *watchAccess) selectFailed() bool {
 	_, failed := errors.AsType[concealedError](a.refusal())
 	return failed
@@ -85,7 +89,7 @@ func (a *watchAccess) selectFailed() bool {
 
 var errAuthorizePanicked = errors.New("panic in Config.Authorize")
 
-// checkIdle is check for the keep-alive timer. A panic there would end the process, so checkIdle keeps it for repanic.
+// checkIdle is check for a timer. A panic there would end the process, so checkIdle keeps it for repanic.
 func (a *watchAccess) checkIdle() (err error) {
 	defer func() {
 		if value := recover(); value != nil {
@@ -94,7 +98,38 @@ func (a *watchAccess) checkIdle() (err error) {
 			a.panicked, err = value, errAuthorizePanicked
 		}
 	}()
-	return a.check(nil)
+	err = a.check(nil)
+	if !errors.Is(err, errOtherQuery) {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.refused != nil { // otherwise the stream has the new selection already
+		a.interrupt(err)
+	}
+	return nil
+}
+
+// during returns a context that also ends when checkIdle finds another selection.
+func (a *watchAccess) during(ctx context.Context) (context.Context, context.CancelCauseFunc) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	ctx, a.interrupt = context.WithCancelCause(ctx)
+	return ctx, a.interrupt
+}
+
+// reselect replaces the refusal errOtherQuery with the result of authorize, which may replace the call's permit and
+// selection. Then it calls admit, which may use that permit.
+func (a *watchAccess) reselect(authorize, admit func() error) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.refused = authorize()
+	if a.refused != nil {
+		return a.refused
+	}
+	err := admit()
+	a.refused = a.c.permit.Refusal()
+	return err
 }
 
 // repanic continues a panic of checkIdle on the request's goroutine, where the HTTP server recovers from it.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/reads/watch"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
@@ -76,6 +77,17 @@ type (
 	load       interface {
 		Load(context.Context) (cluster.Load, error)
 	}
+	feeds interface {
+		// WatchAll watches several queries at one revision, until yield returns false or the watch fails. head has
+		// no result. Unless it is a progress event, events has one for each query, in which Progress marks an unchanged
+		// result. That slice is valid only during the call. values reports which queries need Event.Value.
+		// The options that apply are Progress, ProgressAt, RequireLeader and GuardLinks.
+		WatchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(head cluster.Event, events []cluster.Event) bool, options ...cluster.WatchOption) error
+		// ProgressAt returns an option that requests a progress event as soon as the node has applied a milestone.
+		ProgressAt(*watch.Milestones) cluster.WatchOption
+		// Leaderless returns how long the node has had no leader, and how long cluster.RequireLeader allows.
+		Leaderless() (elapsed, limit time.Duration)
+	}
 )
 
 // Adapter has every method of [cluster.Node] that is optional in recipe, web or couch. It is safe for concurrent use.
@@ -101,9 +113,10 @@ type Adapter struct {
 	audit
 	unexported
 	load
+	feeds
 
 	// Has reports which methods are real, for callers that must tell "none" from "unknown".
-	Has struct{ Leases, Recipes, Memory, Undo, ReadBackup bool }
+	Has struct{ Leases, Recipes, Memory, Undo, ReadBackup, Feeds bool }
 
 	lifetimes owned.Lifetimes
 
@@ -138,6 +151,7 @@ func Adapt(node any) *Adapter {
 	choose[history](a, &a.history, own, f)
 	choose[audit](a, &a.audit, own, f)
 	choose[unexported](a, &a.unexported, []any{nodehook.Of(node)}, f)
+	a.Has.Feeds = choose[feeds](a, &a.feeds, []any{nodehook.Of(node)}, f)
 	choose[load](a, &a.load, own, f)
 	a.Has.Memory = choose[memory](a, &a.memory, own, f)
 	a.Has.Undo = choose[undo](a, &a.undo, own, f)

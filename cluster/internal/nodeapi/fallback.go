@@ -6,10 +6,12 @@ import (
 	"io"
 	"iter"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/reads/watch"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/tree"
 )
@@ -90,3 +92,12 @@ func (*fallback) CheckNoLifetimes(tree.Path) error { return unsupported("move or
 func (*fallback) Load(context.Context) (cluster.Load, error) {
 	return cluster.Load{}, unsupported("report its load")
 }
+
+func (*fallback) WatchAll(context.Context, []tree.Query, []bool, func(cluster.Event, []cluster.Event) bool, ...cluster.WatchOption) error {
+	return unsupported("watch several views")
+}
+
+// ProgressAt must not be called unless Has.Feeds is set.
+func (*fallback) ProgressAt(*watch.Milestones) cluster.WatchOption { return nil }
+
+func (*fallback) Leaderless() (elapsed, limit time.Duration) { return 0, math.MaxInt64 }

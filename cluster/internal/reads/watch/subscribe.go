@@ -30,6 +30,8 @@ type Options struct {
 	// Entries is for the query of a subtree whose consumer needs only the entries on this route. The results may
 	// then lack the others; see [Subscriber.Narrowed].
 	Entries *tree.Route
+	// Wake, if not nil, becomes Subscriber.Wake, so that one consumer can wait for several subscribers. Its capacity must be 1.
+	Wake chan struct{}
 	// index marks the subscriber of an index, whose updates nobody takes.
 	index bool
 }
@@ -68,7 +70,10 @@ func (r *Registry) Subscribe(ctx context.Context, query tree.Query, options Opti
 	if err != nil {
 		return nil, err
 	}
-	s := &Subscriber{options: options, route: rt, Wake: make(chan struct{}, 1)}
+	s := &Subscriber{options: options, route: rt, Wake: options.Wake}
+	if s.Wake == nil {
+		s.Wake = make(chan struct{}, 1)
+	}
 	if options.Entries != nil && !rt.hadSlice {
 		rt = nil // the subscriber shares the query of the whole subtree
 	}

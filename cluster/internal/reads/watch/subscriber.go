@@ -168,6 +168,37 @@ func (r *Registry) Take(s *Subscriber) (*LastResult, *tree.Tree, Update, error) 
 	if err := s.query.err; err != nil {
 		return nil, nil, Update{}, err
 	}
+	result, taken := r.takeLocked(s)
+	return result, r.mu.tree, taken, nil
+}
+
+// Taken is what [Registry.TakeAll] returns for one subscriber.
+type Taken struct {
+	Result *LastResult
+	Update Update
+}
+
+// TakeAll is like Take for several subscribers, whose results all reflect the returned tree.
+func (r *Registry) TakeAll(subscribers []*Subscriber) ([]Taken, *tree.Tree, error) {
+	if len(subscribers) == 0 {
+		return nil, r.states.Tree(), nil
+	}
+	all := make([]Taken, len(subscribers))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.idle() {
+		r.advanceLocked()
+	}
+	for i, s := range subscribers {
+		if s.query.err != nil {
+			return nil, nil, s.query.err
+		}
+		all[i].Result, all[i].Update = r.takeLocked(s)
+	}
+	return all, r.mu.tree, nil
+}
+
+func (r *Registry) takeLocked(s *Subscriber) (*LastResult, Update) {
 	s.notified.Store(false)
 	taken := s.pending
 	taken.to = s.query.slice
@@ -182,5 +213,5 @@ func (r *Registry) Take(s *Subscriber) (*LastResult, *tree.Tree, Update, error) 
 	} else {
 		s.taken = result
 	}
-	return result, r.mu.tree, taken, nil
+	return result, taken
 }

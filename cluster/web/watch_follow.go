@@ -1,0 +1,275 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/httpapi/intake"
+	"example.com/gstate/cluster/internal/httpapi/permit"
+	"example.com/gstate/cluster/internal/reads/watch"
+	"example.com/gstate/tree"
+)
+
+// follower sends the events of one request for a watch. The stream of a feed has one watch after another, for each
+// selection. Only the request's goroutine uses a follower.
+//
+// A slow client blocks only this goroutine. The node queues no events for it: every=true replays from the
+// history that the node retains anyway.
+type follower struct {
+	h *handler
+	c *call
+	// queries has exactly one query, unless they are the views of a feed. releases has the results of checkQuery.
+	queries  []tree.Query
+	releases []func()
+	// from is how the current watch begins, and begun reports that it has sent an event.
+	from  watchStart
+	begun bool
+	// paces reports that the last event was sent, and that the request wants a pause after it.
+	paces bool
+
+	// The remaining fields are set by follow. ctx ends the stream even within an event, and age only between events.
+	ctx          context.Context
+	cancel       context.CancelCauseFunc
+	age          *streamAge
+	access       *watchAccess
+	out          *stream
+	withPosition func(content, cluster.Position) content
+	// monitor and milestones are nil unless the stream is a feed's.
+	monitor    *feedMonitor
+	milestones *watch.Milestones
+}
+
+// admit waits for a turn to open the watch, and checks its queries. The caller must call release, even after an error.
+func (f *follower) admit(ctx context.Context) error {
+	err := f.h.openings.admit(ctx)
+	for _, query := range f.queries {
+		if err != nil {
+			break
+		}
+		var release func()
+		release, err = f.h.checkQuery(ctx, f.c, query)
+		f.releases = append(f.releases, release)
+	}
+	return err
+}
+
+func (f *follower) release() {
+	for _, release := range f.releases {
+		release()
+	}
+	f.releases = nil
+}
+
+// follow streams events until the client disconnects or times out, the stream is too old, or the node is closed.
+// It returns an error only if the stream was never opened.
+func (f *follower) follow() error {
+	h, c := f.h, f.c
+	f.ctx, f.cancel = context.WithCancelCause(c.r.Context())
+	f.access = &watchAccess{c: c}
+	if h.feed == nil {
+		f.access.path = f.queries[0].Path()
+	} else if h.node.Has.Feeds {
+		f.milestones = watch.NewMilestones()
+	}
+	defer f.access.repanic()
+	f.out = newStream(permit.BeginStream(c.w), h.cfg, h.framing)
+	defer intake.DiscardBody(c.w, c.r)()
+	defer f.out.close()
+	defer func() { f.monitor.stop() }()
+	defer f.cancel(nil)
+	// The age ends only the wait for the next event, so it never cuts an event short.
+	var waiting context.Context
+	waiting, f.age = withStreamAge(f.ctx)
+	defer f.age.stop()
+	f.withPosition = h.positionWriter(c)
+	c.memory.Stream()
+	var err error
+	if h.feed == nil {
+		err = f.watchOne(waiting)
+	} else {
+		err = f.watchSelections(waiting)
+	}
+	if err == nil || f.out.opened && f.access.selectFailed() {
+		return nil // an error event would describe the watch, and could keep the client from reconnecting
+	}
+	return f.out.end(cmp.Or(f.access.refusal(), c.selected.conceal(err)))
+}
+
+// watchSelections watches the selection of a feed, and then each one that replaces it.
+func (f *follower) watchSelections(ctx context.Context) error {
+	err := f.watchSelection(ctx)
+	for attempts := 0; f.out.opened && errors.Is(f.access.refusal(), errOtherQuery); attempts++ {
+		if f.begun {
+			attempts = 0
+		} else if attempts == selectAttempts {
+			break
+		}
+		err = f.reselect(ctx)
+		if err == nil {
+			err = f.watchSelection(ctx)
+		}
+	}
+	return err
+}
+
+// reselect asks the feed for its current selection, and admits that as it has admitted the first.
+func (f *follower) reselect(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, f.c.timeout, timeoutError(f.c.timeout))
+	defer cancel()
+	f.release()
+	f.from, f.begun = watchStart{reset: true}, false
+	f.c.memory.Busy()
+	return f.access.reselect(func() error { return f.h.authorize(f.c, callers) }, func() error {
+		f.queries = f.c.selected.queries
+		return f.admit(ctx)
+	})
+}
+
+func (f *follower) watchSelection(ctx context.Context) error {
+	ctx, cancel := f.access.during(ctx)
+	defer cancel(nil)
+	if f.h.feed.hasViews() {
+		return f.watchViews(ctx)
+	}
+	return f.watchOne(ctx)
+}
+
+func (f *follower) watchOptions() []cluster.WatchOption {
+	options := append(f.c.watchOptions(f.from.since), cluster.GuardLinks(f.access.checkLinks), cluster.GuardHistory(f.access.checkPast))
+	if f.milestones != nil {
+		options = append(options, f.h.node.ProgressAt(f.milestones))
+	}
+	return options
+}
+
+// watchOne sends the events of the only query, until the watch fails or ctx ends.
+func (f *follower) watchOne(ctx context.Context) error {
+	c, query, options := f.c, f.queries[0], f.watchOptions()
+	encoder := &eventEncoder{
+		resumed: f.from.since != nil, path: query.Path(), deltas: c.options.delta, changes: c.options.changes,
+		onlyChanges: c.options.onlyChanges, onlyRevisions: c.options.onlyRevisions, onlyChildren: c.options.onlyChildren,
+	}
+	if c.selected != nil {
+		encoder.view = newFeedView(query, c.pathOrRoot())
+	}
+	if !encoder.view.needsValues() { // results are streamed from the tree
+		options = append(options, cluster.OnlyChanges())
+	}
+	c.memory.Idle()
+	for event, err := range f.h.node.Watch(ctx, query, options...) {
+		if err == nil {
+			err = f.sendOne(encoder, event)
+		}
+		if err != nil {
+			return err
+		}
+		f.rest(ctx)
+	}
+	return nil
+}
+
+func (f *follower) sendOne(encoder *eventEncoder, event cluster.Event) error {
+	event, err := f.begin(event)
+	if err != nil {
+		return err
+	}
+	event, visible := encoder.view.show(event, encoder.value)
+	if !visible {
+		return nil
+	}
+	before := *encoder
+	return f.send(event, encoder.compares(event) && isLarge(event), func() (content, int64) {
+		*encoder = before
+		frame := encoder.frame(event)
+		return frame, encoder.held
+	})
+}
+
+// watchViews is like watchOne for the views of a feed.
+func (f *follower) watchViews(ctx context.Context) error {
+	encoder := newViewsEncoder(f.c.selected, f.c.delta)
+	f.c.memory.Idle()
+	var failed error
+	err := f.h.node.WatchAll(ctx, f.queries, encoder.needsValues(), func(head cluster.Event, events []cluster.Event) bool {
+		failed = f.sendViews(encoder, head, events)
+		if failed == nil {
+			clear(events) // they would keep their trees during the pace
+			f.rest(ctx)
+		}
+		return failed == nil
+	}, f.watchOptions()...)
+	return cmp.Or(failed, err)
+}
+
+func (f *follower) sendViews(encoder *viewsEncoder, head cluster.Event, events []cluster.Event) error {
+	head, err := f.begin(head)
+	for i := 0; i < len(events) && err == nil; i++ {
+		events[i], err = f.c.selected.restrict(events[i])
+	}
+	if err != nil || !encoder.show(head, events) {
+		return err
+	}
+	defer encoder.sent(events)
+	return f.send(head, encoder.comparesLarge(head, events), func() (content, int64) { return encoder.frame(head, events) })
+}
+
+// begin authorizes an event, and returns it as the client may see it.
+func (f *follower) begin(event cluster.Event) (cluster.Event, error) {
+	f.c.memory.Busy()
+	f.paces = false
+	if !f.begun {
+		event.Reset, event.RolledBack = event.Reset || f.from.reset, event.RolledBack || f.from.rolledBack
+	}
+	err := f.access.checkEvent(event)
+	if err != nil {
+		return cluster.Event{}, err
+	}
+	return f.c.selected.restrict(event)
+}
+
+// send sends the frame of event, and opens the stream first if necessary. The other arguments are those of handler.frame.
+func (f *follower) send(event cluster.Event, large bool, encode func() (content, int64)) error {
+	h, c, first := f.h, f.c, !f.out.opened
+	if first {
+		f.open(event.Revision)
+	}
+	frame, err := h.frame(f.ctx, c, large, encode)
+	if err != nil {
+		return err
+	}
+	if frame = f.withPosition(frame, event.Position()); first && c.isEventSource() {
+		frame = withRetry(frame)
+	}
+	err = f.out.send(f.ctx, frame)
+	// A watch of every change could miss one while it reconnects: the history may be compacted meanwhile,
+	// or its caller may not read the past.
+	if first && !c.every && !c.endWhenSlow {
+		f.age.start(h.cfg.MaxStreamAge)
+	}
+	f.begun, f.paces = true, c.pace > 0
+	return err
+}
+
+// open commits the response to be a stream, whose first event has the given revision.
+func (f *follower) open(revision uint64) {
+	if f.h.feed != nil {
+		f.monitor = &feedMonitor{h: f.h, recheck: f.access.checkIdle, end: f.age.cancel, needsLeader: !f.c.requireLeader}
+		f.monitor.start(f.c.w.Header(), f.milestones, revision)
+	}
+	f.out.open(f.access.checkIdle, f.cancel)
+}
+
+// rest ends the work for an event, and waits for the request's pace. No events are queued meanwhile: the watch
+// continues with the latest result.
+func (f *follower) rest(ctx context.Context) {
+	f.c.memory.Idle()
+	if f.paces {
+		select {
+		case <-time.After(f.c.pace):
+		case <-ctx.Done():
+		}
+	}
+}
