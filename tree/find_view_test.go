@@ -346,3 +346,18 @@ func TestInWithASliceIsRoutedLikeItsElements(t *testing.T) {
 		}
 	}
 }
+
+func TestRowsWithEqualValuesDifferByKey(t *testing.T) {
+	q, err := SearchQueryFor[int](ChildrenOf(hooksPath), Search{Limit: 1})
+	must(t, err)
+	edit := New().Edit()
+	must(t, edit.Set(hooksPath.Child("b"), IntValue(1)))
+	old := edit.Tree()
+	must(t, edit.Set(hooksPath.Child("a"), IntValue(1)))
+	was := q.Result(old)
+	is := was.Next(old, edit.Tree())
+	rows, _ := is.Value()
+	if is.Equal(was) || !strings.HasSuffix(rows.String(), `"key":"a","value":1}]`) {
+		t.Errorf("the result is %s, and Equal is %t", rows, is.Equal(was))
+	}
+}

@@ -186,3 +186,58 @@ func TestFeedOfASearchRevealsOnlyItsPage(t *testing.T) {
 		})
 	}
 }
+
+func TestClientPagesThroughAFeedWithViews(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node := c.Node("a")
+		tickets := cluster.NewMap[searchedTicket](node, tree.Path{"tickets"})
+		put := func(key string) {
+			mustApply(t, node, cluster.Put(tickets.Path().Child(key), searchedTicket{Team: 1, Title: key}))
+		}
+		put("k1")
+		put("k2")
+		put("k3")
+		service := http.NewServeMux()
+		service.HandleFunc("/", func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the client has asked for %s", r.URL) })
+		service.Handle("GET /app/live", web.Feed(node, web.FeedConfig{Views: func(r *http.Request) (string, map[string]tree.Query, error) {
+			if r.URL.Query().Get("ticket") != "a&b" {
+				return "", nil, web.ErrUnauthenticated
+			}
+			page, pageErr := tickets.SearchQuery(cluster.Search{OrderBy: "title", Limit: 2, After: r.URL.Query().Get("after")})
+			total, totalErr := tickets.CountQuery(tree.Field("team").Equals(1))
+			return "anna", map[string]tree.Query{"page": page, "total": total}, errors.Join(pageErr, totalErr)
+		}}))
+		feed := clientOfService(t, service, "a", "b")
+		var views struct {
+			Page  []searchedRow
+			Total int
+		}
+		var got []string
+		for range 2 {
+			after := ""
+			if views.Page != nil {
+				after = views.Page[1].Cursor
+			}
+			for event, err := range feed.WatchFeed(t.Context(), "/app/live?ticket=a%26b", client.Param("after", after), client.AtRevision(3)) {
+				err = errors.Join(err, json.Unmarshal(event.Result, &views))
+				if err != nil {
+					t.Fatal(err)
+				}
+				got = append(got, fmt.Sprint(views.Page[0].Key, " ", len(views.Page), " of ", views.Total))
+				if len(got) != 2 {
+					break
+				}
+				put("k4")
+			}
+		}
+		if want := []string{"k1 2 of 3", "k3 1 of 3", "k3 2 of 4"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		for target, want := range map[string]error{"/app/live": client.ErrUnauthenticated, "/app/live?ticket=a%26b&after=x": client.ErrInvalid} {
+			_, err := firstOfStream(feed.WatchFeed(t.Context(), target))
+			if !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", target, err, want)
+			}
+		}
+	})
+}
