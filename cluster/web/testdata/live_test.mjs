@@ -1,0 +1,180 @@
+// Tests of live.js against scripted responses. TestFeedScriptInNodeJS runs them, and passes a directory with their inputs.
+import assert from 'node:assert/strict';
+import { EventEmitter, on } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { describe, it } from 'node:test';
+import { pathToFileURL } from 'node:url';
+
+const dir = process.argv[2];
+const { live } = await import(pathToFileURL(`${dir}/live.mjs`));
+
+function queue(emitter, name) {
+  const events = on(emitter, name);
+  return async () => (await events.next()).value;
+}
+
+/** Opens a feed, and returns functions that wait for its next request, change and status. */
+async function start(t, options) {
+  const server = createServer(), calls = new EventEmitter();
+  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const nextRequest = queue(server, 'request'), change = queue(calls, 'change'), nextStatus = queue(calls, 'status');
+  const feed = live(`http://127.0.0.1:${server.address().port}/live?own=a%20b`, {
+    onChange: (...values) => calls.emit('change', ...values), onStatus: (status) => calls.emit('status', status), ...options,
+  });
+  t.after(() => { feed.close(); server.close(); server.closeAllConnections(); });
+  const request = async () => {
+    const [{ url, headers }, response] = await nextRequest();
+    const send = (text) => response.write(text);
+    return {
+      url, headers, response, send, parameter: (name) => new URL(url, 'http://test').searchParams.get(name),
+      refuse: (status) => response.writeHead(status).end('{"code":"why"}'),
+      open(revision, result, keepAlive = 60_000) {
+        response.writeHead(200, { 'Content-Type': 'text/event-stream', 'Gstate-Stream': 'S', 'Gstate-Keep-Alive': keepAlive });
+        send(`id: ${revision}\ndata: {"revision":${revision},"result":${result},"reset":true}\n\nretry: 3000\n\n`);
+        return this;
+      },
+    };
+  };
+  const state = async (want) => {
+    for (;;) {
+      const [status] = await nextStatus();
+      if (status.state === want) return status;
+    }
+  };
+  return { feed, request, change, state, nextStatus };
+}
+
+const progress = (revision) => `event: progress\ndata: {"revision":${revision}}\n\n`;
+const textOf = (value) => JSON.stringify(value, (_, part) => typeof part === 'bigint' ? `${part}n` : part);
+
+describe('live.js', { concurrency: true, timeout: 120_000 }, () => {
+  it('has each result after its patch, with awkward keys and large integers', async (t) => {
+    const { feed, request } = await start(t);
+    const stream = (await request()).open(1, 'null');
+    let revision = 1;
+    for (const { result, patch } of JSON.parse(readFileSync(`${dir}/series.json`))) {
+      const before = feed.views, beforeText = textOf(before);
+      stream.send(`data: {"revision":${++revision},"patch":${patch}}\n\n`);
+      while (feed.revision < revision) await new Promise(setImmediate);
+      const want = JSON.parse(result.replace(/9007199254740993|-9223372036854775808/g, '"$&n"'));
+      assert.equal(textOf(feed.views), textOf(want));
+      assert.equal(textOf(before), beforeText);
+      assert.ok(Object.isFrozen(feed.views));
+    }
+    assert.deepEqual(Object.keys(Object.prototype), []);
+  });
+
+  it('keeps unchanged parts through patches and a reconnection', async (t) => {
+    const { feed, request, change, state } = await start(t, { headers: async () => ({ Authorization: 'Bearer x' }) });
+    const stream = (await request()).open(1, '{"list":[{"k":1,"v":[1]},{"k":2,"v":[2]}],"other":{"__proto__":{"a":1}}}');
+    assert.equal(stream.url, '/live?own=a%20b&delta=true');
+    assert.equal(stream.headers.authorization, 'Bearer x');
+    const [first] = await change();
+    assert.equal(first.other.a, undefined);
+    stream.send('id: 2\ndata: {"revision":2,"patch":[{"op":"remove","path":"/list/0"},{"op":"add","path":"/list/1","value":{"k":1,"v":[1]}}]}\n\n');
+    const [second] = await change();
+    assert.ok(second.list[1] === first.list[0] && second.other === first.other && first.list[0].k === 1);
+    stream.response.end('id: 3\ndata: {"revision":3,"result":{}}\n'); // incomplete
+    await state('reconnecting');
+    assert.equal(feed.views, second);
+    const next = (await request()).open(4, '{"list":[{"k":1,"v":[1]},{"k":3,"v":[2]}],"other":{"__proto__":{"a":1}}}');
+    assert.equal(next.parameter('since'), '2');
+    const [third] = await change();
+    assert.ok(third.list[0] === first.list[0] && third.list[1].v === first.list[1].v && third.other === first.other);
+    next.response.end();
+    (await request()).open(5, JSON.stringify(third));
+    while (feed.revision < 5) await new Promise(setImmediate);
+    assert.equal(feed.views, third);
+  });
+
+  it('reads events that arrive byte by byte', async (t) => {
+    const { request, change } = await start(t);
+    const stream = (await request()).open(1, '[]');
+    await change();
+    for (const byte of Buffer.from(': keep-alive\r\n\r\ndata: {"revision":2,"result":["é😀"]}\r\n\r\n')) {
+      stream.send(Buffer.of(byte));
+      await new Promise((resolve) => setTimeout(resolve, 1));
+    }
+    assert.deepEqual(await change(), [['é😀'], 2]);
+  });
+
+  for (const [status, want] of [[401, 'refused'], [403, 'refused'], [429, 'reconnecting'], [503, 'reconnecting'], [400, 'failed']]) {
+    for (const asEvent of [false, true]) {
+      it(`is ${want} after status ${status}${asEvent ? ' in an event' : ''}, and recovers`, async (t) => {
+        const { feed, request, change, state, nextStatus } = await start(t);
+        const stream = (await request()).open(1, '{"a":1}');
+        await Promise.all([change(), state('live')]);
+        stream.response.end(asEvent ? `event: error\ndata: {"status":${status},"code":"why"}\n\n` : 'retry: 100\n\n');
+        if (!asEvent) (await request()).refuse(status);
+        const [{ state: got, error }] = await nextStatus(); // the end by age is no failure
+        assert.deepEqual([got, error.status, error.code], [want, status, 'why']);
+        if (want === 'refused') assert.deepEqual(await change(), [{}, 0]);
+        else assert.deepEqual(feed.views, { a: 1 });
+        (await request()).open(2, '{"a":2}');
+        assert.deepEqual(await change(), [{ a: 2 }, 2]);
+      });
+    }
+  }
+
+  it('leaves a silent connection, and a page that is no stream', async (t) => {
+    const { request, state } = await start(t);
+    (await request()).open(1, '{}', 50);
+    assert.match((await state('reconnecting')).error.message, /silent/);
+    (await request()).response.end('<html>');
+    assert.match((await state('failed')).error.message, /not an event stream/);
+  });
+
+  it('asks for a revision, and replaces the stream if another instance has it or it stays silent', async (t) => {
+    const { feed, request, change } = await start(t);
+    const stream = (await request()).open(1, '{}');
+    await change();
+    await feed.reached(1n);
+    let reached = feed.reached(5);
+    const asked = await request();
+    assert.deepEqual([asked.parameter('gstate-stream'), asked.parameter('revision')], ['S', '5']);
+    asked.response.writeHead(204).end();
+    stream.send(progress(5));
+    await reached;
+    for (const [revision, status] of [['7', 404], ['9', 204]]) {
+      reached = feed.reached(revision);
+      (await request()).response.writeHead(status).end();
+      const next = (await request()).open(revision, '{}');
+      assert.deepEqual([next.parameter('gstate-stream'), next.parameter('revision')], [null, revision]);
+      await reached;
+    }
+    await assert.rejects(feed.reached(undefined), TypeError);
+    reached = feed.reached(20);
+    feed.close();
+    await assert.rejects(reached, /closed/);
+  });
+
+  it('lets only a stream that waited for a sign-in refuse it', async (t) => {
+    const { feed, request } = await start(t);
+    const early = await request(), reached = feed.reached(5);
+    early.refuse(401);
+    assert.equal((await request()).open(5, '{"user":"anna"}').parameter('revision'), '5');
+    await reached;
+    feed.reopen();
+    const again = feed.reached(5); // the views are still those of the old stream
+    (await request()).refuse(403);
+    await assert.rejects(again, { status: 403 });
+  });
+});
+
+it('reconnects after a sleep, which only the wall clock reveals', async (t) => {
+  const { request, state } = await start(t);
+  (await request()).open(1, '{}', 3_600_000);
+  await state('live');
+  const now = Date.now;
+  t.mock.method(Date, 'now', () => now() + 3 * 3_600_000);
+  await state('reconnecting');
+});
+
+it('continues after an exception in onChange', async (t) => {
+  const logged = t.mock.method(console, 'error', () => {});
+  const { feed, request } = await start(t, { onChange() { throw new Error('a bug in the page'); } });
+  (await request()).open(1, '{}').send(progress(2));
+  await feed.reached(2);
+  assert.deepEqual([feed.status.state, logged.mock.callCount()], ['live', 1]);
+});
