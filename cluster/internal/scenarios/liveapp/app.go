@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	_ "embed"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -18,12 +19,13 @@ import (
 
 type room struct {
 	Topic   string          `json:"topic"`
+	Created time.Time       `json:"created"`
 	Members map[string]bool `json:"members"`
 }
 
 type app struct {
 	rooms    cluster.Map[room]
-	sessions cluster.Map[string] // user names, by the hash of a token
+	sessions cluster.Map[session] // by the hash of a token
 	// verify checks the credentials in a sign-in form, and returns the user's name.
 	verify func(*http.Request) (user string, ok bool)
 }
@@ -35,12 +37,13 @@ var indexPage string
 func NewHandler(node *cluster.Node, verify func(*http.Request) (user string, ok bool)) http.Handler {
 	a := app{
 		rooms:    cluster.NewMap[room](node, tree.Path{"rooms"}),
-		sessions: cluster.NewMap[string](node, tree.Path{"sessions"}).WithTTL(12 * time.Hour),
+		sessions: cluster.NewMap[session](node, tree.Path{"sessions"}).WithTTL(sessionAge),
 		verify:   verify,
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, indexPage) })
-	mux.Handle("GET /v1/watch", web.Feed(node, web.FeedConfig{Select: a.selectRooms, KeepAlive: 5 * time.Second}))
+	mux.Handle("GET /live", web.Feed(node, web.FeedConfig{Views: a.views, KeepAlive: 5 * time.Second}))
+	mux.Handle("GET /live.js", web.FeedScript())
 	mux.Handle("POST /session", handle(a.signIn))
 	mux.Handle("DELETE /session", handle(a.signOut))
 	mux.Handle("POST /rooms", handle(a.createRoom))
@@ -49,29 +52,45 @@ func NewHandler(node *cluster.Node, verify func(*http.Request) (user string, ok 
 	return http.NewCrossOriginProtection().Handler(mux)
 }
 
-// handle sends only the status of an error, because its text can describe other users' records.
-func handle(serve func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
+// handle responds with the revision of a write. It sends only the status of an error, whose text can describe other users' records.
+func handle(write func(http.ResponseWriter, *http.Request) (revision uint64, err error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, 4096)
-		if err := serve(w, r); err != nil {
+		revision, err := write(w, r)
+		if err != nil {
 			w.WriteHeader(web.StatusOf(err))
+			return
 		}
+		fmt.Fprint(w, revision)
 	}
 }
 
-func (a app) selectRooms(r *http.Request, _ tree.Path) (string, tree.Query, error) {
+func (a app) views(r *http.Request) (string, map[string]tree.Query, error) {
 	user, err := a.user(r)
 	if err != nil {
-		return "", tree.Query{}, err
+		return "", nil, err
 	}
-	query, err := a.rooms.Query(tree.FieldAt("members", user).Equals(true))
+	mine := tree.FieldAt("members", user).Equals(true)
+	rooms, roomsErr := a.rooms.SearchQuery(cluster.Search{
+		Where: mine, OrderBy: "created", Descending: true,
+		Limit: 21, After: r.URL.Query().Get("after"), // the page shows 20, and the last tells it that there are more
+	})
+	count, countErr := a.rooms.CountQuery(mine)
+	err = errors.Join(roomsErr, countErr)
 	if err != nil {
-		slog.Error("cannot select rooms", "user", user, "error", err) // the feed neither sends nor logs the text
+		slog.Warn("cannot build the views", "user", user, "error", err) // the feed neither sends nor logs the text
 	}
-	return user, query, err
+	return user, map[string]tree.Query{"rooms": rooms, "count": count}, err
 }
 
-func (a app) session(token string) cluster.Ref[string] {
+const sessionAge = 12 * time.Hour
+
+type session struct {
+	User    string    `json:"user"`
+	Expires time.Time `json:"expires"`
+}
+
+func (a app) session(token string) cluster.Ref[session] {
 	return a.sessions.Ref(fmt.Sprintf("%x", sha256.Sum256([]byte(token))))
 }
 
@@ -80,58 +99,62 @@ func (a app) user(r *http.Request) (string, error) {
 	if err != nil {
 		return "", web.ErrUnauthenticated
 	}
-	session, err := a.session(cookie.Value).Get() // a local read, which does not block
-	if err == nil && !session.Exists {
+	stored, err := a.session(cookie.Value).Get() // a local read, which does not block
+	if err != nil {
+		return "", err
+	}
+	if !stored.Exists || !time.Now().Before(stored.Value.Expires) {
 		return "", web.ErrUnauthenticated
 	}
-	return session.Value, err
+	return stored.Value.User, nil
 }
 
-func (a app) signIn(w http.ResponseWriter, r *http.Request) error {
+func (a app) signIn(w http.ResponseWriter, r *http.Request) (uint64, error) {
 	user, ok := a.verify(r)
 	if !ok {
-		return web.ErrUnauthenticated
+		return 0, web.ErrUnauthenticated
 	}
-	if err := a.signOut(w, r); err != nil { // ends the previous user's streams in other tabs
-		return err
+	_, err := a.signOut(w, r) // ends the previous user's streams in other tabs
+	if err != nil {
+		return 0, err
 	}
 	token := rand.Text()
-	if _, err := a.session(token).Put(r.Context(), user); err != nil {
-		return err
+	revision, err := a.session(token).Put(r.Context(), session{User: user, Expires: time.Now().Add(sessionAge)})
+	if err != nil {
+		return 0, err
 	}
 	http.SetCookie(w, &http.Cookie{Name: "session", Value: token, Path: "/", HttpOnly: true, Secure: true, SameSite: http.SameSiteLaxMode})
-	return nil
+	return revision, nil
 }
 
-func (a app) signOut(_ http.ResponseWriter, r *http.Request) error {
+func (a app) signOut(_ http.ResponseWriter, r *http.Request) (uint64, error) {
 	cookie, err := r.Cookie("session")
 	if err != nil {
-		return nil // nobody is signed in
+		return 0, nil // nobody is signed in
 	}
-	_, err = a.session(cookie.Value).Delete(r.Context())
-	return err
+	return a.session(cookie.Value).Delete(r.Context())
 }
 
-func (a app) createRoom(_ http.ResponseWriter, r *http.Request) error {
+func (a app) createRoom(_ http.ResponseWriter, r *http.Request) (uint64, error) {
 	user, err := a.user(r)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	topic := r.PostFormValue("topic")
 	if topic == "" {
-		return cluster.ErrInvalid
+		return 0, cluster.ErrInvalid
 	}
-	_, _, err = a.rooms.Create(r.Context(), room{Topic: topic, Members: map[string]bool{user: true}})
-	return err
+	_, revision, err := a.rooms.Create(r.Context(), room{Topic: topic, Created: time.Now(), Members: map[string]bool{user: true}})
+	return revision, err
 }
 
 // changeMember lets a member add or remove a member.
-func (a app) changeMember(_ http.ResponseWriter, r *http.Request) error {
+func (a app) changeMember(_ http.ResponseWriter, r *http.Request) (uint64, error) {
 	user, err := a.user(r)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	_, err = a.rooms.Upsert(r.Context(), r.PathValue("room"), func(current room, _ bool) (room, error) {
+	return a.rooms.Upsert(r.Context(), r.PathValue("room"), func(current room, _ bool) (room, error) {
 		switch {
 		case !current.Members[user]: // a missing room looks the same as another user's
 			return current, web.ErrForbidden
@@ -142,5 +165,4 @@ func (a app) changeMember(_ http.ResponseWriter, r *http.Request) error {
 		}
 		return current, nil
 	})
-	return err
 }

@@ -3,6 +3,7 @@ package liveapp
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -13,8 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
-	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/tree"
 )
 
 func TestManualHasTheTestedCode(t *testing.T) {
@@ -85,7 +87,7 @@ func (v *visitor) signIn(user string) *visitor {
 // watch opens the feed. The returned function closes it, and returns all that it has sent.
 func (v *visitor) watch() func() string {
 	ctx, cancel := context.WithCancel(v.t.Context())
-	r, w, done := v.request(ctx, "GET /v1/watch?only-children=true", ""), httptest.NewRecorder(), make(chan struct{})
+	r, w, done := v.request(ctx, "GET /live?delta=false", ""), httptest.NewRecorder(), make(chan struct{})
 	go func() {
 		defer close(done)
 		v.app.ServeHTTP(w, r)
@@ -98,18 +100,32 @@ func (v *visitor) watch() func() string {
 	}
 }
 
-// childrenOf returns the children of all events in a stream.
-func childrenOf(t *testing.T, stream string) (children []api.ChildChange) {
+// page is the result of the feed.
+type page struct {
+	Count int
+	Rooms []struct {
+		Key   string
+		Value room
+	}
+}
+
+// pagesOf returns the results of all events in a stream.
+func pagesOf(t *testing.T, stream string) (pages []page) {
 	for line := range strings.Lines(stream) {
-		if data, ok := strings.CutPrefix(line, "data: "); ok {
-			var event api.Event
-			if err := json.Unmarshal([]byte(data), &event); err != nil {
-				t.Fatal(err)
-			}
-			children = append(children, event.Children...)
+		data, ok := strings.CutPrefix(line, "data: ")
+		if !ok {
+			continue
+		}
+		var event struct{ Result *page }
+		err := json.Unmarshal([]byte(data), &event)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if event.Result != nil {
+			pages = append(pages, *event.Result)
 		}
 	}
-	return children
+	return pages
 }
 
 func TestUserGetsARoomOnlyWhileAMember(t *testing.T) {
@@ -117,7 +133,7 @@ func TestUserGetsARoomOnlyWhileAMember(t *testing.T) {
 		const name = "bert = true or members.anna"
 		anna, bert := visit(t, c, "a").signIn("anna"), visit(t, c, "b").signIn(name)
 		anna.send(200, "POST /rooms", "topic=lunch")
-		key := childrenOf(t, anna.watch()())[0].Key
+		key := pagesOf(t, anna.watch()())[0].Rooms[0].Key
 		member := " /rooms/" + key + "/members/" + url.PathEscape(name)
 		stop := bert.watch()
 		anna.send(200, "POST /rooms", "topic=private")
@@ -131,10 +147,14 @@ func TestUserGetsARoomOnlyWhileAMember(t *testing.T) {
 
 		stream := stop()
 		var got []string
-		for _, child := range childrenOf(t, stream) {
-			got = append(got, child.Key+string(child.Value))
+		for _, page := range pagesOf(t, stream) {
+			text := fmt.Sprint(page.Count)
+			for _, row := range page.Rooms {
+				text += " " + row.Value.Topic
+			}
+			got = append(got, text)
 		}
-		want := []string{key + `{"members":{"anna":true,"` + name + `":true},"topic":"lunch"}`, key}
+		want := []string{"0", "1 lunch", "0"}
 		if !slices.Equal(got, want) {
 			t.Errorf("the feed has sent %q, want %q", got, want)
 		}
@@ -146,7 +166,7 @@ func TestRemovedMemberCannotWriteThroughALaggingNode(t *testing.T) {
 		lagging := c.Followers()[0]
 		anna, bert := visit(t, c, c.Leader()).signIn("anna"), visit(t, c, lagging).signIn("bert")
 		anna.send(200, "POST /rooms", "topic=lunch")
-		members := " /rooms/" + childrenOf(t, anna.watch()())[0].Key + "/members/"
+		members := " /rooms/" + pagesOf(t, anna.watch()())[0].Rooms[0].Key + "/members/"
 		anna.send(200, "PUT"+members+"bert", "")
 		c.Advance(time.Second)
 		c.Lag(lagging, 100*time.Millisecond)
@@ -163,7 +183,7 @@ func TestStreamEndsWithItsSession(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 				v := visit(t, c, "a")
-				v.send(401, "GET /v1/watch", "")
+				v.send(401, "GET /live", "")
 				v.send(401, "POST /session", "user=anna&password=guess")
 				v.send(401, "POST /rooms", "topic=lunch")
 				stop := v.signIn("anna").watch()
@@ -177,6 +197,26 @@ func TestStreamEndsWithItsSession(t *testing.T) {
 	}
 }
 
+func TestSessionEndsAtItsStoredTimeAlthoughItsItemRemains(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		v, node := visit(t, c, "a").signIn("anna"), c.Node("a")
+		stored := app{sessions: cluster.NewMap[session](node, tree.Path{"sessions"})}.session(v.cookies[0].Value)
+		_, err := stored.Put(t.Context(), session{User: "anna", Expires: time.Now().Add(10 * time.Second)}) // the TTL stays
+		if err != nil {
+			t.Fatal(err)
+		}
+		stop := v.watch()
+		v.send(200, "POST /rooms", "topic=lunch")
+		v.send(400, "GET /live?after=damaged", "")
+		c.Advance(15 * time.Second)
+		v.send(401, "POST /rooms", "topic=late")
+		stream := stop()
+		if !strings.Contains(stream, "lunch") || !strings.Contains(stream, "unauthenticated") {
+			t.Errorf("want a stream that has the room and then ends, got:\n%s", stream)
+		}
+	})
+}
+
 func TestNodeThatHasNotCaughtUpDoesNotDenyASession(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]
@@ -186,7 +226,7 @@ func TestNodeThatHasNotCaughtUpDoesNotDenyASession(t *testing.T) {
 		c.Restart(id)
 		anna := visit(t, c, id)
 		anna.cookies = cookies
-		anna.send(503, "GET /v1/watch", "")
+		anna.send(503, "GET /live", "")
 		anna.send(503, "POST /rooms", "topic=lunch")
 		c.Heal()
 		c.Advance(30 * time.Second)

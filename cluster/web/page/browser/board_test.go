@@ -159,7 +159,7 @@ func TestBoardExampleStaysLiveThroughAKill(t *testing.T) {
 	// Anna's next change is applied, but her page gets no response until her instance has been killed.
 	anna.run(`{ const real = fetch; window.responses = []; window.fetch = async (...request) => {
 		const response = await real(...request);
-		if (response.ok && responses.push(response) === 1) await new Promise((_, reject) => { window.lose = reject });
+		if (request[1].method === 'PUT' && response.ok && responses.push(response) === 1) await new Promise((_, reject) => { window.lose = reject });
 		return response;
 	} }`)
 	anna.add(1, "Once")
@@ -201,6 +201,7 @@ func TestDelayedSaveLeavesAnotherEditorAlone(t *testing.T) {
 	v.shows("output", "1 / 20")
 	v.add(2, "Other")
 	v.run(`{ const real = fetch; window.fetch = async (...request) => {
+		if (request[1].method !== 'PUT') return real(...request);
 		const refusal = await new Promise((resolve) => { window.release = resolve });
 		return refusal ? new Response(refusal, { status: 409 }) : real(request[0], { ...request[1], signal: undefined });
 	} }`)

@@ -53,16 +53,16 @@ type board struct {
 	cards cluster.Map[card]
 	// applied has the keys of recent requests, for longer than a page repeats one.
 	applied cluster.Map[bool]
-	// stopping is closed to end the event streams.
-	stopping chan struct{}
+	// running is canceled to end the event streams.
+	running context.Context
 }
 
-func newBoard(node *cluster.Node) *board {
+func newBoard(running context.Context, node *cluster.Node) *board {
 	return &board{
-		node:     node,
-		cards:    cluster.NewMap[card](node, boardPath.Child("cards")),
-		applied:  cluster.NewMap[bool](node, tree.Path{"applied"}).WithTTL(time.Hour),
-		stopping: make(chan struct{}),
+		node:    node,
+		cards:   cluster.NewMap[card](node, boardPath.Child("cards")),
+		applied: cluster.NewMap[bool](node, tree.Path{"applied"}).WithTTL(time.Hour),
+		running: running,
 	}
 }
 

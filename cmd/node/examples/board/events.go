@@ -2,15 +2,13 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log"
 	"net/http"
-	"sync"
 	"time"
 
-	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
 )
 
@@ -20,67 +18,33 @@ var viewersPath = tree.Path{"viewers"}
 // viewerTTL is how long the viewers of a crashed instance stay listed.
 const viewerTTL = 5 * time.Second
 
-// event has the fields of the page's state that are to be replaced. An empty event is a heartbeat.
-type event map[string]any
+// views returns what a page shows. The board has no login, so each tab counts as a caller.
+func views(r *http.Request) (string, map[string]tree.Query, error) {
+	return r.FormValue("tab"), map[string]tree.Query{"board": tree.Subtree(boardPath), "viewers": tree.Subtree(viewersPath)}, nil
+}
 
-// serveEvents streams the board and its viewers as server-sent events. After any failure it ends the stream, and the
-// page connects to the next instance. Each stream begins with the whole state, so the page misses nothing.
-func (b *board) serveEvents(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Type", "text/event-stream")
-	ctx, cancel := context.WithCancelCause(r.Context())
-	var watches sync.WaitGroup
-	defer watches.Wait()
-	defer cancel(nil)
-	events := make(chan event)
-	send := func(e event) {
-		select {
-		case events <- e:
-		case <-ctx.Done():
-		}
-	}
-	watches.Go(func() { cancel(b.watchCards(ctx, send)) })
-	watches.Go(func() { cancel(b.watchViewers(ctx, r.FormValue("tab"), r.FormValue("name"), send)) })
-	for {
-		select {
-		case e := <-events:
-			data, _ := json.Marshal(e)
-			fmt.Fprintf(w, "data: %s\n\n", data)
-			_ = http.NewResponseController(w).Flush() // a broken connection cancels ctx
-		case <-ctx.Done():
-			if r.Context().Err() == nil {
-				log.Print("ending a stream: ", context.Cause(ctx))
+// feed streams the views, and lists the browser's tab as a viewer meanwhile.
+func (b *board) feed() http.Handler {
+	// There is no session to check again, and each new stream makes its viewer leave and join.
+	feed := web.Feed(b.node, web.FeedConfig{Views: views, KeepAlive: 3 * time.Second, MaxStreamAge: 24 * time.Hour})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithCancel(r.Context())
+		defer cancel()
+		defer context.AfterFunc(b.running, cancel)()
+		tab, name := r.FormValue("tab"), r.FormValue("name")
+		go func() { // needs a leader, for which neither the stream nor its end should wait
+			err := b.listViewer(ctx, tab, name)
+			if err != nil && ctx.Err() == nil {
+				log.Print("listing a viewer: ", err)
 			}
-			return
-		case <-b.stopping:
-			return
-		}
-	}
+		}()
+		feed.ServeHTTP(w, r.WithContext(ctx))
+	})
 }
 
-// watchCards sends all cards after each change. A large board would send only the changes of Map.Watch.
-func (b *board) watchCards(ctx context.Context, send func(event)) error {
-	// After Read, this instance is not behind the one that the page has left.
-	if _, err := b.node.Read(ctx); err != nil {
-		return err
-	}
-	// Without RequireLeader, a partitioned instance would show an old board as if it were live.
-	for e, err := range b.node.Watch(ctx, tree.Subtree(boardPath), cluster.RequireLeader(), cluster.Progress(2*time.Second)) {
-		if err != nil {
-			return err
-		}
-		if e.Progress {
-			send(event{})
-			continue
-		}
-		cards, _ := e.Value.Get("cards")
-		send(event{"instance": b.node.Status().ID, "exists": e.Exists, "cards": cards})
-	}
-	return nil
-}
-
-// watchViewers lists a browser tab as a viewer until ctx is done, and sends the names of all viewers after each change.
+// listViewer lists a browser tab as a viewer until ctx is done.
 // It uses recipe.Members, whose entries return after a partition. An Ephemeral item would stay deleted.
-func (b *board) watchViewers(ctx context.Context, tab, name string, send func(event)) error {
+func (b *board) listViewer(ctx context.Context, tab, name string) error {
 	viewers, err := recipe.NewMembers(b.node, viewersPath, viewerTTL)
 	if err != nil {
 		return err
@@ -89,16 +53,6 @@ func (b *board) watchViewers(ctx context.Context, tab, name string, send func(ev
 	if err != nil {
 		return err
 	}
-	defer me.Leave(ctx)
-	for members, err := range viewers.Watch(ctx) {
-		if err != nil {
-			return err
-		}
-		names := []string{}
-		for _, member := range members {
-			names = append(names, member.Data.Str())
-		}
-		send(event{"viewers": names})
-	}
-	return nil
+	<-ctx.Done()
+	return me.Leave(ctx)
 }

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/web"
 	"example.com/gstate/cmd/node/examples/internal/ports"
 	"example.com/gstate/cmd/node/examples/local"
 )
@@ -31,13 +32,14 @@ var page embed.FS
 
 func main() {
 	local.Main("board", func(id string, node *cluster.Node) local.Service {
-		b := newBoard(node)
+		running, stop := context.WithCancel(context.Background())
+		b := newBoard(running, node)
 		return local.Service{Handler: b.handler(ports.URLs()), Work: func(ctx context.Context) {
 			if err := b.seed(ctx); err != nil && ctx.Err() == nil {
 				log.Printf("%s: creating the first board: %v", id, err)
 			}
 			<-ctx.Done()
-			close(b.stopping)
+			stop()
 		}}
 	})
 }
@@ -50,18 +52,15 @@ func (b *board) handler(instances []string) http.Handler {
 	mux.HandleFunc("GET /config", func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(map[string]any{"instances": instances, "columns": columns})
 	})
-	mux.HandleFunc("GET /events", b.serveEvents)
+	mux.Handle("GET /live", b.feed())
+	mux.Handle("GET /live.js", web.FeedScript())
 	mux.HandleFunc("PUT /changes/{key}", b.serveChange)
-	mux.HandleFunc("OPTIONS /changes/{key}", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Access-Control-Allow-Methods", "PUT")
-	})
 	// The example has no load balancer, so a page calls the other instances itself.
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if origin := r.Header.Get("Origin"); slices.Contains(instances, strings.Replace(origin, "localhost", "127.0.0.1", 1)) {
-			w.Header().Set("Access-Control-Allow-Origin", origin)
-		}
-		mux.ServeHTTP(w, r)
-	})
+	origins := slices.Clone(instances)
+	for _, instance := range instances {
+		origins = append(origins, strings.Replace(instance, "127.0.0.1", "localhost", 1))
+	}
+	return web.AllowOrigins(mux, origins)
 }
 
 func (b *board) serveChange(w http.ResponseWriter, r *http.Request) {

@@ -20,7 +20,7 @@ import (
 func put(node *cluster.Node, key string, c change) (status int) {
 	body, _ := json.Marshal(c)
 	response := httptest.NewRecorder()
-	newBoard(node).handler(nil).ServeHTTP(response, httptest.NewRequest("PUT", "/changes/"+key, bytes.NewReader(body)))
+	newBoard(context.Background(), node).handler(nil).ServeHTTP(response, httptest.NewRequest("PUT", "/changes/"+key, bytes.NewReader(body)))
 	return response.Code
 }
 
@@ -30,7 +30,7 @@ func save(id string, version int, column, before string) change {
 
 func order(t *testing.T, c *clustertest.Cluster) (ids string) {
 	t.Helper()
-	found, err := newBoard(c.Node("a")).cards.FindFrom(c.Converged(), cluster.Search{OrderBy: "rank"})
+	found, err := newBoard(t.Context(), c.Node("a")).cards.FindFrom(c.Converged(), cluster.Search{OrderBy: "rank"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,12 +97,12 @@ func TestNineUsersCannotOverfillAColumn(t *testing.T) {
 func TestStreamEndsOnAPartitionedInstance(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]
-		b, response := newBoard(c.Node(id)), httptest.NewRecorder()
+		b, response := newBoard(t.Context(), c.Node(id)), httptest.NewRecorder()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var stream sync.WaitGroup
 		stream.Go(func() {
-			b.serveEvents(response, httptest.NewRequestWithContext(ctx, "GET", "/events?tab=1&name=Anna", nil))
+			b.handler(nil).ServeHTTP(response, httptest.NewRequestWithContext(ctx, "GET", "/live?tab=1&name=Anna", nil))
 		})
 		c.Advance(time.Second)
 		if err := b.seed(ctx); err != nil {
@@ -111,7 +111,7 @@ func TestStreamEndsOnAPartitionedInstance(t *testing.T) {
 		c.Advance(time.Second)
 		c.Partition(id)
 		stream.Wait()
-		for _, want := range []string{`"exists":false`, `"viewers":["Anna"]`, "drag this card"} {
+		for _, want := range []string{`"board":null`, `"data":"Anna"`, "drag this card"} {
 			if ctx.Err() != nil || !strings.Contains(response.Body.String(), want) {
 				t.Errorf("want a stream that has %s and ends, got %v after %s", want, ctx.Err(), response.Body)
 			}
@@ -122,10 +122,10 @@ func TestStreamEndsOnAPartitionedInstance(t *testing.T) {
 func TestViewerReturnsAfterAPartition(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id, leader := c.Followers()[0], c.Node(c.Leader())
-		b := newBoard(c.Node(id))
+		b := newBoard(t.Context(), c.Node(id))
 		ctx, cancel := context.WithCancel(t.Context())
 		var viewer sync.WaitGroup
-		viewer.Go(func() { _ = b.watchViewers(ctx, "1", "Anna", func(event) {}) })
+		viewer.Go(func() { _ = b.listViewer(ctx, "1", "Anna") })
 		for i, step := range []func(){func() {}, func() { c.Partition(id) }, c.Heal, cancel} {
 			step()
 			c.Advance(2 * viewerTTL)

@@ -1,39 +1,29 @@
+import { live } from "/live.js";
+
 const $ = (selector, parent = document) => parent.querySelector(selector);
 const element = (tag, properties) => Object.assign(document.createElement(tag), properties);
 
 const tab = crypto.randomUUID();
 const name = new URLSearchParams(location.search).get("name") || `Guest ${tab.slice(0, 2)}`;
 const { instances, columns } = await (await fetch("/config")).json();
-const state = {}; // Only events change the state, so the page shows nothing that is not committed.
 let instance = location.origin;
 let dragged;
 let editing; // identifies one opening of the editor
 
-// connect follows the events of one instance, and moves to the next if the stream ends or has no heartbeat.
-function connect() {
-  const events = new EventSource(`${instance}/events?${new URLSearchParams({ tab, name })}`);
-  const moveOn = () => {
-    events.close();
-    clearTimeout(timer);
-    Object.assign($("#status"), { className: "", textContent: "Reconnecting…" });
-    instance = instances[(instances.indexOf(instance) + 1) % instances.length];
-    timer = setTimeout(connect, 300);
-  };
-  let timer = setTimeout(moveOn, 6000);
-  events.onerror = moveOn;
-  window.onpagehide = moveOn; // A page that is kept for the Back button would otherwise stay a viewer.
-  events.onmessage = ({ data }) => {
-    clearTimeout(timer);
-    timer = setTimeout(moveOn, 6000);
-    const event = JSON.parse(data);
-    Object.assign(state, event);
-    if (event.viewers) $("#viewers").replaceChildren(...event.viewers.sort().map(person));
-    if (event.instance) {
-      Object.assign($("#status"), { className: "live", textContent: `Live on instance ${event.instance}` });
-      render();
-    }
-  };
-}
+// The page renders only the feed's views, so it shows nothing that is not committed.
+let shown; // the board that was rendered last
+const feed = live(() => `${instance}/live?${new URLSearchParams({ tab, name })}`, {
+  onChange({ board, viewers }) {
+    $("#viewers").replaceChildren(...Object.values(viewers ?? {}).map(({ data }) => data).sort().map(person));
+    if (board !== shown) render(shown = board);
+  },
+  onStatus({ state, error }) {
+    const index = instances.indexOf(instance.replace("localhost", "127.0.0.1"));
+    if (error) instance = instances[(index + 1) % instances.length]; // in place of a load balancer
+    const text = error ? "Reconnecting…" : state === "connecting" ? "Connecting…" : `Live on instance ${"abc"[index] ?? instance}`;
+    Object.assign($("#status"), { className: text.startsWith("Live") ? "live" : "", textContent: text });
+  },
+});
 
 const announce = (text) => { $("#notice").textContent = text; };
 
@@ -56,7 +46,7 @@ async function send(change, say = announce) {
 
 const save = (card, before) => ({ action: "save", id: card.id, card: { ...card, editor: name }, before });
 
-const cardsIn = (column) => Object.entries(state.cards ?? {})
+const cardsIn = (column) => Object.entries(feed.views.board?.cards ?? {})
   .map(([id, card]) => ({ id, ...card }))
   .filter((card) => card.column === column)
   .sort((a, b) => a.rank - b.rank);
@@ -66,9 +56,9 @@ function person(name) {
   return element("span", { className: "person", textContent: name, style: `--hue: ${hue}` });
 }
 
-function render() {
-  $("main").hidden = !state.exists;
-  Object.assign($("#toggle"), { hidden: false, textContent: state.exists ? "Delete board" : "Create board" });
+function render(board) {
+  $("main").hidden = !board;
+  Object.assign($("#toggle"), { hidden: false, textContent: board ? "Delete board" : "Create board" });
   const focused = document.activeElement.id;
   for (const { name, limit, section } of columns) {
     const cards = cardsIn(name);
@@ -129,7 +119,6 @@ for (const column of columns) {
   };
 }
 $("#toggle").onclick = () => {
-  if (!state.exists) send({ action: "create-board" });
+  if (!feed.views.board) send({ action: "create-board" });
   else if (confirm("Delete the board for everybody?")) send({ action: "delete-board" });
 };
-connect();
