@@ -3,10 +3,13 @@
 package browser
 
 import (
+	"compress/gzip"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -31,6 +34,155 @@ func (v roomsView) lists(topics string) {
 	v.await(fmt.Sprintf(`[...document.querySelectorAll('#rooms li')].map((e) => e.textContent).sort().join('|') === %q`, topics))
 }
 
+// create submits a room, and waits until the page reports that it is done. By then, the room must be listed.
+func (v roomsView) create(topic string) {
+	v.Helper()
+	v.run(fmt.Sprintf(`{
+		const form = document.querySelector('#create'), notice = document.querySelector('#notice');
+		form.topic.value = %q;
+		form.requestSubmit();
+		window.outcome = '';
+		new MutationObserver(() => { outcome ||= notice.textContent + ' ' + document.querySelector('#rooms li')?.textContent }).observe(notice, { childList: true });
+	}`, topic))
+	v.await(`outcome !== ''`)
+	got := v.text(`outcome`)
+	if got != "Done "+topic {
+		v.Fatalf("after creating %q, the notice and the first room are %q", topic, got)
+	}
+}
+
+// roomsApp returns the application, in which every password is right.
+func roomsApp(node *cluster.Node) http.Handler {
+	return liveapp.NewHandler(node, func(r *http.Request) (string, bool) { return r.FormValue("user"), true })
+}
+
+// serveUntilEnd serves handler until the test ends.
+func serveUntilEnd(t *testing.T, handler http.Handler) *httptest.Server {
+	server := httptest.NewServer(handler)
+	t.Cleanup(func() { kill(server) })
+	return server
+}
+
+func kill(server *httptest.Server) { _ = server.Config.Close() }
+
+// balancer is a compressing proxy that sends writes to one instance, and all other requests to another.
+type balancer struct {
+	writer, reader atomic.Pointer[httptest.Server]
+	// Incrementing epoch makes the open responses silent, without closing their connections.
+	epoch atomic.Int32
+	// Unless transforms is set, the balancer behaves like Express's compression: it buffers, but respects no-transform.
+	transforms atomic.Bool
+}
+
+func (b *balancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	target := b.writer.Load()
+	if r.Method == http.MethodGet {
+		target = b.reader.Load()
+	}
+	out := &balancedResponse{ResponseWriter: w, balancer: b, epoch: b.epoch.Load()}
+	httputil.NewSingleHostReverseProxy(must(url.Parse(target.URL))).ServeHTTP(out, r)
+	if out.zip != nil {
+		_ = out.zip.Close()
+	}
+}
+
+type balancedResponse struct {
+	http.ResponseWriter
+	balancer *balancer
+	epoch    int32
+	zip      *gzip.Writer
+}
+
+func (w *balancedResponse) WriteHeader(status int) {
+	if status == http.StatusOK && (w.balancer.transforms.Load() || !strings.Contains(w.Header().Get("Cache-Control"), "no-transform")) {
+		w.Header().Set("Content-Encoding", "gzip")
+		w.Header().Del("Content-Length")
+		w.zip = gzip.NewWriter(w.ResponseWriter)
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w *balancedResponse) Write(data []byte) (int, error) {
+	switch {
+	case w.epoch != w.balancer.epoch.Load():
+		return len(data), nil
+	case w.zip != nil:
+		return w.zip.Write(data)
+	}
+	return w.ResponseWriter.Write(data)
+}
+
+func (w *balancedResponse) Flush() {
+	if w.zip != nil && w.balancer.transforms.Load() && w.epoch == w.balancer.epoch.Load() {
+		_ = w.zip.Flush()
+	}
+	_ = http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+func TestLiveApplicationPassesThroughAProxyASilenceAndAKill(t *testing.T) {
+	browser := openBrowser(t)
+	member, mirror := embedMirrored(t)
+	first, second := serveUntilEnd(t, roomsApp(mirror)), serveUntilEnd(t, roomsApp(member))
+	var proxy balancer
+	proxy.reader.Store(first)
+	proxy.writer.Store(second)
+	v := roomsView{openWindow(t, browser, serveUntilEnd(t, &proxy).URL)}
+	v.see("#state", "refused")
+	v.signIn("anna")
+	v.see("#notice", "Done")
+	v.create("one")
+
+	proxy.epoch.Add(1)
+	proxy.transforms.Store(true)
+	must(member.Put(t.Context(), tree.Path{"rooms", "two"}, map[string]any{"topic": "two", "members": map[string]bool{"anna": true}}))
+	v.lists("one|two")
+
+	kill(first)
+	v.see("#state", "reconnecting")
+	v.lists("one|two")
+	proxy.reader.Store(second)
+	for i := range 20 {
+		v.create(fmt.Sprint("room ", i))
+	}
+	v.see("#count", "22")
+	v.awaitCount("#rooms li", 20)
+	v.click("#next")
+	v.lists("one|two")
+
+	// This write changes no view, so only the request for its revision can end the wait.
+	v.run(`import('/live.js').then(({ live }) => { window.other = live('/live') })`)
+	v.await(`window.other?.status.state === 'live'`)
+	written := must(member.Put(t.Context(), tree.Path{"elsewhere"}, 1))
+	v.run(fmt.Sprintf(`window.before = other.views; other.reached(%d).then(() => { window.same = other.views === before })`, written.Revision))
+	v.await(`window.same === true`)
+	v.said.check(t, "Failed to load resource")
+}
+
+func TestLiveApplicationWritesWithMoreWindowsThanConnections(t *testing.T) {
+	browser := openBrowser(t)
+	server := serveUntilEnd(t, roomsApp(embed(t, cluster.Config{Dev: true})))
+	check(chromedp.Do(browser)) // the windows share one browser, and so its connections
+	windows := []roomsView{{openWindow(t, browser, server.URL)}}
+	windows[0].signIn("anna")
+	windows[0].see("#notice", "Done")
+	for range 6 {
+		v := roomsView{openWindow(t, browser, server.URL)}
+		v.await(`/live|polling/.test(document.querySelector('#state').textContent)`)
+		windows = append(windows, v)
+	}
+	windows[6].see("#state", "polling")
+	windows[0].create("one")
+	windows[6].create("two")
+	for _, v := range windows {
+		v.lists("one|two")
+	}
+
+	// The first window has a connection that only a visible one may keep.
+	windows[0].run(`Object.defineProperty(document, 'hidden', { value: true }); document.dispatchEvent(new Event('visibilitychange'))`)
+	windows[0].see("#state", "polling")
+	windows[0].create("three")
+}
+
 func TestLiveApplicationShowsOnlyTheNewUsersRooms(t *testing.T) {
 	browser := openBrowser(t)
 	node, err := cluster.Open(t.Context(), cluster.Config{Dev: true})
@@ -52,24 +204,14 @@ func TestLiveApplicationShowsOnlyTheNewUsersRooms(t *testing.T) {
 	}
 	putRoom("shared", "anna", "bert")
 
-	app := liveapp.NewHandler(node, func(r *http.Request) (string, bool) { return r.FormValue("user"), true })
-	var resumes atomic.Int32
+	app := roomsApp(node)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Last-Event-ID") != "" {
-			resumes.Add(1)
-		}
 		if r.URL.Query().Has("keep-session") {
 			r.Header.Del("Cookie")
 		}
 		app.ServeHTTP(w, r)
 	}))
 	t.Cleanup(func() { node.Close(); server.Close() }) // the node ends the streams, for which the server waits
-	expectResumes := func(want int32) {
-		t.Helper()
-		if got := resumes.Swap(0); got != want {
-			t.Fatalf("%d requests had a Last-Event-ID, want %d", got, want)
-		}
-	}
 
 	if err := chromedp.Do(browser); err != nil { // the windows share one browser, and so its cookies
 		t.Fatal(err)
@@ -80,15 +222,14 @@ func TestLiveApplicationShowsOnlyTheNewUsersRooms(t *testing.T) {
 	second := roomsView{openWindow(t, browser, server.URL)}
 	second.lists("anna|shared")
 
-	// The first window opens a new stream. The feed ends that of the second, whose EventSource reconnects.
+	// The first window opens a new stream. The feed ends that of the second, which reconnects with the new cookie.
 	first.signIn("bert")
 	first.lists("bert|shared")
 	putRoom("later", "anna")
 	second.lists("bert|shared")
-	expectResumes(1)
 
 	// Only the cookie changes, so the pages get no error event, and nothing but the reset removes the old rooms.
-	// The last user has no rooms, and gets an event without children.
+	// The last user has no rooms, and gets empty views.
 	for _, next := range []struct{ user, topics string }{{"cleo", "cleo"}, {"dora", ""}} {
 		first.run(fmt.Sprintf(`window.switched = false;
 			fetch('/session?keep-session&user=%s', { method: 'POST' }).then((response) => { switched = response.ok })`, url.QueryEscape(next.user)))
@@ -96,7 +237,6 @@ func TestLiveApplicationShowsOnlyTheNewUsersRooms(t *testing.T) {
 		server.CloseClientConnections()
 		first.lists(next.topics)
 		second.lists(next.topics)
-		expectResumes(2)
 	}
 
 	first.run(`{ const form = document.querySelector('#create'); form.topic.value = '<b>new'; form.requestSubmit() }`)
@@ -104,8 +244,9 @@ func TestLiveApplicationShowsOnlyTheNewUsersRooms(t *testing.T) {
 	first.click("#sign-out")
 	first.lists("")
 	second.lists("")
+	second.see("#state", "refused")
 
-	// The first window's EventSource has given up after status 401, so the page must open another.
+	// The first window was refused, and finds the new session by itself.
 	second.signIn("anna")
 	for _, v := range []roomsView{first, second} {
 		v.lists("anna|later|shared")
