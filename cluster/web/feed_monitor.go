@@ -49,9 +49,10 @@ func (m *feedMonitor) start(header http.Header, milestones *watch.Milestones, re
 	}
 	header.Set(api.StreamHeader, m.id)
 	header.Set(api.KeepAliveHeader, strconv.FormatInt(max(m.h.cfg.KeepAlive.Milliseconds(), 1), 10))
+	header.Set(viewsHeader, strconv.FormatBool(m.h.feed.hasViews()))
 	const expose = "Access-Control-Expose-Headers"
 	if header.Get("Access-Control-Allow-Origin") != "" { // also if the service's own middleware has allowed the origin
-		header.Add(expose, api.KeepAliveHeader+", "+api.StreamHeader)
+		header.Add(expose, api.KeepAliveHeader+", "+api.StreamHeader+", "+viewsHeader)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

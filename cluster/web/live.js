@@ -18,7 +18,7 @@
 /**
  * @typedef {object} Options
  * @property {(views: any, revision: number) => void} [onChange] Gets the first result, and each one that differs.
- *   After status 401 or 403, it gets an empty object, or an empty array in place of an array, and revision 0.
+ *   After status 401 or 403, it gets revision 0 and empty views: each is [], {}, 0 or null, according to its last type.
  * @property {(status: Status) => void} [onStatus] Gets each change of the state, and each failure.
  * @property {HeadersInit | (() => HeadersInit | Promise<HeadersInit>)} [headers] A function is called for each stream.
  * @property {RequestCredentials} [credentials] As in fetch. Cookies for another origin need 'include'.
@@ -44,12 +44,12 @@ const REACHED_TIMEOUT = 30_000;
 const MIN_BACKOFF = 1000, MAX_BACKOFF = 15_000;
 const VISIBLE_POLL = 2000, HIDDEN_POLL = 30_000;
 
-const NO_VIEWS = Object.freeze({}), NO_ROWS = Object.freeze([]);
-
 class Feed {
   #source;
   #options;
-  #views = NO_VIEWS;
+  #views = Object.freeze({});
+  /** Whether the keys of the result are names of views. With Select, they are data. */
+  #named = false;
   #revision = 0;
   /** @type {Status} */
   #status = { state: 'connecting' };
@@ -168,7 +168,7 @@ class Feed {
     attempt.init = { headers: new Headers(await attempt.race(valueOf(headers))), credentials, cache: 'no-store' };
     attempt.init.headers.set('Accept', 'text/event-stream');
     attempt.slot = await takeSlot(attempt.url);
-    attempt.asked = this.#wanted();
+    attempt.asked = Math.max(this.#wanted(), this.#revision); // an instance that lags must not deny the session
     // Unlike the header Last-Event-ID, the parameter since needs no CORS preflight.
     const response = await attempt.fetch({ delta: true, since: this.#lastID, revision: attempt.asked });
     if (!response.ok) throw responseError(response.status, await attempt.race(response.json().catch(() => null)), response.headers);
@@ -187,6 +187,7 @@ class Feed {
       retry = block.retry;
       this.#lastID = block.id ?? this.#lastID;
       if (block.data === undefined) continue;
+      this.#named = response.headers.get('Gstate-Views') === 'true';
       this.#receive(attempt, block.event, parse(block.data));
       if (!attempt.slot) return this.#waiters.size ? 100 : jitter(document.hidden ? HIDDEN_POLL : VISIBLE_POLL);
       attempt.streamID = response.headers.get('Gstate-Stream') ?? '';
@@ -220,7 +221,10 @@ class Feed {
 
   #discard() {
     const before = this.#views;
-    [this.#views, this.#revision, this.#current] = [Array.isArray(before) ? NO_ROWS : NO_VIEWS, 0, false];
+    // The views keep their names and types, so that the page's usual code clears the screen.
+    const emptied = (view) => Array.isArray(view) ? [] : isContainer(view) ? {} : typeof view === 'number' ? 0 : null;
+    const empty = this.#named ? Object.fromEntries(Object.entries(before).map(([name, view]) => [name, emptied(view)])) : emptied(before);
+    [this.#views, this.#revision, this.#current] = [share(before, empty), 0, false];
     if (this.#views !== before) notify(this.#options.onChange, this.#views, 0);
   }
 

@@ -29,8 +29,8 @@ async function start(t, options) {
     return {
       url, headers, response, send, parameter: (name) => new URL(url, 'http://test').searchParams.get(name),
       refuse: (status) => response.writeHead(status).end('{"code":"why"}'),
-      open(revision, result, keepAlive = 60_000) {
-        response.writeHead(200, { 'Content-Type': 'text/event-stream', 'Gstate-Stream': 'S', 'Gstate-Keep-Alive': keepAlive });
+      open(revision, result, keepAlive = 60_000, named = false) {
+        response.writeHead(200, { 'Content-Type': 'text/event-stream', 'Gstate-Stream': 'S', 'Gstate-Keep-Alive': keepAlive, 'Gstate-Views': named });
         send(`id: ${revision}\ndata: {"revision":${revision},"result":${result},"reset":true}\n\nretry: 3000\n\n`);
         return this;
       },
@@ -79,7 +79,7 @@ describe('live.js', { concurrency: true, timeout: 120_000 }, () => {
     await state('reconnecting');
     assert.equal(feed.views, second);
     const next = (await request()).open(4, '{"list":[{"k":1,"v":[1]},{"k":3,"v":[2]}],"other":{"__proto__":{"a":1}}}');
-    assert.equal(next.parameter('since'), '2');
+    assert.deepEqual([next.parameter('since'), next.parameter('revision')], ['2', '2']);
     const [third] = await change();
     assert.ok(third.list[0] === first.list[0] && third.list[1].v === first.list[1].v && third.other === first.other);
     next.response.end();
@@ -116,6 +116,14 @@ describe('live.js', { concurrency: true, timeout: 120_000 }, () => {
       });
     }
   }
+
+  it('keeps only the names and types of views after a refusal', async (t) => {
+    const { request, change } = await start(t);
+    const stream = (await request()).open(1, '{"count":1,"item":"a","keyed":{"a":1},"list":[1]}', 60_000, true);
+    await change();
+    stream.response.end('event: error\ndata: {"status":403}\n\n');
+    assert.deepEqual(await change(), [{ count: 0, item: null, keyed: {}, list: [] }, 0]);
+  });
 
   it('leaves a silent connection, and a page that is no stream', async (t) => {
     const { request, state } = await start(t);

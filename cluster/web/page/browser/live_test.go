@@ -42,7 +42,7 @@ func (v roomsView) create(topic string) {
 		form.topic.value = %q;
 		form.requestSubmit();
 		window.outcome = '';
-		new MutationObserver(() => { outcome ||= notice.textContent + ' ' + document.querySelector('#rooms li')?.textContent }).observe(notice, { childList: true });
+		new MutationObserver((_, observer) => { observer.disconnect(); outcome = notice.textContent + ' ' + document.querySelector('#rooms li')?.textContent }).observe(notice, { childList: true });
 	}`, topic))
 	v.await(`outcome !== ''`)
 	got := v.text(`outcome`)
@@ -153,7 +153,7 @@ func TestLiveApplicationPassesThroughAProxyASilenceAndAKill(t *testing.T) {
 	v.run(`import('/live.js').then(({ live }) => { window.other = live('/live') })`)
 	v.await(`window.other?.status.state === 'live'`)
 	written := must(member.Put(t.Context(), tree.Path{"elsewhere"}, 1))
-	v.run(fmt.Sprintf(`window.before = other.views; other.reached(%d).then(() => { window.same = other.views === before })`, written.Revision))
+	v.run(fmt.Sprintf(`window.before = other.views; other.reached(%d).then(() => { window.same = other.views === before })`, written))
 	v.await(`window.same === true`)
 	v.said.check(t, "Failed to load resource")
 }
