@@ -107,8 +107,12 @@ func (t *viewsEncoder) sent(events []cluster.Event) {
 	}
 }
 
+// fewSteps is the length of a patch that is sent without measuring the whole view, which would cost more than the patch.
+// A record that enters a full page takes two steps.
+const fewSteps = 4
+
 // patch returns the view's operations in a JSON Patch, separated by commas, and the memory that they hold. It replaces
-// the whole view if that is shorter. It returns nil if there are no operations.
+// the whole view if that is shorter than many operations. It returns nil if there are no operations.
 func (v *namedView) patch(e cluster.Event) (_ content, held int64) {
 	result := resultOf(e)
 	whole := content(func(j *jsonWriter) {
@@ -132,7 +136,7 @@ func (v *namedView) patch(e cluster.Event) (_ content, held int64) {
 			writeStep(j, s)
 		}
 	})
-	if !isShorter(list, contentWriter(whole)) {
+	if len(steps) > fewSteps && !isShorter(list, contentWriter(whole)) {
 		return whole, 0
 	}
 	return list, changesMemory(nil, steps)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"regexp"
@@ -36,6 +37,8 @@ type feedWorld struct {
 	random *rand.Rand
 	// rooms has the keys that have been written.
 	rooms []string
+	// deputyUntil has the clock at which a user last stopped being the deputy of another, or stillDeputy.
+	deputyUntil map[[2]string]int
 
 	// mu guards the fields below, and the mutable fields of each feedTab.
 	mu    sync.Mutex
@@ -50,6 +53,8 @@ type feedWorld struct {
 	streams []*feedStream
 }
 
+const stillDeputy = math.MaxInt
+
 // feedSession is one login of a user. revoked is the clock after its deletion, or 0.
 type feedSession struct {
 	id, user string
@@ -59,6 +64,7 @@ type feedSession struct {
 // feedStream holds all bytes of one response.
 type feedStream struct {
 	mu      sync.Mutex
+	tab     *feedTab
 	session *feedSession
 	bytes   bytes.Buffer
 }
@@ -73,6 +79,8 @@ func (s *feedStream) Write(p []byte) (int, error) {
 type feedTab struct {
 	session    *feedSession
 	disconnect context.CancelFunc
+	// views reports that the tab follows several views. path is then its parameters, and checkViews computes its copies.
+	views bool
 	// path selects the query. The result is in count for the path "count", and otherwise in copy.
 	path  string
 	copy  map[string]feedRoom
@@ -99,9 +107,12 @@ func (w *feedWorld) serve(id string) {
 		}
 		return user, query, err
 	}})
+	mux := http.NewServeMux()
+	mux.Handle("/v1/watch", feed)
+	mux.Handle("/views", w.viewsFeed(node))
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.feeds[id] = feed
+	w.feeds[id] = mux
 }
 
 // transport sends the tab's current session, and records each response.
@@ -109,7 +120,7 @@ func (w *feedWorld) transport(tab *feedTab) fakehttp.Func {
 	return func(r *http.Request) (*http.Response, error) {
 		ctx, cancel := context.WithCancel(r.Context())
 		w.mu.Lock()
-		stream, feed := &feedStream{session: tab.session}, w.feeds[r.URL.Host]
+		stream, feed := &feedStream{tab: tab, session: tab.session}, w.feeds[r.URL.Host]
 		w.streams, tab.disconnect = append(w.streams, stream), cancel
 		w.mu.Unlock()
 		r = r.Clone(ctx)
@@ -228,7 +239,7 @@ func (w *feedWorld) fail(err error) {
 // step makes one random change.
 func (w *feedWorld) step(tab *feedTab) {
 	key := w.rooms[max(len(w.rooms)-1-w.random.IntN(8), 0)]
-	switch n := w.random.IntN(20); {
+	switch n := w.random.IntN(24); {
 	case n < 5:
 		w.rooms = append(w.rooms, w.mark("room"))
 		w.assign(w.rooms[len(w.rooms)-1])
@@ -246,6 +257,8 @@ func (w *feedWorld) step(tab *feedTab) {
 		w.disconnect(tab)
 	case n < 19:
 		w.disconnect(tab)
+	case n < 23:
+		w.toggleDeputy(tab.session.user)
 	default:
 		w.fail(&cluster.Error{Operation: "get", Path: tree.Path{"rooms", key}, Err: cluster.ErrTooLarge})
 		w.assign(key)
@@ -262,7 +275,8 @@ func (w *feedWorld) checkStreams() {
 		session := stream.session
 		for _, marker := range feedMarker.FindAllString(stream.bytes.String(), -1) {
 			seen++
-			if !w.readers[marker][session.user] || session.revoked != 0 && w.written[marker] > session.revoked {
+			allowed := w.readers[marker][session.user] || stream.tab.views && w.deputyMaySee(session.user, marker)
+			if !allowed || session.revoked != 0 && w.written[marker] > session.revoked {
 				w.t.Fatalf("%s has reached the session %+v:\n%s", marker, *session, &stream.bytes)
 			}
 		}
@@ -284,6 +298,7 @@ func runFeedWorld(t *testing.T, c *clustertest.Cluster, seed uint64) {
 	w := &feedWorld{
 		t: t, c: c, random: rand.New(rand.NewPCG(seed, 0)),
 		feeds: map[string]http.Handler{}, readers: map[string]map[string]bool{}, written: map[string]int{},
+		deputyUntil: map[[2]string]int{},
 	}
 	ids := append(slices.Clone(c.IDs()), c.AddMirror())
 	for _, id := range ids {
@@ -298,15 +313,26 @@ func runFeedWorld(t *testing.T, c *clustertest.Cluster, seed uint64) {
 	defer stop()
 	forms := []client.Option{client.Param("pace", "500ms"), client.OnlyChildren(), client.WithChanges()}
 	paths := []string{"count", "routed", "count", "unrouted", "unrouted", "unrouted", "routed", "routed", "routed"}
-	tabs := make([]*feedTab, len(paths))
-	for i := range tabs {
-		tabs[i] = &feedTab{path: paths[i], copy: map[string]feedRoom{}, disconnect: func() {}}
-		w.logIn(tabs[i])
+	var tabs []*feedTab
+	for i, path := range paths {
+		tab := &feedTab{path: path, copy: map[string]feedRoom{}, disconnect: func() {}}
+		tabs = append(tabs, tab)
+		w.logIn(tab)
 		addresses := slices.Concat(ids[i%len(ids):], ids[:i%len(ids)])
-		if i == len(tabs)-1 {
+		if i == len(paths)-1 {
 			addresses = c.Mirrors()
 		}
-		following.Go(func() { w.follow(ctx, tabs[i], addresses, forms[i%3]) })
+		following.Go(func() { w.follow(ctx, tab, addresses, forms[i%3]) })
+	}
+	for i, parameters := range []string{"", "delta=false", "pace=500ms", "progress=1s", "progress=1s"} {
+		tab := &feedTab{views: true, path: parameters, disconnect: func() {}}
+		w.logIn(tab)
+		addresses := slices.Concat(ids[i:], ids[:i])
+		if i == len(ids) {
+			addresses = c.Mirrors()
+		}
+		tabs = append(tabs, tab)
+		following.Go(func() { w.followViews(ctx, tab, addresses) })
 	}
 	var down string
 	for n := range 150 {
@@ -330,8 +356,9 @@ func runFeedWorld(t *testing.T, c *clustertest.Cluster, seed uint64) {
 	stop()
 
 	w.checkStreams()
+	w.checkViews(tabs)
 	item, _ := c.Node(c.Leader()).Tree().Get(tree.Path{"rooms"})
-	for i, tab := range tabs {
+	for i, tab := range tabs[:len(paths)] {
 		var want map[string]feedRoom
 		if err := json.Unmarshal([]byte(item.Value().String()), &want); err != nil {
 			t.Fatal(err)

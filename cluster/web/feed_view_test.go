@@ -23,7 +23,7 @@ import (
 // feedForms has each way to encode the events of a feed.
 var feedForms = []string{"", "delta=true", "changes=true", "only-changes=true", "only-children=true", "delta=true&changes=true"}
 
-// openForms opens one stream of the query for each of feedForms, with the parameter path=view.
+// openForms opens one stream of the query for each of feedForms, with the parameter path=view. The last stream has it as a view.
 func openForms(t *testing.T, node *cluster.Node, text string) []*openStream {
 	query, err := tree.ParseQueryText(text)
 	if err != nil {
@@ -37,7 +37,8 @@ func openFormsOf(t *testing.T, node *cluster.Node, query tree.Query) (streams []
 	for _, form := range feedForms {
 		streams = append(streams, openAs(t, feed, "", "path=view&"+form))
 	}
-	return streams
+	views := web.FeedConfig{Views: asView(selecting("anna", query, nil)), KeepAlive: time.Hour}
+	return append(streams, openAs(t, web.Feed(node, views), "", ""))
 }
 
 type feedEvent struct {
@@ -97,7 +98,15 @@ func setAt(t *testing.T, root map[string]any, path string, value json.RawMessage
 
 // checkForms checks that a client of each form has the results of the plain form, event by event.
 func checkForms(t *testing.T, streams []*openStream) {
-	plain := streams[0].events(t)
+	plain, copies := streams[0].events(t), copiesOf(t, streams[len(feedForms)].text())
+	if len(copies) != len(plain) {
+		t.Fatalf("the view has %d events, want %d", len(copies), len(plain))
+	}
+	for n, c := range copies {
+		if want := decoded[any](t, plain[n].Result); !reflect.DeepEqual(c.views["only"], want) {
+			t.Fatalf("event %d gives the view %v, want %v", n, c.views["only"], want)
+		}
+	}
 	for i, form := range feedForms[1:] {
 		events := streams[i+1].events(t)
 		if len(events) != len(plain) {
@@ -261,7 +270,8 @@ func TestFeedReportsAMissingRecord(t *testing.T) {
 			mustApply(t, c.Node("a"), cluster.Put(tree.Path{"users", "secret"}, map[string]any{}))
 			mustApply(t, c.Node("a"), cluster.Put(tree.Path{"users", "secret", "nick"}, "anna"))
 			mustApply(t, c.Node("a"), cluster.Delete(tree.Path{"users"}))
-			for i, s := range streams {
+			checkForms(t, streams)
+			for i, s := range streams[:len(feedForms)] {
 				var exists []bool
 				for _, e := range s.events(t) {
 					exists = append(exists, e.Exists)

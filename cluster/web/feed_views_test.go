@@ -347,3 +347,20 @@ func TestFeedEndsWithoutALeader(t *testing.T) {
 		})
 	})
 }
+
+func TestFeedExposesItsHeadersToOtherOrigins(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		const origin = "https://app.example.com"
+		feed := web.Feed(node, web.FeedConfig{Views: viewing(nil), CORSOrigins: []string{origin}})
+		s := openAs(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.Header.Set("Origin", origin)
+			feed.ServeHTTP(w, r)
+		}), "", "")
+		exposed := strings.Join(s.header.Values("Access-Control-Expose-Headers"), ", ")
+		for _, name := range []string{api.KeepAliveHeader, api.StreamHeader, api.IdentityHeader} {
+			if !strings.Contains(exposed, name) {
+				t.Errorf("%s is not among %s", name, exposed)
+			}
+		}
+	})
+}
