@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"time"
 
-	"example.com/gstate/cluster/internal/reads/watch"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
 )
@@ -45,7 +44,7 @@ func (m internalMethods) WatchAll(ctx context.Context, queries []tree.Query, val
 	return m.embeddedNode().watchAll(ctx, queries, values, yield, options)
 }
 
-func (internalMethods) ProgressAt(milestones *watch.Milestones) WatchOption {
+func (internalMethods) ProgressAt(milestones *nodehook.Milestones) WatchOption {
 	return func(o *watchOptions) { o.milestones = milestones }
 }
 

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"example.com/gstate/cluster/internal/reads/watch"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -152,7 +152,7 @@ type watchOptions struct {
 	// entries is the route of a typed watch's filter, or nil.
 	entries *tree.Route
 	// milestones requests further progress events, and may be nil.
-	milestones *watch.Milestones
+	milestones *nodehook.Milestones
 }
 
 // EveryChange makes a watch yield every change of the result separately, in order

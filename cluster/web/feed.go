@@ -111,7 +111,7 @@ type feed struct {
 	FeedConfig
 	// waits has a token for each request that waits for a revision before its authentication.
 	waits semaphore
-	// streams maps the ID of each open stream to its *watch.Milestones.
+	// streams maps the ID of each open stream to its *nodehook.Milestones.
 	streams sync.Map
 }
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/reads/watch"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -42,7 +42,7 @@ type feedMonitor struct {
 
 // start announces the stream in header, and begins to monitor it. The caller was last authorized at revision or
 // later. milestones is nil if the node does not support them.
-func (m *feedMonitor) start(header http.Header, milestones *watch.Milestones, revision uint64) {
+func (m *feedMonitor) start(header http.Header, milestones *nodehook.Milestones, revision uint64) {
 	m.id, m.opened = rand.Text(), time.Now()
 	if milestones != nil {
 		m.h.feed.streams.Store(m.id, milestones)

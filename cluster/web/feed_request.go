@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/reads/watch"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -67,7 +67,7 @@ func (h *handler) beforeAuthentication(c *call) (done bool, _ error) {
 	}
 	// Only the stream's own client knows the ID, and the stream authorizes the event.
 	found, _ := h.feed.streams.Load(values.Get(api.StreamParameter))
-	milestones, isOpen := found.(*watch.Milestones)
+	milestones, isOpen := found.(*nodehook.Milestones)
 	if isOpen && milestones.Add(revision) {
 		c.w.WriteHeader(http.StatusNoContent)
 	} else { // an ordinary response behind a load balancer, so it is not recorded as a failure

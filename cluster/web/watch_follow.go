@@ -9,7 +9,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/intake"
 	"example.com/gstate/cluster/internal/httpapi/permit"
-	"example.com/gstate/cluster/internal/reads/watch"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
 )
 
@@ -39,7 +39,7 @@ type follower struct {
 	withPosition func(content, cluster.Position) content
 	// monitor and milestones are nil unless the stream is a feed's.
 	monitor    *feedMonitor
-	milestones *watch.Milestones
+	milestones *nodehook.Milestones
 }
 
 // admit waits for a turn to open the watch, and checks its queries. The caller must call release, even after an error.
@@ -72,7 +72,7 @@ func (f *follower) follow() error {
 	if h.feed == nil {
 		f.access.path = f.queries[0].Path()
 	} else if h.node.Has.Feeds {
-		f.milestones = watch.NewMilestones()
+		f.milestones = nodehook.NewMilestones()
 	}
 	defer f.access.repanic()
 	f.out = newStream(permit.BeginStream(c.w), h.cfg, h.framing)

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/reads/watch"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
@@ -84,7 +83,7 @@ type (
 		// The options that apply are Progress, ProgressAt, RequireLeader and GuardLinks.
 		WatchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(head cluster.Event, events []cluster.Event) bool, options ...cluster.WatchOption) error
 		// ProgressAt returns an option that requests a progress event as soon as the node has applied a milestone.
-		ProgressAt(*watch.Milestones) cluster.WatchOption
+		ProgressAt(*nodehook.Milestones) cluster.WatchOption
 		// Leaderless returns how long the node has had no leader, and how long cluster.RequireLeader allows.
 		Leaderless() (elapsed, limit time.Duration)
 	}

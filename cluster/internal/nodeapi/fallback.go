@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/reads/watch"
 	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
 )
 
@@ -98,6 +98,6 @@ func (*fallback) WatchAll(context.Context, []tree.Query, []bool, func(cluster.Ev
 }
 
 // ProgressAt must not be called unless Has.Feeds is set.
-func (*fallback) ProgressAt(*watch.Milestones) cluster.WatchOption { return nil }
+func (*fallback) ProgressAt(*nodehook.Milestones) cluster.WatchOption { return nil }
 
 func (*fallback) Leaderless() (elapsed, limit time.Duration) { return 0, math.MaxInt64 }

@@ -1,10 +1,8 @@
-package watch
+package nodehook
 
 import (
 	"slices"
 	"sync"
-
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 )
 
 // maxMilestones bounds the memory of revisions that a node may never reach.
@@ -32,7 +30,10 @@ func (m *Milestones) Add(revision uint64) bool {
 		return found
 	}
 	m.pending = slices.Insert(m.pending, at, revision)
-	lifecycle.Wake(m.added)
+	select {
+	case m.added <- struct{}{}:
+	default:
+	}
 	return true
 }
 
