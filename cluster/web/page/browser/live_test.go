@@ -17,6 +17,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios/liveapp"
+	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
 )
 
@@ -252,4 +253,31 @@ func TestLiveApplicationShowsOnlyTheNewUsersRooms(t *testing.T) {
 		v.lists("anna|later|shared")
 		v.said.check(t, "Failed to load resource")
 	}
+}
+
+func TestLiveScriptFollowsSelectFromAnotherOrigin(t *testing.T) {
+	browser, node := openBrowser(t), embed(t, cluster.Config{Dev: true})
+	page := serveUntilEnd(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<!doctype html>") }))
+	mux := http.NewServeMux()
+	mux.Handle("GET /live.js", web.FeedScript())
+	mux.Handle("/live", web.Feed(node, web.FeedConfig{
+		CORSOrigins: []string{page.URL},
+		Select: func(r *http.Request, _ tree.Path) (string, tree.Query, error) {
+			_, banned := node.Tree().Get(tree.Path{"banned"})
+			if banned {
+				return "", tree.Query{}, web.ErrForbidden
+			}
+			return r.Header.Get("Authorization"), tree.Subtree(tree.Path{"items"}), nil
+		},
+	}))
+	service := serveUntilEnd(t, mux)
+	must(node.Put(t.Context(), tree.Path{"items"}, map[string]any{"big": int64(1<<53 + 1), "float": 1e20, "kept": []int{1}}))
+	v := openWindow(t, browser, page.URL)
+	v.run(fmt.Sprintf(`import('%s/live.js').then(({ live }) => { window.feed = live('%[1]s/live', { headers: { Authorization: 'anna' } }) })`, service.URL))
+	v.await(`window.feed?.views.big === 9007199254740993n && feed.views.float === 1e20 && !!(window.kept = feed.views.kept)`)
+	must(node.Put(t.Context(), tree.Path{"items", "__proto__"}, map[string]bool{"admin": true}))
+	v.await(`Object.keys(feed.views).join() === '__proto__,big,float,kept' && !feed.views.admin && feed.views.kept === kept`)
+	must(node.Put(t.Context(), tree.Path{"banned"}, true))
+	v.await(`feed.status.error?.status === 403 && Object.keys(feed.views).length === 0`)
+	v.said.check(t, "Failed to load resource")
 }
