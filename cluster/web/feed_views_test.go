@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -360,6 +361,48 @@ func TestFeedExposesItsHeadersToOtherOrigins(t *testing.T) {
 		for _, name := range []string{api.KeepAliveHeader, api.StreamHeader, api.IdentityHeader} {
 			if !strings.Contains(exposed, name) {
 				t.Errorf("%s is not among %s", name, exposed)
+			}
+		}
+	})
+}
+
+// The writers do not wait for the streams, so writes fall between any two steps of a stream.
+func TestRecordIsInExactlyOneViewDuringConcurrentWrites(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		const records, states = 8, 32
+		node, views := c.Node("a"), map[string]tree.Query{}
+		for state := range states {
+			views[fmt.Sprint(state)] = queryOf(t, fmt.Sprintf("tasks[state = %d]", state))
+		}
+		for i := range records {
+			mustApply(t, node, cluster.Put(tree.Path{"tasks", fmt.Sprint(i), "state"}, 0))
+		}
+		feed := web.Feed(node, web.FeedConfig{Views: viewing(views)})
+		streams := []*openStream{openAs(t, feed, "", ""), openAs(t, feed, "", ""), openAs(t, feed, "", "delta=false")}
+		var writers sync.WaitGroup
+		for i := range records {
+			writers.Go(func() {
+				for n := range 200 {
+					_, err := node.Put(t.Context(), tree.Path{"tasks", fmt.Sprint(i), "state"}, (n*7+i)%states)
+					if err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		writers.Wait()
+		synctest.Wait()
+		// The writers' last changes may cancel each other out, and then cause no event.
+		mustApply(t, node, cluster.Put(tree.Path{"tasks", "0", "last"}, true))
+		for _, s := range streams {
+			copies := copiesOf(t, s.text())
+			for _, c := range copies {
+				if n := strings.Count(fmt.Sprint(c.views), "state:"); n != records {
+					t.Fatalf("revision %d has %d records: %v", c.revision, n, c.views)
+				}
+			}
+			if got, want := copies[len(copies)-1].revision, node.Tree().Revision(); got != want {
+				t.Errorf("the stream ends at revision %d, want %d", got, want)
 			}
 		}
 	})
