@@ -144,7 +144,8 @@ func (w *watchLoop) await(ctx context.Context) (due progressDue, err error) {
 	}
 	var idle <-chan time.Time
 	if w.options.progress > 0 {
-		if left := time.Until(w.lastSentAt.Add(w.options.progress)); w.idle == nil {
+		left := time.Until(w.lastSentAt.Add(w.options.progress))
+		if w.idle == nil {
 			w.idle = time.NewTimer(left)
 		} else {
 			w.idle.Reset(left)

@@ -97,7 +97,8 @@ func benchmarkFeedWrite(b *testing.B, move bool, kind string) {
 			readers.Go(func() {
 				defer response.Body.Close()
 				for lines := bufio.NewScanner(response.Body); lines.Scan(); {
-					if line := lines.Text(); (path == "" || path == "done") && strings.HasPrefix(line, "data: ") && !strings.Contains(line, "reset") {
+					line := lines.Text()
+					if (path == "" || path == "done") && strings.HasPrefix(line, "data: ") && !strings.Contains(line, "reset") {
 						counted <- struct{}{}
 					}
 				}

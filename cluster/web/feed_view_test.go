@@ -103,7 +103,8 @@ func checkForms(t *testing.T, streams []*openStream) {
 		t.Fatalf("the view has %d events, want %d", len(copies), len(plain))
 	}
 	for n, c := range copies {
-		if want := decoded[any](t, plain[n].Result); !reflect.DeepEqual(c.views["only"], want) {
+		want := decoded[any](t, plain[n].Result)
+		if !reflect.DeepEqual(c.views["only"], want) {
 			t.Fatalf("event %d gives the view %v, want %v", n, c.views["only"], want)
 		}
 	}

@@ -135,7 +135,8 @@ func TestViewsCountAsOneStreamAndReleaseTheirMemory(t *testing.T) {
 		openAs(t, feed, "", "").expect(t, 429, "MaxCallerWatches")
 		during := node.WorkMemory().Used
 		s.close()
-		if after := node.WorkMemory().Used; during <= before || after != before {
+		after := node.WorkMemory().Used
+		if during <= before || after != before {
 			t.Errorf("the account has %d bytes before the stream, %d during and %d after it", before, during, after)
 		}
 	})
@@ -251,7 +252,8 @@ func TestFeedReportsARevisionOnRequest(t *testing.T) {
 				t.Helper()
 				openAs(t, h, "", fmt.Sprintf("%s=%s&revision=%d", api.StreamParameter, s.header.Get(api.StreamHeader), revision)).expect(t, status, "")
 			}
-			if got := s.header.Get(api.KeepAliveHeader); got != "15000" {
+			got := s.header.Get(api.KeepAliveHeader)
+			if got != "15000" {
 				t.Errorf("the keep-alive interval is %q", got)
 			}
 			mustApply(t, node, cluster.Put(tree.Path{"other"}, 2))
@@ -270,7 +272,8 @@ func TestFeedReportsARevisionOnRequest(t *testing.T) {
 			mustApply(t, node, cluster.Put(tree.Path{"sessions", "anna"}, "bob"))
 			ask(feed, 6, 204)
 			s.expectLast(t, `{"revision":6}`)
-			if text := s.text(); strings.LastIndex(text, "of bob") < strings.LastIndex(text, `{"revision":4}`) {
+			text := s.text()
+			if strings.LastIndex(text, "of bob") < strings.LastIndex(text, `{"revision":4}`) {
 				t.Errorf("the stream lacks the new views:\n%s", text)
 			}
 			ask(web.Feed(node, cfg), 6, 404)
@@ -295,7 +298,8 @@ func TestFeedWaitsForARevisionBeforeItAuthenticates(t *testing.T) {
 			c.Partition(late)
 			began := time.Now()
 			openAs(t, feed, "", "revision=2&timeout=30s").expect(t, 503, "")
-			if waited := time.Since(began); waited > 2*time.Second {
+			waited := time.Since(began)
+			if waited > 2*time.Second {
 				t.Errorf("the request has waited for %v", waited)
 			}
 			c.Heal()
@@ -397,11 +401,13 @@ func TestRecordIsInExactlyOneViewDuringConcurrentWrites(t *testing.T) {
 		for _, s := range streams {
 			copies := copiesOf(t, s.text())
 			for _, c := range copies {
-				if n := strings.Count(fmt.Sprint(c.views), "state:"); n != records {
+				n := strings.Count(fmt.Sprint(c.views), "state:")
+				if n != records {
 					t.Fatalf("revision %d has %d records: %v", c.revision, n, c.views)
 				}
 			}
-			if got, want := copies[len(copies)-1].revision, node.Tree().Revision(); got != want {
+			got, want := copies[len(copies)-1].revision, node.Tree().Revision()
+			if got != want {
 				t.Errorf("the stream ends at revision %d, want %d", got, want)
 			}
 		}

@@ -144,7 +144,8 @@ func (h *handler) frame(ctx context.Context, c *call, large bool, encode func() 
 	if err != nil || held <= account.SmallJob {
 		return frame, err
 	}
-	if err := c.memory.Buffer(ctx, held); err != nil {
+	err = c.memory.Buffer(ctx, held)
+	if err != nil {
 		return nil, err
 	}
 	frame, _, err = h.encode(ctx, large, encode)
