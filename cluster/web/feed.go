@@ -74,8 +74,8 @@ type FeedConfig struct {
 
 // Feed returns a handler that streams the result of a query to callers that are not trusted with the API, such as
 // browsers and agents. The service chooses each caller's query in [FeedConfig].Select, or several in Views. The handler
-// serves the stream of GET /v1/watch at any URL path. Mount it at a path that ends in /v1/watch if the Go client or the CLI
-// is to use it.
+// serves the stream of GET /v1/watch at any URL path. Browsers follow it with [FeedScript] or an EventSource, and Go
+// programs with Client.WatchFeed of package client. Client.Watch and the CLI need Select, and a path that ends in /v1/watch.
 //
 // A caller gets only the present result and its later changes. Every stream begins with an event that has
 // "reset" set, even if it resumes, and the client must then discard what it has kept. Events have neither
@@ -91,7 +91,8 @@ type FeedConfig struct {
 // with status 400. All other parameters are the service's own, and only Select or Views reads them.
 //
 // With the parameter revision, the node waits up to 2 seconds for that revision before it calls Select or Views, so that
-// they find a session that another node has just stored. A node that still lags responds with a status of 5xx.
+// they find a session that another node has just stored. A node that still lags responds with a status of 5xx. Up to
+// MaxWatches requests wait at a time. The delay tells even an unauthenticated caller whether the node has that revision.
 //
 // A stream closes once the node has had no leader for as long as [cluster.RequireLeader] allows, so that its client
 // moves to another node. A new stream on such a node gets the local result, and closes after the same time.

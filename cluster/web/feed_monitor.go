@@ -49,10 +49,10 @@ func (m *feedMonitor) start(header http.Header, milestones *nodehook.Milestones,
 	}
 	header.Set(api.StreamHeader, m.id)
 	header.Set(api.KeepAliveHeader, strconv.FormatInt(max(m.h.cfg.KeepAlive.Milliseconds(), 1), 10))
-	header.Set(viewsHeader, strconv.FormatBool(m.h.feed.hasViews()))
+	header.Set(api.ViewsHeader, strconv.FormatBool(m.h.feed.hasViews()))
 	const expose = "Access-Control-Expose-Headers"
 	if header.Get("Access-Control-Allow-Origin") != "" { // also if the service's own middleware has allowed the origin
-		header.Add(expose, api.KeepAliveHeader+", "+api.StreamHeader+", "+viewsHeader)
+		header.Add(expose, api.KeepAliveHeader+", "+api.StreamHeader+", "+api.ViewsHeader)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

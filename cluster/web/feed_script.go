@@ -12,10 +12,6 @@ import (
 //go:embed live.js
 var feedScript string
 
-// viewsHeader tells the script whether the keys of a stream's result are names of views. Those of Select are data,
-// which it must discard after a refusal.
-const viewsHeader = "Gstate-Views"
-
 // FeedScript returns a handler that serves the JavaScript client of a [Feed], at any URL path. It is one ES module
 // without dependencies, for browsers and for Node.js 20 or later:
 //

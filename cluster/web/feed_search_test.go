@@ -17,6 +17,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/jepsen-like/fakehttp"
@@ -237,6 +238,33 @@ func TestClientPagesThroughAFeedWithViews(t *testing.T) {
 			_, err := firstOfStream(feed.WatchFeed(t.Context(), target))
 			if !errors.Is(err, want) {
 				t.Errorf("%s: got %v, want %v", target, err, want)
+			}
+		}
+	})
+}
+
+// A feed would answer WatchQuery with another query's result, and Watch with patches that the client does not apply.
+func TestClientRefusesAFeedThatCannotServeItsCall(t *testing.T) {
+	withRooms(t, func(t *testing.T, node *cluster.Node) {
+		room := selecting("anna", queryOf(t, "rooms.anna"), nil)
+		ofSelect := clientOfService(t, web.Feed(node, web.FeedConfig{Select: room}), "a")
+		ofViews := clientOfService(t, web.Feed(node, web.FeedConfig{Views: asView(room)}), "a")
+		ctx, other := t.Context(), queryOf(t, "sessions")
+		for name, test := range map[string]struct {
+			events  iter.Seq2[api.Event, error]
+			refused bool
+		}{
+			"Watch of Select":      {ofSelect.Watch(ctx, nil), false},
+			"WatchFeed of Select":  {ofSelect.WatchFeed(ctx, "/live?query=x"), false},
+			"WatchQuery of Select": {ofSelect.WatchQuery(ctx, other), true},
+			"Watch of Views":       {ofViews.Watch(ctx, nil), true},
+			"WatchFeed of Views":   {ofViews.WatchFeed(ctx, "/v1/watch"), false},
+			"WatchQuery of Views":  {ofViews.WatchQuery(ctx, other), true},
+		} {
+			event, err := firstOfStream(test.events)
+			refused := errors.Is(err, client.ErrInvalid) && strings.Contains(err.Error(), "WatchFeed")
+			if refused != test.refused || !refused && !strings.Contains(string(event.Result), "of anna") {
+				t.Errorf("%s: got %s and %v", name, event.Result, err)
 			}
 		}
 	})

@@ -54,15 +54,16 @@ const (
 // next event has Reset set, and its revision may be lower. If the cluster's history was rolled
 // back, as when all members restart from older copies of their disks, RolledBack is set too.
 //
-// Watch also works with a feed of package web, whose service decides what path means. A feed begins each stream
-// with Reset set. That event may repeat the last revision, because the service may have chosen another query.
+// Watch also works with a feed of package web that has Select, whose service decides what path means. A feed sets Reset
+// at the start of each stream, and when the service chooses another query. That event may repeat the last revision.
+// A feed with Views needs [Client.WatchFeed], and the error matches [ErrInvalid].
 func (c *Client) Watch(ctx context.Context, path tree.Path, options ...Option) iter.Seq2[api.Event, error] {
 	r := request{caller: "Watch", query: url.Values{"path": {path.String()}}}
 	r.checkPath(path)
 	return c.watch(ctx, r, options)
 }
 
-// WatchQuery is like [Client.Watch], for the result of a query.
+// WatchQuery is like [Client.Watch], for the result of a query. At a feed, its error matches [ErrInvalid].
 func (c *Client) WatchQuery(ctx context.Context, query tree.Query, options ...Option) iter.Seq2[api.Event, error] {
 	return c.watch(ctx, request{caller: "WatchQuery", query: url.Values{"query": {query.String()}}}, options)
 }
@@ -179,6 +180,10 @@ func (c *Client) stream(ctx context.Context, base string, r request, receive fun
 		return err
 	}
 	defer response.Body.Close()
+	err = checkFeed(r.caller, response.Header)
+	if err != nil {
+		return err
+	}
 	if r.onConnect != nil {
 		r.onConnect(base)
 	}
@@ -196,6 +201,17 @@ func (c *Client) stream(ctx context.Context, base string, r request, receive fun
 			break
 		}
 		timer.Reset(source.timeout)
+	}
+	return nil
+}
+
+// checkFeed fails if header is that of a feed whose events the given method of Client would misreport.
+func checkFeed(method string, header http.Header) error {
+	switch views := header.Get(api.ViewsHeader); {
+	case method == "WatchQuery" && views != "":
+		return fmt.Errorf("%w: the address serves a feed, which chooses its own query; watch a path, or use WatchFeed", ErrInvalid)
+	case method == "Watch" && views == "true":
+		return fmt.Errorf("%w: the address serves a feed with Views, which sends patches; use WatchFeed of the Go client", ErrInvalid)
 	}
 	return nil
 }
