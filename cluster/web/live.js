@@ -164,11 +164,11 @@ class Feed {
   /** Reads one stream. It returns the pause before the next one if the stream ends as planned, and throws otherwise. */
   async #follow(attempt) {
     const { headers, credentials } = this.#options;
+    attempt.asked = Math.max(this.#wanted(), this.#revision); // an instance that lags must not deny the session
     attempt.url = new URL(await attempt.race(valueOf(this.#source)), globalThis.document?.baseURI ?? globalThis.location?.href);
     attempt.init = { headers: new Headers(await attempt.race(valueOf(headers))), credentials, cache: 'no-store' };
     attempt.init.headers.set('Accept', 'text/event-stream');
     attempt.slot = await takeSlot(attempt.url);
-    attempt.asked = Math.max(this.#wanted(), this.#revision); // an instance that lags must not deny the session
     // Unlike the header Last-Event-ID, the parameter since needs no CORS preflight.
     const response = await attempt.fetch({ delta: true, since: this.#lastID, revision: attempt.asked });
     if (!response.ok) throw responseError(response.status, await attempt.race(response.json().catch(() => null)), response.headers);
@@ -187,8 +187,11 @@ class Feed {
       retry = block.retry;
       this.#lastID = block.id ?? this.#lastID;
       if (block.data === undefined) continue;
+      const event = parse(block.data);
+      // The first event can be older than was asked for, as in a cluster that has been rebuilt.
+      if (attempt.streamID === undefined) attempt.asked = event.revision;
       this.#named = response.headers.get('Gstate-Views') === 'true';
-      this.#receive(attempt, block.event, parse(block.data));
+      this.#receive(attempt, block.event, event);
       if (!attempt.slot) return this.#waiters.size ? 100 : jitter(document.hidden ? HIDDEN_POLL : VISIBLE_POLL);
       attempt.streamID = response.headers.get('Gstate-Stream') ?? '';
       this.#ask();
@@ -231,10 +234,11 @@ class Feed {
   /** Asks an open stream to report the revision that the waiters need, because no view may have changed in it. */
   async #ask() {
     const attempt = this.#attempt, revision = this.#wanted();
-    if (attempt.streamID === undefined || attempt.asking || revision <= attempt.asked) return;
+    if (attempt.streamID === undefined || revision <= attempt.asked) return;
+    attempt.expectReply(() => this.#revision < revision); // also behind an earlier request, which may hang
+    if (attempt.asking) return;
     attempt.asked = revision;
     attempt.asking = true;
-    attempt.expectReply(() => this.#revision < revision);
     const response = await attempt.fetch({ 'gstate-stream': attempt.streamID, revision }).catch(() => null);
     response?.body?.cancel().catch(() => {});
     attempt.asking = false;

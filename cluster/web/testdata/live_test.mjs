@@ -9,6 +9,10 @@ import { pathToFileURL } from 'node:url';
 const dir = process.argv[2];
 const { live } = await import(pathToFileURL(`${dir}/live.mjs`));
 
+// The script measures silence by the wall clock. That moves only when a test moves it, so a slow machine breaks no stream.
+let now = 0;
+Date.now = () => now;
+
 function queue(emitter, name) {
   const events = on(emitter, name);
   return async () => (await events.next()).value;
@@ -125,15 +129,13 @@ describe('live.js', { concurrency: true, timeout: 120_000 }, () => {
     assert.deepEqual(await change(), [{ count: 0, item: null, keyed: {}, list: [] }, 0]);
   });
 
-  it('leaves a silent connection, and a page that is no stream', async (t) => {
+  it('leaves a page that is no stream', async (t) => {
     const { request, state } = await start(t);
-    (await request()).open(1, '{}', 50);
-    assert.match((await state('reconnecting')).error.message, /silent/);
     (await request()).response.end('<html>');
     assert.match((await state('failed')).error.message, /not an event stream/);
   });
 
-  it('asks for a revision, and replaces the stream if another instance has it or it stays silent', async (t) => {
+  it('asks for a revision, and replaces the stream if another instance has it', async (t) => {
     const { feed, request, change } = await start(t);
     const stream = (await request()).open(1, '{}');
     await change();
@@ -144,13 +146,11 @@ describe('live.js', { concurrency: true, timeout: 120_000 }, () => {
     asked.response.writeHead(204).end();
     stream.send(progress(5));
     await reached;
-    for (const [revision, status] of [['7', 404], ['9', 204]]) {
-      reached = feed.reached(revision);
-      (await request()).response.writeHead(status).end();
-      const next = (await request()).open(revision, '{}');
-      assert.deepEqual([next.parameter('gstate-stream'), next.parameter('revision')], [null, revision]);
-      await reached;
-    }
+    reached = feed.reached('7');
+    (await request()).response.writeHead(404).end();
+    const next = (await request()).open(7, '{}');
+    assert.deepEqual([next.parameter('gstate-stream'), next.parameter('revision')], [null, '7']);
+    await reached;
     await assert.rejects(feed.reached(undefined), TypeError);
     reached = feed.reached(20);
     feed.close();
@@ -168,18 +168,64 @@ describe('live.js', { concurrency: true, timeout: 120_000 }, () => {
     (await request()).refuse(403);
     await assert.rejects(again, { status: 403 });
   });
+
+  it('asks for a revision of a rebuilt cluster, which is below the one that it resumed from', async (t) => {
+    const { feed, request, change } = await start(t);
+    (await request()).open(1000, '"old"').response.end();
+    await change();
+    const stream = (await request()).open(5, '"new"');
+    assert.deepEqual(await change(), ['new', 5]);
+    const reached = feed.reached(6), asked = await request();
+    assert.deepEqual([asked.parameter('gstate-stream'), asked.parameter('revision')], ['S', '6']);
+    stream.send(progress(6));
+    await reached;
+  });
+
+  it('rejects a waiter at once if the function for the headers is refused', async (t) => {
+    let calls = 0;
+    const feed = live('http://127.0.0.1/never-requested', {
+      headers() {
+        if (++calls > 1) feed.close();
+        throw Object.assign(new Error('cannot renew the token'), { status: 401 });
+      },
+    });
+    t.after(() => feed.close());
+    await assert.rejects(feed.reached(5), { status: 401 });
+  });
 });
 
-it('reconnects after a sleep, which only the wall clock reveals', async (t) => {
-  const { request, state } = await start(t);
-  (await request()).open(1, '{}', 3_600_000);
-  await state('live');
-  const now = Date.now;
-  t.mock.method(Date, 'now', () => now() + 3 * 3_600_000);
-  await state('reconnecting');
+// These tests move the clock, so they run one at a time.
+describe('live.js and silence', { timeout: 120_000 }, () => {
+  it('reconnects after two keep-alives, as after a sleep in which no timer ran', async (t) => {
+    const { request, state } = await start(t);
+    (await request()).open(1, '{}', 3_600_000);
+    await state('live');
+    now += 2 * 3_600_000 + 1;
+    assert.match((await state('reconnecting')).error.message, /silent/);
+  });
+
+  for (const hangs of [false, true]) {
+    it(`replaces a stream that does not report a revision${hangs ? ', behind a request that hangs' : ''}`, async (t) => {
+      const { feed, request, change } = await start(t);
+      const stream = (await request()).open(1, '{}');
+      await change();
+      if (hangs) {
+        const earlier = feed.reached(5);
+        await request();
+        stream.send(progress(5));
+        await earlier;
+      }
+      const reached = feed.reached(7);
+      if (!hangs) (await request()).response.writeHead(204).end();
+      now += 2001;
+      const next = (await request()).open(7, '{}');
+      assert.deepEqual([next.parameter('gstate-stream'), next.parameter('revision')], [null, '7']);
+      await reached;
+    });
+  }
 });
 
-it('continues after an exception in onChange', async (t) => {
+it('continues after an exception in onChange', { timeout: 120_000 }, async (t) => {
   const logged = t.mock.method(console, 'error', () => {});
   const { feed, request } = await start(t, { onChange() { throw new Error('a bug in the page'); } });
   (await request()).open(1, '{}').send(progress(2));

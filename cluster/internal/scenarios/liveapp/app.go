@@ -127,12 +127,18 @@ func (a app) signIn(w http.ResponseWriter, r *http.Request) (uint64, error) {
 	return revision, nil
 }
 
-func (a app) signOut(_ http.ResponseWriter, r *http.Request) (uint64, error) {
+func (a app) signOut(w http.ResponseWriter, r *http.Request) (uint64, error) {
 	cookie, err := r.Cookie("session")
 	if err != nil {
 		return 0, nil // nobody is signed in
 	}
-	return a.session(cookie.Value).Delete(r.Context())
+	revision, err := a.session(cookie.Value).Delete(r.Context())
+	if err != nil {
+		return 0, err
+	}
+	// An instance that lags or is partitioned would still accept the cookie.
+	http.SetCookie(w, &http.Cookie{Name: "session", Path: "/", MaxAge: -1})
+	return revision, nil
 }
 
 func (a app) createRoom(_ http.ResponseWriter, r *http.Request) (uint64, error) {

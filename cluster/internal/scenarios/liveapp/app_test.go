@@ -73,8 +73,11 @@ func (v *visitor) send(want int, line, form string) {
 	if w.Code != want {
 		v.t.Fatalf("%s: status %d, want %d: %s", line, w.Code, want, w.Body)
 	}
-	if cookies := w.Result().Cookies(); len(cookies) > 0 {
-		v.cookies = cookies
+	for _, cookie := range w.Result().Cookies() { // all have one name, so the last counts
+		v.cookies = nil
+		if cookie.MaxAge >= 0 {
+			v.cookies = []*http.Cookie{cookie}
+		}
 	}
 }
 
@@ -195,6 +198,22 @@ func TestStreamEndsWithItsSession(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A refused page keeps trying, and can reach an instance that has missed the sign-out.
+func TestRowsDoNotReturnAfterASignOut(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		anna, isolated := visit(t, c, c.Leader()).signIn("anna"), c.Followers()[0]
+		anna.send(200, "POST /rooms", "topic=lunch")
+		c.Advance(time.Second)
+		c.Partition(isolated)
+		anna.send(200, "DELETE /session", "")
+		anna.app = visit(t, c, isolated).app
+		stream := anna.watch()()
+		if strings.Contains(stream, "lunch") || !strings.Contains(stream, "unauthenticated") {
+			t.Errorf("want a refusal, got:\n%s", stream)
+		}
+	})
 }
 
 func TestSessionEndsAtItsStoredTimeAlthoughItsItemRemains(t *testing.T) {
