@@ -281,3 +281,37 @@ func TestLiveScriptFollowsSelectFromAnotherOrigin(t *testing.T) {
 	v.await(`feed.status.error?.status === 403 && Object.keys(feed.views).length === 0`)
 	v.said.check(t, "Failed to load resource")
 }
+
+func TestLiveScriptStreamsOverHTTP2AndWithoutLocks(t *testing.T) {
+	browser := openBrowser(t, chromedp.IgnoreCertErrors, chromedp.Flag("no-proxy-server", true), chromedp.Flag("host-resolver-rules", "MAP app.test 127.0.0.1"))
+	check(chromedp.Do(browser))
+	node := embed(t, cluster.Config{Dev: true})
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<!doctype html>") })
+	mux.Handle("GET /live.js", web.FeedScript())
+	mux.Handle("GET /live", web.Feed(node, web.FeedConfig{Views: func(*http.Request) (string, map[string]tree.Query, error) {
+		return "anna", map[string]tree.Query{"item": tree.Subtree(tree.Path{"item"})}, nil
+	}}))
+	secure := httptest.NewUnstartedServer(mux)
+	secure.EnableHTTP2 = true
+	secure.StartTLS()
+	t.Cleanup(func() { kill(secure) })
+	plain := strings.Replace(serveUntilEnd(t, mux).URL, "127.0.0.1", "app.test", 1) // no secure context
+
+	for _, c := range []struct {
+		url    string
+		feeds  int
+		hidden string
+	}{{secure.URL, 8, "live"}, {plain, 1, "polling"}} {
+		v := openWindow(t, browser, c.url)
+		v.run(fmt.Sprintf(`import('/live.js').then(({ live }) => { window.feeds = Array.from({ length: %d }, () => live('/live')) })`, c.feeds))
+		for _, state := range []string{"live", c.hidden, "live"} {
+			v.await(fmt.Sprintf(`window.feeds?.every((feed) => feed.status.state === %q)`, state))
+			written := must(node.Put(t.Context(), tree.Path{"item"}, c.url+state))
+			v.run(fmt.Sprintf(`window.items = null; Promise.all(feeds.map((feed) => feed.reached(%d).then(() => feed.views.item))).then((all) => { items = all })`, written))
+			v.await(fmt.Sprintf(`items?.every((item) => item === %q)`, c.url+state))
+			v.run(`Object.defineProperty(document, 'hidden', { value: !document.hidden, configurable: true }); document.dispatchEvent(new Event('visibilitychange'))`)
+		}
+		v.run(`feeds.forEach((feed) => feed.close())`)
+	}
+}
