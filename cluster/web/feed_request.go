@@ -41,13 +41,17 @@ func (f *feed) resource() resource {
 func (f *feed) hasViews() bool { return f != nil && f.Views != nil }
 
 // prepareParameters removes the service's own parameters from values, and adds the feed's defaults.
-func (f *feed) prepareParameters(values url.Values, e endpoint) {
-	maps.DeleteFunc(values, func(name string, _ []string) bool {
-		return name != "timeout" && !slices.Contains(e.takes, name) && !slices.Contains(formParameters, name) && !slices.Contains(refusedParameters, name)
-	})
+func (f *feed) prepareParameters(values url.Values, e endpoint) error {
+	for _, name := range slices.Concat(formParameters, refusedParameters) {
+		if values.Has(name) && !slices.Contains(e.takes, name) {
+			return invalid("parameter %s is reserved, and this feed does not support it; give a parameter of the service another name", name)
+		}
+	}
+	maps.DeleteFunc(values, func(name string, _ []string) bool { return name != "timeout" && !slices.Contains(e.takes, name) })
 	if f.hasViews() && !values.Has("delta") {
 		values.Set("delta", "true")
 	}
+	return nil
 }
 
 // beforeAuthentication does what a request of a feed needs before the service's function is called. done reports

@@ -346,7 +346,10 @@ func (h *handler) serveAuthorized(c *call, endpoint endpoint, writes bool) error
 		return invalid("URL parameters: %v", err)
 	}
 	if h.feed != nil {
-		h.feed.prepareParameters(query, endpoint)
+		err = h.feed.prepareParameters(query, endpoint)
+		if err != nil {
+			return err
+		}
 	}
 	if c.options, err = parseOptions(query, endpoint); err != nil {
 		return err

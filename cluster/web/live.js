@@ -90,12 +90,12 @@ class Feed {
 
   /**
    * Resolves once the views include the write with this revision, after any call of onChange for it.
-   * Rejects if the feed is refused, fails or is closed, and after 30 s.
+   * Rejects if the feed is refused, fails or is closed, if the cluster lacks the revision, and after 30 s.
    * @param {number | bigint | string} revision
    * @returns {Promise<void>}
    */
   async reached(revision) {
-    if (!/^\d{1,15}$/.test(String(revision))) throw new TypeError(`live: the revision ${revision} is not a non-negative integer`);
+    if (!/^\d{1,15}$/.test(String(revision).trim())) throw new TypeError(`live: the revision ${revision} is not a non-negative integer`);
     this.#closing.signal.throwIfAborted();
     if (this.#current && this.#revision >= Number(revision)) return;
     const waiter = { revision: Number(revision) };
@@ -188,8 +188,7 @@ class Feed {
       this.#lastID = block.id ?? this.#lastID;
       if (block.data === undefined) continue;
       const event = parse(block.data);
-      // The first event can be older than was asked for, as in a cluster that has been rebuilt.
-      if (attempt.streamID === undefined) attempt.asked = event.revision;
+      if (attempt.streamID === undefined) this.#begin(attempt, event.revision);
       this.#named = response.headers.get('Gstate-Views') === 'true';
       this.#receive(attempt, block.event, event);
       if (!attempt.slot) return this.#waiters.size ? 100 : jitter(document.hidden ? HIDDEN_POLL : VISIBLE_POLL);
@@ -198,6 +197,16 @@ class Feed {
     }
     if (Number(retry) < MIN_BACKOFF) return Number(retry); // the stream has reached its maximum age
     throw new Error('live: the stream has ended');
+  }
+
+  /** A first event is older than was asked for only if the cluster lacks that revision, as after it has been rebuilt. */
+  #begin(attempt, revision) {
+    for (const waiter of this.#waiters) {
+      if (waiter.revision !== attempt.asked || waiter.revision <= revision) continue;
+      this.#waiters.delete(waiter);
+      waiter.reject(new Error(`live: the cluster has no revision ${waiter.revision}; it is at ${revision}`));
+    }
+    attempt.asked = revision;
   }
 
   #receive(attempt, name, event) {

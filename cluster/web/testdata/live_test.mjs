@@ -181,6 +181,20 @@ describe('live.js', { concurrency: true, timeout: 120_000 }, () => {
     await reached;
   });
 
+  it('rejects a revision that the cluster lacks, and still asks for others', async (t) => {
+    const { feed, request, change } = await start(t);
+    (await request()).open(5, '"rows"');
+    await change();
+    const mistaken = assert.rejects(feed.reached(99999), /has no revision 99999; it is at 5/);
+    (await request()).refuse(404);
+    const stream = (await request()).open(5, '"rows"');
+    await mistaken;
+    const reached = feed.reached('6\n'), asked = await request();
+    assert.equal(asked.parameter('revision'), '6');
+    stream.send(progress(6));
+    await reached;
+  });
+
   it('rejects a waiter at once if the function for the headers is refused', async (t) => {
     let calls = 0;
     const feed = live('http://127.0.0.1/never-requested', {

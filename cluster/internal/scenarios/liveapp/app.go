@@ -2,6 +2,7 @@
 package liveapp
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	_ "embed"
@@ -56,7 +57,9 @@ func NewHandler(node *cluster.Node, verify func(*http.Request) (user string, ok 
 func handle(write func(http.ResponseWriter, *http.Request) (revision uint64, err error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, 4096)
-		revision, err := write(w, r)
+		ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
+		defer cancel()
+		revision, err := write(w, r.WithContext(ctx))
 		if err != nil {
 			w.WriteHeader(web.StatusOf(err))
 			return
