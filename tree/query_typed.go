@@ -91,8 +91,17 @@ func (s *shape) typedValue(i Item) Value {
 	if s == nil || i.IsLeaf() {
 		return i.Value()
 	}
+	capacity := i.Len()
+	switch { // the result must not keep room for the children that the type omits
+	case s.onlyLeaves:
+		capacity = 0
+	case s.plan.kind == reflect.Struct:
+		capacity = min(capacity, len(s.plan.fields))
+	case s.plan.kind == reflect.Array:
+		capacity = min(capacity, s.plan.typ.Len())
+	}
 	if s.typedKind(i.Kind()) == Array {
-		elements := make([]Value, 0, i.Len())
+		elements := make([]Value, 0, capacity)
 		for key, child := range i.Children() {
 			inner, returned := s.typedItem(key, child)
 			if returned {
@@ -101,7 +110,7 @@ func (s *shape) typedValue(i Item) Value {
 		}
 		return arrayOf(elements)
 	}
-	members := make([]member, 0, i.Len())
+	members := make([]member, 0, capacity)
 	for key, child := range i.Children() {
 		inner, returned := s.typedItem(key, child)
 		if returned {
