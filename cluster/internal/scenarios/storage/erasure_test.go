@@ -46,7 +46,6 @@ type erasureCluster struct {
 func runErasure(t *testing.T, members int, tune func(*cluster.Config), test func(*testing.T, *erasureCluster)) {
 	for name, backend := range map[string]*cluster.Storage{"bolt": nil, "wal": wal.Storage} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			scenarios.SkipIfUnsupported(t, backend)
 			onDisk, dir := scenarios.OnDisk(t)
 			c := &erasureCluster{dir: dir}
@@ -196,7 +195,6 @@ func TestExpiredValueLeavesTheDisksDespiteRestarts(t *testing.T) {
 	age := tier.Pick(time.Hour, cluster.DefaultHistoryAge)
 	for _, restartEvery := range []time.Duration{10 * time.Minute, 100 * time.Hour} {
 		t.Run(restartEvery.String(), func(t *testing.T) {
-			t.Parallel()
 			runErasure(t, 1, func(cfg *cluster.Config) { cfg.HistoryAge = age }, func(t *testing.T, c *erasureCluster) {
 				c.store()
 				revision, removed := c.remove(), time.Now()
