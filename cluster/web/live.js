@@ -95,7 +95,8 @@ class Feed {
    * @returns {Promise<void>}
    */
   async reached(revision) {
-    if (!/^\d{1,15}$/.test(String(revision).trim())) throw new TypeError(`live: the revision ${revision} is not a non-negative integer`);
+    const valid = /^\d+$/.test(String(revision).trim()) && Number.isSafeInteger(Number(revision)); // it has 16 digits after a restore
+    if (!valid) throw new TypeError(`live: the revision ${revision} is not a non-negative safe integer`);
     this.#closing.signal.throwIfAborted();
     if (this.#current && this.#revision >= Number(revision)) return;
     const waiter = { revision: Number(revision) };

@@ -157,6 +157,16 @@ describe('live.js', { concurrency: true, timeout: 120_000 }, () => {
     await assert.rejects(reached, /closed/);
   });
 
+  it('waits for a revision of 16 digits, as a cluster has after a restore', async (t) => {
+    const { feed, request, change } = await start(t);
+    const revision = 1_800_000_000_000_000;
+    (await request()).open(revision, '"restored"');
+    await change();
+    await feed.reached(`${revision}\n`);
+    assert.equal(feed.revision, revision);
+    await assert.rejects(feed.reached(2n ** 53n), TypeError);
+  });
+
   it('lets only a stream that waited for a sign-in refuse it', async (t) => {
     const { feed, request } = await start(t);
     const early = await request(), reached = feed.reached(5);
