@@ -82,6 +82,12 @@ type Config struct {
 	// to the host's name with a random suffix. Peers, Dir, Storage, Advertise, Listen and
 	// Nonvoter must not be set. The fields for Raft, the disk and the size of the history
 	// are not used.
+	//
+	// A mirror follows the first ready member in this order, and chooses at random among equals: a member in
+	// its own Zone that is not the leader, the leader if it is in that zone, any other member that is not the
+	// leader, and the leader. To keep mirrors off the leader, add a non-voter to the leader's zone. Mirrors
+	// return to their zone gradually once a member there works again. The preference has no effect if the
+	// mirror reaches the members only through a load balancer, and not at their advertised addresses.
 	Mirror bool
 	// MirrorToken is a secret shared by the members and their mirrors. It lets its holder
 	// read and write the whole tree, but not join. Members also accept their JoinToken from a
@@ -218,6 +224,10 @@ type Config struct {
 	SnapshotBytes uint64
 	// SnapshotAge is the time since the last snapshot that triggers a new one, if
 	// anything was logged meanwhile. The default is DefaultSnapshotAge.
+	//
+	// To erase removed values (see HistoryAge), a member keeps only two snapshots and the log since the older one.
+	// A member or mirror that was more than 30 minutes behind may then need a snapshot. That time is half of
+	// SnapshotAge if that is less, and a sixth as long for an erasure that is overdue when the member starts.
 	SnapshotAge time.Duration
 	// TrailingLogs is the most entries kept in the log after a compaction, so that
 	// lagging members can catch up from the log. The default is DefaultTrailingLogs.

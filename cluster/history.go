@@ -46,7 +46,8 @@ type MemoryHistory struct{ files history.Memory }
 //
 // The error matches [ErrCompacted] if no member retains the revision; see [Config].HistoryAge.
 // Otherwise it matches the cause of ctx or [ErrClosed], or comes from the operating system. If ctx
-// ended during a wait for memory, the error also matches [ErrBusy].
+// ended during a wait for memory, the error also matches [ErrBusy]. While the process has no free file descriptor,
+// reading the history that is on disk fails, which can be all but the newest 2 MiB.
 func (n *Node) TreeAt(ctx context.Context, revision uint64, queries ...tree.Query) (*tree.Tree, error) {
 	if _, err := n.ReadAt(ctx, revision); err != nil {
 		return nil, err
@@ -107,8 +108,15 @@ func WithAuthor(ctx context.Context, name string) context.Context { return autho
 
 // HistoryLimit returns the size of the largest change that the history keeps, as [tree.Item.EncodedBytes]
 // estimates it for the items that the change removes or overwrites. A larger change ends the history of the
-// paths that it writes, or of all paths if it is a restore or below feature level 6.
-// The limit is 0 if the node keeps no history. HistoryLimit does not block.
+// paths that it writes, or of all paths if it is a restore or below feature level 6. Rarely, so does a small
+// command whose effects are too large to record.
+//
+// Earlier revisions then become unreadable for those paths, for their ancestors, and for queries that follow links.
+// If the change wrote more than a few hundred paths, their parents count as written. Watches, reactions, past reads and
+// reverts of other paths are not affected.
+//
+// The limit is the smallest of [Config].HistoryBytes, a quarter of the memory budget and 256 MiB.
+// It is 0 if the node keeps no history. HistoryLimit does not block.
 func (n *Node) HistoryLimit() int64 { return n.history.Reach().Limit }
 
 // ItemChange is one past change of an item or its descendants; see [Node.History].

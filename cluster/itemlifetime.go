@@ -112,7 +112,8 @@ func Ephemeral(path tree.Path, ttl time.Duration) Op {
 //
 // The operations are applied atomically in the revision that deletes the item,
 // after its dependents are deleted. One whose item is missing is skipped. After any other
-// failure none is applied, which each node logs and counts in the metric gstate_on_leave_failures_total.
+// failure none is applied, which each node counts in the metric gstate_on_leave_failures_total.
+// It also logs a warning, at most once in 10 s.
 // OnLeave fails with [ErrWrongKind] for an item inside an array.
 //
 // There may be at most 64 operations, totaling 1 MiB. They cannot have conditions,

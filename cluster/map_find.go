@@ -39,6 +39,18 @@ type Page[T any] struct {
 // written meanwhile. A field that is not stored counts as its zero value; [tree.Find] has the exact rules.
 // A transaction does not validate Find; use [Map.FindIn] there.
 //
+// Fields have their JSON names, so a field of an embedded struct has no prefix. These kinds of field need care:
+//
+//   - A nil pointer is not 0 or "". Match it with Equals(nil). A field below a nil pointer has its zero value.
+//   - Equals compares a whole slice, and "events.0" is its first element. No condition means "contains": store a set
+//     as a map[string]bool, and test Field("events.push").Equals(true).
+//   - Compare a time.Time with a time.Time. Unlike in a query, a date such as "2026-03-01" gives [ErrInvalid].
+//     A string field in RFC 3339 form compares as an instant.
+//   - A field inside an interface or a [tree.Value] counts as null if it is not stored.
+//   - A non-numeric type with a marshal method, such as a decimal, needs a method Compare, Cmp, Less or LessThan for
+//     an order or an inequality. Without one, Equals compares the stored form.
+//   - Search a struct that has a MarshalJSON method by the names that it stores.
+//
 // In key order, Find visits entries until the page is full. For another order it visits all entries,
 // unless an index serves the search; see [Map.AddIndex].
 //
@@ -96,6 +108,15 @@ func newPage[T any](t *tree.Tree, items []tree.Item, next string, decode func(tr
 // depends on the size of the map:
 //
 //	hooks.AddIndex("tenant", "created")
+//
+// An index is sorted by stored form, so it cannot sort by a number, duration or []byte that is stored as a string.
+// For a type with a comparison method, Find uses it while the stored values are in the type's order too, as ULIDs always
+// are. The first search checks the whole index, and later searches check what has changed. Amounts and IP addresses rarely
+// sort like their text, so an order or an inequality on them visits every entry that the other conditions leave. For a
+// fast search, store an integer number of cents, or an address as hexadecimal text of fixed width.
+//
+// An index serves a field only while no entry stores it under a key in another case, so call [Map.Migrate] after you
+// change a tag.
 //
 // The index is local and not persisted: add it at each start. AddIndex blocks, costs and fails as
 // [Node.AddIndex] does. The error also matches [ErrInvalid] if T lacks a field.

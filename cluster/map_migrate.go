@@ -36,9 +36,12 @@ const (
 
 // Migrate applies change to every entry, and rewrites each entry whose stored form differs from
 // that of the result. Unlike [Map.Update], it stores the whole result, including fields that
-// were absent and conversions that only T's marshal methods have made. Like Update, it keeps
+// were absent or null, and conversions that only T's marshal methods have made. Like Update, it keeps
 // the stored fields that T lacks, and stops with [ErrInvalid] at an edit of an array that could
-// misplace them; see [Ref.Update]. It neither starts nor renews a TTL, even after [Map.WithTTL].
+// misplace them; see [Ref.Update]. It keeps a TTL, but neither starts nor renews one, even after [Map.WithTTL].
+//
+// [Map.Find] does not see a conversion in T's marshal methods until it is stored. To store it everywhere,
+// pass a function that returns its argument.
 //
 // change must be idempotent: given its own result, it must change nothing. It runs on the
 // caller's goroutine, and may run several times for an entry. Migrate can then be interrupted

@@ -42,6 +42,7 @@ func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
 // The key is [Entry].Key, and the value omits what [Map.Query] omits. It is the stored value, so a missing field stays
 // missing, and an entry that Find cannot decode is included. Rows have a cursor only if the search has a limit. Pass
 // that of the last row as [Search].After to get the next page. A page with fewer rows than the limit is the last.
+// To know whether a full page has a successor, ask for one row more than you show.
 // The cursors are those of [Page].Next, and contain the row's key and sort field.
 //
 // [tree.Query.Select] can narrow the values and lower the limit. It fails if the rows of a page would then lack the sort field.
@@ -49,7 +50,7 @@ func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
 //
 // The error matches [ErrInvalid] if Find would reject the search or its cursor, if a field is compared by a method such as
 // Compare, or if only the stored entries could show that a MarshalJSON method writes a field. Times and durations
-// are supported. SearchQuery reads no data and does not block.
+// are supported. To search by a decimal, store it also as a number. SearchQuery reads no data and does not block.
 func (m Map[T]) SearchQuery(search Search) (tree.Query, error) {
 	query, err := tree.SearchQueryFor[T](tree.ChildrenOf(m.path), tree.Search(search))
 	if err != nil {

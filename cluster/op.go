@@ -136,7 +136,8 @@ func Max(path tree.Path, number any) Op { return newOp(fsm.OpMax, path, number) 
 // From feature level 3 on, null, which is how a nil slice is stored, counts as missing
 // here and in [Union] and [Difference], and the array may have gaps left by [Remove].
 // Append and Union add after the last index; Difference and [RemoveAt] close the gaps
-// when they remove an element.
+// when they remove an element. All four fail with [ErrWrongKind] if the array has a key
+// that is not an index below 2^62.
 func Append(path tree.Path, element any) Op { return newOp(fsm.OpAppend, path, element) }
 
 // Union returns an operation that atomically appends to the array at path each of
@@ -158,7 +159,8 @@ func Difference(path tree.Path, elements ...any) Op { return newOp(fsm.OpDiffere
 // an earlier read. The index does not count gaps, so it is the index in the decoded slice.
 //
 // Each later element counts towards [fsm.MaxCost] like a written one. Only the values
-// move, which is why items in an array cannot get a lifetime.
+// move, which is why items in an array cannot get a lifetime. One from before feature level 9, or from
+// before its object was overwritten with an array, stays with its index. It can be renewed, and backups keep it.
 func RemoveAt(path tree.Path, index int) Op { return newOp(fsm.OpRemoveAt, path, index) }
 
 // Create returns an operation that inserts value as a child of path under a

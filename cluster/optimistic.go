@@ -28,6 +28,13 @@ import (
 // commit of its own. A run that takes longer than 250 ms loses its turn. To change a single item
 // that many callers compete for, [Ref.Update] is several times faster.
 //
+// Turns begin after a conflict, and end 250 ms after the contention. A follower or a mirror gets as many as the leader.
+// A node's callers share its turns, so those on the node with the most callers wait longest. A run that has lost its
+// turn commits only if nobody has written meanwhile. A node that is slow or dies during its turn delays the other nodes
+// by at most 500 ms. A slow call delays the later calls on its item, and frequent rejections, for example by a quota,
+// slow down all callers that compete for it. Other writes take no turns, so a loop of [Put] or [Add] on the item can
+// keep a transaction from committing.
+//
 // If run returns an error, nothing is written. Transact confirms with a
 // linearizable read that run saw current data, retrying if it did not, and then
 // returns that error unchanged. A read-only transaction is confirmed in the same

@@ -27,6 +27,17 @@ func (n *Node) Tree() *tree.Tree { return n.applied.Tree() }
 // [Node.Read] or a write has succeeded on this node. From then on ReadLocal never
 // fails, even without a quorum or after Close. It never blocks.
 //
+// A member with stored state waits in Open until it has caught up, for at most 5 s. It stops waiting once it finds
+// that no quorum is running, which takes at most 1 s, so one goroutine can open several members in turn. A single voter
+// has normally caught up too when Open returns. Until the node has caught up, the other calls behave as follows:
+//
+//   - The local reads of a [Ref], [Map], [Group] or [Setting] fail with ErrNotReady.
+//   - [Node.ReadAt] and every watch wait. If the context ends first, the error matches ErrNotReady.
+//   - [Node.Backup] waits up to [Config].LeaderWait, and then fails with ErrNotReady.
+//   - [View.Get] waits until the node has caught up, or the view or the node is closed.
+//   - [Node.Tree], [Node.Eval], [Node.Lease], [Node.Quotas] and [Node.Settings] cannot fail and never wait. They show
+//     an earlier committed revision, which can be empty.
+//
 // With [Config].ServeWithoutQuorum, if a restarted member cannot catch up during Open, ReadLocal, the
 // other local reads and watches start from its stored state, which may be old.
 func (n *Node) ReadLocal() (*tree.Tree, error) {

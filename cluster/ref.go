@@ -224,16 +224,23 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // remove and move elements, which are recognized by equal content. Update then fails with [ErrInvalid] if
 // change edits or replaces an element, both adds and removes some, or leaves in doubt which of two equal ones is which.
 //
+// Those rules also apply in two cases where tree.Unknown cannot help. If a MarshalJSON or UnmarshalJSON method converts
+// the element, or a value that contains it, with encoding/json, keep the elements in a map. If a field of an element is
+// stored as a link, and read as a string or a [tree.Path], declare it as a [tree.Value]. No change of an array passes if
+// a method both converts its elements and sorts or filters them. Elements that UnmarshalJSON filters out stay stored.
+//
 // A conversion that T's marshal methods make is not a change; [Map.Migrate] stores it. Update stores
 // it only if the result would otherwise read back differently. For the same reason, Update deletes
 // a stored field with which UnmarshalJSON would override the result, such as a former name. If one
 // call meets too many of those to tell them from the fields to keep, it fails with [ErrTooLarge].
+// Finding them is slow too, so let UnmarshalJSON prefer the new field.
 // What varies by itself in those methods, such as the order in which MarshalJSON lists a Go map, is no
 // override. If such a variation hides whether a field overrides the result, Update keeps the field.
 //
 // Concurrent calls of Update and [Ref.Upsert] for one item share a commit: change may get the result of
 // such a call on this node before it is committed. The attempt then counts only if that value does get
 // committed. If change depends on anything but its argument, use [Node.Transact] and [Ref.UpdateIn].
+// Each call keeps its own revision, author, error and watch event. Calls take turns as those of Transact do.
 //
 // Update blocks and fails as [Node.Transact] does.
 func (r Ref[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...Condition) (uint64, error) {

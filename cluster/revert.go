@@ -23,16 +23,33 @@ import (
 // the entry of a recipe. A permanent item that a later write has both changed and made temporary becomes
 // permanent again. Items come back without their owners and on-leave operations, which have no history.
 //
+// An item stays temporary if it was created with its lease, or got the lease without a change of its value. An
+// ephemeral item that a write or a restore has removed counts as data unless it exists again, because the history
+// cannot tell it from a leased one. A mark of [DeleteWhenEmpty] stays, as on an object that has served as a lock, so a
+// revert that leaves the object empty deletes it.
+//
 // A revert leaves the recipes below path alone, so that it repeats no finished task or firing; see [Class].
-// To take a queue, a schedule or a reaction back to the past, revert its own path. A removed recipe comes back
-// as it was before its removal. A queue loses the tasks that a later restore has brought back, unless it had them at
-// some time between the earlier revision and that restore.
+// To take a queue, a schedule or a reaction back to the past, revert its own path.
 // Data beside the items of a recipe is reverted like any other.
-// A queue and its dead letters at another path stay consistent; see [RevertPlan].Elsewhere.
 // An ID generator gets the highest number that it has had since the earlier revision.
 //
-// A large revert is prepared in the background, as a [Node.Restore] is. Like a restore, it resets the watches
-// that report every change, and it skips revisions if there are other writers. It changes any other paths in a second write.
+// A recipe that a write has removed comes back as it was just before that write, and is declared again. A queue keeps
+// the tasks that were put since. The path of a released lock does not come back, and neither does a queue that
+// disappeared because all its tasks were finished or purged. To get those tasks back, revert the queue's own path.
+//
+// Reverting an ancestor of a queue to the revision just before a restore undoes that restore for the queue, and keeps
+// the tasks that were put after it. Workers can run the restored tasks until the revert, so pause the queue first.
+// A revert to an earlier revision keeps each restored task that the queue had at any time between that revision and
+// the restore, so the tasks that finished in that time run again. The backup's pause, its dead letters at other paths,
+// and the progress of its schedules and reactions stay. To undo those, revert the recipe's own path.
+//
+// Rewinding a queue also rewinds its pause and its dead letters at other paths, but not a nested queue. A revert that
+// brings dead letters back also records their path in their queue. Those writes are outside path; see [RevertPlan].Elsewhere.
+//
+// A revert is large if it has about 22,000 differences, brings back 170,000 items or writes 16 MiB of values. Those
+// thresholds are lower if the memory limit is below 16 MiB. A large revert is prepared in the background, as a
+// [Node.Restore] is, and skips revisions if there are other writers. It changes any other paths in a second write.
+// A watch with [EveryChange] replays it as one event.
 //
 // Revert blocks and fails as [Node.PlanRevert] and [RevertPlan.Apply] do.
 func (n *Node) Revert(ctx context.Context, path tree.Path, revision uint64, conditions ...Condition) (uint64, error) {
@@ -64,7 +81,8 @@ type RevertPlan struct {
 	Kept []Declaration
 	// Elsewhere lists the other paths below which the revert writes: the dead letters of the queue that it rewinds, or the
 	// queues whose dead letters it brings back. [RevertPlan.Apply] leaves a path alone if the caller removes it from
-	// the list, as a service should if its client may not write there.
+	// the list, as a service should if its client may not write there. The HTTP API does so. A task can then be both
+	// waiting and dead. Old and New do not show these writes.
 	Elsewhere []tree.Path
 
 	node *Node

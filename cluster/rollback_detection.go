@@ -30,7 +30,13 @@ func (e Event) Position() Position { return Position{e.Revision, e.time} }
 
 // SincePosition is like [Since], but also detects a rollback after which the cluster has reached
 // p.Revision again. The first event then has RolledBack and Reset set. The detection requires that the
-// leader's clock was not set back to before p.Time.
+// leader's clock was not set back to before p.Time, and that the history of the revision is available. Without that
+// history, a watch gets a plain reset. With [EndWhenSlow], the watch ends with [ErrSlow] instead of either event.
+//
+// A running gstate watch, a watch of the Go client and an EventSource detect a rollback in the same way. A CouchDB feed
+// starts over, and a mirror stops with [ErrWrongIdentity]. Without the history, the feed continues, and the mirror may
+// load the current state. [Node.ReadAt] and a plain revision over HTTP time out while the cluster is below the
+// revision, and detect nothing once the cluster has reached it again.
 func SincePosition(p Position) WatchOption {
 	return func(o *watchOptions) { o.resume, o.since, o.sinceTime = true, p.Revision, p.Time }
 }

@@ -37,7 +37,7 @@ const (
 //
 // The last good value is looked up in the node's history, so an instance that starts while a bad
 // value is stored gets the same value as the others. If the history does not have it among the last 16
-// values, the Setting keeps the value that it last returned, which at first is the default.
+// values, or the lookup takes over 1 s, the Setting keeps the value that it last returned, which at first is the default.
 //
 // While the stored value is bad, the metric gstate_setting_invalid names its path, even if the service no longer
 // reads the Setting. [Node.Metrics] decodes and validates the first 1,024 distinct settings of a node for that purpose.

@@ -148,6 +148,10 @@ func (v *View[S]) Close() {
 // field, the index is not used, and each change visits all children.
 // For an index on several fields, use [Map.AddIndex].
 //
+// An index is not used for "!=", or under "or" or "not". A query with a pattern uses only the index of a [Group] with
+// the same pattern. An index that does not give the order of the result is used only if it narrows the search to at
+// most a quarter of the children.
+//
 // The index is local and not persisted: add it at each start. Building it takes
 // time proportional to the number of children, maintaining it takes time
 // proportional to the changes, and it uses a few hundred bytes per child. Call
@@ -155,7 +159,7 @@ func (v *View[S]) Close() {
 //
 // The error matches [ErrInvalid] or [ErrTooLarge] if path or field is not a valid
 // path. An index is never refused for lack of memory, and may grow without limit. It leaves less
-// memory for watches, and AddIndex logs a warning if little is left; see [Node.WorkMemory].
+// memory for watches, and AddIndex logs a warning if views and indexes take over two thirds of it; see [Node.WorkMemory].
 func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error) {
 	return NewMap[any](n, path).AddIndex(field)
 }
@@ -165,6 +169,9 @@ func (n *Node) AddIndex(path tree.Path, field string) (remove func(), err error)
 // nothing. The result includes every write that has returned on this node. Eval
 // does not contact other members. Like [Node.Tree], it sees an earlier revision
 // until a node that has just started has caught up.
+//
+// [tree.Query.Eval] lists the cost of each form of query. An order by "$key" alone stops at the limit here, but not
+// in a transaction, a condition or a watch.
 func (n *Node) Eval(query tree.Query) (v tree.Value, exists bool) {
 	n.RecordRead(context.Background(), query.Path())
 	t, indexes := n.watches.Indexed()

@@ -237,6 +237,8 @@ func GuardHistory(allowed func(reads []tree.Path) error) WatchOption {
 // query waits its turn to be evaluated. A watch ends with [ErrBusy] if its result does not
 // fit, at its start or later; retry with [Since] after a delay. That does not happen to a
 // watch that takes less than 32 KiB, such as one of a [tree.Subtree] with [OnlyChanges].
+// It ends with [ErrTooLarge] if the result's estimated memory exceeds both 128 MiB and all the
+// memory that the node has for results.
 //
 // Watches of the same query share one result, which is updated incrementally. Each watch
 // with [EveryChange] also applies the writes again for itself, even while it keeps up. Pages with

@@ -35,7 +35,8 @@ type Options struct {
 	// pattern of [Service].Mux. A nil Handler serves nothing: to keep the routes of [http.DefaultServeMux], name it.
 	// The server serves HTTPS if it has a TLSConfig, which must have the certificate. Without an
 	// ErrorLog, it logs to the node's logger. Run adds no timeouts or limits to it. The default server limits the number of
-	// idle connections, and closes them after 2 minutes. On any server, gstate's watches and long polls can get status 429
+	// idle connections to between 1,536 and 4,096, depending on the memory budget, and closes them after 2 minutes. It limits
+	// neither the number of requests nor the time for a body. On any server, gstate's watches and long polls can get status 429
 	// when the process is running out of file descriptors.
 	//
 	// If Server is nil or has no Addr, and Listener is nil, Run listens on the address in the environment variable
@@ -63,7 +64,14 @@ type Options struct {
 	//
 	// A mirror or a joining member does not even open without a quorum. If the setup has not finished 2 s after the start,
 	// the service therefore serves the routes that it has: those of Server and Starting. Other paths get status 503, unless
-	// there is a catch-all route. A Server.Handler other than an [http.ServeMux] counts as one.
+	// there is a catch-all route. A Server.Handler other than an [http.ServeMux] counts as one, so let its 404 handler
+	// respond with 503 until the setup has finished, or add all routes before calling Run. A restarted member that is
+	// catching up can take 5 s to open, so the same holds for it.
+	//
+	// A full disk or a failed automatic restore counts as having no leader. A member at a new address can need more than 3 s
+	// to find its leader, above all without join addresses, and serves its stored state meanwhile. A member without stored
+	// state turns ready too, and its settings return their defaults with [cluster.ErrNotReady]. A node that fails, for
+	// example because of its disk, still shuts the service down.
 	ServeWithoutQuorum bool
 	// Starting, if not nil, is called before the node opens, while [Service].Node is nil. It can add routes and servers
 	// that do not need the node. It must not block. If it returns an error, the service shuts down.
@@ -96,6 +104,7 @@ type Options struct {
 // Hijacked connections are not drained, except for the requests of h2c with prior knowledge. A response that is flushed as
 // text/event-stream or application/x-ndjson, and is neither an attachment nor of a declared length, is drained for at most
 // 2 s, or until it has been idle for 1 s. Run then cancels the remaining requests, and keeps the node open for their handlers.
+// The package comment has the limits for each kind of request.
 //
 // Run aborts a canceled stream, and any other canceled response with status 200 or 206 that may have been cut, so that the
 // client does not take it for complete. Such a response is delivered only if it began before the cancellation, with a
