@@ -15,7 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 )
 
-// These are the four versions of "Renaming a field" in docs/changing-a-struct.md. They rename name to title,
+// These are the four versions of "Renaming a field" in docs/typed-data.md. They rename name to title,
 // and turn the string size into the number points. An edit extends the text and increments the number.
 type (
 	cardV1 struct {

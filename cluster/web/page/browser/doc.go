@@ -8,5 +8,5 @@
 // like markup, keyboard navigation of a million items, the token prompt, the health
 // banner, the path in the URL, the charts, and the recipes with their actions. One test
 // runs the example board, and its screenshot board.png is the README's picture. The tests
-// of live.js run the page of docs/live-applications.md. All tests are skipped if Chromium is not installed.
+// of live.js run the page of the example liveapp. All tests are skipped if Chromium is not installed.
 package browser

@@ -16,8 +16,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/scenarios/liveapp"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cmd/node/examples/liveapp/rooms"
 	"example.com/gstate/tree"
 )
 
@@ -54,7 +54,7 @@ func (v roomsView) create(topic string) {
 
 // roomsApp returns the application, in which every password is right.
 func roomsApp(node *cluster.Node) http.Handler {
-	return liveapp.NewHandler(node, func(r *http.Request) (string, bool) { return r.FormValue("user"), true })
+	return rooms.NewHandler(node, func(r *http.Request) (string, bool) { return r.FormValue("user"), true })
 }
 
 // serveUntilEnd serves handler until the test ends.

@@ -1,5 +1,5 @@
-// Package liveapp is the application of docs/live-applications.md. It is a package so that the browser tests can run it too.
-package liveapp
+// Package rooms is the application of docs/live-applications.md. It is a package so that the browser tests can run it too.
+package rooms
 
 import (
 	"context"
@@ -86,6 +86,7 @@ func (a app) views(r *http.Request) (string, map[string]tree.Query, error) {
 	return user, map[string]tree.Query{"rooms": rooms, "count": count}, err
 }
 
+// sessionAge is the lifetime of a session. Its TTL only removes the item, and can do so late, so each use also checks Expires.
 const sessionAge = 12 * time.Hour
 
 type session struct {
@@ -93,6 +94,7 @@ type session struct {
 	Expires time.Time `json:"expires"`
 }
 
+// session returns the session of a token. The key is a hash, so that a backup contains no usable token.
 func (a app) session(token string) cluster.Ref[session] {
 	return a.sessions.Ref(fmt.Sprintf("%x", sha256.Sum256([]byte(token))))
 }

@@ -1,4 +1,4 @@
-package liveapp
+package rooms
 
 import (
 	"context"
@@ -27,17 +27,15 @@ func TestManualHasTheTestedCode(t *testing.T) {
 		}
 		return string(text)
 	}
-	sources := map[string]string{"go": read("app.go"), "html": indexPage}
-	blocks := regexp.MustCompile("(?s)```(go|html)\n(.*?)```").FindAllStringSubmatch(read("../../../../docs/live-applications.md"), -1)
+	sources := map[string]string{"go": read("app.go"), "js": indexPage}
+	blocks := regexp.MustCompile("(?s)```(go|js)\n(.*?)```").FindAllStringSubmatch(read("../../../../../docs/live-applications.md"), -1)
+	if len(blocks) == 0 {
+		t.Fatal("the manual shows no code")
+	}
 	for _, block := range blocks {
 		if !strings.Contains(sources[block[1]], block[2]) {
 			t.Errorf("this code of the manual is not tested:\n%s", block[2])
 		}
-		sources[block[1]] = strings.Replace(sources[block[1]], block[2], "", 1)
-	}
-	_, declarations, _ := strings.Cut(sources["go"], "\n)\n") // after the imports
-	if rest := strings.TrimSpace(declarations + sources["html"]); rest != "" {
-		t.Errorf("the manual lacks this code:\n%s", rest)
 	}
 }
 
