@@ -33,6 +33,19 @@ const (
 
 // Recipe describes a recipe to [Declare] and [Consume]. Package recipe has the usual recipes; only
 // programs that build their own need this type.
+//
+// Add [Declare] to each write that may create the recipe's item. Add [Consume] instead if the write must also
+// succeed in a full cluster:
+//
+//	slots := cluster.Recipe{Path: tree.Path{"slots"}, Kind: "slots", Class: cluster.ClassLive}
+//	entry := slots.Path.Child(rand.Text())
+//	_, err := node.Apply(ctx, cluster.Insert(entry, true), cluster.Expire(entry, time.Minute),
+//		cluster.DeleteWhenEmpty(slots.Path), cluster.Consume(slots))
+//
+// A recipe of [ClassLive] owns its leased and owned items, and one of [ClassProgress] its whole subtree. Choose a
+// kind that package recipe does not use, because those kinds own only the children that the package's comment
+// lists. If your program stored items at the path before it used declarations, set Accepts to a function that
+// recognizes those items.
 type Recipe struct {
 	// Path is where the recipe stores its items.
 	Path tree.Path

@@ -99,4 +99,16 @@
 // [example.com/gstate/cluster/web] the HTTP API, and
 // [example.com/gstate/cluster/clustertest] in-process clusters for tests. The
 // manual is in the docs directory of the repository.
+//
+// # Guarantees of Raft and storage
+//
+// The page docs/guarantees.md has the other guarantees of a cluster.
+//
+//   - Raft guards. A failed fsync is final, a leader with a hung disk is replaced, a member whose
+//     log conflicts with a snapshot catches up, and a stuck leadership transfer does not block
+//     shutdown. The page docs/internals/raft-guards.md lists all guards. Test:
+//     TestStorageErrorIsSticky.
+//   - The log's journal. After a crash at any point, the log has every acknowledged entry and no
+//     deleted entry. A flipped bit in acknowledged entries is reported, even in the last commit.
+//     Test: TestCrashAtAnyPointKeepsTheLog.
 package cluster

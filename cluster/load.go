@@ -51,6 +51,10 @@ type LoadRow struct {
 //
 // The figures are estimates from a random sample once a node has more than 128 operations of one kind in
 // a second, or 1,024 watches. Rejected writes count too. [Node.RecordRead] says which reads count.
+//
+// Writes and transactions count whether they come over HTTP or from Go, including those of recipes. A transaction
+// counts once, divided among its paths. Expiries, reverts and restores do not count. The caller of an HTTP request
+// is its name in the policy or the client certificate.
 func (n *Node) Load(ctx context.Context) (Load, error) {
 	type reply struct {
 		report load.Report

@@ -22,6 +22,7 @@ import (
 // Each attribute of gstate and Raft has the same type in all lines: a string, a number,
 // a boolean, a duration or a time. Other values are converted to text. A key that slog
 // reserves (time, level, msg and source), or a second "part", gets the prefix "attr_".
+// Raft uses "from" both for a peer and for a log index; the index is written as "from_index".
 func Slog(logger *slog.Logger) hclog.Logger {
 	lines := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off, Output: io.Discard})
 	lines.RegisterSink(slogSink{logger})

@@ -55,6 +55,11 @@ type Status struct {
 	// Progress says what the node has been busy with for more than 5 s, such as a snapshot transfer or
 	// a restore, and how far that is. It is empty otherwise. NotReady, if set, ends with the same text.
 	// The wording is for people, and can change.
+	//
+	// It covers a start, catching up, writing, sending and receiving a snapshot, automatic backups and restores. The
+	// steps of a start count together. A few steps, such as a flush of the disk, have no figures. The log has the same
+	// text as "long step in progress", at growing intervals of up to a minute. It then has "long step has ended",
+	// whether or not the step has succeeded.
 	Progress string
 	// Revision is the revision of this node's tree.
 	Revision uint64

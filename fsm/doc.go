@@ -18,21 +18,29 @@
 //
 // # Guarantees
 //
-//   - Determinism. The same entries produce the same trees, results and sessions on
-//     every replica, however they are batched and whether or not a snapshot
-//     replaces some of them.
-//   - Exactly-once writes. A retried command is applied once. Every attempt gets
-//     the first result, as long as the session still waits for it.
-//   - Atomicity. A command applies all its operations or none. Conditions are
-//     evaluated at apply time, so a stale write fails identically on every replica.
-//   - Consecutive revisions. Each command that changes the tree gets the next
-//     revision. A restore or a large revert can skip revisions.
-//   - Bounded follow-up work. Lease expiry, removal of dependents and on-leave
-//     operations happen in the same revision up to a limit, and continue with later
-//     ticks.
-//   - Fail-stop. A replica stops if it cannot read an entry, does not support the
-//     cluster's feature [Level], diverges from the quorum at a [Checkpoint], or
-//     panics while applying. It keeps its last good tree and sets [State].Err.
+//   - Determinism. The same entries produce the same trees, results and sessions on every replica,
+//     however they are batched and whether or not a snapshot replaces some of them. Test:
+//     TestReplayIsDeterministic.
+//   - Exactly-once writes. A retried command is applied once. Every attempt gets the first result,
+//     as long as the session still waits for it. Test: TestRetriesAcrossLeaderChangesApplyOnce.
+//   - Atomicity. A command applies all its operations or none. Conditions are evaluated at apply
+//     time, so a stale write fails identically on every replica. Test:
+//     TestWriteOfSeveralOperationsIsAllOrNothing.
+//   - Consecutive revisions. Each command that changes the tree gets the next revision. A restore
+//     or a large revert can skip revisions. A revert does so only if it is concurrent with other
+//     writes. Commands that change nothing get no revision. Test: TestRevisionsAreConsecutive.
+//   - Bounded follow-up work. Lease expiry, removal of dependents and on-leave operations happen in
+//     the same revision up to a limit, and continue with later ticks. Test:
+//     TestExpiriesPerTickAreBounded.
+//   - Deleting a subtree with many items that own other items does a bounded amount of cleanup.
+//     Later ticks do the rest. Test: TestLargeCleanupsPauseAndFinish.
+//   - Feature levels. A newer feature is rejected until the cluster reaches its level. A replica
+//     stops at a level that its release does not know. Test:
+//     TestCommandAboveTheFeatureLevelIsRejected.
+//   - Fail-stop. A replica stops if it cannot read an entry, does not support the cluster's feature
+//     [Level], diverges from the quorum at a [Checkpoint], or panics while applying. It keeps its
+//     last good tree and sets [State].Err. It applies nothing further and takes no snapshot. Test:
+//     TestScriptsMatchGoldenOutput.
 //
 // # Concurrency
 //

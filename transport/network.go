@@ -26,7 +26,9 @@ import (
 //
 // The transport then resolves host names with it, and passes Dial an answer with the port. It dials the
 // last answer if a lookup fails or takes more than 200 ms. LookupHost is called concurrently, and must
-// return when ctx is done. Without the method, Dial gets the name, as a proxy requires.
+// return when ctx is done. Without the method, Dial gets the name, as a proxy requires. Dial must
+// then connect within 5 s, or 2 s on a mirror with default timeouts. A type that embeds Plaintext or Loopback
+// does not inherit the method.
 type Network interface {
 	// Listen starts listening at address. The context applies only to the setup, not to
 	// the returned listener.

@@ -30,14 +30,21 @@
 //
 // # Guarantees
 //
-//   - A Tree never changes, so it can be read without locks for any length of time.
-//   - The same operations in the same order produce the same tree, revisions, query
-//     results, digest and encoding on every machine. The package does not use
-//     clocks, randomness or map iteration order, start goroutines, or log.
-//   - Every operation is atomic. Invalid input does not cause a panic. It returns
-//     an error that wraps one of the sentinel errors and names the path, byte
-//     offset or limit.
-//   - Values are stored exactly: integers keep all 64 bits and never become floats.
+//   - A Tree never changes, so it can be read without locks for any length of time. Test:
+//     TestTreeMatchesModel.
+//   - The same operations in the same order produce the same tree, revisions, query results, digest
+//     and encoding on every machine. The package does not use clocks, randomness or map iteration
+//     order, start goroutines, or log. Test: TestReplayIsDeterministic.
+//   - Every operation is atomic. Invalid input does not cause a panic. It returns an error that
+//     wraps one of the sentinel errors and names the path, byte offset or limit. Test: FuzzEdit.
+//   - Values are stored exactly: integers keep all 64 bits and never become floats. Text is UTF-8.
+//     Duplicate JSON keys and out-of-range numbers are errors. Test: TestCanonicalJSONRoundTrip.
+//   - Writes do not follow links, unlike in the original GState. Deleting a target leaves its links
+//     dangling. Test: TestWritesDoNotFollowLinks.
+//   - The work limit bounds the time and memory of every query, and [Query.Evaluate] stops at its
+//     deadline. Test: TestWorkBoundsTheCostOfEveryQuery.
+//   - A query means the same in Go, JSON and text. It is validated when parsed or built, so
+//     evaluation never fails. Test: TestGoJSONAndTextQueriesAreEquivalent.
 //
 // # Concurrency
 //

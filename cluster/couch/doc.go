@@ -19,4 +19,23 @@
 //
 // See docs/couchdb.md for the endpoints, the data mapping and the differences from
 // CouchDB.
+//
+// # Guarantees
+//
+//   - An update with a stale _rev gets status 409. The cluster decides that at apply time, whatever
+//     the contacted node has seen. Test: TestStaleRevisionIsRejectedByTheCluster.
+//   - The changes feed reports each document that was written, or deleted through this API, in the
+//     order of last change. It can be resumed on any node. Test: TestEndpoints.
+//   - A change that a replicating client, such as PouchDB, has based on an outdated revision never
+//     replaces an acknowledged document. It can replace a deleted one. Test: TestEndpoints.
+//   - An acknowledged document stays readable and replicates, whatever its ID. Test:
+//     TestAcknowledgedDocumentStaysReadable.
+//   - When a replicating client resolves a conflict, the cluster adopts that resolution, whatever
+//     the order of the revisions in its push. Test: TestResolutionHoldsInAnyOrder.
+//   - A document that cannot be stored does not stop a replication. Test:
+//     TestReplicatorSkipsWhatCannotBeStored.
+//   - A request that has waited is authorized again. Test:
+//     TestRequestThatWaitsForALaggingNodeIsAuthorizedAgain.
+//   - A feed of a revoked caller ends before its next change or heartbeat. Test:
+//     TestFeedOfARevokedCallerEnds.
 package couch

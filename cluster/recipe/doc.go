@@ -50,6 +50,81 @@
 // ordinary write, as those of [Firing.Commit] do.
 //
 // Errors wrap [ErrLost], [ErrLocked], [ErrReplaced] or an error of package cluster;
-// test them with [errors.Is]. See docs/recipes.md for each recipe's guarantees,
-// limits and layout in the tree.
+// test them with [errors.Is]. See docs/recipes.md for a guide to the recipes, and
+// docs/internals/formats.md for their layout in the tree.
+//
+// # The items of a recipe
+//
+// A recipe owns only the following children of its path. Anything else beside them is ordinary
+// data.
+//
+//   - Locks, [Election] and [Members]: those with a lease or an owner.
+//   - [Semaphore]: line and limit.
+//   - [Barrier]: waiting and met.
+//   - [Partitions]: instances and owners.
+//   - [Queue] and [Jobs]: tasks, taken, delayed, sequence-tasks, sequence-taken, queue-workers,
+//     unique, times, paused, dead, dead-at-*, and the queue's dead letters at other paths.
+//   - [Schedule]: status, running, paused and requested.
+//   - [Reaction]: line and cursor.
+//
+// A recipe accepts an empty object at its path. It also accepts undeclared items that match its own
+// layout, because an earlier release may have stored them. A lock, for example, treats a leased
+// child as a holder or waiter if the child has a random key or the value true. As in any insert, an
+// ancestor that is null is replaced by an object. A null at the path itself is other data, except
+// for [Counter] and [IDs], so do not store a recipe in a field of a record.
+//
+// # Guarantees
+//
+//   - A recipe refuses a path with data that it would damage or misread. Test:
+//     TestRecipesRefuseDataThatTheyWouldDamageOrMisread.
+//   - A revert of an ancestor repeats no finished task or firing, and no ID. Test:
+//     TestRevertUndoesDataButNotTheWorkOfRecipes.
+//   - A restore repeats no ID, within the limits that docs/recipes.md lists. Test:
+//     TestRestoreKeepsDeclarationsAndNeverRepeatsAnID.
+//   - A queue that fills a quota or the memory limit can be drained, however often its tasks fail.
+//     Test: TestTasksThatMoveDoNotUseUpTheRoom.
+//   - A Mutex has one holder at a time, even during a network partition. Test:
+//     TestNeverTwoHoldersAcrossPartitions.
+//   - Of concurrent calls of TryLock on a free mutex, exactly one succeeds. Test:
+//     TestOneOfConcurrentTryLocksWins.
+//   - A former holder's write under the lock's condition is rejected, even if the holder was
+//     paused. Test: TestPausedHolder.
+//   - A Queue delivers a task until it is acknowledged or becomes a dead letter, to one worker at a
+//     time. Test: TestNoTaskIsLostInFaults.
+//   - A cancelled Take does not count toward a task's limit of deliveries. Test:
+//     TestCancelledTakeUsesNoDelivery.
+//   - A malformed task is delivered or becomes a dead letter, and blocks no other task. Test:
+//     TestMalformedTaskBlocksNoOther.
+//   - A put with the unique key of a pending task is dropped, and the rest of its write is applied.
+//     Test: TestDuplicatesDoNotFailTheirWrites.
+//   - Tasks of one sequence are delivered one at a time, in the order of their puts. Test:
+//     TestSequenceRunsOneTaskAtATimeInOrder.
+//   - Jobs that are postponed again and again starve no other job. Test:
+//     TestPostponedJobsStarveNoOther.
+//   - Jobs that deploys interrupt again and again starve no other job. Test:
+//     TestInterruptedJobsStarveNoOther.
+//   - A delayed task is never delivered early. Test: TestDelayedTaskIsNeverEarlyAndBlocksNoOther.
+//   - A partition has at most one owner. Test: TestPartitionsHaveOneOwnerInFaults.
+//   - Partitions keep their owners across a restore. Test:
+//     TestPartitionsKeepTheirOwnersAcrossARestore.
+//   - If an entry changes during a call of its Reconciler, one more call follows. The call's own
+//     Update causes none. Test: TestWritesDuringACallCauseOneMore.
+//   - A call's Update never writes an entry that was deleted and created again during the call. The
+//     new entry gets its own call. Test: TestUpdateDoesNotWriteARecreatedEntry.
+//   - A reconciler that stops lets its calls finish within Grace. A former owner's Update is
+//     rejected. Test: TestReconcilerFinishesCallsAndFencesFormerOwners.
+//   - A call that records its failure with Update does not end the entry's back-off. Test:
+//     TestRecordingAFailureKeepsTheBackOff.
+//   - If the firing of a schedule is interrupted, it is repeated, and only one attempt commits.
+//     Test: TestInterruptedFiringRepeatsAndCommitsOnce.
+//   - A firing that crashes in every attempt is recorded as failed. Test:
+//     TestCrashingFiringIsRecordedAsFailed.
+//   - A graceful stop does not count toward a firing's limit of attempts. Test:
+//     TestGracefulStopUsesNoAttemptOfAFiring.
+//   - No scheduled time fires twice when a deploy changes the timetable. Test:
+//     TestDeployChangesTheTimetable.
+//   - A Reaction handles every change at least once, in order, on one instance at a time. Test:
+//     TestReactionMissesNothingInFaults.
+//   - A lock, election or other recipe without data leaves no items when it is not in use, also
+//     after a crash. Test: TestRecipesLeaveNothingBehind.
 package recipe

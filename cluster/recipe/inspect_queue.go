@@ -53,9 +53,10 @@ type QueueWorkers struct {
 	Count int
 }
 
-// Workers returns the nodes on which [Jobs.Work] serves the queue at path, ordered by ID. A crashed node stays for one
-// TTL. Callers of [Queue.Take] are not listed, and neither is any node below feature level 6. Workers does not block.
-// The list is not part of the tree, so it can lag by a moment even after a linearizable read.
+// Workers returns the nodes on which [Jobs.Work] serves the queue at path, ordered by ID. A crashed node stays for 15 s,
+// or for the queue's TTL if that is shorter. Callers of [Queue.Take] are not listed, and neither is any node below
+// feature level 6. Workers does not block. The list is not part of the tree, so it can lag by a moment even after a
+// linearizable read.
 func (in *Inspector) Workers(path tree.Path) (workers []QueueWorkers) {
 	queue, _ := in.tree.Get(path)
 	for _, w := range queuelayout.WorkersOf(queue, in.hostFor(path).Listed(path)) {

@@ -14,6 +14,19 @@ import (
 // Mutex is a distributed lock. Waiters acquire it in FIFO order. All Mutex values
 // with the same path refer to the same lock. It is not reentrant: a second Lock by
 // the holder waits like any other. It is safe for concurrent use.
+//
+// Each holder and waiter has a leased child of the lock's path, with a random key. The revision that created the
+// child is its place in the queue and its fencing token. The oldest leased child holds the lock. A child with
+// neither a lease nor an owner, such as a nested lock or a copy of an entry, blocks nobody. Never use
+// [cluster.Persist] on a holder's entry, because a second caller can then get the lock. If a holder's entry is
+// deleted, the holder's context ends within 0.1 s after its node has applied the deletion. Until then, only fencing
+// stops its writes.
+//
+// A waiter watches only the entry before its own, so a release wakes one waiter. Finding its position takes time
+// proportional to the queue's length, so locks suit hundreds of waiters, not more. Callers that wait on the same
+// Mutex value share one watch and one listing of the queue. Where hundreds wait, share that value instead of
+// creating one for each call. Leases with the same TTL are refreshed at the same instants, so that they share log
+// entries.
 type Mutex struct{ queue waitQueue }
 
 // NewMutex returns the lock stored at path, which must not be used for anything

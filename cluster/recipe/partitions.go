@@ -58,6 +58,26 @@ type PartitionsConfig struct {
 // [Partitions.Run]. Each partition has at most one owner. The instances' counts differ by at
 // most one, and a change of instances moves as few partitions as possible. It is safe for
 // concurrent use.
+//
+// A partition moves in three steps. After [PartitionsConfig.Grace], the next owner requests the partition, which
+// shows that this instance is alive. The current owner then stops its function and releases the partition. Finally
+// the next owner claims the partition. The times below exclude the time that the functions take to return.
+//
+//   - If a deploy stops an instance and starts its replacement within Grace, the partitions have no owner until the
+//     replacement starts, and each moves once.
+//   - If a surge deploy starts the replacement up to 10 minutes before it stops the old instance, they have no
+//     owner for about 1 s, and a partition can move more than once. Instances that a scale-up has added in those 10
+//     minutes look like such replacements, so the partitions do not wait for the real one.
+//   - If an instance stops and is not replaced, its partitions have no owner for Grace. After a crash, they have
+//     none for up to the TTL, plus Grace. In both cases only its partitions move.
+//   - If an instance joins and dies within Grace, no owner gives up a partition for it. Until its lease expires, it
+//     keeps any unowned partitions that it took, and counts when the shares are computed.
+//   - If an instance dies between its request and its claim, the other instances claim the released partitions
+//     after about 1 s.
+//
+// At a quota or the memory limit, owners keep their partitions. New claims must fit into half of the room for
+// recipes, which is about 1,024 claims under a small quota. The remaining partitions have no owner until there is
+// space, and [PartitionsConfig.Failed] is called.
 type Partitions struct {
 	node   Node
 	recipe cluster.Recipe

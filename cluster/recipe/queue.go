@@ -36,6 +36,9 @@ type QueueConfig struct {
 	// and only that queue lists, requeues or purges it. A letter without the field, as earlier releases
 	// store it, belongs to every queue that uses the path, unless that is the default path of a declared queue.
 	// Such a path may also hold other data, and the dead-letter paths of other queues.
+	//
+	// A child of the path counts as a letter only if it has the fields of one. Give the same path to every Queue value
+	// that counts, lists, requeues or purges the letters.
 	DeadLetters tree.Path
 	// Backoff is how long a task waits after [Task.Nack] or [Task.Fail] of its first
 	// delivery. The wait doubles with each further delivery. The default is no wait.
@@ -54,6 +57,10 @@ type QueueConfig struct {
 // Tasks are offered in the order in which they became available: by their put, by the end of a delay, or by their
 // turn in a sequence. A task that is returned without a delay keeps its position. Nodes divide the first tasks among
 // themselves, so workers on different nodes can take tasks slightly out of order. A Queue is safe for concurrent use.
+//
+// Another program may write tasks directly into the tree, and may omit the field "deliveries". A malformed task
+// becomes a dead letter whose reason names the defect. A task is malformed if it is not an object, has neither
+// "value" nor "deliveries", or has an invalid "deliveries".
 type Queue struct {
 	node   Node
 	state  *nodeState

@@ -33,6 +33,17 @@ type PutOptions struct {
 	// Sequence, unless it is empty, makes the task wait until all earlier tasks with the same string are acknowledged,
 	// canceled or dead letters, even if those are delayed. Other tasks do not wait for them. It must be a valid key of the tree.
 	//
+	// Canceling a running task does not wait for its worker, so the next task can start while that worker is still
+	// busy. A requeued dead letter returns to its old position in the sequence, and waits for a task that is running.
+	// The value of a task in a sequence may take 3 MiB.
+	//
+	// After a restore, or a revert of the queue's own path, a sequence repeats its tasks in order. A running task that
+	// started after the restored state continues, but its acknowledgement fails with [ErrLost], and the task runs again
+	// in its turn.
+	//
+	// The order comes from the revisions of the puts. Move pending tasks to another cluster with a restore or a whole
+	// import: after "gstate import --prefix", new tasks can run before the imported ones.
+	//
 	// A put with Sequence or UniqueWhileWaiting fails with [cluster.ErrLevel] below feature level 6.
 	Sequence string
 }

@@ -26,6 +26,19 @@ type ReactionConfig struct {
 // least once. Of all instances that call [Reaction.OnLeader], one is active at a
 // time. Its progress is stored in the tree as a cursor, from which the next
 // instance resumes. A Reaction is safe for concurrent use.
+//
+// The cursor makes every node retain the later changes, even while no instance runs the reaction. Changes are lost,
+// and the handler gets one event with Reset instead, only in these cases:
+//
+//   - The changes after the cursor exceed the history's hard limit. All changes to the tree count, not only those
+//     that the query reads.
+//   - The nodes dropped the history because they were short of disk space, or the history was cut off for another
+//     reason; see docs/history.md.
+//   - The cluster already had the maximum number of cursors, so that the history's ordinary age and size limits
+//     applied.
+//
+// While no change affects the query, the cursor still advances every 1,024 revisions, and at least every 15
+// minutes. If your writes are large, set [cluster.Config.HistoryBytes] high enough for 1,024 of them.
 type Reaction struct {
 	node     Node
 	path     tree.Path

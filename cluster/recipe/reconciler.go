@@ -25,9 +25,17 @@ type ReconcilerConfig struct {
 	// These calls are spread over the period. The default is never.
 	Resync time.Duration
 	// Workers is the greatest number of concurrent calls on this instance. The default is 16.
+	//
+	// A cause of calls keeps its other parents quick only if it has more workers than slow parents. With the default,
+	// changes and retries get 8 workers each, which is enough for 7 slow parents. With more, each parent gets one call
+	// in turn, at the pace of the slow calls. Raise Workers if you expect that.
 	Workers int
 	// Timeout ends a call's context that long after the call began. The call keeps its worker until it returns, and its
 	// result counts as usual. To record a timeout in the entry, write with another context. The default is no limit.
+	//
+	// Keep it at a minute or less. One parent can occupy every worker while no other has work, and the others then wait
+	// for up to one Timeout. A call that has run for a minute no longer counts toward any share, so a parent with
+	// longer calls gradually occupies every worker again.
 	Timeout time.Duration
 	// Grace is how long running calls may continue once the context of Run is done or their partition is to move.
 	// The default is [DefaultJobGrace], and a negative value means that their contexts are canceled at once.
@@ -147,6 +155,10 @@ func (r *Reconciler[T]) Partitions() *Partitions { return r.partitions }
 // earlier call, but waits for up to a second, as after an error. [GiveUp] is a failure without a retry: the entry counts as
 // given up, not as failing, and waits for a change of itself or a dependency, a resync or a takeover. Both can be wrapped.
 // Either is an ordinary error if it is joined with an error of another kind, and so is a Postpone whose delay is not positive.
+//
+// A change also waits for up to a second after GiveUp, and for no longer than the delay after Postpone. No pause
+// follows a call that returns nil, even with After. Return Postpone if the call records a message that differs each
+// time, because two reconcilers of one entry would otherwise wake each other without a pause.
 //
 // No cause of calls and no parent makes another wait for its whole backlog. Changes, dependencies, takeovers, retries,
 // After and resyncs share the workers equally while they have calls that are due, and the parents of a Group divide each

@@ -60,6 +60,14 @@ const onTime = 5 * time.Second
 // [Schedule.Run]. Scheduled times fire in order, and firings do not overlap. Between firings, a
 // schedule holds no lease and causes no writes, unless its instances have different timetables.
 // It is safe for concurrent use.
+//
+// A schedule stores its progress in the item "status" below its path. To restart a schedule from the current time,
+// remove that item. If an instance's clock jumps ahead, the skipped times count as missed, and do not fire again
+// after the clock is corrected; remove the status to resume. A damaged status is reported to
+// [ScheduleConfig.Failed] and replaced. If its field "since" is lost, the schedule restarts from the current time.
+//
+// While instances run with different timetables, [ScheduleStatus.Next] can change twice per TTL. For a schedule
+// that only [Schedule.RunNow] fires, let the timetable return a time in the year 9999.
 type Schedule struct {
 	node   Node
 	recipe cluster.Recipe

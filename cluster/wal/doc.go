@@ -7,13 +7,15 @@
 // An append takes one fsync, as in the default store, which detects more kinds of
 // corruption. BenchmarkWrites in cluster/internal/scenarios/writes measures both.
 //
-// # Durability
+// # Guarantees
 //
-// The guarantees of package cluster apply, with one exception. Corruption of the
-// most recent append, or the loss of the last segment file, cannot be distinguished
-// from a write torn by a power failure, so the node drops those entries. Committed
-// entries remain on the other members of the quorum that stored them. Corruption of
-// earlier entries is detected at startup, as it is with bbolt.
+// The guarantees of package cluster apply, with one exception:
+//
+//   - Corruption of the most recent append, or the loss of the last segment file, cannot
+//     be distinguished from a write torn by a power failure, so the node drops those
+//     entries. Committed entries remain on the other members of the quorum that stored
+//     them. Corruption of earlier entries is detected at startup, as it is with bbolt.
+//     Test: TestTornWriteIsNotCorruption.
 //
 // # Limits
 //

@@ -27,4 +27,64 @@
 // so close the node first or cancel the server's BaseContext.
 //
 // The API reference is docs/http-api.md.
+//
+// # Guarantees
+//
+//   - Any node accepts any request, except that a mirror rejects changes to the membership, the
+//     voters or the leader's zones. Writes have the same semantics as the methods of cluster.Node.
+//     See docs/mirrors.md. Test: TestAnyNodeTakesWritesAndLinearizableReads.
+//   - Every error code other than outcome_unknown means that the write was not applied and never
+//     will be. With first-since, given_up covers only that attempt, and not its repetition. Test:
+//     TestARejectedWriteChangesNothing.
+//   - A request that is not fully understood is rejected. Paths are not cleaned, and unknown
+//     parameters and malformed conditions are not ignored. Test: TestRejectedRequests.
+//   - A caller cannot exceed its permissions through links, wildcards, conditions or another
+//     caller's outcome. Unauthenticated callers reach only /healthz, /healthz/node, /readyz,
+//     /readyz/node and /v1/openapi.json. An endpoint that names no other permission is open only to
+//     administrators. Test: TestCallerIsRejectedWithoutPermission.
+//   - Reads, queries and watch events are streamed from the tree, so their memory does not grow
+//     with the response. A query stops at the request's timeout. Test:
+//     TestLargeResponsesAreStreamed.
+//   - Every request ends by its timeout. A watch ends with its client or the node. A slow client
+//     delays no other. Test: TestARequestWaitsForItsTimeoutAndNoLonger.
+//   - Applying the patches of a watch with delta=true gives exactly the results that the watch
+//     would have sent without that option. Test: TestPatchesOfRandomValues.
+//   - A resumed watch, on any node, sends only what is new, or reports that changes may have been
+//     missed. With every=true it skips no change. Test: TestWatchOfEveryChangeResumesAtAnotherNode.
+//   - A caller learns nothing about data that it may not read, whether by query, watch, link,
+//     condition or another caller's outcome. Test: TestConditionsAreNoOracle.
+//   - Sizes of data that a caller may not read are left out of its metrics and quota errors. Test:
+//     TestSizeMetricsNeedTheWholeTreeOrThePermission.
+//   - Removing a token or permission takes effect at once for new requests, and before the next
+//     event for watches. Test: TestChangedPolicyHoldsAtOnce.
+//   - A read that has waited is authorized again before it responds, so it reveals nothing that was
+//     written after a revocation. See docs/security.md. Test:
+//     TestReadOfAFutureRevisionIsAuthorizedAgain.
+//   - If [Config.Authorize] reads permissions from the tree, a linearizable read on a lagging node
+//     is authorized again after the node has caught up. Test:
+//     TestFormerOwnerDoesNotReadTheNextOwnersRecord.
+//   - A write that a service's own Authorize admits is authorized again after the node has caught
+//     up. Test: TestFormerOwnerCannotWriteThroughANodeThatLags.
+//   - Without the permission history, a caller sees no earlier value of its paths. Test:
+//     TestThePastNeedsItsOwnPermission.
+//   - A write replaces a leaf above its path only if the caller may write that leaf. Test:
+//     TestWriteBelowALeafNeedsPermissionOnTheLeaf.
+//   - A read returns no data that was written while Authorize ran, unless the caller may still read
+//     it. Test: TestDataWrittenWhileAuthorizeRunsIsWithheld.
+//   - A write whose body arrives 100 ms or more after a revocation is refused. Test:
+//     TestWriteWhoseBodyArrivesAfterARevocationIsRefused.
+//   - A write that the node has submitted to the cluster before a revocation is completed, and its
+//     result is reported. Test: TestSubmittedWriteIsReportedAfterARevocation.
+//   - A caller that is revoked while it waits for another's lock does not get it. Its entry in the
+//     lock's queue lasts at most for its TTL. Test: TestRevokedWaiterDoesNotGetTheLock.
+//   - A worker that is revoked while it waits for a task does not get one. The task goes to another
+//     worker. Test: TestTaskOfARevokedWorkerGoesToTheNext.
+//   - Each event of a [Feed] has the results of its caller's queries at one revision, and nothing
+//     of other records. Test: TestFeedRevealsOnlyTheCallersRecords.
+//   - An idle stream of a [Feed] follows a change of a membership, or ends after a sign-out, within
+//     a second of its node applying the write. Test: TestFeedFollowsMembershipsOnTheSameConnection.
+//   - An idle watch of a revoked caller ends at the next keep-alive comment, and frees its slot.
+//     Test: TestIdleWatchOfARevokedCallerEndsAtTheNextKeepAlive.
+//   - An invalid policy file is rejected with a line number, and the previous policy stays in
+//     force. Errors never contain a token. Test: TestParseRejectsWithTheLine.
 package web

@@ -13,7 +13,7 @@ import (
 // requests and declares the lock for them:
 //
 //	client                                        key      value                delete-empty-parent
-//	the protocol in docs/recipes.md               any      true                 yes
+//	the protocol in docs/http-api.md              any      true                 yes
 //	gstate lock of the second release, and        random   a leaf               yes
 //	package client without the lock routes
 //	gstate lock of the first release              random   "HOST, process N: "  no

@@ -20,13 +20,11 @@ const (
 	mirrorsPage    = "../../docs/mirrors.md"
 	limitsPage     = "../../docs/limits.md"
 	cliPage        = "../../docs/cli.md"
-	recipesPage    = "../../docs/operating-recipes.md"
 	servicePage    = "../../docs/service.md"
 	backupsPage    = "../../docs/backups.md"
 	historyPage    = "../../docs/history.md"
 	securityPage   = "../../docs/security.md"
 	upgradingPage  = "../../docs/upgrading.md"
-	stoppedPage    = "../../docs/stopped-nodes.md"
 )
 
 var (
@@ -58,7 +56,7 @@ func shownCommands(page string) (calls [][]string) {
 // TestGuideHasCommandsThatTheProgramTakes parses the flags and arguments of
 // every command that the manual shows.
 func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
-	for _, page := range []string{operationsPage, runbooksPage, mirrorsPage, limitsPage, cliPage, recipesPage, servicePage, backupsPage, historyPage, securityPage, upgradingPage, stoppedPage} {
+	for _, page := range []string{operationsPage, runbooksPage, mirrorsPage, limitsPage, cliPage, servicePage, backupsPage, historyPage, securityPage, upgradingPage} {
 		calls := shownCommands(textOf(t, page))
 		if len(calls) == 0 {
 			t.Errorf("%s: found no commands", page)

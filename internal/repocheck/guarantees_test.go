@@ -2,6 +2,7 @@ package repocheck
 
 import (
 	"go/ast"
+	"go/doc/comment"
 	"go/parser"
 	"go/token"
 	"io/fs"
@@ -17,8 +18,11 @@ import (
 // module is the root directory of the module.
 var module = os.DirFS("../..")
 
-// TestDocumentationNamesTestsThatExist checks that each guarantee in docs/guarantees.md
-// names one test, and that this test exists. The package is not checked, so tests can move.
+var testName = regexp.MustCompile(`\b(?:Test|Fuzz)[A-Z]\w*`)
+
+// TestDocumentationNamesTestsThatExist checks that each guarantee names one test, and that this test
+// exists. The guarantees are the rows of docs/guarantees.md, and the lists in the package comments to
+// which that page links. The test's package is not checked, so tests can move.
 func TestDocumentationNamesTestsThatExist(t *testing.T) {
 	declared := map[string]bool{}
 	for _, file := range goFiles(t, "*_test.go") {
@@ -27,26 +31,73 @@ func TestDocumentationNamesTestsThatExist(t *testing.T) {
 			declared[name] = true
 		}
 	}
-	testName := regexp.MustCompile(`\b(?:Test|Fuzz)[A-Z]\w*`)
-	rows := 0
-	for line := range strings.Lines(readText(t, "docs/guarantees.md")) {
-		if !strings.HasPrefix(line, "| ") || strings.HasSuffix(line, "| test |\n") {
-			continue
+	const page = "docs/guarantees.md"
+	text := readText(t, page)
+	guarantees := map[string][]string{page: guaranteesInTables(text)}
+	for _, link := range markdownLinks(text) {
+		if slashed.Base(link) == "doc.go" {
+			file := slashed.Join("docs", link)
+			guarantees[file] = guaranteesInComment(t, readText(t, file))
 		}
-		rows++
-		names := testName.FindAllString(line, -1)
-		if len(names) != 1 {
-			t.Errorf("this guarantee names %d tests, want 1: %s", len(names), line)
+	}
+	for _, file := range goFiles(t, "doc.go") {
+		listed := guaranteesInComment(t, readText(t, file))
+		if len(listed) > 0 && guarantees[file] == nil {
+			t.Errorf("%s lists guarantees, but %s has no link to it", file, page)
 		}
-		for _, name := range names {
-			if !declared[name] {
-				t.Errorf("docs/guarantees.md names %s, which does not exist", name)
+	}
+	for file, statements := range guarantees {
+		if len(statements) == 0 {
+			t.Errorf("%s lists no guarantees", file)
+		}
+		for _, statement := range statements {
+			names := testName.FindAllString(statement, -1)
+			if len(names) != 1 {
+				t.Errorf("%s: this guarantee names %d tests, want 1: %s", file, len(names), statement)
+			}
+			for _, name := range names {
+				if !declared[name] {
+					t.Errorf("%s names %s, which does not exist", file, name)
+				}
 			}
 		}
 	}
-	if rows == 0 {
-		t.Error("docs/guarantees.md has no table of guarantees")
+}
+
+// guaranteesInTables returns the rows of the tables on a page, without their headers.
+func guaranteesInTables(page string) (rows []string) {
+	for line := range strings.Lines(page) {
+		if strings.HasPrefix(line, "| ") && !strings.HasSuffix(line, "| test |\n") {
+			rows = append(rows, line)
+		}
 	}
+	return rows
+}
+
+// guaranteesInComment returns the items of the lists in the package comment of a Go file, if they are
+// under a heading that begins with "Guarantees".
+func guaranteesInComment(t *testing.T, source string) (items []string) {
+	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.PackageClauseOnly|parser.ParseComments)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain := func(block comment.Block) string {
+		return string(new(comment.Printer).Comment(&comment.Doc{Content: []comment.Block{block}}))
+	}
+	inSection := false
+	for _, block := range new(comment.Parser).Parse(file.Doc.Text()).Content {
+		switch block := block.(type) {
+		case *comment.Heading:
+			inSection = strings.HasPrefix(plain(block), "# Guarantees")
+		case *comment.List:
+			if inSection {
+				for _, item := range block.Items {
+					items = append(items, plain(item.Content[0]))
+				}
+			}
+		}
+	}
+	return items
 }
 
 // TestReplicatedPackagesDependOnNothingOutside checks that tree and fsm stay

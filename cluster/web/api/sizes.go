@@ -1,6 +1,8 @@
 package api
 
 // Sizes is the response to GET /v1/sizes: the memory of an item and of its largest children.
+// The request's depth defaults to 1, and its limit to 100 children for each item. The response lists at most
+// 1,000 items, breadth-first. The request visits each child of the items that it expands, but not their descendants.
 type Sizes struct {
 	// Revision is the revision of the tree that was measured.
 	Revision uint64 `json:"revision"`

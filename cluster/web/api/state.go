@@ -103,6 +103,8 @@ type Entry struct {
 	// Items is the number of descendants.
 	Items int `json:"items"`
 	// Memory is the estimated memory of the item and its descendants, in bytes. Earlier releases omit it.
+	// In [Listing.Item], the item counts as if it were stored alone, which is 180 bytes more than it takes while
+	// it is packed with its siblings.
 	Memory int64 `json:"memory,omitempty"`
 	// Value is set for leaves of at most 256 bytes.
 	Value json.RawMessage `json:"value,omitempty"`

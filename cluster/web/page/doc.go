@@ -15,4 +15,12 @@
 //
 // Below an [http.StripPrefix], open the UI with a trailing slash: /prefix/. See
 // "Web UI" in docs/http-api.md for its limits.
+//
+// # Guarantees
+//
+//   - The web UI is embedded in the program and contacts no other host. Test:
+//     TestPageContactsNoOtherHost.
+//   - Keys and values are shown as text. The page runs only its own scripts and cannot be framed.
+//     Test: TestHeadersKeepOthersOut.
+//   - With [ReadOnly], a browser cannot change anything. Test: TestABrowserOnlyReads.
 package page

@@ -1,6 +1,26 @@
 # A three-node cluster. Each pod has a stable name and address (gstate-0.gstate),
 # its own volume and its own machine. Create the certificate secrets first: see
 # docs/operations.md. Requires Kubernetes 1.30 or later, for the preStop sleep action.
+# On older versions, remove "lifecycle"; clients must then retry the requests that
+# fail during an update.
+#
+# Before Kubernetes 1.35, the pods are still spread over the zones, but GSTATE_ZONE is
+# empty and the nodes have no zones. For members with zonal volumes, store each running
+# pod's zone in a config file:
+#
+#   mkdir zones
+#   for pod in gstate-0 gstate-1 gstate-2; do
+#     machine=$(kubectl get pod $pod -o jsonpath='{.spec.nodeName}')
+#     zone=$(kubectl get node $machine -o jsonpath='{.metadata.labels.topology\.kubernetes\.io/zone}')
+#     echo "zone: '$zone'" >zones/$pod.yaml
+#   done
+#   kubectl create configmap gstate-zones --from-file=zones
+#
+# Mount that ConfigMap at /zones, add GSTATE_CONFIG with the value
+# /zones/$(GSTATE_ID).yaml to the end of "env", and run kubernetes-update.sh. A pod does
+# not start without its file, so add one with {} before you grow, and fill it in
+# afterwards. For mirrors, run one Deployment per zone, with a nodeSelector and a fixed
+# GSTATE_ZONE.
 apiVersion: v1
 kind: Service
 metadata:

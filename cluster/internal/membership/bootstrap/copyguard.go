@@ -260,5 +260,5 @@ func (g *CopyGuard) errCopy(verb, original string) error {
 func (g *CopyGuard) errRunning(verb, address string) error {
 	return fmt.Errorf("%w: member %q %s already running at %s, from another copy of this data directory; "+
 		"keep this node stopped, and keep its directory, which may have writes that the other copy lacks: "+
-		`see "Copied data directories" in docs/stopped-nodes.md`, tree.ErrExists, g.starter.Self, verb, address)
+		`see "Copied data directories" in docs/runbooks.md`, tree.ErrExists, g.starter.Self, verb, address)
 }

@@ -27,7 +27,8 @@ its first holder. An election has the kind lock, and its leader is the holder.
 A free lock stores nothing, and is not listed.
 
 If PATH is itself a lock, a second table has its holders and then its waiters
-in order, with their fencing tokens and the time left on their leases.`,
+in order, with their fencing tokens and the time left on their leases. OWNER and
+SINCE come from the history, and are "-" if it does not reach back far enough.`,
 		Example: `  node locks
   node locks locks.report
   node locks break locks.report --yes`,
@@ -103,7 +104,10 @@ once. A former holder's context ends, and its fenced writes fail. Work that it
 does elsewhere without a fencing token can overlap with the next holder's.
 
 With --token, break removes only that holder, so it is safe to repeat. It
-exits with status 3 if there is no such holder.`,
+exits with status 3 if there is no such holder.
+
+Without --yes, break shows the holders, asks for confirmation, and removes only
+those that it has shown.`,
 		Example: `  node locks break locks.report --yes
   node locks break exports.permits --token 1042 --yes`,
 		Args: cli.Arguments("PATH"),

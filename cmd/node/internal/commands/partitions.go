@@ -30,7 +30,14 @@ not listed.
 
 If PATH is itself a set, a second table has the partitions of each instance.
 For a reconciler, a third has the entries that have hung or failed longest,
-and then those that have been given up longest.`,
+and then those that have been given up longest. It has up to 5 of each kind for
+each instance, and 20 of each in all. A call counts as hung after a minute.
+ENTRY is the entry's path, or its bare key if the collection is a Map, and is
+shown only if the entry exists and you may read it. SINCE starts again when
+another instance takes over the entry. The errors are in the instance's log.
+
+Supervisors and reconcilers are listed too, because both assign their entries
+by partition.`,
 		Example: `  node partitions
   node partitions shards.customers`,
 	})

@@ -29,9 +29,14 @@ func newQueuesCommand() *cobra.Command {
 OLDEST is how long the oldest waiting task has waited. PUT/S and DONE/S are
 the tasks per second that were added and finished in the whole cluster during
 the last minute. An empty queue is listed while it has workers, and for an hour
-after its last task.
+after its last task. A node measures the rates of about 2,500 queues that are
+active in the same minute; further queues show "-".
 
-If PATH is itself a queue, its workers and its first dead letters follow.
+If PATH is itself a queue, its workers and its first dead letters follow. The
+workers are those of Jobs.Work; callers of Take and HTTP workers are not listed.
+A crashed instance stays listed for 15 s, or for the queue's TTL if that is
+shorter.
+
 Quote a PATH that is also the name of a subcommand: '"tasks"'.`,
 		Example: `  node queues
   node queues jobs.mail
@@ -44,7 +49,10 @@ Quote a PATH that is also the name of a subcommand: '"tasks"'.`,
 		Short: "Stop delivering a queue's tasks",
 		Long: `pause stops the delivery of tasks on all nodes until resume. Running tasks
 continue, and new ones are accepted. An empty queue stores nothing, so pause
-also accepts a PATH that does not exist.`,
+also accepts a PATH that does not exist. Queues below PATH are not paused.
+
+If pause fails at a quota, remove the quota, pause the queue, and set the quota
+again.`,
 		Example: "  node queues pause jobs.mail",
 	}
 	addPathAction(cmd, pause, pauseQueue(pause), "paused %s")
@@ -145,7 +153,8 @@ func newTasksCommand() *cobra.Command {
 		Long: `tasks lists the tasks of the queue at PATH. REASON is why the last delivery
 failed. The table shortens values and reasons; --json has whole reasons, and
 all values but large ones. A task that changes its state during a long listing
-can be missed or repeated.`,
+can be missed or repeated. The listing also has the sequence of a task, and says
+on which node and since when a task runs.`,
 		Example: `  node queues tasks jobs.mail
   node queues tasks jobs.mail --state dead --limit 0 --json`,
 		Args:              flags.WithPath(cli.Arguments("PATH")),

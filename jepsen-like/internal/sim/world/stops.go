@@ -8,7 +8,7 @@ import (
 	"example.com/gstate/jepsen-like/nodes"
 )
 
-// Cause is a condition under which a node may stop itself; see "Why a node stops" in docs/stopped-nodes.md. A fault
+// Cause is a condition under which a node may stop itself; see "Why a node stops" in docs/runbooks.md. A fault
 // justifies only the stops of its own cause, so that it cannot hide a wrong stop for another reason.
 type Cause string
 
