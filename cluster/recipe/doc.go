@@ -33,7 +33,9 @@
 // that path to the cluster (see [cluster.Declare]). Recipes may nest. A recipe's calls fail with
 // [cluster.ErrWrongKind] if the path is that of another kind of recipe, or has other data under the
 // recipe's own keys. Locks, elections and registries also refuse a path that holds permanent data.
-// Replacing an item deletes the recipes within it, so keep a lock outside the record that it guards.
+// Keep a lock outside the record that it guards. While the lock is in use, overwriting the record
+// fails, and deleting the record breaks the lock. Overwriting an item does delete a queue or a
+// schedule within it.
 //
 // A lock, election, barrier, queue, registry or set of partitions that is not in use leaves
 // no items behind. All recipes are safe for concurrent use.
