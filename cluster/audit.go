@@ -31,7 +31,25 @@ type AuditRecord struct {
 // Audit returns an iterator over the audit trail, newest first. It starts below the sequence number
 // before, or with the newest record if before is 0. The trail records membership changes, leadership
 // transfers, changes of settings and quotas, compactions, backups, restores, reverts and writes under [WithAudit].
-// It is replicated, and keeps up to twice [fsm.MaxAuditRecords] records.
+//
+// The trail is replicated state. It survives restarts, snapshots, compactions, restores and reverts, but a backup does
+// not include it. Records do not count toward a quota or the memory limit. An HTTP caller chooses neither its name nor
+// the action, and can only mark a permitted write of its own as an import. Go code is trusted, and can record anything.
+//
+// A write and its record are one atomic step, and a retry adds no second record. The record follows separately only
+// if it would take the write beyond 4 MiB. One write adds at most 64 records for changes to quotas and settings, and the
+// argument "omitted" of the last record counts the remaining changes. A membership change is recorded by its own log entry,
+// so the record survives a failure of the leader. If the log is stalled at that moment, the leader may have to add the
+// record afterwards.
+//
+// A backup or a leadership transfer is recorded after it has happened. The call waits for that record for at most the
+// election timeout. Without a quorum, a node keeps up to 256 such records in memory and adds them when the quorum returns.
+// They are lost if the node stops first. If a node cannot add a record, only that node logs the action, with recorded=false.
+//
+// The trail has two parts of [fsm.MaxAuditRecords] records each. The first holds the actions that need admin permission
+// over HTTP, and the second all others. When a part is full, the cluster finds the author with the most records in that
+// part, and drops the oldest record of that author's most frequent action. An author that floods the trail therefore
+// cannot displace the records of an author that has fewer. Gaps in the sequence numbers show that records were dropped.
 //
 // Audit reads this node's state and does not block, so it works without a quorum; call [Node.Read] first to
 // include every acknowledged action. It fails as [Node.ReadLocal] does, and with [ErrLevel] below feature level 5.

@@ -11,11 +11,36 @@ import (
 const DefaultBackupEvery, MinBackupEvery = time.Hour, 100 * time.Millisecond
 
 // BackupConfig configures automatic backups. Give all members the same one. A mirror ignores it.
+//
+// What a new cluster with RestoreFrom does depends on what its members find in the store:
+//
+//   - If the store is empty on every member, the cluster starts empty.
+//   - If it has backups, the newest undamaged one is restored, even if its tree is empty. The members do not check that
+//     they all see the same backups: the first member to restore uses the newest backup that it sees.
+//   - The nodes retry if the store is missing or unreachable, cannot be decrypted, is a parent or a subdirectory of the
+//     place that has the backups, or has only damaged or unrelated files. Their status says why.
+//   - They also retry if it has backups of two clusters that ran side by side, so that the backup with the highest revision
+//     is not the latest one. Restore one by hand, or delete the unwanted cluster's backups.
+//   - If it is empty on some members only, or a member does not respond, the nodes retry until a member that sees the
+//     backups restores them.
+//   - If it is an empty directory that the members do not share, or cannot write to, the nodes retry, because the volume
+//     may not be mounted.
+//
+// The members test that they share an empty directory by writing and deleting hidden files named .gstate-probe-*. You may
+// delete one that a crash leaves behind. No probe is written to S3, or to another Store unless it embeds backup.Dir. If all
+// members restart before the cluster's first write, they repeat the test, so all of them must be running again.
+// Despite the test, a cluster can start empty in these cases, although backups exist elsewhere:
+//
+//   - All members see the same wrong, empty location: another bucket, prefix or volume, or a mount point on a machine that
+//     they share.
+//   - The cluster has one member, which sees an empty mount point. That includes a first node that the others have yet to join.
+//   - The leader lacks RestoreFrom, and so accepts writes without asking the other members.
+//   - All followers lack RestoreFrom. They cannot look for the probe file, so the directory is not tested.
 type BackupConfig struct {
 	// To, if not nil, receives a backup from the leader after the cluster's first write, and then at
 	// each interval in which the state has changed. A slow or failing store delays no write, and is
 	// reported in Status.Backup. A cluster adds to another cluster's backups only if it has the same
-	// name and was restored from one of them, or recovered from that cluster, even if further restores
+	// name and was restored from one of them, or recovered from that cluster, even if up to 64 further restores
 	// or recoveries have followed. Otherwise a later restore could load the data of a drill or an
 	// accidental bootstrap.
 	To *backup.Archive

@@ -177,6 +177,15 @@ const MinMemoryBudget = shares.MinBudget
 
 // Memory compares the size of the state with the memory available for it. All
 // figures are in bytes.
+//
+// Near the limit, writes behave as follows:
+//
+//   - A small write can need more room than it stores. A write that enlarges a small record may need up to 11 kB, and a
+//     new record is accepted only if it would fit with each of its fields counted as a full item.
+//   - Moves and writes into arrays are slower, because the leader runs them one at a time.
+//   - A rejected write can also fail with [ErrGivenUp], if the rejection is lost and memory is freed before the node
+//     retries. The write was not applied.
+//   - A removal also frees the TTLs and owners of the removed items. If there are many thousands, they are freed in the background.
 type Memory struct {
 	// Budget is this node's memory budget; see Config.MemoryBudget.
 	Budget int64

@@ -126,7 +126,7 @@ func (n *Node) zoneMetrics() []Metric {
 		byZone("gstate_zone_info", "1 for the zone of this node.", own),
 		byZone("gstate_zone_members", "Members in a zone, including those that are down.", members),
 		byZone("gstate_zone_voters", "Voters in a zone, including those that are down.", voters),
-		byZone("gstate_zone_critical", "1 if the voters outside a zone are too few for a quorum, otherwise 0.", critical),
+		byZone("gstate_zone_critical", "1 if the voters outside a zone are too few for a quorum, otherwise 0. It assumes that they are all running.", critical),
 	}
 }
 
@@ -154,7 +154,7 @@ func (n *Node) stateMetrics(part partStats) []Metric {
 
 func (n *Node) memoryMetrics() []Metric {
 	m, work := n.Memory(), n.account.Stats()
-	used := Metric{Name: "gstate_memory_work_bytes", Kind: Gauge, Label: "kind", Help: "Estimated memory held beside the state, by kind of work."}
+	used := Metric{Name: "gstate_memory_work_bytes", Kind: Gauge, Label: "kind", Help: "Estimated memory that requests, watches, snapshots, queued writes and idempotency keys hold beside the state, by kind."}
 	for kind, bytes := range work.Used {
 		used.Samples = append(used.Samples, Sample{Label: account.Kind(kind).String(), Value: float64(bytes)})
 	}
@@ -165,7 +165,7 @@ func (n *Node) memoryMetrics() []Metric {
 		used,
 		gauge("gstate_memory_work_limit_bytes", "Memory beside the state beyond which work waits or is rejected.", work.Capacity),
 		gauge("gstate_memory_waiting_requests", "Requests that are waiting for memory.", work.Waiting),
-		counter("gstate_memory_rejected_total", "Requests and watches that got no memory.", work.Rejected),
+		counter("gstate_memory_rejected_total", "Requests and watches that were rejected for lack of memory.", work.Rejected),
 		counter("gstate_memory_shed_total", "Requests and watches that were ended to free memory.", work.Shed),
 	}
 }
@@ -222,7 +222,7 @@ func (n *Node) networkMetrics(stats transport.Stats) []Metric {
 func (n *Node) historyMetrics(stats history.Stats) []Metric {
 	state := n.applied.State()
 	lag := Metric{Name: "gstate_history_cursor_lag_revisions", Kind: Gauge, Label: "cursor",
-		Help: "Revisions between a cursor, such as that of a reaction, and this node's tree."}
+		Help: "Revisions by which a cursor, such as that of a reaction, is behind this node's tree."}
 	for _, cursor := range state.Cursors() {
 		lag.Samples = append(lag.Samples, Sample{Label: cursor.Path.String(), Value: float64(state.Tree.Revision() - cursor.Revision)})
 	}

@@ -21,9 +21,15 @@ import (
 // Unmodified(nil, n) to restore only if nothing has changed since revision n, or
 // Equals(nil, map[string]any{}) to restore only into an empty cluster.
 //
+// If this node's clock is implausible, or more than 1 minute earlier than the time of the
+// backup, the revision is instead raised to at least 2^32 above the backup's. Revisions
+// can then repeat if another restore has taken place since this backup.
+//
 // A restore does not revoke leases, so a lock keeps its holder and its waiters: items
 // that currently have a lease or are [Ephemeral] stay, unless the backup has
-// permanent data in their place. The backup's other leases resume with the TTL that
+// permanent data in their place, or a leaf at an ancestor. If the backup has the same
+// temporary item, that item gets the backup's value and the longer lease, and keeps its
+// fencing token. The backup's other leases resume with the TTL that
 // remained when it was taken. Its other ephemeral items expire immediately, because
 // their owners may no longer be running.
 //

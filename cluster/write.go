@@ -296,7 +296,11 @@ func (e *UnknownOutcome) Unwrap() []error { return []error{ErrOutcomeUnknown, e.
 // [ErrOutcomeUnknown] and can be retried. It also fails with ErrOutcomeUnknown if
 // the result is no longer retained. The writing node retains its last 4,096
 // unresolved writes. Other nodes can resolve a write until its session is evicted
-// or has moved past it.
+// or has moved past it. A node opens its session with its first write after a start.
+// The cluster evicts a session that has not been used for one to two days, or the least
+// recently used one when their number reaches the limit in [Settings]. It evicts a session
+// that has ephemeral items only if all have them. Sessions and their results do not count
+// toward the size of the state.
 func (n *Node) Outcome(ctx context.Context, id WriteID) (Result, error) {
 	waiting, cancel := n.tasks.Bind(ctx)
 	defer cancel()

@@ -115,13 +115,13 @@ type reconcilerReading struct {
 }
 
 var reconcilerGauges = []gauge[reconcilerReading]{
-	{name: "gstate_recipe_reconciler_waiting_entries", help: "Entries that wait for a call on instances where one has waited for a second, or whose call has run for a minute.",
+	{name: "gstate_recipe_reconciler_waiting_entries", help: "Entries that are due for a call, whatever its cause, on instances where one has waited for a second, or whose call has run for a minute.",
 		value: func(r reconcilerReading) float64 { return float64(r.waiting) }},
 	{name: "gstate_recipe_reconciler_failing_entries", help: "Entries whose last call has failed, and will be retried.",
 		value: func(r reconcilerReading) float64 { return float64(r.failing) }, trouble: 1},
 	{name: "gstate_recipe_reconciler_oldest_age_seconds", help: "Time for which the oldest waiting or failing entry has waited or failed.",
 		value: func(r reconcilerReading) float64 { return r.oldest.Seconds() }, maximum: true, trouble: 60},
-	{name: "gstate_recipe_reconciler_given_up_entries", help: "Entries whose last call has returned GiveUp.",
+	{name: "gstate_recipe_reconciler_given_up_entries", help: "Entries whose last call has returned GiveUp. They count neither as failing nor toward the age.",
 		value: func(r reconcilerReading) float64 { return float64(r.givenUp) }},
 }
 

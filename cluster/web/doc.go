@@ -24,9 +24,37 @@
 //
 // Two settings of the surrounding [http.Server] need care. Its WriteTimeout should
 // be zero or longer than [MaxTimeout]. Its Shutdown method waits for open watches,
-// so close the node first or cancel the server's BaseContext.
+// so give this handler's requests a context of their own, and cancel it when the shutdown begins.
 //
 // The API reference is docs/http-api.md.
+//
+// # Revocation
+//
+// [Config.Authorize] is called again while a request waits. If the caller has lost its credentials or a
+// permission, a request in progress ends as follows:
+//
+//   - A read, including a backup, is refused unless its response has begun, or begins within 100 ms and holds no item
+//     that was written after the revocation. A waiting read is refused when its wait ends, at the latest at its timeout.
+//   - A write or a restore is refused and not applied, unless the node has submitted it to the cluster, or does so within
+//     100 ms. A submitted write is completed, even if it waits for a leader, and the caller gets its result.
+//   - A watch ends with an error event in place of its next event or keep-alive comment, so within 15 s by default. If the
+//     caller has lost only the target of a link, an idle watch stays open until that target or the result changes.
+//   - A feed of package couch ends before its next change or heartbeat, so within 45 s.
+//   - A wait for a task is refused. The task returns to its place in the queue, and the delivery does not count.
+//   - A wait for a lock is refused, and its entry leaves the queue. With an Idempotency-Key, the entry expires within 5 s
+//     instead. An entry that the client has named, as the Go client and the CLI do, expires with its TTL, because the
+//     client may continue with a new token.
+//
+// An item's TTL, its marks as ephemeral or dependent, /v1/status and /metrics describe the node's present state, which can
+// be up to 100 ms newer than the return of Authorize. Status and metrics hold no values of items, but can name the paths
+// of large subtrees and of recipes.
+//
+// # Refused requests
+//
+// The metric gstate_http_refused_total counts the requests that get status 401, 403, or 429 for a rate limit. A node logs
+// up to 5 refusals of each status at once, and then one every 10 s. The field "suppressed" counts those that were not
+// logged since the previous line. The log omits headers, keys, parameters and bodies, because any of them may be secret.
+// A watch that a revocation ends is neither counted nor logged, because its response began with status 200.
 //
 // # Guarantees
 //

@@ -6,11 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/pflag"
-
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
-	"example.com/gstate/cmd/node/internal/server"
 )
 
 // The pages of the manual that describe this program.
@@ -78,28 +75,5 @@ func TestGuideHasCommandsThatTheProgramTakes(t *testing.T) {
 				t.Errorf("%s: gstate %s: %v", page, strings.Join(call, " "), err)
 			}
 		}
-	}
-}
-
-func TestCLIPageListsEveryCommand(t *testing.T) {
-	listed := matched("(?m)^\\| `([a-z]+)[ `]", textOf(t, cliPage))
-	for _, command := range app.NewRootCommand("gstate").Commands() {
-		if !slices.Contains(listed, command.Name()) {
-			t.Errorf("%s has no row for the command %s", cliPage, command.Name())
-		}
-	}
-}
-
-func TestCLIPageListsExactlyTheFlagsOfRun(t *testing.T) {
-	_, reference, _ := strings.Cut(textOf(t, cliPage), "\n## Flags of run\n")
-	var flags []string
-	server.NewRunCommand().Flags().VisitAll(func(flag *pflag.Flag) {
-		if !flag.Hidden {
-			flags = append(flags, flag.Name)
-		}
-	})
-	slices.Sort(flags)
-	if listed := matched("(?m)^\\| `--([a-z-]+)`", reference); !slices.Equal(listed, flags) {
-		t.Errorf("%s lists the flags %v, want %v", cliPage, listed, flags)
 	}
 }

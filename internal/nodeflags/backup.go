@@ -25,7 +25,7 @@ type backupFlags struct {
 
 func (b *backupFlags) register(flags *pflag.FlagSet, config *cluster.BackupConfig) {
 	flags.StringVar(&b.to, "backup-to", "", "`store` for automatic backups: a directory that all members share, or s3://bucket/prefix")
-	flags.DurationVar(&config.Every, "backup-every", cluster.DefaultBackupEvery, "interval between backups; an unchanged state is skipped")
+	flags.DurationVar(&config.Every, "backup-every", cluster.DefaultBackupEvery, "interval between automatic backups, at least 100ms; an unchanged state is skipped")
 	flags.Uint16Var(&b.recent, "backup-keep", backup.DefaultRecent, "`number` of recent backups to keep")
 	flags.Uint16Var(&b.daily, "backup-keep-daily", backup.DefaultDaily, "`number` of days whose last backup is kept too")
 	flags.StringSliceVar(&b.recipients, "backup-recipient", nil, "age public `key`s to which backups are encrypted")

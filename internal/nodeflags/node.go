@@ -55,43 +55,43 @@ func (c *Node) Register(flags *pflag.FlagSet) {
 	c.flags = flags
 	flags.BoolVar(&c.Config.Dev, "dev", false, "run a single node for development, without a peer port; its data is in memory unless --data is set")
 	flags.BoolVar(&c.Config.Mirror, "mirror", false, "run a mirror of the cluster at --join: it serves the whole API, but has no vote, data directory or peer port")
-	flags.StringVar(&c.Config.ID, "id", "", "unique `name` of this node, as listed in --peers")
-	flags.StringVar(&c.Config.Zone, "zone", "", "`name` of the availability zone or rack in which this node runs; the leader spreads the voters over the zones")
-	flags.StringVar(&c.Config.Dir, "data", "", "data `directory`; only one node can use it at a time")
+	flags.StringVar(&c.Config.ID, "id", "", "unique `name` of this node, as listed in --peers; it must stay the same, and a mirror needs none")
+	flags.StringVar(&c.Config.Zone, "zone", "", "`name` of the availability zone or rack in which this node runs: up to 63 ASCII letters, digits, dots, hyphens and underscores, other than none; the leader spreads the voters over the zones")
+	flags.StringVar(&c.Config.Dir, "data", "", "data `directory`, created if missing; only one node can use it at a time")
 	c.storage = "bolt"
 	flags.Var(Choice(&c.storage, "bolt|wal", "bolt", "wal"), "storage",
-		"log storage: a bbolt file with a journal, or raft-wal's segment files; fixed when the data directory is created")
+		"log storage: a bbolt file with a journal, or raft-wal's segment files; fixed when the data directory is created, so pass the same value at every start")
 	flags.Var((*PeerList)(&c.Config.Peers), "peers", "initial members and their peer addresses, the same on every node")
 	flags.BoolVar(&c.Config.ServeWithoutQuorum, "serve-without-quorum", false, "after a restart, serve local reads and watches from the stored state, which may be old")
 	flags.BoolVar(&c.Config.NoBootstrap, "no-bootstrap", false, "never create a new cluster, even if all --peers have empty data directories")
-	flags.StringSliceVar(&c.Config.Join, "join", nil, "peer `address`es of a running cluster to join; use instead of --peers")
-	flags.StringVar(&c.discover, "discover", "", "DNS `name:port` that resolves to the peer addresses of a running cluster to join; use instead of --peers")
-	flags.StringVar(&c.Config.JoinToken, "join-token", "", "shared `secret` that lets nodes join, the same on every node; prefer GSTATE_JOIN_TOKEN")
-	flags.StringVar(&c.Config.MirrorToken, "mirror-token", "", "shared `secret` that lets mirrors connect but not join; prefer GSTATE_MIRROR_TOKEN")
+	flags.StringSliceVar(&c.Config.Join, "join", nil, "peer `address`es of a running cluster to join or mirror; use instead of --peers; a member also needs --advertise and a join token")
+	flags.StringVar(&c.discover, "discover", "", "DNS `name:port` that resolves to the peer addresses of a running cluster to join, such as a headless service; use instead of --peers or --join")
+	flags.StringVar(&c.Config.JoinToken, "join-token", "", "shared `secret` that lets nodes join, the same on every node; prefer GSTATE_JOIN_TOKEN, because other users can see a process's arguments")
+	flags.StringVar(&c.Config.MirrorToken, "mirror-token", "", "shared `secret` that lets mirrors connect without TLS, but not join; prefer GSTATE_MIRROR_TOKEN")
 	flags.StringVar(&c.Config.Advertise, "advertise", "", "`address` at which peers reach this node (default: its address in --peers)")
 	flags.BoolVar(&c.Config.Nonvoter, "nonvoter", false, "with --join, remain a non-voter")
 	flags.DurationVar(&c.Config.ReplaceAfter, "replace-after", cluster.DefaultReplaceAfter,
-		"how long a voter may be unreachable before a non-voter replaces it")
+		"how long a voter may be unreachable before a non-voter replaces it; only the leader's value is used")
 	flags.StringVar(&c.Config.Listen, "listen", "", "`address` to listen on for peers (default: --advertise)")
 	flags.StringVar(&c.Certs, "certs", "", "`directory` with this node's certificate, created by the certs command; enables TLS on all ports")
 	flags.BoolVar(&c.Plaintext, "insecure-plaintext", false, "without --certs, allow unencrypted connections on non-loopback addresses")
 	flags.StringVar(&c.Config.Cluster, "cluster", cluster.DefaultCluster, "`name` of the cluster, the same on every node")
 	flags.DurationVar(&c.Config.HeartbeatTimeout, "heartbeat", cluster.DefaultHeartbeatTimeout,
-		"time without contact from the leader before a follower starts an election")
+		"time without contact from the leader before a follower starts an election; at least 10ms")
 	flags.DurationVar(&c.Config.ElectionTimeout, "election", 0,
-		"how long a candidate waits for votes (default: the greater of 1s and --heartbeat)")
+		"how long a candidate waits for votes; at least --heartbeat (default: the greater of 1s and --heartbeat)")
 	flags.Uint64Var(&c.Config.SnapshotEntries, "snapshot-entries", cluster.DefaultSnapshotEntries,
-		"take a snapshot after this many log entries since the last compaction; unless it is set, the number grows with a large state")
+		"take a snapshot after this many log entries since the last compaction; an entry is a batch of writes; unless this flag is set, the number grows with a large state")
 	flags.Uint64Var(&c.Config.SnapshotBytes, "snapshot-bytes", 0,
-		"take a snapshot when the log entries reach this `size` (default: a quarter of a snapshot's size, and at least 16MiB)")
+		"take a snapshot when the log entries reach this `size` (default: a quarter of a snapshot's size and at least 16MiB, but a sixteenth of --memory-budget can lower that, as far as 4MiB)")
 	flags.DurationVar(&c.Config.SnapshotAge, "snapshot-age", cluster.DefaultSnapshotAge,
 		"take a snapshot when log entries have waited this long for one")
 	flags.Uint64Var(&c.Config.TrailingLogs, "trailing-logs", cluster.DefaultTrailingLogs,
-		"log entries to retain after a snapshot, for followers that are behind")
+		"log entries to retain after a snapshot, for followers that are behind; those stored since the node started are limited to 64MiB")
 	flags.DurationVar(&c.Config.HistoryAge, "history-age", cluster.DefaultHistoryAge,
 		"how long to retain changes, for resumed watches and reads of earlier revisions")
 	flags.Uint64Var(&c.Config.HistoryBytes, "history-bytes", cluster.DefaultHistoryBytes,
-		"`size` of the retained changes; a reaction that is behind can hold up to four times as much")
+		"`size` of the retained changes, at least 64KiB; a reaction that is behind can hold up to four times as much")
 	flags.BoolVar(&c.Config.NoHistory, "no-history", false, "keep only recent changes in memory, and delete the stored history")
 	flags.Uint64Var(&c.Config.DiskLow, "disk-low", cluster.DefaultDiskLow, "log a warning and drop history when free disk space falls below this `size`")
 	flags.Uint64Var(&c.Config.DiskFull, "disk-full", cluster.DefaultDiskFull, "accept only removals and coordination below this `size` of free disk space, and nothing below half of it")

@@ -54,6 +54,7 @@ func AcceptTypedForms(flags *pflag.FlagSet) {
 			flag.Value = translated{flag.Value, func(text string) (string, error) { return listText(text, placeholder != "names"), nil }}
 		case placeholder == "size":
 			flag.Value = translated{flag.Value, sizeText}
+			flag.DefValue = inMebibytes(flag.DefValue)
 		default:
 			return
 		}
@@ -134,6 +135,15 @@ func sizeText(text string) (string, error) {
 		return "", errors.New("a size must be less than 2^64 bytes")
 	}
 	return bytes.String(), nil
+}
+
+// inMebibytes rewrites a number of bytes for the help, if it is a positive number of whole MiB.
+func inMebibytes(text string) string {
+	bytes, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || bytes == 0 || bytes%(1<<20) != 0 {
+		return text
+	}
+	return fmt.Sprint(bytes>>20, "MiB")
 }
 
 // Choice returns a flag value that stores one of choices in *value. kind names it in the help.

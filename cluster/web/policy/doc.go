@@ -30,9 +30,25 @@
 //
 // "rate", such as "100/s", "600/m" or "50/h", limits a caller's requests to the handlers of
 // packages web and couch. "burst" is how many it may send at once, by default the number
-// in its rate. Further requests get status 429, except those that renew a lease or
-// release a lock; see docs/security.md.
+// in its rate. Further requests get status 429.
 //
 // See "Access control" in docs/security.md for the permission that each request
 // needs.
+//
+// # Exemptions from a rate limit
+//
+// These requests are neither limited nor counted, provided that the body is at most 64 KiB:
+//
+//   - Renewing an existing lease: /v1/lock/refresh, /v1/lock/acquire with a token, and the operation "expire".
+//   - Releasing a lock: /v1/lock/release, and DELETE, "remove" or "delete" of a lock's entry.
+//   - Noticing that a lock is broken: /v1/watch of a lock's existing entry, without a query.
+//   - Keeping or finishing a task: /v1/queue/extend, /v1/queue/fail, and /v1/queue/ack, also with "then". The rate
+//     limits /v1/queue/take instead.
+//
+// A transaction is exempt only if each of its operations renews a lease or releases a lock, it has no "else", and it
+// has no conditions other than "held" and "exists".
+//
+// GET /v1/quotas and GET /v1/history?before=1 count against a second bucket with the same rate. The CLI sends them before a
+// write in order to check its effect, so that write still needs only one token. A watch that resumes counts against the
+// second bucket too, so it outlasts a burst of its caller's other requests.
 package policy

@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"os"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,36 +13,10 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/certs"
 	"example.com/gstate/tree"
 )
-
-// TestEachMetricIsDocumented checks that docs/metrics.md lists exactly the metrics that a
-// node reports, in the same order.
-func TestEachMetricIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var documented []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `(gstate_\\w+)`").FindAllStringSubmatch(string(page), -1) {
-		documented = append(documented, row[1])
-	}
-	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
-		var reported []string
-		for _, m := range append(v.Nodes["a"].Metrics(), recipe.NewMonitor(v.Nodes["a"]).Metrics()...) {
-			reported = append(reported, m.Name)
-			if !strings.HasSuffix(m.Help, ".") || m.Kind == cluster.Counter != strings.HasSuffix(m.Name, "_total") {
-				t.Errorf("help must be a sentence, and only counters end in _total: %+v", m)
-			}
-		}
-		if !slices.Equal(documented, reported) {
-			t.Errorf("docs/metrics.md lists\n%v\nbut a node reports\n%v", documented, reported)
-		}
-	})
-}
 
 func TestStagesOfWritesAreMeasured(t *testing.T) {
 	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {

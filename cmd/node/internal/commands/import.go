@@ -44,7 +44,16 @@ write of at most 4 MiB. --if-empty and --if-unmodified then apply to that item.
 import never changes a lock or another recipe that describes running
 processes, and never lowers the number of an ID generator. It reports what it
 has left alone on standard error. It declares the queues and other recipes
-that an export lists under "$recipes".
+that an export lists under "$recipes", below --prefix if that is given. If it
+cannot, for example without the permission declare, it prints a warning.
+Without such a list, a declared path stays declared if the file has an item of
+the same type there. Any other recipe declares itself with its next write.
+
+import exits with status 8 if --prefix lies within a recipe that it leaves
+alone, or if the file has a leaf or an array above one. With --prefix, it
+writes only if the item has not changed since it looked for recipes, and exits
+with status 5 after 16 attempts. Stop the writers then, or overwrite the item
+with put, which protects no recipe.
 
 Without --prefix, import replaces the cluster's state. Every imported item is
 permanent. To merge into the existing state, use set.` + restoreHelp,

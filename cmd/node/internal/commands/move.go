@@ -18,7 +18,12 @@ func newMoveCommand() *cobra.Command {
 		Short: "Move or rename an item",
 		Long: `move stores the item at FROM, with its descendants, at TO, and removes FROM in
 the same write. It exits with status 8 if a link leads to FROM or into it, or
-if there is a quota at or below FROM.`,
+if there is a quota at or below FROM. To move the target of a link, copy it,
+change the link, and remove the original. move examines every link in the
+state, so its time grows with their number.
+
+The parents behave as with insert and remove. An item that leaves a parent no
+longer expires with that parent or counts toward its quota.`,
 		Example: `  node move drafts.d1 posts.hello
   node mv config.database config.db`,
 	})
@@ -50,6 +55,15 @@ TO is the item's whole new path, not its parent. Nothing is changed if
   than its value: a TTL, an owner, dependents, on-leave
   operations, delete-when-empty, or gaps in an array
   TO is below a leaf other than null                     status 8
+
+Values keep their exact types. The items at TO are new, so their history starts
+there. Paths in strings, in policies and in the on-leave operations of other
+items are not rewritten.
+
+The write's condition covers the values at FROM. Lifetimes, recipes, quotas and
+links are checked just before the write, so one that is added while the command
+runs may not be noticed. TO then lacks that lifetime, and a move ends it as
+remove would.
 
 `
 

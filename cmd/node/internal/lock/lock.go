@@ -51,7 +51,8 @@ of another kind of recipe, lock exits with status 8. Locks may nest: db and
 db.users are independent.
 
 Keep the lock outside the data that it guards: lock orders.x at
-locks.orders.x. Replacing an item deletes any lock within it.
+locks.orders.x. While a lock within an item is in use, that item cannot be
+overwritten, and removing it breaks the lock.
 
 A lock prevents overlapping runs, but not repeated ones. Even with --wait 0, a
 host that starts after a short job has ended runs that job again. To run a job

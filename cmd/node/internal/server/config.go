@@ -43,7 +43,7 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	flags.SortFlags = false
 	c.Node.Register(flags)
 	c.page = service.PageRead
-	flags.StringVar(&c.http, "http", cli.DefaultAddress, "`address` to serve HTTP on")
+	flags.StringVar(&c.http, "http", cli.DefaultAddress, "`address` of the HTTP API, the metrics and the web UI")
 	flags.Var(nodeflags.Choice(&c.page, "mode", service.PageRead, service.PageWrite, service.PageOff), "page", "mode of the web UI at /: read, write or off")
 	flags.StringSliceVar(&c.origins, "cors-origin", nil, "`origin`s whose pages may use the HTTP API from a browser, such as https://app.example.com (default: none)")
 	flags.StringVar(&c.couch, "couch", "", "`address` to serve the CouchDB API on, such as 127.0.0.1:5984 (default: disabled)")
@@ -56,6 +56,11 @@ func (c *runConfig) register(cmd *cobra.Command) (settings []string) {
 	cmd.Flags().AddFlagSet(flags)
 	cmd.Flags().StringVar(&c.file, "config", "", "config `file`: JSON or YAML whose keys are the names of these flags")
 	cmd.Flags().BoolVar(&c.untilInputEnds, "until-input-ends", false, "shut down when standard input is closed")
+	cmd.Flags().Lookup("until-input-ends").Hidden = true
+	// The other commands still define these flags, so that fill can explain why it refuses them.
+	for _, name := range []string{"dev", "mirror"} {
+		flags.Lookup(name).Hidden = cmd.Name() != "run"
+	}
 	slices.Sort(settings)
 	return settings
 }

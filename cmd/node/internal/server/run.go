@@ -59,9 +59,6 @@ func NewRunCommand() *cobra.Command {
 		}
 		return runNode(cmd, &config)
 	}
-	if err := cmd.Flags().MarkHidden("until-input-ends"); err != nil {
-		panic(err) // register has just added it
-	}
 	return cmd
 }
 
