@@ -91,6 +91,30 @@ func TestTimeoutsShrinkSoonAfterTheOverload(t *testing.T) {
 	}
 }
 
+func TestPollerKnowsWhetherTheQueueIsStillLong(t *testing.T) {
+	monitored(t, func(t *testing.T, m *Monitor, queue *atomic.Int64) {
+		expect := func(when string, want bool) {
+			t.Helper()
+			active, queued := m.poller.active.Load(), m.poller.queued.Load()
+			if !active || queued != want {
+				t.Errorf("%s: active is %v and queued is %v, want true and %v", when, active, queued, want)
+			}
+		}
+		const burst = 2*interval + interval/2
+		queue.Store(int64(burst))
+		time.Sleep(interval + 4*alarmGap)
+		expect("during the first long wait", true)
+		queue.Store(0)
+		time.Sleep(burst - 4*alarmGap)
+		expect("after that wait", true)
+		time.Sleep(interval)
+		expect("after a short wait", false)
+		queue.Store(int64(shortQueue))
+		time.Sleep(interval)
+		expect("after a moderate wait", true)
+	})
+}
+
 // In a process that resumes, all timers fire at once, and late.
 func TestPauseOfTheProcessIsNoWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

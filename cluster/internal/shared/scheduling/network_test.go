@@ -18,7 +18,7 @@ import (
 	"example.com/gstate/transport"
 )
 
-func newNetwork(t *testing.T) (Network, *listener) {
+func newNetwork(t testing.TB) (Network, *listener) {
 	n := Network{Sockets: transport.Loopback, Monitor: new(Monitor)}
 	l, err := n.Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
@@ -36,7 +36,7 @@ func newNetwork(t *testing.T) (Network, *listener) {
 }
 
 // connect returns both ends of a connection.
-func connect(t *testing.T, n Network, l net.Listener) (dialed, accepted *conn) {
+func connect(t testing.TB, n Network, l net.Listener) (dialed, accepted *conn) {
 	t.Helper()
 	out, err := n.Dial(t.Context(), l.Addr().String())
 	if err != nil {
@@ -126,6 +126,7 @@ func TestPollerWakesAllReadersThatAreReadyTogether(t *testing.T) {
 	for _, count := range []int{mostInTurn / 2, 2 * mostInTurn} {
 		n, l := newNetwork(t)
 		n.setWait(time.Second)
+		n.poller.queued.Store(true)
 		var readers sync.WaitGroup
 		var peers []net.Conn
 		for range count {
@@ -144,6 +145,71 @@ func TestPollerWakesAllReadersThatAreReadyTogether(t *testing.T) {
 		}
 		n.poller.mu.Unlock()
 		readers.Wait()
+	}
+}
+
+func TestOneTickWakesOneReaderOnlyWhileTheQueueIsLong(t *testing.T) {
+	for _, test := range []struct {
+		queued       bool
+		ready, woken int
+	}{
+		{queued: true, ready: mostInTurn, woken: 1},
+		{queued: true, ready: mostInTurn + 1, woken: mostInTurn + 1},
+		{queued: false, ready: mostInTurn, woken: mostInTurn},
+	} {
+		n, l := newNetwork(t)
+		n.poller.queued.Store(test.queued)
+		var sockets []*socket
+		for range test.ready {
+			peer, reader := connect(t, n, l)
+			peer.Close()
+			reader.Read(make([]byte, 1)) // once the end of the stream has arrived, the socket stays readable
+			reader.socket.waiting.Store(true)
+			sockets = append(sockets, reader.socket)
+		}
+		ticks, stopped := make(chan time.Time), make(chan struct{})
+		go func() { ticks <- time.Now(); close(stopped) }()
+		n.poller.work(ticks, stopped)
+		woken := 0
+		for _, s := range sockets {
+			woken += len(s.wake)
+		}
+		if woken != test.woken {
+			t.Errorf("%+v: %d readers were woken", test, woken)
+		}
+	}
+}
+
+// BenchmarkPolledResponses times the responses of 22 peers, as to a leader's write.
+func BenchmarkPolledResponses(b *testing.B) {
+	for _, state := range []string{"calm", "after-a-burst", "long-queue"} {
+		b.Run(state, func(b *testing.B) {
+			n, l := newNetwork(b)
+			received := make(chan struct{})
+			var peers []net.Conn
+			for range 22 {
+				peer, reader := connect(b, n, l)
+				peers = append(peers, peer)
+				go func() {
+					for buffer := make([]byte, 1); ; received <- struct{}{} {
+						_, err := reader.Read(buffer)
+						if err != nil {
+							return
+						}
+					}
+				}()
+			}
+			n.poller.setActive(state != "calm")
+			n.poller.queued.Store(state == "long-queue")
+			for b.Loop() {
+				for _, peer := range peers {
+					peer.Write([]byte{1})
+				}
+				for range peers {
+					<-received
+				}
+			}
+		})
 	}
 }
 

@@ -25,7 +25,9 @@ const (
 // poller wakes the readers of sockets on a timer, in place of Go's network poller. The zero value is inactive.
 type poller struct {
 	// active is written under mu.
-	active  atomic.Bool
+	active atomic.Bool
+	// queued is set while the run queue is long. active outlasts it by seconds.
+	queued  atomic.Bool
 	workers sync.WaitGroup
 
 	mu      sync.Mutex
@@ -122,8 +124,8 @@ func (p *poller) work(ticks <-chan time.Time, stopped <-chan struct{}) {
 				ready = append(ready, s)
 			}
 		}
-		// Each woken reader displaces the previous one, which then waits much longer than for a few more ticks.
-		if len(ready) > 1 && len(ready) <= mostInTurn {
+		// Each woken reader displaces the previous one. In a long queue, that one waits much longer than for a few more ticks.
+		if len(ready) > 1 && len(ready) <= mostInTurn && p.queued.Load() {
 			ready = ready[rand.IntN(len(ready)):][:1]
 		}
 		for _, s := range ready {
