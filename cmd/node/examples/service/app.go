@@ -17,6 +17,8 @@ import (
 const (
 	// requestTimeout bounds how long a request waits for a quorum.
 	requestTimeout = 5 * time.Second
+	// admissionWait bounds how long a request waits for a CPU.
+	admissionWait = time.Second
 	// renderTime stands for the work of making a report.
 	renderTime = 200 * time.Millisecond
 	// pageSize is the number of reports in one response.
@@ -71,14 +73,14 @@ func setup(s *service.Service) error {
 	if _, err := a.reports.AddIndex("order.user", "order.time"); err != nil { // lasts as long as the node
 		return err
 	}
-	for pattern, handler := range map[string]http.HandlerFunc{
-		"POST /login":        a.login,
-		"POST /reports":      a.withSession(a.orderReport),
-		"GET /reports":       a.withSession(a.listReports),
-		"GET /reports/{key}": a.withSession(a.showReport),
-	} {
-		s.Mux.Handle(pattern, http.TimeoutHandler(handler, requestTimeout, "the cluster did not respond in time\n"))
-	}
+	routes := http.NewServeMux()
+	routes.HandleFunc("POST /login", a.login)
+	routes.HandleFunc("POST /reports", a.withSession(a.orderReport))
+	routes.HandleFunc("GET /reports", a.withSession(a.listReports))
+	routes.HandleFunc("GET /reports/{key}", a.withSession(a.showReport))
+	timed := http.TimeoutHandler(routes, requestTimeout, "the cluster did not respond in time\n")
+	// Admit refuses the requests that the CPUs cannot serve, which would otherwise slow the node too.
+	s.Mux.Handle("/", service.Admit(timed, admissionWait))
 	s.Go(func(ctx context.Context) error { return orders.Work(ctx, 16, a.makeReport) })
 	s.Go(func(ctx context.Context) error { return daily.Run(ctx, a.summarize) })
 	s.Go(func(ctx context.Context) error { return pollers.Run(ctx, a.id, a.poll) })
