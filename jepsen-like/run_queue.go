@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,13 +23,17 @@ func runTable(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	names := flags.String("rows", "all", "comma-separated rows, or all: "+strings.Join(table.Names(), ", "))
 	duration := flags.Duration("time", 35*time.Second, "how long the load of each row lasts")
 	parallel := flags.Int("parallel", 4, "how many rows run side by side; a row whose load uses CPU time always runs alone")
-	commit := flags.String("commit", "", "test the library at this `commit`, 5bf3641a or later, instead of the working tree")
+	commit := flags.String("commit", "", "test the library at this `commit`, 5bf3641a or later, instead of the working tree; omits the rows that use Admit")
 	keep := flags.Bool("keep", false, "keep the histories, data and logs even if all rows pass")
 	if err := flags.Parse(args); err != nil {
 		return flagStatus(err)
 	}
 	rows, unknown := table.Select(strings.Split(*names, ","))
+	if *commit != "" && *names == "all" {
+		rows = slices.DeleteFunc(rows, table.Row.UsesAdmit)
+	}
 	err := checkFlags(flags, func(p *problems) {
+		p.addIf(*commit != "" && slices.ContainsFunc(rows, table.Row.UsesAdmit), "-commit cannot run the rows that use Admit")
 		p.addIf(unknown != nil, "-rows: %w", unknown)
 		p.addIf(*duration < table.MinTime, "-time is %v, want at least %v", *duration, table.MinTime)
 		p.addIf(*parallel < 1, "-parallel is %d, want 1 or more", *parallel)

@@ -14,10 +14,11 @@ import (
 
 func TestRunQueueRejectsInvalidFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"-rows all-600,flood": `-rows: unknown row "flood", want all`,
-		"-time 24s":           "-time is 24s",
-		"-parallel 0":         "-parallel is 0",
-		"quota":               `unexpected argument "quota"`,
+		"-rows all-600,flood":           `-rows: unknown row "flood", want all`,
+		"-time 24s":                     "-time is 24s",
+		"-parallel 0":                   "-parallel is 0",
+		"-commit HEAD -rows admit-10ms": "-commit cannot run the rows that use Admit",
+		"quota":                         `unexpected argument "quota"`,
 	} {
 		var stderr strings.Builder
 		status := run(t.Context(), strings.Fields("run-queue "+args), io.Discard, &stderr)

@@ -63,7 +63,8 @@ func BuildCommit(ctx context.Context, dir, commit string) (path string, err erro
 
 // BuildClient compiles a main package of the working tree into dir, and returns the binary's path. source
 // is the package's directory, from the repository's root. If commit is not empty, the package and the harness's
-// packages that it imports are compiled against the library at that commit. BuildClient blocks like [BuildCommit].
+// packages that it imports are compiled against the library at that commit, with the build tag
+// othercommit. BuildClient blocks like [BuildCommit].
 func BuildClient(ctx context.Context, dir, source, commit string) (path string, err error) {
 	if commit == "" {
 		path = filepath.Join(dir, filepath.Base(source))
@@ -84,7 +85,7 @@ func BuildClient(ctx context.Context, dir, source, commit string) (path string, 
 				}
 			}
 		}
-		_, err = output(ctx, "go", "build", "-C", filepath.Join(sources, source), "-trimpath", "-o", path, ".")
+		_, err = output(ctx, "go", "build", "-C", filepath.Join(sources, source), "-trimpath", "-tags", "othercommit", "-o", path, ".")
 		return err
 	})
 }

@@ -57,6 +57,13 @@ func (l Load) run(ctx context.Context, measured func(wait time.Duration)) {
 	running.Wait()
 }
 
+// Compute keeps the caller's processor for d without using a CPU. Like a computation, it does not yield, but can be preempted.
+func Compute(d time.Duration) {
+	for ; d > 0; d -= time.Millisecond {
+		holdProcessor(min(d, time.Millisecond))
+	}
+}
+
 func (l Load) takeTurn(semaphore chan struct{}) {
 	if l.Limited {
 		semaphore <- struct{}{}

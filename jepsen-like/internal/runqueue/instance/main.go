@@ -1,6 +1,6 @@
 // Instance is the service that package table overloads. It embeds a node with the default timeouts, holds a lock and
 // an ephemeral item, and writes and reads in process. Package protocol describes its input and output.
-// It uses only the API of release 5bf3641a, so that it also compiles against that release.
+// Apart from admit.go, it uses only the API of release 5bf3641a, so that it also compiles against that release.
 package main
 
 import (
@@ -53,12 +53,21 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var queue longestWait
+	if config.Requests != "" {
+		err := serveRequests(config.Requests, config.Handler)
+		if err != nil {
+			return err
+		}
+		go queue.measure()
+	}
 	for request := protocol.Status; ; {
 		reply := protocol.Reply{Leader: node.Status().Leader}
 		if request == protocol.Finish {
 			if reply, err = s.finish(ctx); err != nil {
 				return err
 			}
+			reply.Queue = queue.get()
 		}
 		if err := out.Encode(reply); err != nil {
 			return err

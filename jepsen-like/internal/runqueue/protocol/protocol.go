@@ -5,6 +5,8 @@
 package protocol
 
 import (
+	"time"
+
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/internal/runqueue"
 )
@@ -25,6 +27,17 @@ type Config struct {
 	LiveHeap int
 	// Certificates, if not empty, is a certificate directory. The node then uses TLS, and serves HTTPS at the address Probes.
 	Certificates, Probes string
+	// Requests, if not empty, is the address at which the instance serves the HTTP requests that Handler describes.
+	Requests string
+	Handler  Handler
+}
+
+// Handler describes how an instance serves an HTTP request.
+type Handler struct {
+	// Cost is how long the request keeps a processor.
+	Cost time.Duration
+	// MaxWait, if not 0, puts the handler behind service.Admit with that wait.
+	MaxWait time.Duration
 }
 
 // Request is a request to an instance.
@@ -44,6 +57,8 @@ type Reply struct {
 	LostLock, LostSession bool
 	// LateRefresh is set if the holder has given up the lock because no refresh completed in time.
 	LateRefresh bool
+	// Queue is the longest wait in the run queue so far. Only an instance that serves Config.Requests measures it.
+	Queue time.Duration
 	// Dump is the result of a linearizable read.
 	Dump history.Dump
 }

@@ -34,6 +34,10 @@ type Result struct {
 	// unready counts the probes, and the status samples during the load, that found a node not ready. A late probe counts too.
 	unready                   int
 	medianProbe, longestProbe time.Duration
+	// served is the share of the survivors' capacity that HTTP requests with status 200 have used.
+	served float64
+	// refused counts their responses with status 503.
+	refused int
 }
 
 // judge measures a run and checks it.
@@ -43,12 +47,14 @@ func (r Row) judge(o observation) Result {
 	calls := slices.DeleteFunc(history.Calls(o.events), func(c history.Call) bool { return c.Kind == history.Info && !c.Function.Writes() })
 	result.measureCalls(o)
 	result.measureStatus(o)
+	result.measureResponses(o)
 	for _, id := range o.resuming {
 		result.outage = max(result.outage, outageOf(id, o))
 	}
 	var dumps []history.Dump
 	for _, final := range o.finals {
 		dumps = append(dumps, final.Dump)
+		result.queue = max(result.queue, final.Queue)
 		result.lostLocks += count(final.LostLock)
 		result.excusedLocks += count(final.LateRefresh && r.required.slowWrite > 0 && result.longest >= r.required.slowWrite)
 		result.lostSessions += count(final.LostSession)
@@ -59,6 +65,9 @@ func (r Row) judge(o observation) Result {
 	}
 	if least := r.leastQueue(); o.queue < least {
 		result.Undecided = append(result.Undecided, fmt.Sprintf("queue: %s, want at least %v", seconds(o.queue), least))
+	}
+	if r.UsesAdmit() && result.refused == 0 {
+		result.Undecided = append(result.Undecided, "no request was refused")
 	}
 	// The locks take revisions that are not in the history, so the final revision is not compared with the number of writes.
 	for _, finding := range slices.Concat(checker.Linearizable(calls), checker.Items(calls, dumps), checker.Revisions(calls, 0),
@@ -129,6 +138,14 @@ func (r *Result) measureStatus(o observation) {
 	r.medianProbe, r.longestProbe = medianAndLongest(durations)
 }
 
+func (r *Result) measureResponses(o observation) {
+	capacity := runqueue.Processors * (o.to - o.from) * time.Duration(len(o.responses))
+	for _, received := range o.responses {
+		r.served += float64(time.Duration(received.served)*r.row.handler.Cost) / float64(capacity)
+		r.refused += received.refused
+	}
+}
+
 func medianAndLongest(durations []time.Duration) (median, longest time.Duration) {
 	if len(durations) == 0 {
 		return 0, 0
@@ -160,10 +177,11 @@ func (r Result) missed() (missed []string) {
 	addIf(want.elections != unlimited && r.elections > want.elections, "elections: %d, want at most %d", r.elections, want.elections)
 	addIf(want.noFailures && r.failedWrites > 0, "failed writes: %d, want none", r.failedWrites)
 	addIf(want.noFailures && r.failedReads > 0, "failed reads: %d, want none", r.failedReads)
-	addIf(r.lostLocks > r.excusedLocks, "lost locks: %d, want none", r.lostLocks)
-	addIf(r.lostSessions > 0, "lost sessions: %d, want none", r.lostSessions)
+	addIf(!want.losses && r.lostLocks > r.excusedLocks, "lost locks: %d, want none", r.lostLocks)
+	addIf(!want.losses && r.lostSessions > 0, "lost sessions: %d, want none", r.lostSessions)
 	addIf(want.median > 0 && r.median >= want.median, "median write: %s, want under %v", seconds(r.median), want.median)
 	addIf(want.outage > 0 && r.outage >= want.outage, "time until writes resume: %s, want under %v", seconds(r.outage), want.outage)
 	addIf(want.ready && r.unready > 0, "probes and samples that found a node not ready: %d, want none", r.unready)
+	addIf(r.served < want.served, "served requests: %s of the capacity, want at least %s", percent(r.served), percent(want.served))
 	return missed
 }

@@ -117,6 +117,10 @@ func TestRowIsJudged(t *testing.T) {
 		{name: "slow probe", row: "tls-mirror", change: func(s *script) { s.probes = []probe{{took: 5999 * ms, ready: true}} }},
 		{name: "late probe", row: "tls-mirror", change: func(s *script) { s.probes = []probe{{took: 6000 * ms, ready: true}} }, want: "probes and samples"},
 		{name: "unready sample", row: "tls-mirror", change: func(s *script) { s.look(9000*ms, 2, protocol.NotReady) }, want: "probes and samples"},
+		{name: "losses without Admit", row: "http-10ms", change: func(s *script) { s.finals[0].LostLock, s.finals[0].LostSession = true, true }},
+		{name: "stale read without Admit", row: "http-10ms", change: func(s *script) { s.call(read, 9500*ms, ms, history.OK) }, want: "linearizable"},
+		{name: "enough requests served", row: "admit-10ms", change: func(s *script) { s.responses = []responses{{4000, 1}, {1700, 1}} }},
+		{name: "too few requests served", row: "admit-10ms", change: func(s *script) { s.responses = []responses{{4000, 1}, {1500, 1}} }, want: "served requests: 69%"},
 		{name: "no final state", row: "followers", change: func(s *script) { s.unfinished = errNoReply }, want: "after the load"},
 		{name: "stale read", row: "followers", change: func(s *script) { s.call(read, 9500*ms, ms, history.OK) }, want: "linearizable"},
 		{name: "lost write", row: "followers", change: func(s *script) { s.finals[0].Dump = history.Dump{Node: "a", Revision: 1 << 20} }, want: "items"},
@@ -164,6 +168,17 @@ func TestRowWhoseQueueStayedShortIsInconclusive(t *testing.T) {
 		if len(result.Undecided) != test.undecided || len(result.Violations) > 0 {
 			t.Errorf("got\n%v\nwant %d undecided findings", result, test.undecided)
 		}
+	}
+}
+
+func TestRowInWhichAdmitRefusedNothingIsInconclusive(t *testing.T) {
+	s := script{observation: observation{
+		from: time.Second, to: 21 * time.Second, survivors: []string{"a"}, finals: make([]protocol.Reply, 1), responses: []responses{{served: 4000}},
+	}}
+	s.writes(ms, 0)
+	result := s.judge(Rows()[slices.Index(Names(), "admit-10ms")])
+	if len(result.Undecided) != 1 || len(result.Violations) > 0 {
+		t.Errorf("got\n%v\nwant one undecided finding", result)
 	}
 }
 

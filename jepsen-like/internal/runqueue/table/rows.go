@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/internal/runqueue"
+	"example.com/gstate/jepsen-like/internal/runqueue/protocol"
 )
 
 // Row is one scenario.
@@ -21,6 +22,8 @@ type Row struct {
 	// loaded selects the instances that get the load.
 	loaded   selection
 	liveHeap int
+	// handler, if not zero, makes all instances serve HTTP requests, and sends each more than it can serve.
+	handler protocol.Handler
 	// secure adds TLS, a mirror and readiness probes.
 	secure bool
 	// disturb, if not nil, stops or kills processes during the load.
@@ -28,8 +31,11 @@ type Row struct {
 	required requirements
 }
 
-// requirements are what a row must meet in addition to the checkers. No surviving instance may lose its session,
-// or its lock except as slowWrite allows.
+// UsesAdmit reports whether the row needs service.Admit, which only instances that are built from the working tree have.
+func (r Row) UsesAdmit() bool { return r.handler.MaxWait > 0 }
+
+// requirements are what a row must meet in addition to the checkers. No surviving instance may lose its session
+// or its lock, except as losses and slowWrite allow.
 type requirements struct {
 	// elections is the most new terms, or unlimited.
 	elections int
@@ -42,6 +48,10 @@ type requirements struct {
 	slowWrite time.Duration
 	// ready requires that every probe and every status finds its node ready.
 	ready bool
+	// losses allows lost locks and sessions.
+	losses bool
+	// served is the least share of their capacity that the survivors must spend on HTTP requests that succeed.
+	served float64
 }
 
 const unlimited = -1
@@ -61,6 +71,7 @@ func Rows() []Row {
 	preempted := func(n int) runqueue.Load { return runqueue.Load{Goroutines: n, Turn: time.Millisecond, NoYield: true} }
 	spinning, allocating, limited := preempted(100), yielding(2000), yielding(5000)
 	spinning.Spin, allocating.Allocate, limited.Limited = true, 32<<10, true
+	admitted := func(cost time.Duration) protocol.Handler { return protocol.Handler{Cost: cost, MaxWait: time.Second} }
 	var (
 		steady     = requirements{noFailures: true}
 		fast       = requirements{noFailures: true, median: 500 * time.Millisecond}
@@ -71,6 +82,10 @@ func Rows() []Row {
 		// Two consecutive refreshes of a lock must complete within 12 s, and each write can take over 6 s.
 		// The threshold is lower, because the timed writes are not the refreshes themselves.
 		slow = requirements{noFailures: true, slowWrite: 5 * time.Second}
+
+		onlyCheckers    = requirements{elections: unlimited, losses: true}
+		serving         = requirements{noFailures: true, median: fast.median, served: 0.7}
+		servingFailover = requirements{elections: unlimited, outage: handover.outage, served: serving.served}
 	)
 	return []Row{
 		{Name: "all-600", load: yielding(600), loaded: all, required: fast},
@@ -89,6 +104,10 @@ func Rows() []Row {
 		{Name: "leader-stalls", loaded: none, disturb: stallLeader, required: steady},
 		{Name: "stopped", loaded: none, disturb: stopFollowerThenLeader, required: handover},
 		{Name: "quota", load: yielding(600), loaded: all, disturb: throttle, required: steady},
+		{Name: "http-10ms", loaded: none, handler: protocol.Handler{Cost: 10 * time.Millisecond}, required: onlyCheckers},
+		{Name: "admit-10ms", loaded: none, handler: admitted(10 * time.Millisecond), required: serving},
+		{Name: "admit-leader-killed", loaded: none, handler: admitted(10 * time.Millisecond), disturb: killLeader, required: servingFailover},
+		{Name: "admit-4ms", loaded: none, handler: admitted(4 * time.Millisecond), required: serving},
 		{Name: "real-cpus", Alone: true, load: spinning, loaded: all, required: steady},
 		{Name: "allocating", Alone: true, load: allocating, loaded: all, liveHeap: 100 << 20, required: fast},
 		{Name: "allocating-tiny-heap", Alone: true, load: allocating, loaded: all, required: noFailures},

@@ -95,6 +95,9 @@ func (r Row) configure(dir string, ids []string, addresses network.Network) (con
 			ID: id, Members: members, Dir: filepath.Join(dir, id), History: filepath.Join(dir, id+".jsonl"),
 			FirstNumber: int64(i+1) * numbersPerInstance, Control: runqueue.ControlOf(dir, id), LiveHeap: r.liveHeap,
 		}
+		if r.handler.Cost > 0 {
+			config.Requests, config.Handler = addresses.Place(id).HTTP, r.handler
+		}
 		if r.secure {
 			config.Probes = addresses.Place(id).HTTP
 			if config.Certificates, err = issue(filepath.Join(dir, "certs"), name, config.Probes); err != nil {
@@ -149,7 +152,9 @@ type observation struct {
 	resuming   []string
 	outageFrom time.Duration
 	probes     []probe
-	events     []history.Event
+	// responses has an element for each survivor that was sent HTTP requests.
+	responses []responses
+	events    []history.Event
 	// finals are the survivors' last replies. If unfinished is set, it says why there are none.
 	finals     []protocol.Reply
 	unfinished error
@@ -165,11 +170,17 @@ func (r Row) overload(ctx context.Context, instances []*instance, d time.Duratio
 	}
 	loading, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
-	var probing sync.WaitGroup
+	var clients sync.WaitGroup
 	probes, problems := make([][]probe, len(instances)), make([]error, len(instances))
 	if r.secure {
 		for i, in := range instances {
-			probing.Go(func() { probes[i], problems[i] = runProbes(loading, in) })
+			clients.Go(func() { probes[i], problems[i] = runProbes(loading, in) })
+		}
+	}
+	received := make([]responses, len(instances))
+	if r.handler.Cost > 0 {
+		for i, in := range instances {
+			clients.Go(func() { received[i] = sendRequests(loading, in.Requests, r.handler.Cost) })
 		}
 	}
 	if r.disturb != nil {
@@ -196,7 +207,12 @@ func (r Row) overload(ctx context.Context, instances []*instance, d time.Duratio
 	if len(idle) == 0 {
 		o.resuming = o.survivors
 	}
-	probing.Wait()
+	clients.Wait()
+	for i, in := range instances {
+		if in.Requests != "" && in.removed == 0 {
+			o.responses = append(o.responses, received[i])
+		}
+	}
 	o.probes = slices.Concat(probes...)
 	return o, errors.Join(err, errors.Join(problems...), context.Cause(ctx))
 }

@@ -1,0 +1,7 @@
+//go:build !othercommit
+
+package main
+
+import library "example.com/gstate/cluster/service"
+
+func init() { admit = library.Admit }
