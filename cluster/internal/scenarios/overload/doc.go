@@ -6,7 +6,8 @@
 // These guarantees apply while the service fills Go's run queue. A queue's length is the longest
 // wait in it. The first two need default timeouts, a Unix system, TCP, and a machine that still
 // gives the process CPU time. Their tests simulate shorter queues, and docs/performance.md has the
-// measurements of the stated lengths with real processes.
+// measurements of the stated lengths with real processes. Under a lasting overload the queue
+// soon exceeds those lengths, unless the service limits its load, as with service.Admit.
 //
 //   - Progress under overload. If all instances have a queue of up to 2.5 s, there is no election,
 //     writes and linearizable reads succeed, and no lock or session with a TTL of 15 s is lost. For

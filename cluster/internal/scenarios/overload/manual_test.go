@@ -32,7 +32,7 @@ func (l Limiter) Do(ctx context.Context, compute func()) error {
 }
 
 func TestManualHasTheTestedLimiter(t *testing.T) {
-	_, code, found := strings.Cut(string(scenarios.Must(os.ReadFile("../../../../docs/overload.md"))), "```go")
+	_, code, found := strings.Cut(string(scenarios.Must(os.ReadFile("../../../../docs/overload.md"))), "```go\n// Limiter")
 	code, _, _ = strings.Cut(code, "```")
 	if !found || !strings.Contains(string(scenarios.Must(os.ReadFile("manual_test.go"))), code) {
 		t.Errorf("Limiter differs from the manual:%s", code)
