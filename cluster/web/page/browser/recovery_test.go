@@ -13,6 +13,10 @@ import (
 
 const historyOutcome = "#item details:has(.history) > [role=status]"
 
+// goneBeforeMeasured is what the browser logs if an item is deleted between the page's requests for the item and for its size.
+// The page expects that response, but cannot keep the browser from logging it.
+const goneBeforeMeasured = "status of 404"
+
 // openHistory opens the history. A click with the mouse could miss, because the panels above it grow while the page loads.
 func (v *view) openHistory() {
 	v.Helper()
@@ -107,7 +111,7 @@ func TestRevertAndHistoryNameWhatIsDeleted(t *testing.T) {
 		v.see(".history li:first-child", test.entry)
 	}
 	wantStored(t, node, `{"kept":1}`, "some")
-	v.said.check(t)
+	v.said.check(t, goneBeforeMeasured)
 }
 
 func TestRevertAsksBeforeItLeavesTemporaryItemsOut(t *testing.T) {

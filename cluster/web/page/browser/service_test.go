@@ -48,7 +48,12 @@ func embedMirrored(t *testing.T) (member, mirror *cluster.Node) {
 
 // serve serves the UI of node below a prefix, and returns its URL.
 func serve(t *testing.T, node *cluster.Node, api web.Config, ui page.Config) string {
-	server := httptest.NewUnstartedServer(http.StripPrefix("/admin", page.Handler(web.Handler(node, api), ui)))
+	return serveHandler(t, page.Handler(web.Handler(node, api), ui))
+}
+
+// serveHandler is like serve for a handler of the UI.
+func serveHandler(t *testing.T, ui http.Handler) string {
+	server := httptest.NewUnstartedServer(http.StripPrefix("/admin", ui))
 	server.Config.BaseContext = func(net.Listener) context.Context { return t.Context() } // ends the watches
 	server.Start()
 	t.Cleanup(server.Close)

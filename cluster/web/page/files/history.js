@@ -1,5 +1,5 @@
 // The past changes of an item, as far back as the cluster retains them.
-import { Problem, get, pause, post, visibleAgain } from './api.js';
+import { Problem, get, post } from './api.js';
 import { confirmed } from './confirm.js';
 import { differencesOf, removalText } from './differences.js';
 import { arrange, count, h, set, write } from './dom.js';
@@ -43,7 +43,7 @@ export class History {
     this.#turn([]);
   }
 
-  /** changed reports that the item has changed. Only the first page can differ then. */
+  /** changed reports that the item may have changed. Only the first page can differ then. */
   changed() {
     if (!this.#pages.length && !this.#forbidden) this.refresh(); // the node would count and log each refused request
   }
@@ -71,7 +71,7 @@ export class History {
       this.#forbidden = error.code === 'forbidden';
       if (this.#forbidden) write(this.note, 'You may not read the history of this item. That needs the permission "history" in addition to "read".');
       else write(this.note, error instanceof Problem ? error.message : 'The history could not be loaded.');
-      if (!(error instanceof Problem)) visibleAgain().then(() => pause(1000)).then(this.refresh); // the item may not change again
+      if (!(error instanceof Problem)) throw error;
     }
   }
 

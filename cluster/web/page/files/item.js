@@ -47,8 +47,9 @@ export class Item {
         h('button', { type: 'button', onclick: () => watch(this.#path) }, 'Add to watch list')),
       this.value, this.all, this.history.element);
     this.refresh = steady(() => this.#look().catch((error) => {
-      this.#modified = NaN; // differs from every revision, and from a missing item
-      if (error instanceof Problem) write(this.facts, error.message);
+      this.#modified = undefined;
+      if (!(error instanceof Problem)) throw error;
+      write(this.facts, error.message);
     }));
     this.show([]);
   }
@@ -69,7 +70,7 @@ export class Item {
   show(path) {
     if (this.#shows(path)) return this.refresh();
     this.#path = path;
-    this.#modified = NaN; // the item may be deleted after its history is read, and before it is first looked at
+    this.#modified = undefined;
     this.#whole = false;
     for (const form of this.#forms) form.element.remove();
     this.#forms = this.edit ? [new AddForm(path), new EditForm(path)] : [];
@@ -98,7 +99,7 @@ export class Item {
     showTTL(this.ttl, item);
     if (exists) write(this.facts, factsOf(item, memory));
     if (exists && item.modified === this.#modified) return;
-    if (item?.modified !== this.#modified) this.history.changed();
+    this.history.changed(); // a missing item has no revision, and may have existed since the last look
     this.#modified = item?.modified;
     set(this.element, 'data-gone', !exists);
     const large = exists && (item.items > shown || (item.items > 0 && item.memory > shownMemory)) && !this.#whole;

@@ -1,6 +1,6 @@
 // One stream tells that something has changed; who shows something then looks
 // again at what is in sight, so that a busy cluster costs the page no more.
-import { Problem, get, hangUp, hungUp, pauseToReconnect, stream, visibleAgain } from './api.js';
+import { Problem, get, hangUp, hungUp, pause, pauseToReconnect, stream, visibleAgain } from './api.js';
 import { pathText } from './text.js';
 
 const listeners = new Set();
@@ -42,8 +42,10 @@ export async function follow(tell) {
   for (;;) {
     await visibleAgain();
     try {
-      for await (const { data } of stream({ path: pathText(root), 'only-revisions': true, pace: '200ms' })) {
+      // A change that is undone before the next event causes none, but the page may have read it. Progress events reveal its revision.
+      for await (const { type, data } of stream({ path: pathText(root), 'only-revisions': true, pace: '200ms', progress: '1s' })) {
         tell(true);
+        if (type === 'progress' && data.revision === revision) continue;
         revision = data.revision;
         for (const listener of listeners) listener(revision);
       }
@@ -59,11 +61,14 @@ export async function follow(tell) {
   }
 }
 
-/** steady returns a function that runs work, never twice at once, and once more if it was called meanwhile. */
+/**
+ * steady returns a function that runs work, never twice at once, and once more if it was called meanwhile.
+ * If work fails without a response from the node, it runs again after a second, because the state may not change again.
+ */
 export function steady(work) {
   let running = false;
   let wanted = false;
-  return async () => {
+  return async function run() {
     wanted = true;
     if (running) return;
     running = true;
@@ -73,8 +78,8 @@ export function steady(work) {
         await work();
       }
     } catch (error) {
-      // Who does not answer now is asked again at the next change, or says why in the header.
       if (error instanceof Problem) console.info(error.message);
+      else visibleAgain().then(() => pause(1000)).then(run);
     } finally {
       running = false;
     }
