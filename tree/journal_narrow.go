@@ -95,6 +95,30 @@ func (w EncodedWrite) AppendNarrowed(dst []byte, p Path) ([]byte, error) {
 	return append(append(dst, content...), records...), nil
 }
 
+// AppendKeys appends the keys of the write's path to dst, and returns their number as depth. If w merges an object of at most
+// maxMembers members, it also appends their keys. [EncodedWrite.AppendNarrowed] then finds nothing below any other child.
+// The keys share memory with w. The error wraps [ErrCorrupt].
+//
+// It is exported for gstate's own packages.
+func (w EncodedWrite) AppendKeys(dst [][]byte, maxMembers int) (keys [][]byte, depth int, err error) {
+	s := skipper{scanner: scanner{src: w}}
+	for n := s.uvarint(); n > 0 && s.err == nil; n-- {
+		dst, depth = append(dst, s.bytes(MaxKeyBytes, "key")), depth+1
+	}
+	s.bytes(len(w), "undo steps")
+	s.take(lengthBytes)
+	header := s.writeHeader(nil)
+	if header.form != formMerge || s.kind() != Object {
+		return dst, depth, s.err
+	}
+	s.byte()
+	for n := s.uvarint(); n > 0 && n <= uint64(maxMembers) && s.err == nil; n-- {
+		dst = append(dst, s.bytes(MaxKeyBytes, "key"))
+		s.skip(1)
+	}
+	return dst, depth, s.err
+}
+
 // stepsAround returns the undo steps of a write, given those for the item at p. The metadata of the
 // ancestors is arbitrary.
 func stepsAround(p Path, item []byte) (steps []byte) {

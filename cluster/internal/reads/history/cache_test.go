@@ -108,6 +108,9 @@ func TestReadersReadEachFileOnce(t *testing.T) {
 					}
 				}
 				readers.Wait()
+				for range scansPerIndex { // the readers of single records may have skipped the last segment
+					c.checkReplay(c.source.revision()-1, tree.Path{"items"})
+				}
 				if t.Logf("read %d of %d bytes", c.read.Load(), c.stored); c.read.Load() > c.stored || c.held() < c.read.Load()*9/10 {
 					t.Errorf("want each file read once and in the account, which has %d bytes", c.held())
 				}

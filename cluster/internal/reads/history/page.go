@@ -44,6 +44,10 @@ func (d *Draft) read(ctx context.Context, revision, after, last uint64) (p page,
 	defer loaded.Shrink(0)
 	defer func() { d.page.Shrink(p.bytes) }()
 	d.page.Shrink(0)
+	whole, unaffected := s.Store.unaffected(revision, d.scope)
+	if unaffected {
+		return page{span: whole.clip(after, last)}, context.Cause(ctx)
+	}
 	slot := scanSlot{scans: s.scans}
 	defer slot.release()
 	if size, private := s.readsPrivately(revision); private {
@@ -120,7 +124,7 @@ func (d *Draft) pageOf(ctx context.Context, seg *segment, after, last uint64, sl
 	if len(seg.body) == 0 {
 		return page{span: seg.span}, nil // all skipped revisions at once, even those not asked for
 	}
-	p.span = span{after: max(after, seg.after), last: min(last, seg.last)}
+	p.span = seg.clip(after, last)
 	reserve := func(bytes int) error {
 		if d.page.covers(p.bytes + int64(bytes)) {
 			return nil

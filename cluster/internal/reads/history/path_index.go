@@ -31,8 +31,11 @@ var pathSeed = maphash.MakeSeed()
 
 // childHash returns the hash of a path, given that of its parent. The root's hash is 0.
 func childHash(parent uint32, key string) uint32 {
-	return parent*31 + uint32(maphash.String(pathSeed, key))
+	return joinHashes(parent, maphash.String(pathSeed, key))
 }
+
+// joinHashes is like childHash, given the hash of the key.
+func joinHashes(parent uint32, key uint64) uint32 { return parent*31 + uint32(key) }
 
 // newPathIndex returns nil if it cannot decode a path.
 func newPathIndex(seg segment) *pathIndex {

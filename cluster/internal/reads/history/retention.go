@@ -43,6 +43,7 @@ func (s *Store) trim() {
 		}
 	}
 	s.writeUnwritten()
+	s.filters.fit()
 	if !behind {
 		s.reportOverruns(cursors, state.Compacted())
 		s.expireRecent(slowest(cursors, s.opt.Applied.Floor()))

@@ -48,6 +48,11 @@ func parseName(name string) (s span, ok bool) {
 
 func (s span) has(revision uint64) bool { return s.after < revision && revision <= s.last }
 
+// clip returns the part of s from after+1 to last, without a time.
+func (s span) clip(after, last uint64) span {
+	return span{after: max(after, s.after), last: min(last, s.last)}
+}
+
 func (s span) age() time.Duration { return time.Since(time.UnixMilli(s.at)) }
 
 // segment is a run of encoded changes with consecutive revisions.

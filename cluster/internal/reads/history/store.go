@@ -48,6 +48,8 @@ type Store struct {
 	opt   Options
 	files bufferedFiles
 	queue queue
+	// filters has the filters of some of the files. It is only added to under mu, so that no filter outlives its file.
+	filters filters
 	// stats is replaced after each change of mu, so that reading it never waits for the disk.
 	stats atomic.Pointer[Stats]
 	// gaps is signalled when the store skips revisions. Its capacity is 1.
@@ -108,7 +110,7 @@ type Stats struct {
 func Open(opt Options) *Store {
 	s := &Store{opt: opt, gaps: make(chan struct{}, 1)}
 	s.files.Files, s.files.limit, s.files.unwritten = opt.Files, opt.UnwrittenBytes, make(map[string][]byte)
-	s.queue.wake = make(chan struct{}, 1)
+	s.queue.wake, s.filters.account = make(chan struct{}, 1), opt.Account
 	s.mu.Lock()
 	defer s.unlock()
 	sizes, err := opt.Files.List()
@@ -181,7 +183,14 @@ func (s *Store) insert(f file) {
 
 // write stores a segment that overlaps no file, and reports whether that succeeded.
 func (s *Store) write(seg segment) bool {
-	return seg.after == seg.last || s.writeFile(seg.span, int64(len(seg.body)), seg.writeBody)
+	if seg.after == seg.last {
+		return true
+	}
+	written := s.writeFile(seg.span, int64(len(seg.body)), seg.writeBody)
+	if written {
+		s.filters.add(seg.span, s.filters.build(seg))
+	}
+	return written
 }
 
 // writeFile is like write, for a segment whose body of the given size need not be in memory.
@@ -213,6 +222,7 @@ func (s *Store) writeUnwritten() { s.mu.unsynced = append(s.mu.unsynced, s.files
 func (s *Store) remove(i int) {
 	f := s.mu.files[i]
 	s.rescueFile(f)
+	s.filters.remove(f.span)
 	s.mu.files, s.mu.bytes = slices.Delete(s.mu.files, i, i+1), s.mu.bytes-f.space()
 	s.removeFile(f.name())
 }
@@ -233,6 +243,7 @@ func (s *Store) narrow(i int, after, last uint64, willRetry bool) {
 		return
 	}
 	s.rescueFile(old)
+	s.filters.remove(old.span)
 	s.mu.files, s.mu.bytes = slices.Delete(s.mu.files, i, i+1), s.mu.bytes-old.space()
 	if err == nil {
 		if seg = seg.within(after, last); s.write(seg) {
@@ -298,12 +309,38 @@ func (s *Store) load(revision uint64, buffer []byte) (seg segment, found bool, e
 		switch seg, err = f.read(&s.files, buffer); {
 		case errs.IsOutOfDescriptors(err): // a later attempt or another node can succeed
 			return segment{}, false, fmt.Errorf("%w: %w", errs.ErrBusy, err)
-		case err == nil || errs.IsEnvironment(err):
-			return seg, err == nil, err
+		case errs.IsEnvironment(err):
+			return segment{}, false, err
+		case err == nil:
+			s.filterLoaded(f, seg)
+			return seg, true, nil
 		}
 		s.discard(f, err)
 	}
 	return segment{}, false, nil
+}
+
+// filterLoaded gives a filter to a file that has none, such as a large one or one from before the node's start.
+func (s *Store) filterLoaded(f file, seg segment) {
+	filter := s.filters.build(seg)
+	if filter == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slices.Contains(s.mu.files, f) {
+		s.filters.add(f.span, filter)
+	}
+}
+
+// unaffected returns the range of the file that has a change, if its filter proves that no change in that file affects
+// a normal scope. It does not wait for the disk.
+func (s *Store) unaffected(revision uint64, scope Scope) (whole span, proven bool) {
+	if s == nil {
+		return span{}, false
+	}
+	entry := s.filters.find(revision)
+	return entry.span, entry.filter != nil && !slices.ContainsFunc(scope, entry.filter.mayAffect)
 }
 
 // discard removes a file that could not be read, unless it has been removed meanwhile.
