@@ -103,7 +103,7 @@ func newPage[T any](t *tree.Tree, items []tree.Item, next string, decode func(tr
 	return page, err
 }
 
-// AddIndex indexes the entries by one or more fields, for [Map.Find] and [Node.Eval]. List the fields that a
+// AddIndex indexes the entries by one or more fields, for [Map.Find], [Node.Eval] and queries over HTTP. List the fields that a
 // search tests with Equals or In, and then its sort field, if it has one. The cost of a page then hardly
 // depends on the size of the map:
 //

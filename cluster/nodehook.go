@@ -30,6 +30,11 @@ func (m internalMethods) Queued(logger *slog.Logger) *slog.Logger {
 	return m.embeddedNode().queued(logger)
 }
 
+func (m internalMethods) Indexes() []tree.Index {
+	_, indexes := m.embeddedNode().watches.Indexed()
+	return indexes
+}
+
 func (m internalMethods) Narrow(ctx context.Context, query tree.Query) (_ *tree.Tree, release func(), _ error) {
 	return m.embeddedNode().watches.Narrow(ctx, query)
 }

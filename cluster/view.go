@@ -140,8 +140,8 @@ func (v *View[S]) Close() {
 	}
 }
 
-// AddIndex indexes the children of the item at path by field, so that [Node.Eval]
-// need not scan them all. field is a path within each child, in the syntax of
+// AddIndex indexes the children of the item at path by field, so that [Node.Eval] and
+// queries over HTTP need not scan them all. field is a path within each child, in the syntax of
 // [tree.ParsePath], or "" for the child's own value. The index serves conditions
 // that compare the field with a value, and ordering by the field with a limit. It
 // never changes a query's result. While a child is a link or has one on the path of the
@@ -150,7 +150,8 @@ func (v *View[S]) Close() {
 //
 // An index is not used for "!=", or under "or" or "not". A query with a pattern uses only the index of a [Group] with
 // the same pattern. An index that does not give the order of the result is used only if it narrows the search to at
-// most a quarter of the children.
+// most a quarter of the children. A query over HTTP uses no index inside another map, through a link or "#",
+// or for over 1,024 combinations of the values of "in" tests.
 //
 // The index is local and not persisted: add it at each start. Building it takes
 // time proportional to the number of children, maintaining it takes time

@@ -17,6 +17,8 @@ type Index struct {
 	record *record // parent of the indexed children
 	query  Query
 	state  *mapState
+	// only is the one selection that may use the index, or nil if any may; see [Query.ChooseIndexes].
+	only *selection
 }
 
 // IndexQuery returns the query whose [Result] backs an index of the children of the
@@ -58,7 +60,7 @@ func IndexOf(r *Result, t *Tree) Index {
 	if r.root == nil || r.root.mapState == nil {
 		return Index{}
 	}
-	return Index{t.root.descend(r.query.at), r.query, r.root.mapState}
+	return Index{record: t.root.descend(r.query.at), query: r.query, state: r.root.mapState}
 }
 
 // EvalIndexed is like [Query.Eval], but uses the given indexes where they help. It
@@ -74,7 +76,7 @@ func (x Index) fields() []ordering { return x.query.shape.selection.sortBy }
 
 // mayServe reports whether s has the pattern of x, and tests or sorts by the first field of x.
 func (x Index) mayServe(s *selection) bool {
-	if !slices.Equal(s.match, x.query.shape.selection.match) {
+	if x.only != nil && x.only != s || !slices.Equal(s.match, x.query.shape.selection.match) {
 		return false
 	}
 	first := x.fields()[0].by
@@ -89,11 +91,19 @@ func (x Index) derive(r *record) Index {
 	if sameRecord(x.record, r) {
 		return x
 	}
-	s, left := x.query.shape, x.state.list.length()/deriveGain
-	if !s.selection.pairs(x.record, r, func(Path, *record, *record) bool { left--; return left >= 0 }) || s.changesLinked(x.record, r) {
+	_, few := x.changes(r)
+	if !few || x.query.shape.changesLinked(x.record, r) {
 		return Index{}
 	}
-	return Index{r, x.query, x.state.next(s, x.record, r)}
+	x.record, x.state = r, x.state.next(x.query.shape, x.record, r)
+	return x
+}
+
+// changes counts the children that differ in r. It stops and returns false once they are too many for derive.
+func (x Index) changes(r *record) (count int, few bool) {
+	most := x.state.list.length() / deriveGain
+	few = sameRecord(x.record, r) || x.query.shape.selection.pairs(x.record, r, func(Path, *record, *record) bool { count++; return count <= most })
+	return count, few
 }
 
 // is reports whether the operands name the same item.

@@ -2,6 +2,7 @@ package tree
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 )
@@ -18,6 +19,7 @@ type Output struct {
 	built    bool // value is the whole result
 	exists   bool
 	followed []Path
+	indexes  []Index // that WriteTo needs
 	err      error
 }
 
@@ -30,14 +32,29 @@ const builtItems = 4096
 // for the children that it sorts and the links that it follows. A page in order of "$key" is charged only
 // for the children that it visits.
 //
+// The indexes must come from [Query.ChooseIndexes], and may belong to another version of t. The children that they
+// skip cost no work. An index can also add work, so a query that exceeds the limit gets a second attempt without them.
+//
 // It is exported for gstate's own packages.
-func (q Query) Evaluate(ctx context.Context, t *Tree, work int) *Output {
+func (q Query) Evaluate(ctx context.Context, t *Tree, work int, indexes ...Index) *Output {
+	indexes = derivedFor(t, indexes)
+	o := q.output(ctx, t, work, indexes)
+	if indexes != nil && errors.Is(o.err, ErrTooLarge) {
+		return q.output(ctx, t, work, nil)
+	}
+	return o
+}
+
+// output is one attempt of Evaluate.
+func (q Query) output(ctx context.Context, t *Tree, work int, indexes []Index) *Output {
 	o := &Output{query: q, root: t.root}
-	e := evaluation{root: t.root, meter: limit(work), followed: &o.followed}
+	e := evaluation{root: t.root, meter: limit(work), followed: &o.followed, indexes: indexes}
 	e.ctx, e.capped, e.buildBudget = ctx, true, builtItems
 	var value Value
 	if value, o.exists, o.err = e.limitedQuery(q); e.reserve(0) {
 		o.value, o.built = value, true
+	} else {
+		o.indexes = indexes
 	}
 	return o
 }
@@ -60,7 +77,7 @@ func (o *Output) WriteTo(w io.Writer) (int64, error) {
 		if o.built || !o.exists {
 			out.value(o.value)
 		} else {
-			out.shape(&evaluation{root: o.root}, o.root.descend(o.query.at), o.query.shape)
+			out.shape(&evaluation{root: o.root, indexes: o.indexes}, o.root.descend(o.query.at), o.query.shape)
 		}
 	})
 }

@@ -231,18 +231,18 @@ func (c *call) requireReads(paths []tree.Path) error {
 // evaluate evaluates a query within the work limit and the request's deadline. It checks
 // the paths that the query read before it reports anything about the result, even that
 // the result is too large.
-func (h *handler) evaluate(ctx context.Context, c *call, query tree.Query, t *tree.Tree) (*tree.Output, error) {
+func (h *handler) evaluate(ctx context.Context, c *call, query tree.Query, t *tree.Tree, indexes ...tree.Index) (*tree.Output, error) {
 	if err := c.require(Read, query.Path()); err != nil {
 		return nil, err
 	}
-	if err := h.reserveEvaluation(ctx, c, query, t); err != nil {
+	if err := h.reserveEvaluation(ctx, c, query, t, indexes); err != nil {
 		return nil, err
 	}
 	// The shortcut below must not rely on a permission for the root that the caller has lost while it waited.
 	if err := c.permit.Confirm(); err != nil {
 		return nil, err
 	}
-	result := query.Evaluate(ctx, t, h.cfg.MaxQueryWork)
+	result := query.Evaluate(ctx, t, h.cfg.MaxQueryWork, indexes...)
 	if !c.rights(Read, nil) {
 		if err := c.requireReads(result.Reads()); err != nil {
 			return nil, err

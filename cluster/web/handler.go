@@ -168,7 +168,8 @@ type Config struct {
 	// status 429 with code "busy". The default is no limit.
 	MaxCallerWatches int
 	// MaxQueryWork limits the number of items that a query, a search or the first
-	// evaluation of a watch may visit, as counted by [tree.Query.EvalWithin]. A
+	// evaluation of a watch may visit, as counted by [tree.Query.EvalWithin].
+	// The items that an index skips do not count; see [cluster.Node.AddIndex]. A
 	// query or watch over the limit gets status 413 with code "too_large"; a search
 	// returns partial results. The default is [DefaultMaxQueryWork].
 	MaxQueryWork int

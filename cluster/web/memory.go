@@ -33,8 +33,8 @@ func parsedMemory(query []byte) int64 {
 }
 
 // reserveEvaluation waits for the memory to evaluate query on t and to send its result.
-func (h *handler) reserveEvaluation(ctx context.Context, c *call, query tree.Query, t *tree.Tree) error {
-	bound := query.EvaluateMemory(t, h.cfg.MaxQueryWork)
+func (h *handler) reserveEvaluation(ctx context.Context, c *call, query tree.Query, t *tree.Tree, indexes []tree.Index) error {
+	bound := query.EvaluateMemory(t, h.cfg.MaxQueryWork, indexes...)
 	err := c.memory.CheckBound(bound)
 	if err == nil {
 		err = c.memory.Buffer(ctx, bound)

@@ -36,7 +36,7 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	result, err := h.evaluate(ctx, c, query, t)
+	result, err := h.evaluate(ctx, c, query, t, query.ChooseIndexes(h.node.Indexes)...)
 	if err != nil {
 		return err
 	}

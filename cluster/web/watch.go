@@ -125,7 +125,8 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 	if c.onlyRevisions || bounded() {
 		return release, nil
 	}
-	// A watch that visits only its own entries must not scan all others to be admitted.
+	// A watch that visits only its own entries must not scan all others to be admitted. Narrow finds them
+	// with the node's indexes. Any other watch scans its collection, so an index must not admit it.
 	own, release, err := h.node.Narrow(ctx, query)
 	if own != nil && !query.MayFollowLinks(own) {
 		t = own

@@ -83,6 +83,8 @@ func (*fallback) Audit(uint64) (iter.Seq[cluster.AuditRecord], error) {
 
 func (*fallback) Queued(logger *slog.Logger) *slog.Logger { return logger }
 
+func (*fallback) Indexes() []tree.Index { return nil }
+
 func (*fallback) Narrow(context.Context, tree.Query) (_ *tree.Tree, release func(), _ error) {
 	return nil, func() {}, nil
 }

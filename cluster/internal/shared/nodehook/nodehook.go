@@ -21,6 +21,8 @@ var ErrUnchanged = errors.New("the value is unchanged")
 type Methods interface {
 	// CheckNoLifetimes is the method of that name of the node's current state.
 	CheckNoLifetimes(tree.Path) error
+	// Indexes returns the node's indexes for its current tree.
+	Indexes() []tree.Index
 	// Narrow is the method of that name of the node's watch registry.
 	Narrow(context.Context, tree.Query) (_ *tree.Tree, release func(), _ error)
 	// Queued returns a result of the node's Logger method in a form that does not wait for a blocked log.
