@@ -193,11 +193,11 @@ func TestCommitNotification(t *testing.T) {
 	})
 }
 
-func TestEachCommitOfASteadyLoadIsSentAtOnce(t *testing.T) {
-	for _, gap := range []time.Duration{0, 50 * time.Microsecond, 500 * time.Microsecond, 2 * time.Millisecond} {
+func TestNotificationWaitsForTheNextEntryDuringARun(t *testing.T) {
+	for gap, postponed := range map[time.Duration]bool{0: false, runGap - 1: true, runGap + 1: false} {
 		withLink(t, func(l *link) {
-			for i := range 20 {
-				time.Sleep(gap)
+			// commit stores an entry on the follower, and reports whether its notification is sent at once.
+			commit := func() bool {
 				l.write(0)
 				for ; len(l.requests) > 0; synctest.Wait() {
 					<-l.requests
@@ -205,10 +205,18 @@ func TestEachCommitOfASteadyLoadIsSentAtOnce(t *testing.T) {
 				}
 				l.sender.Notify(l.t.Context(), l.next-1, term)
 				synctest.Wait()
-				if len(l.requests) == 0 {
-					l.t.Errorf("with pauses of %v, the follower was not told of commit %d", gap, i+1)
-					return
+				return len(l.requests) > 0
+			}
+			for i := range runLength + 3 {
+				time.Sleep(gap)
+				if sent := commit(); sent == (postponed && i >= runLength) {
+					l.t.Errorf("gap %v, write %d: notification sent: %v", gap, i, sent)
 				}
+			}
+			time.Sleep(runGap)
+			l.accept(fmt.Sprintf("%d+0 commit %[1]d", l.next-1))
+			if !commit() {
+				l.t.Errorf("gap %v: the run has not ended", gap)
 			}
 		})
 	}
