@@ -29,24 +29,25 @@ const MaxBodyBytes = 6 << 20
 // Later calls return the same result.
 func (c *call) readBody(ctx context.Context) ([]byte, error) {
 	if !c.bodyRead {
-		c.body, c.bodyErr = c.receiveBody(ctx)
+		c.body, c.bodyErr = c.receiveBody(ctx, MaxBodyBytes, c.memory.ReadBody)
 		c.bodyRead = true
 	}
 	return c.body, c.bodyErr
 }
 
-func (c *call) receiveBody(ctx context.Context) ([]byte, error) {
+// receiveBody passes a body of at most limit bytes to read, with its length or -1.
+func (c *call) receiveBody(ctx context.Context, limit int64, read func(context.Context, io.Reader, int64) ([]byte, error)) ([]byte, error) {
 	if err := checkContentType(c.r); err != nil {
 		return nil, err
 	}
-	if c.r.ContentLength > MaxBodyBytes {
-		return nil, fmt.Errorf("%w: body has %d bytes, the limit is %d", cluster.ErrTooLarge, c.r.ContentLength, int64(MaxBodyBytes))
+	if c.r.ContentLength > limit {
+		return nil, fmt.Errorf("%w: body has %d bytes, the limit is %d", cluster.ErrTooLarge, c.r.ContentLength, limit)
 	}
 	// If w does not support deadlines, only the server's own timeouts apply. After an error, the deadline
 	// keeps the server from blocking while it discards the rest of the body.
 	deadline, _ := ctx.Deadline()
 	_ = http.NewResponseController(c.w).SetReadDeadline(deadline)
-	body, err := c.memory.ReadBody(ctx, http.MaxBytesReader(permit.Unguarded(c.w), c.r.Body, MaxBodyBytes), c.r.ContentLength)
+	body, err := read(ctx, http.MaxBytesReader(permit.Unguarded(c.w), c.r.Body, limit), c.r.ContentLength)
 	if err != nil {
 		return nil, bodyError(err)
 	}

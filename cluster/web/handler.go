@@ -139,6 +139,9 @@ type Config struct {
 	// A write that has been submitted to the cluster is completed, and its result is reported.
 	// Whatever must happen once for each request, such as counting it or using up a nonce, belongs in middleware.
 	//
+	// Each call of a batch is authorized as a request of its own, with its own method and URL, after the batch
+	// itself. Middleware sees only the batch.
+	//
 	// Authorize must be safe for concurrent use, and must not block or read the request body.
 	// Package policy has implementations.
 	Authorize func(r *http.Request) (Rights, error)
@@ -354,6 +357,13 @@ func (h *handler) serveAuthorized(c *call, endpoint endpoint, writes bool) error
 	}
 	if c.options, err = parseOptions(query, endpoint); err != nil {
 		return err
+	}
+	batched := batchOf(w)
+	if batched != nil {
+		if !endpoint.batchable || c.head || c.exact || c.revision > 0 {
+			return errNotBatchable
+		}
+		c.batchRead = batched.read
 	}
 	c.memory, c.r = h.gate.Begin(w, r)
 	defer c.memory.End()

@@ -192,7 +192,7 @@ func namedSchemas() schemas {
 		api.Item{}, api.WriteResult{}, api.TransactionResult{}, api.QueryResult{}, api.Listing{}, api.Sizes{}, api.Load{}, api.Status{}, api.Members{},
 		api.Survey{}, api.Quotas{}, api.Settings{}, api.Problem{}, api.Event{}, api.Mark{}, api.RestoreProgress{},
 		api.History{}, api.Audit{}, api.Compaction{}, api.Revert{}, api.Mirrors{}, api.Lock{}, api.Recipes{},
-		api.Tasks{}, api.Intervention{}, api.TaskPut{}, api.TaskTaken{},
+		api.Tasks{}, api.Intervention{}, api.TaskPut{}, api.TaskTaken{}, api.Batch{}, api.BatchResults{},
 	} {
 		all.of(reflect.TypeOf(response))
 	}
@@ -210,6 +210,7 @@ func namedSchemas() schemas {
 		Properties: schemas{"revision": integerSchema, "found": arrayOf(ref("Entry")), "complete": booleanSchema},
 	}
 	all["Health"] = &schema{Type: "object", Properties: schemas{"status": stringSchema}, Required: []string{"status"}}
+	all["Batch"].Additional, all["BatchCall"].Additional = false, false
 	all["SettingsChange"] = requestObject(all["Settings"].Properties)
 
 	codes := []string{string(mappingOf(nil).code)}

@@ -36,6 +36,8 @@ type endpoint struct {
 	tagged bool
 	// keyless reports that a POST is safe to repeat by nature, and ignores an idempotency key.
 	keyless bool
+	// batchable reports that a call of a batch may use the endpoint.
+	batchable bool
 	// exempt, if not nil, reports whether a request is exempt from its caller's rate limit.
 	exempt func(h *handler, ctx context.Context, c *call) bool
 	// countsApart, if not nil, reports whether a GET counts against the caller's second rate limit: it is one that

@@ -33,6 +33,8 @@ type options struct {
 	// linearizable requests a tree that includes every acknowledged write.
 	// local is the explicit opposite.
 	linearizable, local bool
+	// batchRead is nil unless the request is a call of a batch.
+	batchRead *batchRead
 	// ttl is the TTL of the written item's lease. ephemeral ties the item to this node's session, and is
 	// how long the session may go unrenewed. 0 means unset.
 	ttl, ephemeral time.Duration

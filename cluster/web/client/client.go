@@ -50,7 +50,8 @@ type Config struct {
 	TokenFunc func() (string, error)
 	// Transport, if not nil, replaces the client's connection pool and its use of TLS and Credentials.
 	// It must not resend requests. A write then fails over only if the transport
-	// returns a [*net.OpError] for "dial".
+	// returns a [*net.OpError] for "dial". A transport other than an [*http.Transport] gets one request for each call,
+	// with that call's context, and never a batch.
 	Transport http.RoundTripper
 }
 
@@ -67,6 +68,8 @@ type Client struct {
 	// untraced reports that the transport may not report its connections to httptrace.
 	untraced bool
 	route    *route
+	// batches is nil if the transport may need the context of each call.
+	batches *batcher
 }
 
 // New returns a client, or an error if cfg is invalid. It does not connect. The client
@@ -96,6 +99,10 @@ func New(cfg Config) (*Client, error) {
 		},
 	}
 	c.tokens = cfg.TokenFunc
+	_, plain := cfg.Transport.(*http.Transport)
+	if plain || cfg.Transport == nil {
+		c.batches = newBatcher()
+	}
 	switch {
 	case cfg.Transport != nil:
 	case cfg.Credentials != nil:

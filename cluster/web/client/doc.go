@@ -37,6 +37,14 @@
 // several addresses therefore looks for a node that reaches the quorum before its
 // first call, and again before a write that follows a failure or an idle period.
 //
+// # Batches
+//
+// Calls that begin at the same moment share one request to /v1/batch, so concurrent callers should share
+// a Client. That applies to Get, the writes of items and Transact, if the call has at most 4 KiB and names no
+// revision to read. No call waits for a timer or for another call, and each has its own result. A write whose
+// context ends while it is in a batch fails with [ErrOutcomeUnknown], and the node may still apply it until its
+// timeout. If a node or a proxy refuses a batch, the client sends each call by itself for 10 seconds.
+//
 // # Consistency
 //
 // A read returns the responding node's copy, which may be stale, even older than the

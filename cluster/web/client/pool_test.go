@@ -37,6 +37,7 @@ func TestBurstsReuseTheirConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
+	c.batches = nil                                      // as for calls that are large or wait
 	c.http.Transport.(*http.Transport).DialContext = nil // no dial timeout on a busy machine
 	for range 2 {
 		var calls sync.WaitGroup

@@ -297,3 +297,15 @@ func TestBadRatesNameTheirField(t *testing.T) {
 		}
 	}
 }
+
+func TestEachCallOfABatchCountsOnce(t *testing.T) {
+	withLimit(t, "rate: 1/m, burst: 3", func(t *testing.T, n limitedNode) {
+		const call = `{"method":"PUT","url":"/v1/state/app/a","body":"1"}`
+		for _, admitted := range []int{3, 0} {
+			results := n.expect(200, "batch", `POST /v1/batch {"calls":[`+strings.Repeat(call+",", 4)+call+"]}").Body.String()
+			if strings.Count(results, `"status":200,"body"`) != admitted || strings.Count(results, `"status":429,"body"`) != 5-admitted {
+				t.Errorf("results %s, want %d of 5 admitted", results, admitted)
+			}
+		}
+	})
+}
