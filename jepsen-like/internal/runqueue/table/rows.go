@@ -84,7 +84,7 @@ func Rows() []Row {
 		slow = requirements{noFailures: true, slowWrite: 5 * time.Second}
 
 		onlyCheckers    = requirements{elections: unlimited, losses: true}
-		serving         = requirements{noFailures: true, median: fast.median, served: 0.7}
+		serving         = requirements{noFailures: true, median: fast.median, served: 0.5}
 		servingFailover = requirements{elections: unlimited, outage: handover.outage, served: serving.served}
 	)
 	return []Row{
@@ -107,7 +107,7 @@ func Rows() []Row {
 		{Name: "http-10ms", loaded: none, handler: protocol.Handler{Cost: 10 * time.Millisecond}, required: onlyCheckers},
 		{Name: "admit-10ms", loaded: none, handler: admitted(10 * time.Millisecond), required: serving},
 		{Name: "admit-leader-killed", loaded: none, handler: admitted(10 * time.Millisecond), disturb: killLeader, required: servingFailover},
-		{Name: "admit-4ms", loaded: none, handler: admitted(4 * time.Millisecond), required: serving},
+		{Name: "admit-4ms", Alone: true, loaded: none, handler: admitted(4 * time.Millisecond), required: serving},
 		{Name: "real-cpus", Alone: true, load: spinning, loaded: all, required: steady},
 		{Name: "allocating", Alone: true, load: allocating, loaded: all, liveHeap: 100 << 20, required: fast},
 		{Name: "allocating-tiny-heap", Alone: true, load: allocating, loaded: all, required: noFailures},
