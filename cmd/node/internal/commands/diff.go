@@ -43,17 +43,22 @@ two backups. It exits with status 0 whether or not they differ.` + storeHelp,
 // differenceText formats a change for diff, or returns "" if only metadata changed. Objects and
 // arrays are shown without their children, which get separate lines.
 func differenceText(change tree.Change) string {
-	old, new := shallowText(change.Old), shallowText(change.New)
+	if !differs(change) {
+		return ""
+	}
 	path := term.Path(change.Path.String())
 	switch {
 	case !change.Old.Exists():
-		return fmt.Sprintf("+ %s: %s", path, new)
+		return "+ " + path + ": " + shallowText(change.New)
 	case !change.New.Exists():
-		return fmt.Sprintf("- %s: %s", path, old)
-	case old != new:
-		return fmt.Sprintf("~ %s: %s -> %s", path, old, new)
+		return "- " + path + ": " + shallowText(change.Old)
 	}
-	return ""
+	return "~ " + path + ": " + shallowText(change.Old) + " -> " + shallowText(change.New)
+}
+
+// differs reports whether a change concerns the item itself, and not only its descendants or revisions.
+func differs(change tree.Change) bool {
+	return !change.Old.Exists() || !change.New.Exists() || shallowText(change.Old) != shallowText(change.New)
 }
 
 // shallowText formats the value of an item without its children.

@@ -171,9 +171,8 @@ func previewOf(current, next cluster.Backup) preview {
 		return above[path.String()]
 	}
 	for change := range tree.Diff(current.Tree, next.Tree) {
-		line := differenceText(change)
 		switch {
-		case line == "" || len(change.Path) == 0 || p.held > 0 && !change.New.Exists() && stays(change.Path):
+		case !differs(change) || len(change.Path) == 0 || p.held > 0 && !change.New.Exists() && stays(change.Path):
 			continue
 		case !change.Old.Exists():
 			p.added++
@@ -184,7 +183,7 @@ func previewOf(current, next cluster.Backup) preview {
 			p.overwritten++
 		}
 		if len(p.losses) < previewLines {
-			p.losses = append(p.losses, fmt.Sprintf("%.160s\n", line))
+			p.losses = append(p.losses, fmt.Sprintf("%.160s\n", differenceText(change)))
 		}
 	}
 	return p
