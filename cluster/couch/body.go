@@ -131,6 +131,44 @@ type revisionList struct {
 
 // parseMembers splits a document from a client into its reserved fields and its content.
 func (d database) parseMembers(text json.RawMessage) (own reservedFields, content map[string]tree.Value, err error) {
+	own, content, ok := parsePlainMembers(text)
+	if ok {
+		return own, content, nil
+	}
+	return d.parseAnyMembers(text)
+}
+
+// parsePlainMembers is parseMembers for a valid document that means the same in the tree's JSON, which is
+// several times faster to parse. It reports false for any other, such as one with a link or a duplicate key.
+func parsePlainMembers(text json.RawMessage) (own reservedFields, content map[string]tree.Value, ok bool) {
+	parsed, err := tree.ParseJSON(text)
+	if err != nil || parsed.Kind() != tree.Object || contains(parsed, func(v tree.Value) bool { return isLink(v) || v.Kind() == tree.Bytes }) {
+		return reservedFields{}, nil, false
+	}
+	content = make(map[string]tree.Value, parsed.Len())
+	hasOthers := false
+	for name, member := range parsed.Members() {
+		switch {
+		case !strings.HasPrefix(name, "_"):
+			content[name] = member
+		case name == "_id" && member.Kind() == tree.String:
+			own.ID = member.Str()
+		case name == "_rev" && member.Kind() == tree.String:
+			own.Rev = member.Str()
+		case slices.Contains(specialMembers, name):
+			hasOthers = true
+		default:
+			return reservedFields{}, nil, false
+		}
+	}
+	if hasOthers {
+		err = json.Unmarshal(text, &own)
+	}
+	return own, content, err == nil
+}
+
+// parseAnyMembers is parseMembers for any text.
+func (d database) parseAnyMembers(text json.RawMessage) (own reservedFields, content map[string]tree.Value, err error) {
 	if err := decode(text, &own); err != nil {
 		return own, nil, err
 	}

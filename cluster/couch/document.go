@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"iter"
 	"slices"
 	"strings"
@@ -49,7 +48,10 @@ type database struct {
 }
 
 // at returns the path of a document. A document's ID is its dotted path relative to the database.
-func (d database) at(id string) tree.Path { return d.path.Child(strings.Split(id, ".")...) }
+func (d database) at(id string) tree.Path {
+	path := append(make(tree.Path, 0, len(d.path)+1+strings.Count(id, ".")), d.path...)
+	return slices.AppendSeq(path, strings.SplitSeq(id, "."))
+}
 
 // tombstone returns the path that holds a deleted document's history.
 func (d database) tombstone(id string) tree.Path { return d.path.Child(tombstones, id) }
@@ -86,6 +88,8 @@ func (d database) checkID(id string) error {
 		return badRequest("Only reserved document ids may start with underscore.")
 	case d.tombstone(id).Validate() != nil:
 		return badRequest("Document id: %v", d.tombstone(id).Validate())
+	case !strings.Contains(id, "."): // the tombstone's path has the same keys as the document's
+		return nil
 	}
 	if err := d.at(id).Validate(); err != nil {
 		return badRequest("Document id: %v", err)
@@ -272,15 +276,22 @@ func (d document) body(db database, revisions bool) (json.RawMessage, error) {
 	}
 	text, err := marshal(head)
 	text = text[:max(len(text)-len("}\n"), 0)]
+	out := bytes.NewBuffer(text)
 	for key, member := range d.fields() {
-		name, unfit := marshal(key)
-		value, failed := db.exportLinks(member.Value()).MarshalJSON()
-		if err = errors.Join(err, unfit, failed); err != nil {
-			return nil, err
+		value := member.Value()
+		if contains(value, isLink) {
+			value = db.exportLinks(value)
 		}
-		text = append(append(append(append(text, ','), bytes.TrimSpace(name)...), ':'), value...)
+		out.WriteByte(',')
+		_, _ = tree.StringValue(key).WriteTo(out) // only a number can fail
+		out.WriteByte(':')
+		_, failed := value.WriteTo(out)
+		if failed != nil {
+			return nil, failed
+		}
 	}
-	return append(text, '}'), err
+	out.WriteByte('}')
+	return out.Bytes(), err
 }
 
 // touched returns the IDs of the documents that may differ between two trees. Its cost is proportional to

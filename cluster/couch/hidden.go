@@ -114,6 +114,8 @@ func (d database) looks(v tree.Value) string {
 	return string(canonical)
 }
 
+func isLink(v tree.Value) bool { return v.Kind() == tree.Link }
+
 // isOutside reports whether v is a link to an item outside the database.
 func (d database) isOutside(v tree.Value) bool {
 	return v.Kind() == tree.Link && !v.Link().HasPrefix(d.path)

@@ -31,6 +31,11 @@ const (
 // known returns the parent of the copies of the database's histories.
 func (d database) known() tree.Path { return d.path[:len(d.path)-1].Child(locals, knownKey, d.name) }
 
+// copyAt returns the path of the copy of a document's history.
+func (d database) copyAt(id string) tree.Path {
+	return d.path[:len(d.path)-1].Child(locals, knownKey, d.name, id)
+}
+
 // beside returns the item at a path outside the database that belongs to it, unless that item is left from an earlier
 // database of the same name. Such items are deleted with their database, but not if an import or an earlier release
 // has written them.
@@ -54,7 +59,7 @@ type historyCopy struct {
 // copyOf returns the copy of a document's history. It stays beside a tombstone, because a service
 // that overwrites the whole database removes the tombstones too.
 func (d database) copyOf(t *tree.Tree, id string, tombstone tree.Item) historyCopy {
-	c := historyCopy{item: d.beside(t, d.known().Child(id))}
+	c := historyCopy{item: d.beside(t, d.copyAt(id))}
 	if !c.item.Exists() || tombstone.Newest() > c.item.Newest() {
 		return c
 	}
@@ -85,7 +90,7 @@ func (d document) missingCopy() string {
 // isUnsettled reports whether settle has something to write for a document. Unlike get, it does not hash the content.
 func (d database) isUnsettled(t *tree.Tree, id string) bool {
 	item, tombstone := d.lookup(t, id)
-	copied := d.beside(t, d.known().Child(id))
+	copied := d.beside(t, d.copyAt(id))
 	if !item.Exists() {
 		return len(d.copyOf(t, id, tombstone).history.ids) > 0 && d.checkID(id) == nil && !d.isContent(t, id)
 	}
@@ -98,7 +103,7 @@ func (d database) isUnsettled(t *tree.Tree, id string) bool {
 
 // storeCopy returns the operations that store text as the copy of a document's history.
 func (d database) storeCopy(t *tree.Tree, found document, text string) (operations []cluster.Op) {
-	at := d.known().Child(found.id)
+	at := d.copyAt(found.id)
 	_, exists := t.Get(at)
 	// A copy that has been ignored may have the same text, and must get a new revision.
 	if exists && len(found.copy.history.ids) == 0 {

@@ -130,7 +130,7 @@ func (h *handler) bulkDocs(c *call) error {
 		failure := couchErrorOf(c.rights.Redact(err))
 		results[place] = writeResult{ID: id, Error: failure.Code, Reason: failure.Reason}
 	}
-	var docs []bulkDocument
+	docs := make([]bulkDocument, 0, len(body.Docs))
 	for i, text := range body.Docs {
 		doc, err := c.db.parseDocument(text)
 		if doc.id == "" {

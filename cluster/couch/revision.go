@@ -48,8 +48,14 @@ func (h history) String() string {
 	return h.revision() + "," + strings.Join(h.ids[1:], ",")
 }
 
+// errNoRevision is built once, because most lookups of a document parse an absent tombstone and copy.
+var errNoRevision = badRequest(`Invalid rev format: ""`)
+
 // parseHistory parses the output of history.String, or a single revision from a client.
 func parseHistory(text string) (history, error) {
+	if text == "" {
+		return history{}, errNoRevision
+	}
 	number, ids, _ := strings.Cut(text, "-")
 	generation, err := strconv.ParseInt(number, 10, 64)
 	if err != nil {
@@ -81,10 +87,14 @@ func (h history) has(other history) bool {
 	return len(other.ids) > 0 && back >= 0 && back < int64(len(h.ids)) && h.ids[back] == other.ids[0]
 }
 
+// usualDocumentBytes is an initial capacity that fits the encoding of a small document.
+const usualDocumentBytes = 256
+
 // next returns the history after a change. The new ID is a hash of the previous revision and the content,
 // so the same change gets the same ID on every node.
 func (h history) next(content tree.Value, deleted bool) history {
-	return h.extend(h.generation+1, strconv.FormatBool(deleted)+string(tree.AppendValue(nil, content)))
+	why := strconv.AppendBool(make([]byte, 0, usualDocumentBytes), deleted)
+	return h.extend(h.generation+1, string(tree.AppendValue(why, content)))
 }
 
 // extend returns h extended to the given generation. The IDs of the new revisions, including any that
@@ -98,7 +108,9 @@ func (h history) extend(generation int64, why string) history {
 }
 
 func (h history) descendantID(generation int64, why string) string {
-	sum := sha256.Sum256([]byte(h.revision() + " " + strconv.FormatInt(generation, 10) + " " + why))
+	text := append(make([]byte, 0, usualDocumentBytes), h.revision()...)
+	text = strconv.AppendInt(append(text, ' '), generation, 10)
+	sum := sha256.Sum256(append(append(text, ' '), why...))
 	return hex.EncodeToString(sum[:16])
 }
 

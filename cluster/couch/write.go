@@ -104,7 +104,7 @@ const (
 // batchSize returns how many of the leading updates fit in one transaction. No two of them may affect the
 // same document, or documents of which one is below the other.
 func batchSize(updates []update) int {
-	ids, above := make(map[string]bool), make(map[string]bool)
+	ids, above := make(map[string]bool, min(len(updates), maxRoundKeys)), make(map[string]bool)
 	keys, size := 0, 0
 	for n, u := range updates {
 		parents := parentsOf(u.id)
@@ -200,6 +200,7 @@ func (d database) plan(t *tree.Tree, updates []update) (all cluster.Transaction,
 	root, _ := t.Get(d.path)
 	_, hasCopies := t.Get(d.known())
 	copies, bound := false, false
+	outcomes = make([]outcome, 0, len(updates))
 	for _, u := range updates {
 		if u.within != 0 && (u.within != root.Created() || root.Kind() != tree.Object) {
 			outcomes = append(outcomes, outcome{id: u.id}) // nothing of a removed database is left
@@ -208,6 +209,9 @@ func (d database) plan(t *tree.Tree, updates []update) (all cluster.Transaction,
 		u.replicates = u.replicates || hasCopies
 		one, revision, err := d.planOne(t, u)
 		copies, bound = copies || one.storesCopy, bound || u.within != 0
+		if all.Then == nil && one.Then != nil { // most documents need two conditions and one operation
+			all.If, all.Then = slices.Grow(all.If, 2*len(updates)), slices.Grow(all.Then, len(updates))
+		}
 		all.If, all.Then = append(all.If, one.If...), append(all.Then, one.Then...)
 		outcomes = append(outcomes, outcome{u.id, revision, err})
 	}
@@ -235,7 +239,7 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 	}
 	at, tombstone := d.at(u.id), d.tombstone(u.id)
 	if become.effect == copied { // a service that keeps changing the document must not prevent this
-		made.If = []cluster.Condition{unchanged(t, d.known().Child(u.id)), unchanged(t, tombstone)}
+		made.If = []cluster.Condition{unchanged(t, d.copyAt(u.id)), unchanged(t, tombstone)}
 		made.Then, made.storesCopy = d.storeCopy(t, found, become.copy), true
 		return made, found.history.revision(), nil
 	}
@@ -272,7 +276,10 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 	}
 	// A deletion from which the new revision does not descend stays, as the closed branch.
 	if len(found.closed.ids) == 0 && (!found.deleted() || become.history.has(found.history)) {
-		made.Then = append(made.Then, cluster.Delete(tombstone))
+		_, buried := t.Get(tombstone)
+		if buried {
+			made.Then = append(made.Then, cluster.Delete(tombstone))
+		}
 		made.Then = append(made.Then, d.keepFields(t, u.id, nextState{})...)
 	}
 	return made, become.history.revision(), nil
@@ -324,7 +331,8 @@ func (s nextState) operation(at tree.Path, occupied bool) cluster.Op {
 
 // stored returns the content with rev as its revMember.
 func (s nextState) stored(rev string) tree.Value {
-	members := maps.Collect(s.content.Members())
+	members := make(map[string]tree.Value, s.content.Len()+1)
+	maps.Insert(members, s.content.Members())
 	members[revMember] = tree.StringValue(rev)
 	return tree.ObjectValue(members)
 }
