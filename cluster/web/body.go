@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -262,11 +261,38 @@ func parseFields(body []byte, known ...string) (fields, error) {
 func (r bodyReader) fields(known []string) (fields, error) {
 	read := fields{}
 	return read, r.object(known, func(name string) error {
-		var text json.RawMessage
-		err := r.Decode(&text)
-		read[name] = span{text, r.input.body, r.input.offset + int(r.Offset()) - len(text)}
+		value, err := r.span()
+		read[name] = value
 		return err
 	})
+}
+
+// span reads any value.
+func (r bodyReader) span() (span, error) {
+	text, err := r.Raw()
+	return span{text, r.input.body, r.input.offset + int(r.Offset()) - len(text)}, err
+}
+
+// clause is like fields, but faster, for each of the thousands of objects in a list. It reports a syntax
+// error before any other error of the object. It overwrites read, and usually returns it.
+func (r bodyReader) clause(known []string, read fields) (fields, error) {
+	object, err := r.span()
+	if err != nil {
+		return nil, err
+	}
+	clear(read)
+	for member := range strictjson.Members(object.text) {
+		i := slices.IndexFunc(known, func(name string) bool { return name == string(member.Name) })
+		if i < 0 || read.has(known[i]) {
+			clear(read)
+			break
+		}
+		read[known[i]] = span{object.text[member.Start:member.End], object.body, object.offset + member.Start}
+	}
+	if len(read) == 0 { // an error, or a name with an escape sequence
+		return newBodyReader(object).fields(known)
+	}
+	return read, nil
 }
 
 // object is like Object, but accepts only the known fields.

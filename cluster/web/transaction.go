@@ -91,12 +91,12 @@ func parseTransaction(ctx context.Context, body []byte) (transaction cluster.Tra
 // may reject a clause before it is parsed.
 func readClauses[T any](r bodyReader, what string, known forms[T], admit func(fields) error, into *[]T) error {
 	*into = []T{}
-	names := known.names()
+	names, reused := known.names(), fields{}
 	return r.Array(func() error {
 		if len(*into) == maxClauses {
 			return fmt.Errorf("%w: more than %d %ss", cluster.ErrTooLarge, maxClauses, what)
 		}
-		clause, err := r.fields(names)
+		clause, err := r.clause(names, reused)
 		if err == nil && admit != nil {
 			err = admit(clause)
 		}
@@ -106,6 +106,9 @@ func readClauses[T any](r bodyReader, what string, known forms[T], admit func(fi
 		}
 		if err != nil {
 			return fmt.Errorf("%s %d: %w", what, len(*into)+1, err)
+		}
+		if len(*into) == cap(*into) { // append's smaller steps would allocate a long list five times
+			*into = slices.Grow(*into, len(*into))
 		}
 		*into = append(*into, made)
 		return nil
@@ -258,12 +261,18 @@ func (f forms[T]) names() []string {
 
 // read validates a clause and converts it to a condition or an operation.
 func (f forms[T]) read(clause fields) (made T, err error) {
-	names := slices.Sorted(maps.Keys(clause))
-	kinds := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return f[name].read == nil })
+	names, kinds := make([]string, 0, 4), make([]string, 0, 1) // enough for a valid clause
+	for name := range clause {
+		names = append(names, name)
+		if f[name].read != nil {
+			kinds = append(kinds, name)
+		}
+	}
+	slices.Sort(names)
 	if len(kinds) == 0 {
 		return made, invalid("expected one of the fields %q", slices.Sorted(maps.Keys(f)))
 	} else if len(kinds) > 1 {
-		return made, invalid("fields %q are in one object: use one object for each", kinds)
+		return made, invalid("fields %q are in one object: use one object for each", slices.Sorted(slices.Values(kinds)))
 	}
 	kind, known := kinds[0], f[kinds[0]]
 	for _, name := range names {

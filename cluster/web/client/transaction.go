@@ -24,7 +24,12 @@ type Transaction struct {
 // Transact does not take the options [IfHeld], [IfUnmodified] and [TTL]: put [Held],
 // [Unmodified] and [Expire] in t.
 func (c *Client) Transact(ctx context.Context, t Transaction, options ...Option) (api.TransactionResult, error) {
-	return decode[api.TransactionResult](ctx, c, request{caller: "Transact", method: http.MethodPost, path: "/v1/transaction", write: true}.with(options), t)
+	body, err := t.encode()
+	if err != nil {
+		return api.TransactionResult{}, argumentError(err)
+	}
+	r := request{caller: "Transact", method: http.MethodPost, path: "/v1/transaction", body: body, write: true}
+	return decode[api.TransactionResult](ctx, c, r.with(options), nil)
 }
 
 // Outcome resolves a write of unknown outcome, given the ID in [api.Problem.Write]. It

@@ -77,7 +77,7 @@ func (r Reader) list(open json.Delim, what string, next func() error) error {
 
 // End returns an error if any input remains. what names the document in that error.
 func (r Reader) End(what string) error {
-	if rest := bytes.TrimLeft(r.text[r.Offset():], " \t\r\n"); len(rest) > 0 {
+	if rest := bytes.TrimLeft(r.text[r.Offset():], space); len(rest) > 0 {
 		return r.wrap(int64(len(r.text)-len(rest)), errors.New("unexpected data after the "+what))
 	}
 	return nil
