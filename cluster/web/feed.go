@@ -78,24 +78,28 @@ type FeedConfig struct {
 // programs with Client.WatchFeed of package client. Client.Watch and the CLI need Select, and a path that ends in /v1/watch.
 //
 // A caller gets only the present result and its later changes. Every stream begins with an event that has
-// "reset" set, even if it resumes, and the client must then discard what it has kept. Events have neither
+// "reset" set, even if it resumes, and the client must then discard what it has kept. The parameter since and the
+// header Last-Event-ID only make a node that lags wait for that revision. Events have neither
 // "expelled" nor "reasons", and the node's errors have no details, because those can describe other items.
 // Revisions are those of the whole tree.
 //
 // No parameter adds to the result. The paths in "changes" and "children" begin with the request's parameter path, and
 // continue with the keys of the result, or with positions if it is a list. A collection that does not exist is sent as
-// an empty one, so a caller does not learn when another caller stores the first record.
+// an empty one, so a caller does not learn when another caller stores the first record. The same holds for a
+// filter or pattern below the top of the query.
 //
 // The feed uses the parameters since, revision, delta, pace, progress, require-leader, timeout and gstate-stream, and with
 // Select also path, changes, only-changes and only-children. It refuses rev, at, every, end-when-slow and only-revisions
 // with status 400. All other parameters are the service's own, and only Select or Views reads them.
 //
 // With the parameter revision, the node waits up to 2 seconds for that revision before it calls Select or Views, so that
-// they find a session that another node has just stored. A node that still lags responds with a status of 5xx. Up to
+// they find a session that another node has just stored. A node that still lags responds with a status of 5xx. If the
+// cluster does not have the revision, the first event has "rolled_back" set. Up to
 // MaxWatches requests wait at a time. The delay tells even an unauthenticated caller whether the node has that revision.
 //
 // A stream closes once the node has had no leader for as long as [cluster.RequireLeader] allows, so that its client
 // moves to another node. A new stream on such a node gets the local result, and closes after the same time.
+// With require-leader, both get the error no_leader instead. That error and too_large end a stream with an error event.
 //
 // The handler is safe for concurrent use and does not need to be closed.
 func Feed(node Node, cfg FeedConfig) http.Handler {

@@ -24,13 +24,12 @@ func startManualAgent(ctx context.Context, t *testing.T, url string) (_ *bufio.S
 	if err := exec.Command("python3", "--version").Run(); err != nil {
 		t.Skip("python3 is not installed:", err)
 	}
-	manual, err := os.ReadFile("../../docs/http-api.md")
+	source, err := os.ReadFile("../../cmd/node/examples/python/agent.py")
 	if err != nil {
 		t.Fatal(err)
 	}
 	const address = "http://127.0.0.1:8001"
-	_, script, _ := strings.Cut(string(manual), "```python\nimport http.client")
-	script, _, _ = strings.Cut("import http.client"+script, "```")
+	script := string(source)
 	if strings.Count(script, address) != 1 {
 		t.Fatalf("the agent has another address:\n%s", script)
 	}

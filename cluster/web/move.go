@@ -22,13 +22,14 @@ type relocation struct {
 }
 
 // relocationRoute returns the route that moves an item, or that copies it.
-func relocationRoute(move bool, id, summary string) resource {
+func relocationRoute(move bool, id, summary, permission string) resource {
 	return resource{http.MethodPost: {
 		serve: func(h *handler, ctx context.Context, c *call) error { return h.relocate(ctx, c, move) }, who: callers,
 		doc: operationDoc{
-			id: id, summary: summary,
+			id: id, summary: summary, permission: permission,
 			note:    "The request fails with wrong_kind if more than the value would have to be carried over, such as a TTL or a recipe.",
 			request: jsonOf(requestObject(schemas{"from": ref("Path"), "to": ref("Path")}, "from", "to")), response: jsonNamed("WriteResult"),
+			repeat: repetition{text: "A repetition with the same key gets the first response. A request that the node refuses before it writes does not use up its key."},
 		},
 	}}
 }

@@ -101,7 +101,7 @@ func describeOperation(method, path string, e endpoint) openAPIOperation {
 	operation := openAPIOperation{
 		ID:          doc.id,
 		Summary:     doc.summary,
-		Description: strings.TrimSpace(doc.note + " " + audienceDocs[e.who]),
+		Description: strings.TrimSpace(doc.note + " Permission: " + e.permission(method) + "."),
 		Responses: map[string]openAPIBody{
 			strconv.Itoa(cmp.Or(doc.status, http.StatusOK)): {Description: "Success.", Content: doc.response},
 			"default": {Description: "An error. Branch on its code.", Content: map[string]openAPIMedia{api.ProblemType: {ref("Problem")}}},
@@ -220,6 +220,7 @@ func namedSchemas() schemas {
 	slices.Sort(codes)
 	all["ErrorCode"] = &schema{Type: "string", Enum: slices.Compact(codes), Description: "A later release may add codes."}
 	all["Problem"].Properties["code"] = ref("ErrorCode")
+	all.addComments()
 	return all
 }
 
@@ -273,7 +274,13 @@ func (s schemas) addStruct(t reflect.Type) {
 var clauseFields = schemas{
 	"matches": ref("Query"), "result": ref("Value"), "value": ref("Value"), "values": arrayOf(ref("Value")),
 	"index": integerSchema, "since": integerSchema, "token": integerSchema, "ttl": durationSchema, "make": arrayOf(ref("OnLeaveOperation")),
-	"kind": stringSchema, "class": {Type: "string", Enum: classNames}, "adopt": booleanSchema,
+	"kind": {Type: "string", Description: "1 to 64 lowercase letters, digits, dots and hyphens."},
+	"class": {
+		Type: "string", Enum: classNames,
+		Description: "How a revert, a restore, an export and an import treat the items: data, which is the default, live for items that describe " +
+			"running processes, progress for a record of work, or sequence for one integer that must never decrease.",
+	},
+	"adopt": {Type: "boolean", Description: "Accept an undeclared item at the path as the recipe's own. An existing item needs this if a plain write has created it."},
 }
 
 // clauseSchema returns a schema with one alternative for each kind of clause.

@@ -5,11 +5,14 @@ import (
 )
 
 const apiDescription = "The state tree of a gstate cluster. Send any request to any node, except that a mirror rejects membership changes. " +
-	"A write that fails with a code other than outcome_unknown was not applied, except that given_up covers only one attempt of a write that uses first-since. Unknown parameters and fields are rejected. docs/http-api.md has the details."
+	"A write that fails with a code other than outcome_unknown was not applied, except that given_up covers only one attempt of a write that uses first-since. Unknown parameters and fields are rejected. " +
+	"A response omits an optional field that would be 0, false or empty. docs/http-api.md has the details."
 
 // operationDoc holds what the OpenAPI description cannot derive from an endpoint.
 type operationDoc struct {
 	id, summary, note string
+	// permission says what a caller needs, if that is not just read or write on the request's path.
+	permission string
 	// request and response map media types to schemas.
 	request, response map[string]openAPIMedia
 	// status is the status of a successful response. 0 means 200.
@@ -42,12 +45,19 @@ func itemWriteDoc(id, summary string, status int) operationDoc {
 	}
 }
 
-var audienceDocs = map[audience]string{
-	administrators: "The caller needs admin on the root.",
-	readers:        "The caller needs read on the root.",
-	writers:        "The caller needs write on the root.",
-	callers:        "The caller needs a permission on each path that the request reads or writes.",
-	anybody:        "No credentials are needed.",
+// permission says what the caller of an endpoint needs.
+func (e endpoint) permission(method string) string {
+	switch {
+	case e.doc.permission != "":
+		return e.doc.permission
+	case e.who == anybody:
+		return "none"
+	case e.who != callers:
+		return requiredRights[e.who].String() + " on the root"
+	case e.writes(method):
+		return "write on the path"
+	}
+	return "read on the path"
 }
 
 type parameterDoc struct {
@@ -73,10 +83,10 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"timeout":             {durationSchema, "How long to wait for the cluster. The default is 10s and the maximum 1m."},
 		"read":                {&schema{Type: "string", Enum: []string{"local", "linearizable"}}, "A local read can be stale, and is the default except for a backup. A linearizable read sees every acknowledged write."},
 		"revision":            {integerSchema, "Wait until the node has reached at least this revision."},
-		"rev":                 {integerSchema, "Read the tree as it was at exactly this revision. One that is no longer retained is the error compacted. Cannot be combined with revision."},
+		"rev":                 {integerSchema, "Read the tree as it was at exactly this revision. That needs the permission history. A revision that is no longer retained is the error compacted. Cannot be combined with revision."},
 		"at":                  {stringSchema, "Like rev, for the revision of a time in RFC 3339, or of a duration ago, such as 10m."},
 		"temporary":           {&schema{Type: "string", Enum: []string{"skip", "keep"}}, "Leave out removed data that had a TTL, or bring it back as permanent. Without it, a revert that meets such data fails with status 409."},
-		"if-unmodified":       {integerSchema, "Revert only if the item has not changed after this revision, or does not exist."},
+		"if-unmodified":       {integerSchema, "Revert only if the item has not changed after this revision, or does not exist. To apply exactly what a dry run showed, pass its revision."},
 		"before":              {integerSchema, "List only changes before this revision, or audit records before this sequence number. Pass the previous page's next."},
 		"children":            {booleanSchema, "Also return the metadata of each child."},
 		"replace":             {booleanSchema, "Overwrite the item, which must exist, instead of merging into it."},
@@ -90,25 +100,25 @@ var parameterDocs = map[string]map[string]parameterDoc{
 		"from":                {stringSchema, "Start at this key, whether or not it exists."},
 		"kind":                {stringSchema, "List only the recipes of this kind."},
 		"after":               {stringSchema, "List only the recipes after this one. Pass the previous page's next."},
-		"offset":              {integerSchema, "Skip this many children."},
+		"offset":              {integerSchema, "Skip this many children, counted from the parameter from if that is given."},
 		"limit":               {integerSchema, "The page size, up to 1000. The default is 100."},
-		"depth":               {integerSchema, "List this many levels of descendants."},
-		"text":                {stringSchema, "For a search, the text to find, which is required. For a watch, a query in text syntax."},
+		"depth":               {integerSchema, "List this many levels of descendants, with up to limit children of each. A listing has at most 1000 items in all."},
+		"text":                {stringSchema, "For a search, the text to find, which is required. For a watch, a query in text syntax, instead of path and query."},
 		"query":               {stringSchema, "The query to watch, as JSON."},
 		"since":               {integerSchema, "Resume after this revision."},
-		"every":               {booleanSchema, "Send one event for each change, instead of skipping to the latest result."},
+		"every":               {booleanSchema, "Send one event for each change, instead of skipping to the latest result. A client that falls behind the history gets the current result with reset."},
 		"end-when-slow":       {booleanSchema, "Like every, but end the stream with the error slow instead of sending a reset."},
-		"require-leader":      {booleanSchema, "End the stream with the error no_leader when the node has lost its leader."},
-		"delta":               {booleanSchema, "Send a JSON Patch instead of the result when that is shorter."},
+		"require-leader":      {booleanSchema, "End the stream with the error no_leader once the node has had no leader for three election timeouts. Resume on another node."},
+		"delta":               {booleanSchema, "Send a JSON Patch (RFC 6902) instead of the result when that is shorter. The first event and resets have the full result."},
 		"changes":             {booleanSchema, "Add the changed items to each event."},
 		"only-changes":        {booleanSchema, "Like changes, but omit the result except in the first event and in resets."},
-		"only-children":       {booleanSchema, "Instead of the result, send each changed child whole, with its key, its path and a revision for If-Match. The first event and resets have all children, except that a resumed watch starts with those that have changed."},
-		"only-revisions":      {booleanSchema, "Omit both results and changes."},
-		"pace":                {durationSchema, "The minimum interval between events."},
-		"progress":            {durationSchema, "Report progress at this interval: in events for an idle watch, and in events or 102 responses for a restore."},
+		"only-children":       {booleanSchema, "Instead of the result, send each changed child whole, with its key, its path and a revision for If-Match. The first event and resets have all children, except that a resumed watch starts with those that have changed. It excludes changes, only-changes, only-revisions and delta."},
+		"only-revisions":      {booleanSchema, "With path, omit both results and changes, so that an event only signals that something changed."},
+		"pace":                {durationSchema, "The minimum interval between events, up to 1m. Each event has the latest result."},
+		"progress":            {durationSchema, "Report progress at this interval of at least 1s: in events for an idle watch, and in events or 102 responses for a restore."},
 		"empty":               {booleanSchema, "Restore only into an empty tree."},
 		"list":                {booleanSchema, "Also list each mirror."},
 		api.RetryParameter:    {integerSchema, "A revision from before the first request with this Idempotency-Key. If the key may have been discarded since, or lost in a restore or recovery, the error is outcome_unknown."},
-		"dry-run":             {booleanSchema, "Verify the backup, or list the differences of a revert, and change nothing."},
+		"dry-run":             {booleanSchema, "Verify the backup and check it against the memory limit, or list the differences of a revert, and change nothing."},
 	},
 }

@@ -25,6 +25,8 @@ var oneMember = resource{
 	},
 }
 
+const probeNote = "A failure is status 503, with the reason in detail."
+
 // clusterRoutes has the routes that monitor and administer the cluster.
 var clusterRoutes = map[string]resource{
 	"/v1/audit": {http.MethodGet: {
@@ -46,14 +48,20 @@ var clusterRoutes = map[string]resource{
 	"/v1/backup": {http.MethodGet: {
 		serve: (*handler).backup, who: administrators, takes: consistency,
 		reads: (*call).pathOrRoot,
-		doc:   operationDoc{id: "backup", summary: "Download a backup of the whole state", response: map[string]openAPIMedia{backupType: {}}},
+		doc: operationDoc{
+			id: "backup", summary: "Download a backup of the whole state", response: map[string]openAPIMedia{backupType: {}},
+			note: "If a backup fails part-way, the node breaks the connection, so a response that ends normally is complete.",
+		},
 	}},
 	"/v1/restore": {http.MethodPost: {
 		serve: (*handler).restore, who: administrators, takes: []string{"empty", "progress", "dry-run"},
 		doc: operationDoc{
 			id: "restore", summary: "Replace the whole state with a backup",
-			note: "With the parameter progress and Accept: text/event-stream, the response can be a stream of server-sent events. " +
-				"The data is a RestoreProgress in progress events, then a WriteResult in an unnamed event or a Problem in error.",
+			note: "The backup may be compressed with gzip. A node accepts one at a time. timeout is the longest time without progress. " +
+				"With the parameter progress and Accept: text/event-stream, the response can be a stream of server-sent events. " +
+				"The data is a RestoreProgress in progress events, then a WriteResult in an unnamed event or a Problem in error. " +
+				"If the stream ends with neither, the outcome is unknown. Without that Accept header, progress arrives in the header Gstate-Progress " +
+				"of interim responses with status 102. That does not work behind nginx, which treats a 102 as the final response.",
 			request: map[string]openAPIMedia{backupType: {}}, headers: []string{"If-Match", api.ImportHeader},
 			response: map[string]openAPIMedia{jsonType: {ref("WriteResult")}, api.EventStreamType: eventsOf("RestoreProgress", "WriteResult", "Problem")[api.EventStreamType]},
 		},
@@ -103,20 +111,23 @@ var clusterRoutes = map[string]resource{
 	},
 	"/v1/openapi.json": {http.MethodGet: {
 		serve: (*handler).openAPI, who: anybody,
-		doc: operationDoc{id: "describeAPI", summary: "Read this description", response: jsonOf(&schema{Type: "object"})},
+		doc: operationDoc{id: "describeAPI", summary: "Read the OpenAPI description", response: jsonOf(&schema{Type: "object"})},
 	}},
 	// The handler omits the metrics that the caller may not see.
 	"/metrics": {http.MethodGet: {
 		serve: (*handler).metrics, who: callers,
-		doc: operationDoc{id: "getMetrics", summary: "Read the metrics in the Prometheus text format", response: map[string]openAPIMedia{"text/plain": {stringSchema}}},
+		doc: operationDoc{
+			id: "getMetrics", summary: "Read the metrics in the Prometheus text format", response: map[string]openAPIMedia{"text/plain": {stringSchema}},
+			permission: "any authenticated caller; read or metrics on the root to see sizes and recipes",
+		},
 	}},
 	"/healthz": {http.MethodGet: {
 		serve: (*handler).health, who: anybody,
-		doc: operationDoc{id: "checkHealth", summary: "Check that the node is running", response: jsonNamed("Health")},
+		doc: operationDoc{id: "checkHealth", summary: "Check that the node is running", note: probeNote, response: jsonNamed("Health")},
 	}},
 	"/readyz": {http.MethodGet: {
 		serve: (*handler).ready, who: anybody,
-		doc: operationDoc{id: "checkReadiness", summary: "Check that the node can serve writes and linearizable reads", response: jsonNamed("Health")},
+		doc: operationDoc{id: "checkReadiness", summary: "Check that the node can serve writes and linearizable reads", note: probeNote, response: jsonNamed("Health")},
 	}},
 	// In package service, only these two probes are independent of the service's own checks.
 	"/healthz/node": {http.MethodGet: {

@@ -23,7 +23,8 @@ var lockRoutes = map[string]resource{
 			request: jsonOf(requestObject(schemas{
 				"path": ref("Path"), "entry": ref("Path"), "token": integerSchema, "ttl": durationSchema, "wait": durationSchema, "value": ref("Value"),
 			}, "ttl")),
-			repeat: repetition{text: "A repetition with the same key keeps its place in the queue and restarts the TTL. It fails with not_found if its entry is gone."},
+			repeat: repetition{text: "A repetition with the same key keeps its place in the queue and restarts the TTL. It fails with not_found if its entry is gone. " +
+				"If the connection breaks during the wait, the place lasts another 3 to 5 s, or less if the TTL is shorter. A request with a key that fails with locked has left the queue."},
 		},
 	}},
 	api.LockRoot + "/refresh": {http.MethodPost: {
@@ -45,7 +46,10 @@ var lockRoutes = map[string]resource{
 	api.LockRoot + "/break": {http.MethodPost: {
 		serve: (*handler).breakLock, who: callers,
 		doc: operationDoc{
-			id: "breakLock", summary: "Take a lock, an election or a semaphore from its holder", note: "Without token, all present holders lose it.",
+			id: "breakLock", summary: "Take a lock, an election or a semaphore from its holder",
+			note: "Without token, all present holders lose it. The holder's fenced writes fail at once. The next holder does not wait, so work that is not fenced can overlap. " +
+				"A holder that uses package recipe, the Go client or the CLI is notified within 0.1 s after its node has applied the break. Others notice at their next refresh. " +
+				"Send a token or an Idempotency-Key: with neither, a repeated request breaks the next holder.",
 			request: recipeRequest(schemas{"token": integerSchema}), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
 		},
 	}},

@@ -8,18 +8,29 @@ import (
 	"example.com/gstate/cluster/web/api"
 )
 
+// bulkNote describes the interventions that can change many tasks.
+const bulkNote = "Each write changes up to 512 tasks, also at a quota or the memory limit, so the request is not atomic. If it fails midway, the error says " +
+	"how many tasks are done. A repetition with the same Idempotency-Key does the rest, and spares newer tasks."
+
 // recipeRoutes has the routes that list recipes, and those of queues and schedules.
 var recipeRoutes = map[string]resource{
 	"/v1/recipes": {http.MethodGet: {
 		serve: (*handler).recipes, who: callers, takes: append([]string{"path", "kind", "after", "limit"}, consistency...),
 		own:   map[string]parameterDoc{"state": {booleanSchema, "Include the state of each recipe."}},
 		reads: (*call).pathOrRoot,
-		doc:   operationDoc{id: "listRecipes", summary: "List one page of the paths that recipes have declared", response: jsonNamed("Recipes")},
+		doc: operationDoc{
+			id: "listRecipes", summary: "List one page of the paths that recipes have declared", response: jsonNamed("Recipes"),
+			note: "A page also ends after 64 KiB of paths.",
+		},
 	}},
 	"/v1/recipe": {http.MethodGet: {
 		serve: (*handler).recipe, who: callers, takes: append([]string{"path", "limit"}, consistency...),
 		reads: (*call).pathOrRoot,
-		doc:   operationDoc{id: "getRecipe", summary: "Read the state of the recipe at a path in detail", response: jsonNamed("Recipe"), needsPath: true},
+		doc: operationDoc{
+			id: "getRecipe", summary: "Read the state of the recipe at a path in detail", response: jsonNamed("Recipe"), needsPath: true,
+			note: "The response has up to limit entries of a lock, or up to 1000 owners of partitions. The error is not_found for an unused path, such as a free lock, " +
+				"and wrong_kind for other data. The counts of a queue visit each running task and dead letter.",
+		},
 	}},
 	"/v1/queue/tasks": {http.MethodGet: {
 		serve: (*handler).tasks, who: callers, takes: append([]string{"path", "limit"}, consistency...),
@@ -28,26 +39,31 @@ var recipeRoutes = map[string]resource{
 			"after": {stringSchema, "Continue a listing. Pass the previous page's next."},
 		},
 		reads: (*call).pathOrRoot,
-		doc:   operationDoc{id: "listTasks", summary: "List one page of the tasks and dead letters of a queue", response: jsonNamed("Tasks"), needsPath: true},
+		doc: operationDoc{
+			id: "listTasks", summary: "List one page of the tasks and dead letters of a queue", response: jsonNamed("Tasks"), needsPath: true,
+			note: "A page of large or expensive tasks is shorter than limit, and can be empty. Dead letters at another path are included if the caller may read that path. " +
+				"The queue records that path when it stores a letter, unless the task is within 16 KiB of the largest write.",
+		},
 	}},
 	"/v1/queue/retry": {http.MethodPost: {
 		serve: (*handler).retryTasks, who: callers,
 		doc: operationDoc{
-			id: "retryTasks", summary: "Make a dead letter, a delayed task or all dead letters available", note: "The body has either key or all.",
+			id: "retryTasks", summary: "Make a dead letter, a delayed task or all dead letters available",
+			note:    "The body has either key or all. The delivery count of a dead letter is reset. " + bulkNote,
 			request: recipeRequest(schemas{"key": stringSchema, "all": booleanSchema}), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
 		},
 	}},
 	"/v1/queue/cancel": {http.MethodPost: {
 		serve: (*handler).cancelTask, who: callers,
 		doc: operationDoc{
-			id: "cancelTask", summary: "Delete a task or a dead letter",
+			id: "cancelTask", summary: "Delete a task or a dead letter", note: "The worker of a running task is fenced.",
 			request: recipeRequest(schemas{"key": stringSchema}, "key"), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
 		},
 	}},
 	"/v1/queue/purge": {http.MethodPost: {
 		serve: (*handler).purgeQueue, who: callers,
 		doc: operationDoc{
-			id: "purgeQueue", summary: "Delete the tasks that are in one state", note: "The deletion is not atomic.",
+			id: "purgeQueue", summary: "Delete the tasks that are in one state", note: bulkNote,
 			request: recipeRequest(schemas{"state": {Type: "string", Enum: []string{api.TaskWaiting, api.TaskDelayed, api.TaskDead}}}, "state"), response: jsonNamed("Intervention"),
 			repeat: repeatedIntervention,
 		},
@@ -55,7 +71,7 @@ var recipeRoutes = map[string]resource{
 	"/v1/queue/pause": {http.MethodPost: {
 		serve: setPaused(true), who: callers,
 		doc: operationDoc{
-			id: "pauseQueue", summary: "Stop the delivery of tasks",
+			id: "pauseQueue", summary: "Stop the delivery of tasks", note: "An unused path counts as an idle queue. Queues below the path are not affected.",
 			request: recipeRequest(nil), response: jsonNamed("Intervention"), repeat: repeatedIntervention,
 		},
 	}},

@@ -4,6 +4,7 @@ import "time"
 
 // Status is the response to GET /v1/status. It describes one node.
 type Status struct {
+	// ID is the node's name, and Cluster is that of its cluster.
 	ID      string `json:"id"`
 	Cluster string `json:"cluster"`
 	// Identity is random for each bootstrap of the cluster, and revisions are comparable only under
@@ -18,8 +19,8 @@ type Status struct {
 	Term   uint64 `json:"term"`
 	// Ready reports that the node has caught up and can take traffic.
 	Ready bool `json:"ready"`
-	// Revision, Digest and Items describe the node's local tree. Remembered is the
-	// oldest revision from which a watch can resume.
+	// Revision, Digest and Items describe the node's local tree. Nodes at the same revision have the same digest.
+	// Remembered is the oldest revision that the node serves, and from which a watch can resume.
 	Revision   uint64 `json:"revision"`
 	Digest     string `json:"digest"`
 	Remembered uint64 `json:"remembered"`
@@ -29,7 +30,7 @@ type Status struct {
 	KnownLevel uint64 `json:"known_level"`
 	// LevelHeldBack says why Level is below KnownLevel, and names the members that are the cause. A mirror omits it.
 	LevelHeldBack string `json:"level_held_back,omitempty"`
-	// These are indexes in the Raft log.
+	// CommitIndex, AppliedIndex and SnapshotIndex are indexes in the Raft log.
 	CommitIndex   uint64 `json:"commit_index"`
 	AppliedIndex  uint64 `json:"applied_index"`
 	SnapshotIndex uint64 `json:"snapshot_index"`
@@ -46,9 +47,9 @@ type Status struct {
 	Progress string `json:"progress,omitempty"`
 	// Conflict describes a second cluster, or a second process with the node's ID, that the node has met recently.
 	Conflict string `json:"conflict,omitempty"`
-	// Memory is zero for a node of the first release.
+	// Memory compares the size of the state with its limit.
 	Memory Memory `json:"memory,omitzero"`
-	// WorkMemory is zero for a node of the first two releases.
+	// WorkMemory is the memory that the node uses beside the state.
 	WorkMemory WorkMemory `json:"work_memory,omitzero"`
 	// MemoryWarning is set while the state uses at least 80 % of its limit.
 	MemoryWarning *MemoryWarning `json:"memory_warning,omitempty"`
@@ -66,11 +67,11 @@ type Status struct {
 
 // BackupStatus describes the automatic backups.
 type BackupStatus struct {
-	// Every is their interval, and Age is the time since the last good one was taken or found equal
+	// Every is the interval between backups, and Age is the time since the last good one was taken or found equal
 	// to the state. Both are in seconds.
 	Every float64 `json:"every"`
 	Age   float64 `json:"age"`
-	// Name, Taken and Revision describe that backup. They are zero if none is known.
+	// Name, Taken and Revision describe the last good backup. They are zero if none is known.
 	Name     string    `json:"name,omitempty"`
 	Taken    time.Time `json:"taken,omitzero"`
 	Revision uint64    `json:"revision,omitempty"`
@@ -97,7 +98,7 @@ type Memory struct {
 
 // WorkMemory is the memory that a node's work holds beside the state, in bytes.
 type WorkMemory struct {
-	// Used is the sum of the kinds below. Work waits or gets [CodeBusy] beyond Limit.
+	// Used is the sum of all kinds of work. Work waits or gets [CodeBusy] beyond Limit.
 	Used  int64 `json:"used"`
 	Limit int64 `json:"limit"`
 	// Watches covers watches, views and indexes. Queries covers results that are being computed or sent.
@@ -150,21 +151,21 @@ type MemberReport struct {
 	Error string `json:"error,omitempty"`
 	// RoundTrip is the round-trip time from the polling node, in seconds.
 	RoundTrip float64 `json:"round_trip"`
-	// These fields are as in [Status].
+	// Role, Term, Ready, Revision, Items and DiskLow are as in [Status].
 	Role     string `json:"role"`
 	Term     uint64 `json:"term"`
 	Ready    bool   `json:"ready"`
 	Revision uint64 `json:"revision"`
 	Items    int    `json:"items"`
 	DiskLow  bool   `json:"disk_low"`
-	// SchedulingDelay is as in [Status]. A member of v0.9.0 or earlier does not report it.
+	// SchedulingDelay is as in [Status].
 	SchedulingDelay float64 `json:"scheduling_delay,omitempty"`
 	// Writes counts the node's writes since its start. WriteTime is their total
 	// latency in seconds.
 	Writes    uint64  `json:"writes"`
 	WriteTime float64 `json:"write_time"`
 	// Version is the version of the gstate module in the node's program, and KnownLevel
-	// the highest feature level that it supports. A node of the first release reports neither.
+	// the highest feature level that it supports.
 	Version    string `json:"version,omitempty"`
 	KnownLevel uint64 `json:"known_level,omitempty"`
 }
@@ -176,6 +177,7 @@ type Quotas struct {
 
 // Quota is the quota on one subtree, with its usage.
 type Quota struct {
+	// Path is the root of the limited subtree. Quota has its limits, and Usage its present size.
 	Path  string `json:"path"`
 	Quota Usage  `json:"quota"`
 	Usage Usage  `json:"usage"`
@@ -193,16 +195,21 @@ type Usage struct {
 // Settings is the response to GET /v1/settings: the cluster-wide limits, the
 // target number of voters and the leader zones.
 type Settings struct {
-	KeyBytes     int `json:"key_bytes"`
-	Depth        int `json:"depth"`
-	ValueBytes   int `json:"value_bytes"`
+	// KeyBytes, Depth and ValueBytes limit the length of a key, the depth of an item, and a string or bytes value.
+	KeyBytes   int `json:"key_bytes"`
+	Depth      int `json:"depth"`
+	ValueBytes int `json:"value_bytes"`
+	// CommandBytes and Operations limit the encoded size of a write, and its number of operations.
 	CommandBytes int `json:"command_bytes"`
 	Operations   int `json:"operations"`
-	Sessions     int `json:"sessions"`
-	Watches      int `json:"watches"`
-	Voters       int `json:"voters"`
-	// LeaderZones lists the zones that should have the leader, best first and separated by commas. In a
-	// request, "none" removes the list.
+	// Sessions limits the write sessions, of which each node that writes has one.
+	Sessions int `json:"sessions"`
+	// Watches limits the HTTP watches of each node. If it is 0, each node uses its own limit.
+	Watches int `json:"watches"`
+	// Voters is the number of voters that the leader maintains: 3, 5 or 7.
+	Voters int `json:"voters"`
+	// LeaderZones lists the zones that should have the leader, best first and separated by commas without spaces.
+	// In a request, "" or "none" removes the list. Changing it needs a member rather than a mirror.
 	LeaderZones string `json:"leader_zones,omitempty"`
 }
 

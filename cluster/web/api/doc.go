@@ -8,5 +8,5 @@
 // 64-bit integers keep their precision. Paths are in the text form of
 // [example.com/gstate/tree.ParsePath].
 //
-// The API reference is docs/http-api.md.
+// The OpenAPI description repeats the comments of the responses and their fields. The API reference is docs/http-api.md.
 package api

@@ -30,7 +30,7 @@ type ItemChange struct {
 	// Reasons lists the causes, as in [Event].
 	Reasons []string `json:"reasons"`
 	// Time is the leader's time of the change. Author is the authenticated caller, or else the node, or
-	// "gstate:" and the cause of an automatic removal. Changes from before feature level 4 have neither.
+	// "gstate:" and the cause of an automatic removal. A change that was made below feature level 4 has neither.
 	Time   time.Time `json:"time,omitzero"`
 	Author string    `json:"author,omitempty"`
 	// Old and New are the item's whole value before and after the change. Old is nil if the
@@ -40,7 +40,7 @@ type ItemChange struct {
 	// Large reports that the old or the new value has more than 16 KiB of JSON.
 	Large bool `json:"large,omitempty"`
 	// Changes lists the differences between the two values, as far as they fit in 64 KiB.
-	// Omitted counts the others. Read the item at Revision-1 and at Revision to see them.
+	// Omitted counts the others. Read the item at Revision and at the revision before it to see them.
 	Changes []Change `json:"changes"`
 	Omitted int      `json:"omitted,omitempty"`
 	// Summaries describes omitted differences, as far as they fit in the same 64 KiB.
@@ -77,7 +77,7 @@ type Revert struct {
 	OmittedDeleted int `json:"omitted_deleted,omitempty"`
 	// Skipped counts the leased and ephemeral items that are not brought back.
 	Skipped int `json:"skipped,omitempty"`
-	// Temporary, which only a dry run sets, counts the items to which a [TemporaryChoice] applies.
+	// Temporary, which only a dry run sets, counts the items to which the parameter "temporary" applies.
 	Temporary int `json:"temporary,omitempty"`
 	// Persisted counts the leased items that become permanent again, and Leased those that stay temporary although
 	// their paths existed at Target.

@@ -45,7 +45,8 @@ type Problem struct {
 	Type   string `json:"type"`
 	Title  string `json:"title"`
 	Status int    `json:"status"`
-	Code   Code   `json:"code"`
+	// Code is stable, so branch on it.
+	Code Code `json:"code"`
 	// Detail is the human-readable error text.
 	Detail string `json:"detail"`
 	// Path is the path that the error refers to, if any.

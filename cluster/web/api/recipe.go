@@ -21,7 +21,7 @@ type Recipe struct {
 	// Class is [ClassData], [ClassLive], [ClassProgress] or [ClassSequence].
 	Class string `json:"class"`
 	// State summarizes the recipe for a person, such as "held, 2 waiting". It is set only if the request asks
-	// for the state. So is the one of the following fields that fits the kind.
+	// for the state. So is the one of Lock, Queue, Schedule and Partitions that fits the kind.
 	State      string           `json:"state,omitempty"`
 	Lock       *LockState       `json:"lock,omitempty"`
 	Queue      *QueueState      `json:"queue,omitempty"`

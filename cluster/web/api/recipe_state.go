@@ -12,7 +12,7 @@ type LockState struct {
 	Waiting int `json:"waiting"`
 	// Limit is the number of a semaphore's permits. It is 0 for a lock, and if the number is unknown.
 	Limit int `json:"limit,omitempty"`
-	// Entries lists the holders and then the waiters, in order. A list of recipes has only the first few.
+	// Entries lists the holders and then the waiters, in order. A list of recipes has only the first 4.
 	Entries []LockEntry `json:"entries"`
 }
 
@@ -26,9 +26,10 @@ type LockEntry struct {
 	Shared bool `json:"shared,omitempty"`
 	// Owner is the caller or node that made the entry, if that is known.
 	Owner string `json:"owner,omitempty"`
-	// Value is the entry's value, such as a candidate's address. A large value is omitted.
+	// Value is the entry's value, such as a candidate's address. A value over 4 KiB is omitted.
 	Value json.RawMessage `json:"value,omitempty"`
-	// Since is when a holder got the lock, or when a waiter began to wait. It is zero if that is unknown.
+	// Since is when a holder got the lock, or when a waiter began to wait. It comes from the history, as Owner
+	// does. Both are unknown if the history no longer has the change, or if the searches of one response take over 0.5 s.
 	Since time.Time `json:"since,omitzero"`
 	// TTL is the remaining time of the entry's lease, in seconds.
 	TTL float64 `json:"ttl,omitempty"`
@@ -47,7 +48,7 @@ type QueueState struct {
 	Paused bool `json:"paused"`
 	// Rates is nil if the node has not measured the queue.
 	Rates *QueueRates `json:"rates,omitempty"`
-	// Workers is nil unless the worker loop of package recipe serves the queue. Workers that use HTTP are not listed.
+	// Workers is nil unless the worker loop of package recipe serves the queue. It omits the workers that use HTTP.
 	Workers *QueueWorkers `json:"workers,omitempty"`
 }
 
@@ -80,11 +81,11 @@ type Task struct {
 	Key string `json:"key"`
 	// State is [TaskWaiting], [TaskRunning], [TaskDelayed] or [TaskDead].
 	State string `json:"state"`
-	// Value is the task's value. A large value is omitted.
+	// Value is the task's value. A value over 4 KiB is omitted.
 	Value json.RawMessage `json:"value,omitempty"`
 	// Deliveries is how often the task has been delivered.
 	Deliveries int `json:"deliveries"`
-	// Reason says why the last delivery failed.
+	// Reason says why the last delivery failed, or what is wrong with a malformed task. It is cut at 1 KiB.
 	Reason string `json:"reason,omitempty"`
 	// Due is when a delayed task becomes available.
 	Due time.Time `json:"due,omitzero"`
@@ -140,7 +141,8 @@ type PartitionsState struct {
 	// Owners and UnownedPartitions are omitted in a list of recipes.
 	Owners            []PartitionOwner `json:"owners,omitempty"`
 	UnownedPartitions []int            `json:"unowned_partitions,omitempty"`
-	// Stuck has a reconciler's oldest hung entries, and then its oldest failing ones. It is omitted in a list of recipes.
+	// Stuck has a reconciler's oldest hung entries, and then its oldest failing ones, up to 5 for each instance and 20 in all.
+	// It is omitted in a list of recipes.
 	Stuck []StuckEntry `json:"stuck,omitempty"`
 	// GivenUp has a reconciler's oldest given-up entries, which are not in Stuck. It is omitted in a list of recipes.
 	GivenUp []GivenUpEntry `json:"given_up,omitempty"`

@@ -20,8 +20,8 @@ type Item struct {
 	// is read from the node's latest state, which may be newer than Revision. A read
 	// of an exact revision has no TTL.
 	TTL float64 `json:"ttl,omitempty"`
-	// Children is set only on request. Its entries have only Key, Created, Modified
-	// and Version.
+	// Children is set only on request. Its entries have only "key", "created", "modified"
+	// and "version".
 	Children []Entry `json:"children,omitempty"`
 }
 
@@ -83,7 +83,7 @@ type Lock struct {
 // Listing is the response to GET /v1/children: an item and one page of its children.
 type Listing struct {
 	Revision uint64 `json:"revision"`
-	// Exists is false if the path does not exist. The fields below are then zero.
+	// Exists is false if the path does not exist. Item and Children are then empty.
 	Exists bool  `json:"exists"`
 	Item   Entry `json:"item"`
 	// Offset is the number of children before the listed ones.
@@ -96,13 +96,13 @@ type Entry struct {
 	// Path is set only in search results, whose items have different parents.
 	Path string `json:"path,omitempty"`
 	Key  string `json:"key"`
-	// Kind is the name of the item's [tree.Kind].
+	// Kind is the item's type, such as "object" or "string"; see [tree.Kind].
 	Kind string `json:"kind"`
 	// Length is the number of children, or the length in bytes of a string or bytes value.
 	Length int `json:"length"`
 	// Items is the number of descendants.
 	Items int `json:"items"`
-	// Memory is the estimated memory of the item and its descendants, in bytes. Earlier releases omit it.
+	// Memory is the estimated memory of the item and its descendants, in bytes.
 	// In [Listing.Item], the item counts as if it were stored alone, which is 180 bytes more than it takes while
 	// it is packed with its siblings.
 	Memory int64 `json:"memory,omitempty"`

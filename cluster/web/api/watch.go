@@ -23,9 +23,10 @@ type Event struct {
 	// RolledBack reports that the cluster has lost the revision from which the watch resumed. Reset is set
 	// too, and Revision may be lower than before.
 	RolledBack bool `json:"rolled_back,omitempty"`
-	// Reasons lists the causes of the event.
+	// Reasons lists the causes of the event, such as "write" or "lease".
 	Reasons []string `json:"reasons,omitempty"`
-	// Expired lists the items deleted automatically since the previous event.
+	// Expired lists the items at, above or below the path that were deleted automatically since the previous event. It covers
+	// items that were in the result, and deletions that changed the result. It may omit any other item, such as one that a filter rejects.
 	Expired []Expiry `json:"expelled,omitempty"`
 	// Changes lists the differences from the previous event's result, on request.
 	Changes []Change `json:"changes,omitempty"`
