@@ -7,11 +7,16 @@ import (
 	"example.com/gstate/tree"
 )
 
+// withoutWaiting is a context that is already done.
+var withoutWaiting = func() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}()
+
 // treeOnArrival returns the tree that a local read would get now, or nothing if that read would wait.
 func (h *handler) treeOnArrival() weak.Pointer[tree.Tree] {
-	now, cancel := context.WithCancel(context.Background())
-	cancel()
-	t, err := h.node.ReadAt(now, 0)
+	t, err := h.node.ReadAt(withoutWaiting, 0)
 	if err != nil {
 		return weak.Pointer[tree.Tree]{}
 	}

@@ -102,7 +102,9 @@ func (c *call) checkItemRead(t *tree.Tree, item tree.Item) error {
 		err := fmt.Errorf("%w: If-Match does not match the item's tag %s", cluster.ErrConflict, tagOf(item))
 		return &cluster.Error{Operation: "get", Path: c.path, Revision: t.Revision(), Err: err}
 	}
-	c.w.Header().Set("ETag", tagOf(item))
+	if c.batch == nil {
+		c.w.Header().Set("ETag", tagOf(item))
+	}
 	if noneMatch.wildcard || slices.Contains(noneMatch.revisions, item.Newest()) {
 		return errNotModified
 	}

@@ -282,6 +282,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set(api.RequireKeyHeader, "since")
+	h.respond(w, r)
+}
+
+// respond serves a request or a call of a batch, and sends its error if it fails.
+func (h *handler) respond(w http.ResponseWriter, r *http.Request) {
 	err := h.serve(w, r)
 	for attempt := 1; attempt < selectAttempts && errors.Is(err, errReselected); attempt++ {
 		err = h.serve(w, r)
@@ -344,7 +349,10 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 // serveAuthorized admits and serves a request whose caller may use endpoint.
 func (h *handler) serveAuthorized(c *call, endpoint endpoint, writes bool) error {
 	w, r := c.w, c.r
-	h.reportIdentity(w)
+	c.batch = batchOf(w)
+	if c.batch == nil {
+		h.reportIdentity(w)
+	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return invalid("URL parameters: %v", err)
@@ -355,15 +363,12 @@ func (h *handler) serveAuthorized(c *call, endpoint endpoint, writes bool) error
 			return err
 		}
 	}
-	if c.options, err = parseOptions(query, endpoint); err != nil {
+	err = c.options.parse(query, endpoint)
+	if err != nil {
 		return err
 	}
-	batched := batchOf(w)
-	if batched != nil {
-		if !endpoint.batchable || c.head || c.exact || c.revision > 0 {
-			return errNotBatchable
-		}
-		c.batchRead = batched.read
+	if c.batch != nil && (!endpoint.batchable || c.head || c.exact || c.revision > 0) {
+		return errNotBatchable
 	}
 	c.memory, c.r = h.gate.Begin(w, r)
 	defer c.memory.End()

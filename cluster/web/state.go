@@ -44,8 +44,8 @@ func (h *handler) read(ctx context.Context, o options) (*tree.Tree, error) {
 	if err := h.stoppedErr(); err != nil {
 		return nil, err
 	}
-	if o.linearizable && o.batchRead != nil {
-		return o.batchRead.linearizable(ctx, h.node)
+	if o.linearizable && o.batch != nil {
+		return o.batch.read(ctx, h.node)
 	}
 	if o.linearizable {
 		t, err := h.node.Read(ctx)

@@ -2,7 +2,6 @@ package web
 
 import (
 	"errors"
-	"maps"
 	"math"
 	"net/url"
 	"slices"
@@ -33,8 +32,8 @@ type options struct {
 	// linearizable requests a tree that includes every acknowledged write.
 	// local is the explicit opposite.
 	linearizable, local bool
-	// batchRead is nil unless the request is a call of a batch.
-	batchRead *batchRead
+	// batch is nil unless the request is a call of one.
+	batch *batch
 	// ttl is the TTL of the written item's lease. ephemeral ties the item to this node's session, and is
 	// how long the session may go unrenewed. 0 means unset.
 	ttl, ephemeral time.Duration
@@ -207,40 +206,45 @@ func (o *options) setBool(name, text string) error {
 
 func pointerTo[T any](v T, err error) (*T, error) { return &v, err }
 
-// parseOptions parses the URL parameters. It rejects any but timeout that e does not accept, because
+// parse sets o from the URL parameters. It rejects any but timeout that e does not accept, because
 // ignoring a misspelled one would silently weaken a read or widen a write.
-func parseOptions(values url.Values, e endpoint) (options, error) {
-	parsed := options{timeout: DefaultTimeout, limit: defaultListed}
-	for _, name := range slices.Sorted(maps.Keys(values)) {
+func (o *options) parse(values url.Values, e endpoint) error {
+	o.timeout, o.limit = DefaultTimeout, defaultListed
+	names := make([]string, 0, 8) // on the stack
+	for name := range values {
+		names = append(names, name)
+	}
+	slices.Sort(names) // so that the error does not vary
+	for _, name := range names {
 		_, own := e.own[name]
 		if !own && name != "timeout" && !slices.Contains(e.takes, name) {
-			return parsed, invalid("%s", errtext.UnknownParameter(name, e.parameters()))
+			return invalid("%s", errtext.UnknownParameter(name, e.parameters()))
 		}
 		if n := len(values[name]); n > 1 {
-			return parsed, invalid("parameter %s is given %d times", name, n)
+			return invalid("parameter %s is given %d times", name, n)
 		}
 		if own {
 			continue
 		}
-		if err := parsed.set(name, values[name][0]); err != nil {
-			return parsed, err
+		if err := o.set(name, values[name][0]); err != nil {
+			return err
 		}
 	}
 	switch {
-	case parsed.at != nil && (values.Has("rev") || values.Has("revision")):
-		return parsed, invalid("parameter at conflicts with rev and revision")
-	case parsed.exact && values.Has("revision"):
-		return parsed, invalid("parameter rev (exactly this revision) conflicts with revision (at least this revision)")
-	case parsed.onlyChanges && values.Has("changes") && !parsed.changes:
-		return parsed, invalid("parameter changes=false conflicts with only-changes=true")
-	case parsed.onlyChildren && (parsed.delta || parsed.changes || parsed.onlyChanges || parsed.onlyRevisions):
-		return parsed, invalid("parameter only-children=true conflicts with delta, changes, only-changes and only-revisions")
-	case parsed.replace && parsed.merge != nil && *parsed.merge:
-		return parsed, invalid("parameter merge=true conflicts with replace=true")
-	case parsed.endWhenSlow && values.Has("every") && !parsed.every:
-		return parsed, invalid("parameter every=false conflicts with end-when-slow=true")
+	case o.at != nil && (values.Has("rev") || values.Has("revision")):
+		return invalid("parameter at conflicts with rev and revision")
+	case o.exact && values.Has("revision"):
+		return invalid("parameter rev (exactly this revision) conflicts with revision (at least this revision)")
+	case o.onlyChanges && values.Has("changes") && !o.changes:
+		return invalid("parameter changes=false conflicts with only-changes=true")
+	case o.onlyChildren && (o.delta || o.changes || o.onlyChanges || o.onlyRevisions):
+		return invalid("parameter only-children=true conflicts with delta, changes, only-changes and only-revisions")
+	case o.replace && o.merge != nil && *o.merge:
+		return invalid("parameter merge=true conflicts with replace=true")
+	case o.endWhenSlow && values.Has("every") && !o.every:
+		return invalid("parameter every=false conflicts with end-when-slow=true")
 	}
-	return parsed, nil
+	return nil
 }
 
 // lifetimeOps returns the operations that set the lifetime of the item at path.

@@ -35,12 +35,22 @@ type batchedCall struct {
 	// done is closed when response or err is set.
 	done     chan struct{}
 	response http.Response
-	body     bytes.Reader
+	body     batchedBody
 	err      error
 }
 
-func newBatch() *batch {
-	b := &batch{body: []byte(`{"calls":[`)}
+// batchedBody is the body of a call's response. Most readers take text instead of copying it.
+type batchedBody struct {
+	bytes.Reader
+	text []byte
+}
+
+// Close implements io.Closer.
+func (*batchedBody) Close() error { return nil }
+
+// newBatch returns a batch whose calls will have about size bytes.
+func newBatch(size int) *batch {
+	b := &batch{body: append(make([]byte, 0, min(size+size/8, api.MaxBatchBytes)), `{"calls":[`...)}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
 }
@@ -89,7 +99,7 @@ func (c *Client) sendBatched(ctx context.Context, key laneKey, l *lane, r *reque
 		return nil, errAlone
 	}
 	if opened {
-		go c.exchange(key, b)
+		go c.exchange(key, l, b)
 	}
 	select {
 	case <-call.done:
@@ -105,6 +115,7 @@ func (c *Client) sendBatched(ctx context.Context, key laneKey, l *lane, r *reque
 	if call.err != nil {
 		return nil, call.err
 	}
+	c.batches.countWaking(l, -1)
 	if !r.write && call.response.StatusCode == http.StatusRequestEntityTooLarge {
 		c.batches.suspend(key) // or each read of a large item would take two requests
 		return nil, errAlone
@@ -113,7 +124,7 @@ func (c *Client) sendBatched(ctx context.Context, key laneKey, l *lane, r *reque
 }
 
 // exchange sends b, and gives each of its calls a result.
-func (c *Client) exchange(key laneKey, b *batch) {
+func (c *Client) exchange(key laneKey, l *lane, b *batch) {
 	defer b.cancel()
 	r := request{method: http.MethodPost, path: api.BatchRoute, body: append(b.body, "]}"...), write: key.write, hedged: !key.write}
 	if key.write {
@@ -121,7 +132,7 @@ func (c *Client) exchange(key laneKey, b *batch) {
 	}
 	response, err := c.openOnce(b.ctx, key.base, r, api.DefaultTimeout)
 	if err == nil {
-		err = b.receive(response)
+		err = b.receive(response, func(n int) { c.batches.countWaking(l, n) })
 		response.Body.Close()
 		if err == nil {
 			return
@@ -153,15 +164,29 @@ func (b *batch) settle(call *batchedCall) bool {
 
 var errNotBatchResults = errors.New("the response to a batch is incomplete or not that of a gstate node")
 
-// receive delivers the results in response as they arrive. It returns nil only if every call has had one.
-func (b *batch) receive(response *http.Response) error {
-	lines := bufio.NewReader(io.LimitReader(response.Body, maxProblemBytes))
+// receive delivers the results in response as they arrive, and passes their number to waking before it wakes
+// their callers. It returns nil only if every call that still has a caller has had a result.
+func (b *batch) receive(response *http.Response, waking func(n int)) error {
+	ready := make([]*batchedCall, 0, len(b.calls))
+	deliver := func() {
+		waking(len(ready))
+		for _, call := range ready {
+			close(call.done)
+		}
+		ready = ready[:0]
+	}
+	defer deliver()
+	lines := bufio.NewReaderSize(io.LimitReader(response.Body, maxProblemBytes), int(min(max(response.ContentLength, 2<<10), 32<<10)))
 	line, err := lines.ReadBytes('\n')
 	if err != nil || string(line) != "{\"results\":[\n" {
 		return errors.Join(errNotBatchResults, err)
 	}
 	var seen [api.MaxBatchCalls]bool
 	for left := len(b.calls) - 1; left >= 0; left-- {
+		arrived, _ := lines.Peek(lines.Buffered())
+		if bytes.IndexByte(arrived, '\n') < 0 { // the next read may block
+			deliver()
+		}
 		line, err = lines.ReadBytes('\n')
 		index, status, body, ok := parseResult(line)
 		if err != nil || !ok || index >= uint64(len(b.calls)) || seen[index] {
@@ -175,9 +200,10 @@ func (b *batch) receive(response *http.Response) error {
 		if !b.settle(call) {
 			continue
 		}
+		call.body.text = body
 		call.body.Reset(body)
-		call.response = http.Response{StatusCode: int(status), Header: response.Header, Body: io.NopCloser(&call.body)}
-		close(call.done)
+		call.response = http.Response{StatusCode: int(status), Header: response.Header, Body: &call.body}
+		ready = append(ready, call)
 		if left > 0 && b.awaited.Load() == 0 {
 			return nil // the callers of the others have given up
 		}

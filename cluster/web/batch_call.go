@@ -1,0 +1,187 @@
+package web
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"runtime/debug"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"example.com/gstate/cluster/internal/httpapi/permit"
+	"example.com/gstate/tree"
+)
+
+// resultDelay is how long a result may wait for the others of its batch. The calls that share a commit or a read
+// end at almost the same time, and a packet for each would cost what the batch has saved.
+const resultDelay = time.Millisecond
+
+// batch is what the calls of a batch share.
+type batch struct {
+	// handler is an interface because the table of routes would otherwise refer to itself.
+	handler interface {
+		respond(http.ResponseWriter, *http.Request)
+	}
+	// ended has capacity for all calls. complete is closed when all are in it, which pending counts down to.
+	ended    chan *batchedCall
+	pending  atomic.Int32
+	complete chan struct{}
+	// reading holds a token while a call makes a linearizable read, and confirmed is closed after the first success.
+	reading, confirmed chan struct{}
+}
+
+func newBatch(h *handler, calls int) *batch {
+	b := &batch{
+		handler: h, ended: make(chan *batchedCall, calls), complete: make(chan struct{}),
+		reading: make(chan struct{}, 1), confirmed: make(chan struct{}),
+	}
+	b.pending.Store(int32(calls))
+	return b
+}
+
+// read is Node.Read for a call of the batch. One round suffices for all calls, because all were sent before it began.
+// If it fails, perhaps for the timeout of its own call, the next call tries.
+func (b *batch) read(ctx context.Context, node Node) (*tree.Tree, error) {
+	select {
+	case <-b.confirmed:
+		return node.ReadAt(ctx, 0)
+	default:
+	}
+	select {
+	case <-b.confirmed:
+		return node.ReadAt(ctx, 0)
+	case <-ctx.Done():
+		return node.Read(ctx) // for its explanation of the wait
+	case b.reading <- struct{}{}:
+	}
+	t, err := node.Read(ctx)
+	if err != nil {
+		<-b.reading
+		return nil, err
+	}
+	close(b.confirmed)
+	return t, nil
+}
+
+// sendResults writes api.BatchResults as the calls end. It waits for all calls, even if the client has gone.
+func (b *batch) sendResults(w http.ResponseWriter) {
+	control, calls := http.NewResponseController(w), cap(b.ended)
+	w.Header().Set("Content-Type", jsonType)
+	w.Header().Set("X-Accel-Buffering", "no")
+	text := append(make([]byte, 0, bufferBytes/4), "{\"results\":[\n"...)
+	for sent := 0; sent < calls; text = text[:0] {
+		first := sent == 0
+		sent++
+		text = (<-b.ended).appendResult(text, sent == calls)
+		delay := time.NewTimer(resultDelay)
+		select {
+		case <-b.complete:
+		case <-delay.C:
+		}
+		delay.Stop()
+		for len(b.ended) > 0 && len(text) < bufferBytes {
+			sent++
+			text = (<-b.ended).appendResult(text, sent == calls)
+		}
+		if first && sent == calls {
+			w.Header().Set("Content-Length", strconv.Itoa(len(text)))
+		}
+		// If w supports neither deadlines nor flushing, the results arrive with the last one.
+		_ = control.SetWriteDeadline(time.Now().Add(responseTimeout))
+		_, _ = w.Write(text)
+		if sent < calls {
+			_ = control.Flush()
+			_ = control.SetWriteDeadline(time.Time{}) // with HTTP/2, it would end the wait for a slow call
+		}
+	}
+}
+
+// batchedCall is one call of a batch, and the http.ResponseWriter for its result.
+type batchedCall struct {
+	batch   *batch
+	index   int
+	request *http.Request
+	// header is discarded.
+	header http.Header
+	status int
+	body   []byte
+	// panicked is the value with which the batch must panic, or nil.
+	panicked any
+}
+
+// batchOf returns the batch of the call that w belongs to, or nil.
+func batchOf(w http.ResponseWriter) *batch {
+	call, batched := permit.Unguarded(w).(*batchedCall)
+	if !batched {
+		return nil
+	}
+	return call.batch
+}
+
+func (b *batchedCall) serve() {
+	defer func() {
+		b.panicked = recover()
+		if b.panicked != nil && b.panicked != http.ErrAbortHandler {
+			b.panicked = fmt.Sprintf("%v\n%s", b.panicked, debug.Stack())
+		}
+		b.batch.ended <- b
+		if b.batch.pending.Add(-1) == 0 {
+			close(b.batch.complete)
+		}
+	}()
+	if b.request.Method != http.MethodGet {
+		growStack(b.index)
+	}
+	b.batch.handler.respond(b, b.request)
+}
+
+// growStack gives a new goroutine the stack that a write needs. Growing it on demand would copy many frames, several times.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [10 << 10]byte
+	return frame[i]
+}
+
+// appendResult appends the line for the call's api.BatchResult. A call that has panicked has none.
+func (b *batchedCall) appendResult(text []byte, last bool) []byte {
+	if b.panicked != nil {
+		return text
+	}
+	body := bytes.TrimSuffix(b.body, []byte("\n"))
+	if len(body) == 0 {
+		body = []byte("null")
+	}
+	text = strconv.AppendInt(append(text, `{"call":`...), int64(b.index), 10)
+	text = strconv.AppendInt(append(text, `,"status":`...), int64(b.status), 10)
+	text = append(append(text, `,"body":`...), body...)
+	if last {
+		return append(text, "}\n]}\n"...)
+	}
+	return append(text, "},\n"...)
+}
+
+// Header implements http.ResponseWriter.
+func (b *batchedCall) Header() http.Header {
+	if b.header == nil {
+		b.header = make(http.Header)
+	}
+	return b.header
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (b *batchedCall) WriteHeader(status int) { b.status = status }
+
+// Write implements http.ResponseWriter.
+func (b *batchedCall) Write(piece []byte) (int, error) {
+	b.body = append(b.body, piece...)
+	return len(piece), nil
+}
+
+// SetReadDeadline does nothing. Without it, an http.ResponseController would build an error.
+func (*batchedCall) SetReadDeadline(time.Time) error { return nil }
+
+// SetWriteDeadline is like SetReadDeadline.
+func (*batchedCall) SetWriteDeadline(time.Time) error { return nil }
