@@ -54,6 +54,9 @@ var guarantees = map[string]string{
 	"history":   "Reads of earlier revisions and resumed watches match a replay of the Raft log.",
 	"registers": "The history of each register is linearizable.",
 
+	// The kind of simulated run that calls the Go client.
+	"batches": "Calls that share a request are strictly serializable, and each write is applied exactly once, also if the response is lost.",
+
 	// The kind of simulated run that calls Map.Migrate.
 	"migrations": "A migration reaches every record, loses no edit or unknown field, and recreates no deleted record.",
 

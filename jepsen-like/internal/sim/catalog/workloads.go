@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"example.com/gstate/jepsen-like/internal/sim/batches"
 	"example.com/gstate/jepsen-like/internal/sim/counter"
 	"example.com/gstate/jepsen-like/internal/sim/leases"
 	"example.com/gstate/jepsen-like/internal/sim/recipes"
@@ -24,6 +25,7 @@ func Workloads(absence int) map[string]world.WorkloadKind {
 		"history":   {Load: func() world.Workload { return watches.NewHistory(uint64(cmp.Or(absence, watches.UsualAbsence))) }, Enough: 300},
 		"watches":   {Load: func() world.Workload { return watches.New() }, Enough: 300},
 	}
+	all[batchesKind] = world.WorkloadKind{Load: func() world.Workload { return &batches.Workload{} }, Enough: 150}
 	all[migrationsKind] = world.WorkloadKind{Load: func() world.Workload { return &transactions.Migrations{} }, Enough: 100}
 	for name, kind := range recipeKinds {
 		kind.Period = recipePeriod
@@ -34,6 +36,7 @@ func Workloads(absence int) map[string]world.WorkloadKind {
 
 // These kinds run only if -kind names them.
 const (
+	batchesKind     = "batches"
 	migrationsKind  = "migrations"
 	reconcilersKind = "reconcilers"
 )

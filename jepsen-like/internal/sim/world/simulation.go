@@ -90,6 +90,13 @@ func (s *Simulation) PlayWorkload(t *testing.T, k WorkloadKind) {
 	if enough := k.Enough * int(s.Run.Virtual/time.Second) / int(ShortRun(0).Virtual/time.Second); done < enough {
 		s.Void(fmt.Sprintf("only %d operations were checked, want at least %d", done, enough))
 	}
+	if load, ok := load.(Covered); ok {
+		summary, enough := load.Coverage()
+		fmt.Fprintln(s.Trace, summary)
+		if !enough {
+			s.Void(summary)
+		}
+	}
 }
 
 // AddRaftViolations adds the violations of Raft's invariants to the result. They precede the other

@@ -24,6 +24,12 @@ type Workload interface {
 	Check() (findings []string, done int)
 }
 
+// Covered is a workload whose runs are conclusive only if they reach certain situations.
+type Covered interface {
+	// Coverage describes what the run has reached, and reports whether that is enough.
+	Coverage() (summary string, enough bool)
+}
+
 // Tuning returns the workload's adjustment of the node configuration, or nil.
 func Tuning(load Workload) func(*cluster.Config) {
 	if load, cares := load.(interface{ Tune(*cluster.Config) }); cares {

@@ -1,0 +1,6 @@
+// Package batches checks that the Go client applies each write exactly once, and reports its true outcome,
+// while concurrent calls share requests whose responses are lost, cut short or delayed.
+//
+// Package cycles checks the history. An item that one call inserts or increments counts as a list, which has
+// that call's number once for each time that the write was applied.
+package batches
