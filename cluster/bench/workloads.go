@@ -18,6 +18,8 @@ type workload struct {
 	kind Kind
 	// creates makes every operation use a new key. Otherwise all keys exist before the load.
 	creates bool
+	// alone gives the load one client instead of workloadClients.
+	alone bool
 }
 
 // overwrites measures writes that change every field of an existing record, beside those of a leaf.
@@ -46,6 +48,8 @@ func networkAPI(ctx context.Context, f *fleet, o Options) ([]Figure, error) {
 	return f.measureWorkloads(ctx, o, []workload{
 		{name: "API writes", kind: APIWrites},
 		{name: "API linearizable reads", kind: APIReads},
+		{name: "API writes of one caller", kind: APIWrites, alone: true},
+		{name: "API linearizable reads of one caller", kind: APIReads, alone: true},
 	})
 }
 
@@ -75,7 +79,15 @@ func (f *fleet) measureWorkloads(ctx context.Context, o Options, workloads []wor
 		}
 	}
 	for _, w := range workloads {
-		done, cpu, err := f.measure(ctx, numbers, Load{Workload: w.name, Kind: w.kind, Clients: workloadClients, Lasts: o.Duration, Keys: 1})
+		at, load := numbers, Load{Workload: w.name, Kind: w.kind, Clients: workloadClients, Lasts: o.Duration, Keys: 1}
+		if w.alone {
+			leader, _, err := f.roles(ctx)
+			if err != nil {
+				return nil, err
+			}
+			at, load.Clients = []int{leader}, 1
+		}
+		done, cpu, err := f.measure(ctx, at, load)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", w.name, err)
 		}
