@@ -44,10 +44,8 @@ func newBatch(h *handler, calls int) *batch {
 // read is Node.Read for a call of the batch. One round suffices for all calls, because all were sent before it began.
 // If it fails, perhaps for the timeout of its own call, the next call tries.
 func (b *batch) read(ctx context.Context, node Node) (*tree.Tree, error) {
-	select {
-	case <-b.confirmed:
+	if b.hasRead() {
 		return node.ReadAt(ctx, 0)
-	default:
 	}
 	select {
 	case <-b.confirmed:
@@ -63,6 +61,16 @@ func (b *batch) read(ctx context.Context, node Node) (*tree.Tree, error) {
 	}
 	close(b.confirmed)
 	return t, nil
+}
+
+// hasRead reports whether a call has made the batch's linearizable read. It does not block.
+func (b *batch) hasRead() bool {
+	select {
+	case <-b.confirmed:
+		return true
+	default:
+		return false
+	}
 }
 
 // sendResults writes api.BatchResults as the calls end. It waits for all calls, even if the client has gone.

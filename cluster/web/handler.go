@@ -370,6 +370,10 @@ func (h *handler) serveAuthorized(c *call, endpoint endpoint, writes bool) error
 	if c.batch != nil && (!endpoint.batchable || c.head || c.exact || c.revision > 0) {
 		return errNotBatchable
 	}
+	if c.batch != nil && r.Method == http.MethodGet && c.batch.hasRead() {
+		// Such a read cannot wait, so it needs no timer, and the batch has reserved its memory.
+		return h.serveAdmitted(r.Context(), c, endpoint)
+	}
 	c.memory, c.r = h.gate.Begin(w, r)
 	defer c.memory.End()
 	if err := c.memory.AdmitHeader(r); err != nil {
@@ -384,14 +388,20 @@ func (h *handler) serveAuthorized(c *call, endpoint endpoint, writes bool) error
 	}
 	ctx, cancel := context.WithTimeoutCause(c.r.Context(), c.timeout, timeoutError(c.timeout))
 	defer cancel()
-	if err := h.limitRate(ctx, c, endpoint); err != nil {
+	return h.serveAdmitted(ctx, c, endpoint)
+}
+
+// serveAdmitted applies the caller's rate limit, and serves a request that has its memory and its deadline.
+func (h *handler) serveAdmitted(ctx context.Context, c *call, endpoint endpoint) error {
+	err := h.limitRate(ctx, c, endpoint)
+	if err != nil {
 		return err
 	}
-	gets := c.head || r.Method == http.MethodGet
+	gets := c.head || c.r.Method == http.MethodGet
 	if !gets && endpoint.reads == nil {
 		return endpoint.serve(h, h.dropUnsupportedKey(ctx, c), c)
 	}
-	return c.permit.ServeRead(w, func(guarded http.ResponseWriter) error {
+	return c.permit.ServeRead(c.w, func(guarded http.ResponseWriter) error {
 		c.w = guarded
 		if gets && !endpoint.tagged {
 			return h.serveUntagged(ctx, c, endpoint)
