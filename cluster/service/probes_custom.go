@@ -25,6 +25,9 @@ const (
 // ownProbeKey marks the context of a probe that a service has passed to its routes, which may pass it back.
 type ownProbeKey struct{ service *Service }
 
+// unlimitedKey marks the context of such a probe for Admit, whose refusal would take a busy service for a failed one.
+type unlimitedKey struct{}
+
 // ownOutcome is what the service's own routes have made of a probe.
 type ownOutcome int
 
@@ -43,7 +46,8 @@ func (s *Service) serveOwnProbe(w http.ResponseWriter, r *http.Request) ownOutco
 		slices.ContainsFunc(*s.mounts.Load(), func(m mount) bool { return m.prefix == "" }) {
 		return ownNoObjection
 	}
-	marked := r.WithContext(context.WithValue(r.Context(), ownProbeKey{s}, true))
+	ctx := context.WithValue(r.Context(), ownProbeKey{s}, true)
+	marked := r.WithContext(context.WithValue(ctx, unlimitedKey{}, true))
 	setUp, router := isClosed(s.ready), s.handlerFor(r)
 	mux, pattern := findPattern(router, r)
 	isExact := strings.HasSuffix(pattern, r.URL.Path)

@@ -165,3 +165,29 @@ func TestProbeTakesTheMethodsAndParametersOfTheOwnRoute(t *testing.T) {
 		r.stopWithin(time.Minute)
 	})
 }
+
+// Run passes probes to a catch-all route, which is where the manual puts Admit.
+func TestAdmitNeitherRefusesNorDelaysAProbe(t *testing.T) {
+	for _, maxWait := range []time.Duration{0, 500 * time.Millisecond, time.Second} {
+		for status, want := range map[int]string{200: "200", 401: "200", 404: "200", 502: "200", 503: "503 own"} {
+			synctest.Test(t, func(t *testing.T) {
+				admit := service.Admit(respondAfter(0, status), maxWait)
+				service.Overload(admit)
+				r := run(t, cluster.Config{Dev: true}, service.Options{}, func(s *service.Service) error {
+					s.Mux.Handle("/", admit)
+					return nil
+				})
+				time.Sleep(time.Second)
+				began := time.Now()
+				r.expect("/healthz", "200 ok")
+				r.expect("/readyz", want)
+				took := time.Since(began)
+				if took >= 100*time.Millisecond {
+					t.Errorf("with a wait of %v and status %d, the probes take %v", maxWait, status, took)
+				}
+				r.expect("/other", "503 short of CPU time")
+				r.stopWithin(time.Second)
+			})
+		}
+	}
+}
