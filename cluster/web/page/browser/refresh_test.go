@@ -5,6 +5,7 @@ package browser
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"net/http"
 	"testing"
 
@@ -98,4 +99,46 @@ func TestItemIsReadAgainAfterARequestTimesOut(t *testing.T) {
 	v.run(`void (window.failing = false)`)
 	v.see("#item pre", "22")
 	v.said.check(t)
+}
+
+// change writes an item several times, and waits for each value to appear in the tree.
+func (v *view) change(node *cluster.Node, key string, times int) {
+	v.Helper()
+	for i := range times {
+		must(node.Set(v.Context(), tree.Path{key}, 1000+i))
+		v.see(`#tree [data-key="`+key+`"]`, fmt.Sprint(1000+i))
+	}
+}
+
+// The search for the changes of a missing item covers the whole history.
+func TestHistoryOfAMissingItemIsNotReadForEachChange(t *testing.T) {
+	node := embedWith(t, map[string]any{"busy": 0})
+	v := openWindow(t, openBrowser(t), serve(t, node, web.Config{Authorize: policy.Local}, page.Config{})+"#path=missing")
+	v.see("#item .facts", "does not exist")
+	v.openHistory()
+	v.see("#item .note", "has not changed")
+	v.countRequests()
+	v.run(`void (window.began = performance.now())`)
+	v.change(node, "busy", 10)
+	excess := v.text(`String(requests.filter((url) => url.includes('v1/history')).length > 2 + (performance.now() - began) / 1000)`)
+	if excess != "false" {
+		t.Errorf("the page reads the history more than once a second: %s", v.text(`requests.join('\n')`))
+	}
+	v.said.check(t)
+}
+
+func TestFailedReadsShareOneRepetition(t *testing.T) {
+	node := embedWith(t, map[string]any{"kept": 1})
+	v := openWindow(t, openBrowser(t), serve(t, node, web.Config{Authorize: policy.Local}, page.Config{}))
+	v.run(`void import('./page/live.js').then(async ({ steady }) => {
+		let attempts = 0;
+		const read = steady(async () => { attempts++; throw new TypeError('Failed to fetch'); });
+		for (let i = 0; i < 10; i++) await read();
+		setTimeout(() => setTimeout(() => { window.repetitions = attempts - 10; }, 1500));
+	})`)
+	v.await(`window.repetitions !== undefined`)
+	got := v.text(`String(repetitions)`)
+	if got != "1" {
+		t.Errorf("ten failed reads are repeated %s times, want once", got)
+	}
 }

@@ -1,10 +1,11 @@
 // The past changes of an item, as far back as the cluster retains them.
-import { Problem, get, post } from './api.js';
+import { Problem, get, pause, post } from './api.js';
 import { confirmed } from './confirm.js';
 import { differencesOf, removalText } from './differences.js';
 import { arrange, count, h, set, write } from './dom.js';
 import { steady } from './live.js';
 import { linkTo } from './location.js';
+import { restAfter } from './poll.js';
 import { localTime, pathText, shownPath, visible } from './text.js';
 import { causeOf, submit, writeFailure } from './writes.js';
 
@@ -34,6 +35,12 @@ export class History {
     this.element = h('details', { ontoggle: () => this.#turn([]) },
       h('summary', {}, 'History'), this.note, this.outcome, this.list, h('p', { class: 'actions' }, this.newer, this.older));
     this.refresh = steady(() => this.#read());
+    // recheck is like changed, but rests after each read. The search for a missing item's changes covers the whole history.
+    this.recheck = steady(async () => {
+      const began = performance.now();
+      await this.changed();
+      await pause(restAfter(began));
+    });
   }
 
   /** show turns to another item. */
@@ -44,8 +51,8 @@ export class History {
   }
 
   /** changed reports that the item may have changed. Only the first page can differ then. */
-  changed() {
-    if (!this.#pages.length && !this.#forbidden) this.refresh(); // the node would count and log each refused request
+  async changed() {
+    if (!this.#pages.length && !this.#forbidden) await this.refresh(); // the node would count and log each refused request
   }
 
   #turn(pages) {

@@ -99,7 +99,8 @@ export class Item {
     showTTL(this.ttl, item);
     if (exists) write(this.facts, factsOf(item, memory));
     if (exists && item.modified === this.#modified) return;
-    this.history.changed(); // a missing item has no revision, and may have existed since the last look
+    if (item?.modified !== this.#modified) this.history.changed();
+    else this.history.recheck(); // a missing item has no revision, and may have existed since the last look
     this.#modified = item?.modified;
     set(this.element, 'data-gone', !exists);
     const large = exists && (item.items > shown || (item.items > 0 && item.memory > shownMemory)) && !this.#whole;

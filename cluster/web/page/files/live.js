@@ -68,6 +68,7 @@ export async function follow(tell) {
 export function steady(work) {
   let running = false;
   let wanted = false;
+  let retry; // one for all failures, or each would start a series of its own
   return async function run() {
     wanted = true;
     if (running) return;
@@ -79,7 +80,7 @@ export function steady(work) {
       }
     } catch (error) {
       if (error instanceof Problem) console.info(error.message);
-      else visibleAgain().then(() => pause(1000)).then(run);
+      else retry ??= visibleAgain().then(() => pause(1000)).then(() => { retry = undefined; run(); });
     } finally {
       running = false;
     }
