@@ -77,6 +77,7 @@ func (b *batch) hasRead() bool {
 func (b *batch) sendResults(w http.ResponseWriter) {
 	control, calls := http.NewResponseController(w), cap(b.ended)
 	w.Header().Set("Content-Type", jsonType)
+	w.Header().Set("Cache-Control", "no-store, no-transform") // compressing middleware would buffer the results
 	w.Header().Set("X-Accel-Buffering", "no")
 	text := append(make([]byte, 0, bufferBytes/4), "{\"results\":[\n"...)
 	for sent := 0; sent < calls; text = text[:0] {

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -209,6 +210,9 @@ func TestResultOfABatchDoesNotWaitForASlowerCall(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if !strings.Contains(response.Header.Get("Cache-Control"), "no-transform") {
+			t.Error("compressing middleware may hold the results back")
+		}
 		var got []string
 		for lines := bufio.NewScanner(response.Body); lines.Scan(); {
 			var result api.BatchResult
@@ -293,4 +297,28 @@ func TestPanicInABatchReachesTheGoroutineOfTheRequest(t *testing.T) {
 		}()
 		recordResponse(h, batchRequest(batchCall("DELETE /v1/state/a"), batchCall("GET /v1/state/a")))
 	})
+}
+
+// Nothing can shed a batch of writes, and without a quorum it stays until its timeout.
+func TestWaitingBatchesLeaveMemoryForOtherRequests(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		id := c.Followers()[0]
+		node := c.Node(id)
+		h := web.Handler(node, web.Config{Authorize: policy.Everyone})
+		recordResponse(h, httptest.NewRequest("PUT", "/v1/state/large", strings.NewReader(`"`+strings.Repeat("x", 100<<10)+`"`)))
+		c.Partition(id)
+		var batches sync.WaitGroup
+		defer batches.Wait()
+		for range node.WorkMemory().Limit / account.SmallJob / 2 {
+			batches.Go(func() {
+				recordResponse(h, batchRequest(batchCall("PUT /v1/state/a 1"), batchCall("PUT /v1/state/b 1")))
+			})
+			synctest.Wait()
+		}
+		began, memory := time.Now(), node.WorkMemory()
+		status := recordResponse(h, httptest.NewRequest("GET", "/v1/state/large", nil)).Code
+		if status != 200 || time.Since(began) > 0 || memory.Used > memory.Limit*2/3 || memory.Used < memory.Limit/3 {
+			t.Errorf("with %d of %d bytes in use, a local read got status %d after %v", memory.Used, memory.Limit, status, time.Since(began))
+		}
+	}, func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget })
 }

@@ -140,7 +140,7 @@ type Config struct {
 	// Whatever must happen once for each request, such as counting it or using up a nonce, belongs in middleware.
 	//
 	// Each call of a batch is authorized as a request of its own, with its own method and URL, after the batch
-	// itself. Middleware sees only the batch.
+	// itself. The calls run concurrently, and share the values of its context. Middleware sees only the batch.
 	//
 	// Authorize must be safe for concurrent use, and must not block or read the request body.
 	// Package policy has implementations.

@@ -90,6 +90,13 @@ func probeBeside(t *testing.T, sent string, other int) {
 	get("/", other)
 	if strings.HasPrefix(sent, "GET") {
 		synctest.Wait() // the last probe counts as busy until the server has closed its connection
+		response, err := client.Post("http://server/v1/batch", "", nil)
+		if err != nil || response.StatusCode != other {
+			t.Errorf("a batch, which may consist of reads: %v, %v, want status %d", response, err, other)
+		} else {
+			response.Body.Close()
+		}
+		synctest.Wait()
 		if response, err := client.Post("http://server/", "", nil); err != nil || response.StatusCode != http.StatusOK {
 			t.Errorf("a write beside the reads: %v, %v", response, err)
 		} else {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -71,7 +72,7 @@ func (c *Client) send(ctx context.Context, base string, r request, budget time.D
 	if c.batches == nil || !r.isBatchable() || ctx.Err() != nil {
 		return c.sendAlone(ctx, base, r, budget)
 	}
-	key := laneKey{base, c.token, r.write}
+	key := laneKey{base: base, token: c.token, write: r.write, linearizable: r.query.Get("read") == "linearizable"}
 	l, shared := c.batches.enter(key)
 	defer c.batches.leave(key, l)
 	if shared {
@@ -93,7 +94,7 @@ func (c *Client) sendBatched(ctx context.Context, key laneKey, l *lane, r *reque
 	if err != nil || len(encoded) > maxBatchedBytes {
 		return nil, errAlone
 	}
-	b, call, opened := c.batches.join(l, encoded)
+	b, call, opened := c.batches.join(key, l, encoded)
 	if opened && len(b.calls) == 1 {
 		b.cancel()
 		return nil, errAlone
@@ -169,6 +170,8 @@ var errNotBatchResults = errors.New("the response to a batch is incomplete or no
 func (b *batch) receive(response *http.Response, waking func(n int)) error {
 	ready := make([]*batchedCall, 0, len(b.calls))
 	deliver := func() {
+		// A settled call can no longer give up, so nothing may block from here on.
+		ready = slices.DeleteFunc(ready, func(call *batchedCall) bool { return !b.settle(call) })
 		waking(len(ready))
 		for _, call := range ready {
 			close(call.done)
@@ -186,6 +189,9 @@ func (b *batch) receive(response *http.Response, waking func(n int)) error {
 		arrived, _ := lines.Peek(lines.Buffered())
 		if bytes.IndexByte(arrived, '\n') < 0 { // the next read may block
 			deliver()
+			if b.awaited.Load() == 0 {
+				return nil // the callers of the others have given up
+			}
 		}
 		line, err = lines.ReadBytes('\n')
 		index, status, body, ok := parseResult(line)
@@ -197,16 +203,10 @@ func (b *batch) receive(response *http.Response, waking func(n int)) error {
 			_, _ = io.Copy(io.Discard, lines) // the connection can then be reused
 		}
 		call := b.calls[index]
-		if !b.settle(call) {
-			continue
-		}
 		call.body.text = body
 		call.body.Reset(body)
 		call.response = http.Response{StatusCode: int(status), Header: response.Header, Body: &call.body}
 		ready = append(ready, call)
-		if left > 0 && b.awaited.Load() == 0 {
-			return nil // the callers of the others have given up
-		}
 	}
 	return nil
 }

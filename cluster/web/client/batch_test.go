@@ -265,3 +265,79 @@ func TestOnlyAPlainTransportGetsBatches(t *testing.T) {
 		}
 	}
 }
+
+// A wrapper of the ResponseWriter that lacks Flush and Unwrap holds all results back until the last one.
+func TestLocalReadsNeedNoQuorumBehindBufferingMiddleware(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		id := c.Followers()[0]
+		nodes := newBatchingClient(t, c, id, func(node http.Handler, r *http.Request) (*http.Response, error) {
+			w := httptest.NewRecorder()
+			node.ServeHTTP(w, r)
+			return w.Result(), nil
+		})
+		c.Partition(id)
+		together(t, 20, func(i int, path tree.Path) error {
+			if i%2 == 0 {
+				_, _ = nodes.Get(t.Context(), path, Linearizable())
+				return nil
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			_, err := nodes.Get(ctx, path)
+			return expectError(err, ErrNotFound)
+		})
+		if nodes.batchCount.Load() == 0 {
+			t.Error("no call was in a batch")
+		}
+	})
+}
+
+func TestCancelledCallDoesNotWaitForTheEndOfItsBatch(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		nodes := newBatchingClient(t, c, "a", func(node http.Handler, r *http.Request) (*http.Response, error) {
+			w := httptest.NewRecorder()
+			node.ServeHTTP(w, r)
+			return fakehttp.Handler(func(stalled http.ResponseWriter, _ *http.Request) {
+				_, _ = stalled.Write(w.Body.Bytes())
+				<-r.Context().Done()
+			}).RoundTrip(r)
+		})
+		began := time.Now()
+		together(t, 10, func(i int, path tree.Path) error {
+			limit := time.Duration(i+1) * time.Second / 2
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			_, _ = nodes.Get(ctx, path)
+			if time.Since(began) > limit {
+				return fmt.Errorf("returned after %v, with a deadline of %v", time.Since(began), limit)
+			}
+			return nil
+		})
+		if nodes.batchCount.Load() == 0 {
+			t.Error("no call was in a batch")
+		}
+	})
+}
+
+func TestCallsGoAloneWhileOtherWorkFillsTheRunQueue(t *testing.T) {
+	for _, test := range []struct {
+		callers int
+		wait    time.Duration
+		shared  bool
+	}{{3, 5 * time.Millisecond, true}, {3, 80 * time.Millisecond, false}, {1000, 80 * time.Millisecond, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			b, key := newBatcher(), laneKey{base: "a", token: "secret"}
+			l, _ := b.enter(key)
+			l.callers = test.callers
+			b.countWaking(l, 1) // a caller that is slow to get a CPU
+			time.AfterFunc(test.wait, func() { b.countWaking(l, -1) })
+			b.join(key, l, []byte("{}"))
+			_, shared := b.enter(key)
+			time.Sleep(time.Second)
+			_, sharedLater := b.enter(key)
+			if shared != test.shared || !sharedLater {
+				t.Errorf("%+v: shared is %t, and %t after a second", test, shared, sharedLater)
+			}
+		})
+	}
+}

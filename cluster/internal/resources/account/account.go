@@ -306,14 +306,21 @@ func (a *Account) countSheddable(j *Job) {
 }
 
 // TryReserve is like [Job.Reserve], but reports false instead of waiting, and never overdraws.
-func (j *Job) TryReserve(kind Kind, bytes int64) bool {
+func (j *Job) TryReserve(kind Kind, bytes int64) bool { return j.tryReserve(kind, bytes, 1) }
+
+// TryReserveSpare is like [Job.TryReserve], but leaves half of the capacity free. It is for work that
+// cannot be shed, may last long, and can also be done with less memory.
+func (j *Job) TryReserveSpare(kind Kind, bytes int64) bool { return j.tryReserve(kind, bytes, 2) }
+
+// tryReserve reserves bytes if the load then fits in the capacity divided by divisor.
+func (j *Job) tryReserve(kind Kind, bytes, divisor int64) bool {
 	if j == nil {
 		return true
 	}
 	a := j.account
 	a.lock()
 	defer a.mu.Unlock()
-	if len(a.mu.queue) > 0 || a.load()+bytes > a.mu.capacity {
+	if len(a.mu.queue) > 0 || a.load()+bytes > a.mu.capacity/divisor {
 		return false
 	}
 	a.add(j, kind, bytes)
