@@ -383,7 +383,7 @@ func TestInstanceWithVeryManyPartitionsRestarts(t *testing.T) {
 	})
 }
 
-// TestPartitionsAtScale logs the figures in docs/performance.md in the slow tier.
+// TestPartitionsAtScale logs the figures in cluster/bench/README.md in the slow tier.
 func TestPartitionsAtScale(t *testing.T) {
 	count, n := tier.Pick(128, 1024), tier.Pick(12, 100)
 	onMembers(t, 3, func(t *testing.T, c *testCluster) {
