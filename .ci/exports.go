@@ -40,7 +40,7 @@ const (
 	ownMark = "is exported for gstate's own packages"
 )
 
-// ownPackages matches the importable packages that are neither in the README's table nor a part of one that is.
+// ownPackages matches the importable packages that the README does not list, and that are no part of one that it lists.
 var ownPackages = regexp.MustCompile(`^(cluster/textfile|cmd|fsm|jepsen-like)(/|$)`)
 
 func main() {

@@ -93,12 +93,22 @@
 // function given to Node.Transact or the writer given to Node.Backup, are not
 // wrapped in one.
 //
-// # See also
+// # Other packages
 //
-// Package [example.com/gstate/cluster/recipe] has locks, elections, queues and reconcilers,
-// [example.com/gstate/cluster/web] the HTTP API, and
-// [example.com/gstate/cluster/clustertest] in-process clusters for tests. The
-// manual is in the docs directory of the repository.
+//   - [example.com/gstate/tree] has paths, values and queries.
+//   - [example.com/gstate/cluster/service] has the configuration from the environment,
+//     probes and a graceful shutdown. Its subpackage full adds S3, encrypted backups and raft-wal.
+//   - [example.com/gstate/cluster/recipe] has locks, elections, jobs, schedules and reconcilers.
+//   - [example.com/gstate/cluster/clustertest] runs clusters in virtual time, for your tests.
+//   - [example.com/gstate/cluster/web] serves the HTTP API, and its subpackage client is the Go client.
+//   - [example.com/gstate/cluster/couch] serves the CouchDB-compatible API.
+//   - [example.com/gstate/transport] and its subpackage certs provide mutual TLS between nodes.
+//   - [example.com/gstate/cluster/backup] has the stores of backups.
+//   - [example.com/gstate/cluster/wal] is an alternative log store.
+//   - The module example.com/gstate/cluster/telemetry has adapters for Prometheus and OpenTelemetry.
+//
+// The packages below jepsen-like are gstate's own test harness, which a service does not need.
+// The manual is in the docs directory of the repository.
 //
 // # Guarantees of Raft and storage
 //
