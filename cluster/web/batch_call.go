@@ -24,6 +24,8 @@ type batch struct {
 	handler interface {
 		respond(http.ResponseWriter, *http.Request)
 	}
+	// timeout is that of the calls that have none of their own.
+	timeout time.Duration
 	// ended has capacity for all calls. complete is closed when all are in it, which pending counts down to.
 	ended    chan *batchedCall
 	pending  atomic.Int32
@@ -32,9 +34,9 @@ type batch struct {
 	reading, confirmed chan struct{}
 }
 
-func newBatch(h *handler, calls int) *batch {
+func newBatch(h *handler, calls int, timeout time.Duration) *batch {
 	b := &batch{
-		handler: h, ended: make(chan *batchedCall, calls), complete: make(chan struct{}),
+		handler: h, timeout: timeout, ended: make(chan *batchedCall, calls), complete: make(chan struct{}),
 		reading: make(chan struct{}, 1), confirmed: make(chan struct{}),
 	}
 	b.pending.Store(int32(calls))

@@ -132,7 +132,7 @@ func TestInvalidBatchMakesNoCall(t *testing.T) {
 			{body: with(`{"method":"DELETE","url":"/v1/state/a","if_match":1}`), status: 400, detail: "if_match: expected a string"},
 			{body: with(`{"method":"DELETE","url":"/v1/state/a","ifMatch":"1"}`), status: 400, detail: "ifMatch"},
 			{body: with(`{"method":"DELETE","url":"/v1/state/a","url":"/v1/state/b"}`), status: 400, detail: "url"},
-			{body: with(valid), header: "If-Match", status: 400, detail: "If-Match"},
+			{body: with(valid), header: "If-Match", status: 400, detail: "if_match"},
 			{body: with(valid), header: api.KeyHeader, status: 400, detail: "idempotency_key"},
 			{body: with(strings.Repeat(valid+",", api.MaxBatchCalls-1) + valid), status: 413, detail: "the limit is 128"},
 			{body: with(valid + strings.Repeat(" ", api.MaxBatchBytes)), status: 413, detail: "65536"},
@@ -203,8 +203,9 @@ func TestResultOfABatchDoesNotWaitForASlowerCall(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]
 		c.Partition(id)
-		r := batchRequest(batchCall("GET /v1/state/a?read=linearizable&timeout=3s"), batchCall("GET /v1/state/a?read=linearizable&timeout=1s"),
+		r := batchRequest(batchCall("GET /v1/state/a?read=linearizable"), batchCall("GET /v1/state/a?read=linearizable&timeout=1s"),
 			batchCall("GET /v1/state/a"), batchCall("PUT /v1/state/a?timeout=4s 1"))
+		r.URL.RawQuery = "timeout=3s"
 		began := time.Now()
 		response, err := fakehttp.Handler(web.Handler(c.Node(id), web.Config{Authorize: policy.Everyone}).ServeHTTP).RoundTrip(r)
 		if err != nil {

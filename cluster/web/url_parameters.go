@@ -210,6 +210,9 @@ func pointerTo[T any](v T, err error) (*T, error) { return &v, err }
 // ignoring a misspelled one would silently weaken a read or widen a write.
 func (o *options) parse(values url.Values, e endpoint) error {
 	o.timeout, o.limit = DefaultTimeout, defaultListed
+	if o.batch != nil {
+		o.timeout = o.batch.timeout
+	}
 	names := make([]string, 0, 8) // on the stack
 	for name := range values {
 		names = append(names, name)
