@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"example.com/gstate/fsm"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

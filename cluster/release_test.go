@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/jepsen-like/release"
+	"example.com/gstate/internal/testkit/release"
 )
 
 func TestReleasedMetricsRemain(t *testing.T) {

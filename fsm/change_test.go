@@ -3,7 +3,7 @@ package fsm
 import (
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // Replaying State.Changes on the previous tree must reproduce the new tree, including metadata.

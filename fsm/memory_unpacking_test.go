@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // outcome is everything observable about a replica after it has applied a log.

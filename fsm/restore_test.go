@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

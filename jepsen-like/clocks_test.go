@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/overlay"
 	"example.com/gstate/jepsen-like/overlay/skew"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // The wall clocks of real nodes jump and strobe.

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/nodes"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestGrowthFromOneNode grows node a to three nodes under load: first the wrong way,

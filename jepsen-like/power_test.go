@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/disk"
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // The disks lose unsynced data. Without such disks, the run must say that it cannot inject the

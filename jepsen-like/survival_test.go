@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/network"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // seedOne returns the options of a run with seed 1 in the test's artifact directory.

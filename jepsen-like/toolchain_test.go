@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/harness"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/overlay"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 const unknownGo = "go1.99.0"

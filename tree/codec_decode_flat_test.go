@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // decodeItems decodes the items in payloads, and describes everything that results. It ignores the trailer, so

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 type hook struct {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // viewTrial changes the entries of a group at random, in all the forms that Find reads.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // indexesOf returns an index of the item at p for each list of fields.

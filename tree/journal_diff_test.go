@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // TestDiffAndOutlineCoverWhatAChangeModifies checks each way in which a reader may skip a large change.

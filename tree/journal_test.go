@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // Rollback restores the journal to any mark in any order, and does not modify a journal returned

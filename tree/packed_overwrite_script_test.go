@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // recordWrites draws writes that mostly keep the shape of a record, and change some or all of its fields.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // nestedWrites draws writes that take nested items across each limit of packing.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // Random writes take records across each limit of packing, within one draft and across drafts.

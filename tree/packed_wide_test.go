@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func sectionsOf(n int, section Value) Value { return fieldsOf(n, func(int) Value { return section }) }

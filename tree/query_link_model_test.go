@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // naiveQuery is a reference evaluator of a query's JSON form on a model. It supports only

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // forest is the main fixture of this file.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // naiveChild is a child for naiveSelection, with its existing fields as Go data.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // bytesAllocated returns the number of bytes that f allocates.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // layoutWrites draws writes that take items between all ways of storing them: leaf, empty, packed and paged.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // TestChildrenFollowRandomWrites compares DiffChildren and DeltasByChild with the values of random queries.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // The deltas of a map equal the differences between its keyed results: each child appears once, in

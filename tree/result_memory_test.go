@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // bushy returns a value of about the given number of items, with a random fan-out on each level.

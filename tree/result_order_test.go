@@ -7,7 +7,7 @@ import (
 	"testing"
 	"weak"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // scoredUsers returns a tree with n users, whose scores are a permutation of 0 to n-1.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 var resultSteps = flag.Int("steps", 0, "steps of TestIncrementalResultsMatchReevaluation; 0 uses the tier default")

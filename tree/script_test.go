@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // scriptKeys and scriptValues are the inputs of scripts: few keys, so that operations overlap, and

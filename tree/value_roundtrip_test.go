@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // pairJSON has JSON methods with pointer receivers.

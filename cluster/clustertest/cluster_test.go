@@ -8,7 +8,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestMirrorsAreNotMembers(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"example.com/gstate/jepsen-like/release"
+	"example.com/gstate/internal/testkit/release"
 )
 
 func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {

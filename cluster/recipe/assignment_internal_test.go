@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

@@ -16,7 +16,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func oneSequence(int) recipe.PutOptions { return recipe.PutOptions{Sequence: "s"} }

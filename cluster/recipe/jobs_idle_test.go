@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // startIdle starts one worker on each node, through a wrapper that has only the methods of recipe.Node.

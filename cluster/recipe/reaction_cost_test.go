@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

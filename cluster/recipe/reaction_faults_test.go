@@ -12,7 +12,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

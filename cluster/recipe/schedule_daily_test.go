@@ -8,7 +8,7 @@ import (
 	_ "time/tzdata" // the tests must pass on a machine without zone files
 
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestDailyOnDaysWhenTheClocksChange(t *testing.T) {

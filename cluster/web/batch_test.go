@@ -22,7 +22,7 @@ import (
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/page"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/jepsen-like/fakehttp"
+	"example.com/gstate/internal/testkit/fakehttp"
 	"example.com/gstate/tree"
 )
 

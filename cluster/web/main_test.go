@@ -3,7 +3,7 @@ package web_test
 import (
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestMain(m *testing.M) { tier.Main(m) }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/jepsen-like/release"
+	"example.com/gstate/internal/testkit/release"
 )
 
 func TestReleasedRoutesAndErrorCodesRemain(t *testing.T) {

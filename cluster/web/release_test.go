@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/jepsen-like/release"
+	"example.com/gstate/internal/testkit/release"
 	"example.com/gstate/tree"
 )
 

@@ -17,7 +17,7 @@ import (
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

@@ -14,7 +14,7 @@ import (
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestClusterSurvivesTheLossOfEveryDisk(t *testing.T) {

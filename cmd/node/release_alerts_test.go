@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"example.com/gstate/jepsen-like/release"
+	"example.com/gstate/internal/testkit/release"
 )
 
 // Users' Alertmanager routes and silences select alerts by name.

@@ -8,7 +8,7 @@ import (
 
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
-	"example.com/gstate/jepsen-like/release"
+	"example.com/gstate/internal/testkit/release"
 )
 
 func TestReleasedCommandsFlagsAndExitStatusesRemain(t *testing.T) {

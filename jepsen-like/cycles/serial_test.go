@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // serial generates the histories of a store that runs one transaction at a time.

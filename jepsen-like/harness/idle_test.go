@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/jepsen-like/workload"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestRunRestoresBackup(t *testing.T) {

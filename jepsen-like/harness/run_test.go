@@ -14,11 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/fake"
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/jepsen-like/workload"
 )
 

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestClientsContinueAfterFaults(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/fake"
 	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // save saves a run in a new directory.

@@ -18,8 +18,8 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/overlay"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // root is the module's directory.

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // eachMode runs a test in both modes that have faults. If namespaces are unavailable, their error

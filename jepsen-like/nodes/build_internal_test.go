@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/overlay"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // The nodes must still build.

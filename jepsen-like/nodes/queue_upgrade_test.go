@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/nodes"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // Waiting, delayed, unique, failed, dead and running jobs pass between the workers of two releases.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/overlay"
 	"example.com/gstate/jepsen-like/overlay/skew"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // clockProcess is a process that prints its clocks on request.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // The power is cut between writes and their syncs. A store that skips the sync must lose data.

@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // A separate program measures the clocks and the network between them.

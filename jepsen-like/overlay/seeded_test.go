@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/overlay"
 	"example.com/gstate/jepsen-like/overlay/seeded"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // newOverlay skips the test if the sets do not support this version of Go. On a

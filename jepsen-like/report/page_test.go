@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/checker"
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/fake"
@@ -20,7 +21,6 @@ import (
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/internal/rules"
 	"example.com/gstate/jepsen-like/nodes"
-	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/jepsen-like/workload"
 )
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/bugs"
 	"example.com/gstate/jepsen-like/internal/sim/counter"
 	"example.com/gstate/jepsen-like/internal/sim/leases"
@@ -13,7 +14,6 @@ import (
 	"example.com/gstate/jepsen-like/internal/sim/transactions"
 	"example.com/gstate/jepsen-like/internal/sim/watches"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // seedsForBug limits the seeds tried per injected bug. The first seed finds most. Bugs in resuming

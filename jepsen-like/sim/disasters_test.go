@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/disasters"
 	"example.com/gstate/jepsen-like/swarm"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestClientsContinueAcrossDisasters(t *testing.T) {

@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/client"
 	"example.com/gstate/jepsen-like/general"
 	"example.com/gstate/jepsen-like/history"
 	"example.com/gstate/jepsen-like/internal/sim/service"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/swarm"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // playGeneral runs the general workload on one node without faults.

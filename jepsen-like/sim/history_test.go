@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/catalog"
 	"example.com/gstate/jepsen-like/internal/sim/watches"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 var absence = flag.Int("absence", 0, "revisions for which a consumer of the history workload is away; 0 uses the test's default")

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/leases"
 	"example.com/gstate/jepsen-like/internal/sim/soak"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/tier"
 	"example.com/gstate/tree"
 )
 

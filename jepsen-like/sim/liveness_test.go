@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/liveness"
 	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/swarm"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // livenessRun returns a short run with mirrors behind the load balancer.

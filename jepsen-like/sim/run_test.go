@@ -9,11 +9,11 @@ import (
 	"testing/synctest"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/catalog"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/simulate"
 	"example.com/gstate/jepsen-like/swarm"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 var (

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/simulate"
 	"example.com/gstate/jepsen-like/swarm"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // busy is a run that is larger than needed to find a bug.

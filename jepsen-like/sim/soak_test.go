@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/soak"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 var soakTime = flag.Duration("soak", 10*time.Minute, "duration of the soak test's load, in virtual time")

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/catalog"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 func TestRoomsAreNotOverbooked(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/swarm"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestSimulatedNodesHaveOwnClocks runs TestNodeHasOwnClocks of package sim with the overlay. A node

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/overlay"
 	"example.com/gstate/jepsen-like/swarm"
-	"example.com/gstate/jepsen-like/tier"
 )
 
 // TestRunIsDeterministicUnderFaults runs the real simulation twice under disk,

@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // Main runs the tests of a package of scenarios.

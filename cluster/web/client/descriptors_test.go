@@ -17,7 +17,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/internal/descriptors"
-	"example.com/gstate/jepsen-like/fakehttp"
+	"example.com/gstate/internal/testkit/fakehttp"
 	"example.com/gstate/tree"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/gstate/jepsen-like/fakehttp"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/fakehttp"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

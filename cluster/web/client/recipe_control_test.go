@@ -18,8 +18,8 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/jepsen-like/fakehttp"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/fakehttp"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/gstate/jepsen-like/fakehttp"
+	"example.com/gstate/internal/testkit/fakehttp"
 	"example.com/gstate/tree"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
-	"example.com/gstate/jepsen-like/fakehttp"
+	"example.com/gstate/internal/testkit/fakehttp"
 	"example.com/gstate/tree"
 )
 

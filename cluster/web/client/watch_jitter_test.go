@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/gstate/jepsen-like/fakehttp"
+	"example.com/gstate/internal/testkit/fakehttp"
 )
 
 func TestWatchesThatLoseTheirNodeTogetherDoNotRetryInStep(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"example.com/gstate/internal/receipts"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/internal/writes/author"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

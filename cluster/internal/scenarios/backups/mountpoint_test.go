@@ -13,7 +13,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // mountPoint is an empty directory until a volume is mounted on it.

@@ -19,7 +19,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/backup/agekeys"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )

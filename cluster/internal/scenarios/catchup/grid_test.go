@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/scenarios"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 var runs = flag.Int("runs", 0, "runs of each cell of the grid (default 1, or 3 in the slow tier)")

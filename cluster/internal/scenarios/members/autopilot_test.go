@@ -6,7 +6,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // TestClusterOfOneGrowsToThreeVoters also checks growth to five voters when that is configured.

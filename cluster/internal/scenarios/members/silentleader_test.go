@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/internal/testhook"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // TestLeaderThatVanishesIsReplacedAfterOneHeartbeatTimeout allows a few slow failovers, because Raft's

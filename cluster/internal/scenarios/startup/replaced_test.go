@@ -19,7 +19,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/fsm"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // replacements are the ways in which a cluster is replaced by another that has its data.

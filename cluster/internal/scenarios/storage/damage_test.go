@@ -21,7 +21,7 @@ import (
 	"example.com/gstate/cluster/internal/storage/journal"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

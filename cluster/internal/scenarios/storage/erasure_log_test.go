@@ -18,7 +18,7 @@ import (
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/storage/logfile"
 	"example.com/gstate/cluster/wal"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // forEachLogFile calls f with the backend of each log store that the platform supports.

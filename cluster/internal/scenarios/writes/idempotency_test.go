@@ -13,7 +13,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/jepsen-like/fakehttp"
+	"example.com/gstate/internal/testkit/fakehttp"
 	"example.com/gstate/tree"
 )
 

@@ -22,7 +22,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // TestDeployAndCrashUnderLoad runs the program as three members and a mirror with mutual TLS.

@@ -18,7 +18,7 @@ import (
 	"example.com/gstate/cmd/node/internal/app"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/proc"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // AsProgram is the environment variable that makes the test binary act as the program, so that

@@ -15,7 +15,7 @@ import (
 
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/clitest"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestDemoPassesIfItsNodesPauseAtTheStart(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/client"
-	"example.com/gstate/jepsen-like/fakehttp"
+	"example.com/gstate/internal/testkit/fakehttp"
 	"example.com/gstate/tree"
 )
 

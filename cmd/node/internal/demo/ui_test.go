@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 // TestDemoUIInjectsFaults injects each fault into one of three real processes. The

@@ -3,7 +3,7 @@ package tier_test
 import (
 	"testing"
 
-	"example.com/gstate/jepsen-like/tier"
+	"example.com/gstate/internal/testkit/tier"
 )
 
 func TestVariableSelectsTheTier(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/jepsen-like/release"
+	"example.com/gstate/internal/testkit/release"
 )
 
 // errorCounter counts the failures that Check reports.
@@ -49,7 +49,7 @@ func TestReleasedJSONFieldsRemain(t *testing.T) {
 		"cmd/node": {"cmd/node", "cluster/web/api"}, // the CLI prints the API's objects
 	} {
 		for _, dir := range dirs {
-			for _, fields := range jsonObjects(t, filepath.Join("../..", dir)) {
+			for _, fields := range jsonObjects(t, filepath.Join("../../..", dir)) {
 				current = append(current, owner+" "+strings.Join(fields, " "))
 			}
 		}
