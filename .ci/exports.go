@@ -41,7 +41,7 @@ const (
 )
 
 // ownPackages matches the importable packages that the README does not list, and that are no part of one that it lists.
-var ownPackages = regexp.MustCompile(`^(cluster/textfile|cmd|fsm|jepsen-like)(/|$)`)
+var ownPackages = regexp.MustCompile(`^(cmd|fsm|jepsen-like)(/|$)`)
 
 func main() {
 	filter := flag.Bool("filter", false, "filter a report of apidiff")

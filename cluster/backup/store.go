@@ -60,15 +60,10 @@ func (d Dir) Put(_ context.Context, name string, content io.Reader) error {
 	if err != nil {
 		return explainWrite(d, err)
 	}
-	defer os.Remove(file.Name())
-	_, err = io.Copy(file, content)
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
+	return fsync.Replace(path, file, func(w io.Writer) error {
+		_, err := io.Copy(w, content)
 		return err
-	}
-	if err := os.Rename(file.Name(), path); err != nil {
-		return err
-	}
-	return fsync.Dir(string(d))
+	})
 }
 
 // explainWrite adds the remedy to a failure to create a file in d.

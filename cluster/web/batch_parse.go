@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/internal/errtext"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 

@@ -14,8 +14,8 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/permit"
 	"example.com/gstate/cluster/internal/httpapi/strictjson"
-	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/internal/errtext"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 

@@ -36,7 +36,6 @@ func TestEveryReaderAcceptsWindowsEncodings(t *testing.T) {
 		"UTF-8 with a mark": func(text string) string { return "\ufeff" + text + "\r\n" },
 		"UTF-16LE":          func(text string) string { return inUTF16(binary.LittleEndian, "\ufeff"+text+"\r\n") },
 		"UTF-16BE":          func(text string) string { return inUTF16(binary.BigEndian, "\ufeff"+text) },
-		"UTF-16LE unmarked": func(text string) string { return inUTF16(binary.LittleEndian, text) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			const value = `"größe 😀"`
@@ -69,9 +68,10 @@ func TestBodyErrorsAndLimitsHoldInEveryEncoding(t *testing.T) {
 	}{
 		{"{\n\"gr\xf6\xdfe\": 1}", 400, "line 2, column 4: byte 0xF6 is not UTF-8"},
 		{inUTF16(binary.LittleEndian, "\ufeff{\r\n\"ä\": oops}"), 400, "line 2, column 6: "},
+		{inUTF16(binary.LittleEndian, `{"ä": 1}`), 400, "UTF-16 without a byte order mark"},
 		// One byte of U+4E22 is a quote, and one of U+4E2C is a comma.
-		{inUTF16(binary.LittleEndian, "[\"\u4e22\""+strings.Repeat(",1", 200_000)+"]"), 413, "JSON values"},
-		{inUTF16(binary.LittleEndian, "\"\u4e22"+strings.Repeat("\u4e2c", 200_000)+"\""), 200, "revision"},
+		{inUTF16(binary.LittleEndian, "\ufeff[\"\u4e22\""+strings.Repeat(",1", 200_000)+"]"), 413, "JSON values"},
+		{inUTF16(binary.LittleEndian, "\ufeff\"\u4e22"+strings.Repeat("\u4e2c", 200_000)+"\""), 200, "revision"},
 	} {
 		if status, text := putBody(node, test.body); status != test.status || !strings.Contains(text, test.want) {
 			t.Errorf("%.30q: got %d %s, want %d %s", test.body, status, text, test.status, test.want)

@@ -15,7 +15,7 @@ import (
 	"filippo.io/age"
 
 	"example.com/gstate/cluster/backup"
-	"example.com/gstate/cluster/textfile"
+	"example.com/gstate/internal/textfile"
 )
 
 // ErrNoIdentity reports that a backup is encrypted and no private key was given. It matches [backup.ErrNoKey].
@@ -35,7 +35,7 @@ type Keys struct {
 
 // Load returns the keys that encrypt to recipients, which are public keys such as age1..., and
 // decrypt with the private keys in identityFile, as age-keygen writes it. Either may be
-// empty, but a recipient may not. The file may be UTF-8 or UTF-16, with or without a byte order mark.
+// empty, but a recipient may not. The file may be UTF-8, or UTF-16 with a byte order mark.
 // Errors never quote a key.
 func Load(recipients []string, identityFile string) (*Keys, error) {
 	k := &Keys{public: strings.Join(slices.Sorted(slices.Values(recipients)), "\n")}
@@ -72,7 +72,7 @@ func parseIdentities(data []byte) (identities []age.Identity, err error) {
 	// A comment may be in any code page, so only UTF-16 has to be valid.
 	if textfile.IsUTF16(data) {
 		if data, err = textfile.Decode(data); err != nil {
-			return nil, errors.New("it is neither UTF-8 nor UTF-16")
+			return nil, err
 		}
 	}
 	for i, line := range strings.Split(string(trimLines(data)), "\n") {
@@ -85,6 +85,8 @@ func parseIdentities(data []byte) (identities []age.Identity, err error) {
 		}
 		cause := "is not a key that begins with AGE-SECRET-KEY-"
 		switch {
+		case strings.Contains(line, "\x00"):
+			return nil, &textfile.Error{Line: i + 1, Err: textfile.ErrNUL}
 		case strings.HasPrefix(line, "Public key: age1"): // age-keygen's standard error was saved too
 			continue
 		case strings.HasPrefix(line, "AGE-SECRET-KEY-"):

@@ -25,7 +25,7 @@ func savedForms(text string) map[string]string {
 	}
 	return map[string]string{
 		"plain": text, "CRLF": crlf, "byte order mark": "\ufeff" + text, "UTF-16LE": string(little), "UTF-16BE": string(big),
-		"UTF-16 without a mark": string(little[2:]), "indented": "\n  " + strings.ReplaceAll(text, "\n", " \n  "),
+		"indented": "\n  " + strings.ReplaceAll(text, "\n", " \n  "),
 	}
 }
 
@@ -82,9 +82,11 @@ func TestIdentitiesAndArmoredBackupsAreReadAsPeopleSaveThem(t *testing.T) {
 func TestErrorNamesWhatIsWrongWithAKey(t *testing.T) {
 	identity, _ := age.GenerateX25519Identity()
 	for text, want := range map[string]string{
-		"":                              "holds no key",
-		"#\n" + identity.String()[:50]:  "line 2 is a damaged or truncated key",
-		identity.Recipient().String():   "is a public key",
+		"":                             "holds no key",
+		"#\n" + identity.String()[:50]: "line 2 is a damaged or truncated key",
+		identity.Recipient().String():  "is a public key",
+		savedForms("# key\n" + identity.String())["UTF-16LE"][2:]: "UTF-16 without a byte order mark",
+		savedForms(identity.String())["UTF-16BE"][2:]:             "UTF-16 without a byte order mark",
 		armor.Header:                    "age -d",
 		"AGE-PLUGIN-YUBIKEY-1QQQQQQQQQ": "only the age command",
 	} {

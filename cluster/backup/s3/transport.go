@@ -15,7 +15,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"example.com/gstate/cluster/textfile"
+	"example.com/gstate/internal/pemtext"
 )
 
 // newTransport returns the transport for an endpoint. bundle is the file with additional CAs, or "".
@@ -40,18 +40,7 @@ func loadRoots(name string) (*x509.CertPool, error) {
 		roots.AddCert(certificate)
 		return roots, nil
 	}
-	// Comments between the certificates may be in any code page, so only UTF-16 has to be valid.
-	if textfile.IsUTF16(data) {
-		if data, err = textfile.Decode(data); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	// Joining files leaves byte order marks in the middle, and pasting leaves indentation.
-	var text []byte
-	for _, line := range bytes.FieldsFunc(data, func(r rune) bool { return r == '\n' || r == '\r' }) {
-		text = append(append(text, bytes.Trim(line, " \t\ufeff\u00a0\x1a")...), '\n')
-	}
-	text = bytes.ReplaceAll(text, []byte("----------"), []byte("-----\n-----"))
+	text := pemtext.Clean(data)
 	found, want := 0, bytes.Count(text, []byte("-----BEGIN CERTIFICATE-----"))
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {

@@ -12,9 +12,9 @@ import (
 
 	"example.com/gstate/cluster/internal/httpapi/strictjson"
 	"example.com/gstate/cluster/internal/resources/ratelimit"
-	"example.com/gstate/cluster/textfile"
-	"example.com/gstate/cluster/textfile/yamljson"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/internal/textfile"
+	"example.com/gstate/internal/textfile/yamljson"
 	"example.com/gstate/tree"
 )
 
@@ -26,7 +26,7 @@ var errNoText = errors.New("expected a non-empty string")
 var rights = []web.Right{web.Read, web.Write, web.Declare, web.Admin, web.Metrics, web.History}
 
 // Parse parses a policy in the format shown in the package documentation: JSON if it
-// begins with a brace, and YAML otherwise. content is UTF-8 or UTF-16, with or without
+// begins with a brace, and YAML otherwise. content is UTF-8, or UTF-16 with
 // a byte order mark.
 //
 // Parse rejects unknown or duplicate fields, callers without credentials, and callers

@@ -14,8 +14,8 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/resources/account"
-	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/internal/shares"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 

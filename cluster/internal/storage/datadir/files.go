@@ -5,6 +5,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/user"
@@ -43,13 +44,10 @@ func WriteFile(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(temporary.Name()) // no-op after the rename
-	_, err = temporary.Write(content)
-	err = errors.Join(err, temporary.Sync(), temporary.Close())
-	if err != nil {
+	return fsync.Replace(path, temporary, func(w io.Writer) error {
+		_, err := w.Write(content)
 		return err
-	}
-	return ReplaceFile(temporary.Name(), path)
+	})
 }
 
 // ReplaceFile durably renames the already synced file from to path.

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"example.com/gstate/cluster/textfile"
-	"example.com/gstate/cluster/textfile/yamljson"
 	"example.com/gstate/internal/nodeflags"
+	"example.com/gstate/internal/textfile"
+	"example.com/gstate/internal/textfile/yamljson"
 )
 
 // EnvironmentPrefix begins the name of every environment variable that this

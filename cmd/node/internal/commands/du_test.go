@@ -14,8 +14,8 @@ func TestDuRanksByMemory(t *testing.T) {
 	url := clitest.ServeStaticTree(t, `{"users": [`+strings.Repeat("0,", 99)+`0], "uploads": {"a\nb": "`+strings.Repeat("x", 90_000)+`"}}`)
 	got := clitest.Fields(clitest.MustRun(t, "", "du", "-d", "2", "--limit", "2", "--addr", url))
 	want := []string{
-		"MEMORY SHARE ITEMS PATH", "119.5 KiB 100% 103 (root)", "99.3 KiB 83% 1 uploads", `99.1 KiB 83% 0 uploads."a\u000ab"`,
-		"20.0 KiB 17% 100 users", "203 bytes 0% 0 users.10", "203 bytes 0% 0 users.11", "19.4 KiB 16% 0 (98 more)",
+		"MEMORY SHARE ITEMS PATH", "120 KiB 100% 103 (root)", "99 KiB 83% 1 uploads", `99 KiB 83% 0 uploads."a\u000ab"`,
+		"20 KiB 17% 100 users", "203 B 0% 0 users.10", "203 B 0% 0 users.11", "19 KiB 16% 0 (98 more)",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %#v", got)

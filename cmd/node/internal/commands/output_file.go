@@ -120,25 +120,16 @@ func replaceFile(name string, mode fs.FileMode, write func(io.Writer) error) err
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, cli.WithoutPath(err))
 	}
-	defer os.Remove(file.Name()) // of no effect once it is renamed
-	_ = file.Chmod(mode)         // some file systems have no modes
-	if err = write(file); err == nil {
-		err = file.Sync()
-	}
-	if err = errors.Join(err, file.Close()); err != nil {
-		return err
-	}
-	err = os.Rename(file.Name(), name)
-	if errors.Is(err, syscall.EBUSY) {
+	_ = file.Chmod(mode) // some file systems have no modes
+	err = fsync.Replace(name, file, write)
+	rename, ok := errors.AsType[*os.LinkError](err)
+	if ok && errors.Is(rename, syscall.EBUSY) {
 		return &cli.HintedError{
 			Err:  fmt.Errorf("%s is a mount point, which cannot be replaced atomically", name),
 			Hint: "mount its directory instead, or write to - and redirect the output",
 		}
 	}
-	if err != nil {
-		return err
-	}
-	return fsync.Dir(filepath.Dir(name))
+	return err
 }
 
 // readFile returns all of a file, or of stdin for the name -.

@@ -15,7 +15,7 @@ func TestStatusShowsWorkByKindAndSmallMirrors(t *testing.T) {
 		{status: api.Status{ID: "m", Role: mirrorRole, Memory: api.Memory{State: 3 << 20, Limit: 2 << 20, LimitedBy: "m"}}},
 	})
 	for _, want := range []string{
-		"work on a uses 3.0 MiB of 18.0 MiB: watches 1.0 MiB, old trees 2.0 MiB, waiting requests 4",
+		"work on a uses 3.0 MiB of 18 MiB: watches 1.0 MiB, old trees 2.0 MiB, waiting requests 4",
 		"m has less memory than the members: its state uses 3.0 MiB; it stops following at 4.0 MiB, and resumes at 2.0 MiB",
 		"the budget of a sets the limit",
 	} {

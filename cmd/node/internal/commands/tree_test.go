@@ -22,7 +22,7 @@ func TestTreeOutput(t *testing.T) {
 ├── boss -> users.anna
 ├── empty: []
 ├── "evil\u000a\u001b": "\u001b[2J\u000a"
-├── key: (2 bytes)
+├── key: (2 B)
 ├── long: "0123456789012345678901234567890123456789012345678901234567…
 ├── none: {}
 ├── story: (2.0 KiB of text)

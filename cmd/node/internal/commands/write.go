@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/textfile"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 

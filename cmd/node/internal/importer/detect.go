@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"example.com/gstate/cluster/textfile/yamljson"
+	"example.com/gstate/internal/textfile/yamljson"
 )
 
 var (

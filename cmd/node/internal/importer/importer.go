@@ -9,9 +9,9 @@ import (
 	"reflect"
 	"strings"
 
-	"example.com/gstate/cluster/textfile"
-	"example.com/gstate/cluster/textfile/yamljson"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/textfile"
+	"example.com/gstate/internal/textfile/yamljson"
 	"example.com/gstate/tree"
 )
 

@@ -14,6 +14,8 @@ import (
 	"unicode"
 	"unicode/utf16"
 
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"github.com/mattn/go-runewidth"
 )
 
@@ -74,25 +76,13 @@ func Wrapped(text, indent string) string {
 	return b.String()
 }
 
-// ByteSize formats a size for display, as in "1.4 MiB".
-func ByteSize(bytes int64) string {
-	size, unit := float64(bytes), 0
-	units := []string{"bytes", "KiB", "MiB", "GiB", "TiB"}
-	for size >= 1024 && unit < len(units)-1 {
-		size, unit = size/1024, unit+1
-	}
-	if unit == 0 {
-		return Count(bytes, "byte")
-	}
-	return fmt.Sprintf("%.1f %s", size, units[unit])
-}
+// ByteSize formats a size for display, as in "203 B", "1.4 MiB" and "18 MiB".
+func ByteSize(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }
 
-// Count formats a number with a noun that has a regular plural, as in "1 item" and "2 items".
+// Count formats a number with a noun, as in "1 item" and "2 items". The number has no separators,
+// because it often appears in a list with commas.
 func Count[N int | int64 | uint64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
+	return fmt.Sprintf("%d %s", n, english.PluralWord(int(n), noun, ""))
 }
 
 // OneLine returns the message of err on one line, for log collectors and grep.

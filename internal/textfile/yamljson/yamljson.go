@@ -17,7 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"example.com/gstate/cluster/textfile"
+	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 

@@ -1,0 +1,52 @@
+// Package textfile reads text as editors and shells save it, and reports positions
+// in it as editors show them. Every reader of user input goes through [Decode].
+package textfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+const byteOrderMark = "\ufeff"
+
+// ErrNUL is the cause of an [*Error] for text with a NUL character, which no supported format allows.
+var ErrNUL = errors.New("the text has a NUL byte, as in UTF-16 without a byte order mark, UTF-32 or binary data: save it as UTF-8")
+
+// Decode returns data as UTF-8 without a byte order mark. It accepts UTF-8, and UTF-16
+// that begins with a byte order mark. A damaged character in UTF-16 becomes U+FFFD.
+//
+// Any other encoding is an [*Error], because guessing it could change the text
+// silently. For UTF-8 the result shares memory with data; otherwise it is at most
+// 1.5 times as long.
+func Decode(data []byte) ([]byte, error) {
+	text := bytes.TrimPrefix(data, []byte(byteOrderMark))
+	var invalid error
+	if !utf8.Valid(text) { // a transformer would copy every request body
+		// BOMOverride skips its fallback after a UTF-8 mark, so the validator comes after it.
+		decoded, _, err := transform.Bytes(transform.Chain(unicode.BOMOverride(transform.Nop), encoding.UTF8Validator), data)
+		if err == nil {
+			text = decoded
+		} else {
+			at := len(decoded)
+			invalid = ErrorAt(text, at, fmt.Errorf("byte 0x%02X is not UTF-8: if the text is in a legacy code page such as Windows-1252 (ANSI), save it as UTF-8", text[at]))
+		}
+	}
+	if at := bytes.IndexByte(text, 0); at >= 0 {
+		return nil, ErrorAt(text, at, ErrNUL)
+	}
+	if invalid != nil {
+		return nil, invalid
+	}
+	return text, nil
+}
+
+// IsUTF16 reports whether start begins with one of the 2-byte marks with which [Decode] reads UTF-16.
+func IsUTF16(start []byte) bool {
+	return bytes.HasPrefix(start, []byte("\xff\xfe")) || bytes.HasPrefix(start, []byte("\xfe\xff"))
+}
