@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/storage/datadir"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // maxFinalSnapshot limits the snapshot of a Shutdown whose deadline is distant or absent. Docker kills a process after 10 s.
@@ -69,7 +69,7 @@ func (n *memberPart) snapshotAndCloseStores(abandon func()) error {
 		if errors.Is(context.Cause(request.ctx), ErrClosed) { // the caller of Close expects a free directory
 			<-waiting.Done()
 		}
-		if lifecycle.Sleep(waiting, canceledSnapshotWait); open.Err() == nil {
+		if ctxutil.Sleep(waiting, canceledSnapshotWait); open.Err() == nil {
 			abandon()
 		}
 	})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/setting"
 )
 
@@ -73,7 +73,7 @@ func (o *opener) checkDevDir() error {
 // awaitDev blocks until a dev node is ready or has failed to restore its backup. In the second case the
 // caller needs the node, to report the reason and to restore a backup by hand.
 func (n *Node) awaitDev(ctx context.Context) error {
-	waiting, cancel := lifecycle.Merge(ctx, n.firstRestore.Failed())
+	waiting, cancel := ctxutil.Merge(ctx, n.firstRestore.Failed())
 	defer cancel()
 	err := n.WaitReady(waiting)
 	if n.firstRestore.Failed().Err() != nil && ctx.Err() == nil && n.Err() == nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // diskCheckInterval is how often free disk space is checked, and lowDiskCheckInterval how often while
@@ -50,7 +51,7 @@ func (n *memberPart) suspendWrites(ctx context.Context, reason error) {
 			reason = err
 			report()
 		}
-		if !lifecycle.Sleep(ctx, diskCheckInterval) {
+		if !ctxutil.Sleep(ctx, diskCheckInterval) {
 			return
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // Leader describes the cluster's leader as seen by one node.
@@ -129,7 +129,7 @@ func RequireLeader() WatchOption { return func(o *watchOptions) { o.requireLeade
 // runWithLeader is like run, but ends as RequireLeader describes.
 func (n *Node) runWithLeader(ctx context.Context, run func(context.Context) error) error {
 	loss := n.leaderLoss.Next(n.leaders, n.leaderlessLimit())
-	ctx, cancel := lifecycle.Merge(ctx, loss)
+	ctx, cancel := ctxutil.Merge(ctx, loss)
 	defer cancel()
 	if _, err := n.leaders.Await(ctx); err != nil {
 		return err

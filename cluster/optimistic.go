@@ -7,11 +7,11 @@ import (
 	"math"
 	"time"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/cluster/internal/writes/turns"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -257,7 +257,7 @@ func (c *optimisticCall) await(ctx context.Context) error {
 		c.slot = c.place.Await(ctx, c.contended, c.next)
 	}
 	if c.slot == nil {
-		lifecycle.Sleep(ctx, turns.Backoff(c.waits))
+		ctxutil.Sleep(ctx, turns.Backoff(c.waits))
 	}
 	c.contended = nil
 	c.waits++

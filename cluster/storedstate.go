@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/opening"
 )
 
@@ -55,7 +55,7 @@ func (o *opener) tryCatchUp(ctx context.Context, limit time.Duration, giveUp fun
 	defer cancel()
 	watcher.Go(func() {
 		defer cancel()
-		for lifecycle.Sleep(ctx, catchUpPoll) {
+		for ctxutil.Sleep(ctx, catchUpPoll) {
 			// A member that has failed stops only when Open returns.
 			if o.Err() != nil || o.disk.Err() != nil || giveUp() {
 				return

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -119,7 +120,7 @@ func (b *Barrier) enter(tx *cluster.Tx, key string) error {
 
 // await waits until the barrier releases the party.
 func (b *Barrier) await(ctx context.Context, entry *lease, key string) (met bool, err error) {
-	wait, stop := mergeContexts(ctx, entry.ctx)
+	wait, stop := ctxutil.Merge(ctx, entry.ctx)
 	defer stop()
 	for event, failed := range b.node.Watch(wait, tree.Subtree(b.released.Child(key))) {
 		if met, err = event.Exists, failed; met || err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -149,7 +150,7 @@ func (e *Election) RunWhileLeader(
 		}
 		logFailure(e.queue.node, "leader is cut off from the quorum; campaigning again", e.queue.path, err)
 		leadership.lease.abandon() // after a short outage, the next leader need not wait for the lease to expire
-		wait(ctx, e.queue.ttl/RetriesPerTTL)
+		ctxutil.Sleep(ctx, e.queue.ttl/RetriesPerTTL)
 	}
 }
 
@@ -164,7 +165,7 @@ func (l *Leadership) endedByOutage(err error) bool {
 // the caller campaigns again.
 func (l *Leadership) run(ctx context.Context, run func(context.Context, uint64) error) (finished bool, err error) {
 	defer l.lease.leave(ctx, "resign") // even if run panics
-	work, stop := mergeContexts(ctx, l.Context())
+	work, stop := ctxutil.Merge(ctx, l.Context())
 	defer stop()
 	if err = run(work, l.Token()); err != nil {
 		l.lease.verify()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	leasing "example.com/gstate/internal/lease"
 )
 
@@ -105,7 +106,7 @@ func keepClaim(ctx context.Context, task *Task) {
 			return
 		}
 		if err := awaitChange(ctx, l.node, l.path, seen, time.Time{}); err != nil {
-			wait(ctx, l.ttl/RetriesPerTTL)
+			ctxutil.Sleep(ctx, l.ttl/RetriesPerTTL)
 		}
 	}
 }
@@ -179,7 +180,7 @@ func (p *pool) write(task *Task, finish func(context.Context) error) error {
 		if !transient(err) || errors.Is(err, errNoRoom) || deleted(l.node, l.path, l.token) {
 			return err
 		}
-		if wait(p.writing, minRetryDelay); p.writing.Err() != nil {
+		if !ctxutil.Sleep(p.writing, minRetryDelay) {
 			return err
 		}
 	}

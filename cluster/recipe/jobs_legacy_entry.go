@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/queuelayout"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -40,7 +41,7 @@ func (q *Queue) keepEntry(ctx context.Context, host *queueHost, entry tree.Path,
 		if err == nil {
 			pause = minRetryDelay
 		}
-		wait(ctx, pause)
+		ctxutil.Sleep(ctx, pause)
 	}
 	return sent
 }
@@ -50,7 +51,7 @@ func (q *Queue) awaitEntries(ctx, supported context.Context, seen *tree.Tree) er
 	if entries, _ := seen.Get(q.workers); entries.Len() > 0 || supported.Err() != nil {
 		return awaitChange(ctx, q.node, q.workers, seen, time.Now().Add(q.entryTTL()/3))
 	}
-	waiting, cancel := mergeContexts(ctx, supported)
+	waiting, cancel := ctxutil.Merge(ctx, supported)
 	defer cancel()
 	if err := awaitChange(waiting, q.node, q.workers, seen, time.Time{}); waiting.Err() == nil {
 		return err

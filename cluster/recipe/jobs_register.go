@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // register lists n workers in the node's directory until the pool stops taking jobs. It returns cluster.ErrWrongKind if
@@ -15,7 +16,7 @@ import (
 // The workers do not depend on the list: while they are unlisted, they compete for the tasks as callers of Take do.
 func (p *pool) register(n int) error {
 	q, ctx := p.queue, p.taking
-	for ; ctx.Err() == nil; wait(ctx, q.entryTTL()/RetriesPerTTL) {
+	for ; ctx.Err() == nil; ctxutil.Sleep(ctx, q.entryTTL()/RetriesPerTTL) {
 		if _, err := q.read(ctx); errors.Is(err, cluster.ErrWrongKind) {
 			return err
 		} else if !transient(err) {
@@ -25,7 +26,7 @@ func (p *pool) register(n int) error {
 	p.started.Store(true)
 	host := hostOf(q.node, q.path)
 	for pause := minRetryDelay; ctx.Err() == nil && !host.Upgraded(); pause = min(2*pause, maxRetryDelay) {
-		wait(ctx, pause)
+		ctxutil.Sleep(ctx, pause)
 	}
 	if ctx.Err() != nil {
 		return nil

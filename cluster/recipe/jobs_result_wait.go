@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	leasing "example.com/gstate/internal/lease"
 )
 
@@ -76,7 +77,7 @@ func (p *pool) waitWithResult(task *Task, ops []cluster.Op, store func(context.C
 
 	for pause := minRetryDelay; waiting.Err() == nil && p.lacksSharedRoom(task, ops, err); pause = min(2*pause, maxResultRetryDelay) {
 		p.shortage.observe()
-		wait(waiting, pause)
+		ctxutil.Sleep(waiting, pause)
 		err = p.write(task, store)
 	}
 	if rejected(err) && !errors.Is(err, ErrLost) && !errors.Is(err, errNoRoom) {

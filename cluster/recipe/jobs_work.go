@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 )
 
 const (
@@ -150,7 +151,7 @@ func (p *pool) run(ctx context.Context, n int) error {
 		case <-p.writing.Done():
 		}
 		interrupt()
-		wait(p.writing, unwindTimeout+leaveTimeout)
+		ctxutil.Sleep(p.writing, unwindTimeout+leaveTimeout)
 		abort()
 	})
 	workers.Wait()
@@ -198,7 +199,7 @@ func (p *pool) take() (*Task, error) {
 				p.options.Failed("", err)
 			}
 		}
-		wait(p.taking, pause)
+		ctxutil.Sleep(p.taking, pause)
 	}
 	return nil, context.Cause(p.taking)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	leasing "example.com/gstate/internal/lease"
 	"example.com/gstate/tree"
 )
@@ -209,7 +210,7 @@ func releaseContext(ctx context.Context, grace time.Duration) (context.Context, 
 	}
 	detached, cancel := context.WithCancelCause(detached)
 	stop := context.AfterFunc(ctx, func() {
-		wait(detached, grace)
+		ctxutil.Sleep(detached, grace)
 		cancel(context.Cause(ctx))
 	})
 	return detached, func() {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -44,7 +45,7 @@ func awaitBriefly(f func()) {
 		defer done()
 		f()
 	}()
-	wait(running, leaveTimeout)
+	ctxutil.Sleep(running, leaveTimeout)
 }
 
 // cleanUp applies a deletion. It gives up when the item's lease would have expired anyway, or when the node is closed.

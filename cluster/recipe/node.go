@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -142,31 +143,12 @@ func shouldRetry(ctx context.Context, ttl time.Duration, err *error) bool {
 	if !errors.Is(*err, cluster.ErrNoLeader) && !errors.Is(*err, cluster.ErrBusy) {
 		return false
 	}
-	wait(ctx, ttl/RetriesPerTTL)
+	ctxutil.Sleep(ctx, ttl/RetriesPerTTL)
 	if ctx.Err() == nil {
 		return true
 	}
 	*err = fmt.Errorf("%w: %w", *err, context.Cause(ctx))
 	return false
-}
-
-// wait sleeps for d, or until ctx is done.
-func wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}
-
-// mergeContexts returns a context that has ctx's values and is cancelled when ctx or other is, with the cause of
-// whichever was first.
-func mergeContexts(ctx, other context.Context) (context.Context, context.CancelFunc) {
-	merged, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(other, func() { cancel(context.Cause(other)) })
-	return merged, func() {
-		stop()
-		cancel(nil)
-	}
 }
 
 const (
@@ -190,7 +172,7 @@ func retry(ctx context.Context, handler func() error, failed func(error)) error 
 		}
 		if ctx.Err() == nil {
 			failed(err)
-			wait(ctx, pause)
+			ctxutil.Sleep(ctx, pause)
 		}
 	}
 	return context.Cause(ctx)

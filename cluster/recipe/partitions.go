@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -278,7 +279,7 @@ func (s *Partitions) Run(ctx context.Context, name string, work func(ctx context
 		case ctx.Err() != nil:
 			return wrap("run", s.path, context.Cause(ctx))
 		case transient(err), errors.Is(err, ErrLost) && !errors.Is(err, cluster.ErrClosed):
-			wait(ctx, s.cfg.TTL/RetriesPerTTL)
+			ctxutil.Sleep(ctx, s.cfg.TTL/RetriesPerTTL)
 		default:
 			return wrap("run", s.path, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -73,7 +74,7 @@ func (r *partitionsRun) run(ctx context.Context) error {
 	}
 	defer r.drain()
 	// The workers' contexts derive from the lease's, so that a loss cancels them synchronously.
-	ctx, stop := mergeContexts(r.entry.ctx, ctx)
+	ctx, stop := ctxutil.Merge(r.entry.ctx, ctx)
 	defer stop()
 	r.running.Go(func() {
 		for _, err := range r.node.Watch(ctx, tree.Subtree(r.path), cluster.OnlyChanges()) {
@@ -119,12 +120,12 @@ func (r *partitionsRun) drain() {
 	defer drained()
 	releasing.Go(func() {
 		leaving := cluster.Set(r.entry.path.Child("leaving"), true).If(r.entry.held())
-		for wait(ctx, handoffTimeout); ctx.Err() == nil; {
+		for ctxutil.Sleep(ctx, handoffTimeout); ctx.Err() == nil; {
 			r.observe()
 			if releases := r.reap(); len(releases) == 0 && !r.listed() {
-				wait(ctx, handoffTimeout)
+				ctxutil.Sleep(ctx, handoffTimeout)
 			} else if _, err := r.node.Apply(ctx, append(releases, leaving, r.entry.consume())...); err != nil {
-				wait(ctx, handoffTimeout)
+				ctxutil.Sleep(ctx, handoffTimeout)
 			}
 		}
 	})
@@ -329,7 +330,7 @@ func (r *partitionsRun) withGrace(stopping context.Context) (context.Context, co
 	ctx, interrupt := context.WithCancelCause(r.entry.ctx)
 	r.running.Go(func() {
 		<-stopping.Done()
-		wait(ctx, r.stopGrace)
+		ctxutil.Sleep(ctx, r.stopGrace)
 		interrupt(context.Cause(stopping))
 	})
 	return ctx, interrupt
@@ -342,7 +343,7 @@ func (r *partitionsRun) own(ctx context.Context, p Partition) {
 	r.running.Add(1)
 	context.AfterFunc(ctx, func() {
 		defer r.running.Done()
-		if wait(active, r.cfg.TTL); active.Err() == nil {
+		if ctxutil.Sleep(active, r.cfg.TTL) {
 			r.cfg.Failed(p.index, fmt.Errorf("the function has not returned %v after its context was canceled", r.cfg.TTL))
 		}
 	})

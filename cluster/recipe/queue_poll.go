@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"example.com/gstate/internal/ctxutil"
 )
 
 // pollCheck is how often Poll looks whether other workers have taken the tasks that it still competes for.
@@ -31,7 +33,7 @@ func (q *Queue) Poll(ctx context.Context, wait time.Duration) (*Task, error) {
 
 // awaitIdle returns nil when, after a delay, no task is available and none is being claimed for the call of Take with ctx.
 func (q *Queue) awaitIdle(ctx context.Context, delay time.Duration) error {
-	for wait(ctx, delay); ctx.Err() == nil; wait(ctx, pollCheck) {
+	for ctxutil.Sleep(ctx, delay); ctx.Err() == nil; ctxutil.Sleep(ctx, pollCheck) {
 		t, err := q.read(ctx)
 		if err != nil {
 			return err

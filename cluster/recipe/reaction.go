@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -206,7 +207,7 @@ type reactionRun struct {
 // run handles changes until ctx or the leadership ends. It never returns nil.
 func (s *reactionRun) run(ctx context.Context) error {
 	defer s.leave(ctx) // even if the handler calls runtime.Goexit
-	work, stop := mergeContexts(s.leadership.lease.ctx, ctx)
+	work, stop := ctxutil.Merge(s.leadership.lease.ctx, ctx)
 	defer stop()
 	work = heldContext{work, s.leadership.lease}
 	options, err := s.resume()

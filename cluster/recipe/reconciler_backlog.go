@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -84,7 +85,7 @@ func publishBacklog(entry *lease, current func() backlog) (stop func()) {
 	publishing.Go(func() {
 		var rejectedAt time.Time
 		// The next period repeats a failed write.
-		for wait(ctx, backlogPeriod); ctx.Err() == nil; wait(ctx, backlogPeriod) {
+		for ctxutil.Sleep(ctx, backlogPeriod) {
 			b := current()
 			if b.stuck.Kind() == tree.Object && time.Since(rejectedAt) >= stuckRetryDelay {
 				if err := b.store(ctx, entry, cluster.ConsumeSpare(optional(entry.recipe))); !errors.Is(err, cluster.ErrQuota) {

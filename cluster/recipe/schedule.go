@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -151,7 +152,7 @@ func (s *Schedule) Run(ctx context.Context, fire func(ctx context.Context, f Fir
 		switch err := run.step(ctx); {
 		case err == nil, ctx.Err() != nil:
 		case transient(err), errors.Is(err, cluster.ErrQuota):
-			wait(ctx, s.cfg.TTL/RetriesPerTTL)
+			ctxutil.Sleep(ctx, s.cfg.TTL/RetriesPerTTL)
 		case !rejected(err):
 			return wrap("run", s.path, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // Firing is one attempt to run a scheduled time. It is valid until the function that it was
@@ -83,7 +84,7 @@ func (f Firing) run(ctx context.Context, fire func(context.Context, Firing) erro
 			f.abandon(ctx, !called || ctx.Err() != nil)
 		}
 	}()
-	merged, stop := mergeContexts(f.lease.ctx, ctx)
+	merged, stop := ctxutil.Merge(f.lease.ctx, ctx)
 	defer stop()
 	work := heldContext{merged, f.lease}
 	if called = ctx.Err() == nil && work.Err() == nil; !called {
@@ -103,7 +104,7 @@ func (f Firing) run(ctx context.Context, fire func(context.Context, Firing) erro
 	for !settled {
 		err := f.finish(ctx, "finish", failure)
 		if settled = !transient(err) || ctx.Err() != nil || deleted(f.lease.node, f.lease.path, f.Token()); !settled {
-			wait(ctx, f.lease.ttl/RetriesPerTTL)
+			ctxutil.Sleep(ctx, f.lease.ttl/RetriesPerTTL)
 		}
 	}
 }

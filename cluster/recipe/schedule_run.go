@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -186,7 +187,7 @@ func (r *scheduleRun) claim(ctx context.Context, ops []cluster.Op) (*lease, erro
 	claiming, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
-		wait(claiming, leaveTimeout)
+		ctxutil.Sleep(claiming, leaveTimeout)
 		cancel()
 	})()
 	ops = slices.Concat(leased(r.running, map[string]any{"owner": rand.Text()}, r.cfg.TTL), ops, []cluster.Op{cluster.Consume(r.recipe)})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
@@ -87,7 +88,7 @@ func (l waitQueue) enter(ctx context.Context, value any, rule admission, more ..
 
 // await blocks until rule admits the entry. It fails if ctx is done or the lease is lost.
 func (l waitQueue) await(ctx context.Context, entry *lease, rule admission) error {
-	ctx, stop := mergeContexts(ctx, entry.ctx)
+	ctx, stop := ctxutil.Merge(ctx, entry.ctx)
 	defer stop()
 	local := l.others
 	if rule.reader {

@@ -25,6 +25,7 @@ import (
 
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // kubeObject has the fields of pods, claims and secrets that the kubelet uses.
@@ -87,7 +88,7 @@ func startKubelet(t *testing.T, plane *controlPlane) *kubelet {
 	k := &kubelet{t: t, plane: plane, spare: spare, addresses: map[string]string{}, pods: map[string]*podProcess{}, fewestReady: 99}
 	var running sync.WaitGroup
 	running.Go(func() {
-		for proc.Sleep(t.Context(), 300*time.Millisecond) == nil {
+		for ctxutil.Sleep(t.Context(), 300*time.Millisecond) {
 			var list struct{ Items []kubeObject }
 			if plane.call("GET", "pods", "", &list) == nil {
 				k.mu.Lock()

@@ -31,6 +31,7 @@ import (
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
 	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -195,8 +196,8 @@ type slowRestorer struct{ *cluster.Node }
 func (n slowRestorer) Restore(ctx context.Context, b cluster.Backup, progress func(arrived, total int64), conditions ...cluster.Condition) (uint64, error) {
 	const steps = 50
 	for step := range int64(steps) {
-		if err := proc.Sleep(ctx, 100*time.Millisecond); err != nil {
-			return 0, err
+		if !ctxutil.Sleep(ctx, 100*time.Millisecond) {
+			return 0, ctx.Err()
 		}
 		progress(step, steps)
 	}

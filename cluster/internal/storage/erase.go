@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/storage/datadir"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // erasureSpace is the disk space that an erasure may take for a moment: a copy of one segment of package wal.
@@ -98,7 +98,7 @@ func (s *Stores) EraseDeleted(ctx context.Context) error {
 	return datadir.EraseDeleted(s.file, func(part func() error) error {
 		began := time.Now()
 		err := s.runErasureStep(part)
-		if err == nil && !lifecycle.Sleep(ctx, max(time.Millisecond, erasurePause*time.Since(began))) {
+		if err == nil && !ctxutil.Sleep(ctx, max(time.Millisecond, erasurePause*time.Since(began))) {
 			return context.Cause(ctx)
 		}
 		return err

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/descriptors"
 	"example.com/gstate/internal/testkit/fakehttp"
 	"example.com/gstate/tree"
@@ -84,7 +85,7 @@ func TestWaitsOutlastALackOfDescriptors(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				background.Go(func() {
-					if pause(ctx, shortage) {
+					if ctxutil.Sleep(ctx, shortage) {
 						others.Release(ctx, held)
 						others.Queue(jobs, QueueConfig{}).Put(ctx, 1, PutOptions{})
 					}

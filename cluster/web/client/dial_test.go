@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/testkit/fakehttp"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
@@ -51,7 +52,7 @@ func TestSlowLookupHidesNoAddress(t *testing.T) {
 				nodes.http.Transport = fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 					trace := httptrace.ContextClientTrace(r.Context())
 					trace.DNSStart(httptrace.DNSStartInfo{})
-					if at, _ := time.ParseDuration(r.Host); !pause(r.Context(), at-time.Since(began)) {
+					if at, _ := time.ParseDuration(r.Host); !ctxutil.Sleep(r.Context(), at-time.Since(began)) {
 						return nil, context.Cause(r.Context())
 					}
 					trace.DNSDone(httptrace.DNSDoneInfo{})

@@ -18,6 +18,7 @@ import (
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/policy"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/internal/testkit/fakehttp"
 	"example.com/gstate/tree"
@@ -80,7 +81,7 @@ func TestResultOfOverlappingWrites(t *testing.T) {
 					} else if r.URL.Query().Has(api.RetryParameter) {
 						code, takes = test.again, test.againTakes
 					}
-					if !pause(r.Context(), takes) {
+					if !ctxutil.Sleep(r.Context(), takes) {
 						return nil, r.Context().Err()
 					}
 					status, body := http.StatusOK, `{"revision":1}`
@@ -307,13 +308,13 @@ func TestFirstAttemptThatMovesOnIsNotOvertaken(t *testing.T) {
 					status, body := http.StatusOK, `{"revision":1}`
 					switch {
 					case r.Host == "first":
-						pause(r.Context(), 3*time.Second)
+						ctxutil.Sleep(r.Context(), 3*time.Second)
 						return nil, &net.OpError{Op: "dial", Err: errors.New("timeout")}
 					case r.URL.Path == "/v1/query":
-						pause(r.Context(), test.probeTakes)
+						ctxutil.Sleep(r.Context(), test.probeTakes)
 					default:
 						writes.Add(1)
-						if pause(r.Context(), 2*time.Second); test.again != "" && r.URL.Query().Has(api.RetryParameter) {
+						if ctxutil.Sleep(r.Context(), 2*time.Second); test.again != "" && r.URL.Query().Has(api.RetryParameter) {
 							status, body = http.StatusConflict, `{"code":"`+string(test.again)+`"}`
 						}
 					}

@@ -12,6 +12,7 @@ import (
 
 	"example.com/gstate/cluster/internal/httpapi/lockqueue"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -63,7 +64,7 @@ func (c *Client) Acquire(ctx context.Context, path tree.Path, ttl time.Duration,
 		case r.onRejoin != nil:
 			r.onRejoin()
 		}
-		pause(ctx, jittered(retryDelay))
+		ctxutil.Sleep(ctx, jittered(retryDelay))
 	}
 }
 
@@ -85,7 +86,7 @@ func (c *Client) awaitTurn(ctx context.Context, r request, w *lockqueue.Waiter, 
 			continue
 		}
 		if lacksDescriptors(err) && r.hold > 0 {
-			if !pause(ctx, min(pollDelay(), r.hold-time.Since(sent))) {
+			if !ctxutil.Sleep(ctx, min(pollDelay(), r.hold-time.Since(sent))) {
 				return sent, fmt.Errorf("%w: %w", err, context.Cause(ctx))
 			}
 			giveUp = time.Now().Add(max(w.TTL, c.timeout))
@@ -99,7 +100,7 @@ func (c *Client) awaitTurn(ctx context.Context, r request, w *lockqueue.Waiter, 
 		}
 		queued := errors.Is(err, ErrResponseLost) || errors.Is(err, ErrOutcomeUnknown) || w.Token != 0 && !IsDefinitive(err)
 		overdue := last && time.Since(began)-*r.maxWait > c.timeout
-		if !queued || overdue || time.Until(giveUp) < retryDelay || !pause(ctx, jittered(retryDelay)) {
+		if !queued || overdue || time.Until(giveUp) < retryDelay || !ctxutil.Sleep(ctx, jittered(retryDelay)) {
 			return sent, err
 		}
 	}

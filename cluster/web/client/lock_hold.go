@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/lease"
 )
 
@@ -69,7 +70,7 @@ func (c *Client) keepRefreshing(ctx context.Context, lock Lock) error {
 // AwaitLoss blocks until a node reports that the lock's entry is deleted, and returns nil. Its only error is the cause of
 // ctx: it keeps trying while no node serves a watch, so it does not replace a deadline for the lease. [Client.Hold] has both.
 func (c *Client) AwaitLoss(ctx context.Context, lock Lock) error {
-	for delay := watchAfter; pause(ctx, delay); delay = min(2*delay, maxBusyDelay) {
+	for delay := watchAfter; ctxutil.Sleep(ctx, delay); delay = min(2*delay, maxBusyDelay) {
 		// Without Since, a node that lags could miss both the creation and the deletion of the entry.
 		for event, err := range c.Watch(ctx, lock.Entry, Since(lock.Token)) {
 			if err == nil && !event.Exists && (event.Revision > lock.Token || event.RolledBack) {

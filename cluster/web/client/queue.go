@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -94,7 +95,7 @@ func (q *Queue) Take(ctx context.Context, options ...Option) (api.Delivery, erro
 		taken, err := postRecipe[api.TaskTaken](ctx, q.client, "/v1/queue/take", q.path, q.configured(clause{"wait": wait.String()}), options)
 		switch {
 		case lacksDescriptors(err):
-			if !pause(ctx, pollDelay()) {
+			if !ctxutil.Sleep(ctx, pollDelay()) {
 				return api.Delivery{}, fmt.Errorf("%w: %w", err, context.Cause(ctx))
 			}
 		case err != nil:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/ctxutil"
 )
 
 const (
@@ -40,7 +41,7 @@ func (c *Client) open(ctx context.Context, base string, r request, budget time.D
 		if wait+retryJitter+minRetryBudget > left {
 			return nil, err
 		}
-		if !pause(ctx, wait+rand.N(retryJitter)) {
+		if !ctxutil.Sleep(ctx, wait+rand.N(retryJitter)) {
 			return nil, fmt.Errorf("%w: %w", err, context.Cause(ctx))
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -149,7 +150,7 @@ func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Se
 			case at.since != nil, errors.Is(failed, ErrNoLeader), errors.Is(failed, errResolving):
 				failed = nil
 			}
-			pause(ctx, delay)
+			ctxutil.Sleep(ctx, delay)
 		}
 		yield(api.Event{}, failed.mostInformative())
 	}

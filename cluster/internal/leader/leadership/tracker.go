@@ -15,6 +15,7 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // Raft is the part of *raft.Raft that a Tracker uses.
@@ -434,7 +435,7 @@ func (t *Tracker) WhileLeading(ctx context.Context, run func(ctx context.Context
 // Every calls run at each interval at which this node is the established leader, until ctx is
 // done. run's context is canceled when that leadership ends.
 func (t *Tracker) Every(ctx context.Context, interval time.Duration, run func(ctx context.Context)) {
-	for lifecycle.Sleep(ctx, interval) {
+	for ctxutil.Sleep(ctx, interval) {
 		if _, term, _ := t.Leader(); term > 0 {
 			leading, cancel := t.WhileLeader(ctx, t.opt.Self)
 			run(leading)

@@ -12,10 +12,10 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/membership/releases"
 	"example.com/gstate/cluster/internal/shared/component"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // The feature level lets members of different releases coexist during an upgrade: a
@@ -77,7 +77,7 @@ func (r *Raiser) Run(ctx context.Context) {
 				}
 				warned, wait = true, heldPollInterval
 			}
-			lifecycle.Sleep(ctx, wait)
+			ctxutil.Sleep(ctx, wait)
 		}
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/membership/releases"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // reportInterval is the interval at which a member checks what holds the feature level back.
@@ -16,7 +16,7 @@ const reportInterval = 2 * time.Second
 // Report updates HeldBack and logs its changes, until the cluster has this node's highest level or ctx is done.
 // Every member runs it, because a leader with an older release does not know that a higher level exists.
 func (r *Raiser) Report(ctx context.Context) {
-	for lifecycle.Sleep(ctx, reportInterval) && r.Applied.Level() < r.Known {
+	for ctxutil.Sleep(ctx, reportInterval) && r.Applied.Level() < r.Known {
 		reason := ""
 		if r.knowsLevel() && r.Leaders.HasLeader() {
 			members, err := r.pollLevels(ctx)

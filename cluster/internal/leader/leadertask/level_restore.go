@@ -3,9 +3,9 @@ package leadertask
 import (
 	"context"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // startGrace is how many election timeouts a restore gives an older leader's members to start.
@@ -20,10 +20,10 @@ func (r *Raiser) AwaitRestore(ctx context.Context, level fsm.Level) error {
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r.Tasks.Go(func(running context.Context) {
-		ctx, cancel := lifecycle.Merge(asking, running)
+		ctx, cancel := ctxutil.Merge(asking, running)
 		defer cancel()
 		request := peer.EncodeNumbers(uint64(r.Known))
-		for wait := min(startGrace*r.ElectionTimeout, r.LeaderWait/2); lifecycle.Sleep(ctx, wait); wait = levelPollInterval / 2 {
+		for wait := min(startGrace*r.ElectionTimeout, r.LeaderWait/2); ctxutil.Sleep(ctx, wait); wait = levelPollInterval / 2 {
 			if leader, _, _ := r.Leaders.Current(); leader != "" {
 				calling, cancel := context.WithTimeout(ctx, r.ElectionTimeout)
 				_, _ = r.Peers.Call(calling, leader, peer.KindLevel, request) // Await reports a failure

@@ -16,10 +16,10 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // Keeper gets a member its identity.
@@ -92,7 +92,7 @@ func (k *Keeper) Acquire(ctx context.Context) {
 		if errors.Is(err, errs.ErrWrongIdentity) {
 			k.Tasks.Fail(err)
 		}
-		lifecycle.Sleep(ctx, k.Peers.Timeout/4)
+		ctxutil.Sleep(ctx, k.Peers.Timeout/4)
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/membership"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/names"
 )
 
@@ -51,7 +51,7 @@ func (s *Starter) Announce(ctx context.Context) {
 		for _, id := range s.audience() {
 			s.Tasks.Go(func(ctx context.Context) { s.lookAfter(ctx, id) })
 		}
-		lifecycle.Sleep(ctx, s.announceInterval())
+		ctxutil.Sleep(ctx, s.announceInterval())
 	}
 }
 

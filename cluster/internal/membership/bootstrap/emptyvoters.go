@@ -8,13 +8,14 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport"
 )
 
 // WatchEmpty finds the voters that lack the cluster's log while there is no leader, until ctx is done.
 func (s *Starter) WatchEmpty(ctx context.Context) {
-	for lifecycle.Sleep(ctx, s.ElectionTimeout); ctx.Err() == nil; lifecycle.AwaitTick(ctx, s.ElectionTimeout) {
+	for ctxutil.Sleep(ctx, s.ElectionTimeout); ctx.Err() == nil; lifecycle.AwaitTick(ctx, s.ElectionTimeout) {
 		var found error
 		if !s.Leaders.HasLeader() {
 			found = s.explainEmpty(ctx)

@@ -18,11 +18,11 @@ import (
 	"example.com/gstate/cluster/internal/membership/reconfig"
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/storage"
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/names"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
@@ -85,7 +85,7 @@ func (c *JoinClient) Join(ctx context.Context) (JoinResponse, error) {
 		if first {
 			c.Log.Warn("failed to join the cluster; retrying", "addresses", addresses, "error", err)
 		}
-		if listener.listen(ctx); !lifecycle.Sleep(ctx, retryInterval) {
+		if listener.listen(ctx); !ctxutil.Sleep(ctx, retryInterval) {
 			return JoinResponse{}, fmt.Errorf("joining through %q: %w: %w", addresses, context.Cause(ctx), err)
 		}
 	}
@@ -153,7 +153,7 @@ func (s *JoinService) RunAdvertiser(ctx context.Context) {
 			}
 			if err != nil {
 				s.Log.Warn("failed to update this member's address in the cluster; retrying", "address", s.Client.Advertise, "error", err)
-				lifecycle.Sleep(ctx, retryInterval)
+				ctxutil.Sleep(ctx, retryInterval)
 				continue
 			}
 			agreed = leader

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // FollowMoves calls disconnect for each address that another member has left, until ctx is done. A frozen
@@ -59,7 +59,7 @@ func (s *Starter) abandoned(ctx context.Context, id string, addresses []string) 
 // leader. Without join addresses it could not report its own address otherwise. FindSwapped returns
 // once that address is registered or ctx is done.
 func (s *Starter) FindSwapped(ctx context.Context) {
-	for pause := s.ElectionTimeout; lifecycle.Sleep(ctx, pause); pause = min(2*pause, maxSearchInterval) {
+	for pause := s.ElectionTimeout; ctxutil.Sleep(ctx, pause); pause = min(2*pause, maxSearchInterval) {
 		if registered, _ := s.Members.Address(s.Self); registered == s.Advertise {
 			return
 		}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // Config.Peers bootstraps a cluster and cannot change one. If an operator extends the list and
@@ -91,7 +91,7 @@ func (s *Starter) WatchRival(ctx context.Context) {
 	if s.mayHaveRival() {
 		s.Log.Warn("the peer list names nodes that are not members; they are not added, and can only join", "peers", s.listed)
 	}
-	for lifecycle.Sleep(ctx, rivalCheckInterval) {
+	for ctxutil.Sleep(ctx, rivalCheckInterval) {
 		if !s.mayHaveRival() {
 			continue
 		}

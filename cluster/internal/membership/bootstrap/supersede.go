@@ -8,8 +8,8 @@ import (
 
 	"example.com/gstate/cluster/internal/membership/bootid"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport"
 )
@@ -100,7 +100,7 @@ func (s *Starter) isNewerThan(other origin) bool {
 // quorum, and their cluster has one. Fewer prove nothing: they are the ones that must stop. Each round
 // counts from zero, because a voter may have been emptied and readmitted meanwhile.
 func (s *Starter) StopIfForeign(ctx context.Context) {
-	for ; ctx.Err() == nil; lifecycle.Sleep(ctx, s.ElectionTimeout) {
+	for ; ctx.Err() == nil; ctxutil.Sleep(ctx, s.ElectionTimeout) {
 		if err := s.Leaders.AwaitLoss(ctx, s.ElectionTimeout); !errors.Is(err, errs.ErrNoLeader) || s.BootID.Claim() == "" {
 			continue
 		}

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // A leader whose machine has vanished refuses no connection. Raft checks for silence at random intervals, and elects
@@ -37,7 +37,7 @@ const retryShare = 40
 // It returns when ctx is done.
 func (d *Detector) watchSilence(ctx context.Context, leader string) {
 	half := d.HeartbeatTimeout / 2
-	for lifecycle.Sleep(ctx, d.Raft.UntilSilent()-half) {
+	for ctxutil.Sleep(ctx, d.Raft.UntilSilent()-half) {
 		if d.Raft.UntilSilent() <= half {
 			d.replaceIfUnreachable(ctx, leader, half)
 		}
@@ -58,14 +58,14 @@ func (d *Detector) replaceIfUnreachable(ctx context.Context, leader string, grac
 			cancel()
 		}
 	})
-	lifecycle.Sleep(ctx, grace) // also after a response, which paces the probes
+	ctxutil.Sleep(ctx, grace) // also after a response, which paces the probes
 	for unanswered.Err() == nil && d.Raft.UntilSilent() <= 0 {
 		if !stalling && d.requestReplacement(unanswered, leader) {
 			d.Log.Warn("a quorum has had no contact with the leader for the heartbeat timeout; starting an election", "leader", leader)
 			d.Raft.Campaign(ctx)
 			return
 		}
-		lifecycle.Sleep(unanswered, d.HeartbeatTimeout/retryShare)
+		ctxutil.Sleep(unanswered, d.HeartbeatTimeout/retryShare)
 	}
 }
 

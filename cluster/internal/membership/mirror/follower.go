@@ -17,9 +17,9 @@ import (
 	"example.com/gstate/cluster/internal/resources/load"
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/histogram"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/transport"
 )
 
@@ -220,7 +220,7 @@ func (f *Follower) probe(ctx context.Context) {
 			return
 		}
 		f.Freshness.Record(sent.Add(-time.Duration(age) * time.Microsecond))
-		lifecycle.Sleep(ctx, max(2*readindex.ProbeInterval-time.Since(sent), minRetry))
+		ctxutil.Sleep(ctx, max(2*readindex.ProbeInterval-time.Since(sent), minRetry))
 	}
 }
 

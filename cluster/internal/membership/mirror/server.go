@@ -16,10 +16,10 @@ import (
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/resources/load"
 	"example.com/gstate/cluster/internal/shared/component"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // ServerOptions configures a Server.
@@ -272,7 +272,7 @@ func (s *Server) stream(ctx context.Context, w *wire, mirror *subscriber, at pos
 			s.registry.update(mirror, func(*Report) {})
 		case <-n.changed:
 			if early := time.Duration(n.readers)*sendInterval - time.Since(sent); early > 0 {
-				lifecycle.Sleep(ctx, early)
+				ctxutil.Sleep(ctx, early)
 			}
 		case <-ctx.Done():
 		}

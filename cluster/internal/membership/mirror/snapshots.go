@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"example.com/gstate/cluster/internal/resources/account"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/progress"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -106,7 +106,7 @@ func (s *Server) sendSnapshot(ctx context.Context, w *wire, mirror *subscriber, 
 		return 0, err
 	}
 	if snap.index <= index { // the state machine has yet to apply what the mirror has
-		lifecycle.Sleep(ctx, minHeartbeat)
+		ctxutil.Sleep(ctx, minHeartbeat)
 		return index, nil
 	}
 	// A transfer that waited for memory would hold up the mirror's heartbeats.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/names"
 	"example.com/gstate/internal/version"
 	"example.com/gstate/transport"
@@ -61,7 +61,7 @@ func (f *Follower) Start(ctx context.Context) error {
 		if attempt == 0 {
 			f.Log.Warn("found no ready member to mirror; retrying", "error", err, "hint", startHint)
 		}
-		if !lifecycle.Sleep(ctx, retryDelay(attempt)) {
+		if !ctxutil.Sleep(ctx, retryDelay(attempt)) {
 			return fmt.Errorf("finding a ready member: %w: %w", context.Cause(ctx), err)
 		}
 	}
@@ -83,7 +83,7 @@ func (f *Follower) run(ctx context.Context, current *upstream) {
 			attempt = 0
 		}
 		if !f.Leaders.HasLeader() {
-			lifecycle.Sleep(ctx, retryDelay(attempt))
+			ctxutil.Sleep(ctx, retryDelay(attempt))
 		}
 		if ctx.Err() != nil {
 			return

@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/transport"
 )
 
@@ -102,7 +103,7 @@ func (m *Manager) handOver(ctx context.Context, concern *Concern) error {
 	voters := m.Members.Voters()
 	rest := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return slices.Contains(avoid, voter) })
 	if len(rest) <= len(voters)/2 {
-		lifecycle.Sleep(ctx, m.ElectionTimeout)
+		ctxutil.Sleep(ctx, m.ElectionTimeout)
 		return fmt.Errorf("every quorum needs one of %q", avoid)
 	}
 	if concern.faster != nil {

@@ -19,11 +19,11 @@ import (
 	"example.com/gstate/cluster/internal/membership/zones"
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/writes/author"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -296,7 +296,7 @@ func (m *Manager) commitStep(ctx context.Context, index uint64, next configStep)
 // the voter acknowledges another entry.
 func (m *Manager) nudgeCommit(ctx context.Context) {
 	interval := m.HeartbeatTimeout / 4
-	for lifecycle.Sleep(ctx, interval) {
+	for ctxutil.Sleep(ctx, interval) {
 		_, _ = m.Proposer.Propose(ctx, nil) // an error here also fails the step
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -98,7 +98,7 @@ func (m *Manager) yieldWithin(ctx context.Context, successor string, timeout tim
 		// Let writes proceed for a while before the next attempt blocks them again.
 		leading, cancel := m.Leaders.WhileLeader(ctx, m.Self)
 		defer cancel()
-		lifecycle.Sleep(leading, m.ElectionTimeout)
+		ctxutil.Sleep(leading, m.ElectionTimeout)
 	}
 	return err
 }
@@ -140,7 +140,7 @@ func (m *Manager) successor(ctx context.Context, voters []string, timeout time.D
 		if err != nil {
 			unsuitable.Store(&err)
 		} else if len(preferred) > 0 && !slices.Contains(preferred, voter) {
-			lifecycle.Sleep(ctx, m.ElectionTimeout/headStartShare)
+			ctxutil.Sleep(ctx, m.ElectionTimeout/headStartShare)
 		}
 		return err
 	})

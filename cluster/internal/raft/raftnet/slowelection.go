@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/internal/ctxutil"
 )
 
 var errAwaitingSuccessor = errors.New("this node waits for the election of the leader's successor")
@@ -65,7 +65,7 @@ const (
 func (t *Transport) await(ctx context.Context, timeout time.Duration, condition func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for lifecycle.Sleep(ctx, t.opt.ElectionTimeout/4) {
+	for ctxutil.Sleep(ctx, t.opt.ElectionTimeout/4) {
 		if condition() {
 			return true
 		}

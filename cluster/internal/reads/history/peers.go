@@ -12,6 +12,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -205,7 +206,7 @@ func (s *Session) fetch(ctx context.Context, revision uint64, memory *Reservatio
 	r := s.Reader
 	ctx, cancel := r.Peers.Tasks.Bind(ctx)
 	defer cancel()
-	for began := time.Now(); ; lifecycle.Sleep(ctx, r.Peers.Timeout/10) {
+	for began := time.Now(); ; ctxutil.Sleep(ctx, r.Peers.Timeout/10) {
 		result := r.searchPeers(ctx, revision, memory)
 		switch {
 		case result.found:
@@ -251,14 +252,14 @@ func (r *Reader) survey(ctx context.Context) {
 // members, until ctx is done. Readers do not depend on it, but without it the history would be
 // lost when all members are replaced.
 func (r *Reader) Repair(ctx context.Context) {
-	for after, more := uint64(0), true; more && ctx.Err() == nil; lifecycle.Sleep(ctx, repairPause) {
+	for after, more := uint64(0), true; more && ctx.Err() == nil; ctxutil.Sleep(ctx, repairPause) {
 		if after, more = r.Store.nextFile(after); more {
 			r.verify(ctx, after)
 		}
 	}
 	for ctx.Err() == nil {
 		if r.fillGap(ctx) {
-			lifecycle.Sleep(ctx, repairPause)
+			ctxutil.Sleep(ctx, repairPause)
 		} else {
 			lifecycle.AwaitTick(ctx, tickInterval)
 		}

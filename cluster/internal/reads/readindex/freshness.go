@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // ProbeInterval is the interval between the reads with which a member measures its staleness. It does
@@ -80,7 +81,7 @@ func (r *Reader) Probe(ctx context.Context) error {
 func (r *Reader) Run(ctx context.Context) {
 	for {
 		next := time.Now().Add(lifecycle.UntilTick(ProbeInterval))
-		if r.Probe(ctx) != nil || !lifecycle.Sleep(ctx, max(time.Until(next), time.Millisecond)) {
+		if r.Probe(ctx) != nil || !ctxutil.Sleep(ctx, max(time.Until(next), time.Millisecond)) {
 			return
 		}
 	}

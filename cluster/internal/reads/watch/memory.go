@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -171,7 +172,7 @@ func (r *Registry) reserve(ctx context.Context, query tree.Query, role Role, lat
 	if bound <= account.SmallJob {
 		return current, func() {}, nil
 	}
-	ctx, cancel := lifecycle.Merge(ctx, r.running)
+	ctx, cancel := ctxutil.Merge(ctx, r.running)
 	defer cancel()
 	ctx, job, done := r.account.Join(ctx)
 	var reserved int64

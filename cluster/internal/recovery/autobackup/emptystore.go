@@ -11,8 +11,8 @@ import (
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/transport"
 )
 
@@ -166,7 +166,7 @@ func (r *FirstRestore) inspect(ctx context.Context, probe uint64) error {
 	result := make(chan error, 1)
 	if !r.Tasks.GoOnRaft(func(running context.Context) {
 		defer func() { <-r.inspecting }()
-		ctx, cancel := lifecycle.Merge(ctx, running)
+		ctx, cancel := ctxutil.Merge(ctx, running)
 		defer cancel()
 		archive := r.archive()
 		switch newest, err := archive.Newest(ctx); {

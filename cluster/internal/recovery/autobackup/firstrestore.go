@@ -12,10 +12,10 @@ import (
 	"example.com/gstate/cluster/internal/recovery/restore"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/progress"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/errtext"
 )
 
@@ -154,7 +154,7 @@ func (r *FirstRestore) awaitIdleUpload(ctx context.Context) (staged uint64) {
 		if staged = now; !r.Applied.Withheld() {
 			step.End() // the restore has succeeded
 		}
-		lifecycle.Sleep(ctx, stagingPause)
+		ctxutil.Sleep(ctx, stagingPause)
 	}
 	return staged
 }

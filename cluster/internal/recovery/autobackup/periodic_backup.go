@@ -16,10 +16,10 @@ import (
 	"example.com/gstate/cluster/internal/membership/bootid"
 	"example.com/gstate/cluster/internal/recovery/restore"
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/shared/progress"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // pollInterval is how often a follower asks the leader about the last backup.
@@ -129,7 +129,7 @@ func (t *Taker) Serve(context.Context, string, []byte) ([]byte, error) {
 
 // follow copies the leader's record until ctx is done.
 func (t *Taker) follow(ctx context.Context) {
-	for ; ctx.Err() == nil; lifecycle.Sleep(ctx, min(t.Every, pollInterval)) {
+	for ; ctx.Err() == nil; ctxutil.Sleep(ctx, min(t.Every, pollInterval)) {
 		leader, err := t.Leaders.Await(ctx)
 		if err != nil || leader == t.Self {
 			continue
@@ -165,7 +165,7 @@ func (t *Taker) lead(ctx context.Context) {
 			t.Log.Error("automatic backup failed", "error", err, "retry_in", wait)
 		}
 		t.update(func(r *backupRecord) { r.Problem = problem })
-		lifecycle.Sleep(ctx, wait)
+		ctxutil.Sleep(ctx, wait)
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -60,7 +60,7 @@ func (a *Account) Run(ctx context.Context, opt MonitorOptions) {
 	for ctx.Err() == nil {
 		state, changed, _ := a.states.Observe()
 		again := m.check(state)
-		if lifecycle.Sleep(ctx, checkInterval); again {
+		if ctxutil.Sleep(ctx, checkInterval); again {
 			continue
 		}
 		select {

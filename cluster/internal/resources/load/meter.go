@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/writes/author"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -124,7 +124,7 @@ func (m *Meter) Run(ctx context.Context) {
 			return
 		}
 		for range seconds + 1 {
-			lifecycle.Sleep(ctx, time.Second)
+			ctxutil.Sleep(ctx, time.Second)
 			m.advance()
 		}
 	}

@@ -11,10 +11,10 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/internal/testhook"
 	"example.com/gstate/cluster/recipe"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -147,7 +147,7 @@ func runOnLeader(ctx context.Context, node *cluster.Node, job func(context.Conte
 	var observers sync.WaitGroup
 	defer observers.Wait()
 	for self := node.Status().ID; ctx.Err() == nil; {
-		lifecycle.Sleep(ctx, time.Until(recipe.Every(jobInterval).Next(time.Now())))
+		ctxutil.Sleep(ctx, time.Until(recipe.Every(jobInterval).Next(time.Now())))
 		if leader, _ := node.Leader(); leader != self {
 			continue
 		}
@@ -186,7 +186,7 @@ func testPeriodicJob(t *testing.T, run jobRunner) {
 				run(ctx, c.Node(id), func(ctx context.Context) error {
 					busy.Store(id)
 					defer busy.Store("")
-					lifecycle.Sleep(ctx, 25*time.Second)
+					ctxutil.Sleep(ctx, 25*time.Second)
 					if ctx.Err() == nil {
 						finished.Add(1)
 					}

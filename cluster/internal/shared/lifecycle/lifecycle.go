@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster/internal/shared/errs"
+	"example.com/gstate/internal/ctxutil"
 )
 
 // Group tracks the goroutines of a node from its start to its shutdown.
@@ -55,7 +56,7 @@ func (g *Group) Context() context.Context { return g.ctx }
 
 // Bind returns a context that is also canceled, with cause ErrClosed, when the node stops.
 func (g *Group) Bind(ctx context.Context) (context.Context, context.CancelFunc) {
-	return Merge(ctx, g.ctx)
+	return ctxutil.Merge(ctx, g.ctx)
 }
 
 // Go runs f on a goroutine that Wait waits for. f must return when its context is done. If
@@ -172,15 +173,6 @@ func Wake(c chan<- struct{}) {
 	}
 }
 
-// Sleep waits for d, or until ctx is done. It returns false if ctx is done.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 // UntilTick returns the time from now to the next multiple of interval on the wall clock. The result
 // is positive and at most interval, however that clock is set. Periodic checks wait for it so that
 // they run together: waking an idle process costs more than any of them.
@@ -191,12 +183,5 @@ func UntilTick(interval time.Duration) time.Duration {
 
 // AwaitTick sleeps for [UntilTick]. It returns false if ctx is done.
 func AwaitTick(ctx context.Context, interval time.Duration) bool {
-	return Sleep(ctx, UntilTick(interval))
-}
-
-// Merge returns a context that is also canceled when other is, with the cause of other.
-func Merge(ctx, other context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(other, func() { cancel(context.Cause(other)) })
-	return ctx, func() { stop(); cancel(nil) }
+	return ctxutil.Sleep(ctx, UntilTick(interval))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/internal/ctxutil"
 )
 
 func TestQuorumReturnsAsSoonAsItIsDecided(t *testing.T) {
@@ -39,7 +40,7 @@ func TestQuorumReturnsAsSoonAsItIsDecided(t *testing.T) {
 						<-ctx.Done()
 						return ctx.Err()
 					}
-					lifecycle.Sleep(ctx, time.Duration(i)*time.Second)
+					ctxutil.Sleep(ctx, time.Duration(i)*time.Second)
 					return test.answers[i]
 				})
 				if took := time.Since(began); got != test.want || took != time.Duration(len(test.answers)-1)*time.Second {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/shared/errs"
-	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -63,7 +63,7 @@ func (s *scripted) AwaitApplied(context.Context, propose.Result) error { return 
 func (s *scripted) ExplainWait(cause error) error                      { return cause }
 
 func (s *scripted) Retry(ctx context.Context, try func(string) bool) error {
-	for ; ; lifecycle.Sleep(ctx, retryInterval) {
+	for ; ; ctxutil.Sleep(ctx, retryInterval) {
 		if leader, err := s.Await(ctx); err != nil || try(leader) {
 			return err
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -115,7 +115,7 @@ func (q *Queues) run(ctx context.Context, own *queue, r request, limit, failures
 		if sent, failed := q.takeTurn(ctx, own, r.keys, q.acquire(ctx, leader, r.keys), limit); 2*failed <= sent {
 			limit, failures = min(2*limit, maxCalls), 0
 		} else { // Some writer takes no turns. Shorter turns waste less work on it.
-			lifecycle.Sleep(ctx, Backoff(failures))
+			ctxutil.Sleep(ctx, Backoff(failures))
 			limit, failures = max(sent/2, 1), failures+1
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cmd/node/internal/cli"
 	"example.com/gstate/cmd/node/internal/clitest"
-	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -67,8 +67,8 @@ func TestInspectOnlyWarnsOfDamagedHistory(t *testing.T) {
 	}
 	// A snapshot writes the history to a file.
 	for ctx, written := clitest.Context(t), node.Status().AppliedIndex; node.Status().SnapshotIndex < written; {
-		if err := proc.Sleep(ctx, 10*time.Millisecond); err != nil {
-			t.Fatalf("waiting for a snapshot: %v", err)
+		if !ctxutil.Sleep(ctx, 10*time.Millisecond) {
+			t.Fatalf("waiting for a snapshot: %v", ctx.Err())
 		}
 	}
 	node.Close()

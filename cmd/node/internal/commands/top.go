@@ -17,8 +17,8 @@ import (
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/cli"
-	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/ctxutil"
 )
 
 func newTopCommand() *cobra.Command {
@@ -91,7 +91,7 @@ exits. With --json it prints one object at once, with up to 50 rows per list.`,
 func samples(ctx context.Context, nodes *client.Client, every time.Duration) iter.Seq[sample] {
 	return func(yield func(sample) bool) {
 		for ctx.Err() == nil && yield(takeSample(ctx, nodes)) {
-			_ = proc.Sleep(ctx, every)
+			ctxutil.Sleep(ctx, every)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/client"
-	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -203,8 +203,8 @@ func (s *demoCluster) crash(ctx context.Context, writing time.Duration, writes *
 
 // killAndRestart kills the leader after 1/4 of the writing time, and restarts it after 5/8.
 func (s *demoCluster) killAndRestart(ctx context.Context, leader *demoNode, writing time.Duration, writes *writeRecorder) error {
-	if err := proc.Sleep(ctx, writing/4); err != nil {
-		return err
+	if !ctxutil.Sleep(ctx, writing/4) {
+		return ctx.Err()
 	}
 	s.printf("After %d acknowledged writes the leader, %s, is killed (SIGKILL).", writes.acknowledged(), leader.id)
 	leader.process.kill()
@@ -230,7 +230,8 @@ func (s *demoCluster) awaitFailover(ctx context.Context, killed *demoNode, durat
 	if err := writes.awaitNext(ctx); err != nil {
 		return err
 	}
-	return proc.Sleep(ctx, duration-time.Since(begin))
+	ctxutil.Sleep(ctx, duration-time.Since(begin))
+	return ctx.Err()
 }
 
 // restart restarts the killed node and lets the writers run, for the given duration in total.
@@ -245,7 +246,8 @@ func (s *demoCluster) restart(ctx context.Context, killed *demoNode, duration ti
 	took := time.Since(begin)
 	s.printf("%s is restarted. After %v it has caught up from its own log and the leader.",
 		killed.id, took.Round(time.Millisecond))
-	return proc.Sleep(ctx, duration-took)
+	ctxutil.Sleep(ctx, duration-took)
+	return ctx.Err()
 }
 
 // writeJobs inserts uniquely named jobs until quit is closed or ctx is done. It never retries a

@@ -15,8 +15,8 @@ import (
 
 	"example.com/gstate/cluster/web/page"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/server"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/tree"
 )
 
@@ -205,7 +205,7 @@ func (f *faultInjector) setTraffic(on bool) {
 // writeCounter writes an increasing counter to the node's own item until ctx is done.
 func (i *demoNode) writeCounter(ctx context.Context) {
 	wait := writePause
-	for n := 1; proc.Sleep(ctx, wait) == nil; n++ {
+	for n := 1; ctxutil.Sleep(ctx, wait); n++ {
 		wait = writePause
 		if _, err := i.client.Set(ctx, tree.Path{"traffic", i.id}, n); err != nil {
 			wait = errorBackoff

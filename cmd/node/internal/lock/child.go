@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/ctxutil"
 )
 
 const (
@@ -61,7 +61,7 @@ func (c *child) wait() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leftoverGrace)
 	defer cancel()
-	for c.remains() && proc.Sleep(ctx, leftoverPoll) == nil {
+	for c.remains() && ctxutil.Sleep(ctx, leftoverPoll) {
 	}
 	c.kill()
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/client"
-	"example.com/gstate/cmd/node/internal/proc"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/lease"
 )
 
@@ -111,7 +111,7 @@ func (p *queueEntry) release() error {
 		return errEntryGone
 	}
 	for err != nil && !isNotApplied(err) && time.Until(deadline) > 0 {
-		_ = proc.Sleep(context.Background(), retryDelay)
+		ctxutil.Sleep(context.Background(), retryDelay)
 		err = p.nodes.WithTimeout(time.Until(deadline)).Release(context.Background(), p.Lock, client.Idempotent())
 	}
 	if isGone(err) {

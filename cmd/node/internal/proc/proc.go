@@ -1,28 +1,15 @@
 // Package proc has the process-level helpers of the commands: shutdown signals,
-// cancellable sleep, the lifetime of child processes, and free ports.
+// the lifetime of child processes, and free ports.
 package proc
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
 	"strconv"
 	"syscall"
-	"time"
 )
-
-// Sleep sleeps for the given duration, which may be negative, or until ctx is done. It returns
-// ctx.Err().
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return ctx.Err()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
 
 // ShutdownSignals returns the signals that request a graceful shutdown. It omits SIGHUP if that is
 // ignored, because catching it would defeat nohup.

@@ -20,8 +20,8 @@ import (
 	"example.com/gstate/cluster/service"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cmd/node/internal/cli"
-	"example.com/gstate/cmd/node/internal/proc"
 	"example.com/gstate/cmd/node/internal/term"
+	"example.com/gstate/internal/ctxutil"
 	"example.com/gstate/internal/errtext"
 	"example.com/gstate/internal/httpserver"
 	"example.com/gstate/transport"
@@ -198,7 +198,7 @@ func (m *nodeServer) remind(ctx context.Context) {
 // known before each reminder.
 func remindUntil(ctx context.Context, known func() bool, remind func()) {
 	wait, next := firstReminder, nextReminder
-	for proc.Sleep(ctx, wait) == nil && !known() {
+	for ctxutil.Sleep(ctx, wait) && !known() {
 		remind()
 		wait, next = next, min(2*next, reminderPauseMax)
 	}
