@@ -257,21 +257,30 @@ func (w *watchLoop) advance(result *watch.LastResult, revision uint64) {
 	}
 }
 
+// widen makes the event of a narrowed subscriber describe the whole subtree, and keeps the subscriber's own
+// results as the narrowed ones. A first event has no earlier result, and gets none.
+func (e *Event) widen(whole, wholeBefore *tree.Result) {
+	e.narrowed, e.narrowedBefore = e.result, e.before
+	e.result = whole
+	if e.before != nil {
+		e.before = wholeBefore
+	}
+}
+
 // emit fills in the remaining fields of an event and yields it. For a narrowed subscriber, e may have the whole
 // subtree before and after the event. Both default to the current one.
 func (w *watchLoop) emit(e Event, result *watch.LastResult, revision uint64) error {
 	whole, wholeBefore := cmp.Or(e.result, w.whole), cmp.Or(e.before, w.whole)
 	e.result, e.before, e.Revision, e.time = result.Load(), nil, revision, w.node.applied.State().Time
-	if err := cmp.Or(w.authorize(e.result), e.result.Err()); err != nil {
+	err := cmp.Or(w.authorize(e.result), e.result.Err())
+	if err != nil {
 		return err
 	}
 	if w.lastSent != nil {
 		e.before = w.lastSent.Load()
 	}
 	if whole != nil {
-		if e.narrowed, e.narrowedBefore, e.result = e.result, e.before, whole; e.before != nil {
-			e.before = wholeBefore
-		}
+		e.widen(whole, wholeBefore)
 	}
 	e.Exists = e.result.Exists()
 	if !w.options.onlyChanges {

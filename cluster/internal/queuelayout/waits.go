@@ -21,7 +21,11 @@ func waitsFrom(task tree.Item) (unixMilli, put int64) {
 // the index, because it is large, and only statistics need it.
 type ages struct {
 	// sequences is the item that the tallies describe.
-	sequences   tree.Item
+	sequences tree.Item
+	// waits counts the tasks by their stored time, and puts by the revision of their put. Neither alone finds the
+	// oldest task. A claim overwrites the stored time of the next task, which then looks younger than it is. The
+	// revision keeps its age, but does not apply to a delayed or requeued task, and only Host.PutTime can turn
+	// it into a time. So OldestInSequences takes the least of each, and returns the earlier.
 	waits, puts tally
 }
 

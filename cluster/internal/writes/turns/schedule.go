@@ -67,7 +67,13 @@ func (own *queue) canStart(c *Call) bool {
 // nextTurns returns the turns that can begin now. A call that cannot start lets later calls use its free keys,
 // until it is the oldest waiting call for each of its keys. It then keeps them closed, so it cannot starve.
 func (own *queue) nextTurns() (turns []request) {
-	shared, wanted, closed := request{names: keySet{}, shared: true}, keySet{}, keySet{}
+	shared := request{names: keySet{}, shared: true}
+	// wanted has the keys of all waiting calls that are older than c. If c has none of them, it is the oldest
+	// waiting call for each of its keys.
+	wanted := keySet{}
+	// closed has the keys for which no later call may start: those of the separate turns that begin now, and
+	// those of each call that cannot start although it is the oldest for all its keys.
+	closed := keySet{}
 	var previous []string
 	for place := own.calls.Front(); place != nil; place = place.Next() {
 		c := place.Value.(*Call)
