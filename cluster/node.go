@@ -30,6 +30,7 @@ import (
 	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/shared/progress"
 	"example.com/gstate/cluster/internal/shared/scheduling"
@@ -89,7 +90,7 @@ type Node struct {
 	reads   *readindex.Reader
 	watches *watch.Registry
 	history *history.Reader
-	shared  *sharedValues
+	shared  *nodehook.Shared
 
 	settingChecks settingChecks
 
@@ -205,7 +206,7 @@ func openAt(ctx context.Context, cfg Config, known fsm.Level) (*Node, error) {
 // newNode returns a node that has opened nothing yet. cfg must have its defaults.
 func newNode(cfg Config) *Node {
 	logs := queueLogger(cfg.Logger)
-	n := &Node{cfg: cfg, logs: logs, log: logs.Named("gstate"), opened: time.Now(), shared: newSharedValues()}
+	n := &Node{cfg: cfg, logs: logs, log: logs.Named("gstate"), opened: time.Now(), shared: nodehook.NewShared()}
 	n.tasks = lifecycle.NewGroup(n.log.With("id", cfg.ID), n.teardown)
 	n.tasks.FlushLog = n.flushLog
 	n.network = newPeerNetwork(cfg.Network, &n.scheduling, n.log.Named("transport"))

@@ -5,55 +5,74 @@ import (
 	"log/slog"
 	"time"
 
+	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
 )
 
-func init() {
-	nodehook.Of = func(node any) nodehook.Methods {
-		if wrapper, ok := node.(nodeEmbedder); ok {
-			return internalMethods{wrapper}
-		}
-		return nil
-	}
+// Internals is the opaque result of [Node.Internals]. Its zero value is not usable.
+type Internals = nodehook.Sealed[internalMethods]
+
+// Internals returns the handle by which packages recipe and web reach the node behind a wrapper, for what the public API lacks.
+// A program has no use for it, except that a wrapper which does not embed its node must forward the method. It does not block.
+func (n *Node) Internals() Internals { return nodehook.Seal[internalMethods](internals{n}) }
+
+// internalMethods is the content of [Internals]. It is an interface so that the tests of package web can fake a node.
+type internalMethods interface {
+	// Node returns the node itself. Reads of values and writes must go through the wrapper instead, which may restrict them.
+	Node() *Node
+	// Queues returns what the node provides to its queues.
+	Queues() *queuelayout.Host[Op]
+	// Shared returns the values that the node's recipes share.
+	Shared() *nodehook.Shared
+	// Queued returns a result of the node's Logger method in a form that does not wait for a blocked log.
+	Queued(*slog.Logger) *slog.Logger
+	// Indexes returns the node's indexes for its current tree.
+	Indexes() []tree.Index
+	// Narrow is the method of that name of the node's watch registry.
+	Narrow(context.Context, tree.Query) (_ *tree.Tree, release func(), _ error)
+	// CheckNoLifetimes is the method of that name of the node's current state.
+	CheckNoLifetimes(tree.Path) error
+	// WatchAll watches several queries at one revision, until yield returns false or the watch fails. head has
+	// no result. Unless it is a progress event, events has one for each query, in which Progress marks an unchanged
+	// result. That slice is valid only during the call. values reports which queries need Event.Value.
+	// The options that apply are Progress, ProgressAt, RequireLeader and GuardLinks.
+	WatchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(head Event, events []Event) bool, options ...WatchOption) error
+	// ProgressAt returns an option that requests a progress event as soon as the node has applied a milestone.
+	ProgressAt(*nodehook.Milestones) WatchOption
+	// Leaderless returns how long the node has had no leader, and how long RequireLeader allows.
+	Leaderless() (elapsed, limit time.Duration)
 }
 
-// nodeEmbedder is a *Node, or a type that embeds one.
-type nodeEmbedder interface{ embeddedNode() *Node }
+// internals implements internalMethods.
+type internals struct{ node *Node }
 
-func (n *Node) embeddedNode() *Node { return n }
+func (m internals) Node() *Node                             { return m.node }
+func (m internals) Queues() *queuelayout.Host[Op]           { return &m.node.queues }
+func (m internals) Shared() *nodehook.Shared                { return m.node.shared }
+func (m internals) Queued(logger *slog.Logger) *slog.Logger { return m.node.queued(logger) }
 
-// internalMethods implements [nodehook.Methods].
-type internalMethods struct{ nodeEmbedder }
-
-func (m internalMethods) Queued(logger *slog.Logger) *slog.Logger {
-	return m.embeddedNode().queued(logger)
-}
-
-func (m internalMethods) Indexes() []tree.Index {
-	_, indexes := m.embeddedNode().watches.Indexed()
+func (m internals) Indexes() []tree.Index {
+	_, indexes := m.node.watches.Indexed()
 	return indexes
 }
 
-func (m internalMethods) Narrow(ctx context.Context, query tree.Query) (_ *tree.Tree, release func(), _ error) {
-	return m.embeddedNode().watches.Narrow(ctx, query)
+func (m internals) Narrow(ctx context.Context, query tree.Query) (_ *tree.Tree, release func(), _ error) {
+	return m.node.watches.Narrow(ctx, query)
 }
 
-func (m internalMethods) CheckNoLifetimes(path tree.Path) error {
-	return m.embeddedNode().applied.State().CheckNoLifetimes(path)
+func (m internals) CheckNoLifetimes(path tree.Path) error {
+	return m.node.applied.State().CheckNoLifetimes(path)
 }
 
-// The methods below are for package nodeapi too. Package nodehook cannot name their types.
-
-func (m internalMethods) WatchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(Event, []Event) bool, options ...WatchOption) error {
-	return m.embeddedNode().watchAll(ctx, queries, values, yield, options)
+func (m internals) WatchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(Event, []Event) bool, options ...WatchOption) error {
+	return m.node.watchAll(ctx, queries, values, yield, options)
 }
 
-func (internalMethods) ProgressAt(milestones *nodehook.Milestones) WatchOption {
+func (internals) ProgressAt(milestones *nodehook.Milestones) WatchOption {
 	return func(o *watchOptions) { o.milestones = milestones }
 }
 
-func (m internalMethods) Leaderless() (elapsed, limit time.Duration) {
-	n := m.embeddedNode()
-	return n.leaders.Leaderless(), n.leaderlessLimit()
+func (m internals) Leaderless() (elapsed, limit time.Duration) {
+	return m.node.leaders.Leaderless(), m.node.leaderlessLimit()
 }

@@ -12,7 +12,7 @@ import (
 // hostQueues offers the queues and locks of package recipe what they need from the node.
 func (n *Node) hostQueues() {
 	host := &n.queues
-	host.Node, host.ID, host.Stores, host.PutsTask = n, n.cfg.ID, storedMemory, putsTask
+	host.ID, host.Stores, host.PutsTask = n.cfg.ID, storedMemory, putsTask
 	host.Upgraded = func() bool { return n.applied.Level() >= fsm.QueueLevel }
 	host.HasLeader = func() bool { return n.leaders.HasLeader() }
 	host.RequireUpgrade = n.requireQueueLevel
@@ -21,9 +21,6 @@ func (n *Node) hostQueues() {
 		marked.needsQueueLevel, declare.declaration = true, &marked
 		return declare, n.levels.Precheck(fsm.QueueLevel, queueFeatures)
 	}
-	var options watchOptions
-	Share(queuelayout.HostKey{}, &host)(&options)
-	options.share(n.shared)
 }
 
 // queueFeatures names, in an error, the options of a put that need fsm.QueueLevel.

@@ -138,8 +138,6 @@ type WatchOption func(*watchOptions)
 
 // watchOptions holds the settings made by WatchOption values.
 type watchOptions struct {
-	// share is set by Share.
-	share              func(*sharedValues)
 	every, endWhenSlow bool
 	onlyChanges        bool
 	requireLeader      bool
@@ -256,9 +254,6 @@ func (n *Node) Watch(ctx context.Context, query tree.Query, options ...WatchOpti
 		defer n.load.Close(w.metered)
 		for _, option := range options {
 			option(&w.options)
-		}
-		if w.options.share != nil {
-			w.options.share(n.shared)
 		}
 		var err error
 		if w.options.requireLeader {

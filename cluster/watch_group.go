@@ -24,7 +24,7 @@ type watchGroup struct {
 	deliver func(head Event, events []Event) bool
 }
 
-// watchAll implements nodeapi.Adapter.WatchAll.
+// watchAll implements internalMethods.WatchAll.
 func (n *Node) watchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(Event, []Event) bool, options []WatchOption) error {
 	g := &watchGroup{watchLoop: watchLoop{node: n, wake: make(chan struct{}, 1)}, events: make([]Event, len(queries)), deliver: yield}
 	for _, option := range options {

@@ -3,13 +3,16 @@ package couch
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"iter"
 	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
@@ -56,8 +59,28 @@ func FuzzDocument(f *testing.F) {
 }
 
 // fixture is a node that always has the same tree.
-type fixture struct{ tree *tree.Tree }
+type fixture struct {
+	tree    *tree.Tree
+	account *account.Account
+}
 
+func newFixture(t *tree.Tree) fixture { return fixture{t, account.New(256<<20, nil)} }
+
+func (f fixture) BeginRequest(ctx context.Context) (context.Context, func()) {
+	ctx, _, end := f.account.Join(ctx)
+	return ctx, end
+}
+
+func (fixture) Origin(context.Context, uint64) (time.Time, string, error) {
+	return time.Time{}, "", errors.ErrUnsupported
+}
+
+func (fixture) Status() cluster.Status                               { return cluster.Status{} }
+func (fixture) Quotas() []cluster.QuotaUse                           { return nil }
+func (fixture) Memory() cluster.Memory                               { return cluster.Memory{Budget: 4 << 30} }
+func (fixture) RecordRead(context.Context, tree.Path)                {}
+func (fixture) RecordRefusal(context.Context, cluster.Refusal)       {}
+func (f fixture) Tree() *tree.Tree                                   { return f.tree }
 func (f fixture) Read(context.Context) (*tree.Tree, error)           { return f.tree, nil }
 func (f fixture) ReadAt(context.Context, uint64) (*tree.Tree, error) { return f.tree, nil }
 func (f fixture) Decide(_ context.Context, write cluster.Transaction) (cluster.Result, error) {
@@ -84,7 +107,7 @@ func FuzzRequest(f *testing.F) {
 	if err := edit.Set(tree.Path{"db", "a"}, tree.ObjectValue(map[string]tree.Value{"n": tree.IntValue(1)})); err != nil {
 		f.Fatal(err)
 	}
-	handler := Handler(fixture{edit.Tree()}, Config{Authorize: policy.Everyone})
+	handler := Handler(newFixture(edit.Tree()), Config{Authorize: policy.Everyone})
 	f.Fuzz(func(t *testing.T, method, target, body string) {
 		parsed, err := url.ParseRequestURI(target)
 		if err != nil {

@@ -18,18 +18,16 @@ import (
 	"example.com/gstate/cluster/internal/httpapi/caller"
 	"example.com/gstate/cluster/internal/httpapi/intake"
 	"example.com/gstate/cluster/internal/httpapi/permit"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/resources/ratelimit"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
 
-// Node is the subset of [cluster.Node] that the handler uses. Each method must
+// Backend is the subset of [cluster.Node] that the handler uses. Each method must
 // behave like the [cluster.Node] method of the same name and be safe for concurrent
-// use. A wrapper should embed *cluster.Node, because the handler also uses its memory account and
-// quotas; see [web.Node].
-type Node interface {
+// use. A wrapper should embed *cluster.Node. Documents come only from Read, ReadAt and Watch, and Decide makes all writes.
+type Backend interface {
 	// Decide commits a transaction.
 	Decide(ctx context.Context, transaction cluster.Transaction) (cluster.Result, error)
 	// Read performs a linearizable read: the tree includes every write acknowledged
@@ -39,15 +37,25 @@ type Node interface {
 	ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error)
 	// Watch yields the current result of query, then each change to it.
 	Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error]
+	// Tree returns the local tree without blocking.
+	Tree() *tree.Tree
+	// Origin returns the time and the author of a revision.
+	Origin(ctx context.Context, revision uint64) (at time.Time, author string, err error)
+	// Status returns the local node's status without contacting other nodes.
+	Status() cluster.Status
+	// Quotas returns every quota with its current usage.
+	Quotas() []cluster.QuotaUse
+	// Memory returns the state's memory and its limit.
+	Memory() cluster.Memory
+	// BeginRequest returns a context that is charged to the node's memory account until end is called.
+	BeginRequest(ctx context.Context) (_ context.Context, end func())
+	// RecordRead counts a read of path in the node's load.
+	RecordRead(ctx context.Context, path tree.Path)
+	// RecordRefusal counts and logs a request that was refused because of its caller.
+	RecordRefusal(ctx context.Context, refusal cluster.Refusal)
 }
 
-var _ Node = (*cluster.Node)(nil)
-
-// fullNode is a Node with all optional methods.
-type fullNode struct {
-	Node
-	*nodeapi.Adapter
-}
+var _ Backend = (*cluster.Node)(nil)
 
 // Timeout is how long a request waits for the cluster. It does not limit how long a
 // changes feed stays open. It spans several leader elections, because CouchDB
@@ -84,17 +92,16 @@ type Config struct {
 // The handler is safe for concurrent use and does not need to be closed. It keeps an index of each database in
 // memory until the database has not been listed for 5 minutes or memory is short, so create one
 // handler and reuse it.
-func Handler(node Node, cfg Config) http.Handler {
-	full := fullNode{node, nodeapi.Adapt(node)}
+func Handler(node Backend, cfg Config) http.Handler {
 	return &handler{
-		node: full, cfg: cfg, catchUp: permit.ReadFor(cfg.Authorize, full), gate: intake.NewGate(full.Adapter),
+		node: node, cfg: cfg, catchUp: permit.ReadFor(cfg.Authorize, node), gate: intake.NewGate(node),
 		feeds:      make(chan struct{}, cmp.Or(max(cfg.MaxFeeds, 0), DefaultMaxFeeds)),
 		writeTurns: newTurns(), backlogTurns: newTurns(),
 	}
 }
 
 type handler struct {
-	node fullNode
+	node Backend
 	cfg  Config
 	// catchUp is permit.Source.Read.
 	catchUp func(context.Context) (*tree.Tree, error)

@@ -31,7 +31,7 @@ type treeServer struct {
 }
 
 func newTreeServer(t testing.TB) *treeServer {
-	s := &treeServer{fixture: fixture{tree.New()}, t: t}
+	s := &treeServer{fixture: newFixture(tree.New()), t: t}
 	s.handler = Handler(s, Config{Authorize: policy.Everyone})
 	return s
 }

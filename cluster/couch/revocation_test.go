@@ -26,7 +26,7 @@ type revocable struct {
 	calls atomic.Int32
 }
 
-func newRevocable(node couch.Node) *revocable {
+func newRevocable(node couch.Backend) *revocable {
 	h := new(revocable)
 	h.Handler = couch.Handler(node, couch.Config{Authorize: func(*http.Request) (web.Rights, error) {
 		h.calls.Add(1)

@@ -29,7 +29,7 @@ func (p feedPage) ids() (ids string) {
 	return ids
 }
 
-func getPage(t *testing.T, node couch.Node, target string) (page feedPage) {
+func getPage(t *testing.T, node couch.Backend, target string) (page feedPage) {
 	t.Helper()
 	response := httptest.NewRecorder()
 	couch.Handler(node, couch.Config{Authorize: policy.Everyone}).ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, target, nil))

@@ -72,7 +72,7 @@ func (a *writeAccess) confirm(waited bool) error {
 }
 
 // decide commits a transaction for the caller.
-func (a *writeAccess) decide(ctx context.Context, node Node, transaction cluster.Transaction) error {
+func (a *writeAccess) decide(ctx context.Context, node Backend, transaction cluster.Transaction) error {
 	mayWrite := func(path tree.Path) bool { return a.permit != nil && a.permit.Allows(web.Write, path) }
 	if !mayWrite(nil) {
 		transaction = transaction.ProtectLeaves(mayWrite)

@@ -48,21 +48,18 @@ type State struct {
 // tree as it was when the Inspector was created, so use one for each listing. It is not safe for concurrent use.
 type Inspector struct {
 	node   OperatorNode
-	leases *nodeState
 	access Access
 	tree   *tree.Tree
 	now    time.Time
 	// letters counts the dead letters by their path and by the queue that they name. Many queues may share a path.
 	letters map[countedStore]map[string]int
 	visited int
-	// host is set when the first queue is inspected.
-	host *queueHost
 }
 
 // NewInspector returns an Inspector of the node's local state. It does not block; call [cluster.Node.Read] first for a
 // linearizable result. Dead letters at a path that access rejects are neither counted nor listed.
 func NewInspector(node OperatorNode, access Access) *Inspector {
-	return &Inspector{node: node, leases: &nodeState{node: node}, access: access, tree: node.Tree(), now: time.Now(), letters: map[countedStore]map[string]int{}}
+	return &Inspector{node: node, access: access, tree: node.Tree(), now: time.Now(), letters: map[countedStore]map[string]int{}}
 }
 
 // Revision returns the revision that the Inspector shows.

@@ -52,7 +52,7 @@ type lockLine struct {
 }
 
 // lineOf reads the item of a declared lock or semaphore.
-func lineOf(leases *nodeState, d cluster.Declaration, item tree.Item) lockLine {
+func lineOf(node Node, d cluster.Declaration, item tree.Item) lockLine {
 	l := lockLine{path: d.Path, parent: item}
 	if d.Kind == KindSemaphore {
 		limit, _ := item.Child("limit")
@@ -60,7 +60,7 @@ func lineOf(leases *nodeState, d cluster.Declaration, item tree.Item) lockLine {
 		l.parent, _ = item.Child("line")
 	}
 	for _, entry := range l.parent.Children() {
-		if d.Class != cluster.ClassLive || leases.IsEntry(l.path, entry) {
+		if d.Class != cluster.ClassLive || isEntry(node, l.path, entry) {
 			l.entries = append(l.entries, entry)
 		}
 	}
@@ -84,7 +84,7 @@ func (l lockLine) lastToken() uint64 {
 
 func (in *Inspector) lockStatus(d cluster.Declaration, limit int) *LockStatus {
 	item, _ := in.tree.Get(d.Path)
-	l := lineOf(in.leases, d, item)
+	l := lineOf(in.node, d, item)
 	in.visited += len(l.entries)
 	status := &LockStatus{Holding: l.holding, Waiting: len(l.entries) - l.holding, Limit: l.limit, declaration: d}
 	for i, entry := range l.entries[:min(max(limit, 0), len(l.entries))] {
@@ -140,7 +140,7 @@ func (in *Inspector) dateHolders(ctx context.Context, d cluster.Declaration, hol
 		if err != nil || ctx.Err() != nil {
 			return
 		}
-		for last := lineOf(in.leases, d, change.Old).lastToken(); holders[len(holders)-1].Token > last; {
+		for last := lineOf(in.node, d, change.Old).lastToken(); holders[len(holders)-1].Token > last; {
 			holders[len(holders)-1].Since = change.Time
 			if holders = holders[:len(holders)-1]; len(holders) == 0 {
 				return

@@ -59,29 +59,21 @@ type QueueWorkers struct {
 // linearizable read.
 func (in *Inspector) Workers(path tree.Path) (workers []QueueWorkers) {
 	queue, _ := in.tree.Get(path)
-	for _, w := range queuelayout.WorkersOf(queue, in.hostFor(path).Listed(path)) {
+	for _, w := range queuelayout.WorkersOf(queue, hostOf(in.node).Listed(path)) {
 		workers = append(workers, QueueWorkers(w))
 	}
 	return workers
 }
 
-// hostFor returns the node's host. A wrapper may see a watch of path.
-func (in *Inspector) hostFor(path tree.Path) *queueHost {
-	if in.host == nil {
-		in.host = hostOf(in.node, path)
-	}
-	return in.host
-}
-
 // onlyWorkers reports whether item, which is at path, holds nothing but idle queues and their ancestors.
-func onlyWorkers(state *nodeState, path tree.Path, item tree.Item) bool {
+func onlyWorkers(node Node, path tree.Path, item tree.Item) bool {
 	for key, child := range item.Children() {
-		if key != queuelayout.Workers && !onlyWorkers(state, path.Child(key), child) {
+		if key != queuelayout.Workers && !onlyWorkers(node, path.Child(key), child) {
 			return false
 		}
 	}
 	if emptyObject(item) {
-		for range state.source(path).Declarations(cluster.DeclarationFilter{Kind: KindQueue, Prefix: path}) {
+		for range unwrapped(node).Declarations(cluster.DeclarationFilter{Kind: KindQueue, Prefix: path}) {
 			return true
 		}
 	}
@@ -95,7 +87,7 @@ func queueAt(node OperatorNode, path tree.Path) (*Queue, error) {
 	switch d, err := findRecipe(node, path); {
 	case err == nil && d.Kind != KindQueue:
 		return nil, otherKind(d, KindQueue)
-	case err != nil && !errors.Is(err, cluster.ErrNotFound) && !isUndeclaredQueue(node, path) && !onlyWorkers(&nodeState{node: node}, path, item):
+	case err != nil && !errors.Is(err, cluster.ErrNotFound) && !isUndeclaredQueue(node, path) && !onlyWorkers(node, path, item):
 		return nil, err
 	}
 	return NewQueue(node, path, QueueConfig{})
@@ -120,7 +112,7 @@ func isUndeclaredQueue(node OperatorNode, path tree.Path) bool {
 
 func (in *Inspector) queueStats(path tree.Path) QueueStats {
 	queue, _ := in.tree.Get(path)
-	stats := pendingStats(in.hostFor(path), path, queue, in.now)
+	stats := pendingStats(hostOf(in.node), path, queue, in.now)
 	in.visited += stats.Running
 	if !strings.HasPrefix(childAt(queue, queue.Position(queuelayout.Dead)).Key(), queuelayout.Dead) {
 		return stats // it has neither letters nor a pointer to them

@@ -31,11 +31,7 @@ func (q *Queue) inBackoff(o offer, needed func() bool) bool {
 // those that run the queue's jobs and have a lower ID, because they take such jobs first. With fewer than three voters,
 // waiting cannot save the quorum, so the result is false.
 func (q *Queue) neededForQuorum() bool {
-	host := q.host()
-	node, ok := host.Node.(*cluster.Node)
-	if !ok {
-		return false
-	}
+	host, node := q.host(), unwrapped(q.node)
 	voters := slices.DeleteFunc(node.Members(), func(m cluster.Member) bool { return !m.Voter })
 	spare := (len(voters) - 1) / 2
 	if spare == 0 || !slices.ContainsFunc(voters, func(m cluster.Member) bool { return m.Self }) {

@@ -72,7 +72,7 @@ func (q *Queue) fitsQuotas(entry tree.Path) bool {
 		}
 	}
 	usage := cluster.Usage{Items: items, Bytes: items * uint64(bytesPerEntry+len(q.host().ID))}
-	return !slices.ContainsFunc(q.state.source(q.path).Quotas(), func(use cluster.QuotaUse) bool {
+	return !slices.ContainsFunc(unwrapped(q.node).Quotas(), func(use cluster.QuotaUse) bool {
 		return q.path.HasPrefix(use.Path) && use.Quota.Share(usage) > maxShare
 	})
 }

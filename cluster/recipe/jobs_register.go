@@ -24,7 +24,7 @@ func (p *pool) register(n int) error {
 		}
 	}
 	p.started.Store(true)
-	host := hostOf(q.node, q.path)
+	host := q.host()
 	for pause := minRetryDelay; ctx.Err() == nil && !host.Upgraded(); pause = min(2*pause, maxRetryDelay) {
 		ctxutil.Sleep(ctx, pause)
 	}

@@ -143,7 +143,7 @@ func (t *lockTotals) add(in *Inspector, d cluster.Declaration) {
 		t.holders++
 		return
 	}
-	line := lineOf(in.leases, d, item)
+	line := lineOf(in.node, d, item)
 	in.visited += len(line.entries)
 	waiters := len(line.entries) - line.holding
 	t.holders, t.waiters, t.mostWaiters = t.holders+line.holding, t.waiters+waiters, max(t.mostWaiters, waiters)

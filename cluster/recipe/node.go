@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"log/slog"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -18,9 +19,8 @@ import (
 
 // Node is the subset of [cluster.Node] that the recipes use. Each method must
 // behave like the [cluster.Node] method of the same name and be safe for concurrent
-// use. Watch must pass on its options, even if its context is done. What a recipe stores or waits
-// for then depends on no other method. A wrapper should embed *cluster.Node or this
-// interface, so that recipes find the node's logger; otherwise they use its Logger method, or slog.Default().
+// use. A wrapper should embed *cluster.Node or this interface. Recipes read values and write through
+// the wrapper, but take leases, owners and declarations from the node behind it.
 type Node interface {
 	// Apply commits ops atomically.
 	Apply(ctx context.Context, ops ...cluster.Op) (cluster.Result, error)
@@ -36,6 +36,10 @@ type Node interface {
 	Read(ctx context.Context) (*tree.Tree, error)
 	// Done returns a channel that is closed when the node has stopped.
 	Done() <-chan struct{}
+	// Logger returns the logger for failures that no callback receives.
+	Logger() *slog.Logger
+	// Internals returns the handle of the wrapped node.
+	Internals() cluster.Internals
 }
 
 var _ Node = (*cluster.Node)(nil)

@@ -19,14 +19,13 @@ import (
 // [cluster.ErrWrongKind] and changes nothing. The other errors are those of [cluster.Node.Apply].
 type Operator struct {
 	node   OperatorNode
-	leases *nodeState
 	access Access
 	upTo   uint64
 }
 
 // NewOperator returns an Operator. An action that needs dead letters at a path that access rejects fails with its error.
 func NewOperator(node OperatorNode, access Access) Operator {
-	return Operator{node: node, leases: &nodeState{node: node}, access: access, upTo: math.MaxUint64}
+	return Operator{node: node, access: access, upTo: math.MaxUint64}
 }
 
 // Cutoff returns the revision that separates the present holders or tasks of the recipe at path from all later ones.
@@ -38,7 +37,7 @@ func (o Operator) Cutoff(ctx context.Context, path tree.Path) (uint64, error) {
 	}
 	item, _ := t.Get(path)
 	if d, err := findRecipe(o.node, path); err == nil && (d.Kind == KindLock || d.Kind == KindSemaphore) {
-		return lineOf(o.leases, d, item).lastToken(), nil
+		return lineOf(o.node, d, item).lastToken(), nil
 	}
 	return t.Revision(), nil
 }
@@ -84,9 +83,9 @@ func (o Operator) BreakLock(ctx context.Context, path tree.Path, token uint64) (
 	}
 	if err == nil {
 		item, _ := o.node.Tree().Get(path)
-		l := lineOf(o.leases, d, item)
+		l := lineOf(o.node, d, item)
 		holders := slices.DeleteFunc(l.entries[:l.holding], func(e tree.Item) bool {
-			return e.Created() > o.upTo || token != 0 && e.Created() != token || !o.leases.IsEntry(l.path, e)
+			return e.Created() > o.upTo || token != 0 && e.Created() != token || !isEntry(o.node, l.path, e)
 		})
 		if broken, err = o.removeHolders(ctx, d, l.path, holders); broken > 0 || err != nil {
 			return broken, wrap("break", path, err)

@@ -27,7 +27,7 @@ func (o Operator) PauseQueue(ctx context.Context, path tree.Path) error {
 		return wrap("pause", path, err)
 	}
 	ctx = audited(ctx, "queue.pause", path)
-	if item, exists := o.node.Tree().Get(path); q.state.hasQueueAt(path) || exists && !onlyWorkers(q.state, path, item) {
+	if item, exists := o.node.Tree().Get(path); hasQueueAt(q.node, path) || exists && !onlyWorkers(q.node, path, item) {
 		return q.Pause(ctx)
 	}
 	_, err = o.node.Apply(ctx, cluster.Set(q.paused, 1), cluster.DeleteWhenEmpty(path), cluster.Declare(q.recipe))
@@ -40,7 +40,7 @@ func (o Operator) ResumeQueue(ctx context.Context, path tree.Path) error {
 	if err != nil {
 		return wrap("resume", path, err)
 	}
-	if item, _ := o.node.Tree().Get(path); !q.state.hasQueueAt(path) && onlyWorkers(q.state, path, item) {
+	if item, _ := o.node.Tree().Get(path); !hasQueueAt(q.node, path) && onlyWorkers(q.node, path, item) {
 		return nil // the write would declare the parent of other queues
 	}
 	return q.Resume(audited(ctx, "queue.resume", path))

@@ -63,13 +63,10 @@ type QueueConfig struct {
 // "value" nor "deliveries", or has an invalid "deliveries".
 type Queue struct {
 	node   Node
-	state  *nodeState
 	recipe cluster.Recipe
 	path   tree.Path
 	// Package queuelayout describes these children of path. Only dead can be elsewhere.
 	tasks, taken, delayed, sequences, sequenceTaken, dead, unique, workers, paused, times tree.Path
-	// host returns what the node provides to its queues.
-	host func() *queueHost
 	// claimer returns the claimer of the node for this queue.
 	claimer                  func() *claimer
 	acker                    *acker
@@ -121,7 +118,7 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 		return nil, wrap("new queue", path, err)
 	}
 	q := &Queue{
-		node: node, state: &nodeState{node: node}, path: slices.Clone(path), ttl: ttl,
+		node: node, path: slices.Clone(path), ttl: ttl,
 		tasks: path.Child(queuelayout.Tasks), taken: path.Child(queuelayout.Taken), dead: path.Child(queuelayout.Dead),
 		delayed: path.Child(queuelayout.Delayed), deliveries: int64(cmp.Or(cfg.Deliveries, DefaultDeliveries)),
 		unique: path.Child(queuelayout.Unique), paused: path.Child(queuelayout.Paused), times: path.Child(queuelayout.Times), jitter: cfg.Jitter,
@@ -130,7 +127,6 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 	}
 	q.recipe = declaration(path, KindQueue, cluster.ClassProgress, queueLayout.acceptsAs(KindQueue))
 	q.claimer = sync.OnceValue(q.findClaimer)
-	q.host = sync.OnceValue(func() *queueHost { return hostOf(node, q.path) })
 	q.acker = &acker{open: map[context.Context]*ackGroup{}}
 	if len(cfg.DeadLetters) > 0 {
 		q.dead = slices.Clone(cfg.DeadLetters)
@@ -149,3 +145,6 @@ func move(key string, deliveries int64, from, to tree.Path, value any) []cluster
 	same := cluster.Equals(from.Child(key).Child(queuelayout.FieldDeliveries), deliveries)
 	return []cluster.Op{cluster.Insert(to.Child(key), value), cluster.Remove(from.Child(key)).If(same)}
 }
+
+// host returns what the node provides to its queues.
+func (q *Queue) host() *queueHost { return hostOf(q.node) }

@@ -28,7 +28,7 @@ func (q *Queue) pointerTo(dead tree.Path) tree.Path {
 // pointToLetters returns the operations that must follow the insertion of a dead letter. An undeclared queue gets no
 // pointer: below feature level 5, the write would lose the shape for which a full cluster has room.
 func (q *Queue) pointToLetters() []cluster.Op {
-	if q.dead.Equal(q.path.Child(queuelayout.Dead)) || !q.state.hasQueueAt(q.path) {
+	if q.dead.Equal(q.path.Child(queuelayout.Dead)) || !hasQueueAt(q.node, q.path) {
 		return nil
 	}
 	pointer := q.pointerTo(q.dead)
@@ -65,7 +65,7 @@ type letterStore struct {
 // default path it is, and otherwise to all queues that use its path.
 func (q *Queue) ownLetters() letterStore {
 	last := len(q.dead) - 1
-	unnamed := q.dead.HasPrefix(q.path) || q.dead[last] != queuelayout.Dead || !q.state.hasQueueAt(q.dead[:last])
+	unnamed := q.dead.HasPrefix(q.path) || q.dead[last] != queuelayout.Dead || !hasQueueAt(q.node, q.dead[:last])
 	return letterStore{queue: q.path.String(), path: q.dead, unnamed: unnamed, inside: q.dead.Equal(q.path.Child(queuelayout.Dead))}
 }
 

@@ -68,8 +68,8 @@ type claimerKey struct {
 // findClaimer returns the claimer that the node's other Queue values use for the same queue, or a new one.
 func (q *Queue) findClaimer() *claimer {
 	c := &claimer{claiming: map[string]bool{}, skipped: map[string]error{}, wake: func() {}, stop: func() {}}
-	c.slot = sharedOn(q.node, q.path, struct{}{}, &suspectSlot{created: time.Now()})
-	return sharedOn(q.node, q.path, claimerKey{q.path.String(), q.dead.String(), q.ttl, q.deliveries}, c)
+	c.slot = sharedOn(q.node, struct{}{}, &suspectSlot{created: time.Now()})
+	return sharedOn(q.node, claimerKey{q.path.String(), q.dead.String(), q.ttl, q.deliveries}, c)
 }
 
 // taker is one call of Take.

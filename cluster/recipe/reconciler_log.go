@@ -4,7 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/tree"
 )
 
@@ -56,6 +55,5 @@ func (l *reconcilerLog) summarize() {
 
 // hung logs a call that has run for longCall.
 func (l *reconcilerLog) hung(key string) {
-	adapter := nodeapi.Adapt(l.node)
-	adapter.Queued(adapter.Logger()).Warn("reconciliation has not returned", "path", l.path.String(), "key", key, "after", longCall.String())
+	loggerOf(l.node).Warn("reconciliation has not returned", "path", l.path.String(), "key", key, "after", longCall.String())
 }

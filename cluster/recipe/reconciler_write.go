@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/internal/writes/preserve"
 	"example.com/gstate/tree"
 )
@@ -55,7 +55,7 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 			return nil
 		}
 		unchangedAt = tx.Revision()
-		return nodeapi.ErrUnchanged
+		return nodehook.ErrUnchanged
 	})
 	if unchangedAt != 0 {
 		return unchangedAt, nil

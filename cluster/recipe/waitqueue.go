@@ -19,8 +19,6 @@ import (
 // unique, so a deleted entry never reappears.
 type waitQueue struct {
 	node Node
-	// leases tells the entries from other children of path.
-	leases *nodeState
 	// recipe describes the recipe, whose path is path or its parent.
 	recipe cluster.Recipe
 	path   tree.Path
@@ -49,7 +47,7 @@ func (e queueEntry) isIn(queue tree.Item) bool {
 func newWaitQueue(node Node, r cluster.Recipe, ttl time.Duration, op string) (waitQueue, error) {
 	path := r.Path
 	ttl, err := validateLeased(node, path, ttl)
-	l := waitQueue{node: node, leases: &nodeState{node: node}, recipe: r, path: path, ttl: ttl, operation: op, cleanup: deleteWhenEmpty(path)}
+	l := waitQueue{node: node, recipe: r, path: path, ttl: ttl, operation: op, cleanup: deleteWhenEmpty(path)}
 	l.readers, l.others = new(localWaiters), new(localWaiters)
 	return l, wrap("new "+op, path, err)
 }
@@ -129,7 +127,7 @@ func (l waitQueue) await(ctx context.Context, entry *lease, rule admission) erro
 func (l waitQueue) oldest(t *tree.Tree) (first tree.Item) {
 	queue, _ := t.Get(l.path)
 	for _, child := range queue.Children() {
-		if (!first.Exists() || child.Created() < first.Created()) && l.leases.IsEntry(l.path, child) {
+		if (!first.Exists() || child.Created() < first.Created()) && isEntry(l.node, l.path, child) {
 			first = child
 		}
 	}
@@ -141,7 +139,7 @@ func (l waitQueue) oldest(t *tree.Tree) (first tree.Item) {
 func (l waitQueue) occupied(tx *cluster.Tx) bool {
 	return slices.ContainsFunc(tx.Keys(l.path), func(key string) bool {
 		if child, exists := l.node.Tree().Get(l.path.Child(key)); exists {
-			return l.leases.IsEntry(l.path, child)
+			return isEntry(l.node, l.path, child)
 		}
 		value, _ := tx.Get(l.path.Child(key))
 		return owned.MayHaveBeenEntry(key, value.Kind() != tree.Object && value.Kind() != tree.Array)

@@ -41,7 +41,7 @@ func (l waitQueue) blockersOf(children iter.Seq2[string, tree.Item], token uint6
 		if created >= token {
 			continue
 		}
-		if b.ahead++; created < floor || rule.reader && child.Value().Str() == reading || !l.leases.IsEntry(l.path, child) {
+		if b.ahead++; created < floor || rule.reader && child.Value().Str() == reading || !isEntry(l.node, l.path, child) {
 			continue
 		}
 		if b.entries = append(b.entries, queueEntry{key, created}); len(b.entries) == 2*rule.permits {

@@ -31,8 +31,7 @@ func (h *handler) pinnedTree(c *call, query tree.Query) *tree.Tree {
 		return nil
 	}
 	// A changed item must come from the current tree, because Authorize itself may have written it.
-	current := h.node.Tree() // nil for a wrapper without that method
-	if current == nil || !readsTheSame(query, t, current) || !c.permit.Pin() {
+	if !readsTheSame(query, t, h.node.Tree()) || !c.permit.Pin() {
 		return nil
 	}
 	return t

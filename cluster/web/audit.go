@@ -70,7 +70,7 @@ func (h *handler) audit(ctx context.Context, c *call) error {
 }
 
 // auditPage returns a page, and the sequence number of the trail's newest record.
-func auditPage(node *fullNode, filter stampFilter, before uint64, limit int) (page api.Audit, newest uint64, _ error) {
+func auditPage(node Backend, filter stampFilter, before uint64, limit int) (page api.Audit, newest uint64, _ error) {
 	records, err := node.Audit(0)
 	if err != nil {
 		return page, 0, err

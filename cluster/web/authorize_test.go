@@ -26,8 +26,8 @@ var asGuest = http.Header{"Authorization": {"guest"}}
 
 // withSecret runs a test on a real node that has the items mine and secret, written at revisions 4 and 5.
 // A link in mine points to the secret.
-func withSecret(t *testing.T, test func(t *testing.T, node web.Node)) {
-	onReal(t, func(t *testing.T, node web.Node) {
+func withSecret(t *testing.T, test func(t *testing.T, node web.Backend)) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		apply(t, node, cluster.Set(tree.Path{"secret"}, map[string]any{"code": 7}))
 		apply(t, node, cluster.Set(tree.Path{"mine"}, map[string]any{
 			"n": 1, "box": map[string]any{"x": 1}, "own": tree.LinkValue(tree.Path{"mine", "box"}), "link": tree.LinkValue(tree.Path{"secret"}),
@@ -73,7 +73,7 @@ var rejected = []struct{ name, request string }{
 }
 
 func TestCallerIsRejectedWithoutPermission(t *testing.T) {
-	withSecret(t, func(t *testing.T, node web.Node) {
+	withSecret(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: guest})
 		before := node.Status().Digest
 		for _, r := range rejected {
@@ -86,7 +86,7 @@ func TestCallerIsRejectedWithoutPermission(t *testing.T) {
 }
 
 func TestCallerMayDoWhatItHasARightTo(t *testing.T) {
-	withSecret(t, func(t *testing.T, node web.Node) {
+	withSecret(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: guest})
 		for _, e := range []exchange{
 			{name: "get", request: "GET /v1/state/mine/n", status: 200, want: `{"revision":5,"value":1,"modified":5,"version":1}`},
@@ -107,7 +107,7 @@ func TestCallerMayDoWhatItHasARightTo(t *testing.T) {
 // TestConditionsAreNoOracle checks that the response does not reveal whether a condition on a secret
 // holds.
 func TestConditionsAreNoOracle(t *testing.T) {
-	withSecret(t, func(t *testing.T, node web.Node) {
+	withSecret(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: guest})
 		for _, condition := range []string{
 			`{"exists":"secret"}`, `{"missing":"secret"}`, `{"exists":"none"}`, `{"equals":"secret.code","value":7}`, `{"equals":"secret.code","value":8}`,
@@ -122,7 +122,7 @@ func TestConditionsAreNoOracle(t *testing.T) {
 }
 
 func TestUnauthenticatedCallerGetsOnlyProbes(t *testing.T) {
-	withSecret(t, func(t *testing.T, node web.Node) {
+	withSecret(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: guest})
 		for _, r := range rejected {
 			header := exchange{name: r.name, request: r.request, status: 401, code: "unauthenticated", says: "say that you are the guest"}.check(t, handler)
@@ -142,7 +142,7 @@ const forbidden = "event: error\ndata: {\"type\":\"about:blank\",\"title\":\"For
 
 func TestWatchEndsWhenALinkLeadsOutOfTheRights(t *testing.T) {
 	for _, parameters := range []string{"", "&every=true", "&changes=true", "&only-changes=true", "&delta=true"} {
-		withSecret(t, func(t *testing.T, node web.Node) {
+		withSecret(t, func(t *testing.T, node web.Backend) {
 			client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: guest})})
 			w := watch(t, client, `/v1/watch?path=mine&query={%22own%22:1}`+parameters, asGuest)
 			w.expect("id: 5\ndata: {\"revision\":5,\"result\":{\"own\":{\"x\":1}},\"exists\":true,\"synced\":true}\n")
@@ -158,7 +158,7 @@ func TestWatchEndsWhenALinkLeadsOutOfTheRights(t *testing.T) {
 func TestIdleWatchDoesNotLeakALinkTarget(t *testing.T) {
 	const query = `/v1/watch?path=mine&query={%22_%22:%22$key%22,%22where%22:{%22x%22:%22guess%22}}`
 	for _, parameters := range []string{"", "&every=true"} {
-		withSecret(t, func(t *testing.T, node web.Node) {
+		withSecret(t, func(t *testing.T, node web.Backend) {
 			apply(t, node, cluster.Replace(tree.Path{"mine"}, map[string]any{"n": 1}))
 			client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: guest})})
 			w := watch(t, client, query+parameters, asGuest)
@@ -180,7 +180,7 @@ func TestIdleWatchDoesNotLeakALinkTarget(t *testing.T) {
 
 // TestResumedWatchDoesNotLeakAnOldLinkTarget resumes from a revision that the caller never saw.
 func TestResumedWatchDoesNotLeakAnOldLinkTarget(t *testing.T) {
-	withSecret(t, func(t *testing.T, node web.Node) {
+	withSecret(t, func(t *testing.T, node web.Backend) {
 		apply(t, node, cluster.Delete(tree.Path{"mine", "link"}))
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: guest})})
 		w := watch(t, client, `/v1/watch?path=mine&query={%22link%22:1}&changes=true&since=5`, asGuest)
@@ -189,7 +189,7 @@ func TestResumedWatchDoesNotLeakAnOldLinkTarget(t *testing.T) {
 }
 
 func TestWatchEndsWithTheRightToSeeIt(t *testing.T) {
-	withSecret(t, func(t *testing.T, node web.Node) {
+	withSecret(t, func(t *testing.T, node web.Backend) {
 		var revoked atomic.Bool
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: func(r *http.Request) (web.Rights, error) {
 			if revoked.Load() {

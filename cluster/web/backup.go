@@ -21,10 +21,8 @@ import (
 // backupType is the media type of a backup.
 const backupType = "application/octet-stream"
 
-// MaxBackupBytes (1 GiB) limits a backup sent to POST /v1/restore only if the handler's node is a
-// wrapper without the method [cluster.Node.ReadBackup]. A larger backup then gets status 413.
-// Any other node accepts every backup that fits the cluster's memory limit, and rejects the rest with 507.
-const MaxBackupBytes = 1 << 30
+// maxDrainBytes is how much of a rejected backup of unknown length is read, so that its client gets the error.
+const maxDrainBytes = 1 << 30
 
 // backup streams a backup with every acknowledged write, unless the request says read=local. It disconnects a client
 // that takes longer than Config.EventTimeout to accept a chunk.
@@ -134,25 +132,14 @@ type notEmptyError struct{}
 func (notEmptyError) Error() string { return "conflict: the cluster is not empty" }
 func (notEmptyError) Unwrap() error { return cluster.ErrConflict }
 
-// readBackup reads and verifies the body, within the node's memory limit if it has one.
-func (c *call) readBackup(waiting context.Context, node *fullNode) (cluster.Backup, error) {
+// readBackup reads and verifies the body, within the node's memory limit.
+func (c *call) readBackup(waiting context.Context, node Backend) (cluster.Backup, error) {
 	if encoding := c.r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" && encoding != "gzip" {
 		return cluster.Backup{}, invalid("Content-Encoding %.40q is not supported: send the body uncompressed, or use gzip", encoding)
 	}
 	body := &deadlineReader{ctx: c.r.Context(), r: c.r.Body, control: http.NewResponseController(c.w), timeout: c.timeout}
-	// A node's own ReadBackup stops at the memory limit. Without it, only the length bounds the memory.
-	if !node.Has.ReadBackup {
-		if c.r.ContentLength > MaxBackupBytes {
-			return cluster.Backup{}, fmt.Errorf("%w: backup has %d bytes, the limit is %d because the service's wrapper of its node lacks the method ReadBackup",
-				cluster.ErrTooLarge, c.r.ContentLength, int64(MaxBackupBytes))
-		}
-		body.r = http.MaxBytesReader(c.w, c.r.Body, MaxBackupBytes)
-	}
 	// A backup is decoded as it arrives, so its memory is reserved first.
 	reserve := func(length int64) error {
-		if !node.Has.Memory {
-			return nil
-		}
 		needs := node.Memory().Limit
 		if length >= 0 && length <= needs/account.RestoreGrowth {
 			needs = length * account.RestoreGrowth
@@ -174,9 +161,6 @@ func (c *call) readBackup(waiting context.Context, node *fullNode) (cluster.Back
 		if err != nil {
 			return cluster.Backup{}, err
 		}
-		if !node.Has.ReadBackup {
-			content = http.MaxBytesReader(c.w, io.NopCloser(content), MaxBackupBytes)
-		}
 	}
 	var backup cluster.Backup
 	if err == nil {
@@ -189,7 +173,7 @@ func (c *call) readBackup(waiting context.Context, node *fullNode) (cluster.Back
 	case errors.Is(err, cluster.ErrQuota):
 		// A client that is still sending would see a connection reset instead of the error.
 		// A body of unknown length may never end.
-		_, _ = io.CopyN(io.Discard, body, max(c.r.ContentLength, MaxBackupBytes))
+		_, _ = io.CopyN(io.Discard, body, max(c.r.ContentLength, maxDrainBytes))
 		return backup, err
 	case errors.Is(err, cluster.ErrCorrupt), errors.Is(err, cluster.ErrVersion):
 		return backup, invalid("body: %v", err)

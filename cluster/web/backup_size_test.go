@@ -6,7 +6,6 @@ import (
 	"math"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"example.com/gstate/cluster"
@@ -15,6 +14,8 @@ import (
 	"example.com/gstate/tree"
 )
 
+const gibibyte = 1 << 30
+
 // endlessBody costs no time to read, because it leaves the buffer as it is.
 type endlessBody struct{}
 
@@ -22,7 +23,7 @@ func (endlessBody) Read(p []byte) (int, error) { return len(p), nil }
 
 // scriptedBackups is a node with its own ReadBackup.
 type scriptedBackups struct {
-	web.Node
+	web.Backend
 	read func(io.Reader) error
 }
 
@@ -31,7 +32,7 @@ func (n scriptedBackups) ReadBackup(r io.Reader) (cluster.Backup, error) {
 }
 
 // postRestore sends a body with the given Content-Length, which is -1 if it is unknown.
-func postRestore(node web.Node, body io.Reader, length int64) *httptest.ResponseRecorder {
+func postRestore(node web.Backend, body io.Reader, length int64) *httptest.ResponseRecorder {
 	response, request := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/restore", body)
 	request.ContentLength = length
 	web.Handler(node, web.Config{Authorize: policy.Everyone}).ServeHTTP(response, request)
@@ -39,7 +40,7 @@ func postRestore(node web.Node, body io.Reader, length int64) *httptest.Response
 }
 
 func TestRestoreReadsABackupOfMoreThanAGibibyte(t *testing.T) {
-	const size = web.MaxBackupBytes + 1
+	const size = gibibyte + 1
 	for _, length := range []int64{size, -1} {
 		var read int64
 		node := scriptedBackups{newFakeNode(), func(r io.Reader) (err error) {
@@ -52,27 +53,16 @@ func TestRestoreReadsABackupOfMoreThanAGibibyte(t *testing.T) {
 	}
 }
 
-func TestOnlyAWrapperWithoutReadBackupLimitsTheLengthOfABackup(t *testing.T) {
+func TestLengthOfABackupIsNotLimited(t *testing.T) {
 	var backup bytes.Buffer
 	if _, err := (cluster.Backup{Tree: tree.New()}).WriteTo(&backup); err != nil {
 		t.Fatal(err)
 	}
-	onReal(t, func(t *testing.T, node web.Node) {
-		wrapper := struct{ web.Node }{node}
-		for _, c := range []struct {
-			node   web.Node
-			length int64
-			status int
-			says   string
-		}{
-			{node, web.MaxBackupBytes + 1, http.StatusOK, "revision"},
-			{node, math.MaxInt64, http.StatusOK, "revision"},
-			{wrapper, web.MaxBackupBytes, http.StatusOK, "revision"},
-			{wrapper, web.MaxBackupBytes + 1, http.StatusRequestEntityTooLarge, "lacks the method ReadBackup"},
-		} {
-			response := postRestore(c.node, bytes.NewReader(backup.Bytes()), c.length)
-			if response.Code != c.status || !strings.Contains(response.Body.String(), c.says) {
-				t.Errorf("%T, length %d: status %d, want %d: %s", c.node, c.length, response.Code, c.status, response.Body)
+	onReal(t, func(t *testing.T, node web.Backend) {
+		for _, length := range []int64{gibibyte + 1, math.MaxInt64} {
+			response := postRestore(node, bytes.NewReader(backup.Bytes()), length)
+			if response.Code != http.StatusOK {
+				t.Errorf("length %d: status %d: %s", length, response.Code, response.Body)
 			}
 		}
 	})
@@ -81,7 +71,7 @@ func TestOnlyAWrapperWithoutReadBackupLimitsTheLengthOfABackup(t *testing.T) {
 // A client sees the rejection only if the node reads the rest of the body, but an endless body must not block later restores.
 func TestBackupBeyondTheMemoryLimitIsDrainedUnlessItIsEndless(t *testing.T) {
 	node := scriptedBackups{newFakeNode(), func(io.Reader) error { return cluster.ErrQuota }}
-	body := &io.LimitedReader{R: endlessBody{}, N: 2 * web.MaxBackupBytes}
+	body := &io.LimitedReader{R: endlessBody{}, N: 2 * gibibyte}
 	if response := postRestore(node, body, body.N); response.Code != http.StatusInsufficientStorage || body.N != 0 {
 		t.Errorf("%d bytes unread, status %d: %s", body.N, response.Code, response.Body)
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 func TestABackupOverHTTPIsRestoredOverHTTP(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		response := exchange{request: "GET /v1/backup?read=linearizable"}.perform(t, handler)
 		data, err := io.ReadAll(response.Body)

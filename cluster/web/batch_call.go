@@ -45,7 +45,7 @@ func newBatch(h *handler, calls int, timeout time.Duration) *batch {
 
 // read is Node.Read for a call of the batch. One round suffices for all calls, because all were sent before it began.
 // If it fails, perhaps for the timeout of its own call, the next call tries.
-func (b *batch) read(ctx context.Context, node Node) (*tree.Tree, error) {
+func (b *batch) read(ctx context.Context, node Backend) (*tree.Tree, error) {
 	if b.hasRead() {
 		return node.ReadAt(ctx, 0)
 	}

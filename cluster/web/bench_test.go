@@ -18,10 +18,10 @@ import (
 
 // bench runs a test in virtual time on a populated node. Goroutines that the test starts must exit with
 // it, or synctest fails the test.
-type bench func(t *testing.T, test func(t *testing.T, node web.Node))
+type bench func(t *testing.T, test func(t *testing.T, node web.Backend))
 
 // onFake is a bench that uses a fake node.
-func onFake(t *testing.T, test func(t *testing.T, node web.Node)) {
+func onFake(t *testing.T, test func(t *testing.T, node web.Backend)) {
 	withFake(t, func(t *testing.T, node *fakeNode) { test(t, node) })
 }
 
@@ -31,7 +31,7 @@ func withFake(t *testing.T, test func(t *testing.T, node *fakeNode)) {
 }
 
 // onReal is a bench that uses a single-node cluster.
-func onReal(t *testing.T, test func(t *testing.T, node web.Node)) {
+func onReal(t *testing.T, test func(t *testing.T, node web.Backend)) {
 	withCluster(t, 1, func(t *testing.T, nodes []*cluster.Node) {
 		populate(t, nodes[0])
 		test(t, nodes[0])
@@ -50,7 +50,7 @@ func withCluster(t *testing.T, n int, test func(t *testing.T, nodes []*cluster.N
 }
 
 // populate writes the tests' initial state, as revisions 1 to 3.
-func populate(t testing.TB, node web.Node) {
+func populate(t testing.TB, node web.Backend) {
 	t.Helper()
 	for _, op := range []cluster.Op{
 		cluster.Set(nil, map[string]any{"users": map[string]any{"anna": map[string]any{"age": 41}}, "a/b": map[string]any{"c+d": true}}),

@@ -32,7 +32,7 @@ func TestChildrenOfARealNode(t *testing.T) { runOnReal(t, listings) }
 // TestRecreatedChildHasANewToken checks that a child keeps its creation revision when it is
 // modified, but not when it is recreated.
 func TestRecreatedChildHasANewToken(t *testing.T) {
-	onFake(t, func(t *testing.T, node web.Node) {
+	onFake(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		exchange{request: "POST /v1/state/line/k 1", status: 201, want: `{"revision":4}`}.check(t, handler)
 		exchange{request: "PUT /v1/state/line/k true", status: 200, want: `{"revision":5}`}.check(t, handler)

@@ -13,7 +13,7 @@ func TestReadsHonorConditionalHeaders(t *testing.T) {
 		return http.Header{"If-Match": {match}, "If-None-Match": {noneMatch}}
 	}
 	const users = "/v1/state/users" // its tag is "2", and the tree's revision is 3
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, test := range []struct {
 			target string

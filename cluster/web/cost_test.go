@@ -55,7 +55,7 @@ func (w *hashingWriter) Write(piece []byte) (int, error) {
 func (w *hashingWriter) WriteString(piece string) (int, error) { return w.Write([]byte(piece)) }
 
 // open starts a watch and waits for its first event. Call stop before reading w.
-func (w *hashingWriter) open(t *testing.T, node web.Node, parameters string) (stop func()) {
+func (w *hashingWriter) open(t *testing.T, node web.Backend, parameters string) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -83,7 +83,7 @@ func records(n int) map[string]any {
 }
 
 func TestLargeResponsesAreStreamed(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		apply(t, node, cluster.Set(tree.Path{"big"}, records(tier.Pick(8000, 20_000))))
 		synctest.Wait() // the history records that write in the background
 		now, _ := node.ReadAt(t.Context(), 0)
@@ -122,7 +122,7 @@ func TestLargeResponsesAreStreamed(t *testing.T) {
 }
 
 func TestEventsCostInProportionToTheChange(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		apply(t, node, cluster.Set(tree.Path{"small"}, records(500)))
 		apply(t, node, cluster.Set(tree.Path{"large"}, records(tier.Pick(5000, 20_000))))
 		synctest.Wait() // the history records those writes in the background

@@ -96,8 +96,8 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 	}
 	size := 0
 	list := h.node.Declarations
-	if h.node.monitor != nil && states.in != nil {
-		list = h.node.monitor.RecentDeclarations
+	if states.in != nil {
+		list = h.node.RecentDeclarations
 	}
 	for d := range list(cluster.DeclarationFilter{Kind: c.kind, Prefix: path, After: c.after}) {
 		if n := len(page.Recipes); n == c.limit || size > maxRecipeListBytes || states.full() {

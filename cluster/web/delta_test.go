@@ -19,7 +19,7 @@ import (
 func TestAWatchWithDeltasReportsTheChanges(t *testing.T) {
 	for name, on := range map[string]bench{"fake": onFake, "real": onReal} {
 		t.Run("of a "+name+" node", func(t *testing.T) {
-			on(t, func(t *testing.T, node web.Node) {
+			on(t, func(t *testing.T, node web.Backend) {
 				anna := tree.Path{"users", "anna"}
 				apply(t, node, cluster.Set(anna, map[string]any{"town": "a town with a long name", "tags": []string{"a", "b", "c"}}))
 				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
@@ -44,7 +44,7 @@ func TestAWatchWithDeltasReportsTheChanges(t *testing.T) {
 // TestADeltaIsFromTheEventBefore checks that a slow client gets patches relative to the last event that
 // it received.
 func TestADeltaIsFromTheEventBefore(t *testing.T) {
-	onFake(t, func(t *testing.T, node web.Node) {
+	onFake(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		w := watch(t, client, "/v1/watch?path=&delta=true", nil)
 		const writes = 20

@@ -136,7 +136,7 @@ func TestRevisionOfAChildMatchesUntilItChanges(t *testing.T) {
 		{"replayed", "a/b", "&since=7&every=true"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			onReal(t, func(t *testing.T, node web.Node) {
+			onReal(t, func(t *testing.T, node web.Backend) {
 				handler, parent := web.Handler(node, web.Config{Authorize: policy.Everyone}), tree.Path{"a/b"}
 				client := serve(t, &http.Server{Handler: handler})
 				set := func(key string, n int) {
@@ -172,7 +172,7 @@ func TestRevisionOfAChildMatchesUntilItChanges(t *testing.T) {
 }
 
 func TestWatchOfChildrenUnderAPolicy(t *testing.T) {
-	withSecret(t, func(t *testing.T, node web.Node) {
+	withSecret(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: guest})
 		for _, text := range []string{"secret", "mine[keyed] {code}"} {
 			exchange{name: text, request: "GET " + childrenOf(text), header: asGuest, status: 403, code: "forbidden"}.check(t, handler)

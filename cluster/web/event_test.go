@@ -13,7 +13,7 @@ import (
 // TestOnlyChangesWatchSendsTheInitialResult checks that the first event includes the result,
 // unless the client is resuming.
 func TestOnlyChangesWatchSendsTheInitialResult(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		const target = "/v1/watch?path=users.anna&only-changes=true"
 		w := watch(t, client, target, nil)
@@ -37,7 +37,7 @@ func TestOnlyChangesWatchSendsTheInitialResult(t *testing.T) {
 }
 
 func TestAWatchReportsReasonsAndChanges(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		w := watch(t, client, "/v1/watch?path=users&changes=true&query=%7B%22_%22:%7B%22age%22:1%7D%7D", nil)
 		w.expect(sent(3, `"result":[{"age":41},{"age":7.0}],"exists":true,"synced":true`))

@@ -91,7 +91,7 @@ func readStreamLine(r *bufio.Reader) (string, error) {
 // TestAnEventSourceThatConnectsAgainMissesNothing disconnects after every message, while writers store
 // strings that are hard to frame.
 func TestAnEventSourceThatConnectsAgainMissesNothing(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		source := &eventSource{
 			client: serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})}),
 			target: "/v1/watch?path=users.anna.age&every=true&progress=1s",
@@ -134,7 +134,7 @@ func TestAnEventSourceThatConnectsAgainMissesNothing(t *testing.T) {
 // TestAWatchWhoseLinksBlowUpReportsWhyItEnds expects an error event, without which the client would just
 // reconnect.
 func TestAWatchWhoseLinksBlowUpReportsWhyItEnds(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		const width = 150
 		var whole, links []cluster.Op
 		for i := range width {
@@ -174,13 +174,13 @@ func TestAWatchWhoseLinksBlowUpReportsWhyItEnds(t *testing.T) {
 
 func TestAnEventSourceGetsAResetFromARecreatedCluster(t *testing.T) {
 	const target = "/v1/watch?path=users.anna.age&every=true"
-	first := func(t *testing.T, node web.Node, target, lastID string) (got message) {
+	first := func(t *testing.T, node web.Backend, target, lastID string) (got message) {
 		source := &eventSource{client: serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})}), target: target, lastID: lastID}
 		source.receive(t, func(m message) bool { got = m; return false })
 		return got
 	}
 	var id string
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		w := watch(t, serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})}), target, http.Header{"Accept": {"text/event-stream"}})
 		if event := w.frame(); !strings.HasPrefix(event, "id: 3\n") {
 			t.Errorf("the event is %q", event)
@@ -191,7 +191,7 @@ func TestAnEventSourceGetsAResetFromARecreatedCluster(t *testing.T) {
 			t.Errorf("the same cluster sends %+v", got)
 		}
 	})
-	onReal(t, func(t *testing.T, node web.Node) { // it has reached the same revision
+	onReal(t, func(t *testing.T, node web.Backend) { // it has reached the same revision
 		// An id of an earlier release has no identity, and is recognized only if it is ahead.
 		for _, got := range []message{first(t, node, target, id), first(t, node, target+"&since="+id, ""), first(t, node, target, "1000")} {
 			if !strings.Contains(got.data, `"result":41`) || !strings.Contains(got.data, `"reset":true`) {
@@ -202,7 +202,7 @@ func TestAnEventSourceGetsAResetFromARecreatedCluster(t *testing.T) {
 }
 
 func TestEventSourcesGetDifferentReconnectionTimes(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		client, times := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})}), make(map[int]bool)
 		for range 20 {
 			w := watch(t, client, "/v1/watch?path=users.anna.age", http.Header{"Accept": {"text/event-stream"}})

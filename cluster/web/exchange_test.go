@@ -28,7 +28,7 @@ type exchange struct {
 // run performs the exchange as a subtest, on a node of its own.
 func (e exchange) run(t *testing.T, on bench) {
 	t.Run(e.name, func(t *testing.T) {
-		on(t, func(t *testing.T, node web.Node) {
+		on(t, func(t *testing.T, node web.Backend) {
 			e.check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
 		})
 	})
@@ -41,7 +41,7 @@ func (e exchange) mayWrite() bool {
 
 // runOnReal performs the exchanges on real nodes. Each exchange that may write gets its own node.
 func runOnReal(t *testing.T, exchanges []exchange) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, e := range exchanges {
 			if !e.mayWrite() {

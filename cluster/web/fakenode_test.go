@@ -12,12 +12,17 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/web"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
-// fakeNode implements web.Node without Raft: a real tree guarded by a mutex, with fault injection.
+// fakeNode implements web.Backend without Raft: a real tree guarded by a mutex, with fault injection.
 type fakeNode struct {
+	// Backend is nil. Tests of the methods that are not faked use a real node.
+	web.Backend
+	account *account.Account
 	// settings are set before the node is used.
 	settings cluster.Settings
 	mu       struct {
@@ -41,7 +46,7 @@ type fakeNode struct {
 
 // newFakeNode returns a ready node with an empty tree.
 func newFakeNode() *fakeNode {
-	n := &fakeNode{}
+	n := &fakeNode{account: account.New(256<<20, nil)}
 	n.mu.tree = tree.New()
 	n.mu.changed, n.mu.done = make(chan struct{}), make(chan struct{})
 	n.mu.status = cluster.Status{

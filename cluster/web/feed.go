@@ -51,7 +51,7 @@ type FeedConfig struct {
 	// After the first event, events have a JSON Patch unless the request has delta=false.
 	//
 	// More views get status 413. The names are sent to the client, and must be valid UTF-8. The feed does not modify or
-	// keep the map. Views needs a *cluster.Node or a wrapper that embeds one, and does not call the wrapper's Watch.
+	// keep the map. A feed with Views does not call the method Watch of a wrapped node.
 	Views func(r *http.Request) (caller string, views map[string]tree.Query, err error)
 	// FollowLinks lets the query follow links to any item of the tree. Set it only if callers cannot store
 	// links. Without it, a stream ends with status 403 if its query would follow a link, even one that its filter
@@ -102,7 +102,7 @@ type FeedConfig struct {
 // With require-leader, both get the error no_leader instead. That error and too_large end a stream with an error event.
 //
 // The handler is safe for concurrent use and does not need to be closed.
-func Feed(node Node, cfg FeedConfig) http.Handler {
+func Feed(node Backend, cfg FeedConfig) http.Handler {
 	h := newHandler(node, Config{
 		MaxWatches: cfg.MaxWatches, MaxCallerWatches: cmp.Or(max(cfg.MaxCallerWatches, 0), defaultFeedWatches),
 		KeepAlive: cfg.KeepAlive, MaxStreamAge: cfg.MaxStreamAge, CORSOrigins: cfg.CORSOrigins,

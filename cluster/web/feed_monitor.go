@@ -41,12 +41,10 @@ type feedMonitor struct {
 }
 
 // start announces the stream in header, and begins to monitor it. The caller was last authorized at revision or
-// later. milestones is nil if the node does not support them.
+// later.
 func (m *feedMonitor) start(header http.Header, milestones *nodehook.Milestones, revision uint64) {
 	m.id, m.opened = rand.Text(), time.Now()
-	if milestones != nil {
-		m.h.feed.streams.Store(m.id, milestones)
-	}
+	m.h.feed.streams.Store(m.id, milestones)
 	header.Set(api.StreamHeader, m.id)
 	header.Set(api.KeepAliveHeader, strconv.FormatInt(max(m.h.cfg.KeepAlive.Milliseconds(), 1), 10))
 	header.Set(api.ViewsHeader, strconv.FormatBool(m.h.feed.hasViews()))
@@ -67,7 +65,7 @@ func (m *feedMonitor) tick() {
 	}
 	next := recheckInterval
 	if m.needsLeader {
-		elapsed, limit := m.h.node.Leaderless()
+		elapsed, limit := nodehook.Open(m.h.node.Internals()).Leaderless()
 		// A new stream lasts that long too, or the clients of a cluster without a quorum would reconnect without a pause.
 		next = min(next, limit-min(elapsed, time.Since(m.opened)))
 	}

@@ -120,7 +120,6 @@ func TestViewsRefusals(t *testing.T) {
 			openAs(t, web.Feed(node, cfg), "", "").expect(t, 403, text, "of anna")
 		}
 		openAs(t, web.Feed(node, web.FeedConfig{Views: asView(selecting("anna", room, fmt.Errorf("bob")))}), "", "").expect(t, 500, "internal", "bob")
-		openAs(t, web.Feed(struct{ web.Node }{node}, web.FeedConfig{Views: one}), "", "").expect(t, 400, "invalid", "of anna")
 	})
 }
 

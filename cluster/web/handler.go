@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"iter"
 	"net/http"
 	"net/url"
 	"runtime"
@@ -20,70 +18,10 @@ import (
 	"example.com/gstate/cluster/internal/httpapi/caller"
 	"example.com/gstate/cluster/internal/httpapi/intake"
 	"example.com/gstate/cluster/internal/httpapi/permit"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
 )
-
-// Node is the subset of [cluster.Node] that the handler uses. Each method must
-// behave like the [cluster.Node] method of the same name and be safe for concurrent
-// use.
-//
-// A wrapper should embed *cluster.Node, because the handler uses further methods if the value has them. It logs
-// the missing ones at the first request. With a wrapper that embeds only this interface, requests for queues,
-// the state of recipes, the past, the audit trail and the load get status 400, and requests share 256 MiB instead
-// of the node's memory account. With a value that embeds no node, responses also lack the cluster's identity,
-// lifetimes, mirrors and recipes.
-type Node interface {
-	// Decide commits a transaction: its Then branch if all conditions hold,
-	// otherwise its Else branch, if it has one.
-	Decide(ctx context.Context, transaction cluster.Transaction) (cluster.Result, error)
-	// Outcome resolves a write that failed with [cluster.ErrOutcomeUnknown].
-	Outcome(ctx context.Context, id cluster.WriteID) (cluster.Result, error)
-	// Read performs a linearizable read: the tree includes every write acknowledged
-	// before the call.
-	Read(ctx context.Context) (*tree.Tree, error)
-	// ReadAt blocks until the local tree has reached revision, and returns it.
-	ReadAt(ctx context.Context, revision uint64) (*tree.Tree, error)
-	// Watch yields the current result of query, then each change to it. An error
-	// ends the sequence.
-	Watch(ctx context.Context, query tree.Query, options ...cluster.WatchOption) iter.Seq2[cluster.Event, error]
-	// Backup writes a backup to w. A wrapper must pass ctx on, or a local backup needs a quorum too.
-	Backup(ctx context.Context, w io.Writer) (cluster.Backup, error)
-	// Restore replaces the cluster's state with backup b in one write and returns
-	// the resulting revision.
-	Restore(ctx context.Context, b cluster.Backup, progress func(arrived, total int64), conditions ...cluster.Condition) (uint64, error)
-	// Status returns the local node's status without contacting other nodes.
-	Status() cluster.Status
-	// Members returns the membership known to the local node.
-	Members() []cluster.Member
-	// Metrics returns the local node's metrics without contacting other nodes.
-	Metrics() []cluster.Metric
-	// Survey polls every member and returns one health report for each.
-	Survey(ctx context.Context) []cluster.MemberReport
-	// AddMember adds a non-voter and blocks until the change is committed.
-	AddMember(ctx context.Context, member cluster.Peer) error
-	// RemoveMember removes a member and blocks until the change is committed.
-	RemoveMember(ctx context.Context, id string) error
-	// PromoteMember makes a member a voter and blocks until the change is
-	// committed.
-	PromoteMember(ctx context.Context, id string) error
-	// DemoteMember makes a member a non-voter and blocks until the change is
-	// committed.
-	DemoteMember(ctx context.Context, id string) error
-	// TransferLeadership makes a member the Raft leader.
-	TransferLeadership(ctx context.Context, id string) error
-	// Quotas returns every quota with its current usage.
-	Quotas() []cluster.QuotaUse
-	// Settings returns the cluster-wide settings in effect.
-	Settings() cluster.Settings
-	// Done returns a channel that is closed when the node has stopped.
-	Done() <-chan struct{}
-	// Err returns the failure that stopped the node, or nil if the node is running
-	// or was closed.
-	Err() error
-}
-
-var _ Node = (*cluster.Node)(nil)
 
 // Bounds on how long a request waits for the cluster.
 const (
@@ -186,33 +124,32 @@ type Config struct {
 // The handler is safe for concurrent use and does not need to be closed. No
 // goroutine outlives its request. A watch stays open until the client disconnects,
 // the node stops, or it reaches [Config.MaxStreamAge].
-func Handler(node Node, cfg Config) http.Handler { return newHandler(node, cfg) }
+func Handler(node Backend, cfg Config) http.Handler { return newHandler(node, cfg) }
 
-func newHandler(node Node, cfg Config) *handler {
+func newHandler(node Backend, cfg Config) *handler {
 	cfg.KeepAlive = cmp.Or(max(cfg.KeepAlive, 0), DefaultKeepAlive)
 	cfg.EventTimeout = cmp.Or(max(cfg.EventTimeout, 0), DefaultEventTimeout)
 	cfg.MaxWatches = cmp.Or(max(cfg.MaxWatches, 0), DefaultMaxWatches)
 	cfg.MaxQueryWork = cmp.Or(max(cfg.MaxQueryWork, 0), DefaultMaxQueryWork)
-	full := complete(node)
 	return &handler{
-		node:      full,
+		node:      node,
 		cfg:       cfg,
-		catchUp:   permit.ReadFor(cfg.Authorize, full),
+		catchUp:   permit.ReadFor(cfg.Authorize, node),
 		watches:   make(chan struct{}, cfg.MaxWatches),
 		openings:  newOpenings(),
 		framing:   make(semaphore, max(runtime.GOMAXPROCS(0)/2, 1)),
-		gate:      intake.NewGate(full.Adapter),
+		gate:      intake.NewGate(node),
 		restoring: make(chan struct{}, 1),
 
 		callerWatches: callerWatches{limit: max(cfg.MaxCallerWatches, 0), open: map[string]int{}},
 		description:   sync.OnceValue(describeAPI),
-		recipeMetrics: recipeMetricsOf(full.monitor),
+		recipeMetrics: recipe.NewMonitor(node).Metrics,
 	}
 }
 
 // handler implements the API. Its only mutable state is the limits that requests share.
 type handler struct {
-	node *fullNode
+	node Backend
 	cfg  Config
 	// catchUp is permit.Source.Read.
 	catchUp func(context.Context) (*tree.Tree, error)

@@ -43,7 +43,7 @@ func TestRejectedWritesUnderALockChangeNothing(t *testing.T) {
 }
 
 func TestKeyOfALockMayHaveAColon(t *testing.T) {
-	onFake(t, func(t *testing.T, node web.Node) {
+	onFake(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		exchange{request: "POST /v1/state/locks/a:1 true", status: 201, want: `{"revision":4}`}.check(t, handler)
 		exchange{request: "PUT /v1/state/report?if-held=locks.%22a:1%22:4 1", status: 200, want: `{"revision":5}`}.check(t, handler)
@@ -51,7 +51,7 @@ func TestKeyOfALockMayHaveAColon(t *testing.T) {
 }
 
 func TestErrorNamesTheFailedCondition(t *testing.T) {
-	onFake(t, func(t *testing.T, node web.Node) {
+	onFake(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for request, want := range map[string]string{
 			`DELETE /v1/state/job?if-held=users.carl:2 `:                                         "held",

@@ -115,10 +115,8 @@ func (h *handler) history(ctx context.Context, c *call) error {
 			break
 		}
 	}
-	if h.node.Has.Undo {
-		item, _ := current.Get(path)
-		page.ItemBytes, page.MaxChangeBytes = item.EncodedBytes(), h.node.HistoryLimit()
-	}
+	item, _ := current.Get(path)
+	page.ItemBytes, page.MaxChangeBytes = item.EncodedBytes(), h.node.HistoryLimit()
 	page.Oldest = h.node.Status().Remembered
 	// The changes may come from another member. A cluster that began with a restore has no revision before that.
 	if n := len(page.Changes); n > 0 {

@@ -29,8 +29,8 @@ func granting(t *testing.T, may string) func(*http.Request) (web.Rights, error) 
 var asCaller = http.Header{"Authorization": {"Bearer caller"}}
 
 // withFormerTenant runs a test on a node where acme had the key "old secret" at revision 4, and has another owner since revision 6.
-func withFormerTenant(t *testing.T, test func(t *testing.T, node web.Node)) {
-	onReal(t, func(t *testing.T, node web.Node) {
+func withFormerTenant(t *testing.T, test func(t *testing.T, node web.Backend)) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		apply(t, node, cluster.Set(tree.Path{"acme"}, map[string]any{"key": "old secret"}))
 		apply(t, node, cluster.Remove(tree.Path{"acme"}))
 		apply(t, node, cluster.Set(tree.Path{"acme"}, map[string]any{"key": "new"}))
@@ -49,7 +49,7 @@ func TestThePastNeedsItsOwnPermission(t *testing.T) {
 		`{"acme":"write","":"history"}`:         200,
 		`{"acme":"admin"}`:                      200,
 	} {
-		withFormerTenant(t, func(t *testing.T, node web.Node) {
+		withFormerTenant(t, func(t *testing.T, node web.Backend) {
 			handler := web.Handler(node, web.Config{Authorize: granting(t, may)})
 			for _, request := range []string{
 				"GET /v1/history?path=acme", "GET /v1/history?path=acme&before=5", "GET /v1/state/acme?rev=4", "GET /v1/state/acme?at=0s",
@@ -67,7 +67,7 @@ func TestThePastNeedsItsOwnPermission(t *testing.T) {
 }
 
 func TestSizesOfAWriteNeedNoHistory(t *testing.T) {
-	withFormerTenant(t, func(t *testing.T, node web.Node) {
+	withFormerTenant(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: granting(t, `{"acme":"read"}`)})
 		body := readAll(t, exchange{request: "GET /v1/history?path=acme&before=1", header: asCaller}.perform(t, handler).Body)
 		if !strings.Contains(body, `"changes":[]`) {
@@ -77,7 +77,7 @@ func TestSizesOfAWriteNeedNoHistory(t *testing.T) {
 }
 
 func TestLinkIntoThePastNeedsHistoryOnItsTarget(t *testing.T) {
-	withFormerTenant(t, func(t *testing.T, node web.Node) {
+	withFormerTenant(t, func(t *testing.T, node web.Backend) {
 		apply(t, node, cluster.Set(tree.Path{"mine", "link"}, tree.LinkValue(tree.Path{"acme"})))
 		apply(t, node, cluster.Set(tree.Path{"acme", "key"}, "newer"))
 		handler := web.Handler(node, web.Config{Authorize: granting(t, `{"":"read","mine":"history"}`)})
@@ -98,7 +98,7 @@ func TestLinkIntoThePastNeedsHistoryOnItsTarget(t *testing.T) {
 }
 
 func TestAdminOfAServiceIncludesHistory(t *testing.T) {
-	withFormerTenant(t, func(t *testing.T, node web.Node) {
+	withFormerTenant(t, func(t *testing.T, node web.Backend) {
 		for level, status := range map[web.Right]int{web.Write: 403, web.Admin: 200} {
 			authorize := func(*http.Request) (web.Rights, error) {
 				return func(right web.Right, _ tree.Path) bool { return right <= level }, nil
@@ -115,7 +115,7 @@ func TestAdminOfAServiceIncludesHistory(t *testing.T) {
 }
 
 func TestWatchResumesWithoutHistory(t *testing.T) {
-	withFormerTenant(t, func(t *testing.T, node web.Node) {
+	withFormerTenant(t, func(t *testing.T, node web.Backend) {
 		apply(t, node, cluster.Set(tree.Path{"users", "other"}, 1))
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: granting(t, `{"acme":"read"}`)})})
 		const reset = "id: 7\ndata: {\"revision\":7,\"result\":\"new\",\"exists\":true,\"synced\":true,\"reset\":true}\n"

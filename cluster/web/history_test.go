@@ -25,7 +25,7 @@ import (
 
 // TestPastReadsEqualTheResponsesOfTheirTime records each read route after every write.
 func TestPastReadsEqualTheResponsesOfTheirTime(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler, random := web.Handler(node, web.Config{Authorize: policy.Everyone}), rand.New(rand.NewPCG(1, 2))
 		requests := []string{
 			"GET /v1/state/?%s", "GET /v1/state/users?children=true&%s", "GET /v1/state/users/anna/age?%s", "GET /v1/state/list/1?%s",
@@ -57,7 +57,7 @@ func TestPastReadsEqualTheResponsesOfTheirTime(t *testing.T) {
 }
 
 func TestPastReadsHaveNoTTL(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		exchange{request: "PUT /v1/state/users/anna/age?ttl=1h 42", status: 200, want: `{"revision":4}`}.check(t, handler)
 		for _, target := range []string{"/v1/state/users/anna/age?", "/v1/children?depth=3&", "/v1/children?path=users.anna.age&", "/v1/search?text=age&"} {
@@ -105,7 +105,7 @@ func TestHistoryOfARestoredClusterBeginsWithTheRestore(t *testing.T) {
 }
 
 func TestHistoryRequests(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		apply(t, node, cluster.Set(age, nil))
 		apply(t, node, cluster.Delete(tree.Path{"users", "anna"}))
 		const (
@@ -150,16 +150,8 @@ func TestHistoryRequests(t *testing.T) {
 	})
 }
 
-func TestANodeWithoutHistoryMethodsRejectsThePast(t *testing.T) {
-	onFake(t, func(t *testing.T, node web.Node) {
-		for _, request := range []string{"GET /v1/state/?rev=1", "GET /v1/state/?at=1m", "POST /v1/history/revert?path=a&rev=1", "GET /v1/history", `POST /v1/history/compact {"revision":1}`} {
-			exchange{name: request, request: request, status: 400, code: "invalid", says: "does not serve its history"}.check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
-		}
-	})
-}
-
 func TestHistoryOfALargeItemHasBoundedPagesOfDifferences(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		const last = 30
 		apply(t, node, cluster.Set(tree.Path{"big", "blob"}, strings.Repeat("x", 70<<10)))
 		for i := 5; i <= last; i++ {
@@ -208,7 +200,7 @@ func (s stalledHistory) History(ctx context.Context, path tree.Path, before uint
 }
 
 func TestStalledPastReadsTimeOutAndDelayNoOthers(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(stalledHistory{node.(*cluster.Node)}, web.Config{Authorize: policy.Everyone})
 		var running sync.WaitGroup
 		for _, request := range slices.Repeat([]string{"GET /v1/state/?rev=99", "GET /v1/state/?rev=1"}, 8) {
@@ -233,7 +225,7 @@ func TestPolicyAppliesToThePast(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	withSecret(t, func(t *testing.T, node web.Node) {
+	withSecret(t, func(t *testing.T, node web.Backend) {
 		// Revision 6 swaps the targets of the readable link and the forbidden link.
 		apply(t, node, cluster.Set(tree.Path{"mine"}, map[string]any{"own": tree.LinkValue(tree.Path{"secret"}), "link": tree.LinkValue(tree.Path{"mine", "box"})}))
 		apply(t, node, cluster.Set(tree.Path{"secret", "code"}, 8))
@@ -274,7 +266,7 @@ func TestPolicyAppliesToThePast(t *testing.T) {
 }
 
 func TestWatchResumesFromBeyondTheChangesInMemory(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		apply(t, node, cluster.Set(age, 42))
 		const writers, each = 250, 36 // more than the 8,192 changes that a node keeps in memory
 		var writing sync.WaitGroup

@@ -13,7 +13,7 @@ import (
 // TestLinksAreValuesThatQueriesFollow runs its exchanges in sequence on one state.
 func TestLinksAreValuesThatQueriesFollow(t *testing.T) {
 	const link = `{"_":"$ref","path":"users.anna"}`
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, e := range []exchange{
 			{name: "write", request: `PUT /v1/state/jobs {"1":{"owner":{"path":"#.users.anna","_":"$ref"}},"2":{"owner":{"_":"$ref","path":"users.carl"}}}`,
@@ -44,7 +44,7 @@ func TestLinksAreValuesThatQueriesFollow(t *testing.T) {
 func TestAWatchSeesWhatALinkLeadsTo(t *testing.T) {
 	for name, on := range map[string]bench{"fake": onFake, "real": onReal} {
 		t.Run("of a "+name+" node", func(t *testing.T) {
-			on(t, func(t *testing.T, node web.Node) {
+			on(t, func(t *testing.T, node web.Backend) {
 				apply(t, node, cluster.Set(tree.Path{"boss"}, tree.Path{"users", "anna"}))
 				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 				w := watch(t, client, "/v1/watch?query=1&path=boss", nil)

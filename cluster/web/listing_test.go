@@ -117,7 +117,7 @@ func TestSurveyReportsAllMembers(t *testing.T) {
 // TestRevisionWatchIsLimitedByItsPace writes faster than the watch's pace, and checks that the
 // last write is still reported.
 func TestRevisionWatchIsLimitedByItsPace(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone, MaxQueryWork: 1})})
 		w := watch(t, client, "/v1/watch?path=&only-revisions=true&pace=1s", nil)
 		w.expect("id: 3\ndata: {\"revision\":3,\"exists\":true,\"synced\":true}\n")
@@ -135,7 +135,7 @@ func TestRevisionWatchIsLimitedByItsPace(t *testing.T) {
 }
 
 func TestWatchAcceptsATextQuery(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		watch(t, client, "/v1/watch?text=users%5Bage+%3E+10%5D+$key", nil).
 			expect("id: 3\ndata: {\"revision\":3,\"result\":[\"anna\"],\"exists\":true,\"synced\":true}\n")

@@ -16,6 +16,7 @@ import (
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
 )
 
@@ -243,7 +244,7 @@ func (h *handler) lockHolder(ctx context.Context, c *call) error {
 func (h *handler) lockEntries(t *tree.Tree, lock tree.Path) (entries []lockqueue.Entry) {
 	item, _ := t.Get(lock)
 	for key, child := range item.Children() {
-		if !h.node.IsEntry(lock, child) {
+		if !owned.IsEntry(h.node, lock, child) {
 			continue
 		}
 		entry := lockqueue.Entry{Key: key, Created: child.Created()}

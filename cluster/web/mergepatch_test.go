@@ -22,7 +22,7 @@ const mergePatchType = "application/merge-patch+json"
 var docPath = tree.Path{"doc"}
 
 // storedJSON returns the item at docPath, formatted by encoding/json.
-func storedJSON(t *testing.T, node web.Node) (text string, revision uint64) {
+func storedJSON(t *testing.T, node web.Backend) (text string, revision uint64) {
 	t.Helper()
 	state, err := node.Read(t.Context())
 	if err != nil {
@@ -38,7 +38,7 @@ func jsonText(v any) string {
 }
 
 // checkMergePatch patches the item at docPath, and expects the result after at most one revision.
-func checkMergePatch(t *testing.T, node web.Node, patch, want string) {
+func checkMergePatch(t *testing.T, node web.Backend, patch, want string) {
 	t.Helper()
 	before, revision := storedJSON(t, node)
 	response := exchange{request: "PATCH /v1/state/doc " + patch, header: contentType(mergePatchType)}.perform(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
@@ -47,7 +47,7 @@ func checkMergePatch(t *testing.T, node web.Node, patch, want string) {
 	}
 }
 
-func putDoc(t *testing.T, node web.Node, text string) {
+func putDoc(t *testing.T, node web.Backend, text string) {
 	t.Helper()
 	apply(t, node, cluster.Put(docPath, json.RawMessage(text)))
 }
@@ -58,7 +58,7 @@ func TestMergePatchExamples(t *testing.T) {
 		wide, nulls = append(wide, fmt.Sprintf(`"k%04d":{"a":1}`, i)), append(nulls, fmt.Sprintf(`"k%04d":{"b":null}`, i))
 	}
 	many := "{" + strings.Join(wide, ",") + "}"
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		for _, test := range [][3]string{
 			{`{"a":1,"b":2}`, `{"a":null,"c":null}`, `{"b":2}`},
 			{`{"a":1}`, `{"a":null}`, `{}`},
@@ -112,7 +112,7 @@ func randomDocument(r *rand.Rand, depth int) any {
 }
 
 func TestMergePatchAgreesWithAnOracle(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		r := rand.New(rand.NewPCG(1, 2))
 		for range tier.Pick(600, 10_000) {
 			putDoc(t, node, jsonText(randomDocument(r, 3)))
@@ -132,19 +132,19 @@ func TestMergePatchAgreesWithAnOracle(t *testing.T) {
 
 // interruptedNode runs a function before its first write.
 type interruptedNode struct {
-	web.Node
+	web.Backend
 	interrupt func()
 }
 
 func (n interruptedNode) Decide(ctx context.Context, transaction cluster.Transaction) (cluster.Result, error) {
 	n.interrupt()
-	return n.Node.Decide(ctx, transaction)
+	return n.Backend.Decide(ctx, transaction)
 }
 
 func TestMergePatchAppliesToTheStateAtItsCommit(t *testing.T) {
 	states := []string{`{}`, `{"a":1}`, `{"a":[]}`, `{"a":[1,2]}`, `{"a":{}}`, `{"a":{"1":1}}`, `{"a":{"0":1,"x":2}}`, `{"a":{"x":1,"y":2}}`, `[1]`, `5`}
 	const patch = `{"a":{"x":null,"z":3}}`
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		for _, planned := range states {
 			for _, committed := range states {
 				putDoc(t, node, planned)
@@ -170,7 +170,7 @@ func TestMergePatchRequests(t *testing.T) {
 		{name: "root", request: `PATCH /v1/state/ {"none":null}`, header: plain, status: 200, want: `{"revision":4}`},
 		{name: "another method", request: `PUT /v1/state/users {"anna":null}`, header: plain, status: 400, code: "invalid", says: "Content-Type"},
 	})
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
 			return func(right web.Right, path tree.Path) bool {
 				return right == web.Read || len(path) > 1 && path[1] == "anna"

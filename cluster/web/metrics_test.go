@@ -47,7 +47,8 @@ apply_seconds_bucket{le="+Inf"} 0
 apply_seconds_sum 0
 apply_seconds_count 0
 `
-	if got := readAll(t, response.Body); got != want {
+	got, _, _ := strings.Cut(readAll(t, response.Body), "# HELP gstate_recipe_") // the handler adds those
+	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	if got := response.Header.Get("Content-Type"); response.StatusCode != 200 || !strings.HasPrefix(got, "text/plain; version=0.0.4") {
@@ -57,7 +58,7 @@ apply_seconds_count 0
 
 func TestMetricsOfARealNode(t *testing.T) {
 	line := regexp.MustCompile(`^(# (HELP|TYPE) gstate_\w+ .+|gstate_\w+(\{[a-z]+="[^"]*"(,le="[^"]+")?\})? [-+.e0-9]+)$`)
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		text := readAll(t, exchange{request: "GET /metrics"}.perform(t, web.Handler(node, web.Config{Authorize: policy.Everyone})).Body)
 		lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 		for _, got := range lines {

@@ -12,7 +12,7 @@ import (
 
 // mirroredNode is a node with a fixed list of mirrors.
 type mirroredNode struct {
-	web.Node
+	web.Backend
 	reports []cluster.MirrorReport
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/nodeapi"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/internal/owned"
 	"example.com/gstate/tree"
@@ -23,7 +24,7 @@ func (h *handler) checkRelocation(ctx context.Context, c *call, r relocation, t 
 		err = cmp.Or(h.checkNoQuota(r.from), c.checkNoLinksTo(ctx, t, r.from))
 	}
 	// A new lifetime changes no revision, so no condition can detect it. This check therefore comes last.
-	return cmp.Or(err, h.node.CheckNoLifetimes(r.from))
+	return cmp.Or(err, nodehook.Open(h.node.Internals()).CheckNoLifetimes(r.from))
 }
 
 func notPlain(format string, args ...any) error {

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
 )
 
@@ -58,7 +58,7 @@ func isFailedInsert(err error) bool {
 
 // adviseMerge names the way out of a write that is refused because an ancestor is a leaf.
 func adviseMerge(err error) error {
-	if errors.Is(err, cluster.ErrWrongKind) && !errors.Is(err, nodeapi.ErrRecipeInUse) && !errors.Is(err, nodeapi.ErrInArray) && !errors.Is(err, nodeapi.ErrProtected) {
+	if errors.Is(err, cluster.ErrWrongKind) && !errors.Is(err, nodehook.ErrRecipeInUse) && !errors.Is(err, nodehook.ErrInArray) && !errors.Is(err, nodehook.ErrProtected) {
 		return fmt.Errorf("%w; merge=true replaces a leaf above the item, and merge=false does not", err)
 	}
 	return err

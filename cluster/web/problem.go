@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/resources/ratelimit"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/web/api"
 )
@@ -28,7 +28,7 @@ var errorMappings = []errorMapping{
 	{cluster.ErrGivenUp, http.StatusGone, api.CodeGivenUp},
 	{cluster.ErrNotFound, http.StatusNotFound, api.CodeNotFound},
 	{cluster.ErrExists, http.StatusConflict, api.CodeExists},
-	{nodeapi.ErrProtected, http.StatusForbidden, api.CodeForbidden}, // also matches ErrWrongKind
+	{nodehook.ErrProtected, http.StatusForbidden, api.CodeForbidden}, // also matches ErrWrongKind
 	{cluster.ErrWrongKind, http.StatusConflict, api.CodeWrongKind},
 	{cluster.ErrConflict, http.StatusPreconditionFailed, api.CodeConflict},
 	{cluster.ErrMajority, http.StatusConflict, api.CodeMajority},

@@ -12,7 +12,7 @@ import (
 )
 
 func TestIdleWatchReportsProgress(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Hour})})
 		w := watch(t, client, "/v1/watch?path=users.anna.age&progress=10s", nil)
 		w.expect(sent(3, `"result":41,"exists":true,"synced":true`))
@@ -31,7 +31,7 @@ func TestIdleWatchReportsProgress(t *testing.T) {
 // TestProgressEventsDoNotAffectDeltas checks that progress events, which have no result, do not
 // change the base of the next patch.
 func TestProgressEventsDoNotAffectDeltas(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Hour})})
 		w := watch(t, client, "/v1/watch?path=users.bert&delta=true&progress=1s", nil)
 		w.expect(sent(3, `"result":{"age":7.0,"key":{"_":"$bytes","base64":"AP8="}},"exists":true,"synced":true`), marked("progress", 3))

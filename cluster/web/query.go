@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
 )
 
@@ -36,7 +37,7 @@ func (h *handler) query(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	result, err := h.evaluate(ctx, c, query, t, query.ChooseIndexes(h.node.Indexes)...)
+	result, err := h.evaluate(ctx, c, query, t, query.ChooseIndexes(nodehook.Open(h.node.Internals()).Indexes)...)
 	if err != nil {
 		return err
 	}

@@ -29,9 +29,6 @@ func (h *handler) openQueue(c *call, b *recipeBody) (*recipe.Queue, error) {
 		Backoff: b.duration("backoff"), MaxBackoff: b.duration("max_backoff"),
 	}
 	b.expect(cfg.MaxBackoff >= cfg.Backoff, "max_backoff", "at least backoff")
-	if h.node.queues == nil {
-		return nil, invalid("this handler's node lacks the methods of recipe.Node")
-	}
 	err := cmp.Or(b.err, c.require(Read, b.recipe))
 	if err == nil && cfg.DeadLetters != nil {
 		err = c.require(Write, cfg.DeadLetters)
@@ -39,11 +36,11 @@ func (h *handler) openQueue(c *call, b *recipeBody) (*recipe.Queue, error) {
 	if err != nil {
 		return nil, err
 	}
-	return recipe.NewQueue(h.node.queues, b.recipe, cfg)
+	return recipe.NewQueue(h.node, b.recipe, cfg)
 }
 
-// queueRevision returns the local revision. Call it only after openQueue has succeeded.
-func (h *handler) queueRevision() uint64 { return h.node.queues.Tree().Revision() }
+// queueRevision returns the local revision.
+func (h *handler) queueRevision() uint64 { return h.node.Tree().Revision() }
 
 func (h *handler) putTask(ctx context.Context, c *call) error {
 	b, err := c.readRecipeBody(ctx, []string{"value"}, "delay", "at", "unique", "unique_while_waiting", "sequence")

@@ -8,7 +8,7 @@ import (
 )
 
 func TestQuotas(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		for _, e := range []exchange{
 			{name: "none", request: "GET /v1/quotas", status: 200, want: `{"quotas":[]}`},

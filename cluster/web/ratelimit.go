@@ -123,14 +123,13 @@ func (h *handler) releases(ctx context.Context, c *call, path tree.Path) bool {
 	case c.route == api.LockRoot+"/release" && h.isMissing(ctx, path):
 		return true
 	}
-	return (h.node.Has.Recipes || c.route == api.LockRoot+"/release") && h.isLeased(path) &&
-		h.checkRecipe(c, h.lockRecipe(path[:len(path)-1], tree.BoolValue(true))) == nil
+	return h.isLeased(path) && h.checkRecipe(c, h.lockRecipe(path[:len(path)-1], tree.BoolValue(true))) == nil
 }
 
-// isLeased reports whether the item at path has a lease, or may have one on a node that cannot tell.
+// isLeased reports whether the item at path has a lease.
 func (h *handler) isLeased(path tree.Path) bool {
 	_, leased := h.node.Lease(path)
-	return leased || !h.node.Has.Leases
+	return leased
 }
 
 func (h *handler) isMissing(ctx context.Context, path tree.Path) bool {

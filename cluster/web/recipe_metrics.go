@@ -9,14 +9,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// recipeMetricsOf returns the source of the node's metrics gstate_recipe_*.
-func recipeMetricsOf(node recipe.MonitorNode) func() []cluster.Metric {
-	if node != nil {
-		return recipe.NewMonitor(node).Metrics
-	}
-	return func() []cluster.Metric { return nil }
-}
-
 // withReadablePaths returns m without the samples that name a path which the caller may not read.
 func (c *call) withReadablePaths(m cluster.Metric) cluster.Metric {
 	if m.Label == "cursor" || m.Label == "path" {
@@ -30,13 +22,12 @@ func (c *call) withReadablePaths(m cluster.Metric) cluster.Metric {
 
 // addRates sets the rates of the queues among recipes.
 func (h *handler) addRates(recipes []api.Recipe) {
-	node := h.node.monitor
 	for _, r := range recipes {
-		if node == nil || r.Queue == nil {
+		if r.Queue == nil {
 			continue
 		}
 		path, _ := tree.ParsePath(r.Path) // it is the text of a path
-		if rates, measured := node.QueueRates(path); measured {
+		if rates, measured := h.node.QueueRates(path); measured {
 			r.Queue.Rates = &api.QueueRates{Put: rates.Put, Done: rates.Done, Window: rates.Window.Seconds()}
 		}
 	}
@@ -45,8 +36,8 @@ func (h *handler) addRates(recipes []api.Recipe) {
 // findRecent is like Inspector.Find, but also finds an empty queue that was in use recently.
 func (h *handler) findRecent(in *recipe.Inspector, path tree.Path) (cluster.Declaration, error) {
 	d, err := in.Find(path)
-	if node := h.node.monitor; node != nil && err != nil {
-		for first := range node.RecentDeclarations(cluster.DeclarationFilter{Kind: recipe.KindQueue, Prefix: path}) {
+	if err != nil {
+		for first := range h.node.RecentDeclarations(cluster.DeclarationFilter{Kind: recipe.KindQueue, Prefix: path}) {
 			if first.Path.Equal(path) {
 				return first, nil
 			}

@@ -22,14 +22,10 @@ const (
 	attributionTime = 500 * time.Millisecond
 )
 
-// operatorNode returns the node, or an error if it or the cluster cannot tell which paths are recipes.
+// operatorNode returns the node, or an error if the cluster cannot tell which paths are recipes.
 func (h *handler) operatorNode(ctx context.Context) (recipe.OperatorNode, error) {
-	node := h.node.operator
-	if node == nil {
-		return nil, invalid("this handler's node lacks the methods of recipe.OperatorNode")
-	}
 	if h.node.Status().Level >= nodeapi.DeclareLevel {
-		return node, nil
+		return h.node, nil
 	}
 	// The node may only be lagging.
 	if _, err := h.node.Read(ctx); err != nil {
@@ -40,7 +36,7 @@ func (h *handler) operatorNode(ctx context.Context) (recipe.OperatorNode, error)
 		return nil, fmt.Errorf("%w: the state of recipes and interventions need feature level %d, and the cluster is at level %d; upgrade all members",
 			cluster.ErrLevel, nodeapi.DeclareLevel, s.Level)
 	}
-	return node, nil
+	return h.node, nil
 }
 
 // access returns the caller's permission to follow a queue to its dead letters.

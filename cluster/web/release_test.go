@@ -20,7 +20,7 @@ import (
 // TestReleasedFieldsOfStreamedResponsesRemain covers the JSON objects that are written
 // without a struct. Package release finds all others in the source.
 func TestReleasedFieldsOfStreamedResponsesRemain(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		apply(t, node, cluster.Set(tree.Path{"users", "text"}, strings.Repeat("x", 500))) // makes a patch the shorter form
 		apply(t, node, cluster.Set(tree.Path{"users", "anna", "age"}, 42))
 		apply(t, node, cluster.Set(tree.Path{"users", "anna", "age"}, 43))

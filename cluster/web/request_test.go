@@ -201,7 +201,7 @@ func TestARequestWaitsForItsTimeoutAndNoLonger(t *testing.T) {
 	} {
 		for name, on := range map[string]bench{"fake": onFake, "real": onReal} {
 			t.Run(test.request+" on a "+name+" node", func(t *testing.T) {
-				on(t, func(t *testing.T, node web.Node) {
+				on(t, func(t *testing.T, node web.Backend) {
 					start := time.Now()
 					exchange{request: test.request, status: 504, code: "timeout", says: test.wait.String()}.
 						check(t, web.Handler(node, web.Config{Authorize: policy.Everyone}))
@@ -215,7 +215,7 @@ func TestARequestWaitsForItsTimeoutAndNoLonger(t *testing.T) {
 }
 
 func TestAReadAtARevisionWaitsForIt(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		var writer sync.WaitGroup // the write returns after the read
 		writer.Go(func() {
 			time.Sleep(5 * time.Second)
@@ -228,7 +228,7 @@ func TestAReadAtARevisionWaitsForIt(t *testing.T) {
 }
 
 func TestAClientThatLeavesEndsItsRequest(t *testing.T) {
-	onFake(t, func(t *testing.T, node web.Node) {
+	onFake(t, func(t *testing.T, node web.Backend) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
 		start := time.Now()

@@ -33,7 +33,7 @@ func sent(revision uint64, data string) string {
 }
 
 func TestResumedWatchSendsOnlyNewChanges(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		const target = "/v1/watch?path=users.anna"
 		w := watch(t, client, target, from(3))
@@ -56,7 +56,7 @@ func TestResumedWatchSendsOnlyNewChanges(t *testing.T) {
 }
 
 func TestAResumedWatchNeverGoesBack(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		written := make(chan struct{})
 		time.AfterFunc(3*time.Second, func() {
@@ -66,7 +66,7 @@ func TestAResumedWatchNeverGoesBack(t *testing.T) {
 		watch(t, client, "/v1/watch?path=users.anna.age", from(4)).expect(marked("synced", 4))
 		<-written
 	})
-	onFake(t, func(t *testing.T, node web.Node) {
+	onFake(t, func(t *testing.T, node web.Backend) {
 		start, handler := time.Now(), web.Handler(node, web.Config{Authorize: policy.Everyone})
 		exchange{request: "GET /v1/watch?path=none&timeout=5s", header: from(4), status: 504, code: "timeout"}.check(t, handler)
 		exchange{request: "GET /v1/watch?path=none&timeout=5s&since=4", status: 504, code: "timeout"}.check(t, handler)
@@ -77,7 +77,7 @@ func TestAResumedWatchNeverGoesBack(t *testing.T) {
 }
 
 func TestAResumedWatchWithDeltas(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		anna := tree.Path{"users", "anna"}
 		apply(t, node, cluster.Set(anna, map[string]any{"town": "a town with quite a long name"}))
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
@@ -122,7 +122,7 @@ func TestWatchOfEveryChangeResumesAtAnotherNode(t *testing.T) {
 // TestResumeFromACompactedRevisionIsReported resumes from a revision that the node no longer retains, in each
 // delivery mode.
 func TestResumeFromACompactedRevisionIsReported(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		const writes = 2
 		for i := range writes {
 			apply(t, node, cluster.Set(tree.Path{"beside"}, i))

@@ -21,7 +21,7 @@ func TestRevertAndReadsByTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		time.Sleep(time.Minute)
 		earlier := time.Now().In(time.FixedZone("", 3600)).Format(time.RFC3339)
 		time.Sleep(time.Minute)
@@ -96,7 +96,7 @@ func TestRepeatedRevertGetsTheFirstResponse(t *testing.T) {
 
 func TestRevertRewindsOnlyTheLettersThatTheCallerMayWrite(t *testing.T) {
 	for right, want := range map[string]int{"read": 1, "write": 0} {
-		onReal(t, func(t *testing.T, node web.Node) {
+		onReal(t, func(t *testing.T, node web.Backend) {
 			rules, parseErr := policy.Parse(fmt.Appendf(nil, `{"anna":{"token":%q,"may":{"mail":["write","history"],"failed":[%q,"history"]}}}`, policy.SumOf("anna"), right))
 			queue, _ := recipe.NewQueue(node.(*cluster.Node), []string{"mail"}, recipe.QueueConfig{DeadLetters: []string{"failed"}})
 			_, putErr := queue.Put(t.Context(), "A")

@@ -33,7 +33,7 @@ type revocable struct {
 	calls atomic.Int32
 }
 
-func newRevocable(node web.Node) *revocable {
+func newRevocable(node web.Backend) *revocable {
 	h := new(revocable)
 	h.Handler = web.Handler(node, web.Config{MaxWatches: 1, Authorize: func(*http.Request) (web.Rights, error) {
 		h.calls.Add(1)
@@ -436,7 +436,7 @@ func TestIdleWatchOfARevokedCallerEndsAtTheNextKeepAlive(t *testing.T) {
 }
 
 func TestPanicOfAuthorizeAtAKeepAliveReachesTheServer(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		began := time.Now()
 		handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
 			if time.Since(began) >= web.DefaultKeepAlive {
@@ -456,7 +456,7 @@ func TestPanicOfAuthorizeAtAKeepAliveReachesTheServer(t *testing.T) {
 }
 
 func TestReadThatDoesNotWaitIsAuthorizedOnce(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		h := newRevocable(node)
 		for _, request := range []string{
 			"GET /v1/state/users", "GET /v1/state/users?revision=3", "GET /v1/history?path=users", "GET /v1/status", "GET /metrics",
@@ -471,7 +471,7 @@ func TestReadThatDoesNotWaitIsAuthorizedOnce(t *testing.T) {
 }
 
 func TestSlowAuthorizeIsNotRepeatedForItsOwnDelay(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		calls := 0
 		handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
 			calls++
@@ -487,7 +487,7 @@ func TestSlowAuthorizeIsNotRepeatedForItsOwnDelay(t *testing.T) {
 }
 
 func TestSlowAuthorizeEndsAlthoughTheStateKeepsChanging(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		calls := 0
 		handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
 			calls++
@@ -507,7 +507,7 @@ func TestSlowAuthorizeEndsAlthoughTheStateKeepsChanging(t *testing.T) {
 func TestOrdinaryRequestOnABusyNodeNeedsNoFurtherAuthorization(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection may take the tree of the request's arrival
 	runtime.GC()                                     // completes one that is in progress
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		calls := 0
 		handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) {
 			calls++

@@ -8,7 +8,7 @@ import (
 )
 
 func TestSettings(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone, MaxWatches: 50})
 		for _, e := range []exchange{
 			{name: "none chosen", request: "GET /v1/settings", status: 200, want: `{"key_bytes":1024,"depth":64,"value_bytes":1048576,"command_bytes":4194304,"operations":4096,"sessions":8192,"watches":50,"voters":3}`},

@@ -12,7 +12,7 @@ import (
 )
 
 // responseTo serves one request of a caller with the given rights.
-func responseTo(node web.Node, rights web.Rights, method, target, body string) (int, string) {
+func responseTo(node web.Backend, rights web.Rights, method, target, body string) (int, string) {
 	recorder := httptest.NewRecorder()
 	handler := web.Handler(node, web.Config{Authorize: func(*http.Request) (web.Rights, error) { return rights, nil }})
 	handler.ServeHTTP(recorder, httptest.NewRequest(method, target, strings.NewReader(body)))
@@ -24,7 +24,7 @@ func writesMine(right web.Right, path tree.Path) bool {
 }
 
 func TestSizeMetricsNeedTheWholeTreeOrThePermission(t *testing.T) {
-	withSecret(t, func(t *testing.T, node web.Node) {
+	withSecret(t, func(t *testing.T, node web.Backend) {
 		for name, test := range map[string]struct {
 			rights web.Rights
 			sizes  bool
@@ -47,7 +47,7 @@ func TestSizeMetricsNeedTheWholeTreeOrThePermission(t *testing.T) {
 }
 
 func TestQuotaErrorStatesOnlyUsageThatTheCallerMayRead(t *testing.T) {
-	withSecret(t, func(t *testing.T, node web.Node) {
+	withSecret(t, func(t *testing.T, node web.Backend) {
 		for _, test := range []struct {
 			quota tree.Path
 			usage bool

@@ -15,13 +15,13 @@ func TestStatusHasAllFields(t *testing.T) {
 	digest := node.Status().Digest.String()
 	handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 	e := exchange{request: "GET /v1/status", status: 200, want: `{"id":"a","cluster":"test","role":"leader","leader":"a","term":2,"ready":true,` +
-		`"revision":3,"digest":"` + digest + `","remembered":0,"items":9,"level":1,"known_level":2,"commit_index":8,"applied_index":7,"snapshot_index":4,"disk_free":1000,"disk_low":true,"error":""}`}
+		`"revision":3,"digest":"` + digest + `","remembered":0,"items":9,"level":1,"known_level":2,"commit_index":8,"applied_index":7,"snapshot_index":4,"disk_free":1000,"disk_low":true,"error":"","memory":{"budget":4294967296,"state":0,"limit":0,"limited_by":""}}`}
 	e.check(t, handler)
 
 	node.setStatus(func(s *cluster.Status) { s.Leader, s.Ready, s.NotReady = "", false, cluster.ErrClosed })
 	node.stop(errors.New("digest differs"))
 	e.want = `{"id":"a","cluster":"test","role":"stopped","leader":"","term":2,"ready":false,` +
-		`"revision":3,"digest":"` + digest + `","remembered":0,"items":9,"level":1,"known_level":2,"commit_index":8,"applied_index":7,"snapshot_index":4,"disk_free":1000,"disk_low":true,"error":"digest differs","not_ready":"` + cluster.ErrClosed.Error() + `"}`
+		`"revision":3,"digest":"` + digest + `","remembered":0,"items":9,"level":1,"known_level":2,"commit_index":8,"applied_index":7,"snapshot_index":4,"disk_free":1000,"disk_low":true,"error":"digest differs","not_ready":"` + cluster.ErrClosed.Error() + `","memory":{"budget":4294967296,"state":0,"limit":0,"limited_by":""}}`
 	e.check(t, handler)
 }
 
@@ -68,7 +68,7 @@ func TestHealthAndReadiness(t *testing.T) {
 }
 
 func TestARealNodeIsHealthyReadyAndThenClosed(t *testing.T) {
-	onReal(t, func(t *testing.T, node web.Node) {
+	onReal(t, func(t *testing.T, node web.Backend) {
 		handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
 		healthy.check(t, handler)
 		ready.check(t, handler)

@@ -81,12 +81,11 @@ func subtreeOf(s sizes.Subtree) api.Subtree {
 
 // memoryWarning returns the largest subtrees if the state is close to its limit, and otherwise nil.
 func (h *handler) memoryWarning(usage api.Memory) *api.MemoryWarning {
-	t := h.node.Tree()
-	if t == nil || usage.Limit <= 0 || cluster.Memory(usage).Share() < memory.WarningShare {
+	if usage.Limit <= 0 || cluster.Memory(usage).Share() < memory.WarningShare {
 		return nil
 	}
 	warning := &api.MemoryWarning{Largest: []api.Subtree{}}
-	for _, s := range sizes.Summary(t) {
+	for _, s := range sizes.Summary(h.node.Tree()) {
 		warning.Largest = append(warning.Largest, subtreeOf(s))
 	}
 	return warning

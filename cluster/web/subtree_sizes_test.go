@@ -26,7 +26,7 @@ func outline(t *testing.T, s api.Subtree) string {
 }
 
 func TestSizesRankByMemory(t *testing.T) {
-	onReal(t, func(t *testing.T, served web.Node) {
+	onReal(t, func(t *testing.T, served web.Backend) {
 		node := served.(*cluster.Node)
 		expect(t, 200, ask(t, node, `PUT /v1/state/s {"few":{"a":1,"b":"some longer text"},"many":[`+strings.Repeat("0,", 1500)+`0],"up":"`+strings.Repeat("x", 400_000)+`"}`))
 		sizes := func(parameters string) string {

@@ -10,6 +10,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/resources/account"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/tree"
 )
 
@@ -127,7 +128,7 @@ func (h *handler) checkQuery(ctx context.Context, c *call, query tree.Query) (re
 	}
 	// A watch that visits only its own entries must not scan all others to be admitted. Narrow finds them
 	// with the node's indexes. Any other watch scans its collection, so an index must not admit it.
-	own, release, err := h.node.Narrow(ctx, query)
+	own, release, err := nodehook.Open(h.node.Internals()).Narrow(ctx, query)
 	if own != nil && !query.MayFollowLinks(own) {
 		t = own
 	}

@@ -71,7 +71,7 @@ func (f *follower) follow() error {
 	f.access = &watchAccess{c: c}
 	if h.feed == nil {
 		f.access.path = f.queries[0].Path()
-	} else if h.node.Has.Feeds {
+	} else {
 		f.milestones = nodehook.NewMilestones()
 	}
 	defer f.access.repanic()
@@ -140,7 +140,7 @@ func (f *follower) watchSelection(ctx context.Context) error {
 func (f *follower) watchOptions() []cluster.WatchOption {
 	options := append(f.c.watchOptions(f.from.since), cluster.GuardLinks(f.access.checkLinks), cluster.GuardHistory(f.access.checkPast))
 	if f.milestones != nil {
-		options = append(options, f.h.node.ProgressAt(f.milestones))
+		options = append(options, nodehook.Open(f.h.node.Internals()).ProgressAt(f.milestones))
 	}
 	return options
 }
@@ -193,7 +193,7 @@ func (f *follower) watchViews(ctx context.Context) error {
 	encoder := newViewsEncoder(f.c.selected, f.c.delta)
 	f.c.memory.Idle()
 	var failed error
-	err := f.h.node.WatchAll(ctx, f.queries, encoder.needsValues(), func(head cluster.Event, events []cluster.Event) bool {
+	err := nodehook.Open(f.h.node.Internals()).WatchAll(ctx, f.queries, encoder.needsValues(), func(head cluster.Event, events []cluster.Event) bool {
 		failed = f.sendViews(encoder, head, events)
 		if failed == nil {
 			clear(events) // they would keep their trees during the pace

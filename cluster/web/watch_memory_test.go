@@ -20,7 +20,7 @@ import (
 )
 
 // addScores adds the users with numbers in [from, to), whose scores are those numbers.
-func addScores(t *testing.T, node web.Node, from, to int) {
+func addScores(t *testing.T, node web.Backend, from, to int) {
 	for ; from < to; from += 1000 {
 		users := make(map[string]any)
 		for i := from; i < min(to, from+1000); i++ {
@@ -43,7 +43,7 @@ func request(t *testing.T, conn net.Conn, line, body string) *http.Response {
 
 func TestEachClientWatchesItsOwnPage(t *testing.T) {
 	for _, mode := range []string{"", "&every=true", "&since=", "&every=true&delta=true&since="} {
-		onReal(t, func(t *testing.T, node web.Node) {
+		onReal(t, func(t *testing.T, node web.Backend) {
 			users := tier.Pick(5000, 50_000)
 			addScores(t, node, 0, users)
 			parameters := mode

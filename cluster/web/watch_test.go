@@ -80,7 +80,7 @@ func (w *watcher) expect(frames ...string) {
 }
 
 // apply makes a write that must succeed.
-func apply(t testing.TB, node web.Node, op cluster.Op) {
+func apply(t testing.TB, node web.Backend, op cluster.Op) {
 	t.Helper()
 	if _, err := node.Decide(t.Context(), cluster.Transaction{Then: []cluster.Op{op}}); err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ var age = tree.Path{"users", "anna", "age"}
 func TestAWatchSendsTheResultAndThenEachChangeOfIt(t *testing.T) {
 	for name, on := range map[string]bench{"fake": onFake, "real": onReal} {
 		t.Run("of a "+name+" node", func(t *testing.T) {
-			on(t, func(t *testing.T, node web.Node) {
+			on(t, func(t *testing.T, node web.Backend) {
 				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 				w := watch(t, client, "/v1/watch?path=users.anna", nil)
 				header := w.response.Header
@@ -115,7 +115,7 @@ func TestAWatchSendsTheResultAndThenEachChangeOfIt(t *testing.T) {
 }
 
 func TestNoTextBreaksAnEventIntoLines(t *testing.T) {
-	onFake(t, func(t *testing.T, node web.Node) {
+	onFake(t, func(t *testing.T, node web.Backend) {
 		const text = "a\nb\r\n\ndata: c\rd\u2028e"
 		apply(t, node, cluster.Set(age, text))
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
@@ -137,7 +137,7 @@ func TestNoTextBreaksAnEventIntoLines(t *testing.T) {
 }
 
 func TestAWatchTakesAQueryAndAPath(t *testing.T) {
-	onFake(t, func(t *testing.T, node web.Node) {
+	onFake(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 		const keys = `%7B%22_%22:%22$key%22%7D`
 		watch(t, client, `/v1/watch?query=`+keys, nil).
@@ -157,7 +157,7 @@ func TestIdleWatchIsKeptAlive(t *testing.T) {
 		"with negative values": {Authorize: policy.Everyone, KeepAlive: -1, EventTimeout: -1, MaxWatches: -1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onFake(t, func(t *testing.T, node web.Node) {
+			onFake(t, func(t *testing.T, node web.Backend) {
 				client := serve(t, &http.Server{Handler: web.Handler(node, cfg)})
 				w := watch(t, client, "/v1/watch?path=none", nil)
 				start := time.Now()
@@ -171,7 +171,7 @@ func TestIdleWatchIsKeptAlive(t *testing.T) {
 }
 
 func TestAWatchOutlivesTheTimeoutsOfItsServer(t *testing.T) {
-	onFake(t, func(t *testing.T, node web.Node) {
+	onFake(t, func(t *testing.T, node web.Backend) {
 		client := serve(t, &http.Server{
 			Handler:     web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Hour}),
 			ReadTimeout: time.Second, WriteTimeout: time.Second,
@@ -185,7 +185,7 @@ func TestAWatchOutlivesTheTimeoutsOfItsServer(t *testing.T) {
 }
 
 func TestAWatchOverHTTP2IsNotEndedBetweenItsEvents(t *testing.T) {
-	onFake(t, func(t *testing.T, node web.Node) {
+	onFake(t, func(t *testing.T, node web.Backend) {
 		protocols := new(http.Protocols)
 		protocols.SetUnencryptedHTTP2(true)
 		client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone, KeepAlive: time.Hour}), Protocols: protocols})
@@ -204,7 +204,7 @@ func TestAWatchOverHTTP2IsNotEndedBetweenItsEvents(t *testing.T) {
 func TestASlowReaderGetsWiderStepsAndTheLastResult(t *testing.T) {
 	for name, on := range map[string]bench{"fake": onFake, "real": onReal} {
 		t.Run("of a "+name+" node", func(t *testing.T) {
-			on(t, func(t *testing.T, node web.Node) {
+			on(t, func(t *testing.T, node web.Backend) {
 				client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 				w := watch(t, client, "/v1/watch?path=big", nil)
 				const writes = 20
@@ -351,7 +351,7 @@ func TestAWatchEndsWithTheNode(t *testing.T) {
 		})
 	})
 	t.Run("that is real", func(t *testing.T) {
-		onReal(t, func(t *testing.T, node web.Node) {
+		onReal(t, func(t *testing.T, node web.Backend) {
 			client := serve(t, &http.Server{Handler: web.Handler(node, web.Config{Authorize: policy.Everyone})})
 			w := watch(t, client, "/v1/watch?path=none", nil)
 			w.frame()

@@ -131,7 +131,7 @@ func availableMemory(t *testing.T) int64 {
 }
 
 // largeRecord returns the path and the value of record i, which has a text of 1 KiB. The backup of a million
-// such records exceeds web.MaxBackupBytes.
+// such records exceeds 1 GiB.
 func largeRecord(i int) (tree.Path, map[string]any) {
 	random := rand.New(rand.NewPCG(1, uint64(i)))
 	text := make([]byte, 0, 1040)

@@ -6,7 +6,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Lifetimes reports the present lifetimes of items, as a cluster.Node does. Tree may return nil.
+// Lifetimes reports the present lifetimes of items, as a cluster.Node does.
 type Lifetimes interface {
 	Lease(tree.Path) (time.Duration, bool)
 	Owners(tree.Path) (ephemeral, dependent bool)
@@ -22,9 +22,6 @@ func IsEntry(node Lifetimes, lock tree.Path, child tree.Item) bool {
 	}
 	if ephemeral, dependent := node.Owners(path); ephemeral || dependent {
 		return true
-	}
-	if before == nil {
-		return LooksLikeEntry(child.Key(), child.Kind() == tree.Bool)
 	}
 	// The lack of a lifetime counts only if the node had the child throughout. It may have just deleted the child,
 	// or lag behind the node from which a wrapper has read it.

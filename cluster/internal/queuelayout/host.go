@@ -6,15 +6,11 @@ import (
 	"example.com/gstate/fsm"
 )
 
-// Host is what a node provides to its queues and locks. The node shares it under HostKey (see cluster.Share), so that it passes
-// through every wrapper. Op is cluster.Op.
+// Host is what a node provides to its queues and locks. Op is cluster.Op.
 type Host[Op any] struct {
 	Meter
 	Indexes Indexes
-	// Workers is nil if the node is a fake.
 	Workers Directory
-	// Node is the *cluster.Node, for its leases, owners, declarations and quotas. Reads and writes go through the wrapper.
-	Node any
 	// ID is that of the node.
 	ID string
 	// Upgraded reports whether the node has applied fsm.QueueLevel.
@@ -31,9 +27,6 @@ type Host[Op any] struct {
 	// PutsTask reports whether operations put a task into a queue, other than into a child of Delayed.
 	PutsTask func([]Op) bool
 }
-
-// HostKey is the key under which a node shares its Host.
-type HostKey struct{}
 
 // Observe follows the changes that lead from one published state to the next.
 func (h *Host[Op]) Observe(before, after *fsm.State) {

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/resources/account"
 )
 
-type smallNode struct{ *account.Account }
+type smallNode struct {
+	Node
+	*account.Account
+}
 
 func (smallNode) Memory() cluster.Memory { return cluster.Memory{Budget: 16 << 20} }
 
@@ -32,7 +34,7 @@ type testGate struct {
 // smallGate returns a gate with 1 MiB.
 func smallGate() testGate {
 	a := account.New(1<<20, nil)
-	return testGate{NewGate(nodeapi.Adapt(smallNode{a})), a}
+	return testGate{NewGate(smallNode{Account: a}), a}
 }
 
 func begin(g testGate) *Request {

@@ -6,44 +6,41 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net/http"
 	"sync"
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/resources/account"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/internal/textfile"
 	"example.com/gstate/tree"
 )
 
+// Node is the subset of [cluster.Node] that a Gate uses.
+type Node interface {
+	BeginRequest(context.Context) (_ context.Context, end func())
+	Memory() cluster.Memory
+	Tree() *tree.Tree
+	RecordRead(context.Context, tree.Path)
+	RecordRefusal(context.Context, cluster.Refusal)
+}
+
 // Gate admits the requests of one handler.
 type Gate struct {
-	node *nodeapi.Adapter
+	node Node
 	// maxValues returns the most JSON values that a body may have, which is more than the state can hold.
 	maxValues func() int64
 }
 
 // NewGate returns a gate for the memory account of node. It does not call node: a handler may be created
 // before it is used, with a node that is still nil.
-func NewGate(node *nodeapi.Adapter) *Gate {
-	return &Gate{node, sync.OnceValue(func() int64 {
-		if node.Has.Memory {
-			return shares.Divide(node.Memory().Budget).BodyValues
-		}
-		return math.MaxInt64
-	})}
+func NewGate(node Node) *Gate {
+	return &Gate{node, sync.OnceValue(func() int64 { return shares.Divide(node.Memory().Budget).BodyValues })}
 }
 
-// Revision returns the node's local revision without waiting, or 0 if the node cannot tell.
-func (g *Gate) Revision() uint64 {
-	if t := g.node.Tree(); t != nil {
-		return t.Revision()
-	}
-	return g.node.Status().Revision
-}
+// Revision returns the node's local revision without waiting.
+func (g *Gate) Revision() uint64 { return g.node.Tree().Revision() }
 
 // Request is the memory of one request. It is not safe for concurrent use.
 //
@@ -66,7 +63,6 @@ type Request struct {
 // Begin returns a request's memory, and r with a context that is charged to it. The caller must call End.
 func (g *Gate) Begin(w http.ResponseWriter, r *http.Request) (*Request, *http.Request) {
 	q, ctx := &Request{gate: g, w: w}, r.Context()
-	g.node.LogMissing()
 	ctx, q.end = g.node.BeginRequest(ctx)
 	q.Job = account.JobOf(ctx)
 	ctx, q.cancel = context.WithCancelCause(ctx)

@@ -31,7 +31,8 @@ func ReadFor[R any](authorize func(*http.Request) (R, error), node Reader) func(
 	if IsPolicy(authorize) {
 		return nil
 	}
-	return node.Read
+	// A handler may be created with a nil node, for which the method value would panic.
+	return func(ctx context.Context) (*tree.Tree, error) { return node.Read(ctx) }
 }
 
 // AsPolicy returns authorize, which must not read the tree, in a form that IsPolicy recognizes.

@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/scenarios"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/tree"
 )
@@ -93,7 +93,7 @@ func TestClusterFailsOverAndStopsWhileItsLoggersAreBlocked(t *testing.T) {
 				v.Kill(leader)
 				v.Leader()
 				node := v.Node(follower)
-				nodeapi.Adapt(node).Queued(node.Logger()).Error("a recipe has failed")
+				nodehook.Open(node.Internals()).Queued(node.Logger()).Error("a recipe has failed")
 				if _, err := node.Set(testcluster.Within(t, 10*time.Second), tree.Path{"a"}, 1); err != nil {
 					t.Error(err)
 				}
@@ -116,7 +116,7 @@ func TestBlockedLoggerGetsTheLastLinesWithTheirTimes(t *testing.T) {
 	testcluster.Run(t, 1, tune, func(t *testing.T, v *testcluster.Virtual) {
 		node := v.Node(v.Leader())
 		log.blocked.Store(true)
-		for logger := nodeapi.Adapt(node).Queued(node.Logger()); scenarios.MetricValue(node, "gstate_log_lines_dropped_total") == 0; {
+		for logger := nodehook.Open(node.Internals()).Queued(node.Logger()); scenarios.MetricValue(node, "gstate_log_lines_dropped_total") == 0; {
 			for range 1000 {
 				logger.Warn("flood", "error", errors.ErrUnsupported)
 			}

@@ -1,33 +1,19 @@
-// Package nodehook gives package nodeapi the methods of a node that are not part of the public API.
+// Package nodehook gives packages recipe, web and couch the parts of a node that are not in the public API.
 package nodehook
 
 import (
 	"context"
-	"errors"
 	"io"
-	"log/slog"
-
-	"example.com/gstate/tree"
 )
 
-// Of returns the Methods of a *cluster.Node or of a wrapper that embeds one, and nil for any other value.
-// It does not call node. Package cluster sets it once, during initialization.
-var Of func(node any) Methods
+// Sealed carries methods through a program's wrapper of a node. The program can pass it on, but cannot call them.
+type Sealed[Methods any] struct{ methods Methods }
 
-// ErrUnchanged ends a transaction that has nothing to write. Node.Transact returns it without confirming the reads.
-var ErrUnchanged = errors.New("the value is unchanged")
+// Seal hides methods from every package that cannot import this one.
+func Seal[Methods any](methods Methods) Sealed[Methods] { return Sealed[Methods]{methods} }
 
-// Methods has the internal methods of a node.
-type Methods interface {
-	// CheckNoLifetimes is the method of that name of the node's current state.
-	CheckNoLifetimes(tree.Path) error
-	// Indexes returns the node's indexes for its current tree.
-	Indexes() []tree.Index
-	// Narrow is the method of that name of the node's watch registry.
-	Narrow(context.Context, tree.Query) (_ *tree.Tree, release func(), _ error)
-	// Queued returns a result of the node's Logger method in a form that does not wait for a blocked log.
-	Queued(*slog.Logger) *slog.Logger
-}
+// Open returns the methods that were passed to [Seal].
+func Open[Methods any](sealed Sealed[Methods]) Methods { return sealed.methods }
 
 type readKey struct{}
 

@@ -10,22 +10,19 @@ import (
 	"example.com/gstate/tree"
 )
 
-// staticNode is a fake node whose tree never changes.
+// staticNode is a node that shows a fixed tree and fixed members.
 type staticNode struct {
-	web.Node
+	*cluster.Node
 	tree *tree.Tree
 }
 
-// ReadAt implements web.Node.
+// ReadAt implements web.Backend.
 func (s staticNode) ReadAt(context.Context, uint64) (*tree.Tree, error) { return s.tree, nil }
 
-// Tree returns the fixed tree.
+// Tree implements web.Backend.
 func (s staticNode) Tree() *tree.Tree { return s.tree }
 
-// Done implements web.Node.
-func (s staticNode) Done() <-chan struct{} { return nil }
-
-// Members implements web.Node.
+// Members implements web.Backend.
 func (s staticNode) Members() []cluster.Member {
 	return []cluster.Member{{ID: "a", Address: "h1:7001", Voter: true, Leader: true, Self: true}, {ID: "b", Address: "h2:7001"}}
 }
@@ -42,5 +39,5 @@ func ServeStaticTree(t *testing.T, json string) string {
 		t.Fatal(err)
 	}
 	edit.Commit()
-	return serve(t, web.Handler(staticNode{tree: edit.Tree()}, web.Config{Authorize: policy.Everyone}).ServeHTTP)
+	return serve(t, web.Handler(staticNode{OpenNode(t).Node, edit.Tree()}, web.Config{Authorize: policy.Everyone}).ServeHTTP)
 }

@@ -117,9 +117,9 @@ func TestTransactionThatCannotBeReadIsAUsageError(t *testing.T) {
 	}
 }
 
-// transactionNode is a fake node with a private tree that supports only transactions.
+// transactionNode is a node that applies transactions to a private tree.
 type transactionNode struct {
-	web.Node
+	*cluster.Node
 	tree *tree.Tree
 }
 
@@ -148,7 +148,7 @@ func TestTransactionsOfTheHelpWork(t *testing.T) {
 		edit.Commit()
 		before = edit.Tree()
 	}
-	server := httptest.NewServer(web.Handler(&transactionNode{tree: before}, web.Config{Authorize: policy.Everyone}))
+	server := httptest.NewServer(web.Handler(&transactionNode{clitest.OpenNode(t).Node, before}, web.Config{Authorize: policy.Everyone}))
 	t.Cleanup(server.Close)
 	run := func(stdin string, args ...string) clitest.Result {
 		return clitest.Run(t.Context(), stdin, append([]string{"transaction", "--addr", server.URL}, args...)...)

@@ -39,7 +39,7 @@ func browse(t *testing.T, server *http.Server, method, target, token string, sta
 }
 
 // serverForPages returns the server that serve builds for an open node.
-func serverForPages(node web.Node, authorize func(*http.Request) (web.Rights, error)) *http.Server {
+func serverForPages(node web.Backend, authorize func(*http.Request) (web.Rights, error)) *http.Server {
 	handler := (&runConfig{origins: []string{allowedOrigin}}).admin(authorize).Handler(node)
 	return serverFor(handler, securityConfig{origins: []string{allowedOrigin}}, shares.MinConnections, hclog.NewNullLogger())
 }

@@ -15,19 +15,19 @@ import (
 type Planted struct {
 	// Inside injects it for clients of the Go API, and Service for HTTP clients.
 	Inside  world.Bug
-	Service func(*cluster.Node) web.Node
+	Service func(*cluster.Node) web.Backend
 }
 
 // ByName holds the bugs that the flag -plant accepts. The empty name injects none.
 var ByName = map[string]Planted{
-	"":                  {world.NoBug, func(n *cluster.Node) web.Node { return n }},
-	"stale-reads":       {ReadStale, func(n *cluster.Node) web.Node { return staleNode{n} }},
-	"ignored-conflicts": {ForgetConditions, func(n *cluster.Node) web.Node { return unconditionalNode{n} }},
+	"":                  {world.NoBug, func(n *cluster.Node) web.Backend { return n }},
+	"stale-reads":       {ReadStale, func(n *cluster.Node) web.Backend { return staleNode{n} }},
+	"ignored-conflicts": {ForgetConditions, func(n *cluster.Node) web.Backend { return unconditionalNode{n} }},
 	// Only liveness runs use these calls.
-	"unbounded-reads": {func(n world.Node) world.Node { return unboundedReader{n} }, func(n *cluster.Node) web.Node { return n }},
-	"always-ready":    {func(n world.Node) world.Node { return alwaysReady{n} }, func(n *cluster.Node) web.Node { return n }},
+	"unbounded-reads": {func(n world.Node) world.Node { return unboundedReader{n} }, func(n *cluster.Node) web.Backend { return n }},
+	"always-ready":    {func(n world.Node) world.Node { return alwaysReady{n} }, func(n *cluster.Node) web.Backend { return n }},
 	// Clients of the Go API have no skewed clock.
-	"remembered-reads": {world.NoBug, func(n *cluster.Node) web.Node { return &rememberingNode{Node: n} }},
+	"remembered-reads": {world.NoBug, func(n *cluster.Node) web.Backend { return &rememberingNode{Node: n} }},
 }
 
 // unboundedReader ignores the bound of ReadWithin.

@@ -19,7 +19,7 @@ import (
 // Play performs a run with the HTTP clients of package harness.
 // plant wraps the node behind each handler. If the run finds a violation and RecordTo is not empty,
 // Play creates that directory with the history and the report.
-func Play(t *testing.T, s *world.Simulation, plant func(*cluster.Node) web.Node, recordTo string) {
+func Play(t *testing.T, s *world.Simulation, plant func(*cluster.Node) web.Backend, recordTo string) {
 	var record harness.Record
 	var err error
 	s.InBubble(t, func(t *testing.T) {

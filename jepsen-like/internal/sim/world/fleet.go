@@ -33,7 +33,7 @@ const clientsHost = "clients"
 type Fleet struct {
 	*World
 	// Plant wraps a node with an injected bug.
-	Plant func(*cluster.Node) web.Node
+	Plant func(*cluster.Node) web.Backend
 	// Stores are the simulated disks. It is nil if the nodes store in memory.
 	Stores map[string]*disks.Disk
 	// clocks are the nodes' own clocks, unless noClocks says why they share one.
@@ -65,7 +65,7 @@ type Fleet struct {
 
 // NewFleet returns the nodes of a world, which are down.
 func NewFleet(w *World) *Fleet {
-	f := &Fleet{World: w, Plant: func(n *cluster.Node) web.Node { return n }}
+	f := &Fleet{World: w, Plant: func(n *cluster.Node) web.Backend { return n }}
 	f.state.servers, f.state.paused = map[string]*http.Server{}, map[string]bool{}
 	f.state.starts, f.state.members = map[string]int{}, newMembership()
 	f.state.originals, f.state.allowed = map[string]files.Contents{}, map[string]Cause{}

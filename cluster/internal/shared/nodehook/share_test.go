@@ -1,4 +1,4 @@
-package cluster
+package nodehook
 
 import (
 	"runtime"
@@ -6,14 +6,8 @@ import (
 )
 
 func TestShareAgreesOnAValueUntilItIsUnused(t *testing.T) {
-	values := newSharedValues()
-	share := func(key, text string) *string {
-		var options watchOptions
-		value := &text
-		Share(key, &value)(&options)
-		options.share(values)
-		return value
-	}
+	values := NewShared()
+	share := func(key, text string) *string { return Share(values, key, &text) }
 	first := share("a", "first")
 	if second, other := share("a", "second"), share("b", "other"); second != first || *other != "other" {
 		t.Errorf("shared %q and %q", *second, *other)
