@@ -107,7 +107,7 @@
 //   - [example.com/gstate/cluster/wal] is an alternative log store.
 //   - The module example.com/gstate/cluster/telemetry has adapters for Prometheus and OpenTelemetry.
 //
-// The packages below jepsen-like are gstate's own test harness, which a service does not need.
+// The module in jepsen-like is gstate's own test harness, which a service does not need.
 // The manual is in the docs directory of the repository.
 //
 // # Guarantees of Raft and storage

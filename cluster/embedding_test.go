@@ -33,7 +33,7 @@ func TestEmbeddingBringsTheseModules(t *testing.T) {
 		t.Errorf("cluster brings\n%s\nwant\n%s", strings.Join(modules, "\n"), strings.Join(want, "\n"))
 	}
 	for _, name := range own {
-		if regexp.MustCompile("^(cmd|jepsen-like|cluster/(web|couch|wal|clustertest|bench))(/|$)").MatchString(name) {
+		if regexp.MustCompile("^(cmd|cluster/(web|couch|wal|clustertest|bench))(/|$)").MatchString(name) {
 			t.Errorf("cluster brings %s", name)
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"example.com/gstate/internal/testkit/tier"
-	"example.com/gstate/jepsen-like/harness"
-	"example.com/gstate/jepsen-like/internal/rules"
-	"example.com/gstate/jepsen-like/report"
+	"example.com/gstate/jepsen-like/internal/check/rules"
+	"example.com/gstate/jepsen-like/internal/run/harness"
+	"example.com/gstate/jepsen-like/internal/run/report"
 )
 
 // savedHistories holds the histories of past bugs. Each directory lists exactly the rules that must

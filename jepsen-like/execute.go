@@ -9,15 +9,15 @@ import (
 	"path/filepath"
 	"slices"
 
-	"example.com/gstate/jepsen-like/client"
-	"example.com/gstate/jepsen-like/harness"
-	"example.com/gstate/jepsen-like/internal/runqueue"
-	"example.com/gstate/jepsen-like/internal/runqueue/fault"
-	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/nodes"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
+	"example.com/gstate/jepsen-like/internal/load/client"
+	"example.com/gstate/jepsen-like/internal/overload/runqueue"
+	"example.com/gstate/jepsen-like/internal/overload/runqueue/fault"
+	"example.com/gstate/jepsen-like/internal/run/harness"
+	"example.com/gstate/jepsen-like/internal/run/nodes"
+	"example.com/gstate/jepsen-like/internal/run/report"
+	"example.com/gstate/jepsen-like/internal/run/scratch"
 	"example.com/gstate/jepsen-like/overlay"
-	"example.com/gstate/jepsen-like/report"
-	"example.com/gstate/jepsen-like/scratch"
 )
 
 // errNotStarted is matched by the error of a run that produced nothing worth keeping.
@@ -100,7 +100,7 @@ func onProcesses(ctx context.Context, config options, program nodes.Program, dir
 		return harness.Verdict{}, err
 	}
 	record := h.Record()
-	if record.Versions, err = nodes.Versions(program.Path); err != nil {
+	if record.Versions, err = nodes.Versions(ctx, program.Path); err != nil {
 		return harness.Verdict{}, err
 	}
 	if err := record.Save(dir); err != nil {

@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"example.com/gstate/jepsen-like/harness"
-	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/network"
-	"example.com/gstate/jepsen-like/nodes"
-	"example.com/gstate/jepsen-like/swarm"
-	"example.com/gstate/jepsen-like/workload"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/network"
+	"example.com/gstate/jepsen-like/internal/load/workload"
+	"example.com/gstate/jepsen-like/internal/run/harness"
+	"example.com/gstate/jepsen-like/internal/run/nodes"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 )
 
 // maxDrawnSeed keeps random seeds short enough to type.
@@ -60,13 +60,11 @@ const runUsage = `Usage:
   jepsen-like simulate [flags]   run simulated clusters in virtual time
   jepsen-like check DIR...       check kept runs again and rewrite their reports
   jepsen-like mutants [flags]    inject known bugs and check that they are found
-  jepsen-like mutate [flags]     inject random one-line bugs and report which are found
-  jepsen-like coverage [flags]   measure the library's coverage under the simulation
   jepsen-like overload [flags]   send expensive requests to nodes with a memory limit
   jepsen-like run-queue [flags]  measure processes whose run queues are full
 
 Exit status: 0 pass, 1 violation, 2 inconclusive, 3 harness error.
-The manual is docs/internals/harness.md.
+The manual is jepsen-like/README.md.
 `
 
 func newFlags(name string, out io.Writer) *flag.FlagSet {
@@ -139,7 +137,7 @@ func parse(args []string, out io.Writer) (options, error) {
 // command returns the command line that repeats the run: the given flags and the seed, which may be
 // random.
 func command(flags *flag.FlagSet) string {
-	line := []string{"go run ./jepsen-like -keep"}
+	line := []string{"go -C jepsen-like run . -keep"}
 	flags.Visit(func(f *flag.Flag) {
 		if !slices.Contains([]string{"seed", "dir", "keep"}, f.Name) {
 			line = append(line, fmt.Sprintf("-%s=%s", f.Name, f.Value))

@@ -21,7 +21,7 @@ func TestParse(t *testing.T) {
 		c.Network != "proxies" || c.Period != 2*time.Second || c.Dir != "/x" || !c.Keep || !slices.Equal(c.Nemeses, []string{"pause"}) {
 		t.Errorf("got %+v", c)
 	}
-	const again = "go run ./jepsen-like -keep -calm=2s -clients=10 -nemesis=pause -network=proxies -nodes=5 -period=2s -time=20s -writes=99 -seed=7"
+	const again = "go -C jepsen-like run . -keep -calm=2s -clients=10 -nemesis=pause -network=proxies -nodes=5 -period=2s -time=20s -writes=99 -seed=7"
 	if c.Command != again {
 		t.Errorf("the repeat command is %q, want %q", c.Command, again)
 	}

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"example.com/gstate/internal/testkit/tier"
-	"example.com/gstate/jepsen-like/checker"
-	"example.com/gstate/jepsen-like/client"
-	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/nodes"
+	"example.com/gstate/jepsen-like/internal/check/checker"
+	"example.com/gstate/jepsen-like/internal/check/history"
+	"example.com/gstate/jepsen-like/internal/load/client"
+	"example.com/gstate/jepsen-like/internal/run/nodes"
 )
 
 // TestGrowthFromOneNode grows node a to three nodes under load: first the wrong way,

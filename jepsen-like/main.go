@@ -10,8 +10,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"example.com/gstate/jepsen-like/harness"
-	"example.com/gstate/jepsen-like/report"
+	"example.com/gstate/jepsen-like/internal/run/harness"
+	"example.com/gstate/jepsen-like/internal/run/report"
 )
 
 // The exit statuses.
@@ -44,8 +44,6 @@ var commands = map[string]func(ctx context.Context, args []string, stdout, stder
 	"check":     check,
 	"simulate":  runSimulations,
 	"mutants":   runHunt,
-	"mutate":    runMutate,
-	"coverage":  runCoverage,
 	"overload":  runOverload,
 	"run-queue": runTable,
 }

@@ -15,11 +15,11 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/jepsen-like/harness"
-	"example.com/gstate/jepsen-like/mutants"
-	"example.com/gstate/jepsen-like/nodes"
+	"example.com/gstate/jepsen-like/internal/mutants"
+	"example.com/gstate/jepsen-like/internal/overload"
+	"example.com/gstate/jepsen-like/internal/run/harness"
+	"example.com/gstate/jepsen-like/internal/run/nodes"
 	"example.com/gstate/jepsen-like/overlay"
-	"example.com/gstate/jepsen-like/overload"
 )
 
 // hunt holds the flags of the mutants command. parseHunt describes each field.
@@ -233,7 +233,7 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 	if verdict.Outcome() == harness.Broken {
 		return run, fmt.Errorf("the harness failed: %s", verdict.Failure) // its findings prove nothing
 	}
-	run.Command = fmt.Sprintf("go run ./jepsen-like -seed %d -time %v -workload %s -nemesis %s",
+	run.Command = fmt.Sprintf("go -C jepsen-like run . -seed %d -time %v -workload %s -nemesis %s",
 		seed, config.Time, patch.Workload, strings.Join(config.Nemeses, ","))
 	if patch.Other != "" {
 		run.Command += " -other-commit " + patch.Other
@@ -254,7 +254,7 @@ const overloadWorkload = "overload"
 // runOverload performs such a run. An overfilled member violates the rule "memory".
 func (p realProgram) runOverload(ctx context.Context, dir string, config options) (run mutants.Run, err error) {
 	result, err := overloadUpgrade(ctx, dir, p.program, config.Other, leastBudget)
-	run.Command = fmt.Sprintf("go run ./jepsen-like overload -memory %d -other-commit %s", leastBudget/1_000_000, config.OtherCommit)
+	run.Command = fmt.Sprintf("go -C jepsen-like run . overload -memory %d -other-commit %s", leastBudget/1_000_000, config.OtherCommit)
 	for _, violation := range result.Violations {
 		rule := overloadWorkload
 		if strings.Contains(violation, overload.Overfilled) {

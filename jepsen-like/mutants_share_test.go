@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"example.com/gstate/jepsen-like/mutants"
+	"example.com/gstate/jepsen-like/internal/mutants"
 )
 
 func TestSharesSelectEachMutantOnce(t *testing.T) {

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/jepsen-like/checker"
-	"example.com/gstate/jepsen-like/harness"
-	"example.com/gstate/jepsen-like/mutants"
-	"example.com/gstate/jepsen-like/nodes"
-	"example.com/gstate/jepsen-like/workload"
+	"example.com/gstate/jepsen-like/internal/check/checker"
+	"example.com/gstate/jepsen-like/internal/load/workload"
+	"example.com/gstate/jepsen-like/internal/mutants"
+	"example.com/gstate/jepsen-like/internal/run/harness"
+	"example.com/gstate/jepsen-like/internal/run/nodes"
 )
 
 // The workloads and faults that mutants of real processes name must exist.

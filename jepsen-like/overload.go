@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"example.com/gstate/jepsen-like/nodes"
-	"example.com/gstate/jepsen-like/overload"
-	"example.com/gstate/jepsen-like/scratch"
+	"example.com/gstate/jepsen-like/internal/overload"
+	"example.com/gstate/jepsen-like/internal/run/nodes"
+	"example.com/gstate/jepsen-like/internal/run/scratch"
 )
 
 // runOverload loads three real members and a mirror that have a memory limit, or upgrades a full cluster.

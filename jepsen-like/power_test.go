@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"example.com/gstate/internal/testkit/tier"
-	"example.com/gstate/jepsen-like/disk"
-	"example.com/gstate/jepsen-like/harness"
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/disk"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
+	"example.com/gstate/jepsen-like/internal/run/harness"
 )
 
 // The disks lose unsynced data. Without such disks, the run must say that it cannot inject the

@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/jepsen-like/internal/runqueue"
-	"example.com/gstate/jepsen-like/internal/runqueue/table"
-	"example.com/gstate/jepsen-like/nodes"
-	"example.com/gstate/jepsen-like/scratch"
+	"example.com/gstate/jepsen-like/internal/overload/runqueue"
+	"example.com/gstate/jepsen-like/internal/overload/runqueue/table"
+	"example.com/gstate/jepsen-like/internal/run/nodes"
+	"example.com/gstate/jepsen-like/internal/run/scratch"
 )
 
 // runTable runs the scenarios of overloaded processes, and prints a line of figures for each.

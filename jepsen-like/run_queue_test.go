@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"example.com/gstate/jepsen-like/internal/runqueue/table"
+	"example.com/gstate/jepsen-like/internal/overload/runqueue/table"
 )
 
 func TestRunQueueRejectsInvalidFlags(t *testing.T) {

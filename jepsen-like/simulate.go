@@ -14,10 +14,10 @@ import (
 	"strings"
 	"time"
 
-	"example.com/gstate/jepsen-like/scratch"
-	"example.com/gstate/jepsen-like/simulate"
-	"example.com/gstate/jepsen-like/swarm"
-	"example.com/gstate/jepsen-like/workload"
+	"example.com/gstate/jepsen-like/internal/load/workload"
+	"example.com/gstate/jepsen-like/internal/run/scratch"
+	"example.com/gstate/jepsen-like/internal/sim/simulate"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 )
 
 // simulation holds the flags of the simulate command. parseSimulation describes each field.

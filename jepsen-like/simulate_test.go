@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/jepsen-like/simulate"
+	"example.com/gstate/jepsen-like/internal/sim/simulate"
 )
 
 func TestParseSimulation(t *testing.T) {

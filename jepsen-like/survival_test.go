@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"example.com/gstate/internal/testkit/tier"
-	"example.com/gstate/jepsen-like/harness"
-	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/network"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/network"
+	"example.com/gstate/jepsen-like/internal/run/harness"
 )
 
 // seedOne returns the options of a run with seed 1 in the test's artifact directory.

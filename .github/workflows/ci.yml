@@ -51,6 +51,7 @@ jobs:
       - run: go run ./cmd/node/examples/hello
       - run: go run ./cmd/node demo
       - run: go test -timeout 30m ./...
+      - run: go -C jepsen-like test -timeout 30m ./...
 
   night:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

@@ -17,7 +17,7 @@ var (
 	codeSpan   = regexp.MustCompile("`[^`]*`")
 	heading    = regexp.MustCompile(`^#{1,6} +(.*)`)
 	// manualPage matches a mention of a page in a comment, a help text or an alert rule.
-	manualPage = regexp.MustCompile(`\bdocs/(?:internals/)?[\w-]+\.md(?:#[\w-]+)?`)
+	manualPage = regexp.MustCompile(`\b(?:docs/(?:internals/)?[\w-]+|jepsen-like/README)\.md(?:#[\w-]+)?`)
 )
 
 // TestDocumentationLinksResolve checks the relative links and anchors in all Markdown
@@ -32,7 +32,7 @@ func TestDocumentationLinksResolve(t *testing.T) {
 	}
 	for _, file := range slices.Concat(goFiles(t, "*.go"), goFiles(t, "cmd/node/deploy/*")) {
 		text := readText(t, file)
-		if !strings.Contains(text, "docs/") {
+		if !strings.Contains(text, ".md") {
 			continue
 		}
 		for _, link := range manualPage.FindAllString(text, -1) {

@@ -11,7 +11,7 @@ import (
 // The power is cut between writes and their syncs. A store that skips the sync must lose data.
 func TestStoreSurvivesPowerCuts(t *testing.T) {
 	tier.Slow(t)
-	binary := build(t, "./testdata/store")
+	binary := build(t, "./overlay/testdata/store")
 	if output, err := exec.CommandContext(t.Context(), binary).CombinedOutput(); err != nil {
 		t.Errorf("with sync: %v\n%s", err, output)
 	}

@@ -12,6 +12,6 @@
 // Set.Versions. Read the runtime's changes for new sources of randomness, new map hashing paths and
 // new clock reads. Then run
 //
-//	SLOW_TESTS=1 go test ./jepsen-like/overlay ./jepsen-like/simulate
-//	go run ./jepsen-like simulate -seeds 1-12 -virtual 20s -twice
+//	SLOW_TESTS=1 go -C jepsen-like test ./overlay ./internal/sim/simulate
+//	go -C jepsen-like run . simulate -seeds 1-12 -virtual 20s -twice
 package overlay

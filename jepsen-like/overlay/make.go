@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"example.com/gstate/jepsen-like/internal/run/repo"
 )
 
 var (
@@ -45,7 +47,7 @@ type Overlay struct {
 // exist for as long as the overlay is used. It works with an installed toolchain
 // and with one that the go command downloaded.
 //
-// New runs the go command, so the working directory must be inside the module.
+// New runs the go command, so the working directory must be inside the repository.
 // It blocks until that command exits or ctx is done. The error matches
 // [ErrAnchor] if a set cannot be applied to this toolchain or these sources.
 func New(ctx context.Context, dir string, sets ...Set) (Overlay, error) {
@@ -60,8 +62,9 @@ func New(ctx context.Context, dir string, sets ...Set) (Overlay, error) {
 	return Overlay{jsonPath, t}, err
 }
 
-// Go runs a go subcommand such as "build" or "test" with the overlay. It blocks
-// until the command exits or ctx is done. The error includes the compiler's output.
+// Go runs a go subcommand such as "build" or "test" with the overlay, in the directory
+// of the harness's module. It blocks until the command exits or ctx is done. The error includes
+// the compiler's output.
 func (o Overlay) Go(ctx context.Context, subcommand string, args ...string) error {
 	_, err := o.toolchain.output(ctx, slices.Concat([]string{subcommand, "-overlay", o.jsonPath}, args)...)
 	return err
@@ -253,13 +256,19 @@ type toolchain struct {
 	GOROOT, GOMODCACHE, GOVERSION string
 
 	program string   // the go command
+	dir     string   // its working directory
 	env     []string // added to the environment of this process
 }
 
 // findToolchain describes the toolchain that the go command on PATH selects for
-// the working directory. It may differ from the one that built this program.
+// the harness's module. It may differ from the one that built this program.
 func findToolchain(ctx context.Context) (toolchain, error) {
-	t := toolchain{program: "go"}
+	root, err := repo.Root()
+	if err != nil {
+		return toolchain{}, err
+	}
+	// Only the harness's module can resolve the packages of both modules.
+	t := toolchain{program: "go", dir: filepath.Join(root, repo.Harness)}
 	output, err := t.output(ctx, "env", "-json", "GOROOT", "GOMODCACHE", "GOVERSION")
 	if err != nil {
 		return toolchain{}, err
@@ -333,7 +342,8 @@ func (t toolchain) link(dir string) (string, error) {
 // includes its standard error.
 func (t toolchain) output(ctx context.Context, args ...string) ([]byte, error) {
 	command := exec.CommandContext(ctx, t.program, args...)
-	command.Env = append(os.Environ(), t.env...)
+	command.Dir = t.dir
+	command.Env = append(command.Environ(), t.env...)
 	var stderr bytes.Buffer
 	command.Stderr = &stderr
 	output, err := command.Output()

@@ -44,7 +44,7 @@ func build(t *testing.T, pkg string) (binary string) {
 // process did before, or on garbage collection.
 func TestBubbleIsDeterministic(t *testing.T) {
 	tier.Slow(t)
-	binary := build(t, "./testdata/draws")
+	binary := build(t, "./overlay/testdata/draws")
 	draws := func(arguments ...string) map[string]string {
 		command := exec.CommandContext(t.Context(), binary, arguments...)
 		command.Env = append(os.Environ(), seeded.Environment()...)
@@ -81,7 +81,7 @@ func bySource(output string) map[string]string {
 // With another environment a run would usually repeat, which is worse than never.
 func TestSeededBubbleNeedsItsEnvironment(t *testing.T) {
 	tier.Slow(t)
-	command := exec.CommandContext(t.Context(), build(t, "./testdata/draws"))
+	command := exec.CommandContext(t.Context(), build(t, "./overlay/testdata/draws"))
 	command.Env = append(append(os.Environ(), seeded.Environment()...), "GOMAXPROCS=2")
 	output, err := command.CombinedOutput()
 	if err == nil || !strings.Contains(string(output), seeded.ErrEnvironment.Error()) {

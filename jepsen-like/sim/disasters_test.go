@@ -6,7 +6,7 @@ import (
 
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/disasters"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 )
 
 func TestClientsContinueAcrossDisasters(t *testing.T) {

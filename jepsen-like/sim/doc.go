@@ -1,10 +1,10 @@
 // Package sim holds the tests that drive the simulator, which runs gstate clusters in virtual time,
-// injects faults while clients work, and checks what the clients observed. docs/internals/harness.md describes
+// injects faults while clients work, and checks what the clients observed. jepsen-like/README.md describes
 // the simulate command, which runs TestSimulate with many seeds.
 //
-//	go test ./jepsen-like/sim -run Transactions -seeds 200   # seeds 1 to 200
-//	go test ./jepsen-like/sim -run Registers -seeds 1 -first 7 -log
-//	SLOW_TESTS=1 go test ./jepsen-like/sim -run Soak -soak 10h -v -timeout 1h
+//	go -C jepsen-like test ./sim -run Transactions -seeds 200   # seeds 1 to 200
+//	go -C jepsen-like test ./sim -run Registers -seeds 1 -first 7 -log
+//	SLOW_TESTS=1 go -C jepsen-like test ./sim -run Soak -soak 10h -v -timeout 1h
 //
 // The simulator is in jepsen-like/internal/sim: package world is the cluster, package catalog lists
 // the kinds of runs, and each family of scenarios has its own package. In a service run, package

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"example.com/gstate/internal/testkit/tier"
-	"example.com/gstate/jepsen-like/client"
-	"example.com/gstate/jepsen-like/general"
-	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/check/history"
+	"example.com/gstate/jepsen-like/internal/load/client"
+	"example.com/gstate/jepsen-like/internal/load/general"
 	"example.com/gstate/jepsen-like/internal/sim/service"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/swarm"
 )
 
 // playGeneral runs the general workload on one node without faults.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"example.com/gstate/internal/testkit/tier"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 	"example.com/gstate/jepsen-like/internal/sim/liveness"
-	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 )
 
 // livenessRun returns a short run with mirrors behind the load balancer.

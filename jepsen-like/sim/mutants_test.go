@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"example.com/gstate/jepsen-like/internal/mutants"
 	"example.com/gstate/jepsen-like/internal/sim/catalog"
-	"example.com/gstate/jepsen-like/mutants"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 )
 
 // The workloads and faults that simulated mutants name must exist.

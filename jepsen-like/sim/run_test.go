@@ -11,9 +11,9 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/jepsen-like/internal/sim/catalog"
+	"example.com/gstate/jepsen-like/internal/sim/simulate"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/simulate"
-	"example.com/gstate/jepsen-like/swarm"
 )
 
 var (
@@ -70,7 +70,7 @@ func holds(t *testing.T, name string) {
 // explain prints the seed and the violations.
 func explain(t *testing.T, seed uint64, findings []string) {
 	test, _, _ := strings.Cut(t.Name(), "/")
-	t.Errorf("seed %d failed; to reproduce it:\n\tgo test ./jepsen-like/sim -run %s -first %d -seeds 1 -log", seed, test, seed)
+	t.Errorf("seed %d failed; to reproduce it:\n\tgo -C jepsen-like test ./sim -run %s -first %d -seeds 1 -log", seed, test, seed)
 	for _, finding := range findings[:min(len(findings), 10)] {
 		t.Log(finding)
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"example.com/gstate/internal/testkit/tier"
-	"example.com/gstate/jepsen-like/simulate"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/sim/simulate"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 )
 
 // busy is a run that is larger than needed to find a bug.

@@ -13,7 +13,7 @@ import (
 
 	"example.com/gstate/jepsen-like/internal/sim/bugs"
 	"example.com/gstate/jepsen-like/internal/sim/catalog"
-	"example.com/gstate/jepsen-like/swarm"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 )
 
 // given holds the parameters that flags set. The seed draws the rest.

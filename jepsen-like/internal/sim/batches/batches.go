@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/client"
-	"example.com/gstate/jepsen-like/cycles"
+	"example.com/gstate/jepsen-like/internal/check/cycles"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/tree"
 )
 

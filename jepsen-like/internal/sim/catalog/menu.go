@@ -5,17 +5,17 @@ import (
 	"slices"
 	"time"
 
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
+	"example.com/gstate/jepsen-like/internal/load/workload"
 	"example.com/gstate/jepsen-like/internal/sim/deploys"
 	"example.com/gstate/jepsen-like/internal/sim/disasters"
 	"example.com/gstate/jepsen-like/internal/sim/fairness"
 	"example.com/gstate/jepsen-like/internal/sim/liveness"
 	"example.com/gstate/jepsen-like/internal/sim/networks"
 	"example.com/gstate/jepsen-like/internal/sim/outages"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/internal/sim/zones"
-	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/swarm"
-	"example.com/gstate/jepsen-like/workload"
 )
 
 // Menu returns the choices for runs. Half of the runs are of the kind service.

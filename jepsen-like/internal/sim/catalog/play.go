@@ -12,9 +12,9 @@ import (
 	"example.com/gstate/jepsen-like/internal/sim/networks"
 	"example.com/gstate/jepsen-like/internal/sim/outages"
 	"example.com/gstate/jepsen-like/internal/sim/service"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/jepsen-like/internal/sim/zones"
-	"example.com/gstate/jepsen-like/swarm"
 )
 
 // Options are the settings of a run that its seed does not draw. The zero value is valid.

@@ -5,7 +5,7 @@
 // gracefully, one at a time or all together. In two of its four rounds, each disk loses power within 30 ms after its
 // snapshot has begun. This kind runs only if -kind names it.
 //
-//	go run ./jepsen-like simulate -kind deploys -seeds 1-20
+//	go -C jepsen-like run . simulate -kind deploys -seeds 1-20
 //
 // After each round, every member has all acknowledged writes, and resumes a watch from the beginning of the run. A
 // run is inconclusive unless it has both a complete snapshot and an interrupted stop.

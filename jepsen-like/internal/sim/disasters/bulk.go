@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/internal/load/client"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/tree"
 )

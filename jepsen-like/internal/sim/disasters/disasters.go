@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/client"
-	"example.com/gstate/jepsen-like/files"
+	"example.com/gstate/jepsen-like/internal/faults/files"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
+	"example.com/gstate/jepsen-like/internal/load/client"
 	"example.com/gstate/jepsen-like/internal/sim/ownership"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/swarm"
 )
 
 // Kind is the kind of run in which HTTP clients continue across recoveries and restores.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/files"
-	"example.com/gstate/jepsen-like/internal/raftcheck"
+	"example.com/gstate/jepsen-like/internal/check/raftcheck"
+	"example.com/gstate/jepsen-like/internal/faults/files"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/nemesis"
 )
 
 // The names of the faults that only Kind has.

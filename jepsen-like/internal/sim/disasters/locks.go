@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/internal/load/client"
 	"example.com/gstate/jepsen-like/internal/sim/ownership"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/tree"

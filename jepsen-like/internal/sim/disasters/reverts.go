@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/internal/load/client"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/tree"
 )

@@ -5,7 +5,7 @@
 // it. Round trips and log flushes take 2 ms. The run has at least one mirror and a client on every node, whatever
 // -mirrors and -clients say.
 //
-//	go run ./jepsen-like simulate -kind fairness -seeds 1-20 -virtual 5s
+//	go -C jepsen-like run . simulate -kind fairness -seeds 1-20 -virtual 5s
 //
 // The clients compete without a pause in five contests: transactions on one key, transactions on overlapping pairs of
 // keys, a Mutex, an RWMutex and a Semaphore. Each contest lasts a fifth of -virtual, from 1 to 6 s, and has two

@@ -12,9 +12,9 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/jepsen-like/internal/mix"
+	"example.com/gstate/jepsen-like/internal/load/mix"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/tree"
 )
 

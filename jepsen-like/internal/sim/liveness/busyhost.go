@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/nemesis"
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/nemesis"
 )
 
 // RegrowthName is the fault of a liveness run whose members have little in common with its peer list.

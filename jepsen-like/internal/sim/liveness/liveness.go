@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 	"example.com/gstate/jepsen-like/internal/sim/counter"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/swarm"
 )
 
 // Kind is the kind of run whose faults are not healed before progress is required.

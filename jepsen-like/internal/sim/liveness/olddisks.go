@@ -9,8 +9,8 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/backup"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/tree"
 )
 

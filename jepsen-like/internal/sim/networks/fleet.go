@@ -11,9 +11,9 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/jepsen-like/client"
-	"example.com/gstate/jepsen-like/internal/names"
-	"example.com/gstate/jepsen-like/internal/progress"
+	"example.com/gstate/jepsen-like/internal/faults/names"
+	"example.com/gstate/jepsen-like/internal/load/client"
+	"example.com/gstate/jepsen-like/internal/run/progress"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/transport"
 	"example.com/gstate/transport/certs"

@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync/atomic"
 
-	"example.com/gstate/jepsen-like/internal/names"
+	"example.com/gstate/jepsen-like/internal/faults/names"
 	"example.com/gstate/transport/memnet"
 )
 

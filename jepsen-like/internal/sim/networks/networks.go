@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/internal/progress"
+	"example.com/gstate/jepsen-like/internal/run/progress"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/swarm"
 )
 
 // Kind is the kind of run with failing names, distant links and machines that vanish.

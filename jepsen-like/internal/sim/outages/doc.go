@@ -6,7 +6,7 @@
 // restarts each member once or twice, after a clean stop or a power cut. In half of the outages, another leader then
 // overwrites the uncommitted write.
 //
-//	go run ./jepsen-like simulate -kind outages -seeds 1-50
+//	go -C jepsen-like run . simulate -kind outages -seeds 1-50
 //
 // The harness requires the following:
 //

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/general"
+	"example.com/gstate/jepsen-like/internal/check/oracle"
+	"example.com/gstate/jepsen-like/internal/load/general"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/oracle"
 	"example.com/gstate/tree"
 )
 

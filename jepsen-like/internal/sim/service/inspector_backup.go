@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"example.com/gstate/fsm"
-	"example.com/gstate/jepsen-like/general"
-	"example.com/gstate/jepsen-like/oracle"
+	"example.com/gstate/jepsen-like/internal/check/oracle"
+	"example.com/gstate/jepsen-like/internal/load/general"
 	"example.com/gstate/tree"
 )
 

@@ -3,7 +3,7 @@ package service
 import (
 	"strings"
 
-	"example.com/gstate/jepsen-like/oracle"
+	"example.com/gstate/jepsen-like/internal/check/oracle"
 	"example.com/gstate/tree"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
-	"example.com/gstate/jepsen-like/harness"
+	"example.com/gstate/jepsen-like/internal/run/harness"
+	"example.com/gstate/jepsen-like/internal/run/report"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/report"
-	"example.com/gstate/jepsen-like/swarm"
 )
 
 // Play performs a run with the HTTP clients of package harness.

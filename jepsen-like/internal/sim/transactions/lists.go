@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/cycles"
+	"example.com/gstate/jepsen-like/internal/check/cycles"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/tree"
 )

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/checker"
-	"example.com/gstate/jepsen-like/history"
+	"example.com/gstate/jepsen-like/internal/check/checker"
+	"example.com/gstate/jepsen-like/internal/check/history"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/tree"
 )

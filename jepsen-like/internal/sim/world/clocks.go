@@ -3,7 +3,7 @@ package world
 import (
 	"slices"
 
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 	"example.com/gstate/jepsen-like/overlay/skew"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 )
 
 // DiskLoss kills a minority of the voters, and restarts them with empty disks and their usual

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 	disks "example.com/gstate/jepsen-like/overlay/disk"
 )
 

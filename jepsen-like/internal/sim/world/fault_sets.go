@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"example.com/gstate/jepsen-like/client"
-	"example.com/gstate/jepsen-like/history"
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/check/history"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
+	"example.com/gstate/jepsen-like/internal/load/client"
 )
 
 // BasicFaults are the faults that every workload of the Go API tolerates. They leave the members,

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 )
 
 // ownFaults returns the faults that only simulated nodes can have, or that need the precise timing

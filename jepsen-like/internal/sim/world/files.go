@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"example.com/gstate/jepsen-like/files"
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/files"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 )
 
 // CanDamage returns nil if the nodes have files.

@@ -15,9 +15,9 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/jepsen-like/files"
-	"example.com/gstate/jepsen-like/nemesis"
-	"example.com/gstate/jepsen-like/nodes"
+	"example.com/gstate/jepsen-like/internal/faults/files"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
+	"example.com/gstate/jepsen-like/internal/run/nodes"
 	disks "example.com/gstate/jepsen-like/overlay/disk"
 	"example.com/gstate/jepsen-like/overlay/skew"
 )

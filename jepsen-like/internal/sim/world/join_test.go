@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/gstate/jepsen-like/client"
+	"example.com/gstate/jepsen-like/internal/load/client"
 )
 
 // This also holds if the node replaces a voter, and it can be killed meanwhile.

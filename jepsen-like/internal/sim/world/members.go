@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/client"
-	"example.com/gstate/jepsen-like/files"
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/files"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
+	"example.com/gstate/jepsen-like/internal/load/client"
 )
 
 // spares is the number of nodes that can join the initial members.

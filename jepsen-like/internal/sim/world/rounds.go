@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"example.com/gstate/jepsen-like/internal/mix"
+	"example.com/gstate/jepsen-like/internal/load/mix"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/overlay/seeded"
-	"example.com/gstate/jepsen-like/swarm"
 )
 
 // Simulation collects the trace and the result of one run.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/nodes"
+	"example.com/gstate/jepsen-like/internal/run/nodes"
 )
 
 // Cause is a condition under which a node may stop itself; see "Why a node stops" in docs/runbooks.md. A fault

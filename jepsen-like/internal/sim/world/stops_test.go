@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 )
 
 func TestFaultJustifiesOnlyItsOwnStop(t *testing.T) {

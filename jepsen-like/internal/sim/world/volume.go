@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/files"
+	"example.com/gstate/jepsen-like/internal/faults/files"
 )
 
 // CopyVolume copies the stored data of a stopped member. restore puts the copy back, and may be called once, while

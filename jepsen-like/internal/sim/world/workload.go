@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/nemesis"
+	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 )
 
 // Workload generates and checks the operations of one run. If it also has a method

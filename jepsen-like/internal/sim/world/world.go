@@ -15,9 +15,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/jepsen-like/internal/raftcheck"
+	"example.com/gstate/jepsen-like/internal/check/raftcheck"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/overlay/skew"
-	"example.com/gstate/jepsen-like/swarm"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )

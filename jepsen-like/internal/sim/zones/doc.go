@@ -7,7 +7,7 @@
 // default heartbeat timeout. Faults begin during -virtual (at most 2 minutes), once the voters are spread. A zone
 // that the quorum does not need may also fail in the middle of an exchange of voters.
 //
-//	go run ./jepsen-like simulate -kind zones -seeds 1-200
+//	go -C jepsen-like run . simulate -kind zones -seeds 1-200
 //
 // Each fault allows a number of leader changes, which includes the return:
 //

@@ -15,8 +15,8 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/jepsen-like/internal/sim/liveness"
+	"example.com/gstate/jepsen-like/internal/sim/swarm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
-	"example.com/gstate/jepsen-like/swarm"
 )
 
 // Kind is the kind of run whose nodes are in three zones, which fail one at a time.
