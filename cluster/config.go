@@ -39,11 +39,6 @@ const (
 	// DefaultSnapshotEntries limits the log entries replayed at a restart with a small
 	// state. An entry is a batch, so this can be millions of writes.
 	DefaultSnapshotEntries = 16384
-	// DefaultSnapshotBytes is a fixed value for Config.SnapshotBytes, which is lowered to a
-	// sixteenth of a MemoryBudget below 1 GiB.
-	//
-	// Deprecated: It is not the default. Leave Config.SnapshotBytes zero, so that the threshold grows with the state.
-	DefaultSnapshotBytes = 64 << 20
 	// DefaultSnapshotAge ensures that a rarely written log is eventually compacted.
 	DefaultSnapshotAge = time.Hour
 	// DefaultTrailingLogs is how many entries a member may lag and still catch up
@@ -217,7 +212,7 @@ type Config struct {
 	// triggers a new one. The default is about a quarter of the size of a snapshot, and
 	// at least 16 MiB. A start reads those entries into memory, so a sixteenth of MemoryBudget
 	// limits the default, but not to less than 4 MiB. A value other than zero applies whatever
-	// the size of the state. The budget limits only one such value, DefaultSnapshotBytes.
+	// the size of the state.
 	//
 	// With the default, a snapshot that this threshold triggers does not always compact the log.
 	// It does once the log has grown by 64 MiB, or by a sixteenth of MemoryBudget if that is less.
@@ -376,12 +371,9 @@ func (c Config) snapshotThresholds() raftfsm.Thresholds {
 	if c.SnapshotEntries == 0 {
 		t.Entries = raftfsm.Range{Least: DefaultSnapshotEntries, Most: math.MaxUint64}
 	}
-	switch c.SnapshotBytes {
-	case 0:
+	if c.SnapshotBytes == 0 {
 		t.Bytes = raftfsm.Range{Least: minSnapshotBytes, Most: replay}
 		t.Compaction = min(compactionBytes, replay)
-	case DefaultSnapshotBytes:
-		t.Bytes.Most = min(t.Bytes.Most, replay)
 	}
 	return t
 }

@@ -136,8 +136,6 @@ func ConsumeSpare(r Recipe) Op { return declareOp(r, fsm.NeedSpare) }
 type declaration struct {
 	fsm.Declare
 	accepts func(Existing) bool
-	// needsQueueLevel makes the write fail below fsm.QueueLevel.
-	needsQueueLevel bool
 }
 
 func declareOp(r Recipe, need fsm.Need) Op {

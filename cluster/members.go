@@ -185,8 +185,7 @@ type MemberReport struct {
 	Revision uint64
 	Items    int
 	DiskLow  bool
-	// SchedulingDelay is positive if the member is short of CPU time; see Status.SchedulingDelay. It is
-	// 0 if the member runs v0.9.0 or earlier, or if a mirror polls it through such a member.
+	// SchedulingDelay is positive if the member is short of CPU time; see Status.SchedulingDelay.
 	SchedulingDelay time.Duration
 	// Writes is the number of writes completed through the member since it was
 	// opened.
@@ -195,9 +194,9 @@ type MemberReport struct {
 	// reports gives the mean latency over the interval.
 	WriteTime time.Duration
 	// Version is the version of the gstate module in the member's program. If its build
-	// recorded none, it is the version of the sources, or "(devel)" up to v0.5.0.
+	// recorded none, it is the version of the sources.
 	// KnownLevel is the highest feature level that the member supports. Both are zero
-	// if the member did not report them, as is the case for the first release.
+	// if the member did not report them.
 	Version    string
 	KnownLevel uint64
 }
@@ -238,7 +237,7 @@ func (n *Node) askReport(ctx context.Context, member Member) MemberReport {
 		return MemberReport{Member: member, Err: fmt.Errorf("member %s is unreachable: %w", member.ID, err)}
 	}
 	report.RoundTrip = time.Since(began)
-	// A member of the first release has no handler for this RPC, and its report is still valid.
+	// The report is still valid if this RPC fails.
 	if response, err := n.peers.Call(ctx, member.ID, peer.KindVersion, nil); err == nil {
 		report.KnownLevel, report.Version, _ = peer.DecodeVersion(response)
 	}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"slices"
 
 	"example.com/gstate/cluster/internal/queuelayout"
@@ -13,21 +12,7 @@ import (
 func (n *Node) hostQueues() {
 	host := &n.queues
 	host.ID, host.Stores, host.PutsTask = n.cfg.ID, storedMemory, putsTask
-	host.Upgraded = func() bool { return n.applied.Level() >= fsm.QueueLevel }
 	host.HasLeader = func() bool { return n.leaders.HasLeader() }
-	host.RequireUpgrade = n.requireQueueLevel
-	host.RequireUpgradeFor = func(declare Op) (Op, error) {
-		marked := *declare.declaration
-		marked.needsQueueLevel, declare.declaration = true, &marked
-		return declare, n.levels.Precheck(fsm.QueueLevel, queueFeatures)
-	}
-}
-
-// queueFeatures names, in an error, the options of a put that need fsm.QueueLevel.
-const queueFeatures = "a sequence, or a key that is unique while waiting,"
-
-func (n *Node) requireQueueLevel(ctx context.Context) error {
-	return n.levels.Require(ctx, fsm.QueueLevel, queueFeatures)
 }
 
 // storedMemory implements queuelayout.Host.Stores.

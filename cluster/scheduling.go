@@ -78,7 +78,7 @@ func (n *Node) serveScheduling(context.Context, string, []byte) ([]byte, error) 
 	return peer.EncodeNumbers(uint64(n.shortage.delay().Milliseconds())), nil
 }
 
-// askScheduling returns a member's Status.SchedulingDelay, or 0 if the member does not report it, as up to v0.9.0.
+// askScheduling returns a member's Status.SchedulingDelay, or 0 if the member does not report it.
 func (n *Node) askScheduling(ctx context.Context, id string) time.Duration {
 	var milliseconds uint64
 	if err := n.peers.CallNumbers(ctx, id, peer.KindScheduling, nil, &milliseconds); err != nil {

@@ -24,30 +24,18 @@ const (
 // send prepares a write, submits it, and returns the response as if its command had been applied unchanged.
 //
 // The error is an *Error if a declaration has failed. Any other is the cause for which there is no response.
-func (n *Node) send(ctx context.Context, w *prepare.Write) (answer fsm.Answer, err error) {
+func (n *Node) send(ctx context.Context, w *prepare.Write) (fsm.Answer, error) {
 	n.recordWrite(ctx, &w.Command)
 	if w.Plain(n.applied.Level()) {
-		answer, err = n.sendCommand(ctx, &w.Command)
-	} else {
-		answer, err = n.prepareAndSend(ctx, w)
+		return n.sendCommand(ctx, &w.Command)
 	}
-	if err == nil && answer.Code == fsm.CodeQuota {
-		return n.retryAsLock(ctx, w, answer)
-	}
-	return answer, err
+	return n.prepareAndSend(ctx, w)
 }
 
 // prepareAndSend repeats a write while the response shows that it was prepared for an outdated state.
 func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (fsm.Answer, error) {
 	if err := w.Validate(n.applied.State()); err != nil {
 		return fsm.Answer{}, err
-	}
-	for _, d := range w.Declarations {
-		if d.(*declaration).needsQueueLevel {
-			if err := n.requireQueueLevel(ctx); err != nil {
-				return fsm.Answer{}, err
-			}
-		}
 	}
 	if n.applied.Level() == 0 && w.PutsBelowAnItem() { // a node that has just started sees level 0 in any cluster
 		err := n.levels.Require(ctx, fsm.PutLevel, "put")

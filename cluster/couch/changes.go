@@ -367,7 +367,7 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 	if err := f.call.require(web.Read, f.call.db.path); err != nil {
 		return err
 	}
-	if !f.sequences.timed { // a feed may outlast an upgrade
+	if f.sequences.origin == "" { // the cluster may have got its identity meanwhile
 		f.sequences = f.handler.sequencer()
 	}
 	before := f.current

@@ -55,7 +55,7 @@ func (h *handler) timeOf(ctx context.Context, revision uint64) int64 {
 
 // upTo returns s for the positions up to revision.
 func (h *handler) upTo(ctx context.Context, s sequencer, revision uint64) sequencer {
-	if s.timed && s.revision != revision {
+	if s.origin != "" && s.revision != revision {
 		s.revision, s.time = revision, h.timeOf(ctx, revision)
 	}
 	return s

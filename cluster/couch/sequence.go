@@ -6,8 +6,6 @@ import (
 	"hash/crc32"
 	"strconv"
 	"strings"
-
-	"example.com/gstate/cluster/internal/nodeapi"
 )
 
 // position is a place in the changes feed. Each document appears in the feed once, at the position
@@ -79,10 +77,9 @@ func parseSequence(text string) (s sequence, err error) {
 
 // sequencer makes and recognizes the sequences of one cluster.
 type sequencer struct {
-	// origin is empty if the cluster has no identity. issued is the origin of new sequences.
-	origin, issued string
-	// timed reports that new sequences have a time. time is that of revision; see handler.upTo.
-	timed    bool
+	// origin is empty if the cluster has no identity.
+	origin string
+	// time is that of revision, if there is an origin; see handler.upTo.
 	revision uint64
 	time     int64
 }
@@ -94,10 +91,6 @@ func (h *handler) sequencer() (s sequencer) {
 	if status.Identity != "" {
 		s.origin = fmt.Sprintf("_%08x", crc32.ChecksumIEEE([]byte(status.Identity)))
 	}
-	if status.Level >= nodeapi.SequenceOriginLevel {
-		s.issued = s.origin
-	}
-	s.timed = s.issued != "" && status.Level >= nodeapi.PositionTimeLevel
 	return s
 }
 
@@ -106,7 +99,7 @@ func (s sequencer) format(p position) string {
 	if p == feedStart {
 		return "0"
 	}
-	return sequence{p, s.issued, s.time}.String()
+	return sequence{p, s.origin, s.time}.String()
 }
 
 // isForeign reports whether a sequence is known to be from another cluster.

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/web/policy"
@@ -73,24 +72,15 @@ func TestFeedStartsOverInARecreatedCluster(t *testing.T) {
 	}
 }
 
-// upgrading is a node of a cluster that still has members of an earlier release.
-type upgrading struct{ *cluster.Node }
-
-func (n upgrading) Status() cluster.Status {
-	status := n.Node.Status()
-	status.Level = 4
-	return status
-}
-
-func TestSequencesKeepTheirEarlierFormDuringAnUpgrade(t *testing.T) {
+// Replicas keep the sequences of earlier releases in their checkpoints.
+func TestSequenceWithoutAnOriginIsAccepted(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		putDocuments(t, c, "ab")
-		page := getPage(t, upgrading{c.Node("a")}, "/db/_changes")
-		if page.Results[0].Seq != "1-a" || page.Last != "2" {
-			t.Errorf("got %+v, want the sequences 1-a, 2-b and 2", page)
-		}
-		if page = getPage(t, c.Node("a"), "/db/_changes?since=1-a"); page.ids() != "b" || !strings.HasPrefix(page.Last, "2-_") {
-			t.Errorf("after the upgrade: got %+v, want b and a sequence with an origin", page)
+		for since, want := range map[string]string{"1-a": "b", "2": ""} {
+			page := getPage(t, c.Node("a"), "/db/_changes?since="+since)
+			if page.ids() != want || !strings.HasPrefix(page.Last, "2-_") {
+				t.Errorf("since %s: got %+v, want %q and a sequence with an origin", since, page, want)
+			}
 		}
 	})
 }

@@ -2,7 +2,6 @@ package recipe
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"math"
 	"slices"
@@ -118,9 +117,7 @@ func (s *IDs) Next(ctx context.Context) (int64, error) {
 		if err != nil {
 			return 0, wrap("next id", s.path, err)
 		}
-		// The condition always holds. A full cluster below feature level 5 needs it to tell this write
-		// from an ordinary increment.
-		result, err := s.node.Apply(ctx, cluster.Add(s.path, s.size).If(cluster.Missing(tree.Path{rand.Text()})), cluster.Consume(s.recipe))
+		result, err := s.node.Apply(ctx, cluster.Add(s.path, s.size), cluster.Consume(s.recipe))
 		if err != nil {
 			return 0, wrap("next id", s.path, err)
 		}

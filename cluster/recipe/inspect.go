@@ -70,7 +70,6 @@ func (in *Inspector) Visited() int { return in.visited }
 
 // Find returns the declaration of exactly path. The error is [cluster.ErrNotFound] if nothing is stored there, as for
 // a free lock or a queue without tasks and workers, and [cluster.ErrWrongKind] if the path is no recipe.
-// Below feature level 5 no path is.
 func (in *Inspector) Find(path tree.Path) (cluster.Declaration, error) {
 	d, err := findRecipe(in.node, path)
 	return d, wrap("inspect", path, err)

@@ -39,8 +39,7 @@ type TaskInfo struct {
 	Due time.Time
 	// Sequence is [PutOptions.Sequence].
 	Sequence string
-	// Node is the ID of the node that has claimed a running task, and Started is when, by that node's clock. They
-	// are zero below feature level 6.
+	// Node is the ID of the node that has claimed a running task, and Started is when, by that node's clock.
 	Node    string
 	Started time.Time
 }
@@ -54,12 +53,11 @@ type QueueWorkers struct {
 }
 
 // Workers returns the nodes on which [Jobs.Work] serves the queue at path, ordered by ID. A crashed node stays for 15 s,
-// or for the queue's TTL if that is shorter. Callers of [Queue.Take] are not listed, and neither is any node below
-// feature level 6. Workers does not block. The list is not part of the tree, so it can lag by a moment even after a
+// or for the queue's TTL if that is shorter. Callers of [Queue.Take] are not listed.
+// Workers does not block. The list is not part of the tree, so it can lag by a moment even after a
 // linearizable read.
 func (in *Inspector) Workers(path tree.Path) (workers []QueueWorkers) {
-	queue, _ := in.tree.Get(path)
-	for _, w := range queuelayout.WorkersOf(queue, hostOf(in.node).Listed(path)) {
+	for _, w := range queuelayout.WorkersOf(hostOf(in.node).Listed(path)) {
 		workers = append(workers, QueueWorkers(w))
 	}
 	return workers

@@ -37,8 +37,7 @@ func (q *Queue) neededForQuorum() bool {
 	if spare == 0 || !slices.ContainsFunc(voters, func(m cluster.Member) bool { return m.Self }) {
 		return false
 	}
-	queue, _ := q.node.Tree().Get(q.path)
-	workers := queuelayout.WorkersOf(queue, host.Listed(q.path))
+	workers := queuelayout.WorkersOf(host.Listed(q.path))
 	slot := q.claimer().slot
 	safe := func(m cluster.Member) bool {
 		precedes := m.ID < host.ID && slices.ContainsFunc(workers, func(w queuelayout.Worker) bool { return w.Node == m.ID })

@@ -154,24 +154,3 @@ func TestListOfWorkersFollowsCrashesAndStops(t *testing.T) {
 		}
 	})
 }
-
-func TestWorkersStoreEntriesOnlyBesideAnOlderWorker(t *testing.T) {
-	for quota, want := range map[uint64]int{1000: 4, 30: 2} {
-		clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-			node, list := c.Node("a"), queuePath.Child(queuelayout.Workers)
-			must(node.Apply(t.Context(), cluster.SetQuota(queuePath, cluster.Quota{Items: quota})))(t)
-			startIdle(t, c, c.IDs()...)
-			entry := list.Child("ABCDEFGHIJKLMNOPQRSTUVWXYZ")
-			must(node.Apply(t.Context(), cluster.Put(entry, "1|old"), cluster.Ephemeral(entry, recipe.DefaultTTL)))(t)
-			c.Advance(time.Second)
-			if expectWorkers(t, node, "a", "b", "c", "old"); children(node, list) != want {
-				t.Errorf("under a quota of %d items, the older worker sees %d entries, want %d", quota, children(node, list), want)
-			}
-			must(node.Remove(t.Context(), entry))(t)
-			c.Advance(time.Second)
-			if expectWorkers(t, node, "a", "b", "c"); children(node, queuePath) > 0 {
-				t.Error("entries remain after the upgrade")
-			}
-		})
-	}
-}

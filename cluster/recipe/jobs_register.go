@@ -2,7 +2,6 @@ package recipe
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"time"
 
@@ -24,23 +23,16 @@ func (p *pool) register(n int) error {
 		}
 	}
 	p.started.Store(true)
-	host := q.host()
-	for pause := minRetryDelay; ctx.Err() == nil && !host.Upgraded(); pause = min(2*pause, maxRetryDelay) {
-		ctxutil.Sleep(ctx, pause)
-	}
 	if ctx.Err() != nil {
 		return nil
 	}
+	host := q.host()
 	q.claimer().roster.source.Store(&rosterSource{host.Workers, q.path.String()})
 	unlist := host.Workers.Add(q.path.String(), n, q.entryTTL())
-	entry := q.workers.Child(rand.Text())
-	sent := q.keepEntry(ctx, host, entry, n)
+	<-ctx.Done()
 
 	leaving, cancel := context.WithTimeout(p.writing, leaveTimeout)
 	defer cancel()
-	if sent && transient(q.deleteEntry(leaving, entry)) {
-		go q.dropEntry(context.WithoutCancel(ctx), entry)
-	}
 	unlist(leaving)
 	return nil
 }

@@ -56,7 +56,7 @@ type seenSet struct {
 func NewMonitor(node MonitorNode) *Monitor { return &Monitor{node: node, sets: map[string]seenSet{}} }
 
 // Metrics returns the same metrics in the same order each time. They describe the whole cluster, and their labels include
-// paths. Below feature level 5 they have no paths and count nothing. They have no samples while the node is not ready.
+// paths. They have no samples while the node is not ready.
 //
 // A metric has at most 141 samples: for the first 100 recipes of its kind, for up to 40 more that are in trouble, and for
 // [OtherPaths]. Locks are reported only in total.

@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Operator intervenes in recipes, given only their paths. It needs feature level 5, and is safe for concurrent use.
+// Operator intervenes in recipes, given only their paths. It is safe for concurrent use.
 //
 // Each method performs a linearizable read, and blocks until its writes are committed or ctx is done. Its first write adds
 // a record to the audit trail. If the path holds other data or another kind of recipe, the method returns

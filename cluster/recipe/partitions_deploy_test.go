@@ -239,7 +239,7 @@ func TestInstanceThatSendsNoRequestsGetsItsShare(t *testing.T) {
 	}
 }
 
-// requestlessNode rejects the first write after the join, like a full disk below feature level 5.
+// requestlessNode rejects the first write after the join, as a limit does when its room is used up.
 type requestlessNode struct {
 	recipe.Node
 	writes atomic.Int64

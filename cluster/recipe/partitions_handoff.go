@@ -20,7 +20,7 @@ const (
 //
 //  1. An owner stops a partition only when the next owner requests it, which proves that the next owner is
 //     alive. An instance requests its partitions after the grace period, by rewriting the field "owner" of its
-//     entry. Instances of earlier releases send no requests, and get their partitions after the grace period.
+//     entry. An instance without an arrival sends no requests, and gets its partitions after the grace period.
 //  2. The partitions of an instance that has left are reserved for its replacement during the grace period, or
 //     for handoffTimeout if the replacement has joined already. Any other free partition is claimed at once.
 //  3. If the next owner does not claim a free partition within handoffTimeout, the other instances do.

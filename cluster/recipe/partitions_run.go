@@ -225,8 +225,8 @@ func (r *partitionsRun) step(ctx context.Context) (next time.Time, err error) {
 	return h.next, err
 }
 
-// request asks the owners for this instance's share. If a limit rejects the request, as a full disk does below
-// feature level 5, the instance deletes its arrival. The owners then expect no request from it.
+// request asks the owners for this instance's share. If a limit rejects the request,
+// the instance deletes its arrival. The owners then expect no request from it.
 func (r *partitionsRun) request(ctx context.Context) error {
 	entry, _ := r.node.Tree().Get(r.entry.path)
 	a, owner := arrivalOf(entry), r.entry.path.Child("owner")

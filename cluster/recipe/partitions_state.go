@@ -40,7 +40,7 @@ type instance struct {
 	created uint64
 	// request is the revision of the instance's last request for partitions, or else of its join.
 	request uint64
-	// arrival is zero for an instance that does not request its partitions, such as one of an earlier release.
+	// arrival is zero for an instance that does not request its partitions; see partitionsRun.request.
 	arrival arrival
 }
 

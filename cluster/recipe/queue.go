@@ -66,7 +66,7 @@ type Queue struct {
 	recipe cluster.Recipe
 	path   tree.Path
 	// Package queuelayout describes these children of path. Only dead can be elsewhere.
-	tasks, taken, delayed, sequences, sequenceTaken, dead, unique, workers, paused, times tree.Path
+	tasks, taken, delayed, sequences, sequenceTaken, dead, unique, paused, times tree.Path
 	// claimer returns the claimer of the node for this queue.
 	claimer                  func() *claimer
 	acker                    *acker
@@ -122,7 +122,7 @@ func NewQueue(node Node, path tree.Path, cfg QueueConfig) (*Queue, error) {
 		tasks: path.Child(queuelayout.Tasks), taken: path.Child(queuelayout.Taken), dead: path.Child(queuelayout.Dead),
 		delayed: path.Child(queuelayout.Delayed), deliveries: int64(cmp.Or(cfg.Deliveries, DefaultDeliveries)),
 		unique: path.Child(queuelayout.Unique), paused: path.Child(queuelayout.Paused), times: path.Child(queuelayout.Times), jitter: cfg.Jitter,
-		sequences: path.Child(queuelayout.SequenceTasks), sequenceTaken: path.Child(queuelayout.SequenceTaken), workers: path.Child(queuelayout.Workers),
+		sequences: path.Child(queuelayout.SequenceTasks), sequenceTaken: path.Child(queuelayout.SequenceTaken),
 		backoff: cfg.Backoff, maxBackoff: cmp.Or(cfg.MaxBackoff, max(DefaultMaxBackoff, cfg.Backoff)),
 	}
 	q.recipe = declaration(path, KindQueue, cluster.ClassProgress, queueLayout.acceptsAs(KindQueue))

@@ -14,12 +14,8 @@ import (
 // give ages to a node that starts from a snapshot. That leaf is deleted with Queue.tasks. Puts overwrite it without
 // a condition, so a lost update only makes a time less exact.
 
-const (
-	// sampleEvery is the least time between two stored samples.
-	sampleEvery = time.Second
-	// longBacklog is a number of waiting tasks that workers will not finish while one put is in flight.
-	longBacklog = 512
-)
+// sampleEvery is the least time between two stored samples.
+const sampleEvery = time.Second
 
 // recordTime returns the operations that store a sample for a task that is put now. They must follow its Create.
 // Unless always is set, there are none if the last sample is recent and no bucket has become due since, or if the
@@ -33,10 +29,9 @@ func (q *Queue) recordTime(always bool) []cluster.Op {
 	queue, _ := t.Get(q.path)
 	mixed := queuelayout.At(queue, queuelayout.Delayed).Exists() || queuelayout.At(queue, queuelayout.SequenceTasks).Exists()
 	tasks, _ := t.Get(q.tasks)
-	taken, _ := t.Get(q.taken)
 	samples, first := queuelayout.SamplesOf(index), childAt(tasks, 0).Key()
 	recent := func(unixMilli int64) bool { return now.Sub(time.UnixMilli(unixMilli)).Abs() < sampleEvery }
-	if len(samples) == 0 && host.Upgraded() {
+	if len(samples) == 0 {
 		if oldest := host.PutTime(first, nil); tasks.Len() > 0 && oldest != 0 && !recent(oldest) {
 			samples = queuelayout.Samples{{Revision: queuelayout.PutRevision(first), UnixMilli: oldest}}
 		} else if !always && !mixed && recent(host.LastDone(q.path).UnixMilli()) {
@@ -45,7 +40,7 @@ func (q *Queue) recordTime(always bool) []cluster.Op {
 	}
 	if n := len(samples); n == 0 || !recent(samples[n-1].UnixMilli) || samples[n-1].UnixMilli < lastDue(queue, now) {
 		samples = append(samples[max(samples.Before(first), 0):], queuelayout.Sample{Revision: int64(t.Revision()) + 1, UnixMilli: now.UnixMilli()})
-	} else if !always && (host.Upgraded() || tasks.Len()-taken.Len() >= longBacklog) { // earlier releases have only the leaf
+	} else if !always {
 		return nil
 	}
 	return []cluster.Op{cluster.Set(q.times, samples.Value()), cluster.KeepWhile(q.times, q.tasks)}

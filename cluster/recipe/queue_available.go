@@ -81,12 +81,7 @@ func (o offer) unchanged(parent tree.Path) cluster.Condition {
 
 // move returns the operations that store value at to, and remove the task from parent.
 func (o offer) move(parent, to tree.Path, value any) []cluster.Op {
-	from := parent.Child(o.key())
-	remove := cluster.Remove(from).If(o.unchanged(parent))
-	if deliveries, _ := o.item.Child(queuelayout.FieldDeliveries); deliveries.Kind() == tree.Int {
-		remove = remove.If(cluster.Equals(from.Child(queuelayout.FieldDeliveries), deliveries.Value())) // it gets room below feature level 5
-	}
-	return []cluster.Op{cluster.Insert(to, value), remove}
+	return []cluster.Op{cluster.Insert(to, value), cluster.Remove(parent.Child(o.key())).If(o.unchanged(parent))}
 }
 
 // defect returns why the item cannot be delivered, or "". A task without a number of deliveries has had none.

@@ -46,12 +46,8 @@ func (t *Task) delays(pause time.Duration, deliveries int64, reason string) [][]
 	// The steps are powers of two, so that pauses of different lengths share times too.
 	step := time.Millisecond << max(bits.Len64(uint64(pause/4/time.Millisecond))-1, 0)
 	shared := q.delayedUntil(due.Add(step - 1).Truncate(step))
-	choices := [][]cluster.Op{
+	return [][]cluster.Op{
 		append(t.carry(q.tasks, q.delayedUntil(due), exact), t.spare()),
 		append(t.carry(q.tasks, shared, coarse), t.lease.consume()),
 	}
-	if t.unique != "" && !q.host().Upgraded() { // below feature level 5, only the plain move gets room at a limit
-		choices = append(choices, append(move(t.key, t.deliveries, q.tasks, shared, t.stored(deliveries, t.reason)), t.lease.consume()))
-	}
-	return choices
 }

@@ -65,7 +65,7 @@ func lettersWithKey(t *tree.Tree, stores []letterStore, key string) (found []sto
 
 // home returns the parent of a task after Queue.revive.
 func (q *Queue) home(task storedTask) tree.Path {
-	if name := queuelayout.At(task.item, queuelayout.FieldSequence).Value().Str(); task.state == TaskDead && q.host().Upgraded() {
+	if name := queuelayout.At(task.item, queuelayout.FieldSequence).Value().Str(); task.state == TaskDead {
 		return q.parentOf(offer{sequence: name})
 	}
 	return q.parentOf(offer{sequence: task.sequence})
@@ -101,7 +101,7 @@ func (q *Queue) revive(task storedTask, spare bool) []cluster.Op {
 	}
 	to := q.home(task).Child(task.key())
 	if task.state != TaskDead {
-		return taskOf(q, task.item).keepUnique(task.parent, q.tasks, task.move(task.parent, to, fields))
+		return taskOf(q, task.item).keepUnique(task.parent, task.move(task.parent, to, fields))
 	}
 	delete(fields, fieldQueue)
 	delete(fields, queuelayout.FieldUnique) // an earlier release leaves it in the letter

@@ -143,8 +143,7 @@ func (d *dispatcher) choose(q *Queue, now *tree.Tree) (offers []offer, next time
 		deferred = deferred || d.suspect != o.key()
 		return d.suspect == o.key()
 	}
-	queue, _ := now.Get(q.path)
-	if d.roster.load(queue, q.host().ID); d.roster.shared() {
+	if d.roster.load(q.host().ID); d.roster.shared() {
 		offers, next = d.roster.choose(q, now, limit, accept)
 	} else {
 		offers, next = d.lanes.choose(q, now, limit, len(d.waiting)+len(d.claiming), accept)
@@ -240,13 +239,10 @@ func (c *claimer) claim(ctx context.Context, b *batch) {
 	}
 	sent := time.Now()
 	count := c.pools.Load() > 0 && slices.ContainsFunc(tasks, func(t *Task) bool { return t.deliveries > 0 })
-	result, err := q.applyClaim(ctx, q.claimOps(b.offers, tasks, true, count))
+	result, err := q.applyClaim(ctx, q.claimOps(b.offers, tasks, count))
 	if atLimit(err) && count {
 		count = false
-		result, err = q.applyClaim(ctx, q.claimOps(b.offers, tasks, true, count))
-	}
-	if atLimit(err) && !q.host().Upgraded() && len(tasks) == 1 && tasks[0].unique != "" && b.offers[0].bucket != "" {
-		result, err = q.applyClaim(ctx, q.claimOps(b.offers, tasks, false, count)) // the shape that gets room below feature level 5
+		result, err = q.applyClaim(ctx, q.claimOps(b.offers, tasks, count))
 	}
 	if err == nil {
 		for i, task := range tasks {
@@ -279,7 +275,7 @@ func (c *claimer) claim(ctx context.Context, b *batch) {
 	case len(b.offers) > 1:
 		c.singleUntil, err = time.Now().Add(singleFor), nil
 	case errors.Is(err, cluster.ErrQuota) && queuelayout.PutRevision(b.offers[0].key()) > 0:
-		// No other task would fit either. Below feature level 5, a key that Put has not generated gets no room.
+		// No other task would fit either.
 	case !transient(err):
 		c.skipped[b.offers[0].key()], err = err, nil
 	}
@@ -315,9 +311,9 @@ func (q *Queue) raced(offers []offer, rejection error) bool {
 // or that the next task of a sequence is canceled.
 var errOutdated = errors.New("the queue has changed")
 
-// claimOps returns the write that claims the offers, whose tasks are given. Unless keepUnique is set,
-// a delayed task frees its unique key. If count is set, the write stores what Queue.suspect needs.
-func (q *Queue) claimOps(offers []offer, tasks []*Task, keepUnique, count bool) []cluster.Op {
+// claimOps returns the write that claims the offers, whose tasks are given.
+// If count is set, the write stores what Queue.suspect needs.
+func (q *Queue) claimOps(offers []offer, tasks []*Task, count bool) []cluster.Op {
 	ops, containers := make([]cluster.Op, 0, 3*len(offers)+2), make([]tree.Path, 0, 1)
 	mark := func(paths ...tree.Path) {
 		for _, path := range paths {
@@ -326,27 +322,21 @@ func (q *Queue) claimOps(offers []offer, tasks []*Task, keepUnique, count bool) 
 			}
 		}
 	}
-	claim, plain := queuelayout.Claim{Since: time.Now(), Node: q.host().ID}, tree.BoolValue(true)
-	if q.host().Upgraded() {
-		plain = claim.Value()
-	}
+	claim := queuelayout.Claim{Since: time.Now(), Node: q.host().ID}
 	for i, o := range offers {
 		task, from := tasks[i], q.parentOf(o)
 		if o.sequence != "" {
 			ops = append(ops, q.claimSequence(o, claim)...)
 			mark(q.sequenceTaken)
 		} else {
-			ops = append(ops, cluster.Insert(q.taken.Child(task.key), plain), cluster.Expire(cluster.Written, q.ttl))
+			ops = append(ops, cluster.Insert(q.taken.Child(task.key), claim.Value()), cluster.Expire(cluster.Written, q.ttl))
 			mark(q.taken)
 		}
 		if o.bucket != "" {
 			stored := fieldsOf(o.item)
 			stored[queuelayout.FieldDue] = o.due().UnixMilli()
 			moved := o.move(from, q.tasks.Child(task.key), stored)
-			if keepUnique {
-				moved = task.keepUnique(from, q.tasks, moved)
-			}
-			ops = append(ops, moved...)
+			ops = append(ops, task.keepUnique(from, moved)...)
 			mark(q.tasks, q.delayed, from[:len(from)-1], from)
 		}
 		path := task.parent().Child(task.key)

@@ -2,7 +2,6 @@ package recipe
 
 import (
 	"context"
-	"crypto/rand"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -100,7 +99,7 @@ func (q *Queue) find(t *tree.Tree, key string) (o offer, ok bool) {
 }
 
 // Pause stops the delivery of tasks on all nodes until [Queue.Resume]. No task is claimed after Pause has returned.
-// Running tasks continue, and puts are accepted. Workers of releases without Pause ignore it.
+// Running tasks continue, and puts are accepted.
 //
 // Pause may exceed a quota, but returns [cluster.ErrQuota] if the room beyond the quota is used up, for example by jobs that
 // store a result and also put a next job. Remove the quota, call Pause, and set the quota again.
@@ -108,9 +107,6 @@ func (q *Queue) find(t *tree.Tree, key string) (o offer, ok bool) {
 // Pause blocks until the write is committed or ctx is done. It is safe to call again after any error.
 func (q *Queue) Pause(ctx context.Context) error {
 	_, err := q.node.Apply(ctx, cluster.Set(q.paused, 1), cluster.DeleteWhenEmpty(q.path), cluster.Consume(q.recipe))
-	if atLimit(err) { // this shape gets room below feature level 5
-		_, err = q.node.Apply(ctx, cluster.Add(q.paused, 1).If(cluster.Missing(tree.Path{rand.Text()})), cluster.Consume(q.recipe))
-	}
 	return wrap("pause", q.path, err)
 }
 

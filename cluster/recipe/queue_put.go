@@ -43,13 +43,8 @@ type PutOptions struct {
 	//
 	// The order comes from the revisions of the puts. Move pending tasks to another cluster with a restore or a whole
 	// import: after "gstate import --prefix", new tasks can run before the imported ones.
-	//
-	// A put with Sequence or UniqueWhileWaiting fails with [cluster.ErrLevel] below feature level 6.
 	Sequence string
 }
-
-// needUpgrade reports whether a worker below feature level 6 would ignore one of the options.
-func (o PutOptions) needUpgrade() bool { return o.Sequence != "" || o.UniqueWhileWaiting }
 
 // Put appends a task with the given value and returns its key. Any ops are
 // committed atomically with the task, as in the outbox pattern. Put blocks until
@@ -66,7 +61,7 @@ func (q *Queue) Put(ctx context.Context, value any, ops ...cluster.Op) (key stri
 // writes. Delayed tasks that are due are offered in order of time, but a time in the past does not
 // let a task overtake those that already wait.
 //
-// Workers of releases without PutAt do not see a delayed task. Its value may take 3 MiB when
+// The value of a delayed task may take 3 MiB when
 // encoded; a larger one fails with [cluster.ErrTooLarge].
 func (q *Queue) PutAt(ctx context.Context, when time.Time, value any, ops ...cluster.Op) (key string, err error) {
 	return q.PutWith(ctx, value, PutOptions{At: when}, ops...)
@@ -75,11 +70,6 @@ func (q *Queue) PutAt(ctx context.Context, when time.Time, value any, ops ...clu
 // PutWith is like [Queue.Put] with options. If the task is dropped as a duplicate, PutWith still commits
 // ops, and returns an empty key and no error.
 func (q *Queue) PutWith(ctx context.Context, value any, options PutOptions, ops ...cluster.Op) (key string, err error) {
-	if options.needUpgrade() && q.checkOptions(options) == nil {
-		if err := q.host().RequireUpgrade(ctx); err != nil {
-			return "", wrap("put", q.path, err)
-		}
-	}
 	if options.Unique != "" {
 		q.repairMarker(ctx, options.Unique)
 	}
@@ -107,12 +97,9 @@ func (q *Queue) PutWith(ctx context.Context, value any, options PutOptions, ops 
 
 // PutOps returns the operations of [Queue.PutWith], so that a put can be part of any other write: of
 // [cluster.Node.Apply], [cluster.Tx.Do], [Task.Ack] or [Firing.Commit]. Pass all of them, in order, to one write,
-// and call PutOps again for the next. A duplicate is dropped without failing that write. The operations need
-// feature level 3.
+// and call PutOps again for the next. A duplicate is dropped without failing that write.
 //
-// PutOps returns [cluster.ErrInvalid] or [cluster.ErrTooLarge] for a value or an option that cannot be stored, and
-// [cluster.ErrLevel] for an option that the cluster's feature level lacks. On a node that has not caught up, the write
-// checks the level instead.
+// PutOps returns [cluster.ErrInvalid] or [cluster.ErrTooLarge] for a value or an option that cannot be stored.
 //
 // PutOps does not block, with one exception. If a removal or a revert has damaged the record of the unique key,
 // and the node has a leader, PutOps waits up to 1 s for the repair.
@@ -145,11 +132,6 @@ func (q *Queue) putOps(value any, options PutOptions, timed bool) (task, rest []
 	}
 	parent, containers := q.tasks, deleteWhenEmpty(q.tasks, q.path)
 	stored, declare := map[string]any{queuelayout.FieldValue: converted, queuelayout.FieldDeliveries: 0}, cluster.Declare(q.recipe)
-	if options.needUpgrade() && !q.host().Upgraded() {
-		if declare, err = q.host().RequireUpgradeFor(declare); err != nil {
-			return nil, nil, err
-		}
-	}
 	switch delayed := !when.IsZero(); { // even if the time has passed here, because the worker's clock decides
 	case (delayed || options.Sequence != "") && !movable(converted):
 		return nil, nil, fmt.Errorf("%w: a delayed task or one in a sequence may take %d bytes", cluster.ErrTooLarge, maxMovedBytes)
@@ -171,11 +153,7 @@ func (q *Queue) putOps(value any, options PutOptions, timed bool) (task, rest []
 		stored[queuelayout.FieldWhileWaiting] = true
 	}
 	marker := q.unique.Child(options.Unique)
-	var hold []cluster.Op
-	if !options.needUpgrade() { // otherwise only an upgraded cluster gets the write, whatever this node's level is now
-		hold = q.holdUnique(cluster.Written, options.Unique)
-	}
-	task = slices.Concat([]cluster.Op{cluster.Create(parent, stored)}, hold, containers, deleteWhenEmpty(q.unique))
+	task = slices.Concat([]cluster.Op{cluster.Create(parent, stored)}, containers, deleteWhenEmpty(q.unique))
 	task = cluster.Once(marker, task...)
 	if holders, marked := q.uniqueState(q.node.Tree(), options.Unique); marked && holders == 0 {
 		task = slices.Insert(task, 0, cluster.Delete(marker))
@@ -192,7 +170,7 @@ func (q *Queue) checkOptions(options PutOptions) error {
 	} else if options.UniqueWhileWaiting {
 		return fmt.Errorf("%w: a task that is unique while waiting needs a unique key", cluster.ErrInvalid)
 	}
-	if !options.needUpgrade() {
+	if options.Sequence == "" {
 		return nil
 	}
 	if err := q.sequences.Child(options.Sequence).Validate(); err != nil {

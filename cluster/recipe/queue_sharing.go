@@ -20,10 +20,10 @@ import (
 type roster struct {
 	// source is nil until Work has listed this node.
 	source atomic.Pointer[rosterSource]
-	// nodes has the queue's entries as of revision, and the directory as of version. self is the position of this node, or -1.
-	nodes             []rosterNode
-	revision, version uint64
-	self              int
+	// nodes has the directory as of version. self is the position of this node, or -1.
+	nodes   []rosterNode
+	version uint64
+	self    int
 	// passed has the time at which this node first left each task to another, under the task's hash.
 	passed map[uint64]time.Time
 	// lastClaim is how long the last claim took, and lost counts the races that were lost in a row.
@@ -71,14 +71,14 @@ func (n rosterNode) distance(task uint64) float64 {
 }
 
 // load reads the workers of a queue.
-func (r *roster) load(queue tree.Item, self string) {
+func (r *roster) load(self string) {
 	source := r.source.Load()
 	if source == nil {
 		return
 	}
-	if revision, version := queuelayout.At(queue, queuelayout.Workers).Newest(), source.Version(); revision != r.revision || version != r.version {
-		r.nodes, r.revision, r.version = nil, revision, version
-		for _, w := range queuelayout.WorkersOf(queue, source.Counts(source.queue)) {
+	if version := source.Version(); version != r.version {
+		r.nodes, r.version = nil, version
+		for _, w := range queuelayout.WorkersOf(source.Counts(source.queue)) {
 			r.nodes = append(r.nodes, rosterNode{w, hashText(w.Node, 0)})
 		}
 		r.self = slices.IndexFunc(r.nodes, func(n rosterNode) bool { return n.Node == self })

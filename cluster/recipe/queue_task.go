@@ -208,7 +208,7 @@ func (t *Task) yield(ctx context.Context) error {
 	q, now := t.queue, time.Now().UnixMilli()
 	var ops []cluster.Op
 	switch {
-	case !q.host().Upgraded() || !movable(t.value):
+	case !movable(t.value):
 		return t.Release(ctx)
 	case t.sequence != "":
 		fields := map[string]any{queuelayout.FieldDeliveries: t.earlierDeliveries(), queuelayout.FieldSince: now + 1, queuelayout.FieldDue: 0}
@@ -303,7 +303,7 @@ func (t *Task) burials(reason string) [][]cluster.Op {
 
 // carry is like move for a task that stays pending, and so keeps its unique key.
 func (t *Task) carry(from, to tree.Path, value any) []cluster.Op {
-	return t.keepUnique(from, to, move(t.key, t.deliveries, from, to, value))
+	return t.keepUnique(from, move(t.key, t.deliveries, from, to, value))
 }
 
 // remove returns the operations that delete the task from parent. They free its unique key at once, because

@@ -31,15 +31,6 @@ func (q *Queue) repairMarker(ctx context.Context, unique string) {
 	}
 }
 
-// holdUnique returns the operations that free a unique key when a release without unique keys deletes the task at path.
-// They take several times the memory of the task, so an upgraded cluster has none.
-func (q *Queue) holdUnique(path tree.Path, unique string) []cluster.Op {
-	if q.host().Upgraded() {
-		return nil
-	}
-	return []cluster.Op{cluster.OnLeave(path, cluster.Delete(q.unique.Child(unique)))}
-}
-
 // freeUnique returns the operations that free the task's unique key, if it has one that no other task has.
 func (t *Task) freeUnique() []cluster.Op {
 	if t.unique == "" {
@@ -52,9 +43,10 @@ func (t *Task) freeUnique() []cluster.Op {
 }
 
 // keepUnique extends the operations that move the task, so that they do not free its unique key.
-func (t *Task) keepUnique(from, to tree.Path, ops []cluster.Op) []cluster.Op {
+// A task that was stored below feature level 6 has an on-leave operation that would.
+func (t *Task) keepUnique(from tree.Path, ops []cluster.Op) []cluster.Op {
 	if t.unique == "" {
 		return ops
 	}
-	return slices.Concat([]cluster.Op{cluster.OnLeave(from.Child(t.key))}, ops, t.queue.holdUnique(to.Child(t.key), t.unique))
+	return slices.Concat([]cluster.Op{cluster.OnLeave(from.Child(t.key))}, ops)
 }

@@ -177,10 +177,9 @@ const (
 	// progressInterval is the interval of the progress events that advance an idle reaction.
 	progressInterval = storeWithin / 10
 
-	// holdRetry is the delay before another attempt to register the cursor, which fails during an upgrade.
+	// holdRetry is the delay before another attempt to register the cursor.
 	holdRetry = time.Minute
-	// holdTimeout bounds an attempt, which delays the handler. Below feature level 3 it would otherwise
-	// wait for any unreachable member.
+	// holdTimeout bounds an attempt, which delays the handler.
 	holdTimeout = time.Second
 )
 

@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/tree"
 )
 
@@ -197,43 +196,4 @@ func TestRemovingAReactionReleasesTheHistory(t *testing.T) {
 			t.Errorf("reading a revision that the cursor held: %v", err)
 		}
 	}, shortHistory)
-}
-
-// TestReactionWorksBelowFeatureLevel3 keeps the level down with a stopped member of an older release. An attempt
-// to register the cursor then waits for that member, which must not stall the reaction for long.
-func TestReactionWorksBelowFeatureLevel3(t *testing.T) {
-	testcluster.Run(t, 0, nil, func(t *testing.T, c *testcluster.Virtual) {
-		c.StartAt(2)
-		c.Upgrade("a")
-		c.Upgrade("b")
-		c.Stop("c")
-		c.Leader()
-		var r recorder
-		node := c.Node("b")
-		first := react(t, c, "a", r.on("a"))
-		time.Sleep(time.Second)
-		order(t, node, 1)
-		time.Sleep(2 * time.Second)
-		r.want(t, "a nothing synced", "a 1")
-		first.end(t)
-		order(t, node, 2)
-		second := react(t, c, "b", r.on("b"))
-		time.Sleep(2 * time.Second)
-		r.want(t, "b 2")
-		if level, cursors := node.Status().Level, metric(node, "gstate_history_cursor_lag_revisions"); level >= 3 || len(cursors) != 0 {
-			t.Fatalf("the feature level is %d, and the cursors are %v", level, cursors)
-		}
-
-		if err := node.RemoveMember(t.Context(), "c"); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Minute)
-		order(t, node, 3)
-		time.Sleep(time.Second)
-		r.want(t, "b 3")
-		if cursors := metric(node, "gstate_history_cursor_lag_revisions"); len(cursors) != 1 {
-			t.Errorf("after the level has risen, the cursors are %v", cursors)
-		}
-		second.end(t)
-	})
 }

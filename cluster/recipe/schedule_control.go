@@ -2,7 +2,6 @@ package recipe
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -36,19 +35,6 @@ func (s *Schedule) RunNow(ctx context.Context) error {
 // mark stores the current time at path. It also creates an empty status if there is none, by which
 // a cluster without declarations recognizes the schedule.
 func (s *Schedule) mark(ctx context.Context, path tree.Path) error {
-	apply := func(conditions ...cluster.Condition) error {
-		_, err := s.node.Apply(ctx,
-			cluster.Set(s.status, map[string]any{}).If(conditions...), cluster.Put(path, time.Now().UnixMilli()), cluster.Consume(s.recipe))
-		return err
-	}
-	err := apply()
-	// Below feature level 5, a write gets room beyond a limit only if it has a condition on the firing's lease.
-	for again := errors.Is(err, cluster.ErrQuota); again; again = rejected(err) {
-		if lease, running := s.node.Tree().Get(s.running); running {
-			err = apply(cluster.Held(s.running, lease.Created()))
-		} else {
-			err = apply(cluster.Missing(s.running))
-		}
-	}
+	_, err := s.node.Apply(ctx, cluster.Set(s.status, map[string]any{}), cluster.Put(path, time.Now().UnixMilli()), cluster.Consume(s.recipe))
 	return err
 }

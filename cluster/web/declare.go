@@ -85,9 +85,7 @@ func (h *handler) recipes(ctx context.Context, c *call) error {
 	page := api.Recipes{Revision: t.Revision(), Recipes: []api.Recipe{}}
 	var states statePage
 	if text := cmp.Or(c.r.URL.Query().Get("state"), "false"); text == "true" {
-		if states.in, err = h.inspector(ctx, c); err != nil {
-			return err
-		}
+		states.in = h.inspector(c)
 	} else if text != "false" {
 		return invalid("state %.40q is neither true nor false", text)
 	}

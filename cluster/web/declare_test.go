@@ -58,7 +58,7 @@ func askAs(t *testing.T, handler http.Handler, token, request string) string {
 	return fmt.Sprint(response.StatusCode, " ", readAll(t, response.Body))
 }
 
-func TestOnlyTheInsertsOfReleasedLocksGetRoom(t *testing.T) {
+func TestOnlyTheInsertOfTheLockProtocolGetsRoom(t *testing.T) {
 	onOneNode(t, func(t *testing.T, node *cluster.Node) {
 		exhaustQuota(t, node)
 		const marked = "?ttl=15s&delete-empty-parent=true "
@@ -67,9 +67,9 @@ func TestOnlyTheInsertsOfReleasedLocksGetRoom(t *testing.T) {
 			status int
 		}{
 			{"worker-1" + marked + "true", 201},
-			{"RANDOM" + marked + `"host, process 7: sh"`, 201},
-			{"RANDOM" + marked + "7", 201},
-			{`RANDOM?ttl=15s "host, process 7: sh"`, 201},
+			{"RANDOM" + marked + `"host, process 7: sh"`, 507},
+			{"RANDOM" + marked + "7", 507},
+			{`RANDOM?ttl=15s "host, process 7: sh"`, 507},
 			{"RANDOM" + marked + `{"user": "anna"}`, 507},
 			{`RANDOM?ttl=24h {"user": "anna"}`, 507},
 			{`RANDOM?ttl=24h "anna"`, 507},
@@ -111,7 +111,7 @@ func TestInsertThatLooksLikeALockNeverFailsForIt(t *testing.T) {
 		applyAll(t, node, cluster.Set(tree.Path{"user", "name"}, "anna"))
 		expect(t, 201, ask(t, node, "POST /v1/state/user/online?ttl=15s&delete-empty-parent=true true"))
 		key := rand.Text()
-		expect(t, 201, askAs(t, withPolicy(t, node, "write lock."+key), "write lock."+key, "POST /v1/state/lock/"+key+`?ttl=15s "host, process 7: sh"`))
+		expect(t, 403, askAs(t, withPolicy(t, node, "write lock."+key), "write lock."+key, "POST /v1/state/lock/"+key+"?ttl=15s&delete-empty-parent=true true"))
 		for d := range node.Declarations(cluster.DeclarationFilter{}) {
 			t.Errorf("%v is declared", d.Path)
 		}

@@ -266,7 +266,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if writes && r.Header.Get(api.KeyHeader) != "" {
 		endpoint.takes = append(slices.Clip(endpoint.takes), api.RetryParameter)
 	}
-	if writes && r.Header.Get(api.RequireKeyHeader) != "" {
+	if writes && (r.Header.Get(api.KeyHeader) != "" || r.Header.Get(api.RequireKeyHeader) != "") {
 		endpoint.takes = append(slices.Clip(endpoint.takes), api.FirstParameter)
 	}
 	if h.feed != nil {
@@ -336,7 +336,7 @@ func (h *handler) serveAdmitted(ctx context.Context, c *call, endpoint endpoint)
 	}
 	gets := c.head || c.r.Method == http.MethodGet
 	if !gets && endpoint.reads == nil {
-		return endpoint.serve(h, h.dropUnsupportedKey(ctx, c), c)
+		return endpoint.serve(h, ctx, c)
 	}
 	return c.permit.ServeRead(c.w, func(guarded http.ResponseWriter) error {
 		c.w = guarded

@@ -12,7 +12,6 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/httpapi/lockqueue"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
@@ -91,12 +90,12 @@ func (h *handler) wouldJoinQueue(ctx context.Context, w lockqueue.Waiter) bool {
 }
 
 // lockRecipe describes the lock that an entry with the given value joins. Unmarked leased records count as
-// an election, rather than as sessions, only for a candidate that is a record, or if locks cannot have a mark.
+// an election, rather than as sessions, only for a candidate that is a record.
 func (h *handler) lockRecipe(lock tree.Path, value tree.Value) cluster.Recipe {
 	strict, lenient := recipe.MutexAt(lock), recipe.LockAt(lock)
-	lenientAccepts := lenient.Accepts
+	lenientAccepts, isRecord := lenient.Accepts, value.Kind() == tree.Object || value.Kind() == tree.Array
 	lenient.Accepts = func(e cluster.Existing) bool {
-		return strict.Accepts(e) || lenientAccepts(e) && (!isLeaf(value) || h.node.Status().Level < nodeapi.DeleteWhenEmptyLevel)
+		return strict.Accepts(e) || lenientAccepts(e) && isRecord
 	}
 	return lenient
 }

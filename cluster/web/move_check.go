@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/internal/owned"
@@ -15,10 +14,6 @@ import (
 
 // checkRelocation fails if r would lose or break something, given that it writes only the value of source.
 func (h *handler) checkRelocation(ctx context.Context, c *call, r relocation, t *tree.Tree, source tree.Item) error {
-	if level := h.node.Status().Level; level < nodeapi.DeclareLevel {
-		return fmt.Errorf("%w: telling recipes from data needs feature level %d, and the cluster is at level %d; upgrade all members",
-			cluster.ErrLevel, nodeapi.DeclareLevel, level)
-	}
 	err := cmp.Or(h.checkNoRecipe(c, t, r.from), h.checkNoRecipe(c, t, r.to), checkNoGaps(r.from, source))
 	if err == nil && r.move {
 		err = cmp.Or(h.checkNoQuota(r.from), c.checkNoLinksTo(ctx, t, r.from))

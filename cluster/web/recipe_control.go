@@ -72,18 +72,14 @@ func control(do func(recipe.Operator, context.Context, tree.Path) error) func(*h
 		if err != nil {
 			return err
 		}
-		node, err := h.operatorNode(ctx)
-		if err != nil {
-			return err
-		}
 		err = cmp.Or(c.permit.CatchUp(ctx), c.permit.Confirm())
 		if err != nil {
 			return err
 		}
-		if err := do(recipe.NewOperator(node, c.access(Write)), ctx, b.recipe); err != nil {
+		if err := do(recipe.NewOperator(h.node, c.access(Write)), ctx, b.recipe); err != nil {
 			return c.rights.Redact(err)
 		}
-		return respond(c.w, http.StatusOK, api.Intervention{Revision: node.Tree().Revision()})
+		return respond(c.w, http.StatusOK, api.Intervention{Revision: h.node.Tree().Revision()})
 	}
 }
 
@@ -98,11 +94,7 @@ func setPaused(paused bool) func(*handler, context.Context, *call) error {
 		if err != nil {
 			return err
 		}
-		node, err := h.operatorNode(ctx)
-		if err != nil {
-			return err
-		}
-		before, err := node.Read(ctx)
+		before, err := h.node.Read(ctx)
 		if err != nil {
 			return err
 		}
@@ -115,10 +107,10 @@ func setPaused(paused bool) func(*handler, context.Context, *call) error {
 		if _, was := before.Get(b.recipe.Child(queuelayout.Paused)); was != paused {
 			request.Note[1] = 1
 		}
-		if err := do(recipe.NewOperator(node, c.access(Write)), ctx, b.recipe); err != nil {
+		if err := do(recipe.NewOperator(h.node, c.access(Write)), ctx, b.recipe); err != nil {
 			return c.rights.Redact(err)
 		}
-		return respond(c.w, http.StatusOK, api.Intervention{Revision: node.Tree().Revision(), Affected: int(request.Note[1])})
+		return respond(c.w, http.StatusOK, api.Intervention{Revision: h.node.Tree().Revision(), Affected: int(request.Note[1])})
 	}
 }
 
@@ -126,16 +118,12 @@ func (h *handler) intervene(ctx context.Context, c *call, b *recipeBody, do acti
 	if err := cmp.Or(b.err, c.require(Read, b.recipe)); err != nil {
 		return err
 	}
-	node, err := h.operatorNode(ctx)
-	if err != nil {
-		return err
-	}
-	err = cmp.Or(c.permit.CatchUp(ctx), c.permit.Confirm())
+	err := cmp.Or(c.permit.CatchUp(ctx), c.permit.Confirm())
 	if err != nil {
 		return err
 	}
 	var affected int
-	if o := recipe.NewOperator(node, c.access(Write)); idempotency.FromContext(ctx) == nil {
+	if o := recipe.NewOperator(h.node, c.access(Write)); idempotency.FromContext(ctx) == nil {
 		affected, err = do(ctx, o)
 	} else {
 		affected, err = h.interveneOnce(ctx, c, o, b.recipe, do)
@@ -143,7 +131,7 @@ func (h *handler) intervene(ctx context.Context, c *call, b *recipeBody, do acti
 	if err != nil {
 		return c.rights.Redact(err)
 	}
-	return respond(c.w, http.StatusOK, api.Intervention{Revision: node.Tree().Revision(), Affected: affected})
+	return respond(c.w, http.StatusOK, api.Intervention{Revision: h.node.Tree().Revision(), Affected: affected})
 }
 
 // interveneOnce runs an action for a request with an idempotency key. A repetition would make other writes, so the action's

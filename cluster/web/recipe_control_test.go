@@ -114,16 +114,3 @@ func TestRepetitionOfAnInterruptedBreakSparesTheNextHolder(t *testing.T) {
 		}
 	})
 }
-
-// level4Node reports a cluster that has not been upgraded.
-type level4Node struct{ *cluster.Node }
-
-func (level4Node) Status() cluster.Status { return cluster.Status{Level: 4} }
-
-func TestRecipeRoutesNameTheMissingLevel(t *testing.T) {
-	onOneNode(t, func(t *testing.T, node *cluster.Node) {
-		const want = "need feature level 5"
-		expectAs(t, web.Handler(level4Node{node}, web.Config{Authorize: policy.Everyone}), "", "GET /v1/recipes?state=true", want, "GET /v1/recipe?path=q", want,
-			`POST /v1/lock/break {"path":"q"}`, want, `POST /v1/queue/pause {"path":"q"}`, want, `POST /v1/queue/put {"path":"q","value":1}`, "200 ")
-	})
-}

@@ -2,12 +2,10 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"time"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -22,35 +20,14 @@ const (
 	attributionTime = 500 * time.Millisecond
 )
 
-// operatorNode returns the node, or an error if the cluster cannot tell which paths are recipes.
-func (h *handler) operatorNode(ctx context.Context) (recipe.OperatorNode, error) {
-	if h.node.Status().Level >= nodeapi.DeclareLevel {
-		return h.node, nil
-	}
-	// The node may only be lagging.
-	if _, err := h.node.Read(ctx); err != nil {
-		return nil, err
-	}
-	s := h.node.Status()
-	if isNew := s.Level == 0 && s.Revision == 0; s.Level < nodeapi.DeclareLevel && !isNew { // a new cluster is about to get its level
-		return nil, fmt.Errorf("%w: the state of recipes and interventions need feature level %d, and the cluster is at level %d; upgrade all members",
-			cluster.ErrLevel, nodeapi.DeclareLevel, s.Level)
-	}
-	return h.node, nil
-}
-
 // access returns the caller's permission to follow a queue to its dead letters.
 func (c *call) access(right Right) recipe.Access {
 	return func(path tree.Path) error { return c.require(right, path) }
 }
 
 // inspector returns an inspector of the local state with the caller's permissions.
-func (h *handler) inspector(ctx context.Context, c *call) (*recipe.Inspector, error) {
-	node, err := h.operatorNode(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return recipe.NewInspector(node, c.access(Read)), nil
+func (h *handler) inspector(c *call) *recipe.Inspector {
+	return recipe.NewInspector(h.node, c.access(Read))
 }
 
 // inspectPath is like inspector, for a request about the recipe that the parameter path names.
@@ -65,8 +42,7 @@ func (h *handler) inspectPath(ctx context.Context, c *call) (*recipe.Inspector, 
 	if _, err := h.read(ctx, c.options); err != nil {
 		return nil, nil, err
 	}
-	in, err := h.inspector(ctx, c)
-	return in, path, err
+	return h.inspector(c), path, nil
 }
 
 // recipe serves the state of one recipe in detail.

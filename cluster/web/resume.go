@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"example.com/gstate/cluster"
-	"example.com/gstate/cluster/internal/nodeapi"
 	"example.com/gstate/cluster/web/api"
 )
 
@@ -26,7 +25,7 @@ func (h *handler) resume(ctx context.Context, c *call) (since *cluster.Position,
 			return nil, true, err
 		}
 	}
-	// Any other client times out. Go clients of earlier releases would discard a reset with a lower revision.
+	// Any other client times out, because it may discard a reset with a lower revision.
 	if (since.Time != 0 || c.isEventSource()) && h.neverIssued(ctx, since.Revision) {
 		if since.Time == 0 {
 			return nil, true, nil
@@ -87,12 +86,9 @@ const timeSeparator = "~"
 // For an EventSource that is a block with only an id. It dispatches no event for the block, but reconnects
 // with that id. The id of the event itself remains its revision, on which pages rely.
 func (h *handler) positionWriter(c *call) func(content, cluster.Position) content {
-	var level uint64
 	identity, timed := c.w.Header().Get(api.IdentityHeader), c.r.Header.Get(api.TimeHeader) != ""
-	if c.isEventSource() && identity != "" {
-		level = h.node.Status().Level
-	}
-	if !timed && level < nodeapi.EventIdentityLevel {
+	identified := c.isEventSource() && identity != ""
+	if !timed && !identified {
 		return func(frame content, _ cluster.Position) content { return frame }
 	}
 	return func(frame content, p cluster.Position) content {
@@ -100,13 +96,10 @@ func (h *handler) positionWriter(c *call) func(content, cluster.Position) conten
 			if timed {
 				j.text("time: ").number(uint64(p.Time)).text("\n")
 			}
-			if frame(j); level < nodeapi.EventIdentityLevel {
-				return
+			frame(j)
+			if identified {
+				j.text("id: ").number(p.Revision).text("-" + identity).text(timeSeparator).number(uint64(p.Time)).text("\n\n")
 			}
-			if j.text("id: ").number(p.Revision).text("-" + identity); level >= nodeapi.PositionTimeLevel {
-				j.text(timeSeparator).number(uint64(p.Time))
-			}
-			j.text("\n\n")
 		}
 	}
 }

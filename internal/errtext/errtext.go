@@ -7,7 +7,6 @@ package errtext
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 )
 
@@ -41,22 +40,10 @@ func In(err error, text string) bool { return err != nil && strings.Contains(err
 
 // UnknownParameter returns the message for a URL parameter that a route does not take.
 func UnknownParameter(name string, known []string) string {
-	return fmt.Sprintf("unknown %s, expected one of %q", parameter(name), known)
+	return fmt.Sprintf("unknown parameter %.40q, expected one of %q", name, known)
 }
-
-// IsUnknownParameter reports whether err has the message of UnknownParameter for name, in the wording of any release.
-// No other message quotes the name of a parameter.
-func IsUnknownParameter(err error, name string) bool { return In(err, parameter(name)) }
-
-func parameter(name string) string { return fmt.Sprintf("parameter %.40q", name) }
 
 // UnknownField returns the message for a JSON field that an object does not have.
 func UnknownField(name string, known []string) string {
 	return fmt.Sprintf("unknown field %.40q, expected one of %q", name, known)
-}
-
-// IsUnknownField reports whether err has the message of UnknownField for name, in an object that has the field sibling
-// in every release. The releases word it differently, but all quote the unknown field and the known ones.
-func IsUnknownField(err error, name, sibling string) bool {
-	return In(err, strconv.Quote(name)) && In(err, strconv.Quote(sibling))
 }

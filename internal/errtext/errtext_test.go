@@ -1,7 +1,6 @@
 package errtext_test
 
 import (
-	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -30,28 +29,6 @@ func TestTextsAreThoseOfTheReleases(t *testing.T) {
 	} {
 		if c.got != c.want {
 			t.Errorf("the text is %q, but releases send and match %q", c.got, c.want)
-		}
-	}
-}
-
-func TestUnknownNamesAreRecognizedFromEachRelease(t *testing.T) {
-	for text, want := range map[string]bool{
-		`parameter "since" is unknown here, known are ["timeout"]`: true, // the first release
-		`unknown parameter "since", expected one of ["timeout"]`:   true,
-		`unknown parameter "x", expected one of ["since"]`:         false,
-		`parameter since is given 2 times`:                         false,
-	} {
-		if got := errtext.IsUnknownParameter(errors.New(text), "since"); got != want {
-			t.Errorf("IsUnknownParameter(%s) = %v", text, got)
-		}
-	}
-	for text, want := range map[string]bool{
-		`"leader_zones" is unknown here, known are ["depth"]`:     true, // the first release
-		`unknown field "leader_zones", expected one of ["depth"]`: true,
-		`unknown field "x", expected one of ["depth"]`:            false,
-	} {
-		if got := errtext.IsUnknownField(errors.New(text), "leader_zones", "depth"); got != want {
-			t.Errorf("IsUnknownField(%s) = %v", text, got)
 		}
 	}
 }

@@ -82,7 +82,7 @@ func literalUse(flag, value string) string {
 	}
 	if stray := strayCharacters(value); stray != "" {
 		if (flag == "join-token" || flag == "mirror-token") && strayCharacters(strings.TrimRight(value, "\r\n")) == "" {
-			return " is used literally by members up to v0.8.0, including " + stray
+			return "" // members ignore a token's line ending
 		}
 		return " is used literally, including " + stray
 	}

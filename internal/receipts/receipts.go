@@ -16,7 +16,7 @@ const (
 
 // Dialer is implemented by the stream layer of package transport.
 type Dialer interface {
-	// DialWithReceipts opens a Raft connection to a node, and asks for receipts. Releases up to v0.8.0 do not grant them.
+	// DialWithReceipts opens a Raft connection to a node, and asks for receipts.
 	// If they are granted, they precede each response, and the caller must read that response before its next request.
 	DialWithReceipts(id string, timeout time.Duration) (conn net.Conn, granted bool, err error)
 }

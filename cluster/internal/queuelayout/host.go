@@ -1,8 +1,6 @@
 package queuelayout
 
 import (
-	"context"
-
 	"example.com/gstate/fsm"
 )
 
@@ -13,13 +11,6 @@ type Host[Op any] struct {
 	Workers Directory
 	// ID is that of the node.
 	ID string
-	// Upgraded reports whether the node has applied fsm.QueueLevel.
-	Upgraded func() bool
-	// RequireUpgrade returns an error unless the cluster has that level. A node without it first asks the leader.
-	RequireUpgrade func(context.Context) error
-	// RequireUpgradeFor marks a declaration, so that its write calls RequireUpgrade. It does not block,
-	// and fails only if the node has caught up with a cluster below that level.
-	RequireUpgradeFor func(declare Op) (Op, error)
 	// HasLeader reports whether the node knows a leader.
 	HasLeader func() bool
 	// Stores returns the unpacked memory of the values that operations store, without Times.

@@ -9,7 +9,7 @@
 //	sequence-taken.NAME      the leased Claim of one of those, so that no two can run
 //	dead.KEY                 a dead letter
 //	unique.NAME              the marker on which concurrent puts with one unique key collide
-//	queue-workers.RANDOM     the ephemeral Worker entry of one call of Work, only beside release be5a3c65
+//	queue-workers.RANDOM     an ephemeral entry of workers, which only v0.5.0 to v0.10.0 have stored
 //	times                    Samples of the times of puts
 //	paused                   an integer, while the queue is paused
 //

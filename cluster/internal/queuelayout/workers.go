@@ -4,8 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"example.com/gstate/tree"
@@ -16,7 +14,6 @@ type Directory interface {
 	Add(queue string, count int, ttl time.Duration) (remove func(context.Context))
 	Counts(queue string) map[string]int
 	Version() uint64
-	Supported() context.Context
 }
 
 // Worker says how many jobs a node runs at a time.
@@ -25,20 +22,8 @@ type Worker struct {
 	Count int
 }
 
-// Value returns the stored form of w.
-func (w Worker) Value() tree.Value { return tree.StringValue(strconv.Itoa(w.Count) + "|" + w.Node) }
-
-// WorkersOf returns the workers of a queue with one element for each node, ordered by node. listed is the result
-// of Directory.Counts, and the queue's entries add the other nodes.
-func WorkersOf(queue tree.Item, listed map[string]int) (workers []Worker) {
-	counts := map[string]int{}
-	for _, entry := range At(queue, Workers).Children() {
-		digits, node, _ := strings.Cut(entry.Value().Str(), "|")
-		if count, err := strconv.ParseUint(digits, 10, 16); err == nil && count > 0 {
-			counts[node] += int(count)
-		}
-	}
-	maps.Copy(counts, listed)
+// WorkersOf converts a result of Directory.Counts to one element for each node, ordered by node.
+func WorkersOf(counts map[string]int) (workers []Worker) {
 	for _, node := range slices.Sorted(maps.Keys(counts)) {
 		workers = append(workers, Worker{node, counts[node]})
 	}

@@ -37,14 +37,12 @@ const TimeHeader = "Gstate-Time"
 // a write with a revision from before its first attempt.
 const KeyHeader, RetryParameter = "Idempotency-Key", "retry-since"
 
-// RequireKeyHeader, with any value, makes a write fail with [CodeLevel] if the cluster's feature level
-// is too low for [KeyHeader]. Without it, the key is then ignored, as earlier releases do.
+// RequireKeyHeader is exchanged for the sake of v0.10.0. A node of that release accepts [FirstParameter] only in a request
+// with this header, and its client sends the parameter only after a response with the value "since".
 const RequireKeyHeader = "Gstate-Require-Key"
 
 // FirstParameter is like [RetryParameter], for a first attempt that may be repeated before it has ended. That
 // attempt fails with [CodeGivenUp] if its key is unknown, and may have been discarded since the revision.
-// The request must have [RequireKeyHeader]. A node that supports the parameter has that header, with the
-// value "since", in its responses. Nodes of v0.6.0 and earlier reject the parameter.
 const FirstParameter = "first-since"
 
 // LockRoot is the URL path of a lock's holder. The routes acquire, refresh and release are below it.

@@ -2,48 +2,34 @@ package client
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
 	"strconv"
 	"time"
 
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/internal/errtext"
 )
 
 // Audit returns one page of the audit trail, newest first. The page has at most limit records, from 1 to
 // [api.MaxListed]. Pass 0 as before for the first page, then [api.Audit.Next] until that is 0. Any node can serve
-// the next page. It takes [SinceTime], [ByAuthor] and [Linearizable], and needs admin permission. The error is
-// [ErrLevel] below feature level 5.
+// the next page. It takes [SinceTime], [ByAuthor] and [Linearizable], and needs admin permission.
 func (c *Client) Audit(ctx context.Context, before uint64, limit int, options ...Option) (api.Audit, error) {
 	r := request{caller: "Audit", method: http.MethodGet, path: "/v1/audit"}.with(options)
 	r.set("before", strconv.FormatUint(before, 10))
 	r.set("limit", strconv.Itoa(min(limit, api.MaxListed)))
-	page, err := decode[api.Audit](ctx, c, r, nil)
-	return page, explainMissingRoute(r, err)
+	return decode[api.Audit](ctx, c, r, nil)
 }
 
-// SinceTime makes History or Audit list only what happened at or after the given time. On a node of
-// an earlier release, the error is [ErrLevel].
+// SinceTime makes History or Audit list only what happened at or after the given time.
 func SinceTime(at time.Time) Option {
 	return only("SinceTime", Param("since", at.UTC().Format(time.RFC3339Nano)), "History", "Audit")
 }
 
 // ByAuthor makes History or Audit list only the entries of one author. A page of History can then be empty
-// although more follow. On a node of an earlier release, the error is [ErrLevel].
+// although more follow.
 func ByAuthor(name string) Option { return only("ByAuthor", Param("author", name), "History", "Audit") }
 
 // AsImport makes the audit trail record a Transact or Restore as an import from source, such as a file name.
-// It has no effect if source is empty, or on a node of an earlier release.
+// It has no effect if source is empty.
 func AsImport(source string) Option {
 	return only("AsImport", func(r *request) { r.importSource = source }, "Transact", "Restore")
-}
-
-// explainMissingFilter converts the error of a node that lacks the parameters of SinceTime and ByAuthor.
-func explainMissingFilter(err error) error {
-	if errors.Is(err, ErrInvalid) && (errtext.IsUnknownParameter(err, "since") || errtext.IsUnknownParameter(err, "author")) {
-		return fmt.Errorf("%w: the node's release cannot filter the history by time or author; upgrade the node", ErrLevel)
-	}
-	return err
 }

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptrace"
-	"net/textproto"
 	"net/url"
 	"strings"
 	"time"
@@ -98,14 +96,6 @@ func (c *Client) restoreAt(ctx context.Context, base string, r request, backup i
 			r.onProgress(p.Arrived, p.Total)
 		}
 	}
-	// A node of the first release ignores the Accept header, and reports progress in 102 responses.
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: func(_ int, header textproto.MIMEHeader) error {
-		var p api.RestoreProgress
-		if _, err := fmt.Sscanf(header.Get(api.ProgressHeader), "bytes %d/%d", &p.Arrived, &p.Total); err == nil {
-			report(p)
-		}
-		return nil
-	}})
 	r.file = &idleTimeoutReader{backup, timer, timeout}
 	response, err := c.open(ctx, base, r, c.timeout)
 	if err != nil {

@@ -2,15 +2,12 @@ package client
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"reflect"
 	"strings"
 
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/internal/errtext"
 	"example.com/gstate/tree"
 )
 
@@ -98,12 +95,9 @@ func (c *Client) SetQuota(ctx context.Context, path tree.Path, limits api.Usage,
 }
 
 // SetSettings changes the settings that are not zero, and returns the revision. It is
-// idempotent and needs admin permission. With LeaderZones, the error is [ErrLevel] below feature level 5.
+// idempotent and needs admin permission.
 func (c *Client) SetSettings(ctx context.Context, settings api.Settings, options ...Option) (revision uint64, err error) {
 	result, err := decode[api.WriteResult](ctx, c, request{method: http.MethodPut, path: "/v1/settings"}.with(options), nonZero(settings))
-	if errors.Is(err, ErrInvalid) && errtext.IsUnknownField(err, "leader_zones", "depth") {
-		err = fmt.Errorf("%w: the node's release has no leader zones; upgrade all members", ErrLevel)
-	}
 	return result.Revision, err
 }
 

@@ -16,15 +16,12 @@
 //
 // A call starts at the node that responded last. A read goes to the next address as
 // well if that node fails or takes more than 2 seconds. A write has an idempotency key,
-// and is repeated at any address if its response is lost. A cluster below feature level 4
-// has no such keys, so there a write goes to the next address only if no connection could
-// be established. Either way the client never applies a write twice. A watch resumes at the
-// next address without repeating a result.
+// and is repeated at any address if its response is lost.
+// The client never applies a write twice. A watch resumes at the next address without repeating a result.
 //
 // A write that takes more than 2 seconds is also repeated, at another node that reaches the quorum,
 // while its first attempt continues. That excludes [Queue.Take] and an operator's requests, such as
 // a revert or a membership change. If neither attempt has a known outcome, the error has no write ID.
-// A write at a node of v0.6.0 or earlier is not repeated while it runs.
 //
 // The cause may be a slow line, whose load the repetitions would double. A client therefore repeats
 // only 64 KiB of writes at first, or one larger write. It repeats the others as soon as one of those
@@ -64,9 +61,8 @@
 // # Proxies
 //
 // A proxy may normalize the path of a URL, so that a key such as "/api" or ".." names another item. The
-// client sends such keys in a parameter of the route /v1/item. Nodes before v0.3.0 lack that route, and
-// members have no such route. In those cases, a call fails with [ErrInvalid] if the client finds that a
-// proxy would change its slashes or dots.
+// client sends such keys in a parameter of the route /v1/item. Members have no such route, so a call
+// fails with [ErrInvalid] if the client finds that a proxy would change the slashes or dots in a member's ID.
 //
 // # Rate limits
 //

@@ -2,7 +2,6 @@ package client
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"iter"
 	"net"
@@ -102,16 +101,6 @@ func TestIdleClientAvoidsAPartitionedNode(t *testing.T) {
 	})
 }
 
-// asEarlierRelease serves the API without idempotency keys and lock routes.
-func asEarlierRelease(next http.Handler) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		r = r.Clone(r.Context())
-		r.Header.Del(api.KeyHeader)
-		r.URL.Path = strings.Replace(r.URL.Path, api.LockRoot, "/v1/unknown", 1)
-		next.ServeHTTP(w, r)
-	}
-}
-
 // The first node refuses the connection, or fails once after it may have applied the write.
 func TestWriteIsNeverAppliedTwice(t *testing.T) {
 	reset := func() (*http.Response, error) { return nil, &net.OpError{Op: "read", Err: errors.New("reset")} }
@@ -122,48 +111,39 @@ func TestWriteIsNeverAppliedTwice(t *testing.T) {
 	}
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		for _, test := range []struct {
-			name          string
-			fail          func() (*http.Response, error)
-			sent, applied bool
+			name    string
+			fail    func() (*http.Response, error)
+			applied bool
 		}{
-			{"refused", func() (*http.Response, error) { return nil, &net.OpError{Op: "dial", Err: errors.New("refused")} }, false, false},
-			{"dropped", reset, true, false},
-			{"reset", reset, true, true},
-			{"proxy error", respond(502, func() io.Reader { return http.NoBody }), true, true},
-			{"login page", respond(200, func() io.Reader { return strings.NewReader("<html>") }), true, true},
-			{"broken error", respond(504, func() io.Reader { return iotest.ErrReader(io.ErrUnexpectedEOF) }), true, true},
+			{"refused", func() (*http.Response, error) { return nil, &net.OpError{Op: "dial", Err: errors.New("refused")} }, false},
+			{"dropped", reset, false},
+			{"reset", reset, true},
+			{"proxy error", respond(502, func() io.Reader { return http.NoBody }), true},
+			{"login page", respond(200, func() io.Reader { return strings.NewReader("<html>") }), true},
+			{"broken error", respond(504, func() io.Reader { return iotest.ErrReader(io.ErrUnexpectedEOF) }), true},
 		} {
-			for _, earlier := range []bool{false, true} {
-				handler, counter := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}), tree.Path{fmt.Sprint(test.name, earlier)}
-				if earlier {
-					handler = asEarlierRelease(handler)
+			handler, counter := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone}), tree.Path{test.name}
+			node := fakehttp.Handler(handler.ServeHTTP)
+			nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
+				if r.Host == "second" || r.URL.Path != "/v1/transaction" {
+					return node.RoundTrip(r)
 				}
-				node := fakehttp.Handler(handler.ServeHTTP)
-				nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
-					if r.Host == "second" || r.URL.Path != "/v1/transaction" {
-						return node.RoundTrip(r)
-					}
-					if test.applied {
-						node(httptest.NewRecorder(), r)
-					}
-					return test.fail()
-				})})
-				result, err := nodes.Transact(t.Context(), Transaction{Then: []Op{Add(counter, 1)}})
-				item, _ := c.Node("a").Tree().Get(counter)
-				if got := item.Value().Int(); earlier && test.sent {
-					if !errors.Is(err, ErrOutcomeUnknown) || got > 1 || (got == 1) != test.applied {
-						t.Errorf("%s, with an earlier release: counter %d, error %v", test.name, got, err)
-					}
-				} else if err != nil || got != 1 || string(result.Results[0]) != "1" {
-					t.Errorf("%s: counter %d, result %s, error %v", test.name, got, result.Results, err)
+				if test.applied {
+					node(httptest.NewRecorder(), r)
 				}
+				return test.fail()
+			})})
+			result, err := nodes.Transact(t.Context(), Transaction{Then: []Op{Add(counter, 1)}})
+			item, _ := c.Node("a").Tree().Get(counter)
+			if got := item.Value().Int(); err != nil || got != 1 || string(result.Results[0]) != "1" {
+				t.Errorf("%s: counter %d, result %s, error %v", test.name, got, result.Results, err)
 			}
 		}
 	})
 }
 
 // net/http resends a request with an Idempotency-Key if a reused connection breaks, unless it is prevented.
-func TestTransportDoesNotResendAWriteToAnEarlierRelease(t *testing.T) {
+func TestTransportDoesNotResendAWriteUnmarked(t *testing.T) {
 	var writes atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -190,58 +170,43 @@ func TestTransportDoesNotResendAWriteToAnEarlierRelease(t *testing.T) {
 }
 
 func TestWaiterKeepsItsPlaceWhileNodesFail(t *testing.T) {
-	for name, earlier := range map[string]bool{"lock routes": false, "earlier release": true} {
-		t.Run(name, func(t *testing.T) {
-			clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-				ids, path := append(c.Followers(), c.Leader()), tree.Path{"locks", "a"}
-				var transactions atomic.Int64
-				nodes, _ := New(Config{Addresses: ids, Transport: fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
-					handler := web.Handler(c.Node(r.URL.Host), web.Config{Authorize: policy.Everyone})
-					if earlier {
-						handler = asEarlierRelease(handler)
-					}
-					if r.URL.Path == "/v1/transaction" {
-						transactions.Add(1)
-					}
-					handler.ServeHTTP(w, r)
-				})})
-				first, err := nodes.Acquire(t.Context(), path, time.Hour, "first")
-				if err != nil {
-					t.Fatal(err)
-				}
-				second := make(chan Lock)
-				go func() {
-					lock, err := nodes.Acquire(t.Context(), path, 15*time.Second, "second", OnRejoin(func() { t.Error("the place was lost") }))
-					if err != nil {
-						t.Error(err)
-					}
-					second <- lock
-				}()
-				c.Advance(time.Second)
-				c.Partition(ids[0])
-				c.Advance(70 * time.Second)
-				if !earlier && transactions.Load() > 0 {
-					t.Error("the client does not use the lock routes")
-				}
-				began := time.Now()
-				if _, err := nodes.Acquire(t.Context(), path, time.Second, nil, MaxWait(2*time.Second)); !errors.Is(err, ErrLocked) ||
-					err.Error() != "held by first, with 1 more waiting ahead" || time.Since(began).Round(time.Second) != 2*time.Second {
-					t.Errorf("after %v: %v", time.Since(began), err)
-				}
-				if err := errors.Join(nodes.Refresh(t.Context(), first), nodes.Release(t.Context(), first)); err != nil {
-					t.Fatal(err)
-				}
-				lock := <-second
-				if holder, err := nodes.Holder(t.Context(), path, Linearizable()); !earlier && (err != nil || holder.Token != lock.Token || string(holder.Value) != `"second"`) {
-					t.Errorf("holder %+v, error %v", holder, err)
-				}
-				if _, err := nodes.Set(t.Context(), tree.Path{"n"}, 1, IfHeld(lock.Entry, lock.Token)); err != nil || lock.Token != first.Token+1 {
-					t.Errorf("token %d after %d, error %v", lock.Token, first.Token, err)
-				}
-				if err := nodes.Refresh(t.Context(), first); !errors.Is(err, ErrNotFound) {
-					t.Errorf("refresh of a released lock: %v", err)
-				}
-			})
-		})
-	}
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		ids, path := append(c.Followers(), c.Leader()), tree.Path{"locks", "a"}
+		nodes, _ := New(Config{Addresses: ids, Transport: fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
+			web.Handler(c.Node(r.URL.Host), web.Config{Authorize: policy.Everyone}).ServeHTTP(w, r)
+		})})
+		first, err := nodes.Acquire(t.Context(), path, time.Hour, "first")
+		if err != nil {
+			t.Fatal(err)
+		}
+		second := make(chan Lock)
+		go func() {
+			lock, err := nodes.Acquire(t.Context(), path, 15*time.Second, "second", OnRejoin(func() { t.Error("the place was lost") }))
+			if err != nil {
+				t.Error(err)
+			}
+			second <- lock
+		}()
+		c.Advance(time.Second)
+		c.Partition(ids[0])
+		c.Advance(70 * time.Second)
+		began := time.Now()
+		if _, err := nodes.Acquire(t.Context(), path, time.Second, nil, MaxWait(2*time.Second)); !errors.Is(err, ErrLocked) ||
+			err.Error() != "held by first, with 1 more waiting ahead" || time.Since(began).Round(time.Second) != 2*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+		if err := errors.Join(nodes.Refresh(t.Context(), first), nodes.Release(t.Context(), first)); err != nil {
+			t.Fatal(err)
+		}
+		lock := <-second
+		if holder, err := nodes.Holder(t.Context(), path, Linearizable()); err != nil || holder.Token != lock.Token || string(holder.Value) != `"second"` {
+			t.Errorf("holder %+v, error %v", holder, err)
+		}
+		if _, err := nodes.Set(t.Context(), tree.Path{"n"}, 1, IfHeld(lock.Entry, lock.Token)); err != nil || lock.Token != first.Token+1 {
+			t.Errorf("token %d after %d, error %v", lock.Token, first.Token, err)
+		}
+		if err := nodes.Refresh(t.Context(), first); !errors.Is(err, ErrNotFound) {
+			t.Errorf("refresh of a released lock: %v", err)
+		}
+	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
-	"example.com/gstate/internal/errtext"
 )
 
 // largeWriteBytes is the size above which a slow write may still be uploading. A second upload would
@@ -30,9 +28,9 @@ func (r request) isOneCommand() bool {
 func (r request) mayOverlap() bool {
 	switch r.path {
 	case "/v1/queue/put", "/v1/queue/ack", "/v1/queue/fail", api.LockRoot + "/release":
-		return r.key != ""
+		return true
 	}
-	return r.key != "" && r.isOneCommand()
+	return r.isOneCommand()
 }
 
 // isStored reports whether the result is of a kind that the cluster stores under a write's key.
@@ -48,31 +46,11 @@ func (a attempt) mayApply() bool {
 	return errors.Is(a.err, ErrOutcomeUnknown) && (!responded || p.Write != "0-0")
 }
 
-// recordSupport notes whether the node at base supports api.FirstParameter.
-func (r *route) recordSupport(base string, response http.Header) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.checksSince == nil {
-		r.checksSince = make(map[string]bool)
-	}
-	r.checksSince[base] = response.Get(api.RequireKeyHeader) == "since"
-}
-
-// mayOvertake reports whether a repetition may overtake a first attempt at base. A node of v0.6.0
-// would apply that attempt too, if it arrived after their key had been discarded.
-func (r *route) mayOvertake(base string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.checksSince[base]
-}
-
 // hedgeWrite sends the write r, with overlapping attempts if that is safe. since is an earlier revision, or 0.
 func (c *Client) hedgeWrite(ctx context.Context, r request, since uint64, deadline time.Time) attempt {
 	if len(c.bases) > 1 && r.mayOverlap() {
 		a := c.overlap(ctx, r, since, deadline)
-		// Behind a load balancer, the write may reach an older node than the last request did.
-		unsupported := errors.Is(a.err, ErrInvalid) && errtext.IsUnknownParameter(a.err, api.FirstParameter)
-		if !unsupported && !errors.Is(a.err, ErrGivenUp) {
+		if !errors.Is(a.err, ErrGivenUp) {
 			return a
 		}
 	}
@@ -90,8 +68,8 @@ var errOvertaken = errors.New("the write was repeated at another node")
 // The first attempt runs on the caller's goroutine, and moves to the next address if it was not sent.
 // The repetition runs on a timer's goroutine, for which overlap waits. They share the state current:
 //
-//	unguarded   The first attempt lacks since, or has not begun. If the timer fires now, nothing is repeated.
-//	an index    The first attempt is at that address, with since. The timer's goroutine finds another node,
+//	unsent      The first attempt has not begun. If the timer fires now, nothing is repeated.
+//	an index    The first attempt is at that address. The timer's goroutine finds another node,
 //	            waits for the repetitionBudget, and sets overtaken, unless the index has changed meanwhile.
 //	overtaken   The repetition has begun. A first attempt that moves on waits for its result, and
 //	            continues only if the repetition has neither decided the write nor may apply.
@@ -108,9 +86,9 @@ var errOvertaken = errors.New("the write was repeated at another node")
 //	may apply           may apply                 ErrOutcomeUnknown without a write ID
 //	any other           not applied, or not sent  the first attempt's
 func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline time.Time) attempt {
-	const overtaken, unguarded = -1, -2
+	const overtaken, unsent = -1, -2
 	var current atomic.Int64
-	current.Store(unguarded)
+	current.Store(unsent)
 	decides := func(a attempt) bool { return a.err == nil || a.isStored() && r.isOneCommand() }
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -121,7 +99,7 @@ func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline 
 	timer := time.AfterFunc(delay, func() {
 		defer close(repeated)
 		slow := int(current.Load())
-		if slow == unguarded {
+		if slow == unsent {
 			return
 		}
 		index, ok := c.findOther(firstRuns, slow, len(r.body) > largeWriteBytes, deadline)
@@ -145,14 +123,11 @@ func (c *Client) overlap(ctx context.Context, r request, since uint64, deadline 
 			cancel()
 		}
 	})
+	sent := r
+	sent.set(api.FirstParameter, strconv.FormatUint(since, 10))
 	first := c.sendOnce(ctx, deadline, func(base string) ([]byte, error) {
-		sent, index := r, unguarded
-		if c.route.mayOvertake(base) {
-			sent.set(api.FirstParameter, strconv.FormatUint(since, 10))
-			index = slices.Index(c.bases, base)
-		}
-		// The next node may be one that must not be overtaken, so it gets the write only if the repetition has failed.
-		if current.Swap(int64(index)) == overtaken {
+		// The next node may be the one that has the repetition.
+		if current.Swap(int64(slices.Index(c.bases, base))) == overtaken {
 			<-repeated
 			if decides(again) || again.mayApply() {
 				return nil, errOvertaken

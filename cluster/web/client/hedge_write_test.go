@@ -51,8 +51,6 @@ func TestWriteLeavesAVanishedNodeAndAppliesOnce(t *testing.T) {
 	})
 }
 
-var supportsSince = http.Header{api.RequireKeyHeader: {"since"}}
-
 // The first attempt ends after 5 s. The repetition begins after 2 s.
 func TestResultOfOverlappingWrites(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -88,11 +86,10 @@ func TestResultOfOverlappingWrites(t *testing.T) {
 					if code != "" {
 						status, body = http.StatusConflict, `{"code":"`+string(code)+`"}`
 					}
-					return &http.Response{StatusCode: status, Header: supportsSince, Body: io.NopCloser(strings.NewReader(body))}, nil
+					return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
 				})})
 				began := time.Now()
 				nodes.route.probed, nodes.route.confirmed = true, began
-				nodes.route.recordSupport(nodes.bases[0], supportsSince)
 				if test.path == "" {
 					test.path = "/v1/state/a"
 				}
@@ -121,29 +118,21 @@ func displaceKeys(t *testing.T, node http.RoundTripper) {
 
 // The first node's machine returns after a few seconds, with the write still on its way to the leader.
 func TestLateFirstAttemptIsNotAppliedAfterItsKeyIsGone(t *testing.T) {
-	t.Run("after a write", func(t *testing.T) { testLateFirstAttempt(t, true, false) })
-	t.Run("without a known revision", func(t *testing.T) { testLateFirstAttempt(t, false, false) })
-	t.Run("at a node of v0.6.0", func(t *testing.T) { testLateFirstAttempt(t, true, true) })
+	t.Run("after a write", func(t *testing.T) { testLateFirstAttempt(t, true) })
+	t.Run("without a known revision", func(t *testing.T) { testLateFirstAttempt(t, false) })
 }
 
-func testLateFirstAttempt(t *testing.T, knowsRevision, oldNode bool) {
+func testLateFirstAttempt(t *testing.T, knowsRevision bool) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		follower, leader, counter := c.Followers()[0], c.Leader(), tree.Path{"n"}
 		first, second := web.Handler(c.Node(follower), web.Config{Authorize: policy.Everyone}), fakehttp.Handler(web.Handler(c.Node(leader), web.Config{Authorize: policy.Everyone}).ServeHTTP)
-		if oldNode {
-			first = http.HandlerFunc(withoutFirstSince(first))
-		}
 		vanished := false
 		nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 			if r.Host == "second" {
 				return second.RoundTrip(r)
 			}
 			if !vanished {
-				response, err := fakehttp.Handler(first.ServeHTTP).RoundTrip(r)
-				if oldNode && err == nil {
-					response.Header.Del(api.RequireKeyHeader)
-				}
-				return response, err
+				return fakehttp.Handler(first.ServeHTTP).RoundTrip(r)
 			}
 			go first.ServeHTTP(httptest.NewRecorder(), r.WithContext(t.Context())) // the cancellation does not arrive
 			<-r.Context().Done()
@@ -162,11 +151,7 @@ func testLateFirstAttempt(t *testing.T, knowsRevision, oldNode bool) {
 		c.Heal()
 		time.Sleep(10 * time.Second)
 		item, _ := c.Converged().Get(counter)
-		ok := err == nil && item.Value().Int() == 1
-		if oldNode {
-			ok = errors.Is(err, ErrOutcomeUnknown) && item.Value().Int() <= 1
-		}
-		if !ok {
+		if err != nil || item.Value().Int() != 1 {
 			t.Errorf("counter %d after one increment, error %v", item.Value().Int(), err)
 		}
 	}, smallestBudget)
@@ -240,7 +225,7 @@ func TestErrorNamesTheOnlyAttemptThatMayApply(t *testing.T) {
 					time.Sleep(5 * time.Second)
 					body = test.first
 				}
-				return &http.Response{StatusCode: status, Header: supportsSince, Body: io.NopCloser(strings.NewReader(body))}, nil
+				return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
 			})})
 			_, err := nodes.Put(t.Context(), tree.Path{"a"}, 1)
 			problem := new(api.Problem)
@@ -288,7 +273,7 @@ func TestRecipeWritesAreSentAgainAfterGivenUp(t *testing.T) {
 	})
 }
 
-// The dial of the first address fails after 3 s, and the second address is a node of v0.6.0.
+// The dial of the first address fails after 3 s.
 func TestFirstAttemptThatMovesOnIsNotOvertaken(t *testing.T) {
 	for name, test := range map[string]struct {
 		probeTakes time.Duration
@@ -321,7 +306,6 @@ func TestFirstAttemptThatMovesOnIsNotOvertaken(t *testing.T) {
 					return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
 				})})
 				nodes.route.probed, nodes.route.confirmed = true, time.Now()
-				nodes.route.recordSupport(nodes.bases[0], supportsSince)
 				if _, err := nodes.Put(t.Context(), tree.Path{"a"}, 1); !errors.Is(err, test.want) || writes.Load() != test.writes {
 					t.Errorf("error %v after %d writes, want %v after %d", err, writes.Load(), test.want, test.writes)
 				}

@@ -114,9 +114,6 @@ func (c *Client) acquireOnce(ctx context.Context, r request, w lockqueue.Waiter)
 	}
 	deadline := time.Now().Add(min(r.hold+c.timeout, api.MaxTimeout))
 	response, err := c.finish(r, c.hedge(ctx, r, deadline, min(hedgeDelay, w.TTL/6)))
-	if isUnknownRoute(err) {
-		return w.Acquire(ctx, remoteQueue{c}, r.hold)
-	}
 	var lock api.Lock
 	if err == nil {
 		err = unmarshal(response, &lock)
@@ -124,72 +121,25 @@ func (c *Client) acquireOnce(ctx context.Context, r request, w lockqueue.Waiter)
 	return lock.Token, err
 }
 
-// isUnknownRoute reports whether err comes from a node whose release lacks the route.
-func isUnknownRoute(err error) bool {
-	p, ok := errors.AsType[*api.Problem](err)
-	return ok && p.Code == api.CodeInvalid && p.Status == http.StatusNotFound
-}
-
 // Refresh restarts the lock's TTL. It returns [ErrNotFound] or [ErrConflict] if the lock is lost.
 func (c *Client) Refresh(ctx context.Context, lock Lock, options ...Option) error {
 	body := map[string]any{"entry": keys(lock.Entry), "token": lock.Token, "ttl": lock.TTL.String()}
-	return c.changeLock(ctx, "/refresh", lock, body, Expire(lock.Entry, lock.TTL), append([]Option{Idempotent()}, options...))
+	return c.changeLock(ctx, "/refresh", body, append([]Option{Idempotent()}, options...))
 }
 
 // Release releases the lock. It returns [ErrNotFound] or [ErrConflict] if the lock was already lost.
 func (c *Client) Release(ctx context.Context, lock Lock, options ...Option) error {
-	return c.changeLock(ctx, "/release", lock, map[string]any{"entry": keys(lock.Entry), "token": lock.Token}, Remove(lock.Entry), options)
+	return c.changeLock(ctx, "/release", map[string]any{"entry": keys(lock.Entry), "token": lock.Token}, options)
 }
 
-// changeLock calls a lock route, or applies the equivalent operation on a node that lacks it.
-func (c *Client) changeLock(ctx context.Context, route string, lock Lock, body any, op Op, options []Option) error {
+func (c *Client) changeLock(ctx context.Context, route string, body any, options []Option) error {
 	_, err := decode[api.WriteResult](ctx, c, request{method: http.MethodPost, path: api.LockRoot + route, write: true}.with(options), body)
-	if isUnknownRoute(err) {
-		_, err = c.Transact(ctx, Transaction{If: []Condition{Held(lock.Entry, lock.Token)}, Then: []Op{op}}, options...)
-	}
 	return err
 }
 
 // Holder returns the entry that holds the lock at path, which in an election is the leader, or
-// [ErrNotFound]. A node whose release has no lock routes rejects it with [ErrInvalid].
+// [ErrNotFound].
 func (c *Client) Holder(ctx context.Context, path tree.Path, options ...Option) (api.Lock, error) {
 	r := request{caller: "Holder", method: http.MethodGet, path: api.LockRoot}.with(options).at(path)
 	return decode[api.Lock](ctx, c, r, nil)
-}
-
-// remoteQueue implements lockqueue.Store with the routes that every release has.
-type remoteQueue struct{ c *Client }
-
-func (q remoteQueue) Insert(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
-	return q.c.Insert(ctx, w.Entry, w.Value, TTL(w.TTL), DeleteEmptyParent(), Idempotent())
-}
-
-func (q remoteQueue) Refresh(ctx context.Context, w lockqueue.Waiter) (uint64, error) {
-	t := Transaction{Then: []Op{Expire(w.Entry, w.TTL)}}
-	if w.Token != 0 {
-		t.If = []Condition{Held(w.Entry, w.Token)}
-	}
-	result, err := q.c.Transact(ctx, t, Idempotent())
-	return result.Revision, err
-}
-
-func (q remoteQueue) List(ctx context.Context, lock tree.Path, revision uint64) ([]lockqueue.Entry, error) {
-	item, err := q.c.Get(ctx, lock, AtRevision(revision), WithChildren())
-	var values map[string]any
-	_ = item.Decode(&values) // only used for display
-	entries := make([]lockqueue.Entry, len(item.Children))
-	for n, child := range item.Children {
-		text, _ := values[child.Key].(string)
-		entries[n] = lockqueue.Entry{Key: child.Key, Created: child.Created, Value: text}
-	}
-	return entries, err
-}
-
-func (q remoteQueue) AwaitDeletion(ctx context.Context, path tree.Path, revision uint64) (uint64, error) {
-	for event, err := range q.c.Watch(ctx, path, Since(revision)) {
-		if err != nil || !event.Exists {
-			return event.Revision, err
-		}
-	}
-	return 0, ErrClosed
 }

@@ -14,7 +14,7 @@ import (
 // The error is [ErrNotFound] if from does not exist, [ErrExists] if to exists, [ErrInvalid] if to is inside from,
 // [ErrTooLarge] if one write cannot hold the value, and [ErrConflict] if the source changed during the call. It is
 // [ErrWrongKind] if either path overlaps a recipe, or if the source has more than a value: a TTL, an owner, dependents,
-// on-leave operations, the mark of [DeleteWhenEmpty] or an array with gaps. A node of v0.6.0 or earlier gives [ErrLevel].
+// on-leave operations, the mark of [DeleteWhenEmpty] or an array with gaps.
 func (c *Client) Copy(ctx context.Context, from, to tree.Path, options ...Option) (revision uint64, err error) {
 	return c.relocate(ctx, request{caller: "Copy", path: "/v1/copy"}, from, to, options)
 }
@@ -28,5 +28,5 @@ func (c *Client) Move(ctx context.Context, from, to tree.Path, options ...Option
 func (c *Client) relocate(ctx context.Context, r request, from, to tree.Path, options []Option) (uint64, error) {
 	r.method, r.write = http.MethodPost, true
 	result, err := decode[api.WriteResult](ctx, c, r.with(options), map[string]keys{"from": keys(from), "to": keys(to)})
-	return result.Revision, explainMissingRoute(r, err)
+	return result.Revision, err
 }

@@ -56,8 +56,7 @@ func AtRevision(revision uint64) Option {
 // ExactRevision makes Get, Query or List read the tree as it was at the given revision,
 // without TTLs. A node waits for a revision that it has not applied yet. If the revision is
 // no longer retained, the error is [ErrCompacted], and [api.Problem.Oldest] is the oldest
-// one that is. Combined with [AtRevision], or on a node of the first release, the error is
-// [ErrInvalid].
+// one that is. Combined with [AtRevision], the error is [ErrInvalid].
 func ExactRevision(revision uint64) Option {
 	return only("ExactRevision", Param("rev", strconv.FormatUint(revision, 10)), "Get", "Query", "List", "Revert")
 }
@@ -104,13 +103,10 @@ func IfHeld(path tree.Path, token uint64) Option {
 func TTL(ttl time.Duration) Option { return only("TTL", Param("ttl", ttl.String()), stores...) }
 
 // DeleteEmptyParent makes the cluster delete the parent of the item that Put, Set, Insert, Update
-// or Replace writes, together with the parent's last child. It has no effect on a node of the
-// first release. In a transaction, use the operation [DeleteWhenEmpty].
+// or Replace writes, together with the parent's last child.
+// In a transaction, use the operation [DeleteWhenEmpty].
 func DeleteEmptyParent() Option {
-	return only("DeleteEmptyParent", func(r *request) {
-		r.optional = "delete-empty-parent"
-		r.set(r.optional, "true")
-	}, stores...)
+	return only("DeleteEmptyParent", Param("delete-empty-parent", "true"), stores...)
 }
 
 // Idempotent declares that a write may be applied more than once, so that it fails over
@@ -118,8 +114,7 @@ func DeleteEmptyParent() Option {
 func Idempotent() Option { return func(r *request) { r.write = false } }
 
 // IdempotencyKey replaces the random key of a write, so that the caller can repeat the write
-// later, or from another process, and get the first result. Below feature level 4 the write then
-// fails with [ErrLevel], and a node of an earlier release ignores the key. Every method takes it.
+// later, or from another process, and get the first result. Every method takes it.
 func IdempotencyKey(key string) Option { return func(r *request) { r.key = key } }
 
 // MaxWait makes [Client.Acquire] fail with [ErrLocked] if its turn has not come after d. With 0
@@ -146,7 +141,7 @@ func EveryChange() Option { return only("EveryChange", Param("every", "true"), w
 func WithChanges() Option { return only("WithChanges", Param("changes", "true"), watches...) }
 
 // OnlyChildren makes Watch or WatchQuery set [api.Event.Children] instead of the result. It cannot be
-// combined with [WithChanges]. A node of v0.7.0 or earlier rejects it with [ErrInvalid].
+// combined with [WithChanges].
 func OnlyChildren() Option { return only("OnlyChildren", Param("only-children", "true"), watches...) }
 
 // OnConnect makes Watch, WatchQuery or WatchFeed call f with a node's URL when it opens a stream, and
@@ -160,8 +155,7 @@ func OnConnect(f func(address string)) Option {
 func IfEmpty() Option { return only("IfEmpty", Param("empty", "true"), "Restore") }
 
 // DryRun makes [Client.Restore] upload and verify the backup and check it against the memory
-// limit, but change nothing and return revision 0. It does not check conditions. A node of
-// the first release, which has no memory limit, rejects it with [ErrInvalid].
+// limit, but change nothing and return revision 0. It does not check conditions.
 func DryRun() Option {
 	return only("DryRun", func(r *request) {
 		r.write = false

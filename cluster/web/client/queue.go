@@ -26,7 +26,7 @@ type QueueConfig struct {
 
 // Queue puts and takes the tasks of the same queue as a recipe.Queue at its path, with at-least-once delivery. It is safe
 // for concurrent use. Its methods need write permission on the path. Those that take a delivery return [ErrNotFound] if
-// the worker no longer owns the task. A node of a release without the queue routes causes [ErrLevel].
+// the worker no longer owns the task.
 type Queue struct {
 	client *Client
 	path   tree.Path
@@ -49,7 +49,6 @@ type PutOptions struct {
 	// UniqueWhileWaiting frees Unique when the task is first delivered.
 	UniqueWhileWaiting bool
 	// Sequence, unless it is empty, makes the task wait until all earlier tasks with the same string have ended.
-	// Like UniqueWhileWaiting, it causes [ErrLevel] below feature level 6, or [ErrInvalid] on a node of an earlier release.
 	Sequence string
 }
 
@@ -59,7 +58,7 @@ func (q *Queue) Put(ctx context.Context, task any, put PutOptions, options ...Op
 	if !put.At.IsZero() {
 		body["at"] = put.At
 	}
-	if put.UniqueWhileWaiting { // an earlier release refuses these fields
+	if put.UniqueWhileWaiting {
 		body["unique_while_waiting"] = true
 	}
 	if put.Sequence != "" {

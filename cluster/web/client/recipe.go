@@ -50,13 +50,12 @@ type RecipeFilter struct {
 	Kind string
 	// After is [api.Recipes].Next of the previous page, or empty for the first page.
 	After string
-	// State asks for the state of each recipe. The call then fails with [ErrLevel] below feature level 5.
+	// State asks for the state of each recipe.
 	State bool
 }
 
 // Recipes returns one page of at most limit declared paths, ordered by kind and then by path. limit is at
-// least 1, and is capped at [api.MaxListed]. The page is empty below feature level 5, and on a node whose
-// release has no declarations.
+// least 1, and is capped at [api.MaxListed].
 func (c *Client) Recipes(ctx context.Context, filter RecipeFilter, limit int, options ...Option) (api.Recipes, error) {
 	r := request{caller: "Recipes", method: http.MethodGet, path: "/v1/recipes"}.with(options).at(filter.Path)
 	r.set("limit", strconv.Itoa(min(limit, api.MaxListed)))
@@ -64,11 +63,6 @@ func (c *Client) Recipes(ctx context.Context, filter RecipeFilter, limit int, op
 	r.set("after", filter.After)
 	if filter.State {
 		r.set("state", "true")
-		return callRecipe[api.Recipes](ctx, c, r, nil)
 	}
-	page, err := decode[api.Recipes](ctx, c, r, nil)
-	if isUnknownRoute(err) {
-		return api.Recipes{}, nil
-	}
-	return page, err
+	return decode[api.Recipes](ctx, c, r, nil)
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"strconv"
 
@@ -10,27 +9,13 @@ import (
 	"example.com/gstate/tree"
 )
 
-// callRecipe is like decode, for a route that earlier releases lack.
-func callRecipe[T any](ctx context.Context, c *Client, r request, body any) (T, error) {
-	result, err := decode[T](ctx, c, r, body)
-	return result, explainMissingRoute(r, err)
-}
-
-// explainMissingRoute converts the error of a node that lacks the route of r to an ErrLevel.
-func explainMissingRoute(r request, err error) error {
-	if isUnknownRoute(err) {
-		return fmt.Errorf("%w: the node's release has no %s; upgrade all members", ErrLevel, r.path)
-	}
-	return err
-}
-
 // Recipe returns the recipe at path with its state in detail. limit bounds the listed holders and waiters, and is
 // capped at [api.MaxListed]. The error is [ErrNotFound] if nothing is stored at path, as for a free lock or an idle
-// queue, [ErrWrongKind] if path holds other data, and [ErrLevel] below feature level 5.
+// queue, and [ErrWrongKind] if path holds other data.
 func (c *Client) Recipe(ctx context.Context, path tree.Path, limit int, options ...Option) (api.Recipe, error) {
 	r := request{caller: "Recipe", method: http.MethodGet, path: "/v1/recipe"}.with(options).at(path)
 	r.set("limit", strconv.Itoa(min(limit, api.MaxListed)))
-	return callRecipe[api.Recipe](ctx, c, r, nil)
+	return decode[api.Recipe](ctx, c, r, nil)
 }
 
 // Tasks returns one page of at most limit tasks of the queue at path. state is one of the states in package api, such
@@ -41,7 +26,7 @@ func (c *Client) Tasks(ctx context.Context, path tree.Path, state, after string,
 	r.set("state", state)
 	r.set("after", after)
 	r.set("limit", strconv.Itoa(min(limit, api.MaxListed)))
-	return callRecipe[api.Tasks](ctx, c, r, nil)
+	return decode[api.Tasks](ctx, c, r, nil)
 }
 
 // postRecipe sends a write to the recipe at path. It adds the path to body.
@@ -49,7 +34,7 @@ func postRecipe[T any](ctx context.Context, c *Client, route string, path tree.P
 	r := request{method: http.MethodPost, path: route, write: true}.with(options)
 	r.checkPath(path)
 	body["path"] = keys(path)
-	return callRecipe[T](ctx, c, r, body)
+	return decode[T](ctx, c, r, body)
 }
 
 // BreakLock takes the lock, election or semaphore at path from the holder with the given fencing token, or from all

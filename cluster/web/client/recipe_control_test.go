@@ -167,13 +167,3 @@ func TestRepeatedBreakEndsOnlyTheFirstHold(t *testing.T) {
 		}
 	})
 }
-
-func TestRecipeCallsExplainAnOlderNode(t *testing.T) {
-	nodes := succeeds(New(Config{Addresses: []string{"n"}, Transport: fakehttp.Func(func(*http.Request) (*http.Response, error) {
-		return &http.Response{StatusCode: 404, Body: io.NopCloser(strings.NewReader(`{"code":"invalid","status":404}`))}, nil
-	})}))
-	_, listing := nodes.Recipes(t.Context(), RecipeFilter{State: true}, 1)
-	if _, err := nodes.RunSchedule(t.Context(), reportLock); !errors.Is(err, ErrLevel) || !errors.Is(listing, ErrLevel) {
-		t.Errorf("got %v and %v", err, listing)
-	}
-}

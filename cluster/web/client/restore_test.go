@@ -12,7 +12,7 @@ import (
 	"example.com/gstate/cluster/web/client"
 )
 
-func TestRestoreReadsBothFormsOfProgress(t *testing.T) {
+func TestRestoreReadsProgressEvents(t *testing.T) {
 	events := func(end string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", api.EventStreamType)
@@ -27,11 +27,6 @@ func TestRestoreReadsBothFormsOfProgress(t *testing.T) {
 		"an error event":   {events("event: error\ndata: {\"code\":\"conflict\"}\n\n"), client.ErrConflict},
 		"no last event":    {events(""), client.ErrOutcomeUnknown},
 		"a partial result": {events("data: {\"revision\":7"), client.ErrOutcomeUnknown},
-		"the first release": {func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set(api.ProgressHeader, "bytes 2/3")
-			w.WriteHeader(http.StatusProcessing)
-			_, _ = io.WriteString(w, `{"revision":7}`)
-		}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewServer(test.serve)

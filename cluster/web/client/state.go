@@ -44,7 +44,6 @@ func get(path string, options []Option) request {
 
 // Put creates the item at path or overwrites it, removing keys that value omits. An
 // overwritten item keeps its TTL and its owners. It returns the revision after the write.
-// A node of the first release rejects Put with [ErrInvalid].
 func (c *Client) Put(ctx context.Context, path tree.Path, value any, options ...Option) (revision uint64, err error) {
 	return c.store(ctx, request{caller: "Put", method: http.MethodPut, query: url.Values{"merge": {"false"}}}, path, value, options)
 }
@@ -112,8 +111,7 @@ func (c *Client) History(ctx context.Context, path tree.Path, before uint64, lim
 	r := request{caller: "History", method: http.MethodGet, path: "/v1/history"}.with(options).at(path)
 	r.set("before", strconv.FormatUint(before, 10))
 	r.set("limit", strconv.Itoa(min(limit, api.MaxListed)))
-	page, err := decode[api.History](ctx, c, r, nil)
-	return page, explainMissingFilter(err)
+	return decode[api.History](ctx, c, r, nil)
 }
 
 // Revert makes the item at path what it was at the revision of [ExactRevision] or [AtTime], in one

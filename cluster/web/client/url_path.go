@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,7 +14,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// itemRoute serves any item, with its path in a parameter. Nodes before v0.3.0 lack it.
+// itemRoute serves any item, with its path in a parameter.
 const itemRoute = "/v1/item"
 
 // about addresses r to the item at path.
@@ -23,7 +22,7 @@ func (r request) about(path tree.Path) request {
 	r.checkPath(path)
 	var err error
 	if r.path, err = api.StatePath(path); err != nil || slices.ContainsFunc(path, mayBeNormalized) {
-		r.path, r.keys = itemRoute, path
+		r.path = itemRoute
 		r.set("path", itemParameter(path))
 	}
 	return r
@@ -34,7 +33,7 @@ func (r request) about(path tree.Path) request {
 func (r request) aboutMember(id string) request {
 	r.path = api.MemberPath(id)
 	if slices.ContainsFunc(strings.Split(id, "/"), func(part string) bool { return part == "" || isDotSegment(part) }) {
-		r.keys = tree.Path{id}
+		r.member = id
 	}
 	return r
 }
@@ -61,53 +60,26 @@ func itemParameter(path tree.Path) string {
 	return strings.Join(texts, ".")
 }
 
-// belowStateRoot returns a request for itemRoute with its keys, which must not be empty, in the URL path.
-func (r request) belowStateRoot() request {
-	r.path, _ = api.StatePath(r.keys) // only an empty key is an error
-	r.query = maps.Clone(r.query)
-	r.query.Del("path")
-	return r
-}
-
-// openRoute is like open, but does not wait for a rate limit. It puts r.keys into the URL path only if
-// the node has no other route for them, or to get the stored result of a write that was sent that way.
+// openRoute is like open, but does not wait for a rate limit. It fails if a proxy would change r.member in the URL path.
 func (c *Client) openRoute(ctx context.Context, base string, r request, budget time.Duration) (*http.Response, error) {
-	deadline := time.Now().Add(budget)
-	if r.keys == nil || r.path == itemRoute && slices.Contains(r.keys, "") {
+	if r.member == "" {
 		return c.openOnce(ctx, base, r, budget)
 	}
-	if r.path != itemRoute {
-		return c.openChecked(ctx, base, r, deadline)
-	}
-	response, err := c.openOnce(ctx, base, r, budget)
-	switch {
-	case isUnknownRoute(err):
-		return c.openChecked(ctx, base, r.belowStateRoot(), deadline)
-	case isKeyReused(err):
-		// A node compares routes too, and the first attempt may have come from a client of v0.8.0 or earlier.
-		// As a repetition since revision 0, the write is not applied even if its key has just been discarded.
-		if response, err := c.openChecked(ctx, base, r.belowStateRoot().repetition(0), deadline); !errors.Is(err, ErrInvalid) {
-			return response, err
-		}
-	}
-	return response, err
-}
-
-// isKeyReused reports whether a node has stored the idempotency key for another request.
-func isKeyReused(err error) bool {
-	p, ok := errors.AsType[*api.Problem](err)
-	return ok && p.Code == api.CodeInvalid && p.Status == http.StatusUnprocessableEntity
-}
-
-// openChecked is like openOnce, but fails if a proxy would change r.keys in the URL path.
-func (c *Client) openChecked(ctx context.Context, base string, r request, deadline time.Time) (*http.Response, error) {
-	if err := c.checkProxy(ctx, base, r, time.Until(deadline)); err != nil {
+	deadline := time.Now().Add(budget)
+	err := c.checkProxy(ctx, base, r, budget)
+	if err != nil {
 		return nil, err
 	}
 	return c.openOnce(ctx, base, r, time.Until(deadline))
 }
 
-// checkProxy fails if a proxy at base normalizes URL paths in a way that changes r.keys. It requests routes
+// isUnknownRoute reports whether err is a node's response to a route that does not exist.
+func isUnknownRoute(err error) bool {
+	p, ok := errors.AsType[*api.Problem](err)
+	return ok && p.Code == api.CodeInvalid && p.Status == http.StatusNotFound
+}
+
+// checkProxy fails if a proxy at base normalizes URL paths in a way that changes r.member. It requests routes
 // that do not exist, because the node's error quotes the path that has arrived.
 func (c *Client) checkProxy(ctx context.Context, base string, r request, budget time.Duration) error {
 	const normalized = "/v1/proxy-check/a/b"
@@ -115,7 +87,7 @@ func (c *Client) checkProxy(ctx context.Context, base string, r request, budget 
 		concerns func(key string) bool
 		path     string
 	}{{hasSlash, "/v1/proxy-check/a%2Fb"}, {isDotSegment, "/v1/proxy-check/a/%2E/b"}} {
-		if !slices.ContainsFunc(r.keys, probe.concerns) {
+		if !probe.concerns(r.member) {
 			continue
 		}
 		_, err := c.callNode(ctx, base, request{method: http.MethodGet, path: probe.path, hedged: r.hedged}, budget)
@@ -126,7 +98,7 @@ func (c *Client) checkProxy(ctx context.Context, base string, r request, budget 
 			return err
 		case isUnknownRoute(err) && strings.Contains(err.Error(), normalized):
 			return &api.Problem{Status: http.StatusBadRequest, Code: api.CodeInvalid, Detail: fmt.Sprintf(
-				"a proxy at %s normalizes URL paths, which would change %s: make it pass them unchanged (proxy_pass without a path in nginx)", base, r.keys)}
+				"a proxy at %s normalizes URL paths, which would change %q: make it pass them unchanged (proxy_pass without a path in nginx)", base, r.member)}
 		}
 	}
 	return nil

@@ -10,9 +10,7 @@ import (
 
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/web"
-	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/policy"
-	"example.com/gstate/fsm"
 	"example.com/gstate/internal/testkit/fakehttp"
 	"example.com/gstate/tree"
 )
@@ -38,25 +36,18 @@ func normalize(u *url.URL) {
 	u.Path, u.RawPath = strings.TrimRight(path.Clean(text), ". \n"), ""
 }
 
-func withoutItemRoute(u *url.URL) {
-	if u.Path == "/v1/item" {
-		u.Path = "/v1/unknown"
-	}
-}
-
 func TestEachKeyNamesItsOwnItem(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		for name, nodes := range map[string]*Client{"a proxy": behindProxy(c, normalize), "an old node": behindProxy(c, withoutItemRoute)} {
-			for _, key := range []string{"/api", "api/", "a/b", "/", ".", "..", "a/../b", `a\b`, `"/`, "a;b", "a?b", "a#b", "%61", "a.", "a ", "a\n", "a b+é"} {
-				for _, at := range []tree.Path{{key}, {"routes", key}} {
-					_, putErr := nodes.Put(t.Context(), at, 7)
-					_, stored := c.Node("a").Tree().Get(at)
-					item, getErr := nodes.Get(t.Context(), at)
-					_, removeErr := nodes.Remove(t.Context(), at, IfUnmodified(item.Modified))
-					_, left := c.Node("a").Tree().Get(at)
-					if err := errors.Join(putErr, getErr, removeErr); err != nil || !stored || left || string(item.Value) != "7" {
-						t.Errorf("%s, %s: stored %t, read %s, left %t, error %v", name, at, stored, item.Value, left, err)
-					}
+		nodes := behindProxy(c, normalize)
+		for _, key := range []string{"/api", "api/", "a/b", "/", ".", "..", "a/../b", `a\b`, `"/`, "a;b", "a?b", "a#b", "%61", "a.", "a ", "a\n", "a b+é"} {
+			for _, at := range []tree.Path{{key}, {"routes", key}} {
+				_, putErr := nodes.Put(t.Context(), at, 7)
+				_, stored := c.Node("a").Tree().Get(at)
+				item, getErr := nodes.Get(t.Context(), at)
+				_, removeErr := nodes.Remove(t.Context(), at, IfUnmodified(item.Modified))
+				_, left := c.Node("a").Tree().Get(at)
+				if err := errors.Join(putErr, getErr, removeErr); err != nil || !stored || left || string(item.Value) != "7" {
+					t.Errorf("%s: stored %t, read %s, left %t, error %v", at, stored, item.Value, left, err)
 				}
 			}
 		}
@@ -65,54 +56,15 @@ func TestEachKeyNamesItsOwnItem(t *testing.T) {
 
 func TestPathThatAProxyWouldChangeIsNotSent(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		nodes := behindProxy(c, normalize, withoutItemRoute)
-		succeeds(nodes.Put(t.Context(), tree.Path{"routes", "a"}, 1))
+		nodes := behindProxy(c, normalize)
 		for _, key := range []string{"/a", "a/", "b/../a", ".", ".."} {
-			_, itemErr := nodes.Remove(t.Context(), tree.Path{"routes", key})
-			_, memberErr := nodes.PromoteMember(t.Context(), key)
-			for _, err := range []error{itemErr, memberErr} {
-				if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "proxy_pass") {
-					t.Errorf("%q: %v", key, err)
-				}
+			_, err := nodes.PromoteMember(t.Context(), key)
+			if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "proxy_pass") {
+				t.Errorf("%q: %v", key, err)
 			}
 			if _, err := behindProxy(c).PromoteMember(t.Context(), key); !errors.Is(err, ErrNotFound) {
 				t.Errorf("the member %q without a proxy: %v", key, err)
 			}
-		}
-		succeeds(nodes.Get(t.Context(), tree.Path{"routes", "a"}))
-	})
-}
-
-// asEarlierClient moves a request for an item below /v1/state, where clients up to v0.8.0 send it.
-func asEarlierClient(u *url.URL) {
-	if query := u.Query(); u.Path == "/v1/item" {
-		u.RawPath = succeeds(api.StatePath(succeeds(tree.ParsePath(query.Get("path")))))
-		query.Del("path")
-		u.Path, u.RawQuery = succeeds(url.PathUnescape(u.RawPath)), query.Encode()
-	}
-}
-
-func TestWriteOfAnEarlierClientCanBeRepeated(t *testing.T) {
-	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		earlier, nodes, ctx := behindProxy(c, asEarlierClient), behindProxy(c), t.Context()
-		for _, key := range []string{"/api", "..", "50%", "example.com."} {
-			at, once := tree.Path{"routes", key}, IdempotencyKey(key)
-			first := succeeds(earlier.Put(ctx, at, 1, once))
-			succeeds(nodes.Put(ctx, at, 2))
-			if again, err := nodes.Put(ctx, at, 1, once); err != nil || again != first {
-				t.Errorf("%s: revision %d, error %v, want %d", at, again, err, first)
-			}
-			if _, err := nodes.Put(ctx, at, 3, once); !errors.Is(err, ErrInvalid) {
-				t.Errorf("%s: another write with the same key: %v", at, err)
-			}
-			if item := succeeds(nodes.Get(ctx, at)); string(item.Value) != "2" {
-				t.Errorf("%s is %s, want 2", at, item.Value)
-			}
-		}
-		at, once := tree.Path{"/a"}, IdempotencyKey("misdirected")
-		succeeds(behindProxy(c, asEarlierClient, normalize).Put(ctx, at, 1, once))
-		if _, err := behindProxy(c, normalize).Put(ctx, at, 1, once); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), fsm.ErrKeyReused.Error()) {
-			t.Errorf("the repetition of a write that has changed another item: %v", err)
 		}
 	})
 }

@@ -96,7 +96,7 @@ func parseTarget(target string) (path string, query url.Values, _ error) {
 }
 
 func (c *Client) watch(ctx context.Context, r request, options []Option) iter.Seq2[api.Event, error] {
-	r.method, r.path, r.optional = http.MethodGet, cmp.Or(r.path, "/v1/watch"), "require-leader"
+	r.method, r.path = http.MethodGet, cmp.Or(r.path, "/v1/watch")
 	r = r.with(options)
 	every := r.query.Get("every") == "true"
 	if len(c.bases) > 1 {

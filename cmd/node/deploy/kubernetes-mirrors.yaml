@@ -112,7 +112,6 @@ spec:
               sleep: { seconds: 10 }
           # Succeeds while the mirror waits for a member or loads the state, so no
           # startup probe is needed, and an outage of the members restarts no mirror.
-          # An image of v0.5.0 or earlier needs /healthz instead.
           livenessProbe:
             httpGet: { path: /healthz/node, port: http, scheme: HTTPS }
             periodSeconds: 10

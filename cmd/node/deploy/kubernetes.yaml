@@ -126,8 +126,7 @@ spec:
             preStop:
               sleep: { seconds: 10 }
           # Fails only if this node has stopped, never because other nodes are
-          # down. An image of v0.5.0 or earlier needs /healthz instead, here and in
-          # the startup probe.
+          # down.
           livenessProbe:
             httpGet: { path: /healthz/node, port: http, scheme: HTTPS }
             periodSeconds: 10

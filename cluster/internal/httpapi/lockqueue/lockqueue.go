@@ -1,6 +1,5 @@
 // Package lockqueue waits for a lock in the layout of recipe.Mutex: the holder and each waiter own
-// a leased child of the lock, and the oldest child holds it. The HTTP handler runs it on its node, and
-// the client runs it over the other routes of a node whose release has no lock routes.
+// a leased child of the lock, and the oldest child holds it. The HTTP handler runs it on its node.
 package lockqueue
 
 import (

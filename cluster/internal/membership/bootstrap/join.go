@@ -236,7 +236,6 @@ func (s *JoinService) accepted(result reconfig.Result) JoinResponse {
 }
 
 // hashToken hashes a join token without the line ending of a token file, unless nothing else would remain.
-// The joining node does not remove that itself, because members up to v0.8.0 compare tokens exactly.
 func hashToken(token string) [sha256.Size]byte {
 	return sha256.Sum256([]byte(cmp.Or(strings.TrimRight(token, "\r\n"), token)))
 }

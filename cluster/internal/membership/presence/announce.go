@@ -115,7 +115,7 @@ func (d *Directory) announce(ctx context.Context, leader string) {
 		d.mu.Unlock()
 		pause(ctx, gatherTime, nil)
 		switch {
-		case err != nil && d.Supported().Err() == nil:
+		case err != nil:
 			pause(ctx, r.TTL/retriesPerTTL, changed)
 		case len(r.Queues) > 0:
 			pause(ctx, r.TTL/renewalsPerTTL, changed)
@@ -163,7 +163,6 @@ func (d *Directory) expire(ctx context.Context) {
 	for elected := time.Now(); ctx.Err() == nil; {
 		next := maxTTL
 		d.mu.Lock()
-		d.setSupported(true)
 		for _, r := range d.records {
 			if left := min(r.TTL, maxTTL) - min(time.Since(r.renewed), time.Since(elected)); left > 0 {
 				next = min(next, left)

@@ -31,11 +31,9 @@ type Directory struct {
 	mu      sync.Mutex
 	records map[uint64]*record
 	bytes   int
-	// version counts the changes of records and supported, and dropped is the last version that has removed a record.
+	// version counts the changes of records, and dropped is the last version that has removed a record.
 	version, dropped uint64
 	changed          signal
-	supported        context.Context
-	endSupport       context.CancelFunc
 
 	pools map[*pool]bool
 	// withdrawn hides the pools.
@@ -55,12 +53,10 @@ func (s *signal) notify() {
 
 // New returns the empty directory of the node with the given ID.
 func New(env component.Env, node string) *Directory {
-	d := &Directory{
+	return &Directory{
 		env: env, node: node, instance: rand.Uint64(), records: map[uint64]*record{}, pools: map[*pool]bool{},
 		changed: make(signal), ownChanged: make(signal), sent: make(signal),
 	}
-	d.supported, d.endSupport = context.WithCancel(context.Background())
-	return d
 }
 
 // Version returns a number that increases whenever the list changes.
@@ -68,13 +64,6 @@ func (d *Directory) Version() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.version
-}
-
-// Supported returns a context that is done once the leader, or the member of this mirror, turns out to have no directory.
-func (d *Directory) Supported() context.Context {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.supported
 }
 
 // Counts returns the number of a queue's workers by node.
@@ -125,20 +114,6 @@ func (d *Directory) store(r record) {
 func (d *Directory) drop(r *record) {
 	delete(d.records, r.Instance)
 	d.bytes, d.dropped = d.bytes-r.size(), d.advance()
-}
-
-// setSupported records whether the node can reach the leader's directory. d.mu must be held.
-func (d *Directory) setSupported(supported bool) {
-	switch {
-	case supported == (d.supported.Err() == nil):
-		return
-	case supported:
-		d.supported, d.endSupport = context.WithCancel(context.Background())
-		d.ownChanged.notify()
-	default:
-		d.endSupport()
-	}
-	d.advance()
 }
 
 // pause waits for the duration, until wake is closed, or until ctx is done. wake may be nil.

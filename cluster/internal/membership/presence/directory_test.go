@@ -3,7 +3,6 @@ package presence
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"maps"
 	"math/rand/v2"
 	"strconv"
@@ -15,7 +14,6 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/shared/peertest"
-	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport"
 )
 
@@ -46,22 +44,6 @@ func TestFollowerCopiesAFullListAndItsExpiry(t *testing.T) {
 			t.Error("expired records remain")
 		}
 	})
-}
-
-func TestOnlyAnOlderReleaseEndsTheSupport(t *testing.T) {
-	for cause, want := range map[error]bool{transport.ErrNoHandler: false, errors.New(errtext.NotRelayed): false, transport.ErrConnLost: true} {
-		synctest.Test(t, func(t *testing.T) {
-			n := peertest.New(t, "b", "a", "b")
-			n.Script[peer.KindWorkers] = func(context.Context, string, []byte) ([]byte, error) { return nil, cause }
-			d := start(n, "a")
-			if got := d.Supported().Err() == nil; got != want || d.changesAfter(0, 0).Unsupported == want {
-				t.Errorf("after %q, the node or its mirrors do not have supported = %v", cause, want)
-			}
-			if n.Elect("b"); d.Supported().Err() != nil {
-				t.Error("an upgraded leader has no directory")
-			}
-		})
-	}
 }
 
 func TestCopiesConvergeAndMessagesOmitUnchangedQueues(t *testing.T) {

@@ -4,15 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"example.com/gstate/cluster/internal/shared/peer"
-	"example.com/gstate/internal/errtext"
-	"example.com/gstate/transport"
 )
 
 const (
@@ -33,8 +29,6 @@ type update struct {
 	// Prune tells the receiver to drop the records whose instances are not in Live, which is sorted.
 	Prune bool     `json:"prune,omitempty"`
 	Live  []uint64 `json:"live,omitempty"`
-	// Unsupported reports that the leader has no directory.
-	Unsupported bool `json:"unsupported,omitempty"`
 }
 
 // Run keeps the directory current until ctx is done.
@@ -56,10 +50,8 @@ func (d *Directory) follow(ctx context.Context, leader string) {
 		polling, cancel := context.WithTimeout(ctx, pollTime+d.env.ElectionTimeout)
 		response, err := d.env.Peers.Call(polling, leader, peer.KindWorkers, peer.EncodeNumbers(instance, version, complete))
 		cancel()
-		u, delay := update{}, gatherTime
-		if err != nil && (errors.Is(err, transport.ErrNoHandler) || strings.Contains(err.Error(), errtext.NotRelayed)) {
-			u, delay = update{Prune: true, Unsupported: true}, maxTTL/3
-		} else if err != nil || json.Unmarshal(response, &u) != nil {
+		var u update
+		if err != nil || json.Unmarshal(response, &u) != nil {
 			pause(ctx, d.env.ElectionTimeout, nil)
 			continue
 		}
@@ -70,14 +62,13 @@ func (d *Directory) follow(ctx context.Context, leader string) {
 			complete = 0
 		}
 		instance, version = u.Instance, u.Version
-		pause(ctx, delay, nil)
+		pause(ctx, gatherTime, nil)
 	}
 }
 
 func (d *Directory) apply(u update) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.setSupported(!u.Unsupported)
 	for _, r := range u.Records {
 		if r.Partial {
 			r.complete(cmp.Or(d.records[r.Instance], &record{}))
@@ -116,7 +107,7 @@ func (d *Directory) ServePoll(ctx context.Context, _ string, request []byte) ([]
 func (d *Directory) changesAfter(version, complete uint64) update {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	u := update{Instance: d.instance, Version: d.version, Prune: version == 0 || version < d.dropped, Unsupported: d.supported.Err() != nil}
+	u := update{Instance: d.instance, Version: d.version, Prune: version == 0 || version < d.dropped}
 	if u.Prune {
 		u.Live = slices.Sorted(maps.Keys(d.records))
 	}

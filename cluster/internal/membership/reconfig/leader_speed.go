@@ -273,9 +273,8 @@ func (w window) complete() bool {
 	return len(w) > 0 && !slices.ContainsFunc(w, func(s sample) bool { return s.partial })
 }
 
-// holdsLease reports whether candidate is usually near enough to a quorum to stay in office. A leader of v0.9.0
-// or earlier steps down after half a heartbeat timeout without responses, and Raft pauses for up to a fifth between
-// heartbeats. Later releases have twice that lease, which is then a reserve.
+// holdsLease reports whether candidate is usually near enough to a quorum to stay in office. It counts on only half of
+// the lease, which is one heartbeat timeout, and Raft pauses for up to a fifth of that timeout between heartbeats.
 func (w window) holdsLease(candidate string, heartbeatTimeout time.Duration) bool {
 	far := w.count(func(s sample) bool {
 		return !s.partial && s.quorum(candidate, 0) > heartbeatTimeout/2-heartbeatTimeout/5

@@ -179,8 +179,6 @@ func OutcomeOf(err error) Outcome {
 		return Outcome{ExitError, "stop the node first; inspect can also read a copy of its data directory"}
 	case errors.Is(err, client.ErrHTTPSRequired):
 		return Outcome{ExitError, certsHint}
-	case errors.Is(err, client.ErrLevel): // the client has found that the node is too old
-		return Outcome{Code: ExitUnavailable}
 	case untrusted:
 		return Outcome{ExitUnavailable, certsHint}
 	case errors.Is(err, context.Canceled): // the user interrupted, so no hint is needed

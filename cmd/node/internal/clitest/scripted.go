@@ -116,13 +116,13 @@ func ClosedPortURL(t *testing.T) string {
 // ProbeQuery is the body of the request by which a client looks for a quorum.
 const ProbeQuery = `{"path":"gstate-probe"}`
 
-// RejectsParameter responds as the first release does if r has the parameter.
+// RejectsParameter rejects r if it has the parameter.
 func RejectsParameter(w http.ResponseWriter, r *http.Request, name string) bool {
 	if !r.URL.Query().Has(name) {
 		return false
 	}
 	w.WriteHeader(http.StatusBadRequest)
-	io.WriteString(w, `{"code":"invalid","detail":"invalid: parameter \"`+name+`\" is unknown here, known are [\"timeout\"]"}`)
+	io.WriteString(w, `{"code":"invalid","detail":"invalid: unknown parameter \"`+name+`\", expected one of [\"timeout\"]"}`)
 	return true
 }
 

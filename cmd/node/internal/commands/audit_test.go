@@ -2,7 +2,6 @@ package commands_test
 
 import (
 	"encoding/json"
-	"net/http"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -56,20 +55,6 @@ func TestAuditListsWhatTheCommandsDid(t *testing.T) {
 	expect("restore --dry-run "+file, cli.ExitOK, "")
 	expect("import -", cli.ExitOK, "")
 	expect("audit", cli.ExitOK, `^NUMBER .*\n.* data.import +path="" source=-\n.* backup.restore .*\n(.* backup.download .*\n)+4 `)
-}
-
-func TestAuditAndFiltersExplainAnOlderRelease(t *testing.T) {
-	for command, problem := range map[string]api.Problem{
-		"audit":                {Status: http.StatusNotFound, Code: api.CodeInvalid, Detail: "no such resource"},
-		"history x --author a": {Status: http.StatusBadRequest, Code: api.CodeInvalid, Detail: `unknown parameter "author"`},
-	} {
-		node := clitest.Script(t, func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", api.ProblemType)
-			w.WriteHeader(problem.Status)
-			json.NewEncoder(w).Encode(problem)
-		})
-		expectAt(t, node.URL)(command, cli.ExitUnavailable, "the node's release")
-	}
 }
 
 func TestOneAddressShowsTheHealthOfAllMembers(t *testing.T) {

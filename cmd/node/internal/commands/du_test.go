@@ -1,7 +1,6 @@
 package commands_test
 
 import (
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +21,4 @@ func TestDuRanksByMemory(t *testing.T) {
 	}
 	clitest.Run(t.Context(), "", "du", "missing", "--addr", url).Check(t, cli.ExitNotFound, "", "missing")
 	clitest.Run(t.Context(), "", "du", "--depth", "-1", "--addr", url).Check(t, cli.ExitUsage, "", "--depth -1")
-	earlier := clitest.RespondWith(t, http.StatusNotFound, `{"status":404,"code":"invalid"}`)
-	clitest.Run(t.Context(), "", "du", "--addr", earlier.URL).Check(t, cli.ExitUnavailable, "", "release does not report")
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // Items do not say whether they are a recipe, so an export can list its recipes, and an import declares them.
-// The list is not the default, because scripts and earlier releases take every key of an export for an item.
+// The list is not the default, because scripts take every key of an export for an item.
 
 const (
 	// recipesKey is the top-level key of a recipeList. An export without recipes does not have it.
@@ -129,7 +129,7 @@ func parseListedRecipe(r api.Recipe) (d cluster.Declaration, err error) {
 }
 
 // declareImported declares the recipes that an import has written. Separate writes do that, so the import
-// itself needs neither feature level 5 nor the permission to declare. A failure is only a warning, because
+// itself does not need the permission to declare. A failure is only a warning, because
 // each recipe also declares its path at its next write.
 func (r *restoreFlags) declareImported(cmd *cobra.Command, declared []cluster.Declaration) error {
 	if r.dry || len(declared) == 0 {

@@ -216,8 +216,7 @@ func mirrorTable(mirrors []api.Mirror) string {
 	return tableWithZones("MIRROR\tFOLLOWS\tFROM\tREVISION\tBEHIND\tDELAY\tVERSION", rows, zones)
 }
 
-// pollMirrors returns the summaries of the members' mirrors, or nil if the request fails, as it
-// does on a node of a release without mirrors.
+// pollMirrors returns the summaries of the members' mirrors, or nil if the request fails.
 func pollMirrors(ctx context.Context, nodes *client.Client, timeout time.Duration) []api.MirrorSummary {
 	summaries, _ := nodes.WithTimeout(min(timeout, nodes.Timeout())).MirrorSummaries(ctx, client.AllowStale())
 	return summaries

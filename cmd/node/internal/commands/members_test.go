@@ -15,7 +15,7 @@ const listed = `{"members":[{"id":"a","address":"h1:7001","voter":true,"leader":
 
 func TestMembersAreListedAsATable(t *testing.T) {
 	node := clitest.Script(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/v1/members" { // a node of the first release has no /v1/mirrors
+		if r.URL.Path != "/v1/members" { // the polls of health and mirrors may fail
 			http.NotFound(w, r)
 			return
 		}

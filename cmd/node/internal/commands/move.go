@@ -47,8 +47,7 @@ TO is the item's whole new path, not its parent. Nothing is changed if
   FROM does not exist                                    status 3
   TO exists                                              status 4
   FROM changes meanwhile                                 status 5
-  the write would exceed a quota, or the node's release  status 6
-  lacks this command
+  the write would exceed a quota                         status 6
   either path contains a recipe, or is among a recipe's  status 8
   own items or dead letters
   an item at or below FROM is ephemeral, or has more     status 8

@@ -210,11 +210,6 @@ func TestMoveSucceedsIfItsResponseIsLost(t *testing.T) {
 	m.want("mv a z", cli.ExitOK, "")
 }
 
-func TestMoveOnAnOlderNodeAsksForAnUpgrade(t *testing.T) {
-	node := clitest.RespondWith(t, http.StatusNotFound, `{"status":404,"code":"invalid","detail":"no such route"}`)
-	clitest.Run(t.Context(), "", "mv", "a", "z", "--addr", node.URL).Check(t, cli.ExitUnavailable, "", "upgrade all members")
-}
-
 // post sends a request to move an item, with an idempotency key unless key is empty.
 func (m mover) post(ctx context.Context, handler http.Handler, key, from, to string) *httptest.ResponseRecorder {
 	request := httptest.NewRequestWithContext(ctx, http.MethodPost, m.URL+"/v1/move", strings.NewReader(fmt.Sprintf(`{"from":%q,"to":%q}`, from, to)))

@@ -79,9 +79,8 @@ func newResumeCommand() *cobra.Command {
 		Use: "resume PATH", Short: "Deliver a paused queue's tasks again", Example: "  node queues resume jobs.mail", Args: cli.Arguments("PATH"),
 	}
 	return intervene(cmd, &flags, "queues", func(ctx context.Context, nodes *client.Client, _ []string, raw client.Option) (string, error) {
-		before, _ := nodes.Recipe(ctx, flags.Path, 1, client.Linearizable()) // an earlier release does not set Affected
 		result, err := nodes.ResumeQueue(ctx, flags.Path, raw)
-		if result.Affected == 0 && (before.Queue == nil || !before.Queue.Paused) {
+		if result.Affected == 0 {
 			return "nothing was paused at " + term.Path(flags.Path.String()), err
 		}
 		return "resumed " + term.Path(flags.Path.String()), err

@@ -97,13 +97,13 @@ func encodeBackup(b cluster.Backup) ([]byte, error) {
 }
 
 // explainRestore replaces the hint for a request that is too large, because a backup cannot be split. Such a
-// rejection comes from a proxy, from a node of an earlier release, or from a service that wraps its node.
+// rejection comes from a proxy, or from a service that wraps its node.
 func explainRestore(err error) error {
 	if !errors.Is(err, client.ErrTooLarge) {
 		return err
 	}
 	return &cli.HintedError{Err: err, Code: cli.ExitUsage,
-		Hint: "send it directly to a node of this release, or start a new cluster from a backup with 'node run --restore-from FILE'"}
+		Hint: "send it directly to a node, or start a new cluster from a backup with 'node run --restore-from FILE'"}
 }
 
 func newRestoreCommand() *cobra.Command {
@@ -239,9 +239,6 @@ func (r *restoreFlags) checkFits(cmd *cobra.Command, encoded []byte) error {
 		return err
 	}
 	defer nodes.Close()
-	if status, err := nodes.Status(cmd.Context()); err != nil || status.Memory.Limit == 0 {
-		return err // a node of the first release has neither a memory limit nor dry runs
-	}
 	_, err = nodes.Restore(cmd.Context(), bytes.NewReader(encoded), int64(len(encoded)), client.DryRun())
 	return explainRestore(err)
 }

@@ -4,16 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/cluster/web/client"
 	"example.com/gstate/cmd/node/internal/term"
-	"example.com/gstate/tree"
 )
 
 const (
@@ -25,22 +22,10 @@ const (
 	maxNameWidth = 40
 )
 
-// largestItems returns the root's largest children by memory, or nil if the request fails. A node of an
-// earlier release knows only the numbers of their descendants.
-func largestItems(ctx context.Context, c *client.Client) (largest []api.Subtree) {
-	sizes, err := c.Sizes(ctx, nil, 1, maxTopRows)
-	if !errors.Is(err, client.ErrLevel) {
-		return sizes.Children
-	}
-	root, err := c.List(ctx, nil, api.MaxListed)
-	if err != nil || len(root.Children) < root.Item.Length {
-		return nil
-	}
-	for _, e := range root.Children {
-		largest = append(largest, api.Subtree{Path: tree.Path{e.Key}.String(), Key: e.Key, Items: int64(e.Items)})
-	}
-	slices.SortStableFunc(largest, func(a, b api.Subtree) int { return cmp.Compare(b.Items, a.Items) })
-	return largest
+// largestItems returns the root's largest children by memory, or nil if the request fails.
+func largestItems(ctx context.Context, c *client.Client) []api.Subtree {
+	sizes, _ := c.Sizes(ctx, nil, 1, maxTopRows)
+	return sizes.Children
 }
 
 // shown returns how many of the n rows of a ranking to show.
@@ -50,11 +35,7 @@ func (v *topView) shown(n int) int { return min(n, cmp.Or(v.limit, defaultTopRow
 func (v *topView) largest() string {
 	var rows []string
 	for _, s := range v.now.largest[:v.shown(len(v.now.largest))] {
-		memory := "-"
-		if s.Memory > 0 {
-			memory = term.ByteSize(s.Memory)
-		}
-		rows = append(rows, fmt.Sprintf("%s\t%d\t%s", term.Path(s.Path), s.Items, memory))
+		rows = append(rows, fmt.Sprintf("%s\t%d\t%s", term.Path(s.Path), s.Items, term.ByteSize(s.Memory)))
 	}
 	return term.Table("LARGEST\tITEMS\tMEMORY", rows)
 }
@@ -115,7 +96,7 @@ func (v *topView) loadWarnings() (rows []term.Row) {
 		warn("paths and callers exclude %s: %s", m.ID, m.Error)
 	}
 	if n := v.now.load.MissingMirrors; n > 0 {
-		warn("paths and callers exclude %s: too slow, or of an earlier release", term.Count(n, "mirror"))
+		warn("paths and callers exclude %s: too slow", term.Count(n, "mirror"))
 	}
 	return rows
 }

@@ -170,9 +170,8 @@ string, and anything else as a bytes value. get --raw prints the same bytes.
 the command warns first, and asks on a terminal.
 
 If the response is lost or late, the write is repeated with an idempotency key
-at any of the addresses, so it is applied at most once. A cluster below feature
-level 4 has no such keys, and there the write is not repeated. If the outcome
-remains unknown, the exit status is 7.`
+at any of the addresses, so it is applied at most once. If the outcome remains
+unknown, the exit status is 7.`
 )
 
 // checkHeld validates --if-held. An empty value is a usage error, so that a script with unset

@@ -73,8 +73,7 @@ func zoneText(reports []report) (text string) {
 	return term.EscapeUnprintable(text)
 }
 
-// membersWithZones returns the most current of the member lists that have zones, or nil. The leader's
-// list has none if the leader runs an earlier release.
+// membersWithZones returns the most current of the member lists that have zones, or nil.
 func membersWithZones(reports []report) []api.Member {
 	reports = slices.DeleteFunc(slices.Clone(reports), func(r report) bool { return !slices.ContainsFunc(r.Members, hasZone) })
 	if len(reports) == 0 {

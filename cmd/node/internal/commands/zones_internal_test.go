@@ -38,8 +38,8 @@ func TestStatusNamesCriticalZones(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", list, got, want)
 		}
 	}
-	outdated, current, earlierRelease := reportOfZones("x y z", 1), reportOfZones("x x z", 2), reportOfZones("- - -", 3)
-	if got := zoneText([]report{{}, outdated, current, earlierRelease}); got != critical+"2 of 3 voters\n" {
+	outdated, current, withoutZones := reportOfZones("x y z", 1), reportOfZones("x x z", 2), reportOfZones("- - -", 3)
+	if got := zoneText([]report{{}, outdated, current, withoutZones}); got != critical+"2 of 3 voters\n" {
 		t.Errorf("with differing lists: got %q", got)
 	}
 }

@@ -1,7 +1,6 @@
 package commands_test
 
 import (
-	"net/http"
 	"regexp"
 	"testing"
 
@@ -32,9 +31,4 @@ func TestZonesAreShownAndPreferred(t *testing.T) {
 		run(`voters +3\n$`, "", "settings")
 		run(column, "", "members", "transfer", "a")
 	}
-}
-
-func TestLeaderZonesOnAnEarlierRelease(t *testing.T) {
-	node := clitest.RejectWith(t, http.StatusBadRequest, "invalid", `body: invalid: unknown field \"leader_zones\", expected one of [\"depth\"]`)
-	clitest.Run(t.Context(), "", "settings", "--leader-zones", "west", "--addr", node.URL).Check(t, cli.ExitUnavailable, "", "has no leader zones; upgrade")
 }

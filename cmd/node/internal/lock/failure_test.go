@@ -3,12 +3,10 @@
 package lock_test
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -73,24 +71,24 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 		{"a removal that was made, and the node does not know", isRemoval, made},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			withEachRelease(t, func(t *testing.T, node *lockNode) {
-				var spoilt atomic.Int64
-				server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-					if test.which(r) && spoilt.Add(1) == 1 {
-						test.spoil(node, w, r)
-						return
-					}
-					node.handler.ServeHTTP(w, r)
-				})
-				got := runLock(clitest.Context(t), server.URL, "--", "sh", "-c", `echo "$GSTATE_LOCK_TOKEN"`)
-				if got.Code != cli.ExitOK || got.Stderr != "" || strings.Count(got.Stdout, "\n") != 1 {
-					t.Errorf("status %d, stdout %q, stderr %q", got.Code, got.Stdout, got.Stderr)
+			t.Parallel()
+			node := openLockNode(t)
+			var spoilt atomic.Int64
+			server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+				if test.which(r) && spoilt.Add(1) == 1 {
+					test.spoil(node, w, r)
+					return
 				}
-				if spoilt.Load() == 0 {
-					t.Error("nothing was spoilt")
-				}
-				node.checkFree(t)
+				node.handler.ServeHTTP(w, r)
 			})
+			got := runLock(clitest.Context(t), server.URL, "--", "sh", "-c", `echo "$GSTATE_LOCK_TOKEN"`)
+			if got.Code != cli.ExitOK || got.Stderr != "" || strings.Count(got.Stdout, "\n") != 1 {
+				t.Errorf("status %d, stdout %q, stderr %q", got.Code, got.Stdout, got.Stderr)
+			}
+			if spoilt.Load() == 0 {
+				t.Error("nothing was spoilt")
+			}
+			node.checkFree(t)
 		})
 	}
 }
@@ -98,92 +96,87 @@ func TestWritesOfUnknownOutcomeAreResolved(t *testing.T) {
 // The removal is retried on another node, which finds the entry already gone.
 func TestSlowReleaseIsNotALostLock(t *testing.T) {
 	t.Parallel()
-	withEachRelease(t, func(t *testing.T, node *lockNode) {
-		first := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-			removal := isRemoval(r)
-			node.handler.ServeHTTP(w, r)
-			if removal {
-				clitest.Hang(r)
-			}
-		})
-		runLock(clitest.Context(t), first.URL+","+node.url, "--", "echo", "mine").Check(t, cli.ExitOK, "mine\n", "")
-		node.checkFree(t)
+	node := openLockNode(t)
+	first := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+		removal := isRemoval(r)
+		node.handler.ServeHTTP(w, r)
+		if removal {
+			clitest.Hang(r)
+		}
 	})
+	runLock(clitest.Context(t), first.URL+","+node.url, "--", "echo", "mine").Check(t, cli.ExitOK, "mine\n", "")
+	node.checkFree(t)
 }
 
 func TestInsertThatNobodyAnswersLeavesNothing(t *testing.T) {
 	t.Parallel()
-	withEachRelease(t, func(t *testing.T, node *lockNode) {
-		server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-			if isInsert(r) {
-				node.dropResponse(w, r)
-				return
-			}
-			node.handler.ServeHTTP(w, r)
-		})
-		// Every retry finds that the entry exists, and the response to the list request is lost too.
-		lists := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-			if r.Method == http.MethodGet {
-				clitest.HangUp(w, r)
-				return
-			}
-			server.Config.Handler.ServeHTTP(w, r)
-		})
-		runLock(clitest.Context(t), lists.URL, "--timeout", "500ms", "--", "echo", "never").Check(t, cli.ExitUnavailable, "", "lock locks.report: ")
-		node.checkFree(t)
+	node := openLockNode(t)
+	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+		if isInsert(r) {
+			node.dropResponse(w, r)
+			return
+		}
+		node.handler.ServeHTTP(w, r)
 	})
+	// Every retry finds that the entry exists, and the response to the list request is lost too.
+	lists := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet {
+			clitest.HangUp(w, r)
+			return
+		}
+		server.Config.Handler.ServeHTTP(w, r)
+	})
+	runLock(clitest.Context(t), lists.URL, "--timeout", "500ms", "--", "echo", "never").Check(t, cli.ExitUnavailable, "", "lock locks.report: ")
+	node.checkFree(t)
 }
 
 func TestInterruptedInsertLeavesNothing(t *testing.T) {
-	withEachRelease(t, func(t *testing.T, node *lockNode) {
-		made := make(chan struct{})
-		server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-			node.handler.ServeHTTP(w, r)
-			if isInsert(r) {
-				close(made)
-				clitest.Hang(r)
-			}
-		})
-		ctx, cancel := clitest.ContextEndingAfter(t, made)
-		defer cancel()
-		runLock(ctx, server.URL, "--", "echo", "never").Check(t, cli.ExitError, "", "interrupted while waiting")
-		node.checkFree(t)
+	node := openLockNode(t)
+	made := make(chan struct{})
+	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
+		node.handler.ServeHTTP(w, r)
+		if isInsert(r) {
+			close(made)
+			clitest.Hang(r)
+		}
 	})
+	ctx, cancel := clitest.ContextEndingAfter(t, made)
+	defer cancel()
+	runLock(ctx, server.URL, "--", "echo", "never").Check(t, cli.ExitError, "", "interrupted while waiting")
+	node.checkFree(t)
 }
 
 func TestInterruptedWaitingLeavesNothing(t *testing.T) {
-	withEachRelease(t, func(t *testing.T, node *lockNode) {
-		held := node.mutex(t)
-		ctx, cancel := context.WithCancel(t.Context())
-		waiting := goLock(ctx, node.url, "--", "echo", "never")
-		node.awaitQueueLength(t, 2)
-		cancel()
-		(<-waiting).Check(t, cli.ExitError, "", "lock locks.report: interrupted while waiting: context canceled")
-		if node.queueLength() != 1 {
-			t.Errorf("%d stand in line, want the holder alone", node.queueLength())
-		}
-		unlock(t, held)
-	})
+	node := openLockNode(t)
+	held := node.mutex(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	waiting := goLock(ctx, node.url, "--", "echo", "never")
+	node.awaitQueueLength(t, 2)
+	cancel()
+	(<-waiting).Check(t, cli.ExitError, "", "lock locks.report: interrupted while waiting: context canceled")
+	if node.queueLength() != 1 {
+		t.Errorf("%d stand in line, want the holder alone", node.queueLength())
+	}
+	unlock(t, held)
 }
 
 func TestWaiterRejoinsAfterLosingItsEntry(t *testing.T) {
 	t.Parallel()
-	withEachRelease(t, func(t *testing.T, node *lockNode) {
-		held := node.mutex(t)
-		waiting := goLock(clitest.Context(t), node.url, "--ttl", "3s", "--", "echo", "mine")
-		node.awaitQueueLength(t, 2)
-		former := node.last()
-		if _, err := node.Remove(clitest.Context(t), former); err != nil {
-			t.Fatal(err)
-		}
-		node.awaitQueueLength(t, 2)
-		if node.last().Equal(former) {
-			t.Error("the place is the same")
-		}
-		unlock(t, held)
-		(<-waiting).Check(t, cli.ExitOK, "mine\n", "lost the queue entry, rejoining at the end of the queue: its queue entry is gone")
-		node.checkFree(t)
-	})
+	node := openLockNode(t)
+	held := node.mutex(t)
+	waiting := goLock(clitest.Context(t), node.url, "--ttl", "3s", "--", "echo", "mine")
+	node.awaitQueueLength(t, 2)
+	former := node.last()
+	if _, err := node.Remove(clitest.Context(t), former); err != nil {
+		t.Fatal(err)
+	}
+	node.awaitQueueLength(t, 2)
+	if node.last().Equal(former) {
+		t.Error("the place is the same")
+	}
+	unlock(t, held)
+	(<-waiting).Check(t, cli.ExitOK, "mine\n", "lost the queue entry, rejoining at the end of the queue: its queue entry is gone")
+	node.checkFree(t)
 }
 
 // TestRemovedLockEndsItsCommand removes the holder's queue entry, as an operator might.
@@ -259,12 +252,12 @@ func TestLockTriesUnresponsiveNodeOnce(t *testing.T) {
 }
 
 func TestWaiterFailsOver(t *testing.T) {
-	node := openEarlierLockNode(t)
+	node := openLockNode(t)
 	held := node.mutex(t)
 	watched, again := make(chan struct{}, 8), make(chan struct{}, 8)
 	watching := func(arrived chan<- struct{}) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/v1/watch" {
+			if r.URL.Path == "/v1/lock/acquire" && node.queueLength() == 2 {
 				arrived <- struct{}{}
 			}
 			node.handler.ServeHTTP(w, r)
@@ -280,61 +273,13 @@ func TestWaiterFailsOver(t *testing.T) {
 	node.checkFree(t)
 }
 
-// The waiter's watch is on a node that becomes partitioned and sends no further events.
-func TestWaiterSurvivesPartitionedWatch(t *testing.T) {
-	t.Parallel()
-	node := openEarlierLockNode(t)
-	held := node.mutex(t)
-	watched := make(chan struct{}, 8)
-	var cut atomic.Bool
-	first := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.URL.Path == "/v1/watch":
-			cut.Store(true)
-			io.WriteString(w, clitest.Event(1, "true"))
-			http.NewResponseController(w).Flush()
-			watched <- struct{}{}
-			clitest.Hang(r)
-		case cut.Load():
-			refuse(w, 503, "no_leader")
-		default:
-			node.handler.ServeHTTP(w, r)
-		}
-	})
-	waiting := goLock(clitest.Context(t), first.URL+","+node.url, "--ttl", "3s", "--", "echo", "mine")
-	arrives(t, watched)
-	unlock(t, held)
-	(<-waiting).Check(t, cli.ExitOK, "mine\n", "")
-}
-
-// On a lagging node, a tree older than the waiter's own entry could show an empty queue.
-func TestWaiterReadsAtLeastItsOwnRevision(t *testing.T) {
-	node := openEarlierLockNode(t)
-	held := node.mutex(t)
-	asked := make(chan string, 8)
-	server := node.front(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet {
-			asked <- cmp.Or(r.URL.Query().Get("revision"), cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get("since")))
-		}
-		node.handler.ServeHTTP(w, r)
-	})
-	runLock(clitest.Context(t), server.URL, "--wait", "1s", "--", "echo", "never").Check(t, lock.ExitNotAcquired, "", "not acquired")
-	for _, what := range []string{"list", "second list", "watch"} {
-		if revision, err := strconv.ParseUint(<-asked, 10, 64); err != nil || revision <= held.Token() {
-			t.Errorf("a %s from revision %d on was asked for, the holder has token %d", what, revision, held.Token())
-		}
-	}
-	unlock(t, held)
-}
-
 func TestLockWithALeafInItsPlace(t *testing.T) {
-	withEachRelease(t, func(t *testing.T, node *lockNode) {
-		if _, err := node.Insert(clitest.Context(t), lockPath, 5); err != nil {
-			t.Fatal(err)
-		}
-		runLock(clitest.Context(t), node.url, "--", "echo", "mine").Check(t, cli.ExitWrongKind, "", "lock locks.report: ")
-		if leaf, _ := node.Tree().Get(lockPath); leaf.Value().Int() != 5 {
-			t.Errorf("the leaf has become %v", leaf.Value())
-		}
-	})
+	node := openLockNode(t)
+	if _, err := node.Insert(clitest.Context(t), lockPath, 5); err != nil {
+		t.Fatal(err)
+	}
+	runLock(clitest.Context(t), node.url, "--", "echo", "mine").Check(t, cli.ExitWrongKind, "", "lock locks.report: ")
+	if leaf, _ := node.Tree().Get(lockPath); leaf.Value().Int() != 5 {
+		t.Errorf("the leaf has become %v", leaf.Value())
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -25,21 +24,6 @@ type lockNode struct {
 	handler http.Handler
 	// url is the address of its HTTP server.
 	url string
-	// earlier makes the servers act like a release without lock routes and idempotency keys.
-	earlier atomic.Bool
-}
-
-// openEarlierLockNode opens a node that has no lock routes.
-func openEarlierLockNode(t *testing.T) *lockNode {
-	n := openLockNode(t)
-	n.earlier.Store(true)
-	return n
-}
-
-// withEachRelease runs a test with and without the lock routes.
-func withEachRelease(t *testing.T, test func(t *testing.T, node *lockNode)) {
-	t.Run("lock routes", func(t *testing.T) { t.Parallel(); test(t, openLockNode(t)) })
-	t.Run("earlier release", func(t *testing.T) { t.Parallel(); test(t, openEarlierLockNode(t)) })
 }
 
 // openLockNode opens a node that is closed at the end of the test.
@@ -65,13 +49,6 @@ func (n *lockNode) front(t *testing.T, serve http.HandlerFunc) *front {
 		if f.gone.Load() {
 			clitest.HangUp(w, r)
 			return
-		}
-		if n.earlier.Load() {
-			if r.Header.Del("Idempotency-Key"); strings.HasPrefix(r.URL.Path, "/v1/lock") || r.URL.Query().Has("retry-since") {
-				r.URL.Path = strings.Replace(r.URL.Path, "/v1/lock", "/v1/unknown", 1)
-				n.handler.ServeHTTP(w, r) // rejects it
-				return
-			}
 		}
 		if !clitest.RejectsProbe(w, clitest.BodyOf(r)) {
 			serve(w, r)

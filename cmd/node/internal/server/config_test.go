@@ -271,7 +271,7 @@ func TestMistakesInTheEnvironmentAreLogged(t *testing.T) {
 		"DATA='/data'":                  "quotes",
 		"DATA=/data\r":                  "carriage return",
 		"DATA=/data # the volume":       "comment",
-		"JOIN_TOKEN=secret\n":           "up to v0.8.0, including the space or line break",
+		"JOIN_TOKEN=secret\n":           "",
 		"DATA=/anna's data":             "",
 		"LOG_LEVEL=info":                "",
 		"ADDR=a":                        "",
