@@ -15,6 +15,10 @@ import (
 
 const byteOrderMark = "\ufeff"
 
+// headBytes is how much of a text is searched for a NUL. In UTF-16 without a mark, each ASCII character
+// has one. The parsers reject a later NUL, so a large request body needs no second pass.
+const headBytes = 256
+
 // ErrNUL is the cause of an [*Error] for text with a NUL character, which no supported format allows.
 var ErrNUL = errors.New("the text has a NUL byte, as in UTF-16 without a byte order mark, UTF-32 or binary data: save it as UTF-8")
 
@@ -37,8 +41,9 @@ func Decode(data []byte) ([]byte, error) {
 			invalid = ErrorAt(text, at, fmt.Errorf("byte 0x%02X is not UTF-8: if the text is in a legacy code page such as Windows-1252 (ANSI), save it as UTF-8", text[at]))
 		}
 	}
-	if at := bytes.IndexByte(text, 0); at >= 0 {
-		return nil, ErrorAt(text, at, ErrNUL)
+	nul := bytes.IndexByte(text[:min(len(text), headBytes)], 0)
+	if nul >= 0 {
+		return nil, ErrorAt(text, nul, ErrNUL)
 	}
 	if invalid != nil {
 		return nil, invalid
