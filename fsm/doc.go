@@ -1,9 +1,23 @@
 // Package fsm is gstate's replicated state machine. It applies Raft log entries to
 // the state tree and returns a result for each command.
 //
-// This package is not meant for direct use. Services use package cluster, which
-// handles sessions, retries and feature levels. The names here are exported for
-// that package and for tools that inspect logs, snapshots and backups.
+// # What a program uses
+//
+// A program rarely imports this package. It uses package cluster, which handles sessions, retries
+// and feature levels, and which has aliases for these types. Their fields and methods are documented here:
+//
+//   - [Error] says why a write was rejected, and [QuotaError] which quota it exceeded.
+//   - [Quota] limits a subtree, and [Usage] is what the subtree uses.
+//   - [Settings] holds the settings of the cluster.
+//   - [Expelled], [Reason] and [Reasons] say which items were removed, and why.
+//   - [Declaration], [Class] and [DeclarationFilter] describe the paths of recipes.
+//
+// A program may also use the constants that docs/limits.md lists, such as [MaxCommandBytes],
+// [MaxOperations] and [MaxLease].
+//
+// # What only gstate uses
+//
+// All other names are exported for gstate's own packages, and can change in any release.
 //
 // A write is encoded like this:
 //

@@ -198,7 +198,13 @@ func measureKeys(all tree.Item) (total int64, largest string) {
 	}
 	// A split key has its ID twice in hexadecimal, and an inline key has it once in binary.
 	const splitExtraBytes = 3 * len(keyID{})
-	size := func(items, bytes int) int64 { return 192*int64(1+items) + int64(bytes)*9/8 }
+	const (
+		bytesPerItem    = 192 // the memory of an item that is not packed, without its key and content
+		roundingDivisor = 8   // the allocator's rounding adds an eighth to keys and content
+	)
+	size := func(items, bytes int) int64 {
+		return bytesPerItem*int64(1+items) + int64(bytes) + int64(bytes)/roundingDivisor
+	}
 	allItems, allBytes, most := all.Count(), all.Bytes(), int64(0)
 	for name, group := range all.Children() {
 		items, bytes := group.Count(), group.Bytes()

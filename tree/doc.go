@@ -1,27 +1,38 @@
 // Package tree implements gstate's data model: an immutable tree of JSON-like
 // values with revisions, queries, diffs and a binary encoding.
 //
-// Services use this package to name paths, build queries and read the trees that
-// package cluster returns. A tree can also be built and queried without a cluster:
+// A program uses this package to name paths, to build queries, and to read the trees that
+// package cluster returns. It writes through package cluster.
+//
+//	t := node.Tree()
+//	item, ok := t.Get(tree.Path{"users", "anna"})
+//	err := item.Decode(&user)
+//
+//	query, err := tree.ParseQueryText(`users[age >= 18] {name}`)
+//	names, ok := query.Eval(t) // [{"name":"Anna"}]
+//
+// # What a program uses
+//
+//   - A [Path] is the address of an item. Write it as a literal, or parse it with [ParsePath].
+//   - A [Tree] is a snapshot of all items at one revision. [Tree.Get] returns the [Item] at a path,
+//     which has its revision metadata, [Item.Children] and [Item.Decode].
+//   - A [Value] is content without metadata. [ValueOf] and [ParseJSON] make one, and [Value.Decode]
+//     converts it to a Go type.
+//   - A [Query] selects and projects items. Get one from [Subtree] or [ParseQueryText]. To build one
+//     in Go, pass a [Shape] from [Fields], [Each], [Keys] or [Count] to [Query.Select].
+//   - [Field] begins a [Condition], which filters a query or a search with cluster.Map.Find.
+//   - [Unknown] keeps the fields that a struct does not have, so that two versions of a service
+//     can share a record.
+//
+// Few programs need more. [Diff] compares two trees, and a [Result] maintains a query's result as
+// the tree changes. An [Edit] builds a tree without a cluster, for example in a test:
 //
 //	edit := tree.New().Edit()
 //	value, err := tree.ValueOf(map[string]any{"name": "Anna", "age": 41})
 //	err = edit.Set(tree.Path{"users", "anna"}, value)
 //	t := edit.Tree() // revision 1
 //
-//	query, err := tree.ParseQueryText(`users[age >= 18] {name}`)
-//	names, ok := query.Eval(t) // [{"name":"Anna"}]
-//
-// # Types
-//
-// A [Tree] is a snapshot of all items at one revision. An [Item] is the node at a [Path], with its
-// revision metadata. A [Value] is content without metadata. A [Query] selects and projects items.
-//
-// [Field] begins a [Condition], which filters a query or a search with cluster.Map.Find. To build a
-// query in Go, pass a [Shape] from [Fields], [Each], [Keys] or [Count] to [Query.Select].
-//
-// Few services need more. An [Edit] produces new trees from an old one, [Diff] compares two trees,
-// and a [Result] maintains a query's result as the tree changes.
+// # What only gstate uses
 //
 // A name whose comment says "It is exported for gstate's own packages" serves packages fsm and
 // cluster, and so do the methods of such a type. Those names include the journal of an Edit ([Write],
