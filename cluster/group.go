@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"iter"
 
@@ -15,6 +14,11 @@ import (
 //
 // A Group holds no data and is safe for concurrent use. Create it with [NewGroup].
 type Group[T any] struct {
+	handle groupHandle
+}
+
+// groupHandle is a Group without its type; see itemHandle.
+type groupHandle struct {
 	node    *Node
 	entries tree.Group
 }
@@ -44,28 +48,22 @@ func NewGroup[T any](node *Node, pattern string) (Group[T], error) {
 	if err != nil {
 		return Group[T]{}, &Error{Operation: "new group", Err: err}
 	}
-	return Group[T]{node: node, entries: entries}, nil
+	return Group[T]{groupHandle{node: node, entries: entries}}, nil
 }
 
 // Pattern returns the group's pattern.
-func (g Group[T]) Pattern() string { return g.entries.String() }
+func (g Group[T]) Pattern() string { return g.handle.entries.String() }
 
 // Ref returns a handle for the entry with the given key, which need not exist. To make a key from its parts, use
 // [tree.Path.String], which quotes them where necessary. If key is not the path of a possible entry, every read and
 // write through the handle fails with [ErrInvalid] or [ErrTooLarge], so a key from a client reaches no other item.
 func (g Group[T]) Ref(key string) Ref[T] {
-	path, err := g.entries.Path(key)
-	if err != nil {
-		// The key "_" is reserved, so an operation that is built from the handle's path fails too.
-		return Ref[T]{node: g.node, path: g.entries.Root().Child("_"), invalid: g.failed("group", 0, err)}
-	}
-	return Ref[T]{node: g.node, path: path, inGroup: true}
+	return Ref[T]{g.handle.child(key)}
 }
 
 // All returns an iterator over the entries in this node's local state. It behaves and fails as [Map.All] does.
 func (g Group[T]) All() iter.Seq2[Entry[T], error] {
-	g.node.RecordRead(context.Background(), g.entries.Root())
-	t, err := g.node.ReadLocal()
+	t, err := g.handle.node.readLocalFor(g.handle.entries.Root())
 	if err != nil {
 		return func(yield func(Entry[T], error) bool) { yield(Entry[T]{}, err) }
 	}
@@ -74,13 +72,15 @@ func (g Group[T]) All() iter.Seq2[Entry[T], error] {
 
 // AllFrom is like [Group.All], but reads from t.
 func (g Group[T]) AllFrom(t *tree.Tree) iter.Seq2[Entry[T], error] {
-	return func(yield func(Entry[T], error) bool) {
-		root, _ := t.Get(g.entries.Root())
-		for child := range g.entries.Diff(tree.Item{}, root) {
-			_, item := child.Items()
-			if !yield(g.entry(t, child.Key, item)) {
-				return
-			}
+	return func(yield func(Entry[T], error) bool) { yieldGroupEntries(g.handle, t, yield) }
+}
+
+func yieldGroupEntries[T any](g groupHandle, t *tree.Tree, yield func(Entry[T], error) bool) {
+	root, _ := t.Get(g.entries.Root())
+	for child := range g.entries.Diff(tree.Item{}, root) {
+		_, item := child.Items()
+		if !yield(groupEntry[T](g, t, child.Key, item)) {
+			return
 		}
 	}
 }
@@ -88,41 +88,35 @@ func (g Group[T]) AllFrom(t *tree.Tree) iter.Seq2[Entry[T], error] {
 // Find returns a page of the matching entries in this node's local state. It behaves, costs and fails as [Map.Find] does.
 // The field "$key" is the entry's whole key, and a test of it does not narrow the search.
 func (g Group[T]) Find(search Search) (Page[T], error) {
-	g.node.RecordRead(context.Background(), g.entries.Root())
-	local, err := g.node.ReadLocal()
+	t, indexes, err := g.handle.node.readIndexed(g.handle.entries.Root())
 	if err != nil {
 		return Page[T]{}, err
 	}
-	indexed, indexes := g.node.watches.Indexed()
-	return g.find(cmp.Or(indexed, local), search, indexes)
+	return findInGroup[T](g.handle, t, search, indexes)
 }
 
 // FindFrom is like [Group.Find], but reads from t, as [Map.FindFrom] does.
 func (g Group[T]) FindFrom(t *tree.Tree, search Search) (Page[T], error) {
-	var indexes []tree.Index
-	if g.node != nil {
-		_, indexes = g.node.watches.Indexed()
-	}
-	return g.find(t, search, indexes)
+	return findInGroup[T](g.handle, t, search, indexesOf(g.handle.node))
 }
 
-func (g Group[T]) find(t *tree.Tree, search Search, indexes []tree.Index) (Page[T], error) {
+func findInGroup[T any](g groupHandle, t *tree.Tree, search Search, indexes []tree.Index) (Page[T], error) {
 	items, next, err := tree.FindInGroup[T](t, g.entries, tree.Search(search), indexes...)
 	if err != nil {
 		return Page[T]{}, g.failed("find", t.Revision(), err)
 	}
-	return newPage(t, items, next, func(item tree.Item) (Entry[T], error) { return g.entry(t, g.entries.Key(item), item) })
+	return newPage(t, items, next, func(item tree.Item) (Entry[T], error) { return groupEntry[T](g, t, g.entries.Key(item), item) })
 }
 
 // AddIndex indexes the entries by one or more fields. It blocks, costs and fails as [Map.AddIndex] does.
 // While an entry is a link or has one on the path of an indexed field, the index is not used, and each change visits
 // all entries. Other links do not affect the index.
 func (g Group[T]) AddIndex(fields ...string) (remove func(), err error) {
-	query, err := tree.GroupIndexQueryFor[T](g.entries, fields...)
+	query, err := tree.GroupIndexQueryFor[T](g.handle.entries, fields...)
 	if err != nil {
-		return nil, g.failed("add index", 0, err)
+		return nil, g.handle.failed("add index", 0, err)
 	}
-	return g.node.addIndex(query), nil
+	return g.handle.node.addIndex(query), nil
 }
 
 // Watch returns an iterator that yields all entries immediately, and then the entries that were put or deleted, also
@@ -130,23 +124,41 @@ func (g Group[T]) AddIndex(fields ...string) (remove func(), err error) {
 // Read [MapEvent.Changes]: the embedded [Event] describes the item before the pattern's first *, so its Children are not
 // the entries. It has no Value, as with [OnlyChanges], and omits the changes that caused no event.
 func (g Group[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
-	return entryWatch[T]{node: g.node, entries: g.entries}.run(ctx, options)
+	return watchEntries[T](ctx, entryWatch{node: g.handle.node, entries: g.handle.entries}, options)
 }
 
 // WatchWhere is like [Group.Watch] for the entries that satisfy the condition; see [Map.WatchWhere].
 func (g Group[T]) WatchWhere(ctx context.Context, where tree.Condition, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
-	return entryWatch[T]{node: g.node, entries: g.entries, where: &where}.run(ctx, options)
+	return watchEntries[T](ctx, entryWatch{node: g.handle.node, entries: g.handle.entries, where: &where}, options)
 }
 
-// entry decodes the item of t that has the given key in the group.
-func (g Group[T]) entry(t *tree.Tree, key string, item tree.Item) (Entry[T], error) {
+// groupEntry decodes the item of t that has the given key in the group.
+func groupEntry[T any](g groupHandle, t *tree.Tree, key string, item tree.Item) (Entry[T], error) {
 	entry, err := newEntry[T](key, item)
 	if err != nil {
-		err = g.Ref(key).failed("read", t.Revision(), err)
+		err = g.unreadable(t, key, err)
 	}
 	return entry, err
 }
 
-func (g Group[T]) failed(operation string, revision uint64, cause error) error {
+// child returns a handle for one entry.
+func (g groupHandle) child(key string) itemHandle {
+	path, err := g.entries.Path(key)
+	if err != nil {
+		// The key "_" is reserved, so an operation that is built from the handle's path fails too.
+		return itemHandle{node: g.node, path: g.entries.Root().Child("_"), invalid: g.failed("group", 0, err)}
+	}
+	return itemHandle{node: g.node, path: path, inGroup: true}
+}
+
+// unreadable returns the error for an entry of t that cannot be decoded.
+//
+//go:noinline
+func (g groupHandle) unreadable(t *tree.Tree, key string, cause error) error {
+	return g.child(key).failed("read", t.Revision(), cause)
+}
+
+//go:noinline
+func (g groupHandle) failed(operation string, revision uint64, cause error) error {
 	return &Error{Operation: operation, Path: g.entries.Root(), Revision: revision, Err: cause}
 }

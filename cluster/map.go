@@ -2,13 +2,11 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"iter"
+	"reflect"
 	"slices"
 	"time"
 
-	"example.com/gstate/cluster/internal/resources/load"
-	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -21,34 +19,28 @@ import (
 // this node or ctx is done, and return the tree's revision after the write. See
 // [Node.Apply] for their errors.
 type Map[T any] struct {
-	node *Node
-	path tree.Path
-	// lease is passed on to the Ref of each entry.
-	lease []Op
+	entries mapHandle
 }
 
 // NewMap returns a handle for the map at path. The item need not exist.
 func NewMap[T any](node *Node, path tree.Path) Map[T] {
-	return Map[T]{node: node, path: slices.Clone(path)}
+	return Map[T]{mapHandle{node: node, path: slices.Clone(path)}}
 }
 
 // Path returns a copy of the map's path, for use in conditions and operations.
-func (m Map[T]) Path() tree.Path { return slices.Clone(m.path) }
+func (m Map[T]) Path() tree.Path { return slices.Clone(m.entries.path) }
 
 // Ref returns a handle for the entry with the given key. Use it to read and write
 // the entry in a transaction, or as part of another write.
 func (m Map[T]) Ref(key string) Ref[T] {
-	return Ref[T]{node: m.node, path: m.path.Child(key), lease: m.lease}
+	return Ref[T]{m.entries.child(key)}
 }
-
-// whole returns a handle for the map's own item.
-func (m Map[T]) whole() Ref[T] { return Ref[T]{node: m.node, path: m.path, lease: m.lease} }
 
 // WithTTL returns a handle for the same map whose writes, including Create, also start
 // or renew the lease of the entry that they write. Each entry expires on its own; see
 // [Ref.WithTTL]. To renew, remove or read one entry's TTL, use its [Map.Ref].
 func (m Map[T]) WithTTL(ttl time.Duration) Map[T] {
-	m.lease = Ref[T]{}.WithTTL(ttl).lease
+	m.entries.lease = leaseOps(ttl)
 	return m
 }
 
@@ -63,21 +55,18 @@ func (m Map[T]) Read(ctx context.Context, key string) (Entry[T], error) {
 // missing entry has Exists set to false and is not an error. The error matches
 // [ErrWrongKind] if the entry cannot be decoded as a T.
 func (m Map[T]) Get(key string) (Entry[T], error) {
-	m.node.load.Record(context.Background(), load.Reads, m.path, key)
-	t, err := m.node.ReadLocal()
+	t, item, err := m.entries.get(key)
 	if err != nil {
 		return Entry[T]{}, err
 	}
-	parent, _ := t.Get(m.path)
-	item, _ := parent.Child(key)
-	return m.entry(t, key, item)
+	return mapEntry[T](m.entries, t, key, item)
 }
 
-// entry decodes the item of t that has the given key in the map.
-func (m Map[T]) entry(t *tree.Tree, key string, item tree.Item) (Entry[T], error) {
+// mapEntry decodes the item of t that has the given key in the map.
+func mapEntry[T any](m mapHandle, t *tree.Tree, key string, item tree.Item) (Entry[T], error) {
 	entry, err := newEntry[T](key, item)
 	if err != nil {
-		err = m.Ref(key).failed("read", t.Revision(), err)
+		err = m.unreadable(t, key, err)
 	}
 	return entry, err
 }
@@ -97,8 +86,7 @@ func (m Map[T]) Insert(ctx context.Context, key string, value T, conditions ...C
 // Generated keys sort in order of creation; see [Create]. It blocks and fails as
 // [Node.Apply] does.
 func (m Map[T]) Create(ctx context.Context, value T, conditions ...Condition) (key string, revision uint64, err error) {
-	result, err := m.node.Apply(ctx, m.whole().ops(fsm.OpCreate, value, conditions)...)
-	return result.Value(0).Str(), result.Revision, err
+	return m.entries.create(ctx, reflect.TypeFor[T](), value, conditions)
 }
 
 // Update atomically replaces the entry for key with the result of change, which is
@@ -130,13 +118,7 @@ func (m Map[T]) Delete(ctx context.Context, key string, conditions ...Condition)
 // cannot be decoded as a T. It does not block. The error matches [ErrWrongKind] if
 // the item is neither an object nor null, and [ErrNotReady] as for [Node.ReadLocal].
 func (m Map[T]) Len() (int, error) {
-	m.node.RecordRead(context.Background(), m.path)
-	t, err := m.node.ReadLocal()
-	if err != nil {
-		return 0, err
-	}
-	item, err := m.item(t)
-	return item.Len(), err
+	return m.entries.len()
 }
 
 // All returns an iterator over the entries in this node's local state at the time
@@ -145,8 +127,7 @@ func (m Map[T]) Len() (int, error) {
 // continues. A node that has not caught up since it started yields only
 // [ErrNotReady]; see [Node.ReadLocal].
 func (m Map[T]) All() iter.Seq2[Entry[T], error] {
-	m.node.RecordRead(context.Background(), m.path)
-	t, err := m.node.ReadLocal()
+	t, err := m.entries.node.readLocalFor(m.entries.path)
 	if err != nil {
 		return func(yield func(Entry[T], error) bool) { yield(Entry[T]{}, err) }
 	}
@@ -156,38 +137,12 @@ func (m Map[T]) All() iter.Seq2[Entry[T], error] {
 // AllFrom is like [Map.All], but reads from t. Pass a tree from [Node.Read] for a
 // linearizable read.
 func (m Map[T]) AllFrom(t *tree.Tree) iter.Seq2[Entry[T], error] {
-	return func(yield func(Entry[T], error) bool) {
-		item, err := m.item(t)
-		if err != nil {
-			yield(Entry[T]{}, err)
-			return
-		}
-		for key, child := range item.Children() {
-			if !yield(m.entry(t, key, child)) {
-				return
-			}
-		}
-	}
+	return func(yield func(Entry[T], error) bool) { yieldMapEntries(m.entries, t, yield) }
 }
 
-// item returns the object at the map's path, or the zero Item if it is missing or null, or on error.
-func (m Map[T]) item(t *tree.Tree) (tree.Item, error) {
-	item, exists := t.Get(m.path)
-	if exists && item.Kind() != tree.Object && item.Kind() != tree.Null {
-		return tree.Item{}, m.wrongKind("read", t.Revision(), item.Kind())
+func yieldMapEntries[T any](m mapHandle, t *tree.Tree, yield func(Entry[T], error) bool) {
+	err := m.each(t, func(key string, item tree.Item) bool { return yield(mapEntry[T](m, t, key, item)) })
+	if err != nil {
+		yield(Entry[T]{}, err)
 	}
-	return objectOnly(item), nil
-}
-
-func (m Map[T]) wrongKind(operation string, revision uint64, kind tree.Kind) error {
-	err := fmt.Errorf("%w: a Map requires an object, found %v", ErrWrongKind, kind)
-	return &Error{Operation: operation, Path: m.Path(), Revision: revision, Err: err}
-}
-
-// objectOnly returns item if it is an object, and otherwise the zero Item.
-func objectOnly(item tree.Item) tree.Item {
-	if item.Kind() != tree.Object {
-		return tree.Item{}
-	}
-	return item
 }

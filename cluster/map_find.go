@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 
 	"example.com/gstate/tree"
 )
@@ -59,35 +58,47 @@ type Page[T any] struct {
 // be decoded as a T, the error matches [ErrWrongKind] and names the first such entry. The page then still has
 // the other entries and its cursor.
 func (m Map[T]) Find(search Search) (Page[T], error) {
-	m.node.RecordRead(context.Background(), m.path)
-	local, err := m.node.ReadLocal()
+	t, indexes, err := m.entries.node.readIndexed(m.entries.path)
 	if err != nil {
 		return Page[T]{}, err
 	}
-	indexed, indexes := m.node.watches.Indexed()
-	return m.find(cmp.Or(indexed, local), search, indexes)
+	return findInMap[T](m.entries, t, search, indexes)
+}
+
+// readIndexed is like readLocalFor, but returns the node's indexes too, and prefers the tree that they describe.
+func (n *Node) readIndexed(path tree.Path) (*tree.Tree, []tree.Index, error) {
+	local, err := n.readLocalFor(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	indexed, indexes := n.watches.Indexed()
+	return cmp.Or(indexed, local), indexes, nil
 }
 
 // FindFrom is like [Map.Find], but reads from t. Pass a tree from [Node.Read] for a linearizable search, or
 // from [Node.TreeAt] to search the past. Using an index then also takes time in proportion to the entries
 // that have changed since t.
 func (m Map[T]) FindFrom(t *tree.Tree, search Search) (Page[T], error) {
-	var indexes []tree.Index
-	if m.node != nil { // like AllFrom, FindFrom needs no node
-		_, indexes = m.node.watches.Indexed()
-	}
-	return m.find(t, search, indexes)
+	return findInMap[T](m.entries, t, search, indexesOf(m.entries.node))
 }
 
-func (m Map[T]) find(t *tree.Tree, search Search, indexes []tree.Index) (Page[T], error) {
+// indexesOf returns the indexes of a node, which may be nil: like AllFrom, FindFrom needs no node.
+func indexesOf(node *Node) (indexes []tree.Index) {
+	if node != nil {
+		_, indexes = node.watches.Indexed()
+	}
+	return indexes
+}
+
+func findInMap[T any](m mapHandle, t *tree.Tree, search Search, indexes []tree.Index) (Page[T], error) {
 	if _, err := m.item(t); err != nil {
 		return Page[T]{}, err
 	}
 	items, next, err := tree.Find[T](t, m.path, tree.Search(search), indexes...)
 	if err != nil {
-		return Page[T]{}, m.whole().failed("find", t.Revision(), err)
+		return Page[T]{}, m.failed("find", t.Revision(), err)
 	}
-	return newPage(t, items, next, func(item tree.Item) (Entry[T], error) { return m.entry(t, item.Key(), item) })
+	return newPage(t, items, next, func(item tree.Item) (Entry[T], error) { return mapEntry[T](m, t, item.Key(), item) })
 }
 
 // newPage decodes the items that a search of t has found. The error is that of the first item that cannot be decoded.
@@ -121,11 +132,11 @@ func newPage[T any](t *tree.Tree, items []tree.Item, next string, decode func(tr
 // The index is local and not persisted: add it at each start. AddIndex blocks, costs and fails as
 // [Node.AddIndex] does. The error also matches [ErrInvalid] if T lacks a field.
 func (m Map[T]) AddIndex(fields ...string) (remove func(), err error) {
-	query, err := tree.IndexQueryFor[T](m.path, fields...)
+	query, err := tree.IndexQueryFor[T](m.entries.path, fields...)
 	if err != nil {
-		return nil, &Error{Operation: "add index", Path: m.Path(), Err: err}
+		return nil, m.entries.failed("add index", 0, err)
 	}
-	return m.node.addIndex(query), nil
+	return m.entries.node.addIndex(query), nil
 }
 
 // addIndex maintains the result of an index query until remove is called.

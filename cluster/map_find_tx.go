@@ -25,20 +25,10 @@ import (
 // count or a lookup key instead. On a node that has just started, FindIn may wait for a leader,
 // for up to [Config.LeaderWait].
 func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
-	view := tx.draft.Tree()
-	var indexes []tree.Index
-	committed, _ := tx.base.Get(m.path)
-	if item, _ := view.Get(m.path); m.node != nil && item == committed { // indexes follow committed items only
-		_, indexes = m.node.watches.Indexed()
-	}
-	query, subtrees := tree.FindReads[T](view, m.path, tree.Search(search), indexes...)
-	if len(subtrees) == 0 && !tx.readSearch(query, view) {
-		subtrees = []tree.Path{m.path}
-	}
-	for _, path := range readset.Fewest(subtrees) {
-		tx.readItem(path, fsm.CondUnmodified)
-	}
-	page, err := m.find(view, search, indexes)
+	view, indexes := m.entries.viewIn(tx)
+	query, subtrees := tree.FindReads[T](view, m.entries.path, tree.Search(search), indexes...)
+	m.entries.addReads(tx, view, query, subtrees)
+	page, err := findInMap[T](m.entries, view, search, indexes)
 	page.Revision = tx.committed
 	for i := range page.Entries {
 		if entry := &page.Entries[i]; entry.Revision > tx.committed {
@@ -46,6 +36,27 @@ func (m Map[T]) FindIn(tx *Tx, search Search) (Page[T], error) {
 		}
 	}
 	return page, err
+}
+
+// viewIn returns the transaction's view, and the indexes that may serve a search of the map in it.
+func (m mapHandle) viewIn(tx *Tx) (*tree.Tree, []tree.Index) {
+	view := tx.draft.Tree()
+	committed, _ := tx.base.Get(m.path)
+	item, _ := view.Get(m.path)
+	if item != committed { // indexes follow committed items only
+		return view, nil
+	}
+	return view, indexesOf(m.node)
+}
+
+// addReads adds the results of tree.FindReads for view to the transaction's read set.
+func (m mapHandle) addReads(tx *Tx, view *tree.Tree, query tree.Query, subtrees []tree.Path) {
+	if len(subtrees) == 0 && !tx.readSearch(query, view) {
+		subtrees = []tree.Path{m.path}
+	}
+	for _, path := range readset.Fewest(subtrees) {
+		tx.readItem(path, fsm.CondUnmodified)
+	}
 }
 
 const (

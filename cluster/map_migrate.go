@@ -69,7 +69,11 @@ const (
 // fails as [Node.Read] and [Map.Update] do. After any error, the entries that were rewritten
 // stay so, and the result counts them, except for a batch whose outcome is unknown.
 func (m Map[T]) Migrate(ctx context.Context, change func(T) (T, error)) (MigrateResult, error) {
-	pass := migration[T]{entries: m, change: change}
+	return m.entries.migrate(ctx, codec.TypeFor[T](), untypedChange(change))
+}
+
+func (m mapHandle) migrate(ctx context.Context, typ codec.Type, change func(any) (any, error)) (MigrateResult, error) {
+	pass := migration{entries: m, typ: typ, change: change}
 	err := pass.run(ctx)
 	if err == nil && pass.decodeErr != nil {
 		err = fmt.Errorf("could not decode %d of the entries, such as: %w", pass.result.Unreadable, pass.decodeErr)
@@ -79,23 +83,22 @@ func (m Map[T]) Migrate(ctx context.Context, change func(T) (T, error)) (Migrate
 
 // migration is the state of one call of Migrate. It takes the node's current tree for each batch,
 // because one tree for the whole pass would keep the old form of every entry in memory.
-type migration[T any] struct {
-	entries Map[T]
-	change  func(T) (T, error)
+type migration struct {
+	entries mapHandle
+	typ     codec.Type
+	change  func(any) (any, error)
 	result  MigrateResult
 	// decodeErr is the error of the first unreadable entry.
 	decodeErr error
 	// postponed has the keys of the entries that were contended or too large in a batch of their own.
 	postponed []string
-	// sorts reports that T has put a stored list into a fixed order. Telling that from a random order takes
+	// sorts reports that the type has put a stored list into a fixed order. Telling that from a random order takes
 	// hundreds of round trips, so the rest of the pass writes every entry whose order differs.
 	sorts bool
 }
 
-func (p *migration[T]) run(ctx context.Context) error {
-	node := p.entries.node
-	node.RecordRead(ctx, p.entries.path)
-	t, err := node.Read(ctx)
+func (p *migration) run(ctx context.Context) error {
+	t, err := p.entries.node.readFor(ctx, p.entries.path)
 	if err != nil {
 		return err
 	}
@@ -121,7 +124,7 @@ func (p *migration[T]) run(ctx context.Context) error {
 }
 
 // current returns the map's item in the node's local state.
-func (p *migration[T]) current() (tree.Item, error) {
+func (p *migration) current() (tree.Item, error) {
 	t, err := p.entries.node.ReadLocal()
 	if err != nil {
 		return tree.Item{}, err
@@ -149,7 +152,7 @@ func positionAfter(parent tree.Item, key string) int {
 }
 
 // migrate rewrites the entries with the given keys.
-func (p *migration[T]) migrate(ctx context.Context, keys []string) error {
+func (p *migration) migrate(ctx context.Context, keys []string) error {
 	for len(keys) > 0 {
 		batch, rest, err := p.plan(ctx, keys)
 		if err != nil {
@@ -179,7 +182,7 @@ func (b migrationBatch) missesRecipe(state fsm.State) bool {
 }
 
 // plan returns a batch for the first keys, and the keys that did not fit.
-func (p *migration[T]) plan(ctx context.Context, keys []string) (batch migrationBatch, rest []string, err error) {
+func (p *migration) plan(ctx context.Context, keys []string) (batch migrationBatch, rest []string, err error) {
 	state := p.entries.node.applied.State()
 	parent, err := p.entries.item(state.Tree)
 	if err != nil {
@@ -222,12 +225,12 @@ func (p *migration[T]) plan(ctx context.Context, keys []string) (batch migration
 }
 
 // rewriteEntry returns the new form of an entry, or the reason to skip it as unreadable.
-func (p *migration[T]) rewriteEntry(recipes mapRecipes, key string, stored tree.Value) (rewritten tree.Value, unreadable, err error) {
+func (p *migration) rewriteEntry(recipes mapRecipes, key string, stored tree.Value) (rewritten tree.Value, unreadable, err error) {
 	data, items := recipes.split(key, stored)
 	if items.whole {
 		return stored, nil, nil
 	}
-	value, unreadable := codec.Decode[T](data)
+	value, unreadable := p.typ.Decode(data)
 	if unreadable != nil {
 		return tree.Value{}, unreadable, nil
 	}
@@ -239,19 +242,20 @@ func (p *migration[T]) rewriteEntry(recipes mapRecipes, key string, stored tree.
 }
 
 // rewrite returns the new form of stored, which has been decoded as value.
-func (p *migration[T]) rewrite(stored tree.Value, value T) (tree.Value, error) {
+func (p *migration) rewrite(stored tree.Value, value any) (tree.Value, error) {
 	known, err := tree.ValueOf(value) // before change, which may modify what value points to
 	if err != nil {
 		return tree.Value{}, err
 	}
-	if value, err = p.change(value); err != nil {
-		return tree.Value{}, err
-	}
-	written, err := codec.Encode(value)
+	value, err = p.change(value)
 	if err != nil {
 		return tree.Value{}, err
 	}
-	reader := preserve.NewReader[T](written, tree.ValueOf)
+	written, err := codec.EncodeAs(p.typ.Reflect(), value)
+	if err != nil {
+		return tree.Value{}, err
+	}
+	reader := preserve.NewReader(p.typ, written, tree.ValueOf)
 	rewritten, err := preserve.Rewrite(stored, known, written, reader.Type())
 	if err != nil || p.sorts || rewritten.Equal(stored) {
 		return rewritten, err
@@ -265,7 +269,7 @@ func (p *migration[T]) rewrite(stored tree.Value, value T) (tree.Value, error) {
 
 // write applies a batch. After a conflict or at a limit it migrates each half again, so it needs a
 // bounded number of writes to isolate the entries that are the cause.
-func (p *migration[T]) write(ctx context.Context, batch migrationBatch) error {
+func (p *migration) write(ctx context.Context, batch migrationBatch) error {
 	if len(batch.keys) == 0 {
 		return nil
 	}
@@ -307,7 +311,7 @@ func smallerBatchMayPass(err error) bool {
 }
 
 // writePostponed continues after an oversized entry, because that entry would stop every later call too.
-func (p *migration[T]) writePostponed(ctx context.Context) error {
+func (p *migration) writePostponed(ctx context.Context) error {
 	var oversized error
 	for _, key := range p.postponed {
 		if err := p.writeOne(ctx, key); errors.Is(err, ErrTooLarge) {
@@ -321,7 +325,7 @@ func (p *migration[T]) writePostponed(ctx context.Context) error {
 }
 
 // writeOne rewrites one entry as Update would, taking turns with the entry's other writers.
-func (p *migration[T]) writeOne(ctx context.Context, key string) error {
+func (p *migration) writeOne(ctx context.Context, key string) error {
 	path := p.entries.path.Child(key)
 	var changed bool
 	var decodeErr error
@@ -351,7 +355,7 @@ func (p *migration[T]) writeOne(ctx context.Context, key string) error {
 }
 
 // skip records an unreadable entry.
-func (p *migration[T]) skip(key string, cause error) {
+func (p *migration) skip(key string, cause error) {
 	if p.decodeErr == nil {
 		p.decodeErr = p.failed(key, cause)
 	}
@@ -361,6 +365,6 @@ func (p *migration[T]) skip(key string, cause error) {
 	}
 }
 
-func (p *migration[T]) failed(key string, cause error) error {
-	return p.entries.Ref(key).failed("migrate", p.entries.node.Tree().Revision(), cause)
+func (p *migration) failed(key string, cause error) error {
+	return p.entries.child(key).failed("migrate", p.entries.node.Tree().Revision(), cause)
 }

@@ -16,22 +16,14 @@ import "example.com/gstate/tree"
 // the condition does not fit T, or needs a comparison that only Go can make, as of durations and types with
 // a Compare method. Query reads no data and does not block.
 func (m Map[T]) Query(where tree.Condition) (tree.Query, error) {
-	query, err := tree.QueryFor[T](tree.ChildrenOf(m.path), where)
-	if err != nil {
-		return tree.Query{}, &Error{Operation: "query", Path: m.Path(), Err: err}
-	}
-	return query, nil
+	return m.entries.checkQuery(tree.QueryFor[T](tree.ChildrenOf(m.entries.path), where))
 }
 
 // Query is like [Map.Query] for the entries of the group. The keys of its result omit the part of the pattern before
 // the first *: the entry tenants.acme.apps.web of tenants.*.apps has the key acme.apps.web. If there is such a part,
 // a condition on "$key" fails with [ErrInvalid].
 func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
-	query, err := tree.QueryFor[T](g.entries, where)
-	if err != nil {
-		return tree.Query{}, g.failed("query", 0, err)
-	}
-	return query, nil
+	return g.handle.checkQuery(tree.QueryFor[T](g.handle.entries, where))
 }
 
 // SearchQuery returns a query for the page that [Map.Find] would return, for a watch or a feed of package web.
@@ -52,35 +44,39 @@ func (g Group[T]) Query(where tree.Condition) (tree.Query, error) {
 // Compare, or if only the stored entries could show that a MarshalJSON method writes a field. Times and durations
 // are supported. To search by a decimal, store it also as a number. SearchQuery reads no data and does not block.
 func (m Map[T]) SearchQuery(search Search) (tree.Query, error) {
-	query, err := tree.SearchQueryFor[T](tree.ChildrenOf(m.path), tree.Search(search))
-	if err != nil {
-		return tree.Query{}, &Error{Operation: "query", Path: m.Path(), Err: err}
-	}
-	return query, nil
+	return m.entries.checkQuery(tree.SearchQueryFor[T](tree.ChildrenOf(m.entries.path), tree.Search(search)))
 }
 
 // CountQuery returns a query for the number of entries that [Map.Find] would select with the condition.
 // It works and fails as [Map.SearchQuery] does.
 func (m Map[T]) CountQuery(where tree.Condition) (tree.Query, error) {
-	query, err := tree.CountQueryFor[T](tree.ChildrenOf(m.path), where)
-	if err != nil {
-		return tree.Query{}, &Error{Operation: "query", Path: m.Path(), Err: err}
-	}
-	return query, nil
+	return m.entries.checkQuery(tree.CountQueryFor[T](tree.ChildrenOf(m.entries.path), where))
 }
 
 // SearchQuery is like [Map.SearchQuery] for the entries of the group. The key of a row is the entry's whole path, as in [Group.Find].
 func (g Group[T]) SearchQuery(search Search) (tree.Query, error) {
-	query, err := tree.SearchQueryFor[T](g.entries, tree.Search(search))
-	if err != nil {
-		return tree.Query{}, g.failed("query", 0, err)
-	}
-	return query, nil
+	return g.handle.checkQuery(tree.SearchQueryFor[T](g.handle.entries, tree.Search(search)))
 }
 
 // CountQuery is like [Map.CountQuery] for the entries of the group.
 func (g Group[T]) CountQuery(where tree.Condition) (tree.Query, error) {
-	query, err := tree.CountQueryFor[T](g.entries, where)
+	return g.handle.checkQuery(tree.CountQueryFor[T](g.handle.entries, where))
+}
+
+// checkQuery returns query, or err as an *Error.
+//
+//go:noinline
+func (m mapHandle) checkQuery(query tree.Query, err error) (tree.Query, error) {
+	if err != nil {
+		return tree.Query{}, m.failed("query", 0, err)
+	}
+	return query, nil
+}
+
+// checkQuery returns query, or err as an *Error.
+//
+//go:noinline
+func (g groupHandle) checkQuery(query tree.Query, err error) (tree.Query, error) {
 	if err != nil {
 		return tree.Query{}, g.failed("query", 0, err)
 	}

@@ -52,7 +52,7 @@ type MapChange[T any] struct {
 // the item is neither an object nor null. These errors do not end the watch, so that one bad
 // write cannot stop it. Any other error is final.
 func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
-	return entryWatch[T]{node: m.node, entries: tree.ChildrenOf(m.path), isMap: true}.run(ctx, options)
+	return watchEntries[T](ctx, m.entries.watch(nil), options)
 }
 
 // WatchWhere is like [Map.Watch] for the entries that [Map.Find] would select with the condition. An entry that
@@ -69,55 +69,130 @@ func (m Map[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[Map
 // It excludes durations, decimal types and the "$key" of a [Group]. With [EveryChange], a watch that resumes or lags
 // behind changes of its entries reads all changes of the map meanwhile.
 func (m Map[T]) WatchWhere(ctx context.Context, where tree.Condition, options ...WatchOption) iter.Seq2[MapEvent[T], error] {
-	return entryWatch[T]{node: m.node, entries: tree.ChildrenOf(m.path), isMap: true, where: &where}.run(ctx, options)
+	return watchEntries[T](ctx, m.entries.watch(&where), options)
+}
+
+// watch returns a watch of the entries that satisfy where, or of all entries if where is nil.
+func (m mapHandle) watch(where *tree.Condition) entryWatch {
+	return entryWatch{node: m.node, entries: tree.ChildrenOf(m.path), isMap: true, where: where}
+}
+
+func watchEntries[T any](ctx context.Context, w entryWatch, options []WatchOption) iter.Seq2[MapEvent[T], error] {
+	var route *tree.Route
+	if w.where != nil {
+		route = tree.RouteFor[T](w.entries, *w.where)
+	}
+	all := w.withOwnOptions(options, route)
+	return func(yield func(MapEvent[T], error) bool) {
+		iteration := entryIteration{entryWatch: w}
+		iteration.run(ctx, all, &mapEvents[T]{yield: yield})
+	}
+}
+
+// entryEvents is the part of an entryWatch that depends on the type of the entries.
+type entryEvents interface {
+	// filter is tree.FilterFor.
+	filter(entries tree.Group, where tree.Condition, root tree.Item) (func(tree.Item) (bool, error), error)
+	// add decodes a changed entry for the next event, and reports whether that event will list it. It returns a
+	// decoding error only for the new value; an error in the old value was reported by an earlier event.
+	add(key string, old, now tree.Item) (listed bool, err error)
+	// send yields e with the added changes, or with err and without changes. It reports whether the consumer continues.
+	send(e Event, whole bool, err error) bool
+}
+
+// mapEvents implements entryEvents for the type T.
+type mapEvents[T any] struct {
+	yield   func(MapEvent[T], error) bool
+	changes []MapChange[T]
+}
+
+func (*mapEvents[T]) filter(entries tree.Group, where tree.Condition, root tree.Item) (func(tree.Item) (bool, error), error) {
+	return tree.FilterFor[T](entries, where, root)
+}
+
+func (m *mapEvents[T]) add(key string, old, now tree.Item) (listed bool, err error) {
+	change := MapChange[T]{Key: key}
+	if old.Exists() {
+		value, failure := codec.Decode[T](old)
+		change.Old, change.Was = value, failure == nil
+	}
+	if now.Exists() {
+		change.New, err = codec.Decode[T](now)
+		change.Is = err == nil
+	}
+	if !change.Was && !change.Is {
+		return false, err
+	}
+	m.changes = append(m.changes, change)
+	return true, err
+}
+
+func (m *mapEvents[T]) send(e Event, whole bool, err error) bool {
+	typed := MapEvent[T]{Event: e, Whole: whole}
+	if err == nil {
+		typed.Changes, m.changes = m.changes, nil
+	}
+	return m.yield(typed, err)
 }
 
 // entryWatch is a watch of the entries of a Map or a Group. It watches the subtree that contains them, because that
 // takes no memory for each entry, and stays incremental beside links.
-type entryWatch[T any] struct {
+type entryWatch struct {
 	node    *Node
 	entries tree.Group
 	isMap   bool
-	// where is nil for all entries. selects is its compiled form, from the first event on.
-	where   *tree.Condition
-	selects func(tree.Item) (bool, error)
+	// where is nil for all entries.
+	where *tree.Condition
 }
 
-func (w entryWatch[T]) run(ctx context.Context, options []WatchOption) iter.Seq2[MapEvent[T], error] {
-	partial := !w.isMap || w.where != nil
-	if partial { // the value of the whole subtree would count against the node's memory
+// entryIteration is the state of one iteration over an entryWatch.
+type entryIteration struct {
+	entryWatch
+	// selects is the compiled form of where, from the first event on.
+	selects func(tree.Item) (bool, error)
+	quiet   quietEvents
+}
+
+// partial reports whether the subtree can have more than the watched entries.
+func (w entryWatch) partial() bool { return !w.isMap || w.where != nil }
+
+// withOwnOptions returns the options for the watch of the subtree. route is that of w.where.
+func (w entryWatch) withOwnOptions(options []WatchOption, route *tree.Route) []WatchOption {
+	if w.partial() { // the value of the whole subtree would count against the node's memory
 		options = append(slices.Clip(options), OnlyChanges())
 	}
 	if w.where != nil {
-		route := tree.RouteFor[T](w.entries, *w.where)
 		options = append(options, func(o *watchOptions) { o.entries = route })
 	}
-	return func(yield func(MapEvent[T], error) bool) {
-		w, quiet := w, quietEvents{}
-		for _, option := range options {
-			option(&quiet.options)
+	return options
+}
+
+// run sends events until the watch ends or the consumer stops.
+func (w *entryIteration) run(ctx context.Context, options []WatchOption, events entryEvents) {
+	for _, option := range options {
+		option(&w.quiet.options)
+	}
+	for event, err := range w.node.Watch(ctx, tree.Subtree(w.entries.Root()), options...) {
+		whole := event.Reset || event.before == nil
+		var listed bool
+		var failures []error
+		if err == nil {
+			listed, failures, err = w.addChanges(events, event, whole)
 		}
-		for event, err := range w.node.Watch(ctx, tree.Subtree(w.entries.Root()), options...) {
-			var typed MapEvent[T]
-			var failures []error
-			if err == nil {
-				typed, failures, err = w.event(event)
-			}
-			if err != nil {
-				yield(MapEvent[T]{}, err)
+		if err != nil {
+			events.send(Event{}, false, err)
+			return
+		}
+		if w.partial() && !w.quiet.admit(&event, listed || len(failures) > 0) {
+			continue
+		}
+		for _, failure := range failures {
+			if !events.send(event, false, failure) {
 				return
 			}
-			if partial && !quiet.admit(&typed.Event, len(typed.Changes)+len(failures) > 0) {
-				continue
-			}
-			for _, failure := range failures {
-				if !yield(MapEvent[T]{Event: event}, failure) {
-					return
-				}
-			}
-			if !yield(typed, nil) {
-				return
-			}
+		}
+		if !events.send(event, whole, nil) {
+			return
 		}
 	}
 }
@@ -142,22 +217,22 @@ func (q *quietEvents) admit(e *Event, changesEntries bool) bool {
 	return true
 }
 
-// event converts e to a MapEvent. failures has an error for each new value that cannot be decoded. err ends the watch.
-func (w *entryWatch[T]) event(e Event) (typed MapEvent[T], failures []error, err error) {
-	typed = MapEvent[T]{Event: e, Whole: e.Reset || e.before == nil}
+// addChanges adds the entries that e has changed to events, or all entries if whole is true. listed reports whether the
+// event will list any. failures has an error for each new value that cannot be decoded. err ends the watch.
+func (w *entryIteration) addChanges(events entryEvents, e Event, whole bool) (listed bool, failures []error, err error) {
 	var old tree.Item
-	if !typed.Whole {
+	if !whole {
 		old = cmp.Or(e.narrowedBefore, e.before).Item()
 	}
 	now, all := cmp.Or(e.narrowed, e.result).Item(), e.result.Item()
 	if w.isMap {
 		if kind := now.Kind(); kind != tree.Object && kind != tree.Null && replaced(old, now) {
-			failures = append(failures, Map[T]{path: w.entries.Root()}.wrongKind("watch", e.Revision, kind))
+			failures = append(failures, mapHandle{path: w.entries.Root()}.wrongKind("watch", e.Revision, kind))
 		}
 		old, now, all = objectOnly(old), objectOnly(now), objectOnly(all)
 	}
 	if w.where != nil && w.selects == nil {
-		w.selects, err = tree.FilterFor[T](w.entries, *w.where, all)
+		w.selects, err = events.filter(w.entries, *w.where, all)
 	}
 	for child := range w.entries.Diff(old, now) {
 		var was, is tree.Item
@@ -167,23 +242,21 @@ func (w *entryWatch[T]) event(e Event) (typed MapEvent[T], failures []error, err
 		if err != nil {
 			break
 		}
-		change, failure := newMapChange[T](child.Key, was, is)
+		added, failure := events.add(child.Key, was, is)
 		if failure != nil {
 			path, _ := w.entries.Path(child.Key)
 			failures = append(failures, &Error{Operation: "watch", Path: path, Revision: e.Revision, Err: failure})
 		}
-		if change.Was || change.Is {
-			typed.Changes = append(typed.Changes, change)
-		}
+		listed = listed || added
 	}
 	if err != nil {
 		err = &Error{Operation: "watch", Path: w.entries.Root(), Revision: e.Revision, Err: err}
 	}
-	return typed, failures, err
+	return listed, failures, err
 }
 
 // selected returns the old and the new item of an entry, or the zero Item for one that the filter rejects.
-func (w *entryWatch[T]) selected(child tree.ChildChange) (old, now tree.Item, err error) {
+func (w *entryIteration) selected(child tree.ChildChange) (old, now tree.Item, err error) {
 	old, now = child.Items()
 	for _, item := range [...]*tree.Item{&old, &now} {
 		if w.selects == nil || !item.Exists() {
@@ -203,20 +276,4 @@ func (w *entryWatch[T]) selected(child tree.ChildChange) (old, now tree.Item, er
 // replaced reports whether now, a leaf or an array, has taken the place of old. A change inside an array does not count.
 func replaced(old, now tree.Item) bool {
 	return old.Kind() != now.Kind() || now.IsLeaf() && !old.Value().Equal(now.Value())
-}
-
-// newMapChange decodes a changed entry. It returns a decoding error only
-// for the new value; an error in the old value was reported by an earlier event.
-func newMapChange[T any](key string, old, now tree.Item) (MapChange[T], error) {
-	change := MapChange[T]{Key: key}
-	if old.Exists() {
-		value, err := codec.Decode[T](old)
-		change.Old, change.Was = value, err == nil
-	}
-	if !now.Exists() {
-		return change, nil
-	}
-	value, err := codec.Decode[T](now)
-	change.New, change.Is = value, err == nil
-	return change, err
 }

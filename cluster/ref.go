@@ -1,15 +1,12 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"iter"
-	"slices"
+	"reflect"
 	"time"
 
 	"example.com/gstate/cluster/internal/writes/codec"
-	"example.com/gstate/cluster/internal/writes/preserve"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -31,24 +28,17 @@ import (
 // this node or ctx is done, and return the tree's revision after the write. See
 // [Node.Apply] for their errors.
 type Ref[T any] struct {
-	node *Node
-	path tree.Path
-	// lease holds the operation that follows each write, if the handle has a TTL.
-	lease []Op
-	// invalid is the error of every call, if Group.Ref has made the handle from a bad key.
-	invalid error
-	// inGroup makes the key of an Entry the whole path.
-	inGroup bool
+	item itemHandle
 }
 
 // NewRef returns a handle for the value at path. The item need not exist. A Ref can
 // read the root but not overwrite it.
 func NewRef[T any](node *Node, path tree.Path) Ref[T] {
-	return Ref[T]{node: node, path: slices.Clone(path)}
+	return Ref[T]{newItemHandle(node, path)}
 }
 
 // Path returns a copy of the path, for use in conditions and operations.
-func (r Ref[T]) Path() tree.Path { return slices.Clone(r.path) }
+func (r Ref[T]) Path() tree.Path { return r.item.clonePath() }
 
 // WithTTL returns a handle for the same item whose writes also start or renew the
 // item's lease, atomically: the item is deleted ttl after the last such write. This
@@ -60,7 +50,7 @@ func (r Ref[T]) Path() tree.Path { return slices.Clone(r.path) }
 // A TTL pauses while the cluster has no leader. For a login session or a token, also store
 // an expiry time in the value, and check it on every use.
 func (r Ref[T]) WithTTL(ttl time.Duration) Ref[T] {
-	r.lease = []Op{Expire(Written, ttl)}
+	r.item.lease = leaseOps(ttl)
 	return r
 }
 
@@ -68,43 +58,18 @@ func (r Ref[T]) WithTTL(ttl time.Duration) Ref[T] {
 // deleted after ttl. It fails with [ErrNotFound] if the item does not exist, and
 // blocks and returns as [Ref.Put] does.
 func (r Ref[T]) Expire(ctx context.Context, ttl time.Duration, conditions ...Condition) (uint64, error) {
-	return r.write(ctx, Expire(r.path, ttl).If(conditions...))
+	return r.item.expire(ctx, ttl, conditions)
 }
 
 // Persist removes the item's TTL and its owners; see [Persist]. It fails with
 // [ErrNotFound] if the item does not exist, and blocks and returns as [Ref.Put] does.
 func (r Ref[T]) Persist(ctx context.Context, conditions ...Condition) (uint64, error) {
-	return r.write(ctx, Persist(r.path).If(conditions...))
+	return r.item.write(ctx, Persist, conditions)
 }
 
 // TTL returns the item's remaining TTL, and false if it has none. It does not block;
 // see [Node.Lease].
-func (r Ref[T]) TTL() (left time.Duration, ok bool) { return r.node.Lease(r.path) }
-
-// write applies one operation.
-func (r Ref[T]) write(ctx context.Context, op Op) (uint64, error) {
-	if r.invalid != nil {
-		return 0, r.invalid
-	}
-	return r.node.write(ctx, op)
-}
-
-// ops returns the write of value, followed by the handle's lease.
-func (r Ref[T]) ops(kind fsm.OperationKind, value T, conditions []Condition) []Op {
-	write := bareOp(kind, r.path).If(conditions...)
-	write.operation.Value, write.err = codec.Encode(value)
-	write.err = cmp.Or(r.invalid, write.err)
-	return r.withLease(write)
-}
-
-// withLease returns write, followed by the handle's lease.
-func (r Ref[T]) withLease(write Op) []Op {
-	for _, op := range r.lease {
-		// An invalid TTL must not leave the value in a transaction without a lease.
-		write.err = errors.Join(write.err, op.operation.Validate())
-	}
-	return append([]Op{write}, r.lease...)
-}
+func (r Ref[T]) TTL() (left time.Duration, ok bool) { return r.item.node.Lease(r.item.path) }
 
 // PutOps returns the operations of [Ref.Put], including the handle's TTL, so that the put can be part of another
 // write: [Node.Apply], [Tx.Do], a job's acknowledgement or a firing. Pass all of them, in order. PutOps does not
@@ -114,12 +79,12 @@ func (r Ref[T]) withLease(write Op) []Op {
 //
 // A removal has neither a value nor a TTL, so use Remove(ref.Path()) or Delete(ref.Path()).
 func (r Ref[T]) PutOps(value T, conditions ...Condition) []Op {
-	return r.ops(fsm.OpPut, value, conditions)
+	return r.item.ops(fsm.OpPut, reflect.TypeFor[T](), value, conditions)
 }
 
 // InsertOps is like [Ref.PutOps], but the write fails with [ErrExists] if the item already exists.
 func (r Ref[T]) InsertOps(value T, conditions ...Condition) []Op {
-	return r.ops(fsm.OpInsert, value, conditions)
+	return r.item.ops(fsm.OpInsert, reflect.TypeFor[T](), value, conditions)
 }
 
 // Read returns the value by a linearizable read, on a member or a mirror: it sees
@@ -130,8 +95,7 @@ func (r Ref[T]) InsertOps(value T, conditions ...Condition) []Op {
 // Read needs a quorum, and blocks and fails as [Node.Read] does. The error matches
 // [ErrWrongKind] if the value cannot be decoded as a T.
 func (r Ref[T]) Read(ctx context.Context) (Entry[T], error) {
-	r.node.RecordRead(ctx, r.path)
-	t, err := r.node.Read(ctx)
+	t, err := r.item.node.readFor(ctx, r.item.path)
 	if err != nil {
 		return Entry[T]{}, err
 	}
@@ -144,8 +108,7 @@ func (r Ref[T]) Read(ctx context.Context) (Entry[T], error) {
 // [ErrWrongKind] if the value cannot be decoded as a T, and [ErrNotReady] if the
 // node has not caught up since it started; see [Node.ReadLocal].
 func (r Ref[T]) Get() (Entry[T], error) {
-	r.node.RecordRead(context.Background(), r.path)
-	t, err := r.node.ReadLocal()
+	t, err := r.item.node.readLocalFor(r.item.path)
 	if err != nil {
 		return Entry[T]{}, err
 	}
@@ -155,19 +118,13 @@ func (r Ref[T]) Get() (Entry[T], error) {
 // GetFrom is like [Ref.Get], but reads from t. Pass the same tree, such as one from
 // [Node.Read], to several handles to read them at one revision.
 func (r Ref[T]) GetFrom(t *tree.Tree) (Entry[T], error) {
-	if r.invalid != nil {
-		return Entry[T]{}, r.invalid
-	}
-	item, _ := t.Get(r.path)
-	key := ""
-	if r.inGroup {
-		key = r.path.String()
-	} else if len(r.path) > 0 {
-		key = r.path[len(r.path)-1]
+	key, item, err := r.item.lookUp(t)
+	if err != nil {
+		return Entry[T]{}, err
 	}
 	entry, err := newEntry[T](key, item)
 	if err != nil {
-		err = r.failed("read", t.Revision(), err)
+		err = r.item.failed("read", t.Revision(), err)
 	}
 	return entry, err
 }
@@ -176,15 +133,15 @@ func (r Ref[T]) GetFrom(t *tree.Tree) (Entry[T], error) {
 // adds the item's whole subtree to the transaction's read set. The error matches
 // [ErrWrongKind] if the value cannot be decoded as a T.
 func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
-	if r.invalid != nil {
-		return value, false, r.invalid
+	if r.item.invalid != nil {
+		return value, false, r.item.invalid
 	}
-	stored, exists := tx.Get(r.path)
+	stored, exists := tx.Get(r.item.path)
 	if !exists {
 		return value, false, nil
 	}
 	if value, err = codec.Decode[T](stored); err != nil {
-		err = r.failed("read", tx.committed, err)
+		err = r.item.failed("read", tx.committed, err)
 	}
 	return value, true, err
 }
@@ -193,8 +150,7 @@ func (r Ref[T]) GetIn(tx *Tx) (value T, exists bool, err error) {
 // value lacks are deleted, also those that another release of the service wrote, unless a [tree.Unknown] carries
 // them; [Ref.Update] and [Ref.Upsert] keep them. It blocks and returns as [Node.Put] does.
 func (r Ref[T]) Put(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	result, err := r.node.Apply(ctx, r.PutOps(value, conditions...)...)
-	return result.Revision, err
+	return r.item.store(ctx, fsm.OpPut, reflect.TypeFor[T](), value, conditions)
 }
 
 // PutIn creates or overwrites the item as part of a transaction. It fails as
@@ -206,8 +162,7 @@ func (r Ref[T]) PutIn(tx *Tx, value T, conditions ...Condition) error {
 // Insert creates the item, and fails with [ErrExists] if it already exists. It
 // blocks and returns as [Node.Insert] does.
 func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (uint64, error) {
-	result, err := r.node.Apply(ctx, r.InsertOps(value, conditions...)...)
-	return result.Revision, err
+	return r.item.store(ctx, fsm.OpInsert, reflect.TypeFor[T](), value, conditions)
 }
 
 // Update atomically replaces the value with the result of change, and returns the
@@ -244,7 +199,7 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 //
 // Update blocks and fails as [Node.Transact] does.
 func (r Ref[T]) Update(ctx context.Context, change func(T) (T, error), conditions ...Condition) (uint64, error) {
-	result, err := r.node.updateItem(ctx, r.path, func(tx *Tx) error { return r.UpdateIn(tx, change, conditions...) })
+	result, err := r.item.node.updateItem(ctx, r.item.path, func(tx *Tx) error { return r.UpdateIn(tx, change, conditions...) })
 	return result.Revision, err
 }
 
@@ -252,67 +207,49 @@ func (r Ref[T]) Update(ctx context.Context, change func(T) (T, error), condition
 // once, and returns the error of change, [ErrNotFound], [ErrWrongKind] or an error
 // of [Tx.Do].
 func (r Ref[T]) UpdateIn(tx *Tx, change func(T) (T, error), conditions ...Condition) error {
-	if err := cmp.Or(r.invalid, tx.checkFirst(conditions)); err != nil {
-		return err
+	return r.item.updateIn(tx, codec.TypeFor[T](), untypedChange(change), conditions)
+}
+
+// untypedChange returns change as a function of a T in an interface.
+func untypedChange[T any](change func(T) (T, error)) func(any) (any, error) {
+	return func(value any) (any, error) {
+		typed, _ := value.(T) // the assertion fails only for nil, which is then the zero T
+		return change(typed)
 	}
-	stored, exists := tx.Get(r.path)
-	if !exists {
-		return r.failed("update", tx.committed, ErrNotFound)
-	}
-	value, err := codec.Decode[T](stored)
-	if err != nil {
-		return r.failed("update", tx.committed, err)
-	}
-	known, err := tree.ValueOf(value) // before change, which may modify what value points to
-	if err != nil {
-		return r.failed("update", tx.committed, err)
-	}
-	if value, err = change(value); err != nil {
-		return err
-	}
-	written, err := codec.Encode(value)
-	if err == nil {
-		reader := preserve.NewReader[T](written, tree.ValueOf)
-		written, err = preserve.Merge(stored, known, written, reader.Type())
-	}
-	if err != nil {
-		return r.failed("update", tx.committed, err)
-	}
-	return tx.Do(r.withLease(Put(r.path, written).If(conditions...))...)
 }
 
 // Upsert is like [Ref.Update], but creates the item if it is missing. In that case change gets
 // the zero value and false. Of several concurrent calls, one creates the item and the others
 // update it.
 func (r Ref[T]) Upsert(ctx context.Context, change func(value T, exists bool) (T, error), conditions ...Condition) (uint64, error) {
-	result, err := r.node.updateItem(ctx, r.path, func(tx *Tx) error { return r.UpsertIn(tx, change, conditions...) })
+	result, err := r.item.node.updateItem(ctx, r.item.path, func(tx *Tx) error { return r.UpsertIn(tx, change, conditions...) })
 	return result.Revision, err
 }
 
 // UpsertIn is like [Ref.Upsert], but runs as part of a transaction. It calls change once, and
 // returns the error of change, [ErrWrongKind] or an error of [Tx.Do].
 func (r Ref[T]) UpsertIn(tx *Tx, change func(value T, exists bool) (T, error), conditions ...Condition) error {
-	if _, exists := tx.Get(r.path); exists {
-		return r.UpdateIn(tx, func(value T) (T, error) { return change(value, true) }, conditions...)
+	return r.item.upsertIn(tx, codec.TypeFor[T](), untypedUpsert(change), conditions)
+}
+
+// untypedUpsert is like untypedChange for the function of Upsert. It passes nil on as the zero T.
+func untypedUpsert[T any](change func(T, bool) (T, error)) func(any, bool) (any, error) {
+	return func(value any, exists bool) (any, error) {
+		typed, _ := value.(T)
+		return change(typed, exists)
 	}
-	var zero T
-	value, err := change(zero, false)
-	if err != nil {
-		return err
-	}
-	return r.PutIn(tx, value, conditions...)
 }
 
 // Remove deletes the item, and fails with [ErrNotFound] if it does not exist. It
 // blocks and returns as [Node.Remove] does.
 func (r Ref[T]) Remove(ctx context.Context, conditions ...Condition) (uint64, error) {
-	return r.write(ctx, Remove(r.path).If(conditions...))
+	return r.item.write(ctx, Remove, conditions)
 }
 
 // Delete deletes the item, and succeeds if it does not exist. It blocks and returns
 // as [Node.Delete] does.
 func (r Ref[T]) Delete(ctx context.Context, conditions ...Condition) (uint64, error) {
-	return r.write(ctx, Delete(r.path).If(conditions...))
+	return r.item.write(ctx, Delete, conditions)
 }
 
 // RefEvent is an event from [Ref.Watch] or [Setting.Watch].
@@ -330,27 +267,20 @@ type RefEvent[T any] struct {
 // does not end the watch, so that one bad write cannot stop it. Any other error is
 // final.
 func (r Ref[T]) Watch(ctx context.Context, options ...WatchOption) iter.Seq2[RefEvent[T], error] {
-	return func(yield func(RefEvent[T], error) bool) {
-		if r.invalid != nil {
-			yield(RefEvent[T]{}, r.invalid)
-			return
-		}
-		for event, err := range r.node.Watch(ctx, tree.Subtree(r.path), options...) {
-			typed := RefEvent[T]{Event: event}
-			if err == nil && event.Exists {
-				if typed.Value, err = codec.Decode[T](event.value()); err != nil {
-					err = r.failed("watch", event.Revision, err)
-				}
-			}
-			if !yield(typed, err) {
-				return
-			}
-		}
-	}
+	return func(yield func(RefEvent[T], error) bool) { yieldRefEvents(ctx, r.item, options, yield) }
 }
 
-func (r Ref[T]) failed(operation string, revision uint64, cause error) error {
-	return &Error{Operation: operation, Path: r.Path(), Revision: revision, Err: cause}
+func yieldRefEvents[T any](ctx context.Context, h itemHandle, options []WatchOption, yield func(RefEvent[T], error) bool) {
+	h.watch(ctx, options, func(event Event, err error) bool {
+		typed := RefEvent[T]{Event: event}
+		if err == nil && event.Exists {
+			typed.Value, err = codec.Decode[T](event.value())
+			if err != nil {
+				err = h.failed("watch", event.Revision, err)
+			}
+		}
+		return yield(typed, err)
+	})
 }
 
 // Entry is an item decoded by a [Ref], a [Map] or a [Group].

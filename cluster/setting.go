@@ -42,7 +42,7 @@ const (
 // While the stored value is bad, the metric gstate_setting_invalid names its path, even if the service no longer
 // reads the Setting. [Node.Metrics] decodes and validates the first 1,024 distinct settings of a node for that purpose.
 type Setting[T any] struct {
-	ref      Ref[T]
+	ref      itemHandle
 	fallback T
 	state    atomic.Pointer[settingState[T]]
 	// updating holds a token while a call replaces state. It is not a mutex, because the holder can wait
@@ -62,7 +62,7 @@ type settingState[T any] struct {
 // NewSetting returns the setting stored at path, with the given default. It does not block, and
 // writes nothing.
 func NewSetting[T any](node *Node, path tree.Path, fallback T) *Setting[T] {
-	s := &Setting[T]{ref: NewRef[T](node, path), fallback: fallback, updating: make(chan struct{}, 1)}
+	s := &Setting[T]{ref: newItemHandle(node, path), fallback: fallback, updating: make(chan struct{}, 1)}
 	s.state.Store(&settingState[T]{value: fallback})
 	if node != nil {
 		s.addCheck()
@@ -87,7 +87,7 @@ func (s *Setting[T]) Get() (T, error) {
 
 // Ref returns a handle for the stored value. Its methods neither apply the default nor call Validate, so
 // write with [Setting.Put] or [Setting.Update]. Deleting the item restores the default.
-func (s *Setting[T]) Ref() Ref[T] { return s.ref }
+func (s *Setting[T]) Ref() Ref[T] { return Ref[T]{s.ref} }
 
 // Watch returns an iterator that yields what [Setting.Get] returns, immediately and then after each change of
 // the item. While the item does not exist, Value is the default. Watch blocks between events and takes the

@@ -70,7 +70,7 @@ func (s *Setting[T]) encode(value T) (tree.Value, error) {
 	if err != nil {
 		return tree.Value{}, err
 	}
-	if preserve.NewReader[T](written, tree.FullValueOf).ReadsBackBy(s.read, written) {
+	if preserve.NewReader(codec.TypeFor[T](), written, tree.FullValueOf).ReadsBackBy(s.read, written) {
 		return written, nil
 	}
 	got, err := s.read(written)
@@ -83,7 +83,7 @@ func (s *Setting[T]) encode(value T) (tree.Value, error) {
 }
 
 // read returns what Get would make of stored.
-func (s *Setting[T]) read(stored tree.Value) (T, error) { return s.evaluate(stored, true) }
+func (s *Setting[T]) read(stored tree.Value) (any, error) { return s.evaluate(stored, true) }
 
 // firstDifference returns the path of the first field of got that want lacks or has with another value.
 // Both values belong at the given path, which is the result if there is no such field.
@@ -100,7 +100,7 @@ func firstDifference(at tree.Path, got, want tree.Value) tree.Path {
 
 // keepUnchanged returns stored, which is null if missing, with the differences between known and written.
 func (s *Setting[T]) keepUnchanged(stored, known, written tree.Value) (tree.Value, error) {
-	reader := preserve.NewReader[T](written, tree.FullValueOf)
+	reader := preserve.NewReader(codec.TypeFor[T](), written, tree.FullValueOf)
 	typ := reader.Type()
 	typ.ReadsBack = func(merged tree.Value) bool { return reader.ReadsBackBy(s.read, merged) }
 	written = reader.Unshuffled(known) // an unchanged set must keep following the default

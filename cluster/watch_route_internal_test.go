@@ -39,9 +39,9 @@ func TestProgressOfARoutedTypedWatchHasTheWholeMap(t *testing.T) {
 		var next func() (MapEvent[any], error, bool)
 		for i := range 20 {
 			where := tree.Field("agent").Equals(i)
-			w := entryWatch[any]{node: r.node, entries: tree.ChildrenOf(tree.Path{"all"}), isMap: true, where: &where}
+			w := entryWatch{node: r.node, entries: tree.ChildrenOf(tree.Path{"all"}), isMap: true, where: &where}
 			var stop func()
-			next, stop = iter.Pull2(w.run(t.Context(), pullOptions(false, nil)))
+			next, stop = iter.Pull2(watchEntries[any](t.Context(), w, pullOptions(false, nil)))
 			defer stop()
 			_, _, _ = next()
 		}
@@ -182,11 +182,11 @@ func (r *routeTrial) untyped(where, rest string, every bool, options ...WatchOpt
 }
 
 func (r *routeTrial) typed(where tree.Condition, every bool, options ...WatchOption) pulledWatch {
-	w := entryWatch[any]{node: r.node, entries: tree.ChildrenOf(tree.Path{"all"}), isMap: !r.nested, where: &where}
+	w := entryWatch{node: r.node, entries: tree.ChildrenOf(tree.Path{"all"}), isMap: !r.nested, where: &where}
 	if r.nested {
 		w.entries, _ = tree.ParseGroup("all.*.apps")
 	}
-	return pull(r.node, w.run(r.t.Context(), pullOptions(every, options)), func(e MapEvent[any]) (Event, string) {
+	return pull(r.node, watchEntries[any](r.t.Context(), w, pullOptions(every, options)), func(e MapEvent[any]) (Event, string) {
 		text := fmt.Sprint(e.Whole, e.Changes, e.value())
 		if every && !e.Synced {
 			text += fmt.Sprint(e.Reasons, e.Event.Changes())

@@ -11,7 +11,11 @@ import (
 //
 // It is exported for gstate's own packages.
 func QueryFor[T any](g Group, where Condition) (Query, error) {
-	of := planOf(reflect.TypeFor[T]())
+	return queryFor(reflect.TypeFor[T](), g, where)
+}
+
+func queryFor(typ reflect.Type, g Group, where Condition) (Query, error) {
+	of := planOf(typ)
 	s, err := Search{Where: where}.selection(of, g)
 	if err != nil {
 		return Query{}, err

@@ -15,10 +15,14 @@ import (
 //
 // It is exported for gstate's own packages.
 func FindReads[T any](t *Tree, p Path, search Search, indexes ...Index) (query Query, subtrees []Path) {
+	return findReads(reflect.TypeFor[T](), t, p, search, indexes)
+}
+
+func findReads(typ reflect.Type, t *Tree, p Path, search Search, indexes []Index) (query Query, subtrees []Path) {
 	if search.Limit > 0 && search.Limit < math.MaxInt32 {
 		search.Limit++ // the child after the page decides whether there is a cursor
 	}
-	of, e := planOf(reflect.TypeFor[T]()), &evaluation{root: t.root, followed: &subtrees}
+	of, e := planOf(typ), &evaluation{root: t.root, followed: &subtrees}
 	page, _, err := search.run(e, of, Group{at: p}, indexes)
 	if item, _ := t.Get(p); err != nil || len(subtrees) > 0 || item.Kind() != Object {
 		return Query{}, distinctPaths(append(subtrees, p))

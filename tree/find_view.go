@@ -21,7 +21,11 @@ var errOnlyInProcess = fmt.Errorf("a query from SearchQuery or CountQuery works 
 //
 // It is exported for gstate's own packages.
 func SearchQueryFor[T any](g Group, search Search) (Query, error) {
-	of := planOf(reflect.TypeFor[T]())
+	return searchQueryFor(reflect.TypeFor[T](), g, search)
+}
+
+func searchQueryFor(typ reflect.Type, g Group, search Search) (Query, error) {
+	of := planOf(typ)
 	s, err := search.sharedSelection(of, g)
 	if err != nil {
 		return Query{}, err
@@ -38,7 +42,11 @@ func SearchQueryFor[T any](g Group, search Search) (Query, error) {
 //
 // It is exported for gstate's own packages.
 func CountQueryFor[T any](g Group, where Condition) (Query, error) {
-	s, err := Search{Where: where}.sharedSelection(planOf(reflect.TypeFor[T]()), g)
+	return countQueryFor(reflect.TypeFor[T](), g, where)
+}
+
+func countQueryFor(typ reflect.Type, g Group, where Condition) (Query, error) {
+	s, err := Search{Where: where}.sharedSelection(planOf(typ), g)
 	if err != nil {
 		return Query{}, err
 	}

@@ -132,7 +132,11 @@ func GroupIndexQueryFor[T any](g Group, fields ...string) (Query, error) {
 // [Find]. The function is not safe for concurrent use, and fails only if a comparison method of T has panicked.
 // FilterFor is exported for gstate's own packages.
 func FilterFor[T any](g Group, where Condition, root Item) (func(entry Item) (bool, error), error) {
-	s, err := Search{Where: where}.selection(planOf(reflect.TypeFor[T]()), g)
+	return filterFor(reflect.TypeFor[T](), g, where, root)
+}
+
+func filterFor(typ reflect.Type, g Group, where Condition, root Item) (func(entry Item) (bool, error), error) {
+	s, err := Search{Where: where}.selection(planOf(typ), g)
 	if err != nil {
 		return nil, err
 	}

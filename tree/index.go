@@ -30,6 +30,10 @@ func IndexQuery(p Path, field string) (Query, error) { return IndexQueryFor[any]
 // IndexQueryFor is like [IndexQuery] for an index that is sorted by several fields, the most significant
 // first. The error also wraps [ErrInvalid] if T lacks a field. The index itself does not depend on T.
 func IndexQueryFor[T any](p Path, fields ...string) (Query, error) {
+	return indexQueryFor(reflect.TypeFor[T](), p, fields)
+}
+
+func indexQueryFor(typ reflect.Type, p Path, fields []string) (Query, error) {
 	if err := p.Validate(); err != nil {
 		return Query{}, errAt("index", p, err)
 	}
@@ -38,7 +42,7 @@ func IndexQueryFor[T any](p Path, fields ...string) (Query, error) {
 	}
 	order := make([]ordering, len(fields))
 	for i, text := range fields {
-		f, err := fieldOf(planOf(reflect.TypeFor[T]()), text)
+		f, err := fieldOf(planOf(typ), text)
 		if err != nil {
 			return Query{}, errAt("index", p, err)
 		}

@@ -64,7 +64,11 @@ func RouteOf(q Query) *Route {
 //
 // It is exported for gstate's own packages.
 func RouteFor[T any](g Group, where Condition) *Route {
-	s, err := Search{Where: where}.selection(planOf(reflect.TypeFor[T]()), g)
+	return routeFor(reflect.TypeFor[T](), g, where)
+}
+
+func routeFor(typ reflect.Type, g Group, where Condition) *Route {
+	s, err := Search{Where: where}.selection(planOf(typ), g)
 	if err != nil {
 		return nil
 	}

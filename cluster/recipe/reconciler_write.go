@@ -8,6 +8,7 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/shared/nodehook"
+	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/cluster/internal/writes/preserve"
 	"example.com/gstate/tree"
 )
@@ -51,7 +52,7 @@ func (r *Reconciliation[T]) Update(ctx context.Context, change func(T) (T, error
 		}
 		written, _ := tx.Get(r.call.path)
 		// The encoding of an unchanged value can differ, as when MarshalJSON lists a Go map.
-		if !written.Equal(stored) && !preserve.NewReader[T](written, tree.ValueOf).Shuffled(stored, written) {
+		if !written.Equal(stored) && !preserve.NewReader(codec.TypeFor[T](), written, tree.ValueOf).Shuffled(stored, written) {
 			return nil
 		}
 		unchangedAt = tx.Revision()

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/cluster/internal/writes/preserve"
 	"example.com/gstate/tree"
 )
@@ -37,7 +38,7 @@ func edit[T any](t *testing.T, merge mergeFunc, stored tree.Value, change func(T
 	}
 	known := valueOf(t, reflect.ValueOf(value))
 	written := valueOf(t, reflect.ValueOf(change(value)))
-	return merge(stored, known, written, preserve.NewReader[T](written, tree.ValueOf).Type())
+	return merge(stored, known, written, preserve.NewReader(codec.TypeFor[T](), written, tree.ValueOf).Type())
 }
 
 // expect checks both kinds of merge. want is the result, or "refused: " and a part of the error.

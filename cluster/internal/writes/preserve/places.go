@@ -159,7 +159,7 @@ func hashWith(v tree.Value, ofString func(string) uint64) uint64 {
 
 // valueDifferences compares two Go values as reflect.DeepEqual does, except that NaN equals NaN, and that
 // functions and channels differ only if one is nil. Any difference inside slices of one length counts as inOrder, which it may be.
-func valueDifferences[T any](a, b T) places {
+func valueDifferences(a, b any) places {
 	c := valueComparison{found: places{}, visited: map[visit]bool{}}
 	c.compare(reflect.ValueOf(&a).Elem(), reflect.ValueOf(&b).Elem(), "", inContent)
 	return c.found

@@ -2,7 +2,6 @@ package preserve
 
 import (
 	"maps"
-	"reflect"
 
 	"example.com/gstate/cluster/internal/writes/codec"
 	"example.com/gstate/tree"
@@ -12,48 +11,49 @@ import (
 // Go map with two keys, which has its second order in one of 8 iterations: (7/8)^256 is about 1e-15.
 const maxSamples = 256
 
-// Reader tells whether a T reads a stored value as it reads a written one.
+// Reader tells whether a Go type T reads a stored value as it reads a written one.
 //
 // Equality is not enough, because a round trip through T can vary by itself: a marshal method may list a Go map
 // unsorted, or add the time or a nonce. A wrong "no" deletes a stored field, and a wrong "yes" loses an edit. So
 // a Reader repeats the round trip of the written value, and disregards only what it has seen vary there.
 //
 // A Reader is not safe for concurrent use.
-type Reader[T any] struct {
+type Reader struct {
+	typ     codec.Type
 	written tree.Value
 	encode  func(any) (tree.Value, error)
 	samples int
 	// value and form are the first sample: written as a T, and the stored form of that T.
-	value T
+	value any
 	form  tree.Value
 	// valueNoise and formNoise have the places at which other samples have differed from the first.
 	valueNoise, formNoise places
 }
 
-// NewReader returns a Reader for written, which is a result of encode.
-func NewReader[T any](written tree.Value, encode func(any) (tree.Value, error)) *Reader[T] {
-	return &Reader[T]{written: written, encode: encode}
+// NewReader returns a Reader for written, which encode has made of a value of the given type.
+func NewReader(typ codec.Type, written tree.Value, encode func(any) (tree.Value, error)) *Reader {
+	return &Reader{typ: typ, written: written, encode: encode}
 }
 
 // Type describes T for a merge into the written value.
-func (r *Reader[T]) Type() Type {
+func (r *Reader) Type() Type {
 	return Type{
 		ReadsBack:     r.mergeReadsBack,
-		Reorders:      MayReorder(reflect.TypeFor[T]()),
-		RoundTrip:     func(v tree.Value) tree.Value { return roundTrip[T](v, r.encode) },
-		FullRoundTrip: func(v tree.Value) tree.Value { return roundTrip[T](v, tree.FullValueOf) },
+		Reorders:      MayReorder(r.typ.Reflect()),
+		RoundTrip:     func(v tree.Value) tree.Value { return r.roundTrip(v, r.encode) },
+		FullRoundTrip: func(v tree.Value) tree.Value { return r.roundTrip(v, tree.FullValueOf) },
 		Varies:        r.varies,
 	}
 }
 
 // mergeReadsBack is ReadsBack for the result of a merge. Without a JSON method, its arrays need no check, because each
 // element is either the written one or the stored form of an equal one.
-func (r *Reader[T]) mergeReadsBack(merged tree.Value) bool {
-	if MayReorder(reflect.TypeFor[T]()) || !hasLongArray(r.written) {
+func (r *Reader) mergeReadsBack(merged tree.Value) bool {
+	if MayReorder(r.typ.Reflect()) || !hasLongArray(r.written) {
 		return r.ReadsBack(merged)
 	}
-	want := roundTrip[T](withoutLongArrays(r.written), r.encode)
-	return want.Kind() != tree.Null && roundTrip[T](withoutLongArrays(merged), r.encode).Equal(want) || r.ReadsBack(merged)
+	want := r.roundTrip(withoutLongArrays(r.written), r.encode)
+	return want.Kind() != tree.Null && r.roundTrip(withoutLongArrays(merged), r.encode).Equal(want) || r.ReadsBack(merged)
 }
 
 // longArray is the length from which an array is worth leaving out of a check.
@@ -84,8 +84,8 @@ func withoutLongArrays(v tree.Value) tree.Value {
 }
 
 // roundTrip returns what encode makes of v as a T, or null if there is an error.
-func roundTrip[T any](v tree.Value, encode func(any) (tree.Value, error)) (form tree.Value) {
-	value, err := codec.Decode[T](v)
+func (r *Reader) roundTrip(v tree.Value, encode func(any) (tree.Value, error)) (form tree.Value) {
+	value, err := r.typ.Decode(v)
 	if err == nil {
 		form, _ = encode(value)
 	}
@@ -93,12 +93,12 @@ func roundTrip[T any](v tree.Value, encode func(any) (tree.Value, error)) (form 
 }
 
 // ReadsBack reports whether a T reads candidate as it reads the written value.
-func (r *Reader[T]) ReadsBack(candidate tree.Value) bool {
-	return r.ReadsBackBy(codec.Decode[T, tree.Value], candidate)
+func (r *Reader) ReadsBack(candidate tree.Value) bool {
+	return r.ReadsBackBy(r.typ.Decode, candidate)
 }
 
 // ReadsBackBy is like ReadsBack, but reads candidate with the given function.
-func (r *Reader[T]) ReadsBackBy(read func(tree.Value) (T, error), candidate tree.Value) bool {
+func (r *Reader) ReadsBackBy(read func(tree.Value) (any, error), candidate tree.Value) bool {
 	value, err := read(candidate)
 	if err != nil {
 		return false
@@ -136,10 +136,10 @@ func (r *Reader[T]) ReadsBackBy(read func(tree.Value) (T, error), candidate tree
 }
 
 // sample makes one more round trip of the written value.
-func (r *Reader[T]) sample() {
+func (r *Reader) sample() {
 	r.samples++
 	var form tree.Value
-	value, err := codec.Decode[T](r.written)
+	value, err := r.typ.Decode(r.written)
 	if err == nil {
 		form, err = r.encode(value)
 	}
@@ -152,8 +152,8 @@ func (r *Reader[T]) sample() {
 }
 
 // sampleDecoys counts as noise what any unknown field changes in the Go value, such as a field that keeps the whole input.
-func (r *Reader[T]) sampleDecoys(candidate tree.Value) {
-	control, err := codec.Decode[T](withDecoys(r.written, candidate))
+func (r *Reader) sampleDecoys(candidate tree.Value) {
+	control, err := r.typ.Decode(withDecoys(r.written, candidate))
 	if err != nil {
 		return
 	}
@@ -189,12 +189,12 @@ func withDecoys(written, candidate tree.Value) tree.Value {
 
 // Shuffled reports whether a and b differ only in the order of lists that T writes in no fixed order, and
 // decode to the same T.
-func (r *Reader[T]) Shuffled(a, b tree.Value) bool {
+func (r *Reader) Shuffled(a, b tree.Value) bool {
 	if a.Size() != b.Size() || unorderedHash(a) != unorderedHash(b) {
 		return false
 	}
-	first, errA := codec.Decode[T](a)
-	second, errB := codec.Decode[T](b)
+	first, errA := r.typ.Decode(a)
+	second, errB := r.typ.Decode(b)
 	if errA != nil || errB != nil || len(valueDifferences(first, second)) > 0 {
 		return false
 	}
@@ -202,7 +202,7 @@ func (r *Reader[T]) Shuffled(a, b tree.Value) bool {
 }
 
 // varies samples until the noise of the stored form explains the differences, and reports whether it does.
-func (r *Reader[T]) varies(differences places) bool {
+func (r *Reader) varies(differences places) bool {
 	for ; len(differences.beyond(r.formNoise)) > 0; r.sample() {
 		if r.Exhausted() {
 			return false
@@ -212,10 +212,10 @@ func (r *Reader[T]) varies(differences places) bool {
 }
 
 // Exhausted reports whether r has used all its samples in search of a variation.
-func (r *Reader[T]) Exhausted() bool { return r.samples >= maxSamples }
+func (r *Reader) Exhausted() bool { return r.samples >= maxSamples }
 
 // Unshuffled returns the written value, with each field as known has it if the two are only Shuffled.
-func (r *Reader[T]) Unshuffled(known tree.Value) tree.Value {
+func (r *Reader) Unshuffled(known tree.Value) tree.Value {
 	// whole returns the written value with a replacement for the present field.
 	var field func(known, written tree.Value, whole func(tree.Value) tree.Value) tree.Value
 	field = func(known, written tree.Value, whole func(tree.Value) tree.Value) tree.Value {
