@@ -160,10 +160,10 @@ func checkAllHandles[T any](t *testing.T, node *cluster.Node, value T, want erro
 func TestHandlesAcceptAndRefuseTheSameValues(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node("a")
-		checkAllHandles(t, node, struct{ Err error }{errors.New("x")}, cluster.ErrInvalid)
+		checkAllHandles(t, node, outcome{errors.New("x")}, cluster.ErrInvalid)
 		checkAllHandles(t, node, json.Number("1.000000000000000001"), cluster.ErrInvalid)
 		checkAllHandles(t, node, json.RawMessage(`{"n": 0.10000000000000001}`), nil)
-		checkAllHandles(t, node, (*hook)(nil), nil)
+		checkAllHandles(t, node, (*user)(nil), nil)
 		checkAllHandles(t, node, struct{ Body []byte }{[]byte("{ }")}, nil)
 	})
 }

@@ -28,7 +28,7 @@ func watchLargeMap(t *testing.T, node *cluster.Node, entries int, options ...clu
 		synctest.Wait()
 	}
 	set(path, values)
-	pull, stop := iter.Pull2(cluster.NewMap[[]int](node, path).Watch(t.Context(), options...))
+	pull, stop := iter.Pull2(cluster.NewMap[any](node, path).Watch(t.Context(), options...))
 	t.Cleanup(stop)
 	put = func() {
 		set(path.Child(fmt.Sprint("k", entries)), []int{entries})

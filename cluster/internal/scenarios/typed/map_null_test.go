@@ -17,7 +17,7 @@ func TestNilMapOfARecordIsAnEmptyMap(t *testing.T) {
 	type board struct{ Cards map[string]columnCard }
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node, ctx := c.Node("a"), testcluster.Within(t, time.Minute)
-		record, cards := cluster.NewRef[board](node, tree.Path{"board"}), cluster.NewMap[columnCard](node, tree.Path{"board", "Cards"})
+		record, cards := cluster.NewRef[any](node, tree.Path{"board"}), cluster.NewMap[columnCard](node, tree.Path{"board", "Cards"})
 		defer scenarios.Must(cards.AddIndex("column"))()
 		next, stop := iter.Pull2(cards.Watch(ctx))
 		defer stop()

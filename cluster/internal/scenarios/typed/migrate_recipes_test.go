@@ -126,13 +126,14 @@ func TestMigrateSkipsARecipeThatIsDeclaredMeanwhile(t *testing.T) {
 }
 
 func TestMigrateShowsASequenceInsideAnEntryAndKeepsIt(t *testing.T) {
-	type project struct{ Last, Copy int }
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, node := testcluster.Within(t, time.Minute), c.Node(c.Leader())
 		storeText(t, node, migratedPath, `{"a":{"Copy":0}}`)
 		scenarios.Must(scenarios.Must(recipe.NewIDs(node, inRecords("a.Last"), 10)).Next(ctx))
-		records := cluster.NewMap[project](node, migratedPath)
-		copyLast := func(p project) (project, error) { return project{Copy: p.Last}, nil }
+		records := cluster.NewMap[map[string]int](node, migratedPath)
+		copyLast := func(p map[string]int) (map[string]int, error) {
+			return map[string]int{"Last": 0, "Copy": p["Last"]}, nil
+		}
 		expectMigrated(t, records, copyLast, 1)
 		expectMigrated(t, records, copyLast, 0)
 		expectText(t, node, inRecords("a"), `{"Copy":10,"Last":10}`)

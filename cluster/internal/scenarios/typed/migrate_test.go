@@ -136,6 +136,12 @@ func TestMigrateRespectsWritesAfterItsRead(t *testing.T) {
 	})
 }
 
+// obstacle is a record that a test can keep Migrate from writing, for example with long texts.
+type obstacle struct {
+	Obstructed bool
+	Texts      []string
+}
+
 func TestMigrateFinishesTheOthersBeforeARecordThatItCannotWrite(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node, long := c.Node(c.Leader()), strings.Repeat("x", 900_000)
@@ -147,12 +153,8 @@ func TestMigrateFinishesTheOthersBeforeARecordThatItCannotWrite(t *testing.T) {
 				return nil
 			},
 		} {
-			type record struct {
-				Obstructed bool
-				Texts      []string
-			}
 			storeText(t, node, migratedPath, `{"a":{},"b":{"Obstructed":true,"edits":0},"c":{},"d":{}}`)
-			result, err := cluster.NewMap[record](node, migratedPath).Migrate(testcluster.Within(t, time.Second), func(r record) (record, error) {
+			result, err := cluster.NewMap[obstacle](node, migratedPath).Migrate(testcluster.Within(t, time.Second), func(r obstacle) (obstacle, error) {
 				if r.Obstructed {
 					r.Texts = obstruct()
 				}
@@ -167,14 +169,10 @@ func TestMigrateFinishesTheOthersBeforeARecordThatItCannotWrite(t *testing.T) {
 
 func TestMigrateWritesAContendedRecordBehindAnOversizedOne(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		type record struct {
-			Large bool
-			Texts []string
-		}
 		node, conflicts := c.Node(c.Leader()), 1
-		storeText(t, node, migratedPath, `{"a":{"Large":true},"b":{"edits":0}}`)
-		result, err := cluster.NewMap[record](node, migratedPath).Migrate(testcluster.Within(t, time.Minute), func(r record) (record, error) {
-			if r.Large {
+		storeText(t, node, migratedPath, `{"a":{"Obstructed":true},"b":{"edits":0}}`)
+		result, err := cluster.NewMap[obstacle](node, migratedPath).Migrate(testcluster.Within(t, time.Minute), func(r obstacle) (obstacle, error) {
+			if r.Obstructed {
 				r.Texts = slices.Repeat([]string{strings.Repeat("x", 900_000)}, 5)
 			} else if conflicts > 0 {
 				conflicts--

@@ -71,21 +71,23 @@ func TestStructFieldsKeepTheirTypes(t *testing.T) {
 	})
 }
 
+// outcome cannot be read back unless Failure is nil.
+type outcome struct {
+	Failure error `json:"failure"`
+}
+
 func TestTypedWritesRejectWhatCannotBeReadBack(t *testing.T) {
-	type result struct {
-		Failure error `json:"failure"`
-	}
 	testcluster.Run(t, 1, nil, func(t *testing.T, v *testcluster.Virtual) {
 		node, ctx := v.Nodes[v.Leader()], testcluster.Within(t, time.Minute)
-		results, bad := cluster.NewMap[result](node, tree.Path{"results"}), result{errors.New("lost")}
-		revision, err := results.Put(ctx, "a", result{})
+		results, bad := cluster.NewMap[outcome](node, tree.Path{"results"}), outcome{errors.New("lost")}
+		revision, err := results.Put(ctx, "a", outcome{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, set := results.Put(ctx, "b", bad)
 		_, insert := results.Insert(ctx, "b", bad)
 		_, _, create := results.Create(ctx, bad)
-		_, update := results.Update(ctx, "a", func(result) (result, error) { return bad, nil })
+		_, update := results.Update(ctx, "a", func(outcome) (outcome, error) { return bad, nil })
 		for name, err := range map[string]error{"Set": set, "Insert": insert, "Create": create, "Update": update} {
 			if !errors.Is(err, cluster.ErrInvalid) || !strings.Contains(err.Error(), "failure") {
 				t.Errorf("%s gives %v, want ErrInvalid with the name of the field", name, err)

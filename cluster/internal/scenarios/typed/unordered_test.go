@@ -187,20 +187,22 @@ func checkUnordered[S any](t *testing.T, node *cluster.Node, tags, otherTags str
 	}
 }
 
+type setRecord struct {
+	N     int `json:",omitempty"`
+	Tags  mapSet
+	Steps []int `json:",omitempty"`
+}
+
 func TestAnotherOrderOfASetIsNoChange(t *testing.T) {
-	type record struct {
-		Tags  mapSet
-		Steps []int
-	}
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, node := testcluster.Within(t, time.Minute), c.Node(c.Leader())
-		records := cluster.NewMap[record](node, migratedPath)
-		reverse := func(r record) (record, error) { r.Steps = []int{2, 1}; return r, nil }
+		records := cluster.NewMap[setRecord](node, migratedPath)
+		reverse := func(r setRecord) (setRecord, error) { r.Steps = []int{2, 1}; return r, nil }
 		for i := range 20 {
 			storeText(t, node, migratedPath.Child(fmt.Sprint(i)), `{"Steps":[1,2],"Tags":["a","b","c"],"x":1}`)
 
 			path := tree.Path{"settings", fmt.Sprint(i)}
-			scenarios.Must(cluster.NewSetting(node, path, record{setOf([]string{"a", "b", "c"}), []int{1, 2}}).Update(ctx, reverse))
+			scenarios.Must(cluster.NewSetting(node, path, setRecord{Tags: setOf([]string{"a", "b", "c"}), Steps: []int{1, 2}}).Update(ctx, reverse))
 			expectText(t, node, path, `{"Steps":[2,1]}`)
 		}
 		expectMigrated(t, records, asDecoded, 0)
@@ -213,20 +215,16 @@ func TestAnotherOrderOfASetIsNoChange(t *testing.T) {
 }
 
 func TestMigrateAndUpdateKeepTheUnknownFieldOfEveryRecordWithASet(t *testing.T) {
-	type record struct {
-		N    int
-		Tags mapSet
-	}
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		ctx, node := testcluster.Within(t, time.Minute), c.Node(c.Leader())
-		records, stored := cluster.NewMap[record](node, migratedPath), map[string]any{}
+		records, stored := cluster.NewMap[setRecord](node, migratedPath), map[string]any{}
 		for i := range tier.Pick(100, 600) {
 			stored[fmt.Sprint(i)] = map[string]any{"Tags": []string{"a", "b", "c"}, "x": 1}
 		}
 		scenarios.MustApply(t, node, cluster.Put(migratedPath, stored))
-		expectMigrated(t, records, func(r record) (record, error) { r.N = 1; return r, nil }, len(stored))
+		expectMigrated(t, records, func(r setRecord) (setRecord, error) { r.N = 1; return r, nil }, len(stored))
 		for key := range stored {
-			scenarios.Must(records.Update(ctx, key, func(r record) (record, error) { r.N++; return r, nil }))
+			scenarios.Must(records.Update(ctx, key, func(r setRecord) (setRecord, error) { r.N++; return r, nil }))
 			expectText(t, node, migratedPath.Child(key, "x"), `1`)
 			expectText(t, node, migratedPath.Child(key, "N"), `2`)
 		}
