@@ -108,7 +108,7 @@ func open(ctx context.Context, config protocol.Config) (*cluster.Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		go func() { exit(http.Serve(listener, web.Handler(node, web.Config{Authorize: policy.Everyone}))) }()
+		go func() { exit(http.Serve(listener, web.Handler(node, web.Config{Authorize: policy.Local}))) }()
 	}
 	return node, node.WaitReady(ctx)
 }
