@@ -52,16 +52,12 @@ type AuditRecord struct {
 // cannot displace the records of an author that has fewer. Gaps in the sequence numbers show that records were dropped.
 //
 // Audit reads this node's state and does not block, so it works without a quorum; call [Node.Read] first to
-// include every acknowledged action. It fails as [Node.ReadLocal] does, and with [ErrLevel] below feature level 5.
+// include every acknowledged action. It fails as [Node.ReadLocal] does.
 func (n *Node) Audit(before uint64) (iter.Seq[AuditRecord], error) {
 	if _, err := n.ReadLocal(); err != nil {
 		return nil, err
 	}
-	state := n.applied.State()
-	if isNew := state.Level == 0 && state.Tree.Revision() == 0; state.Level < fsm.AuditLevel && !isNew { // a new cluster is about to get its level
-		return nil, &Error{Operation: "audit", Err: fmt.Errorf("%w: the audit trail needs feature level %d, and the cluster is at level %d; upgrade all nodes", ErrLevel, fsm.AuditLevel, state.Level)}
-	}
-	records := state.AuditTrail(0, before-1)
+	records := n.applied.State().AuditTrail(0, before-1)
 	return func(yield func(AuditRecord) bool) {
 		for r := range records {
 			if !yield(AuditRecord{r.Sequence, time.UnixMicro(r.Time).UTC(), r.Author, r.Action.Name, r.Action.Arguments, r.Revision}) {
@@ -77,7 +73,6 @@ func (n *Node) Audit(before uint64) (iter.Seq[AuditRecord], error) {
 //
 // The record never makes a write fail. Names are truncated to 40 bytes. A record keeps at most 16 arguments, and long
 // values are truncated so that the action fits in 1 KiB. Every member logs the arguments, so they must hold no secrets.
-// Below feature level 5, the writing node only logs the action.
 func WithAudit(ctx context.Context, action string, arguments map[string]string) context.Context {
 	return withAction(ctx, callerAction, action, arguments)
 }
@@ -115,10 +110,7 @@ func (n *Node) submitAudited(ctx context.Context, kind fsm.Kind, body []byte) (f
 	if pending == nil {
 		return n.outbox.Submit(ctx, kind, body)
 	}
-	carried := false
-	if n.applied.Level() >= fsm.AuditLevel && kind != fsm.KindRestore {
-		body, carried = fsm.AppendActions(body, actions...)
-	}
+	body, carried := fsm.AppendActions(body, actions...)
 	answer, err := n.outbox.Submit(ctx, kind, body)
 	if err != nil || answer.Code != fsm.CodeOK {
 		return answer, err
@@ -135,15 +127,6 @@ func (n *Node) submitAudited(ctx context.Context, kind fsm.Kind, body []byte) (f
 		}
 	}
 	return answer, nil
-}
-
-// logImplied logs the actions that a write implies, if the cluster has no audit trail yet.
-func (n *Node) logImplied(ctx context.Context, answer fsm.Answer, command fsm.Transaction) {
-	if n.applied.Level() < fsm.AuditLevel && answer.Code == fsm.CodeOK {
-		for _, a := range fsm.ImpliedActions(appliedOperations(answer, command)) {
-			n.audit.Record(ctx, a)
-		}
-	}
 }
 
 // appliedOperations returns the branch that a command has taken.

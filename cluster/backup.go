@@ -109,9 +109,6 @@ func (n *Node) withBackup(ctx context.Context, buffers int64, write func(fsm.Sta
 	state := n.applied.State()
 	// The model of level 6 omits what on-leave operations reserve for wide records, which takes no memory here.
 	lifetimes := fsm.MemoryModel(6).State(state) - state.Tree.Root().NarrowMemory()
-	if state.Level < fsm.SmallRecordsLevel {
-		lifetimes /= 2 // the records of those levels are several times larger than their listing
-	}
 	needs := buffers + restore.EncodeBytes + lifetimes
 	if err := job.Reserve(waiting, account.Snapshots, needs); err != nil {
 		return err

@@ -59,7 +59,7 @@ func Unmodified(path tree.Path, since uint64) Condition {
 // value at path equals value. The write fails with [ErrNotFound] if the item is
 // missing, and with [ErrConflict] if the value differs.
 //
-// From feature level 3 on, values are compared as by [tree.Item.Equivalent]: 10.0
+// Values are compared as by [tree.Item.Equivalent]: 10.0
 // equals 10, timestamps are compared by instant, and a struct field equals its own Go value.
 // To match a nil []byte or [tree.Path] field, pass nil.
 func Equals(path tree.Path, value any) Condition {
@@ -92,8 +92,7 @@ func Held(path tree.Path, token uint64) Condition {
 //
 // Every member evaluates the query when it applies the write. The conditions of one
 // write may visit at most [fsm.MaxQueryWork] items in total; beyond that the write
-// fails with [ErrTooLarge]. Below feature level 3, the members compare timestamps as
-// plain strings.
+// fails with [ErrTooLarge].
 func Matches(query tree.Query, result any) Condition {
 	converted, err := tree.ValueOf(result)
 	return Condition{condition: fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(converted, true)}, err: err}

@@ -58,7 +58,7 @@ type Recipe struct {
 	// earlier release has stored it. It is called on the writing node before each write, and must be quick.
 	// If it is nil, the recipe accepts an item that is already declared with its kind, an object that holds
 	// only other recipes, or any item where nothing can be recorded; see [Declare]. A live recipe then accepts any
-	// object from feature level 6 on, because its permanent items outlast its declaration.
+	// object, because its permanent items outlast its declaration.
 	Accepts func(Existing) bool
 	// Optional lets the write succeed if the path has another use. The write then declares nothing and gets no
 	// room. Set it for writes that must not fail for that reason, such as the renewal of a lease.
@@ -115,7 +115,7 @@ func (e Existing) DeletedWhenEmpty() bool { return e.state != nil && e.state.Del
 // The write fails with [ErrWrongKind], and the error names the present use, if the path holds data that
 // [Recipe].Accepts rejects, is declared with another kind, or lies among the items of a recipe, such as a queue's tasks.
 //
-// Nothing is recorded below feature level 5, for a nested path at level 5, or for a path with more than 62 keys.
+// Nothing is recorded for a path with more than 62 keys.
 // The writing node still refuses a path whose data [Recipe].Accepts rejects.
 func Declare(r Recipe) Op { return declareOp(r, fsm.NeedNone) }
 
@@ -152,9 +152,9 @@ func (d *declaration) resolve(state *fsm.State) (fsm.Declare, error) {
 	declare := d.Declare
 	item, exists := state.Tree.Get(d.Path)
 	declare.Adopt = item.Created()
-	nesting := *state
-	nesting.Level = max(state.Level, fsm.NestingLevel) // a nested recipe works at any level, even if it is not recorded
-	if err := nesting.CheckDeclare(declare); err != nil {
+	current := *state
+	current.Level = max(state.Level, fsm.MinLevel) // a starting node must not refuse by the rules of an earlier level
+	if err := current.CheckDeclare(declare); err != nil {
 		return d.Declare, err
 	}
 	outer, covered := state.Declared(d.Path)
@@ -170,12 +170,6 @@ func (d *declaration) resolve(state *fsm.State) (fsm.Declare, error) {
 	if exists && !d.accept(existing) {
 		return d.Declare, d.Occupied(item)
 	}
-	if other, nested := state.NestedWith(d.Path); nested {
-		// The level cannot record d, so the write gets any room in the name of the other recipe.
-		if declare.Adopt, declare.Optional = 0, true; d.Need != fsm.NeedNone {
-			declare.Declaration = other
-		}
-	}
 	return declare, nil
 }
 
@@ -184,15 +178,11 @@ func (d *declaration) accept(e Existing) bool {
 	if d.accepts != nil {
 		return d.accepts(e)
 	}
-	_, unrecorded := e.state.NestedWith(d.Path)
-	return e.Declared || unrecorded || !d.recordedAt(e.state.Level) || e.onlyNested() ||
-		d.Class == ClassLive && e.state.Level >= fsm.NestingLevel && e.Item.Kind() == tree.Object
+	return e.Declared || !d.recordable() || e.onlyNested() || d.Class == ClassLive && e.Item.Kind() == tree.Object
 }
 
-// recordedAt reports whether a cluster at the given feature level can record d.
-func (d *declaration) recordedAt(level fsm.Level) bool {
-	return level >= fsm.DeclareLevel && len(d.Path) <= fsm.MaxDeclaredDepth
-}
+// recordable reports whether the cluster can record d.
+func (d *declaration) recordable() bool { return len(d.Path) <= fsm.MaxDeclaredDepth }
 
 // DeclarationFilter selects declarations by Kind and by the Prefix of their paths. After continues a listing
 // behind an earlier result. The zero value selects all.
@@ -200,7 +190,7 @@ type DeclarationFilter = fsm.DeclarationFilter
 
 // Declarations yields the declared paths that filter selects, ordered by kind and then by path. It reads
 // the node's local state at the time of the call, and does not block; call [Node.Read] first for a
-// linearizable result. It takes time proportional to what it yields. Below feature level 5 it yields nothing.
+// linearizable result. It takes time proportional to what it yields.
 //
 // An empty queue of package recipe counts as declared while it has workers. The list of workers can lag by a moment
 // even after Read, and a filter that admits queues takes additional time proportional to that list.

@@ -108,7 +108,7 @@ func WithAuthor(ctx context.Context, name string) context.Context { return autho
 
 // HistoryLimit returns the size of the largest change that the history keeps, as [tree.Item.EncodedBytes]
 // estimates it for the items that the change removes or overwrites. A larger change ends the history of the
-// paths that it writes, or of all paths if it is a restore or below feature level 6. Rarely, so does a small
+// paths that it writes, or of all paths if it is a restore. Rarely, so does a small
 // command whose effects are too large to record.
 //
 // Earlier revisions then become unreadable for those paths, for their ancestors, and for queries that follow links.
@@ -187,8 +187,8 @@ func (n *Node) listChanges(ctx context.Context, path tree.Path, revision uint64,
 // cursor, and remove it to release the history. recipe.Reaction does this for its cursor.
 //
 // The operation is idempotent and does not change the revision. It fails with [ErrNotFound] if the
-// item does not exist, with [ErrTooLarge] beyond [fsm.MaxCursors], and with [ErrLevel] below
-// feature level 3. Backups do not include the registration, and it may end when the item is removed.
+// item does not exist, and with [ErrTooLarge] beyond [fsm.MaxCursors].
+// Backups do not include the registration, and it may end when the item is removed.
 func HoldHistory(path tree.Path) Op { return bareOp(fsm.OpHoldHistory, path) }
 
 // CompactHistory discards the history before the given revision on all members, including those
@@ -198,7 +198,7 @@ func HoldHistory(path tree.Path) Op { return bareOp(fsm.OpHoldHistory, path) }
 // the snapshots of every running member. They remain in backups.
 //
 // CompactHistory is idempotent, and blocks and fails as [Node.Apply] does. The error matches
-// [ErrInvalid] for a future revision, and [ErrLevel] below feature level 3.
+// [ErrInvalid] for a future revision.
 func (n *Node) CompactHistory(ctx context.Context, revision uint64) error {
 	_, err := n.write(ctx, newOp(fsm.OpCompactHistory, nil, revision))
 	return err

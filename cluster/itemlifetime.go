@@ -84,8 +84,7 @@ const MinSessionTTL = time.Second
 // ttl is less than [MinSessionTTL], with [ErrNotFound] if the item does not
 // exist, and with [ErrWrongKind] if it is inside an array.
 //
-// Each item has its own ttl, which counts from this write or a later keepalive. Below
-// feature level 4, all items of a node share the ttl of its latest Ephemeral.
+// Each item has its own ttl, which counts from this write or a later keepalive.
 //
 // Expiry only deletes the items: the node keeps working, and its next Ephemeral
 // starts a new lease. Another session, such as that of a restarted node, takes an item
@@ -176,8 +175,4 @@ func (n *Node) Owners(path tree.Path) (ephemeral, dependent bool) {
 // have no other children by then. [Persist] removes the mark, and backups have it only within a recipe.
 // The operation fails with [ErrNotFound] if the item does not exist, and with
 // [ErrWrongKind] if it is not an object or is inside an array.
-//
-// It needs feature level 3. Below that level, it is skipped if it is at the end
-// of a write with other operations, so that such writes keep working during an
-// upgrade. Anywhere else it fails with [ErrLevel].
 func DeleteWhenEmpty(path tree.Path) Op { return bareOp(fsm.OpDeleteWhenEmpty, path) }

@@ -56,8 +56,7 @@ func (q QuotaUse) Share() float64 { return q.Quota.Share(q.Usage) }
 func SetQuota(path tree.Path, quota Quota) Op { return newOp(fsm.OpQuota, path, quota.Value()) }
 
 // SetQuota sets the quota for path, or removes it if quota is zero; see [SetQuota]
-// for the rules. It blocks and fails as [Node.Apply] does, and fails with
-// [ErrLevel] while a member runs a release without quotas.
+// for the rules. It blocks and fails as [Node.Apply] does.
 func (n *Node) SetQuota(ctx context.Context, path tree.Path, quota Quota) error {
 	_, err := n.write(ctx, SetQuota(path, quota))
 	return err
@@ -143,8 +142,7 @@ func SetSettings(settings Settings) Op { return newOp(fsm.OpSettings, nil, setti
 
 // SetSettings changes the cluster-wide settings that are non-zero in settings; see
 // [SetSettings]. It blocks and fails as [Node.Apply] does. The error matches
-// [ErrInvalid] if a setting is out of range or a mirror sets Voters or LeaderZones, and [ErrLevel] while a
-// member runs a release without that setting.
+// [ErrInvalid] if a setting is out of range or a mirror sets Voters or LeaderZones.
 func (n *Node) SetSettings(ctx context.Context, settings Settings) error {
 	_, err := n.write(ctx, SetSettings(settings))
 	return err
@@ -154,18 +152,14 @@ func (n *Node) SetSettings(ctx context.Context, settings Settings) error {
 // filled in. Watches is 0 if it has not been set; each member then uses its own
 // limit. Settings does not block.
 func (n *Node) Settings() Settings {
-	state := n.applied.State()
-	chosen, sessions := state.Chosen(), fsm.MaxSessions
-	if state.Level >= fsm.ManySessionsLevel {
-		sessions = fsm.MaxSessionsAtLevel3
-	}
+	chosen := n.applied.State().Chosen()
 	return Settings{
 		KeyBytes:     cmp.Or(chosen.KeyBytes, tree.MaxKeyBytes),
 		Depth:        cmp.Or(chosen.Depth, tree.MaxDepth),
 		ValueBytes:   cmp.Or(chosen.ValueBytes, tree.MaxValueBytes),
 		CommandBytes: cmp.Or(chosen.CommandBytes, fsm.MaxCommandBytes),
 		Operations:   cmp.Or(chosen.Operations, fsm.MaxOperations),
-		Sessions:     cmp.Or(chosen.Sessions, sessions),
+		Sessions:     cmp.Or(chosen.Sessions, fsm.MaxSessionsAtLevel3),
 		Watches:      chosen.Watches,
 		Voters:       cmp.Or(chosen.Voters, max(3, len(n.part.initialMembers()))),
 		LeaderZones:  chosen.LeaderZones,
@@ -189,8 +183,8 @@ const MinMemoryBudget = shares.MinBudget
 type Memory struct {
 	// Budget is this node's memory budget; see Config.MemoryBudget.
 	Budget int64
-	// State is the estimated heap size of the items and their lifetimes. Outside an
-	// upgrade, it is the same on all nodes at the same point in the log.
+	// State is the estimated heap size of the items and their lifetimes.
+	// It is the same on all nodes at the same point in the log.
 	State int64
 	// Limit is the size beyond which State may not grow: about a quarter of the
 	// smallest budget among this node and the voters.
@@ -198,10 +192,6 @@ type Memory struct {
 	// LimitedBy is the ID of the node with that budget. If it is a mirror, the cluster
 	// accepts more, and the mirror stops following at twice Limit.
 	LimitedBy string
-	// OlderRelease reports that LimitedBy has the least memory left because it, or one of
-	// its mirrors, runs an older release, or may run one while it is unreachable. State is
-	// then the size in that release, and Limit follows from that member's budget.
-	OlderRelease bool
 }
 
 // Share returns State as a fraction of Limit. From 1 on, writes that grow the state
@@ -211,7 +201,7 @@ func (m Memory) Share() float64 { return float64(m.State) / float64(m.Limit) }
 // Memory returns the size of this node's state and its limit. It does not block.
 func (n *Node) Memory() Memory {
 	u := n.memory.OwnUsage()
-	return Memory{Budget: u.Budget, State: u.State, Limit: u.Limit, LimitedBy: u.LimitedBy, OlderRelease: u.OlderRelease}
+	return Memory{Budget: u.Budget, State: u.State, Limit: u.Limit, LimitedBy: u.LimitedBy}
 }
 
 // WorkMemory is the memory that a node's work holds beside the state, in estimated bytes.

@@ -59,19 +59,12 @@ func (m mapHandle) addReads(tx *Tx, view *tree.Tree, query tree.Query, subtrees 
 	}
 }
 
-const (
-	// maxSearchWork leaves the rest of a command's work to Tx.Query, which has no other way to be validated.
-	maxSearchWork = fsm.MaxQueryWork / 2
-	// searchLevel is the feature level from which the members compare values as a search does.
-	searchLevel fsm.Level = 3
-)
+// maxSearchWork leaves the rest of a command's work to Tx.Query, which has no other way to be validated.
+const maxSearchWork = fsm.MaxQueryWork / 2
 
 // readSearch adds the result that a query from tree.FindReads has on view to the read set. It adds nothing
 // and reports false if the members cannot validate that result.
 func (tx *Tx) readSearch(query tree.Query, view *tree.Tree) bool {
-	if tx.level() < searchLevel {
-		return false
-	}
 	for _, array := range tx.moving {
 		if query.Path().HasPrefix(array) {
 			return false

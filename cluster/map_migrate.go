@@ -57,7 +57,7 @@ const (
 // field with the same key, and change does not see them, except for a number of [ClassSequence] inside an
 // entry. Data beside them is migrated, and so is a leaf of [ClassData] inside an entry.
 // If the result lacks an array element that holds a recipe, or has another kind of value in place of a
-// recipe's parent, the entry counts as unreadable. Below feature level 5 no recipe is declared.
+// recipe's parent, the entry counts as unreadable.
 //
 // A loop of Put or Add on an entry, or a busy recipe inside it, can keep Migrate from rewriting it until
 // ctx is done, and an entry that exceeds one write gives [ErrTooLarge]. Migrate leaves up to 1,000

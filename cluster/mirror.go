@@ -175,6 +175,7 @@ func (n *mirrorPart) run() {
 	n.tasks.Go(n.refreshNames)
 	n.tasks.Go(n.runAccount)
 	n.tasks.Go(n.memory.Run)
+	n.tasks.Go(n.levels.ReportTooOld)
 	n.tasks.Go(n.workers.Run)
 	n.tasks.Go(func(ctx context.Context) {
 		// The keeper wakes for every entry, which a mirror that never writes need not pay for.

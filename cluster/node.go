@@ -276,7 +276,8 @@ func (n *Node) newJoinClient() *bootstrap.JoinClient {
 
 // WaitReady blocks until a leader is known and this node has applied everything
 // that was committed before the call. Without a quorum it blocks until ctx is done.
-// It fails as [Node.Read] does.
+// It fails as [Node.Read] does. While a member with a release before v0.7.0 keeps the cluster
+// from accepting writes, it blocks too, and its error then matches [ErrNotReady].
 func (n *Node) WaitReady(ctx context.Context) error {
 	if err := n.reads.Probe(ctx); err != nil {
 		return &Error{Operation: "read", Err: err}
@@ -285,7 +286,11 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		n.tasks.Fail(err)
 		return &Error{Operation: "wait until ready", Err: err}
 	}
-	if err := n.firstRestore.Await(ctx); err != nil {
+	err := n.levels.AwaitWritable(ctx)
+	if err == nil {
+		err = n.firstRestore.Await(ctx)
+	}
+	if err != nil {
 		return &Error{Operation: "read", Err: err}
 	}
 	if _, lagging := n.reads.Freshness.Age(); lagging { // the first read has waited for long

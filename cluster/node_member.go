@@ -86,7 +86,7 @@ func (n *memberPart) awaitSoleVoter(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ElectionTimeout)
 	defer cancel()
-	_ = n.awaitStart(ctx, n.isCaughtUp) // after a timeout, reads report ErrNotReady as on any node
+	_ = n.awaitStart(ctx, func() bool { return n.isCaughtUp() && n.levels.Writable() }) // after a timeout, reads report ErrNotReady as on any node
 }
 
 func (n *memberPart) isSoleVoter() bool {

@@ -17,7 +17,7 @@ import (
 // one of ops has a condition, is a declaration or comes from Once. A condition that [Op.If] adds to an operation
 // of the result guards the whole write, even if that operation is dropped.
 //
-// Once works at every feature level. The writing node predicts whether the marker exists, and sends the write
+// The writing node predicts whether the marker exists, and sends the write
 // again if the cluster finds otherwise.
 func Once(marker tree.Path, ops ...Op) []Op {
 	first := Insert(marker, true)

@@ -46,9 +46,6 @@ type Op struct {
 // An overwritten item is still the same item: it keeps its TTL, which is not
 // renewed, its owners and its fencing token. Add [Persist] or [Expire] to the write
 // to change that.
-//
-// Below feature level 3, a Put of an object is sent as two operations, which count
-// separately towards limits and in the result of [Node.Outcome].
 func Put(path tree.Path, value any) Op { return newOp(fsm.OpPut, path, value) }
 
 // Set returns an operation that merges value into the item at path, creating the
@@ -110,10 +107,9 @@ func (o Op) If(conditions ...Condition) Op {
 //
 // The sum is a float if either number is. Add fails with [ErrTooLarge] if the sum
 // overflows 64 bits, and with [ErrWrongKind] if the item is not a number. A float
-// cannot be added to an integer that would lose digits as a float64, or below
-// feature level 3 to any integer.
+// cannot be added to an integer that would lose digits as a float64.
 //
-// From feature level 3 on, here and in [Min] and [Max], null counts as missing, and
+// Here and in [Min] and [Max], null counts as missing, and
 // either number may be a uint64 above the int64 range; read such a result with
 // [tree.Value.Uint]. The sum of two numbers in the int64 range must stay in that range,
 // because the item does not record whether its Go type is unsigned.
@@ -133,7 +129,7 @@ func Max(path tree.Path, number any) Op { return newOp(fsm.OpMax, path, number) 
 // creating the array if it is missing. The element's index is returned in
 // [Result.Value]. It fails with [ErrWrongKind] if the item is not an array.
 //
-// From feature level 3 on, null, which is how a nil slice is stored, counts as missing
+// Null, which is how a nil slice is stored, counts as missing
 // here and in [Union] and [Difference], and the array may have gaps left by [Remove].
 // Append and Union add after the last index; Difference and [RemoveAt] close the gaps
 // when they remove an element. All four fail with [ErrWrongKind] if the array has a key
@@ -154,8 +150,8 @@ func Difference(path tree.Path, elements ...any) Op { return newOp(fsm.OpDiffere
 
 // RemoveAt returns an operation that removes the element with the given index from
 // the array at path and closes the gap. It fails with [ErrNotFound] if there is no
-// such element, with [ErrWrongKind] if the item is not an array, and with [ErrLevel]
-// below feature level 3. Add a condition such as [Unmodified] if the index comes from
+// such element, and with [ErrWrongKind] if the item is not an array.
+// Add a condition such as [Unmodified] if the index comes from
 // an earlier read. The index does not count gaps, so it is the index in the decoded slice.
 //
 // Each later element counts towards [fsm.MaxCost] like a written one. Only the values

@@ -121,7 +121,7 @@ func (c *optimisticCall) attempt(ctx context.Context) (_ Result, done bool, _ er
 		}
 	}
 	unconfirmed := c.node.applied.Unconfirmed()
-	tx, failure := c.execute(ctx)
+	tx, failure := c.execute()
 	writes := failure == nil && len(tx.ops) > 0
 	switch {
 	case unconfirmed: // the revisions that the function has read may mean other data in the cluster
@@ -162,7 +162,7 @@ func (c *optimisticCall) expected() *tree.Tree {
 }
 
 // execute calls the transaction's function, and returns its error.
-func (c *optimisticCall) execute(ctx context.Context) (*Tx, error) {
+func (c *optimisticCall) execute() (*Tx, error) {
 	n := c.node
 	committed := n.Tree()
 	if c.slot != nil {
@@ -172,7 +172,7 @@ func (c *optimisticCall) execute(ctx context.Context) (*Tx, error) {
 	if c.slot != nil && c.slot.FollowsUpdates(c.next) {
 		base = c.slot.Expected
 	}
-	tx := newTx(base, committed.Revision(), n.applied.State, func() fsm.Level { return n.levels.Initialized(ctx) })
+	tx := newTx(base, committed.Revision(), n.applied.State)
 	began := time.Now()
 	failure := c.run(tx)
 	c.next.Took = time.Since(began)

@@ -105,10 +105,7 @@ func (tx *Tx) readResult(name string, query tree.Query) error {
 
 // replaceResult is like readResult, but replaces the entry.
 func (tx *Tx) replaceResult(name string, query tree.Query) error {
-	// The members validate the result by the rules of their level, so it is computed by the same.
-	base := fsm.NewView(tx.base)
-	base.SetQueryLevel(tx.level())
-	value, exists, err := base.EvalWithin(query, fsm.MaxQueryWork)
+	value, exists, err := fsm.NewView(tx.base).EvalWithin(query, fsm.MaxQueryWork)
 	if err == nil {
 		tx.remember(readKey{fsm.CondResult, name}, fsm.Condition{Kind: fsm.CondResult, Query: query, Sum: fsm.SumResult(value, exists)})
 	}
@@ -151,9 +148,6 @@ func (tx *Tx) applyTo(later *tree.Tree) (*fsm.Draft, bool) {
 		return tx.draft, true
 	}
 	view, writes := fsm.NewView(later), fsm.Transaction{Operations: tx.ops}
-	if slices.ContainsFunc(tx.order, func(key readKey) bool { return key.kind == fsm.CondResult }) {
-		view.SetQueryLevel(tx.level())
-	}
 	return view, view.Hold(tx.conditions()) && (len(tx.ops) == 0 || writes.Validate() == nil && view.Apply(writes).Code == fsm.CodeOK)
 }
 

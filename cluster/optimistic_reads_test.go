@@ -6,13 +6,12 @@ import (
 	"slices"
 	"testing"
 
-	"example.com/gstate/fsm"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
 func viewOf(base *tree.Tree) *Tx {
-	return newTx(base, base.Revision(), nil, func() fsm.Level { return fsm.KnownLevel })
+	return newTx(base, base.Revision(), nil)
 }
 
 func randomSeatWrite(r *rand.Rand) Op {

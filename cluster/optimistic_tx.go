@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"sync"
 
 	"example.com/gstate/cluster/internal/writes/prepare"
 	"example.com/gstate/cluster/internal/writes/readset"
@@ -26,8 +25,6 @@ type Tx struct {
 	needsCommitted bool
 	// sawFuture reports that a condition has named a revision that base has not reached.
 	sawFuture bool
-	// level returns the cluster's feature level, the same one on every call.
-	level func() fsm.Level
 	// state returns the node's current state, which unlike base has the declarations.
 	state func() fsm.State
 	ops   []fsm.Operation
@@ -48,8 +45,8 @@ type Tx struct {
 	err error
 }
 
-func newTx(base *tree.Tree, committed uint64, state func() fsm.State, level func() fsm.Level) *Tx {
-	return &Tx{base: base, committed: committed, state: state, level: sync.OnceValue(level), draft: fsm.NewView(base), reads: make(map[readKey]fsm.Condition)}
+func newTx(base *tree.Tree, committed uint64, state func() fsm.State) *Tx {
+	return &Tx{base: base, committed: committed, state: state, draft: fsm.NewView(base), reads: make(map[readKey]fsm.Condition)}
 }
 
 // Revision returns the revision of the tree on which this attempt started.
@@ -92,9 +89,6 @@ func (tx *Tx) Keys(path tree.Path) []string {
 // queries together exceed that limit, or if its own writes take a query beyond
 // [tree.MaxAfreshWork]. Query uses no index, and every member repeats it. To keep a field unique, insert
 // a lookup key in the same write instead; see [Ref.InsertOps].
-//
-// Below feature level 3, Query compares timestamps as plain strings, as the members do
-// when they validate it. On a node that has just started, it may wait to learn the level.
 func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	err := query.CheckPortable()
 	if err != nil {
@@ -117,7 +111,6 @@ func (tx *Tx) Query(query tree.Query) (value tree.Value, exists bool) {
 	}
 	tx.readQueryInputs(stored)
 	// The transaction's own writes, such as links, can make the query far more expensive.
-	tx.draft.SetQueryLevel(tx.level())
 	value, exists, err = tx.draft.EvalWithin(query, tree.MaxAfreshWork)
 	if err != nil {
 		tx.err = errors.Join(tx.err, err)

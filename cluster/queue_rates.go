@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/queuelayout"
-	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -22,12 +21,9 @@ type QueueRates struct {
 // counts the changes that it applies. Changes have the time of the leader's clock, so the rates are too low on a
 // node that lags, or whose clock is seconds ahead.
 //
-// ok is false below feature level 5, while the window is shorter than 1 s, and for a queue beyond the 2,500 or so
+// ok is false while the window is shorter than 1 s, and for a queue beyond the 2,500 or so
 // that a node measures within one minute.
 func (n *Node) QueueRates(path tree.Path) (rates QueueRates, ok bool) {
-	if n.applied.Level() < fsm.DeclareLevel {
-		return QueueRates{}, false
-	}
 	measured, ok := n.queues.Rates(path)
 	return QueueRates(measured), ok
 }

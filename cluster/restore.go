@@ -33,18 +33,11 @@ import (
 // remained when it was taken. Its other ephemeral items expire immediately, because
 // their owners may no longer be running.
 //
-// The restore keeps the declarations of recipes, and does not lower an item of [ClassSequence]. A backup
-// that has declarations needs feature level 5. A cluster that was never written to reaches that level
-// with a quorum of its members, after a few seconds; any other cluster needs all of them.
-//
-// Below feature level 3, that is until every member is upgraded, the new revision is
-// only higher than those of the cluster and the backup, and current leased and
-// ephemeral items are replaced like all others.
+// The restore keeps the declarations of recipes, and does not lower an item of [ClassSequence].
 //
 // The backup is uploaded in parts, interleaved with other writes, and the nodes then
 // build the new tree in the background. Other writes wait only while the nodes switch to
-// that tree and recreate the backup's leases. Below feature level 4, they also wait while
-// it is built, which takes seconds per million items. If progress is not nil, it is called
+// that tree and recreate the backup's leases. If progress is not nil, it is called
 // with the bytes uploaded and the total: after each part, and repeatedly while the tree is
 // built. While a large backup is being measured, it is also called each second with 0 and the
 // size so far. It is never called concurrently and must not block.

@@ -105,8 +105,8 @@ func (p *RevertPlan) KeepTemporary(ctx context.Context) error {
 }
 
 // PlanRevert prepares a [Node.Revert] and changes nothing. It blocks and fails as [Node.Read] and
-// [Node.TreeAt] do. The error matches [ErrInvalid] for a future revision, and [ErrLevel] below feature
-// level 4. It matches [ErrCompacted] also if a change from before that level has removed a part of the item,
+// [Node.TreeAt] do. The error matches [ErrInvalid] for a future revision.
+// It matches [ErrCompacted] also if a change from before feature level 4 has removed a part of the item,
 // because such a change does not tell a lock from data.
 func (n *Node) PlanRevert(ctx context.Context, path tree.Path, revision uint64) (*RevertPlan, error) {
 	return n.planRevert(ctx, path, revision, false)
@@ -120,7 +120,7 @@ func (n *Node) planRevert(ctx context.Context, path tree.Path, revision uint64, 
 	if _, err := n.Read(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.levels.Await(ctx, fsm.StampLevel); err != nil {
+	if err := n.levels.Await(ctx, fsm.MinLevel); err != nil {
 		return failed(err)
 	}
 	p, err := n.reverter.Plan(ctx, path, revision, keep)
@@ -169,7 +169,7 @@ func (p *RevertPlan) Check(ctx context.Context) error {
 // container, Apply makes those changes to the new value.
 //
 // A large write is uploaded in parts, and fails with [ErrConflict] if a [Node.Restore] or another such write
-// supersedes it. Below feature level 5, one that would exceed the memory budget fails with [ErrTooLarge].
+// supersedes it.
 func (p *RevertPlan) Apply(ctx context.Context, conditions ...Condition) (uint64, error) {
 	if p.undecided != nil {
 		return 0, p.undecided

@@ -37,14 +37,9 @@ func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (fsm.Answer
 	if err := w.Validate(n.applied.State()); err != nil {
 		return fsm.Answer{}, err
 	}
-	if n.applied.Level() == 0 && w.PutsBelowAnItem() { // a node that has just started sees level 0 in any cluster
-		err := n.levels.Require(ctx, fsm.PutLevel, "put")
-		if err != nil && !errors.Is(err, ErrLevel) {
-			return fsm.Answer{}, err
-		}
-	}
-	if w.NeedsLevel() {
-		n.levels.Initialized(ctx)
+	err := n.levels.Await(ctx, fsm.MinLevel) // the preparation depends on the level, which a starting node does not know
+	if err != nil {
+		return fsm.Answer{}, err
 	}
 	// A repeated request with an idempotency key must take the same steps, and a limit's rejection is not stored.
 	repeatable := len(w.Declarations) > 0 && idempotency.FromContext(ctx) == nil
@@ -63,8 +58,6 @@ func (n *Node) prepareAndSend(ctx context.Context, w *prepare.Write) (fsm.Answer
 			predictions, attempt, w.NoAdoption = predictions+1, 0, false
 		case err != nil || attempt == maxDeclareAttempts:
 			return answer, err
-		case full && prepared.Level < fsm.DeclareLevel && n.applied.Level() >= fsm.DeclareLevel:
-			// The level has risen on the way, so neither the write's shape nor its mark got it the room.
 		case full && prepared.Adopts:
 			w.NoAdoption = true // recording a declaration must not fail a write that adds nothing else
 		case !w.FailedAtDeclaration(answer):
@@ -90,7 +83,7 @@ func (d *declaration) Complete(state *fsm.State) (declare fsm.Declare, send bool
 	if declare, err = d.resolve(state); err != nil && !d.Optional {
 		return declare, false, d.refused(state, err)
 	}
-	return declare, err == nil && d.recordedAt(state.Level), nil
+	return declare, err == nil && d.recordable(), nil
 }
 
 // sendCommand encodes and submits a command without changing it.
@@ -102,9 +95,5 @@ func (n *Node) sendCommand(ctx context.Context, command *fsm.Transaction) (fsm.A
 	if err := n.admit(ctx, *command); err != nil {
 		return fsm.Answer{}, err
 	}
-	answer, err := n.submit(ctx, fsm.KindApply, body)
-	if err == nil {
-		n.logImplied(ctx, answer, *command)
-	}
-	return answer, err
+	return n.submit(ctx, fsm.KindApply, body)
 }

@@ -186,6 +186,8 @@ func (n *mirrorPart) addStatus(s *Status) {
 		}
 		s.Staleness, _ = n.reads.Freshness.Age()
 		s.NotReady = fmt.Errorf("%w: this mirror's state is %v old: %w", kind, s.Staleness.Round(100*time.Millisecond), state.Problem)
+	} else {
+		s.NotReady = n.levels.Err()
 	}
 }
 
@@ -221,6 +223,8 @@ func (n *memberPart) unready(s Status) error {
 	case n.applied.IsBehind():
 		return fmt.Errorf("%w: "+errtext.CatchingUp+" with leader %s: commit index is %d, applied index is %d",
 			ErrNotReady, s.Leader, commit, s.AppliedIndex)
+	case !n.levels.Writable():
+		return n.levels.Err()
 	case flush > n.commits.Limit:
 		return fmt.Errorf("%w: %w: a write to its disk takes %v", ErrNotReady, errLagging, flush.Round(time.Second))
 	case readsLag:

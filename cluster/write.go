@@ -11,7 +11,6 @@ import (
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/internal/writes/outbox"
 	"example.com/gstate/fsm"
-	"example.com/gstate/internal/errtext"
 	"example.com/gstate/internal/shares"
 	"example.com/gstate/tree"
 )
@@ -119,7 +118,7 @@ func (n *Node) write(ctx context.Context, op Op) (revision uint64, err error) {
 //     not allow the write.
 //   - [ErrInvalid], [ErrTooLarge] or [ErrQuota]: the input is invalid or exceeds a
 //     limit, such as [fsm.MaxOperations], [fsm.MaxCommandBytes] or [fsm.MaxCost].
-//   - [ErrNoLeader], [ErrBusy], [ErrLevel] or [ErrClosed]: the node or the cluster
+//   - [ErrNoLeader], [ErrNotReady], [ErrBusy], [ErrLevel] or [ErrClosed]: the node or the cluster
 //     cannot accept the write now.
 //   - The cause of ctx: it was done before the write was sent.
 func (n *Node) Apply(ctx context.Context, ops ...Op) (Result, error) {
@@ -165,7 +164,7 @@ func (n *Node) submitWithKey(ctx context.Context, kind fsm.Kind, body []byte, re
 		return fsm.Answer{}, err
 	}
 	key := request.Next()
-	key.Capacity = uint64(shares.KeyLimit(n.memory.UpgradedUsage().Limit))
+	key.Capacity = uint64(shares.KeyLimit(n.memory.Usage().Limit))
 	if body, err = fsm.AppendKey(body, key); err != nil {
 		return fsm.Answer{}, err
 	}
@@ -178,20 +177,15 @@ func (n *Node) submitWithKey(ctx context.Context, kind fsm.Kind, body []byte, re
 	return answer, err
 }
 
-// checkKey fails if the cluster cannot store keys, or may have lost the key of a repeated request.
+// checkKey fails if the cluster may have lost the key of a repeated request.
 func (n *Node) checkKey(ctx context.Context, request *idempotency.Request) error {
-	if request.Since == nil && n.applied.State().Level >= fsm.KeyLevel {
+	if request.Since == nil {
 		return nil
 	}
 	if _, err := n.Read(ctx); err != nil {
 		return cmp.Or(errors.Unwrap(err), err)
 	}
-	// Waiting for an upgrade, as other writes do, would leave a client no time to write without a key.
-	if err := n.levels.Require(ctx, fsm.KeyLevel, errtext.IdempotencyKey); err != nil {
-		return err
-	}
-	// The state machine repeats this check, but only in part below feature level 5, not for a lookup,
-	// and not for a write that the leader rejects at the memory limit.
+	// The state machine repeats this check, but not for a lookup, and not for a write that the leader rejects at the memory limit.
 	if request.MayBeLost(n.applied.State()) {
 		return &UnknownOutcome{Err: fmt.Errorf("the cluster does not know this Idempotency-Key, and may have discarded it or been replaced or restored since revision %d; read the state to see whether the write was applied", *request.Since)}
 	}
@@ -206,7 +200,10 @@ func (n *Node) admit(ctx context.Context, command fsm.Transaction) error {
 	if err := n.firstRestore.AdmitWrite(ctx); err != nil {
 		return err
 	}
-	return n.levels.Await(ctx, command.Level())
+	if level := command.Level(); level > fsm.MinLevel { // the outbox waits for that level
+		return n.levels.Await(ctx, level)
+	}
+	return nil
 }
 
 // resultOf converts a state machine response to a Result or an error.

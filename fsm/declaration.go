@@ -129,15 +129,6 @@ func (s State) CheckDeclare(d Declare) error {
 	return s.declarations().check(s.Tree.Root(), d, s.Level)
 }
 
-// NestedWith returns a declaration above or below path that prevents one at path, as any does below [NestingLevel].
-func (s State) NestedWith(path tree.Path) (Declaration, bool) {
-	if s.Level >= NestingLevel {
-		return Declaration{}, false
-	}
-	other, ok := s.declarations().overlapping(path)
-	return other, ok && len(other.Path) != len(path)
-}
-
 // check is CheckDeclare for the tree with the given root.
 func (x declarations) check(root tree.Item, d Declare, level Level) error {
 	if x.has(d.Declaration) {

@@ -3,8 +3,8 @@ package fsm
 import "example.com/gstate/tree"
 
 // The estimates in this file measure a state, and those in memory_price.go what a command adds. They let
-// a leader reject a command before proposing it. They play no part in applying commands, but other
-// releases rely on those in this file; see MemoryModel.
+// a leader reject a command before proposing it. They play no part in applying commands, but all
+// members must agree on those in this file; see MemoryModel.
 
 // Memory returns the approximate heap size in bytes of the items, their lifetimes, the quotas and the
 // cursors, by [tree.Item.Memory]. On-leave operations count with what they will build, so the

@@ -7,21 +7,18 @@ import (
 	"example.com/gstate/tree"
 )
 
-// MemoryModel estimates memory as one release stores the state. Its value is the [KnownLevel] of that
-// release. The same state takes different amounts of memory in different releases, so during an upgrade
-// the leader must admit a command under the model of each member.
+// MemoryModel estimates memory under one way to pack items. Its value is a feature level.
+// Admission uses the earlier models as upper bounds of this release's.
 //
 //	level    items
-//	0 to 3   Every item has its own record; see [tree.Item.UnpackedMemory].
-//	4        Small objects and arrays of leaves are packed; see [tree.Item.FlatMemory].
-//	5 and 6  Small nested objects and arrays are packed too; see [tree.Item.NarrowMemory].
+//	0 to 4   Every item has its own record; see [tree.Item.UnpackedMemory].
+//	5 and 6  Small objects and arrays are packed; see [tree.Item.NarrowMemory].
 //	7 to 9   Objects and arrays of up to 60 children and 4 KiB are packed; see [tree.Item.Memory].
 //
 // The memory of lifetimes depends on the feature level of the state instead, which determines their layout.
 //
-// A release knows the models of all earlier ones, and they never change. A release that changes an
-// estimate must therefore have a new KnownLevel, and keep the former estimate for the former level.
-// A level above KnownLevel has the model of this release.
+// All members that run together must estimate a state alike. A release that changes an estimate must
+// therefore make it depend on the feature level of the state, never on the member's release.
 type MemoryModel Level
 
 // ownModel is the model of this release.
@@ -30,21 +27,16 @@ const ownModel = MemoryModel(KnownLevel)
 // narrowModel is the last model that does not pack wide records. No state counts more under a later one.
 const narrowModel MemoryModel = 6
 
-// packs reports whether the release packs small objects and arrays.
-func (m MemoryModel) packs() bool { return m >= 4 }
-
-// nests reports whether the release packs objects and arrays that contain others.
-func (m MemoryModel) nests() bool { return m >= 5 }
+// packs reports whether the model packs small objects and arrays.
+func (m MemoryModel) packs() bool { return m >= 5 }
 
 // item returns the memory of an item and its descendants in constant time.
 func (m MemoryModel) item(item tree.Item) int64 {
 	switch {
 	case m > narrowModel:
 		return item.Memory()
-	case m.nests():
-		return item.NarrowMemory()
 	case m.packs():
-		return item.FlatMemory()
+		return item.NarrowMemory()
 	}
 	return item.UnpackedMemory()
 }
@@ -54,15 +46,13 @@ func (m MemoryModel) value(key string, v tree.Value) int64 {
 	switch {
 	case m > narrowModel:
 		return v.MemoryAt(key)
-	case m.nests():
-		return v.NarrowMemoryAt(key)
 	case m.packs():
-		return v.FlatMemoryAt(key)
+		return v.NarrowMemoryAt(key)
 	}
 	return v.UnpackedMemoryAt(key)
 }
 
-// packingSaves returns at least what the release saves by packing the direct children of item.
+// packingSaves returns at least what the model saves by packing the direct children of item.
 func (m MemoryModel) packingSaves(item tree.Item) int64 {
 	if m > narrowModel {
 		return item.PackingSaves()
@@ -79,29 +69,12 @@ func (m MemoryModel) items(t *tree.Tree, onLeave deferredMemory) int64 {
 	return min(m.item(t.Root())+onLeave.wide, narrowModel.item(t.Root())) + onLeave.narrow
 }
 
-// State is like [State.Memory], for a member of the release.
+// State is like [State.Memory] under the model.
 func (m MemoryModel) State(s State) int64 {
 	return m.items(s.Tree, s.implied.onLeave) + indexMemory(s.Lives.Root(), s.Level) + rulesMemory(s.Settings) + s.implied.quotas
 }
 
-// Counted returns the size that a leader of the release compares with its memory limit, in constant
-// time. It equals [MemoryModel.State] from level 4 on. Earlier releases overlook the targets of links,
-// quotas, cursors, and what on-leave operations will write.
-func (m MemoryModel) Counted(s State) int64 {
-	if m.packs() {
-		return m.State(s)
-	}
-	memory := func(item tree.Item) int64 {
-		if !item.Exists() {
-			return 0
-		}
-		return tree.EstimateMemory(item.Count()+1, item.Bytes())
-	}
-	staged, _ := s.Lives.Get(atStaged)
-	return memory(s.Tree.Root()) + memory(s.Lives.Root()) - memory(staged)
-}
-
-// Delta is like [State.MemoryDelta], for a member of the release. Gross and Net also hold under all
+// Delta is like [State.MemoryDelta] under the model. Gross and Net also hold under all
 // earlier models, but Alone does not.
 func (m MemoryModel) Delta(s State, t Transaction) MemoryDelta {
 	g := s.branchGrowth(m, t.Operations)
@@ -114,12 +87,12 @@ func (m MemoryModel) Delta(s State, t Transaction) MemoryDelta {
 	return g
 }
 
-// Backup is like [Backup.Memory], for a member of the release.
+// Backup is like [Backup.Memory] under the model.
 func (m MemoryModel) Backup(b Backup) int64 {
 	return restoredMemory(m, Level(m), b, nil, noSettings, math.MaxInt64)
 }
 
-// Restored is like [State.RestoredMemory], for a member of the release.
+// Restored is like [State.RestoredMemory] under the model.
 func (m MemoryModel) Restored(s State, b Backup, limit int64) int64 {
 	var held []portableLifetime
 	if s.Level >= KindRestoreAt.Level() {

@@ -102,7 +102,7 @@ func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
 	succeeded := map[OperationKind]bool{}
 	for seed := range uint64(tier.Pick(6, 200)) {
 		w, d := memoryWorkload{rand.New(rand.NewPCG(seed, 1))}, newDriver(t, 3+Level(seed%3))
-		model := []MemoryModel{ownModel, 3, 4}[(seed+seed/3+1)%3]
+		model := []MemoryModel{ownModel, 0, narrowModel}[(seed+seed/3+1)%3]
 		apply := func(command []byte) (Answer, int64) {
 			before := d.State()
 			d.index++
@@ -154,7 +154,7 @@ func checkCopies(t *testing.T, d *driver) {
 	s := d.State()
 	replica := &driver{Machine: restored(t, persist(t, d.Machine)), t: t, index: d.index, session: d.session, sequence: d.sequence}
 	backup := Backup{Tree: s.Tree, Lives: s.Lasting()}
-	if model := MemoryModel(max(s.Level, 4)); replica.State().Memory() != s.Memory() || model.Backup(backup) > model.State(s)+fieldMemory {
+	if model := ownModel; replica.State().Memory() != s.Memory() || model.Backup(backup) > model.State(s)+fieldMemory {
 		t.Fatalf("the state has %d bytes, its snapshot %d and its backup %d", s.Memory(), replica.State().Memory(), model.Backup(backup))
 	}
 	for _, b := range []Backup{backup, {Tree: tree.New()}} {

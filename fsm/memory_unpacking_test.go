@@ -45,7 +45,7 @@ func (w nestedWorkload) operation(int) Operation {
 
 func TestAdmissionCoversTheUnpackingOfNestedItems(t *testing.T) {
 	for seed := range uint64(tier.Pick(8, 400)) {
-		w, d, model := nestedWorkload{rand.New(rand.NewPCG(seed, 9)), 1 + 3*int(seed/4%2)}, newDriver(t, KnownLevel), []MemoryModel{ownModel, 4, ownModel, narrowModel}[seed%4]
+		w, d, model := nestedWorkload{rand.New(rand.NewPCG(seed, 9)), 1 + 3*int(seed/4%2)}, newDriver(t, KnownLevel), []MemoryModel{ownModel, narrowModel, ownModel, narrowModel}[seed%4]
 		// Net rounds down the 9/8 of each element's bytes, so its error grows with the length of the lists.
 		rounding := int64(8 * w.scale)
 		for round := range 300 {

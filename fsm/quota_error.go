@@ -17,10 +17,7 @@ type QuotaError struct {
 	// lower bound.
 	Would, Limit uint64
 	// Member is the ID of the member that sets the limit for [QuotaMemory], or empty if that is not known.
-	// OlderRelease reports that Would is the size in an older release, which that member or one of its
-	// mirrors runs, or may run if the member is unreachable.
-	Member       string
-	OlderRelease bool
+	Member string
 }
 
 // QuotaMemory is [QuotaError].What if the whole state would exceed the memory that the
@@ -47,10 +44,7 @@ func (e *QuotaError) Error() string {
 
 // memoryAdvice says where a memory limit comes from, and how to get below it.
 func (e *QuotaError) memoryAdvice() string {
-	switch {
-	case e.OlderRelease:
-		return fmt.Sprintf(" on member %s, counted as an older release stores it; remove data, or upgrade and start that member and its mirrors", truncated(e.Member))
-	case e.Member != "":
+	if e.Member != "" {
 		return fmt.Sprintf(", which the memory budget of member %s sets; remove data or give the members more memory", truncated(e.Member))
 	}
 	return ", which the smallest member's memory budget sets; remove data or give the members more memory"
@@ -81,7 +75,7 @@ func (e *QuotaError) value() tree.Value {
 		"limit": tree.IntValue(int64(e.Limit)),
 	}
 	if e.Member != "" { // only in a leader's rejection, which is not replicated
-		fields["member"], fields["older"] = tree.StringValue(e.Member), tree.BoolValue(e.OlderRelease)
+		fields["member"] = tree.StringValue(e.Member)
 	}
 	return tree.ObjectValue(fields)
 }
@@ -101,6 +95,6 @@ func quotaError(results []tree.Value) error {
 	}
 	return &QuotaError{
 		Path: path, What: get("what").Str(), Would: uint64(get("would").Int()), Limit: uint64(get("limit").Int()),
-		Member: get("member").Str(), OlderRelease: get("older").Bool(),
+		Member: get("member").Str(),
 	}
 }

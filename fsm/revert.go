@@ -27,7 +27,7 @@ type Revert struct {
 	// Floor is the lowest revision that the revert may get, at most [MaxRestoreFloor]. A [Preparation] is
 	// of no use once another change has taken that revision.
 	Floor uint64
-	// Memory is the most that the revert adds to [State.Memory]; see [MemoryModel.Reverted].
+	// Memory is the most that the revert adds to [State.Memory]; see [State.RevertedMemory].
 	Memory uint64
 }
 
@@ -214,10 +214,10 @@ func (d *Draft) graft(put Operation, built *builtRevert) error {
 	return nil
 }
 
-// Reverted returns what [MemoryModel.State] of s will be when the item at path has the value that it has in
+// RevertedMemory returns what [State.Memory] will be when the item at path has the value that it has in
 // t, the items in persist have become permanent, and the recipes in declare are declared. It takes time
 // proportional to the length of those lists.
-func (m MemoryModel) Reverted(s State, t *tree.Tree, path tree.Path, persist []tree.Path, declare []Declaration) int64 {
+func (s State) RevertedMemory(t *tree.Tree, path tree.Path, persist []tree.Path, declare []Declaration) int64 {
 	d := s.draft()
 	for _, at := range persist {
 		_ = d.persist(Operation{Kind: OpPersist, Path: at}) // the revert reports a missing item
@@ -226,5 +226,5 @@ func (m MemoryModel) Reverted(s State, t *tree.Tree, path tree.Path, persist []t
 	for _, declaration := range declare {
 		d.declare(declaration)
 	}
-	return m.State(s.with(d))
+	return s.with(d).Memory()
 }

@@ -77,7 +77,7 @@ func TestMapThatHoversAtALimitKeepsItsStorage(t *testing.T) {
 func TestLargestBlockFitsItsTotals(t *testing.T) {
 	limits := keepLimits()
 	saved := savedUnits(limits.items * (itemMemory - packedItemMemory) / savedUnit)
-	want := totals{bytes: limits.bytes, count: int32(limits.items), saved: savedMemory{saved.bytes(), saved, saved - 1}}
+	want := totals{bytes: limits.bytes, count: int32(limits.items), saved: savedMemory{saved.bytes(), saved}}
 	if got := totalsOfWord(want.word()); got != want {
 		t.Errorf("in a block: got %+v, want %+v", got, want)
 	}

@@ -58,10 +58,10 @@ type pagedChildren struct {
 //
 // A put that packs the children does so before its caller has called add, so it may store totals beyond
 // those limits. They are exact modulo 2^16, and thus exact after add. Nothing may read them in between.
-type smallTotals struct{ bytes, all, narrow, flat, count uint16 }
+type smallTotals struct{ bytes, all, narrow, count uint16 }
 
 func (t totals) small() smallTotals {
-	return smallTotals{uint16(t.bytes), uint16(t.saved.all), uint16(t.saved.narrow), uint16(t.saved.flat), uint16(t.count)}
+	return smallTotals{uint16(t.bytes), uint16(t.saved.all), uint16(t.saved.narrow), uint16(t.count)}
 }
 
 // noChildren returns the contents of an empty array or object.
@@ -158,7 +158,7 @@ func (c *contents) totals() totals {
 		return (*pagedChildren)(c.ref).totals
 	}
 	s := &c.small
-	return totals{bytes: int(s.bytes), saved: savedMemory{int64(s.all), savedUnits(s.narrow), savedUnits(s.flat)}, count: int32(s.count)}
+	return totals{bytes: int(s.bytes), saved: savedMemory{int64(s.all), savedUnits(s.narrow)}, count: int32(s.count)}
 }
 
 // add updates the totals for a child whose totals changed from before to after.

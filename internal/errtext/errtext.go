@@ -22,8 +22,6 @@ const (
 const (
 	// Read is the operation in the error of a read, whose message begins with it and a colon.
 	Read = "read"
-	// IdempotencyKey is in an error with the code "level" if the write would succeed without its key.
-	IdempotencyKey = "Idempotency-Key"
 	// Descriptors is in descriptors.WaitReason, and thus in the error "busy" of a request that was not allowed to wait.
 	Descriptors = "running out of file descriptors"
 	// DiskFull and CatchingUp are in the reason that a node is not ready. The web UI has copies in diagnose.js.

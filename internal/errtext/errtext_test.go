@@ -17,7 +17,6 @@ func TestTextsAreThoseOfTheReleases(t *testing.T) {
 	for _, c := range []struct{ got, want string }{
 		{errtext.NoLog, "this member does not have the cluster's Raft log"},
 		{errtext.NotRelayed, "a mirror may not send"},
-		{errtext.IdempotencyKey, "Idempotency-Key"},
 		{errtext.Descriptors, "running out of file descriptors"},
 		{errtext.DiskFull, "disk is full"},
 		{errtext.CatchingUp, "catching up"},

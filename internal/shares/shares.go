@@ -110,11 +110,6 @@ func StateLimit(budget int64) int64 {
 	return max((budget-processBytes)/stateCopies, budget/(2*stateCopies))
 }
 
-// BudgetFor is the inverse of [StateLimit].
-func BudgetFor(stateLimit int64) int64 {
-	return min(stateLimit*stateCopies+processBytes, stateLimit*2*stateCopies)
-}
-
 // KeyLimit returns the part of [Shares].Work that idempotency keys may take. The keys are replicated,
 // so their limit follows from the cluster's limit of the state, and not from one node's budget.
 func KeyLimit(stateLimit int64) int64 { return stateLimit / 8 }

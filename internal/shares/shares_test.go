@@ -42,15 +42,6 @@ func TestSharesAddUp(t *testing.T) {
 	}
 }
 
-func TestBudgetForInvertsStateLimit(t *testing.T) {
-	for budget := range budgets() {
-		limit := StateLimit(budget)
-		if least := BudgetFor(limit); least > budget || StateLimit(least) != limit {
-			t.Fatalf("budget %d allows %d bytes, for which BudgetFor returns %d", budget, limit, least)
-		}
-	}
-}
-
 // The figures are those of release 86f8da97. A share may grow, except State, but none may shrink.
 func TestSharesAreThoseOfTheLastRelease(t *testing.T) {
 	for budget, want := range map[int64]Shares{

@@ -46,7 +46,7 @@ func NewRecorder(env component.Env, router outbox.Router, node string) *Recorder
 // The attempts then continue in the background until the node closes. An action that cannot be recorded is logged.
 func (r *Recorder) Record(ctx context.Context, a fsm.Action) {
 	name := cmp.Or(author.Of(ctx), r.node)
-	if r.env.Applied.Level() < fsm.AuditLevel {
+	if r.env.Applied.Level() < fsm.MinLevel {
 		r.env.Log.Info(message, append(fields(name, a), "recorded", false)...)
 		return
 	}

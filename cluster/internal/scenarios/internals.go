@@ -102,6 +102,15 @@ func (n Internals) Route(ctx context.Context, leader string, command []byte) (fs
 	return result.Answers[0], nil
 }
 
+// Propose commits an encoded command on the leader at any feature level, and without admission.
+func (n Internals) Propose(ctx context.Context, command []byte) (fsm.Answer, error) {
+	result, err := n.parts.Levels.Propose(ctx, [][]byte{command})
+	if err != nil {
+		return fsm.Answer{}, err
+	}
+	return result.Answers[0], nil
+}
+
 // AccountStats returns the state of the node's memory account.
 func (n Internals) AccountStats() account.Stats { return n.parts.Account.Stats() }
 

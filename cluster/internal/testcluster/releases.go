@@ -1,7 +1,10 @@
 package testcluster
 
 import (
+	"archive/zip"
 	"context"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -11,16 +14,17 @@ import (
 )
 
 // OpenRelease is like cluster.Open, but simulates a release that supports feature levels up to known.
+// Below fsm.MinLevel, such a node only replicates and reports its level.
 func OpenRelease(ctx context.Context, cfg cluster.Config, known fsm.Level) (*cluster.Node, error) {
 	node, err := testhook.OpenRelease(ctx, cfg, known)
 	return node.(*cluster.Node), err
 }
 
 // RunUpgrade runs test on three nodes. Those named in earlier start with a release that
-// supports only level 0.
+// supports only fsm.MinLevel.
 func RunUpgrade(t *testing.T, earlier string, test func(t *testing.T, v *Virtual)) {
 	Run(t, 0, nil, func(t *testing.T, v *Virtual) {
-		v.startWith(earlier, 0)
+		v.startWith(earlier, fsm.MinLevel)
 		test(t, v)
 	})
 }
@@ -62,14 +66,35 @@ func (v *Virtual) MustBeAt(level uint64) {
 	}
 }
 
-// BeforeAndAfterUpgrade runs test on a cluster that has an old member, and on one that has none.
-func BeforeAndAfterUpgrade(t *testing.T, test func(t *testing.T, node *cluster.Node, upgraded bool)) {
-	for name, old := range map[string]string{"old member": "c", "upgraded": ""} {
-		t.Run(name, func(t *testing.T) {
-			RunUpgrade(t, old, func(t *testing.T, v *Virtual) {
-				v.Leader()
-				test(t, v.Nodes["a"], old == "")
-			})
-		})
+// RunStored runs test on the stopped members a, b and c, whose data directories are in the archive
+// cluster/testdata/levels/name.zip. The caller must be a package in cluster/internal/scenarios. tune may be nil.
+func RunStored(t *testing.T, name string, tune func(*cluster.Config), test func(t *testing.T, v *Virtual)) {
+	dir := Unzip(t, filepath.Join("../../../testdata/levels", name+".zip"))
+	stored := func(cfg *cluster.Config) {
+		cfg.Tune, cfg.Dir = nil, filepath.Join(dir, cfg.ID)
+		if tune != nil {
+			tune(cfg)
+		}
 	}
+	Run(t, 0, stored, func(t *testing.T, v *Virtual) {
+		v.Peers, v.Releases = peerList(3), map[string]fsm.Level{}
+		time.Sleep(time.Hour) // the archives were recorded in the first minutes of virtual time
+		test(t, v)
+	})
+}
+
+// Unzip extracts an archive into a temporary directory.
+func Unzip(t testing.TB, file string) (dir string) {
+	t.Helper()
+	archive, err := zip.OpenReader(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	dir = t.TempDir()
+	err = os.CopyFS(dir, archive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
 }

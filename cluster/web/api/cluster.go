@@ -91,9 +91,6 @@ type Memory struct {
 	Limit int64 `json:"limit"`
 	// LimitedBy is the ID of the member whose budget sets Limit.
 	LimitedBy string `json:"limited_by"`
-	// OlderRelease reports that State is the size in an older release, which that member or one
-	// of its mirrors runs, or may run if the member is unreachable.
-	OlderRelease bool `json:"older_release,omitempty"`
 }
 
 // WorkMemory is the memory that a node's work holds beside the state, in bytes.

@@ -34,7 +34,7 @@ func (c *Checker) Run(ctx context.Context) {
 // makeCheckpoint proposes a checkpoint, unless the current state has already been compared.
 func (c *Checker) makeCheckpoint(ctx context.Context) {
 	state := c.Applied.State()
-	if state.Compared || state.Level < fsm.KindCheckpoint.Level() {
+	if state.Compared || state.Level < fsm.MinLevel {
 		return
 	}
 	agreed := c.agreedCheckpoint(ctx, state.Checkpoint.Index)

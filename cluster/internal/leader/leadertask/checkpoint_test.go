@@ -30,11 +30,11 @@ func TestLeaderProposesTheCheckpointOfAQuorum(t *testing.T) {
 		want     []fsm.Checkpoint
 		diverged bool
 	}{
-		{"leader is outvoted", fsm.State{Level: 3}, voters{"a": x, "b": y, "c": y}, []fsm.Checkpoint{y}, false},
-		{"one is down", fsm.State{Level: 3}, voters{"a": x, "b": x}, []fsm.Checkpoint{x}, false},
-		{"a quorum lags", fsm.State{Level: 3}, voters{"a": x, "b": old, "c": old}, []fsm.Checkpoint{{}}, false},
-		{"no quorum agrees", fsm.State{Level: 3}, voters{"a": x, "b": y}, []fsm.Checkpoint{{}}, true},
-		{"already compared", fsm.State{Level: 3, Compared: true}, nil, nil, false},
+		{"leader is outvoted", fsm.State{Level: fsm.MinLevel}, voters{"a": x, "b": y, "c": y}, []fsm.Checkpoint{y}, false},
+		{"one is down", fsm.State{Level: fsm.MinLevel}, voters{"a": x, "b": x}, []fsm.Checkpoint{x}, false},
+		{"a quorum lags", fsm.State{Level: fsm.MinLevel}, voters{"a": x, "b": old, "c": old}, []fsm.Checkpoint{{}}, false},
+		{"no quorum agrees", fsm.State{Level: fsm.MinLevel}, voters{"a": x, "b": y}, []fsm.Checkpoint{{}}, true},
+		{"already compared", fsm.State{Level: fsm.MinLevel, Compared: true}, nil, nil, false},
 		{"level 0", fsm.State{}, nil, nil, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {

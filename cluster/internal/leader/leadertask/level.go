@@ -23,8 +23,11 @@ import (
 // (fsm/level.go). The leader polls the members and then raises the level,
 // irreversibly.
 //
-// A new cluster is not in an upgrade, so its first raise needs only a quorum. An absent member
-// that turns out to be too old stops with fsm.LevelError, and has no data to lose.
+// Below fsm.MinLevel the cluster accepts no write, so it could not be drained or repaired. Only a
+// reachable member with an older release may therefore hold back the raise to that level. An absent
+// member that turns out to be too old stops with fsm.LevelError, and continues once it is upgraded.
+//
+// A new cluster is not in an upgrade, so a quorum raises it beyond fsm.MinLevel too.
 
 // Raiser polls the members' levels, raises the cluster's, and lets writes wait for it.
 type Raiser struct {
@@ -33,7 +36,7 @@ type Raiser struct {
 	Known fsm.Level
 	// Mirrors, if not nil, returns the highest level that all of this node's mirrors support.
 	Mirrors func() fsm.Level
-	// Check, if not nil, returns a reason to keep the level although all members support a higher one.
+	// Check, if not nil, returns a reason not to go beyond fsm.MinLevel although all members support a higher level.
 	Check   func(context.Context) error
 	Propose propose.Func
 	// CatchUp performs a linearizable read.
@@ -52,10 +55,6 @@ func NewRaiser(env component.Env, known fsm.Level) *Raiser {
 // levelPollInterval is the interval at which the leader polls the members' feature levels.
 const levelPollInterval = time.Second
 
-// heldPollInterval replaces levelPollInterval while only Raiser.Check holds the level back. After data is
-// removed, writes may have to wait for the raise, which frees the garbage of lower levels.
-const heldPollInterval = levelPollInterval / 2
-
 // Run raises the level while this node is the leader, until ctx is done.
 func (r *Raiser) Run(ctx context.Context) {
 	admitWrites := sync.OnceFunc(func() { close(r.decided) })
@@ -67,66 +66,70 @@ func (r *Raiser) Run(ctx context.Context) {
 				return
 			}
 			decided, err := r.raiseLevel(ctx)
-			if decided || !r.isNew() {
+			if decided {
 				admitWrites()
 			}
-			wait := levelPollInterval
-			if err != nil {
-				if !warned {
-					r.Log.Warn("feature level not raised, so the members can still return to the previous release", "feature_level", uint64(r.Applied.State().Level), "reason", err)
-				}
-				warned, wait = true, heldPollInterval
+			if err != nil && !warned {
+				r.Log.Warn("feature level not raised, so the members can still return to the previous release", "feature_level", uint64(r.Applied.Level()), "reason", err)
+				warned = true
 			}
-			ctxutil.Sleep(ctx, wait)
+			ctxutil.Sleep(ctx, levelPollInterval)
 		}
 	})
 }
 
-// AwaitFirstRaise delays the first writes of a new cluster until its leader has raised the feature
-// level, or found that it must not. One write at level 0 would make the raise depend on all members.
-// It returns false if this node is not known to lead, or ctx is done first. The write must
-// then not be proposed: Raft may lead already, and the write would precede the cluster's identity.
-func (r *Raiser) AwaitFirstRaise(ctx context.Context) bool {
-	if !r.isNew() {
+// AdmitProposal reports whether this node may propose the commands of a session, which it may from fsm.MinLevel on.
+// Below that level, it waits until this node, as the leader, has raised the level or found that it must not. It
+// stops waiting if this node is not known to lead, or ctx is done.
+func (r *Raiser) AdmitProposal(ctx context.Context) bool {
+	if r.Writable() {
 		return true
 	}
 	ctx, cancel := r.Leaders.WhileLeader(ctx, r.Self)
 	defer cancel()
 	select {
 	case <-r.decided:
-		return true
 	case <-ctx.Done():
-		return false
 	}
+	return r.Writable()
 }
 
-// raiseLevel proposes the highest level that all members support, if that is an increase. decided is
+// raiseLevel proposes the highest level that the cluster may have, if that is an increase. decided is
 // false if the poll or the proposal has failed. The error is that of Raiser.Check.
 func (r *Raiser) raiseLevel(ctx context.Context) (decided bool, _ error) {
 	members, err := r.pollLevels(ctx)
 	if err != nil || ctx.Err() != nil {
 		return false, nil
 	}
-	if r.isNew() {
-		members = slices.DeleteFunc(members, func(m releases.Response) bool { return m.Err != nil })
-		if !r.includeQuorum(members) {
-			return false, nil
-		}
+	reachable := slices.DeleteFunc(slices.Clone(members), func(m releases.Response) bool { return m.Err != nil })
+	if !r.includeQuorum(reachable) {
+		return false, nil
 	}
-	for level := r.Known; level > r.Applied.Level(); level-- {
-		if checkLevelSupport(members, level) != nil {
-			continue
-		}
-		if err := r.check(ctx); err != nil {
-			return true, err
-		}
-		if _, err := r.Propose(ctx, [][]byte{fsm.EncodeRaise(level)}); err != nil {
-			return false, nil
-		}
-		r.Log.Info("feature level raised", "feature_level", uint64(level))
-		break
+	supported, current := r.Known, r.Applied.Level()
+	for _, member := range reachable {
+		supported = min(supported, member.Level)
 	}
-	return true, nil
+	if supported < fsm.MinLevel {
+		return true, nil
+	}
+	level, held := supported, error(nil)
+	if len(reachable) < len(members) && !r.isNew() {
+		level = fsm.MinLevel
+	} else if level > max(current, fsm.MinLevel) {
+		held = r.check(ctx)
+	}
+	if held != nil {
+		level = fsm.MinLevel
+	}
+	if level <= current {
+		return true, held
+	}
+	_, err = r.Propose(ctx, [][]byte{fsm.EncodeRaise(level)})
+	if err != nil {
+		return false, nil
+	}
+	r.Log.Info("feature level raised", "feature_level", uint64(level))
+	return true, held
 }
 
 func (r *Raiser) check(ctx context.Context) error {

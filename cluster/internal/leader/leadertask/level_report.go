@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/membership/releases"
+	"example.com/gstate/fsm"
 	"example.com/gstate/internal/ctxutil"
 )
 
@@ -15,19 +16,24 @@ const reportInterval = 2 * time.Second
 
 // Report updates HeldBack and logs its changes, until the cluster has this node's highest level or ctx is done.
 // Every member runs it, because a leader with an older release does not know that a higher level exists.
-func (r *Raiser) Report(ctx context.Context) {
-	for ctxutil.Sleep(ctx, reportInterval) && r.Applied.Level() < r.Known {
+func (r *Raiser) Report(ctx context.Context) { r.reportBelow(ctx, r.Known) }
+
+// ReportTooOld is like Report, but returns once the cluster accepts writes. A mirror runs it.
+func (r *Raiser) ReportTooOld(ctx context.Context) { r.reportBelow(ctx, fsm.MinLevel) }
+
+func (r *Raiser) reportBelow(ctx context.Context, level fsm.Level) {
+	for ctxutil.Sleep(ctx, reportInterval) && r.Applied.Level() < level {
 		reason := ""
-		if r.knowsLevel() && r.Leaders.HasLeader() {
+		if r.knowsLevel() {
 			members, err := r.pollLevels(ctx)
-			if err != nil || ctx.Err() != nil || r.Applied.Level() >= r.Known {
+			if err != nil || ctx.Err() != nil || r.Applied.Level() >= level {
 				return
 			}
-			if reason = r.describeHolders(members); reason == "" {
+			if reason = r.describeHolders(members); reason == "" && r.Writable() {
 				if err := r.check(ctx); err != nil {
 					reason = err.Error() // Run logs it
 				}
-			} else if reason != r.HeldBack() {
+			} else if reason != "" && reason != r.HeldBack() {
 				r.Log.Warn("feature level held back", "feature_level", uint64(r.Applied.Level()), "known_level", uint64(r.Known), "reason", reason)
 			}
 		}
@@ -47,6 +53,9 @@ func (r *Raiser) HeldBack() string {
 // describeHolders names the members that may not support this node's highest level. It omits the
 // network errors, whose text can change with every poll.
 func (r *Raiser) describeHolders(members []releases.Response) string {
+	if !r.Writable() {
+		return describeTooOld(members)
+	}
 	var reasons []string
 	for _, member := range members {
 		if member.Err != nil {
@@ -56,4 +65,18 @@ func (r *Raiser) describeHolders(members []releases.Response) string {
 		}
 	}
 	return strings.Join(reasons, "; ")
+}
+
+// describeTooOld names the members that keep the cluster below fsm.MinLevel, and says what to do. It returns "" if there are none.
+func describeTooOld(members []releases.Response) string {
+	var reasons []string
+	for _, member := range members {
+		if member.Err == nil && member.Level < fsm.MinLevel {
+			reasons = append(reasons, olderRelease(member.ID).Error())
+		}
+	}
+	if len(reasons) == 0 {
+		return ""
+	}
+	return strings.Join(reasons, "; ") + "; stop all members and mirrors and start them with this release, or upgrade to v0.10.0 first"
 }

@@ -22,30 +22,45 @@ func TestLevelRisesToWhatEveryMemberSupports(t *testing.T) {
 		name       string
 		levels     map[string]uint64
 		from, want fsm.Level
-		// wait is how long a write that needs level 3 waits.
+		// refused makes Raiser.Check fail.
+		refused bool
+		// wait is how long a write that needs level 9 waits, and err its error.
 		wait time.Duration
+		err  error
 	}{
-		{"all upgraded", map[string]uint64{"a": 3, "b": 3, "c": 4}, 1, 3, 0},
-		{"older member", map[string]uint64{"a": 3, "b": 2, "c": 3}, 1, 2, 0},
-		{"unreachable member", map[string]uint64{"a": 3, "b": down, "c": 3}, 1, 1, peertest.LeaderWait},
-		{"unreachable and older members", map[string]uint64{"a": 3, "b": down, "c": 2}, 1, 1, 0},
-		{"new, unreachable member", map[string]uint64{"a": 3, "b": down, "c": 3}, 0, 3, 0},
-		{"new, unreachable and older members", map[string]uint64{"a": 3, "b": down, "c": 2}, 0, 2, 0},
+		{"all upgraded", map[string]uint64{"a": 9, "b": 9, "c": 10}, 7, 9, false, 0, nil},
+		{"older member", map[string]uint64{"a": 9, "b": 8, "c": 9}, 7, 8, false, 0, errs.ErrLevel},
+		{"unreachable member", map[string]uint64{"a": 9, "b": down, "c": 9}, 7, 7, false, peertest.LeaderWait, errs.ErrLevel},
+		{"unreachable and older members", map[string]uint64{"a": 9, "b": down, "c": 8}, 7, 7, false, 0, errs.ErrLevel},
+		{"refused", map[string]uint64{"a": 9, "b": 9, "c": 9}, 8, 8, true, 0, errs.ErrLevel},
+		{"new, unreachable member", map[string]uint64{"a": 9, "b": down, "c": 9}, 0, 9, false, 0, nil},
+		{"new, unreachable and older members", map[string]uint64{"a": 9, "b": down, "c": 8}, 0, 8, false, 0, errs.ErrLevel},
+		{"old, all upgraded", map[string]uint64{"a": 9, "b": 9, "c": 9}, 2, 9, false, 0, nil},
+		{"old, unreachable member", map[string]uint64{"a": 9, "b": down, "c": 9}, 2, 7, false, peertest.LeaderWait, errs.ErrLevel},
+		{"old, refused", map[string]uint64{"a": 9, "b": 9, "c": 9}, 2, 7, true, 0, errs.ErrLevel},
+		{"old, member that is too old", map[string]uint64{"a": 9, "b": 6, "c": 9}, 2, 2, false, peertest.LeaderWait, errs.ErrNotReady},
+		{"new, member that is too old", map[string]uint64{"a": 9, "b": 6, "c": 9}, 0, 0, false, peertest.LeaderWait, errs.ErrNotReady},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := peertest.New(t, "a", "a", "b", "c")
 			var upgraded atomic.Bool
 			n.Script[peer.KindLevel] = func(_ context.Context, id string, _ []byte) ([]byte, error) {
 				if upgraded.Load() {
-					return peer.EncodeNumbers(3), nil
+					return peer.EncodeNumbers(9), nil
 				} else if c.levels[id] == down {
 					return nil, syscall.ECONNREFUSED
 				}
 				return peer.EncodeNumbers(c.levels[id]), nil
 			}
-			r := leadertask.NewRaiser(n.Env, 3)
+			r := leadertask.NewRaiser(n.Env, 9)
 			r.Propose, r.CatchUp = n.Propose, func(context.Context) error { return nil }
-			if r.AwaitFirstRaise(t.Context()) {
+			r.Check = func(context.Context) error {
+				if c.refused && !upgraded.Load() {
+					return errors.New("too little memory")
+				}
+				return nil
+			}
+			if r.AdmitProposal(t.Context()) {
 				t.Errorf("%s: the first write may be proposed before the leadership is known", c.name)
 			}
 			n.Elect("a")
@@ -54,18 +69,20 @@ func TestLevelRisesToWhatEveryMemberSupports(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			n.Tasks.Go(r.Report)
 			if n.Tasks.Go(r.Run); c.from > 0 {
 				synctest.Wait()
 			}
-			if !r.AwaitFirstRaise(t.Context()) || n.Applied.State().Level != c.want {
+			if r.AdmitProposal(t.Context()) != (c.want >= fsm.MinLevel) || n.Applied.State().Level != c.want {
 				t.Errorf("%s: the first write sees level %d, want %d", c.name, n.Applied.State().Level, c.want)
 			}
+			_ = n.Applied.AwaitIndex(t.Context(), n.Applied.State().Index) // the node has caught up
 			began := time.Now()
-			if err := r.Await(t.Context(), 3); errors.Is(err, errs.ErrLevel) != (c.want < 3) || time.Since(began) != c.wait {
+			if err := r.Await(t.Context(), 9); !errors.Is(err, c.err) || time.Since(began) != c.wait {
 				t.Errorf("%s: Await = %v after %v", c.name, err, time.Since(began))
 			}
 			upgraded.Store(true)
-			if err := r.Await(t.Context(), 3); err != nil {
+			if err := r.Await(t.Context(), 9); err != nil {
 				t.Errorf("%s: Await after the upgrade = %v", c.name, err)
 			}
 		})
@@ -79,14 +96,14 @@ func TestFirstWriteOutlastsAFailedPoll(t *testing.T) {
 			if id == "c" || id == "b" && time.Since(began) < time.Second {
 				return nil, syscall.ECONNREFUSED
 			}
-			return peer.EncodeNumbers(3), nil
+			return peer.EncodeNumbers(9), nil
 		}
-		r := leadertask.NewRaiser(n.Env, 3)
+		r := leadertask.NewRaiser(n.Env, 9)
 		r.Propose = n.Propose
 		n.Elect("a")
 		n.Tasks.Go(r.Run)
-		if !r.AwaitFirstRaise(t.Context()) || n.Applied.Level() != 3 || time.Since(began) < time.Second {
-			t.Errorf("the first write sees level %d after %v, want 3 once a quorum responds", n.Applied.Level(), time.Since(began))
+		if !r.AdmitProposal(t.Context()) || n.Applied.Level() != 9 || time.Since(began) < time.Second {
+			t.Errorf("the first write sees level %d after %v, want 9 once a quorum responds", n.Applied.Level(), time.Since(began))
 		}
 	})
 }

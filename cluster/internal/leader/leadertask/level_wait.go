@@ -1,10 +1,10 @@
 package leadertask
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"example.com/gstate/cluster/internal/shared/errs"
 	"example.com/gstate/fsm"
@@ -15,62 +15,77 @@ import (
 
 var errUnconfirmed = fmt.Errorf("%w: timed out waiting for a leader to confirm the cluster's feature level", errs.ErrNoLeader)
 
-// Await waits, for up to Config.LeaderWait, until the cluster has the feature level that a write needs.
-// It fails with ErrLevel immediately if a member does not support the level or Raiser.Check fails,
-// and at the end of the wait if an unreachable member holds the level back.
-func (r *Raiser) Await(ctx context.Context, level fsm.Level) error {
-	if r.Applied.Level() >= level {
+// Writable reports whether this node has applied a raise to fsm.MinLevel or above. It does not block.
+func (r *Raiser) Writable() bool { return r.Applied.Level() >= fsm.MinLevel }
+
+// AwaitWritable waits until Writable is true, ctx is done, or the node stops. The error matches ErrNotReady
+// if Report has found a member that is too old. Any other delay is that of an outage.
+func (r *Raiser) AwaitWritable(ctx context.Context) error {
+	if r.Writable() {
 		return nil
+	}
+	_, err := r.Applied.Await(ctx, func(s fsm.State) bool { return s.Level >= fsm.MinLevel })
+	if err == nil || errors.Is(err, errs.ErrClosed) {
+		return err
+	}
+	reason, timedOut := r.Err(), errors.Is(err, errs.ErrNoLeader)
+	switch held := reason != nil && r.HeldBack() != "" && r.knowsLevel(); {
+	case held && timedOut:
+		return reason // the cause of a write's timeout would mislead
+	case held:
+		return fmt.Errorf("%w: %w", reason, err)
+	case timedOut:
+		return err
+	}
+	return r.Leaders.ExplainWait(err)
+}
+
+// Err returns why this node is not ready although it has caught up, or nil if Writable is true. It does not block.
+func (r *Raiser) Err() error {
+	level := r.Applied.Level()
+	if level >= fsm.MinLevel {
+		return nil
+	}
+	reason := cmp.Or(r.HeldBack(), "waiting for the leader to raise it")
+	return fmt.Errorf("%w: the cluster is at feature level %d, and this release needs level %d: %s", errs.ErrNotReady, level, fsm.MinLevel, reason)
+}
+
+// Await waits for a leader, and then until the cluster has fsm.MinLevel and the level that a write needs, each for up to Config.LeaderWait.
+// Below fsm.MinLevel it fails as AwaitWritable does. From there on, it fails with ErrLevel immediately if a member does
+// not support the level or Raiser.Check fails, and at the end of the wait if an unreachable member holds the level back.
+func (r *Raiser) Await(ctx context.Context, level fsm.Level) error {
+	if r.Applied.Level() >= max(level, fsm.MinLevel) {
+		return nil
+	}
+	err := r.awaitLeader(ctx)
+	if err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, r.LeaderWait, errUnconfirmed)
 	defer cancel()
+	err = r.AwaitWritable(ctx)
+	if err != nil || r.Applied.Level() >= level {
+		return err
+	}
 	if reached, err := r.confirm(ctx, level); reached || err != nil {
 		return err
 	}
 	return r.awaitRaise(ctx, level)
 }
 
-// Require is like Await, but waits only for the first raise of a new cluster, so that the
-// caller has time to do without the feature. feature names it in the error.
-func (r *Raiser) Require(ctx context.Context, level fsm.Level, feature string) error {
-	if r.Applied.Level() >= level {
-		return nil
-	}
+// awaitLeader has its own timeout, because a leader that was elected just in time still has to raise the level.
+func (r *Raiser) awaitLeader(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, r.LeaderWait, errUnconfirmed)
 	defer cancel()
-	if reached, err := r.confirm(ctx, level); reached || err != nil {
+	_, err := r.Leaders.Await(ctx)
+	if err == nil || errors.Is(err, errs.ErrNoLeader) {
 		return err
 	}
-	if r.isNew() {
-		if err := r.awaitRaise(ctx, level); !errors.Is(err, errs.ErrLevel) {
-			return err
-		}
-	}
-	return r.refuseBelow(level, feature)
+	return r.Leaders.ExplainWait(err)
 }
 
-// Precheck is like Require, but does not block. It succeeds if this node does not know the level yet.
-func (r *Raiser) Precheck(level fsm.Level, feature string) error {
-	if !r.knowsLevel() {
-		return nil
-	}
-	return r.refuseBelow(level, feature)
-}
-
-// knowsLevel reports whether this node has caught up with a cluster that is past its first raise.
-func (r *Raiser) knowsLevel() bool { return !r.Applied.IsBehind() && !r.isNew() }
-
-func (r *Raiser) refuseBelow(level fsm.Level, feature string) error {
-	current := r.Applied.Level()
-	if current >= level {
-		return nil
-	}
-	reason := r.HeldBack()
-	if reason == "" {
-		reason = "upgrade and start all members"
-	}
-	return fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; %s", errs.ErrLevel, feature, level, current, reason)
-}
+// knowsLevel reports whether this node has caught up with a leader.
+func (r *Raiser) knowsLevel() bool { return !r.Applied.IsBehind() && r.Leaders.HasLeader() }
 
 // confirm catches up with the leader, and reports whether the cluster has reached level.
 func (r *Raiser) confirm(ctx context.Context, level fsm.Level) (reached bool, _ error) {
@@ -99,7 +114,7 @@ func (r *Raiser) awaitRaise(ctx context.Context, level fsm.Level) error {
 		switch _, err := r.Applied.Await(ctx, func(s fsm.State) bool { return s.Level >= level }); {
 		case err == nil, errors.Is(err, errs.ErrClosed):
 			return err
-		case held == nil, r.isNew(), !r.Leaders.HasLeader():
+		case held == nil, !r.Leaders.HasLeader():
 			return r.Leaders.ExplainWait(err)
 		}
 	}
@@ -107,29 +122,4 @@ func (r *Raiser) awaitRaise(ctx context.Context, level fsm.Level) error {
 		return nil
 	}
 	return fmt.Errorf("%w: the cluster stays at feature level %d until all members support level %d: %w", errs.ErrLevel, r.Applied.Level(), level, held)
-}
-
-// firstRaiseTime is how long a new leader is given to raise the feature level.
-const firstRaiseTime = 500 * time.Millisecond
-
-// Initialized returns the cluster's feature level. Level 0 usually means that the
-// cluster or the node has just started, so it first waits for a leader, for up to
-// Config.LeaderWait, and for that leader's firstRaiseTime.
-func (r *Raiser) Initialized(ctx context.Context) fsm.Level {
-	if level := r.Applied.State().Level; level > 0 {
-		return level
-	}
-	ctx, cancel := context.WithTimeout(ctx, r.LeaderWait)
-	defer cancel()
-	defer context.AfterFunc(r.Tasks.Context(), cancel)()
-	if _, err := r.Leaders.Await(ctx); err == nil {
-		wait := firstRaiseTime
-		if r.isNew() {
-			wait += r.Peers.Timeout // the leader's poll waits this long for a member that has not started
-		}
-		ctx, cancel := context.WithTimeout(ctx, wait-r.Leaders.SinceChange())
-		defer cancel()
-		_, _ = r.Applied.Await(ctx, func(s fsm.State) bool { return s.Level > 0 })
-	}
-	return r.Applied.State().Level
 }

@@ -32,9 +32,6 @@ type Keeper struct {
 // Establish gives a new cluster its identity, or completes the attempt of an earlier leader. A new
 // leader calls it after its barrier, and before it serves reads and writes.
 func (k *Keeper) Establish() error {
-	if k.Store == nil {
-		return nil
-	}
 	switch last := k.Store.applied.Load(); {
 	case last != nil && last.step == proposes:
 		return k.confirm(last.identity)
@@ -79,7 +76,7 @@ func (k *Keeper) confirm(identity string) error {
 // Acquire runs until this member has an identity or ctx is done. It matters to a member that has
 // run an earlier release. It waits for Raft futures.
 func (k *Keeper) Acquire(ctx context.Context) {
-	for k.Store != nil && k.Store.Get() == "" && ctx.Err() == nil {
+	for k.Store.Get() == "" && ctx.Err() == nil {
 		var err error
 		switch leader, term, _ := k.Leaders.Leader(); {
 		case k.Store.applied.Load() != nil:

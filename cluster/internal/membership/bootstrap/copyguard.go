@@ -13,12 +13,8 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/cluster/internal/storage"
-	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
-
-// CopyGuardLevel is the highest feature level of the first release whose members have a CopyGuard.
-const CopyGuardLevel fsm.Level = 6
 
 // keyLocation is the stable store key of the location.
 var keyLocation = []byte("Location")

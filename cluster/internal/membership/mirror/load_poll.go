@@ -8,7 +8,6 @@ import (
 
 	"example.com/gstate/cluster/internal/resources/load"
 	"example.com/gstate/cluster/internal/shared/peer"
-	"example.com/gstate/fsm"
 )
 
 // A member cannot call a mirror. It asks for the mirrors' load by raising Status.LoadPoll, and each mirror
@@ -60,9 +59,8 @@ func (s *Server) pollLoad(timeout time.Duration) *loadPoll {
 	poll := &loadPoll{began: time.Now(), pending: make(map[*subscriber]bool), done: make(chan struct{})}
 	s.registry.mu.Lock()
 	for mirror := range s.registry.mirrors {
-		if poll.sum.MissingMirrors++; mirror.report.KnownLevel >= fsm.MirrorLoadLevel {
-			poll.pending[mirror] = true
-		}
+		poll.sum.MissingMirrors++
+		poll.pending[mirror] = true
 	}
 	s.registry.mu.Unlock()
 	if len(poll.pending) == 0 {

@@ -28,7 +28,7 @@ const announceShare = 20
 // record to the audit trail. It returns false if the step may overtake the announcement. The caller must then
 // record the action afterwards, and the action's ID prevents a second record.
 func (m *Manager) announce(ctx context.Context, c Change, a fsm.Action) bool {
-	if m.Applied.Level() < fsm.AuditLevel {
+	if m.Applied.Level() < fsm.MinLevel {
 		return true
 	}
 	// A caller that gives up must not get the step without its announcement.

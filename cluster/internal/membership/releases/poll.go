@@ -1,7 +1,7 @@
 // Package releases finds out which releases the members run. A release is identified by its highest feature level.
 //
 // Raising the cluster's level is irreversible, and a member may have been downgraded since its last response, so
-// that decision uses [Poll]. Memory limits must be known without waiting, so they use a [Cache].
+// no response is cached.
 package releases
 
 import (
@@ -21,16 +21,9 @@ type Response struct {
 // Poll asks the members concurrently, and waits for them up to the client's timeout. It fails only if the node
 // is stopping.
 func Poll(ctx context.Context, peers *peer.Client, members []string) ([]Response, error) {
-	return poll(ctx, peers, members, func(context.Context, Response) {})
-}
-
-// poll is like Poll, and passes each success to arrived at once, so that an unreachable member delays no other.
-func poll(ctx context.Context, peers *peer.Client, members []string, arrived func(context.Context, Response)) ([]Response, error) {
 	return peer.All(ctx, peers, members, func(ctx context.Context, id string) Response {
 		r := Response{ID: id}
-		if r.Err = peers.CallNumbers(ctx, id, peer.KindLevel, nil, (*uint64)(&r.Level)); r.Err == nil {
-			arrived(ctx, r)
-		}
+		r.Err = peers.CallNumbers(ctx, id, peer.KindLevel, nil, (*uint64)(&r.Level))
 		return r
 	})
 }

@@ -125,9 +125,7 @@ func (r *FirstRestore) attempt(ctx context.Context) error {
 		return err
 	}
 	job.Record(account.Snapshots, b.Tree.Root().Memory())
-	// Below this level, a restore would issue the lost cluster's revisions and tokens again.
-	level := max(fsm.KindRestoreAt.Level(), fsm.Backup{Lives: b.Lifetimes}.Level())
-	if err := r.Levels.AwaitRestore(ctx, level); err != nil || !r.Applied.Withheld() || r.Applied.State().Staged() != staged {
+	if err := r.Levels.Await(ctx, fsm.Backup{Lives: b.Lifetimes}.Level()); err != nil || !r.Applied.Withheld() || r.Applied.State().Staged() != staged {
 		return err
 	}
 	for _, reason := range skipped {

@@ -173,7 +173,7 @@ func (t *Taker) lead(ctx context.Context) {
 func (t *Taker) backUpIfDue(ctx context.Context) (_ time.Duration, warning string, _ error) {
 	identity := t.Identity.Get()
 	if identity == "" {
-		return 0, "", fmt.Errorf("%w: the cluster has no identity until all members are upgraded", errs.ErrLevel)
+		return 0, "", fmt.Errorf("%w: the cluster has no identity until all members have been up at once with this release", errs.ErrLevel)
 	}
 	source := hashOf(identity)
 	all, err := t.Archive.List(ctx)

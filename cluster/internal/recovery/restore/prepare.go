@@ -23,9 +23,6 @@ const (
 // has. body is that of the command that kind announces. It fails only if ctx is done: without a preparation,
 // that command merely stalls other writes for longer.
 func (s *Stager) Prepare(ctx context.Context, kind fsm.Kind, body []byte, report func()) error {
-	if s.Applied.Level() < kind.Level() {
-		return nil
-	}
 	ctx, cancel := s.Tasks.Bind(ctx)
 	defer cancel()
 	_, err := s.Send(ctx, kind, body)

@@ -31,7 +31,7 @@ type Restorer struct {
 // Restore uploads b and applies it if the conditions hold. It returns the state machine's response, which may
 // be a rejection. observe may be nil.
 func (r *Restorer) Restore(ctx context.Context, b Backup, observe func(arrived, total int64), conditions []fsm.Condition) (fsm.Answer, error) {
-	if err := r.Levels.AwaitRestore(ctx, fsm.Backup{Lives: b.Lifetimes}.Level()); err != nil {
+	if err := r.Levels.Await(ctx, fsm.Backup{Lives: b.Lifetimes}.Level()); err != nil {
 		return fsm.Answer{}, err
 	}
 	step := r.Steps.Begin("measuring the backup to restore", progress.Bytes, 0)
@@ -60,14 +60,14 @@ func (r *Restorer) Restore(ctx context.Context, b Backup, observe func(arrived, 
 		return fsm.Answer{}, err
 	}
 	step.Next("restoring the uploaded backup", progress.Uncounted, 0)
-	kind, body, err := r.restoreCommand(origin, parts, conditions)
-	if err == nil && kind == fsm.KindRestoreAt {
+	body, err := r.restoreCommand(origin, parts, conditions)
+	if err == nil {
 		err = r.Stager.Prepare(ctx, fsm.KindPrepareRestore, body, func() { report(total) })
 	}
 	if err != nil {
 		return fsm.Answer{}, err
 	}
-	return r.Stager.Commit(ctx, kind, body)
+	return r.Stager.Commit(ctx, fsm.KindRestoreAt, body)
 }
 
 // measuringInterval is how often a restore reports progress while it measures its backup.
@@ -96,13 +96,11 @@ func (m *measurer) Write(p []byte) (int, error) {
 // items that a restore keeps have a headroom of their own, so that locks do not prevent it.
 func (r *Restorer) checkFits(b Backup) error {
 	state, backup := r.Applied.State(), fsm.Backup{Tree: b.Tree, Lives: b.Lifetimes}
-	for _, m := range r.Memory.Bounds(state) {
-		limit := r.Memory.RestoreLimitOf(m)
-		needs := m.Model.Restored(state, backup, limit+m.Headroom())
-		if needs > limit && (needs > limit+m.Headroom() || m.Model.Backup(backup) > limit) {
-			return fmt.Errorf("the backup and the leased items that a restore keeps need at least %d bytes of memory, too much for member %s: %w",
-				needs, m.LimitedBy, m.Full(needs))
-		}
+	u, limit := r.Memory.Usage(), r.Memory.RestoreLimit()
+	needs := state.RestoredMemory(backup, limit+u.Headroom())
+	if needs > limit && (needs > limit+u.Headroom() || backup.Memory() > limit) {
+		return fmt.Errorf("the backup and the leased items that a restore keeps need at least %d bytes of memory, too much for member %s: %w",
+			needs, u.LimitedBy, u.Full(needs))
 	}
 	return nil
 }
@@ -114,19 +112,11 @@ type backupOrigin struct {
 	revision uint64
 }
 
-// restoreCommand returns the command that applies the staged backup b. A new cluster
-// goes from level 0 to the highest level in one step, so only a cluster with members
-// of an earlier release gets KindRestore.
-func (r *Restorer) restoreCommand(b backupOrigin, parts fsm.Parts, conditions []fsm.Condition) (fsm.Kind, []byte, error) {
-	state := r.Applied.State()
-	if state.Level < fsm.KindRestoreAt.Level() {
-		body, err := fsm.EncodeRestore(parts, conditions)
-		return fsm.KindRestore, body, err
-	}
+// restoreCommand returns the body of the fsm.KindRestoreAt that applies the staged backup b.
+func (r *Restorer) restoreCommand(b backupOrigin, parts fsm.Parts, conditions []fsm.Condition) ([]byte, error) {
 	// A cluster that replaces a lost one usually has the same name and ID, but its nodes
 	// were started after the backup was taken.
-	own := b.cluster == r.Cluster && b.time.After(r.Opened) && b.revision <= state.Tree.Revision()
+	own := b.cluster == r.Cluster && b.time.After(r.Opened) && b.revision <= r.Applied.Tree().Revision()
 	point := fsm.RestorePoint{Floor: revisionFloor(time.Now(), b.time, b.revision), Foreign: !own}
-	body, err := fsm.EncodeRestoreAt(parts, point, conditions)
-	return fsm.KindRestoreAt, body, err
+	return fsm.EncodeRestoreAt(parts, point, conditions)
 }

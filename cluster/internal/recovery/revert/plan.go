@@ -56,7 +56,7 @@ type Plan struct {
 	outside  []outsideWrite
 }
 
-// Plan plans the revert of a valid path from the node's local state, which must have reached [fsm.StampLevel].
+// Plan plans the revert of a valid path from the node's local state, which must have reached [fsm.MinLevel].
 // With keep, the plan brings back the items in Temporary.
 func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64, keep bool) (*Plan, error) {
 	state := r.Applied.State()

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster/internal/resources/account"
-	"example.com/gstate/cluster/internal/resources/memory"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
@@ -18,9 +17,8 @@ import (
 // Check returns the error that a limit or an item in the way would cause now. It changes nothing.
 func (p *Plan) Check(ctx context.Context) error {
 	state := p.reverter.Applied.State()
-	_, _, tooLarge := p.checkSize(state)
 	_, full := p.checkGrowth(state)
-	return cmp.Or(context.Cause(ctx), p.obstacle, tooLarge, p.checkAncestors(), state.CheckQuotas(p.target, p.Path), full)
+	return cmp.Or(context.Cause(ctx), p.obstacle, p.checkAncestors(), state.CheckQuotas(p.target, p.Path), full)
 }
 
 // checkAncestors fails if the item would have to be created below a leaf other than null.
@@ -51,10 +49,7 @@ func (p *Plan) submit(ctx context.Context, command *fsm.Transaction) (fsm.Answer
 	state := p.reverter.Applied.State()
 	// The leader decides, but the parts of a write that it rejects would stay in memory for an hour.
 	growth, full := p.checkGrowth(state)
-	working, prepared, err := p.checkSize(state)
-	if err != nil {
-		return fsm.Answer{}, err
-	}
+	working, prepared := p.measure()
 	if prepared {
 		if command.Operations = []fsm.Operation{{Kind: fsm.OpPut, Path: p.Path}}; full != nil {
 			return fsm.Answer{}, full
@@ -78,7 +73,8 @@ func (p *Plan) submit(ctx context.Context, command *fsm.Transaction) (fsm.Answer
 	// The leader's estimate for an ordinary write can be too high, so a revert that it would reject is staged,
 	// with its exact growth. So is one that declares a path which is not free before the write.
 	occupied := slices.ContainsFunc(p.declare, func(d fsm.Declaration) bool { return state.CheckDeclare(fsm.Declare{Declaration: d}) != nil })
-	if _, over := memory.Overflow(p.reverter.Memory.Bounds(state), state, *command); over == nil && !occupied || full != nil {
+	adds, u := state.MemoryDelta(*command).Alone, p.reverter.Memory.UsageOf(state)
+	if adds <= max(u.Limit-u.State, 0) && !occupied || full != nil {
 		if answer, fits, err := p.reverter.submitIfSmall(ctx, *command); fits || err != nil {
 			return answer, err
 		}
@@ -114,36 +110,22 @@ func (r *Reverter) submitStaged(ctx context.Context, command fsm.Transaction, gr
 	return r.Stager.Commit(ctx, fsm.KindApplyStaged, body)
 }
 
-// checkGrowth returns the memory that the revert adds to state, and fails if that exceeds a member's limit.
+// checkGrowth returns the memory that the revert adds to state, and fails if that exceeds the limit.
 func (p *Plan) checkGrowth(state fsm.State) (uint64, error) {
-	growth := int64(0)
-	for _, b := range p.reverter.Memory.Bounds(state) {
-		after := b.Model.Reverted(state, p.target, p.Path, p.persist, p.declare)
-		if after > max(b.State, b.Limit) {
-			return 0, b.Full(after)
-		}
-		growth = max(growth, after-b.State)
+	u, after := p.reverter.Memory.UsageOf(state), state.RevertedMemory(p.target, p.Path, p.persist, p.declare)
+	if after > max(u.State, u.Limit) {
+		return 0, u.Full(after)
 	}
-	return uint64(min(growth, math.MaxInt32)), nil
+	return uint64(min(max(after-u.State, 0), math.MaxInt32)), nil
 }
 
 // maxUnprepared is the working memory up to which a revert is applied in one step, as other writes are. That
 // is about 22,000 differences. Watches can replay such a change, and it skips no revisions.
 const maxUnprepared = 16 << 20
 
-// checkSize returns the working memory of the revert, or reports that it is large enough to be prepared in the
-// background. Below the feature level for that, it fails if the revert would take a member beyond its memory
-// budget, which has room for two copies of the state beside the state.
-func (p *Plan) checkSize(state fsm.State) (working int64, prepared bool, _ error) {
-	limit := p.reverter.Memory.Usage().Limit
-	if state.Level >= fsm.RevertLevel {
-		limit = min(limit, maxUnprepared)
-		working = p.workingMemory(limit)
-		return working, working > limit, nil
-	}
-	if working = p.workingMemory(2 * limit); working > 2*limit {
-		return 0, false, fmt.Errorf("%w: the revert needs more than %d bytes of working memory at feature level %d; revert one subtree at a time, or upgrade all nodes",
-			tree.ErrTooLarge, 2*limit, state.Level)
-	}
-	return working, false, nil
+// measure returns the working memory of the revert, or reports that it is large enough to be prepared in the background.
+func (p *Plan) measure() (working int64, prepared bool) {
+	limit := min(p.reverter.Memory.Usage().Limit, maxUnprepared)
+	working = p.workingMemory(limit)
+	return working, working > limit
 }

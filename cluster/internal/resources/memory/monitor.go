@@ -1,8 +1,7 @@
-// Package memory keeps the state within the memory of the fullest member.
+// Package memory keeps the state within the memory of the member with the smallest budget.
 package memory
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"example.com/gstate/cluster/internal/membership/releases"
 	"example.com/gstate/cluster/internal/resources/sizes"
 	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/peer"
@@ -27,8 +25,7 @@ import (
 // Every member holds the whole state, so a state that outgrows one member's memory
 // kills that member again at every restart. Each node therefore has a memory budget,
 // the leader collects the voters' budgets, and it rejects writes that would grow the
-// state beyond a share of the smallest one (write_admission.go). During an upgrade, each
-// release has its own limit (releases.go).
+// state beyond a share of the smallest one (write_admission.go).
 
 const (
 	// WarningShare is the fraction of the limit from which a node logs a warning.
@@ -41,19 +38,13 @@ const (
 type Usage struct {
 	Budget, State, Limit int64
 	LimitedBy            string
-	OlderRelease         bool
-	// bounds is set during an upgrade to all limits of the state, of which this one leaves the least memory.
-	bounds []Bound
 	// wideSavings is by how much the tree counts less than by tree.Item.NarrowMemory.
 	wideSavings int64
 }
 
-// free is how much the state may still grow. It is negative above the limit.
-func (u Usage) free() int64 { return u.Limit - u.State }
-
 // Full returns the error for a write that would grow the state to the given size.
 func (u Usage) Full(would int64) *fsm.QuotaError {
-	return &fsm.QuotaError{What: fsm.QuotaMemory, Would: uint64(would), Limit: uint64(u.Limit), Member: u.LimitedBy, OlderRelease: u.OlderRelease}
+	return &fsm.QuotaError{What: fsm.QuotaMemory, Would: uint64(would), Limit: uint64(u.Limit), Member: u.LimitedBy}
 }
 
 // Headroom is how far a restore may exceed Limit, so that a full cluster's backup fits.
@@ -65,68 +56,45 @@ type Monitor struct {
 	// Mirror reports that this node's budget limits only its own copy of the state.
 	Mirror bool
 	// Budget is Config.MemoryBudget.
-	Budget   uint64
-	budgets  budgets
-	releases releases.Cache
-	// excess is, for each model, the largest state that this node has held above the limit and its headroom.
-	excess [fsm.KnownLevel + 1]atomic.Int64
+	Budget  uint64
+	budgets budgets
+	// excess is the largest state that this node has held above the limit and its headroom.
+	excess atomic.Int64
 }
 
-// Usage returns the size of the state and the limit that the cluster enforces, on the member that has the
-// least memory left. It does not block.
-func (m *Monitor) Usage() Usage {
-	state := m.Applied.State()
-	if state.Level >= fsm.KnownLevel {
-		return m.ownBound(state).Usage // every write comes here, and Bounds allocates
+// Usage returns the size of the state and the limit that the cluster enforces. It does not block.
+func (m *Monitor) Usage() Usage { return m.UsageOf(m.Applied.State()) }
+
+// UsageOf is like Usage for a state that this node has applied.
+func (m *Monitor) UsageOf(state fsm.State) Usage {
+	u := Usage{Budget: int64(m.Budget), State: state.Memory(), LimitedBy: m.Self}
+	u.wideSavings = state.Tree.Root().NarrowMemory() - state.Tree.Root().Memory()
+	smallest := u.Budget
+	if id, budget := m.budgets.smallest(); id != "" && (budget < smallest || m.Mirror) {
+		u.LimitedBy, smallest = id, budget
 	}
-	bounds := m.Bounds(state)
-	u := slices.MinFunc(bounds, func(a, b Bound) int { return cmp.Compare(a.free(), b.free()) }).Usage
-	u.bounds, u.wideSavings = bounds, bounds[0].wideSavings
+	u.Limit = shares.StateLimit(smallest)
+	if u.State > m.restoreLimit(u) {
+		m.excess.Store(u.State) // a concurrent call may store a slightly older size
+	}
 	return u
 }
 
-// UpgradedUsage returns what Usage would if all members ran this release.
-func (m *Monitor) UpgradedUsage() Usage { return m.ownBound(m.Applied.State()).Usage }
+// RestoreLimit returns the size of the largest backup that may be restored. That is the limit with its
+// headroom, unless an upgrade or a lower budget has left a larger state: its backup must fit too.
+func (m *Monitor) RestoreLimit() int64 { return m.restoreLimit(m.Usage()) }
 
-// ownBound returns the limit of this release under the smallest budget.
-func (m *Monitor) ownBound(state fsm.State) Bound {
-	b := Bound{Model: fsm.MemoryModel(fsm.KnownLevel)}
-	b.Budget, b.State, b.LimitedBy = int64(m.Budget), b.Model.State(state), m.Self
-	b.wideSavings = state.Tree.Root().NarrowMemory() - state.Tree.Root().Memory()
-	smallest := b.Budget
-	if id, budget := m.budgets.smallest(); id != "" && (budget < smallest || m.Mirror) {
-		b.LimitedBy, smallest = id, budget
-	}
-	b.Limit = shares.StateLimit(smallest)
-	m.recordExcess(b)
-	return b
-}
-
-func (m *Monitor) recordExcess(b Bound) {
-	if b.State > m.RestoreLimitOf(b) {
-		m.excess[b.Model].Store(b.State) // a concurrent call may store a slightly older size
-	}
-}
-
-// RestoreLimitOf returns the size of the largest backup that may be restored under a bound. That is the limit
-// with its headroom, unless an upgrade or a lower budget has left a larger state: its backup must fit too.
-func (m *Monitor) RestoreLimitOf(b Bound) int64 {
-	return max(b.Limit+b.Headroom(), m.excess[b.Model].Load())
-}
-
-// RestoreLimit is RestoreLimitOf for the bound of this release.
-func (m *Monitor) RestoreLimit() int64 { return m.RestoreLimitOf(m.ownBound(m.Applied.State())) }
+func (m *Monitor) restoreLimit(u Usage) int64 { return max(u.Limit+u.Headroom(), m.excess.Load()) }
 
 // CheckUpgrade returns an error if the state exceeds the limit and its room, in which case the operator may
 // want to return to an earlier release. Any full cluster that uses recipes is within the room, under either
-// release. CheckUpgrade does not count garbage, which only a higher feature level frees. A leader first asks
-// for the budgets, because members that were just upgraded may not have reported one.
+// release. A leader first asks for the budgets, because members that were just upgraded may not have reported one.
 func (m *Monitor) CheckUpgrade(ctx context.Context) error {
-	if leader, _, _ := m.Leaders.Current(); leader == m.Self && m.UpgradedUsage().State > shares.StateLimit(shares.MinBudget) {
+	if leader, _, _ := m.Leaders.Current(); leader == m.Self && m.Usage().State > shares.StateLimit(shares.MinBudget) {
 		m.pollBudgets(ctx)
 	}
-	u := m.UpgradedUsage()
-	if most := u.Limit + u.Room(); u.State <= most || u.State-m.Applied.State().Garbage() <= most {
+	u := m.Usage()
+	if u.State <= u.Limit+u.Room() {
 		return nil
 	}
 	return fmt.Errorf("the state takes %d bytes of memory, above the limit of %d that the budget of member %s allows; remove data or raise the memory budget",
@@ -135,7 +103,7 @@ func (m *Monitor) CheckUpgrade(ctx context.Context) error {
 
 // ReadLimit returns the size of the largest backup that this node may decode.
 func (m *Monitor) ReadLimit() int64 {
-	if own := shares.StateLimit(int64(m.Budget)); m.Mirror && own < m.UpgradedUsage().Limit {
+	if own := shares.StateLimit(int64(m.Budget)); m.Mirror && own < m.Usage().Limit {
 		return own
 	}
 	return m.RestoreLimit()
@@ -143,11 +111,9 @@ func (m *Monitor) ReadLimit() int64 {
 
 // OwnUsage is like Usage, but on a mirror with less memory left than the members it has the mirror's limit.
 func (m *Monitor) OwnUsage() Usage {
-	u, own := m.Usage(), m.UpgradedUsage()
-	if limit := shares.StateLimit(own.Budget); limit < own.Limit {
-		if own.Limit, own.LimitedBy = limit, m.Self; own.free() < u.free() {
-			return own
-		}
+	u := m.Usage()
+	if limit := shares.StateLimit(u.Budget); limit < u.Limit {
+		u.Limit, u.LimitedBy = limit, m.Self
 	}
 	return u
 }
@@ -195,7 +161,7 @@ func (b *budgets) smallest() (id string, budget int64) {
 	return id, budget
 }
 
-// Run polls the members' releases during an upgrade and their budgets while this node leads. It logs
+// Run polls the members' budgets while this node leads. It logs
 // when the state approaches its limit.
 func (m *Monitor) Run(ctx context.Context) {
 	ticker := time.NewTicker(memoryCheck)
@@ -203,14 +169,9 @@ func (m *Monitor) Run(ctx context.Context) {
 	for warned, exceeded, warnedOfBudget := false, false, false; ; {
 		leader, _, elected := m.Leaders.Current()
 		_, _, reconfigured := m.Members.Committed()
-		var polling sync.WaitGroup // a member that is down delays each poll
-		if leader != "" {
-			polling.Go(func() { m.releases.Refresh(ctx, m.Env) })
-		}
 		if !m.Mirror && leader == m.Self && m.pollBudgets(ctx) {
 			m.pollBudgets(ctx) // sends the updated budgets to the members
 		}
-		polling.Wait()
 		u := m.Usage()
 		if id, budget := m.budgets.smallest(); m.Mirror && u.Budget < budget && !warnedOfBudget {
 			warnedOfBudget = true
@@ -219,7 +180,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		}
 		low := float64(u.State) >= WarningShare*float64(u.Limit)
 		if low && !warned {
-			m.Log.Warn("memory is low; writes that grow the state are rejected at the limit", "state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy, "older_release", u.OlderRelease,
+			m.Log.Warn("memory is low; writes that grow the state are rejected at the limit", "state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy,
 				"largest", sizes.SummaryText(m.Applied.Tree()))
 		} else if warned && !low {
 			m.Log.Info("memory has recovered", "state_bytes", u.State, "limit", u.Limit)
@@ -227,7 +188,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		above := u.State > u.Limit+u.Headroom()
 		if above && !exceeded {
 			m.Log.Warn("the state exceeds the memory limit; writes that grow it are rejected until you remove data or raise the memory budget",
-				"state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy, "older_release", u.OlderRelease,
+				"state_bytes", u.State, "limit", u.Limit, "limited_by", u.LimitedBy,
 				"largest", sizes.SummaryText(m.Applied.Tree()))
 		}
 		warned, exceeded = low, above
@@ -267,7 +228,7 @@ func (m *Monitor) pollBudgets(ctx context.Context) (changed bool) {
 	return !maps.Equal(before, m.budgets.load())
 }
 
-// Serve adopts the leader's list of budgets and returns this node's own; see budgetFor.
+// Serve adopts the leader's list of budgets and returns this node's own.
 func (m *Monitor) Serve(_ context.Context, from string, body []byte) ([]byte, error) {
 	var known map[string]int64
 	if err := json.Unmarshal(body, &known); err != nil {
@@ -277,7 +238,7 @@ func (m *Monitor) Serve(_ context.Context, from string, body []byte) ([]byte, er
 	if leader, _, _ := m.Leaders.Current(); leader == from || leader == "" {
 		m.SetBudgets(known)
 	}
-	return peer.EncodeNumbers(m.budgetFor(from)), nil
+	return peer.EncodeNumbers(m.Budget), nil
 }
 
 // Budgets returns the voters' budgets by ID. The caller must not modify the map.

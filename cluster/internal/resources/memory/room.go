@@ -45,7 +45,7 @@ func (r *room) follow(state fsm.State, u Usage) {
 func (r *room) take(c fsm.Coordination, state fsm.State, u Usage, pending, needs int64) bool {
 	share := u.Room() / 4 * int64(c.Quarters)
 	// The pending commands may all add to the same container.
-	if c.Memory+pending >= u.Room()/2 || state.Level >= fsm.DeclareLevel && needs > u.Room()/2 {
+	if c.Memory+pending >= u.Room()/2 || needs > u.Room()/2 {
 		return false
 	}
 	if u.State+pending+needs <= u.Limit+share {

@@ -186,8 +186,6 @@ type memoryDemand struct {
 	header fsm.Header
 	// part is the backup part that the command stages, or nil.
 	part *fsm.Part
-	// transaction is nil unless the command is one.
-	transaction *fsm.Transaction
 	// coordination is nil unless the command coordinates.
 	coordination *fsm.Coordination
 	// produces reports that the command stores something, and does not remove more than that.
@@ -210,7 +208,7 @@ func demandOf(encoded []byte, state fsm.State) memoryDemand {
 		size := int64(fsm.CommandGrowth(encoded).Values)
 		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, produces: true}
 	default:
-		d := memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header, transaction: &command.Transaction}
+		d := memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
 		d.produces = d.Gross-d.Unpacking >= d.Freed && (d.Net > 0 || fsm.CommandGrowth(encoded).Values > 0)
 		if coordination, ok := state.Coordination(command.Transaction); ok {
 			d.coordination = &coordination
@@ -242,15 +240,6 @@ func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFl
 		fits := func(needs int64) bool {
 			return needs <= 0 || used+pending+needs <= limit || coordinates && l.room.take(*d.coordination, state, u, pending, needs)
 		}
-		var full *fsm.QuotaError
-		overflows := func() bool {
-			if len(u.bounds) > 1 && d.transaction != nil {
-				_, full = Overflow(u.bounds, state, *d.transaction) // unlike Net, Alone differs between releases
-			} else if d.Alone > 0 && used+d.Alone > limit {
-				full = u.Full(used + d.Alone)
-			}
-			return full != nil
-		}
 		switch {
 		case diskFull && d.produces && !coordinates:
 			decision.rejected = append(decision.rejected, rejection{i, d.header, fsm.DiskFull()})
@@ -263,8 +252,8 @@ func (l *Limiter) decideGrowth(commands [][]byte, u Usage, state fsm.State, inFl
 			decision.reserved = decision.reserved.plus(reservationOf(max(d.Gross, 1), d.Unpacking)) // even a command that adds nothing is in flight
 		case coordinates && pending > 0:
 			return decision // the pending commands may leave room
-		case overflows() && !(coordinates && fits(d.Alone)):
-			decision.rejected = append(decision.rejected, rejection{i, d.header, full.Rejection()})
+		case d.Alone > 0 && used+d.Alone > limit && !(coordinates && fits(d.Alone)):
+			decision.rejected = append(decision.rejected, rejection{i, d.header, u.Full(used + d.Alone).Rejection()})
 		case i > 0 || pending > 0:
 			return decision
 		default:

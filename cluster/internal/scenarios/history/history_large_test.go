@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -279,16 +278,4 @@ func TestStoppedReactionMissesNothingAroundALargeChange(t *testing.T) {
 			}, test.tune)
 		})
 	}
-}
-
-// Members of the release with level 5 cannot read an outline, but a large revert needs none.
-func TestLargeChangesAtLevel5(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		node := openSmallRelease(t, 5)
-		orders := placeOrders(t, node, 2)
-		revertOf(largeRevert, false)(t, node)()
-		logChanges(t.Context(), node, tree.Path{"orders"}, 0).expect(t, nil, orders...)
-		shiftsOf(1)(t, node)()
-		logChanges(t.Context(), node, tree.Path{"orders"}, 0).expect(t, cluster.ErrSlow)
-	})
 }

@@ -79,7 +79,7 @@ func (u recipeUser) expectTasks(at, want string) {
 }
 
 func TestRecipesNestAtEachLevel(t *testing.T) {
-	for level := fsm.Level(4); level <= fsm.KnownLevel; level++ {
+	for _, level := range []fsm.Level{fsm.MinLevel, fsm.KnownLevel} {
 		testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
 			v.StartAt(level)
 			v.Upgrade("a")
@@ -111,58 +111,62 @@ func TestRecipesNestAtEachLevel(t *testing.T) {
 	}
 }
 
-func TestIdleQueueWithItsOwnLetterPathSurvivesAnUpgrade(t *testing.T) {
-	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(4)
-		v.Upgrade("a")
-		u := recipeUser{v.Nodes["a"], t, testcluster.Within(t, time.Hour)}
-		q := u.queue("mail", "mail.failed", "A")
-		key := u.bury(q)
-		v.Upgrade("b")
-		v.Upgrade("c")
-		v.MustBeAt(uint64(fsm.KnownLevel))
-		if stats := scenarios.Must(q.Stats(u.ctx)); stats.Dead != 1 {
-			t.Errorf("%+v", stats)
-		}
-		scenarios.Must(0, q.Requeue(u.ctx, key))
-		u.expectTasks("mail.tasks", "A")
-	})
+func TestRecipesOfOldLevelsSurviveAnUpgrade(t *testing.T) {
+	for _, name := range []string{"4-recipes", "5-recipes"} {
+		testcluster.RunStored(t, name, nil, func(t *testing.T, v *testcluster.Virtual) {
+			v.StartAll()
+			u := recipeUser{v.Nodes["a"], t, testcluster.Within(t, time.Hour)}
+			scenarios.Must(0, u.WaitReady(u.ctx))
+			idle := u.queue("mail", "mail.failed")
+			if stats := scenarios.Must(idle.Stats(u.ctx)); stats.Dead != 1 {
+				t.Errorf("%s: %+v", name, stats)
+			}
+			scenarios.Must(0, idle.Requeue(u.ctx, "0000000000000001-0000"))
+			u.expectTasks("mail.tasks", "A")
+
+			u.ack(u.queue("x", ""))
+			u.ack(u.queue("x.inner", ""))
+			u.expectTasks("x.tasks", "B")
+			u.expectTasks("x.inner.tasks", "D")
+			scenarios.Must(scenarios.Must(recipe.NewCounter(u.Node, dotted("visits"))).Add(u.ctx, 1))
+			u.expect("visits", "2")
+		})
+	}
 }
 
 func TestDataBelowAFormerLockIsOrdinary(t *testing.T) {
-	for _, level := range []fsm.Level{fsm.DeclareLevel, fsm.KnownLevel} {
-		testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-			v.StartAt(level)
-			v.Upgrade("a")
-			u := recipeUser{v.Nodes["a"], t, testcluster.Within(t, time.Hour)}
-			held := scenarios.Must(u.mutex("orders.x").Lock(u.ctx))
-			past := u.set("orders.x.name", "anna")
-			u.set("orders.x.name", "held")
-			scenarios.Must(u.Revert(u.ctx, dotted("orders"), past))
-			u.expect("orders.x.name", `"anna"`)
-			scenarios.Must(0, held.Unlock(u.ctx))
-			if n, err := recipe.NewOperator(u.Node, nil).BreakLock(u.ctx, dotted("orders.x"), 0); err == nil {
-				t.Errorf("level %d: %d items were taken for holders", level, n)
+	expectOrdinary := func(u recipeUser, backup cluster.Backup, revert func()) {
+		for range 2 {
+			if left := slices.Collect(u.Declarations(cluster.DeclarationFilter{})); len(left) > 0 {
+				u.t.Errorf("the lock has left %v", left)
 			}
-			backup := scenarios.Must(u.Backup(u.ctx, new(bytes.Buffer)))
-			v.Upgrade("b")
-			v.Upgrade("c")
-			v.MustBeAt(uint64(fsm.KnownLevel))
-			for range 2 {
-				if left := slices.Collect(u.Declarations(cluster.DeclarationFilter{})); len(left) > 0 {
-					t.Errorf("level %d has left %v", level, left)
-				}
-				scenarios.Must(u.Remove(u.ctx, dotted("orders")))
-				if level == fsm.DeclareLevel { // its history does not say that the path was a lock
-					scenarios.Must(revertSkipping(u.ctx, u.Node, nil, past))
-				} else {
-					scenarios.Must(u.Revert(u.ctx, nil, past))
-				}
-				u.expect("orders", `{"x":{"name":"anna"}}`)
-				scenarios.Must(u.Restore(u.ctx, backup, nil))
-			}
-		})
+			scenarios.Must(u.Remove(u.ctx, dotted("orders")))
+			revert()
+			u.expect("orders", `{"x":{"name":"anna"}}`)
+			scenarios.Must(u.Restore(u.ctx, backup, nil))
+		}
 	}
+	asRecipeUser(t, func(u recipeUser, _ *testcluster.Virtual) {
+		held := scenarios.Must(u.mutex("orders.x").Lock(u.ctx))
+		past := u.set("orders.x.name", "anna")
+		u.set("orders.x.name", "held")
+		scenarios.Must(u.Revert(u.ctx, dotted("orders"), past))
+		u.expect("orders.x.name", `"anna"`)
+		scenarios.Must(0, held.Unlock(u.ctx))
+		if n, err := recipe.NewOperator(u.Node, nil).BreakLock(u.ctx, dotted("orders.x"), 0); err == nil {
+			u.t.Errorf("%d items were taken for holders", n)
+		}
+		expectOrdinary(u, scenarios.Must(u.Backup(u.ctx, new(bytes.Buffer))), func() { scenarios.Must(u.Revert(u.ctx, nil, past)) })
+	})
+	testcluster.RunStored(t, "5-former-lock", nil, func(t *testing.T, v *testcluster.Virtual) {
+		const past = 2
+		v.StartAll()
+		v.MustBeAt(uint64(fsm.KnownLevel))
+		u := recipeUser{v.Nodes["a"], t, testcluster.Within(t, time.Hour)}
+		backup := scenarios.Must(cluster.ReadBackup(bytes.NewReader(scenarios.MustReadFile(t, "../../../testdata/levels/5-former-lock.gstate"))))
+		// The history of level 5 does not say that the path was a lock.
+		expectOrdinary(u, backup, func() { scenarios.Must(revertSkipping(u.ctx, u.Node, nil, past)) })
+	})
 }
 
 func TestRevertKeepsDeadLettersAtAnotherPath(t *testing.T) {

@@ -3,7 +3,6 @@ package history
 import (
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,36 +11,12 @@ import (
 	"example.com/gstate/cluster/backup"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
 // restoringFromDirs gives each member the directory that dirs has for it when it starts.
 func restoringFromDirs(dirs map[string]string) func(*cluster.Config) {
 	return func(cfg *cluster.Config) { cfg.Backups.RestoreFrom = &backup.Archive{Store: backup.Dir(dirs[cfg.ID])} }
-}
-
-func TestMemberOfAnOlderReleaseConfirmsAnEmptyStoreByBeingReady(t *testing.T) {
-	shared := t.TempDir()
-	dirs := map[string]string{"a": shared, "b": shared, "c": filepath.Join(t.TempDir(), "missing")}
-	testcluster.Run(t, 0, restoringFromDirs(dirs), func(t *testing.T, v *testcluster.Virtual) {
-		v.Releases = map[string]fsm.Level{"c": 4}
-		v.Peers = []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}, {ID: "c", Address: "c:7000"}}
-		for _, peer := range v.Peers {
-			v.Start(peer.ID)
-		}
-		time.Sleep(10 * time.Second)
-		if err := v.Nodes["a"].Status().NotReady; err == nil || !strings.Contains(err.Error(), "member c is starting, or runs an older release") {
-			t.Fatalf("got %v", err)
-		}
-		v.Stop("c")
-		dirs["c"] = shared
-		v.Start("c")
-		if err := v.Nodes["a"].WaitReady(testcluster.Within(t, time.Minute)); err != nil {
-			t.Fatal(err)
-		}
-		v.Upgrade("c")
-	})
 }
 
 func TestMemberOfAnUnwrittenClusterRestartsWhileAnotherIsDown(t *testing.T) {

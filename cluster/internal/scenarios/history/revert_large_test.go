@@ -17,8 +17,6 @@ import (
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
-	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 	"example.com/gstate/tree"
 )
@@ -37,11 +35,11 @@ func writeRecords(t *testing.T, node *cluster.Node, n int, value any) *tree.Tree
 	return node.Tree()
 }
 
-// openSmallRelease opens a single node with the smallest memory budget, as the release with the given level.
-func openSmallRelease(t *testing.T, known fsm.Level) *cluster.Node {
+// openSmall opens a single node with the smallest memory budget.
+func openSmall(t *testing.T) *cluster.Node {
 	t.Helper()
 	cfg := cluster.Config{ID: "a", Dir: t.TempDir(), Network: memnet.New().Host("a"), Peers: []cluster.Peer{{ID: "a", Address: "a:7000"}}, MemoryBudget: cluster.MinMemoryBudget}
-	node, err := testcluster.OpenRelease(t.Context(), cfg, known)
+	node, err := cluster.Open(t.Context(), cfg)
 	if err == nil {
 		t.Cleanup(func() { node.Close() })
 		err = node.WaitReady(testcluster.Within(t, time.Minute))
@@ -49,24 +47,7 @@ func openSmallRelease(t *testing.T, known fsm.Level) *cluster.Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(10 * time.Second) // the level rises
 	return node
-}
-
-func TestRevertBeyondTheBudgetIsRejectedAtLevel4(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		node := openSmallRelease(t, 4)
-		want, wrong := writeRecords(t, node, 1000, 1), writeRecords(t, node, 1000, 2)
-		plan, err := node.PlanRevert(t.Context(), scenarios.UsersPath, want.Revision())
-		if err != nil {
-			t.Fatal(err)
-		}
-		checked := plan.Check(t.Context())
-		if _, err = plan.Apply(t.Context()); !errors.Is(checked, cluster.ErrTooLarge) || !errors.Is(err, cluster.ErrTooLarge) || node.Tree() != wrong {
-			t.Fatalf("Check: %v; Apply: %v", checked, err)
-		}
-		scenarios.ExpectReverted(t, node, scenarios.UsersPath.Child("u7"), want)
-	})
 }
 
 // largeRevert is the number of records from which a revert of all fields is prepared under smallestBudget.
@@ -242,20 +223,15 @@ func TestRevertToAFullStateFitsAgain(t *testing.T) {
 		},
 	}
 	for name, mistake := range mistakes {
-		for _, level := range []fsm.Level{4, fsm.KnownLevel} {
-			t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) {
-				if level < fsm.KnownLevel && name != "many fields" {
-					tier.Slow(t)
-				}
-				synctest.Test(t, func(t *testing.T) {
-					node := openSmallRelease(t, level)
-					writeRecords(t, node, largeRevert, strings.Repeat("x", 40))
-					fill(t, node)
-					want := node.Tree()
-					mistake(t, node)
-					scenarios.ExpectReverted(t, node, scenarios.UsersPath, want)
-				})
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node := openSmall(t)
+				writeRecords(t, node, largeRevert, strings.Repeat("x", 40))
+				fill(t, node)
+				want := node.Tree()
+				mistake(t, node)
+				scenarios.ExpectReverted(t, node, scenarios.UsersPath, want)
 			})
-		}
+		})
 	}
 }

@@ -139,9 +139,9 @@ func TestRequeueWorksAtEveryLimit(t *testing.T) {
 	}
 }
 
-// The recipes start at level 4, and some of their calls are in flight when the level rises.
+// The recipes start at the lowest level, and some of their calls are in flight when the level rises.
 func TestRecipesWorkThroughAnUpgradeAtALimit(t *testing.T) {
-	atLimit(t, "quota at level 4", func(c *fullCluster) { c.apply(cluster.Set(tree.Path{"visits"}, 1)) }, func(c *fullCluster) {
+	atLimit(t, "quota at level 7", func(c *fullCluster) { c.apply(cluster.Set(tree.Path{"visits"}, 1)) }, func(c *fullCluster) {
 		ctx := testcluster.Within(c.t, time.Hour)
 		held := scenarios.Must(scenarios.Must(recipe.NewMutex(c.mirror, tree.Path{"old"}, time.Minute)).Lock(ctx))
 		everyRecipe := func() {
@@ -152,9 +152,6 @@ func TestRecipesWorkThroughAnUpgradeAtALimit(t *testing.T) {
 			}
 		}
 		everyRecipe()
-		if _, declared := c.mirror.Declared(tree.Path{"old"}); declared {
-			c.t.Error("a path is declared at level 4")
-		}
 		clear(c.Releases)
 		c.restart()
 		time.Sleep(30 * time.Second)
@@ -167,7 +164,7 @@ func TestRecipesWorkThroughAnUpgradeAtALimit(t *testing.T) {
 			c.t.Error(err)
 		}
 		if d, _ := c.mirror.Declared(held.Path()); d.Kind != recipe.KindLock || !d.Path.Equal(tree.Path{"old"}) || held.Unlock(ctx) != nil {
-			c.t.Errorf("the lock from level 4 is declared as %+v, or was lost", d)
+			c.t.Errorf("the lock from before the upgrade is declared as %+v, or was lost", d)
 		}
 	})
 }

@@ -22,7 +22,7 @@ func TestJobThatAddsDataSurvivesEveryLimit(t *testing.T) {
 		jobs = scenarios.Must(recipe.NewJobs[int](c.mirror, tree.Path{"adding"}, recipe.QueueConfig{Deliveries: 1, TTL: 2 * time.Second}))
 		scenarios.Must(jobs.Put(c.t.Context(), 1))
 	}
-	for _, name := range tier.Pick([]string{"memory", "disk"}, []string{"memory", "disk", "quota", "lowered budget", "memory at level 4", "quota at level 4"}) {
+	for _, name := range tier.Pick([]string{"memory", "disk"}, []string{"memory", "disk", "quota", "lowered budget"}) {
 		atLimit(t, name, prepare, func(c *fullCluster) {
 			var rejections atomic.Int64
 			options := recipe.WorkOptions{Failed: func(_ string, err error) {

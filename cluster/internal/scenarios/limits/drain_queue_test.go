@@ -16,7 +16,7 @@ import (
 func TestQueueCanBeManagedAtEveryLimit(t *testing.T) {
 	for name := range limits {
 		t.Run(name, func(t *testing.T) {
-			if name != "quota at level 4" {
+			if name != "quota" {
 				tier.Slow(t)
 			}
 			var canceled string

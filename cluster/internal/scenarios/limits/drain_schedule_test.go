@@ -14,9 +14,9 @@ import (
 )
 
 func TestScheduleIsControlledAtALimit(t *testing.T) {
-	for _, limit := range []string{"quota at level 4", "quota", "disk"} {
+	for _, limit := range []string{"quota", "disk"} {
 		t.Run(limit, func(t *testing.T) {
-			if limit != "quota at level 4" {
+			if limit != "quota" {
 				tier.Slow(t)
 			}
 			atLimit(t, limit, func(*fullCluster) {}, func(c *fullCluster) {

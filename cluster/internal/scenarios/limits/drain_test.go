@@ -41,9 +41,8 @@ type limit struct {
 }
 
 var limits = map[string]limit{
-	"memory":                    {cluster.MinMemoryBudget, func(c *fullCluster) { c.fill() }},
-	"lowered budget":            {1 << 30, func(c *fullCluster) { c.lowerBudget() }},
-	"lowered budget at level 2": {1 << 30, func(c *fullCluster) { c.lowerBudget() }},
+	"memory":         {cluster.MinMemoryBudget, func(c *fullCluster) { c.fill() }},
+	"lowered budget": {1 << 30, func(c *fullCluster) { c.lowerBudget() }},
 	"quota": {1 << 30, func(c *fullCluster) {
 		usage := fsm.UsageOf(c.Nodes["a"].Tree().Root())
 		c.apply(cluster.SetQuota(nil, cluster.Quota{Items: usage.Items + 100, Bytes: usage.Bytes + 1<<20}))
@@ -455,9 +454,9 @@ func lockEntry(lock tree.Path) []cluster.Op {
 
 func TestRoomForCoordinationIsBounded(t *testing.T) {
 	// A quota's room is in items and bytes, which take more memory.
-	for name, most := range map[string]int64{"memory": 5 << 18, "lowered budget": 5 << 18, "lowered budget at level 2": 5 << 18, "quota": 2 << 20, "lowered quota": 2 << 20} {
+	for name, most := range map[string]int64{"memory": 5 << 18, "lowered budget": 5 << 18, "quota": 2 << 20, "lowered quota": 2 << 20} {
 		t.Run(name, func(t *testing.T) {
-			if name != "lowered budget at level 2" {
+			if name != "lowered budget" {
 				tier.Slow(t)
 			}
 			atLimit(t, name, func(*fullCluster) {}, func(c *fullCluster) {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestFullClusterWhoseRecipesUseTheRoomRaisesItsLevel(t *testing.T) {
-	atLimit(t, "memory at level 4", func(*fullCluster) {}, func(c *fullCluster) {
+	atLimit(t, "memory at level 7", func(*fullCluster) {}, func(c *fullCluster) {
 		for i := range 3 {
 			ids, _ := recipe.NewIDs(c.mirror, tree.Path{"ids", strings.Repeat(string(rune('a'+i)), 1000)}, 1)
 			if _, err := ids.Next(c.t.Context()); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
@@ -105,24 +106,16 @@ func TestWritesResumeAfterTemporaryItemsAreRemoved(t *testing.T) {
 	}
 }
 
+// The stored lifetimes take 3 MB, and the limit is 2 MiB.
 func TestUpgradeFreesTheLifetimesOfRemovedItems(t *testing.T) {
-	for name, rules := range temporaryItems {
+	for name := range temporaryItems {
 		t.Run(name, func(t *testing.T) {
-			budget := uint64(26 << 20)
-			testcluster.Run(t, 0, func(cfg *cluster.Config) { cfg.MemoryBudget = budget }, func(t *testing.T, v *testcluster.Virtual) {
-				v.StartAt(3)
-				v.MustApply("a", cluster.Set(tree.Path{"owner"}, 1))
-				fillWith(t, v.Nodes["a"], rules)
-				v.MustApply("a", cluster.Remove(tree.Path{"items"}))
-				budget = cluster.MinMemoryBudget
-				v.Upgrade("a")
-				v.Upgrade("b")
-				if m := v.Nodes["a"].Memory(); m.Share() <= 1 {
-					t.Fatalf("the garbage does not exceed the limit: %+v", m)
-				}
-				v.Upgrade("c")
+			small := func(cfg *cluster.Config) { cfg.MemoryBudget = cluster.MinMemoryBudget }
+			testcluster.RunStored(t, "3-removed-"+name, small, func(t *testing.T, v *testcluster.Virtual) {
+				v.StartAll()
 				v.Leader()
 				mustResume(v)
+				v.MustBeAt(uint64(fsm.KnownLevel))
 			})
 		})
 	}
@@ -157,7 +150,7 @@ func TestUpgradeAboveTheMemoryLimitLeavesTheWayBack(t *testing.T) {
 		}
 	}
 	testcluster.Run(t, 0, tune, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(2)
+		v.StartAt(fsm.MinLevel)
 		ctx, large := testcluster.Within(t, time.Hour), make([]byte, 1<<20)
 		for _, key := range []string{"1", "2", "3", "4"} {
 			v.MustApply("a", cluster.Set(tree.Path{"data", key}, large), cluster.Expire(tree.Path{"data", key}, 24*time.Hour))
@@ -167,12 +160,12 @@ func TestUpgradeAboveTheMemoryLimitLeavesTheWayBack(t *testing.T) {
 		v.Upgrade("b")
 		v.LeadBy("a")
 		v.Upgrade("c")
-		v.MustBeAt(2)
+		v.MustBeAt(uint64(fsm.MinLevel))
 		if !log.has("the state exceeds the memory limit") || !log.has("feature level not raised") {
 			t.Error("a warning is missing")
 		}
 		b := v.Nodes["b"]
-		if _, err := b.Apply(ctx, cluster.HoldHistory(tree.Path{"data"})); !errors.Is(err, cluster.ErrLevel) || !strings.Contains(err.Error(), "budget of member c") {
+		if err := scenarios.Inside(b).AwaitLevel(ctx, fsm.KnownLevel); !errors.Is(err, cluster.ErrLevel) || !strings.Contains(err.Error(), "budget of member c") {
 			t.Errorf("a write that needs the level: %v", err)
 		}
 		v.MustApply("b", cluster.Set(tree.Path{"data", "1"}, large))
@@ -191,7 +184,7 @@ func TestUpgradeAboveTheMemoryLimitLeavesTheWayBack(t *testing.T) {
 		}
 
 		v.Stop("c")
-		v.Releases["c"] = 2
+		v.Releases["c"] = fsm.MinLevel
 		if err := v.Start("c").WaitReady(ctx); err != nil {
 			t.Fatalf("the earlier release does not start: %v", err)
 		}

@@ -108,20 +108,3 @@ func TestManyNearlyFullQuotasAreLoggedInOneLine(t *testing.T) {
 		}
 	})
 }
-
-func TestQuotasAndSettingsWaitForTheLastMemberToBeUpgraded(t *testing.T) {
-	testcluster.RunUpgrade(t, "c", func(t *testing.T, v *testcluster.Virtual) {
-		v.Leader()
-		err := v.Nodes["a"].SetQuota(testcluster.Within(t, time.Minute), nil, cluster.Quota{Items: 10})
-		if !errors.Is(err, cluster.ErrLevel) {
-			t.Errorf("beside an earlier release: %v", err)
-		}
-		if err := v.Nodes["a"].SetSettings(testcluster.Within(t, time.Minute), cluster.Settings{Depth: 9}); !errors.Is(err, cluster.ErrLevel) {
-			t.Errorf("settings beside an earlier release: %v", err)
-		}
-		v.Upgrade("c")
-		if err := v.Nodes["a"].SetQuota(testcluster.Within(t, time.Minute), nil, cluster.Quota{Items: 10}); err != nil {
-			t.Error(err)
-		}
-	})
-}

@@ -21,7 +21,7 @@ import (
 	"example.com/gstate/tree"
 )
 
-// callsThatNeedALevel has a call for each way in which a node checks the feature level.
+// callsThatNeedALevel has calls that a cluster at level 0 could not apply.
 var callsThatNeedALevel = map[string]func(context.Context, *cluster.Node) error{
 	"PutWith": func(ctx context.Context, node *cluster.Node) error {
 		_, err := queueOf(node).PutWith(ctx, 1, recipe.PutOptions{Sequence: "s"})
@@ -117,22 +117,6 @@ func TestOutageIsNoLevelError(t *testing.T) {
 					t.Errorf("%s within %v: after %v: %v", name, deadline, took, err)
 				}
 			}
-		}
-	})
-}
-
-func TestStartingNodeRefusesWhatTheLevelLacks(t *testing.T) {
-	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(4)
-		delete(v.Releases, "a")
-		for name, call := range callsThatNeedALevel {
-			v.Stop("a")
-			if err := call(t.Context(), v.Start("a")); !errors.Is(err, cluster.ErrLevel) {
-				t.Errorf("%s: got %v, want ErrLevel", name, err)
-			}
-		}
-		if _, err := queueOf(v.Nodes["a"]).PutOps(1, recipe.PutOptions{Sequence: "s"}); !errors.Is(err, cluster.ErrLevel) {
-			t.Errorf("PutOps on a node that has caught up: got %v, want ErrLevel", err)
 		}
 	})
 }

@@ -16,7 +16,7 @@ import (
 func TestFeatureLevelRisesWhenTheLastMemberIsUpgraded(t *testing.T) {
 	testcluster.RunUpgrade(t, "abc", func(t *testing.T, v *testcluster.Virtual) {
 		for i, id := range []string{"a", "b", "c"} {
-			v.MustBeAt(0)
+			v.MustBeAt(uint64(fsm.MinLevel))
 			if _, err := v.Nodes[v.Leader()].Set(testcluster.Within(t, time.Minute), tree.Path{"upgraded"}, i); err != nil {
 				t.Fatal(err)
 			}
@@ -31,18 +31,18 @@ func TestWriteThatNeedsALevelNamesTheMemberThatDoesNotKnowIt(t *testing.T) {
 	testcluster.RunUpgrade(t, "b", func(t *testing.T, v *testcluster.Virtual) {
 		v.Set(v.Leader(), 1)
 		began := time.Now()
-		err := scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), 1)
+		err := scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), fsm.KnownLevel)
 		if !errors.Is(err, cluster.ErrLevel) || !strings.HasSuffix(err.Error(), "member b runs an older release, or one of its mirrors does") || time.Since(began) > time.Second {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		v.Stop("b")
-		err = scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), 1)
+		err = scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), fsm.KnownLevel)
 		if !errors.Is(err, cluster.ErrLevel) || !strings.Contains(err.Error(), "member b is unreachable") {
 			t.Error(err)
 		}
 		delete(v.Releases, "b")
 		v.Start("b")
-		if err := scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), 1); err != nil {
+		if err := scenarios.Inside(v.Nodes["a"]).AwaitLevel(testcluster.Within(t, time.Minute), fsm.KnownLevel); err != nil {
 			t.Errorf("after the upgrade: %v", err)
 		}
 	})
@@ -60,12 +60,12 @@ func TestStatusNamesTheMembersThatHoldTheLevelBack(t *testing.T) {
 			}
 		}
 		const down = "member c is unreachable (start it, or remove it)"
-		v.StartAt(5)
+		v.StartAt(fsm.MinLevel)
 		v.Upgrade("a")
 		v.Stop("c")
-		expect("a", 5, "member b runs an older release, or one of its mirrors does; "+down)
+		expect("a", fsm.MinLevel, "member b runs an older release, or one of its mirrors does; "+down)
 		v.Upgrade("b")
-		expect("ab", 5, down)
+		expect("ab", fsm.MinLevel, down)
 		clear(v.Releases)
 		v.Start("c")
 		expect("abc", fsm.KnownLevel, "")
@@ -76,7 +76,7 @@ func TestDowngradeBeforeTheLevelIsRaised(t *testing.T) {
 	testcluster.RunUpgrade(t, "ab", func(t *testing.T, v *testcluster.Virtual) {
 		v.Leader()
 		v.Stop("c")
-		v.Releases["c"] = 0
+		v.Releases["c"] = fsm.MinLevel
 		v.Start("c")
 		if err := v.Nodes["c"].WaitReady(testcluster.Within(t, time.Minute)); err != nil {
 			t.Error(err)
@@ -101,7 +101,7 @@ func TestOldReleaseReportsUnsupportedLevel(t *testing.T) {
 				if found.empty {
 					delete(v.Disks, "c")
 				}
-				v.Releases = map[string]fsm.Level{"c": 0}
+				v.Releases = map[string]fsm.Level{"c": fsm.MinLevel}
 				node, err := v.Open("c")
 				if err == nil {
 					<-node.Done()

@@ -10,7 +10,6 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -109,26 +108,6 @@ func TestWritesContinueWhenAVoterAndItsReplacementFail(t *testing.T) {
 			v.AwaitMembers("a* b* c* d e")
 		})
 	}
-}
-
-func TestZonesDuringAnUpgrade(t *testing.T) {
-	testcluster.Run(t, 0, scenarios.InZones("- - -"), func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(fsm.ZoneLevel - 1)
-		v.Tune = scenarios.InZones("west west east north")
-		v.Upgrade("a")
-		v.Upgrade("b")
-		v.Joined("d")
-		v.LeadBy("a")
-		time.Sleep(20 * time.Second)
-		if got := fmt.Sprint(cluster.ZonesOf(v.Nodes["b"].Members())); got != "[{north 1 0 false} {west 2 2 true}]" {
-			t.Errorf("the zones are %s", got)
-		}
-		if err := v.Nodes["a"].SetSettings(testcluster.Within(t, time.Minute), cluster.Settings{LeaderZones: "east"}); !errors.Is(err, cluster.ErrLevel) {
-			t.Errorf("setting the leader zones gives %v", err)
-		}
-		v.Upgrade("c")
-		v.AwaitMembers("a* b c* d*")
-	})
 }
 
 // The leader's polls miss a restart that takes less than a second.

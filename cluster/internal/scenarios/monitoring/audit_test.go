@@ -19,7 +19,6 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -135,32 +134,6 @@ func TestAuditRecordsAPromotionThatRestoresTheQuorumOnce(t *testing.T) {
 		if added := auditTrail(t, v.Nodes["a"])[before:]; len(added) != 1 || added[0].Action != "member.promote" {
 			t.Errorf("got %v", added)
 		}
-	})
-}
-
-func TestAuditDoesNotHinderActionsDuringAnUpgrade(t *testing.T) {
-	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.Releases = map[string]fsm.Level{"b": fsm.AuditLevel - 1}
-		v.Peers = []cluster.Peer{{ID: "a", Address: "a:7000"}, {ID: "b", Address: "b:7000"}}
-		v.Start("a")
-		v.Start("b")
-		v.Leader()
-		v.MustBeAt(uint64(fsm.AuditLevel - 1))
-		node, ctx := v.Nodes["a"], testcluster.Within(t, time.Hour)
-		act := func() {
-			scenarios.Must(node.Put(cluster.WithAudit(ctx, "flag.flip", nil), tree.Path{"x"}, 1))
-			scenarios.Must(node.Restore(ctx, scenarios.Must(node.Backup(ctx, io.Discard)), nil))
-			scenarios.Must(0, node.AddMember(ctx, cluster.Peer{ID: "z", Address: "z:1"}))
-			scenarios.Must(0, node.RemoveMember(ctx, "z"))
-		}
-		act()
-		if _, err := node.Audit(0); !errors.Is(err, cluster.ErrLevel) {
-			t.Errorf("before the upgrade: %v", err)
-		}
-		v.Upgrade("b")
-		v.MustBeAt(uint64(fsm.KnownLevel))
-		act()
-		mustHaveAudited(t, node, "a flag.flip", "a backup.download", "a backup.restore", "a member.add z", "a member.remove z")
 	})
 }
 

@@ -19,7 +19,7 @@ func TestHistoryOfAnUpgradedDirectoryStartsAtItsSnapshot(t *testing.T) {
 	for name, storage := range logStores {
 		t.Run(name, func(t *testing.T) {
 			scenarios.SkipIfUnsupported(t, storage)
-			dir := unzip(t, filepath.Join(testdata, "releases/98feba3", name+".zip"))
+			dir := testcluster.Unzip(t, filepath.Join(testdata, "releases/98feba3", name+".zip"))
 			found, err := cluster.Inspect(dir, storage, nil)
 			if err != nil || len(found.HistoryDamage) > 0 || len(found.Snapshots) != 1 || found.Snapshots[0].Revision != snapshot {
 				t.Fatalf("snapshots %+v, damage %v, error %v", found.Snapshots, found.HistoryDamage, err)
@@ -72,7 +72,7 @@ func TestHistoryOfAnUpgradedDirectoryStartsAtItsSnapshot(t *testing.T) {
 }
 
 func TestChangesOfAnEarlierReleaseHaveNoStampAndCanBeReverted(t *testing.T) {
-	node := openDataDir(t, logStores["bolt"], unzip(t, filepath.Join(testdata, "releases/c75bdd97", "bolt.zip")))
+	node := openDataDir(t, logStores["bolt"], testcluster.Unzip(t, filepath.Join(testdata, "releases/c75bdd97", "bolt.zip")))
 	ctx, old := testcluster.Within(t, time.Minute), scenarios.ListHistory(t, node, tree.Path{"log", "n"})
 	for _, change := range old {
 		if !change.Time.IsZero() || change.Author != "" {

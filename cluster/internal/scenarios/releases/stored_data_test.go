@@ -54,7 +54,7 @@ func TestDataOfEachReleaseOpens(t *testing.T) {
 			}
 			for _, archive := range archives {
 				t.Run(release.Name()+"/"+name+archive, func(t *testing.T) {
-					node := openDataDir(t, storage, unzip(t, fixture+archive))
+					node := openDataDir(t, storage, testcluster.Unzip(t, fixture+archive))
 					if got := describeTree(node.Tree()) + describeRules(node); got != want {
 						t.Errorf("the content is\n%s\nwant\n%s", got, want)
 					}
@@ -112,7 +112,7 @@ func checkLifetimes(t *testing.T, node *cluster.Node) {
 func TestDataDirectoriesOfFormatVersion1Open(t *testing.T) {
 	for name, storage := range logStores {
 		t.Run(name, func(t *testing.T) {
-			node := openDataDir(t, storage, unzip(t, testdata+"/folders/"+name+"-1.zip"))
+			node := openDataDir(t, storage, testcluster.Unzip(t, testdata+"/folders/"+name+"-1.zip"))
 			const want = `{"log":2,"snapshot":1}`
 			if got, s := node.Tree().Root().Value().String(), node.Status(); got != want || s.SnapshotIndex == 0 || s.Term < 3 {
 				t.Errorf("%s has %s, want %s, a snapshot and a new term: %+v", name, got, want, s)
@@ -227,18 +227,4 @@ func openDataDir(t *testing.T, storage *cluster.Storage, dir string) *cluster.No
 	scenarios.SkipIfUnsupported(t, storage)
 	const century = 100 * 365 * 24 * time.Hour // the history of a fixture must not expire
 	return scenarios.OpenReal(t, 1, func(cfg *cluster.Config) { cfg.Dir, cfg.Storage, cfg.HistoryAge = dir, storage, century })[0]
-}
-
-func unzip(t *testing.T, file string) (dir string) {
-	t.Helper()
-	archive, err := zip.OpenReader(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer archive.Close()
-	dir = t.TempDir()
-	if err := os.CopyFS(dir, archive); err != nil {
-		t.Fatal(err)
-	}
-	return dir
 }

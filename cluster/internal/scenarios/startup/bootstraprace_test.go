@@ -145,7 +145,7 @@ func TestBootstrapOutlivesItsFirstLeader(t *testing.T) {
 // TestMemberFollowsALeaderThatItNeverSawEmpty: a and c agree to bootstrap through b alone, and c
 // meets a only once that leads.
 func TestMemberFollowsALeaderThatItNeverSawEmpty(t *testing.T) {
-	for _, releases := range []map[string]fsm.Level{nil, {"a": 3, "b": 3}, {"a": 2, "b": 2}} {
+	for _, releases := range []map[string]fsm.Level{nil, {"a": fsm.MinLevel, "b": fsm.MinLevel}} {
 		testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
 			v.StopAll()
 			v.Releases = releases

@@ -11,7 +11,6 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport/memnet"
 )
@@ -42,14 +41,13 @@ func newSite(t *testing.T, net *memnet.Network, name string) *site {
 	return s
 }
 
-// withCopies runs a test on a live production cluster of a release, and stopped copies of its directories. If
+// withCopies runs a test on a live production cluster, and stopped copies of its directories. If
 // grown is set, a fourth member has joined and left, so the log has the members' addresses.
-func withCopies(t *testing.T, release fsm.Level, grown bool, test func(t *testing.T, production, staging *site)) {
+func withCopies(t *testing.T, grown bool, test func(t *testing.T, production, staging *site)) {
 	synctest.Test(t, func(t *testing.T) {
 		net := memnet.New()
 		production, staging := newSite(t, net, ""), newSite(t, net, "staging-")
 		defer staging.StopAll()
-		production.Releases = map[string]fsm.Level{"a": release, "b": release, "c": release}
 		production.startEach(siteMembers...)
 		if production.Set(production.Leader(), 1); grown {
 			if err := production.Joined("d").Leave(testcluster.Within(t, time.Minute)); err != nil {
@@ -140,12 +138,9 @@ func (s *site) undisturbed() func() {
 
 func TestCopiesDoNotStartBesideTheirOriginals(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		release fsm.Level
-		grown   bool
-	}{"grown": {fsm.KnownLevel, true}, "unchanged": {fsm.KnownLevel, false}, "older release": {5, true}} {
+	for name, grown := range map[string]bool{"grown": true, "unchanged": false} {
 		t.Run(name, func(t *testing.T) {
-			withCopies(t, c.release, c.grown, func(t *testing.T, production, staging *site) {
+			withCopies(t, grown, func(t *testing.T, production, staging *site) {
 				check := production.undisturbed()
 				for _, id := range siteMembers {
 					staging.mustStop(id, id+":7000")
@@ -169,28 +164,18 @@ func TestCopiesDoNotStartBesideTheirOriginals(t *testing.T) {
 
 func TestCopyOfOneMemberStops(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		release fsm.Level
-		prepare func(staging *site)
-	}{
-		"only the peers reach the original":     {fsm.KnownLevel, func(s *site) { s.Net.Cut("staging-a", "a") }},
-		"only older peers know the old address": {5, func(*site) {}},
-		"older peers are far away": {5, func(s *site) {
-			for _, id := range siteMembers {
-				s.Net.Delay("staging-a", id, 300*time.Millisecond)
-				s.Net.Delay(id, "staging-a", 300*time.Millisecond)
-			}
-		}},
-		"the configuration is cloned too": {fsm.KnownLevel, func(s *site) {
+	for name, prepare := range map[string]func(staging *site){
+		"only the peers reach the original": func(s *site) { s.Net.Cut("staging-a", "a") },
+		"the configuration is cloned too": func(s *site) {
 			tune := s.Tune
 			s.Tune = func(cfg *cluster.Config) { tune(cfg); cfg.Advertise, cfg.Listen = "a:7000", "staging-a:7000" }
-		}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withCopies(t, c.release, false, func(t *testing.T, production, staging *site) {
+			withCopies(t, false, func(t *testing.T, production, staging *site) {
 				defer production.undisturbed()()
 				copy(staging.Peers[1:], production.Peers[1:])
-				c.prepare(staging)
+				prepare(staging)
 				staging.mustStop("a", "a:7000")
 			})
 		})
@@ -202,7 +187,7 @@ func TestCopiesThatStartedBehindAPartitionDoNoHarmWhenItHeals(t *testing.T) {
 	t.Parallel()
 	for _, restarted := range []bool{false, true} {
 		t.Run(fmt.Sprint("restarted=", restarted), func(t *testing.T) {
-			withCopies(t, fsm.KnownLevel, true, func(t *testing.T, production, staging *site) {
+			withCopies(t, true, func(t *testing.T, production, staging *site) {
 				check := production.undisturbed()
 				staging.cutOff(siteMembers...)
 				staging.startEach("a", "b")
@@ -249,7 +234,7 @@ func (s *site) startReady(id string) {
 
 func TestOldDiskOfAMovedMemberStops(t *testing.T) {
 	t.Parallel()
-	withCopies(t, fsm.KnownLevel, true, func(t *testing.T, old, moved *site) {
+	withCopies(t, true, func(t *testing.T, old, moved *site) {
 		old.Stop("a")
 		moved.copyFrom(old, "a")
 		moved.startReady("a")
@@ -268,22 +253,19 @@ func TestOldDiskOfAMovedMemberStops(t *testing.T) {
 
 func TestMovedMemberStopsIfItsOldDiskHasTakenItsPlace(t *testing.T) {
 	t.Parallel()
-	for _, release := range []fsm.Level{5, fsm.KnownLevel} {
-		withCopies(t, release, true, func(t *testing.T, old, moved *site) {
-			old.Stop("a")
-			delete(old.Releases, "a")
-			moved.copyFrom(old, "a")
-			copy(moved.Peers[1:], old.Peers[1:])
-			moved.startReady("a")
-			moved.Stop("a")
-			old.startReady("a")
-			moved.mustStop("a", "a:7000")
+	withCopies(t, true, func(t *testing.T, old, moved *site) {
+		old.Stop("a")
+		moved.copyFrom(old, "a")
+		copy(moved.Peers[1:], old.Peers[1:])
+		moved.startReady("a")
+		moved.Stop("a")
+		old.startReady("a")
+		moved.mustStop("a", "a:7000")
 
-			old.Stop("a") // as the error advises
-			delete(moved.dirs, "a")
-			moved.startReady("a")
-		})
-	}
+		old.Stop("a") // as the error advises
+		delete(moved.dirs, "a")
+		moved.startReady("a")
+	})
 }
 
 func TestAllMembersMoveWhateverRunsAtTheirOldAddresses(t *testing.T) {
@@ -302,7 +284,7 @@ func TestAllMembersMoveWhateverRunsAtTheirOldAddresses(t *testing.T) {
 		"the old disks boot later": {grown: true, after: func(old, _ *site) { old.startEach(siteMembers...) }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withCopies(t, fsm.KnownLevel, c.grown, func(t *testing.T, old, moved *site) {
+			withCopies(t, c.grown, func(t *testing.T, old, moved *site) {
 				if old.StopAll(); c.before != nil {
 					c.before(old, moved)
 				}

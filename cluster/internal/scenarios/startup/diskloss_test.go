@@ -17,7 +17,6 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
 	"example.com/gstate/internal/testkit/tier"
 )
 
@@ -35,11 +34,6 @@ func letters(ids string) []string { return strings.Split(ids, "") }
 // configuration of its first start: an initial member with the peer list, and any other node with
 // the initial members' addresses to join. tune may be nil.
 func inGrownCluster(t *testing.T, initial int, voters string, tune func(*cluster.Config), test func(t *testing.T, g grown)) {
-	inGrownClusterOf(t, nil, initial, voters, tune, test)
-}
-
-// inGrownClusterOf is like inGrownCluster, but some nodes run earlier releases, and then a does too at first.
-func inGrownClusterOf(t *testing.T, releases map[string]fsm.Level, initial int, voters string, tune func(*cluster.Config), test func(t *testing.T, g grown)) {
 	original := func(cfg *cluster.Config) {
 		testcluster.WithToken(cfg)
 		if !slices.ContainsFunc(cfg.Peers, func(p cluster.Peer) bool { return p.ID == cfg.ID }) {
@@ -53,12 +47,6 @@ func inGrownClusterOf(t *testing.T, releases map[string]fsm.Level, initial int, 
 		}
 	}
 	testcluster.Run(t, initial, original, func(t *testing.T, v *testcluster.Virtual) {
-		if v.Releases = releases; releases != nil {
-			v.StopAll()
-			releases["a"] = releases[voters[len(voters)-1:]]
-			startAnew(v, letters("abcde")[:initial]...)
-			delete(releases, "a")
-		}
 		ctx, ids := testcluster.Within(t, time.Hour), letters(voters)
 		check := func(err error) {
 			t.Helper()
@@ -233,20 +221,6 @@ func TestEmptyMembersWaitForAClusterWithoutAQuorum(t *testing.T) {
 		g.startTogether("ab")
 		g.wantWaiting("ab")
 		g.startTogether("de")
-		g.wantWhole()
-	})
-}
-
-// TestEmptyMembersWaitForAClusterOfAnEarlierRelease: that release sends no announcements.
-func TestEmptyMembersWaitForAClusterOfAnEarlierRelease(t *testing.T) {
-	releases := map[string]fsm.Level{"d": 4, "e": 4, "f": 4}
-	inGrownClusterOf(t, releases, 3, "abefd", nil, func(t *testing.T, g grown) {
-		g.wipe("ab")
-		g.startTogether("ab")
-		g.wantWaiting("ab")
-		clear(releases)
-		g.Stop("e")
-		g.Start("e")
 		g.wantWhole()
 	})
 }

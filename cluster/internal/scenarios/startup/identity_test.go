@@ -94,24 +94,15 @@ func TestMemberOfAnotherBootstrapStopsAndKeepsItsData(t *testing.T) {
 		items, elections int
 		// running keeps the member running as the old leader. snapshot compacts the new cluster's log.
 		running, snapshot bool
-		// release is the highest level of the old cluster's release, if that had no identities.
-		release fsm.Level
 	}{
 		"follower":                      {items: 40},
 		"candidate with a newer log":    {items: 1, elections: 3},
 		"the new cluster has no writes": {elections: 3},
 		"old leader":                    {items: 40, elections: 3, running: true},
 		"would receive a snapshot":      {items: 40, snapshot: true},
-		"data of an earlier release":    {items: 40, release: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testcluster.Run(t, 3, func(cfg *cluster.Config) { cfg.TrailingLogs = 1 }, func(t *testing.T, v *testcluster.Virtual) {
-				if c.release > 0 {
-					v.StopAll()
-					v.Releases = map[string]fsm.Level{"a": c.release, "b": c.release, "c": c.release}
-					startEmpty(v, "a", "b", "c")
-					v.Releases = nil
-				}
 				for range c.elections {
 					leader := v.Leader()
 					v.Stop(leader)
@@ -285,41 +276,44 @@ func TestIdentitySurvivesRestartsReadmissionAndRestore(t *testing.T) {
 	})
 }
 
+// replaceStored starts b and c as a new cluster, in directories of their own.
+func replaceStored(t *testing.T, v *testcluster.Virtual) {
+	stored, dir := v.Tune, t.TempDir()
+	v.Tune = func(cfg *cluster.Config) {
+		if stored(cfg); cfg.ID != "a" {
+			cfg.Dir = filepath.Join(dir, cfg.ID)
+		}
+	}
+	startAnew(v, "b", "c")
+	sharedIdentity(v)
+}
+
+func TestMemberWithDataFromBeforeIdentitiesStopsInAnotherCluster(t *testing.T) {
+	testcluster.RunStored(t, "3-plain", nil, func(t *testing.T, v *testcluster.Virtual) {
+		replaceStored(t, v)
+		writeNumbered(t, v.Nodes["b"], "new", 40)
+		wantForeign(t, v.Start("a"))
+	})
+}
+
 func TestUpgradedClusterAcquiresOneIdentity(t *testing.T) {
-	for name, earlier := range map[string][]string{"all were old": {"a", "b", "c"}, "bootstrapped with old members": {"b", "c"}, "with one": {"c"}} {
+	for _, name := range []string{"3-plain", "3-bootstrapped-by-two-releases", "3-bootstrapped-with-one-old-member"} {
 		t.Run(name, func(t *testing.T) {
-			testcluster.Run(t, 3, func(cfg *cluster.Config) { cfg.TrailingLogs = 1 }, func(t *testing.T, v *testcluster.Virtual) {
-				restart := func(id string) {
-					v.Stop(id)
+			testcluster.RunStored(t, name, nil, func(t *testing.T, v *testcluster.Virtual) {
+				for _, id := range []string{"b", "c"} {
 					v.Start(id)
-					writeNumbered(t, v.Nodes[id], "old"+id, 3)
 				}
-				v.StopAll()
-				v.Releases = map[string]fsm.Level{}
-				for _, id := range earlier {
-					v.Releases[id] = 3
-				}
-				startEmpty(v, "a", "b", "c")
-				writeNumbered(t, v.Nodes["a"], "old", 5)
-				v.Converged()
-				if err := scenarios.Inside(v.Nodes["c"]).TakeSnapshot(); err != nil {
-					t.Fatal(err)
-				}
-				v.Releases["a"] = 3 // a downgrade
-				restart("a")
-				for _, id := range []string{"b", "c", "a"} {
-					delete(v.Releases, id)
-					restart(id)
-				}
-				time.Sleep(3 * time.Second)
-				identity := sharedIdentity(v)
-				restart(v.Leader())
+				writeNumbered(t, v.Nodes["b"], "upgraded", 3)
+				v.Start("a")
+				time.Sleep(10 * time.Second)
+				identity, leader := sharedIdentity(v), v.Leader()
+				v.Stop(leader)
+				v.Start(leader)
 				if now := sharedIdentity(v); now != identity {
 					t.Errorf("the identity changed from %q to %q", identity, now)
 				}
 				v.StopAll()
-				startAnew(v, "b", "c")
-				sharedIdentity(v)
+				replaceStored(t, v)
 				wantForeign(t, v.Start("a"))
 			})
 		})

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
 )
 
 // The leader's connections to the frozen process would time out only after 10 s each.
@@ -14,7 +13,7 @@ func TestLeaderLeavesAFrozenProcessForItsSuccessor(t *testing.T) {
 	t.Parallel()
 	for _, grown := range []bool{false, true} {
 		t.Run(fmt.Sprint("grown=", grown), func(t *testing.T) {
-			withCopies(t, fsm.KnownLevel, grown, func(t *testing.T, old, moved *site) {
+			withCopies(t, grown, func(t *testing.T, old, moved *site) {
 				old.LeadBy("b")
 				time.Sleep(3 * time.Second)
 				old.Net.Pause("a")

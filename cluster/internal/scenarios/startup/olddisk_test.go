@@ -17,8 +17,6 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
-	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -28,22 +26,15 @@ type rebuilt struct {
 	initial int
 	// lost and successor are the voters of the two clusters. The nodes in returning keep their disks.
 	lost, successor, returning string
-	// release is the highest feature level of the lost cluster's nodes that are not initial members.
-	release fsm.Level
 }
 
 // run calls test with the successor, before any old disk has returned.
 func (r rebuilt) run(t *testing.T, test func(t *testing.T, g grown)) {
 	backups := cluster.BackupConfig{To: &backup.Archive{Store: backup.Dir(t.TempDir())}, Every: time.Second}
-	releases := map[string]fsm.Level{}
-	for _, id := range letters(r.lost[r.initial:]) {
-		releases[id] = r.release
-	}
-	inGrownClusterOf(t, releases, r.initial, r.lost, func(cfg *cluster.Config) { cfg.Backups = backups }, func(t *testing.T, g grown) {
+	inGrownCluster(t, r.initial, r.lost, func(cfg *cluster.Config) { cfg.Backups = backups }, func(t *testing.T, g grown) {
 		time.Sleep(3 * time.Second) // for a backup
 		g.StopAll()
 		g.wipe(r.successor)
-		maps.DeleteFunc(releases, func(id string, _ fsm.Level) bool { return strings.Contains(r.successor, id) })
 		backups = cluster.BackupConfig{RestoreFrom: backups.To}
 		g.Init("a")
 		g.startTogether(r.successor)
@@ -67,44 +58,41 @@ func (g grown) startOld(ids string) (old []*cluster.Node, stop func()) {
 }
 
 func TestOldDisksWithoutAQuorumDoNotStopARestoredCluster(t *testing.T) {
-	for _, release := range tier.Pick([]fsm.Level{fsm.KnownLevel}, []fsm.Level{4, 5, fsm.KnownLevel}) {
-		for _, r := range []rebuilt{
-			{1, "abc", "ade", "c", release},
-			{1, "abc", "a", "b", release},
-			{1, "abcde", "axy", "de", release},
-			{3, "abcdefg", "abc", "efg", release},
-		} {
-			t.Run(fmt.Sprint(r), func(t *testing.T) {
-				r.run(t, func(t *testing.T, g grown) {
-					term := g.Nodes["a"].Status().Term
-					old, stop := g.startOld(r.returning)
-					defer stop()
-					time.Sleep(20 * time.Second)
-					writeNumbered(t, g.Nodes["a"], "new", 1)
-					if now := g.Nodes["a"].Status().Term; now != term {
-						t.Errorf("the term rose from %d to %d", term, now)
-					}
-					if s := old[0].Status(); s.Ready || release == fsm.KnownLevel && !strings.Contains(s.NotReady.Error(), `"Two clusters"`) {
-						t.Errorf("the old member is not ready because: %v", s.NotReady)
-					}
-					g.StopAll()
-					g.startTogether(r.successor)
-					g.wantWhole()
+	for _, r := range []rebuilt{
+		{1, "abc", "ade", "c"},
+		{1, "abc", "a", "b"},
+		{1, "abcde", "axy", "de"},
+		{3, "abcdefg", "abc", "efg"},
+	} {
+		t.Run(fmt.Sprint(r), func(t *testing.T) {
+			r.run(t, func(t *testing.T, g grown) {
+				term := g.Nodes["a"].Status().Term
+				old, stop := g.startOld(r.returning)
+				defer stop()
+				time.Sleep(20 * time.Second)
+				writeNumbered(t, g.Nodes["a"], "new", 1)
+				if now := g.Nodes["a"].Status().Term; now != term {
+					t.Errorf("the term rose from %d to %d", term, now)
+				}
+				if s := old[0].Status(); s.Ready || !strings.Contains(s.NotReady.Error(), `"Two clusters"`) {
+					t.Errorf("the old member is not ready because: %v", s.NotReady)
+				}
+				g.StopAll()
+				g.startTogether(r.successor)
+				g.wantWhole()
 
-					stop() // and follow the old member's advice
-					g.wipe(r.returning)
-					clear(g.Releases)
-					g.startTogether(r.returning[:1])
-					sharedIdentity(g.Virtual)
-				})
+				stop() // and follow the old member's advice
+				g.wipe(r.returning)
+				g.startTogether(r.returning[:1])
+				sharedIdentity(g.Virtual)
 			})
-		}
+		})
 	}
 }
 
 // The old cluster has had more membership changes, so its configuration has the higher index.
 func TestOldDiskDoesNotMisleadAMemberThatLostItsDisk(t *testing.T) {
-	rebuilt{1, "abcdefg", "axy", "g", fsm.KnownLevel}.run(t, func(t *testing.T, g grown) {
+	rebuilt{1, "abcdefg", "axy", "g"}.run(t, func(t *testing.T, g grown) {
 		g.wipe("a")
 		g.cut("a", "xy")
 		_, stop := g.startOld("g")
@@ -151,7 +139,7 @@ func TestMemberThatRestoresByItselfStopsForItsCluster(t *testing.T) {
 func TestRestoredClusterStopsForTheOldQuorum(t *testing.T) {
 	for name, running := range map[string]string{"with a quorum": "abc", "before it has caught up": "a"} {
 		t.Run(name, func(t *testing.T) {
-			rebuilt{3, "abcdefg", "abc", "defg", fsm.KnownLevel}.run(t, func(t *testing.T, g grown) {
+			rebuilt{3, "abcdefg", "abc", "defg"}.run(t, func(t *testing.T, g grown) {
 				g.StopAll()
 				g.startTogether(running)
 				old, stop := g.startOld("defg")
@@ -166,7 +154,7 @@ func TestRestoredClusterStopsForTheOldQuorum(t *testing.T) {
 }
 
 func TestRestoredClusterOfMostlyNewVotersKeepsRunningBesideTheOldQuorum(t *testing.T) {
-	rebuilt{1, "abc", "ade", "bc", fsm.KnownLevel}.run(t, func(t *testing.T, g grown) {
+	rebuilt{1, "abc", "ade", "bc"}.run(t, func(t *testing.T, g grown) {
 		old, stop := g.startOld("bc")
 		defer stop()
 		time.Sleep(15 * time.Second)
@@ -194,7 +182,7 @@ func (s *site) rebuild() {
 // The copies of b and c are a quorum of the old cluster, and still know a at its address.
 func TestRestoredClusterSurvivesOldCopiesOfItsRunningMembers(t *testing.T) {
 	t.Parallel()
-	withCopies(t, fsm.KnownLevel, true, func(t *testing.T, restored, copies *site) {
+	withCopies(t, true, func(t *testing.T, restored, copies *site) {
 		restored.rebuild()
 		check := restored.undisturbed()
 		copies.Peers[0] = restored.Peers[0]
@@ -226,7 +214,7 @@ func (n staleNames) Dial(ctx context.Context, address string) (net.Conn, error) 
 // The names have moved to the restored cluster, but the old b and c still reach each other.
 func TestRestoredClusterSurvivesOldCopiesThatClaimItsAddresses(t *testing.T) {
 	t.Parallel()
-	withCopies(t, fsm.KnownLevel, true, func(t *testing.T, restored, copies *site) {
+	withCopies(t, true, func(t *testing.T, restored, copies *site) {
 		restored.rebuild()
 		check, tune := restored.undisturbed(), copies.Tune
 		copies.Peers = restored.Peers

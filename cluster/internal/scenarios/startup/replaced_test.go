@@ -116,7 +116,7 @@ func keyedAdd(query string, args ...any) string {
 
 func TestRepeatedWriteIsNotAppliedAgainByAReplacedCluster(t *testing.T) {
 	for _, how := range replacements {
-		for _, level := range []fsm.Level{fsm.KnownLevel, fsm.KeyLevel}[:tier.Pick(1, 2)] {
+		for _, level := range []fsm.Level{fsm.KnownLevel, fsm.MinLevel}[:tier.Pick(1, 2)] {
 			t.Run(fmt.Sprint(how, " at level ", level), func(t *testing.T) {
 				withReplaceable(t, level, func(cluster.WriteTrace) {}, func(t *testing.T, r *replaceable) {
 					requests := []string{
@@ -157,7 +157,7 @@ func TestRepeatedWriteIsNotAppliedAgainByAReplacedCluster(t *testing.T) {
 }
 
 func TestRepeatedWriteIsNotAppliedByAClusterThatAwaitsItsRestore(t *testing.T) {
-	for _, level := range []fsm.Level{fsm.KeyLevel, fsm.KnownLevel} {
+	for _, level := range []fsm.Level{fsm.MinLevel, fsm.KnownLevel} {
 		withReplaceable(t, level, func(cluster.WriteTrace) {}, func(t *testing.T, r *replaceable) {
 			for _, since := range []uint64{1, 1 << 60, 1<<64 - 1} {
 				wantResponse(t, r.Nodes["a"], "k", keyedAdd("retry-since=%d", since), 504, `"outcome_unknown"`)

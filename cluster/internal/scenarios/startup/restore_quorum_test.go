@@ -2,7 +2,6 @@ package startup
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -99,7 +98,7 @@ func TestQuorumRestoresANewCluster(t *testing.T) {
 
 func TestQuorumRestoresAtALevelThatItsMembersSupport(t *testing.T) {
 	afterTotalLoss(t, func(t *testing.T, l *totalLoss) {
-		l.restoreFrom, l.Releases = l.store, map[string]fsm.Level{"b": 4}
+		l.restoreFrom, l.Releases = l.store, map[string]fsm.Level{"b": fsm.MinLevel}
 		l.startTogether("ab")
 		l.wantRestored()
 	})
@@ -107,7 +106,7 @@ func TestQuorumRestoresAtALevelThatItsMembersSupport(t *testing.T) {
 
 func TestLateMemberOfAnOldReleaseWorksOnceUpgraded(t *testing.T) {
 	afterTotalLoss(t, func(t *testing.T, l *totalLoss) {
-		l.restoreFrom, l.Releases = l.store, map[string]fsm.Level{"c": 4}
+		l.restoreFrom, l.Releases = l.store, map[string]fsm.Level{"c": fsm.MinLevel}
 		l.startTogether("ab")
 		l.wantRestored()
 		c := l.Start("c")
@@ -155,26 +154,4 @@ func TestAdviceOfAMemberThatMayNotBootstrapWorks(t *testing.T) {
 		l.startTogether("ab")
 		l.wantRestored()
 	})
-}
-
-// A cluster with data may be in a rolling upgrade, so it keeps its level while a member is down.
-func TestAdviceOfARestoreThatNeedsAllMembersWorks(t *testing.T) {
-	for _, starts := range []bool{true, false} {
-		afterTotalLoss(t, func(t *testing.T, l *totalLoss) {
-			l.Releases = map[string]fsm.Level{"b": 0}
-			l.startTogether("ab")
-			writeNumbered(t, l.Nodes["a"], "new", 1)
-			l.Upgrade("b")
-			_, err := l.Nodes["a"].Restore(testcluster.Within(t, 10*time.Second), l.saved, nil)
-			if !errors.Is(err, cluster.ErrLevel) || !strings.Contains(err.Error(), "start that member, or remove it") {
-				t.Fatalf("got %v", err)
-			}
-			if starts {
-				l.Start("c")
-			} else if err := l.Nodes["a"].RemoveMember(testcluster.Within(t, time.Minute), "c"); err != nil {
-				t.Fatal(err)
-			}
-			l.restoreByHand()
-		})
-	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
 	"example.com/gstate/transport/memnet"
 )
 
@@ -17,7 +16,7 @@ func TestThawedProcessYieldsToItsSuccessor(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ grown, leaderLost bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			withCopies(t, fsm.KnownLevel, c.grown, func(t *testing.T, old, moved *site) {
+			withCopies(t, c.grown, func(t *testing.T, old, moved *site) {
 				old.LeadBy("b")
 				time.Sleep(3 * time.Second)
 				old.Net.Pause("a")
@@ -48,7 +47,7 @@ func TestThawedProcessYieldsToItsSuccessor(t *testing.T) {
 // The old process cannot tell a quorum at new addresses from a cluster of copies, so an operator must stop it.
 func TestSuccessorReportsAThawedProcessAfterAQuorumHasMoved(t *testing.T) {
 	t.Parallel()
-	withCopies(t, fsm.KnownLevel, false, func(t *testing.T, old, moved *site) {
+	withCopies(t, false, func(t *testing.T, old, moved *site) {
 		old.LeadBy("b")
 		time.Sleep(3 * time.Second)
 		old.Net.Pause("a")

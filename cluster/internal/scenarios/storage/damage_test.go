@@ -20,7 +20,6 @@ import (
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/storage/journal"
 	"example.com/gstate/cluster/internal/testcluster"
-	"example.com/gstate/fsm"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
@@ -266,11 +265,6 @@ func TestLogThatIsLostWhileItIsOpenStopsTheNodeAndNotTheProcess(t *testing.T) {
 			}
 			cfg := soleMemberPeers(t)
 			node := open(t, cfg)
-			// A new leader raises the feature level in the background. If that entry is
-			// being stored while the file is damaged, bbolt rewrites the damaged pages.
-			if err := scenarios.Inside(node).AwaitLevel(testcluster.Within(t, time.Minute), fsm.KnownLevel); err != nil {
-				t.Fatal(err)
-			}
 			if _, err := node.Set(testcluster.Within(t, time.Minute), tree.Path{"n"}, 1); err != nil {
 				t.Fatal(err)
 			}

@@ -75,13 +75,13 @@ func TestNoFalseDivergence(t *testing.T) {
 			testcluster.Run(t, 3, often, func(t *testing.T, v *testcluster.Virtual) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				v.Stop("b")
-				v.Releases = map[string]fsm.Level{"b": 0}
+				v.Releases = map[string]fsm.Level{"b": fsm.MinLevel}
 				v.Start("b")
 				// Only a cluster with data waits for an unreachable member before it raises its level.
 				if _, err := v.Nodes["a"].Set(testcluster.Within(t, time.Minute), tree.Path{"first"}, 1); err != nil {
 					t.Fatal(err)
 				}
-				v.MustBeAt(0)
+				v.MustBeAt(uint64(fsm.MinLevel))
 				for round := range tier.Pick(16, 60) {
 					if round == 10 {
 						v.Upgrade("b")

@@ -44,7 +44,8 @@ func expectMigrated[T any](t *testing.T, records cluster.Map[T], change func(T) 
 }
 
 func TestMigrateStoresConversionsAndKeepsTheRest(t *testing.T) {
-	testcluster.BeforeAndAfterUpgrade(t, func(t *testing.T, node *cluster.Node, _ bool) {
+	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
+		node := v.Nodes[v.Follower()]
 		records := cluster.NewMap[upgrading](node, migratedPath).WithTTL(time.Hour)
 		expectMigrated(t, records, asDecoded, 0)
 		storeOldRecords(t, node, 3)

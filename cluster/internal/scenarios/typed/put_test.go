@@ -13,7 +13,8 @@ import (
 )
 
 func TestPutStoresExactlyItsValue(t *testing.T) {
-	testcluster.BeforeAndAfterUpgrade(t, func(t *testing.T, node *cluster.Node, _ bool) {
+	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
+		node := v.Nodes[v.Follower()]
 		values := []string{`{"a":{"x":1,"y":2},"b":true}`, `{"a":{"x":1}}`, `{}`, `[1,{"a":1}]`, `null`}
 		for i, first := range values {
 			for j, second := range values {
@@ -39,7 +40,8 @@ func TestPutStoresExactlyItsValue(t *testing.T) {
 }
 
 func TestPutKeepsThePositionsOfResultsAndErrors(t *testing.T) {
-	testcluster.BeforeAndAfterUpgrade(t, func(t *testing.T, node *cluster.Node, _ bool) {
+	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
+		node := v.Nodes[v.Follower()]
 		ctx, put := testcluster.Within(t, time.Minute), cluster.Put(tree.Path{"u"}, user{})
 		ops := []cluster.Op{put, cluster.Max(tree.Path{"m"}, 1), put, put, cluster.Max(tree.Path{"n"}, 2), put}
 		for name, write := range map[string]func() (cluster.Result, error){
@@ -63,7 +65,8 @@ func TestPutKeepsThePositionsOfResultsAndErrors(t *testing.T) {
 }
 
 func TestPutKeepsTheLifetimeOfTheItem(t *testing.T) {
-	testcluster.BeforeAndAfterUpgrade(t, func(t *testing.T, node *cluster.Node, _ bool) {
+	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
+		node := v.Nodes[v.Follower()]
 		scenarios.MustApply(t, node,
 			cluster.Put(tree.Path{"owner"}, map[string]int{"part": 1}), cluster.Expire(tree.Path{"owner"}, time.Minute),
 			cluster.OnLeave(tree.Path{"owner"}, cluster.Put(tree.Path{"left"}, map[string]int{"n": 1})),

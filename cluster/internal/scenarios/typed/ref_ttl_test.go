@@ -11,7 +11,8 @@ import (
 )
 
 func TestWritesThroughAHandleWithTTLExpire(t *testing.T) {
-	testcluster.BeforeAndAfterUpgrade(t, func(t *testing.T, node *cluster.Node, _ bool) {
+	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
+		node := v.Nodes[v.Follower()]
 		ctx, users := testcluster.Within(t, time.Hour), cluster.NewMap[user](node, tree.Path{"users"})
 		expect := func(want error) func(any, error) {
 			return func(_ any, err error) {

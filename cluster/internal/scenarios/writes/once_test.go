@@ -77,7 +77,8 @@ func TestConditionOfADroppedOperationGuardsTheWrite(t *testing.T) {
 }
 
 func TestInvalidOperationBesideOnceIsReportedAsWritten(t *testing.T) {
-	testcluster.BeforeAndAfterUpgrade(t, func(t *testing.T, node *cluster.Node, _ bool) {
+	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
+		node := v.Nodes[v.Follower()]
 		once, object := cluster.Once(tree.Path{"seen"}, cluster.Add(tree.Path{"n"}, 1)), map[string]int{"a": 1}
 		declare := func(kind string) cluster.Op {
 			return cluster.Declare(cluster.Recipe{Path: tree.Path{"r"}, Kind: kind, Class: cluster.ClassLive, Optional: true})
@@ -100,7 +101,8 @@ func TestInvalidOperationBesideOnceIsReportedAsWritten(t *testing.T) {
 }
 
 func TestSkippedOperationsAreNotValidated(t *testing.T) {
-	testcluster.BeforeAndAfterUpgrade(t, func(t *testing.T, node *cluster.Node, upgraded bool) {
+	testcluster.Run(t, 3, nil, func(t *testing.T, v *testcluster.Virtual) {
+		node := v.Nodes[v.Follower()]
 		ctx, marker := t.Context(), tree.Path{"seen", "a"}
 		if _, err := node.Apply(ctx, cluster.Once(marker)...); err != nil {
 			t.Fatal(err)
@@ -116,7 +118,7 @@ func TestSkippedOperationsAreNotValidated(t *testing.T) {
 		}
 		full := slices.Repeat([]cluster.Op{cluster.Add(tree.Path{"sums", "n"}, 1)}, fsm.MaxOperations)
 		_, err = node.Apply(ctx, append(full, cluster.DeleteWhenEmpty(tree.Path{"sums"}))...)
-		if upgraded && !errors.Is(err, cluster.ErrTooLarge) || !upgraded && err != nil {
+		if !errors.Is(err, cluster.ErrTooLarge) {
 			t.Errorf("a cleanup beyond the limit of operations: %v", err)
 		}
 	})

@@ -437,25 +437,3 @@ func sameOutcome(a, b cluster.Result) bool {
 	}
 	return a.Revision == b.Revision && a.Else == b.Else
 }
-
-func TestCallsOfOneNodeShareTurnsUnderAnOlderLeader(t *testing.T) {
-	testcluster.Run(t, 0, nil, func(t *testing.T, v *testcluster.Virtual) {
-		v.StartAt(5)
-		id := v.Follower()
-		v.Upgrade(id)
-		v.DelayAll(time.Millisecond)
-		ref, attempts := cluster.NewRef[int](v.Nodes[id], tree.Path{"n"}), make([]int, 100)
-		var calls sync.WaitGroup
-		for i := range attempts {
-			calls.Go(func() {
-				if _, err := ref.Upsert(t.Context(), func(n int, _ bool) (int, error) { attempts[i]++; return n + 1, nil }); err != nil || attempts[i] > 3 {
-					t.Errorf("after %d attempts: %v", attempts[i], err)
-				}
-			})
-		}
-		calls.Wait()
-		if got, err := ref.Get(); err != nil || got.Value != len(attempts) {
-			t.Errorf("got %+v, %v", got, err)
-		}
-	})
-}

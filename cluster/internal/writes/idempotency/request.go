@@ -16,9 +16,6 @@ import (
 // ErrReused is the error of a request whose key belongs to another request.
 var ErrReused = fsm.ErrKeyReused
 
-// Level is the feature level that keys need.
-const Level = uint64(fsm.KeyLevel)
-
 // Note holds numbers that a request stores with its key.
 type Note = fsm.Note
 

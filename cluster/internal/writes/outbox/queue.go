@@ -82,10 +82,10 @@ type Options struct {
 	Scheduling *scheduling.Monitor
 	Leaders    Leaders
 	Router     Router
-	// Author is the author of a write whose context names none. Level, if not nil, returns the applied
-	// feature level, which determines whether authors are sent.
+	// Author is the author of a write whose context names none.
 	Author string
-	Level  func() fsm.Level
+	// AwaitWritable, if not nil, waits until the cluster's feature level allows writes. Nothing is sent before.
+	AwaitWritable func(context.Context) error
 	// Unconfirmed, if not nil, is applied.Publisher.Unconfirmed. No write is sent while it returns true.
 	Unconfirmed func() bool
 	// LeaderWait is how long an unsent write may wait for a leader.

@@ -1,6 +1,6 @@
 // Package prepare turns a write, as its caller described it, into the command that the cluster can apply now.
 //
-// One pass over the operations drops duplicates, completes declarations, and replaces what the cluster's feature level
+// One pass over the operations drops duplicates, completes declarations, and omits what the cluster's feature level
 // lacks. The pass records where each operation came from, so that the response can name the caller's positions.
 // The package is pure: the node supplies the state, and sends the command.
 package prepare
@@ -31,8 +31,6 @@ type Declaration interface {
 // Prepared is the command for one attempt.
 type Prepared struct {
 	Command fsm.Transaction
-	// Level is the feature level for which the command was prepared.
-	Level fsm.Level
 	// Adopts reports that Write.NoAdoption would drop a declaration.
 	Adopts bool
 
@@ -41,12 +39,11 @@ type Prepared struct {
 
 // Plain reports that the command needs no preparation at the given feature level.
 func (w *Write) Plain(level fsm.Level) bool {
-	return len(w.Declarations) == 0 && len(w.Groups) == 0 && level >= max(fsm.PutLevel, fsm.DeleteWhenEmptyLevel) &&
-		(level >= fsm.ProtectLevel || w.Command.Level() < fsm.ProtectLevel)
+	return len(w.Declarations) == 0 && len(w.Groups) == 0 && (level >= fsm.ProtectLevel || w.Command.Level() < fsm.ProtectLevel)
 }
 
 // Validate checks the command as the caller wrote it, so that an error names the caller's operation and position.
-// Duplicates and cleanups that are skipped in the given state need not be valid. Encoding checks what is sent.
+// Duplicates that are skipped in the given state need not be valid. Encoding checks what is sent.
 func (w *Write) Validate(state fsm.State) error {
 	command := w.Command
 	if command.Validate() == nil {
@@ -65,7 +62,7 @@ func (w *Write) withoutSkipped(state *fsm.State, operations []fsm.Operation, inE
 			operations[i] = placeholder(marker)
 		}
 	}
-	return trimCleanups(operations, state.Level)
+	return operations
 }
 
 // For returns the command to send in the given state. The error is that of a declaration.
@@ -78,7 +75,7 @@ func (w *Write) For(state *fsm.State) (Prepared, error) {
 	otherwise, err := p.rewrite(w.Command.Else, true)
 	command := w.Command
 	command.Operations, command.Else = then.operations, otherwise.operations
-	return Prepared{Command: command, Level: state.Level, Adopts: p.adopts, then: then.origins, otherwise: otherwise.origins}, err
+	return Prepared{Command: command, Adopts: p.adopts, then: then.origins, otherwise: otherwise.origins}, err
 }
 
 // pass is the state of one preparation.
@@ -115,14 +112,19 @@ func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, er
 			}
 		case dropped:
 			sent.add(i, placeholder(marker))
-		case p.state.Level < fsm.PutLevel:
-			for _, older := range withoutPuts(operations[i : i+1]) {
-				sent.add(i, older)
-			}
 		default:
 			sent.add(i, o)
 		}
 	}
-	sent.operations = trimCleanups(sent.operations, p.state.Level)
 	return sent, nil
+}
+
+// unprotected returns a copy of operations for a cluster below fsm.ProtectLevel, whose older members
+// let their own callers replace any leaf.
+func unprotected(operations []fsm.Operation) []fsm.Operation {
+	operations = slices.Clone(operations)
+	for i := range operations {
+		operations[i].Protected, operations[i].Leave = 0, unprotected(operations[i].Leave)
+	}
+	return operations
 }

@@ -42,7 +42,7 @@ func TestResponseNamesTheCallersPositions(t *testing.T) {
 		w.Command.Operations, oracle.Operations = draw()
 		w.Command.Else, oracle.Else = draw()
 		want := fsm.NewDraft(tree.New()).Apply(oracle)
-		for level := range fsm.KnownLevel + 1 {
+		for level := fsm.MinLevel; level <= fsm.KnownLevel; level++ {
 			p, err := w.For(&fsm.State{Tree: tree.New(), Level: level})
 			if err != nil || p.Command.Level() > level {
 				t.Fatalf("seed %d: the command for level %d needs level %d: %v", seed, level, p.Command.Level(), err)

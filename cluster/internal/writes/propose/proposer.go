@@ -157,7 +157,7 @@ func (p *Proposer) Run(ctx context.Context) {
 }
 
 func (p *Proposer) encode(now time.Time, commands [][]byte) []byte {
-	if p.Level != nil && p.Level() >= fsm.StampLevel {
+	if p.Level != nil && p.Level() >= fsm.MinLevel {
 		return fsm.EncodeEntryAt(now.UnixMicro(), commands)
 	}
 	return fsm.EncodeEntry(commands)

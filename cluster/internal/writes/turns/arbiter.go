@@ -13,9 +13,6 @@ import (
 	"example.com/gstate/tree"
 )
 
-// Level is the highest feature level of the first release whose members grant turns.
-const Level fsm.Level = 6
-
 // maxTickets limits the requests that wait for a turn or hold one. A waiting request occupies one of the
 // RPC slots of a connection, which forwarded writes need too.
 const maxTickets = 1024

@@ -93,14 +93,14 @@ function availability(status, members) {
   return lag > maxLag && { ...catchingUp(), reason: `${format(lag)} revisions behind` };
 }
 
-function memory({ state, limit, limited_by: member, older_release: older } = {}, warning) {
+function memory({ state, limit, limited_by: member } = {}, warning) {
   if (!limit || state < memoryWarning * limit) return undefined;
   const largest = warning?.largest?.map((subtree) => `${shorten(shownPathText(subtree.path))} (${bytes(subtree.memory)})`).join(', ');
   const full = state >= limit;
   return {
     kind: full ? 'bad' : 'warn', label: full ? 'memory full' : 'memory low',
     title: full ? 'The state has reached its memory limit.' : 'The state is close to its memory limit.',
-    effect: `Writes that would exceed the limit fail. Reads, watches and deletions still work. Delete items, or ${older ? `upgrade ${member} and its mirrors` : `raise the memory budget of ${member}`}.`,
+    effect: `Writes that would exceed the limit fail. Reads, watches and deletions still work. Delete items, or raise the memory budget of ${member}.`,
     reason: `${bytes(state)} of ${bytes(limit)} used${largest ? `; largest: ${largest}` : ''}`,
   };
 }

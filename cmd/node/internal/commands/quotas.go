@@ -131,9 +131,6 @@ func memoryText(m api.Memory) string {
 	percent := 100 * m.State / m.Limit
 	text := fmt.Sprintf("memory: the state uses %s of %s (%d%%); the budget of %s sets the limit\n",
 		term.ByteSize(m.State), term.ByteSize(m.Limit), percent, term.EscapeUnprintable(m.LimitedBy))
-	if m.OlderRelease {
-		text += fmt.Sprintf("memory: the state counts as an older release stores it, until %s and its mirrors run this one\n", term.EscapeUnprintable(m.LimitedBy))
-	}
 	if percent >= memoryWarning {
 		text += "warning: at the limit, writes that grow the state fail; remove data or raise --memory-budget\n"
 	}

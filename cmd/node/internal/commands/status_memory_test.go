@@ -24,13 +24,3 @@ func TestStatusShowsWorkByKindAndSmallMirrors(t *testing.T) {
 		}
 	}
 }
-
-func TestStatusNamesTheMemberWithAnOlderRelease(t *testing.T) {
-	var out strings.Builder
-	err := printNotes(&out, []report{
-		{status: api.Status{ID: "a", Role: "leader", Memory: api.Memory{State: 9 << 20, Limit: 12 << 20, LimitedBy: "b", OlderRelease: true}}},
-	})
-	if want := "as an older release stores it, until b and its mirrors run this one"; err != nil || !strings.Contains(out.String(), want) {
-		t.Errorf("error %v, and no %q in:\n%s", err, want, &out)
-	}
-}
