@@ -68,12 +68,8 @@ func keptFiles(err error) string {
 	return "report, history, data and logs:"
 }
 
-// fullyCheckedRelease is the first release for which the harness leaves out no check.
-const fullyCheckedRelease = "86f8da97"
-
 // onProcesses performs a run with a node binary that is already built.
 func onProcesses(ctx context.Context, config options, program nodes.Program, dir string, out io.Writer) (v harness.Verdict, err error) {
-	config.OlderRelease = config.Other != "" && !nodes.Includes(ctx, config.OtherCommit, fullyCheckedRelease)
 	file, err := os.Create(filepath.Join(dir, harness.HistoryFile))
 	if err != nil {
 		return harness.Verdict{}, err

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/internal/mutants"
-	"example.com/gstate/jepsen-like/internal/overload"
 	"example.com/gstate/jepsen-like/internal/run/harness"
 	"example.com/gstate/jepsen-like/internal/run/nodes"
 	"example.com/gstate/jepsen-like/overlay"
@@ -223,9 +221,6 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 	if config.Other, err = p.others.build(ctx, p.dir, patch.Other); err != nil {
 		return run, err
 	}
-	if patch.Workload == overloadWorkload {
-		return p.runOverload(ctx, dir, config)
-	}
 	verdict, err := onProcesses(ctx, config, p.program, dir, io.Discard)
 	if err != nil {
 		return run, err
@@ -246,26 +241,6 @@ func (p realProgram) Run(ctx context.Context, patch mutants.Patch, seed uint64) 
 		return run, os.Rename(dir, kept)
 	}
 	return run, nil
-}
-
-// overloadWorkload is the workload of a mutant that overload must detect during an upgrade.
-const overloadWorkload = "overload"
-
-// runOverload performs such a run. An overfilled member violates the rule "memory".
-func (p realProgram) runOverload(ctx context.Context, dir string, config options) (run mutants.Run, err error) {
-	result, err := overloadUpgrade(ctx, dir, p.program, config.Other, leastBudget)
-	run.Command = fmt.Sprintf("go -C jepsen-like run . overload -memory %d -other-commit %s", leastBudget/1_000_000, config.OtherCommit)
-	for _, violation := range result.Violations {
-		rule := overloadWorkload
-		if strings.Contains(violation, overload.Overfilled) {
-			rule = "memory"
-		}
-		if !slices.Contains(run.Rules, rule) {
-			run.Rules = append(run.Rules, rule)
-		}
-		run.Finding = cmp.Or(run.Finding, violation)
-	}
-	return run, err
 }
 
 // broken returns each violated rule once, and the first finding.

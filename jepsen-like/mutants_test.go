@@ -20,7 +20,7 @@ func TestRealMutantsNameKnownWorkloadsAndFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	workloads, faults := []string{overloadWorkload}, []string(nil)
+	var workloads, faults []string
 	for _, share := range workload.All([]string{"a", "b", "c"}) {
 		workloads = append(workloads, share.Workload.Name())
 	}

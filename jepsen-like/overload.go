@@ -22,16 +22,12 @@ func runOverload(ctx context.Context, args []string, stdout, stderr io.Writer) i
 	maxWait := flags.Duration("max-wait", time.Second, "how long a small write may wait beside them")
 	maxResume := flags.Duration("max-resume", 2*time.Second, "how long a drained cluster may take to accept a write")
 	seed := flags.Uint64("seed", 1, "the seed that draws the requests")
-	other := flags.String("other-commit", "", "instead, fill the cluster at each stage of an upgrade from this `commit`, with -memory as the budget")
-	recipes := flags.Bool("recipes", false, "with -other-commit, keep the cluster full and use every recipe on old and new instances; needs 86f8da97 or later")
+	other := flags.String("other-commit", "", "instead, use every recipe while a full cluster is upgraded from this `commit`, with -memory as the budget")
 	if err := flags.Parse(args); err != nil {
 		return flagStatus(err)
 	}
 	if *other != "" && *memory*1e6 < leastBudget {
 		return fail(stderr, fmt.Errorf("-other-commit needs a -memory of at least %d", leastBudget/1_000_000))
-	}
-	if *recipes && *other == "" {
-		return fail(stderr, errors.New("-recipes needs -other-commit"))
 	}
 	result, err := overloadNodes(ctx, stdout, func(dir string, program nodes.Program) (overload.Result, error) {
 		if *other == "" {
@@ -44,10 +40,7 @@ func runOverload(ctx context.Context, args []string, stdout, stderr io.Writer) i
 		if err != nil {
 			return overload.Result{}, fmt.Errorf("-other-commit: %w", err)
 		}
-		if *recipes {
-			return overloadRecipes(ctx, nodes.Config{Program: program, Former: former, Dir: dir, Count: 3, Budget: *memory * 1e6, Defaults: true}, *other)
-		}
-		return overloadUpgrade(ctx, dir, program, former, *memory*1e6)
+		return overloadRecipes(ctx, nodes.Config{Program: program, Former: former, Dir: dir, Count: 3, Budget: *memory * 1e6, Defaults: true}, *other)
 	})
 	if err != nil {
 		return fail(stderr, err)
@@ -105,14 +98,8 @@ func overloadNodes(ctx context.Context, out io.Writer, run func(dir string, prog
 	return run(dir.Path(), program)
 }
 
-// leastBudget is the smallest budget with which the older releases accept the requests of an upgrade run.
+// leastBudget is the smallest budget with which the nodes accept the requests of an upgrade run.
 const leastBudget = 48_000_000
-
-// overloadUpgrade fills three members at each stage of an upgrade from the binary former.
-func overloadUpgrade(ctx context.Context, dir string, program nodes.Program, former string, budget int64) (overload.Result, error) {
-	config := nodes.Config{Program: program, Former: former, Dir: dir, Count: 3, Budget: budget, Defaults: true}
-	return onNodes(config, func(c *nodes.Cluster) (overload.Result, error) { return overload.RunUpgrade(ctx, c) })
-}
 
 // overloadRecipes uses every recipe at each stage of the upgrade of a full cluster from commit.
 func overloadRecipes(ctx context.Context, config nodes.Config, commit string) (_ overload.Result, err error) {
@@ -121,7 +108,7 @@ func overloadRecipes(ctx context.Context, config nodes.Config, commit string) (_
 		return overload.Result{}, err
 	}
 	if binaries.FormerInstance, err = nodes.BuildClient(ctx, config.Dir, overload.InstanceDir, commit); err != nil {
-		return overload.Result{}, fmt.Errorf("-recipes: %w", err)
+		return overload.Result{}, fmt.Errorf("-other-commit: %w", err)
 	}
 	return onNodes(config, func(c *nodes.Cluster) (overload.Result, error) { return overload.RunRecipeUpgrade(ctx, c, binaries) })
 }

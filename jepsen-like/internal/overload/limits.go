@@ -95,7 +95,7 @@ func (r *run) runCycle(ctx, loading context.Context, random *rand.Rand, l limit)
 	}
 	if r.fill(loading, node, repeat(1000, l.item), repeat(30, l.item), l.item, newItem) {
 		r.result.Limits[l.name]++
-		r.coordinate(ctx, node, l, nil)
+		r.coordinate(ctx, node, l)
 		r.drainQueue(ctx, queuePath, queuedTasks, l)
 	}
 	return loading.Err() == nil && r.drain(ctx, node, l)
@@ -131,9 +131,8 @@ func (r *run) restore(ctx context.Context, from, to string) {
 	}
 }
 
-// coordinate takes a lock with hand-written requests. It also consumes the given tasks with the writes of
-// an older release's recipe.Queue, which get room only below feature level 5.
-func (r *run) coordinate(ctx context.Context, node string, l limit, tasks []string) {
+// coordinate takes a lock with hand-written requests.
+func (r *run) coordinate(ctx context.Context, node string, l limit) {
 	step := func(name string, req request) (token int64, ok bool) {
 		got := r.retry(ctx, "locks and tasks at a limit", req.to(node))
 		// After a retry, a conflict can come from the first attempt or from an expired lease.
@@ -148,15 +147,6 @@ func (r *run) coordinate(ctx context.Context, node string, l limit, tasks []stri
 	if token, ok := step("taking a lock", post("/v1/state/full/lock/K?ttl=1m&delete-empty-parent=true", "true")); ok {
 		step("refreshing a lock", ifHeld("full.lock.K", token, `{"expire":"full.lock.K","ttl":"1m"}`))
 		defer step("releasing a lock", ifHeld("full.lock.K", token, `{"remove":"full.lock.K"}`))
-	}
-	// All claims come first, because an acknowledgement makes room.
-	for _, key := range tasks {
-		task, claim := fmt.Sprintf("full.tasks.%q", key), fmt.Sprintf("full.taken.%q", key)
-		if token, ok := step("claiming a task", post("/v1/transaction", fmt.Sprintf(`{"if":[{"equals":%[1]q,"value":0}],"then":[
-			{"insert":%[2]q,"value":true},{"expire":%[2]q,"ttl":"1m"},{"add":%[1]q,"value":1},{"delete-when-empty":"full.taken"}]}`,
-			task+".deliveries", claim))); ok {
-			defer step("acknowledging a task", ifHeld(claim, token, fmt.Sprintf(`{"remove":%q},{"remove":%q}`, task, claim)))
-		}
 	}
 }
 

@@ -4,8 +4,7 @@
 // uses a lock and empties a queue there, and drains the cluster. At the end, all nodes are
 // killed and must restart with the last acknowledged small write.
 //
-// RunUpgrade instead fills and drains a cluster at each stage of a rolling upgrade, and
-// RunRecipeUpgrade uses every recipe while a full cluster is upgraded.
+// RunRecipeUpgrade instead uses every recipe while a full cluster is upgraded.
 package overload
 
 import (

@@ -75,8 +75,8 @@ func (u *recipeUpgrade) stage(ctx context.Context, leader string, upgraded int) 
 		uses = append(uses, func() { u.drainQueue(ctx, recipesPath+".queue", upgradeTasks-u.acknowledged, l) })
 	}
 	for _, use := range uses {
-		u.fillQuickly(ctx, leader, shapes[0])
-		if !u.fill(ctx, leader, repeat(100, shapes[0].item), repeat(10, newItem), newItem) {
+		u.fillQuickly(ctx, leader)
+		if !u.fill(ctx, leader, repeat(100, flatRecord), repeat(10, newItem), newItem) {
 			return fmt.Errorf("%s: the cluster did not reach its memory limit", l.name)
 		}
 		use()
@@ -91,11 +91,11 @@ func (u *recipeUpgrade) awaitLevel(ctx context.Context, leader string) {
 	defer cancel()
 	for {
 		s, err := u.statusOf(ctx, leader)
-		if s.Level >= declaresFrom {
+		if err == nil && s.Level == s.KnownLevel {
 			return
 		}
 		if !wait.For(waiting, pollInterval) {
-			u.violate("a full cluster raises its feature level", "the level is %d (error: %v); want at least %d", s.Level, err, declaresFrom)
+			u.violate("a full cluster raises its feature level", "the level is %d (error: %v); want %d", s.Level, err, s.KnownLevel)
 			return
 		}
 	}
@@ -134,6 +134,6 @@ func (u *recipeUpgrade) useLocks(ctx context.Context, l limit) {
 		if err != nil && ctx.Err() == nil {
 			u.violate(consumersWork, "the older `gstate lock` through %s at the limit (%s): %v", id, l.name, err)
 		}
-		u.coordinate(ctx, id, l, nil)
+		u.coordinate(ctx, id, l)
 	}
 }

@@ -303,7 +303,7 @@ func (s State) passes(p part, f Filter) bool {
 			against = link
 		}
 		if against == nil || rank(against.V) != rank(given) {
-			if s.belowLevel3 || found == nil {
+			if found == nil {
 				return 0, false
 			}
 			return compareAcrossKinds(found.V, given)
@@ -311,10 +311,6 @@ func (s State) passes(p part, f Filter) bool {
 		return compare(against.V, given), rank(given) != rankContainer || Equal(against.V, given)
 	}
 	equals := func(given any) bool {
-		if s.belowLevel3 {
-			by, comparable := order(given)
-			return comparable && by == 0
-		}
 		item := s.locate(p, f.Operand)
 		if rank(given) != rankLink {
 			item = s.follow(item)

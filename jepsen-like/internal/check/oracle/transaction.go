@@ -41,12 +41,8 @@ type Transaction struct {
 	Then    []Clause `json:"then,omitempty"`
 	Else    []Clause `json:"else,omitempty"`
 	HasElse bool     `json:"has_else,omitempty"`
-	// BelowLevel3 selects the rules below feature level 3: every operation that creates
-	// an item turns a leaf on its path into an object, values are compared exactly, an
-	// integer accepts no float, null does not count as missing, and an array has no gaps.
-	BelowLevel3 bool `json:"-"`
 	// BelowLevel9 selects the rules below feature level 9: a put turns a leaf on its path into an object, an item in
-	// an array can get a lifetime, and a missing item drops all on-leave operations. BelowLevel3 does not imply it.
+	// an array can get a lifetime, and a missing item drops all on-leave operations.
 	BelowLevel9 bool `json:"-"`
 }
 
@@ -56,8 +52,6 @@ type State struct {
 	lastID    int
 	lifetimes map[int]lifetime // by item id
 	quotas    map[string]Clause
-	// belowLevel3 is set while a condition evaluates a query by the rules below level 3.
-	belowLevel3 bool
 }
 
 // Get returns the item at a path, or nil.
@@ -93,7 +87,6 @@ type draft struct {
 	// created counts the create operations, and written is the path of the last operation.
 	created     int
 	written     Path
-	belowLevel3 bool
 	belowLevel9 bool
 }
 
@@ -109,7 +102,7 @@ func (s State) draft(revision uint64) *draft {
 func (s State) Apply(t Transaction, revision uint64) Outcome {
 	outcome, operations := Outcome{Results: []any{}}, t.Then
 	for _, condition := range t.If {
-		code := s.decide(condition, revision, t.BelowLevel3)
+		code := s.decide(condition, revision)
 		if code == "" {
 			continue
 		}
@@ -124,7 +117,7 @@ func (s State) Apply(t Transaction, revision uint64) Outcome {
 		return failed
 	}
 	d := s.draft(revision)
-	d.belowLevel3, d.belowLevel9 = t.BelowLevel3, t.BelowLevel9
+	d.belowLevel9 = t.BelowLevel9
 	for _, operation := range operations {
 		result, code := d.operate(operation)
 		if code != "" {
@@ -143,14 +136,13 @@ func (s State) Apply(t Transaction, revision uint64) Outcome {
 }
 
 // decide returns the error code of a condition, empty if the condition holds.
-func (s State) decide(c Clause, revision uint64, belowLevel3 bool) string {
+func (s State) decide(c Clause, revision uint64) string {
 	item, holds := s.Get(c.Path), true
 	switch {
 	case c.Kind == "missing" && item != nil:
 		return Exists
 	case c.Kind == "missing":
 	case c.Kind == "matches":
-		s.belowLevel3 = belowLevel3
 		result, exists := s.Eval(Query{c.Path, c.Shape})
 		holds = exists && Equal(result, c.Value.V)
 	case item == nil:
@@ -162,7 +154,7 @@ func (s State) decide(c Clause, revision uint64, belowLevel3 bool) string {
 	case c.Kind == "held":
 		holds = item.Created == c.Revision
 	case c.Kind == "equals":
-		holds = same(item, c.Value.V, belowLevel3)
+		holds = equivalent(item, c.Value.V)
 	}
 	if !holds {
 		return Conflict
@@ -201,7 +193,7 @@ func (d *draft) operate(o Clause) (result any, code string) {
 		return nil, Exists
 	case item == nil && slices.Contains([]string{"update", "replace", "remove", "remove-at"}, o.Kind):
 		return nil, NotFound
-	case !d.belowLevel3 && d.destroysLeaf(o):
+	case d.destroysLeaf(o):
 		return nil, WrongKind
 	}
 	switch o.Kind {
@@ -249,7 +241,7 @@ func holdsValue(item *Item) bool { return item.IsLeaf() && item.leaf != nil }
 
 // arithmetic returns the result of add, min or max.
 func (d *draft) arithmetic(o Clause, item *Item) (result any, code string) {
-	if item == nil || !d.belowLevel3 && item.IsLeaf() && item.leaf == nil {
+	if item == nil || item.IsLeaf() && item.leaf == nil {
 		return o.Value.V, ""
 	}
 	operand := o.Value.V
@@ -287,8 +279,6 @@ func (d *draft) arithmetic(o Clause, item *Item) (result any, code string) {
 func (d *draft) integerWithFloat(kind string, present int64, operand float64) (result any, code string) {
 	by, converted := compare(operand, present), float64(present)
 	switch {
-	case d.belowLevel3:
-		return nil, WrongKind
 	case kind == "min" && by < 0, kind == "max" && by > 0:
 		return operand, ""
 	case kind != "add":
@@ -301,11 +291,11 @@ func (d *draft) integerWithFloat(kind string, present int64, operand float64) (r
 
 // operateOnArray applies append, union or difference.
 func (d *draft) operateOnArray(o Clause, item *Item) (result any, code string) {
-	if !d.belowLevel3 && item.IsLeaf() && item.leaf == nil {
+	if item.IsLeaf() && item.leaf == nil {
 		item = nil
 	}
 	switch {
-	case item.IsArray(), item.isArrayWithAnyGaps() && !d.belowLevel3:
+	case item.IsArray(), item.isArrayWithAnyGaps():
 	case item != nil:
 		return nil, WrongKind
 	case o.Kind == "difference":
@@ -327,13 +317,13 @@ func (d *draft) operateOnArray(o Clause, item *Item) (result any, code string) {
 		return push(o.Value.V), ""
 	case "union":
 		for _, v := range o.Value.V.([]any) {
-			if !slices.ContainsFunc(d.root.Get(o.Path).elements(), func(e *Item) bool { return same(e, v, d.belowLevel3) }) {
+			if !slices.ContainsFunc(d.root.Get(o.Path).elements(), func(e *Item) bool { return equivalent(e, v) }) {
 				push(v)
 			}
 		}
 	case "difference":
 		kept := slices.DeleteFunc(item.elements(), func(e *Item) bool {
-			return slices.ContainsFunc(o.Value.V.([]any), func(v any) bool { return same(e, v, d.belowLevel3) })
+			return slices.ContainsFunc(o.Value.V.([]any), func(v any) bool { return equivalent(e, v) })
 		})
 		if len(kept) < len(item.children) {
 			d.set(o.Path, valuesOf(kept), true)

@@ -293,14 +293,7 @@ func valuesOf(items []*Item) []any {
 	return values
 }
 
-// same reports whether an existing item counts as v in equals, union and difference.
-func same(item *Item, v any, belowLevel3 bool) bool {
-	if belowLevel3 {
-		return Equal(item.Value(), v)
-	}
-	return equivalent(item, v)
-}
-
+// equivalent reports whether an existing item counts as v in equals, union and difference.
 func equivalent(item *Item, v any) bool {
 	if item.IsLeaf() {
 		a, b := plain(item.leaf), plain(v)

@@ -108,7 +108,6 @@ func TestCheckOfPutAndRemoveAt(t *testing.T) {
 		{"put overwrites", `{"x":1}`, put, succeeded, `{"y":2}`, ""},
 		{"put merges", `{"x":1}`, put, succeeded, `{"x":1,"y":2}`, "result is"},
 		{"put below a leaf", `1`, `"put","path":D,"a","b"],"value":2`, succeeded, `{"b":2}`, ""},
-		{"put on an older release", `1`, put, rejected + `,"unsupported":true}`, `1`, ""},
 		{"put rejected", `1`, put, rejected + `}`, `1`, "want success"},
 		{"outcome on full disks", `1`, put, quota + `"the disk is full"},"resolved":true}`, `1`, ""},
 		{"put applied despite full disks", `1`, put, quota + `"the disk is full"},"resolved":true}`, `{"y":2}`, "result is"},
@@ -123,7 +122,7 @@ func TestCheckOfPutAndRemoveAt(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			findings := check(fmt.Sprintf(`
 {"writes":[{"then":[{"kind":"set","path":D,"a"],"value":%s}],"reply":{"status":200,"body":{"revision":1,"else":false,"results":[null]}}}]}
-{"writes":[{"then":[{"kind":%s}],"level":3,"reply":%s}]}
+{"writes":[{"then":[{"kind":%s}],"level":7,"reply":%s}]}
 {"read":{"path":D,"a"],"query":true,"reply":{"status":200,"body":{"revision":2,"result":%s,"exists":true}}}}`,
 				test.before, test.operation, test.reply, test.after)).Findings
 			if (len(findings) == 0) != (test.want == "") || !strings.Contains(fmt.Sprint(findings), test.want) {

@@ -58,8 +58,6 @@ var (
 	allOperations = []string{
 		"put", "set", "insert", "update", "replace", "remove", "delete", "add", "min", "max", "append", "union", "difference", "remove-at", "create",
 	}
-	// substitutes maps each operation of feature level 3 to a similar one that every release has.
-	substitutes = map[string]string{"put": "replace", "remove-at": "difference"}
 )
 
 func newGenerator(random *rand.Rand, episode string) *generator {
@@ -102,15 +100,6 @@ func several[T any](g *generator, least, most int, draw func() T) []T {
 		list[i] = draw()
 	}
 	return list
-}
-
-// kind draws one of the given operations, or its substitute if a node may still lack it.
-func (g *generator) kind(from ...string) string {
-	kind := pick(g, from...)
-	if substitute, ok := substitutes[kind]; ok && g.level < newestRulesFrom {
-		return substitute
-	}
-	return kind
 }
 
 func (g *generator) key() string { return pick(g, g.keys...) }

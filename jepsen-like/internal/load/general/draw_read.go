@@ -161,7 +161,7 @@ func (g *generator) filter(s oracle.State, child func() oracle.Path, depth int) 
 		if g.oneIn(4) {
 			v = g.variant(v)
 		}
-		return g.comparand(v)
+		return v
 	}
 	switch f.Value.V = given(); f.Operator {
 	case "=", "!=":
@@ -178,21 +178,6 @@ func (g *generator) filter(s oracle.State, child func() oracle.Path, depth int) 
 		}
 	}
 	return f
-}
-
-// comparand returns v, or a substitute if a node may still compare v by the rules of the first
-// release. A node evaluates reads and watches by its own release, whatever the feature level, and
-// one watcher visits several nodes. The releases agree on every comparison with null, a boolean,
-// a number or a string.
-func (g *generator) comparand(v any) any {
-	switch v.(type) {
-	case nil, bool, int64, float64, string:
-	default:
-		if g.level < newestRulesFrom {
-			return pick(g, plainLeaves...)
-		}
-	}
-	return v
 }
 
 // watch draws the options of a watcher.

@@ -70,7 +70,7 @@ func (g *generator) transaction(s oracle.State, known uint64) Write {
 // in advance, so a placeholder revision stands in it.
 func (g *generator) sequence(s oracle.State, n int) (operations []oracle.Clause) {
 	for len(operations) < n {
-		operation := g.operation(s, g.kind(g.operations...))
+		operation := g.operation(s, pick(g, g.operations...))
 		if len(operations) > 0 && g.oneIn(6) {
 			operation.Path = operations[len(operations)-1].Path
 		}
@@ -176,7 +176,7 @@ func (g *generator) revision(item *oracle.Item, known uint64) uint64 {
 
 // itemWrite draws a write of the kind that /v1/state offers.
 func (g *generator) itemWrite(s oracle.State, known uint64) Write {
-	operation := g.operation(s, g.kind("put", "set", "set", "insert", "update", "replace", "remove"))
+	operation := g.operation(s, pick(g, "put", "set", "set", "insert", "update", "replace", "remove"))
 	w := unconditional(operation)
 	if operation.Kind == "set" && g.oneIn(3) {
 		w.Route = ViaRoot
@@ -294,7 +294,7 @@ func (g *generator) ending(path oracle.Path) []oracle.Clause {
 	return pick(g,
 		[]oracle.Clause{clause(pick(g, "remove", "delete"), path, nil)},
 		[]oracle.Clause{clause("delete", path, nil), clause("insert", path, g.record())},
-		[]oracle.Clause{clause(g.kind("put", "set", "update", "replace"), path, g.value(1))},
+		[]oracle.Clause{clause(pick(g, "put", "set", "update", "replace"), path, g.value(1))},
 		[]oracle.Clause{clause(pick(g, "set", "update"), parent, map[string]any{key: g.value(1)})},
 		[]oracle.Clause{clause("delete", path, nil), clause("remove", g.root.Child("absent"), nil)},
 	)
@@ -310,6 +310,6 @@ func (g *generator) leave() []oracle.Clause {
 	return several(g, 0, 3, func() oracle.Clause {
 		return pick(g,
 			clause("add", g.root.Child(leftKey, "count"), int64(1)), clause("append", own, g.leaf()),
-			clause("append", own, g.leaf()), clause(g.kind("insert", "put", "set", removal, removal), own, g.leaf()))
+			clause("append", own, g.leaf()), clause(pick(g, "insert", "put", "set", removal, removal), own, g.leaf()))
 	})
 }

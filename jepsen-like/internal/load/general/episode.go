@@ -98,7 +98,7 @@ func (e *episode) step(ctx context.Context) {
 		e.node, e.healthy = pick(e.draw, e.Nodes...), false
 	}
 	switch {
-	case !e.OlderRelease && e.draw.oneIn(8):
+	case e.draw.oneIn(8):
 		e.read(ctx, e.draw.pastRead(&e.model))
 	case !e.healthy || e.draw.oneIn(2):
 		e.read(ctx, e.draw.read(e.model.state, e.model.known))
@@ -148,9 +148,7 @@ func (e *episode) write(ctx context.Context, writes ...Write) {
 	}
 	sending.Wait()
 	for i, w := range writes {
-		// A node that was downgraded too late serves requests until its log reaches the new level.
-		writes[i].Reply.Unsupported = w.Reply.code() == invalid && w.needsLevel3() && e.featureLevel(ctx) < newestRulesFrom
-		if w.Reply.unknown() || writes[i].Reply.unserved() {
+		if w.Reply.unknown() || w.Reply.unserved() {
 			e.healthy = false
 		}
 		if id, ok := w.Reply.field("write").(string); ok {

@@ -41,8 +41,6 @@ type Reply struct {
 	Unsent bool `json:"unsent,omitempty"`
 	// Resolved says that the response is that of /v1/outcome.
 	Resolved bool `json:"resolved,omitempty"`
-	// Unsupported says that the node rejected an operation which its release may lack.
-	Unsupported bool `json:"unsupported,omitempty"`
 }
 
 func (r Reply) field(name string) any {
@@ -71,7 +69,7 @@ func (r Reply) unserved() bool {
 	if detail, _ := r.field("detail").(string); r.Resolved && r.code() == oracle.OverQuota && strings.Contains(detail, "the disk is full") {
 		return true
 	}
-	return r.Unsent || r.Unsupported || slices.Contains([]string{"no_leader", "not_ready", "busy", "closed", "timeout", "level", "given_up"}, r.code())
+	return r.Unsent || slices.Contains([]string{"no_leader", "not_ready", "busy", "closed", "timeout", "level", "given_up"}, r.code())
 }
 
 // Route is the part of the API through which a write is sent.
@@ -96,36 +94,19 @@ type Write struct {
 	Reply Reply  `json:"reply"`
 }
 
-// newestRulesFrom is the feature level from which the oracle's default rules apply, except for those of protectionFrom.
-const newestRulesFrom = 3
-
 // protectionFrom is the feature level that oracle.Transaction.BelowLevel9 refers to.
 const protectionFrom = 9
 
-// needsLevel3 reports whether the write has an operation that older releases lack.
-func (w Write) needsLevel3() bool {
-	return slices.ContainsFunc(slices.Concat(w.Then, w.Else), needsLevel3)
-}
-
-func needsLevel3(c oracle.Clause) bool {
-	return substitutes[c.Kind] != "" || slices.ContainsFunc(c.Leave, needsLevel3)
-}
-
 // outcomes returns what the write may do to a state: the outcome by the newest rules
-// and, unless the cluster is known to have them, those by the earlier rules.
+// and, unless the cluster is known to have them, that by the earlier rules.
 func (w Write) outcomes(s oracle.State, revision uint64) []oracle.Outcome {
 	outcomes := []oracle.Outcome{s.Apply(w.Transaction, revision)}
-	add := func() {
+	if w.Level < protectionFrom {
+		w.BelowLevel9 = true
 		earlier := s.Apply(w.Transaction, revision)
-		if !slices.ContainsFunc(outcomes, func(o oracle.Outcome) bool { return reflect.DeepEqual(o, earlier) }) {
+		if !reflect.DeepEqual(outcomes[0], earlier) {
 			outcomes = append(outcomes, earlier)
 		}
-	}
-	if w.BelowLevel9 = w.Level < protectionFrom; w.BelowLevel9 {
-		add()
-	}
-	if w.BelowLevel3 = w.Level < newestRulesFrom; w.BelowLevel3 {
-		add()
 	}
 	return outcomes
 }

@@ -3,19 +3,22 @@ package general
 import (
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"testing"
 
 	"example.com/gstate/jepsen-like/internal/check/oracle"
 )
 
-// A difference with 1.0 removes the integer 1 only from feature level 3 on, and has the same response before.
+// Below feature level 9, a missing item drops all on-leave operations, and the removal has the same response.
 func TestWriteWhoseRulesAreUnknownIsIndeterminate(t *testing.T) {
-	for level, want := range map[uint64]int{2: 1, 3: 0} {
+	for level, want := range map[uint64]int{protectionFrom - 1: 1, protectionFrom: 0} {
 		model := timeline{root: rootOf("e")}
-		for i, c := range []oracle.Clause{clause("set", model.root, []any{int64(1), 1.0}), clause("difference", model.root, []any{1.0})} {
-			w := unconditional(c)
+		at := func(key string) oracle.Path { return append(slices.Clone(model.root), key) }
+		onLeave := oracle.Clause{Kind: "on-leave", Path: at("a"), Leave: []oracle.Clause{{Kind: "remove", Path: at("missing")}, clause("set", at("left"), true)}}
+		for i, clauses := range [][]oracle.Clause{{clause("set", at("a"), true), onLeave}, {{Kind: "remove", Path: at("a")}}} {
+			w := Write{Transaction: oracle.Transaction{Then: clauses}}
 			w.Level, w.Reply = level, Reply{Status: http.StatusOK, Body: oracle.Value{V: map[string]any{
-				"revision": int64(i + 1), "else": false, "results": []any{nil},
+				"revision": int64(i + 1), "else": false, "results": make([]any, len(clauses)),
 			}}}
 			if err := model.write([]Write{w}); err != nil {
 				t.Fatal(err)

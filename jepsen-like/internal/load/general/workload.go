@@ -32,8 +32,6 @@ type Config struct {
 	Random *rand.Rand
 	// Idle reports whether the run is in a quiet period, in which no episode runs.
 	Idle func() bool
-	// OlderRelease says that some nodes may be unable to read earlier revisions.
-	OlderRelease bool
 	// KeepsHistory says that no fault of the run can destroy the nodes' history of changes.
 	KeepsHistory bool
 	// NewInspector returns the inspector of an episode. It may be nil.

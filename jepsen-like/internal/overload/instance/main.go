@@ -1,5 +1,5 @@
 // Instance is a service that uses the recipes through a mirror. Package overload runs it against a cluster
-// that is at a limit. It uses only the API of release 86f8da97, so that the same source also compiles to an
+// that is at a limit. It uses only the API of the last release, so that the same source also compiles to an
 // instance of that release.
 //
 // Usage:

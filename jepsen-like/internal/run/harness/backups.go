@@ -82,9 +82,8 @@ const restoreTime = time.Second
 const (
 	// restoreLock is the item of the lock that is held during the restore.
 	restoreLock = "restore/lock"
-	// From the feature level restoreLevel on, a restore keeps held locks and skips at
-	// least leastRestoreJump revisions.
-	restoreLevel, leastRestoreJump = 3, 1 << 30
+	// leastRestoreJump is the number of revisions that a restore skips at least.
+	leastRestoreJump = 1 << 30
 )
 
 // Return is the result of restoring a backup under load at the end of a run.
@@ -140,11 +139,8 @@ func (h *Harness) restore(ctx context.Context) *Return {
 }
 
 // lockForRestore acquires a lock that the backup lacks, and returns its token. It
-// returns 0 if that fails, or if the cluster's feature level does not protect locks.
+// returns 0 if that fails.
 func (h *Harness) lockForRestore(ctx context.Context, node string) uint64 {
-	if status, err := h.client.Status(ctx, node); err != nil || status.Level < restoreLevel {
-		return 0
-	}
 	kind, answer := h.do(ctx, backupProcess-2, history.Request{
 		Workload: backupWorkload, Function: history.Insert, Node: node, Item: restoreLock, TTL: time.Hour,
 	})

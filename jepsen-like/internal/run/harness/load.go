@@ -148,8 +148,8 @@ func (h *Harness) newGeneral() *general.Workload {
 	}
 	config := general.Config{
 		Client: h.client, Recorder: h.recorder, Nodes: h.nodes(), Random: h.random(generalStream), Idle: h.idle,
-		OlderRelease: h.config.OlderRelease, KeepsHistory: h.config.keepsHistory(),
-		Rate: max(1, min(h.config.General, int(maxGeneralSteps/(h.config.busy().Seconds()+1)))),
+		KeepsHistory: h.config.keepsHistory(),
+		Rate:         max(1, min(h.config.General, int(maxGeneralSteps/(h.config.busy().Seconds()+1)))),
 	}
 	if embedded, ok := h.cluster.(interface{ NewInspector() general.Inspector }); ok {
 		config.NewInspector = embedded.NewInspector
@@ -169,7 +169,7 @@ var historyFaults = []string{
 
 // keepsHistory reports whether some member retains each change throughout the run.
 func (c Config) keepsHistory() bool {
-	return !c.OlderRelease && !slices.ContainsFunc(c.Nemeses, func(name string) bool { return slices.Contains(historyFaults, name) })
+	return !slices.ContainsFunc(c.Nemeses, func(name string) bool { return slices.Contains(historyFaults, name) })
 }
 
 // work runs the clients and the general workload until working is done.

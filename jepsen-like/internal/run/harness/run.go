@@ -279,9 +279,6 @@ type Config struct {
 	Nemeses   []string `json:"nemeses"`
 	// Period is the interval between faults.
 	Period time.Duration `json:"period_ns"`
-	// OlderRelease is set if some nodes may run a release before 86f8da97, which may lack the history
-	// and serve local reads before it has caught up.
-	OlderRelease bool `json:"older_release,omitempty"`
 	// Command is the command line that repeats the run, for the report.
 	Command string `json:"command"`
 	// Rounds makes the clients alternate between the full mix of calls and subsets that the seed chooses.

@@ -106,10 +106,7 @@ func (r Record) findings(shares []workload.Share, calls []history.Call, foreign 
 	} else {
 		findings = append(findings, checker.Finding{Rule: "liveness", Text: r.End.Problem})
 	}
-	findings = slices.Concat(findings, foreign.Revisions(calls, r.End.revision()), checker.Sessions(calls))
-	if !r.Config.OlderRelease {
-		findings = append(findings, checker.Restarts(calls)...)
-	}
+	findings = slices.Concat(findings, foreign.Revisions(calls, r.End.revision()), checker.Sessions(calls), checker.Restarts(calls))
 	findings = slices.Concat(findings, checker.Contract(calls), checker.Digests(r.Events), checker.Resources(r.Events))
 	if settled, ok := history.SettledAt(r.Events); ok {
 		findings = append(findings, checker.Staleness(calls, settled.Time)...)

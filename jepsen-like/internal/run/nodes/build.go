@@ -145,13 +145,6 @@ func inCommit(ctx context.Context, dir, commit string, use func(sources string) 
 	return errors.Join(use(sources), os.RemoveAll(sources), os.Remove(packed))
 }
 
-// Includes reports whether commit is ancestor or descends from it. It returns false if the git
-// repository of the working directory lacks either of them.
-func Includes(ctx context.Context, commit, ancestor string) bool {
-	_, err := output(ctx, "git", "merge-base", "--is-ancestor", ancestor, commit)
-	return err == nil
-}
-
 // output returns a command's output. The error includes its error output.
 func output(ctx context.Context, name string, arguments ...string) (string, error) {
 	printed, err := exec.CommandContext(ctx, name, arguments...).Output()

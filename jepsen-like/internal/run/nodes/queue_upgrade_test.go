@@ -18,12 +18,7 @@ import (
 // Waiting, delayed, unique, failed, dead and running jobs pass between the workers of two releases.
 func TestQueueDrainsThroughARollingUpgrade(t *testing.T) {
 	tier.Slow(t)
-	for _, release := range []string{"ee5953f2", "be5a3c65"} {
-		t.Run(release, func(t *testing.T) { drainThroughAnUpgrade(t, release) })
-	}
-}
-
-func drainThroughAnUpgrade(t *testing.T, release string) {
+	const release = "f897c8ae"
 	const source, members = "jepsen-like/internal/run/nodes/testdata/worker", 3
 	check := func(errs ...error) {
 		t.Helper()

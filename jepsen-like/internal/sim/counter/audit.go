@@ -15,8 +15,8 @@ import (
 const auditEvery = 5
 
 // withAudit gives some increments a record, but never so many that the trail discards one.
-func (a *add) withAudit(ctx context.Context, n world.Node) context.Context {
-	a.audited = a.number%auditEvery == 0 && a.number < auditEvery*fsm.MaxAuditRecords && n.Status().Level >= uint64(fsm.AuditLevel)
+func (a *add) withAudit(ctx context.Context) context.Context {
+	a.audited = a.number%auditEvery == 0 && a.number < auditEvery*fsm.MaxAuditRecords
 	if !a.audited {
 		return ctx
 	}

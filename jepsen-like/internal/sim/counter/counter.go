@@ -70,7 +70,7 @@ func (a *add) operations() []cluster.Op {
 func (k *Workload) Step(c *world.Client, n world.Node) {
 	a := k.begin(c.Choose("doomed", 1, 9) == 0)
 	ctx, cancel := c.Timeout()
-	result, err := n.Apply(a.withAudit(ctx, n), a.operations()...)
+	result, err := n.Apply(a.withAudit(ctx), a.operations()...)
 	cancel()
 	unknown, isUnknown := errors.AsType[*cluster.UnknownOutcome](err)
 	switch {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"example.com/gstate/cluster/recipe"
-	"example.com/gstate/fsm"
 	"example.com/gstate/jepsen-like/internal/sim/world"
 	"example.com/gstate/tree"
 )
@@ -38,9 +37,6 @@ type issuedID struct {
 
 // takeID reserves a block of one ID, so that every reserved number is checked.
 func (d *disasters) takeID(c *world.Client, n world.Node) {
-	if n.Status().Level < uint64(fsm.DeclareLevel) {
-		return // a new cluster does not yet record that the number is a sequence
-	}
 	issued := issuedID{on: n.Status().ID}
 	d.update(func() { issued.era = len(d.mu.eras) - 1 })
 	ctx, cancel := c.Timeout()

@@ -18,7 +18,7 @@ import (
 // operatorNode returns a random node for an operator, or nil if that node cannot serve one.
 func operatorNode(c *world.Client) recipe.OperatorNode {
 	n := c.AnyNode()
-	if n == nil || n.Status().Level < uint64(fsm.DeclareLevel) {
+	if n == nil || n.Status().Level < uint64(fsm.MinLevel) {
 		return nil
 	}
 	by, _ := n.Recipes().(recipe.OperatorNode)

@@ -2,7 +2,6 @@ package recipes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -97,13 +96,11 @@ func (j *jobs) start(ctx context.Context, c *world.Client, n world.Node, q jobQu
 		_, err := q.on(c, n.Recipes()).PutWith(ctx, l, recipe.PutOptions{Sequence: l.Sequence}, append(l.record(q, "put"), cluster.Add(link{Chain: chain}.mark(), 1))...)
 		return err
 	}
-	err := error(cluster.ErrLevel)
+	first := link{chain, 1, takes, ""}
 	if takes < jobMax/8 { // longer jobs would not finish one after another in time
-		err = put(link{chain, 1, takes, fmt.Sprint(chain % 2)})
+		first.Sequence = fmt.Sprint(chain % 2)
 	}
-	if errors.Is(err, cluster.ErrLevel) {
-		err = put(link{chain, 1, takes, ""})
-	}
+	err := put(first)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.put[chain] = err == nil

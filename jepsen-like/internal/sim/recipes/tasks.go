@@ -283,9 +283,7 @@ func abandonSequence(ctx context.Context, n world.Node) error {
 		return err
 	}
 	for range indexedTasks {
-		if _, err := queue.PutWith(ctx, true, recipe.PutOptions{Sequence: "s"}); errors.Is(err, cluster.ErrLevel) {
-			return nil
-		} else if err != nil {
+		if _, err := queue.PutWith(ctx, true, recipe.PutOptions{Sequence: "s"}); err != nil {
 			return err
 		}
 	}

@@ -3,7 +3,6 @@ package zones
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -148,17 +147,12 @@ func (z *zoned) play(ctx context.Context) error {
 	return err
 }
 
-// setLeaderZones stores the setting as soon as the new cluster has reached the feature level for it.
+// setLeaderZones stores the setting, if the run has one.
 func (z *zoned) setLeaderZones(ctx context.Context) error {
 	if len(z.leaderZones) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for {
-		err := z.Node("a").SetSettings(ctx, cluster.Settings{LeaderZones: strings.Join(z.leaderZones, ",")})
-		if !errors.Is(err, cluster.ErrLevel) || !world.Sleep(ctx, time.Second) {
-			return err
-		}
-	}
+	return z.Node("a").SetSettings(ctx, cluster.Settings{LeaderZones: strings.Join(z.leaderZones, ",")})
 }
