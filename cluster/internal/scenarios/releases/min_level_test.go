@@ -13,6 +13,7 @@ import (
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
 	"example.com/gstate/fsm"
+	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
@@ -45,7 +46,12 @@ func addBallast(t *testing.T, node *cluster.Node) {
 
 func TestDataOfEachReleaseBecomesWritableAboveItsLimit(t *testing.T) {
 	for _, release := range scenarios.Must(os.ReadDir(testdata + "/releases")) {
-		t.Run(release.Name(), func(t *testing.T) { upgradeAboveTheLimit(t, release.Name(), false) })
+		t.Run(release.Name(), func(t *testing.T) {
+			if release.Name() != firstRelease {
+				tier.Slow(t)
+			}
+			upgradeAboveTheLimit(t, release.Name(), false)
+		})
 		t.Run(release.Name()+" with a member down", func(t *testing.T) { upgradeAboveTheLimit(t, release.Name(), true) })
 	}
 }
