@@ -98,27 +98,6 @@ func TestSet(t *testing.T) {
 	}
 }
 
-func TestBankAndOnCall(t *testing.T) {
-	for _, test := range []struct {
-		name, whole string
-		bank, call  int
-	}{
-		{"all is well", `{"a0":{"balance":4,"on":false},"a1":{"balance":6,"on":true}}`, 0, 0},
-		{"money is lost", `{"a0":{"balance":4},"a1":{"balance":5,"on":true}}`, 1, 0},
-		{"an account is overdrawn", `{"a0":{"balance":-1},"a1":{"balance":11,"on":true}}`, 1, 0},
-		{"write skew: no doctor is on call, want at least one", `{"a0":{"balance":10,"on":false}}`, 0, 1},
-		{"did not return an object", `[1]`, 1, 1},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			calls := []history.Call{shows("hall", 0, 1, test.whole)}
-			expect(t, checker.Bank("hall", 10, calls, nil), "bank", test.bank)
-			expect(t, checker.OnCall("hall", calls, nil), "on-call", test.call)
-			end := []history.Dump{{Node: "a", Root: json.RawMessage(`{"hall":` + test.whole + `}`)}}
-			expect(t, checker.Bank("hall", 10, nil, end), "bank", test.bank)
-		})
-	}
-}
-
 // appended is a transaction that reads and appends to list lists/k.
 func appended(number int64, from, to int, read, element string) history.Call {
 	call := on("lists", acked(history.Transact, number, from, to, uint64(number)))

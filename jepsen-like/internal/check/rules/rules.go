@@ -15,7 +15,6 @@ func Label(rule string) string {
 var guarantees = map[string]string{
 	"agreement":    "All nodes end with the same tree.",
 	"availability": "Write outages are bounded.",
-	"bank":         "Every read of the accounts shows the same total and no overdraft.",
 	"contract":     "Every response follows the HTTP API, and none reports an internal error.",
 	"counters":     "Each increment is applied exactly once, and a reported outcome stays true.",
 	"crash":        "No node exits unexpectedly.",
@@ -30,7 +29,6 @@ var guarantees = map[string]string{
 	"locks": "Fencing tokens increase, a lock has one holder, " +
 		"and a former holder's writes are rejected.",
 	"lost-updates": "Of two writes conditional on the same revision, at most one is accepted.",
-	"on-call":      "Transactions allow no write skew: at least one doctor is always on call.",
 	"resources":    "Memory, file descriptors, threads and goroutines stay bounded.",
 	"restarts": "A restarted node's local reads include every write " +
 		"acknowledged before the restart.",

@@ -48,21 +48,18 @@ func playAlone(t *testing.T, w workload.Workload, client workload.Client, turns 
 }
 
 func TestSingleClientTransactionsPass(t *testing.T) {
-	for _, w := range []workload.Workload{workload.NewLists(), workload.NewBank(), workload.NewOnCall()} {
-		t.Run(w.Name(), func(t *testing.T) {
-			calls := playAlone(t, w, onModel(t), 500)
-			if findings := w.Check(calls, nil); len(findings) > 0 {
-				t.Errorf("%v", findings)
-			}
-			ends := map[string]int{}
-			for _, call := range calls {
-				ends[fmt.Sprint(call.Function, call.Kind, call.Code)]++
-			}
-			// A single client's reads are never stale.
-			if refusals := ends["transactfailconflict"]; ends["transactok"] < 100 || ends["getok"] < 100 || (refusals == 0) != (w.Name() == "lists") {
-				t.Errorf("want transactions, reads and rejections: %v", ends)
-			}
-		})
+	w := workload.NewLists()
+	calls := playAlone(t, w, onModel(t), 500)
+	if findings := w.Check(calls, nil); len(findings) > 0 {
+		t.Errorf("%v", findings)
+	}
+	ends := map[string]int{}
+	for _, call := range calls {
+		ends[fmt.Sprint(call.Function, call.Kind, call.Code)]++
+	}
+	// A single client's reads are never stale.
+	if ends["transactok"] < 100 || ends["getok"] < 100 || ends["transactfailconflict"] > 0 {
+		t.Errorf("want transactions and reads, but no rejections: %v", ends)
 	}
 }
 

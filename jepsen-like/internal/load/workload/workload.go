@@ -68,8 +68,6 @@ func All(nodes []string) []Share {
 		{NewWatches(nodes), 2},
 		{NewCounters(), 1},
 		{NewLists(), 2},
-		{NewBank(), 1},
-		{NewOnCall(), 1},
 	}
 }
 

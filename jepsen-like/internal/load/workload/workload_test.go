@@ -121,8 +121,6 @@ func TestEveryWorkloadDetectsViolation(t *testing.T) {
 	wrong := map[string]history.Call{
 		"counters": uncounted,
 		"lists":    whole("lists1", `{"k1":[1,1]}`),
-		"bank":     whole("bank", `{"a1":{"balance":-1}}`),
-		"on-call":  whole("oncall", `{"d1":{"on":false}}`),
 	}
 	appending := lost
 	appending.Item, appending.Function, appending.Then = "lists1", history.Transact,

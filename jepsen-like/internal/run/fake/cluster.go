@@ -238,10 +238,6 @@ const (
 	FalseOutcome Bug = "false outcome"
 	// UncheckedReads: transactions commit although their reads are stale.
 	UncheckedReads Bug = "unchecked reads"
-	// HalfTransaction: some transactions lose the second of their two operations.
-	HalfTransaction Bug = "half transaction"
-	// OldPhantom: a transaction's query is evaluated on an old tree.
-	OldPhantom Bug = "old phantom"
 	// ForkedFeed: one node's change feed reports some wrong changes.
 	ForkedFeed Bug = "forked feed"
 	// SkippingFeed: one node's change feed skips some changes.
@@ -297,7 +293,7 @@ func Bugs() []Bug {
 	return []Bug{
 		LostWrite, LateLoss, DoubleInsert, StaleUpdate, IgnoredCondition, RefusedButMade, AppliedTwice,
 		SharedRevision, StaleRead, StaleRefusal, StaleValue, MissingMember, AddedTwice, FalseOutcome,
-		UncheckedReads, HalfTransaction, OldPhantom, ForkedFeed, SkippingFeed, Diverged, Nonsense, Deaf, NeverReady, Crashing,
+		UncheckedReads, ForkedFeed, SkippingFeed, Diverged, Nonsense, Deaf, NeverReady, Crashing,
 		DivergedForAWhile, BackwardRead, IgnoredRevision, StuckNode, EarlyLease, EndlessLease, Orphans, LostSession,
 		LeftBehind, IgnoredLock, Leaking, WatchGap, WatchTwice, WatchForgets, WatchUnrelated, OldBackup, MergingRestore,
 	}

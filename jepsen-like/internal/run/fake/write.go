@@ -127,10 +127,7 @@ func (c *Cluster) misbehaveLocked(request history.Request, d decided, id string)
 
 // corrupt corrupts a transaction's effect according to the cluster's bug.
 func (c *Cluster) corrupt(request history.Request, effect model.Effect) {
-	switch {
-	case c.bug == HalfTransaction && len(request.Then) == 2:
-		delete(effect, request.Then[1].Item)
-	case c.bug == AddedTwice && len(request.Then) == 1 && request.Then[0].Function == history.Add:
+	if c.bug == AddedTwice && len(request.Then) == 1 && request.Then[0].Function == history.Add {
 		twice := c.mu.tree.Clone()
 		twice.Make(effect, twice.Revision)
 		again, _, _, err := twice.Decide(request)
@@ -160,10 +157,6 @@ func (c *Cluster) misreadLocked(request history.Request) history.Request {
 		request.Held = ""
 	case c.bug == UncheckedReads:
 		request.If = without(request.If, history.Unmodified)
-	case c.bug == OldPhantom:
-		if _, refusal, _, err := c.mu.old.Decide(request); err == nil && refusal.Code == "" {
-			request.If = without(request.If, history.Matches)
-		}
 	}
 	return request
 }

@@ -125,8 +125,6 @@ func TestRunDetectsEveryBug(t *testing.T) {
 		fake.AddedTwice:        {"counters", []string{"counters", "witness"}},
 		fake.FalseOutcome:      {"counters", []string{"counters"}},
 		fake.UncheckedReads:    {"lists", []string{"lists"}},
-		fake.HalfTransaction:   {"bank", []string{"bank", "witness"}},
-		fake.OldPhantom:        {"on-call", []string{"on-call", "witness"}},
 		fake.ForkedFeed:        {"inserts", []string{"witness"}},
 		fake.SkippingFeed:      {"inserts", []string{"witness"}},
 		fake.Diverged:          {"inserts", []string{"agreement"}},

@@ -34,7 +34,6 @@ func enough() []history.Call {
 		{"locks", history.Exists}, {"locks", history.Conflict}, {"locks", history.NotFound},
 		{"watches", history.Exists}, {"watches", history.NotFound},
 		{"counters", history.OutcomeUnknown}, {"lists", history.Conflict},
-		{"bank", history.Conflict}, {"on-call", history.Conflict},
 	} {
 		calls = append(calls, writesOf(met.workload, history.Fail, met.code, 1)...)
 	}
@@ -78,9 +77,9 @@ func TestVoidReasons(t *testing.T) {
 		{"writes of the liveness phase do not count", 0, faults(1, 1, 1),
 			append(enough()[1:], writesOf(livenessWorkload, history.OK, "", 5)...), "499 writes were acknowledged"},
 		{"the requested writes succeeded", 211, faults(1, 1, 1), enough(), ""},
-		{"too few writes were invoked", 516, faults(1, 1, 1), enough(), "515 of 516 writes were invoked"},
+		{"too few writes were invoked", 514, faults(1, 1, 1), enough(), "513 of 514 writes were invoked"},
 		{"writes that were invoked and not acknowledged", 1002, faults(1, 1, 1),
-			append(enough(), writesOf("inserts", history.Info, "", 498)...), "500 writes were acknowledged during the faults, want at least 501"},
+			append(enough(), writesOf("inserts", history.Info, "", 500)...), "500 writes were acknowledged during the faults, want at least 501"},
 		{"a tenth of the reads was served", 0, faults(1, 1, 1), append(enough(), reads(1, 9)...), ""},
 		{"less than a tenth of the reads was served", 0, faults(1, 1, 1), append(enough(), reads(1, 10)...), "1 of 11 reads were served"},
 		{"no backup succeeded", 0, faults(1, 1, 1), append(enough(), writesOf(backupWorkload, history.Fail, "", 2)...), "none of 2 backup requests succeeded"},
