@@ -114,7 +114,7 @@ func TestVariablesWithoutEffectAreLogged(t *testing.T) {
 	}
 }
 
-func TestServiceAddsOnlyOneSmallModule(t *testing.T) {
+func TestServiceAddsOnlyModulesForFlagsAndText(t *testing.T) {
 	if _, err := exec.LookPath("go"); err != nil { // as under Wine
 		t.Skip(err)
 	}
@@ -127,7 +127,7 @@ func TestServiceAddsOnlyOneSmallModule(t *testing.T) {
 	}
 	base := modules("example.com/gstate/cluster")
 	for _, module := range modules(".") {
-		if module != "github.com/spf13/pflag" && !slices.Contains(base, module) {
+		if module != "github.com/spf13/pflag" && module != "golang.org/x/text" && !slices.Contains(base, module) {
 			t.Fatalf("package service depends on %s", module)
 		}
 	}
