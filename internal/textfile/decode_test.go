@@ -47,21 +47,19 @@ func TestDecodeNamesTheCauseAndPosition(t *testing.T) {
 		"a\xc3":                                "line 1, column 2: byte 0xC3",
 		"\xff":                                 "line 1, column 1: byte 0xFF",
 		strings.Repeat("aä\n", 5000) + "\xf6 ": "line 5001, column 1: byte 0xF6",
-		"\xe4\x00:\x00":                        "UTF-16 without a byte order mark",
-		"\xff\xfe\x00\x00a\x00\x00\x00":        "UTF-32",
-		"\x00\x00\xfe\xff\x00\x00\x00a":        "UTF-32",
-		"a\x00\x00\x00b\x00\x00\x00":           "UTF-32",
+		"\xff\xfea\x00\n":                      "line 1, column 2: invalid UTF-16",
+		"\xff\xfe\n\x00\x00\xd8":               "line 2, column 1: invalid UTF-16",
+		"\xfe\xff\xdc\x00\x00a":                "line 1, column 1: invalid UTF-16",
+		"\xff\xfe\x3d\xd8\xfd\xff":             "line 1, column 1: invalid UTF-16",
+		inUTF16(binary.LittleEndian, "\ufeff😀\ufffd\n") + "\x3d\xd8a\x00": "line 2, column 1: invalid UTF-16",
+		inUTF16(binary.LittleEndian, "\ufeffa: 1\nb: ") + "xyz":           "line 2, column 5: invalid UTF-16",
+		"\xe4\x00:\x00":                 "UTF-16 without a byte order mark",
+		"\xff\xfe\x00\x00a\x00\x00\x00": "UTF-32",
+		"\x00\x00\xfe\xff\x00\x00\x00a": "UTF-32",
+		"a\x00\x00\x00b\x00\x00\x00":    "UTF-32",
 	} {
 		if got, err := Decode([]byte(data)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %q, %v, want %q", data, got, err, want)
-		}
-	}
-}
-
-func TestDecodeReplacesDamagedUTF16(t *testing.T) {
-	for _, data := range []string{"\xff\xfea\x00\n", "\xff\xfea\x00\x00\xd8", "\xfe\xff\x00a\xdc\x00"} {
-		if got, err := Decode([]byte(data)); err != nil || string(got) != "a\ufffd" {
-			t.Errorf("%q is decoded to %q, %v", data, got, err)
 		}
 	}
 }
