@@ -38,8 +38,13 @@ func In(err error, text string) bool { return err != nil && strings.Contains(err
 
 // UnknownParameter returns the message for a URL parameter that a route does not take.
 func UnknownParameter(name string, known []string) string {
-	return fmt.Sprintf("unknown parameter %.40q, expected one of %q", name, known)
+	return fmt.Sprintf("%s, expected one of %q", unknownParameter(name), known)
 }
+
+// IsUnknownParameter reports whether err has the message of UnknownParameter for name.
+func IsUnknownParameter(err error, name string) bool { return In(err, unknownParameter(name)) }
+
+func unknownParameter(name string) string { return fmt.Sprintf("unknown parameter %.40q", name) }
 
 // UnknownField returns the message for a JSON field that an object does not have.
 func UnknownField(name string, known []string) string {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/gstate/cluster/web/api"
+	"example.com/gstate/internal/errtext"
 )
 
 // largeWriteBytes is the size above which a slow write may still be uploading. A second upload would
@@ -50,7 +51,9 @@ func (a attempt) mayApply() bool {
 func (c *Client) hedgeWrite(ctx context.Context, r request, since uint64, deadline time.Time) attempt {
 	if len(c.bases) > 1 && r.mayOverlap() {
 		a := c.overlap(ctx, r, since, deadline)
-		if !errors.Is(a.err, ErrGivenUp) {
+		// A node rejects the parameter if a proxy has dropped the headers that permit it.
+		rejected := errors.Is(a.err, ErrInvalid) && errtext.IsUnknownParameter(a.err, api.FirstParameter)
+		if !rejected && !errors.Is(a.err, ErrGivenUp) {
 			return a
 		}
 	}

@@ -313,3 +313,21 @@ func TestFirstAttemptThatMovesOnIsNotOvertaken(t *testing.T) {
 		})
 	}
 }
+
+// The node then rejects api.FirstParameter. A node of v0.10.0 does so even if only api.RequireKeyHeader is dropped.
+func TestWriteAppliesOnceBehindAProxyThatDropsUnknownHeaders(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, counter := web.Handler(c.Node(c.Leader()), web.Config{Authorize: policy.Everyone}), tree.Path{"n"}
+		nodes, _ := New(Config{Addresses: []string{"first", "second"}, Transport: fakehttp.Handler(func(w http.ResponseWriter, r *http.Request) {
+			r = r.Clone(r.Context())
+			r.Header.Del(api.KeyHeader)
+			r.Header.Del(api.RequireKeyHeader)
+			node.ServeHTTP(w, r)
+		})})
+		_, err := nodes.Transact(t.Context(), Transaction{Then: []Op{Add(counter, 1)}})
+		item, _ := c.Converged().Get(counter)
+		if err != nil || item.Value().Int() != 1 {
+			t.Errorf("counter %d after one increment, error %v", item.Value().Int(), err)
+		}
+	})
+}
