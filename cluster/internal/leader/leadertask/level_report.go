@@ -54,7 +54,8 @@ func (r *Raiser) HeldBack() string {
 // network errors, whose text can change with every poll.
 func (r *Raiser) describeHolders(members []releases.Response) string {
 	if !r.Writable() {
-		return describeTooOld(members)
+		leader, _, _ := r.Leaders.Current()
+		return describeTooOld(members, leader, r.Known)
 	}
 	var reasons []string
 	for _, member := range members {
@@ -68,15 +69,22 @@ func (r *Raiser) describeHolders(members []releases.Response) string {
 }
 
 // describeTooOld names the members that keep the cluster below fsm.MinLevel, and says what to do. It returns "" if there are none.
-func describeTooOld(members []releases.Response) string {
+// A leader of an earlier release is among them even if it supports that level, because it waits for more than a quorum.
+func describeTooOld(members []releases.Response, leader string, known fsm.Level) string {
 	var reasons []string
+	olderLeader := ""
 	for _, member := range members {
-		if member.Err == nil && member.Level < fsm.MinLevel {
+		switch {
+		case member.Err != nil:
+		case member.Level < fsm.MinLevel:
 			reasons = append(reasons, olderRelease(member.ID).Error())
+		case member.ID == leader && member.Level < known:
+			olderLeader = "leader " + leader + " runs an older release, which keeps the level while a member is down or the state " +
+				"exceeds the memory limit; transfer the leadership to an upgraded member"
 		}
 	}
 	if len(reasons) == 0 {
-		return ""
+		return olderLeader
 	}
 	return strings.Join(reasons, "; ") + "; stop all members and mirrors and start them with this release, or upgrade to v0.10.0 first"
 }
