@@ -21,7 +21,7 @@ func init() {
 }
 
 func (n *Node) components() testhook.Components {
-	c := testhook.Components{Env: n.env(), Account: n.account, Levels: n.levels, Router: n.router, Reads: n.reads, Watches: n.watches}
+	c := testhook.Components{Env: n.env(), Account: n.account, Levels: n.levels, Router: n.router, Reads: n.reads, Watches: n.watches, History: n.history}
 	if m, ok := n.part.(*memberPart); ok {
 		c.Raft, c.RaftTransport, c.Transport, c.Machine, c.Reconfig = m.raft, m.raftTransport, m.transport, m.applier.Machine, m.reconfig
 	}

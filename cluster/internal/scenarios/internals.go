@@ -122,7 +122,9 @@ func (n Internals) OccupyAccount(left int64) (free func()) {
 }
 
 // HistoryReserved returns what the readers of the history hold of the memory account.
-func (n Internals) HistoryReserved() int64 { return n.parts.Account.Stats().Used[account.History] }
+func (n Internals) HistoryReserved() int64 {
+	return n.parts.Account.Stats().Used[account.History] - n.parts.History.Store.FilterMemory()
+}
 
 // ReleasedRevision returns the revision up to which the changes have left memory.
 func (n Internals) ReleasedRevision() uint64 { return n.parts.Applied.Window().Released }

@@ -11,6 +11,7 @@ import (
 	"example.com/gstate/cluster/internal/leader/leadertask"
 	"example.com/gstate/cluster/internal/membership/reconfig"
 	"example.com/gstate/cluster/internal/raft/raftnet"
+	"example.com/gstate/cluster/internal/reads/history"
 	"example.com/gstate/cluster/internal/reads/readindex"
 	"example.com/gstate/cluster/internal/reads/watch"
 	"example.com/gstate/cluster/internal/resources/account"
@@ -42,6 +43,7 @@ type Components struct {
 	Router  *outbox.Forwarder
 	Reads   *readindex.Reader
 	Watches *watch.Registry
+	History *history.Reader
 
 	// The remaining fields are nil for a mirror.
 	Raft          *raft.Raft

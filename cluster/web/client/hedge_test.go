@@ -84,7 +84,8 @@ func TestCallsHaveTheWholeTimeoutHoweverManyAddressesThereAre(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, asked := slowClient(test.timeout, test.nodes...)
 				begin := time.Now()
-				body, err := c.call(t.Context(), request{method: http.MethodGet, path: "/v1/state/a", write: test.write})
+				// A write at this path is never repeated while it runs.
+				body, err := c.call(t.Context(), request{method: http.MethodGet, path: "/v1/settings", write: test.write})
 				if took := time.Since(begin); string(body) != test.answer || (err == nil) != (test.answer != "") || took != test.took {
 					t.Errorf("answer %q, error %v after %v, want %q after %v", body, err, took, test.answer, test.took)
 				}

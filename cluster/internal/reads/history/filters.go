@@ -119,6 +119,16 @@ func (f *filters) fit() {
 	}
 }
 
+// FilterMemory returns what the store's path filters hold of the memory account. A nil Store has none.
+func (s *Store) FilterMemory() int64 {
+	if s == nil {
+		return 0
+	}
+	s.filters.mu.Lock()
+	defer s.filters.mu.Unlock()
+	return s.filters.job.Held(account.History)
+}
+
 // setBytes records the memory of the entries in the account. mu must be held.
 func (f *filters) setBytes(bytes int64) {
 	f.bytes = bytes

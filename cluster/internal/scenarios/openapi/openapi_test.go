@@ -162,6 +162,8 @@ func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 			"then": [{"add": "n", "value": 1}, {"union": "s", "values": [1]}, {"create": "jobs", "value": 1}, {"expire": "", "ttl": "1h"},
 				{"keep-while": "n", "keeper": "users"}, {"on-leave": "s", "make": [{"delete": "n"}]}],
 			"else": []}`)
+		d.send(200, "POST", "/v1/batch", `{"calls": [{"method": "GET", "url": "/v1/state/n"}, {"method": "PUT", "url": "/v1/state/n", "body": "7", "if_match": "1"}]}`)
+		d.send(400, "POST", "/v1/batch", `{"calls": [{"method": "PUT", "url": "/v1/state/n", "body": 7}]}`)
 		d.send(412, "POST", "/v1/transaction", `{"if": [{"equals": "n", "value": 7}]}`)
 		for _, invalid := range []string{`{"add": "n"}`, `{"remove": "n", "value": 1}`, `{"remove": "n", "delete": "n"}`, `{"remove": 1}`, `{"expire": "n", "ttl": 1}`} {
 			d.send(400, "POST", "/v1/transaction", `{"then": [`+invalid+`]}`)

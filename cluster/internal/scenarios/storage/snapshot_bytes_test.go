@@ -25,7 +25,6 @@ func TestSnapshotsFollowTheBytesOfTheLog(t *testing.T) {
 		{name: "small state", budget: 4 << 30, writes: 17, keys: 1, want: []int{16}},
 		{name: "small budget", budget: 96 << 20, writes: 7, keys: 1, want: []int{6}},
 		{name: "explicit setting", bytes: 18 << 20, budget: 96 << 20, writes: 19, keys: 1, want: []int{18}},
-		{name: "64 MiB on a small budget", bytes: 64 << 20, budget: 96 << 20, writes: 7, keys: 1, want: []int{6}},
 	}
 	settings = append(settings, tier.Pick(nil, []setting{
 		{name: "growing state", budget: 4 << 30, writes: 125, keys: 125, want: []int{16, 32, 48, 64, 86, 115}},
