@@ -20,7 +20,7 @@ func TestInWithASoleSlice(t *testing.T) {
 		{[]byte{1}, "f"}, {[][]byte{{1}}, "f"}, {net.IPv4(10, 0, 0, 1), "h"}, {[]net.IP{net.IPv4(10, 0, 0, 1)}, "h"},
 	} {
 		in := Field("F").In(test.list)
-		untyped, typed := strings.Join(selectKeys(t, tr, in), ""), strings.Join(keysOfResult(queryFor[entry](t, in), tr), "")
+		untyped, typed := strings.Join(selectKeys(t, tr, in), ""), strings.Join(keysOfResult(mustQueryFor[entry](t, in), tr), "")
 		if untyped != test.want || typed != test.want {
 			t.Errorf("%#v selects %q, and with a type %q; want %q", test.list, untyped, typed, test.want)
 		}
@@ -33,9 +33,9 @@ func TestInWithASoleSlice(t *testing.T) {
 func TestInOnAFieldThatIsASlice(t *testing.T) {
 	tr := treeOf(t, `{"all":{"a":{"tags":null},"b":{},"c":{"tags":[]},"d":{"tags":["x"]}}}`)
 	tags := Field("tags")
-	checkResult(t, queryFor[typedUser](t, tags.In([]string(nil))), tr, `{}`)
-	checkResult(t, queryFor[typedUser](t, tags.In([]string{})), tr, `{}`)
-	checkResult(t, queryFor[typedUser](t, tags.In([][]string{{"x"}})), tr, `{"d":{"tags":["x"]}}`)
+	checkResult(t, mustQueryFor[typedUser](t, tags.In([]string(nil))), tr, `{}`)
+	checkResult(t, mustQueryFor[typedUser](t, tags.In([]string{})), tr, `{}`)
+	checkResult(t, mustQueryFor[typedUser](t, tags.In([][]string{{"x"}})), tr, `{"d":{"tags":["x"]}}`)
 	_, err := QueryFor[typedUser](ChildrenOf(Path{"all"}), tags.In([]string{"x"}))
 	if !errors.Is(err, ErrInvalid) {
 		t.Errorf("a string as the value of a slice gives the error %v", err)
@@ -47,7 +47,7 @@ func TestInIgnoresOrderAndRepetitions(t *testing.T) {
 	identities := func(c Condition) [4]string {
 		untyped, err := Subtree(Path{"all"}).Select(Keys().Where(c))
 		must(t, err)
-		return [4]string{untyped.Key(), RouteOf(untyped).Values, queryFor[typedUser](t, c).Key(), RouteFor[typedUser](ChildrenOf(Path{"all"}), c).Values}
+		return [4]string{untyped.Key(), RouteOf(untyped).Values, mustQueryFor[typedUser](t, c).Key(), RouteFor[typedUser](ChildrenOf(Path{"all"}), c).Values}
 	}
 	given := []string{"c", "a", "b", "a"}
 	want := identities(name.In("a", "b", "c"))

@@ -67,7 +67,7 @@ func TestSelectKeepsRestrictions(t *testing.T) {
 
 func TestSelectKeepsTheOmissionsOfAType(t *testing.T) {
 	tr := treeOf(t, `{"all":{"b":{"Name":"b"},"a":{"Name":"a","invite":"x","home":{"city":"c","door":"x"},"visits":[{"city":"d","door":"x"}]}}}`)
-	q := queryFor[typedUser](t, Field("Name").Equals("a"))
+	q := mustQueryFor[typedUser](t, Field("Name").Equals("a"))
 	for i, test := range []struct {
 		each Shape
 		want string // empty for ErrInvalid
@@ -99,7 +99,7 @@ func TestSelectKeepsTheOmissionsOfAType(t *testing.T) {
 }
 
 func TestSelectChecksItsConditionsAgainstTheType(t *testing.T) {
-	q := queryFor[typedUser](t, Field("Name").Differs("x"))
+	q := mustQueryFor[typedUser](t, Field("Name").Differs("x"))
 	for field, valid := range map[string]bool{"Name": true, "home.city": true, "name": false, "Home.city": false, "invite": false} {
 		_, err := q.Select(Each(Fields("Name")).Where(Field(field).Differs("b")))
 		if valid && err != nil || !valid && !errors.Is(err, ErrInvalid) {

@@ -49,7 +49,7 @@ func (c *typedCustom) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-func queryFor[T any](t *testing.T, where Condition) Query {
+func mustQueryFor[T any](t *testing.T, where Condition) Query {
 	t.Helper()
 	q, err := QueryFor[T](ChildrenOf(Path{"all"}), where)
 	must(t, err)
@@ -79,7 +79,7 @@ func checkResult(t *testing.T, q Query, tr *Tree, want string) {
 
 func TestTypedQueryOmitsWhatDecodeIgnores(t *testing.T) {
 	const link = `{"_":"$ref","path":"secret"}`
-	user, comment := queryFor[typedUser](t, Condition{}), queryFor[typedComment](t, Condition{})
+	user, comment := mustQueryFor[typedUser](t, Condition{}), mustQueryFor[typedComment](t, Condition{})
 	for name, test := range map[string]struct {
 		query        Query
 		stored, want string // an empty want means as stored
@@ -105,9 +105,9 @@ func TestTypedQueryOmitsWhatDecodeIgnores(t *testing.T) {
 			want: `{"replies":[{"replies":[{"text":"a"}]}]}`},
 		"deeply recursive": {query: comment, stored: strings.Repeat(`{"ip":"x","replies":[`, 25) + strings.Repeat(`]}`, 25),
 			want: strings.Repeat(`{"replies":[`, 25) + strings.Repeat(`]}`, 25), onlyLocal: true},
-		"recursive list": {query: queryFor[typedCycle](t, Condition{}), stored: `[[],[[]]]`},
-		"entry of any":   {query: queryFor[any](t, Condition{}), stored: `{"a":{"b":1}}`},
-		"entry of a map": {query: queryFor[map[string]typedPlace](t, Condition{}), stored: `{"k":{"door":"x"}}`, want: `{"k":{}}`},
+		"recursive list": {query: mustQueryFor[typedCycle](t, Condition{}), stored: `[[],[[]]]`},
+		"entry of any":   {query: mustQueryFor[any](t, Condition{}), stored: `{"a":{"b":1}}`},
+		"entry of a map": {query: mustQueryFor[map[string]typedPlace](t, Condition{}), stored: `{"k":{"door":"x"}}`, want: `{"k":{}}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if test.want == "" {
@@ -198,26 +198,26 @@ func TestTypedShapeKeepsExactlyWhatDecodeReads(t *testing.T) {
 
 func TestKeyTellsTypesApart(t *testing.T) {
 	type typedPlace struct{ Door string } // has the name of another type
-	local := queryFor[typedPlace](t, Condition{})
+	local := mustQueryFor[typedPlace](t, Condition{})
 	leaves, err := local.Select(Each(Fields()).Keyed())
 	must(t, err)
 	seen := map[string]bool{}
-	for _, q := range []Query{local, leaves, reparsed(t, local), local.Untyped(), local.At(nil), queryFor[typedUser](t, Condition{}), placeQuery(t)} {
+	for _, q := range []Query{local, leaves, reparsed(t, local), local.Untyped(), local.At(nil), mustQueryFor[typedUser](t, Condition{}), placeQuery(t)} {
 		if seen[q.Key()] {
 			t.Errorf("two queries have the key %s", q.Key())
 		}
 		seen[q.Key()] = true
 	}
-	if !seen[queryFor[*typedPlace](t, Condition{}).Key()] {
+	if !seen[mustQueryFor[*typedPlace](t, Condition{}).Key()] {
 		t.Error("equal queries have different keys")
 	}
 }
 
-func placeQuery(t *testing.T) Query { return queryFor[typedPlace](t, Condition{}) }
+func placeQuery(t *testing.T) Query { return mustQueryFor[typedPlace](t, Condition{}) }
 
 func TestJSONOfABranchingTypeIsSmall(t *testing.T) {
 	type node struct{ Left, Right, Up, Down *node }
-	if n := len(reparsed(t, queryFor[node](t, Condition{})).String()); n > 16<<10 {
+	if n := len(reparsed(t, mustQueryFor[node](t, Condition{})).String()); n > 16<<10 {
 		t.Errorf("the JSON has %d bytes", n)
 	}
 }
