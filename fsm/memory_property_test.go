@@ -154,7 +154,7 @@ func checkCopies(t *testing.T, d *driver) {
 	s := d.State()
 	replica := &driver{Machine: restored(t, persist(t, d.Machine)), t: t, index: d.index, session: d.session, sequence: d.sequence}
 	backup := Backup{Tree: s.Tree, Lives: s.Lasting()}
-	if model := ownModel; replica.State().Memory() != s.Memory() || model.Backup(backup) > model.State(s)+fieldMemory {
+	if model := MemoryModel(max(s.Level, 4)); replica.State().Memory() != s.Memory() || model.Backup(backup) > model.State(s)+fieldMemory {
 		t.Fatalf("the state has %d bytes, its snapshot %d and its backup %d", s.Memory(), replica.State().Memory(), model.Backup(backup))
 	}
 	for _, b := range []Backup{backup, {Tree: tree.New()}} {
