@@ -101,7 +101,7 @@ func readBackup(source io.Reader, limit int64) (b Backup, err error) {
 	if (version == declaredBackupVersion) != (b.Level() >= DeclareLevel) {
 		return b, fmt.Errorf("%w: the operations are not those of backup version %d", tree.ErrCorrupt, version)
 	}
-	if limit < math.MaxInt64 && restoredMemory(ownModel, KnownLevel, b, nil, noSettings, limit) > limit {
+	if limit < math.MaxInt64 && restoredMemory(KnownLevel, b, nil, noSettings, limit) > limit {
 		return b, tree.ErrMemory
 	}
 	if err := expectEnd(source); err != nil {

@@ -131,8 +131,8 @@ func TestOrderedRecordsBehaveLikeHashedOnes(t *testing.T) {
 			if batch = append(batch, command); i%20 < 19 {
 				continue
 			}
-			if !slices.Equal(observable(a), observable(b)) || b.Garbage() > 0 {
-				t.Fatalf("seed %d, command %d: got %q and %d bytes of garbage, want %q", seed, i, observable(b), b.Garbage(), observable(a))
+			if !slices.Equal(observable(a), observable(b)) || b.garbage() > 0 {
+				t.Fatalf("seed %d, command %d: got %q and %d bytes of garbage, want %q", seed, i, observable(b), b.garbage(), observable(a))
 			}
 			applied(t, replica.Machine, commandLog(ordered.index, batch...))
 			if replica.Machine, batch = restored(t, persist(t, replica.Machine)), nil; replica.State().Lives.Digest() != b.Lives.Digest() {

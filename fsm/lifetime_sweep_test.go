@@ -75,7 +75,7 @@ func TestOnlyTicksContinueASweep(t *testing.T) {
 	d.must(deletion(parent...)) // a long sweep has already passed some of these
 	d.fill(parent, 10, day())
 	d.Machine = restored(t, persist(t, d.Machine))
-	if d.drain(); d.records().Len() != 10 || d.State().Garbage() > 0 {
+	if d.drain(); d.records().Len() != 10 || d.State().garbage() > 0 {
 		t.Errorf("%d records are left, want 10", d.records().Len())
 	}
 }

@@ -1,6 +1,11 @@
 package fsm
 
-import "example.com/gstate/tree"
+import (
+	"math"
+	"slices"
+
+	"example.com/gstate/tree"
+)
 
 // The estimates in this file measure a state, and those in memory_price.go what a command adds. They let
 // a leader reject a command before proposing it. They play no part in applying commands, but all
@@ -96,50 +101,32 @@ func rulesMemory(settings *tree.Tree) int64 {
 // parsedQuotaMemory returns the memory of a quota beside its entry in the settings.
 func parsedQuotaMemory(path tree.Path) int64 { return sizeOfPath(path).parsedQuota() }
 
-// garbageSample is the number of records that State.Garbage examines, at even intervals.
-const garbageSample = 8192
-
-// Garbage estimates the part of [State.Memory] that belongs to the lifetimes of removed items. From
-// feature level 4 on the following ticks free it. It takes a bounded time.
-func (s State) Garbage() int64 {
-	all, _ := s.Lives.Get(atRecords)
-	sampled, stale := int64(min(all.Len(), garbageSample)), int64(0)
-	_, listed := listedLeaseMemory(s.Level)
-	for i := range sampled {
-		var item tree.Item
-		for _, item = range all.ChildrenFrom(int(i * int64(all.Len()) / sampled)) {
-			break
-		}
-		if record := decodeLifetime(item); !record.isSession() && !s.alive(record) {
-			owners, _ := item.Child(fieldOwners)
-			stale += item.UnpackedMemory() + int64(owners.Len())*tree.EstimateMemory(1, len(record.key)) // in their lists
-			if record.ttl > 0 {
-				stale += listed
-			}
-		}
-	}
-	return stale * int64(all.Len()) / max(sampled, 1)
-}
-
 // Memory estimates what [State.Memory] will be after b is restored into an empty cluster. It builds
 // the backup's lifetimes, so it takes time and memory in proportion to them.
-func (b Backup) Memory() int64 { return ownModel.Backup(b) }
+func (b Backup) Memory() int64 { return restoredMemory(KnownLevel, b, nil, noSettings, math.MaxInt64) }
 
 // RestoredMemory is like [Backup.Memory], but includes what a restore keeps of s: its quotas and
 // cursors and, from feature level 3 on, its leased and ephemeral items. It may stop early with any
 // result above limit.
-func (s State) RestoredMemory(b Backup, limit int64) int64 { return ownModel.Restored(s, b, limit) }
+func (s State) RestoredMemory(b Backup, limit int64) int64 {
+	var held []portableLifetime
+	if s.Level >= KindRestoreAt.Level() {
+		b.Lives = slices.Clone(b.Lives)
+		b, held = s.preserveInto(b)
+	}
+	return restoredMemory(s.Level, b, held, s.Settings, limit)
+}
 
 // restoredMemory builds the lifetimes of a restored state at a level and returns its memory, or any result above
 // limit. It neither removes ephemeral items nor runs on-leave operations, which can only free memory.
-func restoredMemory(m MemoryModel, level Level, b Backup, held []portableLifetime, settings *tree.Tree, limit int64) int64 {
+func restoredMemory(level Level, b Backup, held []portableLifetime, settings *tree.Tree, limit int64) int64 {
 	s := State{Tree: b.Tree, Lives: tree.New(), Settings: settings, Level: min(max(level, removalLevel), KnownLevel)}
 	s.implied = s.measureImplied()
 	d := s.draft()
 	d.reapplyLifetimes(held)
 	memory := func() int64 {
 		index, _ := d.lifetimes.edit.Get(nil)
-		return m.items(b.Tree, d.implied.onLeave) + indexMemory(index, s.Level) + rulesMemory(d.settings) + d.implied.quotas
+		return ownModel.items(b.Tree, d.implied.onLeave) + indexMemory(index, s.Level) + rulesMemory(d.settings) + d.implied.quotas
 	}
 	for _, o := range b.Lives {
 		if o.Kind == OpDelete {

@@ -1,9 +1,6 @@
 package fsm
 
 import (
-	"math"
-	"slices"
-
 	"example.com/gstate/tree"
 )
 
@@ -85,19 +82,4 @@ func (m MemoryModel) Delta(s State, t Transaction) MemoryDelta {
 		g.Unpacking, g.Freed = g.Gross-written, min(g.Freed, e.Freed)
 	}
 	return g
-}
-
-// Backup is like [Backup.Memory] under the model.
-func (m MemoryModel) Backup(b Backup) int64 {
-	return restoredMemory(m, Level(m), b, nil, noSettings, math.MaxInt64)
-}
-
-// Restored is like [State.RestoredMemory] under the model.
-func (m MemoryModel) Restored(s State, b Backup, limit int64) int64 {
-	var held []portableLifetime
-	if s.Level >= KindRestoreAt.Level() {
-		b.Lives = slices.Clone(b.Lives)
-		b, held = s.preserveInto(b)
-	}
-	return restoredMemory(m, s.Level, b, held, s.Settings, limit)
 }

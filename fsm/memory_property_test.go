@@ -96,13 +96,13 @@ func uncharged(s State) int64 {
 
 // Transactions are estimated in groups against one state, as those in flight are, and then applied in
 // another order between ticks. Sizes are rounded, which the comparisons allow for. The seeds take turns
-// among the models of the releases.
+// among the memory models and the layouts of lifetimes.
 func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
 	const rounding = 32
 	succeeded := map[OperationKind]bool{}
 	for seed := range uint64(tier.Pick(6, 200)) {
-		w, d := memoryWorkload{rand.New(rand.NewPCG(seed, 1))}, newDriver(t, 3+Level(seed%3))
-		model := []MemoryModel{ownModel, 0, narrowModel}[(seed+seed/3+1)%3]
+		w, d := memoryWorkload{rand.New(rand.NewPCG(seed, 1))}, newDriver(t, []Level{3, 4, MinLevel, KnownLevel}[seed%4])
+		model := []MemoryModel{ownModel, 0, narrowModel}[seed%3]
 		apply := func(command []byte) (Answer, int64) {
 			before := d.State()
 			d.index++
@@ -133,8 +133,8 @@ func TestAdmissionNeverChargesLessThanTheGrowth(t *testing.T) {
 					total += grown
 				}
 			}
-			if s := d.State(); s.implied != s.measureImplied() || s.Level >= removalLevel && s.Garbage() > 0 {
-				t.Fatalf("seed %d, round %d: counted %+v, measured %+v; %d bytes of garbage", seed, round, s.implied, s.measureImplied(), s.Garbage())
+			if s := d.State(); s.implied != s.measureImplied() || s.Level >= removalLevel && s.garbage() > 0 {
+				t.Fatalf("seed %d, round %d: counted %+v, measured %+v; %d bytes of garbage", seed, round, s.implied, s.measureImplied(), s.garbage())
 			}
 			if round%40 == 0 {
 				checkCopies(t, d)
@@ -154,8 +154,10 @@ func checkCopies(t *testing.T, d *driver) {
 	s := d.State()
 	replica := &driver{Machine: restored(t, persist(t, d.Machine)), t: t, index: d.index, session: d.session, sequence: d.sequence}
 	backup := Backup{Tree: s.Tree, Lives: s.Lasting()}
-	if model := MemoryModel(max(s.Level, 4)); replica.State().Memory() != s.Memory() || model.Backup(backup) > model.State(s)+fieldMemory {
-		t.Fatalf("the state has %d bytes, its snapshot %d and its backup %d", s.Memory(), replica.State().Memory(), model.Backup(backup))
+	// Backup.Memory counts the lifetimes in the layout of orderedLevel, which can take more than the earlier one.
+	copied := restoredMemory(s.Level, backup, nil, noSettings, math.MaxInt64)
+	if replica.State().Memory() != s.Memory() || copied > s.Memory()+fieldMemory {
+		t.Fatalf("the state has %d bytes, its snapshot %d and its backup %d", s.Memory(), replica.State().Memory(), copied)
 	}
 	for _, b := range []Backup{backup, {Tree: tree.New()}} {
 		var encoded strings.Builder

@@ -158,11 +158,11 @@ func TestRaiseFreesTheGarbageOfEarlierLevels(t *testing.T) {
 			d.must(lifetimeKinds(tree.Path{"items", strconv.Itoa(i)})[kind]...)
 		}
 		d.must(deletion("items"))
-		if s := d.State(); s.Memory() < 100_000 || s.Garbage() > s.Memory() || s.Garbage() < s.Memory()*8/10 {
-			t.Errorf("%s: %d of %d bytes count as garbage", kind, s.Garbage(), s.Memory())
+		if s := d.State(); s.Memory() < 100_000 || s.garbage() > s.Memory() || s.garbage() < s.Memory()*8/10 {
+			t.Errorf("%s: %d of %d bytes count as garbage", kind, s.garbage(), s.Memory())
 		}
 		d.send(EncodeRaise(removalLevel))
-		if d.drain(); d.State().Memory() > 4000 || d.State().Garbage() > 0 {
+		if d.drain(); d.State().Memory() > 4000 || d.State().garbage() > 0 {
 			t.Errorf("%s: %d bytes are left", kind, d.State().Memory())
 		}
 	}
@@ -276,4 +276,22 @@ func TestLeaseAfterADeclarationIsPricedForItsItem(t *testing.T) {
 	if grown := d.State().Memory() - before; grown > delta.Net || grown > int64(bound.Values+bound.Lifetimes+bound.Unpacking) {
 		t.Errorf("the write added %d bytes; estimated %+v and %+v", grown, delta, bound)
 	}
+}
+
+// garbage returns the part of State.Memory that belongs to the lifetimes of removed items.
+func (s State) garbage() (stale int64) {
+	all, _ := s.Lives.Get(atRecords)
+	_, listed := listedLeaseMemory(s.Level)
+	for _, item := range all.Children() {
+		record := decodeLifetime(item)
+		if record.isSession() || s.alive(record) {
+			continue
+		}
+		owners, _ := item.Child(fieldOwners)
+		stale += item.UnpackedMemory() + int64(owners.Len())*tree.EstimateMemory(1, len(record.key)) // in their lists
+		if record.ttl > 0 {
+			stale += listed
+		}
+	}
+	return stale
 }
