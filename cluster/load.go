@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"math"
 	"math/rand/v2"
 	"time"
@@ -10,8 +9,6 @@ import (
 	"example.com/gstate/cluster/internal/resources/load"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
-	"example.com/gstate/internal/errtext"
-	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
 
@@ -86,16 +83,10 @@ func (n *Node) Load(ctx context.Context) (Load, error) {
 
 func (n *Node) loadOf(ctx context.Context, id string) (load.Report, error) {
 	response, err := n.peers.Call(ctx, id, peer.KindLoad, nil)
-	switch {
-	case err == nil:
-		return load.Decode(response)
-	// The errors of a relayed request arrive as text.
-	case errors.Is(err, transport.ErrNoHandler), errtext.In(err, transport.ErrNoHandler.Error()):
-		err = errors.New("the member's release does not report its load")
-	case errtext.In(err, errtext.NotRelayed):
-		err = errors.New("this mirror follows a member whose release does not report its load")
+	if err != nil {
+		return load.Report{}, err
 	}
-	return load.Report{}, err
+	return load.Decode(response)
 }
 
 func loadRows(counted []load.Row) []LoadRow {

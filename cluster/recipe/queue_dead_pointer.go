@@ -25,10 +25,9 @@ func (q *Queue) pointerTo(dead tree.Path) tree.Path {
 	return q.path.Child(owned.PointerKey(dead))
 }
 
-// pointToLetters returns the operations that must follow the insertion of a dead letter. An undeclared queue gets no
-// pointer: below feature level 5, the write would lose the shape for which a full cluster has room.
+// pointToLetters returns the operations that must follow the insertion of a dead letter.
 func (q *Queue) pointToLetters() []cluster.Op {
-	if q.dead.Equal(q.path.Child(queuelayout.Dead)) || !hasQueueAt(q.node, q.path) {
+	if q.dead.Equal(q.path.Child(queuelayout.Dead)) {
 		return nil
 	}
 	pointer := q.pointerTo(q.dead)

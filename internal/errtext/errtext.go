@@ -1,6 +1,6 @@
 // Package errtext defines the parts of error messages that another process recognizes, because only the text
 // reaches it. Released nodes and clients send and match these texts, so they are a wire format and must not change.
-// The same holds for the messages of transport.ErrNoHandler and cluster.ErrNotReady.
+// The same holds for the message of cluster.ErrNotReady.
 //
 // A new distinction should get an error code or a status in the response instead.
 package errtext
@@ -14,8 +14,6 @@ import (
 const (
 	// NoLog is the response of a member without the cluster's log.
 	NoLog = "this member does not have the cluster's Raft log"
-	// NotRelayed is in the response to a mirror's request whose kind the member does not relay.
-	NotRelayed = "a mirror may not send"
 )
 
 // Texts for HTTP clients.

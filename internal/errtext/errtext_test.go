@@ -16,7 +16,6 @@ func TestTextsAreThoseOfTheReleases(t *testing.T) {
 	known := []string{"a", "b"}
 	for _, c := range []struct{ got, want string }{
 		{errtext.NoLog, "this member does not have the cluster's Raft log"},
-		{errtext.NotRelayed, "a mirror may not send"},
 		{errtext.Descriptors, "running out of file descriptors"},
 		{errtext.DiskFull, "disk is full"},
 		{errtext.CatchingUp, "catching up"},

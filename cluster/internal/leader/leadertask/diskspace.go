@@ -15,7 +15,7 @@ import (
 const reportLifetime = 1500 * time.Millisecond
 
 // DiskQuorum knows on the leader whether a quorum of voters has disk space. Only members whose disk is full
-// report, so a healthy cluster pays nothing, and a member of an earlier release counts as having space.
+// report, so a healthy cluster pays nothing.
 type DiskQuorum struct {
 	component.Env
 	// Full reports whether this member's disk is full.

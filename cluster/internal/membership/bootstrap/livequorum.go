@@ -14,8 +14,7 @@ import (
 
 // A node stops for another cluster only if that cluster has shown a live quorum. A list of voters
 // shows nothing, because it may come from the last disk of a lost cluster. Nor does one report of a
-// leader, which a machine also gives when it resumes from a suspension. The evidence is taken from
-// origins alone, so that it is also available from the nodes of earlier releases.
+// leader, which a machine also gives when it resumes from a suspension.
 
 // showsQuorum reports whether the cluster that the node id has just described as rival has a live
 // quorum. It blocks for up to the election timeout.
@@ -25,14 +24,10 @@ func (s *Starter) showsQuorum(ctx context.Context, id string, rival origin) bool
 
 // votersRespond reports whether a quorum of rival's voters responds, with its identity and its voters.
 func (s *Starter) votersRespond(ctx context.Context, rival origin) bool {
-	voters := rival.Voters
-	if len(voters) == 0 && rival.HasLeader { // a release before feature level 5 reports no roster
-		voters = s.listed
-	}
 	ctx, cancel := context.WithTimeout(ctx, s.ElectionTimeout)
 	defer cancel()
 	absent := errors.New("the voter does not respond with this cluster and configuration")
-	return s.Peers.Quorum(ctx, voters, func(ctx context.Context, id string) error {
+	return s.Peers.Quorum(ctx, rival.Voters, func(ctx context.Context, id string) error {
 		for _, address := range slices.Compact([]string{rival.Addresses[id], s.PeerList[id]}) {
 			if membership.CheckAddress(address) != nil {
 				continue

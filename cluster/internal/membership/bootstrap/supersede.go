@@ -28,7 +28,6 @@ import (
 // it is superseded.
 func (s *Starter) meetRival(ctx context.Context, from string, a announcement) {
 	proven := s.isAccidentOf(a.origin) && (a.Superseded || s.showsQuorum(ctx, from, a.origin) && !s.hasReplaced(a.origin))
-	// A member of the release with feature level 5 also relays the announcement of a rival without a leader.
 	if !proven || !a.HasLeader {
 		s.reportRival(a.origin)
 		return

@@ -105,14 +105,14 @@ func (d *Detector) requestFailover(ctx context.Context) bool {
 	return d.countAgreement(ctx, voters, peer.KindFailover, peer.EncodeNumbers(index, term)) > len(voters)/2
 }
 
-// countAgreement sends a request to voters, and returns how many agree, or 0 if one objects. A voter of
-// an earlier release, which lacks KindLeaderSilent, counts as objecting because it may have a newer log.
+// countAgreement sends a request to voters, and returns how many agree, or 0 if one objects.
 func (d *Detector) countAgreement(ctx context.Context, voters []string, kind transport.Kind, body []byte) int {
 	asking, stop := context.WithTimeout(ctx, d.Scheduling.Stretch(d.HeartbeatTimeout/4)) // some voters may be unreachable
 	defer stop()
 	results, _ := peer.All(asking, d.Peers, voters, func(ctx context.Context, voter string) error {
 		_, err := d.Peers.Call(ctx, voter, kind, body)
-		if _, rejected := errors.AsType[*transport.RemoteError](err); rejected || kind == peer.KindLeaderSilent && errors.Is(err, transport.ErrNoHandler) {
+		_, rejected := errors.AsType[*transport.RemoteError](err)
+		if rejected {
 			stop()
 		}
 		return err

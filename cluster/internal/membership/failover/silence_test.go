@@ -22,7 +22,7 @@ func TestCampaignNeedsASilentLeaderAQuorumAndNoObjection(t *testing.T) {
 		{"a quorum agrees", map[string]error{"b": lost}, false, true},
 		{"no quorum", map[string]error{"b": lost, "d": lost}, false, false},
 		{"one objects", map[string]error{"b": &transport.RemoteError{Text: "no"}}, false, false},
-		{"one runs an earlier release", map[string]error{"b": transport.ErrNoHandler}, false, false},
+		{"one is starting", map[string]error{"b": transport.ErrNoHandler}, false, true},
 		{"the leader responds to a probe", map[string]error{"a": nil}, false, false},
 		{"this voter cannot campaign", nil, true, false},
 	} {

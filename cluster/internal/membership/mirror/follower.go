@@ -210,8 +210,7 @@ func (f *Follower) probe(ctx context.Context) {
 			if _, rejected := errors.AsType[*transport.RemoteError](err); rejected {
 				f.redial()
 			}
-			// An older member ignores the body, and responds with only a new index.
-			return err == nil && (peer.DecodeNumbers(response, &index) == nil || peer.DecodeNumbers(response, &index, &age) == nil)
+			return err == nil && peer.DecodeNumbers(response, &index, &age) == nil
 		})
 		if err == nil {
 			_, err = f.Applied.Await(ctx, func(s fsm.State) bool { return s.Index >= index })

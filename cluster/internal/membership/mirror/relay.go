@@ -8,7 +8,6 @@ import (
 
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
-	"example.com/gstate/internal/errtext"
 	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
@@ -52,7 +51,7 @@ func (s *Server) Relay(ctx context.Context, from string, kind transport.Kind, re
 	case peer.KindLevel, peer.KindReport, peer.KindVersion, peer.KindHistory, peer.KindLoad, peer.KindMirrors, peer.KindTurn, peer.KindEndTurn, peer.KindOwnWorkers, peer.KindScheduling:
 		return s.Caller.Call(ctx, id, kind, body)
 	}
-	return nil, fmt.Errorf("%s requests of kind %d", errtext.NotRelayed, kind)
+	return nil, fmt.Errorf("a mirror may not send requests of kind %d", kind)
 }
 
 // ErrMembership rejects what only a member may do.

@@ -23,7 +23,7 @@ func (m *Manager) outrun(term uint64) *Concern {
 	if m.RunsLeaderWork() {
 		m.worked = now
 	}
-	if !w.complete() {
+	if len(w) == 0 {
 		return nil
 	}
 	substitutes := slices.DeleteFunc(m.preference.substitutes(now), func(id string) bool {

@@ -2,16 +2,13 @@ package reconfig
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"example.com/gstate/cluster/internal/shared/lifecycle"
-	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/internal/ctxutil"
-	"example.com/gstate/transport"
 )
 
 // One loop decides whether a running leader hands over its leadership. It does so only if the answer to
@@ -32,8 +29,6 @@ type Concern struct {
 	Reason string
 	// Avoid lists the voters that must be neither the successor nor part of its quorum.
 	Avoid []string
-	// Suspects are avoided too, if their release cannot take part in the rehearsal of an election.
-	Suspects []string
 	// faster, if not nil, lists the only voters that may take over.
 	faster []string
 	// overloaded makes the transfer begin a pause.
@@ -99,8 +94,7 @@ func (m *Manager) RunLeaderPolicy(ctx context.Context, find func() *Concern) {
 // handOver transfers leadership to a better leader. It does not wait for membership changes, which may
 // themselves be waiting for a disk. A failure takes at least an election timeout.
 func (m *Manager) handOver(ctx context.Context, concern *Concern) error {
-	avoid := slices.Concat(concern.Avoid, m.withoutRehearsal(ctx, concern.Suspects))
-	voters := m.Members.Voters()
+	avoid, voters := concern.Avoid, m.Members.Voters()
 	rest := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return slices.Contains(avoid, voter) })
 	if len(rest) <= len(voters)/2 {
 		ctxutil.Sleep(ctx, m.ElectionTimeout)
@@ -198,17 +192,6 @@ func (m *Manager) followPreference(ctx context.Context, term uint64) {
 		m.preference.failed(zone, began.Load(), time.Now())
 		m.Log.Warn("failed to transfer leadership", "reason", reason, "error", err)
 	}
-}
-
-// withoutRehearsal returns those members whose release cannot time a write.
-func (m *Manager) withoutRehearsal(ctx context.Context, members []string) []string {
-	older, _ := peer.All(ctx, m.Peers, members, func(ctx context.Context, id string) string {
-		if _, err := m.askWriteTime(ctx, id); errors.Is(err, transport.ErrNoHandler) {
-			return id
-		}
-		return ""
-	})
-	return slices.DeleteFunc(older, func(id string) bool { return id == "" })
 }
 
 // The pause after a hand-over doubles from leastPauseTimeouts to mostPauseTimeouts election timeouts.

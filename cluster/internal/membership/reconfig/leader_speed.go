@@ -19,9 +19,10 @@ const never = time.Duration(math.MaxInt64 / 16)
 type timing struct {
 	// Flush is the duration of the member's latest disk write.
 	Flush time.Duration `json:"flush"`
-	// Delay is the member's recent scheduling delay, if HasDelay is set. In a sample, it is zero unless all voters have one.
-	Delay    time.Duration `json:"delay,omitempty"`
-	HasDelay bool          `json:"has_delay,omitempty"`
+	// Delay is the member's recent scheduling delay.
+	Delay time.Duration `json:"delay,omitempty"`
+	// HasDelay is always set, because a leader with v0.10.0 otherwise ignores Delay.
+	HasDelay bool `json:"has_delay,omitempty"`
 	// RoundTrips has the round-trip time to each of the requested voters that responded.
 	RoundTrips map[string]time.Duration `json:"round_trips"`
 	// Writes counts the commands of the member and its mirrors since the member's start.
@@ -43,8 +44,6 @@ type sample struct {
 	at      time.Time
 	voters  []string
 	members map[string]timing
-	// partial reports that the release of some voter has no timings.
-	partial bool
 }
 
 // roundTrip returns the shorter of the two members' measurements, which had less queueing.
@@ -180,7 +179,7 @@ const leastSamples = 5
 
 // keepsUp reports whether candidate would be about as fast as leader, or faster. Without timings it returns true.
 func (w window) keepsUp(candidate, leader string) bool {
-	return !w.complete() || w.relativeSpeed(candidate, leader, takePause) >= takeSpeed && w.clientSpeed(candidate, leader, clientPause) >= leastClientSpeed
+	return len(w) == 0 || w.relativeSpeed(candidate, leader, takePause) >= takeSpeed && w.clientSpeed(candidate, leader, clientPause) >= leastClientSpeed
 }
 
 // jitterWeight scales the pause of a comparison with the scheduling delay. If even the candidate is busy, all
@@ -198,7 +197,7 @@ func clearlyShorter(other, d, pause time.Duration) bool {
 func (w window) outruns(candidate, leader string, share float64) bool {
 	pause := keepPause + time.Duration(jitterWeight*w.mean(func(s sample) float64 { return float64(s.members[candidate].Delay) }))
 	faster := func(s sample) bool { return clearlyShorter(s.commit(candidate), s.commit(leader), pause) }
-	return w.complete() && faster(w[len(w)-1]) && w.count(faster) >= leastSamples &&
+	return len(w) > 0 && faster(w[len(w)-1]) && w.count(faster) >= leastSamples &&
 		share*w.relativeSpeed(leader, candidate, pause)+1-share < keepSpeed
 }
 
@@ -259,7 +258,7 @@ func (w window) relieves(candidate, leader string) bool {
 
 // nearClients returns those candidates under which a write would now take about as long as under the best.
 func (w window) nearClients(candidates []string) []string {
-	if !w.complete() {
+	if len(w) == 0 {
 		return candidates
 	}
 	cycle := func(leader string) float64 { return float64(w[len(w)-1].write(leader) + keepPause) }
@@ -268,16 +267,11 @@ func (w window) nearClients(candidates []string) []string {
 	})
 }
 
-// complete reports whether there are samples, and the releases of all voters contribute to them.
-func (w window) complete() bool {
-	return len(w) > 0 && !slices.ContainsFunc(w, func(s sample) bool { return s.partial })
-}
-
 // holdsLease reports whether candidate is usually near enough to a quorum to stay in office. It counts on only half of
 // the lease, which is one heartbeat timeout, and Raft pauses for up to a fifth of that timeout between heartbeats.
 func (w window) holdsLease(candidate string, heartbeatTimeout time.Duration) bool {
 	far := w.count(func(s sample) bool {
-		return !s.partial && s.quorum(candidate, 0) > heartbeatTimeout/2-heartbeatTimeout/5
+		return s.quorum(candidate, 0) > heartbeatTimeout/2-heartbeatTimeout/5
 	})
 	return far <= len(w)/4
 }

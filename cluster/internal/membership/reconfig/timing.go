@@ -3,7 +3,6 @@ package reconfig
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,7 +11,6 @@ import (
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
-	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
 
@@ -104,25 +102,11 @@ func (m *Manager) poll(ctx context.Context, members []string, request timingRequ
 			if err == nil && json.Unmarshal(response, &t) == nil {
 				s.members[id] = t
 				m.pause.adopt(t.Pause, time.Now())
-			} else if errors.Is(err, transport.ErrNoHandler) && slices.Contains(s.voters, id) {
-				s.partial = true
 			}
 		})
 	}
 	polls.Wait()
-	s.dropPartialDelays()
 	return s
-}
-
-// dropPartialDelays clears the delays unless every voter that responded has one. A missing delay is not a short one.
-func (s sample) dropPartialDelays() {
-	if !slices.ContainsFunc(s.voters, func(id string) bool { t, responded := s.members[id]; return responded && !t.HasDelay }) {
-		return
-	}
-	for id, t := range s.members {
-		t.Delay = 0
-		s.members[id] = t
-	}
 }
 
 // ownTiming returns this node's timing without the round trips. See timingRequest for probe.

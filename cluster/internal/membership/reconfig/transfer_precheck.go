@@ -5,13 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
 	"example.com/gstate/cluster/internal/membership"
 	"example.com/gstate/cluster/internal/shared/peer"
-	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
 
@@ -38,10 +36,6 @@ func (m *Manager) canWin(ctx context.Context, candidate string, avoid []string) 
 	defer cancel()
 	request, _ := json.Marshal(avoid) // strings always marshal
 	err := m.Peers.CallNumbers(ctx, candidate, peer.KindQuorum, request)
-	if errors.Is(err, transport.ErrNoHandler) {
-		// The candidate's release cannot rehearse, so this node's own reach must stand in for the candidate's.
-		err = m.rehearse(ctx, candidate, avoid)
-	}
 	if err != nil {
 		return fmt.Errorf("%q %w: %w", candidate, errCannotWin, err)
 	}
@@ -55,7 +49,7 @@ func (m *Manager) ServeQuorum(ctx context.Context, _ string, request []byte) ([]
 		return nil, fmt.Errorf("%w: list of voters: %w", tree.ErrCorrupt, err)
 	}
 	began := time.Now()
-	err := m.rehearse(ctx, m.Self, avoid)
+	err := m.rehearse(ctx, avoid)
 	if err == nil && time.Since(began) > m.HeartbeatTimeout/10 { // otherwise a connection opens quickly enough
 		m.prepareToLead(avoid)
 	}
@@ -67,9 +61,9 @@ func (m *Manager) prepareToLead(avoid []string) {
 	m.Followers.OpenConnections(slices.DeleteFunc(m.Members.Voters(), func(id string) bool { return id == m.Self || slices.Contains(avoid, id) }))
 }
 
-// rehearse returns nil if a quorum that includes candidate, and none of avoid, would store its votes in time.
-func (m *Manager) rehearse(ctx context.Context, candidate string, avoid []string) error {
-	voters := m.Members.Voters()
+// rehearse returns nil if a quorum that includes this node, and none of avoid, would store its votes in time.
+func (m *Manager) rehearse(ctx context.Context, avoid []string) error {
+	candidate, voters := m.Self, m.Members.Voters()
 	if slices.Contains(avoid, candidate) || !slices.Contains(voters, candidate) {
 		return fmt.Errorf("%q is not a voter, or delays commits", candidate)
 	}
@@ -87,16 +81,12 @@ func (m *Manager) rehearse(ctx context.Context, candidate string, avoid []string
 	})
 }
 
-// votesInTime returns nil if a member would store a vote and respond within the election timeout. A member
-// whose release cannot time its disk only has to respond.
+// votesInTime returns nil if a member would store a vote and respond within the election timeout.
 func (m *Manager) votesInTime(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, m.ElectionTimeout)
 	defer cancel()
 	began := time.Now()
 	write, err := m.askWriteTime(ctx, id)
-	if errors.Is(err, transport.ErrNoHandler) {
-		return m.Peers.CheckTerm(ctx, id, math.MaxUint64)
-	}
 	if err != nil {
 		return fmt.Errorf("%q cannot vote: %w", id, err)
 	}

@@ -3,7 +3,6 @@ package zones
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
-	"example.com/gstate/transport"
 	"example.com/gstate/tree"
 )
 
@@ -61,11 +59,7 @@ func (x *Exchanger) Run(ctx context.Context) {
 
 func (x *Exchanger) exchange(ctx context.Context, id string) error {
 	response, err := x.env.Peers.Call(ctx, id, peer.KindZones, x.encode())
-	switch {
-	case errors.Is(err, transport.ErrNoHandler): // the member's release has no zones
-		x.table.learn(id, report{})
-		return nil
-	case err != nil:
+	if err != nil {
 		return err
 	}
 	return x.receive(id, response)

@@ -64,7 +64,7 @@ func newNode(t *testing.T, files Files) *node {
 // Call implements peer.Caller.
 func (n *node) Call(ctx context.Context, id string, _ transport.Kind, body []byte) ([]byte, error) {
 	if n.peers[id].down.Load() {
-		return nil, errors.New("unreachable")
+		return nil, transport.ErrNoHandler // as from a member that is starting, which may have any change
 	}
 	return n.peers[id].Serve(ctx, "", body)
 }

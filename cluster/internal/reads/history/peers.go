@@ -86,9 +86,6 @@ type reply struct {
 
 func (r *Reader) ask(ctx context.Context, id string, revision uint64, offset, size int) (reply, error) {
 	body, err := r.Peers.Call(ctx, id, peer.KindHistory, peer.EncodeNumbers(revision, uint64(offset), uint64(size)))
-	if errors.Is(err, transport.ErrNoHandler) {
-		return reply{oldest: math.MaxUint64}, nil // the first release keeps no history
-	}
 	if err != nil {
 		return reply{}, err
 	}

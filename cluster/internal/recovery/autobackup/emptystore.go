@@ -106,12 +106,7 @@ func (r *FirstRestore) askView(ctx context.Context, id string, probe uint64) (st
 		return viewNone, fmt.Errorf("member %s does not: %w", id, objection)
 	}
 	if errors.Is(err, transport.ErrNoHandler) {
-		// A member of an older release is ready without data only if it has found its store empty or has
-		// none. Accepting that lets a cluster that was never written to be upgraded one member at a time.
-		if r.ReadyWithoutData(ctx, id) {
-			return viewNone, nil
-		}
-		return viewNone, fmt.Errorf("member %s is starting, or runs an older release and is not ready", id)
+		return viewNone, fmt.Errorf("member %s is starting", id)
 	}
 	if err != nil {
 		return viewNone, fmt.Errorf("member %s does not respond; start it, or check its store: %w", id, err)

@@ -27,8 +27,6 @@ type FirstRestoreOptions struct {
 	Levels      *leadertask.Raiser
 	// RestoreIfNew restores b and returns the new revision. It fails with fsm.ErrConflict unless the cluster is at revision 0.
 	RestoreIfNew func(ctx context.Context, b restore.Backup) (uint64, error)
-	// ReadyWithoutData asks another member whether it is ready at revision 0.
-	ReadyWithoutData func(ctx context.Context, id string) bool
 }
 
 // FirstRestore implements cluster.BackupConfig.RestoreFrom. The node's publisher withholds a state at

@@ -20,7 +20,7 @@ type grant struct {
 }
 
 // acquire waits for the leader's grant, and until this node has applied the previous turn. It returns the
-// zero grant if the leader is busy, changes or runs an older release. The node's calls then compete with
+// zero grant if the leader is busy or changes. The node's calls then compete with
 // those of other nodes, but still not with each other.
 func (q *Queues) acquire(ctx context.Context, leader string, keys []tree.Path) grant {
 	defer q.requests.Add(-1)
