@@ -15,12 +15,14 @@ import (
 	"example.com/gstate/jepsen-like/internal/run/report"
 )
 
-// savedHistories holds the histories of past bugs. Each directory lists exactly the rules that must
-// report its history.
+// savedHistories holds the histories of past and injected bugs. Each directory lists exactly the rules
+// that must report its history.
 const savedHistories = "testdata"
 
+// largeHistory is the compressed size in bytes above which only the slow tier checks a history.
+const largeHistory = 30_000
+
 func TestSavedBugsAreStillDetected(t *testing.T) {
-	tier.Slow(t)
 	records, err := filepath.Glob(filepath.Join(savedHistories, "*", harness.RecordFile+"*"))
 	if err != nil || len(records) == 0 {
 		t.Fatalf("no histories in %s, error %v", savedHistories, err)
@@ -28,6 +30,13 @@ func TestSavedBugsAreStillDetected(t *testing.T) {
 	for _, file := range records {
 		dir := filepath.Dir(file)
 		t.Run(filepath.Base(dir), func(t *testing.T) {
+			info, err := os.Stat(filepath.Join(dir, harness.HistoryFile+".gz"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if info.Size() > largeHistory {
+				tier.Slow(t)
+			}
 			record, err := harness.Load(dir)
 			if err != nil {
 				t.Fatal(err)

@@ -1,5 +1,5 @@
 // Package model is a simple sequential model of the state tree. The witness checker replays a run
-// on it, and package fake stores its state in it.
+// on it.
 //
 // A [Tree] holds JSON values and the revision of the newest change at or under each. An [Effect] is
 // what a request would change; computing one leaves the tree as it is, so that it can be compared

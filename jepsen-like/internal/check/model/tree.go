@@ -136,18 +136,6 @@ func (t *Tree) Get(item string) (Value, uint64) {
 // Has reports whether an item exists.
 func (t *Tree) Has(item string) bool { return t.find(keysOf(item)) != nil }
 
-// Clone returns a deep copy.
-func (t *Tree) Clone() *Tree { return &Tree{t.Revision, t.root.clone(), t.base} }
-
-func (n *node) clone() *node {
-	clone := *n
-	clone.children = maps.Clone(n.children)
-	for key, child := range clone.children {
-		clone.children[key] = child.clone()
-	}
-	return &clone
-}
-
 // set stores or deletes the value at a path.
 func (t *Tree) set(path []string, v Value, revision uint64) {
 	if len(path) == 0 {

@@ -221,7 +221,6 @@ func parsed(t *testing.T, text string) any {
 
 func TestEffectMatchesFeedChanges(t *testing.T) {
 	tree := sample(t)
-	clone := tree.Clone()
 	effect, _, err := tree.Effect(then(history.Append, "lists/k1", "6"))
 	if err != nil {
 		t.Fatal(err)
@@ -233,9 +232,6 @@ func TestEffectMatchesFeedChanges(t *testing.T) {
 	tree.Make(effect, 10)
 	if now, _ := tree.Get("lists/k1"); len(now.JSON.([]any)) != 3 {
 		t.Errorf("made %v", now)
-	}
-	if was, _ := clone.Get("lists/k1"); len(was.JSON.([]any)) != 2 {
-		t.Errorf("the clone changed too: %v", was)
 	}
 }
 

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"example.com/gstate/jepsen-like/internal/check/history"
 	"example.com/gstate/jepsen-like/internal/load/client"
-	"example.com/gstate/jepsen-like/internal/run/fake"
 )
 
 // answering returns a handler that gives each path its own answer.
@@ -94,18 +94,21 @@ func TestLeaderHasHighestTerm(t *testing.T) {
 }
 
 func ExampleClient() {
-	cluster := fake.New([]string{"a", "b", "c"}, fake.None)
-	for _, id := range cluster.IDs() {
-		if err := cluster.Start(id); err != nil {
-			fmt.Println(err)
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/state/set/taken" {
+			w.WriteHeader(http.StatusConflict)
+			fmt.Fprint(w, `{"code":"exists","revision":1}`)
+			return
 		}
-	}
-	nodes := client.New(cluster.Addresses(), cluster)
+		w.WriteHeader(http.StatusCreated)
+		fmt.Fprint(w, `{"revision":1}`)
+	}))
+	defer node.Close()
+	nodes := client.New(map[string]string{"a": node.URL}, node.Client().Transport)
 	ctx := context.Background()
-	insert := history.Request{Number: 1, Function: history.Insert, Node: "a", Item: "set/s1"}
-	kind, answer := nodes.Do(ctx, insert)
+	kind, answer := nodes.Do(ctx, history.Request{Number: 1, Function: history.Insert, Node: "a", Item: "set/free"})
 	fmt.Println(kind, answer.Revision)
-	kind, answer = nodes.Do(ctx, insert)
+	kind, answer = nodes.Do(ctx, history.Request{Number: 2, Function: history.Insert, Node: "a", Item: "set/taken"})
 	fmt.Println(kind, answer.Code)
 	// Output:
 	// ok 1

@@ -138,13 +138,8 @@ func (h *Harness) restore(ctx context.Context) *Return {
 	return back
 }
 
-// lockForRestore acquires a lock that the backup lacks, and returns its token. It
-// returns 0 if that fails, or if the cluster is a test double that has no recipes.
+// lockForRestore acquires a lock that the backup lacks, and returns its token, or 0 if that fails.
 func (h *Harness) lockForRestore(ctx context.Context, node string) uint64 {
-	_, plain := h.cluster.(interface{ HasNoRecipes() })
-	if plain {
-		return 0
-	}
 	kind, answer := h.do(ctx, backupProcess-2, history.Request{
 		Workload: backupWorkload, Function: history.Insert, Node: node, Item: restoreLock, TTL: time.Hour,
 	})

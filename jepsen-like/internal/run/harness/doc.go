@@ -3,8 +3,7 @@
 // jepsen-like/README.md describes each step.
 //
 // A [Harness] reaches its nodes only through a [Cluster], an http.RoundTripper and the faults that
-// it is given. The same code therefore runs real processes, simulated nodes in virtual time, and
-// package fake.
+// it is given. The same code therefore runs real processes and simulated nodes in virtual time.
 //
 // A [Record] is everything that a run leaves behind, and can be saved and checked again later. A
 // workload's checker must therefore use only the calls and the dumps, not the workload's own state.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"example.com/gstate/jepsen-like/internal/faults/nemesis"
-	"example.com/gstate/jepsen-like/internal/run/fake"
 )
 
 func TestLongFaultRunsOnlyIfNamed(t *testing.T) {
@@ -22,14 +21,13 @@ func TestLongFaultRunsOnlyIfNamed(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := Config{Time: test.run, Period: time.Second, Nemeses: test.nemeses}
-			cluster := fake.New([]string{"a"}, fake.None)
-			pause := []nemesis.Nemesis{nemesis.NewLongPause(cluster)}
+			pause := []nemesis.Nemesis{nemesis.NewLongPause(stubNodes{})}
 			if err := c.fit(pause)[0].Available(); !errors.Is(err, test.want) {
 				t.Errorf("got %v, want %v", err, test.want)
 			}
 		})
 	}
-	cannot := []nemesis.Nemesis{nemesis.NewLongPause(noPause{fake.New([]string{"a"}, fake.None)})}
+	cannot := []nemesis.Nemesis{nemesis.NewLongPause(noPause{})}
 	if err := (Config{}).fit(cannot)[0].Available(); !errors.Is(err, errRigid) {
 		t.Errorf("got %v, want the fault's own reason", err)
 	}

@@ -24,7 +24,7 @@ import (
 // allows for a busy machine.
 const bootstrapTimeout = 20 * time.Second
 
-// Cluster is the set of nodes under test: real processes, simulated nodes or a fake. It may also
+// Cluster is the set of nodes under test: real processes or simulated nodes. It may also
 // have the method Mirrors of nemesis.Mirrored.
 type Cluster interface {
 	nemesis.Nodes

@@ -11,7 +11,6 @@ import (
 	"example.com/gstate/jepsen-like/internal/check/history"
 	"example.com/gstate/jepsen-like/internal/faults/nemesis"
 	"example.com/gstate/jepsen-like/internal/load/workload"
-	"example.com/gstate/jepsen-like/internal/run/fake"
 )
 
 // writesOf returns count writes of a workload with the same outcome.
@@ -88,8 +87,7 @@ func TestVoidReasons(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			config := Config{Time: 10 * time.Second, Rate: DefaultRate, Writes: test.writes, Workloads: []string{workload.Every}}
-			c := fake.New([]string{"a", "b", "c"}, fake.None)
-			h, err := New(config, c, nil, c, new(bytes.Buffer), new(bytes.Buffer))
+			h, err := New(config, stubNodes{}, nil, deadNetwork{}, new(bytes.Buffer), new(bytes.Buffer))
 			if err != nil {
 				t.Fatal(err)
 			}

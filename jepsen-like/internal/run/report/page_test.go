@@ -18,8 +18,6 @@ import (
 	"example.com/gstate/jepsen-like/internal/check/history"
 	"example.com/gstate/jepsen-like/internal/check/rules"
 	"example.com/gstate/jepsen-like/internal/load/client"
-	"example.com/gstate/jepsen-like/internal/load/workload"
-	"example.com/gstate/jepsen-like/internal/run/fake"
 	"example.com/gstate/jepsen-like/internal/run/harness"
 	"example.com/gstate/jepsen-like/internal/run/nodes"
 )
@@ -52,7 +50,7 @@ func inOrder(t *testing.T, html string, texts ...string) {
 
 func TestPageStartsWithViolation(t *testing.T) {
 	dir := t.TempDir()
-	r, v := keptRun(t, fake.StaleUpdate, dir, "inserts", "six-steps", "registers")
+	r, v := keptRun(t, "fake-stale-update", dir)
 	html := written(t, dir, r, v)
 	calls := firsts(v)["stale-updates"].Calls
 	update := calls[len(calls)-1]
@@ -73,7 +71,7 @@ func TestPageStartsWithViolation(t *testing.T) {
 func TestPageOfPassingRun(t *testing.T) {
 	tier.Slow(t)
 	dir := t.TempDir()
-	r, v := keptRun(t, fake.None, dir, "inserts", "six-steps", "watches")
+	r, v := keptRun(t, "fake-correct", dir)
 	html := written(t, dir, r, v)
 	inOrder(t, html, `<p class="badge">PASS</p>`, "No violation was found", "<h2>Timeline</h2>", "All nodes were ready at one revision")
 	if strings.Contains(html, "What went wrong") {
@@ -83,10 +81,14 @@ func TestPageOfPassingRun(t *testing.T) {
 
 func TestEveryBugIsDrawn(t *testing.T) {
 	tier.Slow(t)
-	for _, bug := range fake.Bugs() {
-		t.Run(string(bug), func(t *testing.T) {
+	runs, err := os.ReadDir(savedRuns)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, run := range runs {
+		t.Run(run.Name(), func(t *testing.T) {
 			dir := t.TempDir()
-			r, v := keptRun(t, bug, dir, workload.Every)
+			r, v := keptRun(t, run.Name(), dir)
 			html := written(t, dir, r, v)
 			for rule, finding := range firsts(v) {
 				inOrder(t, html, `<span class="rule">`+rules.Label(rule)+`</span>`)
@@ -115,9 +117,8 @@ func firsts(v harness.Verdict) map[string]checker.Finding {
 var loads = regexp.MustCompile(`(?i)\s(?:src|srcset|action)=|href="?(?:[a-z]+:)?//|<link|@import|url\(|fetch\(|XMLHttpRequest|WebSocket|\bimport\(`)
 
 func TestPageIsSelfContained(t *testing.T) {
-	tier.Slow(t)
 	dir := t.TempDir()
-	r, v := keptRun(t, fake.LostWrite, dir, workload.Every)
+	r, v := keptRun(t, "fake-stale-value", dir)
 	if found := loads.FindString(written(t, dir, r, v)); found != "" {
 		t.Errorf("the page has %q", found)
 	}
