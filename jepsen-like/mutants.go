@@ -88,8 +88,9 @@ func (h hunt) run(ctx context.Context, out io.Writer) (mutants.Summary, error) {
 		return mutants.Summary{}, err
 	}
 	h.Builders = map[mutants.Mode]mutants.Builder{
-		mutants.Sim:  mutants.Simulated{Virtual: h.Virtual, Limit: simulatedLimit},
-		mutants.Real: realRuns{time: h.Time},
+		mutants.Sim:      mutants.Simulated{Virtual: h.Virtual, Limit: simulatedLimit},
+		mutants.Real:     realRuns{time: h.Time},
+		mutants.RunQueue: rowRuns{},
 	}
 	h.OwnTest = func(ctx context.Context, dir string, patch mutants.Patch) (bool, error) {
 		return patch.OwnTestFails(ctx, dir)

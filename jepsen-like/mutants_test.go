@@ -10,11 +10,12 @@ import (
 	"example.com/gstate/jepsen-like/internal/check/checker"
 	"example.com/gstate/jepsen-like/internal/load/workload"
 	"example.com/gstate/jepsen-like/internal/mutants"
+	"example.com/gstate/jepsen-like/internal/overload/runqueue/table"
 	"example.com/gstate/jepsen-like/internal/run/harness"
 	"example.com/gstate/jepsen-like/internal/run/nodes"
 )
 
-// The workloads and faults that mutants of real processes name must exist.
+// The workloads, faults and rows that mutants of real processes name must exist.
 func TestRealMutantsNameKnownWorkloadsAndFaults(t *testing.T) {
 	all, err := mutants.All()
 	if err != nil {
@@ -28,6 +29,9 @@ func TestRealMutantsNameKnownWorkloadsAndFaults(t *testing.T) {
 		faults = append(faults, fault.Name())
 	}
 	for _, patch := range all {
+		if patch.Mode == mutants.RunQueue && !slices.Contains(table.Names(), patch.Workload) {
+			t.Errorf("%s: there is no row %s", patch.File, patch.Workload)
+		}
 		if patch.Mode != mutants.Real {
 			continue
 		}

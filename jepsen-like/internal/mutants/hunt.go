@@ -170,32 +170,42 @@ func (h Hunt) runBaseline(ctx context.Context, baseline Program, patch Patch, tr
 	return s, nil
 }
 
-// ownTestLimit limits a library test. They use virtual time and take about 1 s, but one loops
-// forever with its bug.
-const ownTestLimit = time.Minute
+const (
+	// ownTestLimit limits a library test. They use virtual time and take about 1 s, but one loops
+	// forever with its bug.
+	ownTestLimit = time.Minute
+	// slowTestLimit limits a test of the harness. A timeout counts as a failure, so it is far above
+	// the 2 minutes that the soak test needs to pass.
+	slowTestLimit = 30 * time.Minute
+)
 
-// OwnTestFails runs the library test that the patch names, with the patch applied, and reports
-// whether it fails. dir receives the build's files. The working directory must be inside the
-// repository.
+// OwnTestFails runs the test that the patch names, with the patch applied, and reports whether it
+// fails. A test of the harness runs in the slow tier. dir receives the build's files. The working
+// directory must be inside the repository.
 func (p Patch) OwnTestFails(ctx context.Context, dir string) (bool, error) {
 	pkg, name, _ := strings.Cut(p.Test, ".")
 	changed, err := overlay.Make(ctx, dir, p.Set)
 	if err != nil {
 		return false, err
 	}
-	root, err := repo.Root() // only the library's module requires what its tests import
+	root, err := repo.Root()
 	if err != nil {
 		return false, err
 	}
 	binary := filepath.Join(dir, "own.test")
-	output, err := exec.CommandContext(ctx, "go", "-C", root, "test", "-c", "-vet=off", "-overlay", changed, "-o", binary, module+pkg).CombinedOutput()
+	// The directory selects the package's own module, which alone requires what its tests import.
+	output, err := exec.CommandContext(ctx, "go", "-C", filepath.Join(root, pkg), "test", "-c", "-vet=off", "-overlay", changed, "-o", binary).CombinedOutput()
 	if err != nil {
 		return false, fmt.Errorf("building the tests of %s: %w\n%s", pkg, err, output)
 	}
-	limited, cancel := context.WithTimeout(ctx, ownTestLimit)
+	limit, environment := ownTestLimit, os.Environ()
+	if strings.HasPrefix(pkg, repo.Harness+"/") {
+		limit, environment = slowTestLimit, append(environment, "SLOW_TESTS=1")
+	}
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	test := exec.CommandContext(limited, binary, "-test.run", "^"+name+"$")
-	test.Dir = dir
+	test.Dir, test.Env = dir, environment
 	err = test.Run()
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)

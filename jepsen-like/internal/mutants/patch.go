@@ -26,7 +26,9 @@ const (
 	Sim Mode = "sim"
 	// Real uses real processes.
 	Real Mode = "real"
-	// Test uses only a test of the library.
+	// RunQueue uses a row of the run-queue command, which is the patch's workload.
+	RunQueue Mode = "run-queue"
+	// Test uses only a test of the library, or one of the harness's slow tier.
 	Test Mode = "test"
 )
 
@@ -50,7 +52,7 @@ type Patch struct {
 	Sizes []string
 	// Other, if not empty, is the commit of the release that the nodes of a real run start with.
 	Other string
-	// Test names a library test that must fail with the bug, such as
+	// Test names a test that must fail with the bug, such as
 	// cluster/internal/storage.TestStorageErrorIsSticky. It is set for a bug that removes a guard
 	// around Raft, and is otherwise optional.
 	Test string
@@ -166,8 +168,8 @@ func (p *Patch) readHeader(text string) error {
 	if p.Budget, err = time.ParseDuration(budget); err != nil && p.Mode != Test {
 		problems = append(problems, err)
 	}
-	if p.Mode != Sim && p.Mode != Real && p.Mode != Test {
-		problems = append(problems, fmt.Errorf("Mode is %q, want %s, %s or %s", p.Mode, Sim, Real, Test))
+	if !slices.Contains([]Mode{Sim, Real, RunQueue, Test}, p.Mode) {
+		problems = append(problems, fmt.Errorf("Mode is %q, want %s, %s, %s or %s", p.Mode, Sim, Real, RunQueue, Test))
 	}
 	return errors.Join(problems...)
 }

@@ -37,7 +37,7 @@ type Run struct {
 // Score is the result for one mutant.
 type Score struct {
 	Patch Patch
-	// OwnTestFails is set if the library test that the patch names fails with it. It is false if
+	// OwnTestFails is set if the test that the patch names fails with it. It is false if
 	// the patch names none.
 	OwnTestFails bool
 	Tries        []Try
@@ -73,7 +73,7 @@ type Alarm struct {
 }
 
 // Found reports whether the expected checker found the bug in every try or, in the mode Test,
-// whether the library's test failed.
+// whether the named test failed.
 func (s Score) Found() bool {
 	if s.Patch.Mode == Test {
 		return s.OwnTestFails
@@ -183,7 +183,7 @@ func orNone(names []string) string {
 type Summary struct {
 	// Bugs is the number of mutants, and Found the number that were detected in every try.
 	Bugs, Found int
-	// OwnTests is the number of mutants that name a library test, and Failed the number of those
+	// OwnTests is the number of mutants that name a test, and Failed the number of those
 	// tests that fail with their bug.
 	OwnTests, Failed int
 	// Alarms is the number of false alarms among the Runs of the unmodified build.
@@ -222,7 +222,7 @@ func (s Summary) Good() bool {
 
 // String formats the summary in three lines.
 func (s Summary) String() string {
-	return fmt.Sprintf("%d of %d mutants found in every try, in %v\n%d of %d library tests fail with their mutant\n%d "+
+	return fmt.Sprintf("%d of %d mutants found in every try, in %v\n%d of %d named tests fail with their mutant\n%d "+
 		"false alarms in %d runs of the unmodified build, %v of virtual time in %v",
 		s.Found, s.Bugs, s.Hunted.Round(time.Second), s.Failed, s.OwnTests,
 		s.Alarms, s.Runs, s.Virtual.Round(time.Second), s.Took.Round(time.Second))

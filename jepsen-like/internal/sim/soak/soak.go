@@ -35,7 +35,9 @@ func Run(w *world.World, length time.Duration) {
 	s.run(length / soakRounds)
 	w.T.Logf("%v of virtual time, %d changes of leader, %d restarts", time.Since(began), s.changes, s.restarts)
 	s.check()
-	s.outliveSessions()
+	if len(w.Findings()) == 0 { // the idle days take most of the test's real time
+		s.outliveSessions()
+	}
 }
 
 // soak is one run.
