@@ -202,11 +202,7 @@ func (c *Cluster) ReadBackup(ctx context.Context, backup []byte) (revision uint6
 	if err := json.Unmarshal(printed, &about); err != nil {
 		return 0, nil, fmt.Errorf("unexpected output of node verify %q: %w", printed, err)
 	}
-	export := []string{"export", "--include-temporary", "--from", "-", "-"}
-	root, err = c.tool(ctx, backup, append(export, "--keep-gaps")...)
-	if err != nil && strings.Contains(err.Error(), "unknown flag") { // an older release always keeps them
-		root, err = c.tool(ctx, backup, export...)
-	}
+	root, err = c.tool(ctx, backup, "export", "--include-temporary", "--from", "-", "-", "--keep-gaps")
 	return about.Revision, root, err
 }
 

@@ -123,7 +123,7 @@ func (c Config) validate() error {
 		return fmt.Errorf("%d nodes: want 1 to %d", c.Count, maxNodes-c.Spares)
 	}
 	if c.Mirrors > 0 && c.Former != "" {
-		return errors.New("members of an older release cannot serve mirrors")
+		return errors.New("a run with an older release cannot have mirrors")
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (c *Cluster) Move(id string) error {
 }
 
 // Join kills a node that is not a member and restarts it with an empty data directory and --join.
-// From then on it runs Config.Program, because the older release may not support joining.
+// From then on it runs Config.Program.
 func (c *Cluster) Join(id string) error {
 	if err := c.Kill(id); err != nil {
 		return err
