@@ -50,8 +50,7 @@ type MirrorReport struct {
 	// Delay is the time that the mirror took to reach and acknowledge the member's last
 	// heartbeat, or the time for which that acknowledgement is overdue.
 	Delay time.Duration
-	// Zone is the mirror's Config.Zone. It is empty if the mirror has none, or if its member runs
-	// a release without zones.
+	// Zone is the mirror's Config.Zone. It is empty if the mirror has none.
 	Zone string
 }
 

@@ -117,7 +117,7 @@ type Status struct {
 // keeps it, and [Recover] creates a new one.
 //
 // A node of a new cluster has the identity by the time it is ready, and it never changes. In a
-// cluster that an earlier release bootstrapped, it is empty until all members are upgraded.
+// cluster that a release before v0.3.0 bootstrapped, it is empty until all members are upgraded.
 func (n *Node) Identity() string { return n.bootID.Get() }
 
 // Status returns this node's current status. It does not contact other members.

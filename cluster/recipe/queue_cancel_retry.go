@@ -104,7 +104,7 @@ func (q *Queue) revive(task storedTask, spare bool) []cluster.Op {
 		return taskOf(q, task.item).keepUnique(task.parent, task.move(task.parent, to, fields))
 	}
 	delete(fields, fieldQueue)
-	delete(fields, queuelayout.FieldUnique) // an earlier release leaves it in the letter
+	delete(fields, queuelayout.FieldUnique) // an earlier release may have left it in the letter
 	fields[queuelayout.FieldDeliveries] = 0
 	return task.move(task.parent, to, fields)
 }

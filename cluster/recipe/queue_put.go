@@ -24,8 +24,6 @@ type PutOptions struct {
 	// Unique, unless it is empty, drops the put if a pending task of the queue was put with the same
 	// string. A task is pending until it is acknowledged, canceled or becomes a dead letter. Unique must be
 	// a valid key of the tree, and so may have at most [tree.MaxKeyBytes] bytes.
-	//
-	// A release without this option frees the key early if it claims a delayed task or delays a failed one.
 	Unique string
 	// UniqueWhileWaiting frees Unique when the task is first delivered, so that a put during its run is not dropped.
 	// The two tasks can then run at the same time, unless they also have the same Sequence. It requires Unique.

@@ -10,7 +10,7 @@ import (
 
 // Pause stops all instances from starting scheduled firings until [Schedule.Resume], and blocks until that is
 // committed. A running firing continues, but is not repeated during the pause. A schedule can be paused before
-// its first Run, and pausing it again is no error. Instances of a release without Pause ignore the pause.
+// its first Run, and pausing it again is no error.
 //
 // The error is [cluster.ErrWrongKind] if the path holds other data, or that of [cluster.Node.Apply].
 func (s *Schedule) Pause(ctx context.Context) error {

@@ -51,8 +51,8 @@ type FiringResult struct {
 	Manual bool `json:"manual,omitzero"`
 }
 
-// scheduleRecord is the stored status. Instances of earlier releases know only the first four fields, and
-// drop the others when they write. They start the firing at Next as soon as Attempts is not zero.
+// scheduleRecord is the stored status. A record that an early release has stored has only the first four fields.
+// Its firing at Next has started if Attempts is not zero.
 type scheduleRecord struct {
 	Since    time.Time    `json:"since"`
 	Next     time.Time    `json:"next,omitzero"`

@@ -73,8 +73,8 @@ func (k *Keeper) confirm(identity string) error {
 	return k.Raft.Apply(entry{confirms, identity}.encode(), 0).Error()
 }
 
-// Acquire runs until this member has an identity or ctx is done. It matters to a member that has
-// run an earlier release. It waits for Raft futures.
+// Acquire runs until this member has an identity or ctx is done. It matters to a member whose
+// data directory is from a release before v0.3.0. It waits for Raft futures.
 func (k *Keeper) Acquire(ctx context.Context) {
 	for k.Store.Get() == "" && ctx.Err() == nil {
 		var err error
@@ -94,7 +94,7 @@ func (k *Keeper) Acquire(ctx context.Context) {
 }
 
 // upgrade gets an identity as the leader. Its own snapshot may hide an identity entry that it
-// applied with an earlier release, so it creates one only if every member reports that it has none.
+// applied with a release before v0.3.0, so it creates one only if every member reports that it has none.
 func (k *Keeper) upgrade(ctx context.Context) error {
 	type report struct {
 		identity []byte
@@ -170,7 +170,7 @@ func (s *Store) Committed(logs []*raft.Log) {
 		if e := decode(log); e.identity != "" && s != nil {
 			s.applied.Store(&entry{e.step, e.identity})
 		} else if log.Type == raft.LogCommand && s.Founders() != nil {
-			s.TrustAll() // only an earlier release commits a command before the identity
+			s.TrustAll() // only a release before v0.3.0 has committed commands before the identity
 		}
 	}
 }

@@ -33,7 +33,7 @@ const (
 )
 
 // Store holds a node's identity, and implements transport.Identity. The zero value is a store for
-// a mirror, which persists nothing. A nil Store never has an identity, like an earlier release.
+// a mirror, which persists nothing. A nil Store never has an identity.
 type Store struct {
 	stable  raft.StableStore
 	adopted func()
@@ -124,7 +124,7 @@ func (s *Store) Adopt(identity string) error {
 func (s *Store) Serve(context.Context, string, []byte) ([]byte, error) { return []byte(s.Get()), nil }
 
 // Learn asks the leader for the identity, for a member that may never see its entries. A leader
-// that does not respond is no error, because it may run an earlier release.
+// that does not respond is no error, because Keeper.Acquire asks again.
 func (s *Store) Learn(ctx context.Context, peers *peer.Client, leader string) error {
 	if s == nil || s.Get() != "" {
 		return nil
@@ -191,7 +191,7 @@ func (s *Store) AddFounders(ids []string) error {
 	return err
 }
 
-// TrustAll ends the restriction in a cluster that an earlier release has bootstrapped without an identity.
+// TrustAll ends the restriction in a cluster that a release before v0.3.0 has bootstrapped without an identity.
 func (s *Store) TrustAll() {
 	if s != nil {
 		s.unrestricted.Store(true)

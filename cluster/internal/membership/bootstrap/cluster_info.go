@@ -18,7 +18,8 @@ import (
 )
 
 // origin describes the cluster that a node belongs to. It is the response to KindOrigin, and the
-// content of an announcement. Releases before feature level 5 set only the first three fields.
+// content of an announcement. A release that is too old to be a peer omits some fields. Its response still
+// counts, because its cluster must not be bootstrapped again, and a copy of its directory must not start.
 type origin struct {
 	ClusterID string `json:"cluster_id"`
 	// Bootstrapped reports that the node has a log, or may vote for a first leader.
@@ -29,11 +30,10 @@ type origin struct {
 	Identity string `json:"identity,omitempty"`
 	// Admitted reports that the node got its log by joining or by readmission.
 	Admitted bool `json:"admitted,omitempty"`
-	// Instance is the token of the node's process, and Uptime how long that has run. Releases before
-	// feature level 6 set neither.
+	// Instance is the token of the node's process, and Uptime how long that has run.
 	Instance string        `json:"instance,omitempty"`
 	Uptime   time.Duration `json:"uptime,omitempty"`
-	// Accepted is nil until the process has caught up. Releases up to feature level 6 may omit it.
+	// Accepted is nil until the process has caught up.
 	Accepted *acceptance `json:"accepted,omitempty"`
 	roster
 }

@@ -57,7 +57,7 @@ type JoinResponse struct {
 	// Members maps member IDs to addresses, which the new member needs until it has
 	// the log. It includes the initial members that were removed; see Starter.Announce.
 	Members map[string]string `json:"members,omitempty"`
-	// From is the ID of the member that responds. Earlier releases omit it.
+	// From is the ID of the member that responds.
 	From string `json:"from,omitempty"`
 }
 

@@ -165,7 +165,7 @@ func (s *Starter) awaitIdentity(ctx context.Context, inject InjectCommit) error 
 			}
 		}
 		if slices.ContainsFunc(reports, func(r progress) bool { return r.ready }) {
-			s.BootID.TrustAll() // a ready founder without an identity follows an earlier release
+			s.BootID.TrustAll() // a ready founder without an identity follows a release before v0.3.0, which must be reached to be named
 		}
 	}
 	return nil
@@ -211,7 +211,7 @@ func (s *Starter) askProgress(ctx context.Context, id string) (p progress) {
 		_, err = peer.ConsumeNumbers(report, &role, &term, &ready)
 		p.ready = err == nil && ready == 1
 	}
-	identity, _ := s.Peers.Call(ctx, id, peer.KindIdentity, nil) // earlier releases reject this RPC
+	identity, _ := s.Peers.Call(ctx, id, peer.KindIdentity, nil) // the next round retries
 	if p.identity = string(identity); p == (progress{}) {
 		return p
 	}
@@ -236,7 +236,7 @@ func (s *Starter) recordPeersMismatch(mismatch error) error {
 }
 
 // hasLogRequest returns the request of KindHasLog. It is empty unless cluster.Init has prepared this
-// member. Earlier releases ignore it.
+// member. v0.10.0 ignores it.
 func (s *Starter) hasLogRequest() []byte {
 	if s.Identity.Initial().Initialized {
 		return []byte{1}
@@ -272,8 +272,7 @@ func (s *Starter) ServeHasLog(_ context.Context, from string, request []byte) ([
 }
 
 // Connected notes that the node id has opened a connection with this cluster's ID. A node that is
-// not an initial member can have got that ID only by joining, so the cluster exists. Unlike an
-// announcement, this also reveals a cluster that runs an earlier release. It does not block.
+// not an initial member can have got that ID only by joining, so the cluster exists. It does not block.
 func (s *Starter) Connected(id string) {
 	if !slices.Contains(s.initial, id) {
 		s.probe.recordChanged()

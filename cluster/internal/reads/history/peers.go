@@ -68,7 +68,7 @@ func (r relay) Call(ctx context.Context, id string, kind transport.Kind, body []
 }
 
 // reserveChunk returns how much of the requested size to send. It never waits for memory, which two
-// nodes that fetch from each other could do forever. Every release accepts a short chunk.
+// nodes that fetch from each other could do forever. The caller asks again for the rest.
 func reserveChunk(job *account.Job, requested uint64) int64 {
 	size := int64(min(requested, chunkBytes))
 	if size > smallChunkBytes && !job.TryReserve(account.History, 2*size) { // the chunk, and its copy in the response
