@@ -157,7 +157,6 @@ const (
 func (c options) validate(p *problems) {
 	p.addIf(c.Nodes < 3 || c.Nodes > maxNodes, "-nodes is %d, want 3 to %d", c.Nodes, maxNodes)
 	p.addIf(c.Mirrors < 0 || c.Mirrors > swarm.MaxMirrors, "-mirrors is %d, want 0 to %d", c.Mirrors, swarm.MaxMirrors)
-	p.addIf(c.Mirrors > 0 && (c.Other != "" || c.OtherCommit != ""), "-mirrors excludes -other and -other-commit")
 	p.addIf(c.Clients < c.Nodes || c.Clients > maxClients, "-clients is %d, want %d (one per node) to %d", c.Clients, c.Nodes, maxClients)
 	p.addIf(!slices.Contains(network.Ways(), c.Network), "-network is %q, want one of %s", c.Network, strings.Join(network.Ways(), ", "))
 	p.addIf(c.Storage != "bolt" && c.Storage != "wal", "-storage is %q, want bolt or wal", c.Storage)

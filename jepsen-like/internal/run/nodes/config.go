@@ -2,7 +2,6 @@ package nodes
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -25,7 +24,7 @@ type Config struct {
 	// Count is the number of initial members, and Spares the number of nodes that can join later.
 	// Their sum must be 1 to 26.
 	Count, Spares int
-	// Mirrors is the number of mirrors, which are named m1, m2 and so on. They exclude Former.
+	// Mirrors is the number of mirrors, which are named m1, m2 and so on. They always run Program.
 	Mirrors int
 	// Network is one of the modes of package network. The default is network.Plain.
 	Network string
@@ -121,9 +120,6 @@ func (c *Cluster) environment(n *node) []string {
 func (c Config) validate() error {
 	if c.Count < 1 || c.Count+c.Spares > maxNodes {
 		return fmt.Errorf("%d nodes: want 1 to %d", c.Count, maxNodes-c.Spares)
-	}
-	if c.Mirrors > 0 && c.Former != "" {
-		return errors.New("a run with an older release cannot have mirrors")
 	}
 	return nil
 }
