@@ -9,12 +9,13 @@ import (
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/cluster/internal/testhook"
 	"example.com/gstate/internal/testkit/tier"
 	"example.com/gstate/tree"
 )
 
-// TestMemberWhoseLogContradictsASnapshotCatchesUp partitions a leader that has uncommitted entries,
-// lets the others take a snapshot that ends at the index of one of them, and heals the partition.
+// TestMemberWhoseLogContradictsASnapshotCatchesUp kills a leader that has uncommitted entries,
+// lets the others take a snapshot that ends at the index of one of them, and restarts it.
 // Raft alone would resend the snapshot forever (hashicorp/raft#697).
 func TestMemberWhoseLogContradictsASnapshotCatchesUp(t *testing.T) {
 	for committed := range 4 {
@@ -28,19 +29,28 @@ func TestMemberWhoseLogContradictsASnapshotCatchesUp(t *testing.T) {
 					}
 				}
 				v.Net.Isolate(old)
-				var lost sync.WaitGroup
-				for i := range 4 { // one entry each
-					lost.Go(func() { v.Nodes[old].Set(testcluster.Within(t, 400*time.Millisecond), tree.Path{"lost"}, i) })
-					time.Sleep(50 * time.Millisecond)
+				// A node has only two entries of writes in flight. These must also outnumber those that the others commit until the test ends.
+				isolated := testhook.ComponentsOf(v.Nodes[old]).Raft
+				for range 100 {
+					isolated.Barrier(0)
 				}
-				lost.Wait()
+				time.Sleep(100 * time.Millisecond)
+				first, last := isolated.CommitIndex()+1, isolated.LastIndex()
+				v.Kill(old) // or the requests that wait in the partition would overwrite those entries
+				v.Net.HealAll()
 				for i := range committed {
 					if _, err := v.Nodes[other].Set(testcluster.Within(t, time.Minute), tree.Path{"kept"}, i); err != nil {
 						t.Fatal(err)
 					}
 				}
 				time.Sleep(10 * time.Second) // waits for a snapshot and log compaction
-				v.Net.HealAll()
+				v.LeadBy(v.Follower())       // this leader still repeats a request from before the compaction
+				time.Sleep(10 * time.Second)
+				snapshot := v.Nodes[other].Status().SnapshotIndex
+				if snapshot < first || snapshot > last {
+					t.Fatalf("the snapshot ends at entry %d, outside the uncommitted entries %d to %d", snapshot, first, last)
+				}
+				v.Start(old)
 				if _, err := v.Nodes[other].Set(testcluster.Within(t, time.Minute), tree.Path{"kept"}, "healed"); err != nil {
 					t.Fatal(err)
 				}
