@@ -29,7 +29,7 @@ func TestMemberWhoseLogContradictsASnapshotCatchesUp(t *testing.T) {
 					}
 				}
 				v.Net.Isolate(old)
-				// A node has only two entries of writes in flight. These must also outnumber those that the others commit until the test ends.
+				// Writes would add only two entries, so barriers fill the log. They must outnumber the entries that the others commit.
 				isolated := testhook.ComponentsOf(v.Nodes[old]).Raft
 				for range 100 {
 					isolated.Barrier(0)
