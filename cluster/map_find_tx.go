@@ -18,6 +18,8 @@ import (
 //   - The search follows a link, or the transaction's searches together visit more than half of
 //     [fsm.MaxQueryWork] items. Any change to the map then conflicts. The same holds if a field that the filter
 //     tests is, in any entry, a link to an item that the transaction has written. Other links do not matter.
+//   - An entry stores a field of the search under a key in another case. Any change to the map then conflicts,
+//     until [Map.Migrate] has run. If a concurrent write stores the first such key, the commit reads that field as missing.
 //
 // With a Limit, a write to a match beyond the page can conflict too, because [Page.Next] depends on the next match.
 //

@@ -180,9 +180,10 @@ func (r Ref[T]) Insert(ctx context.Context, value T, conditions ...Condition) (u
 // change edits or replaces an element, both adds and removes some, or leaves in doubt which of two equal ones is which.
 //
 // Those rules also apply in two cases where tree.Unknown cannot help. If a MarshalJSON or UnmarshalJSON method converts
-// the element, or a value that contains it, with encoding/json, keep the elements in a map. If a field of an element is
-// stored as a link, and read as a string or a [tree.Path], declare it as a [tree.Value]. No change of an array passes if
-// a method both converts its elements and sorts or filters them. Elements that UnmarshalJSON filters out stay stored.
+// the element, or a value that contains it, with encoding/json, declare each stored field without omitempty, including
+// former ones, or keep the elements in a map. If a field of an element is stored as a link, and read as a string or a
+// [tree.Path], declare it as a [tree.Value]. No change of an array passes if a method both converts its elements and
+// sorts or filters them. Elements that UnmarshalJSON filters out stay stored.
 //
 // A conversion that T's marshal methods make is not a change; [Map.Migrate] stores it. Update stores
 // it only if the result would otherwise read back differently. For the same reason, Update deletes

@@ -21,7 +21,7 @@ type hidden struct {
 }
 
 const (
-	remedyForField = "embed tree.Unknown in the struct that lacks it, unless a JSON method converts that struct"
+	remedyForField = "embed tree.Unknown in the struct that lacks it, or declare that field without omitempty if a JSON method converts that struct"
 	remedyForLink  = "declare that link as a tree.Value"
 	remedyForTail  = "let the Go type read every element"
 )

@@ -307,3 +307,34 @@ func TestAnEditBesideALongArrayReadsBack(t *testing.T) {
 		return r
 	}, `{"List":[`+list+`{"name":"b"},{"name":"c"}],"ByName":{}}`)
 }
+
+// upgraded reads the former field "name", and declared also has that field. tree.Unknown has no effect in either.
+type upgraded struct {
+	tree.Unknown
+	Title string `json:"title"`
+}
+
+func (u *upgraded) UnmarshalJSON(text []byte) error {
+	var d declared
+	err := json.Unmarshal(text, &d)
+	u.Title = d.Title
+	return err
+}
+
+type declared struct {
+	Name  string `json:"name"`
+	Title string `json:"title"`
+}
+
+func (d *declared) UnmarshalJSON(text []byte) error {
+	type plain declared
+	err := json.Unmarshal(text, (*plain)(d))
+	d.Title = cmp.Or(d.Title, d.Name)
+	return err
+}
+
+func TestTheRefusalHasARemedyForAnElementWithAJSONMethod(t *testing.T) {
+	const stored = `[{"name":"a","title":"a"}]`
+	expect(t, "without the field", stored, func(v []upgraded) []upgraded { v[0].Title = "b"; return v }, `refused: declare that field`)
+	expect(t, "with the field", stored, func(v []declared) []declared { v[0].Title = "b"; return v }, `[{"name":"a","title":"b"}]`)
+}
