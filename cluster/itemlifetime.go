@@ -52,7 +52,8 @@ func milliseconds(d time.Duration) int64 {
 
 // Persist returns an operation that makes the item at path permanent, by undoing
 // [Expire], [KeepWhile], [Ephemeral] and [DeleteWhenEmpty]. It fails with
-// [ErrNotFound] if the item does not exist.
+// [ErrNotFound] if the item does not exist, and with [ErrWrongKind] for the entry of a lock,
+// or any other leased or owned child of a recipe of [ClassLive].
 func Persist(path tree.Path) Op { return bareOp(fsm.OpPersist, path) }
 
 // KeepWhile returns an operation that makes the item at path depend on the item at

@@ -107,6 +107,8 @@ func (o Operation) explainCause(cause error) error {
 		return cause
 	}
 	switch {
+	case o.Kind == OpPersist && errors.Is(cause, errRecipeInUse):
+		return fmt.Errorf("%w: the entry of a lock or a similar recipe cannot become permanent; delete it instead", ErrWrongKind)
 	case errors.Is(cause, errRecipeInUse), errors.Is(cause, errInArray):
 		return cause
 	case o.Kind == OpDeclare:

@@ -13,6 +13,7 @@ import (
 //	OpSet                     do the same to a leaf that Operation.Protected covers
 //	one that stores a value   remove an entry of a live recipe at or below its path, such as the holder of a lock
 //	one that sets a lifetime  add it to an item in an array, where it would stay with the index and not the value
+//	OpPersist                 make an entry of a live recipe permanent, which would free a lock without fencing its holder
 //
 // The rules apply to writes and on-leave operations. A restore and a prepared revert bypass them, because
 // they bring back what a cluster has already stored.
@@ -39,8 +40,26 @@ func (d *Draft) checkProtection(o Operation) error {
 		if !d.view && (d.inArray(o.Path) || d.inArray(o.Keeper)) && d.addsLifetime(o) {
 			return errInArray
 		}
+	case OpPersist:
+		if d.isEntry(o.Path) {
+			return errRecipeInUse
+		}
 	}
 	return nil
+}
+
+// isEntry reports whether the item at path is a leased or owned child of a live recipe.
+func (d *Draft) isEntry(path tree.Path) bool {
+	if len(path) == 0 {
+		return false
+	}
+	parent := path[:len(path)-1]
+	recipe, _ := d.declarations().covering(parent)
+	if recipe.Class != ClassLive || len(recipe.Path) < len(parent) {
+		return false
+	}
+	_, record := findRecord(d.lifetimes.records(), path, true)
+	return (hasLease(record) || has(record, fieldOwners)) && d.alive(decodeLifetime(record))
 }
 
 // hasLeafOn reports whether the item at path, or an ancestor of it, is a leaf other than null.

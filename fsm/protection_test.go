@@ -99,6 +99,30 @@ func TestValueDoesNotOverwriteALiveRecipe(t *testing.T) {
 	})
 }
 
+func TestEntryOfALiveRecipeCannotBecomePermanent(t *testing.T) {
+	one := func(path string) []Operation { return []Operation{{Kind: OpPersist, Path: parsePath(t, path)}} }
+	setup := []Operation{
+		Declare{Declaration: Declaration{tree.Path{"lock"}, "lock", ClassLive}}.Operation(),
+		Declare{Declaration: Declaration{tree.Path{"queue"}, "queue", ClassProgress}}.Operation(),
+		set(t, "lock", `{"leased":true,"ephemeral":true,"data":{"draft":1}}`), set(t, "queue.a", `1`), set(t, "draft", `1`),
+		writeText(t, OpEphemeral, "lock.ephemeral", `60000`),
+	}
+	for _, path := range []string{"lock.leased", "lock.data.draft", "queue.a", "draft"} {
+		setup = append(setup, writeText(t, OpExpire, path, `60000`))
+	}
+	checkProtectionCases(t, setup, map[string]protectionCase{
+		"leased entry":     {one("lock.leased"), CodeRecipeInUse},
+		"ephemeral entry":  {one("lock.ephemeral"), CodeRecipeInUse},
+		"written entry":    {append([]Operation{set(t, "lock.leased", `2`)}, one("")...), CodeRecipeInUse},
+		"the recipe":       {one("lock"), CodeOK},
+		"data":             {one("lock.data"), CodeOK},
+		"data with a TTL":  {one("lock.data.draft"), CodeOK},
+		"another class":    {one("queue.a"), CodeOK},
+		"outside a recipe": {one("draft"), CodeOK},
+		"a new item":       {append([]Operation{deletion("lock", "leased"), set(t, "lock.leased", `2`)}, one("")...), CodeOK},
+	})
+}
+
 // elementLifetimes creates items in an array with each kind of lifetime.
 func elementLifetimes(t *testing.T) []Operation {
 	return []Operation{

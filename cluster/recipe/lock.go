@@ -17,8 +17,7 @@ import (
 //
 // Each holder and waiter has a leased child of the lock's path, with a random key. The revision that created the
 // child is its place in the queue and its fencing token. The oldest leased child holds the lock. A child with
-// neither a lease nor an owner, such as a nested lock or a copy of an entry, blocks nobody. Never use
-// [cluster.Persist] on a holder's entry, because a second caller can then get the lock. If a holder's entry is
+// neither a lease nor an owner, such as a nested lock or a copy of an entry, blocks nobody. If a holder's entry is
 // deleted, the holder's context ends within 0.1 s after its node has applied the deletion. Until then, only fencing
 // stops its writes.
 //

@@ -54,6 +54,11 @@ func TestLockInARecordSurvivesItsHoldersWrites(t *testing.T) {
 		mustBeWrongKind(t, "a fenced put", err)
 		_, err = node.Transact(ctx, func(tx *cluster.Tx) error { return ref.PutIn(tx, order{2}) })
 		mustBeWrongKind(t, "a transaction", err)
+		lock, _ := node.Tree().Get(path.Child("lock"))
+		for entry := range lock.Children() {
+			_, err = node.Apply(ctx, cluster.Persist(path.Child("lock").Child(entry)))
+			mustBeWrongKind(t, "a persist of the entry", err)
+		}
 
 		scenarios.Must(ref.Update(ctx, func(o order) (order, error) { return order{o.Count + 1}, nil }, held.Condition()))
 		scenarios.Must(node.Set(ctx, path, order{3}, held.Condition()))
