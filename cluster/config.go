@@ -221,7 +221,7 @@ type Config struct {
 	// anything was logged meanwhile. The default is DefaultSnapshotAge.
 	//
 	// To erase removed values (see HistoryAge), a member keeps only two snapshots and the log since the older one.
-	// A member or mirror that was more than 30 minutes behind may then need a snapshot. That time is half of
+	// A member or mirror that was away for more than 30 minutes may then need a snapshot. That time is half of
 	// SnapshotAge if that is less, and a sixth as long for an erasure that is overdue when the member starts.
 	SnapshotAge time.Duration
 	// TrailingLogs is the most entries kept in the log after a compaction, so that
@@ -268,8 +268,9 @@ type Config struct {
 	// last 8,192 changes, up to 32 MiB, stay available until an hour after HistoryAge.
 	// A node without Dir keeps the history in memory, in at most 1/64 of MemoryBudget.
 	// Two hours after HistoryAge has passed since a value was removed, no file of a
-	// running member contains it, unless a cursor holds the change. The defaults are
-	// DefaultHistoryAge and DefaultHistoryBytes, and the minimum size is MinHistoryBytes.
+	// running member contains it, unless a cursor holds the change or another node is
+	// still catching up from that member's log. The defaults are DefaultHistoryAge and
+	// DefaultHistoryBytes, and the minimum size is MinHistoryBytes.
 	HistoryAge   time.Duration
 	HistoryBytes uint64
 	// NoHistory limits the node to the recent changes in memory. It stores no history,

@@ -74,14 +74,25 @@ func (s *Stores) CopyNewestSnapshot(transport raft.Transport) error {
 }
 
 // DeleteCovered deletes the entries up to last that precede the newest snapshot's last entry, whose term Raft
-// reads. Unlike a compaction, it keeps nothing for lagging members. It reports false if it must be repeated later.
+// reads. Unlike a compaction, it keeps no trailing entries. It deletes nothing and reports false if it must be
+// repeated later, as when a reader of RetainFor still needs one of those entries.
 func (s *Stores) DeleteCovered(last uint64) (deleted bool, err error) {
 	s.WithSnapshotLock(func() {
 		newest := s.log.newest()
 		if newest == 0 || s.log.tainted() || s.SnapshotMissing() {
 			return
 		}
-		deleted, err = true, s.log.deleteThrough(min(last, newest-1))
+		last = min(last, newest-1)
+		var first uint64
+		first, err = s.log.FirstIndex()
+		if err != nil {
+			return
+		}
+		kept := s.log.retention.firstKept(first, last, uint64(s.log.lastSnapshot.Load().Bytes))
+		if max(first, kept) <= last {
+			return
+		}
+		deleted, err = true, s.log.deleteThrough(last)
 	})
 	return deleted, err
 }

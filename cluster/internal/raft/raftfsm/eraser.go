@@ -156,7 +156,7 @@ func (e *Eraser) copySnapshot() (err error) {
 	return err
 }
 
-// finish erases the log, once both snapshots are recent enough.
+// finish erases the log, once both snapshots are recent enough and no member or mirror is catching up from it.
 func (e *Eraser) finish(ctx context.Context) error {
 	s, done := e.Snapshotter, e.latest
 	deleted, err := s.Stores.DeleteCovered(done.Index)

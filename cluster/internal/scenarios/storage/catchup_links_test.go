@@ -274,6 +274,11 @@ func withMirror(t *testing.T, test func(t *testing.T, v *testcluster.Virtual, op
 	tune := func(cfg *cluster.Config) {
 		cfg.MirrorToken, cfg.NoHistory, cfg.SnapshotEntries, cfg.TrailingLogs = scenarios.MirrorToken, true, 20, 1
 	}
+	withTunedMirror(t, tune, test)
+}
+
+// withTunedMirror is like withMirror, for members that tune configures. It must set the MirrorToken.
+func withTunedMirror(t *testing.T, tune func(*cluster.Config), test func(t *testing.T, v *testcluster.Virtual, open func(rate int) *cluster.Node)) {
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
 		putItems(t, v.Nodes[v.Leader()], 32, 64<<10)
 		for _, node := range v.Nodes { // a member that lags would send a smaller snapshot
