@@ -69,7 +69,7 @@ func expectBatchStatuses(t *testing.T, h http.Handler, r *http.Request, want ...
 // The repetition of a write returns its stored result, so a request of its own is an oracle for each call.
 func TestCallInABatchGetsTheResponseOfASingleRequest(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		h := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone})
+		h := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone, Batches: true})
 		for i, test := range []struct {
 			text, ifMatch, ifNoneMatch string
 			status                     int
@@ -111,7 +111,7 @@ func TestCallInABatchGetsTheResponseOfASingleRequest(t *testing.T) {
 
 func TestInvalidBatchMakesNoCall(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		h := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone})
+		h := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone, Batches: true})
 		const valid = `{"method":"PUT","url":"/v1/state/a","body":"1"}`
 		with := func(call string) string { return `{"calls":[` + valid + "," + call + "]}" }
 		for _, test := range []struct {
@@ -157,7 +157,7 @@ func TestInvalidBatchMakesNoCall(t *testing.T) {
 
 func TestBatchRefusesCallsThatWaitOrAreLarge(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		h := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone})
+		h := web.Handler(c.Node("a"), web.Config{Authorize: policy.Everyone, Batches: true})
 		recordResponse(h, httptest.NewRequest("PUT", "/v1/state/large", strings.NewReader(`"`+strings.Repeat("x", api.MaxBatchedReadBytes)+`"`)))
 		var calls []api.BatchCall
 		for _, text := range []string{
@@ -187,7 +187,7 @@ func TestEachCallOfABatchIsAuthorizedByItself(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-				h := http.StripPrefix("/admin", web.Handler(c.Node("a"), web.Config{Authorize: test.authorize}))
+				h := http.StripPrefix("/admin", web.Handler(c.Node("a"), web.Config{Authorize: test.authorize, Batches: true}))
 				r := batchRequest(batchCall("PUT /v1/state/own/a 1"), batchCall("PUT /v1/state/other/a 1"), batchCall("GET /v1/state/own/b"),
 					batchCall("GET /v1/state/other/b"), batchCall(`POST /v1/transaction {"then":[{"put":"other.c","value":1}]}`))
 				r.URL.Path, r.RequestURI = "/admin"+api.BatchRoute, "/admin"+api.BatchRoute
@@ -207,7 +207,7 @@ func TestResultOfABatchDoesNotWaitForASlowerCall(t *testing.T) {
 			batchCall("GET /v1/state/a"), batchCall("PUT /v1/state/a?timeout=4s 1"))
 		r.URL.RawQuery = "timeout=3s"
 		began := time.Now()
-		response, err := fakehttp.Handler(web.Handler(c.Node(id), web.Config{Authorize: policy.Everyone}).ServeHTTP).RoundTrip(r)
+		response, err := fakehttp.Handler(web.Handler(c.Node(id), web.Config{Authorize: policy.Everyone, Batches: true}).ServeHTTP).RoundTrip(r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -244,8 +244,8 @@ func TestReadsOfABatchAreLinearizableWithOneRound(t *testing.T) {
 		id := c.Followers()[0]
 		c.Lag(id, 50*time.Millisecond)
 		node := &readCountingNode{Node: c.Node(id)}
-		h := web.Handler(node, web.Config{Authorize: policy.Everyone})
-		recordResponse(web.Handler(c.Node(c.Leader()), web.Config{Authorize: policy.Everyone}), httptest.NewRequest("PUT", "/v1/state/a", strings.NewReader("1")))
+		h := web.Handler(node, web.Config{Authorize: policy.Everyone, Batches: true})
+		recordResponse(web.Handler(c.Node(c.Leader()), web.Config{Authorize: policy.Everyone, Batches: true}), httptest.NewRequest("PUT", "/v1/state/a", strings.NewReader("1")))
 		expectBatchStatuses(t, h, batchRequest(batchCall("GET /v1/state/a")), 404)
 		// The call with the short timeout may be the first to read, and must not fail the others.
 		calls := append(slices.Repeat([]api.BatchCall{batchCall("GET /v1/state/a?read=linearizable")}, 20), batchCall("GET /v1/state/a?read=linearizable&timeout=1ms"))
@@ -259,7 +259,7 @@ func TestReadsOfABatchAreLinearizableWithOneRound(t *testing.T) {
 func TestBatchIsChargedToTheMemoryAccountAndNeverWaitsForIt(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
 		node := c.Node("a")
-		h := web.Handler(node, web.Config{Authorize: policy.Everyone})
+		h := web.Handler(node, web.Config{Authorize: policy.Everyone, Batches: true})
 		calls := slices.Repeat([]api.BatchCall{batchCall("PUT /v1/state/a 1")}, api.MaxBatchCalls)
 		c.SlowDisk("a", 100*time.Millisecond)
 		ended := make(chan int)
@@ -284,7 +284,7 @@ func TestBatchIsChargedToTheMemoryAccountAndNeverWaitsForIt(t *testing.T) {
 
 func TestPanicInABatchReachesTheGoroutineOfTheRequest(t *testing.T) {
 	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
-		h := web.Handler(c.Node("a"), web.Config{Authorize: func(r *http.Request) (web.Rights, error) {
+		h := web.Handler(c.Node("a"), web.Config{Batches: true, Authorize: func(r *http.Request) (web.Rights, error) {
 			if r.Method == "DELETE" {
 				panic("the service's bug")
 			}
@@ -305,7 +305,7 @@ func TestWaitingBatchesLeaveMemoryForOtherRequests(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
 		id := c.Followers()[0]
 		node := c.Node(id)
-		h := web.Handler(node, web.Config{Authorize: policy.Everyone})
+		h := web.Handler(node, web.Config{Authorize: policy.Everyone, Batches: true})
 		recordResponse(h, httptest.NewRequest("PUT", "/v1/state/large", strings.NewReader(`"`+strings.Repeat("x", 100<<10)+`"`)))
 		c.Partition(id)
 		var batches sync.WaitGroup

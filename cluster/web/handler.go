@@ -77,9 +77,6 @@ type Config struct {
 	// A write that has been submitted to the cluster is completed, and its result is reported.
 	// Whatever must happen once for each request, such as counting it or using up a nonce, belongs in middleware.
 	//
-	// Each call of a batch is authorized as a request of its own, with its own method and URL, after the batch
-	// itself. The calls run concurrently, and share the values of its context. Middleware sees only the batch.
-	//
 	// Authorize must be safe for concurrent use, and must not block or read the request body.
 	// Package policy has implementations.
 	Authorize func(r *http.Request) (Rights, error)
@@ -88,6 +85,13 @@ type Config struct {
 	// of other origins can neither write nor read a response. An entry that
 	// [CheckOrigin] rejects matches no page.
 	CORSOrigins []string
+	// Batches enables POST /v1/batch, which carries many reads, writes and transactions in one request. Without it,
+	// that route gets status 404, and the Go client sends each call by itself, which costs more CPU time.
+	//
+	// Middleware and proxies see only the batch, so set Batches only if they need not guard, count or log single calls.
+	// Authorize is called for the batch, and then for each call with that call's method and URL. The calls run
+	// concurrently, and share the values of the batch's context.
+	Batches bool
 	// KeepAlive is the interval between keep-alive comments on a watch stream. A
 	// shorter interval detects vanished clients and revoked callers sooner. The default is
 	// [DefaultKeepAlive].

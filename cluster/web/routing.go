@@ -90,6 +90,9 @@ func (h *handler) locate(r *http.Request) (_ resource, route string, _ tree.Path
 		return h.feed.resource(), "/v1/watch", nil, nil
 	}
 	escaped := r.URL.EscapedPath()
+	if escaped == api.BatchRoute && !h.cfg.Batches {
+		return nil, "", nil, errNoBatches
+	}
 	found, path, err := locate(escaped)
 	return found, routeOf(escaped), path, err
 }

@@ -25,7 +25,7 @@ func (g gstate) ServeAgents(address string, agents int) error {
 		return err
 	}
 	server, limit := httpserver.NewAPI(max(2*agents, shares.MaxConnections), hclog.NewNullLogger())
-	server.Handler = limit(web.Handler(g.node, web.Config{Authorize: policy.Everyone, MaxWatches: agents}))
+	server.Handler = limit(web.Handler(g.node, web.Config{Authorize: policy.Everyone, Batches: true, MaxWatches: agents}))
 	go server.Serve(httpserver.LimitHeaders(listener)) // the agents see any failure
 	return nil
 }

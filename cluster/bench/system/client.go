@@ -44,7 +44,7 @@ func (g gstate) Connect() (Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &gstateClient{server: &http.Server{Handler: web.Handler(g.node, web.Config{Authorize: policy.Everyone})}}
+	c := &gstateClient{server: &http.Server{Handler: web.Handler(g.node, web.Config{Authorize: policy.Everyone, Batches: true})}}
 	if c.client, err = client.New(client.Config{Addresses: []string{listener.Addr().String()}}); err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}

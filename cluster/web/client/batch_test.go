@@ -36,7 +36,7 @@ func newBatchingClient(t *testing.T, c *clustertest.Cluster, id string, onBatch 
 	// With one CPU, goroutines that are runnable together share a batch also on a busy machine.
 	before := runtime.GOMAXPROCS(1)
 	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
-	node, b := web.Handler(c.Node(id), web.Config{Authorize: policy.Everyone}), new(batchingClient)
+	node, b := web.Handler(c.Node(id), web.Config{Authorize: policy.Everyone, Batches: true}), new(batchingClient)
 	transport := fakehttp.Func(func(r *http.Request) (*http.Response, error) {
 		time.Sleep(time.Millisecond)
 		if r.URL.Path != api.BatchRoute {
@@ -102,6 +102,39 @@ func TestConcurrentCallsShareRequestsAndKeepTheirResults(t *testing.T) {
 		})
 		if nodes.batchCount.Load()+nodes.singleCount.Load() > callers || len(nodes.batches.lanes) > 0 {
 			t.Errorf("%d batches and %d single requests; %d lanes remain", nodes.batchCount.Load(), nodes.singleCount.Load(), len(nodes.batches.lanes))
+		}
+	})
+}
+
+func TestBatchedCallsSeeEachOthersWritesOnEveryKindOfNode(t *testing.T) {
+	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		c.SetLatency(2*time.Millisecond, 2*time.Millisecond)
+		var clients []*batchingClient
+		for _, id := range []string{c.Leader(), c.Followers()[0], c.AddMirror()} {
+			clients = append(clients, newBatchingClient(t, c, id, nil))
+		}
+		c.Lag(c.Mirrors()[0], 20*time.Millisecond)
+		sum := 0
+		for _, writer := range clients {
+			for _, reader := range clients {
+				sum++
+				together(t, 10, func(_ int, path tree.Path) error {
+					_, err := writer.Transact(t.Context(), Transaction{Then: []Op{Add(path, 1)}})
+					if err != nil {
+						return err
+					}
+					item, err := reader.Get(t.Context(), path, Linearizable())
+					if string(item.Value) != strconv.Itoa(sum) {
+						return fmt.Errorf("%s read %s after %s wrote %d; error %v", reader.bases, item.Value, writer.bases, sum, err)
+					}
+					return err
+				})
+			}
+		}
+		for _, nodes := range clients {
+			if nodes.batchCount.Load() == 0 {
+				t.Errorf("%s got no batch", nodes.bases)
+			}
 		}
 	})
 }

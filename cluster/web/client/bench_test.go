@@ -70,7 +70,7 @@ func clientOverLoopback(b *testing.B, withTLS bool) *Client {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { node.Close() })
-	server := httptest.NewUnstartedServer(web.Handler(node, web.Config{Authorize: policy.Everyone}))
+	server := httptest.NewUnstartedServer(web.Handler(node, web.Config{Authorize: policy.Everyone, Batches: true}))
 	b.Cleanup(server.Close)
 	var config *tls.Config
 	if withTLS {

@@ -40,7 +40,7 @@ func withLimit(t *testing.T, limit string, test func(*testing.T, limitedNode), t
 		n.setLimit(limit)
 		file, err := policy.OpenFile(n.file, func(err error) { t.Error(err) })
 		n.check(err)
-		n.Handle("/", web.Handler(n.node, web.Config{Authorize: file.Authorize}))
+		n.Handle("/", web.Handler(n.node, web.Config{Authorize: file.Authorize, Batches: true}))
 		n.Handle("/couch/", http.StripPrefix("/couch", couch.Handler(n.node, couch.Config{Authorize: file.Authorize})))
 		test(t, n)
 	}, tune...)

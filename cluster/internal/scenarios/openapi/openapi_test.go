@@ -148,7 +148,7 @@ func (d *description) watch(parameters string) {
 
 func TestOpenAPIDescribesTheRealResponses(t *testing.T) {
 	clustertest.Run(t, 3, func(t *testing.T, c *clustertest.Cluster) {
-		d := readDescription(t, web.Handler(c.Node(c.Leader()), web.Config{Authorize: policy.Everyone}))
+		d := readDescription(t, web.Handler(c.Node(c.Leader()), web.Config{Authorize: policy.Everyone, Batches: true}))
 		d.send(201, "POST", "/v1/state/users/anna", `{"age": 41, "bio": "`+strings.Repeat("x", 300)+`", "tags": ["a"], "none": null}`)
 		d.send(409, "POST", "/v1/state/users/anna", `1`)
 		d.send(200, "PUT", "/v1/state/users/bert?ttl=1s", `{"key": {"_": "$bytes", "base64": "AA=="}}`)

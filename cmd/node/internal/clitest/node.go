@@ -43,7 +43,7 @@ func OpenNode(t *testing.T, changes ...func(*cluster.Config)) *Node {
 	if err := node.WaitReady(Context(t)); err != nil {
 		t.Fatal(err)
 	}
-	handler := web.Handler(node, web.Config{Authorize: policy.Everyone})
+	handler := web.Handler(node, web.Config{Authorize: policy.Everyone, Batches: true})
 	return &Node{Node: node, Handler: handler, URL: serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if !RejectsProbe(w, BodyOf(r)) {
 			handler.ServeHTTP(w, r)

@@ -179,7 +179,7 @@ func cpuTimeOf(b *testing.B, prepare work) time.Duration {
 	must(b, err)
 	defer node.Close()
 	mux := http.NewServeMux()
-	mux.Handle("/", web.Handler(node, web.Config{Authorize: policy.Everyone}))
+	mux.Handle("/", web.Handler(node, web.Config{Authorize: policy.Everyone, Batches: true}))
 	mux.Handle("/couch/", http.StripPrefix("/couch", couch.Handler(node, couch.Config{Authorize: policy.Everyone})))
 	server := httptest.NewServer(mux)
 	defer server.Close()

@@ -67,6 +67,21 @@ func TestTheLimitOfACallersWatchesReachesTheAPI(t *testing.T) {
 	})
 }
 
+func TestRunAcceptsBatches(t *testing.T) {
+	config, err := parseRunConfig(t, "--dev")
+	if err != nil {
+		t.Fatal(err)
+	}
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		response := httptest.NewRecorder()
+		request := httptest.NewRequest("POST", "/v1/batch", strings.NewReader(`{"calls":[{"method":"GET","url":"/v1/state/"}]}`))
+		config.admin(policy.Everyone).Handler(c.Node("a")).ServeHTTP(response, request)
+		if response.Code != http.StatusOK {
+			t.Errorf("status %d: %s", response.Code, response.Body)
+		}
+	})
+}
+
 func TestLimitsReachTheAPI(t *testing.T) {
 	config, err := parseRunConfig(t, "--dev", "--max-watches=1025", "--max-query-work=20")
 	if err != nil {

@@ -132,7 +132,7 @@ func serve(ctx context.Context, config *runConfig, out, logs io.Writer) error {
 // admin returns the options of the HTTP API.
 func (c *runConfig) admin(authorize func(*http.Request) (web.Rights, error)) service.Admin {
 	return service.Admin{
-		Authorize: authorize, Page: c.page, CORSOrigins: c.origins,
+		Authorize: authorize, Page: c.page, CORSOrigins: c.origins, Batches: true,
 		MaxWatches: c.limits.watches, MaxCallerWatches: c.limits.callerWatches, MaxQueryWork: c.limits.queryWork,
 	}
 }

@@ -199,7 +199,7 @@ func (f *Fleet) begin(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Handler: web.Handler(f.Plant(node), web.Config{Authorize: policy.Everyone})}
+	server := &http.Server{Handler: web.Handler(f.Plant(node), web.Config{Authorize: policy.Everyone, Batches: true})}
 	f.state.Lock()
 	f.state.servers[id] = server
 	f.state.starts[id]++
