@@ -138,7 +138,11 @@ func (p *PowerCut) cut(ids ...string) error {
 }
 
 func (p *PowerCut) powerOn(ids ...string) (string, error) {
-	return effectIf(p.ran, "killed"), each(ids, p.restore)
+	err := p.set(Disk{}, ids...)
+	if err == nil {
+		err = StartTogether(p.disks, ids)
+	}
+	return effectIf(p.ran, "killed"), err
 }
 
 // PowerCutAll cuts the power of all nodes at once. No node can recover unsynced data from a peer,

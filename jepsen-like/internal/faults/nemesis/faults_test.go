@@ -13,7 +13,7 @@ import (
 // Each fault hits node b and is undone after 250 ms.
 func TestFaultSteps(t *testing.T) {
 	type deed struct{ detail, steps, effect string }
-	const all = "dead a; dead b; dead c; kill a; kill b; kill c; sound a; start a; sound b; start b; sound c; start c"
+	const all = "dead a; dead b; dead c; kill a; kill b; kill c; sound a; sound b; sound c; start a; start b; start c"
 	wants := map[string]deed{
 		"kill":               {"", "kill b; start b", "killed"},
 		"kill-all":           {"", "kill a; kill b; kill c; start a; start b; start c", "killed"},

@@ -256,12 +256,18 @@ func (m *machines) faulty() int {
 	return n
 }
 
-// steps returns the log without the times.
+// steps returns the log without the times. It sorts consecutive starts, which may be concurrent.
 func (m *machines) steps() string {
 	var steps []string
+	starts := 0
 	for _, line := range m.log {
 		_, step, _ := strings.Cut(line, " ")
 		steps = append(steps, step)
+		starts++
+		if !strings.HasPrefix(step, "start ") {
+			starts = 0
+		}
+		slices.Sort(steps[len(steps)-starts:])
 	}
 	return strings.Join(steps, "; ")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"example.com/gstate/jepsen-like/internal/run/wait"
@@ -47,6 +48,18 @@ func each[T any](all []T, action func(T) error) error {
 	for _, element := range all {
 		problems = append(problems, action(element))
 	}
+	return errors.Join(problems...)
+}
+
+// StartTogether starts the given nodes concurrently. A simulated node's start lasts until it has caught up. Started in
+// turn, the first nodes would therefore always hold the election without the last, which hides lost entries.
+func StartTogether(nodes Nodes, ids []string) error {
+	problems := make([]error, len(ids))
+	var starts sync.WaitGroup
+	for i, id := range ids {
+		starts.Go(func() { problems[i] = nodes.Start(id) })
+	}
+	starts.Wait()
 	return errors.Join(problems...)
 }
 
@@ -102,7 +115,7 @@ func (k *KillAll) Start(target Target) (string, error) {
 
 // Stop starts all nodes.
 func (k *KillAll) Stop(Target) (string, error) {
-	return effectIf(k.ran, "killed"), each(k.nodes.IDs(), k.nodes.Start)
+	return effectIf(k.ran, "killed"), StartTogether(k.nodes, k.nodes.IDs())
 }
 
 // Lasts returns a short time: the nodes need the rest of the period to elect a

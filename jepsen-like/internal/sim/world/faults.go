@@ -48,11 +48,7 @@ func (b *blackout) Stop(nemesis.Target) (string, error) {
 }
 
 func (b *blackout) Heal() error {
-	var problems []error
-	for _, id := range b.fleet.IDs() {
-		problems = append(problems, b.fleet.Start(id))
-	}
-	return errors.Join(problems...)
+	return nemesis.StartTogether(b.fleet, b.fleet.IDs())
 }
 
 // lostReplies delivers messages to a node but holds its responses until the connections are reset.
