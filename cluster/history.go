@@ -195,7 +195,8 @@ func HoldHistory(path tree.Path) Op { return bareOp(fsm.OpHoldHistory, path) }
 // that are down, and regardless of cursors. The revision itself stays readable. Members stop
 // serving the older revisions when they apply the call, and delete them within a second or so.
 // Within two hours, the values that were removed up to the revision have also left the Raft log and
-// the snapshots of every running member. They remain in backups.
+// the snapshots of every running member. A member takes longer while another node is catching up from
+// its log. The values remain in backups.
 //
 // CompactHistory is idempotent, and blocks and fails as [Node.Apply] does. The error matches
 // [ErrInvalid] for a future revision.

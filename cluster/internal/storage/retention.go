@@ -24,8 +24,8 @@ type retention struct {
 	readers []func() []uint64
 }
 
-// RetainFor registers readers of the log. Each compaction calls positions for the last index that each
-// reader has, and keeps the log from there on, within limits of size and disk space. positions must not block.
+// RetainFor registers readers of the log. Each compaction calls positions for the first entry that each
+// reader needs, and keeps the log from there on, within limits of size and disk space. positions must not block.
 func (s *Stores) RetainFor(positions func() []uint64) {
 	r := &s.log.retention
 	r.mu.Lock()
@@ -44,7 +44,7 @@ func (r *retention) firstKept(first, last, snapshotBytes uint64) uint64 {
 			if index == LogStart {
 				index = first
 			}
-			// The entry at index stays too, because Raft reads its term.
+			// A member needs the last entry that it has, because Raft reads its term.
 			if first <= index+1 && index < kept && r.stored.bytesBetween(index, last) <= limit && r.hasSpace(limit) {
 				kept = index
 			}

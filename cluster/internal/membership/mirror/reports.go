@@ -97,13 +97,14 @@ func (s *Server) Reports() (reports []Report) {
 	return reports
 }
 
-// Positions returns the index after which each mirror needs the log.
+// Positions returns the first entry that each mirror needs. Unlike a member, a mirror does not need the last
+// entry that it has. Keeping that one would block an erasure for as long as the cluster is idle.
 func (s *Server) Positions() (positions []uint64) {
 	s.registry.mu.Lock()
 	defer s.registry.mu.Unlock()
 	for mirror := range s.registry.mirrors {
 		if index := mirror.position.Load(); index > 0 {
-			positions = append(positions, index)
+			positions = append(positions, index+1)
 		}
 	}
 	return positions

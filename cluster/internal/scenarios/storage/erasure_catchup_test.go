@@ -79,3 +79,26 @@ func TestMirrorsSnapshotOutlastsErasures(t *testing.T) {
 		mustEraseWholeLog(t, v)
 	})
 }
+
+// Raft's own entries follow the last command after an election, and the snapshot covers them. A mirror never gets them.
+func TestIdleMirrorDoesNotDelayAnErasure(t *testing.T) {
+	tune := func(cfg *cluster.Config) { cfg.MirrorToken, cfg.SnapshotAge = scenarios.MirrorToken, time.Minute }
+	withTunedMirror(t, tune, func(t *testing.T, v *testcluster.Virtual, open func(int) *cluster.Node) {
+		mirror := open(1 << 30)
+		compact := func() { scenarios.Must(0, mirror.CompactHistory(t.Context(), mirror.Tree().Revision())) }
+		compact()
+		time.Sleep(2 * time.Second) // the next erasure must wait for this one, and begins when the cluster is idle
+		scenarios.MustApply(t, mirror, cluster.Delete(tree.Path{"items"}))
+		compact()
+		removal := scenarios.Must(v.Disk(v.Leader()).Logs.LastIndex())
+		time.Sleep(22 * time.Second) // for the last checkpoint
+		v.LeadBy(v.Follower())
+		time.Sleep(70 * time.Second)
+		for id := range v.Nodes {
+			first := scenarios.Must(v.Disk(id).Logs.FirstIndex())
+			if first <= removal {
+				t.Errorf("the log of %s begins at entry %d, want more than %d", id, first, removal)
+			}
+		}
+	})
+}

@@ -258,7 +258,8 @@ change. Watches and reactions that have not reached REVISION miss changes.
 
 Nodes discard old history on their own. Use compact to remove deleted or
 overwritten values sooner. Within two hours, they have left all files of the
-running members. They remain in backups.
+running members. A member takes longer while another node is catching up from
+its log. The values remain in backups.
 
 On a terminal, the command asks first, unless --yes is given. It never asks if
 standard input or standard error is redirected.`,
