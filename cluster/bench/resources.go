@@ -92,11 +92,16 @@ func (f *fleet) fillRecords(ctx context.Context, name, method string, items int)
 	if err != nil {
 		return nil, err
 	}
-	began := time.Now()
-	if err := f.call(ctx, leader, method, Fill{To: items, Clients: fillers}, new(struct{})); err != nil {
+	var took time.Duration
+	err = f.profiled(ctx, "fill", []int{0, 1, 2}, func() error {
+		began := time.Now()
+		defer func() { took = time.Since(began) }()
+		return f.call(ctx, leader, method, Fill{To: items, Clients: fillers}, new(struct{}))
+	})
+	if err != nil {
 		return nil, err
 	}
-	rate, resident := float64(items)/time.Since(began).Seconds(), uint64(0)
+	rate, resident := float64(items)/took.Seconds(), uint64(0)
 	for _, p := range f.processes[:nodes] {
 		bytes, err := residentBytes(p.command.Process.Pid)
 		if err != nil {
