@@ -30,9 +30,9 @@ const (
 // each of the current GOMAXPROCS. A process with spare CPU time therefore refuses nothing that may wait. A request that
 // blocks, streams, hijacks its connection or panics holds up no other, and next gets the original ResponseWriter and Request.
 //
-// Each call of Admit has its own turns, so wrap one router rather than each route. The probes /healthz and /readyz of
-// [Run] need no turn, even if Run passes them to the router, and the admin API is outside [Service].Mux. Leave any other
-// health probes outside. Admit has these limits:
+// Each call of Admit has its own turns, so wrap one router rather than each route. The probes of [Run], which are
+// /healthz, /readyz, /healthz/node and /readyz/node, need no turn. Leave any other health probes outside. The admin API is
+// outside [Service].Mux, so Admit limits it only as [Options].Middleware. Admit has these limits:
 //
 //   - Computations that do not come from requests lengthen the turns too. While they keep all CPUs busy, Admit can
 //     refuse requests that the service could have served.
@@ -54,8 +54,8 @@ type admission struct {
 }
 
 func (a *admission) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	isProbe := r.Context().Value(unlimitedKey{}) != nil
-	if isProbe {
+	unlimited := isProbePath(r.URL.Path) || r.Context().Value(unlimitedKey{}) != nil
+	if unlimited {
 		a.next.ServeHTTP(w, r)
 		return
 	}

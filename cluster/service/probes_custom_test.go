@@ -167,6 +167,23 @@ func TestProbeTakesTheMethodsAndParametersOfTheOwnRoute(t *testing.T) {
 }
 
 // Run passes probes to a catch-all route, which is where the manual puts Admit.
+func TestAdmitAsMiddlewareLetsProbesPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		overloaded := func(next http.Handler) http.Handler {
+			admit := service.Admit(next, 0)
+			service.Overload(admit)
+			return admit
+		}
+		r := run(t, cluster.Config{Dev: true}, service.Options{Middleware: overloaded}, nil)
+		time.Sleep(time.Second)
+		for _, path := range []string{"/healthz", "/healthz/node", "/readyz", "/readyz/node"} {
+			r.expect(path, "200")
+		}
+		r.expect("/healthz/other", "503 short of CPU time")
+		r.stopWithin(time.Second)
+	})
+}
+
 func TestAdmitNeitherRefusesNorDelaysAProbe(t *testing.T) {
 	for _, maxWait := range []time.Duration{0, 500 * time.Millisecond, time.Second} {
 		for status, want := range map[int]string{200: "200", 401: "200", 404: "200", 502: "200", 503: "503 own"} {
