@@ -97,8 +97,8 @@ func (s *Server) Reports() (reports []Report) {
 	return reports
 }
 
-// Positions returns the first entry that each mirror needs. Unlike a member, a mirror does not need the last
-// entry that it has. Keeping that one would block an erasure for as long as the cluster is idle.
+// Positions returns the first entry that each mirror needs. Keeping the last entry that it has would block an erasure
+// for as long as the cluster is idle. If that entry is gone when the mirror reconnects, checkHistory asks Reissued instead.
 func (s *Server) Positions() (positions []uint64) {
 	s.registry.mu.Lock()
 	defer s.registry.mu.Unlock()
