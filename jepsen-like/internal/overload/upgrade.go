@@ -19,6 +19,7 @@ const flatRecord = `{"create":"full.items","value":{"id":1,"name":"Anna","email"
 type status struct {
 	Level      int
 	KnownLevel int `json:"known_level"`
+	Memory     struct{ State, Limit int64 }
 }
 
 // runStages upgrades one member at a time. It calls stage before the first upgrade and after each, once the
@@ -84,6 +85,28 @@ func (r *run) fillQuickly(ctx context.Context, node string) {
 		})
 	}
 	clients.Wait()
+}
+
+// checkFull compares the size of a full cluster's state with the limit, as each member reports them. A member of
+// the older release reports its own count, so it is an independent witness.
+func (r *run) checkFull(ctx context.Context) error {
+	var fullest float64
+	for _, id := range r.ids {
+		r.retry(ctx, "catching up", get("/v1/children?limit=0&read=linearizable").to(id))
+		s, err := r.statusOf(ctx, id)
+		if err != nil {
+			return err
+		}
+		m := s.Memory
+		fullest = max(fullest, float64(m.State)/float64(m.Limit))
+		if m.State > m.Limit+m.Limit/16 {
+			r.violate("no member exceeds its memory limit", "member %s holds %d bytes; want at most its limit of %d", id, m.State, m.Limit)
+		}
+	}
+	if fullest < 0.8 {
+		r.violate("a write is rejected only if some member is nearly full", "the fullest member is at %.0f%% of its limit; want at least 80%%", 100*fullest)
+	}
+	return nil
 }
 
 // statusOf returns a node's status.

@@ -79,6 +79,10 @@ func (u *recipeUpgrade) stage(ctx context.Context, leader string, upgraded int) 
 		if !u.fill(ctx, leader, repeat(100, flatRecord), repeat(10, newItem), newItem) {
 			return fmt.Errorf("%s: the cluster did not reach its memory limit", l.name)
 		}
+		err = u.checkFull(ctx)
+		if err != nil {
+			return err
+		}
 		use()
 	}
 	u.result.Stages = append(u.result.Stages, l.name+": used every recipe at the memory limit")
