@@ -23,7 +23,8 @@ func views(r *http.Request) (string, map[string]tree.Query, error) {
 	return r.FormValue("tab"), map[string]tree.Query{"board": tree.Subtree(boardPath), "viewers": tree.Subtree(viewersPath)}, nil
 }
 
-// feed streams the views, and lists the browser's tab as a viewer meanwhile.
+// feed streams the views, and lists the browser's tab as a viewer meanwhile. A tab that polls, because
+// the browser has no connection to spare for it, is listed only during each poll.
 func (b *board) feed() http.Handler {
 	// There is no session to check again, and each new stream makes its viewer leave and join.
 	feed := web.Feed(b.node, web.FeedConfig{Views: views, KeepAlive: 3 * time.Second, MaxStreamAge: 24 * time.Hour})

@@ -11,8 +11,9 @@ let dragged;
 let editing; // identifies one opening of the editor
 
 // The page renders only the feed's views, so it shows nothing that is not committed.
+// With require-leader, an instance that is cut off refuses the stream, and does not pass its old board off as live.
 let shown; // the board that was rendered last
-const feed = live(() => `${instance}/live?${new URLSearchParams({ tab, name })}`, {
+const feed = live(() => `${instance}/live?${new URLSearchParams({ tab, name, "require-leader": true })}`, {
   onChange({ board, viewers }) {
     $("#viewers").replaceChildren(...Object.values(viewers ?? {}).map(({ data }) => data).sort().map(person));
     if (board !== shown) render(shown = board);
