@@ -5,7 +5,9 @@ package browser
 import (
 	"fmt"
 	"testing"
+	"time"
 
+	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/tree"
 )
@@ -37,6 +39,45 @@ func TestRemovingAnElementKeepsTheArray(t *testing.T) {
 	v.see(".edit .outcome", "Removed")
 	wantStored(t, node, `{"0":"a","2":"c"}`, "ids")
 	v.said.check(t, "412", "404") // the size of an item can be requested just as it is removed
+}
+
+func TestRemovingAnElementShowsItsEqualSuccessor(t *testing.T) {
+	node := embedWith(t, map[string]any{"list": []any{"a", "a", "b"}})
+	v := openWindow(t, openBrowser(t), serveWritable(t, node)+"#path=list.0")
+	v.expand("edit")
+	for _, want := range []string{`["a","b"]`, `["b"]`} {
+		before := node.Tree().Revision()
+		v.push(".edit", "Remove")
+		v.answer("yes")
+		v.see(".edit .outcome", fmt.Sprint("Removed at revision ", before+1))
+		wantStored(t, node, want, "list")
+		v.await(`document.querySelector('.edit textarea').checkVisibility()`)
+	}
+	v.said.check(t, "404")
+}
+
+// Closing the gap would leave each lifetime at its index, with another value.
+func TestRemovingAnElementLeavesLifetimesWithTheirValues(t *testing.T) {
+	browser := openBrowser(t)
+	for _, c := range []struct {
+		leased tree.Path
+		want   string
+	}{
+		{tree.Path{"list", "0"}, `[{"v":0},{"v":2}]`},
+		{tree.Path{"list", "1"}, `{"0":{"v":0},"2":{"v":2}}`},
+		{tree.Path{"list", "2", "v"}, `{"0":{"v":0},"2":{"v":2}}`},
+	} {
+		element := func(v int) any { return map[string]any{"v": v} }
+		node := embedWith(t, map[string]any{"list": map[string]any{"0": element(0), "1": element(1), "2": element(2)}})
+		must(node.Apply(t.Context(), cluster.Expire(c.leased, time.Hour)))
+		must(node.Put(t.Context(), tree.Path{"list"}, []any{element(0), element(1), element(2)}))
+		v := openWindow(t, browser, serveWritable(t, node)+"#path=list.1")
+		v.expand("edit")
+		v.push(".edit", "Remove")
+		v.answer("yes")
+		v.see(".edit .outcome", "Removed")
+		wantStored(t, node, c.want, "list")
+	}
 }
 
 func TestOwnChangeIsNotReportedAsAnotherClients(t *testing.T) {

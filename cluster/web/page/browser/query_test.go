@@ -47,6 +47,26 @@ func TestQueryShowsALargeResult(t *testing.T) {
 	v.said.check(t)
 }
 
+func TestQueryOutlastsATemporaryRefusal(t *testing.T) {
+	node := embedWith(t, map[string]any{"motd": "hello"})
+	url, browser := serveWritable(t, node), openBrowser(t)
+	for _, body := range []string{"a proxy's page", `{"code":"busy"}`, `{"code":"not_ready"}`, `{"code":"closed"}`, `{"code":"timeout"}`} {
+		v := openWindow(t, browser, url)
+		v.awaitLive()
+		v.run(fmt.Sprintf(`{
+			const real = fetch;
+			window.fetch = (url, options) => {
+				if (window.refused || !url.includes('v1/watch?text=')) return real(url, options);
+				window.refused = true;
+				return Promise.resolve(new Response(%q, { status: 503 }));
+			};
+		}`, body))
+		v.fill("#query input", "motd\n")
+		v.see("#query pre", "hello")
+		v.await(`window.refused === true`)
+	}
+}
+
 func TestQueryThatCannotBeShownIsNotSentAgain(t *testing.T) {
 	node := embedWith(t, map[string]any{"poison": "too much", "fine": 7})
 	url, browser := serveWritable(t, node), openBrowser(t)

@@ -9,6 +9,10 @@ import { childrenOf, descendantsOf } from './values.js';
 import { causeOf, ownWritesAfter } from './writes.js';
 
 const namedRemovals = 5;
+// How much of an array is searched for lifetimes before an element is removed. A listing has at most 1,000 items.
+const [checkedElements, checkedDepth] = [1000, 4];
+
+const hasLifetime = (entry) => entry.ttl || entry.ephemeral || entry.dependent || entry.children?.some(hasLifetime);
 
 /** EditForm edits the item at a path. */
 export class EditForm {
@@ -20,8 +24,10 @@ export class EditForm {
   /** wroteSince reports whether this tab may have written after base was read. */
   #wroteSince;
 
-  constructor(path) {
+  /** reread makes the form's owner read the item and call update, even if the item is unmodified. */
+  constructor(path, reread) {
     this.path = path;
+    this.reread = reread;
     this.field = new ValueField('New value');
     this.submitter = new Submitter();
     this.note = h('p', { class: 'note' });
@@ -92,6 +98,7 @@ export class EditForm {
     const response = current && await this.#send(current.operation, revision, { conditions: current.conditions });
     if (!response) return;
     this.#load(this.#latest.revision >= response.revision ? this.#latest : {}); // the next element may have moved here
+    this.reread(); // an equal one does not modify the item
     this.submitter.say('good', `Removed at revision ${response.revision}.`);
   }
 
@@ -121,6 +128,8 @@ async function removalOf(path) {
   try {
     const { revision, item } = await get('v1/children', { path: pathText(parent), limit: 0 });
     if (item?.kind !== 'array') return plain;
+    const { children } = await get('v1/children', { path: pathText(parent), from: key, limit: checkedElements, depth: checkedDepth });
+    if (children.some(hasLifetime)) return { ...plain, note: ' This leaves a gap in the array, because its elements have lifetimes, which cannot move up with them.' };
     // The index does not count gaps, so a gap that opens meanwhile would make it mean another element.
     return { operation: { 'remove-at': parent, index: Number(key) }, conditions: [{ 'item-unmodified': parent, since: revision }], note: ' The later elements of the array move up.' };
   } catch (error) {

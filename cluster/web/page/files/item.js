@@ -73,7 +73,7 @@ export class Item {
     this.#modified = undefined;
     this.#whole = false;
     for (const form of this.#forms) form.element.remove();
-    this.#forms = this.edit ? [new AddForm(path), new EditForm(path)] : [];
+    this.#forms = this.edit ? [new AddForm(path), new EditForm(path, () => this.#reread())] : [];
     this.all.after(...this.#forms.map((form) => form.element));
     set(this.all, 'hidden', true);
     const step = (keys, text) => h('button', { type: 'button', onclick: () => this.go(keys) }, text);
@@ -86,8 +86,12 @@ export class Item {
 
   #showAll() {
     this.#whole = true;
-    this.#modified = undefined;
     this.value.replaceChildren(); // otherwise every line would be marked as new
+    this.#reread();
+  }
+
+  #reread() {
+    this.#modified = undefined;
     this.refresh();
   }
 

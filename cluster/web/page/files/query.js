@@ -7,6 +7,8 @@ const section = document.getElementById('query');
 const [note, result] = [section.querySelector('.note'), section.querySelector('pre')];
 // As the command line tells JSON from text.
 const json = /^\s*(\{\s*"([^"\\]|\\.)*"\s*:|1(\.0)?\s*$)/;
+// The refusals after which the same request may succeed.
+const temporary = ['no_leader', 'unauthenticated', 'busy', 'not_ready', 'closed', 'timeout'];
 let stop = new AbortController();
 
 /** query makes the form work. */
@@ -34,7 +36,7 @@ async function watch(text) {
       if (signal.aborted) return;
       if (error.name === 'AbortError') continue; // through another node, or when the page is seen again
       write(note, error.message);
-      if (error instanceof Problem && !['no_leader', 'unauthenticated'].includes(error.code)) return;
+      if (error instanceof Problem && error.code && !temporary.includes(error.code)) return; // a proxy sends no code
     }
     await pauseToReconnect(signal);
   }
