@@ -70,6 +70,7 @@ func startFleet(t *testing.T, couch string) *fleet {
 		f.args[id] = []string{"run", "--id", id, "--data", t.TempDir(), "--peers", peers, "--http", addresses[3+n]}
 	}
 	f.args["c"] = append(f.args["c"], "--couch", couch)
+	clitest.MustRun(t, "", append([]string{"init"}, f.args["a"][1:]...)...) // otherwise a and b would wait for c
 	f.members["a"], f.members["b"] = clitest.StartFor(t, fleetLife, f.args["a"]...), clitest.StartFor(t, fleetLife, f.args["b"]...)
 	f.members["a"].Await(t, "is ready") // so that c is not the leader
 	f.members["c"] = clitest.StartFor(t, fleetLife, f.args["c"]...)
