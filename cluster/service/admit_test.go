@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"runtime"
 	"slices"
 	"sync"
@@ -92,7 +93,7 @@ func TestAdmitKeepsTheOrderOfArrival(t *testing.T) {
 		all := takeAllTurns(h)
 		const requests = 20
 		for i := range int64(requests) {
-			go h.ServeHTTP(httptest.NewRecorder(), &http.Request{ContentLength: i})
+			go h.ServeHTTP(httptest.NewRecorder(), &http.Request{URL: &url.URL{}, ContentLength: i})
 			synctest.Wait()
 		}
 		<-all
