@@ -166,7 +166,6 @@ func TestProbeTakesTheMethodsAndParametersOfTheOwnRoute(t *testing.T) {
 	})
 }
 
-// Run passes probes to a catch-all route, which is where the manual puts Admit.
 func TestAdmitAsMiddlewareLetsProbesPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		overloaded := func(next http.Handler) http.Handler {
@@ -184,6 +183,7 @@ func TestAdmitAsMiddlewareLetsProbesPass(t *testing.T) {
 	})
 }
 
+// Run passes probes to a catch-all route, which is where the manual puts Admit.
 func TestAdmitNeitherRefusesNorDelaysAProbe(t *testing.T) {
 	for _, maxWait := range []time.Duration{0, 500 * time.Millisecond, time.Second} {
 		for status, want := range map[int]string{200: "200", 401: "200", 404: "200", 502: "200", 503: "503 own"} {

@@ -31,8 +31,9 @@ document.addEventListener('visibilitychange', () => document.hidden && hangUp())
 
 /** Problem is the answer of a node that refuses. */
 export class Problem extends Error {
-  constructor(body) {
+  constructor(body, status) {
     super(body.detail);
+    this.status = status;
     this.code = body.code;
     this.retryAfter = body.retry_after;
   }
@@ -57,7 +58,7 @@ async function ask(url, options = {}) {
   const headers = { ...options.headers, ...(token && { Authorization: 'Bearer ' + token }) };
   const response = await fetch(url, { ...options, signal, headers, cache: 'no-store', credentials: 'same-origin' });
   if (response.ok) return response;
-  const problem = new Problem(await response.json().catch(() => ({ detail: `${response.status} ${response.statusText}` })));
+  const problem = new Problem(await response.json().catch(() => ({ detail: `${response.status} ${response.statusText}` })), response.status);
   if (response.status === 401 && !noAuthorizeText.test(problem.message)) {
     if (token === sent) await askToken(problem.message); // otherwise the user has just entered another
   } else if (problem.retryAfter) await obeyLimit(problem.retryAfter);

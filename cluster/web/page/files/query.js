@@ -7,8 +7,9 @@ const section = document.getElementById('query');
 const [note, result] = [section.querySelector('.note'), section.querySelector('pre')];
 // As the command line tells JSON from text.
 const json = /^\s*(\{\s*"([^"\\]|\\.)*"\s*:|1(\.0)?\s*$)/;
-// The refusals after which the same request may succeed.
-const temporary = ['no_leader', 'unauthenticated', 'busy', 'not_ready', 'closed', 'timeout'];
+const temporaryCodes = ['no_leader', 'unauthenticated', 'busy', 'not_ready', 'closed', 'timeout'];
+/** isTemporary reports whether the same request may succeed later. A proxy's refusal has a status, but no code. */
+const isTemporary = ({ code, status }) => (code ? temporaryCodes.includes(code) : status >= 500);
 let stop = new AbortController();
 
 /** query makes the form work. */
@@ -36,7 +37,7 @@ async function watch(text) {
       if (signal.aborted) return;
       if (error.name === 'AbortError') continue; // through another node, or when the page is seen again
       write(note, error.message);
-      if (error instanceof Problem && error.code && !temporary.includes(error.code)) return; // a proxy sends no code
+      if (error instanceof Problem && !isTemporary(error)) return;
     }
     await pauseToReconnect(signal);
   }
