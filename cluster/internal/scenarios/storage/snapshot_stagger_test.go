@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/gstate/cluster"
@@ -19,6 +20,7 @@ const staggerBudget = 96 << 20
 // numbers of the writes after which each member has taken a snapshot.
 func snapshotWrites(t *testing.T, v *testcluster.Virtual, writes int) map[string][]int {
 	t.Helper()
+	synctest.Wait() // a member that has just caught up must note where its turn counts from before the first write
 	value, taken := make([]byte, staggerBudget/16/18), map[string][]int{}
 	for i := 1; i <= writes; i++ {
 		before := map[string]uint64{}
