@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"sync/atomic"
 	"time"
+
+	"example.com/gstate/internal/httpserver"
 )
 
 const (
@@ -54,7 +56,7 @@ type admission struct {
 }
 
 func (a *admission) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	unlimited := isProbePath(r.URL.Path) || r.Context().Value(unlimitedKey{}) != nil
+	unlimited := httpserver.IsProbe(r.URL.Path) || r.Context().Value(unlimitedKey{}) != nil
 	if unlimited {
 		a.next.ServeHTTP(w, r)
 		return

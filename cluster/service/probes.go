@@ -14,10 +14,6 @@ const (
 	nodeLivenessPath, nodeReadinessPath = "/healthz/node", "/readyz/node"
 )
 
-func isProbePath(path string) bool {
-	return path == livenessPath || path == readinessPath || path == nodeLivenessPath || path == nodeReadinessPath
-}
-
 func (s *Service) serveLiveness(w http.ResponseWriter, r *http.Request) {
 	open, own := isClosed(s.opened), ownNoObjection
 	if r.URL.Path == livenessPath && (!open || !isClosed(s.Node.Done())) {

@@ -26,6 +26,7 @@ const (
 type ownProbeKey struct{ service *Service }
 
 // unlimitedKey marks the context of such a probe for Admit, whose refusal would take a busy service for a failed one.
+// The path alone does not identify it, because the probe is compared with a request for unknownPath.
 type unlimitedKey struct{}
 
 // ownOutcome is what the service's own routes have made of a probe.
