@@ -41,6 +41,8 @@ type Raiser struct {
 	Propose propose.Func
 	// CatchUp performs a linearizable read.
 	CatchUp func(context.Context) error
+	// CheckDisk, if not nil, returns the reason that this node cannot store entries, and thus no raise, or nil.
+	CheckDisk func() error
 	// decided is closed once this node, as the leader, has found the level at which writes can begin.
 	decided chan struct{}
 	// heldBack is the string that Report found last.
@@ -137,6 +139,13 @@ func (r *Raiser) check(ctx context.Context) error {
 		return nil
 	}
 	return r.Check(ctx)
+}
+
+func (r *Raiser) checkDisk() error {
+	if r.CheckDisk == nil {
+		return nil
+	}
+	return r.CheckDisk()
 }
 
 var errUnreachable = errors.New("is unreachable")

@@ -19,7 +19,7 @@ var errUnconfirmed = fmt.Errorf("%w: timed out waiting for a leader to confirm t
 func (r *Raiser) Writable() bool { return r.Applied.Level() >= fsm.MinLevel }
 
 // AwaitWritable waits until Writable is true, ctx is done, or the node stops. The error matches ErrNotReady
-// if Report has found a member that is too old. Any other delay is that of an outage.
+// if this node cannot store entries, or Report has found a member that is too old. Any other delay is that of an outage.
 func (r *Raiser) AwaitWritable(ctx context.Context) error {
 	if r.Writable() {
 		return nil
@@ -29,7 +29,12 @@ func (r *Raiser) AwaitWritable(ctx context.Context) error {
 		return err
 	}
 	reason, timedOut := r.Err(), errors.Is(err, errs.ErrNoLeader)
-	switch held := reason != nil && r.HeldBack() != "" && r.knowsLevel(); {
+	held := reason != nil && r.HeldBack() != "" && r.knowsLevel()
+	disk := r.checkDisk()
+	if disk != nil {
+		reason, held = fmt.Errorf("%w: %w", errs.ErrNotReady, disk), true
+	}
+	switch {
 	case held && timedOut:
 		return reason // the cause of a write's timeout would mislead
 	case held:
@@ -57,7 +62,11 @@ func (r *Raiser) Await(ctx context.Context, level fsm.Level) error {
 	if r.Applied.Level() >= max(level, fsm.MinLevel) {
 		return nil
 	}
-	err := r.awaitLeader(ctx)
+	err := r.checkDisk()
+	if err != nil {
+		return fmt.Errorf("%w: %w", errs.ErrBusy, err) // as for a write that needs no level
+	}
+	err = r.awaitLeader(ctx)
 	if err != nil {
 		return err
 	}

@@ -10,12 +10,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/gstate/cluster"
 	"example.com/gstate/cluster/internal/scenarios"
 	"example.com/gstate/cluster/internal/storage/datadir"
 	"example.com/gstate/cluster/internal/testcluster"
+	"example.com/gstate/cluster/recipe"
 	"example.com/gstate/cluster/web"
 	"example.com/gstate/tree"
 )
@@ -211,6 +213,36 @@ func TestProducersNeedAQuorumWithDiskSpace(t *testing.T) {
 			v.Set("b", 3)
 		})
 	}
+}
+
+// Such a member cannot store the entry that raises the feature level, without which it is not ready.
+func TestNewClusterOnAFullDiskSaysSoAndStartsOnceThereIsSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var free atomic.Uint64
+		free.Store(1 << 20)
+		v := testcluster.New(t, 1, func(cfg *cluster.Config) { scenarios.MeasureDiskBy(cfg, free.Load) })
+		defer v.StopAll()
+		v.Disk("a").SetFlush(2 * time.Millisecond) // otherwise the raise can precede the first check of the disk
+		node := v.Start("a")
+		err := node.WaitReady(testcluster.Within(t, time.Minute))
+		if !errors.Is(err, cluster.ErrNotReady) || !strings.Contains(err.Error(), "disk is full") {
+			t.Errorf("WaitReady returns %v, want ErrNotReady and the cause", err)
+		}
+		_, plain := node.Set(testcluster.Within(t, time.Minute), tree.Path{"n"}, 1)
+		_, prepared := scenarios.Must(recipe.NewMutex(node, tree.Path{"lock"}, 0)).TryLock(testcluster.Within(t, time.Minute))
+		for _, err := range []error{plain, prepared} {
+			if !errors.Is(err, cluster.ErrBusy) || !strings.Contains(err.Error(), "disk is full") {
+				t.Errorf("a write returns %v, want ErrBusy and the cause", err)
+			}
+		}
+
+		free.Store(1 << 40)
+		err = node.WaitReady(testcluster.Within(t, 10*time.Second))
+		if err != nil {
+			t.Fatalf("with space, WaitReady returns %v", err)
+		}
+		v.MustApply("a", cluster.Set(tree.Path{"n"}, 1))
+	})
 }
 
 func TestOutcomeOfAWriteThatFullDisksRejected(t *testing.T) {

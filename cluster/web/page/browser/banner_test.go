@@ -94,7 +94,10 @@ func TestPageLeavesAPausedNode(t *testing.T) {
 
 func TestBannerReportsAFullDisk(t *testing.T) {
 	const petabyte = "1000000000000000"
-	browser, url := openBrowser(t), openNode(t, "--disk-low", petabyte, "--disk-full", petabyte, "--policy", guarded(t))
+	browser, data := openBrowser(t), t.TempDir()
+	_, stop := startNode(t, "--data", data) // a new cluster is not ready on a full disk
+	stop()
+	url := openNode(t, "--data", data, "--disk-low", petabyte, "--disk-full", petabyte, "--policy", guarded(t))
 	for _, token := range []string{"all", "some"} { // the guest may call only /readyz
 		v := openWindow(t, browser, url+"#path=guests")
 		v.await(`document.querySelector('#token').open`)

@@ -137,9 +137,11 @@ func runNode(t *testing.T, settings ...string) (url string, stop func()) {
 	}
 	stop = sync.OnceFunc(func() { input.Close(); _ = node.Wait() })
 	t.Cleanup(stop)
+	timeout := time.AfterFunc(time.Minute, stop)
+	defer timeout.Stop()
 	ready, err := bufio.NewReader(output).ReadString('\n')
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("the node has not become ready: %v", err)
 	}
 	return regexp.MustCompile(`http://[^ ]+`).FindString(ready), stop
 }
