@@ -193,6 +193,30 @@ func TestBoardExampleStaysLiveThroughAKill(t *testing.T) {
 	}
 }
 
+func TestBoardExampleIsNotLiveWithoutAQuorum(t *testing.T) {
+	findBrowser(t)
+	start := buildBoard(t)
+	a, b, c := start(0), start(1), start(2)
+	v := boardView{openWindow(t, openBrowser(t), a.url)}
+	v.shows("output", "1 / 20")
+	v.run(`{ const real = fetch; window.statuses = []; window.fetch = async (...request) => {
+		const response = await real(...request);
+		if (response.url.includes('/live?')) statuses.push(response.status);
+		return response;
+	} }`)
+	for _, instance := range []boardInstance{b, c} {
+		_ = instance.Kill()
+		_ = instance.wait()
+	}
+	v.await(`statuses.length > 0`) // the page has tried the other instances, and is back at the first
+	got := v.text(`statuses[0] + ' ' + document.querySelector('#status').textContent`)
+	if got != "503 Reconnecting…" {
+		t.Fatalf("without a quorum, the stream's status and the page's are %s", got)
+	}
+	start(1)
+	v.shows("#status", "Live on instance")
+}
+
 func TestDelayedSaveLeavesAnotherEditorAlone(t *testing.T) {
 	findBrowser(t)
 	start := buildBoard(t)
