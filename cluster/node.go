@@ -276,8 +276,8 @@ func (n *Node) newJoinClient() *bootstrap.JoinClient {
 
 // WaitReady blocks until a leader is known and this node has applied everything
 // that was committed before the call. Without a quorum it blocks until ctx is done.
-// It fails as [Node.Read] does. It also blocks while a new cluster's disks are full, or a member with a
-// release before v0.7.0 keeps the cluster from accepting writes. Its error then matches [ErrNotReady].
+// It fails as [Node.Read] does. It also blocks while the only member of a new cluster has a full disk, or a member
+// with a release before v0.7.0 keeps the cluster from accepting writes. Its error then matches [ErrNotReady].
 func (n *Node) WaitReady(ctx context.Context) error {
 	if err := n.reads.Probe(ctx); err != nil {
 		return &Error{Operation: "read", Err: err}

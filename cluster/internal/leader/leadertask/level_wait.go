@@ -31,8 +31,8 @@ func (r *Raiser) AwaitWritable(ctx context.Context) error {
 	reason, timedOut := r.Err(), errors.Is(err, errs.ErrNoLeader)
 	held := reason != nil && r.HeldBack() != "" && r.knowsLevel()
 	disk := r.checkDisk()
-	if disk != nil {
-		reason, held = fmt.Errorf("%w: %w", errs.ErrNotReady, disk), true
+	if disk != nil { // ErrBusy is the error of every write on such a node, and the recipes retry it
+		reason, held = fmt.Errorf("%w: %w: %w", errs.ErrNotReady, errs.ErrBusy, disk), true
 	}
 	switch {
 	case held && timedOut:
@@ -62,11 +62,7 @@ func (r *Raiser) Await(ctx context.Context, level fsm.Level) error {
 	if r.Applied.Level() >= max(level, fsm.MinLevel) {
 		return nil
 	}
-	err := r.checkDisk()
-	if err != nil {
-		return fmt.Errorf("%w: %w", errs.ErrBusy, err) // as for a write that needs no level
-	}
-	err = r.awaitLeader(ctx)
+	err := r.awaitLeader(ctx)
 	if err != nil {
 		return err
 	}

@@ -245,6 +245,48 @@ func TestNewClusterOnAFullDiskSaysSoAndStartsOnceThereIsSpace(t *testing.T) {
 	})
 }
 
+func TestLockOutlastsADiskThatFillsDuringTheStart(t *testing.T) {
+	for _, want := range []error{nil, cluster.ErrClosed} {
+		synctest.Test(t, func(t *testing.T) {
+			var full atomic.Bool
+			v := testcluster.New(t, 3, func(cfg *cluster.Config) {
+				scenarios.MeasureDiskBy(cfg, func() uint64 {
+					if cfg.ID == "a" && full.Load() {
+						return 1 << 20
+					}
+					return 1 << 40
+				})
+			})
+			defer v.StopAll()
+			mutex := scenarios.Must(recipe.NewMutex(v.Start("a"), tree.Path{"lock"}, 0))
+			result := make(chan error, 1)
+			go func() {
+				ctx := testcluster.Within(t, time.Hour)
+				held, err := mutex.Lock(ctx)
+				if err == nil {
+					err = held.Unlock(ctx)
+				}
+				result <- err
+			}()
+			synctest.Wait()
+			full.Store(true)
+			time.Sleep(1100 * time.Millisecond) // until a has measured its disk
+			v.Start("b")
+			v.Start("c")
+			time.Sleep(time.Minute)
+			if want == nil {
+				full.Store(false)
+			} else {
+				v.Stop("a")
+			}
+			err := <-result
+			if !errors.Is(err, want) {
+				t.Errorf("Lock returns %v, want %v", err, want)
+			}
+		})
+	}
+}
+
 func TestOutcomeOfAWriteThatFullDisksRejected(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(1 << 40)
