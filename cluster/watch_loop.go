@@ -252,7 +252,7 @@ func (w *watchLoop) advance(result *watch.LastResult, revision uint64) {
 	if result.Load() == w.result.Load() {
 		return
 	}
-	if w.result = result; len(result.Load().Deltas(w.lastSent.Load())) == 0 {
+	if w.result = result; len(result.Load().DeltasByChild(w.lastSent.Load())) == 0 {
 		w.lastSent = result
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 
 	"example.com/gstate/cluster/internal/resources/load"
@@ -114,8 +113,8 @@ func (mw *modelWatch) yield(e Event, err error) bool {
 }
 
 // sameChanges reports whether changes is the difference between two results. If links are followed,
-// one side may report the whole result and the other its parts. Such a result does not know
-// its children either, so after an equal one a sorted list may be compared with other children.
+// one side may report the whole result and the other its parts. For a list with the same value from
+// other children, the former is no change at all.
 func (mw *modelWatch) sameChanges(changes []tree.Delta, before, now *tree.Result, revision uint64) bool {
 	isWhole := func(deltas []tree.Delta) bool {
 		if len(deltas) != 1 || !deltas[0].Path.Equal(mw.watch.query.Path()) {
@@ -127,7 +126,7 @@ func (mw *modelWatch) sameChanges(changes []tree.Delta, before, now *tree.Result
 	}
 	want := now.Deltas(before)
 	for r := mw.reported; r < revision; r++ {
-		if mw.query.MayFollowLinks(mw.m.trees[r]) && mw.result(r).Equal(before) && strings.Contains(mw.query.Text(), "order") {
+		if len(changes) == 0 && now.Equal(before) && mw.query.MayFollowLinks(mw.m.trees[r]) {
 			return true
 		}
 	}
@@ -199,6 +198,41 @@ func TestWatchesFollowTheModel(t *testing.T) {
 		for _, w := range watches {
 			w.look()
 		}
+	}
+}
+
+// The list keeps its value while a link takes the place of its only child, and then another child does.
+func TestChangesNameTheChildThatReplacedAnEqualOneThroughALink(t *testing.T) {
+	m := &watchModel{watchFixture: newWatchFixture(t), trees: []*tree.Tree{tree.New()}}
+	apply := func(operations ...fsm.Operation) {
+		draft := fsm.NewDraft(m.trees[len(m.trees)-1])
+		draft.Apply(fsm.Transaction{Operations: operations})
+		m.trees = append(m.trees, draft.Tree())
+		m.Entry(m.Command(operations...))
+		m.registry.Advance()
+	}
+	set := func(value tree.Value, path ...string) fsm.Operation {
+		return fsm.Operation{Kind: fsm.OpSet, Path: path, Value: value}
+	}
+	remove := func(path ...string) fsm.Operation { return fsm.Operation{Kind: fsm.OpDelete, Path: path} }
+	one := tree.IntValue(1)
+	query, err := tree.ParseQuery([]byte(`{"list":{"_":{"n":1}}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	apply(set(one, "list", "a", "n"), set(one, "target", "n"))
+	w := m.watch(query)
+	w.look()
+	for _, operations := range [][]fsm.Operation{
+		{remove("list", "a"), set(tree.LinkValue(tree.Path{"target"}), "list", "b")},
+		{remove("list", "b"), set(one, "list", "c", "n")},
+		{set(one, "list", "d", "n")},
+	} {
+		apply(operations...)
+		w.look()
+	}
+	if w.reported != 4 {
+		t.Errorf("the last event has revision %d, want 4", w.reported)
 	}
 }
 
