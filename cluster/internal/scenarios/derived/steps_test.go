@@ -176,7 +176,10 @@ func (w *world) revert() {
 	w.fill()
 	revision := pick(w, w.past[w.restored:len(w.past)-1]).Revision()
 	for _, path := range []tree.Path{database, root} {
-		_, err := w.writer.Revert(w.t.Context(), path, revision)
+		plan, err := w.writer.PlanRevert(w.t.Context(), path, revision)
+		w.must(err)
+		plan.SkipTemporary() // an earlier step may have let an item expire
+		_, err = plan.Apply(w.t.Context())
 		w.must(err)
 	}
 	w.record(fmt.Sprint("revert to revision ", revision))
