@@ -150,7 +150,7 @@ func TestLargeChangeConcernsOnlyItsOwnPaths(t *testing.T) {
 				orders := placeOrders(t, leader, 3)
 				revision := change()
 				after := leader.Tree()
-				next := applyAll(ctx, t, leader, cluster.Put(scenarios.UsersPath.Child("u0"), "later"))
+				next := applyAll(ctx, t, leader, cluster.Set(scenarios.UsersPath.Child("u0"), "later"))
 				orders = append(orders, placeOrders(t, leader, 3)...)
 				c.Advance(time.Second)
 				idle.expect(t, nil)

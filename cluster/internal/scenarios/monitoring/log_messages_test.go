@@ -20,6 +20,7 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 	logs := map[string]*scenarios.LogRecorder{"a": {}, "b": {}, "c": {}}
 	quiet := func(cfg *cluster.Config) {
 		cfg.Logger = cluster.Slog(slog.New(slog.NewJSONHandler(logs[cfg.ID], nil)))
+		cfg.SnapshotAge = 24 * time.Hour // by default, the members' turns for a snapshot fall into the outages
 	}
 	testcluster.Run(t, 3, quiet, func(t *testing.T, v *testcluster.Virtual) {
 		leader, first := v.Leader(), v.Follower()
