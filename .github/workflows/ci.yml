@@ -71,7 +71,10 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: apt-get update -q && apt-get install -q -y --no-install-recommends nodejs npm bzip2
+      - run: apt-get update -q && apt-get install -q -y --no-install-recommends bzip2 libatomic1
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -121,7 +121,7 @@ func TestProbeTakesTheMethodsAndParametersOfTheOwnRoute(t *testing.T) {
 			if err != nil {
 				r.t.Fatal(err)
 			}
-			// From Go 1.27 on, an unread body can make the client dial a connection that it never
+			// An unread body can make the client dial a connection that it never
 			// uses, and http.Server.Shutdown waits 5 s for such a connection.
 			io.Copy(io.Discard, response.Body)
 			if response.Body.Close(); response.StatusCode != want {

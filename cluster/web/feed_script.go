@@ -13,7 +13,7 @@ import (
 var feedScript string
 
 // FeedScript returns a handler that serves the JavaScript client of a [Feed], at any URL path. It is one ES module
-// without dependencies, for browsers and for Node.js 20 or later:
+// without dependencies, for browsers and for Node.js 26 or later:
 //
 //	import { live } from '/live.js';
 //	const feed = live('/live', { onChange(views, revision) { ... }, onStatus({ state, error }) { ... } });

@@ -60,8 +60,8 @@ func TestFeedScriptInNodeJS(t *testing.T) {
 	version, _ := exec.Command("node", "--version").Output()
 	var major int
 	_, _ = fmt.Sscanf(string(version), "v%d", &major)
-	if major < 20 {
-		t.Skip("needs Node.js 20")
+	if major < 26 {
+		t.Skip("needs Node.js 26")
 	}
 	var series []map[string]string
 	var before tree.Value

@@ -1,4 +1,4 @@
-// This module follows a feed of gstate (web.Feed), and keeps a copy of its views. It runs in browsers and in Node.js 20.
+// This module follows a feed of gstate (web.Feed), and keeps a copy of its views. It runs in browsers and in Node.js 26.
 //
 //   const feed = live('/live', { onChange(views, revision) { ... }, onStatus({ state, error }) { ... } });
 //   await feed.reached(revision);

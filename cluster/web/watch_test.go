@@ -60,8 +60,8 @@ func (w *watcher) frame() string {
 	}
 }
 
-// disconnect closes the stream and waits until the connection is closed. Since
-// Go 1.27 the HTTP client drains a closed body for up to 50 ms first. The wait is
+// disconnect closes the stream and waits until the connection is closed.
+// The HTTP client drains a closed body for up to 50 ms first. The wait is
 // far below the keep-alive interval, so a failed write cannot be what ends the watch.
 func (w *watcher) disconnect() {
 	w.response.Body.Close()

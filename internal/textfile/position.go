@@ -80,7 +80,7 @@ var mistakes = []struct {
 // cause if the text there is a common mistake.
 func JSONErrorAt(text []byte, offset int, err error) *Error {
 	offset = min(max(offset, 0), len(text))
-	// Since Go 1.27, encoding/json points at the last byte of a rejected character.
+	// encoding/json points at the last byte of a rejected character.
 	for start := offset; offset < len(text) && start >= max(offset-utf8.UTFMax+1, 0); start-- {
 		if utf8.RuneStart(text[start]) {
 			if _, size := utf8.DecodeRune(text[start:]); start+size > offset {

@@ -7,8 +7,8 @@
 // set keeps the difference in one file, which the set replaces. That needs no build tags, so vet
 // sees all unpatched code.
 //
-// The sets support Go 1.26 and Go 1.27; otherwise New returns [ErrToolchain]. To add a version,
-// list it in function supported and in Seeded, and move the edits whose anchors no longer match to
+// The sets support Go 1.27; otherwise New returns [ErrToolchain]. To add a version,
+// list it in function supported, and move the edits whose anchors no longer match to
 // Set.Versions. Read the runtime's changes for new sources of randomness, new map hashing paths and
 // new clock reads. Then run
 //

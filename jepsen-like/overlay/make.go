@@ -186,7 +186,7 @@ type Set struct {
 	Throughout []Edit
 	// Files are added, or replace existing files.
 	Files []File
-	// Versions lists the Go versions that the set supports, such as "go1.26",
+	// Versions lists the Go versions that the set supports, such as "go1.27",
 	// each with the additional changes that it needs. A set that changes the
 	// standard library must list them, because matching anchors do not prove that
 	// a newer runtime behaves the same. If Versions is nil, any version is accepted.
@@ -230,7 +230,7 @@ type File struct {
 
 // supported returns the Versions of a set that needs the same changes in every
 // supported version of Go.
-func supported() map[string]Set { return map[string]Set{"go1.26": {}, "go1.27": {}} }
+func supported() map[string]Set { return map[string]Set{"go1.27": {}} }
 
 // resolve returns the changes of the set for a toolchain.
 func (s Set) resolve(t toolchain) (Set, error) {
@@ -279,7 +279,7 @@ func findToolchain(ctx context.Context) (toolchain, error) {
 	return t, nil
 }
 
-// language returns the language version, such as "go1.26". It is empty for a
+// language returns the language version, such as "go1.27". It is empty for a
 // development build.
 func (t toolchain) language() string {
 	release, _, _ := strings.Cut(t.GOVERSION, " ") // a list of experiments may follow

@@ -34,37 +34,16 @@ func Seeded() Set {
 			{"internal/runtime/maps", "map.go", "typ.Hasher(", "hashOf(typ, "},
 			{"internal/runtime/maps", "runtime.go", "typ.Hasher(", "hashOf(typ, "},
 			{"internal/runtime/maps", "table.go", "typ.Hasher(", "hashOf(typ, "},
+			// The fast path for 64-bit keys must hash addresses as hashOf does.
+			{
+				"internal/runtime/maps", "runtime_fast64.go",
+				"	if memHashAESImplemented && UseAeshash {\n",
+				"	if isAddress(typ.Key) {\n		hash = 0\n	} else if memHashAESImplemented && UseAeshash {\n",
+			},
 		},
-		Versions: map[string]Set{"go1.26": seededGo126, "go1.27": seededGo127},
+		Versions: supported(),
 	}
 }
-
-// Two changes differ between versions of Go. A new thread may start at any
-// moment, so it must not take its random state from the bubble that happens to
-// be running. And the fast path for 64-bit map keys must hash addresses as hashOf
-// does.
-var (
-	seededGo126 = Set{
-		Edits: []Edit{{
-			"runtime", "rand.go",
-			"	mp.cheaprand = rand()\n",
-			"	mp.cheaprand = bootstrapRand()\n",
-		}},
-		Throughout: []Edit{{"internal/runtime/maps", "runtime_fast64.go", "typ.Hasher(", "hashOf(typ, "}},
-	}
-	seededGo127 = Set{
-		Edits: []Edit{{
-			"runtime", "rand.go",
-			"	mp.cheaprand = uint32(rand())\n	mp.cheaprand64 = rand()\n",
-			"	mp.cheaprand = uint32(bootstrapRand())\n	mp.cheaprand64 = bootstrapRand()\n",
-		}},
-		Throughout: []Edit{{
-			"internal/runtime/maps", "runtime_fast64.go",
-			"	if memHashAESImplemented && UseAeshash {\n",
-			"	if isAddress(typ.Key) {\n		hash = 0\n	} else if memHashAESImplemented && UseAeshash {\n",
-		}},
-	}
-)
 
 // bubbles adds a seed to each bubble, and counts the seeded ones.
 var bubbles = []Edit{
@@ -85,6 +64,12 @@ var draws = []Edit{
 	// The key of the process's hash functions.
 	before("runtime", "rand.go", "	globalRand.state.Init(*seed)\n",
 		"	*seed = [32]byte{}\n"),
+	// A new thread may start at any moment, so it must not take its random state from the bubble that happens to be running.
+	{
+		"runtime", "rand.go",
+		"	mp.cheaprand = uint32(rand())\n	mp.cheaprand64 = rand()\n",
+		"	mp.cheaprand = uint32(bootstrapRand())\n	mp.cheaprand64 = bootstrapRand()\n",
+	},
 	// Maps, math/rand.
 	after("runtime", "rand.go", "func rand() uint64 {\n",
 		"	if bubble := seededBubble(); bubble != nil {\n		return bubble.rand()\n	}\n"),

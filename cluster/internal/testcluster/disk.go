@@ -83,8 +83,7 @@ func (m *mount) write(change func() error) error {
 	return change()
 }
 
-// flush waits for the disk's flush delay. It creates no timer for a zero delay: in virtual time, Go 1.26
-// crashes under the race detector when several goroutines wait on expired timers at once.
+// flush waits for the disk's flush delay.
 func (m *mount) flush() {
 	m.mu.Lock()
 	delay := m.mu.flush

@@ -1,5 +1,5 @@
 # An image that contains only the program and the public root certificates. Build it from the repository root.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /gstate
 COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -o /out/gstate ./cmd/node/gstate && mkdir /out/data

@@ -87,7 +87,7 @@ func (r Reader) fail(err error) error {
 	if err == nil {
 		return nil
 	}
-	// Since Go 1.27, a truncation that Decoder.More finds is a SyntaxError, which only
+	// A truncation that Decoder.More finds is a SyntaxError, which only
 	// its text distinguishes from others.
 	if err == io.EOF || err.Error() == "unexpected end of JSON input" {
 		err = io.ErrUnexpectedEOF

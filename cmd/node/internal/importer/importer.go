@@ -75,7 +75,7 @@ func Parse(name string, data []byte, options Options) (value tree.Value, notes [
 	}
 	pairs, notes, err := read(text)
 	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && mismatch.Value == "string" && mismatch.Type == reflect.TypeFor[[]byte]() {
-		// Since Go 1.27, encoding/json reports this as a wrong type.
+		// encoding/json reports this as a wrong type.
 		err = &textfile.Error{Line: textfile.ErrorAt(text, int(mismatch.Offset), nil).Line, Err: errors.New("illegal base64 data")}
 	} else if ok {
 		line := textfile.ErrorAt(text, int(mismatch.Offset), nil).Line
