@@ -140,7 +140,7 @@ type declaration struct {
 
 func declareOp(r Recipe, need fsm.Need) Op {
 	path := slices.Clone(r.Path)
-	d := &declaration{Declare: fsm.Declare{Declaration: Declaration{Path: path, Kind: r.Kind, Class: r.Class}, Optional: r.Optional, Need: need}, accepts: r.Accepts}
+	d := &declaration{Path: path, Kind: r.Kind, Class: r.Class, Optional: r.Optional, Need: need, accepts: r.Accepts}
 	// The operation must be valid until Node.send replaces it, or drops it because the path is too deep.
 	valid := d.Declare
 	valid.Path = path[:min(len(path), fsm.MaxDeclaredDepth)]

@@ -49,7 +49,7 @@ func dependencies(t *testing.T, name string) (modules, own []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range strings.Fields(string(output)) {
+	for line := range strings.FieldsSeq(string(output)) {
 		if short, ours := strings.CutPrefix(line, "example.com/gstate/"); ours {
 			own = append(own, short)
 		} else {

@@ -30,7 +30,7 @@ func TestBytesOfMessages(t *testing.T) {
 		"changed":    {encoded(t, reconfig.Result{Leader: "a", Term: 7}), []byte(`{"leader":"a","term":7}`)},
 		"refusal":    {encoded(t, reconfig.Result{Rejection: "majority", Text: "no"}), []byte(`{"refusal":"majority","text":"no"}`)},
 		"join":       {encoded(t, bootstrap.JoinRequest{Cluster: "c", ID: "a", Address: "a:1", Token: "t"}), []byte(`{"cluster":"c","id":"a","address":"a:1","token":"t"}`)},
-		"admission": {encoded(t, bootstrap.JoinResponse{Result: reconfig.Result{Leader: "a", Term: 7}, InitialMembers: []string{"a"}, Members: map[string]string{"a": "a:1"}}),
+		"admission": {encoded(t, bootstrap.JoinResponse{Leader: "a", Term: 7, InitialMembers: []string{"a"}, Members: map[string]string{"a": "a:1"}}),
 			[]byte(`{"leader":"a","term":7,"founders":["a"],"members":{"a":"a:1"}}`)},
 	} {
 		if !bytes.Equal(test.got, test.want) {

@@ -26,7 +26,7 @@ type watchGroup struct {
 
 // watchAll implements internalMethods.WatchAll.
 func (n *Node) watchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(Event, []Event) bool, options []WatchOption) error {
-	g := &watchGroup{watchLoop: watchLoop{node: n, wake: make(chan struct{}, 1)}, events: make([]Event, len(queries)), deliver: yield}
+	g := &watchGroup{node: n, wake: make(chan struct{}, 1), events: make([]Event, len(queries)), deliver: yield}
 	for _, option := range options {
 		option(&g.options)
 	}

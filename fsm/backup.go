@@ -154,7 +154,7 @@ func readLifetimes(source io.Reader, limit int64) ([]Operation, error) {
 // leastMemory returns a low estimate of the memory that a backup's encoded operations took in the state
 // that they came from. It also bounds the memory for decoding them, and builds no values.
 func leastMemory(section []byte) (memory int64) {
-	e := estimator{decoder: decoder{rest: section}}
+	e := estimator{rest: section}
 	for n := e.uvarint(); n > 0 && len(e.rest) > 0; n-- {
 		kind, _ := e.operationKind()
 		e.skipPath()

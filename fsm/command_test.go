@@ -61,7 +61,7 @@ func everyLifetimeOperation() Command {
 	return Command{
 		Kind:   KindApply,
 		Header: Header{Session: 4096, Sequence: 300, Floor: 7},
-		Transaction: Transaction{Operations: []Operation{
+		Operations: []Operation{
 			{Kind: OpKeepWhile, Path: path, Keeper: tree.Path{"b"}},
 			{Kind: OpEphemeral, Path: nil, Value: tree.IntValue(10_000)},
 			{Kind: OpOnLeave, Path: nil, Leave: []Operation{
@@ -69,7 +69,7 @@ func everyLifetimeOperation() Command {
 				{Kind: OpDelete, Path: path},
 			}},
 			{Kind: OpOnLeave, Path: path},
-		}},
+		},
 	}
 }
 
@@ -77,8 +77,8 @@ func everyLifetimeOperation() Command {
 func restoring() (stage, restore Command) {
 	header := Header{Session: 4096, Sequence: 300, Floor: 7}
 	stage = Command{Kind: KindStage, Header: header, Part: Part{Restore: 300, Number: 2, Bytes: []byte("part")}}
-	restore = Command{Kind: KindRestore, Header: header, Parts: Parts{Restore: 300, Count: 3}}
-	restore.Conditions = []Condition{{Kind: CondUnmodified, Revision: 9}}
+	restore = Command{Kind: KindRestore, Header: header, Parts: Parts{Restore: 300, Count: 3},
+		Conditions: []Condition{{Kind: CondUnmodified, Revision: 9}}}
 	return stage, restore
 }
 
@@ -93,15 +93,13 @@ func links(t testing.TB) Command {
 	return Command{
 		Kind:   KindApply,
 		Header: Header{Session: 4096, Sequence: 300, Floor: 7},
-		Transaction: Transaction{
-			Conditions: []Condition{
-				{Kind: CondEquals, Path: tree.Path{"b"}, Value: link},
-				{Kind: CondResult, Query: query, Sum: SumResult(link, true)},
-			},
-			Operations: []Operation{
-				{Kind: OpSet, Path: tree.Path{"b"}, Value: link},
-				{Kind: OpAppend, Path: tree.Path{"c"}, Value: tree.ArrayValue(tree.LinkValue(nil))},
-			},
+		Conditions: []Condition{
+			{Kind: CondEquals, Path: tree.Path{"b"}, Value: link},
+			{Kind: CondResult, Query: query, Sum: SumResult(link, true)},
+		},
+		Operations: []Operation{
+			{Kind: OpSet, Path: tree.Path{"b"}, Value: link},
+			{Kind: OpAppend, Path: tree.Path{"c"}, Value: tree.ArrayValue(tree.LinkValue(nil))},
 		},
 	}
 }

@@ -107,7 +107,7 @@ func (a *adversary) operations(kind OperationKind) []Operation {
 		case OpSettings:
 			o.Path, o.Value = nil, Settings{Watches: 1 + i}.Value()
 		case OpDeclare:
-			o = Declare{Declaration: Declaration{Path: o.Path, Kind: "k" + strconv.Itoa(i%MaxKinds)}, Optional: true}.Operation()
+			o = Declare{Path: o.Path, Kind: "k" + strconv.Itoa(i%MaxKinds), Optional: true}.Operation()
 		case OpCompactHistory:
 			o.Path, o.Value = nil, tree.IntValue(1)
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 func declare(kind string, need Need, path ...string) Operation {
-	return Declare{Declaration: Declaration{Path: path, Kind: kind, Class: ClassLive}, Need: need}.Operation()
+	return Declare{Path: path, Kind: kind, Class: ClassLive, Need: need}.Operation()
 }
 
 func compareDeclarations(a, b Declaration) int {
@@ -130,7 +130,7 @@ func TestSharesOfAQuotasRoom(t *testing.T) {
 	d := full()
 	unmarked := func(key string) []Operation { return entry(key)[:2] }
 	elsewhere := func(key string) []Operation {
-		return append(unmarked(key), Declare{Declaration: Declaration{Path: tree.Path{"app", "q"}, Kind: "lock"}, Need: NeedRoom, Optional: true}.Operation())
+		return append(unmarked(key), Declare{Path: tree.Path{"app", "q"}, Kind: "lock", Need: NeedRoom, Optional: true}.Operation())
 	}
 	got := []int{fill(d, unmarked), fill(d, elsewhere), fill(d, permanent(NeedNone)), fill(d, permanent(NeedSpare)), fill(d, permanent(NeedRoom)), fill(d, entry), fill(full(), entry)}
 	if want := []int{0, 0, 0, room / 4, room / 2, room / 4, room/2 - 1}; !slices.Equal(got, want) {

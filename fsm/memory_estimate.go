@@ -44,7 +44,7 @@ type estimate struct {
 }
 
 func estimateCommand(command []byte) estimate {
-	e := estimator{decoder: decoder{rest: command}}
+	e := estimator{rest: command}
 	kind := Kind(e.byte())
 	e.header()
 	switch kind {
@@ -76,7 +76,7 @@ func estimateCommand(command []byte) estimate {
 }
 
 func estimateBody(body []byte) estimate {
-	e := estimator{decoder: decoder{rest: body}}
+	e := estimator{rest: body}
 	e.cost = int64(len(body)) * byteCost
 	for n := e.count(); n > 0; n-- {
 		e.condition()
@@ -93,7 +93,7 @@ func onLeaveCost(encoded []byte) int64 {
 	if len(encoded) == 0 {
 		return 0
 	}
-	e := estimator{decoder: decoder{rest: encoded}}
+	e := estimator{rest: encoded}
 	e.onLeave()
 	return e.cost + int64(len(encoded))*byteCost
 }
@@ -104,7 +104,7 @@ func onLeaveMemory(encoded []byte) deferredMemory {
 	if len(encoded) == 0 {
 		return deferredMemory{}
 	}
-	e := estimator{decoder: decoder{rest: encoded}}
+	e := estimator{rest: encoded}
 	return e.onLeaveMemory()
 }
 

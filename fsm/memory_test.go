@@ -265,7 +265,7 @@ func TestMemoryOfALoginSessionIsAsDocumented(t *testing.T) {
 // An empty path refers to the item that was written before it, also if a declaration stands between them.
 func TestLeaseAfterADeclarationIsPricedForItsItem(t *testing.T) {
 	d := newDriver(t, KnownLevel)
-	declare := Declare{Declaration: Declaration{Path: tree.Path{"lock"}, Kind: "mutex", Class: ClassLive}}.Operation()
+	declare := Declare{Path: tree.Path{"lock"}, Kind: "mutex", Class: ClassLive}.Operation()
 	d.must(declare, write(OpInsert, tree.ObjectValue(map[string]tree.Value{"a": {}}), "lock"), day())
 	key := string(bytes.Repeat([]byte{'k'}, tree.MaxKeyBytes))
 	entry := write(OpInsert, tree.Value{}, "lock", key, key, key, key, key, key)

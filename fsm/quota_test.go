@@ -16,9 +16,9 @@ import (
 func quotaCommand() Command {
 	quota := Quota{Items: 1000, Bytes: 1 << 20, Children: 300}
 	return Command{
-		Kind:        KindApply,
-		Header:      Header{Session: 4096, Sequence: 300, Floor: 7},
-		Transaction: Transaction{Operations: []Operation{{Kind: OpQuota, Path: tree.Path{"users"}, Value: quota.Value()}, {Kind: OpQuota, Value: Quota{}.Value()}}},
+		Kind:       KindApply,
+		Header:     Header{Session: 4096, Sequence: 300, Floor: 7},
+		Operations: []Operation{{Kind: OpQuota, Path: tree.Path{"users"}, Value: quota.Value()}, {Kind: OpQuota, Value: Quota{}.Value()}},
 	}
 }
 

@@ -6,9 +6,9 @@ import "testing"
 func settingsCommand() Command {
 	configured := Settings{KeyBytes: 100, Depth: 16, ValueBytes: 65536, Watches: 200, Voters: 5}
 	return Command{
-		Kind:        KindApply,
-		Header:      Header{Session: 4096, Sequence: 300, Floor: 7},
-		Transaction: Transaction{Operations: []Operation{{Kind: OpSettings, Value: configured.Value()}}},
+		Kind:       KindApply,
+		Header:     Header{Session: 4096, Sequence: 300, Floor: 7},
+		Operations: []Operation{{Kind: OpSettings, Value: configured.Value()}},
 	}
 }
 

@@ -9,14 +9,13 @@ import (
 
 func TestCommandString(t *testing.T) {
 	stage, restore := restoring()
-	apply := Command{Kind: KindApply, Header: Header{7, 3, 1}, Transaction: Transaction{
+	apply := Command{Kind: KindApply, Header: Header{7, 3, 1},
 		Conditions: []Condition{{Kind: CondUnmodified, Path: tree.Path{"a"}, Revision: 5}},
 		Operations: []Operation{
 			set(t, "a.b", `{"c":[1]}`), {Kind: OpExpire, Value: tree.IntValue(50)}, {Kind: OpKeepWhile, Path: tree.Path{"x.y"}, Keeper: tree.Path{"k"}},
 			{Kind: OpOnLeave, Path: tree.Path{"a"}, Leave: []Operation{set(t, "b", `1`), {Kind: OpRemove, Path: tree.Path{"c"}}}},
 		},
-		HasElse: true, Else: []Operation{set(t, "long", `"`+strings.Repeat("x", 1000)+`"`)},
-	}}
+		HasElse: true, Else: []Operation{set(t, "long", `"`+strings.Repeat("x", 1000)+`"`)}}
 	for _, test := range []struct {
 		command Command
 		want    string

@@ -136,9 +136,9 @@ func readHandshakeResponse(r io.Reader) (handshakeResponse, error) {
 	}
 	d := decoder{rest: payload}
 	a := handshakeResponse{
-		code:         rejectionCode(code),
-		serverLimits: serverLimits{maxBody: d.size(), maxRequests: d.size(), maxRequestBytes: d.size()},
-		detail:       d.name(),
+		code:    rejectionCode(code),
+		maxBody: d.size(), maxRequests: d.size(), maxRequestBytes: d.size(),
+		detail: d.name(),
 	}
 	return a, d.finish("handshake response")
 }

@@ -72,7 +72,7 @@ func (w EncodedWrite) AppendNarrowed(dst []byte, p Path) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	value := skipper{scanner: scanner{src: body}}
+	value := skipper{src: body}
 	write := value.writeHeader(path)
 	form, written, affects := write.descend(p, value.kind, value.enter)
 	if !affects || value.err != nil {
@@ -101,7 +101,7 @@ func (w EncodedWrite) AppendNarrowed(dst []byte, p Path) ([]byte, error) {
 //
 // It is exported for gstate's own packages.
 func (w EncodedWrite) AppendKeys(dst [][]byte, maxMembers int) (keys [][]byte, depth int, err error) {
-	s := skipper{scanner: scanner{src: w}}
+	s := skipper{src: w}
 	for n := s.uvarint(); n > 0 && s.err == nil; n-- {
 		dst, depth = append(dst, s.bytes(MaxKeyBytes, "key")), depth+1
 	}
@@ -188,7 +188,7 @@ func (s *skipper) enter(key string) bool {
 type undoCursor struct{ steps, old skipper }
 
 func newUndoCursor(steps, records []byte) undoCursor {
-	return undoCursor{skipper{scanner: scanner{src: steps}}, skipper{scanner: scanner{src: records}}}
+	return undoCursor{skipper{src: steps}, skipper{src: records}}
 }
 
 func (c *undoCursor) err() error { return cmp.Or(c.steps.err, c.old.err) }

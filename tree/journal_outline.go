@@ -46,7 +46,7 @@ func (o *outline) addWrite(w Write) {
 		o.add(w.Path)
 		return
 	}
-	steps, old := skipper{scanner: scanner{src: w.undo.steps}}, oldKeys{rest: w.undo.old}
+	steps, old := skipper{src: w.undo.steps}, oldKeys{rest: w.undo.old}
 	at := make(Path, 0, MaxDepth+2) // begins with the root's empty key
 	modified := func(p Path) {
 		if p = p[1:]; len(p) < len(w.Path) {

@@ -132,10 +132,7 @@ func (m *model) merged(v Value) *model {
 
 // mergedRoot is the root m after a set of v.
 func (m *model) mergedRoot(v Value) *model {
-	members := map[string]Value{}
-	for key, value := range v.children() {
-		members[key] = value
-	}
+	members := maps.Collect(v.children())
 	return m.merged(ObjectValue(members))
 }
 

@@ -21,7 +21,7 @@ func (m listModel) edited(random *rand.Rand, l entryList, growing bool) (listMod
 		if !growing && len(m) > 0 {
 			key = m[random.IntN(len(m))].record.key
 		}
-		one := &listEntry{candidate: candidate{record: &record{key: key}}}
+		one := &listEntry{record: &record{key: key}}
 		position, found := slices.BinarySearchFunc(m, one, compareByKey)
 		switch {
 		case found && (!growing || random.IntN(4) == 0):
@@ -123,7 +123,7 @@ func TestEntryListMatchesModel(t *testing.T) {
 		l := newEntryList(nil)
 		if seed%2 == 0 {
 			for i := range 1000 + 500*seed {
-				m = append(m, &listEntry{candidate: candidate{record: &record{key: fmt.Sprintf("k%04d", i)}}})
+				m = append(m, &listEntry{record: &record{key: fmt.Sprintf("k%04d", i)}})
 			}
 			l = newEntryList(m)
 		}
@@ -140,7 +140,7 @@ func TestEntryListGrowsAndShrinksThroughThreeLevels(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 8))
 	var m listModel
 	for i := range 4000 {
-		m = append(m, &listEntry{candidate: candidate{record: &record{key: indexKey(i)}}})
+		m = append(m, &listEntry{record: &record{key: indexKey(i)}})
 	}
 	edit := entryList{}.edit(compareByKey)
 	for _, i := range random.Perm(len(m)) {

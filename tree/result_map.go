@@ -80,7 +80,7 @@ func (s *shape) entryFor(path Path, child *record) *listEntry {
 	case child == nil:
 		return nil
 	case s.selection == nil:
-		return &listEntry{candidate: candidate{record: child.kept()}}
+		return &listEntry{record: child.kept()}
 	case !s.selection.where.holds(nil, child):
 		return nil
 	}

@@ -54,7 +54,7 @@ func (s *Size) add(v Value) {
 //
 // It is exported for gstate's own packages.
 func SkipValue(src []byte) (items, parents int, rest []byte) {
-	s := skipper{scanner: scanner{src: src}, items: 1}
+	s := skipper{src: src, items: 1}
 	if s.skip(0); s.err != nil {
 		return s.items, s.parents, nil
 	}

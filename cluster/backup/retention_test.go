@@ -36,7 +36,7 @@ func TestRetention(t *testing.T) {
 		{"a listing without the latest", own(1, 2, 3), 4, 1, -1, []int{1, 2, 3}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			objects, latest := []Object{{Name: "README"}}, Entry{Object: Object{Name: "unlisted"}}
+			objects, latest := []Object{{Name: "README"}}, Entry{Name: "unlisted"}
 			for _, b := range test.backups {
 				e := Entry{Time: time.Unix(int64(b.hour)*3600, 0), Revision: uint64(b.hour), Items: b.items, Source: b.source}
 				e.Name = e.fileName(b.hour%2 == 0)

@@ -382,13 +382,13 @@ func TestRequestsAsCouchDBDocumentsThem(t *testing.T) {
 		}
 	}
 	for request, want := range map[string]string{
-		` {"limit":2}`:                        "0 [a b]",
-		`?limit=1 {"limit":2,"skip":"1"}`:     "1 [b]",
-		` {"start_key":"b","skip":1}`:         "2 [c d]",
-		` {"startkey":"bb","endkey":"d"}`:     "2 [c d]",
-		` {"key":"c"}`:                        "2 [c]",
-		` {"skip":9}`:                         "4 []",
-		` {"startkey":"c","descending":true}`: "1 [c b a]",
+		` {"limit":2}`:                                            "0 [a b]",
+		`?limit=1 {"limit":2,"skip":"1"}`:                         "1 [b]",
+		` {"start_key":"b","skip":1}`:                             "2 [c d]",
+		` {"startkey":"bb","endkey":"d"}`:                         "2 [c d]",
+		` {"key":"c"}`:                                            "2 [c]",
+		` {"skip":9}`:                                             "4 []",
+		` {"startkey":"c","descending":true}`:                     "1 [c b a]",
 		` {"endkey":"b","descending":true,"inclusive_end":false}`: "0 [d c]",
 		` {"keys":["a","x","c"],"descending":true,"limit":2}`:     "0 [c x]",
 	} {

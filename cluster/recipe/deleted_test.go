@@ -166,7 +166,7 @@ func TestPartitionsStayAfterAnOutage(t *testing.T) {
 		}
 
 		other := must(recipe.NewPartitions(c.Node("a"), shardsPath, recipe.PartitionsConfig{Count: 12}))(t)
-		for _, key := range strings.Split("abcdefghij", "") {
+		for key := range strings.SplitSeq("abcdefghij", "") {
 			if got, want := other.Index(key), f.on(c.Node("a")).Index(key); got != want {
 				t.Errorf("with another Count, %q is in partition %d, want %d", key, got, want)
 			}

@@ -164,7 +164,7 @@ func futureBuckets(delayed tree.Item, now time.Time) (start, end int) {
 
 // classify describes a child of a group.
 func (s taskScan) classify(g taskGroup, child tree.Item) storedTask {
-	task := storedTask{offer: offer{item: child}, parent: g.path, cursor: taskCursor{g.section, g.name, child.Key()}}
+	task := storedTask{item: child, parent: g.path, cursor: taskCursor{g.section, g.name, child.Key()}}
 	listed := true
 	switch q := s.queue; g.section {
 	case inTaken:

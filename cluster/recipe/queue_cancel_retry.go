@@ -57,7 +57,7 @@ func (q *Queue) changeTask(ctx context.Context, key string, change taskChange, s
 func lettersWithKey(t *tree.Tree, stores []letterStore, key string) (found []storedTask) {
 	for _, s := range stores {
 		if letter, ok := t.Get(s.path.Child(key)); ok && s.owns(letter) {
-			found = append(found, storedTask{offer: offer{item: letter}, parent: s.path, state: TaskDead})
+			found = append(found, storedTask{item: letter, parent: s.path, state: TaskDead})
 		}
 	}
 	return found

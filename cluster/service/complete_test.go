@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -48,9 +49,7 @@ func TestShutdownAbortsOnlyAResponseThatWasCut(t *testing.T) {
 		} {
 			synctest.Test(t, func(t *testing.T) {
 				handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-					for key, values := range c.header {
-						w.Header()[key] = values
-					}
+					maps.Copy(w.Header(), c.header)
 					write(w, c.before)
 					<-r.Context().Done()
 					write(w, c.after)

@@ -3,6 +3,7 @@ package web_test
 import (
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -82,9 +83,7 @@ func (e exchange) perform(t testing.TB, handler http.Handler) *http.Response {
 		reader = strings.NewReader(body)
 	}
 	request := httptest.NewRequestWithContext(t.Context(), method, target, reader)
-	for name, values := range e.header {
-		request.Header[name] = values
-	}
+	maps.Copy(request.Header, e.header)
 	recorder := httptest.NewRecorder()
 	handler.ServeHTTP(recorder, request)
 	return recorder.Result()

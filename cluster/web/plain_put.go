@@ -85,7 +85,7 @@ type putPlan struct {
 // planPut plans a plain PUT of a value that merges. Its guards depend only on the keys of the stored
 // objects, so writers that change their values do not invalidate it.
 func planPut(t *tree.Tree, path tree.Path, value tree.Value) putPlan {
-	plan := putPlan{mergePlan: mergePlan{revision: t.Revision()}}
+	plan := putPlan{revision: t.Revision()}
 	item, exists := t.Get(path)
 	if !exists {
 		plan.guards, plan.operations = []cluster.Condition{cluster.Missing(path)}, []cluster.Op{cluster.Put(path, value)}

@@ -37,7 +37,7 @@ func (h *handler) revert(ctx context.Context, c *call) error {
 		// A repetition can fail before it reaches its key, for example after a compaction.
 		switch revision, lookupErr := h.lookUpRevert(ctx, lookup); {
 		case lookupErr == nil:
-			result, request, err = plannedRevert{Revert: api.Revert{Revision: revision}}, lookup, nil
+			result, request, err = plannedRevert{Revision: revision}, lookup, nil
 		case c.retrySince != nil && isInconclusive(lookupErr):
 			err = lookupErr // the rejection would deny that an earlier attempt was applied
 		}

@@ -303,15 +303,15 @@ func parseInt(name, text string, most int64) (int, error) {
 
 // parseHeld parses PATH:TOKEN. It splits at the last colon, because a key may contain colons.
 func parseHeld(text string) (cluster.Condition, error) {
-	colon := strings.LastIndexByte(text, ':')
-	if colon < 0 {
+	pathText, tokenText, found := strings.CutLast(text, ":")
+	if !found {
 		return cluster.Condition{}, invalid("if-held %.40q is not of the form PATH:TOKEN, such as locks.a:17", text)
 	}
-	path, err := tree.ParsePath(text[:colon])
+	path, err := tree.ParsePath(pathText)
 	if err != nil {
 		return cluster.Condition{}, inField("parameter if-held", err)
 	}
-	token, err := parseRevision("token of if-held", text[colon+1:])
+	token, err := parseRevision("token of if-held", tokenText)
 	return cluster.Held(path, token), err
 }
 

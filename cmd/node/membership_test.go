@@ -227,7 +227,7 @@ func (y *changingCluster) run(arguments ...string) string {
 // all returns the HTTP addresses of all nodes, including stopped ones.
 func (y *changingCluster) all() []string {
 	var all []string
-	for _, id := range strings.Split("dfgeabc", "") {
+	for id := range strings.SplitSeq("dfgeabc", "") {
 		all = append(all, y.http[id])
 	}
 	return all

@@ -10,7 +10,7 @@ import (
 
 func TestDeclarationsForSelectsCopiedRecipesOfOneClass(t *testing.T) {
 	declare := func(key string, class fsm.Class) fsm.Operation {
-		return fsm.Declare{Declaration: fsm.Declaration{Path: tree.Path{key}, Kind: "own", Class: class}}.Operation()
+		return fsm.Declare{Path: tree.Path{key}, Kind: "own", Class: class}.Operation()
 	}
 	mark := func(path ...string) fsm.Operation { return fsm.Operation{Kind: fsm.OpDeleteWhenEmpty, Path: path} }
 	edit := tree.New().Edit()

@@ -143,11 +143,8 @@ func (a address) String() string { return string(a) }
 
 // split returns the host and port of an address. Without a colon, the port is empty.
 func split(address string) (host, port string) {
-	i := strings.LastIndexByte(address, ':')
-	if i < 0 {
-		return address, ""
-	}
-	return address[:i], address[i+1:]
+	host, port, _ = strings.CutLast(address, ":")
+	return host, port
 }
 
 // Cut silently blocks traffic in one direction. Data in flight and data sent later

@@ -78,7 +78,7 @@ func (n Internals) Forward(ctx context.Context, to string, command []byte) error
 // ClaimTerm claims leadership in term to another node, with both an AppendEntries RPC and a commit
 // notification.
 func (n Internals) ClaimTerm(ctx context.Context, to string, term uint64) {
-	claim := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.parts.Self), Addr: []byte(n.parts.Self)}, Term: term, PrevLogTerm: term}
+	claim := &raft.AppendEntriesRequest{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.parts.Self), Addr: []byte(n.parts.Self), Term: term, PrevLogTerm: term}
 	_ = n.parts.RaftTransport.NetworkTransport.AppendEntries(raft.ServerID(to), raft.ServerAddress(to), claim, new(raft.AppendEntriesResponse))
 	_, _ = n.parts.Transport.Call(ctx, to, peer.KindCommitted, peer.EncodeNumbers(1, term))
 }

@@ -23,10 +23,10 @@ type snapshot struct {
 type snapshots struct{ *mount }
 
 func (s snapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
-	return &sink{disk: s.mount, snapshot: snapshot{meta: raft.SnapshotMeta{
+	return &sink{disk: s.mount, meta: raft.SnapshotMeta{
 		Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,
 		Configuration: members, ConfigurationIndex: membersIndex,
-	}}}, nil
+	}}, nil
 }
 
 func (s snapshots) List() ([]*raft.SnapshotMeta, error) { return s.Snapshots(), nil }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,13 +21,11 @@ func FuzzStatePath(f *testing.F) {
 			return
 		}
 		got, err := StatePath(path)
-		for _, key := range path {
-			if key == "" {
-				if err == nil {
-					t.Errorf("path %s with an empty key has the URL path %q", path, got)
-				}
-				return
+		if slices.Contains(path, "") {
+			if err == nil {
+				t.Errorf("path %s with an empty key has the URL path %q", path, got)
 			}
+			return
 		}
 		parsed, err := url.Parse("http://h" + got)
 		if err != nil {

@@ -22,7 +22,6 @@ import (
 	"example.com/gstate/cluster/internal/raft/raftstate"
 	"example.com/gstate/cluster/internal/reads/applied"
 	"example.com/gstate/cluster/internal/reads/readindex"
-	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/shared/lifecycle"
 	"example.com/gstate/cluster/internal/shared/peer"
 	"example.com/gstate/fsm"
@@ -48,7 +47,7 @@ func newMember(t *testing.T, sharedBytes int) *member {
 	members.SetCommitted(1, raft.Configuration{Servers: []raft.Server{{ID: "a"}}})
 	m.Server = NewServer(ServerOptions{
 		Reissued: func(context.Context, uint64, int64) (bool, error) { return false, nil },
-		Env:      component.Env{Applied: published, Members: members, Log: hclog.NewNullLogger()}, Feed: new(Feed), Logs: m.logs, SharedBytes: sharedBytes,
+		Applied:  published, Members: members, Log: hclog.NewNullLogger(), Feed: new(Feed), Logs: m.logs, SharedBytes: sharedBytes,
 		Status: func() Status { return Status{ID: "a", Leader: "a"} }, Heartbeat: time.Hour,
 		Freeze: func() (raft.FSMSnapshot, fsm.State, error) {
 			frozen, err := m.machine.Snapshot()
@@ -94,10 +93,8 @@ func (m *member) subscribe() (f *Follower, start func()) {
 		Identity:  new(bootid.Store),
 		Limits:    func(map[string]int64) (own, cluster int64) { return 1, 1 },
 		Machine:   fsm.New(nil), SetBudgets: func(map[string]int64) {},
-		Env: component.Env{
-			Members: membership.NewView(nil, new(raftstate.Ref)), Leaders: leadership.NewTracker(leadership.Options{Log: hclog.NewNullLogger()}),
-			Tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil), Log: hclog.NewNullLogger(),
-		},
+		Members: membership.NewView(nil, new(raftstate.Ref)), Leaders: leadership.NewTracker(leadership.Options{Log: hclog.NewNullLogger()}),
+		Tasks: lifecycle.NewGroup(hclog.NewNullLogger(), nil), Log: hclog.NewNullLogger(),
 	})
 	up := &upstream{wire: newWire(own, maxFeedBytes, 256, 256)}
 	up.status, _ = expectJSON[Status](up.wire, msgStatus)

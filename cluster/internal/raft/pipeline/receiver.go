@@ -93,8 +93,8 @@ func (r *receiver) append(m message) (*raft.AppendEntriesResponse, error) {
 	}
 	r.committed = max(r.committed, min(m.commit, m.last().index))
 	return r.deliver(&raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: r.leader, Addr: r.leader},
-		Term:      m.term, PrevLogEntry: m.previous.index, PrevLogTerm: m.previous.term,
+		ProtocolVersion: raft.ProtocolVersionMax, ID: r.leader, Addr: r.leader,
+		Term: m.term, PrevLogEntry: m.previous.index, PrevLogTerm: m.previous.term,
 		Entries: m.entries, LeaderCommitIndex: m.commit,
 	})
 }

@@ -181,7 +181,7 @@ func (t *Transport) logCoversSnapshot(ctx context.Context, snapshot *raft.Instal
 // has handled the request or ctx is done.
 func (t *Transport) InjectCommit(ctx context.Context, leader string, index, term uint64) {
 	t.inject(ctx, &raft.AppendEntriesRequest{
-		RPCHeader:         raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader), Addr: []byte(leader)},
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader), Addr: []byte(leader),
 		Term:              term,
 		PrevLogEntry:      index,
 		PrevLogTerm:       term,
@@ -210,7 +210,7 @@ func (t *Transport) AskToCampaign(id string) error {
 }
 
 func timeoutNow() *raft.TimeoutNowRequest {
-	return &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	return &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax}
 }
 
 // inject passes a locally created RPC to Raft, and returns the response or nil.

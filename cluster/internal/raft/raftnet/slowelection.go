@@ -81,7 +81,7 @@ func (t *Transport) OpenConnections(voters []string) {
 		for range raftConns {
 			t.opt.Tasks.Go(func(context.Context) {
 				// Raft ignores a request with term 0. After a failure, the election opens its own connection.
-				ignored := raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+				ignored := raft.AppendEntriesRequest{ProtocolVersion: raft.ProtocolVersionMax}
 				_ = t.NetworkTransport.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), &ignored, new(raft.AppendEntriesResponse))
 			})
 		}

@@ -113,9 +113,7 @@ func (m *Memory) Mount() Files {
 	next := &memoryFiles{Memory: m, files: make(map[string][]byte)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for name, content := range m.files {
-		next.files[name] = content
-	}
+	maps.Copy(next.files, m.files)
 	m.files = next.files
 	return next
 }

@@ -272,7 +272,7 @@ func (s *Store) seal() {
 	if !s.write(s.mu.open) {
 		s.rescue(s.mu.open)
 	}
-	s.mu.open = segment{span: span{after: s.mu.open.last, last: s.mu.open.last}}
+	s.mu.open = segment{after: s.mu.open.last, last: s.mu.open.last}
 }
 
 // jump continues after a revision whose changes this node has not seen.

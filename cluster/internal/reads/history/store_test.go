@@ -314,7 +314,7 @@ func FuzzSegment(f *testing.F) {
 	_ = edit.Set(tree.Path{"a", "b"}, tree.IntValue(1))
 	_ = edit.Remove(tree.Path{"a"})
 	edit.Tree()
-	seg.add(fsm.Change{Revision: 1, Writes: edit.Journal(), Expelled: []fsm.Expelled{{Path: tree.Path{"a"}}}, Stamp: fsm.Stamp{Time: 1, Author: "a"}})
+	seg.add(fsm.Change{Revision: 1, Writes: edit.Journal(), Expelled: []fsm.Expelled{{Path: tree.Path{"a"}}}, Time: 1, Author: "a"})
 	f.Add(seg.body)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		seg, err := decodeSegment(segment{span{last: 1}, body}.encode())

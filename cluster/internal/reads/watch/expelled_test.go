@@ -57,7 +57,7 @@ func TestQueriesShareTheLookupsOfADeletion(t *testing.T) {
 	for i := range queries {
 		query := h.query(`sessions[n = %d]`, i)
 		result := query.Result(before)
-		idle = append(idle, &watchedQuery{passState: passState{path: query.Path(), transition: transition{before: result, next: result}}})
+		idle = append(idle, &watchedQuery{path: query.Path(), transition: transition{before: result, next: result}})
 	}
 	allocations := testing.AllocsPerRun(1, func() {
 		for _, item := range gone {

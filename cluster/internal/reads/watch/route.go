@@ -102,7 +102,7 @@ func (r *Registry) registerRoute(terms *tree.Route, query tree.Query, typed bool
 	rt, exists := x.routes[terms.Values]
 	if !exists {
 		r.mu.lastRoute++
-		rt = &route{Route: terms, id: r.mu.lastRoute, holding: holding{job: r.account.BeginCache()}, router: x, ready: make(chan struct{})}
+		rt = &route{Route: terms, id: r.mu.lastRoute, job: r.account.BeginCache(), router: x, ready: make(chan struct{})}
 		x.routes[terms.Values], rt.queries = rt, make(map[string]*watchedQuery)
 		if typed {
 			rt.addOwners(1) // the results of its subscribers are the slice itself, so they cannot do without

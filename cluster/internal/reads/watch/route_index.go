@@ -144,7 +144,7 @@ func (r *Registry) advanceKeyIndex(index *routerIndex, old, new *tree.Tree) erro
 
 // buildIndex gives x an index, if the memory for that is free. The caller has the turn of x.
 func (r *Registry) buildIndex(x *router) {
-	t, index := r.states.Tree(), &routerIndex{holding: holding{job: r.account.BeginCache()}}
+	t, index := r.states.Tree(), &routerIndex{job: r.account.BeginCache()}
 	if !r.fillIndex(x, index, t) {
 		index.job.End()
 		return

@@ -272,7 +272,7 @@ func (r *Registry) useOrder(ctx context.Context, fresh *tree.Order, rt *route, r
 		if joined, _ := join(); joined {
 			return nil
 		}
-		o = &sharedOrder{Order: fresh, holding: holding{job: r.account.Begin()}, key: key, users: 1}
+		o = &sharedOrder{Order: fresh, job: r.account.Begin(), key: key, users: 1}
 		if err := r.chargeOrder(o, role == View); err != nil {
 			o.job.End()
 			return err

@@ -67,8 +67,8 @@ func (r *Reverter) Plan(ctx context.Context, path tree.Path, revision uint64, ke
 	ctx, session := r.History.Begin(ctx)
 	defer session.End()
 	recipes := &lostRecipes{
-		recipeWork: recipeWork{state: &state, path: path, revision: revision, destroyed: map[string]destroyedUnit{}, lostPointer: pathSet{}, restored: map[unitID]restoredUnit{}},
-		seen:       map[string]fsm.Declaration{}, byPath: map[string]lostRecipe{},
+		state: &state, path: path, revision: revision, destroyed: map[string]destroyedUnit{}, lostPointer: pathSet{}, restored: map[unitID]restoredUnit{},
+		seen: map[string]fsm.Declaration{}, byPath: map[string]lostRecipe{},
 	}
 	temporary, permanent, err := pastLifetimes(ctx, session, recipes.note, path, revision, plan.Revision)
 	if err != nil {

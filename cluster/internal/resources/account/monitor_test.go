@@ -131,7 +131,7 @@ func TestKeysAreChargedAndLeaveRoomForWork(t *testing.T) {
 func TestHeapBeyondTheEstimatesShedsWork(t *testing.T) {
 	log := appliedtest.NewLog(t)
 	a, live, collections := New(80*mib, log.Applied), int64(0), uint64(0)
-	m := &monitor{Account: a, MonitorOptions: MonitorOptions{StateLimit: mib, HeapLimit: 100 * mib, Log: hclog.NewNullLogger()}}
+	m := &monitor{Account: a, StateLimit: mib, HeapLimit: 100 * mib, Log: hclog.NewNullLogger()}
 	a.mu.heap.read = func() (int64, uint64) { return live, collections }
 	request := sheddable(mustReserve(t, a.Begin(), 40*mib))
 	for _, step := range []struct {

@@ -160,7 +160,7 @@ func (t table) folded() table {
 
 // busiest returns at most maxRows rows, one of which is the sum of all that do not fit.
 func (t table) busiest() (rows []Row) {
-	total, rest := t.total(), Row{Key: Key{Others: true}}
+	total, rest := t.total(), Row{Others: true}
 	for kind := range total {
 		total[kind] = max(total[kind], minTotal)
 	}

@@ -91,7 +91,7 @@ func TestReservationOfAnotherWriteDoesNotRejectASpareOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New(t, "a")
 		limiter, command := newLimiter(t, n, n.Propose)
-		spare := fsm.Declare{Declaration: fsm.Declaration{Path: tree.Path{"ids"}, Kind: "ids", Class: fsm.ClassSequence}, Need: fsm.NeedSpare}
+		spare := fsm.Declare{Path: tree.Path{"ids"}, Kind: "ids", Class: fsm.ClassSequence, Need: fsm.NeedSpare}
 		result, err := limiter.Propose(t.Context(), [][]byte{
 			command(2, set("old", 60)),
 			command(3, fsm.Operation{Kind: fsm.OpAdd, Path: spare.Path, Value: tree.IntValue(1)}, spare.Operation()),

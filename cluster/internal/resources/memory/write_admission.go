@@ -203,10 +203,10 @@ func demandOf(encoded []byte, state fsm.State) memoryDemand {
 		return memoryDemand{}
 	case command.Kind == fsm.KindStage:
 		part, size := command.Part, int64(len(command.Part.Bytes))
-		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, part: &part, produces: true}
+		return memoryDemand{Gross: size, Net: size, Alone: size, header: command.Header, part: &part, produces: true}
 	case command.Kind == fsm.KindApplyStaged, command.Kind == fsm.KindRevert:
 		size := int64(fsm.CommandGrowth(encoded).Values)
-		return memoryDemand{MemoryDelta: fsm.MemoryDelta{Gross: size, Net: size, Alone: size}, header: command.Header, produces: true}
+		return memoryDemand{Gross: size, Net: size, Alone: size, header: command.Header, produces: true}
 	default:
 		d := memoryDemand{MemoryDelta: state.MemoryDelta(command.Transaction), header: command.Header}
 		d.produces = d.Gross-d.Unpacking >= d.Freed && (d.Net > 0 || fsm.CommandGrowth(encoded).Values > 0)

@@ -26,7 +26,7 @@ func TestMembersChangeUnderWritesAndFaults(t *testing.T) {
 				}
 			}
 			testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
-				c := &churn{chaos: chaos{Virtual: v, random: rand.New(rand.NewPCG(seed, 3)), acknowledged: map[string]uint64{}, refused: map[string]error{}}}
+				c := &churn{Virtual: v, random: rand.New(rand.NewPCG(seed, 3)), acknowledged: map[string]uint64{}, refused: map[string]error{}}
 				c.run()
 			})
 		})

@@ -24,7 +24,7 @@ func TestClusterLifeCycleUnderLoad(t *testing.T) {
 		cfg.ReplaceAfter, cfg.SnapshotEntries, cfg.TrailingLogs = 15*time.Second, 200, 20
 	}
 	testcluster.Run(t, 3, tune, func(t *testing.T, v *testcluster.Virtual) {
-		w := &walk{chaos: chaos{Virtual: v, random: rand.New(rand.NewPCG(1, 5)), acknowledged: map[string]uint64{}, refused: map[string]error{}}}
+		w := &walk{Virtual: v, random: rand.New(rand.NewPCG(1, 5)), acknowledged: map[string]uint64{}, refused: map[string]error{}}
 		w.Leader()
 		ctx, stop := context.WithCancel(t.Context())
 		var clients sync.WaitGroup

@@ -78,7 +78,7 @@ func (t *Tracker) Begin(what string, unit Unit, total int64) *Step {
 	if t == nil {
 		return nil
 	}
-	s := &Step{tracker: t, began: time.Now(), phase: phase{what: what, unit: unit, total: total}}
+	s := &Step{tracker: t, began: time.Now(), what: what, unit: unit, total: total}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.steps = append(t.steps, s); t.busy == nil {

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"example.com/gstate/cluster/internal/reads/applied"
-	"example.com/gstate/cluster/internal/shared/component"
 	"example.com/gstate/cluster/internal/writes/propose"
 	"example.com/gstate/fsm"
 )
@@ -15,7 +14,7 @@ import (
 // TestTickOfAnotherMemberIsNotProposed checks that only the leader advances the replicated clock.
 func TestTickOfAnotherMemberIsNotProposed(t *testing.T) {
 	proposed := false
-	r := &Forwarder{Env: component.Env{Applied: applied.NewPublisher(fsm.New(nil).State(), 0)}, Propose: func(context.Context, [][]byte) (propose.Result, error) {
+	r := &Forwarder{Applied: applied.NewPublisher(fsm.New(nil).State(), 0), Propose: func(context.Context, [][]byte) (propose.Result, error) {
 		proposed = true
 		return propose.Result{}, nil
 	}}

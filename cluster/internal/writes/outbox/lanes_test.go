@@ -41,7 +41,7 @@ var largeSet = fsm.Operation{Kind: fsm.OpSet, Path: tree.Path{"a"}, Value: tree.
 func bulkBody(t *testing.T) []byte { return bodyOf(t, largeSet) }
 
 func declare(need fsm.Need) fsm.Operation {
-	return fsm.Declare{Declaration: fsm.Declaration{Path: tree.Path{"a"}, Kind: "queue", Class: fsm.ClassProgress}, Need: need}.Operation()
+	return fsm.Declare{Path: tree.Path{"a"}, Kind: "queue", Class: fsm.ClassProgress, Need: need}.Operation()
 }
 
 // submitAll submits a body from n goroutines, and returns how many got ErrBusy without waiting.

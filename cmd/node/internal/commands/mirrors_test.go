@@ -57,7 +57,7 @@ func TestStatusDoesNotTakeAMirrorForAMember(t *testing.T) {
 
 func TestTopOnACutOffMirrorShowsItsOwnState(t *testing.T) {
 	view := topView{now: sample{
-		members: []api.MemberReport{{Member: api.Member{ID: "a"}, Error: "unreachable"}},
+		members: []api.MemberReport{{ID: "a", Error: "unreachable"}},
 		status:  api.Status{ID: "m", Role: "mirror", Term: 2, Revision: 9, Items: 4, Staleness: 5},
 	}}
 	rows := view.all()

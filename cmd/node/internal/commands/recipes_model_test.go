@@ -49,7 +49,7 @@ func TestToolsLoseNoDataAndNoTaskAmongNestedRecipes(t *testing.T) {
 	for seed := range uint64(tier.Pick(3, 100)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &modelRun{
-				appNode: appNode{Node: clitest.OpenNode(t), t: t}, ownership: ownership{map[string]int64{}, map[int64]string{}},
+				Node: clitest.OpenNode(t), t: t, ownership: ownership{map[string]int64{}, map[int64]string{}},
 				random: rand.New(rand.NewPCG(seed, 1)), pasts: map[uint64]map[string]int64{}, rollBack: func() {},
 			}
 			t.Setenv("GSTATE_ADDR", m.URL)

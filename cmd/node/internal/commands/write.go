@@ -177,16 +177,16 @@ unknown, the exit status is 7.`
 // checkHeld validates --if-held. An empty value is a usage error, so that a script with unset
 // variables cannot write without its lock.
 func checkHeld(cmd *cobra.Command, text string) error {
-	colon := strings.LastIndexByte(text, ':')
-	if colon < 0 {
+	pathText, tokenText, found := strings.CutLast(text, ":")
+	if !found {
 		return cli.Usagef(cmd, "--if-held %q: want PATH:TOKEN", text)
 	}
-	if path, err := cli.ParsePath(text[:colon]); err != nil {
+	if path, err := cli.ParsePath(pathText); err != nil {
 		return cli.Usagef(cmd, "--if-held: %w", err)
 	} else if len(path) == 0 {
 		return cli.Usagef(cmd, "--if-held %q: the path is empty", text)
 	}
-	if _, err := strconv.ParseUint(text[colon+1:], 10, 64); err != nil {
+	if _, err := strconv.ParseUint(tokenText, 10, 64); err != nil {
 		return cli.Usagef(cmd, "--if-held %q: the token must be a non-negative integer", text)
 	}
 	return nil
