@@ -37,6 +37,7 @@ type disaster struct {
 
 func newDisaster(t *testing.T, store string) *disaster {
 	free, err := proc.FreeAddresses(6)
+	//lint:ignore SA1019 Existing backups are encrypted with X25519 keys.
 	key, keyErr := age.GenerateX25519Identity()
 	if err != nil || keyErr != nil {
 		t.Fatal(err, keyErr)

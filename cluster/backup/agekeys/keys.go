@@ -44,7 +44,9 @@ func Load(recipients []string, identityFile string) (*Keys, error) {
 	}
 	if len(recipients) > 0 {
 		var err error
-		if k.recipients, err = age.ParseRecipients(bytes.NewReader(trimLines([]byte(k.public)))); err != nil {
+		//lint:ignore SA1019 Its successor rejects the X25519 keys with which existing backups are encrypted.
+		k.recipients, err = age.ParseRecipients(bytes.NewReader(trimLines([]byte(k.public))))
+		if err != nil {
 			return nil, errors.New("a recipient is not an age public key, which begins with age1")
 		}
 		if _, err := k.Encrypt(io.Discard); err != nil {

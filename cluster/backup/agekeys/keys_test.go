@@ -47,7 +47,7 @@ func decrypt(keys *agekeys.Keys, file string) (string, error) {
 }
 
 func TestIdentitiesAndArmoredBackupsAreReadAsPeopleSaveThem(t *testing.T) {
-	identity, _ := age.GenerateX25519Identity()
+	identity, _ := age.GenerateHybridIdentity()
 	want := strings.Repeat("backup", 20_000)
 	var armored bytes.Buffer
 	armoring := armor.NewWriter(&armored)
@@ -80,7 +80,7 @@ func TestIdentitiesAndArmoredBackupsAreReadAsPeopleSaveThem(t *testing.T) {
 }
 
 func TestErrorNamesWhatIsWrongWithAKey(t *testing.T) {
-	identity, _ := age.GenerateX25519Identity()
+	identity, _ := age.GenerateHybridIdentity()
 	for text, want := range map[string]string{
 		"":                             "holds no key",
 		"#\n" + identity.String()[:50]: "line 2 is a damaged or truncated key",

@@ -93,7 +93,7 @@ func check(t *testing.T, err error) {
 
 // newKeys returns the public half of a new key pair, and both halves.
 func newKeys(t *testing.T) (public, both *agekeys.Keys) {
-	identity, file := must(age.GenerateX25519Identity()), filepath.Join(t.TempDir(), "key")
+	identity, file := must(age.GenerateHybridIdentity()), filepath.Join(t.TempDir(), "key")
 	check(t, os.WriteFile(file, []byte(identity.String()), 0o600))
 	recipients := []string{identity.Recipient().String()}
 	return must(agekeys.Load(recipients, "")), must(agekeys.Load(recipients, file))
@@ -189,7 +189,7 @@ func TestStoreWithOnlySubdirectoriesAndHiddenFilesIsEmpty(t *testing.T) {
 }
 
 func TestErrorsDoNotQuoteKeys(t *testing.T) {
-	secret, file := must(age.GenerateX25519Identity()).String(), filepath.Join(t.TempDir(), "key")
+	secret, file := must(age.GenerateHybridIdentity()).String(), filepath.Join(t.TempDir(), "key")
 	check(t, os.WriteFile(file, []byte("x"+secret), 0o600))
 	for _, args := range []struct {
 		recipients []string

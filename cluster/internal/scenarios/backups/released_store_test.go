@@ -182,6 +182,7 @@ func recordStore(t *testing.T, file string, encrypted bool) {
 	dir := t.TempDir()
 	check(t, os.Mkdir(filepath.Join(dir, "store"), 0o755))
 	if encrypted {
+		//lint:ignore SA1019 Existing backups are encrypted with X25519 keys.
 		check(t, os.WriteFile(filepath.Join(dir, "identity.txt"), []byte(must(age.GenerateX25519Identity()).String()), 0o600))
 	}
 	s := storeIn(t, dir)
