@@ -62,7 +62,7 @@ func TestBadConfigurationNamesItsVariable(t *testing.T) {
 		"":                                      "GSTATE_ID is required: give this node a name, such as GSTATE_ID=a",
 		"ID=a":                                  "GSTATE_DATA is required",
 		"DEV=true ZONE=west,east":               `GSTATE_ZONE: zone "west,east" may contain only`,
-		"DEV=maybe":                             `GSTATE_DEV: invalid value "maybe": want true or false`,
+		"DEV=maybe":                             `GSTATE_DEV: invalid value "maybe": must be true or false`,
 		"DEV=true PEERS=a=:1":                   "GSTATE_PEERS conflicts with GSTATE_DEV",
 		"MIRROR=true JOIN=:7001":                "GSTATE_MIRROR_TOKEN",
 		member + "ID=c":                         `GSTATE_ID "c" is not in GSTATE_PEERS`,

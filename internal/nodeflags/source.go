@@ -62,10 +62,8 @@ func Fill(flags *pflag.FlagSet, names []string, sources ...Source) error {
 func invalidValue(text string, err error) error {
 	err = cmp.Or(errors.Unwrap(err), err)
 	if number, ok := errors.AsType[*strconv.NumError](err); ok {
-		switch err = number.Err; {
-		case number.Func == "ParseBool":
-			err = errors.New("want true or false")
-		case errors.Is(err, strconv.ErrSyntax):
+		err = number.Err
+		if errors.Is(err, strconv.ErrSyntax) {
 			err = errors.New("want a whole number")
 		}
 	}

@@ -64,7 +64,7 @@ func TestHelpListsOnlyTheFlagsThatACommandAccepts(t *testing.T) {
 	for _, command := range []string{"run", "init", "recover"} {
 		_, flags, _ := strings.Cut(clitest.MustRun(t, "", command, "--help"), "\nFlags:\n")
 		for flag, want := range map[string]bool{"--data": true, "--dev": command == "run", "--mirror": command == "run", "--until-input-ends": false} {
-			listed := strings.Contains(flags, "   "+flag+" ")
+			listed := strings.Contains(flags, "   "+flag+" ") || strings.Contains(flags, "   "+flag+"[=true|false] ")
 			if listed != want {
 				t.Errorf("the help of %s lists %s: %v, want %v", command, flag, listed, want)
 			}
