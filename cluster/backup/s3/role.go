@@ -22,52 +22,43 @@ var errCredentialsTimeout = fmt.Errorf("no complete response within %v", credent
 
 // roleClients lends clients that sign their requests with the credentials of an IAM role.
 //
-// minio-go retrieves credentials without the context of the request that needs them, so nothing could
-// cancel that wait. Each operation therefore borrows a client of its own, whose provider has the
-// operation's context. Clients are reused, because they cache the credentials and the bucket's region.
+// A client's requests share one retrieval of credentials, which ends with the operation that began it.
+// Each operation therefore borrows a client of its own. Clients are reused, because they cache the
+// credentials and the bucket's region.
 type roleClients struct {
 	// connect returns a new client with the given credentials.
 	connect func(*credentials.Credentials) (*minio.Client, error)
 
 	mu sync.Mutex
 	// idle is guarded by mu.
-	idle []roleClient
-}
-
-// roleClient is a client with the provider of its credentials.
-type roleClient struct {
-	client   *minio.Client
-	provider *roleProvider
+	idle []*minio.Client
 }
 
 // borrow returns a client that only the caller uses until it calls release.
-func (c *roleClients) borrow(ctx context.Context) (_ *minio.Client, release func(), err error) {
+func (c *roleClients) borrow(ctx context.Context) (client *minio.Client, release func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var lent roleClient
 	if last := len(c.idle) - 1; last >= 0 {
-		lent, c.idle = c.idle[last], c.idle[:last]
+		client, c.idle = c.idle[last], c.idle[:last]
 	} else {
-		lent.provider = new(roleProvider)
-		lent.client, err = c.connect(credentials.New(lent.provider))
+		client, err = c.connect(credentials.New(new(roleProvider)))
 		if err != nil {
 			return nil, nil, err
 		}
 	}
-	lent.provider.operation = ctx
-	return lent.client, func() {
-		lent.provider.operation = nil
+	return client, func() {
+		if ctx.Err() != nil {
+			return // its retrieval may still be running, and would fail the next operation too
+		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.idle = append(c.idle, lent)
+		c.idle = append(c.idle, client)
 	}, nil
 }
 
 // roleProvider is a credentials.IAM that can be canceled, and whose errors name the credentials endpoint.
 type roleProvider struct {
 	iam credentials.IAM
-	// operation is the context of the operation that has borrowed the client.
-	operation context.Context
 }
 
 // IsExpired implements credentials.Provider.
@@ -80,7 +71,8 @@ func (p *roleProvider) Retrieve() (credentials.Value, error) {
 
 // RetrieveWithCredContext implements credentials.Provider.
 func (p *roleProvider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
-	ctx, cancel := context.WithTimeoutCause(p.operation, credentialsTimeout, errCredentialsTimeout)
+	operation := operationOf(cc.Context)
+	ctx, cancel := context.WithTimeoutCause(operation, credentialsTimeout, errCredentialsTimeout)
 	defer cancel()
 	requests := &retrieval{ctx: ctx, transport: cc.Client.Transport}
 	client := *cc.Client
@@ -94,8 +86,8 @@ func (p *roleProvider) RetrieveWithCredContext(cc *credentials.CredContext) (cre
 	switch {
 	case err == nil:
 		return value, nil
-	case p.operation.Err() != nil:
-		return credentials.Value{}, p.operation.Err()
+	case operation.Err() != nil:
+		return credentials.Value{}, operation.Err()
 	case ctx.Err() != nil:
 		err = errCredentialsTimeout
 	}

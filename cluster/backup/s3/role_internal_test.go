@@ -34,8 +34,8 @@ func retrieveFrom(t *testing.T, tokenFile string, endpoint mockEndpoint) (creden
 	t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", tokenFile)
 	t.Setenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "")
 	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", "")
-	provider := roleProvider{iam: credentials.IAM{Endpoint: "http://127.0.0.1"}, operation: t.Context()}
-	return provider.RetrieveWithCredContext(&credentials.CredContext{Client: &http.Client{Transport: endpoint}})
+	provider := roleProvider{iam: credentials.IAM{Endpoint: "http://127.0.0.1"}}
+	return provider.RetrieveWithCredContext(&credentials.CredContext{Client: &http.Client{Transport: endpoint}, Context: t.Context()})
 }
 
 func TestCredentialsEndpointThatHangsIsNamed(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 )
 
 // openWithRole returns a store whose server and credentials endpoint are mocks, and the host of that endpoint.
-func openWithRole(t *testing.T, endpoint, bucket http.HandlerFunc) (*s3.Store, string) {
+func openWithRole(t *testing.T, endpoint, bucket http.HandlerFunc, parameters ...string) (*s3.Store, string) {
 	credentials, server := httptest.NewServer(endpoint), httptest.NewServer(bucket)
 	t.Cleanup(credentials.Close)
 	t.Cleanup(server.Close)
@@ -28,7 +28,7 @@ func openWithRole(t *testing.T, endpoint, bucket http.HandlerFunc) (*s3.Store, s
 	t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "")
 	t.Setenv("AWS_CONTAINER_AUTHORIZATION_TOKEN", "")
 	t.Setenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "")
-	store, err := open("s3://bucket/a?credentials=role", map[string]string{"AWS_ENDPOINT_URL": server.URL})
+	store, err := open(strings.Join(append([]string{"s3://bucket/a?credentials=role"}, parameters...), "&"), map[string]string{"AWS_ENDPOINT_URL": server.URL})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,10 +87,14 @@ func TestMissingTokenFileIsNotAMissingObject(t *testing.T) {
 }
 
 func TestCancellationEndsTheWaitForCredentials(t *testing.T) {
-	for _, sendsHeader := range []bool{false, true} {
+	// With a known region, the client retrieves credentials on a goroutine of its own.
+	for _, test := range []struct {
+		region      string
+		sendsHeader bool
+	}{{"", false}, {"", true}, {"eu-west-1", false}, {"eu-west-1", true}} {
 		arrived := make(chan struct{})
 		store, _ := openWithRole(t, func(w http.ResponseWriter, r *http.Request) {
-			if sendsHeader {
+			if test.sendsHeader {
 				w.(http.Flusher).Flush()
 			}
 			arrived <- struct{}{}
@@ -99,7 +103,7 @@ func TestCancellationEndsTheWaitForCredentials(t *testing.T) {
 			case <-time.After(10 * time.Second):
 				t.Error("the request for credentials outlasts its operation")
 			}
-		}, unexpected(t))
+		}, unexpected(t), "region="+test.region)
 		// The operations wait together, and each one must end while the later ones still wait.
 		var ends []func()
 		for name, operation := range operations {

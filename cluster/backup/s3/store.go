@@ -47,12 +47,13 @@ func New(client *minio.Client, bucket, prefix string) *Store {
 	return &Store{client: client, bucket: bucket, prefix: prefix}
 }
 
-// borrow returns the client for one operation, which must call release after its last request.
-func (s *Store) borrow(ctx context.Context) (_ *minio.Client, release func(), _ error) {
+// borrow returns the context and the client for one operation, which must call release after its last request.
+func (s *Store) borrow(ctx context.Context) (_ context.Context, client *minio.Client, release func(), err error) {
+	client, release = s.client, func() {}
 	if s.role != nil {
-		return s.role.borrow(ctx)
+		client, release, err = s.role.borrow(ctx)
 	}
-	return s.client, func() {}, nil
+	return withOperation(ctx), client, release, err
 }
 
 // Locate returns the URL of an object, without the parameters of [Open].
@@ -153,6 +154,9 @@ func (s *Store) BufferBytes() int64 { return partBytes + smallBytes }
 // It sends an object of 128 KiB or more in parts, each with a checksum. Google Cloud Storage instead gets
 // one request without a checksum, which is not repeated if it is interrupted. A [backup.Archive] verifies
 // every upload by reading it back.
+//
+// If ctx ends during an upload in parts, Put tries to abort that upload before it returns. If the server does not
+// respond, that takes a few seconds for a store from [Open], and a minute with the client given to [New].
 func (s *Store) Put(ctx context.Context, name string, content io.Reader) error {
 	buffered, size := bufio.NewReaderSize(content, smallBytes), int64(-1)
 	if head, err := buffered.Peek(smallBytes); err == io.EOF {
@@ -160,7 +164,7 @@ func (s *Store) Put(ctx context.Context, name string, content io.Reader) error {
 	} else if content = buffered; err != nil {
 		return err
 	}
-	client, release, err := s.borrow(ctx)
+	ctx, client, release, err := s.borrow(ctx)
 	if err != nil {
 		return err
 	}
@@ -183,7 +187,7 @@ func (s *Store) Put(ctx context.Context, name string, content io.Reader) error {
 
 // Get implements [backup.Store].
 func (s *Store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	client, release, err := s.borrow(ctx)
+	ctx, client, release, err := s.borrow(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +198,7 @@ func (s *Store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 
 // List implements [backup.Store].
 func (s *Store) List(ctx context.Context) (objects []backup.Object, _ error) {
-	client, release, err := s.borrow(ctx)
+	ctx, client, release, err := s.borrow(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +220,7 @@ func (s *Store) Browse(ctx context.Context, dir string) (names []string, _ error
 	if !ok {
 		return nil, fs.ErrNotExist
 	}
-	client, release, err := s.borrow(ctx)
+	ctx, client, release, err := s.borrow(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -248,7 +252,7 @@ func (s *Store) Browse(ctx context.Context, dir string) (names []string, _ error
 
 // Delete implements [backup.Store].
 func (s *Store) Delete(ctx context.Context, name string) error {
-	client, release, err := s.borrow(ctx)
+	ctx, client, release, err := s.borrow(ctx)
 	if err != nil {
 		return err
 	}

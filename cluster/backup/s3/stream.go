@@ -11,8 +11,8 @@ var errInterrupted = errors.New("the upload was interrupted: the connection fail
 
 // stream is the body of a request that can be sent only once.
 //
-// minio-go seeks to the start before each attempt, and assumes success if the body has no Seek method.
-// A second attempt would then store only the rest of the content, without an error.
+// minio-go seeks to the start before each attempt. Seek fails once the body has been read, because a second
+// attempt would store only the rest of the content, without an error.
 type stream struct {
 	// mu guards the fields, and is held during a read of content.
 	mu      sync.Mutex

@@ -3,6 +3,7 @@ package s3
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -12,6 +13,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -26,7 +28,7 @@ func newTransport(secure bool, bundle string) (http.RoundTripper, error) {
 			err = fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 		}
 	}
-	return checkedTransport{transport}, err
+	return checkedTransport{abortLimiter{transport}}, err
 }
 
 // loadRoots returns the certificates in a PEM or DER file. Like the AWS SDKs, it does not add the system's.
@@ -59,6 +61,24 @@ func loadRoots(name string) (*x509.CertPool, error) {
 		return nil, fmt.Errorf("the certificates in %s are damaged or truncated", name)
 	}
 	return nil, fmt.Errorf("%s holds no certificate: want PEM, which begins with -----BEGIN CERTIFICATE-----", name)
+}
+
+// abortGrace is how long an attempt to abort an upload may outlast its operation.
+const abortGrace = time.Second
+
+// abortLimiter limits the requests that abort an upload. The client would wait a minute for a store that hangs,
+// and delay a node's shutdown.
+type abortLimiter struct{ http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (t abortLimiter) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.Method != http.MethodDelete || !request.URL.Query().Has("uploadId") {
+		return t.RoundTripper.RoundTrip(request)
+	}
+	ctx, cancel := context.WithCancel(request.Context()) // the client ends that context once it has read the response
+	stop := context.AfterFunc(operationOf(ctx), func() { time.AfterFunc(abortGrace, cancel) })
+	context.AfterFunc(ctx, func() { stop() })
+	return t.RoundTripper.RoundTrip(request.WithContext(ctx))
 }
 
 // checkedTransport rejects listings that do not come from an S3 server. The client would decode any

@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"context"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -11,7 +12,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"example.com/gstate/cluster/backup"
 )
@@ -99,5 +102,36 @@ func TestCABundle(t *testing.T) {
 		if err := newest(t, "s3://bucket/a", env); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v, want %q", test.form, err, test.want)
 		}
+	}
+}
+
+func TestCanceledUploadDoesNotWaitForAStoreThatHangs(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var aborted atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("uploads") {
+			fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+			return
+		}
+		_, _ = io.Copy(io.Discard, r.Body)
+		if r.Method == http.MethodDelete {
+			aborted.Store(true)
+		}
+		cancel()
+		select {
+		case <-r.Context().Done():
+		case <-time.After(20 * time.Second):
+			t.Errorf("the %s request outlasts its operation", r.Method)
+		}
+	}))
+	defer server.Close()
+	store, err := open("s3://bucket/a?region=eu-west-1", environment(server.URL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = operations["Put in parts"](ctx, store)
+	if !errors.Is(err, context.Canceled) || !aborted.Load() {
+		t.Errorf("error %v, upload aborted: %v; want the cancellation and an attempt to abort", err, aborted.Load())
 	}
 }
