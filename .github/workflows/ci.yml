@@ -28,6 +28,9 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.27"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: .ci/run
         env:
           GROUP: ${{ matrix.group }}
@@ -48,6 +51,9 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.27"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: go run ./cmd/node/examples/hello
       - run: go run ./cmd/node demo
       - run: go test -timeout 30m ./...

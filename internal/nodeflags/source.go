@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -58,16 +57,9 @@ func Fill(flags *pflag.FlagSet, names []string, sources ...Source) error {
 	return nil
 }
 
-// invalidValue rewords an error of pflag, which names a flag and a function of package strconv.
+// invalidValue rewords an error of pflag, which names a flag.
 func invalidValue(text string, err error) error {
-	err = cmp.Or(errors.Unwrap(err), err)
-	if number, ok := errors.AsType[*strconv.NumError](err); ok {
-		err = number.Err
-		if errors.Is(err, strconv.ErrSyntax) {
-			err = errors.New("want a whole number")
-		}
-	}
-	return fmt.Errorf("invalid value %q: %w", text, err)
+	return fmt.Errorf("invalid value %q: %w", text, cmp.Or(errors.Unwrap(err), err))
 }
 
 // exposesData reports whether doing without the named flag would expose data or a token, although the other flags
