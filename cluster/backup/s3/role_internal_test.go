@@ -10,10 +10,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
@@ -105,5 +107,61 @@ func TestMissingTokenFileOfAPodIsNotAMissingObject(t *testing.T) {
 	})
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// storeWithRole returns a store with a known region, whose credentials endpoint and server are mocks in memory.
+func storeWithRole(t *testing.T, endpoint, bucket http.HandlerFunc) *Store {
+	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://127.0.0.1/credentials")
+	t.Setenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "")
+	t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "")
+	t.Setenv("AWS_CONTAINER_AUTHORIZATION_TOKEN", "")
+	t.Setenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "")
+	routes := http.NewServeMux()
+	routes.Handle("/credentials", endpoint)
+	routes.Handle("/bucket/", bucket)
+	connect := func(keys *credentials.Credentials) (*minio.Client, error) {
+		return minio.New("127.0.0.1", &minio.Options{Transport: mockEndpoint(routes.ServeHTTP), Creds: keys, Region: "test"})
+	}
+	return &Store{role: &roleClients{connect: connect}, bucket: "bucket"}
+}
+
+// The next operation on the same client would wait for the canceled retrieval, and could get its error.
+func TestClientOfACanceledOperationIsNotReused(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var retrievals atomic.Int32
+	store := storeWithRole(t, func(w http.ResponseWriter, _ *http.Request) {
+		first := retrievals.Add(1) == 1
+		if first {
+			cancel()
+			<-t.Context().Done() // this retrieval is slow to notice the cancellation
+			return
+		}
+		fmt.Fprint(w, `{"AccessKeyId": "id", "SecretAccessKey": "secret", "Expiration": "2999-01-01T00:00:00Z"}`)
+	}, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
+	err := store.Delete(ctx, "x")
+	if !errors.Is(err, context.Canceled) {
+		t.Fatalf("the canceled operation returns %v", err)
+	}
+
+	// A cancellation after an operation has returned, as by a backup.Archive, does not discard the client.
+	for range 2 {
+		ctx, cancel := context.WithCancel(t.Context())
+		result := make(chan error, 1)
+		go func() { result <- store.Delete(ctx, "x") }()
+		select {
+		case err = <-result:
+		case <-time.After(10 * time.Second): // not in virtual time, because the wait would be for a mutex
+			err = errors.New("it waits for the retrieval of the canceled operation")
+		}
+		cancel()
+		if err != nil {
+			t.Fatalf("a later operation: %v", err)
+		}
+	}
+	count := retrievals.Load()
+	if count != 2 {
+		t.Errorf("%d retrievals of credentials, want 2", count)
 	}
 }
