@@ -19,6 +19,9 @@ import (
 // unknown fields therefore follow the struct through every copy, edit and move, and a new struct has none. To
 // drop them, assign Unknown{}. Unknown covers one object: a nested struct needs its own.
 //
+// A record in a map needs no Unknown, because its key identifies it. An Unknown holds only values, so writing it
+// back would store an item that had a TTL, or the entry of a lock inside the record, as permanent data.
+//
 // encoding/json neither fills nor writes an Unknown, so a client of the service can neither see nor set those
 // fields. For the same reason, it has no effect in or below a type whose methods call encoding/json.
 //
