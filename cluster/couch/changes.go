@@ -379,7 +379,7 @@ func (f *feed) advance(ctx context.Context, revision uint64) error {
 	}
 	var uncopied []string
 	for _, found := range changed {
-		if found.item.Exists() && found.missingCopy() != "" {
+		if found.item.Exists() && found.copy.isOutdated(found.item, found.stored) {
 			uncopied = append(uncopied, found.id)
 		}
 	}

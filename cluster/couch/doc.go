@@ -32,6 +32,9 @@
 //     TestAcknowledgedDocumentStaysReadable.
 //   - When a replicating client resolves a conflict, the cluster adopts that resolution, whatever
 //     the order of the revisions in its push. Test: TestResolutionHoldsInAnyOrder.
+//   - In a replicated database, a restore, revert or import does not put other content under a revision
+//     that devices hold, and an unchanged document keeps its revision. Test:
+//     TestDeviceReceivesAServicesChangeThatIsWrittenAgain.
 //   - A document that cannot be stored does not stop a replication. Test:
 //     TestReplicatorSkipsWhatCannotBeStored.
 //   - A request that has waited is authorized again. Test:

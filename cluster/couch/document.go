@@ -111,7 +111,9 @@ type document struct {
 	kept tree.Item
 	// copy is the copy of the history that outlives the item; see known.go.
 	copy historyCopy
-	// recorded reports whether history is stored in the tree. It is false if the last write bypassed this
+	// stored is the history in the item; see storedHistory.
+	stored history
+	// recorded reports whether history is stored in the item or its tombstone. It is false after a change that bypassed this
 	// package, in which case history is derived.
 	recorded bool
 	// changed is the tree revision of the document's latest change.
@@ -168,20 +170,35 @@ func (d database) get(t *tree.Tree, id string) document {
 		}
 		return found
 	}
-	rev, _ := item.Child(revMember)
-	if parsed, err := parseHistory(rev.Value().Str()); err == nil {
-		found.history, found.recorded = parsed, rev.Modified() == item.Newest()
-	} else if len(found.copy.history.ids) > 0 && !found.copy.derived {
-		found.history = found.copy.history // a service has overwritten the whole document
+	found.stored = storedHistory(item, was, found.copy)
+	edited := true // the content is not that of found.history
+	switch {
+	case len(found.stored.ids) > 0:
+		rev, _ := item.Child(revMember)
+		edited = rev.Modified() != item.Newest() || d.contradictsCopy(found)
+		found.history, found.recorded = found.stored, !edited
+	case found.copy.isReplicable(): // the whole document has been overwritten or reverted
+		found.history, edited = found.copy.history, found.copy.sum != d.sumOf(found)
 	}
 	if !found.history.has(was) {
 		found.closed = was
 	}
-	if !found.recorded {
+	if edited {
 		d.reserve(found.memory())
 		found.history = found.history.next(found.content(), false)
 	}
 	return found
+}
+
+// storedHistory returns the history in a document's item. It is empty if there is none, or if devices would ignore it
+// in favor of the tombstone's or the copy's, as after a revert.
+func storedHistory(item tree.Item, buried history, c historyCopy) history {
+	rev, _ := item.Child(revMember)
+	stored, err := parseHistory(rev.Value().Str())
+	if err != nil || buried.has(stored) || c.isReplicable() && c.history.beats(stored) {
+		return history{}
+	}
+	return stored
 }
 
 // leaves returns the revisions of the document that have no descendant, the current one first.

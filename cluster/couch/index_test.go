@@ -128,3 +128,23 @@ func TestUnusedIndexIsDropped(t *testing.T) {
 		}
 	})
 }
+
+// Only building a document's content reserves memory.
+func TestListingDoesNotHashUnchangedDocuments(t *testing.T) {
+	s, hashed := filledServer(t, 100), false
+	db := database{name: "db", path: tree.Path{"db"}, reserve: func(int64) { hashed = true }}
+	check := func(after string) {
+		t.Helper()
+		hashed = false
+		found := db.get(s.tree, "x")
+		if hashed || !found.recorded {
+			t.Errorf("after %s: hashed: %v, recorded: %v", after, hashed, found.recorded)
+		}
+	}
+	s.expect(`PUT /db/x?new_edits=false {"_rev":"1-a","v":1}`, "201")
+	check("a push")
+	item, _ := s.tree.Get(db.at("x"))
+	s.direct(cluster.Delete(db.at("x")), cluster.Put(db.at("x"), item.Value()))
+	s.expect("GET /db/_changes", "200")
+	check("an import and a feed")
+}

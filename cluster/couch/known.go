@@ -2,8 +2,11 @@ package couch
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"hash/crc32"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,7 +20,18 @@ import (
 // that is replicated or followed therefore has a copy of each history, which outlives the document. The next feed turns a copy
 // without a document into a tombstone. That is a new change, so it reaches every client, however late it is written.
 //
+// A copy also records what devices may hold. A restore, revert, import or move writes a document's history and content
+// in one revision, as this package does, so the item does not show whether they belong together. The checksum in the copy
+// does. Such a write can also bring back an earlier history, which devices would ignore. The document then continues the copy's.
+//
 // The copies are stored beside the database, so that they neither advance its sequence nor appear in a service's data.
+// A copy is an object with one child. cluster.Create generates the child's key, which begins with the revision of that write.
+// The key thus shows whether the copy or the document's history has been written again since, and only then must a read hash the content.
+// The child is a string in one of these forms, where HISTORY is the result of history.String:
+//
+//	HISTORY SUM   a revision, and the contentSum of its content
+//	HISTORY       a deletion, or a revision whose content a service had changed before it was copied
+//	~HISTORY      a derived history
 
 const (
 	// knownKey is the child of locals that holds the copies, by database name and ID.
@@ -54,62 +68,127 @@ type historyCopy struct {
 	// history is empty if there is no copy, or if a tombstone has superseded it.
 	history history
 	derived bool
+	// sum is the contentSum of the history's newest revision, or empty.
+	sum string
+	// written is the tree revision at which this package wrote the copy. It is 0 if a restore or the like may have written it.
+	written uint64
 }
+
+// covers reports whether the copy was written with or after the revMember of a document's item.
+func (c historyCopy) covers(item tree.Item) bool {
+	rev, _ := item.Child(revMember)
+	return rev.Modified() <= c.written
+}
+
+// isReplicable reports whether the copy has a history that replicators may have.
+func (c historyCopy) isReplicable() bool { return len(c.history.ids) > 0 && !c.derived }
+
+// has reports whether the copy is replicable and has h's newest revision.
+func (c historyCopy) has(h history) bool { return !c.derived && c.history.has(h) }
+
+// contentSum returns the checksum of the unreserved fields of an object. Copies store it, so it must never change.
+func contentSum(object tree.Value) string {
+	text := make([]byte, 0, usualDocumentBytes)
+	for key, member := range object.Members() {
+		if !strings.HasPrefix(key, "_") {
+			text = tree.AppendValue(tree.AppendValue(text, tree.StringValue(key)), member)
+		}
+	}
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:16])
+}
+
+// sumOf returns the contentSum of an existing document.
+func (d database) sumOf(found document) string {
+	d.reserve(found.memory())
+	return contentSum(found.item.Value())
+}
+
+// contradictsCopy reports whether the copy shows that a document's content is not that of its stored history.
+// It does not detect a change after the history was last written.
+func (d database) contradictsCopy(found document) bool {
+	c := found.copy
+	return c.has(found.stored) && (c.sum == "" || !c.covers(found.item) && c.sum != d.sumOf(found))
+}
+
+// copyText returns the copy of a history whose content has the given checksum.
+func copyText(h history, sum string) string { return h.String() + " " + sum }
 
 // copyOf returns the copy of a document's history. It stays beside a tombstone, because a service
 // that overwrites the whole database removes the tombstones too.
 func (d database) copyOf(t *tree.Tree, id string, tombstone tree.Item) historyCopy {
 	c := historyCopy{item: d.beside(t, d.copyAt(id))}
-	if !c.item.Exists() || tombstone.Newest() > c.item.Newest() {
+	if !c.item.Exists() {
 		return c
 	}
-	text, derived := strings.CutPrefix(c.item.Value().Str(), derivedMark)
+	text, written := d.readCopy(t, c.item)
+	text, derived := strings.CutPrefix(text, derivedMark)
+	text, sum, _ := strings.Cut(text, " ")
 	copied, _ := parseHistory(text)
 	buried, _ := parseHistory(tombstone.Value().Str())
-	if !buried.has(copied) {
-		c.history, c.derived = copied, derived
+	// A later tombstone supersedes the copy, unless it is an ancestor that a revert has brought back.
+	if !buried.has(copied) && (tombstone.Newest() <= c.item.Newest() || copied.has(buried)) {
+		c.history, c.derived, c.sum, c.written = copied, derived, sum, written
 	}
 	return c
 }
 
-// missingCopy returns the text to store as the copy of an existing document's history, or "" if the copy is up to date.
-// A derived history is copied only once, so that a service's changes cause no further writes.
-func (d document) missingCopy() string {
-	rev, _ := d.item.Child(revMember)
-	stored := rev.Value().Str()
-	_, err := parseHistory(stored)
-	switch {
-	case err == nil && stored != d.copy.item.Value().Str():
-		return stored
-	case err != nil && len(d.copy.history.ids) == 0:
-		return derivedMark + d.history.String()
+// readCopy returns the text of a copy's item, and its historyCopy.written.
+func (d database) readCopy(t *tree.Tree, item tree.Item) (text string, written uint64) {
+	root, _ := t.Get(d.path)
+	for key, child := range item.Children() {
+		digits, _, _ := strings.Cut(key, "-")
+		text = child.Value().Str()
+		written, _ = strconv.ParseUint(digits, 10, 64)
 	}
-	return ""
+	// An import that creates the database may by chance have the revision of another cluster's key.
+	if written != item.Newest() || written == root.Created() {
+		return text, 0
+	}
+	return text, written
+}
+
+// isOutdated reports whether the copy must be written for a document with the given item and storedHistory.
+// A derived history is copied only once, so that a service's changes cause no further writes.
+func (c historyCopy) isOutdated(item tree.Item, stored history) bool {
+	if len(stored.ids) == 0 {
+		return len(c.history.ids) == 0
+	}
+	return !c.has(stored) || !c.covers(item)
+}
+
+// newCopy returns the text to store as the copy of an existing document's history.
+func (d database) newCopy(found document) string {
+	switch {
+	case len(found.stored.ids) == 0:
+		return derivedMark + found.history.String()
+	case !found.recorded:
+		return found.stored.String()
+	}
+	return copyText(found.stored, d.sumOf(found))
 }
 
 // isUnsettled reports whether settle has something to write for a document. Unlike get, it does not hash the content.
 func (d database) isUnsettled(t *tree.Tree, id string) bool {
 	item, tombstone := d.lookup(t, id)
-	copied := d.beside(t, d.copyAt(id))
 	if !item.Exists() {
 		return len(d.copyOf(t, id, tombstone).history.ids) > 0 && d.checkID(id) == nil && !d.isContent(t, id)
 	}
 	rev, _ := item.Child(revMember)
-	if copied.Exists() && rev.Value().Equal(copied.Value()) {
+	text, written := d.readCopy(t, d.beside(t, d.copyAt(id)))
+	text, _, _ = strings.Cut(text, " ")
+	if text != "" && text == rev.Value().Str() && rev.Modified() <= written && !tombstone.Exists() {
 		return false
 	}
-	return document{item: item, copy: d.copyOf(t, id, tombstone)}.missingCopy() != ""
+	buried, _ := parseHistory(tombstone.Value().Str())
+	copied := d.copyOf(t, id, tombstone)
+	return copied.isOutdated(item, storedHistory(item, buried, copied))
 }
 
 // storeCopy returns the operations that store text as the copy of a document's history.
-func (d database) storeCopy(t *tree.Tree, found document, text string) (operations []cluster.Op) {
-	at := d.copyAt(found.id)
-	_, exists := t.Get(at)
-	// A copy that has been ignored may have the same text, and must get a new revision.
-	if exists && len(found.copy.history.ids) == 0 {
-		operations = append(operations, cluster.Delete(at))
-	}
-	return append(operations, cluster.Set(at, text))
+func (d database) storeCopy(id, text string) []cluster.Op {
+	at := d.copyAt(id)
+	return []cluster.Op{cluster.Delete(at), cluster.Create(at, text)}
 }
 
 // settle returns the update that copies a document's history or, if the document has been deleted outside this package,
@@ -118,11 +197,10 @@ func (d database) settle(seen *tree.Tree, id string) update {
 	root, _ := seen.Get(d.path)
 	return update{id: id, size: historyBytes, within: root.Created(), decide: func(found document) (nextState, error) {
 		if found.item.Exists() {
-			text := found.missingCopy()
-			if text == "" {
+			if !found.copy.isOutdated(found.item, found.stored) {
 				return nextState{}, nil
 			}
-			return nextState{effect: copied, copy: text}, nil
+			return nextState{effect: copied, copy: d.newCopy(found)}, nil
 		}
 		last := found.copy.history
 		was := d.get(seen, id)

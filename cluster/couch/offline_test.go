@@ -33,7 +33,7 @@ func applyOps(t *testing.T, node *cluster.Node, ops ...cluster.Op) {
 type puller struct {
 	*client
 	since string
-	// revs and values have the live documents.
+	// revs has the latest revisions, including deletions. values has the live documents.
 	revs   map[string]string
 	values map[string]any
 }
@@ -72,9 +72,9 @@ func (p *puller) pull(node, want string) {
 		p.read("GET "+node+"/db/"+row.ID+"?revs=true&latest=true&rev="+row.Changes[0].Rev, &doc)
 		_, own, held := strings.Cut(p.revs[row.ID], "-")
 		switch {
-		case held && !slices.Contains(doc.Revisions.IDs, own):
+		case held && (doc.Rev == p.revs[row.ID] || !slices.Contains(doc.Revisions.IDs, own)):
 		case doc.Deleted:
-			delete(p.revs, row.ID)
+			p.revs[row.ID] = doc.Rev
 			delete(p.values, row.ID)
 		default:
 			p.revs[row.ID], p.values[row.ID] = doc.Rev, doc.V

@@ -95,7 +95,7 @@ func (h *handler) write(ctx context.Context, d database, updates []update) []out
 }
 
 // Limits of one batch of updates. A command may have at most 4 MiB and 4,096 conditions, and each key of
-// a document ID needs one or two conditions.
+// a document ID needs one to three conditions.
 const (
 	maxRoundKeys  = 1024
 	maxRoundBytes = 2 << 20
@@ -238,14 +238,19 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 		return planned{}, found.history.revision(), err
 	}
 	at, tombstone := d.at(u.id), d.tombstone(u.id)
-	if become.effect == copied { // a service that keeps changing the document must not prevent this
-		made.If = []cluster.Condition{unchanged(t, d.copyAt(u.id)), unchanged(t, tombstone)}
-		made.Then, made.storesCopy = d.storeCopy(t, found, become.copy), true
+	if become.effect == copied { // a service that keeps changing the document's fields must not prevent this
+		made.If = []cluster.Condition{unchanged(t, d.copyAt(u.id)), unchanged(t, tombstone), unchanged(t, at.Child(revMember))}
+		made.Then, made.storesCopy = d.storeCopy(u.id, become.copy), true
 		return made, found.history.revision(), nil
 	}
 	made.If = []cluster.Condition{unchanged(t, at), unchanged(t, tombstone)}
 	if become.effect == deleted {
 		made.Then = slices.Concat(d.deletion(found, become.history), d.keepFields(t, u.id, become))
+		// A revert can remove the tombstone, and the document must then descend from the deletion.
+		made.If = append(made.If, unchanged(t, d.copyAt(u.id)))
+		if found.copy.item.Exists() {
+			made.Then = append(made.Then, d.storeCopy(u.id, become.history.String())...)
+		}
 		return made, become.history.revision(), nil
 	}
 	if become.effect == contentReplaced && found.item.Exists() {
@@ -272,7 +277,11 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 	}
 	made.Then = []cluster.Op{become.operation(at, occupied)}
 	if u.replicates {
-		made.Then, made.storesCopy = append(made.Then, d.storeCopy(t, found, become.history.String())...), true
+		sum := contentSum(become.content)
+		if become.effect == contentUnchanged {
+			sum = d.sumOf(found)
+		}
+		made.Then, made.storesCopy = append(made.Then, d.storeCopy(u.id, copyText(become.history, sum))...), true
 	}
 	// A deletion from which the new revision does not descend stays, as the closed branch.
 	if len(found.closed.ids) == 0 && (!found.deleted() || become.history.has(found.history)) {
