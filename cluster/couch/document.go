@@ -166,7 +166,7 @@ func (d database) get(t *tree.Tree, id string) document {
 		found.recorded, found.changed = tombstone.Exists(), tombstone.Newest()
 		// The tombstone that a feed is yet to write must already keep a device from pushing the document back.
 		if len(found.copy.history.ids) > 0 {
-			found.history, found.recorded, found.kept = found.copy.history.next(tree.Value{}, true), false, tree.Item{}
+			found.history, found.recorded, found.kept = found.copy.deletion(), false, tree.Item{}
 		}
 		return found
 	}

@@ -29,15 +29,18 @@ import (
 // The key thus shows whether the copy or the document's history has been written again since, and only then must a read hash the content.
 // The child is a string in one of these forms, where HISTORY is the result of history.String:
 //
-//	HISTORY SUM   a revision, and the contentSum of its content
-//	HISTORY       a deletion, or a revision whose content a service had changed before it was copied
-//	~HISTORY      a derived history
+//	HISTORY SUM       a revision, and the contentSum of its content
+//	HISTORY deleted   a deletion
+//	HISTORY           a revision whose content a service had changed before it was copied
+//	~HISTORY          a derived history
 
 const (
 	// knownKey is the child of locals that holds the copies, by database name and ID.
 	knownKey = owned.KnownKey
 	// derivedMark begins the copy of a history that is not stored in its document. No replicator has that history.
 	derivedMark = "~"
+	// deletionSum takes the place of the checksum in the copy of a deletion.
+	deletionSum = "deleted"
 	// settleTimeout bounds one write of a feed, which must stay available without a quorum.
 	settleTimeout = 2 * time.Second
 )
@@ -68,7 +71,7 @@ type historyCopy struct {
 	// history is empty if there is no copy, or if a tombstone has superseded it.
 	history history
 	derived bool
-	// sum is the contentSum of the history's newest revision, or empty.
+	// sum is the contentSum of the history's newest revision, deletionSum, or empty.
 	sum string
 	// written is the tree revision at which this package wrote the copy. It is 0 if a restore or the like may have written it.
 	written uint64
@@ -85,6 +88,15 @@ func (c historyCopy) isReplicable() bool { return len(c.history.ids) > 0 && !c.d
 
 // has reports whether the copy is replicable and has h's newest revision.
 func (c historyCopy) has(h history) bool { return !c.derived && c.history.has(h) }
+
+// deletion returns the history for the tombstone of a document that is gone. A deletion that has only lost its tombstone
+// keeps its revision. Otherwise each overwrite of the database would add one, until the history lacked what offline devices hold.
+func (c historyCopy) deletion() history {
+	if c.sum == deletionSum {
+		return c.history
+	}
+	return c.history.next(tree.Value{}, true)
+}
 
 // contentSum returns the checksum of the unreserved fields of an object. Copies store it, so it must never change.
 func contentSum(object tree.Value) string {
@@ -205,12 +217,12 @@ func (d database) settle(seen *tree.Tree, id string) update {
 		last := found.copy.history
 		was := d.get(seen, id)
 		if was.item.Exists() && found.changed <= seen.Revision() && (len(last.ids) == 0 || was.history.has(last)) {
-			last = was.history
+			return nextState{history: was.history.next(tree.Value{}, true), effect: deleted}, nil
 		}
 		if len(last.ids) == 0 {
 			return nextState{}, nil
 		}
-		return nextState{history: last.next(tree.Value{}, true), effect: deleted}, nil
+		return nextState{history: found.copy.deletion(), effect: deleted}, nil
 	}}
 }
 

@@ -337,3 +337,26 @@ func TestOverwritingADatabaseHidesNoEarlierDeletion(t *testing.T) {
 		}
 	})
 }
+
+// A service that refreshes a database from another source removes the tombstones each time.
+func TestOverwritingADatabaseAgainKeepsTheRevisionOfADeletion(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, client := c.Node("a"), serve(t, c, couch.Config{Authorize: readOnly})
+		db, doc := tree.Path{"db"}, map[string]int{"v": 1}
+		applyOps(t, node, cluster.Put(db, map[string]any{"x": doc, "y": doc}))
+		online, offline := newPuller(client), newPuller(client)
+		online.pull("a", "map[x:1 y:1]")
+		offline.pull("a", "map[x:1 y:1]")
+		applyOps(t, node, cluster.Delete(db.Child("x")))
+		online.pull("a", "map[y:1]")
+		deletion := online.revs["x"]
+		for range 101 { // more than a history holds
+			applyOps(t, node, cluster.Put(db, map[string]any{"y": doc}))
+			online.pull("a", "map[y:1]")
+		}
+		if online.revs["x"] != deletion {
+			t.Errorf("the deletion went from %s to %s", deletion, online.revs["x"])
+		}
+		offline.pull("a", "map[y:1]")
+	})
+}

@@ -249,7 +249,7 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 		// A revert can remove the tombstone, and the document must then descend from the deletion.
 		made.If = append(made.If, unchanged(t, d.copyAt(u.id)))
 		if found.copy.item.Exists() {
-			made.Then = append(made.Then, d.storeCopy(u.id, become.history.String())...)
+			made.Then = append(made.Then, d.storeCopy(u.id, copyText(become.history, deletionSum))...)
 		}
 		return made, become.history.revision(), nil
 	}
