@@ -41,8 +41,8 @@ type database struct {
 	access *writeAccess
 	name   string
 	path   tree.Path
-	// dropsFields makes deletions keep no fields.
-	dropsFields bool
+	// atLimit makes deletions write only the tombstone. They keep no fields, and do not update the copy of the history.
+	atLimit bool
 	// allOrNothing makes a batch of updates fail as a whole at a quota, instead of being tried in parts.
 	allOrNothing bool
 }

@@ -10,6 +10,7 @@ import (
 	"example.com/gstate/cluster/clustertest"
 	"example.com/gstate/cluster/couch"
 	"example.com/gstate/cluster/web"
+	"example.com/gstate/cluster/web/policy"
 	"example.com/gstate/tree"
 )
 
@@ -50,5 +51,23 @@ func TestQuotaErrorHidesTheUsageOfTheRoot(t *testing.T) {
 				t.Errorf("%s gave %s", request, got)
 			}
 		}
+	})
+}
+
+// An earlier release has left the copy of the history behind, so updating it takes more room than the deletion frees.
+func TestDeletionAtAQuotaDoesNotNeedRoomForTheCopy(t *testing.T) {
+	clustertest.Run(t, 1, func(t *testing.T, c *clustertest.Cluster) {
+		node, device := c.Node("a"), newPuller(serve(t, c, couch.Config{Authorize: policy.Everyone}))
+		device.call(`PUT a/db/x?new_edits=false {"_rev":"1-a","v":1}`)
+		device.pull("a", "map[x:1]")
+		later := "21-z," + strings.Repeat("0123456789abcdef0123456789abcdef,", 19) + "a"
+		applyOps(t, node, cluster.Put(tree.Path{"db", "x"}, map[string]string{"_rev": later, "v": strings.Repeat("x", 200)}))
+		err := node.SetQuota(t.Context(), nil, cluster.Quota{Bytes: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		device.play(`DELETE a/db/x?rev=21-z
+			200 ...`)
+		device.pull("a", "map[]")
 	})
 }

@@ -171,8 +171,8 @@ func (h *handler) writeRound(ctx context.Context, d database, updates []update) 
 		return append(h.writeRound(ctx, d, updates[:half]), h.writeRound(ctx, d, updates[half:])...)
 	}
 	// A database that is full must still accept deletions.
-	if !d.dropsFields && (errors.Is(err, cluster.ErrQuota) || isPermanent(err)) {
-		d.dropsFields = true
+	if !d.atLimit && (errors.Is(err, cluster.ErrQuota) || isPermanent(err)) {
+		d.atLimit = true
 		return h.writeRound(ctx, d, updates)
 	}
 	return failAll(updates, err)
@@ -248,7 +248,7 @@ func (d database) planOne(t *tree.Tree, u update) (made planned, revision string
 		made.Then = slices.Concat(d.deletion(found, become.history), d.keepFields(t, u.id, become))
 		// A revert can remove the tombstone, and the document must then descend from the deletion.
 		made.If = append(made.If, unchanged(t, d.copyAt(u.id)))
-		if found.copy.item.Exists() {
+		if found.copy.item.Exists() && !d.atLimit {
 			made.Then = append(made.Then, d.storeCopy(u.id, copyText(become.history, deletionSum))...)
 		}
 		return made, become.history.revision(), nil
@@ -299,7 +299,7 @@ func (d database) keepFields(t *tree.Tree, id string, deletion nextState) (opera
 	if _, exists := t.Get(d.kept(id)); exists {
 		operations = append(operations, cluster.Delete(d.kept(id)))
 	}
-	if deletion.content.Len() > 0 && !d.dropsFields {
+	if deletion.content.Len() > 0 && !d.atLimit {
 		operations = append(operations, cluster.Set(d.kept(id), deletion.stored(deletion.history.revision())))
 	}
 	return operations
