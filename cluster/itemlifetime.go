@@ -52,8 +52,10 @@ func milliseconds(d time.Duration) int64 {
 
 // Persist returns an operation that makes the item at path permanent, by undoing
 // [Expire], [KeepWhile], [Ephemeral] and [DeleteWhenEmpty]. It fails with
-// [ErrNotFound] if the item does not exist, and with [ErrWrongKind] for the entry of a lock,
-// or any other leased or owned child of a recipe of [ClassLive].
+// [ErrNotFound] if the item does not exist, and with [ErrWrongKind] for the entry of a recipe, such as
+// the holder of a lock, a party of a barrier, or the claim of a partition or a task. Data beside those entries can
+// become permanent. The exception is a leased or owned child of a lock, of a list of members or of a program's own
+// recipe of [ClassLive], which always counts as an entry.
 func Persist(path tree.Path) Op { return bareOp(fsm.OpPersist, path) }
 
 // KeepWhile returns an operation that makes the item at path depend on the item at

@@ -188,6 +188,10 @@ type Operation struct {
 	Kind OperationKind
 	// Protected is a number of ancestors of Path, counted from the top, for OpSet. If one of
 	// them is a leaf other than null, the operation fails with [ErrProtected] instead of replacing it.
+	//
+	// For OpPersist, it is the length of the path at which a recipe would have the item as an entry. The operation
+	// fails if a recipe is declared there, and the item is leased or owned. Any such child of a recipe of [ClassLive]
+	// is an entry too, unless Protected is the length of the item's own path.
 	Protected uint8
 	// Path is the target item, or the parent for OpCreate. An empty path is the root,
 	// except in the lifetime operations (OpExpire to OpOnLeave, and OpDeleteWhenEmpty). There
@@ -221,7 +225,7 @@ func (o *Operation) validate(from provenance) error {
 	if len(o.Path) == 0 && !operationKinds[o.Kind].root && !o.OfWritten() {
 		return fmt.Errorf("%w: %v needs a non-empty path: it cannot be applied to the root", tree.ErrInvalid, o.Kind)
 	}
-	if o.Protected > 0 && (o.Kind != OpSet || int(o.Protected) >= len(o.Path)) {
+	if o.Protected > 0 && o.Kind != OpPersist && (o.Kind != OpSet || int(o.Protected) >= len(o.Path)) {
 		return fmt.Errorf("%w: %v cannot protect %d ancestors", tree.ErrInvalid, o.Kind, o.Protected)
 	}
 	path := o.valuePath()

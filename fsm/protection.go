@@ -13,7 +13,7 @@ import (
 //	OpSet                     do the same to a leaf that Operation.Protected covers
 //	one that stores a value   remove an entry of a live recipe at or below its path, such as the holder of a lock
 //	one that sets a lifetime  add it to an item in an array, where it would stay with the index and not the value
-//	OpPersist                 make an entry of a live recipe permanent, which would free a lock without fencing its holder
+//	OpPersist                 make an entry of a recipe permanent, which would free a lock without fencing its holder
 //
 // The rules apply to writes and on-leave operations. A restore and a prepared revert bypass them, because
 // they bring back what a cluster has already stored.
@@ -41,25 +41,27 @@ func (d *Draft) checkProtection(o Operation) error {
 			return errInArray
 		}
 	case OpPersist:
-		if d.isEntry(o.Path) {
-			return errRecipeInUse
-		}
+		return d.checkNotEntry(o.Path, int(o.Protected))
 	}
 	return nil
 }
 
-// isEntry reports whether the item at path is a leased or owned child of a live recipe.
-func (d *Draft) isEntry(path tree.Path) bool {
-	if len(path) == 0 {
-		return false
+// checkNotEntry returns errRecipeInUse if the item at path is the entry of a recipe. depth is [Operation].Protected.
+func (d *Draft) checkNotEntry(path tree.Path, depth int) error {
+	if depth >= len(path) {
+		return nil
 	}
 	parent := path[:len(path)-1]
 	recipe, _ := d.declarations().covering(parent)
-	if recipe.Class != ClassLive || len(recipe.Path) < len(parent) {
-		return false
+	named := recipe.Class != ClassData && len(recipe.Path) == depth
+	if !named && (recipe.Class != ClassLive || len(recipe.Path) < len(parent)) {
+		return nil
 	}
 	_, record := findRecord(d.lifetimes.records(), path, true)
-	return (hasLease(record) || has(record, fieldOwners)) && d.alive(decodeLifetime(record))
+	if (hasLease(record) || has(record, fieldOwners)) && d.alive(decodeLifetime(record)) {
+		return errRecipeInUse
+	}
+	return nil
 }
 
 // hasLeafOn reports whether the item at path, or an ancestor of it, is a leaf other than null.

@@ -5,6 +5,7 @@ package owned
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strings"
 
 	"example.com/gstate/tree"
@@ -19,6 +20,27 @@ var parts = map[string]map[string]int{
 	"semaphore":  {"line": 1, "limit": 0},
 	"barrier":    {"waiting": 1, "met": 1},
 	"partitions": {"instances": 1, "owners": 1},
+}
+
+// entries lists the parts whose units describe running processes, and so must end with their lease or owner.
+var entries = map[string][]string{
+	"queue":      {"taken", "sequence-taken", "queue-workers"},
+	"schedule":   {"running"},
+	"reaction":   {"line"},
+	"semaphore":  {"line", "limit"},
+	"barrier":    {"waiting", "met"},
+	"partitions": {"instances", "owners"},
+}
+
+// HasEntries reports whether a recipe of the given kind has leased or owned entries at the given depth below its
+// child key. An empty kind stands for any kind.
+func HasEntries(kind, key string, depth int) bool {
+	for other, keys := range entries {
+		if (kind == "" || kind == other) && slices.Contains(keys, key) && parts[other][key] == depth {
+			return true
+		}
+	}
+	return false
 }
 
 const (

@@ -39,7 +39,8 @@ type Prepared struct {
 
 // Plain reports that the command needs no preparation at the given feature level.
 func (w *Write) Plain(level fsm.Level) bool {
-	return len(w.Declarations) == 0 && len(w.Groups) == 0 && (level >= fsm.ProtectLevel || w.Command.Level() < fsm.ProtectLevel)
+	return len(w.Declarations) == 0 && len(w.Groups) == 0 && (level >= fsm.ProtectLevel || w.Command.Level() < fsm.ProtectLevel) &&
+		!persists(w.Command.Operations) && !persists(w.Command.Else)
 }
 
 // Validate checks the command as the caller wrote it, so that an error names the caller's operation and position.
@@ -115,6 +116,9 @@ func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, er
 		default:
 			sent.add(i, o)
 		}
+	}
+	if p.state.Level >= fsm.ProtectLevel && persists(sent.operations) {
+		protectEntries(p.state, sent.operations)
 	}
 	return sent, nil
 }

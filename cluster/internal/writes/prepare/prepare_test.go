@@ -54,3 +54,18 @@ func TestResponseNamesTheCallersPositions(t *testing.T) {
 		}
 	}
 }
+
+// A node that lags has no declaration, but its persist must still name the recipe.
+func TestPersistNamesARecipeThatTheNodeDoesNotKnow(t *testing.T) {
+	for want, path := range []tree.Path{{"a", "b", "c"}, {"a", "owners", "running"}, {"a", "b", "running"}} {
+		persist := fsm.Operation{Kind: fsm.OpPersist, Path: path}
+		w := Write{Command: fsm.Transaction{Operations: []fsm.Operation{{Kind: fsm.OpOnLeave, Path: path, Leave: []fsm.Operation{persist}}}}}
+		for level, want := range map[fsm.Level]int{fsm.ProtectLevel - 1: 0, fsm.ProtectLevel: want} {
+			p, err := w.For(&fsm.State{Tree: tree.New(), Level: level})
+			got := p.Command.Operations[0].Leave[0].Protected
+			if err != nil || int(got) != want || w.Plain(level) || w.Command.Level() > 0 {
+				t.Errorf("%v at level %d: got %d and %v, want %d; the caller's command needs level %d", path, level, got, err, want, w.Command.Level())
+			}
+		}
+	}
+}
