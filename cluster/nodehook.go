@@ -7,6 +7,7 @@ import (
 
 	"example.com/gstate/cluster/internal/queuelayout"
 	"example.com/gstate/cluster/internal/shared/nodehook"
+	"example.com/gstate/fsm"
 	"example.com/gstate/tree"
 )
 
@@ -33,6 +34,9 @@ type internalMethods interface {
 	Narrow(context.Context, tree.Query) (_ *tree.Tree, release func(), _ error)
 	// CheckNoLifetimes is the method of that name of the node's current state.
 	CheckNoLifetimes(tree.Path) error
+	// RemovePlain is like [Remove], but fails with [ErrConflict] if CheckNoLifetimes would fail when the write is
+	// applied. Below fsm.ProtectLevel it is Remove.
+	RemovePlain(tree.Path) Op
 	// WatchAll watches several queries at one revision, until yield returns false or the watch fails. head has
 	// no result. Unless it is a progress event, events has one for each query, in which Progress marks an unchanged
 	// result. That slice is valid only during the call. values reports which queries need Event.Value.
@@ -63,6 +67,12 @@ func (m internals) Narrow(ctx context.Context, query tree.Query) (_ *tree.Tree, 
 
 func (m internals) CheckNoLifetimes(path tree.Path) error {
 	return m.node.applied.State().CheckNoLifetimes(path)
+}
+
+func (internals) RemovePlain(path tree.Path) Op {
+	op := Remove(path)
+	op.operation.Spares = fsm.SpareLifetimes
+	return op
 }
 
 func (m internals) WatchAll(ctx context.Context, queries []tree.Query, values []bool, yield func(Event, []Event) bool, options ...WatchOption) error {

@@ -159,7 +159,8 @@ func (p *RevertPlan) Check(ctx context.Context) error {
 
 // Apply makes the planned write, if all conditions hold. It blocks and fails as [Node.Apply] does, so quotas and
 // the memory limit apply. The error matches [ErrConflict], [ErrExists], [ErrNotFound] or [ErrWrongKind] if the item has
-// changed since the plan was made, or if a part that the plan removes has become temporary.
+// changed since the plan was made, or if a part that the plan removes has become temporary. During an upgrade from
+// v0.10.0, Apply can miss a lease that is granted while it runs, until all members have been upgraded.
 //
 // Changes by the recipes that the revert leaves alone do not count, except below an empty array that the plan refills.
 // Among the siblings of such a recipe and of its ancestors, Apply can miss a concurrent write that adds one, or that

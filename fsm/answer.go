@@ -58,7 +58,8 @@ const (
 
 // Errors for command outcomes, in addition to those of package tree.
 var (
-	// ErrConflict means that a condition was false when the command was applied.
+	// ErrConflict means that a condition was false when the command was applied, or that a move or a
+	// revert would have removed an item with a new lifetime.
 	ErrConflict = errors.New("conflict: the state has changed")
 	// ErrUnknownSession means that the session was never opened, has expired or was
 	// evicted. This attempt did nothing, but an earlier one may have been applied.
@@ -128,6 +129,8 @@ func codeOf(err error) Code {
 		return CodeInArray
 	case errors.Is(err, ErrWrongKind):
 		return CodeWrongKind
+	case errors.Is(err, ErrConflict):
+		return CodeConflict
 	}
 	return CodeInvalid
 }

@@ -70,14 +70,17 @@ func appendCondition(dst []byte, c Condition) []byte {
 	return dst
 }
 
-// protectedPrefix and Operation.Protected precede the kind of an operation, unless that field is 0.
-const protectedPrefix = 128
+// protectedPrefix and Operation.Protected precede the kind of an operation, unless that field is 0. So do
+// sparesPrefix and Operation.Spares. No operation has both.
+const protectedPrefix, sparesPrefix = 128, 129
 
 func appendOperations(dst []byte, operations []Operation) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(operations)))
 	for _, o := range operations {
 		if o.Protected > 0 {
 			dst = append(dst, protectedPrefix, o.Protected)
+		} else if o.Spares > 0 {
+			dst = append(dst, sparesPrefix, byte(o.Spares))
 		}
 		dst = append(dst, byte(o.Kind))
 		dst = tree.AppendPath(dst, o.Path)
@@ -258,19 +261,30 @@ func decodeFlatOperation(d *decoder) (o Operation) {
 }
 
 func (d *decoder) flatOperation(o *Operation) {
-	o.Kind, o.Protected = d.operationKind()
+	kind, prefix := d.operationKind()
+	o.Kind, o.Protected, o.Spares = kind, prefix.protected, prefix.spares
 	o.Path = d.path()
 	if o.Kind.CarriesValue() {
 		o.Value = d.value()
 	}
 }
 
+// operationPrefix has the fields that precede the kind of an operation.
+type operationPrefix struct {
+	protected uint8
+	spares    Spare
+}
+
 // operationKind decodes the start of an operation. A prefix that protects nothing is returned as an unknown kind.
-func (d *decoder) operationKind() (kind OperationKind, protected uint8) {
+func (d *decoder) operationKind() (kind OperationKind, prefix operationPrefix) {
 	kind = OperationKind(d.byte())
-	if kind == protectedPrefix && len(d.rest) > 0 && d.rest[0] > 0 {
-		protected = d.byte()
-		kind = OperationKind(d.byte())
+	switch {
+	case kind != protectedPrefix && kind != sparesPrefix, len(d.rest) == 0 || d.rest[0] == 0:
+		return kind, prefix
+	case kind == protectedPrefix:
+		prefix.protected = d.byte()
+	default:
+		prefix.spares = Spare(d.byte())
 	}
-	return kind, protected
+	return OperationKind(d.byte()), prefix
 }

@@ -111,6 +111,8 @@ func (o Operation) explainCause(cause error) error {
 		return fmt.Errorf("%w: the entry of a lock or a similar recipe cannot become permanent; delete it instead", ErrWrongKind)
 	case errors.Is(cause, errRecipeInUse), errors.Is(cause, errInArray):
 		return cause
+	case errors.Is(cause, ErrConflict):
+		return fmt.Errorf("%w: an item that the write would remove has a new lifetime, such as a TTL", cause)
 	case o.Kind == OpDeclare:
 		declare, _ := o.Declare()
 		return fmt.Errorf("%w: the path cannot be used for a recipe of kind %q", cause, declare.Kind)

@@ -20,7 +20,7 @@ func TestWorkDoesNotGrowWithUnrelatedLeases(t *testing.T) {
 	revert := func(path tree.Path) func(*driver) {
 		return func(d *driver) {
 			r := reverter{t: t, Machine: d.Machine, header: Header{Session: d.step(openCommand()).Detail}}
-			parts := r.stage(revertContent(path, deletion(leased...)))
+			parts := r.stage(revertContent(path, write(OpPut, tree.StringValue("past"), leased...)))
 			if answer := r.send(KindRevert)(EncodeRevert(Revert{Path: path, Parts: parts}, nil)); answer.Code != CodeOK {
 				t.Fatal(answer.Code.Err())
 			}
@@ -34,6 +34,7 @@ func TestWorkDoesNotGrowWithUnrelatedLeases(t *testing.T) {
 		{"remove a leaf", apply(deletion(leased...))},
 		{"remove a subtree", apply(deletion(own...))},
 		{"put", apply(write(OpPut, tree.ObjectValue(nil), own...))},
+		{"spare lifetimes", apply(set(t, "own.plain.a", `1`), Operation{Kind: OpRemove, Path: own.Child("plain"), Spares: SpareLifetimes})},
 		{"merge at the root", apply(write(OpSet, tree.ObjectValue(map[string]tree.Value{"own": word(0)})))},
 		{"shorten an array", apply(write(OpRemoveAt, tree.IntValue(0), "own", "array"))},
 		{"renew", apply(day(leased...))},

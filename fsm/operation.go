@@ -193,6 +193,10 @@ type Operation struct {
 	// fails if a recipe is declared there, and the item is leased or owned. Any such child of a recipe of [ClassLive]
 	// is an entry too, unless Protected is the length of the item's own path.
 	Protected uint8
+	// Spares selects the items that an OpRemove, OpDelete or OpPut must not remove.
+	//
+	// It is exported for gstate's own packages.
+	Spares Spare
 	// Path is the target item, or the parent for OpCreate. An empty path is the root,
 	// except in the lifetime operations (OpExpire to OpOnLeave, and OpDeleteWhenEmpty). There
 	// it means the item that the previous operation wrote, such as the child made by OpCreate.
@@ -227,6 +231,9 @@ func (o *Operation) validate(from provenance) error {
 	}
 	if o.Protected > 0 && o.Kind != OpPersist && (o.Kind != OpSet || int(o.Protected) >= len(o.Path)) {
 		return fmt.Errorf("%w: %v cannot protect %d ancestors", tree.ErrInvalid, o.Kind, o.Protected)
+	}
+	if o.Spares > SpareLifetimes || o.Spares > 0 && o.Kind != OpRemove && o.Kind != OpDelete && o.Kind != OpPut {
+		return fmt.Errorf("%w: %v cannot spare items of class %d", tree.ErrInvalid, o.Kind, o.Spares)
 	}
 	path := o.valuePath()
 	if from == fromCaller || len(path) > tree.MaxDepth {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"strconv"
 
 	"example.com/gstate/tree"
@@ -14,9 +15,10 @@ import (
 //	one that stores a value   remove an entry of a live recipe at or below its path, such as the holder of a lock
 //	one that sets a lifetime  add it to an item in an array, where it would stay with the index and not the value
 //	OpPersist                 make an entry of a recipe permanent, which would free a lock without fencing its holder
+//	one that removes items    remove one that Operation.Spares selects
 //
 // The rules apply to writes and on-leave operations. A restore and a prepared revert bypass them, because
-// they bring back what a cluster has already stored.
+// they bring back what a cluster has already stored. A prepared revert still spares the temporary items.
 
 // checkProtection returns the reason why o must not be applied now, or nil.
 func (d *Draft) checkProtection(o Operation) error {
@@ -34,7 +36,9 @@ func (d *Draft) checkProtection(o Operation) error {
 		if o.Kind == OpPut && d.hasLeafOn(o.Path[:len(o.Path)-1]) {
 			return ErrWrongKind
 		}
-		return d.checkRecipesSurvive(o)
+		return cmp.Or(d.checkRecipesSurvive(o), d.checkSpared(o))
+	case OpRemove, OpDelete:
+		return d.checkSpared(o)
 	case OpExpire, OpEphemeral, OpKeepWhile, OpOnLeave, OpDeleteWhenEmpty:
 		// A view has no lifetimes, so it cannot tell a renewal from a new one.
 		if !d.view && (d.inArray(o.Path) || d.inArray(o.Keeper)) && d.addsLifetime(o) {
@@ -179,6 +183,16 @@ func (d *Draft) checkEntriesSurvive(path tree.Path, node, item tree.Item, value 
 
 // checkEntriesIn returns errRecipeInUse if value lacks a leased or owned descendant of item, which is at root.
 func (d *Draft) checkEntriesIn(root tree.Path, item tree.Item, value tree.Value) error {
+	return d.checkRecords(root, item, func(path tree.Path, record tree.Item) error {
+		if (hasLease(record) || has(record, fieldOwners)) && !hasMember(value, path[len(root):]) && d.alive(decodeLifetime(record)) {
+			return errRecipeInUse
+		}
+		return nil
+	})
+}
+
+// checkRecords is like visitRecords, but pays for the visits first, and returns the first error of check.
+func (d *Draft) checkRecords(root tree.Path, item tree.Item, check func(path tree.Path, record tree.Item) error) error {
 	records := d.lifetimes.records()
 	keys, _ := rangeOf(root)
 	visits := min(keys.count(records)+hashedRange.count(records), 2*item.Count())
@@ -187,16 +201,18 @@ func (d *Draft) checkEntriesIn(root tree.Path, item tree.Item, value tree.Value)
 		return err
 	}
 	visitRecords(records, root, item, func(path tree.Path, record tree.Item) {
-		if err != nil || !hasLease(record) && !has(record, fieldOwners) {
-			return
-		}
-		member, kept := value, true
-		for _, key := range path[len(root):] {
-			member, kept = member.Get(key)
-		}
-		if !kept && d.alive(decodeLifetime(record)) {
-			err = errRecipeInUse
+		if err == nil {
+			err = check(path, record)
 		}
 	})
 	return err
+}
+
+// hasMember reports whether value has a descendant at the relative path.
+func hasMember(value tree.Value, path tree.Path) bool {
+	found := true
+	for _, key := range path {
+		value, found = value.Get(key)
+	}
+	return found
 }

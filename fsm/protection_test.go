@@ -123,6 +123,52 @@ func TestEntryOfALiveRecipeCannotBecomePermanent(t *testing.T) {
 	})
 }
 
+func TestOperationSparesItemsWithLifetimes(t *testing.T) {
+	keepWhile := func(path, owner string) Operation {
+		return Operation{Kind: OpKeepWhile, Path: parsePath(t, path), Keeper: parsePath(t, owner)}
+	}
+	for _, c := range []struct {
+		write                Operation
+		temporary, lifetimes Code
+	}{
+		{deletion("leased"), CodeConflict, CodeConflict},
+		{deletion("claim"), CodeConflict, CodeConflict},
+		{deletion("dependent"), CodeOK, CodeConflict},
+		{deletion("owner"), CodeOK, CodeConflict},
+		{deletion("plain"), CodeOK, CodeOK},
+		{deletion("missing"), CodeOK, CodeOK},
+		{writeText(t, OpPut, "leased", `{"b":1}`), CodeConflict, CodeConflict},
+		{writeText(t, OpPut, "leased", `{"a":2}`), CodeOK, CodeOK},
+		{writeText(t, OpPut, "leased.a", `[]`), CodeOK, CodeOK},
+	} {
+		for spare, want := range map[Spare]Code{SpareTemporary: c.temporary, SpareLifetimes: c.lifetimes} {
+			d := newDriver(t, ProtectLevel)
+			d.must(set(t, "", `{"leased":{"a":1},"claim":1,"dependent":1,"owner":1,"plain":1,"first":1}`),
+				writeText(t, OpExpire, "leased.a", `60000`), keepWhile("claim", "leased.a"), keepWhile("dependent", "owner"))
+			before := observable(d.State())
+			c.write.Spares = spare
+			answer, _ := d.try(deletion("first"), c.write)
+			if answer.Code != want || want != CodeOK && !slices.Equal(before, observable(d.State())) {
+				t.Errorf("%v that spares class %d: got %v, want %v and no partial write", c.write, spare, answer.Code.Err(), want.Err())
+			}
+		}
+	}
+}
+
+func TestRevertCommandRemovesNoTemporaryItem(t *testing.T) {
+	for level, want := range map[Level]Code{ProtectLevel - 1: CodeOK, ProtectLevel: CodeConflict} {
+		r, path := newReverter(t, level), tree.Path{"a"}
+		r.write(set(t, "a", `{"leased":1,"plain":1}`), writeText(t, OpExpire, "a.leased", `60000`))
+		revert := func(key string) Code {
+			return r.send(KindRevert)(EncodeRevert(Revert{Path: path, Parts: r.stage(revertContent(path, deletion("a", key)))}, nil)).Code
+		}
+		plain, leased := revert("plain"), revert("leased")
+		if plain != CodeOK || leased != want {
+			t.Errorf("level %d: got %v for the plain item and %v for the leased one", level, plain.Err(), leased.Err())
+		}
+	}
+}
+
 // elementLifetimes creates items in an array with each kind of lifetime.
 func elementLifetimes(t *testing.T) []Operation {
 	return []Operation{

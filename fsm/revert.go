@@ -47,7 +47,7 @@ const revertSectionBytes = 64 << 10
 // WriteRevert writes valid operations to w, as the content of the parts of a [KindRevert] command for
 // path. They must be at or below path, and of the kinds [OpSet], [OpPut], [OpInsert], [OpDelete], [OpPersist]
 // and [OpDeclare]. The encoding of each must not exceed [MaxCommandBytes] by more than a half. WriteRevert
-// fails only if w fails.
+// fails only if w fails. It omits Spares: from [ProtectLevel] on, the whole command has [SpareTemporary].
 func WriteRevert(w io.Writer, path tree.Path, operations iter.Seq[Operation]) error {
 	var section []byte
 	previous := path
@@ -199,6 +199,10 @@ func (d *Draft) graft(put Operation, built *builtRevert) error {
 			if err := d.checkNoLeafOnPath(put); err != nil {
 				return err
 			}
+		}
+		err := d.checkGraftSpares(put.Path, built.tree)
+		if err != nil {
+			return err
 		}
 		d.noteRemovedBy(Operation{Kind: OpDelete, Path: put.Path}) // any part of the item may be removed
 		d.edit.Graft(put.Path, built.tree)

@@ -49,7 +49,7 @@ func (d *Draft) onlyFirstCanFail(operations []Operation) bool {
 				return false
 			}
 		case OpRemove, OpDelete:
-			if first.Kind != OpRemove && first.Kind != OpDelete || o.Kind == OpRemove && !d.outlasts(o.Path, operations[:i+1]) {
+			if o.Spares > 0 || first.Kind != OpRemove && first.Kind != OpDelete || o.Kind == OpRemove && !d.outlasts(o.Path, operations[:i+1]) {
 				return false
 			}
 		default:

@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"example.com/gstate/cluster"
+	"example.com/gstate/cluster/internal/shared/nodehook"
 	"example.com/gstate/cluster/internal/writes/idempotency"
 	"example.com/gstate/cluster/web/api"
 	"example.com/gstate/tree"
@@ -104,7 +105,7 @@ func (h *handler) planRelocation(ctx context.Context, c *call, r relocation) (wr
 	write.If = []cluster.Condition{cluster.Unmodified(r.from, t.Revision())}
 	write.Then = []cluster.Op{cluster.Insert(r.to, item.Value())}
 	if r.move {
-		write.Then = append(write.Then, cluster.Remove(r.from))
+		write.Then = append(write.Then, nodehook.Open(h.node.Internals()).RemovePlain(r.from))
 	}
 	return write, h.checkRelocation(ctx, c, r, t, item)
 }

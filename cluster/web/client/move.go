@@ -20,7 +20,8 @@ func (c *Client) Copy(ctx context.Context, from, to tree.Path, options ...Option
 }
 
 // Move is like [Client.Copy], and removes the item at from in the same write. It also fails with [ErrWrongKind] if
-// that item or a descendant has a quota, or is the target of a link.
+// that item or a descendant has a quota, or is the target of a link. It fails with [ErrConflict] if one of them
+// gets a lifetime during the call. During an upgrade from v0.10.0, that is certain only when all members have been upgraded.
 func (c *Client) Move(ctx context.Context, from, to tree.Path, options ...Option) (revision uint64, err error) {
 	return c.relocate(ctx, request{caller: "Move", path: "/v1/move"}, from, to, options)
 }

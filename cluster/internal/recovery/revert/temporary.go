@@ -10,7 +10,8 @@ import (
 )
 
 // checkNewLeases fails if the plan removes an item that has become temporary since. A lease does not change
-// the item's revision, so no condition of the write detects that.
+// the item's revision, so no condition of the write detects that. From fsm.ProtectLevel on, the state machine
+// also refuses the write if the lease comes after this check.
 func (p *Plan) checkNewLeases(ctx context.Context) error {
 	if _, err := p.reverter.Read(ctx); err != nil {
 		return err
@@ -25,6 +26,16 @@ func (p *Plan) checkNewLeases(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// spareTemporary makes operations fail instead of removing a temporary item, if level allows it, and returns them.
+func spareTemporary(operations []fsm.Operation, level fsm.Level) []fsm.Operation {
+	for i, o := range operations {
+		if level >= fsm.ProtectLevel && (o.Kind == fsm.OpDelete || o.Kind == fsm.OpPut) {
+			operations[i].Spares = fsm.SpareTemporary
+		}
+	}
+	return operations
 }
 
 // keepsWithin reports whether the plan keeps a temporary item at or below path.

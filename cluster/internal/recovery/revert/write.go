@@ -66,7 +66,7 @@ func (p *Plan) submit(ctx context.Context, command *fsm.Transaction) (fsm.Answer
 		return fsm.Answer{}, err
 	}
 	outside, added := p.outsideOperations()
-	command.Operations = append(slices.Collect(p.operations()), outside...)
+	command.Operations = append(spareTemporary(slices.Collect(p.operations()), state.Level), outside...)
 	if err := p.checkNewLeases(ctx); err != nil {
 		return fsm.Answer{}, err
 	}

@@ -124,11 +124,11 @@ func (p *pass) rewrite(operations []fsm.Operation, inElse bool) (sent branch, er
 }
 
 // unprotected returns a copy of operations for a cluster below fsm.ProtectLevel, whose older members
-// let their own callers replace any leaf.
+// know neither Protected nor Spares.
 func unprotected(operations []fsm.Operation) []fsm.Operation {
 	operations = slices.Clone(operations)
 	for i := range operations {
-		operations[i].Protected, operations[i].Leave = 0, unprotected(operations[i].Leave)
+		operations[i].Protected, operations[i].Spares, operations[i].Leave = 0, 0, unprotected(operations[i].Leave)
 	}
 	return operations
 }

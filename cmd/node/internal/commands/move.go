@@ -59,10 +59,10 @@ Values keep their exact types. The items at TO are new, so their history starts
 there. Paths in strings, in policies and in the on-leave operations of other
 items are not rewritten.
 
-The write's condition covers the values at FROM. Lifetimes, recipes, quotas and
-links are checked just before the write, so one that is added while the command
-runs may not be noticed. TO then lacks that lifetime, and a move ends it as
-remove would.
+A move also exits with status 5 if an item at FROM gets a lifetime meanwhile. A
+copy may then succeed, as if it had come first. Recipes, quotas and links are
+checked just before the write, so one that is added while the command runs may
+not be noticed.
 
 `
 

@@ -196,6 +196,25 @@ func TestMoveLosesNoConcurrentWrite(t *testing.T) {
 	}
 }
 
+func TestMoveLosesNoConcurrentLifetime(t *testing.T) {
+	m := mover{clitest.OpenNode(t), t}
+	item, other := dotted("a.b"), dotted("other")
+	for name, op := range map[string]cluster.Op{
+		"TTL":               cluster.Expire(item, time.Hour),
+		"TTL of the source": cluster.Expire(dotted("a"), time.Hour),
+		"ephemeral":         cluster.Ephemeral(item, time.Hour),
+		"owner":             cluster.KeepWhile(item, other),
+		"dependent":         cluster.KeepWhile(other, item),
+		"on-leave":          cluster.OnLeave(item, cluster.Delete(other)),
+		"delete-when-empty": cluster.DeleteWhenEmpty(item),
+	} {
+		m.apply(cluster.Delete(dotted("a")), cluster.Delete(dotted("z")), cluster.Delete(other))
+		m.apply(cluster.Put(dotted("a.b.c"), 1), cluster.Put(other, 1))
+		m.through(web.Handler(overtaken{m.Node.Node, op}, web.Config{Authorize: policy.Everyone}))
+		t.Run(name, func(t *testing.T) { mover{m.Node, t}.want("mv a z", cli.ExitConflict, "lifetime") })
+	}
+}
+
 func TestMoveSucceedsIfItsResponseIsLost(t *testing.T) {
 	m := mover{clitest.OpenNode(t), t}
 	m.apply(cluster.Put(dotted("a"), 1))
