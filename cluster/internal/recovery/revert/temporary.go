@@ -28,11 +28,18 @@ func (p *Plan) checkNewLeases(ctx context.Context) error {
 	return nil
 }
 
-// spareTemporary makes operations fail instead of removing a temporary item, if level allows it, and returns them.
-func spareTemporary(operations []fsm.Operation, level fsm.Level) []fsm.Operation {
+// protectAsPrepared gives operations the rules of a prepared revert, if level allows it, and returns them. They then
+// fail instead of removing a temporary item. An item that was permanent does not count as the entry of a recipe.
+func protectAsPrepared(operations []fsm.Operation, level fsm.Level) []fsm.Operation {
+	if level < fsm.ProtectLevel {
+		return operations
+	}
 	for i, o := range operations {
-		if level >= fsm.ProtectLevel && (o.Kind == fsm.OpDelete || o.Kind == fsm.OpPut) {
+		switch o.Kind {
+		case fsm.OpDelete, fsm.OpPut:
 			operations[i].Spares = fsm.SpareTemporary
+		case fsm.OpPersist:
+			operations[i].Protected = uint8(len(o.Path))
 		}
 	}
 	return operations

@@ -66,7 +66,7 @@ func (p *Plan) submit(ctx context.Context, command *fsm.Transaction) (fsm.Answer
 		return fsm.Answer{}, err
 	}
 	outside, added := p.outsideOperations()
-	command.Operations = append(spareTemporary(slices.Collect(p.operations()), state.Level), outside...)
+	command.Operations = append(protectAsPrepared(slices.Collect(p.operations()), state.Level), outside...)
 	if err := p.checkNewLeases(ctx); err != nil {
 		return fsm.Answer{}, err
 	}
