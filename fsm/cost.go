@@ -8,8 +8,8 @@ import "example.com/gstate/tree"
 // command that exceeds the budget fails with [CodeTooLarge]. [EncodeBody] rejects a
 // command whose encoding alone shows that.
 //
-// A command that only has remove and delete operations always fits. The work that
-// follows a removal has a budget of its own, and later ticks do what exceeds it.
+// A command that only has remove and delete operations always fits, unless they have [Operation].Spares.
+// The work that follows a removal has a budget of its own, and later ticks do what exceeds it.
 const MaxCost = 128 << 20
 
 // maxCleanup is the budget of one phase of work that cannot be rejected: ending

@@ -23,6 +23,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	f.Add(encodeCommand(f, quotaCommand()))
 	f.Add(EncodeCheckpoint(Checkpoint{Index: 1}))
 	f.Add(encodeCommand(f, everyLifetimeOperation()))
+	f.Add(transactionCommand(Header{1, 1, 1}, prefixedCommand()))
 	f.Add(AppendCommand(nil, KindLeave, Header{Session: 1}, nil))
 	stage, restore := restoring()
 	f.Add(encodeCommand(f, stage))

@@ -154,6 +154,7 @@ func buildRevert(base *tree.Tree, path tree.Path, in revertInputs, source io.Rea
 
 // revert applies a KindRevert. p may be nil. A rejection names the revert as one operation after the
 // conditions. As for a restore, the cost is bounded by the size of the parts, which the leader has admitted.
+// From ProtectLevel on, the command also visits each lifetime at or below its path once.
 func (d *Draft) revert(c Command, p *Preparation) Answer {
 	source, rejection := d.takeStaged(c)
 	if source == nil {
