@@ -144,8 +144,12 @@ func encodeCommand(t testing.TB, command Command) []byte {
 		body, err = EncodePart(command.Part)
 	case KindRestore:
 		body, err = EncodeRestore(command.Parts, command.Conditions)
-	case KindRestoreAt:
+	case KindRestoreAt, KindPrepareRestore:
 		body, err = EncodeRestoreAt(command.Parts, command.Point, command.Conditions)
+	case KindApplyStaged:
+		body, err = EncodeApplyStaged(command.Parts, command.Memory, command.Conditions)
+	case KindRevert, KindPrepareRevert:
+		body, err = EncodeRevert(Revert{Path: command.Path, Parts: command.Parts, Floor: command.Point.Floor, Memory: command.Memory}, command.Conditions)
 	}
 	if err == nil && command.Key != nil {
 		body, err = AppendKey(body, *command.Key)

@@ -17,6 +17,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	f.Add(openCommand())
 	f.Add(encodeCommand(f, everyCommand(f)))
 	f.Add(applyCommand(Header{1, 1, 1}, nil, nil))
+	f.Add(AppendAuthoredCommand(nil, KindLeave, Header{Session: 1}, "anna", nil))
 	f.Add(EncodeTick(250))
 	f.Add(EncodeRaise(1))
 	f.Add(EncodeAction(KindAudit, "", NewAction(1, "lock.break", map[string]string{"path": "a", "token": "7"})))
@@ -37,7 +38,9 @@ func FuzzDecodeCommand(f *testing.F) {
 		if err := command.Validate(); err != nil {
 			t.Errorf("%x was decoded as an invalid command: %v", data, err)
 		}
-		if again := encodeCommand(t, command); !bytes.Equal(again, data) {
+		_, rest, _ := cutAuthor(data) // a Command has no author
+		again := encodeCommand(t, command)
+		if !bytes.Equal(again, append([]byte{data[0], commandVersion}, rest...)) {
 			t.Errorf("%x was decoded as %+v, which is encoded as %x", data, command, again)
 		}
 	})
