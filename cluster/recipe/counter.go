@@ -69,7 +69,10 @@ func (c *Counter) Get(ctx context.Context) (int64, error) {
 // Neither a revert nor a restore makes it repeat a number. After a restore, the numbers may
 // continue above the Unix time in microseconds. A new generator starts at 1, or at that time if the
 // cluster has been restored, because the backup may be older than the generator. To choose the start,
-// insert the number before it at the path. Deleting the path makes the generator a new one.
+// insert the number before it at the path.
+//
+// The path holds the only record of the numbers. If it is deleted, an IDs that has reserved a block refuses
+// to reserve another, and any other IDs starts a new generator there.
 type IDs struct {
 	node   Node
 	recipe cluster.Recipe
@@ -104,6 +107,10 @@ func NewIDs(node Node, path tree.Path, size int) (*IDs, error) {
 // Next returns the next ID. When the current block is used up, it blocks until a
 // new one is reserved or ctx is done. It is safe to call Next again after any
 // error; a block whose reservation had an unknown outcome is skipped.
+//
+// Next fails with [cluster.ErrConflict] if it needs a block while the stored number is missing, or
+// lower than the end of the last block of s. To continue, revert the path with [cluster.Node.Revert],
+// or store a number above all IDs there. To start again on purpose, call [NewIDs] again.
 func (s *IDs) Next(ctx context.Context) (int64, error) {
 	var b block
 	select {
@@ -113,20 +120,55 @@ func (s *IDs) Next(ctx context.Context) (int64, error) {
 	}
 	defer func() { s.left <- b }()
 	if b.next > b.last {
-		err := s.skipLostNumbers(ctx)
+		last, err := s.reserve(ctx, b.last)
 		if err != nil {
 			return 0, wrap("next id", s.path, err)
 		}
-		result, err := s.node.Apply(ctx, cluster.Add(s.path, s.size), cluster.Consume(s.recipe))
-		if err != nil {
-			return 0, wrap("next id", s.path, err)
-		}
-		last := result.Value(0).Int()
 		b = block{next: last - s.size + 1, last: last}
 	}
 	id := b.next
 	b.next++
 	return id, nil
+}
+
+var errNumberLost = fmt.Errorf("%w: the generator's number was deleted or lowered, so IDs would repeat; "+
+	"revert its path, or store a number above all IDs there", cluster.ErrConflict)
+
+// reserve reserves a block, and returns its last number. previous is that of the block before, or 0.
+func (s *IDs) reserve(ctx context.Context, previous int64) (last int64, err error) {
+	add := cluster.Add(s.path, s.size)
+	if previous > 0 {
+		add = add.If(cluster.Exists(s.path).FailWith(errNumberLost))
+		err = s.checkNumber(ctx, previous)
+	} else {
+		err = s.skipLostNumbers(ctx)
+	}
+	if err != nil {
+		return 0, err
+	}
+	result, err := s.node.Apply(ctx, add, cluster.Consume(s.recipe))
+	last = result.Value(0).Int()
+	if err == nil && previous > 0 && last-s.size < previous { // lowered after checkNumber
+		return 0, errNumberLost
+	}
+	return last, err
+}
+
+// checkNumber fails if the stored number is missing or below least. It precedes the write, because retries would otherwise
+// raise the number to least, and then issue the IDs that other instances have reserved above it.
+func (s *IDs) checkNumber(ctx context.Context, least int64) error {
+	isLost := func(t *tree.Tree) bool {
+		item, exists := t.Get(s.path)
+		return !exists || acceptsNumber(cluster.Existing{Item: item}) && item.Value().Int() < least
+	}
+	if !isLost(s.node.Tree()) {
+		return nil
+	}
+	now, err := s.node.Read(ctx) // this node may not have applied the repair yet
+	if err == nil && isLost(now) {
+		return errNumberLost
+	}
+	return err
 }
 
 // restoredRevision is a revision that only a restore reaches, by moving the revision to the Unix time in microseconds.
